@@ -10,7 +10,7 @@
 namespace flotilla::raft {
 
 // RequestVote (thesis 3.4) and its dry run (pre-vote, thesis 9.6). Request and response also carry
-// the sender's commit position ({0, 0}: none): see Config::commit_by_vote.
+// the sender's commit position ({0, 0}: none): see Dialect::commit_by_vote.
 struct VoteRequest {
   bool pre_vote = false;
   EntryId last;  // The candidate's last log position.
@@ -73,7 +73,7 @@ struct TransferLeaderRequest {
   bool operator==(const TransferLeaderRequest&) const = default;
 };
 
-// A follower passes proposals on to its leader (only where Config::forward_proposals).
+// A follower passes proposals on to its leader (only where Dialect::forward_proposals).
 struct ForwardedProposal {
   std::vector<Entry> entries;
   bool operator==(const ForwardedProposal&) const = default;

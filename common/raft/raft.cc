@@ -44,7 +44,7 @@ Raft::Raft(const Config& config, const HardState& hard_state, const ConfState& c
       conf_(conf_state),
       conf_restored_at_(applied),
       log_(reader, hard_state.commit, applied, config.max_unapplied_bytes,
-           !config.async_storage_writes),
+           !config.dialect.async_storage_writes),
       hold_off_until_tick_(config.vote_hold_off_ticks),
       random_state_(config.random_seed) {
   BecomeFollower(term_, PeerId(0));
@@ -86,7 +86,8 @@ void Raft::TickElection() {
 bool Raft::MissesQuorum() {
   if (!config_.check_quorum) return false;
   const Tracker& tracker = AsLeader().tracker;
-  if (config_.bear_silence) return !tracker.QuorumHeardWithin(config_.max_silence_ticks(), conf_);
+  if (config_.dialect.bear_silence)
+    return !tracker.QuorumHeardWithin(config_.max_silence_ticks(), conf_);
   const bool due = election_elapsed_ticks_ + 1 >= config_.election_timeout_ticks;
   return due && !tracker.QuorumActive(conf_);
 }
@@ -215,7 +216,7 @@ bool Raft::AcceptTerm(const Message& message) {
 //  3. 5 campaigns as often, in terms that are old for 3.
 // A leader, too, may be unknown to the peer that raises the terms of its voters.
 void Raft::AnswerOldTerm(const Message& message) {
-  const bool always = config_.answer_old_terms;
+  const bool always = config_.dialect.answer_old_terms;
   if (Is<AppendRequest>(message) || Is<Heartbeat>(message)) {
     if (!always && !config_.check_quorum && !config_.pre_vote) return;
     SendAfterPersist(term_, message.from, AppendResponse{});

@@ -49,7 +49,7 @@ void Raft::StartElection(Election election) {
                         .last = last,
                         .leadership_transfer = election == Election::kTransfer,
                         .commit = KnownCommit()};
-    if (config_.durable_vote_requests && !pre_vote) {
+    if (config_.dialect.durable_vote_requests && !pre_vote) {
       SendAfterPersist(term, voter, request);
     } else {
       SendAt(term, voter, request);
@@ -90,7 +90,7 @@ void Raft::OnVoteRequest(const Message& message, const VoteRequest& request) {
 }
 
 void Raft::YieldPreVote(PeerId other, EntryId last) {
-  if (!config_.yield_pre_votes || !std::holds_alternative<PreCandidateRole>(role_)) return;
+  if (!config_.dialect.yield_pre_votes || !std::holds_alternative<PreCandidateRole>(role_)) return;
   // Granted, so that the other log is not older. The election timer restarts: if the other's
   // election fails, ours follows.
   if (last == log_.last() && other < id()) return;
@@ -129,7 +129,7 @@ void Raft::OnVoteResponse(const Message& message, const VoteResponse& response) 
 }
 
 EntryId Raft::KnownCommit() const {
-  if (!config_.commit_by_vote) return {};
+  if (!config_.dialect.commit_by_vote) return {};
   const Index index = log_.committed();
   return {log_.TermAt(index).value_or(Term(0)), index};
 }
@@ -140,7 +140,8 @@ void Raft::CommitByVote(const Message& message) {
   if (const auto* response = std::get_if<VoteResponse>(&message.body)) commit = response->commit;
   // What holds a committed entry is equal to the committed log up to there (log matching), whatever
   // the terms of the two nodes are.
-  if (!config_.commit_by_vote || commit.index <= log_.committed() || !log_.Matches(commit)) return;
+  if (!config_.dialect.commit_by_vote || commit.index <= log_.committed() || !log_.Matches(commit))
+    return;
   log_.CommitTo(commit.index);
   // With a change of membership among what is committed now, the election would ask the wrong
   // voters: wait until it is applied.
@@ -192,7 +193,8 @@ void Raft::SendTimeoutNow(PeerId target) {
 void Raft::ForgetLeader() {
   FollowerRole* follower = AsFollower();
   // With lease-based reads the leader relies on our memory of its heartbeats.
-  if (follower == nullptr || config_.lease_based_reads || follower->leader == PeerId(0)) return;
+  if (follower == nullptr || config_.dialect.lease_based_reads || follower->leader == PeerId(0))
+    return;
   SetRole(FollowerRole{});
 }
 

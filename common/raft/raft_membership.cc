@@ -12,7 +12,7 @@ absl::Status Raft::Propose(std::vector<Entry> entries) {
   if (std::holds_alternative<LeaderRole>(role_)) return ProposeAsLeader(std::move(entries));
   const PeerId to = leader();
   if (to == PeerId(0)) return absl::FailedPreconditionError("no leader is known");
-  if (!config_.forward_proposals) return absl::FailedPreconditionError("not the leader");
+  if (!config_.dialect.forward_proposals) return absl::FailedPreconditionError("not the leader");
   SendAt(Term(0), to, ForwardedProposal{std::move(entries)});
   return absl::OkStatus();
 }
@@ -20,7 +20,8 @@ absl::Status Raft::Propose(std::vector<Entry> entries) {
 absl::Status Raft::OnForwardedProposal(ForwardedProposal proposal) {
   // Without forwarding, a proposal of another peer was not checked: the host checks only its own
   // proposals.
-  if (!config_.forward_proposals) return absl::FailedPreconditionError("nobody forwards here");
+  if (!config_.dialect.forward_proposals)
+    return absl::FailedPreconditionError("nobody forwards here");
   if (proposal.entries.empty()) return absl::InvalidArgumentError("nothing proposed");
   return Propose(std::move(proposal.entries));
 }
@@ -42,10 +43,10 @@ absl::Status Raft::ProposeAsLeader(std::vector<Entry> entries) {
     std::string_view refusal = pending > leader.pending_conf_index
                                    ? std::string_view("another change precedes it")
                                    : RefusalOf(*change);
-    if (!config_.validate_conf_changes) refusal = {};
+    if (!config_.dialect.validate_conf_changes) refusal = {};
     if (refusal.empty()) {
       pending = log_.last_index() + (i + 1);
-    } else if (config_.blank_refused_conf_changes) {
+    } else if (config_.dialect.blank_refused_conf_changes) {
       entry = Entry{};
     } else {
       return absl::FailedPreconditionError("conf change refused: " + std::string(refusal));
@@ -93,7 +94,7 @@ void Raft::SwitchTo(const MembershipChange& change) {
   AsLeader().tracker.ChangeTo(change, log_.last_index());
   if (!IsVoter(conf_, id())) {
     // Thesis 4.2.2: it led until its own removal was committed.
-    if (config_.step_down_on_removal) BecomeFollower(term_, PeerId(0));
+    if (config_.dialect.step_down_on_removal) BecomeFollower(term_, PeerId(0));
     return;
   }
   if (MaybeCommit()) {

@@ -41,7 +41,7 @@ void Raft::ReadAsLeader(PeerId from, ReadId read_id) {
 
 void Raft::ProveRead(PeerId from, ReadId read_id) {
   const Index index = log_.committed();
-  if (config_.lease_based_reads) {
+  if (config_.dialect.lease_based_reads) {
     AnswerRead(from, read_id, index);
     return;
   }

@@ -38,7 +38,7 @@ absl::Status Config::Validate() const {
   if (max_unapplied_bytes == 0) {
     return absl::InvalidArgumentError("raft config: max_unapplied_bytes must be at least 1");
   }
-  if (lease_based_reads && !check_quorum) {
+  if (dialect.lease_based_reads && !check_quorum) {
     return absl::InvalidArgumentError("raft config: lease_based_reads needs check_quorum");
   }
   if (vote_hold_off_ticks > election_timeout_ticks) {

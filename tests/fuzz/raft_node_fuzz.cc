@@ -34,9 +34,9 @@ class Node {
     config_.max_append_bytes = 16;
     config_.max_uncommitted_bytes = 64;
     config_.max_unapplied_bytes = 64;
-    config_.forward_proposals = in->Bool();
+    config_.dialect.forward_proposals = in->Bool();
     config_.pre_vote = in->Bool();
-    config_.async_storage_writes = in->Bool();
+    config_.dialect.async_storage_writes = in->Bool();
     config_.tell_commits_at_once = in->Bool();
     config_.vote_hold_off_ticks = in->Bool() ? 3 : 0;
     conf_.voters = {PeerId(1), PeerId(2), PeerId(3)};
@@ -104,7 +104,7 @@ class Node {
     raft::Ready ready = raw_->TakeReady();
     for (const raft::Message& message : ready.messages) CHECK_NE(message.to, kSelf);
     writes_.push_back(std::move(ready.append));
-    if (!config_.async_storage_writes) Persist();
+    if (!config_.dialect.async_storage_writes) Persist();
     for (raft::Entry& entry : ready.committed) committed_.push_back(std::move(entry));
   }
 

@@ -34,7 +34,7 @@ TEST(RawNodeTest, BadConfigurationsAreRefusedByName) {
   EXPECT_NE(message([](Config& c) { c.vote_hold_off_ticks = 11; }).find("vote_hold_off_ticks"),
             std::string::npos);
   EXPECT_NE(message([](Config& c) {
-              c.lease_based_reads = true;
+              c.dialect.lease_based_reads = true;
               c.check_quorum = false;
             }).find("check_quorum"),
             std::string::npos);
@@ -320,7 +320,7 @@ TEST(RawNodeTest, ALeaderBearsTheSilenceOfItsFollowersForTwoElectionTimeouts) {
   }
 }
 
-// The story at Config::commit_by_vote: 2 demotes itself and steps down; only it knows that this is
+// The story at Dialect::commit_by_vote: 2 demotes itself and steps down; only it knows that this is
 // committed, and its log is longer than that of 1, who would need its vote.
 TEST(RawNodeTest, ADemotedLeadersFollowersHearOfTheCommit) {
   Config config;
@@ -374,13 +374,13 @@ TEST(RawNodeTest, AConfChangeThatASnapshotOvertookChangesNothing) {
   EXPECT_EQ(node->ApplyConfChange(change, Index(21)).learners, std::vector<PeerId>{PeerId(9)});
 }
 
-// Config::durable_vote_requests: a request speaks of a term and a log that a crash must not undo. A
+// Dialect::durable_vote_requests: a request speaks of a term and a log that a crash must not undo. A
 // pre-vote promises nothing and need not wait.
 TEST(RawNodeTest, RequestsForVotesWaitForTheirWrite) {
   auto leaves_with_the_write = [](bool pre_vote, bool durable) {
     Config config;
     config.pre_vote = pre_vote;
-    config.durable_vote_requests = durable;
+    config.dialect.durable_vote_requests = durable;
     MiniCluster cluster(3, config);
     EXPECT_TRUE(cluster.raw(1).Campaign().ok());
     const Ready ready = cluster.raw(1).TakeReady();
@@ -440,7 +440,7 @@ TEST(RawNodeTest, AnAnswerToARoundThatIsStillToComeIsIgnored) {
 TEST(RawNodeTest, AForwardedProposalIsTakenOnlyWhereTheyAreForwarded) {
   const auto forward = [](bool forwards, std::vector<Entry> entries) {
     Config config;
-    config.forward_proposals = forwards;
+    config.dialect.forward_proposals = forwards;
     MiniCluster cluster(3, config);
     cluster.Elect(1);
     return cluster.raw(1).Step(

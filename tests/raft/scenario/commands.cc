@@ -24,15 +24,15 @@ Config DefaultConfig() {
   config.check_quorum = false;
   config.max_append_bytes = kNoLimit;
   config.max_inflight_messages = INT32_MAX;
-  config.async_storage_writes = false;
-  config.bear_silence = false;
-  config.durable_vote_requests = false;
-  config.commit_by_vote = false;
-  config.yield_pre_votes = false;
-  config.answer_old_terms = false;
-  config.forward_proposals = true;
-  config.step_down_on_removal = false;
-  config.blank_refused_conf_changes = true;
+  config.dialect.async_storage_writes = false;
+  config.dialect.bear_silence = false;
+  config.dialect.durable_vote_requests = false;
+  config.dialect.commit_by_vote = false;
+  config.dialect.yield_pre_votes = false;
+  config.dialect.answer_old_terms = false;
+  config.dialect.forward_proposals = true;
+  config.dialect.step_down_on_removal = false;
+  config.dialect.blank_refused_conf_changes = true;
   return config;
 }
 
@@ -50,21 +50,21 @@ absl::Status SetOption(const std::string& key, const std::string& value, Config&
     ASSIGN_OR_RETURN(uint64_t limit, ParseNumber(value));
     config.max_unapplied_bytes = limit == 0 ? kNoLimit : limit;
   } else if (key == "async-storage-writes") {
-    ASSIGN_OR_RETURN(config.async_storage_writes, ParseBool(value));
+    ASSIGN_OR_RETURN(config.dialect.async_storage_writes, ParseBool(value));
   } else if (key == "prevote") {
     ASSIGN_OR_RETURN(config.pre_vote, ParseBool(value));
   } else if (key == "checkquorum") {
     ASSIGN_OR_RETURN(config.check_quorum, ParseBool(value));
   } else if (key == "step-down-on-removal") {
-    ASSIGN_OR_RETURN(config.step_down_on_removal, ParseBool(value));
+    ASSIGN_OR_RETURN(config.dialect.step_down_on_removal, ParseBool(value));
   } else if (key == "disable-conf-change-validation") {
     ASSIGN_OR_RETURN(bool disabled, ParseBool(value));
-    config.validate_conf_changes = !disabled;
+    config.dialect.validate_conf_changes = !disabled;
   } else if (key == "read-only") {
     if (value != "safe" && value != "lease-based") {
       return absl::InvalidArgumentError("unknown read-only option " + value);
     }
-    config.lease_based_reads = value == "lease-based";
+    config.dialect.lease_based_reads = value == "lease-based";
   }
   return absl::OkStatus();
 }

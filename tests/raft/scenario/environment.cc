@@ -186,7 +186,7 @@ absl::Status Environment::ProcessReady(Node& node) {
   }
   Ready ready = node.raw->TakeReady();
   narrate_(Describe(ready));
-  if (node.config.async_storage_writes) {
+  if (node.config.dialect.async_storage_writes) {
     Send(std::move(ready.messages));
     if (!ready.append.empty()) node.append_work.push_back(std::move(ready.append));
     if (!ready.committed.empty()) node.apply_work.push_back(std::move(ready.committed));

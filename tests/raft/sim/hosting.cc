@@ -52,7 +52,7 @@ void Simulation::Drive(Host& host) {
   if (trace_) Trace("ready", Position(host), "\n" + Describe(ready));
   checker_.OnHandedOut(host, ready.append);
   TakeOutcomes(host, ready);
-  if (options_.config.async_storage_writes) {
+  if (options_.config.dialect.async_storage_writes) {
     DriveAsync(host, std::move(ready));
   } else {
     DriveSync(host, std::move(ready));

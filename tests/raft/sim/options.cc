@@ -15,12 +15,12 @@ Config DrawConfig(env::Random& random) {
   config.election_timeout_ticks = static_cast<uint32_t>(random.Between(4, 8));
   config.heartbeat_ticks = static_cast<uint32_t>(random.Between(1, 2));
   config.pre_vote = random.Chance(0.7);
-  config.yield_pre_votes = random.Chance(0.7);
+  config.dialect.yield_pre_votes = random.Chance(0.7);
   config.check_quorum = random.Chance(0.7);
-  config.async_storage_writes = random.Chance(0.7);
-  config.forward_proposals = random.Chance(0.5);
+  config.dialect.async_storage_writes = random.Chance(0.7);
+  config.dialect.forward_proposals = random.Chance(0.5);
   config.tell_commits_at_once = random.Chance(0.7);
-  config.step_down_on_removal = random.Chance(0.8);
+  config.dialect.step_down_on_removal = random.Chance(0.8);
   if (random.Chance(0.5)) config.vote_hold_off_ticks = config.election_timeout_ticks;
   config.max_append_bytes = random.Chance(0.5) ? kNoLimit : random.Between(1, 100);
   config.max_inflight_messages =
@@ -68,8 +68,8 @@ std::string Options::ToString() const {
   std::ostringstream out;
   out << "voters=" << voters << " spares=" << spares << " chaos=" << chaos / kTick << " ticks"
       << " election=" << config.election_timeout_ticks << " heartbeat=" << config.heartbeat_ticks
-      << " pre_vote=" << config.pre_vote << " yield=" << config.yield_pre_votes
-      << " check_quorum=" << config.check_quorum << " async=" << config.async_storage_writes
+      << " pre_vote=" << config.pre_vote << " yield=" << config.dialect.yield_pre_votes
+      << " check_quorum=" << config.check_quorum << " async=" << config.dialect.async_storage_writes
       << " hold_off=" << config.vote_hold_off_ticks << " inflight=" << config.max_inflight_messages
       << " drop=" << drop << " duplicate=" << duplicate << " delay<=" << delay_max
       << " partition=" << partition << " crash=" << crash << " disk<=" << disk_max
