@@ -12,18 +12,18 @@ namespace flotilla::store {
 namespace {
 
 multiraft::Host MakeHost(multiraft::HostConfig config, StoreId store_id,
-                         const StoreDependencies& on, RegionManager* manager) {
+                         const StoreDependencies& deps, RegionManager* manager) {
   config.store_id = store_id;
   multiraft::HostDependencies dependencies;
-  dependencies.clock = on.clock;
-  dependencies.random = on.random.Fork("host");
-  dependencies.scheduler = on.scheduler;
-  dependencies.log_engine = on.log_engine;
-  dependencies.kv_engine = on.engine;
-  dependencies.transport = on.transport;
+  dependencies.clock = deps.clock;
+  dependencies.random = deps.random.Fork("host");
+  dependencies.scheduler = deps.scheduler;
+  dependencies.log_engine = deps.log_engine;
+  dependencies.kv_engine = deps.engine;
+  dependencies.transport = deps.transport;
   dependencies.tenant = manager;
-  dependencies.metrics = on.metrics;
-  dependencies.fail_stop = on.fail_stop;
+  dependencies.metrics = deps.metrics;
+  dependencies.fail_stop = deps.fail_stop;
   return multiraft::Host(config, dependencies);
 }
 
@@ -45,94 +45,94 @@ DiskUsage DescribeDisk(multiraft::Host* host, disk::DiskReserve* disk,
 
 }  // namespace
 
-StoreCore::Splits::Splits(const StoreDependencies& on, multiraft::Replicator* replicator,
+StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* replicator,
                           const StoreCoreOptions& options, const ExpirySweeper::Parts& of_expiry)
-    : splitter(on.pd, replicator, on.codec, on.clock),
-      for_clients(on.pd, replicator, on.codec, on.clock, pdpb::ADMIN),
-      for_load(on.pd, replicator, on.codec, on.clock, pdpb::LOAD),
-      checker(on.engine, &splitter, options.split),
+    : splitter(deps.pd, replicator, deps.codec, deps.clock),
+      for_clients(deps.pd, replicator, deps.codec, deps.clock, pdpb::ADMIN),
+      for_load(deps.pd, replicator, deps.codec, deps.clock, pdpb::LOAD),
+      checker(deps.engine, &splitter, options.split),
       expiry(of_expiry),
-      load(&for_load, on.clock, LoadLimitsOf(options.live), on.metrics) {}
+      load(&for_load, deps.clock, LoadLimitsOf(options.live), deps.metrics) {}
 
 StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& identity,
                      const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes)
     : identity_(identity),
-      on_(dependencies),
-      room_(identity.store_id, on_.disk, on_.metrics),
-      members_(on_.pd, on_.transport, on_.metrics),
-      hub_(on_.engine, &index_),
+      deps_(dependencies),
+      room_(identity.store_id, deps_.disk, deps_.metrics),
+      members_(deps_.pd, deps_.transport, deps_.metrics),
+      hub_(deps_.engine, &index_),
       consistency_(options.consistency,
-                   {.checker = {identity.store_id, &index_, &host_, on_.clock, on_.metrics},
+                   {.checker = {identity.store_id, &index_, &host_, deps_.clock, deps_.metrics},
                     .cluster_id = identity.cluster_id,
-                    .engine = on_.engine,
-                    .pd = on_.pd},
-                   on_.random.Fork("consistency"),
-                   [transport = on_.transport](net::Envelope answer) {
+                    .engine = deps_.engine,
+                    .pd = deps_.pd},
+                   deps_.random.Fork("consistency"),
+                   [transport = deps_.transport](net::Envelope answer) {
                      transport->Send(std::move(answer));
                    }),
       manager_({.store_id = identity.store_id,
-                .engine = on_.engine,
-                .clock = on_.clock,
-                .transport = on_.transport,
-                .pd = on_.pd,
+                .engine = deps_.engine,
+                .clock = deps_.clock,
+                .transport = deps_.transport,
+                .pd = deps_.pd,
                 .index = &index_,
                 .snapshots = &hub_,
                 .room = &room_,
                 .members = &members_,
                 .hashes = &consistency_.hashes()},
                options.peer),
-      host_(MakeHost(options.host, identity.store_id, on_, &manager_)),
-      write_limiter_(options.writes, on_.clock, on_.metrics),
-      limited_replicator_(&host_, &write_limiter_, on_.clock),
-      reader_(identity.store_id, &index_, &host_, on_.clock, options.host.slow_after),
-      in_flight_(options.in_flight, on_.metrics),
-      reads_(on_.clock, &in_flight_, options.host.slow_after, on_.metrics),
-      splits_(on_, &host_, options, PartsOfExpiry(options.expiry_interval)),
+      host_(MakeHost(options.host, identity.store_id, deps_, &manager_)),
+      write_limiter_(options.writes, deps_.clock, deps_.metrics),
+      limited_replicator_(&host_, &write_limiter_, deps_.clock),
+      reader_(identity.store_id, &index_, &host_, deps_.clock, options.host.slow_after),
+      in_flight_(options.in_flight, deps_.metrics),
+      reads_(deps_.clock, &in_flight_, options.host.slow_after, deps_.metrics),
+      splits_(deps_, &host_, options, PartsOfExpiry(options.expiry_interval)),
       reports_{
           ClusterVersion(),
           LiveOptions(options.live,
                       [this](const auto& before, const auto& now) { Change(before, now); }),
-          StoreHeartbeat(identity.store_id, &index_, on_.pd, on_.clock,
-                         DescribeDisk(&host_, on_.disk, std::move(used_bytes)),
-                         {.interval = options.heartbeat_interval, .on_removed = on_.on_removed}),
-          PositionReport({identity.store_id, options.generation}, {.log = on_.log_engine,
-                                                                   .pd = on_.pd,
-                                                                   .clock = on_.clock,
-                                                                   .metrics = on_.metrics,
-                                                                   .fail_stop = on_.fail_stop}),
+          StoreHeartbeat(identity.store_id, &index_, deps_.pd, deps_.clock,
+                         DescribeDisk(&host_, deps_.disk, std::move(used_bytes)),
+                         {.interval = options.heartbeat_interval, .on_removed = deps_.on_removed}),
+          PositionReport({identity.store_id, options.generation}, {.log = deps_.log_engine,
+                                                                   .pd = deps_.pd,
+                                                                   .clock = deps_.clock,
+                                                                   .metrics = deps_.metrics,
+                                                                   .fail_stop = deps_.fail_stop}),
           PdSync(PartsOfSync())},
       instructions_({.host = &host_,
                      .manager = &manager_,
                      .splitter = &splits_.splitter,
                      .split_checker = &splits_.checker,
                      .heartbeat = &reports_.heartbeat,
-                     .clock = on_.clock}),
+                     .clock = deps_.clock}),
       apis_({.store_id = identity.store_id,
              .cluster_id = identity.cluster_id,
-             .codec = on_.codec,
-             .engine = on_.engine,
-             .clock = on_.clock,
+             .codec = deps_.codec,
+             .engine = deps_.engine,
+             .clock = deps_.clock,
              .reader = &reader_,
              .replicator = &limited_replicator_,
              .executor = &reads_,
              .splitter = &splits_.for_clients,
              .slow_score = [host = &host_] { return host->SlowScore(); },
-             .thread_cpu = on_.thread_cpu},
+             .thread_cpu = deps_.thread_cpu},
             options.kv, PartsOfSurvivors(),
-            std::make_shared<CommandMetrics>(on_.clock, on_.metrics, options.host.slow_after)) {
+            std::make_shared<CommandMetrics>(deps_.clock, deps_.metrics, options.host.slow_after)) {
   AddStages();
 }
 
 void StoreCore::AddStages() {
-  limited_replicator_.SetWaker(on_.scheduler->Add(&limited_replicator_));
-  reads_.SetWaker(on_.scheduler->Add(&reads_));
-  splits_.checker.SetWaker(on_.scheduler->Add(&splits_.checker));
-  splits_.expiry.SetWaker(on_.scheduler->Add(&splits_.expiry));
-  consistency_.AddStages(*on_.scheduler);
-  reports_.heartbeat.SetWaker(on_.scheduler->Add(&reports_.heartbeat));
-  on_.scheduler->Add(&reports_.position);
-  on_.scheduler->Add(&reports_.sync);
-  on_.scheduler->Add(on_.disk);
+  limited_replicator_.SetWaker(deps_.scheduler->Add(&limited_replicator_));
+  reads_.SetWaker(deps_.scheduler->Add(&reads_));
+  splits_.checker.SetWaker(deps_.scheduler->Add(&splits_.checker));
+  splits_.expiry.SetWaker(deps_.scheduler->Add(&splits_.expiry));
+  consistency_.AddStages(*deps_.scheduler);
+  reports_.heartbeat.SetWaker(deps_.scheduler->Add(&reports_.heartbeat));
+  deps_.scheduler->Add(&reports_.position);
+  deps_.scheduler->Add(&reports_.sync);
+  deps_.scheduler->Add(deps_.disk);
 }
 
 StoreCore::~StoreCore() { StopGroups(); }
@@ -140,22 +140,22 @@ StoreCore::~StoreCore() { StopGroups(); }
 SurvivorsApi::Parts StoreCore::PartsOfSurvivors() {
   return {.store_id = identity_.store_id,
           .cluster_id = identity_.cluster_id,
-          .engine = on_.engine,
-          .log_engine = on_.log_engine,
+          .engine = deps_.engine,
+          .log_engine = deps_.log_engine,
           .host = &host_,
           .manager = &manager_,
-          .pd = on_.pd,
+          .pd = deps_.pd,
           .executor = &reads_,
-          .fail_stop = on_.fail_stop};
+          .fail_stop = deps_.fail_stop};
 }
 
 ExpirySweeper::Parts StoreCore::PartsOfExpiry(env::Duration interval) {
   return {.index = &index_,
-          .engine = on_.engine,
+          .engine = deps_.engine,
           .replicator = &host_,
-          .pd = on_.pd,
-          .clock = on_.clock,
-          .metrics = on_.metrics,
+          .pd = deps_.pd,
+          .clock = deps_.clock,
+          .metrics = deps_.metrics,
           .cluster_version = &reports_.cluster_version,
           .interval = interval};
 }
@@ -163,11 +163,11 @@ ExpirySweeper::Parts StoreCore::PartsOfExpiry(env::Duration interval) {
 PdSync::Parts StoreCore::PartsOfSync() {
   return {.store_id = identity_.store_id,
           .index = &index_,
-          .engine = on_.engine,
-          .codec = on_.codec,
+          .engine = deps_.engine,
+          .codec = deps_.codec,
           .replicator = &host_,
-          .pd = on_.pd,
-          .clock = on_.clock,
+          .pd = deps_.pd,
+          .clock = deps_.clock,
           .cluster_version = &reports_.cluster_version,
           .on_options = [this](const auto& texts) { reports_.live.Apply(texts); },
           .hot_keys = [this] { return splits_.load.HotKeys(); }};
@@ -196,14 +196,15 @@ absl::StatusOr<std::unique_ptr<StoreCore>> StoreCore::Open(const StoreCoreOption
 }
 
 absl::Status StoreCore::OpenSnapshots(const SnapshotOptions& options) {
-  const SnapshotDependencies dependencies{.engine = on_.engine,
-                                          .files = on_.files,
-                                          .clock = on_.clock,
-                                          .scheduler = on_.scheduler,
-                                          .connector = on_.connector,
-                                          .metrics = on_.metrics};
+  const SnapshotDependencies dependencies{.engine = deps_.engine,
+                                          .files = deps_.files,
+                                          .clock = deps_.clock,
+                                          .scheduler = deps_.scheduler,
+                                          .connector = deps_.connector,
+                                          .metrics = deps_.metrics};
   SnapshotCallbacks callbacks;
-  callbacks.read_region = [engine = on_.engine](const engine::Snapshot& view, RegionId region_id) {
+  callbacks.read_region = [engine = deps_.engine](const engine::Snapshot& view,
+                                                  RegionId region_id) {
     return ReadRegionInView(*engine, view, region_id);
   };
   callbacks.on_too_large = [this](RegionId region_id) {
@@ -218,7 +219,7 @@ absl::Status StoreCore::OpenSnapshots(const SnapshotOptions& options) {
     host_.ReportSnapshot(region_id, to, succeeded);
   };
   SnapshotOptions with_room = options;
-  with_room.registry.disk = on_.disk;
+  with_room.registry.disk = deps_.disk;
   ASSIGN_OR_RETURN(snapshots_,
                    SnapshotService::Open(with_room, dependencies, std::move(callbacks)));
   hub_.Connect(snapshots_.get());
@@ -226,7 +227,8 @@ absl::Status StoreCore::OpenSnapshots(const SnapshotOptions& options) {
 }
 
 absl::Status StoreCore::Recover() {
-  ASSIGN_OR_RETURN(RecoveredRegions recovered, RecoverRegions(*on_.engine, *on_.log_engine, hub_));
+  ASSIGN_OR_RETURN(RecoveredRegions recovered,
+                   RecoverRegions(*deps_.engine, *deps_.log_engine, hub_));
   manager_.Connect(&host_, &splits_.checker, &splits_.load);
   manager_.SetHashReportSink(
       [checker = &consistency_.checker()](RegionId, PeerId from, const HashReport& report) {

@@ -105,7 +105,7 @@ class StoreCore {
   // What clients and other stores call.
   void Bind(rpc::MethodBinder& binder);
   // Does what PD asks for, from now on.
-  void FollowPd() { on_.pd->SetHeartbeatListener(&instructions_); }
+  void FollowPd() { deps_.pd->SetHeartbeatListener(&instructions_); }
 
   // A Raft message from another store. Thread-safe.
   void OnEnvelope(net::Envelope envelope) { manager_.OnEnvelope(std::move(envelope)); }
@@ -134,7 +134,7 @@ class StoreCore {
  private:
   // What the store does to regions that it leads, because of what is in them.
   struct Splits {
-    Splits(const StoreDependencies& on, multiraft::Replicator* replicator,
+    Splits(const StoreDependencies& deps, multiraft::Replicator* replicator,
            const StoreCoreOptions& options, const ExpirySweeper::Parts& of_expiry);
     PdRegionSplitter splitter;
     PdRegionSplitter for_clients;
@@ -154,10 +154,10 @@ class StoreCore {
 
   // What is asked of the store by name of a method.
   struct Apis {
-    Apis(const KvDependencies& on, const KvLimits& limits, SurvivorsApi::Parts of_survivors,
+    Apis(const KvDependencies& deps, const KvLimits& limits, SurvivorsApi::Parts of_survivors,
          std::shared_ptr<CommandMetrics> metrics)
-        : kv(on, limits),
-          data_sets(on, limits),
+        : kv(deps, limits),
+          data_sets(deps, limits),
           survivors(std::move(of_survivors)),
           commands(std::move(metrics)) {}
     KvApi kv;
@@ -179,7 +179,7 @@ class StoreCore {
   void Change(const config::LiveStoreOptions& before, const config::LiveStoreOptions& now);
 
   const StoreIdentity identity_;
-  const StoreDependencies on_;
+  const StoreDependencies deps_;
   RegionIndex index_;
   DiskRoom room_;
   MemberFinder members_;

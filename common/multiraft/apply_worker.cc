@@ -27,10 +27,10 @@ void AnswerStopped(std::vector<ApplyTask>& tasks) {
 
 ApplyWorker::ApplyWorker(int number, const ApplyDependencies& dependencies)
     : name_(absl::StrCat("apply-", number)),
-      on_(dependencies),
+      deps_(dependencies),
       inbox_(std::numeric_limits<size_t>::max()),
-      batch_(on_.engine->NewBatch()),
-      reports_(on_.router->workers()) {}
+      batch_(deps_.engine->NewBatch()),
+      reports_(deps_.router->workers()) {}
 
 ApplyWorker::~ApplyWorker() {
   std::vector<ApplyRound> left;
@@ -88,7 +88,7 @@ void ApplyWorker::Run(StopApplying& task) {
   if (task.clears_log) {
     CHECK_OK(group.state_machine->PrepareForLossOfLog()) << "region " << task.region_id;
   }
-  on_.router->worker(group.raft_worker).Push(GroupStopped{task.region_id});
+  deps_.router->worker(group.raft_worker).Push(GroupStopped{task.region_id});
   groups_.erase(task.region_id);
 }
 
@@ -162,13 +162,13 @@ void ApplyWorker::Run(ApplySnapshot& task) {
   const raft::SnapshotMeta& meta = task.snapshot.meta;
   CHECK_GT(meta.index, group.applied.index) << "region " << task.region_id;
   group.installing = meta;
-  on_.installer->Submit({.state_machine = group.state_machine.get(),
-                         .snapshot = std::move(task.snapshot),
-                         .done = [this, region_id = task.region_id](CommandResult result) {
-                           ApplyRound round;
-                           round.tasks.push_back(SnapshotApplied{region_id, std::move(result)});
-                           Submit(std::move(round));
-                         }});
+  deps_.installer->Submit({.state_machine = group.state_machine.get(),
+                           .snapshot = std::move(task.snapshot),
+                           .done = [this, region_id = task.region_id](CommandResult result) {
+                             ApplyRound round;
+                             round.tasks.push_back(SnapshotApplied{region_id, std::move(result)});
+                             Submit(std::move(round));
+                           }});
 }
 
 void ApplyWorker::Run(SnapshotApplied& task) {
@@ -180,7 +180,7 @@ void ApplyWorker::Run(SnapshotApplied& task) {
     group.events.push_back(
         {.index = meta.index, .conf_change = {}, .effect = std::move(task.result.effect)});
   }
-  on_.metrics->snapshots_installed.Increment();
+  deps_.metrics->snapshots_installed.Increment();
   Report(group, meta.conf_state);
   SendReports();
   // Among them may be the next snapshot, which holds what follows it, or the group's end.
@@ -217,13 +217,13 @@ void ApplyWorker::WriteOut() {
 }
 
 void ApplyWorker::MeasureBatch() {
-  const env::Instant now = on_.clock->Now();
-  on_.metrics->apply_seconds.Observe(env::Seconds(now - *batch_since_));
+  const env::Instant now = deps_.clock->Now();
+  deps_.metrics->apply_seconds.Observe(env::Seconds(now - *batch_since_));
   batch_since_.reset();
   const Timeline oldest = *std::exchange(batch_oldest_, std::nullopt);
-  if (on_.slow_log == nullptr || !on_.slow_log->IsSlow(now - oldest.came)) [[likely]]
+  if (deps_.slow_log == nullptr || !deps_.slow_log->IsSlow(now - oldest.came)) [[likely]]
     return;
-  on_.slow_log->Write(now, [&] {
+  deps_.slow_log->Write(now, [&] {
     return fmt::format(
         "region {}: a write took {:.3f} s: {:.3f} s until it was proposed, {:.3f} s "
         "until it was committed, {:.3f} s until it was applied; entry {} of term {}",
@@ -240,9 +240,9 @@ void ApplyWorker::WriteBatchOut() {
       at_ = group->applied;
       group->state_machine->PersistApplied(*this, group->applied);
     }
-    CHECK_OK(on_.engine->Write(*batch_)) << "applied entries could not be written";
-    on_.metrics->apply_batch_entries.Observe(static_cast<double>(batch_entries_));
-    on_.metrics->apply_batch_bytes.Observe(static_cast<double>(batch_->ByteSize()));
+    CHECK_OK(deps_.engine->Write(*batch_)) << "applied entries could not be written";
+    deps_.metrics->apply_batch_entries.Observe(static_cast<double>(batch_entries_));
+    deps_.metrics->apply_batch_bytes.Observe(static_cast<double>(batch_->ByteSize()));
     if (batch_since_) MeasureBatch();
     batch_->Clear();
     batch_entries_ = 0;
@@ -269,7 +269,7 @@ void ApplyWorker::Report(Group& group, std::optional<raft::ConfState> installed)
 void ApplyWorker::SendReports() {
   for (size_t i = 0; i < reports_.size(); ++i) {
     if (reports_[i].empty()) continue;
-    on_.router->worker(static_cast<int>(i)).Push(AppliedGroups{std::exchange(reports_[i], {})});
+    deps_.router->worker(static_cast<int>(i)).Push(AppliedGroups{std::exchange(reports_[i], {})});
   }
 }
 

@@ -114,7 +114,7 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   void SendReports();
 
   const std::string name_;
-  const ApplyDependencies on_;
+  const ApplyDependencies deps_;
   env::Inbox<ApplyRound> inbox_;
   std::atomic<uint64_t> queued_bytes_{0};
 

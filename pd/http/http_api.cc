@@ -16,16 +16,16 @@ constexpr char kApi[] = "/pd/api/v1";
 }  // namespace
 
 HttpApi::HttpApi(Parts parts)
-    : on_(std::move(parts)),
-      admin_({.clock = on_.clock,
-              .members = on_.members,
-              .membership = on_.membership,
-              .leadership = on_.leadership,
-              .store = on_.store,
-              .scheme = on_.has_tls ? "https" : "http",
-              .data_dir = on_.data_dir}),
-      started_ms_(on_.clock->WallMillis()),
-      figures_(on_.metrics, [this](metrics::Samples& samples) { Describe(samples); }) {}
+    : deps_(std::move(parts)),
+      admin_({.clock = deps_.clock,
+              .members = deps_.members,
+              .membership = deps_.membership,
+              .leadership = deps_.leadership,
+              .store = deps_.store,
+              .scheme = deps_.has_tls ? "https" : "http",
+              .data_dir = deps_.data_dir}),
+      started_ms_(deps_.clock->WallMillis()),
+      figures_(deps_.metrics, [this](metrics::Samples& samples) { Describe(samples); }) {}
 
 void HttpApi::Get(rpc::HttpServer& server, const std::string& path,
                   Response (HttpApi::*page)() const) {
@@ -39,8 +39,8 @@ void HttpApi::Bind(rpc::HttpServer& server) {
     BindLeader(server, kApi, routes);
   }
   BindLeader(server, "", OtherRoutes());
-  server.AddMetrics(on_.metrics);
-  server.Get("/config", [this](const Request&) { return Response{.body = on_.config_json}; });
+  server.AddMetrics(deps_.metrics);
+  server.Get("/config", [this](const Request&) { return Response{.body = deps_.config_json}; });
   rpc::AddLogLevelRoute(server, "/log-level");
   rpc::AddLogLevelRoute(server, std::string(kApi) + "/admin/log");
   // After all others: tools of the reference PD expect its words.
@@ -78,7 +78,7 @@ void HttpApi::BindLeader(rpc::HttpServer& server, const std::string& prefix,
     for (const auto& [name, add] : kMethods) {
       if (name != route.method) continue;
       (server.*add)(prefix + route.path, [this, page = route.page](const Request& request) {
-        const State state = on_.leadership->Current();
+        const State state = deps_.leadership->Current();
         return state == nullptr ? NotLeader(request) : page({request, state, admin_});
       });
     }
@@ -87,13 +87,13 @@ void HttpApi::BindLeader(rpc::HttpServer& server, const std::string& prefix,
 
 // The client asks the leader itself, with its own certificate.
 rpc::HttpResponse HttpApi::NotLeader(const Request& request) const {
-  const auto leader = on_.members->Find(on_.leadership->leader());
+  const auto leader = deps_.members->Find(deps_.leadership->leader());
   JsonWriter json;
   json.BeginObject().Key("error").String("not leader");
   if (leader.has_value()) json.Key("leader").String(leader->address);
   json.EndObject();
   Response response{.status = 503, .body = json.text()};
-  if (leader.has_value() && leader->id != on_.members->self().id) {
+  if (leader.has_value() && leader->id != deps_.members->self().id) {
     response.status = 307;
     response.headers.emplace_back("Location", UrlOf(*leader) + request.target);
   }
@@ -101,7 +101,7 @@ rpc::HttpResponse HttpApi::NotLeader(const Request& request) const {
 }
 
 std::string HttpApi::UrlOf(const Member& member) const {
-  return (on_.has_tls ? "https://" : "http://") + member.address;
+  return (deps_.has_tls ? "https://" : "http://") + member.address;
 }
 
 // Of the others the program is not known.
@@ -115,7 +115,7 @@ void HttpApi::Write(const Member& member, JsonWriter& json) const {
 }
 
 uint64_t HttpApi::ClusterIdOrZero() const {
-  const auto cluster = on_.store->reader().Cluster();
+  const auto cluster = deps_.store->reader().Cluster();
   return cluster.ok() ? cluster->cluster_id() : 0;
 }
 
@@ -124,9 +124,9 @@ rpc::HttpResponse HttpApi::Members() const {
   json.BeginObject();
   json.Key("header").BeginObject().Key("cluster_id").Number(ClusterIdOrZero()).EndObject();
   json.Key("members").BeginArray();
-  for (const Member& member : on_.members->Voters()) Write(member, json);
+  for (const Member& member : deps_.members->Voters()) Write(member, json);
   json.EndArray();
-  if (const auto leader = on_.members->Find(on_.leadership->leader()); leader.has_value()) {
+  if (const auto leader = deps_.members->Find(deps_.leadership->leader()); leader.has_value()) {
     json.Key("leader");
     Write(*leader, json);
     json.Key("etcd_leader");
@@ -137,7 +137,7 @@ rpc::HttpResponse HttpApi::Members() const {
 }
 
 rpc::HttpResponse HttpApi::Leader() const {
-  const auto leader = on_.members->Find(on_.leadership->leader());
+  const auto leader = deps_.members->Find(deps_.leadership->leader());
   if (!leader.has_value()) return {.status = 503, .body = R"({"error":"no leader is known"})"};
   JsonWriter json;
   Write(*leader, json);
@@ -146,15 +146,15 @@ rpc::HttpResponse HttpApi::Leader() const {
 
 // Only the leader knows the state of other members, because all respond to it.
 rpc::HttpResponse HttpApi::Health() const {
-  const Member& self = on_.members->self();
-  const bool leads = on_.leadership->leader() == self.id;
-  const env::Instant now = on_.clock->Now();
+  const Member& self = deps_.members->self();
+  const bool leads = deps_.leadership->leader() == self.id;
+  const env::Instant now = deps_.clock->Now();
   JsonWriter json;
   json.BeginArray();
-  for (const Member& member : on_.members->Voters()) {
+  for (const Member& member : deps_.members->Voters()) {
     const bool is_self = member.id == self.id;
-    if (!leads && !is_self && member.id != on_.leadership->leader()) continue;
-    const bool healthy = is_self ? KnowsLeader() : !on_.members->IsSilent(member.id, now);
+    if (!leads && !is_self && member.id != deps_.leadership->leader()) continue;
+    const bool healthy = is_self ? KnowsLeader() : !deps_.members->IsSilent(member.id, now);
     json.BeginObject().Key("name").String(member.name);
     json.Key("member_id").Number(member.id.value());
     json.Key("client_urls").BeginArray().String(UrlOf(member)).EndArray();
@@ -165,7 +165,7 @@ rpc::HttpResponse HttpApi::Health() const {
 }
 
 rpc::HttpResponse HttpApi::Ready() const {
-  const auto leader = on_.members->Find(on_.leadership->leader());
+  const auto leader = deps_.members->Find(deps_.leadership->leader());
   JsonWriter json;
   json.BeginObject().Key("ready").Bool(KnowsLeader());
   json.Key("leader").String(leader.has_value() ? leader->name : "").EndObject();
@@ -189,10 +189,10 @@ rpc::HttpResponse HttpApi::ProgramStatus() const {
 }
 
 rpc::HttpResponse HttpApi::Status() const {
-  const State state = on_.leadership->Current();
-  const auto leader = on_.members->Find(on_.leadership->leader());
+  const State state = deps_.leadership->Current();
+  const auto leader = deps_.members->Find(deps_.leadership->leader());
   JsonWriter json;
-  json.BeginObject().Key("name").String(on_.members->self().name);
+  json.BeginObject().Key("name").String(deps_.members->self().name);
   json.Key("cluster_id").Number(ClusterIdOrZero());
   json.Key("leader").String(leader.has_value() ? leader->name : "");
   json.Key("is_leader").Bool(state != nullptr);
@@ -208,14 +208,14 @@ rpc::HttpResponse HttpApi::Status() const {
 
 void HttpApi::Describe(metrics::Samples& samples) const {
   metrics::DescribeProcess(samples);
-  const State state = on_.leadership->Current();
+  const State state = deps_.leadership->Current();
   samples.AddGauge("flotilla_pd_is_leader", "1 if this member is the PD leader, else 0",
                    state != nullptr ? 1 : 0);
   if (state == nullptr) return;
-  const env::Instant now = on_.clock->Now();
+  const env::Instant now = deps_.clock->Now();
   int silent = 0;
-  for (const Member& member : on_.members->All()) {
-    silent += on_.members->IsSilent(member.id, now);
+  for (const Member& member : deps_.members->All()) {
+    silent += deps_.members->IsSilent(member.id, now);
   }
   samples.AddGauge("flotilla_pd_members_silent", "PD members that do not respond to the leader",
                    silent);

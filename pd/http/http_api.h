@@ -66,10 +66,10 @@ class HttpApi {
   std::string UrlOf(const Member& member) const;
   void Write(const Member& member, JsonWriter& json) const;
   uint64_t ClusterIdOrZero() const;
-  bool KnowsLeader() const { return on_.leadership->leader() != PeerId(); }
+  bool KnowsLeader() const { return deps_.leadership->leader() != PeerId(); }
   void Describe(metrics::Samples& samples) const;
 
-  const Parts on_;
+  const Parts deps_;
   Admin admin_;
   const int64_t started_ms_;
   const metrics::Source figures_;

@@ -6,17 +6,17 @@
 
 namespace flotilla::store {
 
-ConsistencyService::ConsistencyService(const ConsistencyOptions& options, const Dependencies& on,
+ConsistencyService::ConsistencyService(const ConsistencyOptions& options, const Dependencies& deps,
                                        env::Random random, Send send)
-    : store_id_(on.checker.store_id),
+    : store_id_(deps.checker.store_id),
       send_(std::move(send)),
-      checker_(options, on.checker, random,
-               [pd = on.pd](const Comparison& comparison, ConsistencyChecker::Published done) {
+      checker_(options, deps.checker, random,
+               [pd = deps.pd](const Comparison& comparison, ConsistencyChecker::Published done) {
                  pd->ReportCheck(ToProto(comparison), std::move(done));
                }),
-      hasher_(on.engine, on.checker.clock, on.checker.metrics, options.bytes_per_second,
+      hasher_(deps.engine, deps.checker.clock, deps.checker.metrics, options.bytes_per_second,
               [this](const HashTask& task, const HashReport& report) { Answer(task, report); }),
-      api_(on.cluster_id, &checker_, on.checker.clock) {}
+      api_(deps.cluster_id, &checker_, deps.checker.clock) {}
 
 void ConsistencyService::AddStages(env::Scheduler& scheduler) {
   hasher_.SetWaker(scheduler.Add(&hasher_));

@@ -28,8 +28,8 @@ class ConsistencyService {
     pdclient::PdClient* pd = nullptr;
   };
   // `send` takes a message to another store.
-  ConsistencyService(const ConsistencyOptions& options, const Dependencies& on, env::Random random,
-                     Send send);
+  ConsistencyService(const ConsistencyOptions& options, const Dependencies& deps,
+                     env::Random random, Send send);
 
   void AddStages(env::Scheduler& scheduler);
   void Bind(rpc::MethodBinder& binder);

@@ -82,23 +82,23 @@ struct ExpirySweeper::Piece {
 };
 
 ExpirySweeper::ExpirySweeper(const Parts& parts)
-    : on_(parts),
-      metrics_(std::make_unique<Metrics>(on_.metrics)),
+    : deps_(parts),
+      metrics_(std::make_unique<Metrics>(deps_.metrics)),
       inbox_(1),
-      asked_{on_.clock->Now(), on_.clock->WallMillis()},
+      asked_{deps_.clock->Now(), deps_.clock->WallMillis()},
       time_{asked_.at, asked_.wall_ms} {}
 
 ExpirySweeper::~ExpirySweeper() = default;
 
 int64_t ExpirySweeper::Millis() const {
-  return time_.millis + ToMillis(on_.clock->Now() - time_.at);
+  return time_.millis + ToMillis(deps_.clock->Now() - time_.at);
 }
 
 int64_t ExpirySweeper::UntilMillis() const { return Millis() - ToMillis(kClockMargin); }
 
 void ExpirySweeper::AskForTime(env::Instant now) {
-  asked_ = {now, on_.clock->WallMillis()};
-  on_.pd->GetTimestamps(1, [answer = pd_millis_](absl::StatusOr<pdclient::Timestamp> timestamp) {
+  asked_ = {now, deps_.clock->WallMillis()};
+  deps_.pd->GetTimestamps(1, [answer = pd_millis_](absl::StatusOr<pdclient::Timestamp> timestamp) {
     if (!timestamp.ok()) return;
     answer->store(static_cast<int64_t>(*timestamp >> pdclient::kTimestampLogicalBits));
   });
@@ -118,7 +118,7 @@ bool ExpirySweeper::IsDue(const RegionView& view) const {
   if (swept_ms == 0) return true;
   // That may have been set by a clock that was ahead.
   const int64_t passed_ms = Millis() - swept_ms;
-  if (passed_ms >= 0 && passed_ms < ToMillis(on_.interval)) return false;
+  if (passed_ms >= 0 && passed_ms < ToMillis(deps_.interval)) return false;
   const int64_t until_ms = UntilMillis();
   return until_ms >= expiry.due_ms.load() ||
          (expiry.written.load() > expiry.swept_keys.load() / kWorthShare &&
@@ -129,7 +129,7 @@ bool ExpirySweeper::RunOnce() {
   inbox_.TakeAll(taken_);
   for (const absl::StatusOr<uint64_t>& removed : taken_) OnProposed(removed);
   taken_.clear();
-  const env::Instant now = on_.clock->Now();
+  const env::Instant now = deps_.clock->Now();
   if (is_proposed_ || !rate_.MayPass(now)) return false;
   if (!sweep_.has_value() && due_.empty()) LookForWork(now);
   if (!sweep_.has_value() && !BeginNext()) return false;
@@ -145,10 +145,10 @@ std::optional<env::Instant> ExpirySweeper::next_deadline() const {
 
 void ExpirySweeper::LookForWork(env::Instant now) {
   if (now < next_look_) return;
-  next_look_ = now + std::min(kLookInterval, on_.interval);
+  next_look_ = now + std::min(kLookInterval, deps_.interval);
   MaybeFlush(now);
-  if (!on_.cluster_version->AtLeast(kRelease0_2)) return;
-  for (const RegionViewPtr& view : on_.index->All()) {
+  if (!deps_.cluster_version->AtLeast(kRelease0_2)) return;
+  for (const RegionViewPtr& view : deps_.index->All()) {
     if (IsDue(*view)) due_.push_back(view->region.id());
   }
   // The answer is there the next time.
@@ -159,7 +159,7 @@ void ExpirySweeper::LookForWork(env::Instant now) {
 
 bool ExpirySweeper::BeginNext() {
   while (!due_.empty()) {
-    RegionViewPtr view = on_.index->Find(due_.front());
+    RegionViewPtr view = deps_.index->Find(due_.front());
     due_.pop_front();
     if (view == nullptr || !IsDue(*view)) continue;
     PeerExpiry& expiry = view->peer->expiry;
@@ -180,8 +180,8 @@ void ExpirySweeper::ReadPiece(env::Instant now) {
   Piece piece;
   piece.range = {sweep_->next_key, sweep_->view->region.range().end};
   const auto it =
-      on_.engine->NewIterator(engine::ColumnFamily::kDefault,
-                              {.snapshot = nullptr, .bounds = piece.range, .fill_cache = false});
+      deps_.engine->NewIterator(engine::ColumnFamily::kDefault,
+                                {.snapshot = nullptr, .bounds = piece.range, .fill_cache = false});
   it->SeekToFirst();
   for (; it->Valid() && piece.cost < kPieceBytes; it->Next()) {
     piece.Add(it->key(), it->value(), until_ms);
@@ -209,12 +209,12 @@ void ExpirySweeper::Propose(const Piece& piece) {
       EncodeRemoveExpired(region.version(), {static_cast<uint64_t>(UntilMillis()), piece.range});
   proposal.own_entry = true;
   proposal.epoch_version = region.version();
-  proposal.deadline = on_.clock->Now() + multiraft::kOwnProposalTimeout;
+  proposal.deadline = deps_.clock->Now() + multiraft::kOwnProposalTimeout;
   proposal.callback = [this](absl::StatusOr<multiraft::Applied> applied) {
     inbox_.PushCompletion(applied.ok() ? RemovedKeys(applied->payload) : applied.status());
   };
   is_proposed_ = true;
-  on_.replicator->Propose(region.id(), std::move(proposal));
+  deps_.replicator->Propose(region.id(), std::move(proposal));
 }
 
 void ExpirySweeper::OnProposed(const absl::StatusOr<uint64_t>& removed) {
@@ -237,12 +237,12 @@ void ExpirySweeper::MaybeFlush(env::Instant now) {
   if (unflushed_keys_ < kKeysForFlush || now < next_flush_) return;
   unflushed_keys_ = 0;
   next_flush_ = now + kInterval;
-  CHECK_OK(on_.engine->StartFlush());
+  CHECK_OK(deps_.engine->StartFlush());
 }
 
 void ExpirySweeper::Finish() {
   PeerExpiry& expiry = sweep_->view->peer->expiry;
-  const RegionViewPtr now = on_.index->Find(sweep_->view->region.id());
+  const RegionViewPtr now = deps_.index->Find(sweep_->view->region.id());
   // Else it was not all of what the region is now.
   if (now != nullptr && now->region.version() == sweep_->view->region.version() &&
       IsLedHere(*now)) {

@@ -96,7 +96,7 @@ class ExpirySweeper final : public env::Stage {
   void Finish();
   void MaybeFlush(env::Instant now);
 
-  const Parts on_;
+  const Parts deps_;
   const std::unique_ptr<Metrics> metrics_;
   // Outcomes of proposals, of which one is under way at most.
   env::Inbox<absl::StatusOr<uint64_t>> inbox_;

@@ -25,13 +25,13 @@ raft::ConfChangeStep::Type StepTypeOf(eraftpb::ConfChangeType type) {
 }  // namespace
 
 void InstructionHandler::OnHeartbeatStreamUp() {
-  on_.heartbeat->SendNow();
-  on_.manager->ReportAll();
+  targets_.heartbeat->SendNow();
+  targets_.manager->ReportAll();
 }
 
 void InstructionHandler::OnInstruction(pdpb::RegionHeartbeatResponse instruction) {
   const RegionId region_id(instruction.region_id());
-  const RegionViewPtr view = on_.manager->index().Find(region_id);
+  const RegionViewPtr view = targets_.manager->index().Find(region_id);
   if (view == nullptr) return;
   const net::Epoch epoch{instruction.region_epoch().conf_ver(),
                          instruction.region_epoch().version()};
@@ -67,20 +67,20 @@ void InstructionHandler::ChangeMembers(const RegionView& view, const pdpb::Chang
   multiraft::Proposal proposal;
   proposal.conf_change = MakeConfChange(view.region.epoch(), steps);
   proposal.epoch_version = view.region.version();
-  proposal.deadline = on_.clock->Now() + multiraft::kOwnProposalTimeout;
+  proposal.deadline = targets_.clock->Now() + multiraft::kOwnProposalTimeout;
   proposal.callback = [region_id](absl::StatusOr<multiraft::Applied> applied) {
     if (applied.ok()) return;
     LOG_INFO("region {}: membership change of PD failed: {}", region_id,
              applied.status().ToString());
   };
-  on_.host->Propose(region_id, std::move(proposal));
+  targets_.host->Propose(region_id, std::move(proposal));
 }
 
 void InstructionHandler::TransferLeader(const RegionView& view,
                                         const pdpb::TransferLeader& transfer) {
   const metapb::Peer& target =
       transfer.peers().empty() || transfer.has_peer() ? transfer.peer() : transfer.peers(0);
-  on_.host->TransferLeadership(
+  targets_.host->TransferLeadership(
       view.region.id(), PeerId(target.id()), [id = view.region.id()](absl::Status status) {
         if (!status.ok())
           LOG_INFO("region {}: leadership transfer failed: {}", id, status.ToString());
@@ -92,7 +92,7 @@ void InstructionHandler::Merge(const RegionView& view, metapb::Region target) {
   multiraft::Proposal proposal;
   proposal.own_entry = true;
   proposal.epoch_version = view.region.version();
-  proposal.deadline = on_.clock->Now() + multiraft::kOwnProposalTimeout;
+  proposal.deadline = targets_.clock->Now() + multiraft::kOwnProposalTimeout;
   proposal.callback = [region_id,
                        target = target.id()](absl::StatusOr<multiraft::Applied> applied) {
     if (applied.ok()) return;
@@ -100,16 +100,16 @@ void InstructionHandler::Merge(const RegionView& view, metapb::Region target) {
              applied.status().ToString());
   };
   proposal.command = EncodeMerge({MergeStep::kPrepare, view.region.epoch(), std::move(target)});
-  on_.host->Propose(region_id, std::move(proposal));
+  targets_.host->Propose(region_id, std::move(proposal));
 }
 
 void InstructionHandler::Split(const RegionViewPtr& view, const pdpb::SplitRegion& split) {
   if (split.policy() != pdpb::USEKEY) {
-    on_.split_checker->Check(view, /*force=*/true);
+    targets_.split_checker->Check(view, /*force=*/true);
     return;
   }
   std::vector<std::string> keys(split.keys().begin(), split.keys().end());
-  on_.splitter->Split(
+  targets_.splitter->Split(
       view, std::move(keys),
       [id = view->region.id()](absl::StatusOr<std::vector<metapb::Region>> regions) {
         if (!regions.ok()) LOG_INFO("region {}: split failed: {}", id, regions.status().ToString());

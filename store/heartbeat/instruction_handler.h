@@ -27,7 +27,7 @@ class InstructionHandler final : public pdclient::HeartbeatListener {
     StoreHeartbeat* heartbeat = nullptr;
     const env::Clock* clock = nullptr;
   };
-  explicit InstructionHandler(const Targets& targets) : on_(targets) {}
+  explicit InstructionHandler(const Targets& targets) : targets_(targets) {}
 
   void OnInstruction(pdpb::RegionHeartbeatResponse instruction) override;
   void OnHeartbeatStreamUp() override;
@@ -38,7 +38,7 @@ class InstructionHandler final : public pdclient::HeartbeatListener {
   void Merge(const RegionView& view, metapb::Region target);
   void Split(const RegionViewPtr& view, const pdpb::SplitRegion& split);
 
-  const Targets on_;
+  const Targets targets_;
 };
 
 }  // namespace flotilla::store

@@ -17,14 +17,14 @@ constexpr env::Duration kAnswerPause = std::chrono::milliseconds(100);
 }  // namespace
 
 bool PdSync::RunOnce() {
-  const env::Instant now = on_.clock->Now();
+  const env::Instant now = deps_.clock->Now();
   if (now < next_) return false;
   if (!TakeAnswer()) {
     next_ = now + kAnswerPause;
     return false;
   }
   if (now >= next_question_) {
-    const keyspace::v1::DeletedKeyspaces deleted = on_.codec->deleted_keyspaces().Get();
+    const keyspace::v1::DeletedKeyspaces deleted = deps_.codec->deleted_keyspaces().Get();
     // Each time: a write that was let in before the deletion may still come.
     const bool is_clean = Purge(deleted);
     if (is_clean) purged_version_ = deleted.version();
@@ -37,11 +37,11 @@ bool PdSync::RunOnce() {
 
 bool PdSync::Purge(const keyspace::v1::DeletedKeyspaces& deleted) {
   // There, all keys are the users' own, whatever they look like.
-  if (on_.codec->version() == ApiVersion::kV1) return true;
+  if (deps_.codec->version() == ApiVersion::kV1) return true;
   bool is_clean = true;
   for (const auto& ids : deleted.ranges()) {
-    const KeyRange keys = on_.codec->RangeOfKeyspaces(ids.first(), ids.last());
-    for (const RegionViewPtr& view : on_.index->Overlapping(keys)) {
+    const KeyRange keys = deps_.codec->RangeOfKeyspaces(ids.first(), ids.last());
+    for (const RegionViewPtr& view : deps_.index->Overlapping(keys)) {
       const KeyRange range = view->region.Clip(keys);
       if (range.IsEmpty() || !HoldsKeys(range)) continue;
       is_clean = false;
@@ -49,11 +49,11 @@ bool PdSync::Purge(const keyspace::v1::DeletedKeyspaces& deleted) {
       command.DeleteRange(range);
       multiraft::Proposal proposal;
       proposal.command = std::move(command).Take();
-      proposal.deadline = on_.clock->Now() + multiraft::kOwnProposalTimeout;
+      proposal.deadline = deps_.clock->Now() + multiraft::kOwnProposalTimeout;
       proposal.epoch_version = view->region.version();
       // Followers are refused; what fails is tried again.
       proposal.callback = [](const absl::StatusOr<multiraft::Applied>&) {};
-      on_.replicator->Propose(view->region.id(), std::move(proposal));
+      deps_.replicator->Propose(view->region.id(), std::move(proposal));
     }
   }
   return is_clean;
@@ -62,24 +62,24 @@ bool PdSync::Purge(const keyspace::v1::DeletedKeyspaces& deleted) {
 bool PdSync::HoldsKeys(const KeyRange& range) const {
   engine::ReadOptions options;
   options.bounds = range;
-  const auto it = on_.engine->NewIterator(engine::ColumnFamily::kDefault, options);
+  const auto it = deps_.engine->NewIterator(engine::ColumnFamily::kDefault, options);
   it->SeekToFirst();
   return it->Valid();
 }
 
 void PdSync::Ask(uint64_t refused_version) {
   registry::v1::SyncRequest request;
-  request.set_store_id(on_.store_id.value());
+  request.set_store_id(deps_.store_id.value());
   request.set_refused_version(refused_version);
   request.set_purged_version(purged_version_);
-  if (on_.hot_keys) {
-    for (registry::v1::HotKey& key : on_.hot_keys()) *request.add_hot_keys() = std::move(key);
+  if (deps_.hot_keys) {
+    for (registry::v1::HotKey& key : deps_.hot_keys()) *request.add_hot_keys() = std::move(key);
   }
   {
     MutexLock lock(mailbox_->mutex);
     mailbox_->is_waiting = true;
   }
-  on_.pd->CallMethod<registry::v1::SyncRequest, registry::v1::SyncResponse>(
+  deps_.pd->CallMethod<registry::v1::SyncRequest, registry::v1::SyncResponse>(
       "flotilla.registry.v1.StoreRegistry/Sync", std::move(request),
       [mailbox = mailbox_](absl::StatusOr<registry::v1::SyncResponse> response) {
         MutexLock lock(mailbox->mutex);
@@ -91,8 +91,8 @@ void PdSync::Ask(uint64_t refused_version) {
 
 void PdSync::FollowVersion(const std::string& text) {
   const std::optional<Release> version = Release::Parse(text);
-  if (!version.has_value() || !on_.cluster_version->Raise(*version)) return;
-  LOG_INFO("store {}: cluster version is now {}", on_.store_id, version->ToString());
+  if (!version.has_value() || !deps_.cluster_version->Raise(*version)) return;
+  LOG_INFO("store {}: cluster version is now {}", deps_.store_id, version->ToString());
 }
 
 bool PdSync::TakeAnswer() {
@@ -106,12 +106,12 @@ bool PdSync::TakeAnswer() {
   FollowVersion(answer->cluster_version());
   if (answer->has_deleted()) {
     LOG_INFO("store {}: refusing requests for deleted keyspaces, as of version {} of their list",
-             on_.store_id, answer->deleted().version());
-    on_.codec->deleted_keyspaces().Set(std::move(*answer->mutable_deleted()));
+             deps_.store_id, answer->deleted().version());
+    deps_.codec->deleted_keyspaces().Set(std::move(*answer->mutable_deleted()));
     // Their keys go at once.
-    next_question_ = on_.clock->Now();
+    next_question_ = deps_.clock->Now();
   }
-  if (on_.on_options) on_.on_options({answer->options().begin(), answer->options().end()});
+  if (deps_.on_options) deps_.on_options({answer->options().begin(), answer->options().end()});
   return true;
 }
 

@@ -56,7 +56,7 @@ class PdSync final : public env::Stage {
     // May be empty.
     std::function<std::vector<registry::v1::HotKey>()> hot_keys = nullptr;
   };
-  explicit PdSync(const Parts& parts) : on_(parts), next_(parts.clock->Now()) {}
+  explicit PdSync(const Parts& parts) : deps_(parts), next_(parts.clock->Now()) {}
 
   std::string_view name() const override { return "pd-sync"; }
   bool RunOnce() override;
@@ -79,7 +79,7 @@ class PdSync final : public env::Stage {
   bool Purge(const keyspace::v1::DeletedKeyspaces& deleted);
   bool HoldsKeys(const KeyRange& range) const;
 
-  const Parts on_;
+  const Parts deps_;
   env::Instant next_;
   env::Instant next_question_{};
   uint64_t purged_version_ = 0;

@@ -18,23 +18,23 @@ absl::Status Superseded(const PositionReport::Start& start, uint64_t by) {
 
 PositionReport::PositionReport(const Start& start, const Parts& parts)
     : start_(start),
-      on_(parts),
+      deps_(parts),
       saved_(parts.metrics->AddGauge("flotilla_store_saved_position",
                                      "Durable Raft log position reported to PD, which recognizes "
                                      "older copies of the data by it")),
       next_(parts.clock->Now()) {}
 
 bool PositionReport::RunOnce() {
-  const env::Instant now = on_.clock->Now();
+  const env::Instant now = deps_.clock->Now();
   if (now < next_) return false;
   next_ = now + kInterval;
   registry::v1::SavePositionRequest request;
   request.set_store_id(start_.store_id.value());
   request.set_generation(start_.generation);
-  request.set_position(on_.log->DurablePosition());
-  on_.pd->SaveStorePosition(
+  request.set_position(deps_.log->DurablePosition());
+  deps_.pd->SaveStorePosition(
       request,
-      [start = start_, fail_stop = on_.fail_stop, saved = &saved_,
+      [start = start_, fail_stop = deps_.fail_stop, saved = &saved_,
        position = request.position()](absl::StatusOr<registry::v1::SavePositionResponse> response) {
         if (!response.ok()) {
           LOG_WARN("could not report the Raft log position to PD: {}",

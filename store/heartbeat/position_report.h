@@ -48,7 +48,7 @@ class PositionReport final : public env::Stage {
 
  private:
   const Start start_;
-  const Parts on_;
+  const Parts deps_;
   metrics::Gauge& saved_;
   env::Instant next_;
 };

@@ -41,7 +41,7 @@ class MergeDriver {
     // A source that has not yielded by then comes back.
     env::Duration timeout{};
   };
-  MergeDriver(const PeerIdentity& self, const Parts& parts) : self_(self), on_(parts) {}
+  MergeDriver(const PeerIdentity& self, const Parts& parts) : self_(self), deps_(parts) {}
 
   // May this leader propose the kMerge with that version and body now? See
   // PeerDelegate::CheckProposal.
@@ -87,7 +87,7 @@ class MergeDriver {
                multiraft::PeerHandle& peer);
 
   const PeerIdentity self_;
-  const Parts on_;
+  const Parts deps_;
 
   struct {
     uint64_t version = 0;

@@ -36,16 +36,16 @@ RegionViewPtr ViewOf(const PersistedRegion& persisted) {
 
 RegionManager::RegionManager(const RegionManagerDependencies& dependencies,
                              const RegionPeerConfig& config)
-    : on_(dependencies),
+    : deps_(dependencies),
       peer_environment_{.config = config,
-                        .engine = on_.engine,
-                        .clock = on_.clock,
-                        .pd = on_.pd,
-                        .index = on_.index,
+                        .engine = deps_.engine,
+                        .clock = deps_.clock,
+                        .pd = deps_.pd,
+                        .index = deps_.index,
                         .manager = this,
-                        .snapshots = on_.snapshots,
-                        .room = on_.room,
-                        .members = on_.members} {}
+                        .snapshots = deps_.snapshots,
+                        .room = deps_.room,
+                        .members = deps_.members} {}
 
 void RegionManager::Connect(multiraft::Host* host, SplitChecker* split_checker,
                             LoadSplitter* load) {
@@ -69,13 +69,13 @@ void RegionManager::Start(const std::vector<PersistedRegion>& regions,
     }
   }
   for (const auto& [view, applied] : started) {
-    on_.index->Put({view});
+    deps_.index->Put({view});
     AddGroup(view, applied, /*campaign=*/false);
   }
 }
 
 void RegionManager::AddGroup(const RegionViewPtr& view, raft::EntryId applied, bool campaign) {
-  const PeerIdentity self{view->region.id(), PeerId(view->self.id()), on_.store_id};
+  const PeerIdentity self{view->region.id(), PeerId(view->self.id()), deps_.store_id};
   multiraft::GroupSpec spec;
   spec.region_id = self.region_id;
   spec.peer_id = self.peer_id;
@@ -86,21 +86,21 @@ void RegionManager::AddGroup(const RegionViewPtr& view, raft::EntryId applied, b
   spec.campaign_at_start = campaign;
   spec.lease = std::shared_ptr<multiraft::LeaderLease>(view->peer, &view->peer->lease);
   spec.delegate = std::make_unique<RegionPeer>(self, view, view->peer, peer_environment_);
-  spec.state_machine = std::make_unique<RegionStateMachine>(self, view->region, on_.engine,
-                                                            on_.snapshots, on_.hashes, view->peer);
+  spec.state_machine = std::make_unique<RegionStateMachine>(
+      self, view->region, deps_.engine, deps_.snapshots, deps_.hashes, view->peer);
   host_->AddGroup(std::move(spec));
 }
 
 void RegionManager::AddUninitialized(RegionId region_id, PeerId peer) {
-  const PeerIdentity self{region_id, peer, on_.store_id};
+  const PeerIdentity self{region_id, peer, deps_.store_id};
   auto published = std::make_shared<PublishedPeer>();
   multiraft::GroupSpec spec;
   spec.region_id = region_id;
   spec.peer_id = peer;
   spec.lease = std::shared_ptr<multiraft::LeaderLease>(published, &published->lease);
   spec.delegate = std::make_unique<RegionPeer>(self, nullptr, published, peer_environment_);
-  spec.state_machine = std::make_unique<RegionStateMachine>(self, std::nullopt, on_.engine,
-                                                            on_.snapshots, on_.hashes, published);
+  spec.state_machine = std::make_unique<RegionStateMachine>(
+      self, std::nullopt, deps_.engine, deps_.snapshots, deps_.hashes, published);
   host_->AddGroup(std::move(spec));
 }
 
@@ -150,7 +150,7 @@ void RegionManager::OnMessageToUnknownGroup(net::Envelope envelope) {
   const RegionId region_id = envelope.region_id;
   const PeerId to = envelope.message.to;
   const auto* hint = std::get_if<RangeHint>(&*context);
-  const bool range_taken = hint != nullptr && !on_.index->Overlapping(hint->range, 1).empty();
+  const bool range_taken = hint != nullptr && !deps_.index->Overlapping(hint->range, 1).empty();
   std::optional<RegionState> tombstone;
   UnknownRegionAction action = UnknownRegionAction::kDrop;
   bool is_starting = false;
@@ -168,7 +168,7 @@ void RegionManager::OnMessageToUnknownGroup(net::Envelope envelope) {
       action = DecideUnknown(envelope, *context, tombstone ? &*tombstone : nullptr, range_taken);
     }
     if (action == UnknownRegionAction::kKeepVote) {
-      votes_.Keep(std::move(envelope), on_.clock->Now());
+      votes_.Keep(std::move(envelope), deps_.clock->Now());
     } else if (action == UnknownRegionAction::kCreatePeer) {
       groups_[region_id] = {to, Life::kMadeByMessage};
     }
@@ -181,7 +181,7 @@ void RegionManager::OnMessageToUnknownGroup(net::Envelope envelope) {
   } else if (action == UnknownRegionAction::kTellRemoved) {
     TellRemoved(envelope.from_store, tombstone->region, envelope.message.from);
   } else if (action == UnknownRegionAction::kTellCommitted) {
-    SendToStore(MakeCommittedAnswer(envelope, on_.store_id, tombstone->removed_at));
+    SendToStore(MakeCommittedAnswer(envelope, deps_.store_id, tombstone->removed_at));
   } else if (action == UnknownRegionAction::kCreatePeer) {
     LOG_INFO("region {} peer {}: created, requested by store {}", region_id, to,
              envelope.from_store);
@@ -195,7 +195,7 @@ void RegionManager::StepPendingVotes(RegionId region_id) {
   std::vector<net::Envelope> votes;
   {
     MutexLock lock(mutex_);
-    votes = votes_.Take(region_id, on_.clock->Now());
+    votes = votes_.Take(region_id, deps_.clock->Now());
   }
   for (net::Envelope& vote : votes) host_->Step(std::move(vote));
 }
@@ -267,7 +267,7 @@ void RegionManager::OnSplitApplied(const SplitEffect& effect, const RegionView& 
         std::make_shared<const RegionView>(RegionView{child, *self, std::move(published)}));
   }
   views.insert(views.end(), children.begin(), children.end());
-  on_.index->Put(std::move(views));
+  deps_.index->Put(std::move(views));
   for (const RegionViewPtr& child : children) StartChild(child, is_leader);
 }
 
@@ -287,7 +287,7 @@ bool RegionManager::Restart(RegionId region_id, absl::AnyInvocable<void() &&> be
 }
 
 void RegionManager::StartAgain(RegionId region_id) {
-  const auto persisted = LoadRegion(*on_.engine, region_id);
+  const auto persisted = LoadRegion(*deps_.engine, region_id);
   CHECK_OK(persisted.status());
   CHECK(persisted->has_value()) << "region " << region_id << " lost its state while it was down";
   const RegionState& state = (*persisted)->state;
@@ -302,7 +302,7 @@ void RegionManager::StartAgain(RegionId region_id) {
   }
   const RegionViewPtr view = ViewOf(**persisted);
   // A source whose range its neighbour has by now is not in the index, and stays out of it.
-  on_.index->Update(view);
+  deps_.index->Update(view);
   AddGroup(view, (*persisted)->applied, /*campaign=*/false);
 }
 
@@ -326,7 +326,7 @@ void RegionManager::OnRemoved(RegionId region_id, std::optional<RegionState> tom
   if (is_removed) {
     // It was notified of its removal before the split that creates it was applied here.
     DropReplayedPeer(child->view->region);
-    on_.index->Remove(region_id);
+    deps_.index->Remove(region_id);
     return;
   }
   AddGroup(child->view, kInitialPosition, child->campaign);
@@ -334,10 +334,10 @@ void RegionManager::OnRemoved(RegionId region_id, std::optional<RegionState> tom
 }
 
 void RegionManager::DropReplayedPeer(const Region& child) {
-  const auto batch = on_.engine->NewBatch();
+  const auto batch = deps_.engine->NewBatch();
   DeleteData(*batch, child.range());
   DeleteRegionRecords(*batch, child.id());
-  CHECK_OK(on_.engine->Write(*batch));
+  CHECK_OK(deps_.engine->Write(*batch));
 }
 
 void RegionManager::Stop(RegionId region_id, const RegionState& tombstone,
@@ -374,25 +374,25 @@ void RegionManager::DestroyUninitialized(RegionId region_id, PeerId self) {
 // The range that the peer had when it was removed may be older than its data, because a split or a
 // snapshot was being applied. That has ended, so the engine's record is current.
 void RegionManager::ForgetState(RegionId region_id, PeerId self) {
-  const auto state = LoadRegionState(*on_.engine, region_id);
+  const auto state = LoadRegionState(*deps_.engine, region_id);
   CHECK_OK(state.status());
   // None: the peer never got one. A later peer's: a split made it, and it waits for this one's end.
   if (state->has_value() && (*state)->peer_id <= self) {
     // Reads that were already admitted must check again.
-    if (const RegionViewPtr view = on_.index->Find(region_id)) view->peer->Unpublish();
-    const auto batch = on_.engine->NewBatch();
+    if (const RegionViewPtr view = deps_.index->Find(region_id)) view->peer->Unpublish();
+    const auto batch = deps_.engine->NewBatch();
     // A peer that applied its own removal deleted its data with that.
-    const auto taken_in = IsTakenIn(*on_.engine, region_id, /*flushed=*/false);
+    const auto taken_in = IsTakenIn(*deps_.engine, region_id, /*flushed=*/false);
     CHECK_OK(taken_in.status());
     if ((*state)->kind == RegionState::Kind::kNormal && !*taken_in) {
       DeleteData(*batch, Region((*state)->region).range());
     }
     DeleteRegionRecords(*batch, region_id);
-    CHECK_OK(on_.engine->Write(*batch));
+    CHECK_OK(deps_.engine->Write(*batch));
     // No other region may take the range before its data are deleted.
-    on_.index->Remove(region_id);
+    deps_.index->Remove(region_id);
   }
-  on_.index->Release(region_id);
+  deps_.index->Release(region_id);
 }
 
 // --- Merges -------------------------------------------------------------------------------------
@@ -400,11 +400,11 @@ void RegionManager::ForgetState(RegionId region_id, PeerId self) {
 void RegionManager::StartFlush() {
   {
     MutexLock lock(mutex_);
-    const env::Instant now = on_.clock->Now();
+    const env::Instant now = deps_.clock->Now();
     if (now < next_flush_) return;
     next_flush_ = now + kFlushInterval;
   }
-  CHECK_OK(on_.engine->StartFlush()) << "the data engine refuses to flush";
+  CHECK_OK(deps_.engine->StartFlush()) << "the data engine refuses to flush";
 }
 
 void RegionManager::MergeMoved(RegionId region, RegionId by) {
@@ -422,16 +422,16 @@ void RegionManager::OnYielded(RegionId target, metapb::Region source) {
 
 void RegionManager::TellYielded(const Region& source) {
   const metapb::Region& target = source.merge().other;
-  const metapb::Peer* self = source.FindPeerOn(on_.store_id);
+  const metapb::Peer* self = source.FindPeerOn(deps_.store_id);
   CHECK(self != nullptr);
   for (const metapb::Peer& peer : target.peers()) {
     const StoreId store(peer.store_id());
-    if (store == on_.store_id) {
+    if (store == deps_.store_id) {
       OnYielded(RegionId(target.id()), source.meta());
       continue;
     }
     // From the source's peer: this store may have none of the target.
-    const PeerIdentity from{RegionId(target.id()), PeerId(self->id()), on_.store_id};
+    const PeerIdentity from{RegionId(target.id()), PeerId(self->id()), deps_.store_id};
     SendToStore(
         MakeWord(from, PeerId(peer.id()), store, source.epoch(), MergeYielded{source.meta()}));
   }
@@ -455,7 +455,7 @@ absl::Status RegionManager::Busy() const {
 }
 
 void RegionManager::ReportAll() {
-  for (const RegionViewPtr& view : on_.index->All()) {
+  for (const RegionViewPtr& view : deps_.index->All()) {
     host_->WithPeer(view->region.id(), [](multiraft::PeerDelegate& delegate,
                                           multiraft::PeerHandle&) { PeerOf(delegate).Report(); });
   }
@@ -464,7 +464,7 @@ void RegionManager::ReportAll() {
 size_t RegionManager::TransferLeadersAway(size_t attempt) {
   is_leaving_ = true;
   size_t led = 0;
-  for (const RegionViewPtr& view : on_.index->All()) {
+  for (const RegionViewPtr& view : deps_.index->All()) {
     if (view->peer->leader.load() != view->self.id()) continue;
     if (view->region.conf_state().voters.size() < 2) continue;
     ++led;
@@ -478,13 +478,13 @@ size_t RegionManager::TransferLeadersAway(size_t attempt) {
 
 void RegionManager::TellRemoved(StoreId store, const metapb::Region& region, PeerId removed) {
   // Of another peer, whichever: this store may have none.
-  const PeerIdentity from{RegionId(region.id()), PeerId(removed.value() + 1), on_.store_id};
+  const PeerIdentity from{RegionId(region.id()), PeerId(removed.value() + 1), deps_.store_id};
   SendToStore(MakeWord(from, removed, store, EpochOf(region), RemovedNotice{region, removed}));
 }
 
 void RegionManager::SendToStore(net::Envelope envelope) {
-  if (envelope.to_store == on_.store_id) return;
-  on_.transport->Send(std::move(envelope));
+  if (envelope.to_store == deps_.store_id) return;
+  deps_.transport->Send(std::move(envelope));
 }
 
 }  // namespace flotilla::store

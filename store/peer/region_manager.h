@@ -80,7 +80,7 @@ class RegionManager final : public multiraft::Tenant {
   absl::Status Busy() const override;
   void OnMessageToUnknownGroup(net::Envelope envelope) override;
 
-  RegionIndex& index() { return *on_.index; }
+  RegionIndex& index() { return *deps_.index; }
 
   // --- For peers, on raft workers ---------------------------------------------------------------
   // True when that peer, or a later one of the region on this store, was removed for good.
@@ -140,7 +140,7 @@ class RegionManager final : public multiraft::Tenant {
   void Stop(RegionId region_id, const RegionState& tombstone,
             absl::AnyInvocable<void() &&> before_free);
 
-  const RegionManagerDependencies on_;
+  const RegionManagerDependencies deps_;
   RegionPeerEnvironment peer_environment_;
   multiraft::Host* host_ = nullptr;
   HashReportSink on_hash_report_;

@@ -45,7 +45,7 @@ class SurvivorsApi {
     ReadExecutor* executor = nullptr;
     env::FailStop* fail_stop = nullptr;
   };
-  explicit SurvivorsApi(const Parts& parts) : on_(parts) {}
+  explicit SurvivorsApi(const Parts& parts) : deps_(parts) {}
 
   void Bind(rpc::MethodBinder& binder);
 
@@ -69,7 +69,7 @@ class SurvivorsApi {
   void ChangeLog(const RevivalOrder& order);
   absl::Status StartEmpty(const metapb::Region& region);
 
-  const Parts on_;
+  const Parts deps_;
 };
 
 }  // namespace flotilla::store

@@ -45,58 +45,58 @@ Census Count(const RegionIndex& index) {
 class StatusPages {
  public:
   explicit StatusPages(StatusSources sources)
-      : on_(std::move(sources)), figures_(on_.metrics, [this](metrics::Samples& samples) {
+      : sources_(std::move(sources)), figures_(sources_.metrics, [this](metrics::Samples& samples) {
           metrics::DescribeProcess(samples);
           DescribeStore(samples);
         }) {}
 
   HttpResponse Status() const {
-    const Census census = Count(*on_.index);
+    const Census census = Count(*sources_.index);
     JsonWriter json;
     json.BeginObject().Key("version").String("8.5.0");
     json.Key("release").String(std::string(config::ProductVersion()));
-    json.Key("cluster_id").Number(on_.cluster_id.value());
-    json.Key("store_id").Number(on_.store_id.value());
+    json.Key("cluster_id").Number(sources_.cluster_id.value());
+    json.Key("store_id").Number(sources_.store_id.value());
     json.Key("regions").Number(census.regions).Key("leaders").Number(census.led);
-    json.Key("serving").Bool(on_.serving()).EndObject();
+    json.Key("serving").Bool(sources_.serving()).EndObject();
     return {.body = json.text()};
   }
   // As it was started; and what is in use of the options that may have changed since.
   HttpResponse Config() const {
     JsonWriter in_use;
     in_use.BeginObject();
-    for (const auto& [name, value] : on_.live_options()) in_use.Key(name).String(value);
+    for (const auto& [name, value] : sources_.live_options()) in_use.Key(name).String(value);
     in_use.EndObject();
-    const std::string_view start(on_.config_json);
+    const std::string_view start(sources_.config_json);
     return {.body = absl::StrCat(ToAbsl(start.substr(0, start.rfind('}'))), R"(,"in-use":)",
                                  in_use.text(), "}")};
   }
   HttpResponse Health() const {
-    if (on_.serving()) return {.body = R"({"health":"serving"})"};
+    if (sources_.serving()) return {.body = R"({"health":"serving"})"};
     return {.status = 503, .body = R"({"health":"draining"})"};
   }
   // Rolling restarts wait for this between two stores: a region without a leader is unavailable,
   // and a store that has just restarted may not know its regions' leaders yet.
   HttpResponse Ready() const {
-    const Census census = Count(*on_.index);
-    const bool ready = on_.serving() && census.leaderless == 0;
+    const Census census = Count(*sources_.index);
+    const bool ready = sources_.serving() && census.leaderless == 0;
     JsonWriter json;
-    json.BeginObject().Key("ready").Bool(ready).Key("serving").Bool(on_.serving());
+    json.BeginObject().Key("ready").Bool(ready).Key("serving").Bool(sources_.serving());
     json.Key("regions").Number(census.regions);
     json.Key("regions_without_leader").Number(census.leaderless).EndObject();
     return {.status = ready ? 200 : 503, .body = json.text()};
   }
   HttpResponse RegionMetrics() const {
     metrics::Samples samples;
-    DescribeRegions(*on_.index, samples);
+    DescribeRegions(*sources_.index, samples);
     return {.body = samples.ToText(), .content_type = "text/plain; version=0.0.4"};
   }
-  HttpResponse Regions() const { return {.body = RegionsToJson(*on_.index)}; }
+  HttpResponse Regions() const { return {.body = RegionsToJson(*sources_.index)}; }
   HttpResponse Region(const HttpRequest& request) const;
 
  private:
   void DescribeStore(metrics::Samples& samples) const {
-    const Census census = Count(*on_.index);
+    const Census census = Count(*sources_.index);
     samples.AddGauge("flotilla_store_regions", "Regions with a replica on this store",
                      static_cast<double>(census.regions));
     samples.AddGauge("flotilla_store_regions_without_leader", "Regions without a known leader",
@@ -106,7 +106,7 @@ class StatusPages {
                      static_cast<double>(census.bytes));
   }
 
-  const StatusSources on_;
+  const StatusSources sources_;
   const metrics::Source figures_;
 };
 
@@ -119,14 +119,14 @@ HttpResponse Error(int status, std::string_view message) {
 HttpResponse StatusPages::Region(const HttpRequest& request) const {
   uint64_t id = 0;
   const RegionViewPtr view =
-      absl::SimpleAtoi(request.captures.at(0), &id) ? on_.index->Find(RegionId(id)) : nullptr;
+      absl::SimpleAtoi(request.captures.at(0), &id) ? sources_.index->Find(RegionId(id)) : nullptr;
   if (view == nullptr) {
     return Error(404, absl::StrCat("no replica of region ", request.captures.at(0), " is here"));
   }
   // The response may arrive after the request has timed out.
   const auto answer = std::make_shared<std::promise<absl::StatusOr<multiraft::GroupStatus>>>();
   std::future<absl::StatusOr<multiraft::GroupStatus>> status = answer->get_future();
-  on_.host->Inspect(view->region.id(), [answer](absl::StatusOr<multiraft::GroupStatus> found) {
+  sources_.host->Inspect(view->region.id(), [answer](absl::StatusOr<multiraft::GroupStatus> found) {
     answer->set_value(std::move(found));
   });
   if (status.wait_for(kInspectionPatience) != std::future_status::ready) {
@@ -134,7 +134,7 @@ HttpResponse StatusPages::Region(const HttpRequest& request) const {
   }
   const absl::StatusOr<multiraft::GroupStatus> found = status.get();
   if (!found.ok()) return Error(404, found.status().ToString());
-  return {.body = RegionToJson(*view, *found, on_.host->Queues())};
+  return {.body = RegionToJson(*view, *found, sources_.host->Queues())};
 }
 
 }  // namespace

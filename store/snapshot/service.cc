@@ -18,20 +18,20 @@ absl::StatusOr<std::unique_ptr<SnapshotService>> SnapshotService::Open(
       new SnapshotService(options, dependencies, std::move(callbacks), std::move(registry)));
 }
 
-SnapshotService::SnapshotService(const SnapshotOptions& options, const SnapshotDependencies& on,
+SnapshotService::SnapshotService(const SnapshotOptions& options, const SnapshotDependencies& deps,
                                  SnapshotCallbacks callbacks,
                                  std::unique_ptr<SnapshotRegistry> registry)
     : registry_(std::move(registry)),
       conf_state_(std::move(callbacks.conf_state)),
       report_(std::move(callbacks.report)),
-      builder_(on.engine, registry_.get(), on.clock, on.metrics, std::move(callbacks.read_region),
-               std::move(callbacks.on_too_large)),
-      sender_(options.sender, on.files, on.connector, on.clock, on.metrics),
-      receiver_(registry_.get(), on.clock, on.metrics, std::move(callbacks.deliver)),
-      installer_(on.engine, registry_.get(), on.clock, on.metrics, options.check_pace) {
-  builder_.SetWaker(on.scheduler->Add(&builder_));
-  sender_.SetWaker(on.scheduler->Add(&sender_));
-  receiver_.SetWaker(on.scheduler->Add(&receiver_));
+      builder_(deps.engine, registry_.get(), deps.clock, deps.metrics,
+               std::move(callbacks.read_region), std::move(callbacks.on_too_large)),
+      sender_(options.sender, deps.files, deps.connector, deps.clock, deps.metrics),
+      receiver_(registry_.get(), deps.clock, deps.metrics, std::move(callbacks.deliver)),
+      installer_(deps.engine, registry_.get(), deps.clock, deps.metrics, options.check_pace) {
+  builder_.SetWaker(deps.scheduler->Add(&builder_));
+  sender_.SetWaker(deps.scheduler->Add(&sender_));
+  receiver_.SetWaker(deps.scheduler->Add(&receiver_));
 }
 
 absl::StatusOr<raft::Snapshot> SnapshotService::SnapshotFor(RegionId region_id, Index min_index) {

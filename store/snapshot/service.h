@@ -88,7 +88,7 @@ class SnapshotService {
   SnapshotRegistry& registry() { return *registry_; }
 
  private:
-  SnapshotService(const SnapshotOptions& options, const SnapshotDependencies& on,
+  SnapshotService(const SnapshotOptions& options, const SnapshotDependencies& deps,
                   SnapshotCallbacks callbacks, std::unique_ptr<SnapshotRegistry> registry);
 
   const std::unique_ptr<SnapshotRegistry> registry_;

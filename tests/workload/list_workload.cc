@@ -15,7 +15,7 @@ constexpr uint64_t kLists = 4;
 }  // namespace
 
 std::string ListWorkload::KeyOf(uint64_t number) const {
-  return fmt::format("{}l{}", on_.prefix, number);
+  return fmt::format("{}l{}", context_.prefix, number);
 }
 
 void ListWorkload::Begin(const Caller& caller, OperationDone done) {
@@ -38,12 +38,13 @@ void ListWorkload::OnFound(const std::string& key, size_t floor, const std::stri
   List& list = lists_[key];
   const size_t common = std::min(found.size(), list.longest.size());
   if (found.compare(0, common, list.longest, 0, common) != 0) {
-    on_.violations->Add(
+    context_.violations->Add(
         fmt::format("the list {} is read as {} and was {}", key, found, list.longest));
   }
   if (found.size() < floor) {
-    on_.violations->Add(fmt::format("the list {} is read as {} after {} was acknowledged or read",
-                                    key, found, list.longest.substr(0, floor)));
+    context_.violations->Add(
+        fmt::format("the list {} is read as {} after {} was acknowledged or read", key, found,
+                    list.longest.substr(0, floor)));
   }
   if (found.size() > list.longest.size()) list.longest = found;
 }
@@ -52,7 +53,7 @@ void ListWorkload::Read(const Caller& caller, const std::string& key, OperationD
   caller.raw->GetAsync(key, {},
                        [this, key, floor = lists_[key].longest.size(),
                         done = std::move(done)](absl::StatusOr<RawClient::Value> value) mutable {
-                         Tally& tally = (*on_.tallies)["list read"];
+                         Tally& tally = (*context_.tallies)["list read"];
                          ++(value.ok() ? tally.done : tally.refused);
                          if (value.ok()) OnFound(key, floor, value->value_or(""));
                          std::move(done)();
@@ -67,7 +68,7 @@ void ListWorkload::Append(const Caller& caller, const std::string& key, Operatio
   caller.raw->CompareAndSwapAsync(key, expected, after, {},
                                   [this, key, before, after, done = std::move(done)](
                                       absl::StatusOr<client::CasResult> result) mutable {
-                                    OutcomeOf(result.status(), (*on_.tallies)["list append"]);
+                                    OutcomeOf(result.status(), (*context_.tallies)["list append"]);
                                     if (result.ok()) {
                                       OnFound(key, before.size(), result->previous.value_or(""));
                                       if (result->swapped) OnFound(key, before.size(), after);

@@ -12,7 +12,7 @@ namespace flotilla::testing {
 
 class ListWorkload final : public Workload {
  public:
-  explicit ListWorkload(const WorkloadContext& context) : on_(context) {}
+  explicit ListWorkload(const WorkloadContext& context) : context_(context) {}
 
   std::string_view name() const override { return "lists"; }
   void Begin(const Caller& caller, OperationDone done) override;
@@ -30,7 +30,7 @@ class ListWorkload final : public Workload {
   // `found` was read by an operation that began when the list was `floor` long.
   void OnFound(const std::string& key, size_t floor, const std::string& found);
 
-  const WorkloadContext on_;
+  const WorkloadContext context_;
   std::map<std::string, List> lists_;
   uint64_t elements_ = 0;
 };

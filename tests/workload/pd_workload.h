@@ -13,7 +13,7 @@ namespace flotilla::testing {
 
 class PdWorkload final : public Workload {
  public:
-  explicit PdWorkload(const WorkloadContext& context) : on_(context) {}
+  explicit PdWorkload(const WorkloadContext& context) : context_(context) {}
 
   std::string_view name() const override { return "pd"; }
   void Begin(const Caller& caller, OperationDone done) override;
@@ -23,7 +23,7 @@ class PdWorkload final : public Workload {
   void GetTimestamps(const Caller& caller, OperationDone done);
   void AllocateIds(const Caller& caller, OperationDone done);
 
-  const WorkloadContext on_;
+  const WorkloadContext context_;
   pdclient::Timestamp newest_ = 0;
   std::set<pdclient::Timestamp> timestamps_;
   std::set<uint64_t> ids_;

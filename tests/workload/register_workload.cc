@@ -23,16 +23,16 @@ Outcome ReadOutcome(bool ok, Tally& tally) {
 }  // namespace
 
 std::string RegisterWorkload::KeyOf(uint64_t number) const {
-  return fmt::format("{}r{:03}", on_.prefix, number);
+  return fmt::format("{}r{:03}", context_.prefix, number);
 }
 
 std::string RegisterWorkload::AnyKey(const Caller& caller) const {
-  return KeyOf(caller.random->Uniform(on_.keys));
+  return KeyOf(caller.random->Uniform(context_.keys));
 }
 
 client::Range RegisterWorkload::AnyRange(const Caller& caller) const {
-  const uint64_t first = caller.random->Uniform(on_.keys);
-  return {KeyOf(first), KeyOf(caller.random->Between(first + 1, on_.keys))};
+  const uint64_t first = caller.random->Uniform(context_.keys);
+  return {KeyOf(first), KeyOf(caller.random->Between(first + 1, context_.keys))};
 }
 
 std::vector<std::string> RegisterWorkload::AnyKeys(const Caller& caller) const {
@@ -60,7 +60,7 @@ void RegisterWorkload::Begin(const Caller& caller, OperationDone done) {
 }
 
 void RegisterWorkload::BeginLastReads(const Caller& caller, OperationDone done) {
-  Scan(caller, {KeyOf(0), KeyOf(on_.keys)}, std::move(done));
+  Scan(caller, {KeyOf(0), KeyOf(context_.keys)}, std::move(done));
 }
 
 void RegisterWorkload::Get(const Caller& caller, OperationDone done) {
@@ -69,7 +69,7 @@ void RegisterWorkload::Get(const Caller& caller, OperationDone done) {
   caller.raw->GetAsync(
       key, {},
       [this, handle, done = std::move(done)](absl::StatusOr<RawClient::Value> value) mutable {
-        const Outcome outcome = ReadOutcome(value.ok(), (*on_.tallies)["get"]);
+        const Outcome outcome = ReadOutcome(value.ok(), (*context_.tallies)["get"]);
         if (value.ok()) last_[handle.key] = *value;
         history_.End(handle, outcome, value.ok() ? *value : std::nullopt);
         std::move(done)();
@@ -83,7 +83,7 @@ void RegisterWorkload::Put(const Caller& caller, OperationDone done) {
   const auto handle = history_.BeginWrite(key, value, caller.name);
   caller.raw->PutAsync(key, value, {},
                        [this, handle, done = std::move(done)](absl::Status status) mutable {
-                         history_.End(handle, OutcomeOf(status, (*on_.tallies)["put"]));
+                         history_.End(handle, OutcomeOf(status, (*context_.tallies)["put"]));
                          std::move(done)();
                        });
 }
@@ -93,7 +93,7 @@ void RegisterWorkload::Delete(const Caller& caller, OperationDone done) {
   const auto handle = history_.BeginWrite(key, std::nullopt, caller.name);
   caller.raw->DeleteAsync(key, {},
                           [this, handle, done = std::move(done)](absl::Status status) mutable {
-                            history_.End(handle, OutcomeOf(status, (*on_.tallies)["delete"]));
+                            history_.End(handle, OutcomeOf(status, (*context_.tallies)["delete"]));
                             std::move(done)();
                           });
 }
@@ -107,16 +107,16 @@ void RegisterWorkload::Swap(const Caller& caller, OperationDone done) {
       key, expected, value, {},
       [this, handle, value, expected,
        done = std::move(done)](absl::StatusOr<client::CasResult> result) mutable {
-        const Outcome outcome = OutcomeOf(result.status(), (*on_.tallies)["compare-and-swap"]);
+        const Outcome outcome = OutcomeOf(result.status(), (*context_.tallies)["compare-and-swap"]);
         if (outcome != Outcome::kDone) {
           history_.End(handle, outcome);
         } else {
           last_[handle.key] = result->swapped ? value : result->previous;
           if (result->swapped != (result->previous == expected)) {
-            on_.violations->Add(fmt::format("a swap of {} says that it {}, and found {}",
-                                            handle.key,
-                                            result->swapped ? "swapped" : "did not swap",
-                                            result->previous.value_or("nothing")));
+            context_.violations->Add(fmt::format("a swap of {} says that it {}, and found {}",
+                                                 handle.key,
+                                                 result->swapped ? "swapped" : "did not swap",
+                                                 result->previous.value_or("nothing")));
           }
           history_.End(handle, outcome, result->previous);
         }
@@ -127,7 +127,7 @@ void RegisterWorkload::Swap(const Caller& caller, OperationDone done) {
 RegisterWorkload::Handles RegisterWorkload::BeginReads(const Caller& caller,
                                                        const client::Range& range) {
   Handles handles;
-  for (uint64_t i = 0; i < on_.keys; ++i) {
+  for (uint64_t i = 0; i < context_.keys; ++i) {
     const std::string key = KeyOf(i);
     if (key < range.start || key >= range.end) continue;
     handles.push_back(history_.BeginRead(key, caller.name));
@@ -139,7 +139,7 @@ void RegisterWorkload::EndReads(const Handles& handles, const RawClient::Pairs& 
   std::map<std::string, std::string> found;
   for (const client::KeyValue& pair : pairs) {
     if (!found.emplace(pair.key, pair.value).second) {
-      on_.violations->Add(fmt::format("{} comes twice in one answer", pair.key));
+      context_.violations->Add(fmt::format("{} comes twice in one answer", pair.key));
     }
   }
   for (const auto& handle : handles) {
@@ -150,7 +150,7 @@ void RegisterWorkload::EndReads(const Handles& handles, const RawClient::Pairs& 
     if (at != found.end()) found.erase(at);
   }
   for (const auto& [key, value] : found) {
-    on_.violations->Add(fmt::format("{} was not asked for", key));
+    context_.violations->Add(fmt::format("{} was not asked for", key));
   }
 }
 
@@ -161,7 +161,7 @@ void RegisterWorkload::BatchGet(const Caller& caller, OperationDone done) {
   caller.raw->BatchGetAsync(
       keys, {},
       [this, handles, done = std::move(done)](absl::StatusOr<RawClient::Pairs> pairs) mutable {
-        const Outcome outcome = ReadOutcome(pairs.ok(), (*on_.tallies)["batch get"]);
+        const Outcome outcome = ReadOutcome(pairs.ok(), (*context_.tallies)["batch get"]);
         if (pairs.ok()) {
           EndReads(handles, *pairs);
         } else {
@@ -175,24 +175,24 @@ void RegisterWorkload::Scan(const Caller& caller, const client::Range& range, Op
   const Handles handles = BeginReads(caller, range);
   client::ScanOptions options;
   options.reverse = caller.random->Chance(0.3);
-  caller.raw->ScanAsync(range, options,
-                        [this, handles, reverse = options.reverse,
-                         done = std::move(done)](absl::StatusOr<RawClient::Pairs> pairs) mutable {
-                          const Outcome outcome = ReadOutcome(pairs.ok(), (*on_.tallies)["scan"]);
-                          if (pairs.ok()) {
-                            const auto in_order = [reverse](const client::KeyValue& a,
-                                                            const client::KeyValue& b) {
-                              return reverse ? a.key > b.key : a.key < b.key;
-                            };
-                            if (!std::is_sorted(pairs->begin(), pairs->end(), in_order)) {
-                              on_.violations->Add("a scan is out of order");
-                            }
-                            EndReads(handles, *pairs);
-                          } else {
-                            for (const auto& handle : handles) history_.End(handle, outcome);
-                          }
-                          std::move(done)();
-                        });
+  caller.raw->ScanAsync(
+      range, options,
+      [this, handles, reverse = options.reverse,
+       done = std::move(done)](absl::StatusOr<RawClient::Pairs> pairs) mutable {
+        const Outcome outcome = ReadOutcome(pairs.ok(), (*context_.tallies)["scan"]);
+        if (pairs.ok()) {
+          const auto in_order = [reverse](const client::KeyValue& a, const client::KeyValue& b) {
+            return reverse ? a.key > b.key : a.key < b.key;
+          };
+          if (!std::is_sorted(pairs->begin(), pairs->end(), in_order)) {
+            context_.violations->Add("a scan is out of order");
+          }
+          EndReads(handles, *pairs);
+        } else {
+          for (const auto& handle : handles) history_.End(handle, outcome);
+        }
+        std::move(done)();
+      });
 }
 
 void RegisterWorkload::EndWrites(const Handles& handles, const absl::Status& status, Tally& tally) {
@@ -212,7 +212,7 @@ void RegisterWorkload::BatchPut(const Caller& caller, OperationDone done) {
   }
   caller.raw->BatchPutAsync(pairs, {},
                             [this, handles, done = std::move(done)](absl::Status status) mutable {
-                              EndWrites(handles, status, (*on_.tallies)["batch put"]);
+                              EndWrites(handles, status, (*context_.tallies)["batch put"]);
                               std::move(done)();
                             });
 }
@@ -225,14 +225,15 @@ void RegisterWorkload::BatchDelete(const Caller& caller, OperationDone done) {
   }
   caller.raw->BatchDeleteAsync(
       keys, {}, [this, handles, done = std::move(done)](absl::Status status) mutable {
-        EndWrites(handles, status, (*on_.tallies)["batch delete"]);
+        EndWrites(handles, status, (*context_.tallies)["batch delete"]);
         std::move(done)();
       });
 }
 
 void RegisterWorkload::DeleteRange(const Caller& caller, OperationDone done) {
-  const uint64_t first = caller.random->Uniform(on_.keys);
-  const uint64_t last = std::min(on_.keys, first + caller.random->Between(1, kMostInDeletedRange));
+  const uint64_t first = caller.random->Uniform(context_.keys);
+  const uint64_t last =
+      std::min(context_.keys, first + caller.random->Between(1, kMostInDeletedRange));
   Handles handles;
   for (uint64_t i = first; i < last; ++i) {
     handles.push_back(history_.BeginWrite(KeyOf(i), std::nullopt, caller.name));
@@ -240,7 +241,7 @@ void RegisterWorkload::DeleteRange(const Caller& caller, OperationDone done) {
   caller.raw->DeleteRangeAsync(
       {KeyOf(first), KeyOf(last)}, {},
       [this, handles, done = std::move(done)](absl::Status status) mutable {
-        EndWrites(handles, status, (*on_.tallies)["delete range"]);
+        EndWrites(handles, status, (*context_.tallies)["delete range"]);
         std::move(done)();
       });
 }

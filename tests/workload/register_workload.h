@@ -11,12 +11,12 @@ namespace flotilla::testing {
 
 class RegisterWorkload final : public Workload {
  public:
-  explicit RegisterWorkload(const WorkloadContext& context) : on_(context) {}
+  explicit RegisterWorkload(const WorkloadContext& context) : context_(context) {}
 
   std::string_view name() const override { return "registers"; }
   void Begin(const Caller& caller, OperationDone done) override;
   void BeginLastReads(const Caller& caller, OperationDone done) override;
-  void Check() override { history_.Check(on_.violations); }
+  void Check() override { history_.Check(context_.violations); }
   // All that happened, an operation a line.
   std::string Describe() const { return history_.Describe(); }
 
@@ -45,7 +45,7 @@ class RegisterWorkload final : public Workload {
   // Of the keys of one request, which may have come about in part.
   void EndWrites(const Handles& handles, const absl::Status& status, Tally& tally);
 
-  const WorkloadContext on_;
+  const WorkloadContext context_;
   RegisterHistory history_;
   // What was seen or tried last, for swaps that may succeed.
   std::map<std::string, RegisterHistory::Value> last_;

@@ -7,7 +7,7 @@
 namespace flotilla::testing {
 
 std::string SetWorkload::KeyOf(uint64_t element) const {
-  return fmt::format("{}s{:07}", on_.prefix, element);
+  return fmt::format("{}s{:07}", context_.prefix, element);
 }
 
 void SetWorkload::Begin(const Caller& caller, OperationDone done) {
@@ -15,7 +15,7 @@ void SetWorkload::Begin(const Caller& caller, OperationDone done) {
   added_.push_back(Outcome::kUnderWay);
   caller.raw->PutAsync(KeyOf(element), std::to_string(element), {},
                        [this, element, done = std::move(done)](absl::Status status) mutable {
-                         added_[element] = OutcomeOf(status, (*on_.tallies)["set add"]);
+                         added_[element] = OutcomeOf(status, (*context_.tallies)["set add"]);
                          std::move(done)();
                        });
 }
@@ -23,9 +23,9 @@ void SetWorkload::Begin(const Caller& caller, OperationDone done) {
 void SetWorkload::BeginLastReads(const Caller& caller, OperationDone done) {
   // The character behind 's' ends the range.
   caller.raw->ScanAsync(
-      {on_.prefix + "s", on_.prefix + "t"}, {},
+      {context_.prefix + "s", context_.prefix + "t"}, {},
       [this, done = std::move(done)](absl::StatusOr<client::RawClient::Pairs> found) mutable {
-        Tally& tally = (*on_.tallies)["set read"];
+        Tally& tally = (*context_.tallies)["set read"];
         ++(found.ok() ? tally.done : tally.refused);
         if (found.ok()) OnFound(*found);
         std::move(done)();
@@ -39,15 +39,15 @@ void SetWorkload::OnFound(const client::RawClient::Pairs& found) {
     const auto at = left.find(KeyOf(element));
     const bool is_there = at != left.end() && at->second == std::to_string(element);
     if (!is_there && added_[element] == Outcome::kDone) {
-      on_.violations->Add(fmt::format("{} was acknowledged and is not there", KeyOf(element)));
+      context_.violations->Add(fmt::format("{} was acknowledged and is not there", KeyOf(element)));
     }
     if (is_there && added_[element] == Outcome::kNever) {
-      on_.violations->Add(fmt::format("{} was refused and is there", KeyOf(element)));
+      context_.violations->Add(fmt::format("{} was refused and is there", KeyOf(element)));
     }
     if (is_there) left.erase(at);
   }
   for (const auto& [key, value] : left) {
-    on_.violations->Add(fmt::format("{} holds {}, which nobody added", key, value));
+    context_.violations->Add(fmt::format("{} holds {}, which nobody added", key, value));
   }
 }
 

@@ -11,7 +11,7 @@ namespace flotilla::testing {
 
 class SetWorkload final : public Workload {
  public:
-  explicit SetWorkload(const WorkloadContext& context) : on_(context) {}
+  explicit SetWorkload(const WorkloadContext& context) : context_(context) {}
 
   std::string_view name() const override { return "sets"; }
   void Begin(const Caller& caller, OperationDone done) override;
@@ -23,7 +23,7 @@ class SetWorkload final : public Workload {
   std::string KeyOf(uint64_t element) const;
   void OnFound(const client::RawClient::Pairs& found);
 
-  const WorkloadContext on_;
+  const WorkloadContext context_;
   // By element.
   std::vector<Outcome> added_;
 };

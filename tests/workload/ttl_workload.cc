@@ -36,17 +36,17 @@ void TtlWorkload::Write(const Caller& caller, OperationDone done) {
   const size_t number = written_.size();
   const auto ttl = std::chrono::seconds(caller.random->Between(1, 30));
   Written written;
-  written.key = fmt::format("{}t{:04}", on_.prefix, number);
+  written.key = fmt::format("{}t{:04}", context_.prefix, number);
   written.ttl = ttl;
-  written.begin = on_.clock->Now();
+  written.begin = context_.clock->Now();
   written_.push_back(written);
   client::WriteOptions options;
   options.ttl = ttl;
   caller.raw->PutAsync(written.key, "here", options,
                        [this, number, done = std::move(done)](absl::Status status) mutable {
-                         written_[number].end = on_.clock->Now();
+                         written_[number].end = context_.clock->Now();
                          written_[number].outcome =
-                             OutcomeOf(status, (*on_.tallies)["put with ttl"]);
+                             OutcomeOf(status, (*context_.tallies)["put with ttl"]);
                          std::move(done)();
                        });
 }
@@ -55,15 +55,15 @@ void TtlWorkload::Keep(const Caller& caller, size_t number, OperationDone done) 
   written_[number].may_be_kept = true;
   caller.raw->CompareAndSwapAsync(
       written_[number].key, "here", "kept", {},
-      [this, number, begin = on_.clock->Now(),
+      [this, number, begin = context_.clock->Now(),
        was_acknowledged = written_[number].outcome == Outcome::kDone,
        done = std::move(done)](absl::StatusOr<client::CasResult> result) mutable {
-        if (OutcomeOf(result.status(), (*on_.tallies)["keep with swap"]) == Outcome::kDone) {
+        if (OutcomeOf(result.status(), (*context_.tallies)["keep with swap"]) == Outcome::kDone) {
           Written& written = written_[number];
           OnRead(written, begin, was_acknowledged, result->previous.has_value());
           // Of a write that has not ended the client may make another attempt, over the swap.
           if (result->previous.has_value() && was_acknowledged && !written.kept) {
-            written.kept = on_.clock->Now();
+            written.kept = context_.clock->Now();
           }
         }
         std::move(done)();
@@ -72,10 +72,10 @@ void TtlWorkload::Keep(const Caller& caller, size_t number, OperationDone done) 
 
 void TtlWorkload::Read(const Caller& caller, size_t number, OperationDone done) {
   caller.raw->GetAsync(written_[number].key, {},
-                       [this, number, begin = on_.clock->Now(),
+                       [this, number, begin = context_.clock->Now(),
                         was_acknowledged = written_[number].outcome == Outcome::kDone,
                         done = std::move(done)](absl::StatusOr<RawClient::Value> value) mutable {
-                         Tally& tally = (*on_.tallies)["get with ttl"];
+                         Tally& tally = (*context_.tallies)["get with ttl"];
                          ++(value.ok() ? tally.done : tally.refused);
                          if (value.ok())
                            OnRead(written_[number], begin, was_acknowledged, value->has_value());
@@ -86,19 +86,19 @@ void TtlWorkload::Read(const Caller& caller, size_t number, OperationDone done) 
 void TtlWorkload::OnRead(const Written& written, env::Instant begin, bool was_acknowledged,
                          bool found) {
   // Who writes and who reads may have other wall clocks, each off to either side.
-  const env::Duration error = 2 * on_.max_wall_skew + kRounding;
+  const env::Duration error = 2 * context_.max_wall_skew + kRounding;
   if (found && written.outcome == Outcome::kNever) {
-    on_.violations->Add(fmt::format("{} was refused and is there", written.key));
+    context_.violations->Add(fmt::format("{} was refused and is there", written.key));
   }
   if (found && !written.may_be_kept && written.outcome == Outcome::kDone &&
       begin > written.end + written.ttl + error) {
-    on_.violations->Add(fmt::format("{} is there after its time", written.key));
+    context_.violations->Add(fmt::format("{} is there after its time", written.key));
   }
   if (!found && written.kept.has_value() && begin > *written.kept) {
-    on_.violations->Add(fmt::format("{} was made permanent and is gone", written.key));
+    context_.violations->Add(fmt::format("{} was made permanent and is gone", written.key));
   }
-  if (!found && was_acknowledged && on_.clock->Now() + error < written.begin + written.ttl) {
-    on_.violations->Add(fmt::format("{} is gone before its time", written.key));
+  if (!found && was_acknowledged && context_.clock->Now() + error < written.begin + written.ttl) {
+    context_.violations->Add(fmt::format("{} is gone before its time", written.key));
   }
 }
 

@@ -14,7 +14,7 @@ namespace flotilla::testing {
 
 class TtlWorkload final : public Workload {
  public:
-  explicit TtlWorkload(const WorkloadContext& context) : on_(context) {}
+  explicit TtlWorkload(const WorkloadContext& context) : context_(context) {}
 
   std::string_view name() const override { return "ttl"; }
   void Begin(const Caller& caller, OperationDone done) override;
@@ -37,7 +37,7 @@ class TtlWorkload final : public Workload {
   void Read(const Caller& caller, size_t number, OperationDone done);
   void OnRead(const Written& written, env::Instant begin, bool was_acknowledged, bool found);
 
-  const WorkloadContext on_;
+  const WorkloadContext context_;
   std::vector<Written> written_;
 };
 
