@@ -65,8 +65,7 @@ Peer::Peer(GroupSpec spec, PeerEnvironment* environment)
       lease_(LeaseOf(spec), LeaseLength(*environment->config)),
       reads_(environment->config->election_timeout_ticks / 2),
       rest_(&environment->pulses),
-      applied_(spec.applied),
-      truncation_{.next = {}, .applied = AppliedHistory(applied_.index)} {
+      applied_(spec.applied) {
   CHECK(delegate_ != nullptr && spec.state_machine != nullptr) << "region " << region_id_;
   ApplyRoundOf().tasks.push_back(StartApplying{
       .region_id = region_id_,
@@ -74,12 +73,10 @@ Peer::Peer(GroupSpec spec, PeerEnvironment* environment)
       .raft_worker = static_cast<int>(region_id_.value() % env_->config->raft_workers),
       .applied = applied_,
       .state_machine = std::move(spec.state_machine)});
-  const uint64_t interval = std::max<int64_t>(1, env_->config->truncate_interval.count());
-  truncation_.next = env_->round.now + env::Duration(env_->random.Uniform(interval));
   StartNode(spec);
 }
 
-void Peer::StartNode(const GroupSpec& spec) {
+Peer::LoadedLog Peer::LoadLog(const GroupSpec& spec) {
   absl::StatusOr<raftlog::GroupState> stored = env_->log_engine->Load(region_id_);
   bool is_new = false;
   if (absl::IsNotFound(stored.status())) {
@@ -104,17 +101,24 @@ void Peer::StartNode(const GroupSpec& spec) {
       << " but the log holds (" << stored->truncated.index << ", " << stored->last.index << "]";
   // The commit index is not synced for its own sake; what is applied was committed.
   stored->hard_state.commit = std::max(stored->hard_state.commit, applied_.index);
+  return {*std::move(stored), is_new};
+}
 
+void Peer::StartNode(const GroupSpec& spec) {
+  const uint64_t interval = std::max<int64_t>(1, env_->config->truncate_interval.count());
+  const env::Instant first_truncation =
+      env_->round.now + env::Duration(env_->random.Uniform(interval));
+  const auto [stored, is_new] = LoadLog(spec);
   const raftlog::SharedLogParts shared{.engine = env_->log_engine,
                                        .cache = env_->entry_cache,
                                        .budget = env_->read_budget,
                                        .usage = env_->log_usage};
   log_ = std::make_unique<raftlog::GroupLog>(
-      region_id_, *stored, shared,
-      [this](PeerId to, Index min_index) { return SnapshotFor(to, min_index); });
+      region_id_, stored, shared,
+      [this](PeerId to, Index min_index) { return truncator_->SnapshotFor(to, min_index); });
   const bool only_voter =
       IsOnlyVoter(peer_id_, spec.conf_state) &&
-      !HasConfChange(*env_->log_engine, region_id_, applied_.index, stored->last.index);
+      !HasConfChange(*env_->log_engine, region_id_, applied_.index, stored.last.index);
   const HostConfig& config = *env_->config;
   // Before its restart the peer may have answered a leader, which holds a lease for that.
   const bool may_have_promised = !is_new && !only_voter;
@@ -134,13 +138,22 @@ void Peer::StartNode(const GroupSpec& spec) {
       .tell_commits_at_once = false,
       .vote_hold_off_ticks = may_have_promised ? config.election_timeout_ticks : 0,
   };
-  auto node = raft::RawNode::Create(node_config, stored->hard_state, spec.conf_state,
-                                    applied_.index, log_.get());
+  auto node = raft::RawNode::Create(node_config, stored.hard_state, spec.conf_state, applied_.index,
+                                    log_.get());
   CHECK_OK(node.status()) << "region " << region_id_;
   node_ = *std::move(node);
+  const PeerContext context{.region_id = region_id_,
+                            .id = peer_id_,
+                            .env = env_,
+                            .delegate = delegate_.get(),
+                            .log = log_.get(),
+                            .node = node_.get(),
+                            .applied = &applied_};
+  proposer_.emplace(context);
+  truncator_.emplace(context, first_truncation);
   term_ = node_->term();
-  writes_.term = stored->hard_state.term;
-  writes_.vote = stored->hard_state.vote;
+  writes_.term = stored.hard_state.term;
+  writes_.vote = stored.hard_state.vote;
   env_->metrics->groups.Increment();
 
   delegate_->OnStart(this);
@@ -163,9 +176,7 @@ void Peer::Retire() {
     env_->metrics->groups_resting.Decrement();
   }
   const absl::Status gone = env_->tenant->GroupNotFound(region_id_);
-  for (Proposal& proposal : waiting_proposals_) std::move(proposal.callback)(gone);
-  waiting_proposals_.clear();
-  proposals_.FailAll();
+  proposer_->FailAll(gone);
   reads_.FailAll(gone);
   lease_.OnNotLeader();
 }
@@ -180,7 +191,7 @@ void Peer::OnAppliedLate(GroupApplied applied) {
 GroupStatus Peer::Status() const {
   return {.node = node_->Status(),
           .log_truncated = log_->truncated(),
-          .pending_proposals = proposals_.size(),
+          .pending_proposals = proposer_->appended().size(),
           .pending_reads = reads_.size()};
 }
 
@@ -196,7 +207,7 @@ void Peer::Propose(Proposal proposal) {
   if (retired_) return std::move(proposal.callback)(env_->tenant->GroupNotFound(region_id_));
   Wake();
   rest_.OnUse(env_->config->rest_after_ticks);
-  waiting_proposals_.push_back(std::move(proposal));
+  proposer_->Add(std::move(proposal));
   Touch();
 }
 
@@ -229,7 +240,7 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
   if (DeclinesLeadership(message)) return;
   const bool wants_transfer = std::holds_alternative<raft::TransferLeaderRequest>(message.body);
   if (const auto* install = std::get_if<raft::InstallSnapshot>(&message.body)) {
-    const absl::Status status = MayReplaceState()
+    const absl::Status status = truncator_->MayReplaceState()
                                     ? delegate_->CheckSnapshot(install->snapshot)
                                     : absl::UnavailableError("what was applied before is not safe");
     if (!status.ok()) {
@@ -249,18 +260,6 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
   Touch();
 }
 
-// A snapshot has the group's state, but not what its log created outside it (DeferCommit). So first
-// the log is applied up to the known commit index and the result is flushed, because the snapshot
-// replaces the log, which then cannot be replayed. The leader will send another one.
-bool Peer::MayReplaceState() {
-  if (applied_.index < node_->commit()) return false;
-  if (truncation_.outlives == Index() || delegate_->FlushedApplied() >= truncation_.outlives) {
-    return true;
-  }
-  env_->flusher->MaybeStart(env_->round.now);
-  return false;
-}
-
 void Peer::Tick() {
   if (rest_.resting()) return TickAtRest();
   const env::Instant now = env_->round.now;
@@ -269,22 +268,11 @@ void Peer::Tick() {
   node_->Tick();
   ticks_since_leader_ = std::min(ticks_since_leader_ + 1, env_->config->election_timeout_ticks);
   reads_.Tick(now);
-  if (!proposals_.empty()) ExpireProposals();
+  proposer_->Expire();
   DoDuties();
   // The only member of a group sends no heartbeats, but their rounds renew its lease.
   const bool new_round = node_->HeartbeatRound() != round_before;
   if (node_->HasReady() || reads_.WantsRound() || new_round) Touch();
-}
-
-// Most likely there is no quorum: the outcome is unknown to the waiting clients.
-void Peer::ExpireProposals() {
-  const size_t expired = proposals_.Expire(env_->round.now);
-  if (expired == 0) return;
-  env_->metrics->proposals_expired.Increment(static_cast<double>(expired));
-  env_->slow_log->Write(env_->round.now, [&] {
-    return fmt::format("region {}: {} writes were not committed within their deadlines", region_id_,
-                       expired);
-  });
 }
 
 void Peer::OnPersisted(PersistedAppend append) {
@@ -293,7 +281,7 @@ void Peer::OnPersisted(PersistedAppend append) {
   log_->OnPersisted(append.token);
   if (append.snapshot) {
     // Before the node is notified and returns entries that follow the snapshot.
-    proposals_.OnSnapshot(append.snapshot->meta.index);
+    proposer_->appended().OnSnapshot(append.snapshot->meta.index);
     ApplyRoundOf().tasks.push_back(ApplySnapshot{region_id_, *std::move(append.snapshot)});
   }
   node_->OnPersisted(append.token);
@@ -303,7 +291,7 @@ void Peer::OnPersisted(PersistedAppend append) {
 
 void Peer::OnApplied(GroupApplied applied) {
   if (applied.installed) {
-    truncation_.installing = false;
+    truncator_->set_installing(false);
     delegate_->OnConfChanged(*applied.installed);
   }
   // Members and effects (a split) should be the same everywhere soon, and not only with the next
@@ -318,7 +306,7 @@ void Peer::OnApplied(GroupApplied applied) {
       delegate_->OnConfChanged(node_->ApplyConfChange(*event.conf_change, event.index));
     }
     if (event.effect == nullptr) continue;
-    truncation_.outlives = event.index;
+    truncator_->OnEffect(event.index);
     delegate_->OnApplied(std::move(event.effect));
   }
   applied_ = applied.at;
@@ -343,7 +331,7 @@ void Peer::SendPostponed() {
 }
 
 void Peer::ReportSnapshot(PeerId to, bool succeeded) {
-  OnSnapshotSent(to, succeeded);
+  truncator_->OnSnapshotSent(to, succeeded);
   Touch();
 }
 
@@ -362,53 +350,6 @@ void Peer::ReportUnreachable(StoreId store_id) {
     }
   }
   Touch();
-}
-
-void Peer::TruncateTo(Index index) {
-  const Index flushed = std::min(delegate_->FlushedApplied(), applied_.index);
-  Truncate(std::min(index, flushed));
-}
-
-TruncationLimits Peer::LimitsOf() const {
-  return {.max_entries = env_->config->max_log_entries,
-          .max_bytes = env_->config->max_log_bytes,
-          .min_entries = env_->config->min_truncated_entries};
-}
-
-void Peer::MaybeTruncate() {
-  truncation_.next = env_->round.now + env_->config->truncate_interval;
-  Truncate(Tighten(LimitsOf(), *env_->log_usage, env_->config->max_total_log_bytes),
-           truncation_.applied.Old());
-}
-
-void Peer::TruncateBeforeFlush() {
-  TruncationLimits limits = LimitsOf();
-  limits.min_entries = 1;
-  Truncate(limits, truncation_.applied.Recent());
-}
-
-void Peer::Truncate(const TruncationLimits& limits, Index kept_after) {
-  // Idle groups stop here: the rest asks the data engine and copies the node's status.
-  if (log_->entry_count() < limits.min_entries && log_->footprint() <= limits.max_bytes / 2) return;
-  const TruncationView view{.truncated = log_->truncated().index,
-                            .entries = log_->entry_count(),
-                            .bytes = log_->footprint(),
-                            .applied = applied_.index,
-                            .flushed = std::min(delegate_->FlushedApplied(), applied_.index),
-                            .applied_before = kept_after,
-                            .snapshots = truncation_.snapshots.BeginningsAt(env_->round.now)};
-  const raft::NodeStatus status = node_->Status();
-  Truncate(TruncationPoint(view, status, limits));
-  if (WantsFlush(view, status, limits)) env_->flusher->MaybeStart(env_->round.now);
-}
-
-void Peer::Truncate(Index index) {
-  const Index truncated = log_->truncated().index;
-  if (truncation_.installing || index <= truncated) return;
-  absl::StatusOr<raftlog::LogChange> change = log_->Truncate(index);
-  CHECK_OK(change.status()) << "region " << region_id_ << " log truncation to " << index;
-  env_->round.changes.push_back(*std::move(change));
-  env_->metrics->entries_truncated.Increment(static_cast<double>(index - truncated));
 }
 
 ApplyRound& Peer::ApplyRoundOf() {

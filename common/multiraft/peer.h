@@ -25,49 +25,18 @@
 #include <vector>
 
 #include "common/engine/kv_engine.h"
-#include "common/env/slow_log.h"
-#include "common/multiraft/command_frame.h"
 #include "common/multiraft/host.h"
-#include "common/multiraft/host_metrics.h"
 #include "common/multiraft/lease_keeper.h"
-#include "common/multiraft/log_flusher.h"
-#include "common/multiraft/log_truncation.h"
-#include "common/multiraft/proposal_queue.h"
+#include "common/multiraft/log_truncator.h"
+#include "common/multiraft/peer_context.h"
+#include "common/multiraft/proposer.h"
 #include "common/multiraft/pulse_book.h"
 #include "common/multiraft/read_queue.h"
 #include "common/multiraft/rest_keeper.h"
-#include "common/multiraft/round.h"
 #include "common/raft/raw_node.h"
-#include "common/raftlog/entry_cache.h"
 #include "common/raftlog/group_log.h"
-#include "common/raftlog/log_engine.h"
-#include "common/raftlog/read_budget.h"
 
 namespace flotilla::multiraft {
-
-// What the peers of a worker share.
-struct PeerEnvironment {
-  const HostConfig* config = nullptr;
-  const env::Clock* clock = nullptr;
-  net::Transport* transport = nullptr;
-  const Tenant* tenant = nullptr;
-  const raftlog::LogEngine* log_engine = nullptr;
-  LogFlusher* flusher = nullptr;
-  raftlog::LogUsage* log_usage = nullptr;
-  HostMetrics* metrics = nullptr;
-  env::SlowLog* slow_log = nullptr;
-  raftlog::EntryCache* entry_cache = nullptr;
-  raftlog::ReadBudget* read_budget = nullptr;
-  env::Random random{0};
-  uint64_t next_read_id = 0;
-  Incarnation last_incarnation;
-  PulseBook pulses;
-  // Peers that rest do what is to be done by the clock once in so many ticks.
-  uint32_t duty_ticks = 1;
-  // Peers that have something to Advance, filled by Peer::Touch; null where one left meanwhile.
-  std::vector<class Peer*> touched;
-  Round round;
-};
 
 class Peer final : public PeerHandle {
  public:
@@ -81,6 +50,7 @@ class Peer final : public PeerHandle {
   RegionId region_id() const { return region_id_; }
   Incarnation incarnation() const { return incarnation_; }
   PeerDelegate& delegate() { return *delegate_; }
+  LogTruncator& truncator() { return *truncator_; }
   GroupStatus Status() const;
 
   // --- Inputs -----------------------------------------------------------------------------------
@@ -93,9 +63,6 @@ class Peer final : public PeerHandle {
   // Hands the leadership over if the target says that it could lead at once; nothing else happens
   // when it does not.
   absl::Status OfferLeadership(PeerId target);
-  void TruncateTo(Index index);
-  // Drops all cached entries that are not needed any more.
-  void TruncateBeforeFlush();
   // It is this group's turn to read its log for followers.
   void SendPostponed();
   void ReportSnapshot(PeerId to, bool succeeded);
@@ -121,24 +88,15 @@ class Peer final : public PeerHandle {
   void Advance();
 
  private:
-  struct Frame {
-    Bytes payload;
-    std::vector<ProposalWaiter> waiters;
-    env::Instant came;  // The first command in it.
+  struct LoadedLog {
+    raftlog::GroupState state;
+    bool is_new;  // Nothing was stored: the peer has never voted or acknowledged.
   };
 
+  LoadedLog LoadLog(const GroupSpec& spec);
   void StartNode(const GroupSpec& spec);
   void Touch();
-
-  // Proposals.
-  void ProposeWaiting();
-  void ExpireProposals();
-  absl::Status Check(const Proposal& proposal) const;
-  void ProposeFrames(std::vector<Frame>& frames);
-  void ProposeConfChange(Proposal proposal);
-  absl::Status ProposalError(const absl::Status& status) const;
-
-  // Reads.
+  ApplyRound& ApplyRoundOf();
   void StartReads();
 
   // Rest (peer_rest.cc).
@@ -168,8 +126,6 @@ class Peer final : public PeerHandle {
   void OnRoleMayHaveChanged();
   void DeferCommit(raft::LogAppend& append, bool worth_a_sync);
   bool OutlivesSnapshots(const std::vector<raft::Entry>& entries) const;
-  // May a snapshot take the place of log and data?
-  bool MayReplaceState();
   void HandleAppend(raft::LogAppend append);
   void HandleCommitted(std::vector<raft::Entry> entries);
   void Send(raft::Message message);
@@ -185,16 +141,6 @@ class Peer final : public PeerHandle {
   bool MayLeadSoon() const;
   absl::Status StartTransfer(PeerId target);
 
-  // Log.
-  void MaybeTruncate();
-  // `kept_after`: what was applied later is kept as long as this peer follows.
-  void Truncate(const TruncationLimits& limits, Index kept_after);
-  void Truncate(Index index);
-  TruncationLimits LimitsOf() const;
-  absl::StatusOr<raft::Snapshot> SnapshotFor(PeerId to, Index min_index);
-  void OnSnapshotSent(PeerId to, bool succeeded);
-  ApplyRound& ApplyRoundOf();
-
   // Constant after construction.
   const RegionId region_id_;
   const PeerId peer_id_;
@@ -205,9 +151,9 @@ class Peer final : public PeerHandle {
   LeaseKeeper lease_;
   std::unique_ptr<raftlog::GroupLog> log_;
   std::unique_ptr<raft::RawNode> node_;
-  std::vector<Proposal> waiting_proposals_;
-  std::vector<Proposal> proposing_;  // Empty but while they are proposed.
-  ProposalQueue proposals_;
+  // Both exist as soon as the node does.
+  std::optional<Proposer> proposer_;
+  std::optional<LogTruncator> truncator_;
   ReadQueue reads_;
   RestKeeper rest_;
 
@@ -225,15 +171,6 @@ class Peer final : public PeerHandle {
   } writes_;
   // Ticks since a leader was heard of; a peer that may have answered one lately must not campaign.
   uint32_t ticks_since_leader_ = 0;
-  struct {
-    env::Instant next;
-    AppliedHistory applied;
-    // A snapshot is on its way into log and state: the log must not be cut by its old positions.
-    bool installing = false;
-    // The last entry with an effect, which may have made what no snapshot brings.
-    Index outlives{};
-    SnapshotsUnderWay snapshots{};
-  } truncation_;
   // As leader.
   struct {
     // Followers should know that this index is committed before the next heartbeat: a read waits

@@ -46,7 +46,7 @@ absl::Status Peer::OfferLeadership(PeerId target) {
 // A peer with more entries to apply may not campaign yet.
 bool Peer::MayLeadSoon() const {
   constexpr uint64_t kMostToApply = 256;
-  return !truncation_.installing && node_->commit() <= applied_.index + kMostToApply;
+  return !truncator_->installing() && node_->commit() <= applied_.index + kMostToApply;
 }
 
 bool Peer::DeclinesLeadership(const raft::Message& message) {

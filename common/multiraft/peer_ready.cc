@@ -1,4 +1,4 @@
-// The half of Peer that takes things out of the node: proposals in, Readys out. See peer.h.
+// The part of Peer that handles the node's Readys. See peer.h.
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -6,10 +6,8 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/errors/region_error.h"
 #include "common/multiraft/command_frame.h"
 #include "common/multiraft/peer.h"
-#include "common/multiraft/transferee.h"
 
 namespace flotilla::multiraft {
 namespace {
@@ -24,7 +22,7 @@ bool HoldsConfChange(const std::vector<raft::Entry>& entries) {
 
 void Peer::Advance() {
   touched_ = false;
-  ProposeWaiting();
+  proposer_->ProposeWaiting([this](PeerId successor) { StartTransfer(successor).IgnoreError(); });
   StartReads();
   while (node_->HasReady()) {
     // Before anything leaves: what is sent now must find the lease as it is.
@@ -37,123 +35,6 @@ void Peer::Advance() {
   OnRoleMayHaveChanged();
   MaybeLeaderReady();
   UpdateLease();
-}
-
-// --- Proposals -----------------------------------------------------------------------------------
-
-absl::Status Peer::Check(const Proposal& proposal) const {
-  if (node_->role() != raft::Role::kLeader) return delegate_->NotLeader(node_->leader());
-  if (node_->lead_transferee() != PeerId()) return delegate_->NotLeader(node_->lead_transferee());
-  if (proposal.term && *proposal.term != node_->term()) return errors::StaleCommand();
-  if (proposal.deadline <= env_->round.now) {
-    return absl::DeadlineExceededError("proposal came after its deadline");
-  }
-  const uint64_t limit = env_->config->max_entry_bytes;
-  if (proposal.command.size() > limit) {
-    return errors::RaftEntryTooLarge(region_id_, proposal.command.size(), limit);
-  }
-  return delegate_->CheckProposal(proposal);
-}
-
-void Peer::ProposeWaiting() {
-  if (waiting_proposals_.empty()) return;
-  // The callers answered here are not affected by a stop in the middle of it.
-  proposing_.swap(waiting_proposals_);
-  std::vector<Frame> frames;
-  CommandFrameBuilder builder;
-  std::vector<ProposalWaiter> waiters;
-  env::Instant came;
-  const auto close_frame = [&] {
-    if (builder.empty()) return;
-    frames.push_back({Bytes(builder.Take()), std::exchange(waiters, {}), came});
-  };
-  double refused = 0;
-  for (Proposal& proposal : proposing_) {
-    absl::Status status = Check(proposal);
-    if (!status.ok()) {
-      ++refused;
-      std::move(proposal.callback)(std::move(status));
-      continue;
-    }
-    if (proposal.conf_change) {
-      close_frame();
-      ProposeFrames(frames);
-      ProposeConfChange(std::move(proposal));
-      continue;
-    }
-    const bool full = builder.ByteSize() + proposal.command.size() > env_->config->max_merged_bytes;
-    if (full || proposal.own_entry) close_frame();
-    if (builder.empty()) came = proposal.came;
-    builder.Add(proposal.command);
-    waiters.push_back({proposal.deadline, std::move(proposal.callback)});
-    if (proposal.own_entry) close_frame();
-  }
-  close_frame();
-  ProposeFrames(frames);
-  proposing_.clear();
-  if (refused > 0) env_->metrics->proposals_refused.Increment(refused);
-}
-
-void Peer::ProposeFrames(std::vector<Frame>& frames) {
-  if (frames.empty()) return;
-  std::vector<Bytes> payloads;
-  payloads.reserve(frames.size());
-  for (const Frame& frame : frames) payloads.push_back(frame.payload);
-  const absl::Status status = node_->Propose(std::move(payloads));
-  size_t proposals = 0;
-  if (status.ok()) {
-    Index index = node_->last_index() - (frames.size() - 1);
-    for (Frame& frame : frames) {
-      proposals += frame.waiters.size();
-      proposals_.Add(
-          {{node_->term(), index}, std::move(frame.waiters), env_->round.now, frame.came});
-      ++index;
-    }
-    env_->metrics->proposals.Increment(static_cast<double>(proposals));
-    env_->metrics->entries_proposed.Increment(static_cast<double>(frames.size()));
-  } else {
-    const absl::Status error = ProposalError(status);
-    for (Frame& frame : frames) {
-      proposals += frame.waiters.size();
-      PendingEntry{{}, std::move(frame.waiters), {}}.Answer(error);
-    }
-    env_->metrics->proposals_refused.Increment(static_cast<double>(proposals));
-  }
-  frames.clear();
-}
-
-void Peer::ProposeConfChange(Proposal proposal) {
-  if (const auto successor = SuccessorFor(*proposal.conf_change, node_->Status())) {
-    LOG_INFO(
-        "region {} peer {}: transferring leadership to peer {}, because it will not be a voter any "
-        "more",
-        region_id_, peer_id_, *successor);
-    StartTransfer(*successor).IgnoreError();
-    env_->metrics->proposals_refused.Increment();
-    std::move(proposal.callback)(delegate_->NotLeader(*successor));
-    return;
-  }
-  const absl::Status status = node_->ProposeConfChange(*proposal.conf_change);
-  if (!status.ok()) {
-    env_->metrics->proposals_refused.Increment();
-    std::move(proposal.callback)(ProposalError(status));
-    return;
-  }
-  PendingEntry pending{.at = {node_->term(), node_->last_index()},
-                       .waiters = {},
-                       .since = env_->round.now,
-                       .came = proposal.came};
-  pending.waiters.push_back({proposal.deadline, std::move(proposal.callback)});
-  proposals_.Add(std::move(pending));
-  env_->metrics->proposals.Increment();
-  env_->metrics->entries_proposed.Increment();
-}
-
-absl::Status Peer::ProposalError(const absl::Status& status) const {
-  if (absl::IsResourceExhausted(status)) return env_->tenant->Busy();
-  if (absl::IsUnavailable(status)) return delegate_->NotLeader(node_->lead_transferee());
-  if (node_->role() != raft::Role::kLeader) return delegate_->NotLeader(node_->leader());
-  return status;
 }
 
 // --- Reads ---------------------------------------------------------------------------------------
@@ -238,7 +119,7 @@ void Peer::HandleReady(raft::Ready ready) {
 //     which has truncated its log past the split and sends a snapshot: of P as it is now, without
 //     C's range.
 //  3. C is never created, although its log exists and its leader relies on it.
-// MayReplaceState is the other half of it.
+// LogTruncator::MayReplaceState is the other half of it.
 void Peer::DeferCommit(raft::LogAppend& append, bool worth_a_sync) {
   const bool writes = worth_a_sync || !append.entries.empty() || append.snapshot;
   if (append.hard_state) {
@@ -284,7 +165,7 @@ void Peer::HandleAppend(raft::LogAppend append) {
                        .to_self = {}};
   raftlog::LogChange change = log_->Submit(append);
   if (done.snapshot) {
-    truncation_.installing = true;
+    truncator_->set_installing(true);
     change.records = delegate_->SnapshotRecords(*done.snapshot);
   }
   if (writes) env_->round.changes.push_back(std::move(change));
@@ -304,7 +185,7 @@ void Peer::HandleCommitted(std::vector<raft::Entry> entries) {
   ApplyEntries task{.region_id = region_id_, .entries = std::move(entries), .pending = {}};
   for (const raft::Entry& entry : task.entries) {
     task.bytes += entry.data.size() + sizeof(raft::Entry);
-    if (auto pending = proposals_.TakeCommitted({entry.term, entry.index})) {
+    if (auto pending = proposer_->appended().TakeCommitted({entry.term, entry.index})) {
       env_->metrics->commit_seconds.Observe(env::Seconds(env_->round.now - pending->since));
       pending->proposed = std::exchange(pending->since, env_->round.now);
       task.pending.push_back(*std::move(pending));
@@ -359,25 +240,7 @@ void Peer::Send(raft::Message message) {
   if (carries_snapshot && delegate_->SendSnapshot(envelope)) return;
   env_->transport->Send(std::move(envelope));
   // An inline snapshot that is lost is found out by the probe that follows it.
-  if (carries_snapshot) OnSnapshotSent(to, true);
-}
-
-absl::StatusOr<raft::Snapshot> Peer::SnapshotFor(PeerId to, Index min_index) {
-  absl::StatusOr<raft::Snapshot> snapshot = delegate_->SnapshotFor(to, min_index);
-  if (!snapshot.ok()) {
-    truncation_.snapshots.OnAsked(to, min_index, applied_.index, env_->round.now);
-  }
-  return snapshot;
-}
-
-// Raft forgets here which one it was, and knows only later that it was taken in.
-void Peer::OnSnapshotSent(PeerId to, bool succeeded) {
-  const auto progress = node_->Status().progress;
-  if (const auto it = progress.find(to); it != progress.end()) {
-    const Index sent = it->second.pending_snapshot;
-    if (sent != Index(0)) truncation_.snapshots.OnSent(to, sent, env_->round.now);
-  }
-  node_->ReportSnapshot(to, succeeded);
+  if (carries_snapshot) truncator_->OnSnapshotSent(to, true);
 }
 
 // The commit index, up to what is applied here, is sent with the next append or heartbeat. A

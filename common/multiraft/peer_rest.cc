@@ -24,8 +24,7 @@ Peer::RestWord Peer::WordOfRest(const net::Envelope& envelope) {
 bool Peer::IsIdle() const {
   const Index last = node_->last_index();
   return applied_.index == last && node_->commit() == last && writes_.under_way == 0 &&
-         waiting_proposals_.empty() && proposals_.empty() && reads_.empty() &&
-         !truncation_.installing && delegate_->MayRest();
+         proposer_->empty() && reads_.empty() && !truncator_->installing() && delegate_->MayRest();
 }
 
 // Is the message more than a response that a hibernated group, or one about to hibernate, expects?
@@ -132,12 +131,8 @@ void Peer::TickAtRest() {
 
 // What is to be done by the clock, whether the group is in use or not.
 void Peer::DoDuties() {
-  const env::Instant now = env_->round.now;
   delegate_->OnTick();
-  truncation_.applied.MaybeSample(applied_.index, now);
-  if (now >= truncation_.next || env_->log_usage->bytes() > env_->config->max_total_log_bytes) {
-    MaybeTruncate();
-  }
+  truncator_->MaybeTruncate();
 }
 
 }  // namespace flotilla::multiraft

@@ -210,7 +210,7 @@ void RaftWorker::Handle(CampaignRequest& message) {
 }
 
 void RaftWorker::Handle(TruncateRequest& message) {
-  if (Peer* peer = Find(message.region_id)) peer->TruncateTo(message.index);
+  if (Peer* peer = Find(message.region_id)) peer->truncator().TruncateTo(message.index);
 }
 
 void RaftWorker::Handle(TruncateAll& message) { truncations_.push_back(std::move(message)); }
@@ -220,7 +220,7 @@ void RaftWorker::TruncateAllInTime() {
       truncations_.begin(), truncations_.end(),
       [this](const TruncateAll& waiting) { return waiting.not_before > env_.round.now; });
   if (due == truncations_.end()) return;
-  for (Peer* peer : in_order_) peer->TruncateBeforeFlush();
+  for (Peer* peer : in_order_) peer->truncator().TruncateBeforeFlush();
   for (auto it = due; it != truncations_.end(); ++it) {
     env_.round.durable_callbacks.push_back(std::move(it->done));
   }

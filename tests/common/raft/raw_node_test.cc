@@ -374,8 +374,8 @@ TEST(RawNodeTest, AConfChangeThatASnapshotOvertookChangesNothing) {
   EXPECT_EQ(node->ApplyConfChange(change, Index(21)).learners, std::vector<PeerId>{PeerId(9)});
 }
 
-// Dialect::durable_vote_requests: a request speaks of a term and a log that a crash must not undo. A
-// pre-vote promises nothing and need not wait.
+// Dialect::durable_vote_requests: a request speaks of a term and a log that a crash must not undo.
+// A pre-vote promises nothing and need not wait.
 TEST(RawNodeTest, RequestsForVotesWaitForTheirWrite) {
   auto leaves_with_the_write = [](bool pre_vote, bool durable) {
     Config config;
