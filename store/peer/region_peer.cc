@@ -221,7 +221,14 @@ void RegionPeer::OnRoleChange(const raft::SoftState& state, Term term) {
   if (leads() != led) followers_.Clear();
   // What was written here before is no traffic of this leader's.
   if (leads() && !led) report_.traffic = MarkTraffic(published_->traffic, *env_.clock);
-  if (!leads()) return;
+  if (leads()) ReportLeadership();
+}
+
+void RegionPeer::OnLeaderReady(Term) { ReportLeadership(); }
+
+void RegionPeer::ReportLeadership() {
+  // A peer can be elected before its first snapshot is installed.
+  if (view_ == nullptr) return;
   // PD moves regions without data in bulk, so the first report has a size too.
   if (published_->approximate_bytes.load() == 0) {
     const uint64_t bytes = env_.engine->ApproximateBytes(view_->region.range());
@@ -230,8 +237,6 @@ void RegionPeer::OnRoleChange(const raft::SoftState& state, Term term) {
   }
   Report();
 }
-
-void RegionPeer::OnLeaderReady(Term) { Report(); }
 
 void RegionPeer::OnApplied(std::unique_ptr<multiraft::AppliedEffect> effect) {
   if (destroying_) return OnAppliedLate(*effect);

@@ -104,6 +104,7 @@ class RegionPeer final : public multiraft::PeerDelegate {
   }
   // Heartbeats now if this peer leads.
   void Report();
+  void ReportLeadership();
   // Offers leadership to another voter, if this peer leads: see BestTransferee.
   void TransferAway(size_t attempt);
 
