@@ -22,6 +22,8 @@ namespace {
 
 // Between two looks at the deadlines, at least.
 constexpr env::Duration kSweepInterval = std::chrono::milliseconds(20);
+// No request has it: generations begin at 1.
+constexpr uint64_t kProbeId = 0;
 
 }  // namespace
 
@@ -151,6 +153,13 @@ class BatchClient::Delegate final : public StreamDelegate,
     Request request;
   };
 
+  // After a server has refused a stream, requests wait until an empty command is answered:
+  //  1. A server that shuts down ends the stream, and reports that it executed nothing more.
+  //  2. The client opens another one and sends a write.
+  //  3. gRPC, shutting down, cancels that stream before the server sees it, and without that
+  //     report. The write would be undetermined.
+  enum class Probe { kNotNeeded, kNeeded, kSent };
+
   // Sweeps at `at`, which is sweep_at_ until a sooner one is scheduled.
   void ScheduleSweep(env::Instant at);
   void Sweep(env::Instant at);
@@ -171,6 +180,7 @@ class BatchClient::Delegate final : public StreamDelegate,
   // Why the stream is down, from a failure until it may connect again. Requests are refused
   // meanwhile, so that their callers can try another store instead of waiting.
   absl::Status down_ ABSL_GUARDED_BY(mutex_);
+  Probe probe_ ABSL_GUARDED_BY(mutex_) = Probe::kNotNeeded;
 };
 
 absl::Status BatchClient::Delegate::Enqueue(Request request, env::Duration timeout,
@@ -202,7 +212,12 @@ bool BatchClient::Delegate::FillNext(Message* message) {
   auto* batch = static_cast<tikvpb::BatchCommandsRequest*>(message);
   size_t bytes = 0;
   MutexLock lock(mutex_);
-  while (!queue_.empty() &&
+  if (probe_ == Probe::kNeeded) {
+    probe_ = Probe::kSent;
+    batch->add_requests()->mutable_empty();
+    batch->add_request_ids(kProbeId);
+  }
+  while (probe_ == Probe::kNotNeeded && !queue_.empty() &&
          static_cast<size_t>(batch->requests_size()) < options_.max_batch_requests &&
          bytes < options_.max_batch_bytes) {
     Queued& next = queue_.front();
@@ -222,6 +237,7 @@ void BatchClient::Delegate::OnIncoming(Message* message) {
   const int count = std::min(batch->responses_size(), batch->request_ids_size());
   {
     MutexLock lock(mutex_);
+    probe_ = Probe::kNotNeeded;
     for (int i = 0; i < count; ++i) {
       Callback callback = pending_.Take(batch->request_ids(i));
       if (callback) answers_.emplace_back(std::move(callback), batch->mutable_responses(i));
@@ -253,6 +269,7 @@ void BatchClient::Delegate::OnDown(const absl::Status& status, bool /*was_up*/) 
     queue_.clear();
     queued_bytes_ = 0;
     down_ = not_sent;
+    if (WasNotExecuted(status) || probe_ == Probe::kSent) probe_ = Probe::kNeeded;
   }
   const absl::Status unknown = WasNotExecuted(status) ? not_sent : errors::Undetermined(reason);
   for (Pending::Ended& request : ended) {

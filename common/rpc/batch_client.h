@@ -9,7 +9,7 @@
 //   undetermined       (errors::IsUndetermined) it was sent, and whether it took effect is unknown
 //   Unimplemented      the server does not know the command
 //   ResourceExhausted  too many requests wait for this store; never sent
-//   Cancelled          the client was stopped; never sent
+//   Cancelled          the client was stopped, or gRPC cancelled the stream; never sent
 #ifndef FLOTILLA_COMMON_RPC_BATCH_CLIENT_H_
 #define FLOTILLA_COMMON_RPC_BATCH_CLIENT_H_
 

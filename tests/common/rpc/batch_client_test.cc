@@ -38,12 +38,17 @@ class EchoStream final
     size_t requests = 0;
     size_t held = 0;
     size_t closed = 0;
+    size_t to_cancel = 0;  // So many streams are cancelled at their first message.
   };
 
   EchoStream(std::shared_ptr<StreamControl> control, Box<Counts> counts)
       : control_(std::move(control)), counts_(std::move(counts)), queue_(1 << 20, 1 << 30) {}
 
   void OnMessage(tikvpb::BatchCommandsRequest* batch) override {
+    if (counts_.Get().to_cancel > 0) {
+      counts_.Update([](Counts& counts) { --counts.to_cancel; });
+      return control_->Close(absl::CancelledError());
+    }
     size_t held = 0;
     for (int i = batch->requests_size() - 1; i >= 0; --i) {
       std::pair<uint64_t, Response> answer(batch->request_ids(i), Response());
@@ -308,6 +313,24 @@ TEST_F(BatchClientTest, ADrainingServerWaitsForNoClientThatNeverFallsSilent) {
     EXPECT_FALSE(errors::IsUndetermined(response.status())) << response.status();
   }
   stopping.join();
+}
+
+// gRPC cancels streams that arrive during its shutdown, without the mark "not executed".
+TEST_F(BatchClientTest, AfterARefusalRequestsWaitUntilAStreamIsServed) {
+  StartServer();
+  Connect();
+  ASSERT_TRUE(Await(Send(Get("k"))).ok());
+  ServerOptions options;
+  options.listen_address = server_->address();
+  server_->Stop(std::chrono::seconds(15));
+  counts_.Update([](EchoStream::Counts& counts) { counts.to_cancel = 2; });
+  StartServer(options);
+  EXPECT_TRUE(flotilla::Await(kTestDeadline, [this] {
+    const absl::Status status = Await(Send(Get("k"))).status();
+    EXPECT_FALSE(errors::IsUndetermined(status)) << status;
+    return status.ok();
+  }));
+  EXPECT_EQ(counts_.Get().to_cancel, 0u);
 }
 
 TEST_F(BatchClientTest, WhatADrainingServerOwesIsUndeterminedInTheEnd) {
