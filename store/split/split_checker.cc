@@ -1,5 +1,6 @@
 #include "store/split/split_checker.h"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <utility>
@@ -12,13 +13,34 @@
 namespace flotilla::store {
 namespace {
 
-std::unique_ptr<engine::Iterator> Scan(const engine::KvEngine& engine, const KeyRange& range) {
-  engine::ReadOptions options;
-  options.bounds = range;
-  options.fill_cache = false;
-  auto iterator = engine.NewIterator(engine::ColumnFamily::kDefault, options);
-  iterator->SeekToFirst();
-  return iterator;
+// Calls `visit(key, bytes)` for each key of `range` in order, until it returns false. A key that is
+// in several column families is visited once, with the bytes of all its records.
+template <typename Visit>
+absl::Status VisitKeys(const engine::KvEngine& engine, const KeyRange& range, Visit visit) {
+  std::vector<std::unique_ptr<engine::Iterator>> families;
+  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
+    auto family =
+        engine.NewIterator(cf, {.snapshot = nullptr, .bounds = range, .fill_cache = false});
+    family->SeekToFirst();
+    RETURN_IF_ERROR(family->status());
+    if (family->Valid()) families.push_back(std::move(family));
+  }
+  std::string key;
+  while (!families.empty()) {
+    key = (*std::ranges::min_element(families, {}, &engine::Iterator::key))->key();
+    uint64_t bytes = 0;
+    for (auto& family : families) {
+      if (family->key() != key) continue;
+      bytes += key.size() + family->value().size();
+      family->Next();
+      if (family->Valid()) continue;
+      RETURN_IF_ERROR(family->status());
+      family.reset();
+    }
+    std::erase(families, nullptr);
+    if (!visit(key, bytes)) break;
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -28,19 +50,17 @@ absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, cons
   RegionMeasure measure;
   uint64_t piece_bytes = 0;
   uint64_t piece_keys = 0;
-  const auto iterator = Scan(engine, range);
-  for (; iterator->Valid(); iterator->Next()) {
+  RETURN_IF_ERROR(VisitKeys(engine, range, [&](const std::string& key, uint64_t bytes) {
     if (piece_bytes >= limits.region_bytes || piece_keys >= limits.region_keys) {
-      measure.split_keys.emplace_back(iterator->key());
+      measure.split_keys.push_back(key);
       piece_bytes = piece_keys = 0;
     }
-    const uint64_t bytes = iterator->key().size() + iterator->value().size();
     measure.bytes += bytes;
     piece_bytes += bytes;
     measure.keys += 1;
     piece_keys += 1;
-  }
-  RETURN_IF_ERROR(iterator->status());
+    return true;
+  }));
   const bool large = static_cast<double>(measure.bytes) >
                          SplitLimits::kSlack * static_cast<double>(limits.region_bytes) ||
                      static_cast<double>(measure.keys) >
@@ -56,20 +76,15 @@ absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, cons
 }
 
 absl::StatusOr<std::string> MiddleKey(const engine::KvEngine& engine, const KeyRange& range) {
-  uint64_t total = 0;
-  auto iterator = Scan(engine, range);
-  for (; iterator->Valid(); iterator->Next()) {
-    total += iterator->key().size() + iterator->value().size();
-  }
-  RETURN_IF_ERROR(iterator->status());
+  ASSIGN_OR_RETURN(const RegionMeasure total, MeasureRegion(engine, range, {}));
+  std::string middle;
   uint64_t before = 0;
-  iterator = Scan(engine, range);
-  for (; iterator->Valid(); iterator->Next()) {
-    if (before >= total / 2 && iterator->key() > range.start) return std::string(iterator->key());
-    before += iterator->key().size() + iterator->value().size();
-  }
-  RETURN_IF_ERROR(iterator->status());
-  return std::string();
+  RETURN_IF_ERROR(VisitKeys(engine, range, [&](const std::string& key, uint64_t bytes) {
+    if (before >= total.bytes / 2 && key > range.start) middle = key;
+    before += bytes;
+    return middle.empty();
+  }));
+  return middle;
 }
 
 class SplitChecker::UnderWay {

@@ -33,7 +33,7 @@ struct RegionMeasure {
   std::vector<std::string> split_keys;  // Empty: small enough.
 };
 
-// Counts the raw keys of `range`. Pure but for reading the engine.
+// Counts the keys of `range` in all data column families. Pure but for reading the engine.
 absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, const KeyRange& range,
                                             const SplitLimits& limits);
 // The key in the middle of a range, by bytes; empty when there is none to split at.

@@ -15,11 +15,11 @@ namespace {
 
 class MeasureTest : public ::testing::Test {
  protected:
-  void Fill(int keys, size_t value_bytes) {
+  void Fill(int keys, size_t value_bytes,
+            engine::ColumnFamily cf = engine::ColumnFamily::kDefault) {
     const auto batch = engine_.NewBatch();
     for (int i = 0; i < keys; ++i) {
-      batch->Put(engine::ColumnFamily::kDefault, "k" + std::to_string(1000 + i),
-                 std::string(value_bytes, 'v'));
+      batch->Put(cf, "k" + std::to_string(1000 + i), std::string(value_bytes, 'v'));
     }
     ASSERT_TRUE(engine_.Write(*batch).ok());
   }
@@ -69,6 +69,20 @@ TEST_F(MeasureTest, TheMiddle) {
   EXPECT_EQ(*MiddleKey(engine_, {"k1000", "l"}), "") << "nothing to split at";
   Fill(10, 5);
   EXPECT_EQ(*MiddleKey(engine_, {"k", "l"}), "k1005");
+}
+
+TEST_F(MeasureTest, AllDataColumnFamiliesCount) {
+  Fill(1, 95);
+  Fill(2, 95, engine::ColumnFamily::kLock);
+  Fill(4, 95, engine::ColumnFamily::kWrite);
+  Fill(9, 95, engine::ColumnFamily::kMeta);
+  const auto measure =
+      MeasureRegion(engine_, {"k", "l"}, {.region_bytes = 100, .region_keys = 100});
+  ASSERT_TRUE(measure.ok());
+  EXPECT_EQ(measure->bytes, 700u);
+  EXPECT_EQ(measure->keys, 4u);
+  EXPECT_EQ(measure->split_keys, (std::vector<std::string>{"k1001", "k1002", "k1003"}));
+  EXPECT_EQ(*MiddleKey(engine_, {"k", "l"}), "k1002");
 }
 
 class KeptSplits final : public RegionSplitter {
