@@ -118,6 +118,20 @@ class RepairTest : public ::testing::Test {
   Cluster cluster_{MakePlan()};
 };
 
+TEST_F(RepairTest, ACheckInFlightDoesNotUnsettleTheCluster) {
+  const AppliedIndexes earlier = AppliedByLeaders(cluster_);
+  const store::RegionViewPtr leader = cluster_.Led().front();
+  store::StoreCore& store = cluster_.StoreOf(StoreId(leader->self.store_id()))->core();
+  store.checker().Check(leader->region.id(), env::Instant::max(), [](auto) {});
+  ASSERT_TRUE(
+      cluster_.world().RunUntil([&] { return AppliedByLeaders(cluster_) != earlier; }, minutes(1)));
+
+  EXPECT_EQ(WhatIsUnsettled(cluster_, earlier), "");
+  EXPECT_THAT(WhatIsUnsettled(cluster_, AppliedByLeaders(cluster_)), HasSubstr("has applied"));
+  LoseAKey(StoreId(Follower().store_id()));
+  EXPECT_THAT(WhatIsUnsettled(cluster_, earlier), HasSubstr("has applied"));
+}
+
 TEST_F(RepairTest, SoundReplicasAreEqual) {
   const auto comparison = Check();
   ASSERT_TRUE(comparison.ok()) << comparison.status();

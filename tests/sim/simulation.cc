@@ -133,9 +133,15 @@ void Simulation::Liveness() {
     return busy == 0 ? std::string() : fmt::format("{} clients wait for answers", busy);
   };
   if (!Await("operations", unanswered, kAnswerLimit)) return;
-  if (!Await(
-          "regions", [this] { return WhatIsUnsettled(cluster_); }, kSettleLimit))
-    return;
+  const env::Instant half_time = cluster_.world().now() + kSettleLimit / 2;
+  AppliedIndexes at_half_time;
+  const auto unsettled = [&] {
+    if (at_half_time.empty() && cluster_.world().now() >= half_time) {
+      at_half_time = AppliedByLeaders(cluster_);
+    }
+    return WhatIsUnsettled(cluster_, at_half_time);
+  };
+  if (!Await("regions", unsettled, kSettleLimit)) return;
   for (const auto& check : checks_) check->AtRest(cluster_);
   for (auto& driver : drivers_) driver->BeginLastReads();
   if (!Await("the last reads", unanswered, kAnswerLimit)) return;

@@ -24,7 +24,18 @@ raft::EntryId AppliedOn(StoreNode& node, RegionId region) {
   return *decoded;
 }
 
-std::string WhatIsBehind(Cluster& cluster, const RegionView& leader, const metapb::Peer& peer) {
+Rows RowsOn(StoreNode& node, const KeyRange& range) {
+  Rows rows;
+  engine::ReadOptions options;
+  options.bounds = range;
+  const auto it = node.disk().engine.NewIterator(engine::ColumnFamily::kDefault, options);
+  for (it->SeekToFirst(); it->Valid(); it->Next()) rows.emplace(it->key(), it->value());
+  CHECK_OK(it->status());
+  return rows;
+}
+
+std::string WhatIsBehind(Cluster& cluster, const RegionView& leader, const metapb::Peer& peer,
+                         const AppliedIndexes& earlier) {
   const store::Region& region = leader.region;
   const std::string name = fmt::format("peer {} of region {}", peer.id(), region.id());
   StoreNode* const node = cluster.StoreOf(StoreId(peer.store_id()));
@@ -34,10 +45,14 @@ std::string WhatIsBehind(Cluster& cluster, const RegionView& leader, const metap
     return fmt::format("{} is not on store {}", name, peer.store_id());
   }
   if (view->region.epoch() != region.epoch()) return name + " has another epoch";
-  const raft::EntryId goal =
-      AppliedOn(*cluster.StoreOf(StoreId(leader.self.store_id())), region.id());
+  StoreNode& leading = *cluster.StoreOf(StoreId(leader.self.store_id()));
+  const raft::EntryId goal = AppliedOn(leading, region.id());
   const raft::EntryId applied = AppliedOn(*node, region.id());
   if (applied == goal) return "";
+  if (earlier.contains(region.id()) && applied.index >= earlier.at(region.id()) &&
+      RowsOn(*node, region.range()) == RowsOn(leading, region.range())) {
+    return "";
+  }
   return fmt::format("{} has applied {} of {}", name, applied.index, goal.index);
 }
 
@@ -81,19 +96,18 @@ std::string WhoIsStrange(Cluster& cluster, const std::vector<RegionViewPtr>& led
   return "";
 }
 
-Rows RowsOn(StoreNode& node, const KeyRange& range) {
-  Rows rows;
-  engine::ReadOptions options;
-  options.bounds = range;
-  const auto it = node.disk().engine.NewIterator(engine::ColumnFamily::kDefault, options);
-  for (it->SeekToFirst(); it->Valid(); it->Next()) rows.emplace(it->key(), it->value());
-  CHECK_OK(it->status());
-  return rows;
-}
-
 }  // namespace
 
-std::string WhatIsUnsettled(Cluster& cluster) {
+AppliedIndexes AppliedByLeaders(Cluster& cluster) {
+  AppliedIndexes applied;
+  for (const RegionViewPtr& view : cluster.Led()) {
+    const RegionId id = view->region.id();
+    applied[id] = AppliedOn(*cluster.StoreOf(StoreId(view->self.store_id())), id).index;
+  }
+  return applied;
+}
+
+std::string WhatIsUnsettled(Cluster& cluster, const AppliedIndexes& earlier) {
   const std::vector<RegionViewPtr> led = cluster.Led();
   std::string end;
   for (const RegionViewPtr& view : led) {
@@ -103,7 +117,7 @@ std::string WhatIsUnsettled(Cluster& cluster) {
     if (region.InJointState()) return fmt::format("region {} is in joint state", region.id());
     if (region.merge().any()) return fmt::format("region {} is in a merge", region.id());
     for (const metapb::Peer& peer : region.meta().peers()) {
-      std::string behind = WhatIsBehind(cluster, *view, peer);
+      std::string behind = WhatIsBehind(cluster, *view, peer, earlier);
       if (!behind.empty()) return behind;
     }
   }
