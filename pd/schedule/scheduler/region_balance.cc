@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "pd/schedule/placement/store_score.h"
@@ -18,20 +20,36 @@ double Tolerance(const ScheduleView& view, const StoreRanking& ranking) {
   return view.config().region_balance.tolerance_ratio * ranking.mean;
 }
 
+// A region refuses writes unless a majority of its voters has room.
+bool LacksRoom(const ScheduleView& view, const RegionInfo& region) {
+  int voters = 0;
+  int full = 0;
+  for (const metapb::Peer& peer : region.meta.peers()) {
+    if (peer.role() == metapb::Learner) continue;
+    ++voters;
+    const StoreInfo* const store = view.Store(StoreId(peer.store_id()));
+    if (store != nullptr && store->IsFull()) ++full;
+  }
+  return 2 * full >= voters;
+}
+
 std::optional<Operator> MoveFrom(const ScheduleView& view, const StoreRanking& ranking,
                                  const RankedStore& from, const RegionInfo& region) {
   const int64_t cost = CostOf(region);
   const MovableReplica replica(view, region, from.store->id());
   if (!replica.IsValid()) return std::nullopt;
-  // Nothing stays on a store of weight 0, however full the others are.
-  const bool must_go = from.store->settings.region_weight <= 0;
+  // Nothing stays on a store of weight 0, however full the others are. Nor does a region that
+  // refuses writes stay on a full one, which may hold little else: other files may fill its disk.
+  const bool is_blocked = from.store->IsFull() && LacksRoom(view, region);
+  const bool must_go = from.store->settings.region_weight <= 0 || is_blocked;
   const double step = RegionStep(*from.store, cost);
   const double least_gap = must_go ? 0 : std::max(step, Tolerance(view, ranking));
   const RankedStore* best = nullptr;
   double best_score = 0;
   for (const RankedStore& to : ranking.stores) {
     // The emptiest first: the others are no better.
-    if (from.score - to.score < least_gap || (best != nullptr && to.score >= best_score)) break;
+    if (!is_blocked && from.score - to.score < least_gap) break;
+    if (best != nullptr && to.score >= best_score) break;
     // Then. To a store of little weight one replica is much, and the next one may be the better.
     const double score = to.score + RegionStep(*to.store, cost);
     if (best != nullptr && score >= best_score) continue;
@@ -42,9 +60,10 @@ std::optional<Operator> MoveFrom(const ScheduleView& view, const StoreRanking& r
     best_score = score;
   }
   if (best == nullptr) return std::nullopt;
+  const std::string why =
+      is_blocked ? " is full" : absl::StrCat(" is fuller than store ", best->store->id().value());
   return replica.MoveTo(best->store->id(), "balance-region",
-                        absl::StrCat("store ", from.store->id().value(), " is fuller than store ",
-                                     best->store->id().value()));
+                        absl::StrCat("store ", from.store->id().value(), why));
 }
 
 std::optional<Operator> RelieveStore(const ScheduleView& view, const StoreRanking& ranking,
@@ -68,6 +87,22 @@ std::optional<Operator> RelieveStore(const ScheduleView& view, const StoreRankin
   return largest;
 }
 
+// Full stores, then the others if they are uneven; each by falling score.
+std::vector<const RankedStore*> SourcesOf(const StoreRanking& ranking, bool is_even) {
+  std::vector<const RankedStore*> sources;
+  const auto add = [&](bool full) {
+    const size_t limit = sources.size() + kSourcesTried;
+    // The emptiest store has nothing to give, unless it is full.
+    const auto end = ranking.stores.rend() - (full ? 0 : 1);
+    for (auto it = ranking.stores.rbegin(); it != end && sources.size() < limit; ++it) {
+      if (it->store->IsFull() == full) sources.push_back(&*it);
+    }
+  };
+  add(/*full=*/true);
+  if (!is_even) add(/*full=*/false);
+  return sources;
+}
+
 }  // namespace
 
 Decision BalanceRegions(const ScheduleView& view, env::Random& random) {
@@ -79,14 +114,13 @@ Decision BalanceRegions(const ScheduleView& view, env::Random& random) {
   if (ranking.stores.size() < 2) {
     return Decision::Nothing("fewer than two stores can be balanced");
   }
-  if (ranking.IsEven(Tolerance(view, ranking))) return Decision::Nothing("the stores are even");
-  const size_t sources = std::min(ranking.stores.size() - 1, kSourcesTried);
-  for (size_t i = 0; i < sources; ++i) {
-    const RankedStore& from = ranking.stores[ranking.stores.size() - 1 - i];
-    if (auto op = RelieveStore(view, ranking, from, random)) {
+  const bool is_even = ranking.IsEven(Tolerance(view, ranking));
+  for (const RankedStore* from : SourcesOf(ranking, is_even)) {
+    if (auto op = RelieveStore(view, ranking, *from, random)) {
       return {.operators = {*std::move(op)}, .why = ""};
     }
   }
+  if (is_even) return Decision::Nothing("the stores are even");
   return Decision::Nothing(
       absl::StrCat("store ", ranking.stores.back().store->id().value(),
                    " is the fullest and store ", ranking.stores.front().store->id().value(),

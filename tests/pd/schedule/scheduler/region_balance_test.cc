@@ -66,6 +66,39 @@ Decision RelieveFullStores(uint64_t available, StoreId drained = StoreId()) {
   return decision;
 }
 
+// One region on stores 1 to 3, of which the first `full` ones are full, and `others` regions on
+// stores 4 to 6. Returns whether a replica of that one region moves.
+bool MovesOnlyRegion(uint64_t full, int others) {
+  ClusterBuilder built(6);
+  for (uint64_t id = 1; id <= 6; ++id) {
+    pdpb::StoreStats stats;
+    stats.set_store_id(id);
+    stats.set_capacity(10 * kGiB);
+    stats.set_available(id <= full ? 0 : 5 * kGiB);
+    EXPECT_TRUE(built.cluster.OnStoreHeartbeat(stats).ok());
+  }
+  for (int i = 0; i <= others; ++i) {
+    const std::string start = i == 0 ? "" : std::to_string(100 + i);
+    const std::string end = i == others ? "" : std::to_string(101 + i);
+    auto region =
+        i == 0 ? MakeRegion(1, start, end, {1, 2, 3}) : MakeRegion(1 + i, start, end, {4, 5, 6});
+    region->approximate_bytes = 96 * kMiB;
+    built.Put(region);
+  }
+  env::Random random(1);
+  Decision decision;
+  built.Look([&](const ScheduleView& view) { decision = BalanceRegions(view, random); });
+  return !decision.operators.empty() && decision.operators[0].region_id == RegionId(1);
+}
+
+TEST(RegionBalanceTest, ARegionLeavesFullStoresUntilAMajorityHasRoom) {
+  for (const int others : {0, 10, 30}) {
+    EXPECT_TRUE(MovesOnlyRegion(/*full=*/3, others)) << others;
+    EXPECT_TRUE(MovesOnlyRegion(/*full=*/2, others)) << others;
+    EXPECT_FALSE(MovesOnlyRegion(/*full=*/1, others)) << others;
+  }
+}
+
 TEST(RegionBalanceTest, NothingMovesToAStoreThatIsNearlyFull) {
   EXPECT_EQ(RelieveFullStores(kGiB / 10).operators.size(), 0u);
 }
