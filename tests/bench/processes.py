@@ -18,10 +18,11 @@ class Usage:
     cpu_seconds: float = 0.0
     disk_bytes: int = 0
     resident_bytes: int = 0
+    peak_bytes: int = 0
 
     def since(self, before: Usage) -> Usage:
         return Usage(self.cpu_seconds - before.cpu_seconds, self.disk_bytes - before.disk_bytes,
-                     self.resident_bytes)
+                     self.resident_bytes, self.peak_bytes)
 
 
 def usage_of(pids: Iterable[int]) -> Usage:
@@ -35,6 +36,7 @@ def usage_of(pids: Iterable[int]) -> Usage:
         total.disk_bytes += int(io["write_bytes"])
         status = dict(line.split(":", 1) for line in (proc / "status").read_text().splitlines())
         total.resident_bytes += int(status["VmRSS"].split()[0]) * 1024
+        total.peak_bytes += int(status["VmHWM"].split()[0]) * 1024
     return total
 
 
@@ -115,8 +117,8 @@ class Flotilla:
         self.data: pathlib.Path = options.work / "flotilla"
         self.port: int = options.port_base
 
-    def start(self) -> None:
-        subprocess.run([self.program, "up", "--stores", "3", "--pds", "1", "--data", self.data,
+    def start(self, *flags: str) -> None:
+        subprocess.run([self.program, "up", "--stores", "3", "--pds", "1", "--data", self.data, *flags,
                         "--port-base", str(self.port), "--detach"], check=True, stdout=subprocess.DEVNULL)
 
     def stop(self) -> None:

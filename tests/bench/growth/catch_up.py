@@ -14,7 +14,7 @@ import sys
 import time
 
 from cluster import MB, Cluster, Row, metrics, page
-from processes import usage_of
+from processes import usage_of, wait_until_quiet
 
 VALUE_BYTES = 185
 KEY_BYTES = 20  # About: bench/ and the digits.
@@ -64,11 +64,12 @@ def wait_for(cluster: Cluster, targets: dict[int, int]) -> None:
 
 
 def catch_up(cluster: Cluster, keys: int) -> Row:
+    os.kill(cluster.processes()["store-3"]["pid"], signal.SIGKILL)
+    cluster.fill(keys, VALUE_BYTES, in_flight=256)
+    wait_until_quiet(cluster.store_pids())
     with LightLoad(cluster) as light:
         time.sleep(SECONDS_BEFORE)
         before = light.p99_ms()
-    os.kill(cluster.processes()["store-3"]["pid"], signal.SIGKILL)
-    cluster.fill(keys, VALUE_BYTES, in_flight=256)
     targets = {one: raft["last_index"] for name in ("store-1", "store-2")
                for one, raft in regions(cluster, name).items() if raft["role"] == "leader"}
     with LightLoad(cluster) as light:

@@ -4,6 +4,7 @@ from __future__ import annotations
 import contextlib
 import json
 import pathlib
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -95,8 +96,25 @@ class Cluster(Flotilla):
                     total += path.stat().st_blocks * 512
         return round(total / MB, 1)
 
-    def settle(self, quiet: float = 20, limit: float = 600) -> Row:
-        """Waits until the size on disk stays as it is: the seconds until then, and the size."""
+    def totals(self) -> Row:
+        """What the servers that run now have used since their start."""
+        used = usage_of(self.pids())
+        return {"total_cpu_s": round(used.cpu_seconds, 1), "peak_mib": round(used.peak_bytes / MIB),
+                "final_disk_mb": round(self.disk_mb())}
+
+    def limit_disks(self, size: int) -> None:
+        """Moves each store to a file system of so many bytes, in memory. Needs root."""
+        self.stop()
+        for store in [path for path in self.data.glob("store-*") if path.is_dir()]:
+            old = store.rename(store.with_name("moved"))
+            store.mkdir()
+            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", store], check=True)
+            shutil.copytree(old, store, dirs_exist_ok=True)
+            shutil.rmtree(old)
+        self.start()
+
+    def settle(self, quiet: float = 20, limit: float = 600) -> int:
+        """Waits until the size on disk stays as it is: the seconds until then."""
         began = changed = time.monotonic()
         last = self.disk_mb()
         while time.monotonic() - changed < quiet and time.monotonic() - began < limit:
@@ -104,7 +122,7 @@ class Cluster(Flotilla):
             now = self.disk_mb()
             if abs(now - last) > 1:
                 last, changed = now, time.monotonic()
-        return {"settled_after_s": round(changed - began), "disk_mb": last}
+        return round(changed - began)
 
 
 class Cost(types.SimpleNamespace):
@@ -126,12 +144,15 @@ def cost_of(cluster: Cluster) -> Iterator[Cost]:
 
 
 @contextlib.contextmanager
-def fresh_cluster(build_dir: pathlib.Path, port_base: int) -> Iterator[Cluster]:
+def fresh_cluster(build_dir: pathlib.Path, port_base: int, *flags: str) -> Iterator[Cluster]:
     with tempfile.TemporaryDirectory(prefix="flotilla-growth-", dir="/var/tmp") as work:
         options = types.SimpleNamespace(build_dir=build_dir, port_base=port_base, work=pathlib.Path(work))
         cluster = Cluster(options)
         try:
-            cluster.start()
+            cluster.start(*flags)
             yield cluster
         finally:
             cluster.stop()
+            for store in cluster.data.glob("store-*"):
+                if store.is_mount():
+                    subprocess.run(["umount", store], check=True)

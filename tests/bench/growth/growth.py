@@ -17,6 +17,7 @@ from cluster import Cluster, Row, fresh_cluster
 
 import catch_up
 import clients
+import full
 import regions
 import space
 from bench_docs import machine, write_docs
@@ -26,24 +27,29 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 
 @dataclasses.dataclass
 class Measurement:
-    """`run` returns a row of the table."""
+    """`run` returns a row of the table; `flags` are for `flotilla up`."""
     title: str
     run: Callable[[Cluster, int], Row]
     sizes: tuple[int, ...]
+    flags: tuple[str, ...] = ()
 
 
 MEASUREMENTS = {
-    "deleted": Measurement("All keys of 1 KiB are deleted", space.deleted, (30_000, 300_000)),
+    "deleted": Measurement("All keys of 1 KiB are deleted", space.deleted, (10_000, 100_000, 1_000_000)),
+    "full-deleted": Measurement("All data of a full cluster are deleted", full.deleted, (200, 2_000)),
+    "full-grown": Measurement("A full cluster gets two more stores", full.grown, (200, 2_000)),
     "values": Measurement("Values of 1 MiB are written and replaced", space.values, (50, 500)),
-    "ranges": Measurement("A scan after so many range deletions", space.ranges, (3_000, 30_000)),
+    "ranges": Measurement("A scan after so many range deletions", space.ranges, (300, 3_000, 30_000)),
     "expired": Measurement("Keys of 200 B expire", space.expired, (100_000, 1_000_000)),
-    "clients": Measurement("Clients connect at once; then a store fails", clients.clients, (100, 1_000)),
-    "connections": Measurement("Connections without requests", clients.connections, (1_000, 7_000)),
+    "clients": Measurement("Clients connect at once; then a store fails", clients.clients, (10, 100, 1_000)),
+    "connections": Measurement("Connections without requests", clients.connections, (100, 1_000, 10_000),
+                               ("--store-flag=--server.max-connections=10100",
+                                "--store-flag=--server.max-connections-per-address=10100")),
     "hot": Measurement("One region is read", regions.hot, (1_200, 12_000)),
-    "catch-up": Measurement("A store missed keys of 205 B", catch_up.catch_up, (100_000, 1_000_000)),
-    "rings": Measurement("Hashed keyspaces are created", regions.rings, (10, 100)),
-    "split": Measurement("`region split` at so many keys", regions.split, (900, 9_000)),
-    "scan": Measurement("`kv scan --json`", regions.scan, (5_000, 50_000)),
+    "catch-up": Measurement("A store missed keys of 205 B", catch_up.catch_up, (100_000, 1_000_000, 5_000_000)),
+    "rings": Measurement("Hashed keyspaces are created", regions.rings, (1, 10, 100)),
+    "split": Measurement("`region split` at so many keys", regions.split, (90, 900, 9_000)),
+    "scan": Measurement("`kv scan --json`", regions.scan, (5_000, 50_000, 500_000)),
 }
 
 
@@ -81,8 +87,8 @@ def main() -> None:
         measurement = MEASUREMENTS[name]
         rows = []
         for size in options.sizes or measurement.sizes:
-            with fresh_cluster(options.build_dir, options.port_base) as cluster:
-                rows.append(measurement.run(cluster, size))
+            with fresh_cluster(options.build_dir, options.port_base, *measurement.flags) as cluster:
+                rows.append(measurement.run(cluster, size) | cluster.totals())
             print(f"{name}: {rows[-1]}", file=sys.stderr, flush=True)
         text = f"**{measurement.title}** (`{name}`)\n\n{table(rows)}"
         print(text, end="\n\n", flush=True)

@@ -13,35 +13,36 @@ from processes import wait_until_quiet
 # Around the keys that expire, half on each side.
 KEPT = 1000
 SCANS = 300
+SHORT_SCANS = 2000
 REMOVAL_SECONDS = 600
 
 
 def deleted(cluster: Cluster, keys: int) -> Row:
     cluster.fill(keys, 1024)
-    before = cluster.settle()["disk_mb"]
+    cluster.settle()
+    before = cluster.disk_mb()
     with cost_of(cluster) as cost:
         cluster.run("kv", "delete", "--all", "--yes")
         after = cluster.settle()
-    return {"keys": keys, "disk_mb_before": before, **after, "cpu_s": cost.cpu_s}
+    return {"keys": keys, "disk_mb_before": before, "settled_after_s": after, "cpu_s": cost.cpu_s}
 
 
 def ranges(cluster: Cluster, count: int) -> Row:
     cluster.run("kv", "put", "zz", "lives")
     cluster.run("kv", "shell", input="".join(f"delete --prefix key{i:09}\n" for i in range(count)))
     with cost_of(cluster) as cost:
-        for _ in range(50):
-            cluster.run("kv", "scan", "--limit", 1)
-    return {"ranges": count, "server_cpu_ms_a_scan": round(1000 * cost.cpu_s / 50, 2)}
+        cluster.run("kv", "shell", stderr=subprocess.DEVNULL, input=SHORT_SCANS * "scan --limit 1\n")
+    return {"ranges": count, "server_cpu_ms_a_scan": round(1000 * cost.cpu_s / SHORT_SCANS, 2)}
 
 
 def values(cluster: Cluster, count: int) -> Row:
     with cost_of(cluster) as cost:
         for _ in range(2):
             cluster.fill(count, MIB, in_flight=8)
-        settled = cluster.settle()
+        cluster.settle()
     stored = 2 * count * MIB * 3 / MB
-    return {"values": count, "cpu_s": cost.cpu_s, "written_mb": cost.written_mb,
-            "written_per_byte": round(cost.written_mb / stored, 2), "disk_mb": settled["disk_mb"]}
+    return {"values": count, "written_mb": cost.written_mb,
+            "written_per_byte": round(cost.written_mb / stored, 2)}
 
 
 def scan_ms(cluster: Cluster) -> float:
@@ -77,5 +78,4 @@ def expired(cluster: Cluster, keys: int) -> Row:
     # Removed keys are flushed once a minute; until then scans pass them one by one.
     time.sleep(60)
     row["scan_ms_removed"] = scan_ms(cluster)
-    row["disk_mb_removed"] = cluster.disk_mb()
     return row
