@@ -54,21 +54,26 @@ class DiskFullTest : public ::testing::Test {
             "--store-flag=--raft.max-total-log=6MiB",
             "--store-flag=--region-split-size=8MiB"};
   }
-  // Writes values of that size until the cluster is full: one is refused again and again, also
-  // after PD had time to give its region another leader. Returns how many were taken.
+  // Writes values of that size until the cluster is full: one is refused again and again, and PD
+  // shows two full stores. Refusals alone may come from one full leader, which PD replaces after
+  // its next report. Returns how many values were taken.
   int WriteUntilFull(size_t value_bytes) {
     client::ClientOptions options;
     options.timeout = seconds(2);
     const auto client = cluster_.Connect(options);
     int taken = 0;
-    for (int refused = 0; client != nullptr && refused < kRefusalsWhenFull;) {
-      const absl::Status status = client->Put(KeyOf(taken), ValueOf(taken, value_bytes));
+    int refused = 0;
+    const auto fill = [&] {
+      absl::Status status;
+      while ((status = client->Put(KeyOf(taken), ValueOf(taken, value_bytes))).ok()) {
+        ++taken;
+        refused = 0;
+      }
       // A busy machine lets requests time out as well.
-      const bool is_full = status.message().find("disk_full") != std::string_view::npos;
-      refused = status.ok() ? 0 : refused + (is_full ? 1 : 0);
-      taken += status.ok() ? 1 : 0;
-    }
-    EXPECT_TRUE(Await(seconds(20), [this] { return FullStores() >= 2; }))
+      if (status.message().find("disk_full") != std::string_view::npos) ++refused;
+      return refused >= kRefusalsWhenFull && FullStores() >= 2;
+    };
+    EXPECT_TRUE(client != nullptr && Await(seconds(180), fill))
         << cluster_.Run({"status"}).output << cluster_.Run({"store", "list"}).output;
     return taken;
   }
