@@ -95,6 +95,16 @@ TEST_F(ExpirySweeperTest, RemovesWhatHasExpiredSoonAfter) {
   EXPECT_TRUE(region_.replicator.last_own_entry);
 }
 
+TEST_F(ExpirySweeperTest, RemovesAMillionRowsWithinTwoMinutes) {
+  constexpr int kRows = 1'000'000;
+  constexpr int kBatch = 10'000;
+  for (int first = 0; first < kRows; first += kBatch) Put(first, first + kBatch, seconds(1));
+  Put(kRows, kRows + 10, seconds(0));
+  ASSERT_EQ(Keys(), kRows + 10);
+  Run(seconds(120));
+  EXPECT_EQ(Keys(), 10);
+}
+
 TEST_F(ExpirySweeperTest, FindsWhatWasWrittenAfterASweep) {
   Run(seconds(10));
   Put(0, 1000, seconds(100));
