@@ -21,7 +21,7 @@ absl::Status Raft::OnForwardedProposal(ForwardedProposal proposal) {
   // Without forwarding, a proposal of another peer was not checked: the host checks only its own
   // proposals.
   if (!config_.dialect.forward_proposals)
-    return absl::FailedPreconditionError("nobody forwards here");
+    return absl::FailedPreconditionError("proposal forwarding is disabled");
   if (proposal.entries.empty()) return absl::InvalidArgumentError("nothing proposed");
   return Propose(std::move(proposal.entries));
 }

@@ -47,7 +47,7 @@ void SetWorkload::OnFound(const client::RawClient::Pairs& found) {
     if (is_there) left.erase(at);
   }
   for (const auto& [key, value] : left) {
-    context_.violations->Add(fmt::format("{} holds {}, which nobody added", key, value));
+    context_.violations->Add(fmt::format("{} holds {}, which no client added", key, value));
   }
 }
 

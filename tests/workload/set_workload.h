@@ -1,5 +1,5 @@
 // A set to which elements are only added. In the end each that was acknowledged is there, and none
-// that nobody added or that was refused for good.
+// that no client added or that was refused for good.
 //
 // Not thread-safe.
 #ifndef FLOTILLA_TESTS_WORKLOAD_SET_WORKLOAD_H_
