@@ -64,7 +64,6 @@ Peer::Peer(GroupSpec spec, PeerEnvironment* environment)
       delegate_(std::move(spec.delegate)),
       lease_(LeaseOf(spec), LeaseLength(*environment->config)),
       reads_(environment->config->election_timeout_ticks / 2),
-      rest_(&environment->pulses),
       applied_(spec.applied) {
   CHECK(delegate_ != nullptr && spec.state_machine != nullptr) << "region " << region_id_;
   ApplyRoundOf().tasks.push_back(StartApplying{
@@ -151,6 +150,7 @@ void Peer::StartNode(const GroupSpec& spec) {
                             .applied = &applied_};
   proposer_.emplace(context);
   truncator_.emplace(context, first_truncation);
+  hibernation_.emplace(context, [this] { return IsIdle(); });
   term_ = node_->term();
   writes_.term = stored.hard_state.term;
   writes_.vote = stored.hard_state.vote;
@@ -171,10 +171,7 @@ void Peer::Retire() {
   retired_ = true;
   if (soft_state_.role == raft::Role::kLeader) env_->metrics->leaders.Decrement();
   env_->metrics->groups.Decrement();
-  if (rest_.resting()) {
-    rest_.End();
-    env_->metrics->groups_resting.Decrement();
-  }
+  hibernation_->Stop();
   const absl::Status gone = env_->tenant->GroupNotFound(region_id_);
   proposer_->FailAll(gone);
   reads_.FailAll(gone);
@@ -206,7 +203,7 @@ void Peer::Propose(Proposal proposal) {
   if (proposal.came == env::Instant()) proposal.came = env_->round.now;
   if (retired_) return std::move(proposal.callback)(env_->tenant->GroupNotFound(region_id_));
   Wake();
-  rest_.OnUse(env_->config->rest_after_ticks);
+  hibernation_->OnUse();
   proposer_->Add(std::move(proposal));
   Touch();
 }
@@ -217,7 +214,7 @@ void Peer::AddRead(ReadRequest read) {
     return;
   }
   Wake();
-  rest_.OnUse(env_->config->rest_after_ticks);
+  hibernation_->OnUse();
   if (lease_.ValidAt(env_->round.now)) {
     env_->metrics->reads_by_lease.Increment();
     std::move(read.callback)(absl::OkStatus());
@@ -251,19 +248,25 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
     }
   }
   const bool from_leader = IsFromLeader(message.body) && message.term >= node_->term();
-  if (Disturbs(envelope)) Wake(/*tell_leader=*/!from_leader);
-  const RestWord word = WordOfRest(envelope);
+  if (hibernation_->Disturbs(envelope)) Wake(/*notify_leader=*/!from_leader);
+  const Hibernation::Notice notice = Hibernation::NoticeOf(envelope);
   if (!node_->Step(std::move(message)).ok()) env_->metrics->messages_dropped.Increment();
   if (from_leader) ticks_since_leader_ = 0;
   if (wants_transfer && node_->lead_transferee() != PeerId()) lease_.OnTransferBegun();
-  HearOfRest(word);
+  hibernation_->OnNotice(notice);
   Touch();
 }
 
 void Peer::Tick() {
-  if (rest_.resting()) return TickAtRest();
+  if (resting()) {
+    if (const auto awakening = hibernation_->TickResting()) return OnAwake(*awakening);
+    if ((env_->pulses.now() + region_id_.value()) % env_->duty_ticks == 0) DoDuties();
+    return;
+  }
   const env::Instant now = env_->round.now;
-  MaybeOfferRest();
+  if (node_->role() == raft::Role::kLeader) {
+    hibernation_->TickLeader(lease_.TakeUsed(), /*is_ready=*/ready_term_ == node_->term());
+  }
   const uint64_t round_before = node_->HeartbeatRound();
   node_->Tick();
   ticks_since_leader_ = std::min(ticks_since_leader_ + 1, env_->config->election_timeout_ticks);
@@ -273,6 +276,33 @@ void Peer::Tick() {
   // The only member of a group sends no heartbeats, but their rounds renew its lease.
   const bool new_round = node_->HeartbeatRound() != round_before;
   if (node_->HasReady() || reads_.WantsRound() || new_round) Touch();
+}
+
+void Peer::DoDuties() {
+  delegate_->OnTick();
+  truncator_->MaybeTruncate();
+}
+
+bool Peer::IsIdle() const {
+  const Index last = node_->last_index();
+  return applied_.index == last && node_->commit() == last && writes_.under_way == 0 &&
+         proposer_->empty() && reads_.empty() && !truncator_->installing() && delegate_->MayRest();
+}
+
+void Peer::Wake(bool notify_leader) {
+  if (const auto awakening = hibernation_->Wake(notify_leader)) OnAwake(*awakening);
+}
+
+void Peer::OnAwake(const Hibernation::Awakening& awakening) {
+  Touch();
+  ticks_since_leader_ =
+      std::min(ticks_since_leader_ + awakening.silent_ticks, env_->config->election_timeout_ticks);
+  if (!awakening.notifies_leader) return;
+  // A response without a heartbeat: the leader's node ignores it, but any message wakes the group.
+  Send({.from = peer_id_,
+        .to = node_->leader(),
+        .term = node_->term(),
+        .body = raft::HeartbeatResponse{.round = 0}});
 }
 
 void Peer::OnPersisted(PersistedAppend append) {
@@ -337,7 +367,7 @@ void Peer::ReportSnapshot(PeerId to, bool succeeded) {
 
 void Peer::ReportUnreachable(StoreId store_id) {
   // No messages were in flight to a hibernated group.
-  if (node_->role() != raft::Role::kLeader || rest_.resting()) return;
+  if (node_->role() != raft::Role::kLeader || resting()) return;
   // The tenant alone knows which peer lives on which store: it addresses an empty message to each.
   for (const auto& [peer, progress] : node_->Status().progress) {
     if (peer == peer_id_) continue;

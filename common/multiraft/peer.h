@@ -25,14 +25,13 @@
 #include <vector>
 
 #include "common/engine/kv_engine.h"
+#include "common/multiraft/hibernation.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/lease_keeper.h"
 #include "common/multiraft/log_truncator.h"
 #include "common/multiraft/peer_context.h"
 #include "common/multiraft/proposer.h"
-#include "common/multiraft/pulse_book.h"
 #include "common/multiraft/read_queue.h"
-#include "common/multiraft/rest_keeper.h"
 #include "common/raft/raw_node.h"
 #include "common/raftlog/group_log.h"
 
@@ -77,7 +76,7 @@ class Peer final : public PeerHandle {
   // PeerHandle.
   const raft::RawNode& node() const override { return *node_; }
   Index applied() const override { return applied_.index; }
-  bool resting() const override { return rest_.resting(); }
+  bool resting() const override { return hibernation_->resting(); }
   void Propose(Proposal proposal) override;
   void Campaign() override;
   void TransferLeadership(PeerId target) override { OfferLeadership(target).IgnoreError(); }
@@ -98,27 +97,11 @@ class Peer final : public PeerHandle {
   void Touch();
   ApplyRound& ApplyRoundOf();
   void StartReads();
-
-  // Rest (peer_rest.cc).
-  // What a message says of it.
-  struct RestWord {
-    PeerId from;
-    PulseBook::Worker worker;
-    Term term;
-    Index at;
-    uint64_t round = 0;  // Of the heartbeat that is answered; 0: the leader offers rest.
-  };
-  static RestWord WordOfRest(const net::Envelope& envelope);
-  bool IsIdle() const;
-  bool Disturbs(const net::Envelope& envelope) const;
-  // Something needs the group.
-  void Wake(bool tell_leader = true);
-  void EndRest(bool tell_leader);
-  void BeginRest(PeerId leader, const PulseBook::Worker& worker);
-  void HearOfRest(const RestWord& word);
-  void MaybeOfferRest();
-  void TickAtRest();
+  // Periodic work, whether the group is hibernated or not.
   void DoDuties();
+  bool IsIdle() const;
+  void Wake(bool notify_leader = true);
+  void OnAwake(const Hibernation::Awakening& awakening);
 
   // Ready.
   void HandleReady(raft::Ready ready);
@@ -151,11 +134,11 @@ class Peer final : public PeerHandle {
   LeaseKeeper lease_;
   std::unique_ptr<raftlog::GroupLog> log_;
   std::unique_ptr<raft::RawNode> node_;
-  // Both exist as soon as the node does.
+  // These exist as soon as the node does.
   std::optional<Proposer> proposer_;
   std::optional<LogTruncator> truncator_;
+  std::optional<Hibernation> hibernation_;
   ReadQueue reads_;
-  RestKeeper rest_;
 
   raft::EntryId applied_;
   raft::SoftState soft_state_;

@@ -197,16 +197,12 @@ void Peer::HandleCommitted(std::vector<raft::Entry> entries) {
 }
 
 bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
+  hibernation_->AddNotice(message, envelope);
   // No commit index beyond the applied one is sent: see the head of peer.h.
   if (auto* append = std::get_if<raft::AppendRequest>(&message.body)) {
     append->commit = std::min(append->commit, applied_.index);
   } else if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body)) {
     heartbeat->commit = std::min(heartbeat->commit, applied_.index);
-    if (rest_.Offers(node_->last_index())) {
-      envelope.rest = {env_->pulses.self(), node_->last_index()};
-    }
-  } else if (std::holds_alternative<raft::HeartbeatResponse>(message.body)) {
-    if (rest_.resting()) envelope.rest = {env_->pulses.self(), node_->last_index()};
   } else if (auto* request = std::get_if<raft::VoteRequest>(&message.body)) {
     if (request->commit.index > applied_.index) request->commit = applied_;
   } else if (auto* response = std::get_if<raft::VoteResponse>(&message.body)) {
