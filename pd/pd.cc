@@ -374,6 +374,8 @@ absl::Status Pd::Impl::StartServer() {
   options.max_receive_bytes = kMostMetadataBytes;
   options.max_connections = rpc::FitConnections(config_.server.max_connections, kOtherFiles);
   options.max_connections_per_address = config_.server.max_connections_per_address;
+  // Its requests are small, and thousands of clients may connect at once.
+  options.probes_bandwidth = false;
   options.max_streams = 2 * options.max_connections;
   server_ = std::make_unique<rpc::Server>(options, &loop_, &metrics_);
   server_->ShareWith(http_.get());

@@ -38,6 +38,9 @@ struct ChannelOptions {
   std::shared_ptr<const tls::Identity> identity = nullptr;
   // IP:port of the name server to ask. Empty: those of the machine.
   std::string name_server = {};
+  // gRPC sizes the receive window by pings, which triple the packets of a connection's first
+  // requests. False: it stays at 64 KiB, and about 1 MiB within a large message.
+  bool probes_bandwidth = true;
 };
 
 // One connection, made when first used and again when lost. Responses may be as large as the server

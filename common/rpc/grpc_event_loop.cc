@@ -65,10 +65,10 @@ std::unique_ptr<grpc::ServerBuilder> GrpcEventLoop::TakeServerBuilder() {
 void GrpcEventLoop::Start() {
   CHECK(!thread_.joinable());
   thread_ = std::thread([this] {
+    pthread_setname_np(pthread_self(), name_.c_str());
     TakePriority();
     Run();
   });
-  pthread_setname_np(thread_.native_handle(), name_.c_str());
 }
 
 void GrpcEventLoop::Stop() {

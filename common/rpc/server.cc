@@ -172,6 +172,8 @@ void Server::Impl::SetLimits(grpc::ServerBuilder* builder) const {
   builder->AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS, options.max_concurrent_streams);
   builder->AddChannelArgument(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS,
                               Millis(options.handshake_timeout));
+  builder->AddChannelArgument(GRPC_ARG_ENABLE_CHANNELZ, 0);
+  builder->AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, options.probes_bandwidth ? 1 : 0);
   grpc::ResourceQuota quota(options.name);
   quota.Resize(options.transport_memory_bytes);
   builder->SetResourceQuota(quota);

@@ -72,6 +72,8 @@ struct ServerOptions {
   // unary call about a sixth cheaper. Only where every client is trusted: `max_receive_bytes` does
   // not hold then, and compressed requests are not understood. Excludes `guard`.
   bool minimal_stack = false;
+  // See ChannelOptions::probes_bandwidth.
+  bool probes_bandwidth = true;
   // Unary calls slower than this are logged; 0: none.
   env::Duration slow_after{0};
   // Memory for the transport's own buffers; near it connections are refused and reads wait.

@@ -182,6 +182,14 @@ TEST_F(UnaryTest, LargeMessagesFitTheDefaultLimit) {
   EXPECT_EQ(api_.put_bytes_.Get(), 20u << 20);
 }
 
+TEST_F(UnaryTest, LargeMessagesPassAFixedReceiveWindow) {
+  ServerOptions options;
+  options.probes_bandwidth = false;
+  StartServer(options);
+  EXPECT_TRUE(Put(20 << 20).ok());
+  EXPECT_EQ(api_.put_bytes_.Get(), 20u << 20);
+}
+
 TEST_F(UnaryTest, DeadlineOfTheClientHolds) {
   StartServer();
   CallOptions options;
