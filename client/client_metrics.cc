@@ -50,36 +50,41 @@ ClientMetrics::ClientMetrics(metrics::Registry* registry)
           "flotilla_client_rejected_total", "Operations refused because too many were in flight")),
       in_flight(registry->AddGauge("flotilla_client_operations_in_flight",
                                    "Operations that were begun and not answered")),
-      registry_(registry) {
+      registry_(registry),
+      source_(registry, [this](metrics::Samples& samples) { Collect(samples); }) {}
+
+void ClientMetrics::Collect(metrics::Samples& samples) const {
   for (size_t i = 0; i < operations_.size(); ++i) {
     const std::string name(OperationName(static_cast<Operation>(i)));
-    const auto counter = [&](const char* result) {
-      return &registry->AddCounter("flotilla_client_operations_total", "Operations by result",
-                                   {{"operation", name}, {"result", result}});
+    const auto add = [&](const char* result, uint64_t count) {
+      samples.AddCounter("flotilla_client_operations_total", "Operations by result",
+                         static_cast<double>(count), {{"operation", name}, {"result", result}});
     };
-    operations_[i] = {counter("ok"), counter("failed"), counter("undetermined"),
-                      &registry->AddHistogram("flotilla_client_operation_seconds",
-                                              "Time from call to answer, retries included",
-                                              metrics::LatencyBounds(), {{"operation", name}})};
+    add("ok", operations_[i].ok);
+    add("failed", operations_[i].failed);
+    add("undetermined", operations_[i].undetermined);
+    samples.AddHistogram("flotilla_client_operation_seconds",
+                         "Time from call to answer, retries included", operations_[i].latency,
+                         {{"operation", name}});
   }
   for (size_t i = 0; i < backoff_seconds_.size(); ++i) {
     const std::string kind(BackoffKindName(static_cast<BackoffKind>(i)));
-    backoff_seconds_[i] = &registry->AddCounter("flotilla_client_backoff_seconds_total",
-                                                "Time waited before retries", {{"kind", kind}});
+    samples.AddCounter("flotilla_client_backoff_seconds_total", "Time waited before retries",
+                       backoff_seconds_[i], {{"kind", kind}});
   }
 }
 
 void ClientMetrics::OnOperation(Operation operation, const absl::Status& status,
                                 env::Duration latency) {
-  const PerOperation& metrics = operations_[static_cast<size_t>(operation)];
+  PerOperation& metrics = operations_[static_cast<size_t>(operation)];
   if (status.ok()) {
-    metrics.ok->Increment();
+    ++metrics.ok;
   } else if (internal::IsUndetermined(status)) {
-    metrics.undetermined->Increment();
+    ++metrics.undetermined;
   } else {
-    metrics.failed->Increment();
+    ++metrics.failed;
   }
-  metrics.latency->Observe(std::chrono::duration<double>(latency).count());
+  metrics.latency.Observe(env::Seconds(latency));
 }
 
 void ClientMetrics::OnRefusal(const char* arm) {
@@ -94,8 +99,7 @@ void ClientMetrics::OnRefusal(const char* arm) {
 }
 
 void ClientMetrics::OnBackoff(BackoffKind kind, env::Duration wait) {
-  backoff_seconds_[static_cast<size_t>(kind)]->Increment(
-      std::chrono::duration<double>(wait).count());
+  backoff_seconds_[static_cast<size_t>(kind)] += env::Seconds(wait);
 }
 
 }  // namespace flotilla::client

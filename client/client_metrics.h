@@ -3,6 +3,7 @@
 #define FLOTILLA_CLIENT_CLIENT_METRICS_H_
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -53,17 +54,22 @@ class ClientMetrics {
   metrics::Gauge& in_flight;
 
  private:
+  // Not in the registry, where these series would be a tenth of a client's memory and start time.
   struct PerOperation {
-    metrics::Counter* ok;
-    metrics::Counter* failed;
-    metrics::Counter* undetermined;
-    metrics::Histogram* latency;
+    std::atomic<uint64_t> ok{0};
+    std::atomic<uint64_t> failed{0};
+    std::atomic<uint64_t> undetermined{0};
+    metrics::Histogram latency{metrics::LatencyBounds()};
   };
+
+  void Collect(metrics::Samples& samples) const;
+
   metrics::Registry* const registry_;
   std::array<PerOperation, static_cast<size_t>(Operation::kCount)> operations_;
-  std::array<metrics::Counter*, static_cast<size_t>(BackoffKind::kCount)> backoff_seconds_;
+  std::array<std::atomic<double>, static_cast<size_t>(BackoffKind::kCount)> backoff_seconds_{};
   Mutex mutex_;
   std::map<std::string_view, metrics::Counter*> refusals_ ABSL_GUARDED_BY(mutex_);
+  const metrics::Source source_;
 };
 
 }  // namespace flotilla::client

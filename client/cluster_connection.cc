@@ -10,7 +10,6 @@
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "common/config/address.h"
-#include "common/env/thread_scheduler.h"
 #include "common/rpc/protocol_probe.h"
 
 namespace flotilla::client {
@@ -81,6 +80,15 @@ std::shared_ptr<const tls::Identity> IdentityOf(const ClientOptions& options,
                                                metrics);
 }
 
+rpc::ChannelOptions ChannelsWith(std::shared_ptr<const tls::Identity> identity,
+                                 bool probes_bandwidth) {
+  return {.reconnect_first = kReconnectFirst,
+          .reconnect_max = kReconnectMax,
+          .quick_attempt = kConnectAttempt,
+          .identity = std::move(identity),
+          .probes_bandwidth = probes_bandwidth};
+}
+
 }  // namespace
 
 // What serves keys of one keyspace.
@@ -88,7 +96,7 @@ struct ClusterConnection::DataPath {
   DataPath(ClusterConnection* owner, KeyCodec codec)
       : metrics(&owner->registry_),
         executor(&owner->clock_),
-        scheduler(&owner->clock_),
+        driver(&executor, &owner->loop_),
         cache(&owner->clock_, owner->random_.Fork("region cache"), RegionCache::Options()),
         jitter(owner->random_.Fork("backoff")),
         connector(&owner->loop_, &owner->pool_, owner->options_.transport,
@@ -98,14 +106,11 @@ struct ClusterConnection::DataPath {
               owner->pd_.cluster_id().value()},
              owner->options_),
         client(&core, &connector, &owner->registry_),
-        regions(&core, &owner->pd_) {
-    executor.SetWaker(scheduler.Add(&executor));
-    scheduler.Start();
-  }
+        regions(&core, &owner->pd_) {}
 
   ClientMetrics metrics;
   Executor executor;
-  env::ThreadScheduler scheduler;
+  ExecutorDriver driver;
   RegionCache cache;
   BackoffJitter jitter;
   GrpcStoreConnector connector;
@@ -120,11 +125,9 @@ ClusterConnection::ClusterConnection(const ClientOptions& options)
       random_(env::Random::SystemSeed()),
       loop_("client-rpc", &clock_),
       identity_(IdentityOf(options, &registry_)),
-      pool_({.reconnect_first = kReconnectFirst,
-             .reconnect_max = kReconnectMax,
-             .quick_attempt = kConnectAttempt,
-             .identity = identity_}),
-      pd_(PdOptions(options_, &registry_), &loop_, &pool_, random_.Fork("pd")),
+      pool_(ChannelsWith(identity_, /*probes_bandwidth=*/true)),
+      pd_pool_(ChannelsWith(identity_, /*probes_bandwidth=*/false)),
+      pd_(PdOptions(options_, &registry_), &loop_, &pd_pool_, random_.Fork("pd")),
       admin_(&pd_),
       probe_(&loop_, &pool_) {
   loop_.Start();
@@ -132,9 +135,8 @@ ClusterConnection::ClusterConnection(const ClientOptions& options)
 
 ClusterConnection::~ClusterConnection() {
   if (data_path_ != nullptr) {
-    // In this order: nothing new begins; what waits for a store ends; what waits for PD ends with
-    // the loop; then the client's destructor finds nothing under way, or waits for the last
-    // callbacks.
+    // In this order: nothing new begins; what waits for a store ends; what waits for PD or for
+    // a retry ends with the loop; then the client's destructor finds nothing under way.
     data_path_->core.StartClosing();
     data_path_->connector.Shutdown();
   }

@@ -61,6 +61,7 @@ class ClusterConnection {
   // Null: the cluster has no TLS.
   const std::shared_ptr<const tls::Identity> identity_;
   rpc::ChannelPool pool_;
+  rpc::ChannelPool pd_pool_;
   pdclient::GrpcPdClient pd_;
   Admin admin_;
   GrpcServerProbe probe_;

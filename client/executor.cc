@@ -49,4 +49,20 @@ std::optional<env::Instant> Executor::next_deadline() const {
   return heap_.front().due;
 }
 
+void ExecutorDriver::Wake() {
+  loop_->Post([this] { Run(); });
+}
+
+void ExecutorDriver::Run() {
+  if (loop_->stopping() && executor_->next_deadline().has_value()) executor_->ExpireAll();
+  executor_->RunOnce();
+  const std::optional<env::Instant> next = executor_->next_deadline();
+  if (!next.has_value() || *next >= timer_) return;
+  timer_ = *next;
+  loop_->RunAfter(*next - loop_->clock().Now(), [this, at = *next] {
+    if (timer_ == at) timer_ = env::Instant::max();
+    Run();
+  });
+}
+
 }  // namespace flotilla::client

@@ -1,5 +1,5 @@
-// The client's one thread of its own: runs what must happen later (a retry after its wait) or apart
-// from the caller's stack (a retry at once, which must not recurse).
+// Runs what must happen later (a retry after its wait) or apart from the caller's stack (a retry at
+// once, which must not recurse). In production the client's RPC thread drives it.
 //
 // Thread-safe. The number of waiting tasks is bounded by the operations in flight, which the client
 // limits. Tasks must not block.
@@ -16,6 +16,7 @@
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/env/stage.h"
+#include "common/rpc/event_loop.h"
 
 namespace flotilla::client {
 
@@ -56,6 +57,24 @@ class Executor final : public env::Stage {
   mutable Mutex mutex_;
   uint64_t next_sequence_ ABSL_GUARDED_BY(mutex_) = 0;
   std::vector<Timer> heap_ ABSL_GUARDED_BY(mutex_);
+};
+
+// Drives an executor on an event loop, so that a client needs no second thread. When the loop
+// stops, all waiting tasks run at once. REQUIRES: the loop has stopped before either is destroyed.
+class ExecutorDriver final : public env::Waker {
+ public:
+  ExecutorDriver(Executor* executor, rpc::EventLoop* loop) : executor_(executor), loop_(loop) {
+    executor->SetWaker(this);
+  }
+
+  void Wake() override;
+
+ private:
+  void Run();
+
+  Executor* const executor_;
+  rpc::EventLoop* const loop_;
+  env::Instant timer_ = env::Instant::max();  // The earliest one that is set. Loop thread only.
 };
 
 }  // namespace flotilla::client

@@ -11,6 +11,7 @@
 #include "common/rpc/batch_client.h"
 #include "common/rpc/client_call.h"
 #include "common/rpc/store_commands.h"
+#include "grpc/health.pb.h"
 
 namespace flotilla::client {
 namespace {
@@ -26,6 +27,7 @@ constexpr size_t kLargeBytes = 8 << 20;
 constexpr size_t kContextBytes = 1 << 10;
 // Stores of release 0.1.0 accept no larger messages.
 constexpr uint64_t kOldLimit = (64 << 20) - kContextBytes;
+constexpr env::Duration kOpenTimeout = std::chrono::seconds(5);
 
 // What becomes of a write of `bytes` at a store that answered with its limits.
 absl::Status CheckSize(size_t bytes, const absl::Status& answer, uint64_t limit) {
@@ -97,6 +99,17 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
                std::move(done));
   }
 
+  void Open() override {
+    if (!uses_batch_) {
+      return rpc::CallUnary<grpc::health::v1::HealthCheckResponse>(
+          loop_, channel_, "grpc.health.v1.Health/Check", grpc::health::v1::HealthCheckRequest(),
+          {.timeout = kOpenTimeout}, [](const auto&) {});
+    }
+    BatchRequest command;
+    command.mutable_empty();
+    if (const auto stream = batch()) stream->Send(command, kOpenTimeout, [](const auto&) {});
+  }
+
   void Shutdown() {
     std::shared_ptr<rpc::BatchClient> batch;
     {
@@ -108,6 +121,12 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
   }
 
  private:
+  // Null after Shutdown.
+  std::shared_ptr<rpc::BatchClient> batch() {
+    MutexLock lock(mutex_);
+    return batch_;
+  }
+
   env::Duration TimeUntil(env::Instant deadline) const {
     return std::max<env::Duration>(deadline - loop_->clock().Now(), std::chrono::milliseconds(1));
   }
@@ -119,20 +138,16 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
     if (!uses_batch_ || request.ByteSizeLong() > kLargeBytes) {
       return Unary(method, request, response, deadline, std::move(done));
     }
-    std::shared_ptr<rpc::BatchClient> batch;
-    {
-      MutexLock lock(mutex_);
-      batch = batch_;
-    }
-    if (batch == nullptr) return std::move(done)(ShutDown());
+    const std::shared_ptr<rpc::BatchClient> stream = batch();
+    if (stream == nullptr) return std::move(done)(ShutDown());
     BatchRequest command;
     *(command.*kRequestArm)() = request;
-    batch->Send(std::move(command), TimeUntil(deadline),
-                [response, done = std::move(done)](absl::StatusOr<BatchResponse> answer) mutable {
-                  if (!answer.ok()) return std::move(done)(FromBatch(answer.status()));
-                  response->Swap(((*answer).*kResponseArm)());
-                  std::move(done)(absl::OkStatus());
-                });
+    stream->Send(std::move(command), TimeUntil(deadline),
+                 [response, done = std::move(done)](absl::StatusOr<BatchResponse> answer) mutable {
+                   if (!answer.ok()) return std::move(done)(FromBatch(answer.status()));
+                   response->Swap(((*answer).*kResponseArm)());
+                   std::move(done)(absl::OkStatus());
+                 });
   }
 
   template <typename Request, typename Response>

@@ -242,6 +242,19 @@ std::shared_ptr<StoreConnection> Locator::ConnectionTo(KnownStore& store) {
   return store.connection;
 }
 
+void Locator::OpenStores(const RegionRoute& route) {
+  std::vector<std::shared_ptr<StoreConnection>> added;
+  {
+    MutexLock lock(mutex_);
+    for (const PeerRoute& peer : route.peers) {
+      const auto it = stores_.find(peer.store_id);
+      if (!peer.can_lead || it == stores_.end() || it->second.connection != nullptr) continue;
+      added.push_back(ConnectionTo(it->second));
+    }
+  }
+  for (const auto& connection : added) connection->Open();
+}
+
 void Locator::ForgetStore(StoreId id) {
   MutexLock lock(mutex_);
   if (auto it = stores_.find(id); it != stores_.end()) it->second.is_suspect = true;

@@ -63,6 +63,8 @@ class Locator {
 
   std::shared_ptr<StoreConnection> FindStore(StoreId id);
   void LoadStore(StoreId id, ConnectionCallback callback);
+  // Connects to the stores that may lead the region, as far as their addresses are known.
+  void OpenStores(const RegionRoute& route);
   // The address may have changed: the next one to ask goes to PD.
   void ForgetStore(StoreId id);
 

@@ -11,6 +11,10 @@ namespace {
 
 constexpr env::Duration kRevival = std::chrono::minutes(1);
 
+env::Duration UpTo(env::Duration most, env::Random& random) {
+  return env::Duration(static_cast<int64_t>(random.Uniform(most.count() + 1)));
+}
+
 uint32_t FirstTarget(const RegionRoute& route) {
   CHECK(!route.peers.empty()) << "region " << route.id;
   uint32_t candidate = 0;
@@ -23,8 +27,9 @@ uint32_t FirstTarget(const RegionRoute& route) {
 
 }  // namespace
 
-CachedRegion::CachedRegion(RegionRoute route, env::Instant expires)
+CachedRegion::CachedRegion(RegionRoute route, env::Instant expires, env::Instant standby_at)
     : route_(std::move(route)),
+      standby_at_(standby_at),
       expires_(expires.time_since_epoch().count()),
       target_(FirstTarget(route_)) {}
 
@@ -105,10 +110,10 @@ RegionRef RegionCache::Insert(RegionRoute route) {
                                           route.epoch.IsOlderThan(known->second->epoch())) {
     return known->second;
   }
-  const int64_t spread = options_.ttl.count() / 10 + 1;
-  const env::Duration jitter(static_cast<int64_t>(random_.Uniform(spread)));
-  auto region =
-      std::make_shared<const CachedRegion>(std::move(route), clock_->Now() + options_.ttl + jitter);
+  const env::Instant now = clock_->Now();
+  auto region = std::make_shared<const CachedRegion>(
+      std::move(route), now + options_.ttl + UpTo(options_.ttl / 10, random_),
+      now + options_.standby_after + UpTo(options_.standby_after, random_));
   if (auto known = by_id_.find(region->id()); known != by_id_.end()) {
     Erase(by_start_.find(known->second->range().start));
   }

@@ -32,7 +32,8 @@ namespace flotilla::client {
 class CachedRegion {
  public:
   // REQUIRES: route.peers is not empty.
-  CachedRegion(RegionRoute route, env::Instant expires);
+  CachedRegion(RegionRoute route, env::Instant expires,
+               env::Instant standby_at = env::Instant::max());
 
   RegionId id() const { return route_.id; }
   const RegionEpoch& epoch() const { return route_.epoch; }
@@ -43,6 +44,11 @@ class CachedRegion {
   }
   void ExpireAt(env::Instant at) const {
     expires_.store(at.time_since_epoch().count(), std::memory_order_relaxed);
+  }
+  // True once, from `standby_at` on: the client should connect to the region's other stores.
+  bool TakeStandbyTurn(env::Instant now) const {
+    return now >= standby_at_ && !has_standby_.load(std::memory_order_relaxed) &&
+           !has_standby_.exchange(true);
   }
 
   // The peer to ask: the leader as far as known, else the next candidate.
@@ -55,6 +61,8 @@ class CachedRegion {
 
  private:
   const RegionRoute route_;
+  const env::Instant standby_at_;
+  mutable std::atomic<bool> has_standby_{false};
   mutable std::atomic<env::Duration::rep> expires_;  // Since the clock's epoch.
   mutable std::atomic<uint32_t> target_;
 };
@@ -67,6 +75,10 @@ class RegionCache {
     // A route that is never refused is still asked for again after this time, up to a tenth more so
     // that not all routes go at once.
     env::Duration ttl = std::chrono::seconds(600);
+    // A client that still uses a region after this time, or up to twice as long, connects to all
+    // stores that may lead it. Otherwise all clients would connect to the next leader at the moment
+    // when the old one fails. Short-lived clients are gone by then.
+    env::Duration standby_after = std::chrono::seconds(5);
     // Regions that are kept at most; beyond it, neighbours of the newest are forgotten.
     size_t max_regions = 200'000;
   };

@@ -13,6 +13,9 @@ namespace {
 
 // API V1 requests name no keyspace.
 constexpr uint32_t kNoKeyspace = 0xFFFFFFFF;
+// While a follower names a leader that the client cannot reach.
+constexpr env::Duration kElectionPoll = std::chrono::milliseconds(250);
+constexpr uint32_t kHintsPerAttempt = 6;
 
 }  // namespace
 
@@ -55,10 +58,12 @@ void RegionOp::Attempt(StoreConnection& store) {
   FillContext();
   core_->metrics().requests.Increment();
   if (maybe_applied_ && effect_ != Effect::kRead) core_->metrics().resent_writes.Increment();
+  const env::Instant now = core_->clock().Now();
+  if (region_->TakeStandbyTurn(now)) core_->locator().OpenStores(region_->route());
   const env::Instant deadline =
-      std::min(budget_.deadline(), core_->clock().Now() + core_->options().request_timeout);
+      std::min(budget_.deadline(), now + core_->options().request_timeout);
   // The store drops a request that has not started by then.
-  rpc::LimitExecution(*mutable_context(), deadline - core_->clock().Now());
+  rpc::LimitExecution(*mutable_context(), deadline - now);
   Send(store, deadline, [this](absl::Status status) { OnAnswer(std::move(status)); });
 }
 
@@ -108,10 +113,19 @@ void RegionOp::Repair(Reaction& reaction) {
     case Reaction::Repair::kNone:
       return;
     case Reaction::Repair::kSwitchLeader:
-      if (!region_->SwitchTo(reaction.leader.id)) ForgetRegion();
+      if (!FollowsHintTo(reaction.leader.store_id)) {
+        reaction.backoff = BackoffKind::kStoreUnavailable;
+        reaction.least_wait = kElectionPoll;
+      } else if (!region_->SwitchTo(reaction.leader.id)) {
+        ForgetRegion();
+      }
       return;
     case Reaction::Repair::kNextPeer:
-      if (reaction.backoff == BackoffKind::kStoreUnavailable) locator.ForgetStore(target_.store_id);
+      if (reaction.backoff == BackoffKind::kStoreUnavailable) {
+        locator.ForgetStore(target_.store_id);
+        if (unreachable_ != target_.store_id) hints_to_unreachable_ = 0;
+        unreachable_ = target_.store_id;
+      }
       region_->SwitchFrom(target_.id);
       if (++failed_peers_ >= region_->route().peers.size()) ForgetRegion();
       return;
@@ -133,6 +147,13 @@ void RegionOp::Repair(Reaction& reaction) {
       locator.ForgetStore(target_.store_id);
       return ForgetRegion();
   }
+}
+
+// Followers name a failed leader until their election timeout ends. The first hint is followed,
+// because only the connection may have broken. After that most are not: each attempt costs a call
+// to PD and a new connection, and thousands of clients would delay the election.
+bool RegionOp::FollowsHintTo(StoreId store) {
+  return store != unreachable_ || hints_to_unreachable_++ % kHintsPerAttempt == 0;
 }
 
 void RegionOp::ForgetRegion() {

@@ -85,6 +85,7 @@ class RegionOp {
   void OnAnswer(absl::Status status);
   void OnRefused(Reaction reaction);
   void Repair(Reaction& reaction);
+  bool FollowsHintTo(StoreId store);
   void ForgetRegion();
   void RetryAfter(BackoffKind kind, env::Duration least_wait, absl::Status error);
   void Fail(absl::Status error);
@@ -99,6 +100,8 @@ class RegionOp {
   bool maybe_applied_ = false;
   // Peers of the same route that failed: after all of them PD is asked for the route again.
   uint32_t failed_peers_ = 0;
+  StoreId unreachable_;  // The last store that did not answer.
+  uint32_t hints_to_unreachable_ = 0;
 };
 
 // A RegionOp whose request and response are one pair of messages of the protocol.

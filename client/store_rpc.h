@@ -27,6 +27,9 @@ class StoreConnection {
  public:
   virtual ~StoreConnection() = default;
 
+  // Connects now instead of with the first request. A failure is not reported.
+  virtual void Open() {}
+
   template <typename Request, typename Response>
   using Method = void (StoreConnection::*)(const Request&, Response*, env::Instant, rpc::Done);
 

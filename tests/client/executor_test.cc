@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "tests/common/rpc/loopback.h"
+
 namespace flotilla::client {
 namespace {
 
@@ -55,6 +57,44 @@ TEST_F(ExecutorTest, ExpireAllMakesEverythingDue) {
   executor_.ExpireAll();
   EXPECT_TRUE(executor_.RunOnce());
   EXPECT_EQ(done_, "x");
+}
+
+class ExecutorDriverTest : public ::testing::Test {
+ protected:
+  ExecutorDriverTest() { loop_.Start(); }
+  ~ExecutorDriverTest() override { loop_.Stop(); }
+
+  Executor::Task Note(std::string what) {
+    return [this, what] {
+      EXPECT_TRUE(loop_.InLoopThread());
+      done_.Update([&](std::string& done) { done += what; });
+    };
+  }
+  bool AwaitDone(const std::string& expected) {
+    return done_.WaitUntil([&](const std::string& done) { return done == expected; });
+  }
+
+  env::SystemClock clock_;
+  rpc::GrpcEventLoop loop_{"test", &clock_};
+  Executor executor_{&clock_};
+  ExecutorDriver driver_{&executor_, &loop_};
+  rpc::Box<std::string> done_;
+};
+
+TEST_F(ExecutorDriverTest, EarlierTasksDoNotWaitForALaterTimer) {
+  executor_.PostAfter(std::chrono::hours(1), Note("late"));
+  executor_.Post(Note("a"));
+  ASSERT_TRUE(AwaitDone("a"));
+  executor_.PostAfter(milliseconds(5), Note("b"));
+  executor_.PostAfter(milliseconds(10), [this] { executor_.Post(Note("c")); });
+  EXPECT_TRUE(AwaitDone("abc"));
+}
+
+TEST_F(ExecutorDriverTest, WaitingTasksRunWhenTheLoopStops) {
+  executor_.PostAfter(std::chrono::hours(1),
+                      [this] { executor_.PostAfter(std::chrono::hours(1), Note("a")); });
+  loop_.Stop();
+  EXPECT_EQ(done_.Get(), "a");
 }
 
 }  // namespace

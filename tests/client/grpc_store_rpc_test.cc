@@ -205,6 +205,15 @@ TEST_P(GrpcStoreRpcTest, GetsGoTheWayThatWasChosen) {
   EXPECT_EQ(response.value(), GetParam() == Transport::kBatch ? "batch k" : "unary k");
 }
 
+TEST_P(GrpcStoreRpcTest, OpenConnectsWithoutARequest) {
+  StartStore();
+  connector_->Connect(server_.address())->Open();
+  EXPECT_TRUE(Box<int>().WaitUntil([this](int) {
+    return server_.registry().ToText().find("connections{server=\"server\"} 1") !=
+           std::string::npos;
+  }));
+}
+
 TEST_P(GrpcStoreRpcTest, ASwapIsUnaryAlways) {
   StartStore();
   const auto store = connector_->Connect(server_.address());

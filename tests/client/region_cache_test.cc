@@ -25,7 +25,7 @@ RegionRoute Route(uint64_t id, uint64_t version, std::string start, std::string 
 class RegionCacheTest : public ::testing::Test {
  protected:
   RegionCache Make(size_t max_regions = 100) {
-    return RegionCache(&clock_, env::Random(1), {seconds(600), max_regions});
+    return RegionCache(&clock_, env::Random(1), {.ttl = seconds(600), .max_regions = max_regions});
   }
   static uint64_t IdOf(const RegionRef& region) { return region ? region->id().value() : 0; }
 

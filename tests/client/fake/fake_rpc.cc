@@ -16,8 +16,14 @@ std::string After(const std::string& key) { return key + '\0'; }
 // A connection to whichever store has the address when a request is made.
 class FakeConnection final : public StoreConnection {
  public:
-  FakeConnection(FakeCluster* cluster, std::string address, FakeConnector::Deliver deliver = {})
-      : cluster_(cluster), address_(std::move(address)), deliver_(std::move(deliver)) {}
+  FakeConnection(FakeCluster* cluster, std::string address, FakeConnector::Deliver deliver = {},
+                 std::function<void()> on_open = {})
+      : cluster_(cluster),
+        address_(std::move(address)),
+        deliver_(std::move(deliver)),
+        on_open_(std::move(on_open)) {}
+
+  void Open() override { on_open_(); }
 
   void RawGet(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetResponse* response,
               env::Instant, rpc::Done done) override {
@@ -261,6 +267,7 @@ class FakeConnection final : public StoreConnection {
   FakeCluster* const cluster_;
   const std::string address_;
   const FakeConnector::Deliver deliver_;
+  const std::function<void()> on_open_;
 };
 
 }  // namespace
@@ -277,7 +284,10 @@ void FakePdClient::Call(std::string_view method, std::unique_ptr<Message> reques
 }
 
 std::shared_ptr<StoreConnection> FakeConnector::Connect(const std::string& address) {
-  return std::make_shared<FakeConnection>(cluster_, address, deliver_);
+  return std::make_shared<FakeConnection>(cluster_, address, deliver_, [this, address] {
+    MutexLock lock(mutex_);
+    opened_.push_back(address);
+  });
 }
 
 }  // namespace flotilla::client::testing

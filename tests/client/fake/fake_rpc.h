@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "client/store_rpc.h"
 #include "common/pdclient/pd_client.h"
@@ -42,10 +43,17 @@ class FakeConnector final : public StoreConnector {
   void SetDeliver(Deliver deliver) { deliver_ = std::move(deliver); }
   std::shared_ptr<StoreConnection> Connect(const std::string& address) override;
   void Shutdown() override {}
+  // The addresses of connections on which Open was called.
+  std::vector<std::string> opened() const {
+    MutexLock lock(mutex_);
+    return opened_;
+  }
 
  private:
   FakeCluster* const cluster_;
   Deliver deliver_;
+  mutable Mutex mutex_;
+  std::vector<std::string> opened_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::client::testing
