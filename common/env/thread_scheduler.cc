@@ -43,6 +43,8 @@ class ThreadScheduler::StageThread final : public Waker {
   }
 
  private:
+  static constexpr Duration kLongWait = std::chrono::milliseconds(2);
+
   void Run() {
     const std::string name(stage_->name().substr(0, 15));
     pthread_setname_np(pthread_self(), name.c_str());
@@ -56,11 +58,12 @@ class ThreadScheduler::StageThread final : public Waker {
         woken_ = false;
       }
       if (stage_->RunOnce()) continue;
+      const Instant idle_since = clock_->Now();
       WaitForWork();
       // The thread that woke the stage is often about to push more. On a busy machine it gets the
       // time to do so, and one run does what would have been several; on an idle one this returns
-      // at once.
-      std::this_thread::yield();
+      // at once. After a long wait more is unlikely, and a background thread would get the core.
+      if (clock_->Now() - idle_since < kLongWait) std::this_thread::yield();
     }
   }
 
