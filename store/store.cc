@@ -376,6 +376,7 @@ absl::Status Store::Impl::OpenCore() {
                         return engine->DiskBytes() + log_engine->ApproximateBytes();
                       }));
   exchange_->scheduler.Add(storage_.reclaimer.get());
+  exchange_->scheduler.Add(storage_.client_latency.get());
   serving_ = std::make_unique<Serving>(config_, base_, core_.get());
   return absl::OkStatus();
 }

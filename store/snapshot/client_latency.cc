@@ -42,20 +42,34 @@ bool ClientLatency::IsUsual() {
   const env::Duration since = now - asked_;
   if (since < kInterval) return is_usual_;
   asked_ = now;
+  std::optional<double> p99;
+  if (since >= kPause) {
+    usual_p99_ = TakeP99(kLeastUsualRequests).value_or(usual_p99_);
+  } else {
+    p99 = TakeP99(kLeastRequests);
+    if (!p99.has_value() && now - judged_ < kLongestWindow) return is_usual_;
+  }
+  if (!p99.has_value()) counts_ = Count();
+  judged_ = now;
+  is_usual_ = !p99.has_value() || *p99 <= usual_p99_ + std::log2(kTolerated);
+  return is_usual_;
+}
+
+bool ClientLatency::RunOnce() {
+  MutexLock lock(mutex_);
+  if (clock_->Now() - asked_ >= kPause) {
+    usual_p99_ = TakeP99(kLeastUsualRequests).value_or(usual_p99_);
+  }
+  return false;
+}
+
+std::optional<double> ClientLatency::TakeP99(uint64_t least_requests) {
   Counts counts = Count();
   Counts added(counts.size());
   std::transform(counts.begin(), counts.end(), counts_.begin(), added.begin(), std::minus<>());
-  const bool enough = Sum(added) >= kLeastRequests;
-  if (since >= kPause) {
-    if (enough) usual_p99_ = P99(added);
-    is_usual_ = true;
-  } else if (enough) {
-    is_usual_ = P99(added) <= usual_p99_ + std::log2(kTolerated);
-  } else {
-    return is_usual_;
-  }
+  if (Sum(added) < least_requests) return std::nullopt;
   counts_ = std::move(counts);
-  return is_usual_;
+  return P99(added);
 }
 
 ClientLatency::Counts ClientLatency::Count() const {

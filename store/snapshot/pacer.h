@@ -13,6 +13,7 @@
 
 #include "common/base/units.h"
 #include "common/env/clock.h"
+#include "store/snapshot/rate_limit.h"
 
 namespace flotilla::store {
 
@@ -22,17 +23,22 @@ class Pacer {
   using AreClientsWell = std::function<bool()>;
 
   static constexpr env::Duration kInterval = std::chrono::milliseconds(100);
+  // A p99 of a few hundred requests is noisy. With larger steps the rate would jump between its
+  // extremes.
+  static constexpr uint64_t kStepDivisor = 16;
   // All snapshots of a store together: 100 GB in less than an hour.
   static constexpr uint64_t kLeastPerSecond = 32 * kMiB;
+  // Above the floor, lost time is made up only to this extent. A longer burst would occupy a core
+  // here and one at the receiver, and requests would wait for its end.
+  static constexpr env::Duration kMostBurst = std::chrono::milliseconds(1);
 
   // Bytes a second; `most` 0: no limit. A `most` below `least` holds.
   Pacer(uint64_t most, AreClientsWell are_clients_well, uint64_t least = kLeastPerSecond)
       : most_(most),
         least_(least),
         are_clients_well_(std::move(are_clients_well)),
-        rate_(are_clients_well_ == nullptr ? most : std::min(least, most)) {}
+        rate_(are_clients_well_ == nullptr ? most : std::min(3 * least, most)) {}
 
-  uint64_t least() const { return least_; }
   // From now on. REQUIRES: a limit, as before.
   void SetMost(uint64_t most) {
     if (most == most_) return;
@@ -40,11 +46,23 @@ class Pacer {
     rate_ = are_clients_well_ == nullptr ? most : Limit(rate_);
   }
 
+  void OnPassed(uint64_t bytes, env::Instant now) {
+    pace_.set_bytes_per_second(RateAt(now));
+    pace_.OnPassed(bytes, now);
+    floor_.set_bytes_per_second(most_ == 0 ? least_ : std::min(least_, most_));
+    floor_.OnPassed(bytes, now);
+  }
+  // When the next bytes may pass.
+  env::Instant next() const { return std::min(pace_.next(), floor_.next()); }
+  // Negative while more has passed than the floor requires.
+  env::Duration LagBehindFloor(env::Instant now) const { return now - floor_.next(); }
+
   // Bytes a second from `now` on.
   uint64_t RateAt(env::Instant now) {
-    if (are_clients_well_ == nullptr || now < next_) return rate_;
-    next_ = now + kInterval;
-    rate_ = Limit(are_clients_well_() ? 2 * rate_ : rate_ / 2);
+    if (are_clients_well_ == nullptr || now < adjust_at_) return rate_;
+    adjust_at_ = now + kInterval;
+    const uint64_t step = rate_ / kStepDivisor;
+    rate_ = Limit(are_clients_well_() ? rate_ + step : rate_ - step);
     return rate_;
   }
 
@@ -55,7 +73,9 @@ class Pacer {
   const uint64_t least_;
   const AreClientsWell are_clients_well_;
   uint64_t rate_;
-  env::Instant next_{};
+  env::Instant adjust_at_{};
+  RateLimit pace_{0, kMostBurst};
+  RateLimit floor_{0};
 };
 
 }  // namespace flotilla::store

@@ -14,19 +14,19 @@ class RateLimit {
  public:
   static constexpr env::Duration kMostLate = std::chrono::milliseconds(50);
 
-  // 0: no limit.
-  explicit RateLimit(uint64_t bytes_per_second) : bytes_per_second_(bytes_per_second) {}
+  // 0: no limit. Unused time is saved up to `most_late`: on a busy machine a thread wakes up late,
+  // and would fall behind the rate with every pause.
+  explicit RateLimit(uint64_t bytes_per_second, env::Duration most_late = kMostLate)
+      : bytes_per_second_(bytes_per_second), most_late_(most_late) {}
 
   // When the next byte may pass: what passed before has been paid for by then.
   env::Instant next() const { return next_; }
   bool MayPass(env::Instant now) const { return now >= next_; }
   // For what passes from now on.
   void set_bytes_per_second(uint64_t value) { bytes_per_second_ = value; }
-  // `bytes` passed. Time that went by unused is not saved up, but for kMostLate: on a busy machine
-  // a thread wakes up that late, and would fall behind the rate with every pause.
   void OnPassed(uint64_t bytes, env::Instant now) {
     if (bytes_per_second_ == 0) return;
-    const env::Instant start = std::max(next_, now - kMostLate);
+    const env::Instant start = std::max(next_, now - most_late_);
     const double seconds = static_cast<double>(bytes) / static_cast<double>(bytes_per_second_);
     next_ =
         start + std::chrono::duration_cast<env::Duration>(std::chrono::duration<double>(seconds));
@@ -34,6 +34,7 @@ class RateLimit {
 
  private:
   uint64_t bytes_per_second_;
+  const env::Duration most_late_;
   env::Instant next_{};
 };
 

@@ -107,8 +107,7 @@ SnapshotSender::SnapshotSender(const SnapshotSenderOptions& options, env::FileSy
       metrics_(std::make_unique<Metrics>(metrics)),
       inbox_(kMaxWaiting),
       bytes_per_second_(options.bytes_per_second),
-      pacer_(options.bytes_per_second, options.are_clients_well),
-      rate_limit_(options.bytes_per_second) {
+      pacer_(options.bytes_per_second, options.are_clients_well) {
   CHECK(options.bytes_per_second > 0 || options.are_clients_well == nullptr);
 }
 
@@ -148,7 +147,7 @@ std::optional<env::Instant> SnapshotSender::next_deadline() const {
   for (const auto& transfer : transfers_) {
     env::Instant deadline = transfer->last_progress + kStallTimeout;
     const bool has_room = transfer->given - transfer->seen_sent < kMaxMessagesUnderWay;
-    if (has_room && !transfer->AllGiven()) deadline = std::min(deadline, rate_limit_.next());
+    if (has_room && !transfer->AllGiven()) deadline = std::min(deadline, pacer_.next());
     if (!next || deadline < *next) next = deadline;
   }
   return next;
@@ -183,17 +182,15 @@ bool SnapshotSender::Advance(Transfer& transfer) {
     return false;
   }
   if (transfer.AllGiven() || transfer.given - sent >= kMaxMessagesUnderWay) return false;
-  if (!rate_limit_.MayPass(now)) return false;
+  if (now < pacer_.next()) return false;
   const absl::StatusOr<uint64_t> bytes = SendBlock(transfer);
   if (!bytes.ok()) {
     Finish(transfer, bytes.status());
     return false;
   }
   pacer_.SetMost(bytes_per_second_);
-  const uint64_t rate = pacer_.RateAt(now);
-  metrics_->rate.Set(static_cast<double>(rate));
-  rate_limit_.set_bytes_per_second(rate);
-  rate_limit_.OnPassed(*bytes, now);
+  pacer_.OnPassed(*bytes, now);
+  metrics_->rate.Set(static_cast<double>(pacer_.RateAt(now)));
   metrics_->bytes.Increment(static_cast<double>(*bytes));
   return true;
 }

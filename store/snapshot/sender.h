@@ -22,7 +22,6 @@
 #include "common/metrics/registry.h"
 #include "common/net/envelope.h"
 #include "store/snapshot/pacer.h"
-#include "store/snapshot/rate_limit.h"
 #include "store/snapshot/registry.h"
 #include "store/snapshot/stream.h"
 
@@ -94,7 +93,6 @@ class SnapshotSender final : public env::Stage {
   std::vector<std::unique_ptr<Transfer>> transfers_;
   std::atomic<uint64_t> bytes_per_second_;
   Pacer pacer_;
-  RateLimit rate_limit_;
 };
 
 }  // namespace flotilla::store

@@ -5,21 +5,25 @@
 namespace flotilla::store {
 
 void WorkPace::OnDone(uint64_t bytes) {
-  MutexLock lock(mutex_);
-  env::Instant now = clock_->Now();
-  CatchUpWithLeast(bytes, now);
-  rate_limit_.set_bytes_per_second(pacer_.RateAt(now));
-  rate_limit_.OnPassed(bytes, now);
-  while (!stopped_ && !rate_limit_.MayPass(now)) {
-    stops_.WaitFor(mutex_, rate_limit_.next() - now);
-    now = clock_->Now();
+  {
+    MutexLock lock(mutex_);
+    env::Instant now = clock_->Now();
+    const bool is_late = pacer_.LagBehindFloor(now) >= RateLimit::kMostLate;
+    pacer_.OnPassed(bytes, now);
+    const bool is_ahead = pacer_.LagBehindFloor(now) < env::Duration::zero();
+    AdjustPriority(is_late, is_ahead);
+    const bool pauses = now < pacer_.next();
+    while (!stopped_ && now < pacer_.next()) {
+      stops_.WaitFor(mutex_, pacer_.next() - now);
+      now = clock_->Now();
+    }
+    if (pauses || !is_ahead) return;
   }
+  // Work that is slower than the rate would never give up its core.
+  std::this_thread::yield();
 }
 
-void WorkPace::CatchUpWithLeast(uint64_t bytes, env::Instant now) {
-  const bool is_late = now - least_.next() >= RateLimit::kMostLate;
-  least_.OnPassed(bytes, now);
-  const bool is_ahead = !least_.MayPass(now);
+void WorkPace::AdjustPriority(bool is_late, bool is_ahead) {
   const std::thread::id self = std::this_thread::get_id();
   if (hurrying_ == self) {
     if (!is_ahead) return;

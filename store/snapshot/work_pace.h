@@ -15,7 +15,6 @@
 #include "common/base/units.h"
 #include "common/env/clock.h"
 #include "store/snapshot/pacer.h"
-#include "store/snapshot/rate_limit.h"
 
 namespace flotilla::store {
 
@@ -24,13 +23,12 @@ class WorkPace {
  public:
   // While clients are served as usual. Not what may be sent in a second: a narrow network is no
   // reason to read slowly.
-  static constexpr uint64_t kMostExportedPerSecond = 100 * kMiB;
+  static constexpr uint64_t kMostExportedPerSecond = 150 * kMiB;
   // To check a file takes a 16th of what it takes to write it.
   static constexpr uint64_t kCheckFactor = 16;
 
   // `clock` must outlive it.
-  WorkPace(Pacer pacer, const env::Clock* clock)
-      : clock_(clock), pacer_(std::move(pacer)), rate_limit_(0), least_(pacer_.least()) {}
+  WorkPace(Pacer pacer, const env::Clock* clock) : clock_(clock), pacer_(std::move(pacer)) {}
 
   // So many bytes more are done: returns when the next ones may be.
   void OnDone(uint64_t bytes);
@@ -42,15 +40,13 @@ class WorkPace {
   // that falls behind the least rate has the usual priority until it has caught up. Other threads
   // keep theirs: a snapshot that a crash left is installed by the one that starts all others, and
   // they inherit its priority.
-  void CatchUpWithLeast(uint64_t bytes, env::Instant now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void AdjustPriority(bool is_late, bool is_ahead) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const env::Clock* const clock_;
   Mutex mutex_;
   CondVar stops_;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   Pacer pacer_ ABSL_GUARDED_BY(mutex_);
-  RateLimit rate_limit_ ABSL_GUARDED_BY(mutex_);
-  RateLimit least_ ABSL_GUARDED_BY(mutex_);
   std::thread::id hurrying_ ABSL_GUARDED_BY(mutex_);  // Which one has the usual priority for it.
 };
 

@@ -61,6 +61,37 @@ TEST_F(ClientLatencyTest, AnotherLoadIsTheUsualOneAfterAPause) {
   EXPECT_TRUE(IsUsualAfter(milliseconds(100)));
 }
 
+TEST_F(ClientLatencyTest, AnEarlierBulkLoadIsNotTheUsualOne) {
+  Serve(100'000, 0.05);
+  clock_.Advance(ClientLatency::kPause);
+  latency_.RunOnce();
+  Serve(1000, 0.003);
+  clock_.Advance(ClientLatency::kPause);
+  latency_.RunOnce();
+  EXPECT_TRUE(IsUsualAfter(seconds(1)));
+  Serve(1000, 0.02);
+  EXPECT_FALSE(IsUsualAfter(milliseconds(100)));
+}
+
+TEST_F(ClientLatencyTest, LatencyDuringSnapshotsDoesNotBecomeTheUsualOne) {
+  Serve(10'000, 0.003);
+  EXPECT_TRUE(IsUsualAfter(seconds(60)));
+  for (int i = 0; i < 50; ++i) {
+    Serve(1000, 0.02);
+    latency_.RunOnce();
+    EXPECT_FALSE(IsUsualAfter(milliseconds(100)));
+  }
+}
+
+TEST_F(ClientLatencyTest, ClientsThatHaveLeftDoNotSlowSnapshotsDown) {
+  Serve(10'000, 0.003);
+  EXPECT_TRUE(IsUsualAfter(seconds(60)));
+  Serve(1000, 0.02);
+  EXPECT_FALSE(IsUsualAfter(milliseconds(100)));
+  Serve(10, 0.02);
+  EXPECT_TRUE(IsUsualAfter(ClientLatency::kLongestWindow));
+}
+
 TEST_F(ClientLatencyTest, NothingIsUnusualBeforeClientsCame) {
   EXPECT_TRUE(IsUsualAfter(seconds(60)));
   Serve(10'000, 5);
@@ -77,11 +108,9 @@ class PacerTest : public ::testing::Test {
   // With `pacer`, and a thread that wakes up `late` whenever it pauses.
   env::Duration TimeToSend(uint64_t bytes, Pacer& pacer, env::Duration late) {
     const env::Instant start = now_;
-    RateLimit limit(0);
     for (uint64_t sent = 0; sent < bytes; sent += 64 * kKiB) {
-      limit.set_bytes_per_second(pacer.RateAt(now_));
-      limit.OnPassed(64 * kKiB, now_);
-      if (!limit.MayPass(now_)) now_ = limit.next() + late;
+      pacer.OnPassed(64 * kKiB, now_);
+      if (now_ < pacer.next()) now_ = pacer.next() + late;
     }
     return now_ - start;
   }
@@ -93,10 +122,10 @@ class PacerTest : public ::testing::Test {
 TEST_F(PacerTest, GoesSlowerWhileClientsAreServedWorse) {
   Pacer pacer(
       3200, [this] { return are_clients_well_; }, 1000);
-  EXPECT_EQ(RateAfter(pacer, 1), 2000u) << "it begins with the least";
+  EXPECT_EQ(RateAfter(pacer, 1), 3187u) << "one step above three times the least";
   EXPECT_EQ(RateAfter(pacer, 30), 3200u);
   are_clients_well_ = false;
-  EXPECT_EQ(RateAfter(pacer, 1), 1600u);
+  EXPECT_EQ(RateAfter(pacer, 1), 3000u);
   EXPECT_EQ(RateAfter(pacer, 30), 1000u);
   pacer.SetMost(500);
   EXPECT_EQ(RateAfter(pacer, 1), 500u) << "the limit holds";
@@ -114,6 +143,20 @@ TEST_F(PacerTest, AHundredGigabytesTakeLessThanAnHourHoweverClientsAreServed) {
 TEST_F(PacerTest, AtFullSpeedWhileClientsAreServedAsUsual) {
   Pacer pacer(100 * kMiB, [this] { return are_clients_well_; });
   EXPECT_LT(TimeToSend(205'000'000, pacer, milliseconds(0)), seconds(5)) << "40 MB/s";
+}
+
+TEST_F(PacerTest, TheFloorHoldsForALateThreadWhileClientsAreServedAsUsual) {
+  Pacer pacer(100 * kMiB, [this] { return are_clients_well_; });
+  EXPECT_LT(TimeToSend(1'000'000'000, pacer, milliseconds(20)), seconds(36));
+}
+
+TEST_F(PacerTest, AboveTheFloorLostTimeCausesNoBurst) {
+  Pacer pacer(100 * kMiB, [this] { return are_clients_well_; });
+  TimeToSend(100 * kMiB, pacer, milliseconds(0));
+  now_ += milliseconds(40);
+  int blocks = 0;
+  for (; pacer.next() <= now_; ++blocks) pacer.OnPassed(64 * kKiB, now_);
+  EXPECT_EQ(blocks, 2);
 }
 
 // As when a store starts, and installs what a crash left.
