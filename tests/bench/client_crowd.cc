@@ -3,6 +3,7 @@
 //
 //   client_crowd --pd 127.0.0.1:2379 --clients 1000 --seconds 20
 //   client_crowd --store 127.0.0.1:20160 --connections 7000 --seconds 20
+//   client_crowd --pd 127.0.0.1:2379 --oversized-mib 65
 //
 // Prints a line of JSON when all are connected, and then one a second.
 #include "tests/cluster/client_crowd.h"
@@ -36,6 +37,7 @@ struct Arguments {
   std::string store;
   int clients = 0;
   int connections = 0;
+  size_t oversized_mib = 0;
   int seconds = 10;
 };
 
@@ -44,6 +46,8 @@ void AddOptions(CLI::App& app, Arguments& arguments) {
   app.add_option("--clients", arguments.clients, "Clients that write a key a second each");
   app.add_option("--store", arguments.store, "The server that --connections connect to");
   app.add_option("--connections", arguments.connections, "Connections with a stream each");
+  app.add_option("--oversized-mib", arguments.oversized_mib,
+                 "One client writes a value of this size among 256 small ones");
   app.add_option("--seconds", arguments.seconds, "How long they go on once they are connected")
       ->capture_default_str();
   app.add_option("--tls-ca", arguments.client.tls.ca, "For a cluster with TLS");
@@ -85,6 +89,29 @@ int RunClients(const Arguments& arguments) {
     Print(printer, crowd.Take());
   }
   return all_wrote ? 0 : 1;
+}
+
+int RunOversized(const Arguments& arguments) {
+  constexpr int kOthers = 256;
+  std::atomic<int> written{0};
+  std::atomic<int> answered{0};
+  const auto client = client::Connect(arguments.client);
+  if (!client.ok()) {
+    std::cerr << client.status() << "\n";
+    return 1;
+  }
+  const std::string value(arguments.oversized_mib << 20, 'v');
+  Printer printer;
+  for (int i = 0; i < kOthers; ++i) {
+    (*client)->PutAsync("crowd/" + std::to_string(i), "value", {}, [&](absl::Status status) {
+      if (status.ok()) ++written;
+      ++answered;
+    });
+  }
+  const absl::Status large = (*client)->Put("crowd/large", value);
+  Await(seconds(60), [&] { return answered == kOthers; });
+  printer.Print({{"refused", absl::IsInvalidArgument(large)}, {"others_written", written.load()}});
+  return 0;
 }
 
 int RunConnections(const Arguments& arguments) {
@@ -136,6 +163,7 @@ int Main(int argc, char** argv) {
   AddOptions(app, arguments);
   CLI11_PARSE(app, argc, argv);
   rpc::SetUpProcess();
+  if (arguments.oversized_mib > 0) return RunOversized(arguments);
   return arguments.connections > 0 ? RunConnections(arguments) : RunClients(arguments);
 }
 

@@ -10,9 +10,13 @@ namespace flotilla::cluster_test {
 ClientCrowd::ClientCrowd(client::ClientOptions options, int clients, env::Duration pause)
     : options_(std::move(options)),
       pause_(pause),
-      last_writes_(static_cast<size_t>(clients), begin_ - std::chrono::nanoseconds(1)) {
+      ready_(clients),
+      last_writes_(static_cast<size_t>(clients), env::Instant::min()) {
   threads_.reserve(static_cast<size_t>(clients));
   for (int i = 0; i < clients; ++i) threads_.emplace_back([this, i] { Run(i); });
+  ready_.wait();
+  begin_ = clock_.Now();
+  start_.count_down();
 }
 
 ClientCrowd::~ClientCrowd() {
@@ -38,6 +42,8 @@ ClientCrowd::Report ClientCrowd::Take() {
 
 void ClientCrowd::Run(int number) {
   const std::string key = "crowd/" + std::to_string(number);
+  ready_.count_down();
+  start_.wait();
   env::Instant begin = begin_;
   auto client = client::Connect(options_);
   while (!client.ok()) {

@@ -4,6 +4,7 @@
 #define FLOTILLA_TESTS_CLUSTER_CLIENT_CROWD_H_
 
 #include <cstdint>
+#include <latch>
 #include <string>
 #include <thread>
 #include <vector>
@@ -28,7 +29,7 @@ class ClientCrowd {
     cli::LatencyHistogram latency;
   };
 
-  // Begins at once. Each client has connections of its own.
+  // Begins when all its threads are ready. Each client has connections of its own.
   ClientCrowd(client::ClientOptions options, int clients, env::Duration pause);
   // Ends when all clients have closed.
   ~ClientCrowd();
@@ -53,7 +54,9 @@ class ClientCrowd {
   const client::ClientOptions options_;
   const env::Duration pause_;
   const env::SystemClock clock_;
-  const env::Instant begin_ = clock_.Now();
+  std::latch ready_;
+  std::latch start_{1};
+  env::Instant begin_;  // Set before the start.
   Mutex mutex_;
   CondVar changed_;
   bool is_over_ ABSL_GUARDED_BY(mutex_) = false;

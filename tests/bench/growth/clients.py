@@ -1,11 +1,12 @@
 """What many clients cost: connecting, doing nothing, and the failure of a store.
 
 Clients are whole clients of one process, which connect at the same moment and write a key a second;
-five seconds later the store that leads their region is killed. Connections are bare ones to a store,
+later the store that leads their region is killed. Connections are bare ones to a store,
 each with its stream.
 """
 from __future__ import annotations
 
+import datetime
 import json
 import os
 import signal
@@ -15,8 +16,10 @@ import time
 from cluster import Cluster, Row
 from processes import usage_of
 
-SECONDS = 20
-SECONDS_BEFORE_FAILURE = 5
+SECONDS = 25
+# Clients have their standby connections after 10 s.
+SECONDS_BEFORE_FAILURE = 15
+SECONDS_BEFORE_EARLY_FAILURE = 1
 
 
 class Crowd:
@@ -38,23 +41,46 @@ def leader_of(cluster: Cluster, key: str) -> tuple[str, int]:
     return address, next(one["pid"] for one in cluster.processes().values() if one["address"] == address)
 
 
-def clients(cluster: Cluster, count: int) -> Row:
+def first_election(cluster: Cluster, region: int, after: float) -> float:
+    """From the stores' logs. Election timeouts are random, and no write can succeed earlier."""
+    lines = [line for path in cluster.data.glob("logs/store-*.log") for line in path.read_text().splitlines()]
+    times = [datetime.datetime.fromisoformat(line.split()[0]).timestamp() for line in lines
+             if f"region {region} peer" in line and " leads term " in line]
+    return min(one for one in times if one > after)
+
+
+def clients(cluster: Cluster, count: int, failure_after: int = SECONDS_BEFORE_FAILURE) -> Row:
     _, leader = leader_of(cluster, "crowd/0")
+    region = cluster.ask("region", "key", "crowd/0")["id"]
     before = usage_of(cluster.pids())
     crowd = Crowd(cluster, "--pd", f"127.0.0.1:{cluster.port}", "--clients", str(count))
     start = crowd.lines(1)[0]
     used = usage_of(cluster.pids()).since(before)
-    crowd.lines(SECONDS_BEFORE_FAILURE)
+    before_failure = crowd.lines(failure_after)
+    killed = time.time()
     os.kill(leader, signal.SIGKILL)
-    after = crowd.lines(SECONDS - SECONDS_BEFORE_FAILURE)
+    after = crowd.lines(SECONDS - failure_after)
     crowd.process.wait()
-    return {"clients": count, "all_wrote_after_s": round(start["seconds"], 1),
+    return {"clients": count, "all_wrote_after_s": round(start["max_ms"] / 1000, 1),
             "client_cpu_ms_each": round(start["client_cpu_seconds"] / count * 1000, 1),
             "servers_cpu_ms_each": round(used.cpu_seconds / count * 1000, 1),
             "client_kib_each": round(start["client_bytes"] / count / 1024),
+            "elected_after_s": round(first_election(cluster, region, killed) - killed, 1),
             "slowest_write_after_failure_s": round(max(line["max_ms"] for line in after) / 1000, 1),
-            "failed": start["failed"] + sum(line["failed"] for line in after),
+            "failed": sum(line["failed"] for line in [start, *before_failure, *after]),
             "undetermined": sum(line["undetermined"] for line in after)}
+
+
+def early_failure(cluster: Cluster, count: int) -> Row:
+    return clients(cluster, count, SECONDS_BEFORE_EARLY_FAILURE)
+
+
+def oversized(cluster: Cluster, mib: int) -> Row:
+    crowd = Crowd(cluster, "--pd", f"127.0.0.1:{cluster.port}", "--oversized-mib", str(mib))
+    result = crowd.lines(1)[0]
+    crowd.process.wait()
+    return {"value_mib": mib, "refused": "yes" if result["refused"] else "no",
+            "seconds": round(result["seconds"], 1), "others_written": result["others_written"]}
 
 
 def connections(cluster: Cluster, count: int) -> Row:
