@@ -43,7 +43,7 @@ class ThreadScheduler::StageThread final : public Waker {
   }
 
  private:
-  static constexpr Duration kLongWait = std::chrono::milliseconds(2);
+  static constexpr Duration kLongWait = std::chrono::milliseconds(8);
 
   void Run() {
     const std::string name(stage_->name().substr(0, 15));
