@@ -77,15 +77,23 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     -Wno-ignored-attributes)
 endif()
 
-# Sets `result` to what is compiled of the files `SOURCES`. With FLOTILLA_UNITY they are taken six at a
-# time, which spares reading the same headers and making the same templates again: six together take
-# about as long as two by themselves. Those that share a name with another one stay APART. (CMake's own
+# Sets `result` to what is compiled of the files `SOURCES`. With FLOTILLA_UNITY they are taken in batches of equal
+# size, which spares reading the same headers and instantiating the same templates again: that takes four times as
+# long as the rest of a usual file. Those that share a name with another one stay APART. (CMake's own
 # unity builds name files by absolute paths, so that no checkout could use what another one compiled.)
 function(flotilla_unity result target)
   cmake_parse_arguments(ARG "" "" "SOURCES;APART" ${ARGN})
   set(compiled)
   set(batch)
   set(number 0)
+  # Tests are longer, and their names clash more often.
+  set(size 6)
+  cmake_path(RELATIVE_PATH CMAKE_CURRENT_SOURCE_DIR BASE_DIRECTORY ${PROJECT_SOURCE_DIR} OUTPUT_VARIABLE folder)
+  if(NOT folder MATCHES "^tests")
+    list(LENGTH ARG_SOURCES count)
+    math(EXPR batches "(${count} + 19) / 20")
+    math(EXPR size "(${count} + ${batches} - 1) / ${batches}")
+  endif()
   list(TRANSFORM ARG_APART PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/ REGEX "^[^/]")
   foreach(source IN LISTS ARG_SOURCES)
     cmake_path(ABSOLUTE_PATH source NORMALIZE)
@@ -96,7 +104,7 @@ function(flotilla_unity result target)
     cmake_path(RELATIVE_PATH source BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
     list(APPEND batch "#include \"${source}\"\n")
     list(LENGTH batch length)
-    if(length EQUAL 6)
+    if(length EQUAL size)
       flotilla_unity_file(compiled ${target} ${number} "${batch}")
       math(EXPR number "${number} + 1")
       set(batch)

@@ -8,7 +8,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/checksum.h"
-#include "common/base/coding.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/engine/rocks_kv_engine.h"
@@ -33,28 +32,15 @@ std::string StateIn(const std::string& dir) { return dir + "/RECOVERY.state"; }
 
 absl::Status Write(env::FileSystem& files, const std::string& path,
                    const google::protobuf::MessageLite& message) {
-  std::string out(kMagic);
-  out += message.SerializeAsString();
-  PutBigEndian64(out, Xxh3(out));
-  return env::WriteFileAtomically(files, path, out);
+  return env::WriteFileAtomically(files, path, Seal(kMagic, message.SerializeAsString()));
 }
 
 template <typename Message>
 absl::StatusOr<Message> Read(const env::FileSystem& files, const std::string& path) {
   ASSIGN_OR_RETURN(const std::string data, env::ReadFile(files, path, kMaxFileBytes));
-  const std::string_view all = data;
+  const auto body = Unseal(kMagic, data);
   Message message;
-  uint64_t checksum = 0;
-  if (all.starts_with(kMagic) && all.size() >= kMagic.size() + sizeof(checksum)) {
-    std::string_view tail = all.substr(all.size() - sizeof(checksum));
-    const std::string_view rest = all.substr(0, all.size() - sizeof(checksum));
-    const std::string_view body = rest.substr(kMagic.size());
-    GetBigEndian64(tail, checksum);
-    if (checksum == Xxh3(rest) &&
-        message.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-      return message;
-    }
-  }
+  if (body && message.ParseFromArray(body->data(), static_cast<int>(body->size()))) return message;
   return absl::DataLossError(absl::StrCat(path, " does not match its checksum"));
 }
 

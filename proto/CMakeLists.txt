@@ -17,12 +17,31 @@ foreach(proto ${protos})
     COMMENT "protoc ${proto}"
     VERBATIM)
   list(APPEND generated_sources ${outputs})
+  # One unit for each folder. These two are the only names that generated files have in common.
+  cmake_path(GET stem PARENT_PATH folder)
+  cmake_path(GET stem FILENAME name)
+  list(APPEND folders ${folder})
+  list(APPEND unit_of_${folder} "#include \"${stem}.pb.h\"
+#define schemas schemas_${name}
+#define file_default_instances file_default_instances_${name}
+#include \"${stem}.pb.cc\"
+#undef schemas
+#undef file_default_instances
+")
 endforeach()
+set(units)
+if(FLOTILLA_UNITY)
+  set_source_files_properties(${generated_sources} PROPERTIES HEADER_FILE_ONLY ON)
+  list(REMOVE_DUPLICATES folders)
+  foreach(folder IN LISTS folders)
+    flotilla_unity_file(units flotilla_proto ${folder} "${unit_of_${folder}}")
+  endforeach()
+endif()
 
 # For tests/analyze/run, which reads the headers and compiles nothing.
 add_custom_target(flotilla_proto_generated DEPENDS ${generated_sources})
 
-add_library(flotilla_proto STATIC ${generated_sources})
+add_library(flotilla_proto STATIC ${generated_sources} ${units})
 target_include_directories(flotilla_proto SYSTEM PUBLIC ${generated_dir})
 target_link_libraries(flotilla_proto PUBLIC protobuf::libprotobuf)
 target_compile_options(flotilla_proto PRIVATE -g0)

@@ -11,8 +11,7 @@ endforeach()
 flotilla_library(store_core SOURCES ${store_sources} DEPS flotilla::base flotilla::env flotilla::metrics
   flotilla::raft flotilla::net flotilla::engine flotilla::disk flotilla::errors flotilla::tls flotilla::multiraft flotilla::proto
   flotilla::raftlog flotilla::config flotilla::rpc flotilla::pdclient flotilla::store_snapshot
-  flotilla::store_snapshot_grpc
-  APART bootstrap.cc id_findings.cc pd_copy.cc operation/conf_change.cc operation/split.cc split/pd_region_splitter.cc service/status_routes.cc)
+  flotilla::store_snapshot_grpc)
 
 add_executable(flotilla-store main.cc)
 target_link_libraries(flotilla-store PRIVATE flotilla::store_core flotilla_warnings flotilla_allocator)

@@ -27,29 +27,18 @@ std::string PathOf(const std::string& dir, std::string_view name) {
 }
 
 std::string EncodeIdentity(const StoreIdentity& identity) {
-  std::string out(kIdentityMagic);
+  std::string out;
   PutBigEndian64(out, identity.cluster_id.value());
   PutBigEndian64(out, identity.store_id.value());
   out.push_back(static_cast<char>(identity.api_version));
-  PutBigEndian64(out, Xxh3(out));
-  return out;
+  return Seal(kIdentityMagic, out);
 }
 
 absl::StatusOr<StoreIdentity> DecodeIdentity(std::string_view data) {
-  const auto malformed = absl::DataLossError("the identity file is damaged");
-  constexpr size_t kChecksumBytes = 8;
-  if (data.size() != kIdentityMagic.size() + 17 + kChecksumBytes ||
-      data.substr(0, kIdentityMagic.size()) != kIdentityMagic) {
-    return malformed;
-  }
-  std::string_view body = data.substr(0, data.size() - kChecksumBytes);
-  std::string_view tail = data.substr(body.size());
-  uint64_t checksum = 0;
+  std::string_view body = Unseal(kIdentityMagic, data).value_or("");
+  if (body.size() != 17) return absl::DataLossError("the identity file is damaged");
   uint64_t cluster_id = 0;
   uint64_t store_id = 0;
-  GetBigEndian64(tail, checksum);
-  if (checksum != Xxh3(body)) return malformed;
-  body.remove_prefix(kIdentityMagic.size());
   GetBigEndian64(body, cluster_id);
   GetBigEndian64(body, store_id);
   return StoreIdentity{ClusterId(cluster_id), StoreId(store_id),

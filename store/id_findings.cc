@@ -12,7 +12,7 @@ namespace flotilla::store {
 namespace {
 
 constexpr int kMaxKeyspaces = 1000;
-constexpr size_t kPrefixBytes = 4;  // 'r' and the keyspace's id.
+constexpr size_t kKeyspacePrefixBytes = 4;  // 'r' and the keyspace's id.
 
 uint64_t HighestId(const RegionState& state) {
   uint64_t id = std::max(state.region.id(), state.peer_id.value());
@@ -36,7 +36,8 @@ void FindKeyspaces(const engine::KvEngine& engine, const KeyCodec& codec,
   std::string key;
   it->Seek(codec.Encode(PrefixOf(0)));
   while (it->Valid() && findings.keyspaces_size() < kMaxKeyspaces) {
-    if (!codec.Decode(it->key(), key).ok() || key.size() < kPrefixBytes || key[0] != 'r') break;
+    if (!codec.Decode(it->key(), key).ok() || key.size() < kKeyspacePrefixBytes || key[0] != 'r')
+      break;
     key[0] = 0;
     std::string_view rest = key;
     uint32_t keyspace = 0;
@@ -48,7 +49,8 @@ void FindKeyspaces(const engine::KvEngine& engine, const KeyCodec& codec,
   if (findings.keyspaces_size() < kMaxKeyspaces) return;
   // New ids must begin beyond the highest one.
   it->SeekForPrev(codec.Encode("s"));
-  if (!it->Valid() || !codec.Decode(it->key(), key).ok() || key.size() < kPrefixBytes) return;
+  if (!it->Valid() || !codec.Decode(it->key(), key).ok() || key.size() < kKeyspacePrefixBytes)
+    return;
   if (key[0] != 'r') return;
   key[0] = 0;
   std::string_view rest = key;

@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/checksum.h"
-#include "common/base/coding.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/rpc/client_call.h"
@@ -21,7 +20,6 @@ using pdrecovery::v1::RefreshCopyResponse;
 
 constexpr char kMethod[] = "flotilla.pdrecovery.v1.PdRecovery/RefreshCopy";
 constexpr std::string_view kMagic = "flotilla-pd-copy 1\n";
-constexpr size_t kChecksumBytes = 8;
 // PD keeps its copies much smaller.
 constexpr uint64_t kMaxFileBytes = 64 << 20;
 constexpr env::Duration kAskTimeout = std::chrono::seconds(5);
@@ -41,19 +39,9 @@ absl::StatusOr<std::optional<Copy>> PdCopy::Read(const env::FileSystem& files,
                                                  const std::string& dir) {
   if (!files.Exists(PathIn(dir))) return std::optional<Copy>();
   ASSIGN_OR_RETURN(const std::string data, env::ReadFile(files, PathIn(dir), kMaxFileBytes));
-  const std::string_view all = data;
-  if (all.starts_with(kMagic) && all.size() >= kMagic.size() + kChecksumBytes) {
-    const std::string_view rest = all.substr(0, all.size() - kChecksumBytes);
-    std::string_view tail = all.substr(rest.size());
-    const std::string_view body = rest.substr(kMagic.size());
-    uint64_t checksum = 0;
-    GetBigEndian64(tail, checksum);
-    std::optional<Copy> copy(std::in_place);
-    if (checksum == Xxh3(rest) &&
-        copy->ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-      return copy;
-    }
-  }
+  const auto body = Unseal(kMagic, data);
+  std::optional<Copy> copy(std::in_place);
+  if (body && copy->ParseFromArray(body->data(), static_cast<int>(body->size()))) return copy;
   return absl::DataLossError(absl::StrCat(PathIn(dir), " does not match its checksum"));
 }
 
@@ -61,7 +49,7 @@ void PdCopy::Begin() {
   absl::StatusOr<std::optional<Copy>> written = Read(*parts_.files, parts_.dir);
   // PD's leader has another one.
   if (!written.ok())
-    LOG_WARN("could not write the copy of PD's metadata: {}", written.status().ToString());
+    LOG_WARN("could not read the copy of PD's metadata: {}", written.status().ToString());
   if (written.ok() && written->has_value() && (*written)->cluster_id() == parts_.cluster_id) {
     copy_ = **std::move(written);
   }
@@ -109,9 +97,7 @@ void PdCopy::Ask(const std::string& address) {
     request.mutable_copy()->set_checksum(copy_.checksum());
   }
   const auto silent = [&] { return parts_.loop->clock().Now() - *led_; };
-  request.set_leader_silent_ms(
-      led_.has_value() ? std::chrono::duration_cast<std::chrono::milliseconds>(silent()).count()
-                       : -1);
+  request.set_leader_silent_ms(led_.has_value() ? env::Millis(silent()) : -1);
   if (copy_.checksum() == 0) *request.mutable_findings() = Findings();
   rpc::CallOptions options;
   options.timeout = kAskTimeout;
@@ -163,10 +149,7 @@ void PdCopy::Update(const Copy& changes) {
   }
   copy_ = std::move(next);
   if (IsWritten()) return;
-  std::string out(kMagic);
-  out += copy_.SerializeAsString();
-  PutBigEndian64(out, Xxh3(out));
-  parts_.writer->Write(PathIn(parts_.dir), std::move(out));
+  parts_.writer->Write(PathIn(parts_.dir), Seal(kMagic, copy_.SerializeAsString()));
   written_limits_ = copy_.limits();
   written_checksum_ = copy_.checksum();
 }

@@ -20,8 +20,8 @@ using registry::v1::RegisterResponse;
 using registry::v1::StoreMemory;
 
 constexpr char kGenerationFile[] = "GENERATION";
-constexpr std::string_view kMagic = "flotilla-generation 1\n";
-constexpr uint64_t kMaxFileBytes = 4096;
+constexpr std::string_view kGenerationMagic = "flotilla-generation 1\n";
+constexpr uint64_t kMaxGenerationBytes = 4096;
 // Longer than PD waits before it accepts a store's new address.
 constexpr int kMoveAttempts = 125;
 
@@ -31,14 +31,16 @@ constexpr char kWayOut[] =
     "start a new store with an empty directory: PD then recreates the lost replicas "
     "(docs/repair.md, \"Old copies of data\")";
 
-std::string PathIn(const std::string& dir) { return absl::StrCat(dir, "/", kGenerationFile); }
+std::string GenerationPath(const std::string& dir) {
+  return absl::StrCat(dir, "/", kGenerationFile);
+}
 
 absl::Status WriteGeneration(const StartingData& data, const Generation& generation) {
-  std::string out(kMagic);
+  std::string out;
   PutBigEndian64(out, generation.number);
   PutBigEndian64(out, generation.nonce);
-  PutBigEndian64(out, Xxh3(out));
-  return env::WriteFileAtomically(*data.files, PathIn(data.dir), out);
+  return env::WriteFileAtomically(*data.files, GenerationPath(data.dir),
+                                  Seal(kGenerationMagic, out));
 }
 
 // Was the store refused because PD receives its heartbeats from another address?
@@ -120,19 +122,14 @@ metapb::Store DescribeSelf(const StoreConfig& config, StoreId store_id, const en
 }
 
 absl::StatusOr<Generation> ReadGeneration(const env::FileSystem& files, const std::string& dir) {
-  const std::string path = PathIn(dir);
+  const std::string path = GenerationPath(dir);
   if (!files.Exists(path)) return Generation();
-  ASSIGN_OR_RETURN(const std::string data, env::ReadFile(files, path, kMaxFileBytes));
-  constexpr size_t kBodyBytes = kMagic.size() + 16;
+  ASSIGN_OR_RETURN(const std::string data, env::ReadFile(files, path, kMaxGenerationBytes));
   Generation generation;
-  uint64_t checksum = 0;
-  std::string_view rest = data;
-  if (rest.substr(0, kMagic.size()) == kMagic && data.size() == kBodyBytes + 8) {
-    rest.remove_prefix(kMagic.size());
-    GetBigEndian64(rest, generation.number);
-    GetBigEndian64(rest, generation.nonce);
-    GetBigEndian64(rest, checksum);
-    if (checksum == Xxh3(std::string_view(data).substr(0, kBodyBytes))) return generation;
+  std::string_view body = Unseal(kGenerationMagic, data).value_or("");
+  if (GetBigEndian64(body, generation.number) && GetBigEndian64(body, generation.nonce) &&
+      body.empty()) {
+    return generation;
   }
   return absl::DataLossError(absl::StrCat(path, " does not match its checksum"));
 }

@@ -22,7 +22,7 @@
 namespace flotilla::cli {
 namespace {
 
-constexpr env::Duration kPause = std::chrono::milliseconds(500);
+constexpr env::Duration kRecoveryPause = std::chrono::milliseconds(500);
 constexpr int kTimestampLogicalBits = 18;
 // Milliseconds have 13 digits until the year 2286; timestamps have 18.
 constexpr int64_t kMostMilliseconds = 10'000'000'000'000;
@@ -84,7 +84,7 @@ absl::Status PdRecovery::Look(env::Duration patience) {
     line.Show(fmt::format("waiting: {}",
                           FromAbsl(asked.ok() ? ToAbsl(best().plan.refusal()) : asked.message())));
     if (context_.clock.Now() >= end) return asked;
-    if (context_.processes.Pause(kPause)) return absl::CancelledError("interrupted");
+    if (context_.processes.Pause(kRecoveryPause)) return absl::CancelledError("interrupted");
   }
 }
 
@@ -103,7 +103,7 @@ absl::Status PdRecovery::AwaitLeader(env::Instant end) {
     }
     if (status.ok()) status = (*admin)->pd_members().List().status();
     if (status.ok()) return status;
-    if (context_.processes.Pause(kPause)) return absl::CancelledError("interrupted");
+    if (context_.processes.Pause(kRecoveryPause)) return absl::CancelledError("interrupted");
   }
   return absl::DeadlineExceededError(
       fmt::format("{} at {} does not lead PD yet: see its log. Last answer: {}",

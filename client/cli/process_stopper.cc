@@ -6,7 +6,7 @@
 namespace flotilla::cli {
 namespace {
 
-constexpr env::Duration kPoll = std::chrono::milliseconds(50);
+constexpr env::Duration kStopPoll = std::chrono::milliseconds(50);
 // After SIGKILL.
 constexpr env::Duration kLastWait = std::chrono::seconds(10);
 
@@ -41,7 +41,7 @@ void StopKind(ProcessControl& control, const env::Clock& clock,
       has_killed = true;
     }
     // A second Ctrl-C does not cut the wait short: the deadline does.
-    control.Pause(kPoll);
+    control.Pause(kStopPoll);
   }
 }
 

@@ -22,7 +22,7 @@ constexpr size_t kMaxRecordBytes = 64 << 20;
 constexpr char kTtl[] = "ttl_seconds";
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 // Stores take no longer one.
-constexpr int64_t kMostTtlSeconds = int64_t{1000} * 366 * 24 * 3600;
+constexpr int64_t kMostRecordTtlSeconds = int64_t{1000} * 366 * 24 * 3600;
 
 absl::StatusOr<client::TimedPair> ParseTsv(std::string_view line, ByteForm form) {
   const size_t tab = line.find('\t');
@@ -75,7 +75,7 @@ absl::StatusOr<client::TimedPair> ParseJsonLine(std::string_view line) {
     ASSIGN_OR_RETURN(pair.value, TakeBytes(json, "value"));
   }
   if (const auto ttl = json.find(kTtl); ttl != json.end()) {
-    ASSIGN_OR_RETURN(const int64_t seconds, IntegerIn(kTtl, *ttl, 0, kMostTtlSeconds));
+    ASSIGN_OR_RETURN(const int64_t seconds, IntegerIn(kTtl, *ttl, 0, kMostRecordTtlSeconds));
     pair.ttl_seconds = static_cast<uint64_t>(seconds);
   }
   return pair;

@@ -23,7 +23,7 @@ namespace {
 using repair::v1::CheckRegionRequest;
 using repair::v1::Comparison;
 
-constexpr env::Duration kPause = std::chrono::milliseconds(500);
+constexpr env::Duration kRepairPause = std::chrono::milliseconds(500);
 
 std::string_view AgreementText(Comparison::Agreement agreement) {
   switch (agreement) {
@@ -67,8 +67,7 @@ absl::StatusOr<Comparison> Attempt(CommandContext& context, client::Admin& admin
   CheckRegionRequest request;
   request.mutable_context()->set_cluster_id(admin.cluster_id());
   request.set_region_id(id.value());
-  request.set_timeout_ms(
-      static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(limit).count()));
+  request.set_timeout_ms(static_cast<uint64_t>(env::Millis(limit)));
   // The store answers in the end, whatever it found; it may look twice.
   const auto answer = context.session.probe().CompareReplicas(store.address(), request,
                                                               limit + std::chrono::seconds(5));
@@ -96,11 +95,11 @@ absl::StatusOr<Comparison> CheckRegion(CommandContext& context, RegionId region,
         std::max<env::Duration>(end - context.clock.Now(), std::chrono::milliseconds(1));
     absl::StatusOr<Comparison> outcome = Attempt(context, *admin, region, left);
     if (outcome.ok() || !absl::IsUnavailable(outcome.status())) return outcome;
-    if (context.clock.Now() + kPause >= end) {
+    if (context.clock.Now() + kRepairPause >= end) {
       return absl::DeadlineExceededError(fmt::format(
           "region {} was not compared: {}", region.value(), FromAbsl(outcome.status().message())));
     }
-    if (context.processes.Pause(kPause)) return absl::CancelledError("interrupted");
+    if (context.processes.Pause(kRepairPause)) return absl::CancelledError("interrupted");
   }
 }
 

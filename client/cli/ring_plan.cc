@@ -9,9 +9,9 @@
 namespace flotilla::cli {
 namespace {
 
-class Planner {
+class RingPlanner {
  public:
-  Planner(const Ring& ring, const RingChange& change) {
+  RingPlanner(const Ring& ring, const RingChange& change) {
     plan_.after = ring;
     std::vector<RingStore>& stores = plan_.after.stores;
     // First the new one, so that it gets what the other one had.
@@ -106,7 +106,7 @@ class Planner {
 }  // namespace
 
 RingPlan PlanRing(const Ring& ring, const RingChange& change) {
-  return Planner(ring, change).Take();
+  return RingPlanner(ring, change).Take();
 }
 
 }  // namespace flotilla::cli

@@ -4,6 +4,8 @@
 
 #include <array>
 
+#include "common/base/coding.h"
+
 namespace flotilla {
 namespace {
 
@@ -27,6 +29,22 @@ uint64_t Xxh3(std::string_view data) { return XXH3_64bits(data.data(), data.size
 
 uint64_t Xxh3(std::string_view data, uint64_t seed) {
   return XXH3_64bits_withSeed(data.data(), data.size(), seed);
+}
+
+std::string Seal(std::string_view magic, std::string_view body) {
+  std::string sealed(magic);
+  sealed += body;
+  PutBigEndian64(sealed, Xxh3(sealed));
+  return sealed;
+}
+
+std::optional<std::string_view> Unseal(std::string_view magic, std::string_view sealed) {
+  uint64_t checksum = 0;
+  if (!sealed.starts_with(magic) || sealed.size() < magic.size() + sizeof(checksum)) return {};
+  std::string_view tail = sealed.substr(sealed.size() - sizeof(checksum));
+  sealed.remove_suffix(tail.size());
+  if (!GetBigEndian64(tail, checksum) || checksum != Xxh3(sealed)) return {};
+  return sealed.substr(magic.size());
 }
 
 struct Xxh3Stream::State {

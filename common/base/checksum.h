@@ -5,12 +5,19 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <string>
 #include <string_view>
 
 namespace flotilla {
 
 uint64_t Xxh3(std::string_view data);
 uint64_t Xxh3(std::string_view data, uint64_t seed);
+
+// The content of a small file: `magic`, `body`, and the XXH3-64 of both.
+std::string Seal(std::string_view magic, std::string_view body);
+// The body; nullopt if the magic or the checksum does not match.
+std::optional<std::string_view> Unseal(std::string_view magic, std::string_view sealed);
 
 // XXH3-64 of data that come in pieces: the same as of the whole. Not thread-safe.
 class Xxh3Stream {

@@ -24,6 +24,11 @@ using Instant = MonotonicTimeline::time_point;
 // In seconds, for metrics.
 inline double Seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
 
+// Rounded down.
+inline int64_t Millis(Duration duration) {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
+}
+
 class Clock {
  public:
   virtual ~Clock() = default;
@@ -47,7 +52,7 @@ class ManualClock final : public Clock {
   // Moves both time lines.
   void Advance(Duration by) {
     now_ += by;
-    wall_millis_ += std::chrono::duration_cast<std::chrono::milliseconds>(by).count();
+    wall_millis_ += Millis(by);
   }
   void SetWallMillis(int64_t millis) { wall_millis_ = millis; }
 

@@ -99,21 +99,13 @@ std::string SegmentLogEngine::PathOf(uint32_t number) const {
 absl::Status SegmentLogEngine::ReadSalt(bool is_new) {
   const std::string path = path_ + "/FORMAT";
   if (is_new && !files_->Exists(path)) {
-    std::string format(kFormat);
-    PutBigEndian64(format, options_.salt);
-    PutBigEndian64(format, Xxh3(format));
-    RETURN_IF_ERROR(env::WriteFileAtomically(*files_, path, format));
+    std::string salt;
+    PutBigEndian64(salt, options_.salt);
+    RETURN_IF_ERROR(env::WriteFileAtomically(*files_, path, Seal(kFormat, salt)));
   }
   ASSIGN_OR_RETURN(const std::string format, env::ReadFile(*files_, path, kMiB));
-  std::string_view rest = format;
-  uint64_t checksum = 0;
-  if (!rest.starts_with(kFormat)) return Damaged(path, 0);
-  rest.remove_prefix(kFormat.size());
-  const std::string_view checked = std::string_view(format).substr(0, kFormat.size() + 8);
-  if (!GetBigEndian64(rest, salt_) || !GetBigEndian64(rest, checksum) ||
-      checksum != Xxh3(checked)) {
-    return Damaged(path, kFormat.size());
-  }
+  std::string_view salt = Unseal(kFormat, format).value_or("");
+  if (!GetBigEndian64(salt, salt_)) return Damaged(path, 0);
   return absl::OkStatus();
 }
 

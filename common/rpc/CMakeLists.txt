@@ -1,3 +1,2 @@
 flotilla_library(rpc DEPS flotilla::base flotilla::env flotilla::config flotilla::metrics flotilla::raft flotilla::net
-    flotilla::errors flotilla::tls flotilla::proto gRPC::grpc++ PkgConfig::cpphttplib
-    APART channel.cc connection_acceptor.cc)
+    flotilla::errors flotilla::tls flotilla::proto gRPC::grpc++ PkgConfig::cpphttplib)

@@ -12,10 +12,6 @@
 namespace flotilla::rpc {
 namespace {
 
-int Millis(env::Duration duration) {
-  return static_cast<int>(std::chrono::duration_cast<std::chrono::milliseconds>(duration).count());
-}
-
 // Null, of which gRPC makes a channel that fails every call, when the identity's files were never
 // good.
 std::shared_ptr<grpc::ChannelCredentials> CredentialsOf(const ChannelOptions& options,
@@ -44,16 +40,16 @@ std::shared_ptr<grpc::Channel> Connect(const std::string& address, const Channel
   arguments.SetInt(GRPC_ARG_ENABLE_DEADLINE_CHECKS, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
   arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, options.probes_bandwidth ? 1 : 0);
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, Millis(options.keepalive_interval));
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, Millis(options.keepalive_timeout));
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, env::Millis(options.keepalive_interval));
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, env::Millis(options.keepalive_timeout));
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
-  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, Millis(options.reconnect_first));
-  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, Millis(options.reconnect_max));
+  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, env::Millis(options.reconnect_first));
+  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, env::Millis(options.reconnect_max));
   // Despite its name not a backoff, but the timeout of an attempt.
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, Millis(attempt));
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, env::Millis(attempt));
   // A name is looked up again when the connection breaks; no proxy, no service configuration from
   // DNS: what is dialled is what was asked for.
-  arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, Millis(kRenewAfter));
+  arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, env::Millis(kRenewAfter));
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
   // Each channel has a connection of its own: one that another channel of the process had to an

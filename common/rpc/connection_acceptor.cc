@@ -36,7 +36,7 @@ constexpr char kReasonLabels[][14] = {"limit", "address_limit", "files"};
 
 FileDescriptor OpenSpare() { return FileDescriptor(open("/dev/null", O_RDONLY | O_CLOEXEC)); }
 
-int Millis(env::Duration duration) {
+int MillisRoundedUp(env::Duration duration) {
   return static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(duration).count());
 }
 
@@ -44,7 +44,7 @@ int Millis(env::Duration duration) {
 void SetOptions(int fd, env::Duration unacknowledged_timeout) {
   const int yes = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
-  const int timeout_ms = Millis(unacknowledged_timeout);
+  const int timeout_ms = MillisRoundedUp(unacknowledged_timeout);
   if (timeout_ms > 0) {
     setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
   }
@@ -128,7 +128,7 @@ bool ConnectionAcceptor::AwaitConnections() {
     polled.push_back({sorter_->poll_fd(), POLLIN, 0});
     until = std::min(until, sorter_->next_deadline().value_or(until));
   }
-  poll(polled.data(), polled.size(), Millis(std::max(until - now, env::Duration(0))));
+  poll(polled.data(), polled.size(), MillisRoundedUp(std::max(until - now, env::Duration(0))));
   return polled.front().revents == 0;
 }
 

@@ -11,11 +11,11 @@
 
 namespace flotilla::rpc {
 
-namespace wire = grpc::health::v1;
+namespace health_v1 = grpc::health::v1;
 
 // One client that watches. Loop thread, but for Wake.
 class HealthService::Watcher final
-    : public TypedStreamHandler<wire::HealthCheckRequest, wire::HealthCheckResponse> {
+    : public TypedStreamHandler<health_v1::HealthCheckRequest, health_v1::HealthCheckResponse> {
  public:
   Watcher(HealthService* service, std::shared_ptr<StreamControl> control)
       : service_(service), control_(std::move(control)) {}
@@ -29,14 +29,14 @@ class HealthService::Watcher final
   void OnClosed(const absl::Status& /*status*/) override { service_->Forget(this); }
 
  protected:
-  void OnMessage(wire::HealthCheckRequest* request) override { watched_ = request->service(); }
+  void OnMessage(health_v1::HealthCheckRequest* request) override { watched_ = request->service(); }
 
-  bool Fill(wire::HealthCheckResponse* response) override {
+  bool Fill(health_v1::HealthCheckResponse* response) override {
     if (!watched_.has_value()) return false;
     const auto status = !service_->HasService(*watched_)
-                            ? wire::HealthCheckResponse::SERVICE_UNKNOWN
-                        : service_->IsServing() ? wire::HealthCheckResponse::SERVING
-                                                : wire::HealthCheckResponse::NOT_SERVING;
+                            ? health_v1::HealthCheckResponse::SERVICE_UNKNOWN
+                        : service_->IsServing() ? health_v1::HealthCheckResponse::SERVING
+                                                : health_v1::HealthCheckResponse::NOT_SERVING;
     if (told_ == status) return false;
     told_ = status;
     response->set_status(status);
@@ -47,7 +47,7 @@ class HealthService::Watcher final
   HealthService* const service_;
   const std::shared_ptr<StreamControl> control_;
   std::optional<std::string> watched_;
-  std::optional<wire::HealthCheckResponse::ServingStatus> told_;
+  std::optional<health_v1::HealthCheckResponse::ServingStatus> told_;
 };
 
 void HealthService::AddService(std::string service) {
@@ -61,15 +61,15 @@ void HealthService::SetServing(bool serving) {
   for (Watcher* watcher : watchers_) watcher->Wake();
 }
 
-void HealthService::Check(const wire::HealthCheckRequest& request,
-                          wire::HealthCheckResponse* response, Done done) {
+void HealthService::Check(const health_v1::HealthCheckRequest& request,
+                          health_v1::HealthCheckResponse* response, Done done) {
   if (!HasService(request.service())) {
     std::move(done)(absl::NotFoundError(
         ToAbsl(fmt::format("no service {} on this server", request.service()))));
     return;
   }
-  response->set_status(IsServing() ? wire::HealthCheckResponse::SERVING
-                                   : wire::HealthCheckResponse::NOT_SERVING);
+  response->set_status(IsServing() ? health_v1::HealthCheckResponse::SERVING
+                                   : health_v1::HealthCheckResponse::NOT_SERVING);
   std::move(done)(absl::OkStatus());
 }
 

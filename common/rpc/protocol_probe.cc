@@ -21,7 +21,7 @@ constexpr char kTlsHandshake = 0x16;
 
 bool IsReady(const FileDescriptor& socket, short events, env::Duration timeout) {
   pollfd entry = {socket.get(), events, 0};
-  const auto millis = std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count();
+  const auto millis = env::Millis(timeout);
   return poll(&entry, 1, static_cast<int>(millis)) == 1;
 }
 

@@ -60,8 +60,7 @@ pdextra::GrantedRUTokenBucket GroupTokens::Grant(const std::string& key,
     const double share = to_come / static_cast<double>(bucket.clients.size());
     const double left = std::max(0.0, to_come + bucket.tokens - tokens);
     tokens = std::min(wanted, tokens + std::min(share, left));
-    granted.set_trickle_time_ms(
-        std::chrono::duration_cast<std::chrono::milliseconds>(demand.period).count());
+    granted.set_trickle_time_ms(env::Millis(demand.period));
   }
   bucket.tokens -= tokens;
   granted.mutable_granted_tokens()->set_tokens(tokens);

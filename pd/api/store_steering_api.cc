@@ -49,7 +49,7 @@ void Fill(const ScheduleView& view, const StoreInfo& store, steering::v1::StoreD
   detail->set_silent_ms(-1);
   if (store.last_heartbeat.has_value()) {
     const auto silent = view.now() - *store.last_heartbeat;
-    detail->set_silent_ms(std::chrono::duration_cast<std::chrono::milliseconds>(silent).count());
+    detail->set_silent_ms(env::Millis(silent));
   }
 }
 

@@ -11,9 +11,9 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr char kMethod[] = "flotilla.membership.v1.Membership/Join";
-constexpr env::Duration kAskTimeout = std::chrono::seconds(5);
-constexpr int kRoundsPerLogLine = 10;
+constexpr char kEnrolMethod[] = "flotilla.membership.v1.Membership/Join";
+constexpr env::Duration kEnrolTimeout = std::chrono::seconds(5);
+constexpr int kAttemptsPerLogLine = 10;
 
 // Is the error permanent?
 bool IsRefusal(const absl::Status& status) {
@@ -75,11 +75,11 @@ void Enrolment::AskAll() {
   request.set_is_new(is_new_);
   request.set_cluster_id(parts_.cluster_id());
   rpc::CallOptions options;
-  options.timeout = kAskTimeout;
+  options.timeout = kEnrolTimeout;
   for (const std::string& address : addresses) {
     if (!asked_.insert(address).second) continue;
     rpc::CallUnary<membership::v1::JoinResponse>(
-        parts_.loop, parts_.pool->Get(address), kMethod, request, options,
+        parts_.loop, parts_.pool->Get(address), kEnrolMethod, request, options,
         [self = shared_from_this(), address](const Answer& answer) {
           self->OnAnswer(address, answer);
         });
@@ -124,7 +124,7 @@ void Enrolment::Take(const std::string& address, const Answer& answer) {
 void Enrolment::Stop(absl::Status why) { std::exchange(on_standing_, nullptr)(std::move(why)); }
 
 void Enrolment::LogWait() {
-  if (++rounds_ % kRoundsPerLogLine != 0) return;
+  if (++rounds_ % kAttemptsPerLogLine != 0) return;
   std::vector<std::string> waits;
   for (const auto& [address, why] : unheard_) waits.push_back(absl::StrCat(address, ": ", why));
   if (waits.empty()) waits.emplace_back("the members that respond have no leader");

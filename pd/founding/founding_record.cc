@@ -6,14 +6,12 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/checksum.h"
-#include "common/base/coding.h"
 #include "flotilla/founding.pb.h"
 
 namespace flotilla::pd {
 namespace {
 
 constexpr std::string_view kMagic = "flotilla-founding 1\n";
-constexpr size_t kChecksumBytes = 8;
 
 FoundingStep Refuse(std::string why) { return {FoundingStep::Kind::kRefuse, {}, std::move(why)}; }
 
@@ -51,24 +49,14 @@ std::string EncodeFounding(const FoundingRecord& record) {
   message.set_nonce(record.nonce);
   for (const auto& [name, nonce] : record.founders) (*message.mutable_founders())[name] = nonce;
   message.set_founded(record.founded);
-  std::string out(kMagic);
-  out += message.SerializeAsString();
-  PutBigEndian64(out, Xxh3(out));
-  return out;
+  return Seal(kMagic, message.SerializeAsString());
 }
 
 absl::StatusOr<FoundingRecord> DecodeFounding(std::string_view data) {
-  const absl::Status damaged = absl::DataLossError("the record of the founding is damaged");
-  if (data.size() < kMagic.size() + kChecksumBytes || !data.starts_with(kMagic)) return damaged;
-  const std::string_view body = data.substr(0, data.size() - kChecksumBytes);
-  std::string_view tail = data.substr(body.size());
-  uint64_t checksum = 0;
-  GetBigEndian64(tail, checksum);
+  const auto body = Unseal(kMagic, data);
   founding::v1::Record message;
-  const std::string_view encoded = body.substr(kMagic.size());
-  if (checksum != Xxh3(body) ||
-      !message.ParseFromArray(encoded.data(), static_cast<int>(encoded.size()))) {
-    return damaged;
+  if (!body || !message.ParseFromArray(body->data(), static_cast<int>(body->size()))) {
+    return absl::DataLossError("the record of the founding is damaged");
   }
   FoundingRecord record{message.nonce(), {}, message.founded()};
   for (const auto& [name, nonce] : message.founders()) record.founders[name] = nonce;

@@ -181,8 +181,7 @@ absl::StatusOr<RegionLabel> ParseLabel(const JsonValue& value, int64_t now_ms) {
         "start_at \"", start_at, "\" should be like \"Mon Jan  2 15:04:05 UTC 2006\""));
   }
   label.set_since_ms(absl::ToUnixMillis(start));
-  label.set_expires_at_ms(label.since_ms() +
-                          std::chrono::duration_cast<std::chrono::milliseconds>(ttl).count());
+  label.set_expires_at_ms(label.since_ms() + env::Millis(ttl));
   if (label.expires_at_ms() > now_ms) return label;
   return absl::InvalidArgumentError("the time to live of a region label is over");
 }

@@ -1,4 +1,3 @@
 flotilla_library(pd_meta DEPS flotilla::base flotilla::env flotilla::errors flotilla::engine flotilla::multiraft flotilla::raftlog flotilla::net flotilla::metrics flotilla::proto
   flotilla::pd_cluster flotilla::pd_gc flotilla::pd_id flotilla::pd_keyspace flotilla::pd_schedule
-  flotilla::pd_tso
-  APART meta_commands.cc meta_state_machine.cc)
+  flotilla::pd_tso)

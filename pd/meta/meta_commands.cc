@@ -17,8 +17,6 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr engine::ColumnFamily kMeta = engine::ColumnFamily::kMeta;
-
 // AlreadyExists: another living store has its address. ResourceExhausted: there are too many.
 absl::Status CheckPlaceFor(const metapb::Store& store, const std::vector<metapb::Store>& stores) {
   bool is_known = false;

@@ -9,8 +9,11 @@
 
 #include "common/base/ids.h"
 #include "common/base/key_range.h"
+#include "common/engine/kv_engine.h"
 
 namespace flotilla::pd {
+
+inline constexpr engine::ColumnFamily kMeta = engine::ColumnFamily::kMeta;
 
 // Applied position; not part of the snapshot, which carries its own.
 inline constexpr std::string_view kAppliedKey = "applied";

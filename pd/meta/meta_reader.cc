@@ -13,8 +13,6 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr engine::ColumnFamily kMeta = engine::ColumnFamily::kMeta;
-
 absl::Status Unreadable(std::string_view key) {
   return absl::DataLossError(
       absl::StrCat("stored metadata \"", absl::CHexEscape(ToAbsl(key)), "\" cannot be read"));

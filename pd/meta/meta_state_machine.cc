@@ -16,8 +16,6 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr engine::ColumnFamily kMeta = engine::ColumnFamily::kMeta;
-
 multiraft::CommandResult Refused(absl::Status status) {
   multiraft::CommandResult result;
   result.status = std::move(status);

@@ -13,11 +13,9 @@ namespace flotilla::store {
 namespace {
 
 constexpr env::Duration kLookInterval = std::chrono::seconds(1);
-constexpr uint64_t kBusyBackoffMs = 1000;
+constexpr uint64_t kCheckBackoffMs = 1000;
 // Requests and reports of other stores.
 constexpr size_t kMaxWaiting = 1024;
-
-bool IsLedHere(const RegionView& view) { return view.peer->leader.load() == view.self.id(); }
 
 }  // namespace
 
@@ -85,7 +83,7 @@ void ConsistencyChecker::Check(RegionId region_id, env::Instant deadline, CheckC
   Event event = std::move(request);
   if (inbox_.TryPush(std::move(event))) return;
   std::move(std::get<Request>(event).done)(
-      errors::ServerIsBusy("too many regions are being checked", kBusyBackoffMs));
+      errors::ServerIsBusy("too many regions are being checked", kCheckBackoffMs));
 }
 
 void ConsistencyChecker::Stop() {
@@ -128,7 +126,7 @@ bool ConsistencyChecker::RunOnce() {
 void ConsistencyChecker::Handle(Request& event) {
   if (rounds_.size() >= kMaxRounds) {
     std::move(event.done)(
-        errors::ServerIsBusy("too many regions are being checked", kBusyBackoffMs));
+        errors::ServerIsBusy("too many regions are being checked", kCheckBackoffMs));
     return;
   }
   auto round = std::make_unique<Round>();
@@ -333,7 +331,7 @@ std::optional<RegionId> ConsistencyChecker::NextDue(env::Instant now) {
   std::map<RegionId, env::Instant> due;
   std::optional<RegionId> next;
   for (const RegionViewPtr& view : deps_.index->All()) {
-    if (!IsLedHere(*view)) continue;
+    if (!view->IsLedHere()) continue;
     const RegionId id = view->region.id();
     const auto known = due_.find(id);
     // Regions that it comes to lead are spread over the interval.

@@ -11,20 +11,14 @@
 namespace flotilla::store {
 namespace {
 
-constexpr env::Duration kLookInterval = std::chrono::seconds(5);
+constexpr env::Duration kSearchInterval = std::chrono::seconds(5);
 // What is read in one go, on this stage and, to remove keys, on the apply workers of all replicas.
-constexpr uint64_t kPieceBytes = 1 << 20;
+constexpr uint64_t kSweptPieceBytes = 1 << 20;
 // Scans pass deleted keys one by one as long as key and deletion are in one memtable: so many are
 // worth a flush, once in ExpirySweeper::kInterval.
 constexpr uint64_t kKeysForFlush = 10'000;
 // Of a piece: less is left where it is.
 constexpr uint64_t kWorthShare = 8;
-
-bool IsLedHere(const RegionView& view) { return view.peer->leader.load() == view.self.id(); }
-
-int64_t ToMillis(env::Duration duration) {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
-}
 
 }  // namespace
 
@@ -91,10 +85,10 @@ ExpirySweeper::ExpirySweeper(const Parts& parts)
 ExpirySweeper::~ExpirySweeper() = default;
 
 int64_t ExpirySweeper::Millis() const {
-  return time_.millis + ToMillis(deps_.clock->Now() - time_.at);
+  return time_.millis + env::Millis(deps_.clock->Now() - time_.at);
 }
 
-int64_t ExpirySweeper::UntilMillis() const { return Millis() - ToMillis(kClockMargin); }
+int64_t ExpirySweeper::UntilMillis() const { return Millis() - env::Millis(kClockMargin); }
 
 void ExpirySweeper::AskForTime(env::Instant now) {
   asked_ = {now, deps_.clock->WallMillis()};
@@ -113,12 +107,12 @@ bool ExpirySweeper::TakeTime() {
 
 bool ExpirySweeper::IsDue(const RegionView& view) const {
   const PeerExpiry& expiry = view.peer->expiry;
-  if (!IsLedHere(view)) return false;
+  if (!view.IsLedHere()) return false;
   const int64_t swept_ms = expiry.swept_ms.load();
   if (swept_ms == 0) return true;
   // That may have been set by a clock that was ahead.
   const int64_t passed_ms = Millis() - swept_ms;
-  if (passed_ms >= 0 && passed_ms < ToMillis(deps_.interval)) return false;
+  if (passed_ms >= 0 && passed_ms < env::Millis(deps_.interval)) return false;
   const int64_t until_ms = UntilMillis();
   return until_ms >= expiry.due_ms.load() ||
          (expiry.written.load() > expiry.swept_keys.load() / kWorthShare &&
@@ -145,7 +139,7 @@ std::optional<env::Instant> ExpirySweeper::next_deadline() const {
 
 void ExpirySweeper::LookForWork(env::Instant now) {
   if (now < next_look_) return;
-  next_look_ = now + std::min(kLookInterval, deps_.interval);
+  next_look_ = now + std::min(kSearchInterval, deps_.interval);
   MaybeFlush(now);
   if (!deps_.cluster_version->AtLeast(kRelease0_2)) return;
   for (const RegionViewPtr& view : deps_.index->All()) {
@@ -183,7 +177,7 @@ void ExpirySweeper::ReadPiece(env::Instant now) {
       deps_.engine->NewIterator(engine::ColumnFamily::kDefault,
                                 {.snapshot = nullptr, .bounds = piece.range, .fill_cache = false});
   it->SeekToFirst();
-  for (; it->Valid() && piece.cost < kPieceBytes; it->Next()) {
+  for (; it->Valid() && piece.cost < kSweptPieceBytes; it->Next()) {
     piece.Add(it->key(), it->value(), until_ms);
   }
   CHECK_OK(it->status());
@@ -245,7 +239,7 @@ void ExpirySweeper::Finish() {
   const RegionViewPtr now = deps_.index->Find(sweep_->view->region.id());
   // Else it was not all of what the region is now.
   if (now != nullptr && now->region.version() == sweep_->view->region.version() &&
-      IsLedHere(*now)) {
+      now->IsLedHere()) {
     expiry.swept_keys = sweep_->keys;
     expiry.due_ms = sweep_->due_ms;
     expiry.swept_ms = Millis();

@@ -106,7 +106,7 @@ struct ChangeContext {
   std::vector<metapb::Peer> peers;  // One a step.
 };
 
-absl::StatusOr<ChangeContext> DecodeContext(std::string_view data) {
+absl::StatusOr<ChangeContext> DecodeChangeContext(std::string_view data) {
   ChangeContext context;
   bool well_formed =
       GetVarint64(data, context.epoch.conf_ver) && GetVarint64(data, context.epoch.version);
@@ -147,7 +147,7 @@ raft::ConfChange MakeConfChange(net::Epoch epoch, const std::vector<PeerChange>&
 absl::StatusOr<Region> ChangeMembers(const Region& region, const raft::ConfChange& change) {
   if (change.LeavesJoint()) return LeaveJointState(region);
   if (IsForcedChange(change)) return AfterForcedChange(region, change);
-  ASSIGN_OR_RETURN(const ChangeContext context, DecodeContext(change.context.view()));
+  ASSIGN_OR_RETURN(const ChangeContext context, DecodeChangeContext(change.context.view()));
   if (context.peers.size() != change.steps.size()) {
     return absl::DataLossError("a conf change without metadata for each of its steps");
   }

@@ -142,6 +142,8 @@ struct RegionView {
   Region region;
   metapb::Peer self;  // This store's peer.
   std::shared_ptr<PublishedPeer> peer;
+
+  bool IsLedHere() const { return peer->leader.load() == self.id(); }
 };
 using RegionViewPtr = std::shared_ptr<const RegionView>;
 
