@@ -4,7 +4,7 @@
 // durable after the next flush, which takes all column families at one point in the order of
 // writes: what a crash leaves is a consistent prefix. See docs/durability.md.
 //
-// Thread-safe. rocks_kv_engine.h is the production engine, memory_kv_engine.h its twin with a crash
+// Thread-safe. rocks_kv_engine.h is the production engine, tests/memory has its twin with a crash
 // model; both pass tests/common/engine's conformance tests.
 #ifndef FLOTILLA_COMMON_ENGINE_KV_ENGINE_H_
 #define FLOTILLA_COMMON_ENGINE_KV_ENGINE_H_

@@ -1,7 +1,7 @@
 // Files of a process: snapshot files, the lock and the identity of a data directory. RocksDB has
 // its own way to the disk and does not come through here.
 //
-// posix_file_system.h is the production implementation; memory_file_system.h its twin, whose crash
+// posix_file_system.h is the production implementation; tests/memory has its twin, whose crash
 // loses what was not synced. Both are thread-safe; a file object belongs to one thread at a time.
 #ifndef FLOTILLA_COMMON_ENV_FILE_SYSTEM_H_
 #define FLOTILLA_COMMON_ENV_FILE_SYSTEM_H_

@@ -6,12 +6,12 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/engine/memory_kv_engine.h"
 #include "common/rpc/raft_codec.h"
 #include "flotilla/snapshot.pb.h"
 #include "store/snapshot/grpc_snapshot.h"
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"
+#include "tests/memory/memory_kv_engine.h"
 #include "tests/store/snapshot/snapshot_fixture.h"
 
 namespace flotilla::fuzz {

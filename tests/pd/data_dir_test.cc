@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "common/env/memory_file_system.h"
+#include "tests/memory/memory_file_system.h"
 
 namespace flotilla::pd {
 namespace {

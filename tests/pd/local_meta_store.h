@@ -9,13 +9,13 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "pd/meta/key_history.h"
 #include "pd/meta/leadership.h"
 #include "pd/meta/member.h"
 #include "pd/meta/meta_state_machine.h"
 #include "pd/meta/meta_store.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 
 namespace flotilla::pd {
 

@@ -11,10 +11,10 @@
 
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "store/region/region_storage.h"
 #include "store/registration.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 #include "tests/store/last_call_pd.h"
 
 namespace flotilla::store {

@@ -6,7 +6,7 @@
 
 #include <utility>
 
-#include "common/env/memory_file_system.h"
+#include "tests/memory/memory_file_system.h"
 #include "tests/store/fake_pd.h"
 
 namespace flotilla::store {

@@ -6,10 +6,10 @@
 #include <map>
 #include <utility>
 
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "store/id_findings.h"
 #include "store/region/region_storage.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 
 namespace flotilla::store {
 namespace {

@@ -2,10 +2,10 @@
 
 #include <gtest/gtest.h>
 
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
-#include "common/raftlog/memory_log_engine.h"
 #include "store/region/region_storage.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
+#include "tests/memory/memory_log_engine.h"
 
 namespace flotilla::store {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/env/memory_file_system.h"
+#include "tests/memory/memory_file_system.h"
 #include "tests/store/last_call_pd.h"
 
 namespace flotilla::store {

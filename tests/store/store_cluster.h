@@ -10,10 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "common/multiraft/host.h"
-#include "common/raftlog/memory_log_engine.h"
 #include "store/heartbeat/instruction_handler.h"
 #include "store/kv/kv_api.h"
 #include "store/kv/local_reader.h"
@@ -23,6 +20,9 @@
 #include "store/snapshot/service.h"
 #include "store/split/pd_region_splitter.h"
 #include "store/split/split_checker.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
+#include "tests/memory/memory_log_engine.h"
 #include "tests/store/fake_pd.h"
 #include "tests/store/region_history.h"
 #include "tests/store/snapshot_links.h"

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
-#include "common/raftlog/memory_log_engine.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
+#include "tests/memory/memory_log_engine.h"
 #include "tests/support/fault_network.h"
 #include "tests/support/kv_history.h"
 #include "tests/support/kv_store.h"

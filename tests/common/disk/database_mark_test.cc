@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "common/env/memory_file_system.h"
+#include "tests/memory/memory_file_system.h"
 
 namespace flotilla::disk {
 namespace {

@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "common/base/units.h"
-#include "common/env/memory_file_system.h"
+#include "tests/memory/memory_file_system.h"
 
 namespace flotilla::disk {
 namespace {

@@ -3,11 +3,11 @@
 #include <gtest/gtest.h>
 
 #include "common/base/check.h"
-#include "common/engine/memory_kv_engine.h"
 #include "common/engine/rocks_kv_engine.h"
 #include "common/engine/rocks_options.h"
-#include "common/env/memory_file_system.h"
 #include "common/env/posix_file_system.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 
 namespace flotilla::engine {
 namespace {

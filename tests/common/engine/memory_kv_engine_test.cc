@@ -1,5 +1,5 @@
 // What a crash may leave of the engine in memory: no less and no more than of RocksDB.
-#include "common/engine/memory_kv_engine.h"
+#include "tests/memory/memory_kv_engine.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "common/env/memory_file_system.h"
+#include "tests/memory/memory_file_system.h"
 
 namespace flotilla::engine {
 namespace {

@@ -1,1 +1,1 @@
-flotilla_test(common_env_test DEPS flotilla::env LABELS tsan)
+flotilla_test(common_env_test DEPS flotilla::env flotilla::memory LABELS tsan)

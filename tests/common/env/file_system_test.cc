@@ -11,8 +11,8 @@
 #include <set>
 #include <string>
 
-#include "common/env/memory_file_system.h"
 #include "common/env/posix_file_system.h"
+#include "tests/memory/memory_file_system.h"
 
 namespace flotilla::env {
 namespace {

@@ -8,10 +8,10 @@
 
 #include "common/base/check.h"
 #include "common/base/coding.h"
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "common/errors/region_error.h"
 #include "common/multiraft/command_frame.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 #include "tests/support/kv_group.h"
 
 namespace flotilla::multiraft {

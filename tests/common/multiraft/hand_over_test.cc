@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
-#include "common/raftlog/memory_log_engine.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
+#include "tests/memory/memory_log_engine.h"
 #include "tests/support/kv_store.h"
 #include "tests/support/sim_world.h"
 

@@ -7,8 +7,8 @@
 #include "common/env/posix_file_system.h"
 #include "common/env/updatable_file.h"
 #include "common/raftlog/log_format.h"
-#include "common/raftlog/memory_log_engine.h"
 #include "common/raftlog/segment_log_engine.h"
+#include "tests/memory/memory_log_engine.h"
 
 namespace flotilla::raftlog {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "common/raftlog/memory_log_engine.h"
 #include "tests/common/raftlog/log_engine_under_test.h"
+#include "tests/memory/memory_log_engine.h"
 
 namespace flotilla::raftlog {
 namespace {

@@ -4,13 +4,13 @@
 
 #include <memory>
 
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
-#include "common/raftlog/memory_log_engine.h"
 #include "pd/api/cluster_api.h"
 #include "pd/api/membership_api.h"
 #include "pd/api/tso_api.h"
 #include "pd/meta/replica.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
+#include "tests/memory/memory_log_engine.h"
 #include "tests/support/sim_world.h"
 
 namespace flotilla::pd {

@@ -8,10 +8,10 @@
 #include <memory>
 #include <string>
 
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "common/env/random.h"
-#include "common/raftlog/memory_log_engine.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
+#include "tests/memory/memory_log_engine.h"
 
 namespace flotilla::sim {
 

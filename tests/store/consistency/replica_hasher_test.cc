@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "common/base/check.h"
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 
 namespace flotilla::store {
 namespace {

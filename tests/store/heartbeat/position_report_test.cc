@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "common/raftlog/memory_log_engine.h"
+#include "tests/memory/memory_log_engine.h"
 #include "tests/store/fake_pd.h"
 
 namespace flotilla::store {

@@ -10,12 +10,12 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "store/kv/data_set_api.h"
 #include "store/kv/kv_api.h"
 #include "store/peer/region_peer.h"
 #include "store/peer/region_state_machine.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 
 namespace flotilla::store {
 

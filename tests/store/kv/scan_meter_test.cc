@@ -4,11 +4,11 @@
 #include <string>
 #include <vector>
 
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "common/env/thread_cpu.h"
 #include "store/format/value_format.h"
 #include "store/kv/scan.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 
 namespace flotilla::store {
 namespace {

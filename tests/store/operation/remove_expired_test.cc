@@ -9,13 +9,13 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "common/env/random.h"
 #include "store/format/command.h"
 #include "store/format/value_format.h"
 #include "store/peer/region_state_machine.h"
 #include "store/region/region_storage.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 #include "tests/store/kv/direct_region.h"
 
 namespace flotilla::store {

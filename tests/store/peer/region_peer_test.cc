@@ -4,9 +4,9 @@
 
 #include <memory>
 
-#include "common/engine/memory_kv_engine.h"
 #include "common/env/clock.h"
-#include "common/env/memory_file_system.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 
 namespace flotilla::store {
 namespace {

@@ -5,14 +5,14 @@
 #include <memory>
 
 #include "common/base/check.h"
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "common/errors/region_error.h"
 #include "store/format/command.h"
 #include "store/operation/conf_change.h"
 #include "store/operation/merge.h"
 #include "store/operation/split.h"
 #include "store/region/region_storage.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 
 namespace flotilla::store {
 namespace {

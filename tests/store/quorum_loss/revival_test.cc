@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "common/raft/membership.h"
-#include "common/raftlog/memory_log_engine.h"
 #include "store/operation/conf_change.h"
+#include "tests/memory/memory_log_engine.h"
 
 namespace flotilla::store {
 namespace {

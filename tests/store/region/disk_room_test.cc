@@ -5,8 +5,8 @@
 
 #include <string>
 
-#include "common/env/memory_file_system.h"
 #include "common/errors/region_error.h"
+#include "tests/memory/memory_file_system.h"
 #include "tikv/errorpb.pb.h"
 
 namespace flotilla::store {

@@ -12,8 +12,6 @@
 #include <vector>
 
 #include "common/base/units.h"
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "common/errors/region_error.h"
 #include "common/rpc/batch_client.h"
 #include "common/rpc/client_call.h"
@@ -21,6 +19,8 @@
 #include "flotilla/batch_frame.pb.h"
 #include "store/service/unparsed_request.h"
 #include "tests/common/rpc/loopback.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 #include "tests/support/await.h"
 
 namespace flotilla::store {

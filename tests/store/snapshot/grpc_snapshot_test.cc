@@ -10,13 +10,13 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/env/memory_file_system.h"
 #include "common/env/thread_scheduler.h"
 #include "store/snapshot/file_checksum.h"
 #include "store/snapshot/receiver.h"
 #include "store/snapshot/registry.h"
 #include "store/snapshot/sender.h"
 #include "tests/common/rpc/loopback.h"
+#include "tests/memory/memory_file_system.h"
 
 namespace flotilla::store {
 namespace {

@@ -15,9 +15,9 @@
 #include "absl/strings/str_format.h"
 #include "common/base/check.h"
 #include "common/disk/disk_reserve.h"
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "store/snapshot/service.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 
 namespace flotilla::store {
 

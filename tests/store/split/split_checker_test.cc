@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
 
 namespace flotilla::store {
 namespace {

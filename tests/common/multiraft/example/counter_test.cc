@@ -7,10 +7,10 @@
 #include <array>
 #include <optional>
 
-#include "common/engine/memory_kv_engine.h"
-#include "common/env/memory_file_system.h"
 #include "common/metrics/registry.h"
-#include "common/raftlog/memory_log_engine.h"
+#include "tests/memory/memory_file_system.h"
+#include "tests/memory/memory_kv_engine.h"
+#include "tests/memory/memory_log_engine.h"
 #include "tests/support/fault_network.h"
 #include "tests/support/sim_world.h"
 

@@ -2,8 +2,8 @@
 // model. Writes are visible at once and lost by Crash unless a flush took them.
 //
 // Thread-safe.
-#ifndef FLOTILLA_COMMON_ENGINE_MEMORY_KV_ENGINE_H_
-#define FLOTILLA_COMMON_ENGINE_MEMORY_KV_ENGINE_H_
+#ifndef FLOTILLA_TESTS_MEMORY_MEMORY_KV_ENGINE_H_
+#define FLOTILLA_TESTS_MEMORY_MEMORY_KV_ENGINE_H_
 
 #include <atomic>
 #include <cstdint>
@@ -88,4 +88,4 @@ class MemoryKvEngine final : public KvEngine {
 
 }  // namespace flotilla::engine
 
-#endif  // FLOTILLA_COMMON_ENGINE_MEMORY_KV_ENGINE_H_
+#endif  // FLOTILLA_TESTS_MEMORY_MEMORY_KV_ENGINE_H_

@@ -1,7 +1,7 @@
 // Files in memory for tests and the simulator. Crash loses what was appended and not synced, and
 // what was created, renamed or removed in a directory that was not synced since.
-#ifndef FLOTILLA_COMMON_ENV_MEMORY_FILE_SYSTEM_H_
-#define FLOTILLA_COMMON_ENV_MEMORY_FILE_SYSTEM_H_
+#ifndef FLOTILLA_TESTS_MEMORY_MEMORY_FILE_SYSTEM_H_
+#define FLOTILLA_TESTS_MEMORY_MEMORY_FILE_SYSTEM_H_
 
 #include <map>
 #include <memory>
@@ -61,4 +61,4 @@ class MemoryFileSystem final : public FileSystem {
 
 }  // namespace flotilla::env
 
-#endif  // FLOTILLA_COMMON_ENV_MEMORY_FILE_SYSTEM_H_
+#endif  // FLOTILLA_TESTS_MEMORY_MEMORY_FILE_SYSTEM_H_

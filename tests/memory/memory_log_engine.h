@@ -3,8 +3,8 @@
 // Write is durable when it returns, like the production engine's. A write that a crash interrupts
 // is modelled by HoldWrites: from then on writes are visible but not durable, in their order, and
 // Crash keeps a chosen number of them. Thread-safe.
-#ifndef FLOTILLA_COMMON_RAFTLOG_MEMORY_LOG_ENGINE_H_
-#define FLOTILLA_COMMON_RAFTLOG_MEMORY_LOG_ENGINE_H_
+#ifndef FLOTILLA_TESTS_MEMORY_MEMORY_LOG_ENGINE_H_
+#define FLOTILLA_TESTS_MEMORY_MEMORY_LOG_ENGINE_H_
 
 #include <deque>
 #include <map>
@@ -82,4 +82,4 @@ class MemoryLogEngine final : public LogEngine {
 
 }  // namespace flotilla::raftlog
 
-#endif  // FLOTILLA_COMMON_RAFTLOG_MEMORY_LOG_ENGINE_H_
+#endif  // FLOTILLA_TESTS_MEMORY_MEMORY_LOG_ENGINE_H_

@@ -1,4 +1,4 @@
-#include "common/engine/memory_store.h"
+#include "tests/memory/memory_store.h"
 
 #include <algorithm>
 

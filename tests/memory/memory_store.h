@@ -1,8 +1,8 @@
 // The versions of keys behind a MemoryKvEngine: what is live, what each view sees, what is flushed.
 //
 // Thread-safe.
-#ifndef FLOTILLA_COMMON_ENGINE_MEMORY_STORE_H_
-#define FLOTILLA_COMMON_ENGINE_MEMORY_STORE_H_
+#ifndef FLOTILLA_TESTS_MEMORY_MEMORY_STORE_H_
+#define FLOTILLA_TESTS_MEMORY_MEMORY_STORE_H_
 
 #include <array>
 #include <cstdint>
@@ -139,4 +139,4 @@ class MemoryStore {
 
 }  // namespace flotilla::engine
 
-#endif  // FLOTILLA_COMMON_ENGINE_MEMORY_STORE_H_
+#endif  // FLOTILLA_TESTS_MEMORY_MEMORY_STORE_H_

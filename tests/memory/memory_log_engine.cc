@@ -1,4 +1,4 @@
-#include "common/raftlog/memory_log_engine.h"
+#include "tests/memory/memory_log_engine.h"
 
 #include <algorithm>
 #include <utility>

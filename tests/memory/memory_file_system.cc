@@ -1,4 +1,4 @@
-#include "common/env/memory_file_system.h"
+#include "tests/memory/memory_file_system.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "common/engine/memory_kv_engine.h"
+#include "tests/memory/memory_kv_engine.h"
 
 #include <utility>
 
@@ -7,7 +7,7 @@
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
-#include "common/engine/memory_store.h"
+#include "tests/memory/memory_store.h"
 
 namespace flotilla::engine {
 namespace {
