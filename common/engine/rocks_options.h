@@ -9,6 +9,7 @@
 #include <string>
 
 #include "common/base/units.h"
+#include "common/engine/kv_engine.h"
 #include "common/env/fail_stop.h"
 #include "common/metrics/registry.h"
 
@@ -40,6 +41,10 @@ struct RocksKvOptions {
   // Merges of tables fail, and are tried again, where less than this would be left of the disk; 0:
   // they may take all.
   uint64_t keep_free_bytes = 0;
+  // True drops the key from a data column family when a compaction meets it, also for snapshots.
+  // Runs on compaction threads. Each store compacts at its own time, so replicas differ meanwhile.
+  // Null: all are kept.
+  std::function<bool(ColumnFamily, std::string_view key, std::string_view value)> compaction_filter;
   // Open table files; -1: all stay open.
   int max_open_files = 4096;
   // Null: nothing is counted.
@@ -57,6 +62,9 @@ rocksdb::CompressionType CompressionOf(const std::string& name);
 // Options of the database and, for every column family alike, of its tables.
 rocksdb::DBOptions MakeDbOptions(const RocksKvOptions& options);
 rocksdb::ColumnFamilyOptions MakeColumnFamilyOptions(const RocksKvOptions& options);
+// Null without a filter.
+std::unique_ptr<rocksdb::CompactionFilter> MakeFilter(const RocksKvOptions& options,
+                                                      ColumnFamily cf);
 
 }  // namespace flotilla::engine
 
