@@ -86,4 +86,28 @@ StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
   return options;
 }
 
+raftlog::MigratingLogOptions LogOptionsOf(const StoreConfig& config) {
+  raftlog::MigratingLogOptions log;
+  log.rocks.memtable_bytes = config.storage.log_memtable_bytes;
+  // Old entries are read rarely.
+  log.rocks.block_cache_bytes = std::min(32 * kMiB, config.storage.block_cache_bytes / 8);
+  // Each segment is an open file, so the largest logs must fit into a few hundred.
+  log.segments.segment_bytes = std::max(std::min(config.storage.log_memtable_bytes, 8 * kMiB),
+                                        std::min(config.raft.max_total_log_bytes / 128, kGiB));
+  return log;
+}
+
+engine::RocksKvOptions DataOptionsOf(const StoreConfig& config) {
+  engine::RocksKvOptions data;
+  data.block_cache_bytes =
+      config.storage.block_cache_bytes - LogOptionsOf(config).rocks.block_cache_bytes;
+  data.memtable_bytes = config.storage.memtable_bytes;
+  data.total_memtable_bytes = 3 * config.storage.memtable_bytes;
+  data.min_blob_bytes = config.storage.min_blob_bytes;
+  data.garbage_bytes = std::min(data.garbage_bytes, data.memtable_bytes);
+  // As much as a critical disk has: the log engine writes into it.
+  data.keep_free_bytes = config.storage.reserve_bytes / 4;
+  return data;
+}
+
 }  // namespace flotilla::store

@@ -2,6 +2,8 @@
 #ifndef FLOTILLA_STORE_CORE_OPTIONS_H_
 #define FLOTILLA_STORE_CORE_OPTIONS_H_
 
+#include "common/engine/rocks_options.h"
+#include "common/raftlog/migrating_log_engine.h"
 #include "store/store_config.h"
 #include "store/store_core.h"
 
@@ -9,6 +11,8 @@ namespace flotilla::store {
 
 // `config`: after FitMemory. The rest of the options is the process's.
 StoreCoreOptions CoreOptionsOf(const StoreConfig& config);
+engine::RocksKvOptions DataOptionsOf(const StoreConfig& config);
+raftlog::MigratingLogOptions LogOptionsOf(const StoreConfig& config);
 
 }  // namespace flotilla::store
 

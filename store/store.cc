@@ -25,7 +25,7 @@
 #include "common/env/thread_cpu.h"
 #include "common/env/thread_scheduler.h"
 #include "common/pdclient/grpc_pd_client.h"
-#include "common/raftlog/rocks_log_engine.h"
+#include "common/raftlog/migrating_log_engine.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/grpc_event_loop.h"
 #include "common/rpc/grpc_transport.h"
@@ -165,7 +165,7 @@ struct Storage {
   std::unique_ptr<WorkPace> check_pace;
   std::unique_ptr<engine::RocksKvEngine> engine;
   std::unique_ptr<engine::SpaceReclaimer> reclaimer;
-  std::unique_ptr<raftlog::RocksLogEngine> log_engine;
+  std::unique_ptr<raftlog::MigratingLogEngine> log_engine;
 };
 
 // The stages' threads, and the way to other stores. Destroyed when no stage runs any more.
@@ -317,16 +317,7 @@ absl::Status Store::Impl::OpenEngines() {
   // Before the engines: on a full disk they need the reserve.
   storage_.disk = std::make_unique<disk::DiskReserve>(
       &base_.files, config_.data_dir, config_.storage.reserve_bytes, &base_.clock, &base_.metrics);
-  // Old entries are read rarely.
-  const uint64_t log_cache = std::min(32 * kMiB, config_.storage.block_cache_bytes / 8);
-  engine::RocksKvOptions data;
-  data.block_cache_bytes = config_.storage.block_cache_bytes - log_cache;
-  data.memtable_bytes = config_.storage.memtable_bytes;
-  data.total_memtable_bytes = 3 * config_.storage.memtable_bytes;
-  data.min_blob_bytes = config_.storage.min_blob_bytes;
-  data.garbage_bytes = std::min(data.garbage_bytes, data.memtable_bytes);
-  // As much as a critical disk has: the log engine flushes into it.
-  data.keep_free_bytes = config_.storage.reserve_bytes / 4;
+  engine::RocksKvOptions data = DataOptionsOf(config_);
   data.metrics = &base_.metrics;
   data.fail_stop = &base_.fail_stop;
   data.on_exported = [pace = storage_.export_pace.get()](uint64_t bytes) { pace->OnDone(bytes); };
@@ -335,13 +326,14 @@ absl::Status Store::Impl::OpenEngines() {
   storage_.reclaimer = std::make_unique<engine::SpaceReclaimer>(
       storage_.engine.get(), &base_.clock, data.garbage_bytes,
       [disk = storage_.disk.get()] { return disk->room_to_leave(); });
-  raftlog::RocksLogOptions log;
-  log.memtable_bytes = config_.storage.log_memtable_bytes;
-  log.block_cache_bytes = log_cache;
-  log.metrics = &base_.metrics;
-  log.fail_stop = &base_.fail_stop;
+  raftlog::MigratingLogOptions log = LogOptionsOf(config_);
+  log.rocks.metrics = &base_.metrics;
+  log.rocks.fail_stop = log.segments.fail_stop = &base_.fail_stop;
+  log.segments.salt = base_.random.Fork("salt").Next();
+  log.may_migrate = [this] { return core_->cluster_version().AtLeast(kRelease0_2); };
   ASSIGN_OR_RETURN(storage_.log_engine,
-                   raftlog::RocksLogEngine::Open(absl::StrCat(config_.data_dir, "/log"), log));
+                   raftlog::MigratingLogEngine::Open(&base_.files, &base_.clock,
+                                                     config_.data_dir + "/log", log));
   return absl::OkStatus();
 }
 
@@ -376,6 +368,7 @@ absl::Status Store::Impl::OpenCore() {
                         return engine->DiskBytes() + log_engine->ApproximateBytes();
                       }));
   exchange_->scheduler.Add(storage_.reclaimer.get());
+  exchange_->scheduler.Add(storage_.log_engine.get());
   exchange_->scheduler.Add(storage_.client_latency.get());
   serving_ = std::make_unique<Serving>(config_, base_, core_.get());
   return absl::OkStatus();

@@ -96,8 +96,8 @@ void AddStorage(config::OptionSet& options, StoreConfig& config) {
            "three times as much.",
            64 * kKiB, 4 * kGiB);
   AddShare(options, &config.storage.log_memtable_bytes, "storage.log-memtable",
-           "Memtable size of the Raft log's engine. Its write-ahead logs take up to three times as "
-           "much disk space. Too small, large values are written to its tables as well.",
+           "Memtable size of the Raft log while it is in RocksDB (cluster version 0.1.0). Later "
+           "the size of its segments, if below 8 MiB.",
            64 * kKiB, 4 * kGiB);
   options.AddSize(&config.storage.min_blob_bytes,
                   {"storage.min-blob",

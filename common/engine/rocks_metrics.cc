@@ -41,7 +41,29 @@ const Figure kFigures[] = {
      &Properties::kBlockCacheUsage, false},
 };
 
+void AddCounters(const RocksStatistics& statistics, const metrics::Labels& labels,
+                 metrics::Samples& samples) {
+  samples.AddCounter("flotilla_engine_block_cache_hits_total", "Block cache hits",
+                     static_cast<double>(statistics.cache_hits()), labels);
+  samples.AddCounter("flotilla_engine_block_cache_misses_total",
+                     "Block cache misses: blocks read from tables",
+                     static_cast<double>(statistics.cache_misses()), labels);
+  samples.AddCounter("flotilla_engine_stall_seconds_total",
+                     "Time for which RocksDB slowed down or stopped writes",
+                     static_cast<double>(statistics.stall_micros()) / 1e6, labels);
+}
+
 }  // namespace
+
+void DescribeWithoutRocksDb(const std::string& engine, uint64_t file_bytes,
+                            metrics::Samples& samples) {
+  const metrics::Labels labels = {{"engine", engine}};
+  for (const Figure& figure : kFigures) {
+    const uint64_t value = figure.property == &Properties::kLiveSstFilesSize ? file_bytes : 0;
+    samples.AddGauge(figure.name, figure.help, static_cast<double>(value), labels);
+  }
+  AddCounters(RocksStatistics(), labels, samples);
+}
 
 RocksMetrics::RocksMetrics(std::string engine, metrics::Registry* registry, rocksdb::DB* db,
                            std::shared_ptr<const RocksStatistics> statistics)
@@ -57,14 +79,7 @@ void RocksMetrics::Describe(metrics::Samples& samples) const {
                                         : db_->GetIntProperty(*figure.property, &value);
     if (known) samples.AddGauge(figure.name, figure.help, static_cast<double>(value), labels_);
   }
-  samples.AddCounter("flotilla_engine_block_cache_hits_total", "Block cache hits",
-                     static_cast<double>(statistics_->cache_hits()), labels_);
-  samples.AddCounter("flotilla_engine_block_cache_misses_total",
-                     "Block cache misses: blocks read from tables",
-                     static_cast<double>(statistics_->cache_misses()), labels_);
-  samples.AddCounter("flotilla_engine_stall_seconds_total",
-                     "Time for which RocksDB slowed down or stopped writes",
-                     static_cast<double>(statistics_->stall_micros()) / 1e6, labels_);
+  AddCounters(*statistics_, labels_, samples);
 }
 
 }  // namespace flotilla::engine

@@ -53,6 +53,10 @@ class RocksStatistics final : public rocksdb::Statistics {
   std::atomic<uint64_t> stall_micros_{0};
 };
 
+// The same metrics for an engine that has left RocksDB: its files count as tables, the rest is 0.
+void DescribeWithoutRocksDb(const std::string& engine, uint64_t file_bytes,
+                            metrics::Samples& samples);
+
 class RocksMetrics {
  public:
   // `engine` names it in the metrics: "data". `db` must be open, and stay so until this is gone.

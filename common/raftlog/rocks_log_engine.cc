@@ -174,6 +174,24 @@ absl::StatusOr<std::unique_ptr<RocksLogEngine>> RocksLogEngine::Open(
   return engine;
 }
 
+absl::Status RocksLogEngine::Retire(const std::string& path) {
+  // RocksDB refuses to open a database without all its column families, and names the missing ones.
+  constexpr char kNotice[] =
+      "(the log has moved to the folder segments; start release 0.2.0 or later)";
+  rocksdb::Options options = MakeOptions({});
+  options.create_missing_column_families = true;
+  std::vector<rocksdb::ColumnFamilyHandle*> handles;
+  rocksdb::DB* opened = nullptr;
+  rocksdb::Status status = rocksdb::DB::Open(
+      options, path, {{rocksdb::kDefaultColumnFamilyName, options}, {kNotice, options}}, &handles,
+      &opened);
+  const std::unique_ptr<rocksdb::DB> db(opened);
+  if (status.ok()) status = db->DeleteRange({}, handles[0], "", std::string(9, '\xff'));
+  if (status.ok()) status = db->CompactRange({}, nullptr, nullptr);
+  for (rocksdb::ColumnFamilyHandle* handle : handles) db->DestroyColumnFamilyHandle(handle);
+  return FromRocks("empty the database in " + path, status);
+}
+
 RocksLogEngine::RocksLogEngine(std::shared_ptr<LogStarts> starts, std::shared_ptr<FlushGate> gate,
                                env::FailStop* fail_stop)
     : starts_(std::move(starts)), gate_(std::move(gate)), fail_stop_(fail_stop) {}

@@ -1,4 +1,5 @@
-// The production log engine: a RocksDB of its own, one synced write batch a Write.
+// The log engine of PD, and of stores until they migrate to segments: a RocksDB of its own, one
+// synced write batch a Write.
 //
 // Thread-safe.
 #ifndef FLOTILLA_COMMON_RAFTLOG_ROCKS_LOG_ENGINE_H_
@@ -64,6 +65,9 @@ class RocksLogEngine final : public LogEngine {
   static absl::StatusOr<std::unique_ptr<RocksLogEngine>> Open(const std::string& path,
                                                               const RocksLogOptions& options);
   ~RocksLogEngine() override;
+  // Empties the database in `path`, which is not open, for good: Open fails from now on, in release
+  // 0.1.0 too, with a message that says why.
+  static absl::Status Retire(const std::string& path);
 
   absl::Status Write(const LogBatch& batch) override;
   absl::StatusOr<std::map<RegionId, GroupState>> LoadAll() const override;

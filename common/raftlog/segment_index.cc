@@ -33,8 +33,15 @@ raft::EntryId SegmentIndex::Group::last() const {
   return {places.back().term, first + (places.size() - 1)};
 }
 
+uint64_t SegmentIndex::Group::EntryBytes() const {
+  uint64_t bytes = 0;
+  for (const EntryPlace& place : places) bytes += place.bytes + kEntryBytes;
+  return bytes;
+}
+
 void SegmentIndex::Apply(const StoredChange& change, bool moved, uint32_t segment) {
   Group& group = groups_[change.region_id];
+  if (change.clear || change.reset_to) dropped_bytes_ += group.EntryBytes();
   if (change.clear) group = Group();
   if (change.reset_to) {
     group.truncated = *change.reset_to;
@@ -42,7 +49,7 @@ void SegmentIndex::Apply(const StoredChange& change, bool moved, uint32_t segmen
   }
   if (!change.entries.empty()) moved ? Place(change, group) : Append(change, group);
   if (change.hard_state) group.hard_state = change.hard_state;
-  if (change.truncate_to) Truncate(*change.truncate_to, group);
+  if (change.truncate_to) dropped_bytes_ += Truncate(*change.truncate_to, group);
   for (const auto& [name, value] : change.records) {
     if (value.empty()) {
       group.records.erase(name);
@@ -111,15 +118,18 @@ void SegmentIndex::Place(const StoredChange& change, Group& group) {
   std::copy(change.entries.begin(), change.entries.end(), places.begin() + offset);
 }
 
-void SegmentIndex::Truncate(const raft::EntryId& position, Group& group) {
-  if (group.truncated && position.index <= group.truncated->index) return;
+uint64_t SegmentIndex::Truncate(const raft::EntryId& position, Group& group) {
+  if (group.truncated && position.index <= group.truncated->index) return 0;
   group.truncated = position;
   std::vector<EntryPlace>& places = group.places;
-  if (places.empty() || position.index < group.first) return;
+  if (places.empty() || position.index < group.first) return 0;
   const uint64_t dropped = std::min<uint64_t>(position.index - group.first + 1, places.size());
+  uint64_t bytes = 0;
+  for (uint64_t i = 0; i < dropped; ++i) bytes += places[i].bytes + kEntryBytes;
   places.erase(places.begin(), places.begin() + static_cast<ptrdiff_t>(dropped));
   group.first += dropped;
   if (places.capacity() > 4 * places.size() + 16) places.shrink_to_fit();
+  return bytes;
 }
 
 absl::StatusOr<GroupState> SegmentIndex::StateOf(RegionId region_id, const Group& group) {
@@ -211,10 +221,7 @@ std::vector<SegmentIndex::Remainder> SegmentIndex::RemaindersOf(uint32_t segment
 
 uint64_t SegmentIndex::LiveBytes() const {
   uint64_t bytes = 0;
-  for (const auto& [region_id, group] : groups_) {
-    bytes += kGroupBytes;
-    for (const EntryPlace& place : group.places) bytes += place.bytes + kEntryBytes;
-  }
+  for (const auto& [region_id, group] : groups_) bytes += kGroupBytes + group.EntryBytes();
   return bytes;
 }
 

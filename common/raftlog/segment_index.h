@@ -47,6 +47,10 @@ class SegmentIndex {
   std::vector<Remainder> RemaindersOf(uint32_t segment) const;
   // What all groups would take in segments, about, if nothing obsolete lay between.
   uint64_t LiveBytes() const;
+  // Were entries of so many bytes dropped since this was last true?
+  bool TakeDropped(uint64_t bytes) {
+    return dropped_bytes_ >= bytes && std::exchange(dropped_bytes_, 0) > 0;
+  }
 
  private:
   struct Group {
@@ -59,16 +63,19 @@ class SegmentIndex {
 
     raft::EntryId start() const { return truncated.value_or(raft::EntryId{}); }
     raft::EntryId last() const;
+    uint64_t EntryBytes() const;
     bool empty() const { return !hard_state && !truncated && records.empty() && places.empty(); }
   };
 
   static void Append(const StoredChange& change, Group& group);
   // Puts copies in their places and replaces nothing else.
   static void Place(const StoredChange& change, Group& group);
-  static void Truncate(const raft::EntryId& position, Group& group);
+  // Returns the bytes that it dropped.
+  static uint64_t Truncate(const raft::EntryId& position, Group& group);
   static absl::StatusOr<GroupState> StateOf(RegionId region_id, const Group& group);
 
   absl::flat_hash_map<RegionId, Group> groups_;
+  uint64_t dropped_bytes_ = 0;
 };
 
 }  // namespace flotilla::raftlog

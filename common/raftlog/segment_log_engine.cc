@@ -18,11 +18,14 @@ namespace {
 constexpr std::string_view kFormat = "flotilla raft log segments 1\n";
 // A file that is new grows by so much at a time: the next writes find blocks that are there.
 constexpr uint64_t kGrowthBytes = kMiB;
+constexpr uint64_t kPageBytes = 4 * kKiB;
 // More files than that are not kept for new segments.
 constexpr size_t kMaxFree = 4;
 constexpr uint64_t kMaxFrameBytesKept = kMiB;
 // A segment of which no more than one in so many bytes is needed is given up at once.
 constexpr uint64_t kCheapShare = 8;
+
+uint64_t RoundUp(uint64_t bytes, uint64_t unit) { return (bytes + unit - 1) / unit * unit; }
 
 absl::Status Damaged(const std::string& path, uint64_t offset) {
   return absl::DataLossError(absl::StrFormat("%s is damaged at offset %d", path, offset));
@@ -161,6 +164,10 @@ absl::Status SegmentLogEngine::Recover() {
 
 absl::Status SegmentLogEngine::ReplayAll() {
   ASSIGN_OR_RETURN(std::vector<Segment> segments, OpenSegments());
+  if (segments.empty()) {
+    if (!options_.create) return absl::DataLossError(path_ + " has lost its segments");
+    position_ = options_.first_position;
+  }
   RETURN_IF_ERROR(ReadSalt(/*is_new=*/segments.empty()));
   ASSIGN_OR_RETURN(const uint32_t oldest, OldestNeeded(segments));
   std::string data;
@@ -236,11 +243,22 @@ absl::Status SegmentLogEngine::Write(const LogBatch& batch) {
   }
   if (offset_ > 0 && offset_ + batch.ByteSize() > options_.segment_bytes) {
     RETURN_IF_ERROR(BeginSegment());
-    for (bool given_up = true; given_up;) {
-      ASSIGN_OR_RETURN(given_up, GiveUpOldest(/*at_any_cost=*/false));
-    }
+    RETURN_IF_ERROR(GiveUpOld(/*at_any_cost=*/false));
   }
-  return WriteFrame(batch, /*moved=*/false);
+  RETURN_IF_ERROR(WriteFrame(batch, /*moved=*/false));
+  {
+    MutexLock lock(mutex_);
+    if (!index_.TakeDropped(options_.segment_bytes)) return absl::OkStatus();
+  }
+  // The next segment may begin much later, and a full disk needs the space now.
+  return GiveUpOld(/*at_any_cost=*/false);
+}
+
+absl::Status SegmentLogEngine::GiveUpOld(bool at_any_cost) {
+  for (bool given_up = true; given_up;) {
+    ASSIGN_OR_RETURN(given_up, GiveUpOldest(at_any_cost));
+  }
+  return absl::OkStatus();
 }
 
 absl::Status SegmentLogEngine::BeginSegment() {
@@ -275,12 +293,17 @@ absl::Status SegmentLogEngine::WriteFrame(const LogBatch& batch, bool moved) {
   EncodeFrame(head, batch, salt_, frame_);
   const uint64_t size = frame_.size();
   CHECK_LE(offset_ + size, UINT32_MAX) << "raft log: a segment has 4 GiB at most";
-  if (offset_ + size > newest.bytes) {
-    const uint64_t growth = std::min(kGrowthBytes, options_.segment_bytes);
-    const uint64_t end = (offset_ + size + growth - 1) / growth * growth;
-    frame_.resize(end - offset_);
-    bytes_ += end - newest.bytes;
-    newest.bytes = end;
+  // Whole pages: the kernel would first read the rest of one that is not cached.
+  frame_.resize(RoundUp(offset_ + size, kPageBytes) - offset_);
+  if (const uint64_t end = offset_ + frame_.size(); end > newest.bytes) {
+    const uint64_t grown = RoundUp(end, std::min(kGrowthBytes, options_.segment_bytes));
+    // Page by page: Linux caches a large write as one folio, and counts all of it as written
+    // whenever a frame changes a part.
+    static constexpr char kZeros[kPageBytes] = {};
+    for (uint64_t at = end; at < grown; at += kPageBytes) {
+      RETURN_IF_ERROR(newest.file->WriteAt(at, {kZeros, std::min(kPageBytes, grown - at)}));
+    }
+    bytes_ += grown - std::exchange(newest.bytes, grown);
   }
   RETURN_IF_ERROR(newest.file->WriteAt(offset_, frame_));
   RETURN_IF_ERROR(newest.file->Sync());
@@ -343,10 +366,7 @@ absl::Status SegmentLogEngine::Compact() {
   MutexLock writing(writing_);
   // Only the newest segment may be empty.
   if (offset_ > 0) RETURN_IF_ERROR(BeginSegment());
-  for (bool given_up = true; given_up;) {
-    ASSIGN_OR_RETURN(given_up, GiveUpOldest(/*at_any_cost=*/true));
-  }
-  return absl::OkStatus();
+  return GiveUpOld(/*at_any_cost=*/true);
 }
 
 absl::StatusOr<std::map<RegionId, GroupState>> SegmentLogEngine::LoadAll() const {

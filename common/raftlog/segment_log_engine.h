@@ -2,9 +2,6 @@
 // write and one sync. Segments are written over again when nothing in them is needed, which syncs
 // faster than files that grow. Where entries lie is kept in memory, their payloads are not.
 //
-// Servers do not use it yet: a migration from RocksDB behind the cluster version, and metrics, are
-// missing.
-//
 // Thread-safe.
 #ifndef FLOTILLA_COMMON_RAFTLOG_SEGMENT_LOG_ENGINE_H_
 #define FLOTILLA_COMMON_RAFTLOG_SEGMENT_LOG_ENGINE_H_
@@ -34,6 +31,10 @@ struct SegmentLogOptions {
   uint64_t segment_bytes = 16 * kMiB;
   // Of a new log; any number that others cannot know.
   uint64_t salt = 0;
+  // Of a new log: its DurablePosition.
+  uint64_t first_position = 0;
+  // False: a directory without a log is damaged.
+  bool create = true;
   // For tests: how segments are opened.
   env::UpdatableFileOpener open = env::OpenUpdatableFile;
   // Hears that an entry is damaged; null: the reader hears alone.
@@ -90,6 +91,7 @@ class SegmentLogEngine final : public LogEngine {
   absl::Status WriteFrame(const LogBatch& batch, bool moved)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);
   absl::Status BeginSegment() ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);
+  absl::Status GiveUpOld(bool at_any_cost) ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);
   // Writes again what the oldest segment still has. False: it is kept, as too much in it is needed.
   absl::StatusOr<bool> GiveUpOldest(bool at_any_cost) ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);
 

@@ -39,6 +39,7 @@ class DamageTest : public ::testing::Test {
   void SetUp() override {
     const CommandResult up = cluster_.Up({"--stores", "3"});
     ASSERT_EQ(up.code, 0) << up.output;
+    ASSERT_TRUE(Await(seconds(30), [&] { return std::filesystem::exists(Dir("log/segments")); }));
     Write(0, kKeys / 2);
     ASSERT_EQ(cluster_.Down().code, 0);
     ASSERT_EQ(cluster_.Up().code, 0);
@@ -142,7 +143,7 @@ class DamageTest : public ::testing::Test {
 };
 
 TEST_F(DamageTest, ALogThatIsDamagedInTheMiddle) {
-  const std::string path = LargestIn("log", ".log");
+  const std::string path = LargestIn("log/segments", ".log");
   Damage(path);
   cluster_.Up();
   EXPECT_TRUE(StopsSaying("open the log engine in " + Dir("log"))) << LogText();

@@ -49,7 +49,7 @@ class TornDisk {
     absl::Status ReadAt(uint64_t offset, size_t max_bytes, std::string& out) const override {
       return file_->ReadAt(offset, max_bytes, out);
     }
-    // There is one write before each sync.
+    // The last write before a sync is the one that matters: the others are zeros.
     absl::Status WriteAt(uint64_t offset, std::string_view data) override {
       offset_ = offset;
       CHECK_OK(file_->ReadAt(offset, data.size(), before_));
@@ -287,6 +287,15 @@ TEST_F(SegmentLogEngineTest, SegmentsStaySmallAfterALongLogIsTruncated) {
   ExpectLog(*engine, kLong + 100, 5);
   EXPECT_EQ(engine->Entries(kQuiet, Index(1), Index(kLong / 10 + 1), UINT64_MAX).value().size(),
             kLong / 10);
+}
+
+TEST_F(SegmentLogEngineTest, ATruncationFreesTheSpaceWithoutFurtherWrites) {
+  auto engine = Open().value();
+  for (uint64_t index = 1; index <= 1000; ++index)
+    CHECK_OK(engine->Write(AppendOne(index, 1000, 1000)));
+  ASSERT_GT(engine->ApproximateBytes(), 50 * kSegment);
+  CHECK_OK(engine->Write(AppendOne(1001, 1, 10)));
+  EXPECT_LE(engine->ApproximateBytes(), 6 * kSegment);
 }
 
 // The process dies after it renamed a file, the next one writes to it, and power is cut.
