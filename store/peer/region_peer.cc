@@ -214,6 +214,8 @@ Index RegionPeer::FlushedApplied() const {
 
 void RegionPeer::OnRoleChange(const raft::SoftState& state, Term term) {
   const bool led = leads();
+  if (state.role != role_ || term != term_)
+    env_.index->ShowReadyTerm(self_.region_id, *published_, Term());
   role_ = state.role;
   term_ = term;
   published_->ShowLeader(state.leader, term, leads());
@@ -224,7 +226,10 @@ void RegionPeer::OnRoleChange(const raft::SoftState& state, Term term) {
   if (leads()) ReportLeadership();
 }
 
-void RegionPeer::OnLeaderReady(Term) { ReportLeadership(); }
+void RegionPeer::OnLeaderReady(Term term) {
+  env_.index->ShowReadyTerm(self_.region_id, *published_, term);
+  ReportLeadership();
+}
 
 void RegionPeer::ReportLeadership() {
   // A peer can be elected before its first snapshot is installed.
@@ -386,6 +391,7 @@ void RegionPeer::OnMembershipQuestion(PeerId peer, StoreId store) {
 
 void RegionPeer::OnStop() {
   published_->leader = 0;
+  env_.index->ShowReadyTerm(self_.region_id, *published_, Term());
   // A destroyed peer keeps its range until its data are deleted.
   if (!destroying_) snapshots_.OnStop();
 }

@@ -10,6 +10,7 @@
 #define FLOTILLA_STORE_REGION_REGION_INDEX_H_
 
 #include <atomic>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -107,6 +108,8 @@ struct PublishedPeer {
   std::atomic<uint64_t> term{0};
   // The last one in which this peer led; 0: none since it was started.
   std::atomic<uint64_t> led_term{0};
+  // The term in which this peer leads and has applied all entries of earlier terms; else 0.
+  std::atomic<uint64_t> ready_term{0};
   // Of the log, as of the last tick.
   std::atomic<uint64_t> committed{0};
   std::atomic<uint64_t> applied{0};
@@ -184,12 +187,19 @@ class RegionIndex {
   // knows an older version should learn.
   std::vector<metapb::Region> WithSiblings(const RegionView& view) const;
 
+  // `listener` is notified of each change of a peer's `ready_term`, after it, on the region's raft
+  // worker; it must not block. Add all before the first peer starts.
+  using LeadershipListener = std::function<void(RegionId, Term ready_term)>;
+  void WatchLeadership(LeadershipListener listener) { listeners_.push_back(std::move(listener)); }
+  void ShowReadyTerm(RegionId region_id, PublishedPeer& peer, Term ready_term) const;
+
  private:
   void PutLocked(std::vector<RegionViewPtr> views) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void RemoveLocked(RegionId region_id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   RegionViewPtr ObstacleLocked(RegionId region_id, const KeyRange& range) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
+  std::vector<LeadershipListener> listeners_;
   mutable Mutex mutex_;
   absl::flat_hash_map<RegionId, RegionViewPtr> by_id_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, RegionViewPtr, std::less<>> by_start_ ABSL_GUARDED_BY(mutex_);
