@@ -83,7 +83,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                options.peer),
       host_(MakeHost(options.host, identity.store_id, deps_, &manager_)),
       write_limiter_(options.writes, deps_.clock, deps_.metrics),
-      limited_replicator_(&host_, &write_limiter_, deps_.clock),
+      admission_(&write_limiter_, deps_.clock),
       reader_(identity.store_id, &index_, &host_, deps_.clock, options.host.slow_after),
       in_flight_(options.in_flight, deps_.metrics),
       reads_(deps_.clock, &in_flight_, options.host.slow_after, deps_.metrics),
@@ -113,7 +113,8 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
              .engine = deps_.engine,
              .clock = deps_.clock,
              .reader = &reader_,
-             .replicator = &limited_replicator_,
+             .replicator = &host_,
+             .admission = &admission_,
              .executor = &reads_,
              .splitter = &splits_.for_clients,
              .slow_score = [host = &host_] { return host->SlowScore(); },
@@ -124,7 +125,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
 }
 
 void StoreCore::AddStages() {
-  limited_replicator_.SetWaker(deps_.scheduler->Add(&limited_replicator_));
+  admission_.SetWaker(deps_.scheduler->Add(&admission_));
   reads_.SetWaker(deps_.scheduler->Add(&reads_));
   splits_.checker.SetWaker(deps_.scheduler->Add(&splits_.checker));
   splits_.expiry.SetWaker(deps_.scheduler->Add(&splits_.expiry));

@@ -34,8 +34,8 @@
 #include "store/heartbeat/store_heartbeat.h"
 #include "store/kv/data_set_api.h"
 #include "store/kv/kv_api.h"
-#include "store/kv/limited_replicator.h"
 #include "store/kv/read_stage.h"
+#include "store/kv/write_admission.h"
 #include "store/kv/write_limiter.h"
 #include "store/live_options.h"
 #include "store/peer/region_manager.h"
@@ -189,7 +189,7 @@ class StoreCore {
   std::unique_ptr<SnapshotService> snapshots_;
   multiraft::Host host_;
   WriteLimiter write_limiter_;
-  LimitedReplicator limited_replicator_;
+  WriteAdmission admission_;
   LocalReader reader_;
   rpc::InFlight in_flight_;
   ReadStage reads_;

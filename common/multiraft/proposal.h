@@ -71,11 +71,6 @@ class Replicator {
   // A linearizable read: on a leader with a lease at once, else by ReadIndex; on a follower by
   // asking the leader.
   virtual void Read(RegionId region_id, ReadRequest request) = 0;
-  // The error with which a proposal of so many bytes would be refused now, to avoid useless ones;
-  // its client waits no longer than `allowed`.
-  virtual absl::Status CheckRoom(uint64_t /*bytes*/, env::Duration /*allowed*/) const {
-    return absl::OkStatus();
-  }
 };
 
 }  // namespace flotilla::multiraft

@@ -8,12 +8,34 @@
 #ifndef FLOTILLA_COMMON_RPC_DONE_H_
 #define FLOTILLA_COMMON_RPC_DONE_H_
 
+#include <memory>
+
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 
 namespace flotilla::rpc {
 
 using Done = absl::AnyInvocable<void(absl::Status) &&>;
+
+// Room for one request on a server, from its arrival until this is destroyed.
+class Permit {
+ public:
+  virtual ~Permit() = default;
+  // False: the request has a place in a queue, and must not be executed before its turn.
+  virtual bool is_due() const = 0;
+  // `proceed` runs once it is due, on any thread. REQUIRES: !is_due(), and the permit lives until
+  // then.
+  virtual void AwaitTurn(absl::AnyInvocable<void() &&> proceed) = 0;
+  // The request took effect: its duration tells how busy the server is.
+  virtual void OnExecuted() = 0;
+};
+
+// What the handler of a limited request gets in place of Done.
+struct Admitted {
+  Done done;
+  // Null: the caller has not asked for one, and the handler does.
+  std::unique_ptr<Permit> permit = nullptr;
+};
 
 }  // namespace flotilla::rpc
 

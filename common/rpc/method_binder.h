@@ -19,8 +19,8 @@ class MethodBinder {
 
   // All methods are bound before the first call is served; `api` and what `gate` uses must outlive
   // those calls.
-  template <typename Api, typename Request, typename Response>
-  void Bind(std::string_view method, void (Api::*function)(const Request&, Response*, Done),
+  template <typename Api, typename Request, typename Response, typename Call>
+  void Bind(std::string_view method, void (Api::*function)(const Request&, Response*, Call),
             Api* api, Gate gate = nullptr) {
     AddUnary(method, MakeUnaryHandler(function, api, std::move(gate)));
   }

@@ -90,9 +90,9 @@ void UnaryCall::Handle() {
   core->last_unary_call = started_;
   method_->metrics().requests.Increment();
   const env::Duration allowed = TimeLeft(*context_);
-  if (!CheckCall(allowed) || !Enter(allowed) || !Parse()) return;
-  method_->handler()->Handle(*request_, response_.get(), allowed,
-                             [this](absl::Status status) { AnswerOnLoop(std::move(status)); });
+  Admitted call{[this](absl::Status status) { AnswerOnLoop(std::move(status)); }};
+  if (!CheckCall(allowed) || !Enter(allowed, call.permit) || !Parse()) return;
+  method_->handler()->Handle(*request_, response_.get(), allowed, std::move(call));
 }
 
 bool UnaryCall::CheckCall(env::Duration allowed) {
@@ -124,14 +124,16 @@ bool UnaryCall::CheckCall(env::Duration allowed) {
   return true;
 }
 
-bool UnaryCall::Enter(env::Duration allowed) {
+bool UnaryCall::Enter(env::Duration allowed, std::unique_ptr<Permit>& permit) {
   const UnaryHandler& handler = *method_->handler();
   request_bytes_ = incoming_.Length();
   if (!handler.HasRegionErrors()) return true;
-  if (const absl::Status admitted = handler.Admit(request_bytes_, allowed); !admitted.ok()) {
-    Refuse(admitted);
+  auto admitted = handler.Admit(request_bytes_, allowed);
+  if (!admitted.ok()) {
+    Refuse(admitted.status());
     return false;
   }
+  permit = *std::move(admitted);
   InFlight* const in_flight = method_->core()->options.in_flight;
   if (in_flight == nullptr) return true;
   const size_t bytes = request_bytes_ + kOverheadBytes;

@@ -12,6 +12,7 @@
 #include <memory>
 #include <utility>
 
+#include "absl/status/statusor.h"
 #include "common/base/check.h"
 #include "common/env/clock.h"
 #include "common/errors/region_error.h"
@@ -32,10 +33,11 @@ void LimitExecution(Context& context, env::Duration allowed) {
   if (asked_ms == 0 || left_ms < asked_ms) context.set_max_execution_duration_ms(left_ms);
 }
 
-// Says of a request of so many bytes, whose caller waits for `allowed`, whether there is room for
-// it: OK, or a region error. Asked on the loop thread before the request is parsed, so that a
-// refusal costs little. Must not block.
-using Gate = std::function<absl::Status(size_t bytes, env::Duration allowed)>;
+// Returns the permit for a request of so many bytes, whose caller waits for `allowed`, or a region
+// error. Asked on the loop thread before the request is parsed, so that a refusal costs little.
+// Must not block.
+using Gate =
+    std::function<absl::StatusOr<std::unique_ptr<Permit>>(size_t bytes, env::Duration allowed)>;
 
 // Thread-safe as the API behind it is.
 class UnaryHandler {
@@ -47,21 +49,24 @@ class UnaryHandler {
   virtual std::unique_ptr<Message> NewResponse() const = 0;
   // The messages are of the types that the two above make, and live until `done` was called. The
   // caller waits for `allowed`, or kNoDeadline.
-  virtual void Handle(Message& request, Message* response, env::Duration allowed, Done done) = 0;
+  virtual void Handle(Message& request, Message* response, env::Duration allowed,
+                      Admitted call) = 0;
   // Responses have a place for region errors, and so for ServerIsBusy: these calls are limited.
   virtual bool HasRegionErrors() const = 0;
-  // What its gate says. OK where there is none.
-  virtual absl::Status Admit(size_t bytes, env::Duration allowed) const = 0;
+  // What its gate says. Null where there is none.
+  virtual absl::StatusOr<std::unique_ptr<Permit>> Admit(size_t bytes,
+                                                        env::Duration allowed) const = 0;
   // Puts the region error into `response`. REQUIRES: HasRegionErrors.
   virtual void Refuse(const absl::Status& error, Message* response) const = 0;
   // The region error that `response` holds; null: none.
   virtual const errorpb::Error* RegionErrorIn(const Message& response) const = 0;
 };
 
-template <typename Api, typename Request, typename Response>
+// `Call` is Done or Admitted.
+template <typename Api, typename Request, typename Response, typename Call>
 class ApiMethod final : public UnaryHandler {
  public:
-  using Method = void (Api::*)(const Request&, Response*, Done);
+  using Method = void (Api::*)(const Request&, Response*, Call);
 
   // `api` must outlive the handler. `gate` may be null.
   ApiMethod(Method method, Api* api, Gate gate)
@@ -71,16 +76,22 @@ class ApiMethod final : public UnaryHandler {
 
   std::unique_ptr<Message> NewRequest() const override { return std::make_unique<Request>(); }
   std::unique_ptr<Message> NewResponse() const override { return std::make_unique<Response>(); }
-  void Handle(Message& message, Message* response, env::Duration allowed, Done done) override {
+  void Handle(Message& message, Message* response, env::Duration allowed, Admitted call) override {
     auto& request = static_cast<Request&>(message);
     if constexpr (requires { request.mutable_context()->max_execution_duration_ms(); }) {
       if (allowed != kNoDeadline) LimitExecution(*request.mutable_context(), allowed);
     }
-    (api_->*method_)(request, static_cast<Response*>(response), std::move(done));
+    if constexpr (std::is_same_v<Call, Done>) {
+      (api_->*method_)(request, static_cast<Response*>(response), std::move(call.done));
+    } else {
+      (api_->*method_)(request, static_cast<Response*>(response), std::move(call));
+    }
   }
   bool HasRegionErrors() const override { return kHasRegionErrors; }
-  absl::Status Admit(size_t bytes, env::Duration allowed) const override {
-    return gate_ == nullptr ? absl::OkStatus() : gate_(bytes, allowed);
+  absl::StatusOr<std::unique_ptr<Permit>> Admit(size_t bytes,
+                                                env::Duration allowed) const override {
+    if (gate_ == nullptr) return nullptr;
+    return gate_(bytes, allowed);
   }
   void Refuse(const absl::Status& error, Message* response) const override {
     if constexpr (kHasRegionErrors) {
@@ -105,10 +116,10 @@ class ApiMethod final : public UnaryHandler {
   const Gate gate_;
 };
 
-template <typename Api, typename Request, typename Response>
-std::unique_ptr<UnaryHandler> MakeUnaryHandler(void (Api::*method)(const Request&, Response*, Done),
+template <typename Api, typename Request, typename Response, typename Call>
+std::unique_ptr<UnaryHandler> MakeUnaryHandler(void (Api::*method)(const Request&, Response*, Call),
                                                Api* api, Gate gate = nullptr) {
-  return std::make_unique<ApiMethod<Api, Request, Response>>(method, api, std::move(gate));
+  return std::make_unique<ApiMethod<Api, Request, Response, Call>>(method, api, std::move(gate));
 }
 
 }  // namespace flotilla::rpc

@@ -41,22 +41,22 @@ class KvApi {
                    kvrpcpb::RawChecksumResponse* response, rpc::Done done);
 
   void RawPut(const kvrpcpb::RawPutRequest& request, kvrpcpb::RawPutResponse* response,
-              rpc::Done done);
+              rpc::Admitted call);
   void RawBatchPut(const kvrpcpb::RawBatchPutRequest& request,
-                   kvrpcpb::RawBatchPutResponse* response, rpc::Done done);
+                   kvrpcpb::RawBatchPutResponse* response, rpc::Admitted call);
   void RawDelete(const kvrpcpb::RawDeleteRequest& request, kvrpcpb::RawDeleteResponse* response,
-                 rpc::Done done);
+                 rpc::Admitted call);
   void RawBatchDelete(const kvrpcpb::RawBatchDeleteRequest& request,
-                      kvrpcpb::RawBatchDeleteResponse* response, rpc::Done done);
+                      kvrpcpb::RawBatchDeleteResponse* response, rpc::Admitted call);
   void RawDeleteRange(const kvrpcpb::RawDeleteRangeRequest& request,
-                      kvrpcpb::RawDeleteRangeResponse* response, rpc::Done done);
+                      kvrpcpb::RawDeleteRangeResponse* response, rpc::Admitted call);
   void RawCompareAndSwap(const kvrpcpb::RawCASRequest& request, kvrpcpb::RawCASResponse* response,
-                         rpc::Done done);
+                         rpc::Admitted call);
 
-  // What a write of so many bytes would be refused with now; its request need not be looked at
-  // then.
-  absl::Status CheckWrite(size_t bytes, env::Duration allowed) const {
-    return runner_.CheckWrite(bytes, allowed);
+  // The permit for a write of so many bytes; its request need not be parsed if it gets none.
+  absl::StatusOr<std::unique_ptr<rpc::Permit>> AdmitWrite(size_t bytes,
+                                                          env::Duration allowed) const {
+    return runner_.AdmitWrite(bytes, allowed);
   }
 
   void SplitRegion(const kvrpcpb::SplitRegionRequest& request,

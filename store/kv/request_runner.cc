@@ -14,11 +14,23 @@ bool RequestRunner::IsOfCluster(const kvrpcpb::Context& context, rpc::Done& done
   return false;
 }
 
-absl::Status RequestRunner::CheckWrite(size_t bytes, env::Duration allowed) const {
+absl::StatusOr<std::unique_ptr<rpc::Permit>> RequestRunner::AdmitWrite(
+    size_t bytes, env::Duration allowed) const {
   // Its entry would be about as large; a smaller one is measured once it is made.
   if (bytes > 2 * max_entry_bytes_) [[unlikely]]
     return errors::RaftEntryTooLarge(RegionId(0), bytes, max_entry_bytes_);
-  return store_.replicator->CheckRoom(bytes, allowed);
+  if (store_.admission == nullptr) return nullptr;
+  return store_.admission->Acquire(bytes, allowed);
+}
+
+void RequestRunner::Send(RegionId region_id, multiraft::Proposal proposal,
+                         rpc::Permit* permit) const {
+  if (permit == nullptr || permit->is_due()) [[likely]]
+    return store_.replicator->Propose(region_id, std::move(proposal));
+  permit->AwaitTurn(
+      [replicator = store_.replicator, region_id, proposal = std::move(proposal)]() mutable {
+        replicator->Propose(region_id, std::move(proposal));
+      });
 }
 
 }  // namespace flotilla::store

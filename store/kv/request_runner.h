@@ -22,6 +22,7 @@
 #include "store/kv/local_reader.h"
 #include "store/kv/read_stage.h"
 #include "store/kv/request_checks.h"
+#include "store/kv/write_admission.h"
 #include "store/split/region_splitter.h"
 
 namespace flotilla::store {
@@ -45,6 +46,8 @@ struct KvDependencies {
   const env::Clock* clock = nullptr;
   LocalReader* reader = nullptr;
   multiraft::Replicator* replicator = nullptr;
+  // Null: writes are not limited.
+  WriteAdmission* admission = nullptr;
   ReadExecutor* executor = nullptr;
   RegionSplitter* splitter = nullptr;
   // From 1, well, to 100. Thread-safe.
@@ -79,19 +82,22 @@ class RequestRunner {
   // status; the result is proposed.
   template <typename Request, typename Response, typename BuildFunction>
   void Write(const Request& request, Response* response, Growth growth, size_t expected_bytes,
-             rpc::Done done, BuildFunction build) const;
+             rpc::Admitted call, BuildFunction build) const;
 
   // Proposes a command to the region of `view`; `finish(applied)` fills in the response.
   template <typename Response, typename Finish>
   void Propose(const kvrpcpb::Context& context, const RegionView& view,
-               multiraft::Proposal proposal, Response* response, rpc::Done done,
+               multiraft::Proposal proposal, Response* response, rpc::Admitted call,
                Finish finish) const;
 
-  // What a write of so many bytes would be refused with now; its request need not be looked at
-  // then.
-  absl::Status CheckWrite(size_t bytes, env::Duration allowed) const;
+  // The permit for a write of so many bytes; its request need not be parsed if it gets none.
+  absl::StatusOr<std::unique_ptr<rpc::Permit>> AdmitWrite(size_t bytes,
+                                                          env::Duration allowed) const;
 
  private:
+  // Proposes when it is the write's turn.
+  void Send(RegionId region_id, multiraft::Proposal proposal, rpc::Permit* permit) const;
+
   const KvDependencies store_;
   const uint64_t max_entry_bytes_;
 };
@@ -138,45 +144,48 @@ void RequestRunner::Read(const Request& request, Response* response, const absl:
 
 template <typename Request, typename Response, typename BuildFunction>
 void RequestRunner::Write(const Request& request, Response* response, Growth growth,
-                          size_t expected_bytes, rpc::Done done, BuildFunction build) const {
+                          size_t expected_bytes, rpc::Admitted call, BuildFunction build) const {
+  rpc::Done& done = call.done;
   if (!Begin(request, response, done)) return;
-  absl::Status status = CheckWrite(expected_bytes, LocalReader::TimeOf(request.context()));
-  if (!status.ok()) [[unlikely]]
-    return Reply(status, response, std::move(done));
   const auto view = store_.reader->Admit(request.context());
   if (!view.ok()) [[unlikely]]
     return Reply(view.status(), response, std::move(done));
   WriteCommand command((*view)->region.version(), expected_bytes);
-  if (status = build((*view)->region, command); !status.ok()) [[unlikely]]
+  if (const absl::Status status = build((*view)->region, command); !status.ok()) [[unlikely]]
     return Reply(status, response, std::move(done));
   multiraft::Proposal proposal;
   proposal.command = std::move(command).Take();
   proposal.adds_data = growth == Growth::kGrows;
-  Propose(request.context(), **view, std::move(proposal), response, std::move(done),
+  Propose(request.context(), **view, std::move(proposal), response, std::move(call),
           [](const multiraft::Applied&) {});
 }
 
 template <typename Response, typename Finish>
 void RequestRunner::Propose(const kvrpcpb::Context& context, const RegionView& view,
-                            multiraft::Proposal proposal, Response* response, rpc::Done done,
+                            multiraft::Proposal proposal, Response* response, rpc::Admitted call,
                             Finish finish) const {
   const RegionId region_id = view.region.id();
   const size_t bytes = proposal.command.size();
   if (bytes > max_entry_bytes_) [[unlikely]]
     return Reply(errors::RaftEntryTooLarge(region_id, bytes, max_entry_bytes_), response,
-                 std::move(done));
+                 std::move(call.done));
+  if (call.permit == nullptr) [[unlikely]] {
+    auto permit = AdmitWrite(bytes, LocalReader::TimeOf(context));
+    if (!permit.ok()) return Reply(permit.status(), response, std::move(call.done));
+    call.permit = *std::move(permit);
+  }
+  rpc::Permit* const permit = call.permit.get();
   proposal.deadline = store_.reader->DeadlineOf(context);
   proposal.epoch_version = view.region.version();
   proposal.callback = [response, finish,
-                       done = std::move(done)](absl::StatusOr<multiraft::Applied> applied) mutable {
-    if (applied.ok()) [[likely]] {
-      finish(*applied);
-      std::move(done)(absl::OkStatus());
-    } else {
-      Reply(applied.status(), response, std::move(done));
-    }
+                       call = std::move(call)](absl::StatusOr<multiraft::Applied> applied) mutable {
+    if (applied.ok()) finish(*applied);
+    if (applied.ok() && call.permit != nullptr) call.permit->OnExecuted();
+    // First: a client that has its response may send the next write at once.
+    call.permit.reset();
+    Reply(applied.status(), response, std::move(call.done));
   };
-  store_.replicator->Propose(region_id, std::move(proposal));
+  Send(region_id, std::move(proposal), permit);
 }
 
 }  // namespace flotilla::store

@@ -57,12 +57,13 @@ bool WriteLimiter::EnterBesideStuck(uint64_t bytes) {
   return true;
 }
 
-absl::Status WriteLimiter::Check(uint64_t bytes, env::Duration allowed) {
-  if (WouldBeLate(allowed)) [[unlikely]] {
-    late_.Increment();
-    return busy_;
+absl::Status WriteLimiter::CheckInTime(env::Duration allowed) {
+  if (allowed >= fastest_.load(std::memory_order_relaxed) ||
+      clock_->Now() >= fastest_until_.load(std::memory_order_relaxed)) {
+    return absl::OkStatus();
   }
-  return Fits(in_flight(), bytes) ? absl::OkStatus() : Refuse();
+  late_.Increment();
+  return busy_;
 }
 
 absl::Status WriteLimiter::Refuse() {

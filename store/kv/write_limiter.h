@@ -33,7 +33,7 @@ struct WriteLimits {
   // Between these the limit moves.
   uint64_t min_bytes = 1 * kMiB;
   uint64_t max_bytes = 64 * kMiB;
-  // Writes beyond the limit that may wait for their turn (limited_replicator.h).
+  // Writes beyond the limit that may wait for their turn (write_admission.h).
   uint64_t max_waiting_bytes = 100 * kMiB;
 };
 
@@ -52,10 +52,9 @@ class WriteLimiter {
   // For when what is under way does not move, in a group without a quorum for example: lets the
   // write in and makes room for others beside it. False at the upper limit.
   bool EnterBesideStuck(uint64_t bytes);
-  // TryEnter with ServerIsBusy instead of false.
-  absl::Status Enter(uint64_t bytes) { return TryEnter(bytes) ? absl::OkStatus() : Refuse(); }
-  // What Enter would say now, of a write whose client waits no longer than `allowed`.
-  absl::Status Check(uint64_t bytes, env::Duration allowed);
+  void EnterAnyway(uint64_t bytes) { in_flight_.fetch_add(bytes); }
+  // ServerIsBusy if a write would take longer than `allowed`.
+  absl::Status CheckInTime(env::Duration allowed);
   // ServerIsBusy, counted.
   absl::Status Refuse();
   // `entered`: when, of a write that was applied; what was refused says nothing about delays.
@@ -71,10 +70,6 @@ class WriteLimiter {
     const uint64_t limit = this->limit();
     return before == 0 || before + bytes <= limit ||
            (before < limit && before + bytes <= limits_.max_bytes);
-  }
-  bool WouldBeLate(env::Duration allowed) const {
-    return allowed < fastest_.load(std::memory_order_relaxed) &&
-           clock_->Now() < fastest_until_.load(std::memory_order_relaxed);
   }
   void Adjust();
 

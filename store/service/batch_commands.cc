@@ -82,6 +82,8 @@ class BatchCommands final
     uint64_t id = 0;
     BatchCommandsRequest::Request request;
     BatchCommandsResponse::Response response;
+    // Of a write, until its handler takes it.
+    std::unique_ptr<rpc::Permit> permit;
 
     // May delete the batch, and the item with it.
     void Finish(const absl::Status& status);
@@ -100,20 +102,23 @@ class BatchCommands final
   void AwaitRoom();
   // Sends the client the store's health: on request, and at intervals.
   void AttachFeedback(env::Instant now, BatchCommandsResponse* message);
-  // Refuses a write that exceeds the limits; false, without any effect, if it may proceed.
+  // Acquires the permit of a write; true if it got none, and was answered.
   bool Refuse(const std::string& unparsed, Item& item);
   void Gather();
   // Executes the item's request, which is a `command`, or answers it with the `refusal`.
   void Dispatch(BatchCommand command, const absl::Status& refusal, Item& item);
-  template <typename Request, typename Response>
+  template <typename Request, typename Response, typename Call>
   void Run(rpc::CommandCost cost, const absl::Status& refusal, const Request& request,
-           Response* response, Item& item,
-           void (KvApi::*method)(const Request&, Response*, rpc::Done)) {
+           Response* response, Item& item, void (KvApi::*method)(const Request&, Response*, Call)) {
     // One word: it needs no allocation.
     const auto finish = [item = &item](absl::Status status) { item->Finish(status); };
     if (!refusal.ok() && cost != rpc::CommandCost::kControl) [[unlikely]]
       return Reply(refusal, response, finish);
-    (api_->*method)(request, response, finish);
+    if constexpr (std::is_same_v<Call, rpc::Admitted>) {
+      (api_->*method)(request, response, {finish, std::move(item.permit)});
+    } else {
+      (api_->*method)(request, response, finish);
+    }
   }
   void Shrink(size_t requests, size_t bytes);
   void Push(Answer answer);
@@ -232,7 +237,9 @@ bool BatchCommands::Refuse(const std::string& unparsed, Item& item) {
   absl::Status refusal = item.batch->refusal;
   if (refusal.ok()) {
     const env::Duration allowed = LocalReader::TimeOf(MaxExecutionMsIn(unparsed));
-    refusal = api_->CheckWrite(unparsed.size(), allowed);
+    auto permit = api_->AdmitWrite(unparsed.size(), allowed);
+    refusal = permit.status();
+    if (permit.ok()) item.permit = *std::move(permit);
   }
   if (refusal.ok()) return false;
   Dispatch(write, refusal, item);
@@ -258,6 +265,7 @@ void BatchCommands::Shrink(size_t requests, size_t bytes) {
 }
 
 void BatchCommands::Item::Finish(const absl::Status& status) {
+  permit.reset();
   Batch* const owner = batch;
   const std::shared_ptr<BatchCommands> stream = owner->stream;
   if (!status.ok()) {

@@ -10,7 +10,7 @@ namespace flotilla::store {
 void BindKvService(rpc::MethodBinder& binder, KvApi* api, rpc::InFlight* in_flight,
                    std::shared_ptr<CommandMetrics> metrics) {
   const rpc::Gate writes = [api](size_t bytes, env::Duration allowed) {
-    return api->CheckWrite(bytes, allowed);
+    return api->AdmitWrite(bytes, allowed);
   };
 #define FLOTILLA_BIND(COST, NAME, ...)                 \
   binder.Bind("tikvpb.Tikv/" #NAME, &KvApi::NAME, api, \

@@ -29,8 +29,8 @@ using Handler = void (*)(DirectRegion& region, std::string_view wire, bool as_is
 
 template <auto method>
 struct Unary;
-template <typename Request, typename Response,
-          void (KvApi::*method)(const Request&, Response*, rpc::Done)>
+template <typename Request, typename Response, typename Finish,
+          void (KvApi::*method)(const Request&, Response*, Finish)>
 struct Unary<method> {
   static void Call(DirectRegion& region, std::string_view wire, bool as_is) {
     Request request;
@@ -38,7 +38,8 @@ struct Unary<method> {
     if (!as_is) region.FillContext(request.mutable_context());
     Response response;
     int answers = 0;
-    (region.api.get()->*method)(request, &response, [&answers](absl::Status) { ++answers; });
+    (region.api.get()->*method)(request, &response,
+                                Finish{[&answers](absl::Status) { ++answers; }});
     CHECK_EQ(answers, 1) << request.DebugString();
     response.SerializeAsString();
   }

@@ -56,9 +56,9 @@ class StoreClient final : public env::Stage {
   std::string AnyCounter();
   // Whoever leads the key's region, or some store that has it.
   RegionViewPtr Pick(const std::string& key);
-  template <typename Request, typename Response>
+  template <typename Request, typename Response, typename Finish>
   void Call(const RegionView& view, Request request,
-            void (KvApi::*method)(const Request&, Response*, rpc::Done),
+            void (KvApi::*method)(const Request&, Response*, Finish),
             std::function<void(const absl::Status&, const Response&)> done);
   void Done();
 

@@ -236,9 +236,9 @@ kvrpcpb::Context StoreCluster::ContextOf(const RegionView& view) const {
   return context;
 }
 
-template <typename Request, typename Response>
+template <typename Request, typename Response, typename Finish>
 bool StoreCluster::Ask(const std::string& key, Request request, Response* response,
-                       void (KvApi::*method)(const Request&, Response*, rpc::Done)) {
+                       void (KvApi::*method)(const Request&, Response*, Finish)) {
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
     const RegionViewPtr view = WaitForLeader(key);
     if (view == nullptr) return false;
@@ -249,7 +249,7 @@ bool StoreCluster::Ask(const std::string& key, Request request, Response* respon
     auto done = std::make_shared<bool>(false);
     KvApi& api = store(static_cast<int>(view->self.store_id())).api();
     (api.*method)(*asked, answer.get(),
-                  [asked, answer, done](absl::Status status) { *done = status.ok(); });
+                  Finish{[asked, answer, done](absl::Status status) { *done = status.ok(); }});
     if (RunUntil([&] { return *done; }, kAnswerLimit) && !answer->has_region_error()) {
       *response = *answer;
       return true;

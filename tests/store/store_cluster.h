@@ -117,9 +117,9 @@ class StoreCluster final : public testing::FaultTarget {
   };
   void Start(int store);
   // Calls `method` at the leader until the answer has no region error; false after some time.
-  template <typename Request, typename Response>
+  template <typename Request, typename Response, typename Finish>
   bool Ask(const std::string& key, Request request, Response* response,
-           void (KvApi::*method)(const Request&, Response*, rpc::Done));
+           void (KvApi::*method)(const Request&, Response*, Finish));
 
   const StoreClusterOptions options_;
   const KeyCodec codec_{ApiVersion::kV2};

@@ -259,7 +259,7 @@ void Fabric::Call(const Endpoint& from, const std::string& address, const std::s
         }
         call->response = handler->NewResponse();
         handler->Handle(*call->request, call->response.get(), allowed,
-                        [call](absl::Status status) { call->Finish(std::move(status)); });
+                        {[call](absl::Status status) { call->Finish(std::move(status)); }});
       },
       [call, lost] {
         if (call->answer) std::move(std::exchange(call->answer, nullptr))(lost, nullptr);

@@ -216,7 +216,7 @@ TEST_F(QuorumLossTest, WhatWasNotCommittedIsKept) {
   request.set_key(cluster().RawKey("k"));
   request.set_value("last");
   kvrpcpb::RawPutResponse answer;
-  cluster().store(1).api().RawPut(request, &answer, [](const absl::Status&) {});
+  cluster().store(1).api().RawPut(request, &answer, {[](const absl::Status&) {}});
   cluster().world().RunFor(std::chrono::milliseconds(100));
   Lose(2);
   Lose(3);

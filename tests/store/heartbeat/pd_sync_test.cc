@@ -23,7 +23,7 @@ class PdSyncTest : public ::testing::Test {
     request.set_key(key);
     request.set_value("v");
     kvrpcpb::RawPutResponse response;
-    region_.api->RawPut(request, &response, [](const absl::Status&) {});
+    region_.api->RawPut(request, &response, {[](const absl::Status&) {}});
     return response;
   }
   bool IsStored(const std::string& key) {

@@ -26,7 +26,8 @@ class DataSetApiTest : public ::testing::Test {
     request.set_value(value);
     request.set_ttl(ttl_seconds);
     kvrpcpb::RawPutResponse response;
-    region_.api->RawPut(request, &response, [](absl::Status status) { ASSERT_TRUE(status.ok()); });
+    region_.api->RawPut(request, &response,
+                        {[](absl::Status status) { ASSERT_TRUE(status.ok()); }});
     ASSERT_EQ(response.ByteSizeLong(), 0u) << response.ShortDebugString();
   }
   dataset::v1::ScanResponse Scan(uint32_t limit, bool reverse = false) {

@@ -34,21 +34,20 @@ class KvApiLimitsTest : public ::testing::TestWithParam<ApiVersion> {
     region_.FillContext(request.mutable_context());
     return request;
   }
-  template <typename Request, typename Response>
-  Response Call(const Request& request,
-                void (KvApi::*method)(const Request&, Response*, rpc::Done)) {
+  template <typename Request, typename Response, typename Finish>
+  Response Call(const Request& request, void (KvApi::*method)(const Request&, Response*, Finish)) {
     Response response;
     int answers = 0;
-    (region_.api.get()->*method)(request, &response, [&](absl::Status status) {
-      EXPECT_TRUE(status.ok()) << status;
-      ++answers;
-    });
+    (region_.api.get()->*method)(request, &response, Finish{[&](absl::Status status) {
+                                   EXPECT_TRUE(status.ok()) << status;
+                                   ++answers;
+                                 }});
     EXPECT_EQ(answers, 1);
     return response;
   }
-  template <typename Request, typename Response>
+  template <typename Request, typename Response, typename Finish>
   Response CallWithKey(const std::string& key,
-                       void (KvApi::*method)(const Request&, Response*, rpc::Done)) {
+                       void (KvApi::*method)(const Request&, Response*, Finish)) {
     auto request = Make<Request>();
     request.set_key(key);
     return Call(request, method);
@@ -213,11 +212,11 @@ TEST_P(KvApiLimitsTest, AnEntryOfAnySizeIsRefusedByItsSize) {
     const auto error = Put(Key("a"), std::string(bytes, 'v')).region_error();
     EXPECT_GE(error.raft_entry_too_large().entry_size(), bytes);
     EXPECT_THAT(error.message(), HasSubstr(std::to_string(kMaxEntryBytes)));
-    EXPECT_TRUE(errors::ToRegionError(region_.api->CheckWrite(bytes, std::chrono::seconds(20)),
-                                      &unparsed_));
+    EXPECT_TRUE(errors::ToRegionError(
+        region_.api->AdmitWrite(bytes, std::chrono::seconds(20)).status(), &unparsed_));
     EXPECT_TRUE(unparsed_.has_raft_entry_too_large());
   }
-  EXPECT_TRUE(region_.api->CheckWrite(kMaxEntryBytes, std::chrono::seconds(20)).ok());
+  EXPECT_TRUE(region_.api->AdmitWrite(kMaxEntryBytes, std::chrono::seconds(20)).ok());
 }
 
 TEST_P(KvApiLimitsTest, AKeyThatCannotExistHidesNoOther) {

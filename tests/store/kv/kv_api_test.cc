@@ -35,15 +35,14 @@ class KvApiTest : public ::testing::Test {
     return request;
   }
 
-  template <typename Request, typename Response>
-  Response Call(const Request& request,
-                void (KvApi::*method)(const Request&, Response*, rpc::Done)) {
+  template <typename Request, typename Response, typename Finish>
+  Response Call(const Request& request, void (KvApi::*method)(const Request&, Response*, Finish)) {
     Response response;
     int answers = 0;
-    (region_.api.get()->*method)(request, &response, [&](absl::Status status) {
-      rpc_status_ = std::move(status);
-      ++answers;
-    });
+    (region_.api.get()->*method)(request, &response, Finish{[&](absl::Status status) {
+                                   rpc_status_ = std::move(status);
+                                   ++answers;
+                                 }});
     EXPECT_EQ(answers, 1);
     return response;
   }

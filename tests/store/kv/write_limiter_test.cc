@@ -34,7 +34,7 @@ class QueueingStore {
     delays_.clear();
     for (env::Instant end = clock_.Now() + length; clock_.Now() < end; clock_.Advance(step)) {
       Serve();
-      if (!limiter_.Enter(kWrite).ok()) continue;
+      if (!limiter_.TryEnter(kWrite)) continue;
       free_at_ = std::max(free_at_, clock_.Now()) + service_;
       under_way_.push_back({clock_.Now(), free_at_ + base_});
     }
@@ -123,18 +123,18 @@ TEST(WriteLimiterTest, WhatCannotBeInTimeIsRefusedWhileThatIsKnown) {
   env::ManualClock clock;
   metrics::Registry metrics;
   WriteLimiter limiter(kLimits, &clock, &metrics);
-  EXPECT_TRUE(limiter.Check(kWrite, milliseconds(1)).ok()) << "nothing is known yet";
+  EXPECT_TRUE(limiter.CheckInTime(milliseconds(1)).ok()) << "nothing is known yet";
   for (int i = 0; i < 3; ++i) {
-    ASSERT_TRUE(limiter.Enter(kWrite).ok());
+    ASSERT_TRUE(limiter.TryEnter(kWrite));
     const env::Instant entered = clock.Now();
     clock.Advance(milliseconds(80));
     limiter.LeaveApplied(kWrite, entered);
   }
-  EXPECT_FALSE(limiter.Check(kWrite, milliseconds(79)).ok());
-  EXPECT_TRUE(limiter.Check(kWrite, milliseconds(80)).ok());
+  EXPECT_FALSE(limiter.CheckInTime(milliseconds(79)).ok());
+  EXPECT_TRUE(limiter.CheckInTime(milliseconds(80)).ok());
   // Others must find out how it is now: else a refusal would be the reason for the next one.
   clock.Advance(2 * WriteLimiter::kInterval);
-  EXPECT_TRUE(limiter.Check(kWrite, milliseconds(1)).ok());
+  EXPECT_TRUE(limiter.CheckInTime(milliseconds(1)).ok());
 }
 
 TEST(WriteLimiterTest, RefusalsAreServerIsBusyWithTheDelayAsHint) {
@@ -143,16 +143,17 @@ TEST(WriteLimiterTest, RefusalsAreServerIsBusyWithTheDelayAsHint) {
   WriteLimiter limiter({.delay = milliseconds(70), .min_bytes = 10, .max_bytes = 10}, &clock,
                        &metrics);
   // Of any size, alone.
-  ASSERT_TRUE(limiter.Enter(1000).ok());
-  const absl::Status refused = limiter.Enter(1);
+  ASSERT_TRUE(limiter.TryEnter(1000));
+  ASSERT_FALSE(limiter.TryEnter(1));
+  const absl::Status refused = limiter.Refuse();
   errorpb::Error error;
   ASSERT_TRUE(errors::ToRegionError(refused, &error));
   EXPECT_EQ(error.server_is_busy().backoff_ms(), 70u);
   EXPECT_EQ(limiter.in_flight(), 1000u);
   limiter.Leave(1000);
-  EXPECT_TRUE(limiter.Enter(4).ok());
-  EXPECT_TRUE(limiter.Enter(6).ok());
-  EXPECT_FALSE(limiter.Enter(1).ok());
+  EXPECT_TRUE(limiter.TryEnter(4));
+  EXPECT_TRUE(limiter.TryEnter(6));
+  EXPECT_FALSE(limiter.TryEnter(1));
   EXPECT_EQ(limiter.in_flight(), 10u);
 }
 
@@ -164,8 +165,8 @@ TEST(WriteLimiterTest, RefusedAndFailedWritesSayNothingAboutDelays) {
   const uint64_t before = limiter.limit();
   for (int i = 0; i < 10; ++i) {
     const env::Instant entered = clock.Now();
-    ASSERT_TRUE(limiter.Enter(1).ok());
-    ASSERT_TRUE(limiter.Enter(1).ok());
+    ASSERT_TRUE(limiter.TryEnter(1));
+    ASSERT_TRUE(limiter.TryEnter(1));
     limiter.Leave(1);  // At once: another store leads.
     clock.Advance(milliseconds(300));
     limiter.LeaveApplied(1, entered);

@@ -32,10 +32,6 @@ using Answer = std::optional<absl::StatusOr<BatchClient::Response>>;
 
 class NoGroups final : public multiraft::Replicator {
  public:
-  // What every write is refused with.
-  absl::Status room;
-
-  absl::Status CheckRoom(uint64_t, env::Duration) const override { return room; }
   void Propose(RegionId id, multiraft::Proposal proposal) override {
     std::move(proposal.callback)(errors::RegionNotFound(id));
   }
@@ -67,6 +63,7 @@ class KvServiceTest : public ::testing::Test {
     on.clock = &clock_;
     on.reader = &reader_;
     on.replicator = &groups_;
+    on.admission = &admission_;
     on.executor = &executor_;
     on.splitter = &splitter_;
     on.slow_score = [this] { return slow_score_; };
@@ -122,6 +119,9 @@ class KvServiceTest : public ::testing::Test {
   const KeyCodec codec_{ApiVersion::kV1};
   RegionIndex index_;
   NoGroups groups_;
+  WriteLimiter limiter_{
+      {.min_bytes = kMiB, .max_bytes = kMiB, .max_waiting_bytes = 100 * kMiB}, &clock_, &registry_};
+  WriteAdmission admission_{&limiter_, &clock_};
   InlineExecutor executor_;
   NoSplits splitter_;
   double slow_score_ = 1;
@@ -212,12 +212,15 @@ TEST_F(KvServiceTest, ALargeMessageWaitsWhileTooMuchIsInFlight) {
 TEST_F(KvServiceTest, WritesWithoutRoomAreRefusedUnparsed) {
   BatchClient batch(&client_.loop(), channel_, {}, env::Random(1));
   std::vector<BatchClient::Request> writes(5);
-  writes[0].mutable_rawput();
-  writes[1].mutable_rawbatchput();
-  writes[2].mutable_rawdelete();
-  writes[3].mutable_rawbatchdelete();
-  writes[4].mutable_rawdeleterange();
-  groups_.room = errors::ServerIsBusy("no room", 100);
+  // Too impatient to wait for room.
+  kvrpcpb::Context context;
+  context.set_max_execution_duration_ms(1000);
+  *writes[0].mutable_rawput()->mutable_context() = context;
+  *writes[1].mutable_rawbatchput()->mutable_context() = context;
+  *writes[2].mutable_rawdelete()->mutable_context() = context;
+  *writes[3].mutable_rawbatchdelete()->mutable_context() = context;
+  *writes[4].mutable_rawdeleterange()->mutable_context() = context;
+  const auto all_room = admission_.AcquireUrgent(kMiB);
   for (const BatchClient::Request& write : writes) {
     const auto answer = Ask(batch, write);
     ASSERT_TRUE(answer.ok()) << answer.status();
@@ -234,6 +237,23 @@ TEST_F(KvServiceTest, WritesWithoutRoomAreRefusedUnparsed) {
   *read.mutable_rawget() = Get(1);
   EXPECT_TRUE(Ask(batch, read)->rawget().region_error().has_region_not_found());
   EXPECT_TRUE(AwaitNothingInFlight());
+}
+
+TEST_F(KvServiceTest, AWriteThatFailsGivesItsPermitBack) {
+  BatchClient batch(&client_.loop(), channel_, {}, env::Random(1));
+  BatchClient::Request put;
+  put.mutable_rawput()->set_key("k");
+  *put.mutable_rawput()->mutable_context() = Get(1).context();
+  for (const bool is_full : {false, true}) {
+    auto all_room = is_full ? admission_.AcquireUrgent(kMiB) : nullptr;
+    EXPECT_TRUE(Ask(batch, put)->rawput().region_error().has_region_not_found());
+    EXPECT_TRUE(AskAlone<kvrpcpb::RawPutResponse>("RawPut", put.rawput())
+                    ->region_error()
+                    .has_region_not_found());
+    all_room.reset();
+    EXPECT_TRUE(Await(rpc::kTestDeadline,
+                      [this] { return limiter_.in_flight() + admission_.waiting_bytes() == 0; }));
+  }
 }
 
 TEST(UnparsedRequestTest, AWriteIsToldByItsFirstByte) {

@@ -1,6 +1,6 @@
 // What becomes of writes that the store cannot take at once: who waits, who is refused, and how
 // long it takes, under virtual time.
-#include "store/kv/limited_replicator.h"
+#include "store/kv/write_admission.h"
 
 #include <gtest/gtest.h>
 
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/errors/region_error.h"
+#include "common/multiraft/proposal.h"
 #include "tikv/errorpb.pb.h"
 
 namespace flotilla::store {
@@ -49,6 +50,8 @@ class SlowGroups final : public multiraft::Replicator {
   // What is under way fails, and all that comes.
   void Close() {
     closed = true;
+    stuck = RegionId(0);
+    never_done_.clear();
     while (!under_way_.empty()) {
       multiraft::Proposal proposal = std::move(under_way_.front().proposal);
       under_way_.pop_front();
@@ -73,7 +76,7 @@ class SlowGroups final : public multiraft::Replicator {
   std::vector<multiraft::Proposal> never_done_;
 };
 
-class LimitedReplicatorTest : public ::testing::Test {
+class WriteAdmissionTest : public ::testing::Test {
  protected:
   struct Outcome {
     int applied = 0;
@@ -85,32 +88,42 @@ class LimitedReplicatorTest : public ::testing::Test {
   // A write whose client waits for `patience`; `name` goes into the order of the applied ones.
   void Put(size_t bytes, env::Duration patience = seconds(20), int name = 0,
            RegionId region = RegionId(1)) {
+    auto acquired = admission_.Acquire(bytes, patience);
+    if (!acquired.ok()) {
+      errorpb::Error error;
+      EXPECT_TRUE(errors::ToRegionError(acquired.status(), &error) && error.has_server_is_busy());
+      ++outcome_.busy;
+      return;
+    }
+    rpc::Permit* const permit = acquired->get();
     multiraft::Proposal proposal;
     proposal.command = std::string(bytes, 'c');
-    proposal.deadline = clock_.Now() + patience;
-    proposal.callback = [this, name](const absl::StatusOr<multiraft::Applied>& applied) {
-      errorpb::Error error;
+    proposal.callback = [this, name, permit = *std::move(acquired)](
+                            const absl::StatusOr<multiraft::Applied>& applied) mutable {
+      ++(applied.ok() ? outcome_.applied : outcome_.failed);
       if (applied.ok()) {
-        ++outcome_.applied;
         outcome_.order.push_back(name);
-      } else if (errors::ToRegionError(applied.status(), &error) && error.has_server_is_busy()) {
-        ++outcome_.busy;
-      } else {
-        ++outcome_.failed;
+        permit->OnExecuted();
       }
+      permit.reset();
     };
-    replicator_.Propose(region, std::move(proposal));
+    if (permit->is_due()) return groups_.Propose(region, std::move(proposal));
+    permit->AwaitTurn([this, region, proposal = std::move(proposal)]() mutable {
+      groups_.Propose(region, std::move(proposal));
+    });
   }
+  // Permits are given back while the admission is there.
+  void TearDown() override { groups_.Close(); }
 
   env::ManualClock clock_;
   metrics::Registry metrics_;
   WriteLimiter limiter_{{.max_waiting_bytes = 100 * kMiB}, &clock_, &metrics_};
   SlowGroups groups_{&clock_, 50e6, milliseconds(5)};
-  LimitedReplicator replicator_{&groups_, &limiter_, &clock_};
+  WriteAdmission admission_{&limiter_, &clock_};
   Outcome outcome_;
 };
 
-TEST_F(LimitedReplicatorTest, LargePutsAmongSmallOnesAreServedInTime) {
+TEST_F(WriteAdmissionTest, LargePutsAmongSmallOnesAreServedInTime) {
   env::Duration longest{0};
   for (int large = 1; large <= 45; ++large) {
     const env::Instant begun = clock_.Now();
@@ -128,11 +141,11 @@ TEST_F(LimitedReplicatorTest, LargePutsAmongSmallOnesAreServedInTime) {
   EXPECT_EQ(outcome_.busy, 0);
 }
 
-TEST_F(LimitedReplicatorTest, WhatWaitsKeepsItsOrderAndIsBoundedInBytes) {
+TEST_F(WriteAdmissionTest, WhatWaitsKeepsItsOrderAndIsBoundedInBytes) {
   for (int i = 0; i < 40; ++i) Put(4 * kMiB, seconds(20), i);
   // The rest of 160 MiB does not fit.
   EXPECT_GT(outcome_.busy, 5);
-  EXPECT_LE(replicator_.waiting_bytes(), 100 * kMiB);
+  EXPECT_LE(admission_.waiting_bytes(), 100 * kMiB);
   const int taken = 40 - outcome_.busy;
   Put(1, seconds(20), 40);
   for (int i = 0; i < 10'000 && outcome_.applied < taken + 1; ++i) {
@@ -142,11 +155,11 @@ TEST_F(LimitedReplicatorTest, WhatWaitsKeepsItsOrderAndIsBoundedInBytes) {
   ASSERT_EQ(outcome_.applied, taken + 1);
   EXPECT_TRUE(std::is_sorted(outcome_.order.begin(), outcome_.order.end()));
   EXPECT_EQ(outcome_.order.back(), 40) << "a small write does not overtake";
-  EXPECT_EQ(replicator_.waiting_bytes(), 0u);
+  EXPECT_EQ(admission_.waiting_bytes(), 0u);
   EXPECT_EQ(limiter_.in_flight(), 0u);
 }
 
-TEST_F(LimitedReplicatorTest, ABurstOfSmallWritesWaits) {
+TEST_F(WriteAdmissionTest, ABurstOfSmallWritesWaits) {
   // As one batch put of 80 MiB comes from client-go.
   for (int i = 0; i < 5000; ++i) Put(16 * 1024);
   for (int i = 0; i < 10'000 && outcome_.applied < 5000; ++i) {
@@ -157,36 +170,36 @@ TEST_F(LimitedReplicatorTest, ABurstOfSmallWritesWaits) {
   EXPECT_EQ(outcome_.busy, 0);
 }
 
-TEST_F(LimitedReplicatorTest, AnImpatientClientIsRefusedAtOnce) {
+TEST_F(WriteAdmissionTest, AnImpatientClientIsRefusedAtOnce) {
   Put(8 * kMiB);
-  EXPECT_FALSE(replicator_.CheckRoom(100, seconds(1)).ok());
-  EXPECT_TRUE(replicator_.CheckRoom(100, seconds(20)).ok());
+  EXPECT_FALSE(admission_.Acquire(100, seconds(1)).ok());
+  EXPECT_TRUE(admission_.Acquire(100, seconds(20)).ok());
   Put(100, seconds(1));
   EXPECT_EQ(outcome_.busy, 1);
   Put(100, seconds(20));
   EXPECT_EQ(outcome_.busy, 1);
-  EXPECT_GT(replicator_.waiting_bytes(), 0u);
-  EXPECT_FALSE(replicator_.CheckRoom(100, seconds(1)).ok()) << "nobody is overtaken";
+  EXPECT_GT(admission_.waiting_bytes(), 0u);
+  EXPECT_FALSE(admission_.Acquire(100, seconds(1)).ok()) << "nobody is overtaken";
 }
 
-TEST_F(LimitedReplicatorTest, WhoseTurnWouldComeTooLateIsRefused) {
+TEST_F(WriteAdmissionTest, WhoseTurnWouldComeTooLateIsRefused) {
   const auto keep_full = [this](env::Duration time) {
     for (const env::Instant end = clock_.Now() + time; clock_.Now() < end;) {
-      while (replicator_.waiting_bytes() < 80 * kMiB) Put(4 * kMiB);
+      while (admission_.waiting_bytes() < 80 * kMiB) Put(4 * kMiB);
       clock_.Advance(milliseconds(10));
       groups_.Serve();
     }
   };
   // 80 MiB take this store 1.7 s.
   keep_full(seconds(1));
-  EXPECT_TRUE(replicator_.CheckRoom(100, seconds(2)).ok()) << "not known yet";
+  EXPECT_TRUE(admission_.Acquire(100, seconds(2)).ok()) << "not known yet";
   keep_full(seconds(9));
-  EXPECT_FALSE(replicator_.CheckRoom(100, seconds(2)).ok());
-  EXPECT_TRUE(replicator_.CheckRoom(100, seconds(5)).ok());
+  EXPECT_FALSE(admission_.Acquire(100, seconds(2)).ok());
+  EXPECT_TRUE(admission_.Acquire(100, seconds(5)).ok());
   EXPECT_EQ(outcome_.busy, 0);
 }
 
-TEST_F(LimitedReplicatorTest, AWriteThatIsStuckDoesNotStopTheOthers) {
+TEST_F(WriteAdmissionTest, AWriteThatIsStuckDoesNotStopTheOthers) {
   // A group without a quorum keeps what it was given until the deadline.
   groups_.stuck = RegionId(2);
   Put(8 * kMiB, seconds(60), 0, RegionId(2));
@@ -197,41 +210,59 @@ TEST_F(LimitedReplicatorTest, AWriteThatIsStuckDoesNotStopTheOthers) {
   }
   EXPECT_EQ(outcome_.busy, 0);
   EXPECT_GT(outcome_.applied, 2900) << "they waited for a second";
-  EXPECT_EQ(replicator_.waiting_bytes(), 0u);
+  EXPECT_EQ(admission_.waiting_bytes(), 0u);
 }
 
-TEST_F(LimitedReplicatorTest, AWriteBehindAStuckOneNeedsNoOtherTraffic) {
+TEST_F(WriteAdmissionTest, AWriteBehindAStuckOneNeedsNoOtherTraffic) {
   struct Waker final : env::Waker {
     void Wake() override { is_woken = true; }
     bool is_woken = false;
   } waker;
-  replicator_.SetWaker(&waker);
+  admission_.SetWaker(&waker);
   groups_.stuck = RegionId(2);
   Put(8 * kMiB, seconds(60), 0, RegionId(2));
   EXPECT_FALSE(waker.is_woken);
   Put(1000);
-  EXPECT_GT(replicator_.waiting_bytes(), 0u);
+  EXPECT_GT(admission_.waiting_bytes(), 0u);
   for (const env::Instant end = clock_.Now() + seconds(2); clock_.Now() < end;) {
     // As a scheduler does.
-    const std::optional<env::Instant> deadline = replicator_.next_deadline();
+    const std::optional<env::Instant> deadline = admission_.next_deadline();
     if (std::exchange(waker.is_woken, false) || (deadline && *deadline <= clock_.Now())) {
-      EXPECT_FALSE(replicator_.RunOnce());
+      EXPECT_FALSE(admission_.RunOnce());
     }
     clock_.Advance(milliseconds(10));
     groups_.Serve();
   }
   EXPECT_EQ(outcome_.applied, 1);
-  EXPECT_EQ(replicator_.waiting_bytes(), 0u);
-  replicator_.RunOnce();
-  EXPECT_FALSE(replicator_.next_deadline().has_value()) << "nothing waits";
+  EXPECT_EQ(admission_.waiting_bytes(), 0u);
+  admission_.RunOnce();
+  EXPECT_FALSE(admission_.next_deadline().has_value()) << "nothing waits";
 }
 
-TEST_F(LimitedReplicatorTest, WhenTheGroupsStopAllThatWaitIsAnswered) {
+TEST_F(WriteAdmissionTest, AnUrgentWriteIsDueWhateverWaits) {
+  while (outcome_.busy == 0) Put(4 * kMiB);
+  const uint64_t before = limiter_.in_flight();
+  auto permit = admission_.AcquireUrgent(4 * kMiB);
+  EXPECT_TRUE(permit->is_due());
+  EXPECT_GT(limiter_.in_flight(), before + 4 * kMiB);
+  permit.reset();
+  EXPECT_EQ(limiter_.in_flight(), before);
+}
+
+TEST_F(WriteAdmissionTest, APermitThatIsGivenBackUnusedLetsTheNextWriteGo) {
+  auto permit = admission_.Acquire(8 * kMiB, seconds(20)).value();
+  Put(100);
+  EXPECT_EQ(groups_.under_way(), 0u);
+  permit.reset();
+  EXPECT_EQ(groups_.under_way(), 1u);
+}
+
+TEST_F(WriteAdmissionTest, WhenTheGroupsStopAllThatWaitIsAnswered) {
   for (int i = 0; i < 100'000; ++i) Put(100);
-  ASSERT_GT(replicator_.waiting_bytes(), 0u);
+  ASSERT_GT(admission_.waiting_bytes(), 0u);
   groups_.Close();
   EXPECT_EQ(outcome_.failed, 100'000);
-  EXPECT_EQ(replicator_.waiting_bytes(), 0u);
+  EXPECT_EQ(admission_.waiting_bytes(), 0u);
   EXPECT_EQ(limiter_.in_flight(), 0u);
 }
 
