@@ -6,11 +6,11 @@
 #include <chrono>
 #include <deque>
 #include <iterator>
+#include <string>
 #include <utility>
 
 #include "absl/types/span.h"
-#include "client/batch_spec.h"
-#include "client/operation_scope.h"
+#include "client/core.h"
 #include "client/range_op.h"
 #include "client/region_op.h"
 #include "common/base/status_macros.h"
@@ -21,7 +21,16 @@
 namespace flotilla::client {
 namespace {
 
+using pdclient::PdClient;
 using pdclient::Waiter;
+
+// Calls a method of `pd` and waits for its T.
+template <typename T, typename Method, typename... Args>
+absl::StatusOr<T> WaitForPd(PdClient* pd, Method method, Args&&... args) {
+  Waiter<T> waiter;
+  (pd->*method)(std::forward<Args>(args)..., waiter.callback());
+  return waiter.Wait();
+}
 
 constexpr int kRegionsPerPage = 1000;
 // A store splits at up to 512 keys in one step. So few are done well within
@@ -110,6 +119,60 @@ class SplitOp final : public TypedRegionOp<&StoreConnection::SplitRegion> {
 
 }  // namespace
 
+using membership::v1::MemberDetail;
+
+template <typename Response, typename Request>
+absl::StatusOr<Response> PdMembers::Ask(std::string_view method, Request request) {
+  pdclient::Waiter<Response> waiter;
+  pd_->CallMethod<Request, Response>(fmt::format("flotilla.membership.v1.Membership/{}", method),
+                                     std::move(request), waiter.callback());
+  absl::StatusOr<Response> response = waiter.Wait();
+  if (!absl::IsUnimplemented(response.status())) return response;
+  return absl::UnimplementedError(
+      "this PD is older than the command: it does not support changes of its members");
+}
+
+absl::StatusOr<membership::v1::GetMembersResponse> PdMembers::Describe() {
+  return Ask<membership::v1::GetMembersResponse>("GetMembers", membership::v1::GetMembersRequest());
+}
+
+absl::StatusOr<std::vector<MemberDetail>> PdMembers::List() {
+  ASSIGN_OR_RETURN(const membership::v1::GetMembersResponse response, Describe());
+  return std::vector<MemberDetail>(response.members().begin(), response.members().end());
+}
+
+absl::StatusOr<MemberDetail> PdMembers::Find(std::string_view name_or_id) {
+  ASSIGN_OR_RETURN(const std::vector<MemberDetail> members, List());
+  const MemberDetail* found = nullptr;
+  for (const MemberDetail& one : members) {
+    if (one.member().name() != name_or_id && std::to_string(one.member().id()) != name_or_id) {
+      continue;
+    }
+    if (found != nullptr) {
+      return absl::InvalidArgumentError(
+          fmt::format("{} is the name of one member and the id of another one", name_or_id));
+    }
+    found = &one;
+  }
+  if (found != nullptr) return *found;
+  std::string names;
+  for (const MemberDetail& one : members)
+    names += (names.empty() ? "" : ", ") + one.member().name();
+  return absl::NotFoundError(fmt::format("PD has no member {}; it has {}", name_or_id, names));
+}
+
+absl::Status PdMembers::Remove(uint64_t id) {
+  membership::v1::RemoveMemberRequest request;
+  request.set_member_id(id);
+  return Ask<membership::v1::RemoveMemberResponse>("RemoveMember", std::move(request)).status();
+}
+
+absl::Status PdMembers::TransferLeader(uint64_t id) {
+  membership::v1::TransferLeaderRequest request;
+  request.set_member_id(id);
+  return Ask<membership::v1::TransferLeaderResponse>("TransferLeader", std::move(request)).status();
+}
+
 template <typename Response, typename Request>
 absl::StatusOr<Response> Admin::Ask(std::string_view method, Request request) {
   Waiter<Response> waiter;
@@ -121,39 +184,29 @@ absl::StatusOr<Response> Admin::Ask(std::string_view method, Request request) {
 }
 
 absl::StatusOr<pdpb::GetMembersResponse> Admin::Members() {
-  Waiter<pdpb::GetMembersResponse> waiter;
-  pd_->GetMembers(waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<pdpb::GetMembersResponse>(pd_, &PdClient::GetMembers);
 }
 
 absl::StatusOr<std::vector<metapb::Store>> Admin::Stores() {
-  Waiter<std::vector<metapb::Store>> waiter;
-  pd_->GetAllStores(/*exclude_tombstones=*/true, waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<std::vector<metapb::Store>>(pd_, &PdClient::GetAllStores,
+                                               /*exclude_tombstones=*/true);
 }
 
 absl::StatusOr<std::vector<metapb::Store>> Admin::AllStores() {
-  Waiter<std::vector<metapb::Store>> waiter;
-  pd_->GetAllStores(/*exclude_tombstones=*/false, waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<std::vector<metapb::Store>>(pd_, &PdClient::GetAllStores,
+                                               /*exclude_tombstones=*/false);
 }
 
 absl::StatusOr<metapb::Store> Admin::StoreById(StoreId id) {
-  Waiter<metapb::Store> waiter;
-  pd_->GetStore(id, waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<metapb::Store>(pd_, &PdClient::GetStore, id);
 }
 
 absl::StatusOr<pdpb::StoreStats> Admin::StatsOf(StoreId id) {
-  Waiter<pdpb::StoreStats> waiter;
-  pd_->GetStoreStats(id, waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<pdpb::StoreStats>(pd_, &PdClient::GetStoreStats, id);
 }
 
 absl::StatusOr<uint64_t> Admin::DeclareLost(StoreId id) {
-  Waiter<uint64_t> waiter;
-  pd_->DeclareLost(id, waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<uint64_t>(pd_, &PdClient::DeclareLost, id);
 }
 
 absl::Status Admin::GiveUpStores(const std::set<StoreId>& ids, bool check_only) {
@@ -167,9 +220,7 @@ absl::Status Admin::GiveUpStores(const std::set<StoreId>& ids, bool check_only) 
 }
 
 absl::StatusOr<uint64_t> Admin::NewIds(uint32_t count) {
-  Waiter<uint64_t> waiter;
-  pd_->AllocIds(count, waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<uint64_t>(pd_, &PdClient::AllocIds, count);
 }
 
 absl::StatusOr<std::vector<pdpb::Region>> Admin::Regions(KeyRange range, size_t limit) {
@@ -177,21 +228,16 @@ absl::StatusOr<std::vector<pdpb::Region>> Admin::Regions(KeyRange range, size_t 
 }
 
 absl::StatusOr<pdpb::Region> Admin::RegionById(RegionId id) {
-  Waiter<pdpb::Region> waiter;
-  pd_->GetRegionById(id, waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<pdpb::Region>(pd_, &PdClient::GetRegionById, id);
 }
 
 absl::StatusOr<std::vector<repair::v1::RegionCheck>> Admin::Checks() {
-  Waiter<std::vector<repair::v1::RegionCheck>> waiter;
-  pd_->GetChecks(waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<std::vector<repair::v1::RegionCheck>>(pd_, &PdClient::GetChecks);
 }
 
 absl::StatusOr<repair::v1::RebuildReplicaResponse> Admin::Rebuild(RegionId region, StoreId store) {
-  Waiter<repair::v1::RebuildReplicaResponse> waiter;
-  pd_->RebuildReplica(region, store, waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<repair::v1::RebuildReplicaResponse>(pd_, &PdClient::RebuildReplica, region,
+                                                       store);
 }
 
 absl::StatusOr<std::vector<keyspacepb::KeyspaceMeta>> Admin::Keyspaces() {
@@ -207,18 +253,15 @@ absl::StatusOr<std::vector<keyspacepb::KeyspaceMeta>> Admin::Keyspaces() {
 }
 
 absl::StatusOr<keyspacepb::KeyspaceMeta> Admin::KeyspaceByName(std::string_view name) {
-  Waiter<keyspacepb::KeyspaceMeta> waiter;
-  pd_->LoadKeyspace(name, waiter.callback());
-  absl::StatusOr<keyspacepb::KeyspaceMeta> keyspace = waiter.Wait();
+  absl::StatusOr<keyspacepb::KeyspaceMeta> keyspace =
+      WaitForPd<keyspacepb::KeyspaceMeta>(pd_, &PdClient::LoadKeyspace, name);
   if (!absl::IsNotFound(keyspace.status())) return keyspace;
   return absl::NotFoundError(fmt::format("there is no keyspace {}", name));
 }
 
 absl::StatusOr<keyspacepb::KeyspaceMeta> Admin::CreateKeyspace(
     std::string_view name, const std::map<std::string, std::string>& config) {
-  Waiter<keyspacepb::KeyspaceMeta> waiter;
-  pd_->CreateKeyspace(name, config, waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<keyspacepb::KeyspaceMeta>(pd_, &PdClient::CreateKeyspace, name, config);
 }
 
 absl::StatusOr<keyspace::v1::DeleteKeyspaceResponse> Admin::DeleteKeyspace(std::string_view name) {
@@ -252,9 +295,7 @@ absl::StatusOr<std::vector<audit::v1::Entry>> Admin::AuditLog(size_t limit) {
 }
 
 absl::StatusOr<pdpb::Region> RegionAdmin::HolderOf(std::string_view request_key) {
-  Waiter<pdpb::Region> waiter;
-  pd_->GetRegion(codec().ToRegionKey(request_key), waiter.callback());
-  return waiter.Wait();
+  return WaitForPd<pdpb::Region>(pd_, &PdClient::GetRegion, codec().ToRegionKey(request_key));
 }
 
 absl::StatusOr<pdpb::Region> RegionAdmin::RegionOf(std::string_view user_key) {
@@ -304,10 +345,9 @@ absl::StatusOr<std::vector<metapb::Region>> RegionAdmin::Split(
     }
     RETURN_IF_ERROR(core_->BeginOperation());
     Waiter<SplitParts> waiter;
-    const RetryBudget budget(core_->clock().Now() + core_->options().timeout,
-                             core_->options().retry_budget);
+
     auto* op =
-        new SplitOp(OperationScope(core_, Operation::kSplit), budget,
+        new SplitOp(OperationScope(core_, Operation::kSplit), core_->BudgetFor({}),
                     rest.first(std::min(rest.size(), kSplitKeysPerRequest)), waiter.callback());
     op->Start();
     absl::StatusOr<SplitParts> answer = waiter.Wait();
@@ -361,15 +401,14 @@ absl::StatusOr<std::vector<Checksum>> RegionAdmin::Count(const std::vector<KeyRa
 
 absl::Status RegionAdmin::StartCount(const KeyRange& range, pdclient::Callback<Checksum> done) {
   RETURN_IF_ERROR(core_->BeginOperation());
-  const auto budget =
-      RetryBudget::ForEachStep(core_->options().timeout, core_->options().retry_budget);
+
   auto* whole = new Join<Checksum>(
       OperationScope(core_, Operation::kChecksum), core_->options().batch_parallel,
       [done = std::move(done)](absl::Status status, Checksum checksum) mutable {
         if (!status.ok()) return std::move(done)(std::move(status));
         std::move(done)(checksum);
       });
-  whole->Add(new RangePart<ChecksumSpec>(core_, budget, whole, range));
+  whole->Add(new RangePart<ChecksumSpec>(core_, core_->RangeBudgetFor({}), whole, range));
   return absl::OkStatus();
 }
 

@@ -12,61 +12,33 @@ using std::chrono::milliseconds;
 constexpr int kFreeRetries = 4;
 constexpr int kMaxDoublings = 20;
 
+struct KindFacts {
+  std::string_view name;
+  BackoffCurve curve;
+};
+
+// In the order of BackoffKind.
+constexpr KindFacts kKindFacts[] = {
+    {"none", {milliseconds(0), milliseconds(0)}},
+    {"region_miss", {milliseconds(2), milliseconds(500)}},
+    {"no_leader", {milliseconds(2), milliseconds(200)}},
+    {"server_busy", {milliseconds(100), milliseconds(5000)}},
+    {"store_unavailable", {milliseconds(20), milliseconds(300)}},
+    {"not_ready", {milliseconds(2), milliseconds(500)}},
+    {"region_initializing", {milliseconds(2), milliseconds(1000)}},
+    {"disk_full", {milliseconds(500), milliseconds(5000)}},
+    {"recovery", {milliseconds(100), milliseconds(10000)}},
+    {"pd", {milliseconds(20), milliseconds(1000)}},
+};
+static_assert(std::size(kKindFacts) == static_cast<size_t>(BackoffKind::kCount));
+
 }  // namespace
 
 std::string_view BackoffKindName(BackoffKind kind) {
-  switch (kind) {
-    case BackoffKind::kNone:
-      return "none";
-    case BackoffKind::kRegionMiss:
-      return "region_miss";
-    case BackoffKind::kNoLeader:
-      return "no_leader";
-    case BackoffKind::kServerBusy:
-      return "server_busy";
-    case BackoffKind::kStoreUnavailable:
-      return "store_unavailable";
-    case BackoffKind::kNotReady:
-      return "not_ready";
-    case BackoffKind::kRegionInitializing:
-      return "region_initializing";
-    case BackoffKind::kDiskFull:
-      return "disk_full";
-    case BackoffKind::kRecovery:
-      return "recovery";
-    case BackoffKind::kPd:
-      return "pd";
-    case BackoffKind::kCount:
-      break;
-  }
-  return "unknown";
+  return kKindFacts[static_cast<size_t>(kind)].name;
 }
 
-BackoffCurve CurveOf(BackoffKind kind) {
-  switch (kind) {
-    case BackoffKind::kNone:
-    case BackoffKind::kCount:
-      return {milliseconds(0), milliseconds(0)};
-    case BackoffKind::kNoLeader:
-      return {milliseconds(2), milliseconds(200)};
-    case BackoffKind::kRegionMiss:
-    case BackoffKind::kNotReady:
-      return {milliseconds(2), milliseconds(500)};
-    case BackoffKind::kServerBusy:
-      return {milliseconds(100), milliseconds(5000)};
-    case BackoffKind::kStoreUnavailable:
-      return {milliseconds(20), milliseconds(300)};
-    case BackoffKind::kRegionInitializing:
-      return {milliseconds(2), milliseconds(1000)};
-    case BackoffKind::kDiskFull:
-      return {milliseconds(500), milliseconds(5000)};
-    case BackoffKind::kRecovery:
-      return {milliseconds(100), milliseconds(10000)};
-    case BackoffKind::kPd:
-      return {milliseconds(20), milliseconds(1000)};
-  }
-  return {milliseconds(2), milliseconds(500)};
-}
+BackoffCurve CurveOf(BackoffKind kind) { return kKindFacts[static_cast<size_t>(kind)].curve; }
 
 env::Duration BackoffJitter::Draw(const BackoffCurve& curve, int attempt) {
   const env::Duration full = std::min<env::Duration>(

@@ -4,14 +4,22 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <limits>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "client/data_set.h"
 #include "client/join.h"
+#include "client/key_codec.h"
 #include "client/region_op.h"
+#include "client/store_rpc.h"
+#include "common/base/key_range.h"
+#include "common/base/status_macros.h"
+#include "flotilla/client/raw_client.h"
 
 namespace flotilla::client {
 
@@ -106,6 +114,57 @@ class BatchPart final : public TypedRegionOp<Spec::kMethod> {
   Whole* const whole_;
   Slice slice_;
   size_t most_items_ = std::numeric_limits<size_t>::max();
+};
+
+// Of the calls whose items are keys.
+template <auto kCall>
+struct KeysSpec : StoreCall<kCall> {
+  using Request = typename StoreCall<kCall>::Request;
+  using Item = std::string;
+
+  static const std::string& Key(const Item& item) { return item; }
+  static size_t Bytes(const Item& item) { return item.size(); }
+  static void Add(const Item& item, Request& request) { request.add_keys(item); }
+  static void Clear(Request& request) { request.clear_keys(); }
+};
+
+struct BatchGetSpec : KeysSpec<&StoreConnection::RawBatchGet> {
+  using Result = RawClient::Pairs;
+
+  static absl::Status Merge(const KeyCodec& codec, Response& response, Result& result) {
+    for (kvrpcpb::KvPair& pair : *response.mutable_pairs()) {
+      ASSIGN_OR_RETURN(const std::string_view key, codec.ToUserKey(pair.key()));
+      result.push_back({std::string(key), std::move(*pair.mutable_value())});
+    }
+    return absl::OkStatus();
+  }
+};
+
+struct BatchPutSpec : StoreCall<&StoreConnection::RawBatchPut> {
+  using Result = NoResult;
+  using Item = TimedPair;
+
+  static const std::string& Key(const Item& item) { return item.key; }
+  static size_t Bytes(const Item& item) { return item.key.size() + item.value.size(); }
+  static void Add(const Item& item, Request& request) {
+    kvrpcpb::KvPair* pair = request.add_pairs();
+    pair->set_key(item.key);
+    pair->set_value(item.value);
+    // Servers read `ttls`; older ones `ttl`, which is the same for all pairs here.
+    request.add_ttls(item.ttl_seconds);
+    request.set_ttl(item.ttl_seconds);
+  }
+  static void Clear(Request& request) {
+    request.clear_pairs();
+    request.clear_ttls();
+  }
+  static absl::Status Merge(const KeyCodec&, Response&, Result&) { return absl::OkStatus(); }
+};
+
+struct BatchDeleteSpec : KeysSpec<&StoreConnection::RawBatchDelete> {
+  using Result = NoResult;
+
+  static absl::Status Merge(const KeyCodec&, Response&, Result&) { return absl::OkStatus(); }
 };
 
 }  // namespace flotilla::client

@@ -3,38 +3,15 @@
 #include "flotilla/client/internal/undetermined.h"
 
 namespace flotilla::client {
+namespace {
 
-std::string_view OperationName(Operation operation) {
-  switch (operation) {
-    case Operation::kGet:
-      return "get";
-    case Operation::kPut:
-      return "put";
-    case Operation::kDelete:
-      return "delete";
-    case Operation::kBatchGet:
-      return "batch_get";
-    case Operation::kBatchPut:
-      return "batch_put";
-    case Operation::kBatchDelete:
-      return "batch_delete";
-    case Operation::kScan:
-      return "scan";
-    case Operation::kDeleteRange:
-      return "delete_range";
-    case Operation::kCompareAndSwap:
-      return "compare_and_swap";
-    case Operation::kGetTtl:
-      return "get_ttl";
-    case Operation::kChecksum:
-      return "checksum";
-    case Operation::kSplit:
-      return "split";
-    case Operation::kCount:
-      break;
-  }
-  return "unknown";
-}
+// In the order of Operation.
+constexpr const char* kOperationNames[] = {
+    "get",  "put",          "delete",           "batch_get", "batch_put", "batch_delete",
+    "scan", "delete_range", "compare_and_swap", "get_ttl",   "checksum",  "split"};
+static_assert(std::size(kOperationNames) == static_cast<size_t>(Operation::kCount));
+
+}  // namespace
 
 ClientMetrics::ClientMetrics(metrics::Registry* registry)
     : region_loads(registry->AddCounter("flotilla_client_region_loads_total",
@@ -55,7 +32,7 @@ ClientMetrics::ClientMetrics(metrics::Registry* registry)
 
 void ClientMetrics::Collect(metrics::Samples& samples) const {
   for (size_t i = 0; i < operations_.size(); ++i) {
-    const std::string name(OperationName(static_cast<Operation>(i)));
+    const std::string name = kOperationNames[i];
     const auto add = [&](const char* result, uint64_t count) {
       samples.AddCounter("flotilla_client_operations_total", "Operations by result",
                          static_cast<double>(count), {{"operation", name}, {"result", result}});

@@ -34,8 +34,6 @@ enum class Operation : uint8_t {
   kCount,
 };
 
-std::string_view OperationName(Operation operation);
-
 // Thread-safe.
 class ClientMetrics {
  public:

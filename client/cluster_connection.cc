@@ -129,7 +129,7 @@ ClusterConnection::ClusterConnection(const ClientOptions& options)
       pd_pool_(ChannelsWith(identity_, /*probes_bandwidth=*/false)),
       pd_(PdOptions(options_, &registry_), &loop_, &pd_pool_, random_.Fork("pd")),
       admin_(&pd_),
-      probe_(&loop_, &pool_) {
+      probe_(MakeGrpcServerProbe(&loop_, &pool_)) {
   loop_.Start();
 }
 

@@ -6,8 +6,8 @@
 
 #include "absl/status/statusor.h"
 #include "client/admin.h"
-#include "client/grpc_server_probe.h"
 #include "client/raw_client_impl.h"
+#include "client/server_probe.h"
 #include "common/env/clock.h"
 #include "common/env/random.h"
 #include "common/metrics/registry.h"
@@ -37,7 +37,7 @@ class ClusterConnection {
   absl::Status OpenKeyspace();
 
   Admin& admin() { return admin_; }
-  ServerProbe& probe() { return probe_; }
+  ServerProbe& probe() { return *probe_; }
   // REQUIRES: OpenKeyspace was OK.
   RawClientImpl& raw();
   RegionAdmin& regions();
@@ -64,7 +64,7 @@ class ClusterConnection {
   rpc::ChannelPool pd_pool_;
   pdclient::GrpcPdClient pd_;
   Admin admin_;
-  GrpcServerProbe probe_;
+  const std::unique_ptr<ServerProbe> probe_;
   std::unique_ptr<DataPath> data_path_;
 };
 

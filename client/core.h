@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdint>
 
+#include "absl/status/status.h"
 #include "client/backoff.h"
 #include "client/client_metrics.h"
 #include "client/executor.h"
@@ -39,6 +40,17 @@ class Core {
   const ClientOptions& options() const { return options_; }
   uint64_t cluster_id() const { return parts_.cluster_id; }
 
+  // `timeout`: of the call; without one, that of the client.
+  RetryBudget BudgetFor(std::chrono::milliseconds timeout) const {
+    if (timeout.count() <= 0) timeout = options_.timeout;
+    return RetryBudget(clock().Now() + timeout, options_.retry_budget);
+  }
+  // Without a timeout of the call, each step has that of the client.
+  RetryBudget RangeBudgetFor(std::chrono::milliseconds timeout) const {
+    if (timeout.count() > 0) return BudgetFor(timeout);
+    return RetryBudget::ForEachStep(options_.timeout, options_.retry_budget);
+  }
+
   // Counts an operation in. ResourceExhausted when options.max_in_flight are under way, Cancelled
   // when the client is closing. EndOperation must follow success.
   absl::Status BeginOperation();
@@ -59,6 +71,27 @@ class Core {
   std::atomic<uint64_t> in_flight_{0};
   Mutex mutex_;
   CondVar drained_;
+};
+
+// One operation of the caller, for the count of what is in flight and for the metrics.
+//
+// A value. REQUIRES: core->BeginOperation() was OK; End is called exactly once, last of all.
+class OperationScope {
+ public:
+  OperationScope(Core* core, Operation operation)
+      : core_(core), start_(core->clock().Now()), operation_(operation) {}
+
+  Core* core() const { return core_; }
+  env::Instant start() const { return start_; }
+  void Record(const absl::Status& status) const {
+    core_->metrics().OnOperation(operation_, status, core_->clock().Now() - start_);
+  }
+  void End() const { core_->EndOperation(); }
+
+ private:
+  Core* core_;
+  env::Instant start_;
+  Operation operation_;
 };
 
 }  // namespace flotilla::client

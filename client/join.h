@@ -14,7 +14,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
-#include "client/operation_scope.h"
+#include "client/core.h"
 #include "client/region_op.h"
 #include "common/base/mutex.h"
 #include "flotilla/client/internal/undetermined.h"
@@ -98,6 +98,8 @@ class Join {
   absl::Status status_;
   Result result_{};
 };
+
+struct NoResult {};
 
 }  // namespace flotilla::client
 

@@ -2,11 +2,18 @@
 #ifndef FLOTILLA_CLIENT_RANGE_OP_H_
 #define FLOTILLA_CLIENT_RANGE_OP_H_
 
+#include <cstdint>
+#include <string>
 #include <utility>
 
+#include "client/data_set.h"
 #include "client/join.h"
+#include "client/key_codec.h"
 #include "client/region_op.h"
+#include "client/store_rpc.h"
 #include "common/base/key_range.h"
+#include "common/base/status_macros.h"
+#include "flotilla/client/raw_client.h"
 
 namespace flotilla::client {
 
@@ -53,6 +60,49 @@ class RangePart final : public TypedRegionOp<Spec::kMethod> {
 
   Whole* const whole_;
   KeyRange range_;
+};
+
+struct DeleteRangeSpec : StoreCall<&StoreConnection::RawDeleteRange> {
+  static constexpr Effect kEffect = Effect::kOnceWrite;
+  using Result = NoResult;
+
+  static void Fill(const KeyCodec&, const KeyRange& range, Request& request) {
+    request.set_start_key(range.start);
+    request.set_end_key(range.end);
+  }
+  static void Merge(const Response&, Result&) {}
+};
+
+struct ChecksumSpec : StoreCall<&StoreConnection::RawChecksum> {
+  static constexpr Effect kEffect = Effect::kRead;
+  using Result = Checksum;
+
+  static void Fill(const KeyCodec&, const KeyRange& range, Request& request) {
+    request.set_algorithm(kvrpcpb::Crc64_Xor);
+    request.clear_ranges();
+    kvrpcpb::KeyRange* one = request.add_ranges();
+    one->set_start_key(range.start);
+    one->set_end_key(range.end);
+  }
+  static void Merge(const Response& response, Result& result) {
+    result.crc64_xor ^= response.checksum();
+    result.keys += response.total_kvs();
+    result.bytes += response.total_bytes();
+  }
+};
+
+struct HashSpec : StoreCall<&StoreConnection::HashRange> {
+  static constexpr Effect kEffect = Effect::kRead;
+  using Result = RangeSums;
+
+  static void Fill(const KeyCodec& codec, const KeyRange& range, Request& request) {
+    request.mutable_range()->set_start_key(range.start);
+    request.mutable_range()->set_end_key(range.end);
+    request.set_key_prefix_bytes(static_cast<uint32_t>(codec.ToRequestKey("").size()));
+  }
+  static void Merge(const Response& response, Result& result) {
+    result += {{response.crc64_xor(), response.keys(), response.bytes()}, response.hash_sum()};
+  }
 };
 
 }  // namespace flotilla::client

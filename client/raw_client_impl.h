@@ -9,7 +9,6 @@
 
 #include "client/core.h"
 #include "client/data_set.h"
-#include "client/operation_scope.h"
 #include "client/region_op.h"
 #include "common/metrics/registry.h"
 #include "flotilla/client/raw_client.h"
@@ -49,19 +48,6 @@ class RawClientImpl final : public RawClient, public DataSetClient {
   RangeSums SumOf(std::string_view key, std::string_view value) const override;
 
  private:
-  RetryBudget BudgetFor(std::chrono::milliseconds timeout) const;
-  // Without a timeout of the call, each step has that of the client.
-  RetryBudget RangeBudgetFor(std::chrono::milliseconds timeout) const;
-  template <typename Row>
-  void StartScan(Range range, ScanOptions options, Callback<std::vector<Row>> callback);
-  template <typename Spec>
-  void StartBatch(OperationScope scope, Effect effect, RetryBudget budget,
-                  std::vector<typename Spec::Item> items,
-                  absl::AnyInvocable<void(absl::Status, typename Spec::Result) &&> on_done);
-  template <typename Spec>
-  void StartRange(Operation operation, const Range& range, std::chrono::milliseconds timeout,
-                  absl::AnyInvocable<void(absl::Status, typename Spec::Result) &&> on_done);
-
   Core* const core_;
   StoreConnector* const connector_;
   const metrics::Registry* const registry_;

@@ -7,7 +7,7 @@
 
 #include "absl/status/status.h"
 #include "client/backoff.h"
-#include "client/route.h"
+#include "client/region_cache.h"
 #include "tikv/errorpb.pb.h"
 #include "tikv/metapb.pb.h"
 

@@ -13,6 +13,8 @@
 #define FLOTILLA_CLIENT_REGION_CACHE_H_
 
 #include <atomic>
+#include <compare>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -20,12 +22,49 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/container/flat_hash_map.h"
-#include "client/route.h"
+#include "common/base/ids.h"
+#include "common/base/key_range.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/env/random.h"
 
 namespace flotilla::client {
+
+// What the client knows of where data lives: regions, their peers and the stores' addresses, as
+// plain values. PD and the stores' region errors bring them; the region cache keeps them.
+//
+// How often a region's members (conf_ver) and its range (version) changed. An epoch is newer when
+// either part is greater; the parts never move in opposite directions.
+struct RegionEpoch {
+  uint64_t conf_ver = 0;
+  uint64_t version = 0;
+
+  bool operator==(const RegionEpoch&) const = default;
+  bool IsOlderThan(const RegionEpoch& other) const {
+    return version < other.version || (version == other.version && conf_ver < other.conf_ver);
+  }
+};
+
+struct PeerRoute {
+  PeerId id;
+  StoreId store_id;
+  // Learners never lead.
+  bool can_lead = true;
+
+  bool operator==(const PeerRoute&) const = default;
+};
+
+struct RegionRoute {
+  RegionId id;
+  RegionEpoch epoch;
+  // As the bringer gives it: encoded when it comes from PD or a store, decoded in the region cache.
+  KeyRange range;
+  std::vector<PeerRoute> peers;
+  // Zero: unknown.
+  PeerId leader;
+
+  bool operator==(const RegionRoute&) const = default;
+};
 
 // One region's route as it was learnt. Immutable except for the peer to ask and the time until
 // which it is valid, so that requests in flight hold it without a lock.

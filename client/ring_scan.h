@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "client/core.h"
 #include "client/data_set.h"
-#include "client/operation_scope.h"
 #include "common/base/key_range.h"
 #include "flotilla/client/raw_client.h"
 

@@ -15,8 +15,8 @@
 #include <utility>
 #include <vector>
 
+#include "client/core.h"
 #include "client/data_set.h"
-#include "client/operation_scope.h"
 #include "client/region_op.h"
 #include "common/base/key_range.h"
 #include "flotilla/client/raw_client.h"

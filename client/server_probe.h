@@ -2,11 +2,14 @@
 #ifndef FLOTILLA_CLIENT_SERVER_PROBE_H_
 #define FLOTILLA_CLIENT_SERVER_PROBE_H_
 
+#include <memory>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/env/clock.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/event_loop.h"
 #include "flotilla/pd_recovery.pb.h"
 #include "flotilla/recovery.pb.h"
 #include "flotilla/repair.pb.h"
@@ -46,6 +49,9 @@ class ServerProbe {
   virtual absl::Status ApplyPdRecovery(const std::string& address,
                                        const pdrecovery::v1::ApplyRequest& request) = 0;
 };
+
+// Over the network. Both must outlive it. It is not called on the loop thread.
+std::unique_ptr<ServerProbe> MakeGrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool);
 
 }  // namespace flotilla::client
 

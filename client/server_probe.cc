@@ -1,0 +1,109 @@
+// ServerProbe over the network.
+#include "client/server_probe.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <chrono>
+#include <string>
+#include <string_view>
+
+#include "common/base/bytes.h"
+#include "common/pdclient/waiter.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/client_call.h"
+#include "common/rpc/event_loop.h"
+#include "grpc/health.pb.h"
+
+namespace flotilla::client {
+namespace {
+
+constexpr env::Duration kHealthTimeout = std::chrono::seconds(1);
+constexpr env::Duration kPdRecoveryTimeout = std::chrono::seconds(5);
+
+class GrpcServerProbe final : public ServerProbe {
+ public:
+  GrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool) : loop_(loop), pool_(pool) {}
+
+  absl::Status CheckHealth(const std::string& address) override {
+    using Response = grpc::health::v1::HealthCheckResponse;
+    const auto response = Ask<Response>(address, "grpc.health.v1.Health/Check",
+                                        grpc::health::v1::HealthCheckRequest(), kHealthTimeout);
+    if (!response.ok()) {
+      if (absl::IsDeadlineExceeded(response.status())) {
+        return absl::UnavailableError("no answer within a second");
+      }
+      // gRPC says what it tried before what went wrong in the end.
+      const std::string_view text = FromAbsl(response.status().message());
+      const size_t last = text.rfind(": ");
+      return absl::UnavailableError(
+          fmt::format("not reachable ({})", last == text.npos ? text : text.substr(last + 2)));
+    }
+    if (response->status() == Response::SERVING) return absl::OkStatus();
+    return absl::UnavailableError("not serving");
+  }
+
+  absl::StatusOr<repair::v1::CheckRegionResponse> CompareReplicas(
+      const std::string& address, const repair::v1::CheckRegionRequest& request,
+      env::Duration timeout) override {
+    return Ask<repair::v1::CheckRegionResponse>(
+        address, "flotilla.repair.v1.Consistency/CheckRegion", request, timeout);
+  }
+
+  absl::StatusOr<recovery::v1::SurveyResponse> Survey(const std::string& address,
+                                                      const recovery::v1::SurveyRequest& request,
+                                                      env::Duration timeout) override {
+    return Ask<recovery::v1::SurveyResponse>(address, "flotilla.recovery.v1.Survivors/Survey",
+                                             request, timeout);
+  }
+
+  absl::StatusOr<recovery::v1::ReviveResponse> Revive(const std::string& address,
+                                                      const recovery::v1::ReviveRequest& request,
+                                                      env::Duration timeout) override {
+    return Ask<recovery::v1::ReviveResponse>(address, "flotilla.recovery.v1.Survivors/Revive",
+                                             request, timeout);
+  }
+
+  absl::Status CreateEmpty(const std::string& address,
+                           const recovery::v1::CreateEmptyRequest& request,
+                           env::Duration timeout) override {
+    return Ask<recovery::v1::CreateEmptyResponse>(
+               address, "flotilla.recovery.v1.Survivors/CreateEmpty", request, timeout)
+        .status();
+  }
+
+  absl::StatusOr<pdrecovery::v1::PlanResponse> PlanPdRecovery(
+      const std::string& address, const pdrecovery::v1::PlanRequest& request) override {
+    return Ask<pdrecovery::v1::PlanResponse>(address, "flotilla.pdrecovery.v1.PdRecovery/Plan",
+                                             request, kPdRecoveryTimeout);
+  }
+
+  absl::Status ApplyPdRecovery(const std::string& address,
+                               const pdrecovery::v1::ApplyRequest& request) override {
+    return Ask<pdrecovery::v1::ApplyResponse>(address, "flotilla.pdrecovery.v1.PdRecovery/Apply",
+                                              request, kPdRecoveryTimeout)
+        .status();
+  }
+
+ private:
+  template <typename Response, typename Request>
+  absl::StatusOr<Response> Ask(const std::string& address, const char* method,
+                               const Request& request, env::Duration timeout) {
+    pdclient::Waiter<Response> waiter;
+    rpc::CallOptions options;
+    options.timeout = timeout;
+    rpc::CallUnary<Response>(loop_, pool_->Get(address), method, request, options,
+                             waiter.callback());
+    return waiter.Wait();
+  }
+
+  rpc::EventLoop* const loop_;
+  rpc::ChannelPool* const pool_;
+};
+
+}  // namespace
+
+std::unique_ptr<ServerProbe> MakeGrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool) {
+  return std::make_unique<GrpcServerProbe>(loop, pool);
+}
+
+}  // namespace flotilla::client
