@@ -122,8 +122,7 @@ struct GlobalOptions {
 void DeclareAll(CommandTree& tree) {
   DeclareLocalClusterCommands(tree);
   DeclareCertCommand(tree);
-  DeclareStatusCommand(tree);
-  DeclareAuditCommand(tree);
+  DeclareStatusCommands(tree);
   DeclareKvCommands(tree);
   DeclareRegionCommands(tree);
   DeclareStoreCommands(tree);

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
+#include "client/cli/command.h"
 #include "client/cli/console.h"
 #include "client/cli/process_control.h"
-#include "client/cli/session.h"
 #include "common/env/clock.h"
 
 namespace flotilla::cli {

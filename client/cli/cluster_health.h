@@ -9,16 +9,30 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "client/admin.h"
 #include "client/cli/command.h"
-#include "client/cli/hot_key.h"
 #include "client/cli/json.h"
 #include "client/cli/region_text.h"
-#include "client/cli/session.h"
 #include "flotilla/steering.pb.h"
 #include "tikv/metapb.pb.h"
 #include "tikv/pdpb.pb.h"
 
 namespace flotilla::cli {
+
+// Keys that are hot by themselves, as PD has them from the stores.
+struct HotKey {
+  std::string keyspace;  // Empty: the cluster has none.
+  std::string user_key;
+  uint64_t region_id = 0;
+  double requests_per_second = 0;
+  double bytes_per_second = 0;
+};
+
+// The busiest first. None from a PD that is older than these reports.
+absl::StatusOr<std::vector<HotKey>> LoadHotKeys(client::Admin& admin);
+// A sentence, with the remedy.
+std::string Describe(const HotKey& key);
+Json HotKeysToJson(const std::vector<HotKey>& keys);
 
 struct MemberState {
   pdpb::Member member;

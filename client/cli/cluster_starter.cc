@@ -10,7 +10,7 @@
 
 #include "client/cli/cert_files.h"
 #include "client/cli/cluster_health.h"
-#include "client/cli/process_stopper.h"
+#include "client/cli/local_cluster.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 

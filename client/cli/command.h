@@ -6,21 +6,47 @@
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "client/admin.h"
 #include "client/cli/console.h"
 #include "client/cli/process_control.h"
-#include "client/cli/session.h"
+#include "client/data_set.h"
+#include "client/server_probe.h"
 #include "common/env/clock.h"
+#include "flotilla/client/raw_client.h"
 
 namespace CLI {
 class App;
 }
 
 namespace flotilla::cli {
+
+// One command's, or one shell's, way to the cluster: opened when first needed, so that commands
+// which need no cluster work without one.
+//
+// Not thread-safe; what it returns lives as long as the session.
+class Session {
+ public:
+  virtual ~Session() = default;
+  // Needs PD alone.
+  virtual absl::StatusOr<client::Admin*> admin() = 0;
+  // Need the keyspace too.
+  virtual absl::StatusOr<client::RawClient*> raw() = 0;
+  virtual absl::StatusOr<client::DataSetClient*> data_sets() = 0;
+  virtual absl::StatusOr<client::RegionAdmin*> regions() = 0;
+  // Needs nothing.
+  virtual client::ServerProbe& probe() = 0;
+};
+
+using SessionFactory =
+    std::function<std::unique_ptr<Session>(const client::ClientOptions& options)>;
 
 // What a command may use while it runs.
 struct CommandContext {
@@ -102,12 +128,50 @@ class CommandTree {
   std::map<const CLI::App*, std::unique_ptr<Command>> commands_;
 };
 
+// How long a command waits for what PD does in the background: --wait SECONDS, --no-wait. And for
+// what a new leader of PD does not do at once.
+class Patience {
+ public:
+  // True: it is done. An error ends the waiting, but for Unavailable and DeadlineExceeded, which
+  // say that PD is between two leaders.
+  using Look = std::function<absl::StatusOr<bool>()>;
+
+  // `seconds`: when --wait is not given.
+  explicit Patience(double seconds) : seconds_(seconds) {}
+
+  void Declare(CLI::App& app);
+  bool is_none() const { return no_wait_; }
+
+  // Looks now and then until it is done. DeadlineExceeded, saying `unfinished`, when it is not in
+  // time; Cancelled when the user interrupts it. PD goes on in both cases. Where PD could not be
+  // asked in the end, that is said instead.
+  absl::Status Await(const CommandContext& context, std::string_view unfinished,
+                     const Look& look) const;
+
+ private:
+  double seconds_;
+  bool no_wait_ = false;
+};
+
+// A new leader of PD refuses at first what it would do a moment later: it has to hear of the
+// regions' leaders, and of the stores.
+class NewLeaderExcuse {
+ public:
+  // May what was asked for again be granted yet? `refusal`: PD's answer, just now.
+  bool Covers(const absl::Status& refusal, env::Instant now);
+
+ private:
+  std::optional<env::Instant> since_;
+};
+
+// How an option or an argument that names a file is to be declared: ->type_name(kFileType).
+inline constexpr char kFileType[] = "FILE";
+
 // Shows `lines`, an example each, below the help of a command.
 void AddExamples(CLI::App& app, const std::vector<std::string>& lines);
 
 // Each adds the commands of one subject.
 void DeclareKvCommands(CommandTree& tree);
-void DeclareScanCommand(CommandTree& tree, CLI::App& kv);
 void DeclareLoadCommand(CommandTree& tree, CLI::App& kv);
 void DeclareDumpCommands(CommandTree& tree, CLI::App& kv);
 void DeclareShellCommand(CommandTree& tree, CLI::App& kv);
@@ -124,8 +188,7 @@ void DeclarePdRecoverCommand(CommandTree& tree, CLI::App& pd);
 void DeclareRingCommand(CommandTree& tree);
 void DeclareRecoverCommand(CommandTree& tree);
 void DeclareKeyspaceCommands(CommandTree& tree);
-void DeclareStatusCommand(CommandTree& tree);
-void DeclareAuditCommand(CommandTree& tree);
+void DeclareStatusCommands(CommandTree& tree);
 void DeclareLocalClusterCommands(CommandTree& tree);
 void DeclareCertCommand(CommandTree& tree);
 void DeclareBenchCommand(CommandTree& tree);

@@ -1,5 +1,8 @@
 #include "client/cli/console.h"
 
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <nlohmann/json.hpp>
@@ -8,6 +11,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/cli/table.h"
 #include "common/base/bytes.h"
 #include "flotilla/client/raw_client.h"
 
@@ -38,6 +42,9 @@ Json ErrorToJson(const absl::Status& status) {
   const std::string message(FromAbsl(status.message()));
   return {{"error", {{"code", code}, {"message", IsUtf8(message) ? message : ToText(message)}}}};
 }
+
+constexpr env::Duration kRedraw = std::chrono::milliseconds(200);
+constexpr size_t kBarColumns = 30;
 
 }  // namespace
 
@@ -100,6 +107,52 @@ ExitCode JsonList::Fail(const absl::Status& status) {
   if (!has_begun_) return console_->Fail(status);
   End(ErrorToJson(status));
   return console_->Explain(status);
+}
+
+StatusLine::~StatusLine() {
+  if (columns_ > 0) err_ << '\n' << std::flush;
+}
+
+void StatusLine::Show(std::string_view text) {
+  if (!is_on_) return;
+  err_ << '\r' << text;
+  // Covers what a longer line left.
+  if (text.size() < columns_) err_ << std::string(columns_ - text.size(), ' ');
+  err_ << std::flush;
+  columns_ = text.size();
+}
+
+ProgressBar::ProgressBar(const Console& console, const env::Clock& clock, std::string what,
+                         uint64_t total)
+    : line_(console),
+      clock_(clock),
+      what_(std::move(what)),
+      total_(total),
+      start_(clock.Now()),
+      last_draw_(start_) {}
+
+void ProgressBar::Update(uint64_t done, uint64_t records) {
+  if (!line_.is_on() || clock_.Now() - last_draw_ < kRedraw) return;
+  Draw(done, records);
+}
+
+void ProgressBar::Finish(uint64_t records) {
+  if (line_.is_on()) Draw(total_, records);
+}
+
+void ProgressBar::Draw(uint64_t done, uint64_t records) {
+  last_draw_ = clock_.Now();
+  const double seconds = std::max(std::chrono::duration<double>(last_draw_ - start_).count(), 1e-3);
+  std::string line;
+  if (total_ > 0) {
+    const double part = std::min(1.0, static_cast<double>(done) / static_cast<double>(total_));
+    const size_t filled = static_cast<size_t>(part * kBarColumns);
+    line += fmt::format("[{}{}] {:3.0f} %  ", std::string(filled, '#'),
+                        std::string(kBarColumns - filled, '.'), part * 100);
+  }
+  line += fmt::format("{} {}, {}/s", WithCommas(records), what_,
+                      WithCommas(static_cast<uint64_t>(static_cast<double>(records) / seconds)));
+  line_.Show(line);
 }
 
 }  // namespace flotilla::cli

@@ -1,5 +1,3 @@
-#include "client/cli/hot_key.h"
-
 #include <spdlog/fmt/fmt.h>
 
 #include <cmath>
@@ -7,6 +5,7 @@
 #include <utility>
 
 #include "client/cli/byte_text.h"
+#include "client/cli/cluster_health.h"
 #include "client/cli/table.h"
 #include "client/key_codec.h"
 #include "client/partitioning.h"

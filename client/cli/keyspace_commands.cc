@@ -10,8 +10,7 @@
 #include <vector>
 
 #include "client/cli/command.h"
-#include "client/cli/patience.h"
-#include "client/cli/progress.h"
+#include "client/cli/console.h"
 #include "client/cli/table.h"
 #include "client/partitioning.h"
 #include "common/base/status_macros.h"

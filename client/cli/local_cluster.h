@@ -20,6 +20,7 @@
 #include "absl/status/statusor.h"
 #include "client/cli/json.h"
 #include "client/cli/process_control.h"
+#include "common/env/clock.h"
 
 namespace flotilla::cli {
 
@@ -92,6 +93,26 @@ class LocalCluster {
   Plan plan_;
   std::vector<LocalProcess> processes_;
 };
+
+// Stops the processes of a local cluster: stores first, so that PD can see their leaders leave.
+
+inline constexpr env::Duration kDefaultKillAfter = std::chrono::seconds(30);
+
+struct Stopped {
+  std::string name;
+  int pid = 0;
+  // It did not stop by itself within the time.
+  bool was_killed = false;
+  // Not even then, as a process whose disk does not answer.
+  bool is_left = false;
+};
+
+// PermissionDenied, naming process and user, when one of those that run is another user's.
+absl::Status CheckMayStop(ProcessControl& control, const std::vector<LocalProcess>& processes);
+
+// SIGTERM, a wait, and SIGKILL for what is left after `kill_after`. Sets the pids to 0.
+std::vector<Stopped> StopProcesses(ProcessControl& control, const env::Clock& clock,
+                                   std::vector<LocalProcess>& processes, env::Duration kill_after);
 
 }  // namespace flotilla::cli
 

@@ -13,7 +13,6 @@
 #include "client/cli/command.h"
 #include "client/cli/local_cluster.h"
 #include "client/cli/option_values.h"
-#include "client/cli/process_stopper.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 

@@ -5,15 +5,19 @@
 #include <CLI/App.hpp>
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <charconv>
 #include <cmath>
+#include <cstring>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "common/base/bytes.h"
+#include "common/base/status_macros.h"
 #include "common/config/value.h"
+#include "flotilla/client/prefix_range.h"
 
 namespace flotilla::cli {
 namespace {
@@ -115,6 +119,41 @@ CLI::Option* TakeNumberFrom(CLI::Option* option, int least) {
     return fmt::format("'{}' is not a number from {} on", text, least);
   };
   return option->check(CLI::Validator(check, ""));
+}
+
+void RangeArguments::Declare(CLI::App& app) {
+  auto* start = app.add_option("--start", start_,
+                               "First key of the range; default: the first key of the keyspace");
+  auto* end = app.add_option("--end", end_, "End of the range, exclusive");
+  app.add_option("--prefix", prefix_, "Select all keys with this prefix")
+      ->excludes(start)
+      ->excludes(end);
+}
+
+absl::StatusOr<client::Range> RangeArguments::Read(ByteForm form) const {
+  if (!prefix_.empty()) {
+    ASSIGN_OR_RETURN(const std::string prefix, FromText(prefix_, form));
+    return client::PrefixRange(prefix);
+  }
+  client::Range range;
+  ASSIGN_OR_RETURN(range.start, FromText(start_, form));
+  ASSIGN_OR_RETURN(range.end, FromText(end_, form));
+  return range;
+}
+
+absl::StatusOr<std::string> ReadValueArgument(const std::string& text, const Console& console) {
+  if (text != "-") return FromText(text, console.form);
+  std::string value;
+  std::array<char, 64 * 1024> part;
+  errno = 0;
+  // By the stream's own calls: an iterator would throw where it cannot be read.
+  do {
+    console.in.read(part.data(), part.size());
+    value.append(part.data(), static_cast<size_t>(console.in.gcount()));
+  } while (console.in);
+  if (!console.in.bad()) return value;
+  const std::string reason = errno == 0 ? "" : std::string(": ") + std::strerror(errno);
+  return absl::FailedPreconditionError("standard input cannot be read" + reason);
 }
 
 }  // namespace flotilla::cli

@@ -1,4 +1,5 @@
-// What options take besides text: times and numbers, with errors that say what is allowed.
+// What options take besides text: times, numbers, keys and ranges, with errors that say what is
+// allowed.
 #ifndef FLOTILLA_CLIENT_CLI_OPTION_VALUES_H_
 #define FLOTILLA_CLIENT_CLI_OPTION_VALUES_H_
 
@@ -10,10 +11,14 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "client/cli/byte_text.h"
+#include "client/cli/console.h"
+#include "flotilla/client/raw_client.h"
 
 namespace CLI {
+class App;
 class Option;
-}
+}  // namespace CLI
 
 namespace flotilla::cli {
 
@@ -21,9 +26,8 @@ namespace flotilla::cli {
 absl::StatusOr<double> ParseSeconds(std::string_view text);
 
 // Of arguments of the form NAME=VALUE. InvalidArgument, naming it, for an argument without a name
-// or
-// '=', or with a name given before. The value is all behind the first '='; spaces around name and
-// value are no part of them.
+// or '=', or with a name given before. The value is all behind the first '='; spaces around name
+// and value are no part of them.
 absl::StatusOr<std::map<std::string, std::string>> ParseAssignments(
     const std::vector<std::string>& arguments);
 
@@ -41,6 +45,25 @@ CLI::Option* TakeTime(CLI::Option* option, double least, double most = 1e10,
 CLI::Option* TakeSize(CLI::Option* option, int64_t most);
 // The option takes a number from `least` on.
 CLI::Option* TakeNumberFrom(CLI::Option* option, int least);
+
+// Keys, ranges and values on the command line.
+//
+// --start and --end, or --prefix.
+class RangeArguments {
+ public:
+  void Declare(CLI::App& app);
+  bool is_given() const { return !start_.empty() || !end_.empty() || !prefix_.empty(); }
+  // InvalidArgument when a text is not of the form.
+  absl::StatusOr<client::Range> Read(ByteForm form) const;
+
+ private:
+  std::string start_;
+  std::string end_;
+  std::string prefix_;
+};
+
+// The bytes of a value argument; "-" stands for standard input.
+absl::StatusOr<std::string> ReadValueArgument(const std::string& text, const Console& console);
 
 }  // namespace flotilla::cli
 

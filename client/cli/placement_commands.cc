@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "client/cli/command.h"
-#include "client/cli/command_words.h"
 #include "client/cli/option_values.h"
 #include "client/cli/placement_rule_text.h"
 #include "client/cli/table.h"

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "client/cli/command.h"
+#include "client/cli/console.h"
 #include "client/cli/option_values.h"
-#include "client/cli/progress.h"
 #include "client/cli/recovery.h"
 #include "client/cli/region_text.h"
 #include "client/cli/table.h"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "client/cli/command.h"
-#include "client/cli/key_arguments.h"
+#include "client/cli/option_values.h"
 #include "client/cli/region_text.h"
 #include "common/base/status_macros.h"
 

@@ -16,9 +16,7 @@
 #include <vector>
 
 #include "client/cli/command.h"
-#include "client/cli/command_words.h"
-#include "client/cli/line_words.h"
-#include "client/cli/shell_completion.h"
+#include "client/cli/completion.h"
 #include "client/cli/text_lines.h"
 
 namespace flotilla::cli {

@@ -10,9 +10,8 @@
 
 #include "client/cli/cluster_health.h"
 #include "client/cli/command.h"
+#include "client/cli/console.h"
 #include "client/cli/option_values.h"
-#include "client/cli/patience.h"
-#include "client/cli/progress.h"
 #include "client/cli/table.h"
 #include "common/base/status_macros.h"
 

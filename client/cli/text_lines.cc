@@ -2,6 +2,7 @@
 
 #include <spdlog/fmt/fmt.h>
 
+#include "client/cli/json.h"
 #include "common/base/bytes.h"
 
 namespace flotilla::cli {
@@ -9,6 +10,37 @@ namespace {
 
 // No record that a store accepts is longer.
 constexpr size_t kMaxLineBytes = 64 << 20;
+
+// Deeper JSON takes quotes. So each bracket of a line is looked at only so often.
+constexpr int kMaxPlainDepth = 100;
+
+// The text in the quotes that open at `i`, if it is JSON with backslashes of its own.
+std::string_view QuotedJson(std::string_view line, size_t i) {
+  const size_t end = line.find('\'', i + 1);
+  if (line[i] != '\'' || end == line.npos) return {};
+  const std::string_view text = line.substr(i + 1, end - i - 1);
+  return text.find('\\') != text.npos && IsJson(text) ? text : std::string_view();
+}
+
+// The JSON object or array that begins at `i` and ends with a word; empty: there is none.
+std::string_view PlainJson(std::string_view line, size_t i) {
+  if (line[i] != '{' && line[i] != '[') return {};
+  int depth = 0;
+  bool in_string = false;
+  for (size_t end = i; end < line.size(); ++end) {
+    const char c = line[end];
+    if (c == '"') in_string = !in_string;
+    if (c == '\\') ++end;
+    if (in_string) continue;
+    if ((c == '{' || c == '[') && ++depth > kMaxPlainDepth) return {};
+    if (c != '}' && c != ']') continue;
+    if (--depth > 0) continue;
+    const std::string_view text = line.substr(i, end + 1 - i);
+    const bool ends_word = end + 1 == line.size() || line[end + 1] == ' ' || line[end + 1] == '\t';
+    return ends_word && IsJson(text) ? text : std::string_view();
+  }
+  return {};
+}
 
 }  // namespace
 
@@ -49,6 +81,39 @@ bool TextLines::Next(std::string& line) {
     }
     return true;
   }
+}
+
+absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line) {
+  std::vector<std::string> words;
+  bool in_word = false;
+  char quote = '\0';
+  for (size_t i = 0; i < line.size(); ++i) {
+    const char c = line[i];
+    if (quote == '\0' && (c == ' ' || c == '\t')) {
+      in_word = false;
+      continue;
+    }
+    if (!in_word) {
+      words.emplace_back(PlainJson(line, i));
+      i += words.back().size();
+      if (!words.back().empty()) continue;
+    }
+    in_word = true;
+    const char next = i + 1 < line.size() ? line[i + 1] : '\0';
+    if (c == '\\' && (next == '"' || next == '\'')) {
+      words.back() += next;
+      ++i;
+    } else if (quote != '\0' ? c == quote : c == '"' || c == '\'') {
+      const std::string_view json = quote == '\0' ? QuotedJson(line, i) : std::string_view();
+      words.back() += json;
+      i += json.size();
+      quote = quote == '\0' ? c : '\0';
+    } else {
+      words.back() += c;
+    }
+  }
+  if (quote != '\0') return absl::InvalidArgumentError("a quote has no end");
+  return words;
 }
 
 }  // namespace flotilla::cli

@@ -1,4 +1,4 @@
-// Lines of a text, whichever system they were written on.
+// Lines of a text, whichever system they were written on, and the words of a shell line.
 #ifndef FLOTILLA_CLIENT_CLI_TEXT_LINES_H_
 #define FLOTILLA_CLIENT_CLI_TEXT_LINES_H_
 
@@ -6,8 +6,10 @@
 #include <istream>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "common/base/text_input.h"
 
 namespace flotilla::cli {
@@ -34,6 +36,12 @@ class TextLines {
   bool ends_in_cr_ = false;
   absl::Status status_;
 };
+
+// Words are apart by spaces and tabs; '...' and "..." keep them, and may stand within a word. A
+// backslash stays in the word, for the escapes of keys and values, and before a quote keeps the
+// quote from counting. JSON objects and arrays stay as they are, alone or between single quotes.
+// InvalidArgument when a quote has no end.
+absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line);
 
 }  // namespace flotilla::cli
 

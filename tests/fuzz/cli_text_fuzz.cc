@@ -6,9 +6,9 @@
 
 #include "client/cli/byte_text.h"
 #include "client/cli/json.h"
-#include "client/cli/line_words.h"
 #include "client/cli/placement_rule_text.h"
 #include "client/cli/record_reader.h"
+#include "client/cli/text_lines.h"
 #include "common/base/check.h"
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"

@@ -8,12 +8,12 @@
 
 #include "client/cli/bench/bench_runner.h"
 #include "client/cli/command.h"
-#include "client/cli/key_arguments.h"
 #include "client/cli/option_values.h"
 #include "client/cli/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/env/thread_scheduler.h"
+#include "flotilla/client/prefix_range.h"
 
 namespace flotilla::cli {
 namespace {
@@ -174,7 +174,7 @@ class BenchCommand final : public ResultCommand {
                             client::Executor& executor, const env::Random& random) {
     if (!options_.workload.NeedsKeys() || no_load_) return absl::OkStatus();
     ASSIGN_OR_RETURN(const client::Checksum there,
-                     client.ComputeChecksum(PrefixRange(options_.key_prefix)));
+                     client.ComputeChecksum(client::PrefixRange(options_.key_prefix)));
     if (there.keys >= options_.keys) return absl::OkStatus();
     BenchOptions load = options_;
     load.workload = *FindWorkload("load");

@@ -1,10 +1,10 @@
-#include "client/cli/key_arguments.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <fstream>
 #include <sstream>
+
+#include "client/cli/option_values.h"
 
 namespace flotilla::cli {
 namespace {

@@ -1,8 +1,8 @@
 // What Tab offers, place by place.
-#include "client/cli/shell_completion.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
+#include "client/cli/completion.h"
 
 namespace flotilla::cli {
 namespace {

@@ -1,16 +1,40 @@
-// What Tab offers in `flotilla kv shell`: the shell's commands, their options and such values as
-// are known; names of files only where a file is meant.
-#ifndef FLOTILLA_CLIENT_CLI_SHELL_COMPLETION_H_
-#define FLOTILLA_CLIENT_CLI_SHELL_COMPLETION_H_
+// Completion of command lines, from the words of the command tree.
+#ifndef FLOTILLA_CLIENT_CLI_COMPLETION_H_
+#define FLOTILLA_CLIENT_CLI_COMPLETION_H_
 
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "client/cli/command_words.h"
+namespace CLI {
+class App;
+}
 
 namespace flotilla::cli {
 
+// An option, or an argument without a name.
+struct ArgumentWords {
+  std::string name;  // "--format"; empty for an argument.
+  bool takes_value = true;
+  bool is_file = false;
+  // Of values; empty: any.
+  std::vector<std::string> choices = {};
+};
+
+// What may follow one part of the command line.
+struct CommandWords {
+  std::string path;  // "kv get"; empty at the root.
+  std::vector<std::string> commands;
+  std::vector<ArgumentWords> options;
+  std::vector<ArgumentWords> arguments;
+};
+
+// The root's come first, then those of each command below it.
+std::vector<CommandWords> CollectCommandWords(const CLI::App& root);
+
+// What Tab offers in `flotilla kv shell`: the shell's commands, their options and such values as
+// are known; names of files only where a file is meant.
+//
 // Immutable.
 class ShellCompletion {
  public:
@@ -45,4 +69,4 @@ class ShellCompletion {
 
 }  // namespace flotilla::cli
 
-#endif  // FLOTILLA_CLIENT_CLI_SHELL_COMPLETION_H_
+#endif  // FLOTILLA_CLIENT_CLI_COMPLETION_H_
