@@ -149,13 +149,9 @@ absl::Status ClusterConnection::ReachPd() {
   if (identity_ != nullptr) RETURN_IF_ERROR(identity_->status());
   const absl::Status asked = AskPd();
   if (asked.ok()) return asked;
-  const absl::Status status = Explain(asked);
-  std::string addresses;
-  for (const std::string& address : options_.pd_addresses) {
-    addresses += (addresses.empty() ? "" : ", ") + address;
-  }
-  return absl::UnavailableError(
-      fmt::format("cannot reach PD at {}: {}", addresses, FromAbsl(status.message())));
+  return absl::UnavailableError(fmt::format("cannot reach PD at {}: {}",
+                                            fmt::join(options_.pd_addresses, ", "),
+                                            FromAbsl(Explain(asked).message())));
 }
 
 absl::Status ClusterConnection::AskPd() {

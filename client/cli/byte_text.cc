@@ -6,12 +6,12 @@
 #include <cstdint>
 #include <nlohmann/json.hpp>
 
+#include "absl/strings/escaping.h"
+#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
 namespace {
-
-constexpr char kDigits[] = "0123456789abcdef";
 
 int DigitOf(char c) {
   if (c >= '0' && c <= '9') return c - '0';
@@ -46,9 +46,7 @@ void AppendEscaped(std::string& out, char c, bool with_names) {
     out += "\\nrt0"[name];
     return;
   }
-  out += 'x';
-  out += kDigits[static_cast<unsigned char>(c) >> 4];
-  out += kDigits[static_cast<unsigned char>(c) & 15];
+  out += 'x' + absl::BytesToHexString({&c, 1});
 }
 
 bool IsControl(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; }
@@ -108,15 +106,7 @@ absl::StatusOr<std::string> Unescape(std::string_view text) {
   return out;
 }
 
-std::string ToHex(std::string_view bytes) {
-  std::string out;
-  out.reserve(bytes.size() * 2);
-  for (const unsigned char c : bytes) {
-    out += kDigits[c >> 4];
-    out += kDigits[c & 15];
-  }
-  return out;
-}
+std::string ToHex(std::string_view bytes) { return absl::BytesToHexString(ToAbsl(bytes)); }
 
 absl::StatusOr<std::string> FromHex(std::string_view text) {
   std::string out;

@@ -73,12 +73,7 @@ absl::Status WritePair(const std::string& directory, const std::string& holder,
   return WriteFile(CertPath(directory, holder), pair.cert, kForAll);
 }
 
-std::string DateOf(int64_t unix_seconds) {
-  const time_t seconds = unix_seconds;
-  tm parts = {};
-  gmtime_r(&seconds, &parts);
-  return fmt::format("{:04}-{:02}-{:02}", parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday);
-}
+std::string DateOf(int64_t unix_seconds) { return UtcText(unix_seconds * 1000).substr(0, 10); }
 
 std::vector<std::string> HostsOfThisMachine() {
   std::vector<std::string> hosts = {"localhost", "127.0.0.1", "::1"};
@@ -100,7 +95,6 @@ std::vector<std::string> HostsIn(const std::string& text) {
 }
 
 class CertCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("--dir", directory_, "Directory of the files; created if it does not exist")
         ->required();
@@ -119,7 +113,6 @@ class CertCommand final : public ResultCommand {
                 {"cert --dir certs --host 10.0.0.1 --host 10.0.0.2", "cert --dir certs --renew"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     now_ = context.clock.WallMillis() / 1000;
     RETURN_IF_ERROR(MakeAll());

@@ -10,6 +10,7 @@
 #include <memory>
 #include <sstream>
 
+#include "absl/strings/str_split.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "common/base/bytes.h"
@@ -104,11 +105,7 @@ struct GlobalOptions {
                    given(key, "FLOTILLA_KEY")};
     const std::string addresses = given(pd, "FLOTILLA_PD");
     if (!addresses.empty()) {
-      options.pd_addresses.clear();
-      std::istringstream list(addresses);
-      for (std::string address; std::getline(list, address, ',');) {
-        if (!address.empty()) options.pd_addresses.push_back(address);
-      }
+      options.pd_addresses = absl::StrSplit(addresses, ',', absl::SkipEmpty());
     }
     options.keyspace = keyspace;
     options.api_version = api_version == 1 ? client::ApiVersion::kV1 : client::ApiVersion::kV2;
@@ -138,25 +135,11 @@ void DeclareAll(CommandTree& tree) {
   DeclareCompletionCommand(tree);
 }
 
-// A session that is opened by the first command that needs it and kept for the next ones; the shell
+// `session` is opened by the first line that names a command and kept for the next ones; the shell
 // runs many with the same options.
-class SessionHolder {
- public:
-  explicit SessionHolder(const CliEnvironment& environment) : environment_(environment) {}
-
-  Session& Get(const client::ClientOptions& options) {
-    if (session_ == nullptr) session_ = environment_.open_session(options);
-    return *session_;
-  }
-
- private:
-  const CliEnvironment& environment_;
-  std::unique_ptr<Session> session_;
-};
-
 ExitCode RunCheckedLine(const std::vector<std::string>& arguments,
                         const CliEnvironment& environment, const GlobalOptions& defaults,
-                        SessionHolder& sessions);
+                        std::unique_ptr<Session>& session);
 
 // The help of every command, each under its name.
 void PrintAllHelp(const CLI::App& app, const std::string& path, std::ostream& out) {
@@ -185,7 +168,7 @@ ExitCode OnParseError(const CLI::App& app, const CLI::ParseError& error, const C
 }
 
 ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment& environment,
-                 const GlobalOptions& defaults, SessionHolder& sessions) {
+                 const GlobalOptions& defaults, std::unique_ptr<Session>& session) {
   CLI::App app("Flotilla: a sharded, replicated key-value cluster", "flotilla");
   GlobalOptions global = defaults;
   global.Declare(app);
@@ -222,14 +205,15 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
     return ExitCode::kUsage;
   }
   const client::ClientOptions client_options = global.ToClientOptions(environment);
+  if (session == nullptr) session = environment.open_session(client_options);
   CommandContext context{console,
-                         sessions.Get(client_options),
+                         *session,
                          environment.clock,
                          client_options,
                          environment.open_session,
                          environment.processes,
                          [&](const std::vector<std::string>& line) {
-                           return RunCheckedLine(line, environment, global, sessions);
+                           return RunCheckedLine(line, environment, global, session);
                          }};
   return command->Run(context);
 }
@@ -237,8 +221,8 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
 // Output that did not arrive is a failure, whatever was done.
 ExitCode RunCheckedLine(const std::vector<std::string>& arguments,
                         const CliEnvironment& environment, const GlobalOptions& defaults,
-                        SessionHolder& sessions) {
-  const ExitCode code = RunLine(arguments, environment, defaults, sessions);
+                        std::unique_ptr<Session>& session) {
+  const ExitCode code = RunLine(arguments, environment, defaults, session);
   const absl::Status written = environment.console.CheckOutput();
   if (written.ok()) return code;
   environment.console.err << "flotilla: " << FromAbsl(written.message()) << '\n';
@@ -250,8 +234,8 @@ ExitCode RunCheckedLine(const std::vector<std::string>& arguments,
 }  // namespace
 
 ExitCode RunCli(const std::vector<std::string>& arguments, const CliEnvironment& environment) {
-  SessionHolder sessions(environment);
-  return RunCheckedLine(arguments, environment, GlobalOptions(), sessions);
+  std::unique_ptr<Session> session;
+  return RunCheckedLine(arguments, environment, GlobalOptions(), session);
 }
 
 }  // namespace flotilla::cli

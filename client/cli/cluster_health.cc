@@ -8,6 +8,8 @@
 #include <map>
 #include <set>
 
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_join.h"
 #include "client/cli/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -84,10 +86,9 @@ void FindMemberProblems(const ClusterState& state, std::vector<std::string>& pro
 
 // Stores that may get replicas, now or once they answer again.
 size_t CountLasting(const ClusterState& state) {
-  return static_cast<size_t>(
-      std::count_if(state.stores.begin(), state.stores.end(), [](const StoreState& store) {
-        return store.store.state() == metapb::StoreState::Up && !store.store.physically_destroyed();
-      }));
+  return static_cast<size_t>(absl::c_count_if(state.stores, [](const StoreState& store) {
+    return store.store.state() == metapb::StoreState::Up && !store.store.physically_destroyed();
+  }));
 }
 
 // Voters that the placement rules ask for. PD 0.1.0 does not say: then as many as are there.
@@ -124,9 +125,7 @@ void FindStoreProblems(const ClusterState& state, std::vector<std::string>& prob
     }
   }
   if (versions.size() > 1) {
-    std::string text = "stores run different versions:";
-    for (const std::string& version : versions) text += " " + version;
-    problems.push_back(text);
+    problems.push_back("stores run different versions: " + absl::StrJoin(versions, " "));
   }
 }
 
@@ -292,16 +291,14 @@ absl::StatusOr<ClusterState> AwaitClusterState(CommandContext& context) {
     absl::StatusOr<ClusterState> state =
         CollectClusterState(context.session, context.clock.WallMillis());
     if (!state.ok()) return state;
-    const bool lacks_stores =
-        std::any_of(state->stores.begin(), state->stores.end(), [&](const StoreState& store) {
-          return !store.HasReported() && store.health.ok() && !store.store.physically_destroyed() &&
-                 pauses < ReportPauses(store.store);
-        });
+    const bool lacks_stores = absl::c_any_of(state->stores, [&](const StoreState& store) {
+      return !store.HasReported() && store.health.ok() && !store.store.physically_destroyed() &&
+             pauses < ReportPauses(store.store);
+    });
     is_new = is_new || lacks_stores;
     // The leaders of regions report together with their stores.
-    const bool lacks_leaders =
-        std::any_of(state->regions.begin(), state->regions.end(),
-                    [](const pdpb::Region& region) { return region.leader().id() == 0; });
+    const bool lacks_leaders = absl::c_any_of(
+        state->regions, [](const pdpb::Region& region) { return region.leader().id() == 0; });
     const bool may_lack_leaders = is_new && pauses < kReportPauses;
     const bool is_complete = !lacks_stores && !(may_lack_leaders && lacks_leaders);
     if (is_complete || context.processes.Pause(kReportPause)) return state;
@@ -373,11 +370,7 @@ std::string StateText(const steering::v1::StoreDetail& store) {
 }
 
 std::string LabelsText(const steering::v1::StoreDetail& store) {
-  std::string text;
-  for (const auto& [name, value] : LabelsOf(store)) {
-    text += fmt::format("{}{}={}", text.empty() ? "" : " ", name, value);
-  }
-  return text;
+  return absl::StrJoin(LabelsOf(store), " ", absl::PairFormatter("="));
 }
 
 std::string WeightText(const steering::v1::StoreDetail& store) {

@@ -8,6 +8,7 @@
 #include <iterator>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "client/cli/cert_files.h"
 #include "client/cli/cluster_health.h"
 #include "client/cli/local_cluster.h"
@@ -47,7 +48,7 @@ client::ClientOptions SessionOptions(client::ClientOptions options, const LocalC
 
 bool IsMember(const std::vector<membership::v1::MemberDetail>& members,
               const LocalProcess& process) {
-  return std::any_of(members.begin(), members.end(), [&process](const auto& detail) {
+  return absl::c_any_of(members, [&process](const auto& detail) {
     return detail.member().name() == process.name && detail.role() != membership::v1::LEAVING;
   });
 }
@@ -179,8 +180,8 @@ absl::StatusOr<ClusterStarter::Members> ClusterStarter::ListMembers() {
 }
 
 absl::StatusOr<bool> ClusterStarter::WasPdRecovered(const Members& members) {
-  const auto leader = std::find_if(members.begin(), members.end(),
-                                   [](const auto& member) { return member.is_leader(); });
+  const auto leader =
+      absl::c_find_if(members, [](const auto& member) { return member.is_leader(); });
   if (leader == members.end()) return absl::UnavailableError("PD has no leader");
   const auto plan = session_->probe().PlanPdRecovery(leader->member().address(), {});
   // PD of 0.1.0.
@@ -238,10 +239,9 @@ absl::Status ClusterStarter::NoteRemovedStores() {
       return process.store_id != 0 ? store.id() == process.store_id
                                    : store.address() == process.address();
     };
-    const auto present = std::find_if(known.begin(), known.end(), [&](const metapb::Store& store) {
-      return is_it(store) && !IsGone(store);
-    });
-    const auto gone = std::find_if(known.begin(), known.end(), is_it);
+    const auto present = absl::c_find_if(
+        known, [&](const metapb::Store& store) { return is_it(store) && !IsGone(store); });
+    const auto gone = absl::c_find_if(known, is_it);
     if (present != known.end()) {
       process.store_id = present->id();
     } else if (gone != known.end()) {
@@ -300,7 +300,7 @@ std::string ClusterStarter::WhatIsMissing() {
 
 void ClusterStarter::StopStarted() {
   for (LocalProcess& process : cluster_->processes()) {
-    if (std::find(started_.begin(), started_.end(), process.name) == started_.end()) {
+    if (!absl::c_linear_search(started_, process.name)) {
       process.pid = 0;
     }
   }

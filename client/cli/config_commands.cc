@@ -58,13 +58,11 @@ absl::StatusOr<Result> ChangeOptions(client::Admin& admin,
 }
 
 class ConfigGetCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("names", names_, "Names of options, or prefixes of names; default: all");
     AddExamples(app, {"config get", "config get schedule.max-replicas"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const std::vector<Option> options, admin->steering().Options());
@@ -86,7 +84,6 @@ class ConfigGetCommand final : public ResultCommand {
 };
 
 class ConfigSetCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("options", options_,
                    "NAME=VALUE, as in the configuration file; stores' options begin with store.")
@@ -95,7 +92,6 @@ class ConfigSetCommand final : public ResultCommand {
                       "config set store.snapshot.bytes-per-second=20MiB"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(const auto values, ParseAssignments(options_));
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
@@ -106,13 +102,11 @@ class ConfigSetCommand final : public ResultCommand {
 };
 
 class ConfigResetCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("names", names_, "Options to reset to their defaults")->required();
     AddExamples(app, {"config reset schedule.max-replicas"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     return ChangeOptions(*admin, {}, names_);

@@ -156,7 +156,6 @@ class OutputFile {
 };
 
 class DumpCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     range_.Declare(app);
     app.add_option("--concurrency", scans_, "Number of regions read concurrently")
@@ -170,7 +169,6 @@ class DumpCommand final : public ResultCommand {
         ->type_name(kFileType);
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     if (output_ == "-" || output_ == "/dev/stdout") output_.clear();
     RETURN_IF_ERROR(Dump(context));
@@ -253,7 +251,6 @@ class DumpCommand final : public ResultCommand {
 };
 
 class ChecksumCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     range_.Declare(app);
     app.add_option("--concurrency", scans_, "With --read: number of regions read concurrently")
@@ -263,7 +260,6 @@ class ChecksumCommand final : public ResultCommand {
                  "Read all pairs and compute the checksum locally instead of in the stores");
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(const client::Range range, range_.Read(context.console.form));
     ASSIGN_OR_RETURN(client::DataSetClient* const client, context.session.data_sets());

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "client/cli/command.h"
 #include "client/cli/console.h"
 #include "client/cli/table.h"
@@ -26,18 +27,8 @@ constexpr char kArcs[] = "arcs";
 constexpr char kReplicas[] = "replicas";
 
 std::string StateName(keyspacepb::KeyspaceState state) {
-  switch (state) {
-    case keyspacepb::ENABLED:
-      return "enabled";
-    case keyspacepb::DISABLED:
-      return "disabled";
-    case keyspacepb::ARCHIVED:
-      return "archived";
-    case keyspacepb::TOMBSTONE:
-      return "tombstone";
-    default:
-      return "unknown";
-  }
+  if (!keyspacepb::KeyspaceState_IsValid(state)) return "unknown";
+  return absl::AsciiStrToLower(keyspacepb::KeyspaceState_Name(state));
 }
 
 // "range", or "hash, 64 arcs".
@@ -82,7 +73,6 @@ class KeyspaceListCommand final : public ResultCommand {
 };
 
 class KeyspaceCreateCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("name", name_, "Its name")->required();
     app.add_option("--partitioning", partitioning_,
@@ -101,7 +91,6 @@ class KeyspaceCreateCommand final : public ResultCommand {
         app, {"keyspace create orders", "keyspace create events --partitioning hash --arcs 256"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     if (arcs_ && partitioning_ != kHash) return Misuse("--arcs goes with --partitioning hash");
@@ -129,7 +118,6 @@ class KeyspaceCreateCommand final : public ResultCommand {
 };
 
 class KeyspaceDeleteCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("name", name_, "Its name")->required();
     app.add_flag("--yes", yes_, "Do not ask");
@@ -137,7 +125,6 @@ class KeyspaceDeleteCommand final : public ResultCommand {
     AddExamples(app, {"keyspace delete orders", "keyspace delete orders --yes --no-wait"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace, admin->KeyspaceByName(name_));

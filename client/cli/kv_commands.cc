@@ -190,7 +190,6 @@ class PutCommand final : public OneKeyCommand {
 };
 
 class DeleteCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("keys", keys_, "Keys");
     range_.Declare(app);
@@ -199,7 +198,6 @@ class DeleteCommand final : public ResultCommand {
     app.add_flag("--yes", yes_, "Do not ask");
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     if (keys_.empty() + !range_.is_given() + !all_ != 2) {
       return Misuse("kv delete needs keys, or a range, or --all, and only one of them");

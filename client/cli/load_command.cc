@@ -266,7 +266,6 @@ class Source {
 };
 
 class LoadCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("file", file_, "File to read; -: standard input")
         ->required()
@@ -288,7 +287,6 @@ class LoadCommand final : public ResultCommand {
     app.add_flag("--verify", verify_, "Compare the stored data with the file at the end");
   }
 
- private:
   struct Outcome {
     uint64_t records = 0;
     uint64_t bytes = 0;

@@ -74,7 +74,6 @@ absl::StatusOr<Result> StopAll(CommandContext& context, LocalCluster& cluster,
 }
 
 class UpCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     stores_option_ = app.add_option("--stores", stores_,
                                     "Number of stores; if an existing cluster has fewer, stores "
@@ -102,7 +101,6 @@ class UpCommand final : public ResultCommand {
         ->capture_default_str();
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
     if (!detach_) context.processes.CatchInterrupts();
@@ -244,7 +242,6 @@ class UpCommand final : public ResultCommand {
 };
 
 class DownCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     DeclareData(app, data_, "Directory of the cluster");
     TakeTime(app.add_option("--kill-after", kill_after_seconds_,
@@ -253,7 +250,6 @@ class DownCommand final : public ResultCommand {
         ->capture_default_str();
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(LocalCluster cluster, LocalCluster::Load(Absolute(data_)));
     cluster.FindRunning(context.processes);

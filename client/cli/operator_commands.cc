@@ -54,12 +54,10 @@ std::string AgeText(int64_t since_ms, int64_t now_ms) {
 }
 
 class OperatorListCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("--region", region_, "Only operators of this region");
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     GetOperatorsRequest request;
     request.set_region_id(region_);
@@ -81,14 +79,12 @@ class OperatorListCommand final : public ResultCommand {
 };
 
 class OperatorHistoryCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("--region", region_, "Only operators of this region");
     TakeNumberFrom(app.add_option("--limit", limit_, "Maximum number of operators"), 1)
         ->capture_default_str();
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     GetOperatorsRequest request;
     request.set_region_id(region_);
@@ -127,12 +123,10 @@ absl::StatusOr<Operator> FindOperator(CommandContext& context, uint64_t id) {
 }
 
 class OperatorShowCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("id", id_, "Id of the operator, as in `flotilla operator list`")->required();
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(const Operator op, FindOperator(context, id_));
     std::string text =
@@ -150,14 +144,12 @@ class OperatorShowCommand final : public ResultCommand {
 };
 
 class OperatorCancelCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     auto* id = app.add_option("id", id_, "Id of the operator, as in `flotilla operator list`");
     app.add_option("--region", region_, "Cancel the operator of this region")->excludes(id);
     AddExamples(app, {"operator cancel 12", "operator cancel --region 7"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     if (id_ == 0 && region_ == 0) {
       return absl::InvalidArgumentError("which one? Give its id, or --region");

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "client/cli/cluster_health.h"
 #include "client/cli/command.h"
 #include "client/cli/console.h"
@@ -35,10 +36,8 @@ std::string RoleText(const MemberDetail& member) {
 }
 
 class PdMemberListCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override { app.footer(kHowToAdd); }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const std::vector<MemberDetail> members, admin->pd_members().List());
@@ -74,7 +73,6 @@ class PdMemberListCommand final : public ResultCommand {
 };
 
 class PdMemberRemoveCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("member", member_, "Name or id of the member, as in `flotilla pd member list`")
         ->required();
@@ -83,7 +81,6 @@ class PdMemberRemoveCommand final : public ResultCommand {
     AddExamples(app, {"pd member remove pd-3", "pd member remove pd-3 --yes --no-wait"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     client::PdMembers& members = admin->pd_members();
@@ -109,8 +106,7 @@ class PdMemberRemoveCommand final : public ResultCommand {
         context, fmt::format("{} has not left", name), [&]() -> absl::StatusOr<bool> {
           ASSIGN_OR_RETURN(const std::vector<MemberDetail> left, members.List());
           line.Show(fmt::format("{} is leaving PD", name));
-          return std::none_of(left.begin(), left.end(),
-                              [id](const auto& one) { return one.member().id() == id; });
+          return absl::c_none_of(left, [id](const auto& one) { return one.member().id() == id; });
         });
   }
 
@@ -120,14 +116,12 @@ class PdMemberRemoveCommand final : public ResultCommand {
 };
 
 class PdTransferLeaderCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("member", member_, "Name or id of the new leader")->required();
     patience_.Declare(app);
     AddExamples(app, {"pd member transfer-leader pd-2"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     client::PdMembers& members = admin->pd_members();
@@ -143,15 +137,15 @@ class PdTransferLeaderCommand final : public ResultCommand {
 
   // Asked again as long as another one leads: the word of a transfer may be lost.
   absl::Status AwaitLeader(CommandContext& context, client::PdMembers& members, uint64_t id) const {
-    return patience_.Await(
-        context, fmt::format("{} does not lead", member_), [&]() -> absl::StatusOr<bool> {
-          ASSIGN_OR_RETURN(const std::vector<MemberDetail> all, members.List());
-          const bool leads = std::any_of(all.begin(), all.end(), [id](const MemberDetail& one) {
-            return one.is_leader() && one.member().id() == id;
-          });
-          if (!leads) RETURN_IF_ERROR(members.TransferLeader(id));
-          return leads;
-        });
+    return patience_.Await(context, fmt::format("{} does not lead", member_),
+                           [&]() -> absl::StatusOr<bool> {
+                             ASSIGN_OR_RETURN(const std::vector<MemberDetail> all, members.List());
+                             const bool leads = absl::c_any_of(all, [id](const MemberDetail& one) {
+                               return one.is_leader() && one.member().id() == id;
+                             });
+                             if (!leads) RETURN_IF_ERROR(members.TransferLeader(id));
+                             return leads;
+                           });
   }
 
   std::string member_;

@@ -118,7 +118,6 @@ Result Describe(const PdRecovery& recovery, bool is_applied) {
 }
 
 class PdRecoverCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     auto* plan = app.add_flag("--plan", plan_, "Only print the plan; the default");
     app.add_flag("--apply", apply_,
@@ -139,7 +138,6 @@ class PdRecoverCommand final : public ResultCommand {
     AddExamples(app, {"--pd 10.0.0.1:2379 pd recover", "--pd 10.0.0.1:2379 pd recover --apply"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
     ASSIGN_OR_RETURN(const auto request, MakeRequest(context.clock.WallMillis()));

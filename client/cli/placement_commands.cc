@@ -68,7 +68,6 @@ class RuleListCommand final : public ResultCommand {
 };
 
 class RuleSetCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     auto* id = app.add_option("id", id_, "Name of the rule within its group");
     app.add_option("--group", group_, "Group of the rule")->capture_default_str();
@@ -96,7 +95,6 @@ class RuleSetCommand final : public ResultCommand {
                       "placement rule set --file rules.json"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const std::vector<PlacementRule> rules, Rules(context.console, *admin));
@@ -163,14 +161,12 @@ class RuleSetCommand final : public ResultCommand {
 };
 
 class RuleDeleteCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("id", id_, "Name of the rule within its group")->required();
     app.add_option("--group", group_, "Its group")->capture_default_str();
     app.add_flag("--yes", yes_, "Do not ask");
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const std::vector<PlacementRule> rules, admin->steering().PlacementRules());

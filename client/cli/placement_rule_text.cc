@@ -32,14 +32,6 @@ std::string_view Bare(std::string_view text) {
   return FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
 }
 
-absl::Status ReadConstraints(const Json& value, PlacementRule& rule) {
-  ASSIGN_OR_RETURN(const std::vector<std::string> texts, StringsIn("constraints", value));
-  for (const std::string& text : texts) {
-    ASSIGN_OR_RETURN(*rule.add_constraints(), ParseConstraint(text));
-  }
-  return absl::OkStatus();
-}
-
 // Reads one member of a rule.
 absl::Status ReadMember(const std::string& name, const Json& value, PlacementRule& rule) {
   using Limits = std::numeric_limits<int32_t>;
@@ -67,7 +59,10 @@ absl::Status ReadMember(const std::string& name, const Json& value, PlacementRul
                      IntegerIn(name, value, 1, std::numeric_limits<uint32_t>::max()));
     rule.set_count(static_cast<uint32_t>(count));
   } else if (name == "constraints") {
-    return ReadConstraints(value, rule);
+    ASSIGN_OR_RETURN(const std::vector<std::string> texts, StringsIn(name, value));
+    for (const std::string& text : texts) {
+      ASSIGN_OR_RETURN(*rule.add_constraints(), ParseConstraint(text));
+    }
   } else if (name == "location_labels") {
     ASSIGN_OR_RETURN(const std::vector<std::string> labels, StringsIn(name, value));
     for (const std::string& label : labels) rule.add_location_labels(label);

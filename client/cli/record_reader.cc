@@ -110,15 +110,19 @@ bool HasSpreadsheetQuotes(std::string_view line) {
   return has_inner;
 }
 
-// Lines of UTF-8, unless the user wants any bytes.
-class RecordLines {
+// Records in lines of UTF-8, unless the user wants any bytes.
+class TextRecords : public RecordReader {
  public:
-  RecordLines(const RecordOptions& options, std::istream& in)
+  TextRecords(const RecordOptions& options, std::istream& in)
       : takes_any_bytes_(options.encoding == kAnyBytes),
         is_literal_(options.form == ByteForm::kLiteral),
         lines_(&in, {.encoding = takes_any_bytes_ ? "" : options.encoding}) {}
 
-  absl::StatusOr<bool> Next(std::string& line) {
+  absl::Status Error(std::string_view what) const final { return lines_.Error(what); }
+  uint64_t bytes_read() const final { return lines_.source_bytes(); }
+
+ protected:
+  absl::StatusOr<bool> NextLine(std::string& line) {
     if (!lines_.Next(line)) {
       if (!lines_.status().ok()) return lines_.status();
       return false;
@@ -137,8 +141,6 @@ class RecordLines {
         "it has a NUL, as text in UTF-16 without a byte-order mark does; name its --encoding "
         "(UTF-16LE), or say --encoding bytes to store it as it is");
   }
-  absl::Status Error(std::string_view what) const { return lines_.Error(what); }
-  uint64_t bytes() const { return lines_.source_bytes(); }
 
  private:
   const bool takes_any_bytes_;
@@ -146,14 +148,14 @@ class RecordLines {
   TextLines lines_;
 };
 
-class LineReader final : public RecordReader {
+class LineReader final : public TextRecords {
  public:
   LineReader(const RecordOptions& options, std::istream& in)
-      : options_(options), lines_(options, in) {}
+      : TextRecords(options, in), options_(options) {}
 
   absl::StatusOr<std::optional<client::TimedPair>> Next() override {
     do {
-      ASSIGN_OR_RETURN(const bool has_line, lines_.Next(line_));
+      ASSIGN_OR_RETURN(const bool has_line, NextLine(line_));
       if (!has_line) return std::nullopt;
     } while (IsEmptyRow(line_));
     const bool is_tsv = options_.format == RecordFormat::kTsv;
@@ -164,15 +166,12 @@ class LineReader final : public RecordReader {
     }
     absl::StatusOr<client::TimedPair> pair =
         is_tsv ? ParseTsv(line_, options_.form) : ParseJsonLine(line_);
-    if (!pair.ok()) return lines_.Error(FromAbsl(pair.status().message()));
+    if (!pair.ok()) return Error(FromAbsl(pair.status().message()));
     return std::optional(*std::move(pair));
   }
-  absl::Status Error(std::string_view what) const override { return lines_.Error(what); }
-  uint64_t bytes_read() const override { return lines_.bytes(); }
 
  private:
   const RecordOptions options_;
-  RecordLines lines_;
   std::string line_;
 };
 
@@ -182,11 +181,11 @@ std::string Trim(std::string_view text) {
   return std::string(text.substr(first, text.find_last_not_of(" \t") - first + 1));
 }
 
-class CsvReader final : public RecordReader {
+class CsvReader final : public TextRecords {
  public:
   CsvReader(const RecordOptions& options, std::istream& in)
-      : form_(options.form == ByteForm::kHex ? ByteForm::kHex : ByteForm::kLiteral),
-        lines_(options, in) {}
+      : TextRecords(options, in),
+        form_(options.form == ByteForm::kHex ? ByteForm::kHex : ByteForm::kLiteral) {}
 
   absl::StatusOr<std::optional<client::TimedPair>> Next() override {
     while (true) {
@@ -215,8 +214,6 @@ class CsvReader final : public RecordReader {
       return std::optional(std::move(pair));
     }
   }
-  absl::Status Error(std::string_view what) const override { return lines_.Error(what); }
-  uint64_t bytes_read() const override { return lines_.bytes(); }
 
  private:
   // False: these are no names of columns.
@@ -236,7 +233,7 @@ class CsvReader final : public RecordReader {
   absl::StatusOr<std::optional<std::vector<std::string>>> NextFields() {
     std::string line;
     do {
-      ASSIGN_OR_RETURN(const bool has_line, lines_.Next(line));
+      ASSIGN_OR_RETURN(const bool has_line, NextLine(line));
       if (!has_line) return std::nullopt;
     } while (TakeSeparator(line) || line.find_first_not_of(" \t,;") == line.npos);
     std::vector<std::string> fields(1);
@@ -244,7 +241,7 @@ class CsvReader final : public RecordReader {
     for (size_t i = 0; i < line.size() || is_quoted; ++i) {
       if (i >= line.size()) {
         fields.back() += '\n';
-        ASSIGN_OR_RETURN(const bool has_line, lines_.Next(line));
+        ASSIGN_OR_RETURN(const bool has_line, NextLine(line));
         if (!has_line) return Error("a quote has no end");
         if (fields.back().size() > kMaxRecordBytes) return Error("a quoted field is too long");
         i = static_cast<size_t>(-1);
@@ -280,7 +277,6 @@ class CsvReader final : public RecordReader {
   }
 
   const ByteForm form_;
-  RecordLines lines_;
   char separator_ = '\0';  // Not known yet.
   bool is_first_ = true;
   bool has_values_ = false;  // Or a header.
@@ -288,17 +284,17 @@ class CsvReader final : public RecordReader {
   bool skips_spaces_ = false;  // Behind separators.
 };
 
-class StanzaReader final : public RecordReader {
+class StanzaReader final : public TextRecords {
  public:
   StanzaReader(const RecordOptions& options, std::istream& in)
-      : key_start_(options.key_field + ":"), lines_(options, in) {}
+      : TextRecords(options, in), key_start_(options.key_field + ":") {}
 
   absl::StatusOr<std::optional<client::TimedPair>> Next() override {
     client::TimedPair pair;
     bool has_key = false;
     std::string line;
     while (true) {
-      ASSIGN_OR_RETURN(const bool has_line, lines_.Next(line));
+      ASSIGN_OR_RETURN(const bool has_line, NextLine(line));
       if (!has_line) break;
       if (IsBlank(line)) {
         if (pair.value.empty()) continue;
@@ -319,12 +315,9 @@ class StanzaReader final : public RecordReader {
     if (!has_key) return Error(fmt::format("the stanza has no field \"{}\"", key_start_));
     return std::optional(std::move(pair));
   }
-  absl::Status Error(std::string_view what) const override { return lines_.Error(what); }
-  uint64_t bytes_read() const override { return lines_.bytes(); }
 
  private:
   const std::string key_start_;
-  RecordLines lines_;
 };
 
 }  // namespace

@@ -128,7 +128,6 @@ Result Describe(const client::KeyCodec& codec, const std::vector<RegionPlan>& re
 }
 
 class RecoverCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("--lost-stores", lost_, "Ids of the stores that are permanently lost")
         ->delimiter(',')
@@ -148,13 +147,12 @@ class RecoverCommand final : public ResultCommand {
     AddExamples(app, {"recover --lost-stores 3,4", "recover --lost-stores 3,4 --apply"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
     ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.session.regions());
     const client::KeyCodec& codec = regions->codec();
     Recovery recovery(context, {lost_.begin(), lost_.end()});
-    const absl::Status may_be_lost = recovery.CheckLost();
+    const absl::Status may_be_lost = recovery.GiveUpStores(/*check_only=*/true);
     // A plan may be made in advance; what it needs is that the stores are known.
     if (apply_ || absl::IsNotFound(may_be_lost)) RETURN_IF_ERROR(may_be_lost);
     ASSIGN_OR_RETURN(const RecoveryPlan plan, LookPatiently(context, recovery));
@@ -162,7 +160,7 @@ class RecoverCommand final : public ResultCommand {
     if (!apply_ || plan.regions.empty()) return Announce(plan, std::move(planned), may_be_lost);
     if (!console.json) console.out << planned.text;
     RETURN_IF_ERROR(Confirm(console, yes_, Question(plan)));
-    RETURN_IF_ERROR(recovery.GiveUpStores());
+    RETURN_IF_ERROR(recovery.GiveUpStores(/*check_only=*/false));
     return Apply(context, codec, recovery);
   }
 

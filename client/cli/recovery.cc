@@ -22,20 +22,11 @@ void ToProto(const KeyRange& range, pdpb::KeyRange* out) {
 
 }  // namespace
 
-std::set<StoreId> Recovery::LostIds() const {
+absl::Status Recovery::GiveUpStores(bool check_only) {
+  ASSIGN_OR_RETURN(client::Admin* const pd, admin());
   std::set<StoreId> ids;
   for (const uint64_t id : lost_) ids.insert(StoreId(id));
-  return ids;
-}
-
-absl::Status Recovery::CheckLost() {
-  ASSIGN_OR_RETURN(client::Admin* const pd, admin());
-  return pd->GiveUpStores(LostIds(), /*check_only=*/true);
-}
-
-absl::Status Recovery::GiveUpStores() {
-  ASSIGN_OR_RETURN(client::Admin* const pd, admin());
-  return pd->GiveUpStores(LostIds(), /*check_only=*/false);
+  return pd->GiveUpStores(ids, check_only);
 }
 
 absl::Status Recovery::FindStores(client::Admin& pd) {

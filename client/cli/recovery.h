@@ -25,13 +25,11 @@ class Recovery {
   Recovery(CommandContext& context, std::set<uint64_t> lost)
       : context_(context), lost_(std::move(lost)) {}
 
-  // May these stores be given up? As Admin::GiveUpStores.
-  absl::Status CheckLost();
   // Asks PD, and every store that should be there.
   absl::StatusOr<RecoveryPlan> Look();
 
-  // From here on it cannot be taken back.
-  absl::Status GiveUpStores();
+  // As Admin::GiveUpStores. Unless `check_only`, it cannot be taken back.
+  absl::Status GiveUpStores(bool check_only);
   // Makes the next step of every region that waits for none: Look tells what became of it.
   void Revive(const RecoveryPlan& plan);
   // Puts empty regions where nothing is left.
@@ -52,7 +50,6 @@ class Recovery {
   absl::Status FindStores(client::Admin& admin);
   absl::Status Survey(const Store& store, std::vector<KeyRange> ranges,
                       std::vector<Survivor>& survivors);
-  std::set<StoreId> LostIds() const;
 
   CommandContext& context_;
   std::set<uint64_t> lost_;

@@ -81,10 +81,8 @@ absl::StatusOr<Result> Describe(CommandContext& context, const pdpb::Region& reg
 }
 
 class ShowCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override { app.add_option("id", id_, "Region id")->required(); }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const pdpb::Region region, admin->RegionById(RegionId(id_)));
@@ -95,10 +93,8 @@ class ShowCommand final : public ResultCommand {
 };
 
 class KeyCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override { app.add_option("key", key_, "Key")->required(); }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(const std::string key, FromText(key_, context.console.form));
     ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.session.regions());
@@ -110,14 +106,12 @@ class KeyCommand final : public ResultCommand {
 };
 
 class SplitCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("keys,--key", keys_,
                    "Keys at which to split; each becomes the start of a region")
         ->required();
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     std::vector<std::string> keys;
     for (const std::string& text : keys_) {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "client/cli/command.h"
 #include "client/cli/console.h"
 #include "client/cli/region_text.h"
@@ -30,10 +31,9 @@ const metapb::Peer* PeerOn(const pdpb::Region& region, uint64_t store) {
 }
 
 bool HasSettled(const pdpb::Region& region) {
-  return std::all_of(region.region().peers().begin(), region.region().peers().end(),
-                     [](const metapb::Peer& peer) {
-                       return peer.role() == metapb::Voter || peer.role() == metapb::Learner;
-                     });
+  return absl::c_all_of(region.region().peers(), [](const metapb::Peer& peer) {
+    return peer.role() == metapb::Voter || peer.role() == metapb::Learner;
+  });
 }
 
 Json MembersToJson(const pdpb::Region& region) {
@@ -51,9 +51,8 @@ absl::StatusOr<std::string> FindSurplus(const pdpb::Region& region, client::Admi
                    LoadFigures(admin, {meta.start_key(), meta.end_key()}));
   const auto it = figures.find(meta.id());
   const auto wanted = it == figures.end() ? 0 : static_cast<int64_t>(it->second.wanted_voters());
-  const int64_t voters =
-      std::count_if(meta.peers().begin(), meta.peers().end(),
-                    [](const metapb::Peer& peer) { return peer.role() != metapb::Learner; });
+  const int64_t voters = absl::c_count_if(
+      meta.peers(), [](const metapb::Peer& peer) { return peer.role() != metapb::Learner; });
   if (wanted == 0 || voters <= wanted) return "";
   return fmt::format(
       "the placement rules ask for {}, so PD removes {} again; a rule or schedule.max-replicas "

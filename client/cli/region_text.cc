@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "client/cli/byte_text.h"
 #include "common/base/status_macros.h"
 
@@ -16,17 +17,11 @@ namespace {
 constexpr size_t kMaxBoundaryText = 40;
 
 bool HasPeer(const google::protobuf::RepeatedPtrField<metapb::Peer>& peers, uint64_t id) {
-  for (const metapb::Peer& peer : peers) {
-    if (peer.id() == id) return true;
-  }
-  return false;
+  return absl::c_any_of(peers, [id](const metapb::Peer& peer) { return peer.id() == id; });
 }
 
-bool IsDown(const pdpb::Region& region, uint64_t peer_id) {
-  for (const pdpb::PeerStats& stats : region.down_peers()) {
-    if (stats.peer().id() == peer_id) return true;
-  }
-  return false;
+bool IsDown(const pdpb::Region& region, uint64_t id) {
+  return absl::c_any_of(region.down_peers(), [id](auto& down) { return down.peer().id() == id; });
 }
 
 bool Differs(const RegionChecks& checks, uint64_t region_id, uint64_t peer_id) {

@@ -154,7 +154,6 @@ std::vector<std::string> CheckToRow(const CheckedRegion& region) {
 }
 
 class CheckCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("id", id_, "Region id");
     app.add_flag("--all", all_, "Check all regions of the cluster, one after the other");
@@ -164,7 +163,6 @@ class CheckCommand final : public ResultCommand {
         ->capture_default_str();
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     if (all_ == id_.has_value()) return Misuse("region check: a region's id or --all");
     ASSIGN_OR_RETURN(const std::vector<uint64_t> ids, RegionIds(context));
@@ -226,7 +224,6 @@ class CheckCommand final : public ResultCommand {
 };
 
 class RepairCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("id", id_, "Region id")->required();
     app.add_option("--store", store_, "Store of the replica to rebuild")->required();
@@ -234,7 +231,6 @@ class RepairCommand final : public ResultCommand {
     patience_.Declare(app);
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());

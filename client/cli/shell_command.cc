@@ -62,32 +62,8 @@ char** CompleteWord(const char* word, int start, int /*end*/) {
   return ToReadline(candidates.words);
 }
 
-// Where the next line comes from.
-class LineSource {
- public:
-  virtual ~LineSource() = default;
-  virtual std::optional<std::string> Next() = 0;
-  // Why there is no further line; OK: the input has ended.
-  virtual absl::Status status() const { return absl::OkStatus(); }
-};
-
-class StreamLines final : public LineSource {
- public:
-  // Takes no more than its lines: `put KEY -` reads the value behind its own.
-  explicit StreamLines(std::istream& in) : lines_(&in, {.chunk_bytes = 1}) {}
-  std::optional<std::string> Next() override {
-    std::string line;
-    if (!lines_.Next(line)) return std::nullopt;
-    return line;
-  }
-  absl::Status status() const override { return lines_.status(); }
-
- private:
-  TextLines lines_;
-};
-
 // A person at a terminal: editing, completion, and a history that outlives the shell.
-class TerminalLines final : public LineSource {
+class TerminalLines {
  public:
   // `completion` must outlive it.
   explicit TerminalLines(const ShellCompletion* completion) {
@@ -101,16 +77,17 @@ class TerminalLines final : public LineSource {
       read_history(history_file_.c_str());
     }
   }
-  ~TerminalLines() override {
+  ~TerminalLines() {
     rl_attempted_completion_function = nullptr;
     terminal_completion = nullptr;
     if (!history_file_.empty()) write_history(history_file_.c_str());
   }
-  std::optional<std::string> Next() override {
-    const std::unique_ptr<char, decltype(&std::free)> line(readline(kPrompt), &std::free);
-    if (line == nullptr) return std::nullopt;
-    if (*line != '\0') add_history(line.get());
-    return std::string(line.get());
+  bool Next(std::string& line) {
+    const std::unique_ptr<char, decltype(&std::free)> typed(readline(kPrompt), &std::free);
+    if (typed == nullptr) return false;
+    line = typed.get();
+    if (!line.empty()) add_history(typed.get());
+    return true;
   }
 
  private:
@@ -150,22 +127,32 @@ class ShellCommand final : public Command {
   // `root`: of all commands.
   explicit ShellCommand(const CLI::App* root) : root_(root) {}
 
-  void Declare(CLI::App&) override {}
-
   ExitCode Run(CommandContext& context) override {
     const Console& console = context.console;
     const ShellCompletion completion(CollectCommandWords(*root_));
-    std::unique_ptr<LineSource> lines;
     if (console.in_is_terminal) {
       console.out << "exit or Ctrl-D ends, help lists the commands\n";
-      lines = std::make_unique<TerminalLines>(&completion);
-    } else {
-      lines = std::make_unique<StreamLines>(console.in);
+      TerminalLines lines(&completion);
+      RunLines(context, completion, lines);
+      // A script that failed anywhere failed; a person has seen the messages.
+      return ExitCode::kOk;
     }
+    // Takes no more than its lines: `put KEY -` reads the value behind its own.
+    TextLines lines(&console.in, {.chunk_bytes = 1});
+    const ExitCode worst = RunLines(context, completion, lines);
+    return lines.status().ok() ? worst : console.Fail(lines.status());
+  }
+
+ private:
+  // Returns the code of the first line that failed.
+  template <typename Lines>
+  static ExitCode RunLines(CommandContext& context, const ShellCompletion& completion,
+                           Lines& lines) {
+    const Console& console = context.console;
     ExitCode last = ExitCode::kOk;
     ExitCode worst = ExitCode::kOk;
-    while (std::optional<std::string> line = lines->Next()) {
-      absl::StatusOr<std::vector<std::string>> words = SplitWords(*line);
+    for (std::string line; lines.Next(line);) {
+      absl::StatusOr<std::vector<std::string>> words = SplitWords(line);
       if (!words.ok()) {
         last = console.Fail(words.status());
       } else if (words->empty() || words->front().starts_with('#')) {
@@ -186,12 +173,9 @@ class ShellCommand final : public Command {
       }
       if (worst == ExitCode::kOk) worst = last;
     }
-    if (!lines->status().ok()) worst = console.Fail(lines->status());
-    // A script that failed anywhere failed; a person has seen the messages.
-    return console.in_is_terminal ? ExitCode::kOk : worst;
+    return worst;
   }
 
- private:
   const CLI::App* const root_;
 };
 

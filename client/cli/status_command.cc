@@ -137,7 +137,6 @@ Result DescribeCluster(const ClusterState& state) {
 }
 
 class StatusCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     auto* watch = app.add_flag("--watch,-w", watch_, "Refresh the output until Ctrl-C");
     TakeTime(app.add_option("--interval", interval_seconds_, "With --watch: refresh interval"), 0.1,
@@ -147,7 +146,6 @@ class StatusCommand final : public ResultCommand {
     AddExamples(app, {"status", "status --watch --interval 5", "status --watch --json"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     if (watch_) return Watch(context);
     ASSIGN_OR_RETURN(const ClusterState state, AwaitClusterState(context));
@@ -190,14 +188,12 @@ class StatusCommand final : public ResultCommand {
 // `flotilla audit`: who changed what in the cluster.
 
 class AuditCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     app.add_option("--limit", limit_, "Maximum number of changes; 0: all that PD keeps")
         ->capture_default_str();
     AddExamples(app, {"audit", "audit --limit 0 --json"});
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const std::vector<audit::v1::Entry> entries, admin->AuditLog(limit_));

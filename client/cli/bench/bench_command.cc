@@ -49,7 +49,6 @@ void AddLatencies(Json& json, const LatencyHistogram& latency) {
 constexpr env::Duration kLeastInterval = std::chrono::milliseconds(10);
 
 class BenchCommand final : public ResultCommand {
- public:
   void Declare(CLI::App& app) override {
     std::vector<std::string> names = WorkloadNames();
     for (const char* name : {"a", "b", "c", "d", "e", "f"}) names.push_back(name);
@@ -93,7 +92,6 @@ class BenchCommand final : public ResultCommand {
                  "after the workload load");
   }
 
- private:
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
     absl::Status status = ReadOptions();

@@ -13,6 +13,7 @@ namespace {
 // Values are slices of this many random bytes: making each one anew would cost more than sending
 // it.
 constexpr size_t kValuePool = 1 << 20;
+constexpr uint64_t kMaxScanRows = 100;
 // How soon an interrupt is seen.
 constexpr env::Duration kLook = std::chrono::milliseconds(50);
 
@@ -76,11 +77,8 @@ class BenchRunner::Slot {
   void Begin() {
     // Interrupted while it waited for its turn.
     if (runner_.is_stopped_.load()) return runner_.OnSlotDone();
-    if (runner_.options_.workload.is_load) {
-      operation_ = BenchOperation::kInsert;
-    } else {
-      operation_ = stream_.NextOperation();
-    }
+    operation_ =
+        runner_.options_.workload.is_load ? BenchOperation::kInsert : stream_.NextOperation();
     switch (operation_) {
       case BenchOperation::kRead:
         return Read();
@@ -120,7 +118,7 @@ class BenchRunner::Slot {
   }
   void Scan() {
     client::ScanOptions options;
-    options.limit = 1 + stream_.Uniform(runner_.options_.max_scan_rows);
+    options.limit = 1 + stream_.Uniform(kMaxScanRows);
     client::Range range{NextKey(), runner_.options_.key_prefix + "~"};
     runner_.client_->ScanAsync(std::move(range), options,
                                [this](absl::StatusOr<client::RawClient::Pairs> pairs) {

@@ -60,7 +60,7 @@ struct BenchOptions {
   // Operations a second in all; 0: as fast as it goes.
   double rate = 0;
   std::string key_prefix = "bench/";
-  uint64_t max_scan_rows = 100;
+
   // If not zero, `on_interval` hears what was answered in each such part when it ends, counted from
   // the beginning of the measured part, on Run's thread; the last one may be shorter.
   env::Duration interval = env::Duration::zero();

@@ -15,52 +15,37 @@ using Named = std::pair<std::string_view, Workload>;
 
 constexpr KeyDistribution kZipf = KeyDistribution::kZipfian;
 
-const std::array<Named, 11>& Workloads() {
-  static const std::array<Named, 11> kWorkloads = {{
-      {"load", {.insert = 100, .is_load = true}},
-      {"write", {.update = 100}},
-      {"read", {.read = 100}},
-      {"mixed", {.read = 50, .update = 50}},
-      {"scan", {.scan = 100}},
-      {"ycsb-a", {.read = 50, .update = 50, .distribution = kZipf}},
-      {"ycsb-b", {.read = 95, .update = 5, .distribution = kZipf}},
-      {"ycsb-c", {.read = 100, .distribution = kZipf}},
-      {"ycsb-d", {.read = 95, .insert = 5, .distribution = KeyDistribution::kLatest}},
-      {"ycsb-e", {.insert = 5, .scan = 95, .distribution = kZipf}},
-      {"ycsb-f", {.read = 50, .read_modify_write = 50, .distribution = kZipf}},
-  }};
-  return kWorkloads;
-}
+constexpr Named kWorkloads[] = {
+    {"load", {.insert = 100, .is_load = true}},
+    {"write", {.update = 100}},
+    {"read", {.read = 100}},
+    {"mixed", {.read = 50, .update = 50}},
+    {"scan", {.scan = 100}},
+    {"ycsb-a", {.read = 50, .update = 50, .distribution = kZipf}},
+    {"ycsb-b", {.read = 95, .update = 5, .distribution = kZipf}},
+    {"ycsb-c", {.read = 100, .distribution = kZipf}},
+    {"ycsb-d", {.read = 95, .insert = 5, .distribution = KeyDistribution::kLatest}},
+    {"ycsb-e", {.insert = 5, .scan = 95, .distribution = kZipf}},
+    {"ycsb-f", {.read = 50, .read_modify_write = 50, .distribution = kZipf}},
+};
 
 }  // namespace
 
 std::string_view BenchOperationName(BenchOperation operation) {
-  switch (operation) {
-    case BenchOperation::kRead:
-      return "read";
-    case BenchOperation::kUpdate:
-      return "update";
-    case BenchOperation::kInsert:
-      return "insert";
-    case BenchOperation::kScan:
-      return "scan";
-    case BenchOperation::kReadModifyWrite:
-      return "read-modify-write";
-    case BenchOperation::kCount:
-      break;
-  }
-  return "unknown";
+  constexpr std::string_view kNames[] = {"read", "update", "insert", "scan", "read-modify-write"};
+  static_assert(std::size(kNames) == static_cast<size_t>(BenchOperation::kCount));
+  return kNames[static_cast<size_t>(operation)];
 }
 
 std::vector<std::string> WorkloadNames() {
   std::vector<std::string> names;
-  for (const Named& one : Workloads()) names.emplace_back(one.first);
+  for (const Named& one : kWorkloads) names.emplace_back(one.first);
   return names;
 }
 
 std::optional<Workload> FindWorkload(const std::string& name) {
   const std::string full = name.size() == 1 ? "ycsb-" + name : name;
-  for (const Named& one : Workloads()) {
+  for (const Named& one : kWorkloads) {
     if (one.first == full) return one.second;
   }
   return std::nullopt;
