@@ -42,6 +42,25 @@ constexpr int kMostUnansweredSplits = 3;
 constexpr env::Duration kSplitReportTime = std::chrono::milliseconds(200);
 constexpr int kMostSplitReportTimes = 50;
 
+// Unimplemented, naming `feature` or else the method: this PD is older than the method.
+template <typename Response, typename Request>
+absl::StatusOr<Response> CallPd(PdClient* pd, std::string_view method, Request request,
+                                std::string_view feature = "") {
+  Waiter<Response> waiter;
+  pd->CallMethod<Request, Response>(method, std::move(request), waiter.callback());
+  absl::StatusOr<Response> response = waiter.Wait();
+  if (!absl::IsUnimplemented(response.status())) return response;
+  return absl::UnimplementedError(
+      fmt::format("this PD is older than the command: it does not support {}",
+                  feature.empty() ? method : feature));
+}
+
+template <typename Response, typename Request>
+absl::StatusOr<Response> CallMembership(PdClient* pd, const std::string& method, Request request) {
+  return CallPd<Response>(pd, "flotilla.membership.v1.Membership/" + method, std::move(request),
+                          "changes of its members");
+}
+
 void AwaitSplitReports(Core& core) {
   pdclient::StatusWaiter pause;
   core.executor().PostAfter(kSplitReportTime,
@@ -121,19 +140,9 @@ class SplitOp final : public TypedRegionOp<&StoreConnection::SplitRegion> {
 
 using membership::v1::MemberDetail;
 
-template <typename Response, typename Request>
-absl::StatusOr<Response> PdMembers::Ask(std::string_view method, Request request) {
-  pdclient::Waiter<Response> waiter;
-  pd_->CallMethod<Request, Response>(fmt::format("flotilla.membership.v1.Membership/{}", method),
-                                     std::move(request), waiter.callback());
-  absl::StatusOr<Response> response = waiter.Wait();
-  if (!absl::IsUnimplemented(response.status())) return response;
-  return absl::UnimplementedError(
-      "this PD is older than the command: it does not support changes of its members");
-}
-
 absl::StatusOr<membership::v1::GetMembersResponse> PdMembers::Describe() {
-  return Ask<membership::v1::GetMembersResponse>("GetMembers", membership::v1::GetMembersRequest());
+  return CallMembership<membership::v1::GetMembersResponse>(pd_, "GetMembers",
+                                                            membership::v1::GetMembersRequest());
 }
 
 absl::StatusOr<std::vector<MemberDetail>> PdMembers::List() {
@@ -164,23 +173,17 @@ absl::StatusOr<MemberDetail> PdMembers::Find(std::string_view name_or_id) {
 absl::Status PdMembers::Remove(uint64_t id) {
   membership::v1::RemoveMemberRequest request;
   request.set_member_id(id);
-  return Ask<membership::v1::RemoveMemberResponse>("RemoveMember", std::move(request)).status();
+  return CallMembership<membership::v1::RemoveMemberResponse>(pd_, "RemoveMember",
+                                                              std::move(request))
+      .status();
 }
 
 absl::Status PdMembers::TransferLeader(uint64_t id) {
   membership::v1::TransferLeaderRequest request;
   request.set_member_id(id);
-  return Ask<membership::v1::TransferLeaderResponse>("TransferLeader", std::move(request)).status();
-}
-
-template <typename Response, typename Request>
-absl::StatusOr<Response> Admin::Ask(std::string_view method, Request request) {
-  Waiter<Response> waiter;
-  pd_->CallMethod<Request, Response>(method, std::move(request), waiter.callback());
-  absl::StatusOr<Response> response = waiter.Wait();
-  if (!absl::IsUnimplemented(response.status())) return response;
-  return absl::UnimplementedError(
-      fmt::format("this PD is older than the command: it does not support {}", method));
+  return CallMembership<membership::v1::TransferLeaderResponse>(pd_, "TransferLeader",
+                                                                std::move(request))
+      .status();
 }
 
 absl::StatusOr<pdpb::GetMembersResponse> Admin::Members() {
@@ -267,16 +270,16 @@ absl::StatusOr<keyspacepb::KeyspaceMeta> Admin::CreateKeyspace(
 absl::StatusOr<keyspace::v1::DeleteKeyspaceResponse> Admin::DeleteKeyspace(std::string_view name) {
   keyspace::v1::DeleteKeyspaceRequest request;
   request.set_name(std::string(name));
-  return Ask<keyspace::v1::DeleteKeyspaceResponse>(
-      "flotilla.keyspace.v1.KeyspaceAdmin/DeleteKeyspace", std::move(request));
+  return CallPd<keyspace::v1::DeleteKeyspaceResponse>(
+      pd_, "flotilla.keyspace.v1.KeyspaceAdmin/DeleteKeyspace", std::move(request));
 }
 
 absl::StatusOr<std::vector<StoreId>> Admin::StoresWithDeletedKeys(uint64_t version) {
   keyspace::v1::GetDeletionRequest request;
   request.set_version(version);
   ASSIGN_OR_RETURN(const auto response,
-                   Ask<keyspace::v1::GetDeletionResponse>(
-                       "flotilla.keyspace.v1.KeyspaceAdmin/GetDeletion", std::move(request)));
+                   CallPd<keyspace::v1::GetDeletionResponse>(
+                       pd_, "flotilla.keyspace.v1.KeyspaceAdmin/GetDeletion", std::move(request)));
   return std::vector<StoreId>(response.waiting_stores().begin(), response.waiting_stores().end());
 }
 
@@ -286,8 +289,8 @@ absl::StatusOr<std::vector<audit::v1::Entry>> Admin::AuditLog(size_t limit) {
     audit::v1::GetEntriesRequest request;
     if (!entries.empty()) request.set_before_id(entries.back().id());
     if (limit > 0) request.set_limit(static_cast<uint32_t>(limit - entries.size()));
-    ASSIGN_OR_RETURN(const auto page, Ask<audit::v1::GetEntriesResponse>(
-                                          "flotilla.audit.v1.AuditLog/GetEntries", request));
+    ASSIGN_OR_RETURN(const auto page, CallPd<audit::v1::GetEntriesResponse>(
+                                          pd_, "flotilla.audit.v1.AuditLog/GetEntries", request));
     entries.insert(entries.end(), page.entries().begin(), page.entries().end());
     if (page.entries().empty() || entries.back().id() <= 1) break;
   }

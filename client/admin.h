@@ -43,9 +43,6 @@ class PdMembers {
   absl::Status TransferLeader(uint64_t id);
 
  private:
-  template <typename Response, typename Request>
-  absl::StatusOr<Response> Ask(std::string_view method, Request request);
-
   pdclient::PdClient* const pd_;
 };
 
@@ -96,10 +93,6 @@ class Admin {
   absl::StatusOr<std::vector<audit::v1::Entry>> AuditLog(size_t limit);
 
  private:
-  // Unimplemented, in words: this PD is older than the method.
-  template <typename Response, typename Request>
-  absl::StatusOr<Response> Ask(std::string_view method, Request request);
-
   pdclient::PdClient* const pd_;
   Steering steering_;
   PdMembers pd_members_;
