@@ -102,7 +102,7 @@ std::string HealthText(const absl::Status& health);
 Json StoresToJson(const ClusterState& state);
 
 // Which releases of Flotilla the servers run, and the cluster's version: the release whose log
-// entries and formats are in use (releases.cc, pd/meta/cluster_version.h).
+// entries and formats are in use (cluster_notes.cc, pd/meta/cluster_version.h).
 
 // Of a member of PD or a store that does not name its release, too.
 std::string ReleaseText(std::string_view reported);

@@ -185,13 +185,15 @@ class SteerCommand : public ResultCommand {
   }
 
  protected:
+  struct Goal {
+    // What is done, as a sentence says it: "store 4 leads region 7".
+    std::string outcome;
+    RegionChange::IsGranted is_granted;
+  };
+
   virtual void DeclareRest(CLI::App& app) = 0;
-  // What is asked for.
-  virtual void Fill(StartOperatorRequest& request) const = 0;
-  // Whether the region, null when it is gone, is as asked for.
-  virtual bool IsGranted(const pdpb::Region* now, const pdpb::Region& before) const = 0;
-  // What is done, as a sentence says it: "store 4 leads region 7".
-  virtual std::string Outcome() const = 0;
+  // Fills in what is asked for. `before` outlives the goal.
+  virtual Goal Ask(StartOperatorRequest& request, const pdpb::Region& before) const = 0;
   // Asks the user where that is due.
   virtual absl::Status MayBegin(const Console&, const pdpb::Region&) const {
     return absl::OkStatus();
@@ -205,10 +207,9 @@ class SteerCommand : public ResultCommand {
     ASSIGN_OR_RETURN(const pdpb::Region before, admin->RegionById(RegionId(id_)));
     StartOperatorRequest request;
     request.set_region_id(id_);
-    Fill(request);
+    const Goal goal = Ask(request, before);
     RETURN_IF_ERROR(MayBegin(context.console, before));
-    RegionChange change(&context, admin, std::move(request),
-                        [&](const pdpb::Region* now) { return IsGranted(now, before); });
+    RegionChange change(&context, admin, std::move(request), goal.is_granted);
     RETURN_IF_ERROR(change.Begin());
     if (patience_.is_none()) return DescribeBegun(change.op());
     const env::Instant start = context.clock.Now();
@@ -217,7 +218,7 @@ class SteerCommand : public ResultCommand {
         std::chrono::duration_cast<std::chrono::seconds>(context.clock.Now() - start).count();
     ASSIGN_OR_RETURN(const pdpb::Region after, ResultOf(change, before, *admin));
     ASSIGN_OR_RETURN(const std::string note, FindSurplus(after, *admin));
-    return Describe(before, after, note, change.op().steps().empty() ? -1 : seconds);
+    return Describe(goal.outcome, before, after, note, change.op().steps().empty() ? -1 : seconds);
   }
 
   static Result DescribeBegun(const Operator& op) {
@@ -245,16 +246,16 @@ class SteerCommand : public ResultCommand {
   }
 
   // `seconds`: that it took; -1: there was nothing to do. `note` may be empty.
-  Result Describe(const pdpb::Region& before, const pdpb::Region& after, const std::string& note,
-                  int64_t seconds) const {
+  Result Describe(const std::string& outcome, const pdpb::Region& before, const pdpb::Region& after,
+                  const std::string& note, int64_t seconds) const {
     Json json{{"region", id_},
               {"done", true},
               {"changed", seconds >= 0},
               {"before", MembersToJson(before)},
               {"after", MembersToJson(after)}};
     if (!note.empty()) json["note"] = note;
-    if (seconds < 0) return {std::move(json), "nothing to do: " + Outcome() + " already\n"};
-    std::string text = fmt::format("{}, after {}\n", Outcome(), HumanSeconds(seconds));
+    if (seconds < 0) return {std::move(json), "nothing to do: " + outcome + " already\n"};
+    std::string text = fmt::format("{}, after {}\n", outcome, HumanSeconds(seconds));
     for (const auto& [when, region] : {std::pair("before", &before), std::pair("after", &after)}) {
       text += fmt::format("  {:<6}  region {} on stores {}\n", when, region->region().id(),
                           PeersText(*region));
@@ -272,14 +273,12 @@ class TransferLeaderCommand final : public SteerCommand {
     app.add_option("store,--to", store_, "Store of the new leader")->required();
     AddExamples(app, {"region transfer-leader 7 4"});
   }
-  void Fill(StartOperatorRequest& request) const override {
+  Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {
     request.mutable_transfer_leader()->set_to_store(store_);
-  }
-  bool IsGranted(const pdpb::Region* now, const pdpb::Region&) const override {
-    return now != nullptr && now->leader().store_id() == store_;
-  }
-  std::string Outcome() const override {
-    return fmt::format("store {} leads region {}", store_, id());
+    const auto is_granted = [this](const pdpb::Region* now) {
+      return now != nullptr && now->leader().store_id() == store_;
+    };
+    return {fmt::format("store {} leads region {}", store_, id()), is_granted};
   }
 
   uint64_t store_ = 0;
@@ -291,16 +290,14 @@ class AddPeerCommand final : public SteerCommand {
     app.add_flag("--learner", learner_, "Add a learner, a replica without a vote");
     AddExamples(app, {"region add-peer 7 4", "region add-peer 7 4 --learner"});
   }
-  void Fill(StartOperatorRequest& request) const override {
+  Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {
     request.mutable_add_peer()->set_store(store_);
     request.mutable_add_peer()->set_learner(learner_);
-  }
-  bool IsGranted(const pdpb::Region* now, const pdpb::Region&) const override {
-    const metapb::Peer* const peer = now == nullptr ? nullptr : PeerOn(*now, store_);
-    return peer != nullptr && peer->role() == (learner_ ? metapb::Learner : metapb::Voter);
-  }
-  std::string Outcome() const override {
-    return fmt::format("store {} has a replica of region {}", store_, id());
+    const auto is_granted = [this](const pdpb::Region* now) {
+      const metapb::Peer* const peer = now == nullptr ? nullptr : PeerOn(*now, store_);
+      return peer != nullptr && peer->role() == (learner_ ? metapb::Learner : metapb::Voter);
+    };
+    return {fmt::format("store {} has a replica of region {}", store_, id()), is_granted};
   }
 
   uint64_t store_ = 0;
@@ -313,14 +310,12 @@ class RemovePeerCommand final : public SteerCommand {
     app.add_flag("--yes", yes_, "Do not ask");
     AddExamples(app, {"region remove-peer 7 4 --yes"});
   }
-  void Fill(StartOperatorRequest& request) const override {
+  Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {
     request.mutable_remove_peer()->set_store(store_);
-  }
-  bool IsGranted(const pdpb::Region* now, const pdpb::Region&) const override {
-    return now != nullptr && PeerOn(*now, store_) == nullptr && HasSettled(*now);
-  }
-  std::string Outcome() const override {
-    return fmt::format("store {} has no replica of region {}", store_, id());
+    const auto is_granted = [this](const pdpb::Region* now) {
+      return now != nullptr && PeerOn(*now, store_) == nullptr && HasSettled(*now);
+    };
+    return {fmt::format("store {} has no replica of region {}", store_, id()), is_granted};
   }
   absl::Status MayBegin(const Console& console, const pdpb::Region& before) const override {
     return Confirm(console, yes_,
@@ -339,16 +334,15 @@ class MoveCommand final : public SteerCommand {
     app.add_option("to,--to", to_, "Store to move the replica to")->required();
     AddExamples(app, {"region move 7 --from 1 --to 4"});
   }
-  void Fill(StartOperatorRequest& request) const override {
+  Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {
     request.mutable_move_peer()->set_from_store(from_);
     request.mutable_move_peer()->set_to_store(to_);
-  }
-  bool IsGranted(const pdpb::Region* now, const pdpb::Region&) const override {
-    return now != nullptr && PeerOn(*now, from_) == nullptr && PeerOn(*now, to_) != nullptr &&
-           HasSettled(*now);
-  }
-  std::string Outcome() const override {
-    return fmt::format("region {} is on store {} instead of store {}", id(), to_, from_);
+    const auto is_granted = [this](const pdpb::Region* now) {
+      return now != nullptr && PeerOn(*now, from_) == nullptr && PeerOn(*now, to_) != nullptr &&
+             HasSettled(*now);
+    };
+    return {fmt::format("region {} is on store {} instead of store {}", id(), to_, from_),
+            is_granted};
   }
 
   uint64_t from_ = 0;
@@ -360,14 +354,10 @@ class MergeCommand final : public SteerCommand {
     app.add_option("--into", into_, "Neighbour to merge into; default: the smaller one");
     AddExamples(app, {"region merge 7", "region merge 7 --into 8"});
   }
-  void Fill(StartOperatorRequest& request) const override {
+  Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {
     request.mutable_merge()->set_into_region(into_);
-  }
-  bool IsGranted(const pdpb::Region* now, const pdpb::Region&) const override {
-    return now == nullptr;
-  }
-  std::string Outcome() const override {
-    return fmt::format("region {} is a part of its neighbour", id());
+    const auto is_granted = [](const pdpb::Region* now) { return now == nullptr; };
+    return {fmt::format("region {} is a part of its neighbour", id()), is_granted};
   }
 
   uint64_t into_ = 0;
@@ -375,13 +365,14 @@ class MergeCommand final : public SteerCommand {
 
 class ScatterCommand final : public SteerCommand {
   void DeclareRest(CLI::App& app) override { AddExamples(app, {"region scatter 7"}); }
-  void Fill(StartOperatorRequest& request) const override { request.mutable_scatter(); }
-  bool IsGranted(const pdpb::Region* now, const pdpb::Region& before) const override {
-    const uint64_t leader = now == nullptr ? 0 : now->leader().store_id();
-    return leader != 0 && leader != before.leader().store_id();
-  }
-  std::string Outcome() const override {
-    return fmt::format("region {} is led by the one of its stores that leads fewest", id());
+  Goal Ask(StartOperatorRequest& request, const pdpb::Region& before) const override {
+    request.mutable_scatter();
+    const auto is_granted = [&before](const pdpb::Region* now) {
+      const uint64_t leader = now == nullptr ? 0 : now->leader().store_id();
+      return leader != 0 && leader != before.leader().store_id();
+    };
+    return {fmt::format("region {} is led by the one of its stores that leads fewest", id()),
+            is_granted};
   }
 };
 
