@@ -3,6 +3,8 @@
 #ifndef FLOTILLA_CLIENT_CORE_H_
 #define FLOTILLA_CLIENT_CORE_H_
 
+#include <spdlog/fmt/fmt.h>
+
 #include <atomic>
 #include <cstdint>
 
@@ -53,8 +55,36 @@ class Core {
 
   // Counts an operation in. ResourceExhausted when options.max_in_flight are under way, Cancelled
   // when the client is closing. EndOperation must follow success.
-  absl::Status BeginOperation();
-  void EndOperation();
+  absl::Status BeginOperation() {
+    const uint64_t before = in_flight_.fetch_add(1);
+    // Checked after counting in, so that Close sees every operation that it must wait for.
+    if (closing_.load()) {
+      EndOperation();
+      return absl::CancelledError("the client is closed");
+    }
+    if (before >= options_.max_in_flight) {
+      EndOperation();
+      metrics().rejected_in_flight.Increment();
+      return absl::ResourceExhaustedError(
+          fmt::format("{} operations are in flight, the limit max_in_flight", before));
+    }
+    return absl::OkStatus();
+  }
+
+  void EndOperation() {
+    // While the client is open no thread waits for the count. A closing client may be gone as soon
+    // as the last operation was counted out, so the last touch of it is under the lock that Close
+    // holds.
+    if (!closing_.load()) {
+      uint64_t count = in_flight_.load();
+      while (count > 1) {
+        if (in_flight_.compare_exchange_weak(count, count - 1)) return;
+      }
+    }
+    MutexLock lock(mutex_);
+    if (in_flight_.fetch_sub(1) == 1) drained_.NotifyAll();
+  }
+
   uint64_t in_flight() const { return in_flight_.load(); }
 
   bool closing() const { return closing_.load(std::memory_order_relaxed); }
@@ -62,7 +92,16 @@ class Core {
   void StartClosing() { closing_.store(true); }
   // Also ends the waits of those under way, and returns when none is left.
   // REQUIRES: not called from a callback.
-  void Close();
+  void Close() {
+    StartClosing();
+    executor().ExpireAll();
+    MutexLock lock(mutex_);
+    while (in_flight_.load() != 0) {
+      // Retries that were posted after ExpireAll wait for a moment at most, not for their deadline.
+      drained_.WaitFor(mutex_, std::chrono::milliseconds(20));
+      executor().ExpireAll();
+    }
+  }
 
  private:
   const Parts parts_;
@@ -82,7 +121,7 @@ class OperationScope {
       : core_(core), start_(core->clock().Now()), operation_(operation) {}
 
   Core* core() const { return core_; }
-  env::Instant start() const { return start_; }
+
   void Record(const absl::Status& status) const {
     core_->metrics().OnOperation(operation_, status, core_->clock().Now() - start_);
   }

@@ -127,12 +127,11 @@ void Locator::OnLoaded(Waiter waiter, absl::StatusOr<pdpb::Region> region) {
 
 // Stores serve what they lead whether PD is there or not.
 void Locator::OnLoadFailed(Waiter waiter, absl::Status error) {
-  RegionRef last;
   if (IsAway(error)) {
-    last = waiter.before ? cache_->ReviveBefore(waiter.key) : cache_->Revive(waiter.key);
+    RegionRef last = waiter.before ? cache_->ReviveBefore(waiter.key) : cache_->Revive(waiter.key);
+    if (last != nullptr) return Complete(std::move(waiter), std::move(last));
   }
-  if (last == nullptr) return Complete(std::move(waiter), std::move(error));
-  Complete(std::move(waiter), std::move(last));
+  Complete(std::move(waiter), std::move(error));
 }
 
 void Locator::Complete(Waiter waiter, absl::StatusOr<RegionRef> region) {

@@ -11,7 +11,6 @@
 #include "client/cli/byte_text.h"
 #include "client/cli/cluster_health.h"
 #include "client/cli/table.h"
-#include "client/key_codec.h"
 #include "client/partitioning.h"
 #include "common/base/release.h"
 #include "common/base/status_macros.h"

@@ -11,7 +11,6 @@
 
 #include "absl/strings/ascii.h"
 #include "client/cli/command.h"
-#include "client/cli/console.h"
 #include "client/cli/table.h"
 #include "client/partitioning.h"
 #include "common/base/status_macros.h"

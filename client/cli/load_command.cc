@@ -13,12 +13,8 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/flat_hash_set.h"
-#include "absl/status/status.h"
-#include "absl/status/statusor.h"
-#include "client/admin.h"
 #include "client/cli/byte_text.h"
 #include "client/cli/command.h"
-#include "client/cli/console.h"
 #include "client/cli/option_values.h"
 #include "client/cli/range_reader.h"
 #include "client/cli/record_reader.h"

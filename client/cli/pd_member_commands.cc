@@ -9,7 +9,6 @@
 #include "absl/algorithm/container.h"
 #include "client/cli/cluster_health.h"
 #include "client/cli/command.h"
-#include "client/cli/console.h"
 #include "client/cli/table.h"
 #include "common/base/status_macros.h"
 

@@ -17,12 +17,12 @@
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
 #include "client/cli/command.h"
-#include "client/cli/console.h"
 #include "client/cli/option_values.h"
 #include "client/cli/table.h"
 #include "client/partitioning.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "flotilla/pd_recovery.pb.h"
 
 namespace flotilla::cli {
 namespace {
@@ -33,18 +33,133 @@ constexpr int kTimestampLogicalBits = 18;
 constexpr int64_t kMostMilliseconds = 10'000'000'000'000;
 constexpr int64_t kFarthestMs = int64_t{366} * 24 * 3600 * 1000;
 
-// A later state is better, and of the same one a disk, which knows the regions as well.
-auto WorthOf(const PdRecovery::Candidate& candidate) {
-  const pdrecovery::v1::PlanResponse& plan = candidate.plan;
-  const pdrecovery::v1::Position& position = plan.position();
-  return std::tuple(position.recovered_at_ms(), position.term(), position.index(),
-                    plan.source() == pdrecovery::v1::PlanResponse::DISK, !plan.is_unused());
-}
+// Which member of PD goes on when most are gone, and what becomes of the others that run. Not
+// thread-safe.
+class PdRecovery {
+ public:
+  struct Candidate {
+    std::string address;
+    pdrecovery::v1::PlanResponse plan;
+  };
 
-bool IsLeader(const PdRecovery::Candidate& candidate) {
-  const pdrecovery::v1::PlanResponse& plan = candidate.plan;
-  return !plan.leader().empty() && plan.leader() == plan.member().name();
-}
+  // `addresses`: host:port of members; those that they know are asked as well. `context` must
+  // outlive it.
+  PdRecovery(CommandContext& context, std::vector<std::string> addresses,
+             pdrecovery::v1::PlanRequest request)
+      : context_(context), addresses_(std::move(addresses)), request_(std::move(request)) {}
+
+  // Asks again while the refusal ends by itself, for at most `patience`. Unavailable: no member
+  // answers.
+  absl::Status Look(env::Duration patience) {
+    const env::Instant end = context_.clock.Now() + patience;
+    StatusLine line(context_.console);
+    while (true) {
+      const absl::Status asked = AskAll();
+      if (asked.ok()) {
+        // One that leads speaks for all. Others may not have noticed yet that their leader is gone.
+        const auto led = std::find_if(candidates_.begin(), candidates_.end(), IsLeader);
+        if (led != candidates_.end()) std::iter_swap(led, candidates_.begin());
+        if (led != candidates_.end() || !best().plan.is_temporary()) return absl::OkStatus();
+      }
+      line.Show(fmt::format(
+          "waiting: {}", FromAbsl(asked.ok() ? ToAbsl(best().plan.refusal()) : asked.message())));
+      if (context_.clock.Now() >= end) return asked;
+      if (context_.processes.Pause(kRecoveryPause)) return absl::CancelledError("interrupted");
+    }
+  }
+
+  // The member whose recovery brings back the most. REQUIRES: Look was OK.
+  const Candidate& best() const { return candidates_.front(); }
+  // Other members that run; they join the best one.
+  std::vector<Candidate> others() const { return {candidates_.begin() + 1, candidates_.end()}; }
+
+  // Returns when the best one leads PD, and the others were told to join it.
+  absl::Status Apply(env::Duration patience) {
+    pdrecovery::v1::ApplyRequest request;
+    *request.mutable_plan() = request_;
+    RETURN_IF_ERROR(context_.session.probe().ApplyPdRecovery(best().address, request));
+    RETURN_IF_ERROR(AwaitLeader(context_.clock.Now() + patience));
+    request.set_rejoin(true);
+    for (const Candidate& other : others()) {
+      const absl::Status told = context_.session.probe().ApplyPdRecovery(other.address, request);
+      if (told.ok()) continue;
+      context_.console.err << fmt::format(
+          "flotilla: {} at {} did not take the order to join: {}. Empty its data directory and "
+          "start "
+          "it again\n",
+          other.plan.member().name(), other.address, FromAbsl(told.message()));
+    }
+    return absl::OkStatus();
+  }
+
+ private:
+  // A later state is better, and of the same one a disk, which knows the regions as well.
+  static auto WorthOf(const Candidate& candidate) {
+    const pdrecovery::v1::PlanResponse& plan = candidate.plan;
+    const pdrecovery::v1::Position& position = plan.position();
+    return std::tuple(position.recovered_at_ms(), position.term(), position.index(),
+                      plan.source() == pdrecovery::v1::PlanResponse::DISK, !plan.is_unused());
+  }
+
+  static bool IsLeader(const Candidate& candidate) {
+    const pdrecovery::v1::PlanResponse& plan = candidate.plan;
+    return !plan.leader().empty() && plan.leader() == plan.member().name();
+  }
+
+  absl::Status AskAll() {
+    candidates_.clear();
+    std::set<std::string> asked;
+    std::vector<std::string> to_ask = addresses_;
+    std::string silence;
+    while (!to_ask.empty()) {
+      const std::string address = std::move(to_ask.back());
+      to_ask.pop_back();
+      if (!asked.insert(address).second) continue;
+      auto plan = context_.session.probe().PlanPdRecovery(address, request_);
+      if (!plan.ok()) {
+        silence += fmt::format("{}{}: {}", silence.empty() ? "" : "; ", address,
+                               FromAbsl(plan.status().message()));
+        continue;
+      }
+      for (const auto& member : plan->given_up()) to_ask.push_back(member.address());
+      candidates_.push_back({address, *std::move(plan)});
+    }
+    std::stable_sort(candidates_.begin(), candidates_.end(),
+                     [](const auto& a, const auto& b) { return WorthOf(a) > WorthOf(b); });
+    if (!candidates_.empty()) return absl::OkStatus();
+    return absl::UnavailableError(
+        fmt::format("no member of PD answers ({}): start one whose disk is left; if none is, start "
+                    "one with an empty data directory",
+                    silence));
+  }
+
+  absl::Status AwaitLeader(env::Instant end) {
+    client::ClientOptions options = context_.client_options;
+    options.pd_addresses = {best().address};
+    options.connect_timeout = std::chrono::seconds(2);
+    absl::Status status;
+    while (context_.clock.Now() < end) {
+      const std::unique_ptr<Session> session = context_.open_session(options);
+      const auto admin = session->admin();
+      status = admin.status();
+      // An unused member leads a cluster of its own until it restarts.
+      if (status.ok() && (*admin)->cluster_id() != best().plan.cluster_id()) {
+        status = absl::UnavailableError("it has not restarted yet");
+      }
+      if (status.ok()) status = (*admin)->pd_members().List().status();
+      if (status.ok()) return status;
+      if (context_.processes.Pause(kRecoveryPause)) return absl::CancelledError("interrupted");
+    }
+    return absl::DeadlineExceededError(
+        fmt::format("{} at {} does not lead PD yet: see its log. Last answer: {}",
+                    best().plan.member().name(), best().address, FromAbsl(status.message())));
+  }
+
+  CommandContext& context_;
+  const std::vector<std::string> addresses_;
+  const pdrecovery::v1::PlanRequest request_;
+  std::vector<Candidate> candidates_;  // The best one first.
+};
 
 using pdrecovery::v1::PlanResponse;
 
@@ -202,90 +317,6 @@ class PdRecoverCommand final : public ResultCommand {
 };
 
 }  // namespace
-
-absl::Status PdRecovery::AskAll() {
-  candidates_.clear();
-  std::set<std::string> asked;
-  std::vector<std::string> to_ask = addresses_;
-  std::string silence;
-  while (!to_ask.empty()) {
-    const std::string address = std::move(to_ask.back());
-    to_ask.pop_back();
-    if (!asked.insert(address).second) continue;
-    auto plan = context_.session.probe().PlanPdRecovery(address, request_);
-    if (!plan.ok()) {
-      silence += fmt::format("{}{}: {}", silence.empty() ? "" : "; ", address,
-                             FromAbsl(plan.status().message()));
-      continue;
-    }
-    for (const auto& member : plan->given_up()) to_ask.push_back(member.address());
-    candidates_.push_back({address, *std::move(plan)});
-  }
-  std::stable_sort(candidates_.begin(), candidates_.end(),
-                   [](const auto& a, const auto& b) { return WorthOf(a) > WorthOf(b); });
-  if (!candidates_.empty()) return absl::OkStatus();
-  return absl::UnavailableError(
-      fmt::format("no member of PD answers ({}): start one whose disk is left; if none is, start "
-                  "one with an empty data directory",
-                  silence));
-}
-
-absl::Status PdRecovery::Look(env::Duration patience) {
-  const env::Instant end = context_.clock.Now() + patience;
-  StatusLine line(context_.console);
-  while (true) {
-    const absl::Status asked = AskAll();
-    if (asked.ok()) {
-      // One that leads speaks for all. Others may not have noticed yet that their leader is gone.
-      const auto led = std::find_if(candidates_.begin(), candidates_.end(), IsLeader);
-      if (led != candidates_.end()) std::iter_swap(led, candidates_.begin());
-      if (led != candidates_.end() || !best().plan.is_temporary()) return absl::OkStatus();
-    }
-    line.Show(fmt::format("waiting: {}",
-                          FromAbsl(asked.ok() ? ToAbsl(best().plan.refusal()) : asked.message())));
-    if (context_.clock.Now() >= end) return asked;
-    if (context_.processes.Pause(kRecoveryPause)) return absl::CancelledError("interrupted");
-  }
-}
-
-absl::Status PdRecovery::AwaitLeader(env::Instant end) {
-  client::ClientOptions options = context_.client_options;
-  options.pd_addresses = {best().address};
-  options.connect_timeout = std::chrono::seconds(2);
-  absl::Status status;
-  while (context_.clock.Now() < end) {
-    const std::unique_ptr<Session> session = context_.open_session(options);
-    const auto admin = session->admin();
-    status = admin.status();
-    // An unused member leads a cluster of its own until it restarts.
-    if (status.ok() && (*admin)->cluster_id() != best().plan.cluster_id()) {
-      status = absl::UnavailableError("it has not restarted yet");
-    }
-    if (status.ok()) status = (*admin)->pd_members().List().status();
-    if (status.ok()) return status;
-    if (context_.processes.Pause(kRecoveryPause)) return absl::CancelledError("interrupted");
-  }
-  return absl::DeadlineExceededError(
-      fmt::format("{} at {} does not lead PD yet: see its log. Last answer: {}",
-                  best().plan.member().name(), best().address, FromAbsl(status.message())));
-}
-
-absl::Status PdRecovery::Apply(env::Duration patience) {
-  pdrecovery::v1::ApplyRequest request;
-  *request.mutable_plan() = request_;
-  RETURN_IF_ERROR(context_.session.probe().ApplyPdRecovery(best().address, request));
-  RETURN_IF_ERROR(AwaitLeader(context_.clock.Now() + patience));
-  request.set_rejoin(true);
-  for (const Candidate& other : others()) {
-    const absl::Status told = context_.session.probe().ApplyPdRecovery(other.address, request);
-    if (told.ok()) continue;
-    context_.console.err << fmt::format(
-        "flotilla: {} at {} did not take the order to join: {}. Empty its data directory and start "
-        "it again\n",
-        other.plan.member().name(), other.address, FromAbsl(told.message()));
-  }
-  return absl::OkStatus();
-}
 
 absl::StatusOr<keyspacepb::KeyspaceMeta> ParseKeyspace(const std::string& text) {
   std::vector<std::string> parts = absl::StrSplit(text, ',');

@@ -13,10 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "client/cli/command.h"
-#include "client/cli/console.h"
 #include "client/cli/option_values.h"
 #include "client/cli/recovery_plan.h"
 #include "client/cli/region_text.h"

@@ -12,7 +12,6 @@
 
 #include "absl/algorithm/container.h"
 #include "client/cli/command.h"
-#include "client/cli/console.h"
 #include "client/cli/region_text.h"
 #include "common/base/status_macros.h"
 

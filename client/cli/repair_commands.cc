@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "client/cli/command.h"
-#include "client/cli/console.h"
 #include "client/cli/option_values.h"
 #include "client/cli/table.h"
 #include "common/base/bytes.h"

@@ -10,7 +10,6 @@
 
 #include "client/cli/cluster_health.h"
 #include "client/cli/command.h"
-#include "client/cli/console.h"
 #include "client/cli/option_values.h"
 #include "client/cli/table.h"
 #include "common/base/status_macros.h"
