@@ -28,19 +28,17 @@ void Executor::ExpireAll() {
 
 bool Executor::RunOnce() {
   std::vector<Timer> due;
-  TakeDue(due);
+  const env::Instant now = clock_->Now();
+  {
+    MutexLock lock(mutex_);
+    while (!heap_.empty() && heap_.front().due <= now) {
+      std::pop_heap(heap_.begin(), heap_.end(), Later());
+      due.push_back(std::move(heap_.back()));
+      heap_.pop_back();
+    }
+  }
   for (Timer& timer : due) std::move(timer.task)();
   return !due.empty();
-}
-
-void Executor::TakeDue(std::vector<Timer>& due) {
-  const env::Instant now = clock_->Now();
-  MutexLock lock(mutex_);
-  while (!heap_.empty() && heap_.front().due <= now) {
-    std::pop_heap(heap_.begin(), heap_.end(), Later());
-    due.push_back(std::move(heap_.back()));
-    heap_.pop_back();
-  }
 }
 
 std::optional<env::Instant> Executor::next_deadline() const {

@@ -50,7 +50,6 @@ class Executor final : public env::Stage {
       return std::pair(a.due, a.sequence) > std::pair(b.due, b.sequence);
     }
   };
-  void TakeDue(std::vector<Timer>& due);
 
   const env::Clock* const clock_;
   env::Waker* waker_ = nullptr;

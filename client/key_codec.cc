@@ -3,6 +3,8 @@
 #include <spdlog/fmt/bin_to_hex.h>
 #include <spdlog/fmt/fmt.h>
 
+#include "absl/strings/str_cat.h"
+#include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
@@ -52,22 +54,13 @@ uint32_t KeyCodec::ArcOf(std::string_view user_key) const {
 }
 
 std::string KeyCodec::ToRequestKeyOn(uint32_t arc, std::string_view user_key) const {
-  std::string key;
-  key.reserve(prefix_.size() + kArcBytes + user_key.size());
-  key.append(prefix_);
-  key.push_back(static_cast<char>(arc >> 8));
-  key.push_back(static_cast<char>(arc));
-  key.append(user_key);
-  return key;
+  const char bytes[kArcBytes] = {static_cast<char>(arc >> 8), static_cast<char>(arc)};
+  return absl::StrCat(prefix_, absl::string_view(bytes, kArcBytes), ToAbsl(user_key));
 }
 
 std::string KeyCodec::ToRequestKey(std::string_view user_key) const {
   if (is_hashed()) return ToRequestKeyOn(ArcOf(user_key), user_key);
-  std::string key;
-  key.reserve(prefix_.size() + user_key.size());
-  key.append(prefix_);
-  key.append(user_key);
-  return key;
+  return absl::StrCat(prefix_, ToAbsl(user_key));
 }
 
 absl::StatusOr<std::string_view> KeyCodec::ToUserKey(std::string_view request_key) const {

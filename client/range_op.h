@@ -12,7 +12,6 @@
 #include "client/region_op.h"
 #include "client/store_rpc.h"
 #include "common/base/key_range.h"
-#include "common/base/status_macros.h"
 #include "flotilla/client/raw_client.h"
 
 namespace flotilla::client {

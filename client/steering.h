@@ -6,7 +6,6 @@
 #ifndef FLOTILLA_CLIENT_STEERING_H_
 #define FLOTILLA_CLIENT_STEERING_H_
 
-#include <string>
 #include <string_view>
 #include <vector>
 

@@ -3,9 +3,9 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <cstdint>
 #include <nlohmann/json.hpp>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -13,11 +13,8 @@
 namespace flotilla::cli {
 namespace {
 
-int DigitOf(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
+bool IsHexByte(std::string_view two) {
+  return two.size() == 2 && absl::ascii_isxdigit(two[0]) && absl::ascii_isxdigit(two[1]);
 }
 
 // The length of the UTF-8 character at the front, or 0 when there is none. Overlong forms,
@@ -93,14 +90,12 @@ absl::StatusOr<std::string> Unescape(std::string_view text) {
       i += 1;
       continue;
     }
-    const int high = name == 'x' && i + 3 < text.size() ? DigitOf(text[i + 2]) : -1;
-    const int low = high >= 0 ? DigitOf(text[i + 3]) : -1;
-    if (low < 0) {
+    if (name != 'x' || !IsHexByte(text.substr(i + 2, 2))) {
       return absl::InvalidArgumentError(
           fmt::format("'{}' is not an escape: use \\\\ \\n \\r \\t \\0 or \\xHH, or say --literal",
                       text.substr(i, 4)));
     }
-    out += static_cast<char>(high * 16 + low);
+    out += absl::HexStringToBytes(ToAbsl(text.substr(i + 2, 2)));
     i += 3;
   }
   return out;
@@ -109,21 +104,16 @@ absl::StatusOr<std::string> Unescape(std::string_view text) {
 std::string ToHex(std::string_view bytes) { return absl::BytesToHexString(ToAbsl(bytes)); }
 
 absl::StatusOr<std::string> FromHex(std::string_view text) {
-  std::string out;
   if (text.size() % 2 != 0) {
     return absl::InvalidArgumentError(
         fmt::format("hex text has an even number of digits, not {}", text.size()));
   }
   for (size_t i = 0; i < text.size(); i += 2) {
-    const int high = DigitOf(text[i]);
-    const int low = DigitOf(text[i + 1]);
-    if (high < 0 || low < 0) {
-      return absl::InvalidArgumentError(
-          fmt::format("'{}' are not two hex digits", text.substr(i, 2)));
-    }
-    out += static_cast<char>(high * 16 + low);
+    if (IsHexByte(text.substr(i, 2))) continue;
+    return absl::InvalidArgumentError(
+        fmt::format("'{}' are not two hex digits", text.substr(i, 2)));
   }
-  return out;
+  return absl::HexStringToBytes(ToAbsl(text));
 }
 
 }  // namespace

@@ -1,7 +1,5 @@
 #include "client/cli/cli.h"
 
-#include <spdlog/fmt/fmt.h>
-
 #include <CLI/App.hpp>
 #include <CLI/Config.hpp>
 #include <CLI/Formatter.hpp>

@@ -10,6 +10,7 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_join.h"
+#include "absl/types/span.h"
 #include "client/cli/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -53,9 +54,7 @@ class RegionComplaint {
   void AppendTo(std::vector<std::string>& problems) const {
     if (ids_.empty()) return;
     std::string text = ids_.size() == 1 ? "region" : fmt::format("{} regions:", ids_.size());
-    for (size_t i = 0; i < std::min(ids_.size(), kMostRegionsNamed); ++i) {
-      text += fmt::format("{} {}", i > 0 ? "," : "", ids_[i]);
-    }
+    text += " " + absl::StrJoin(absl::MakeConstSpan(ids_).subspan(0, kMostRegionsNamed), ", ");
     if (ids_.size() > kMostRegionsNamed) text += " and others";
     problems.push_back(text + " " + what_);
   }

@@ -3,10 +3,8 @@
 #include <signal.h>
 #include <spdlog/fmt/fmt.h>
 
-#include <algorithm>
 #include <fstream>
 #include <iterator>
-#include <utility>
 
 #include "absl/algorithm/container.h"
 #include "client/cli/cert_files.h"

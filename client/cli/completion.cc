@@ -4,13 +4,14 @@
 
 #include <CLI/App.hpp>
 #include <algorithm>
-#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "client/cli/command.h"
 #include "client/cli/text_lines.h"
 #include "common/base/check.h"
@@ -20,13 +21,10 @@ namespace {
 
 // Of "TEXT:{tsv,jsonl}", as CLI11 describes an option that takes one of a few values.
 std::vector<std::string> ChoicesIn(const std::string& type) {
-  std::vector<std::string> choices;
   const size_t open = type.find('{');
   const size_t close = type.find('}', open);
-  if (open == type.npos || close == type.npos) return choices;
-  std::istringstream list(type.substr(open + 1, close - open - 1));
-  for (std::string choice; std::getline(list, choice, ',');) choices.push_back(choice);
-  return choices;
+  if (open == type.npos || close == type.npos) return {};
+  return absl::StrSplit(type.substr(open + 1, close - open - 1), ',', absl::SkipEmpty());
 }
 
 void Collect(const CLI::App& app, const std::string& path, std::vector<CommandWords>& out) {
@@ -71,9 +69,7 @@ ShellCompletion::Candidates ValuesOf(const ArgumentWords& argument) {
 // `flotilla completion`: a shell script that completes commands and options, written from the
 // command tree itself.
 
-std::string JoinWords(const std::vector<std::string>& words) {
-  return fmt::format("{}", fmt::join(words, " "));
-}
+std::string JoinWords(const std::vector<std::string>& words) { return absl::StrJoin(words, " "); }
 
 // The words that may be the value of an argument, and whether names of files may be.
 std::string BashValues(const ArgumentWords& argument) {

@@ -89,10 +89,7 @@ class Loader {
       MutexLock lock(mutex_);
       AwaitInFlight(batches_in_flight_ - 1);
       for (const uint64_t hash : batch.key_hashes) {
-        if (keys_in_flight_.contains(hash)) {
-          AwaitInFlight(0);
-          break;
-        }
+        if (keys_in_flight_.contains(hash)) AwaitInFlight(0);
       }
       if (!status_.ok()) return status_;
       ++in_flight_;

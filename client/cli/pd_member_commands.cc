@@ -2,7 +2,6 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
-#include <algorithm>
 #include <string>
 #include <vector>
 

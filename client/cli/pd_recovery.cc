@@ -85,8 +85,7 @@ class PdRecovery {
       if (told.ok()) continue;
       context_.console.err << fmt::format(
           "flotilla: {} at {} did not take the order to join: {}. Empty its data directory and "
-          "start "
-          "it again\n",
+          "start it again\n",
           other.plan.member().name(), other.address, FromAbsl(told.message()));
     }
     return absl::OkStatus();

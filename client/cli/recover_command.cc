@@ -29,11 +29,6 @@ constexpr env::Duration kAnswerLimit = std::chrono::seconds(5);
 // A store syncs its log for each.
 constexpr int kRevivalsInOneCall = 200;
 
-void ToProto(const KeyRange& range, pdpb::KeyRange* out) {
-  out->set_start_key(range.start);
-  out->set_end_key(range.end);
-}
-
 // Looks at what is left of regions without a majority, and makes them whole again step by step.
 //
 // It keeps nothing between two looks: whatever an interruption leaves, another run goes on from
@@ -172,7 +167,11 @@ class Recovery {
     while (!ranges.empty()) {
       recovery::v1::SurveyRequest request;
       request.set_cluster_id(pd->cluster_id());
-      for (const KeyRange& range : ranges) ToProto(range, request.add_ranges());
+      for (const KeyRange& range : ranges) {
+        pdpb::KeyRange& one = *request.add_ranges();
+        one.set_start_key(range.start);
+        one.set_end_key(range.end);
+      }
       ASSIGN_OR_RETURN(const recovery::v1::SurveyResponse response,
                        context_.session.probe().Survey(store.address, request, kAnswerLimit));
       for (const recovery::v1::Replica& replica : response.replicas()) {

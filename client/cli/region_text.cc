@@ -5,11 +5,9 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 #include <utility>
-#include <vector>
 
 #include "absl/algorithm/container.h"
 #include "client/cli/byte_text.h"
-#include "common/base/status_macros.h"
 
 namespace flotilla::cli {
 namespace {

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/cli/table.h"
@@ -250,10 +251,9 @@ class RepairCommand final : public ResultCommand {
                               waits ? "was made anew" : "is being made anew")};
   }
 
-  static int Voters(const pdpb::Region& region) {
-    return static_cast<int>(
-        std::count_if(region.region().peers().begin(), region.region().peers().end(),
-                      [](const metapb::Peer& peer) { return peer.role() == metapb::Voter; }));
+  static auto Voters(const pdpb::Region& region) {
+    return absl::c_count_if(region.region().peers(),
+                            [](const metapb::Peer& peer) { return peer.role() == metapb::Voter; });
   }
 
   // All voters are there again, none of them is catching up, and the old peer is none of them.

@@ -2,7 +2,6 @@
 #include <readline/history.h>
 #include <readline/readline.h>
 #include <signal.h>
-#include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>
@@ -11,7 +10,6 @@
 #include <ctime>
 #include <iostream>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 

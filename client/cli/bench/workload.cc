@@ -1,6 +1,5 @@
 #include "client/cli/bench/workload.h"
 
-#include <array>
 #include <cmath>
 #include <string_view>
 #include <utility>
