@@ -102,6 +102,10 @@ absl::StatusOr<std::vector<registry::v1::HotKey>> Steering::HotKeys() {
   return ToVector(response.keys());
 }
 
+absl::StatusOr<pb::GetRingPlanResponse> Steering::RingPlan(pb::GetRingPlanRequest request) {
+  return Ask<pb::GetRingPlanResponse>("GetRingPlan", std::move(request));
+}
+
 absl::StatusOr<std::vector<pb::Scheduler>> Steering::Schedulers() {
   ASSIGN_OR_RETURN(const auto response,
                    Ask<pb::GetSchedulersResponse>("GetSchedulers", pb::GetSchedulersRequest()));

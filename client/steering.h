@@ -43,6 +43,9 @@ class Steering {
   // The busiest first, with region keys.
   absl::StatusOr<std::vector<registry::v1::HotKey>> HotKeys();
 
+  absl::StatusOr<steering::v1::GetRingPlanResponse> RingPlan(
+      steering::v1::GetRingPlanRequest request);
+
   absl::StatusOr<std::vector<steering::v1::Scheduler>> Schedulers();
   absl::StatusOr<steering::v1::Scheduler> SetScheduler(steering::v1::SetSchedulerRequest request);
 

@@ -135,6 +135,7 @@ void CountStores(Ring& ring) {
 Ring MakeRing(std::string keyspace, const RingSources& sources) {
   Ring ring;
   ring.keyspace = std::move(keyspace);
+  ring.keyspace_id = sources.codec.keyspace();
   ring.arcs = sources.codec.arcs();
   ring.has_sizes = !sources.sizes.empty();
   for (const pdpb::Region& region : sources.regions) ring.parts.push_back(MakePart(region));
@@ -186,6 +187,52 @@ absl::StatusOr<Ring> LoadRing(client::Admin& admin, std::string_view keyspace,
     if (sizes.ok()) sources.sizes = *std::move(sizes);
   }
   return MakeRing(std::string(keyspace), sources);
+}
+
+RingPlan ApplyPlan(const Ring& ring, const RingChange& change,
+                   const steering::v1::GetRingPlanResponse& planned) {
+  RingPlan plan{.after = ring};
+  std::map<uint64_t, RingPart*> parts;
+  for (RingPart& part : plan.after.parts) parts[part.region] = &part;
+  for (const auto& move : planned.moves()) {
+    const auto it = parts.find(move.region_id());
+    if (it == parts.end()) continue;
+    RingPart& part = *it->second;
+    std::erase(part.stores, move.from_store());
+    if (move.to_store() == 0 || part.IsOn(move.to_store())) continue;
+    part.stores.push_back(move.to_store());
+    plan.moved += part.length();
+    plan.moved_bytes += part.bytes;
+  }
+  const uint64_t removed = change.removed_store.value_or(0);
+  for (RingPart& part : plan.after.parts) {
+    const auto leader = planned.leaders().find(part.region);
+    if (leader != planned.leaders().end()) part.leader = leader->second;
+    if (std::erase(part.stores, removed) == 0) continue;
+    plan.homeless += part.length();
+    if (part.leader == removed) part.leader = part.stores.empty() ? 0 : part.stores.front();
+  }
+  std::erase_if(plan.after.stores, [removed](const RingStore& s) { return s.id == removed; });
+  if (change.added_weight) {
+    plan.after.stores.push_back({.id = kNewStore, .weight = *change.added_weight});
+  }
+  CountStores(plan.after);
+  return plan;
+}
+
+absl::StatusOr<RingPlan> LoadPlan(client::Admin& admin, const Ring& ring,
+                                  const RingChange& change) {
+  steering::v1::GetRingPlanRequest request;
+  request.set_keyspace_id(ring.keyspace_id.value());
+  request.set_added_weight(change.added_weight.value_or(0));
+  request.set_removed_store(change.removed_store.value_or(0));
+  const auto planned = admin.steering().RingPlan(std::move(request));
+  if (absl::IsUnimplemented(planned.status())) {
+    return absl::UnimplementedError(
+        "this PD cannot plan moves: upgrade PD to use --add and --without");
+  }
+  RETURN_IF_ERROR(planned.status());
+  return ApplyPlan(ring, change, *planned);
 }
 
 }  // namespace flotilla::cli

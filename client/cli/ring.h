@@ -50,6 +50,7 @@ struct Ring {
   double replicas() const;
 
   std::string keyspace;
+  KeyspaceId keyspace_id;
   uint32_t arcs = 0;
   std::vector<RingPart> parts;    // In order, without gaps.
   std::vector<RingStore> stores;  // By id.
@@ -74,8 +75,7 @@ absl::StatusOr<Ring> LoadRing(client::Admin& admin, std::string_view keyspace,
 // Counts anew what each store has and what would be fair.
 void CountStores(Ring& ring);
 
-// What another store, or one less, would move on a ring. An estimate by the same rule as PD's: as
-// little moves as lets every store have its fair share, and nothing between stores that stay.
+// What another store, or one less, would move on a ring, as PD plans it.
 
 // The id of the store that is not there yet.
 inline constexpr uint64_t kNewStore = ~uint64_t{0};
@@ -94,8 +94,10 @@ struct RingPlan {
   double homeless = 0;
 };
 
-// REQUIRES: the ring has the store that is removed.
-RingPlan PlanRing(const Ring& ring, const RingChange& change);
+// The ring after PD's moves. Those of regions that it does not have are ignored.
+RingPlan ApplyPlan(const Ring& ring, const RingChange& change,
+                   const steering::v1::GetRingPlanResponse& planned);
+absl::StatusOr<RingPlan> LoadPlan(client::Admin& admin, const Ring& ring, const RingChange& change);
 
 // A ring as a drawing of letters, as high as a small terminal: each store is a letter. Around it
 // go, from the outside in, the leaders (capital letters) and the other replicas (small ones) of the

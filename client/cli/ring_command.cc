@@ -128,7 +128,8 @@ class RingCommand final : public ResultCommand {
                   list_ ? ListArcs(ring) : DrawRing(ring, context.console.has_colour)};
     result.text += "\n" + ListStores(ring);
     if (change_.added_weight || removed) {
-      const RingPlan plan = PlanRing(ring, change_);
+      ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+      ASSIGN_OR_RETURN(const RingPlan plan, LoadPlan(*admin, ring, change_));
       result.json["plan"] = {{"moved_arcs", plan.moved},
                              {"moved_bytes", plan.moved_bytes},
                              {"homeless_arcs", plan.homeless},

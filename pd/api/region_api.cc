@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
 #include "pd/schedule/placement/placement_rules.h"
+#include "pd/schedule/ring_plan.h"
 
 namespace flotilla::pd {
 namespace {
@@ -208,6 +209,17 @@ void RegionApi::GetHotKeys(const steering::v1::GetHotKeysRequest& request,
   const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   for (registry::v1::HotKey& key : state->hot_keys.Get()) *response->add_keys() = std::move(key);
+  std::move(done)(absl::OkStatus());
+}
+
+void RegionApi::GetRingPlan(const steering::v1::GetRingPlanRequest& request,
+                            steering::v1::GetRingPlanResponse* response, rpc::Done done) {
+  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  const auto plan = PlanRing(state->cluster, *state->directives.Get(), request);
+  if (!plan.ok())
+    return FinishWithError(plan.status(), response->mutable_header(), std::move(done));
+  response->MergeFrom(*plan);
   std::move(done)(absl::OkStatus());
 }
 

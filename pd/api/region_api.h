@@ -38,6 +38,8 @@ class RegionApi {
                       steering::v1::GetRegionSizesResponse* response, rpc::Done done);
   void GetHotKeys(const steering::v1::GetHotKeysRequest& request,
                   steering::v1::GetHotKeysResponse* response, rpc::Done done);
+  void GetRingPlan(const steering::v1::GetRingPlanRequest& request,
+                   steering::v1::GetRingPlanResponse* response, rpc::Done done);
 
  private:
   const RequestGuard* const guard_;

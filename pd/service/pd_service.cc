@@ -128,6 +128,7 @@ void PdService::BindSteering(rpc::MethodBinder& binder) {
   binder.Bind("flotilla.steering.v1.Steering/GetRegionSizes", &RegionApi::GetRegionSizes,
               &regions_);
   binder.Bind("flotilla.steering.v1.Steering/GetHotKeys", &RegionApi::GetHotKeys, &regions_);
+  binder.Bind("flotilla.steering.v1.Steering/GetRingPlan", &RegionApi::GetRingPlan, &regions_);
   binder.Bind("flotilla.steering.v1.Steering/GetSchedulers", &PolicyApi::GetSchedulers, &policies_);
   binder.Bind("flotilla.steering.v1.Steering/SetScheduler", &PolicyApi::SetScheduler, &policies_);
   binder.Bind("flotilla.steering.v1.Steering/GetPlacementRules", &PolicyApi::GetPlacementRules,

@@ -26,6 +26,10 @@ constexpr size_t kRingTargetsTried = 64;
 // Of the pieces that one store could give to another; the next round begins elsewhere. Where places
 // are of different sizes and replicas are kept apart there is a difference that never goes away.
 constexpr size_t kPiecesTried = 16;
+// Of a plan: the cost of asking the placement rules about a replica.
+constexpr int64_t kStepsOfTry = 50;
+// Of a plan: a round moves each leader once, and few are left after the first.
+constexpr int kLeaderRounds = 4;
 constexpr char kAllEven[] = "all rings are balanced";
 // Rounding must not look like a difference.
 constexpr double kEpsilon = 1e-6;
@@ -73,6 +77,8 @@ class RingBalance {
   // All leaders that have to move for each store to lead its share, as far as the stores have room
   // for transfers; or why nothing.
   Decision MoveLeaders();
+  // As MoveReplica again and again, without counting the ring anew for each move.
+  std::string MoveAllReplicas(absl::FunctionRef<void(Operator)> carry_out, int64_t& steps_left);
 
  private:
   using Stores = std::map<StoreId, RingStore>;
@@ -85,7 +91,12 @@ class RingBalance {
   std::vector<RingStore> RankByReplicas() const;
   std::optional<Operator> MoveOneReplica();
   // What the store has a replica of that could be moved.
-  std::vector<const ArcPiece*> PiecesOn(StoreId store) const;
+  const std::vector<const ArcPiece*>& PiecesOn(StoreId store);
+  bool MayLeave(const RegionInfo& region, StoreId store) const {
+    return region.leader_store() == store ? MayMoveLeader(region) : IsWell(view_, region);
+  }
+  // Adds the piece to what its stores have (1), or takes it away (-1).
+  void Recount(const ArcPiece& piece, int sign);
   std::optional<Operator> Move(const RingStore& from, const RingStore& to,
                                const std::vector<const ArcPiece*>& pieces);
   // The one of the region's stores that should lead it instead of `from`; null: none.
@@ -103,6 +114,11 @@ class RingBalance {
   const HashRing& ring_;
   env::Random& random_;
   std::vector<ArcPiece> pieces_;
+  double least_share_ = 1;
+  Stores replicas_;
+  // Of the stores that were asked for, in the order of `pieces_`.
+  std::map<StoreId, std::vector<const ArcPiece*>> pieces_on_;
+  int64_t steps_ = 0;
 };
 
 std::string RingBalance::FindPieces() {
@@ -118,6 +134,7 @@ std::string RingBalance::FindPieces() {
   }
   for (ArcPiece& piece : pieces_) {
     piece.share = 1 / regions_of_arc[ring_.ArcAt(piece.region->start())];
+    least_share_ = std::min(least_share_, piece.share);
   }
   return regions_of_arc.size() == ring_.arcs ? "" : not_cut;
 }
@@ -154,7 +171,7 @@ RingBalance::Stores RingBalance::Count(bool leaders) const {
 
 std::vector<RingStore> RingBalance::RankByReplicas() const {
   std::vector<RingStore> ranked;
-  for (const auto& [id, store] : Count(/*leaders=*/false)) {
+  for (const auto& [id, store] : replicas_) {
     if (store.weight > 0 || store.arcs > kEpsilon) ranked.push_back(store);
   }
   std::stable_sort(ranked.begin(), ranked.end(), [](const RingStore& a, const RingStore& b) {
@@ -163,16 +180,31 @@ std::vector<RingStore> RingBalance::RankByReplicas() const {
   return ranked;
 }
 
-std::vector<const ArcPiece*> RingBalance::PiecesOn(StoreId store) const {
-  std::vector<const ArcPiece*> pieces;
+const std::vector<const ArcPiece*>& RingBalance::PiecesOn(StoreId store) {
+  const auto [it, is_new] = pieces_on_.try_emplace(store);
+  if (!is_new) return it->second;
+  steps_ += std::ssize(pieces_);
   for (const ArcPiece& piece : pieces_) {
     const RegionInfo& region = *piece.region;
-    if (region.PeerOn(store) == nullptr) continue;
-    const bool may_go =
-        region.leader_store() == store ? MayMoveLeader(region) : IsWell(view_, region);
-    if (may_go) pieces.push_back(&piece);
+    if (region.PeerOn(store) != nullptr && MayLeave(region, store)) it->second.push_back(&piece);
   }
-  return pieces;
+  return it->second;
+}
+
+void RingBalance::Recount(const ArcPiece& piece, int sign) {
+  for (const metapb::Peer& peer : piece.region->meta.peers()) {
+    const StoreId id(peer.store_id());
+    if (const auto it = replicas_.find(id); it != replicas_.end()) {
+      it->second.arcs += sign * piece.share;
+      it->second.fullness = RegionScore(view_, *it->second.store);
+    }
+    const auto on = pieces_on_.find(id);
+    if (on == pieces_on_.end()) continue;
+    std::vector<const ArcPiece*>& pieces = on->second;
+    const auto [first, last] = std::equal_range(pieces.begin(), pieces.end(), &piece);
+    const auto place = pieces.erase(first, last);
+    if (sign > 0 && MayLeave(*piece.region, id)) pieces.insert(place, &piece);
+  }
 }
 
 std::optional<Operator> RingBalance::Move(const RingStore& from, const RingStore& to,
@@ -182,8 +214,10 @@ std::optional<Operator> RingBalance::Move(const RingStore& from, const RingStore
   for (size_t i = 0; i < pieces.size() && tried < kPiecesTried; ++i) {
     const ArcPiece& piece = *pieces[(start + i) % pieces.size()];
     const RegionInfo& region = *piece.region;
+    ++steps_;
     if (region.PeerOn(to.store->id()) != nullptr || !IsWorthIt(from, to, piece.share)) continue;
     ++tried;
+    steps_ += kStepsOfTry;
     const MovableReplica replica(view_, region, from.store->id());
     if (!replica.IsValid() || !replica.MayGoTo(*to.store)) continue;
     if (auto op = replica.MoveTo(to.store->id(), "balance-ring", Reason(" has", from, to))) {
@@ -195,19 +229,15 @@ std::optional<Operator> RingBalance::Move(const RingStore& from, const RingStore
 
 std::optional<Operator> RingBalance::MoveOneReplica() {
   const std::vector<RingStore> stores = RankByReplicas();
-  const double least_share =
-      std::min_element(pieces_.begin(), pieces_.end(), [](const ArcPiece& a, const ArcPiece& b) {
-        return a.share < b.share;
-      })->share;
+  steps_ += 2 * std::ssize(replicas_);
   // From the one that has most to the one that has least; if that cannot be, to the next one.
   for (size_t i = 0; i < std::min(stores.size(), kRingSourcesTried); ++i) {
     const RingStore& from = stores[stores.size() - 1 - i];
-    std::optional<std::vector<const ArcPiece*>> pieces;
     for (size_t j = 0; j < std::min(stores.size() - 1 - i, kRingTargetsTried); ++j) {
-      if (!IsWorthIt(from, stores[j], least_share)) continue;
-      if (!pieces.has_value()) pieces = PiecesOn(from.store->id());
-      if (pieces->empty()) break;
-      if (auto op = Move(from, stores[j], *pieces)) return op;
+      if (!IsWorthIt(from, stores[j], least_share_)) continue;
+      const std::vector<const ArcPiece*>& pieces = PiecesOn(from.store->id());
+      if (pieces.empty()) break;
+      if (auto op = Move(from, stores[j], pieces)) return op;
     }
   }
   return std::nullopt;
@@ -215,8 +245,28 @@ std::optional<Operator> RingBalance::MoveOneReplica() {
 
 Decision RingBalance::MoveReplica() {
   if (std::string why = FindPieces(); !why.empty()) return Decision::Nothing(std::move(why));
+  replicas_ = Count(/*leaders=*/false);
   if (auto op = MoveOneReplica()) return {.operators = {*std::move(op)}, .why = ""};
   return Decision::Nothing(kAllEven);
+}
+
+std::string RingBalance::MoveAllReplicas(absl::FunctionRef<void(Operator)> carry_out,
+                                         int64_t& steps_left) {
+  if (std::string why = FindPieces(); !why.empty()) return why;
+  replicas_ = Count(/*leaders=*/false);
+  std::map<RegionId, ArcPiece*> by_region;
+  for (ArcPiece& piece : pieces_) by_region[piece.region->id()] = &piece;
+  while (steps_left > 0) {
+    std::optional<Operator> op = MoveOneReplica();
+    if (!op.has_value()) break;
+    steps_left -= kStepsOfMove + std::exchange(steps_, 0);
+    ArcPiece& piece = *by_region.at(op->region_id);
+    carry_out(*std::move(op));
+    Recount(piece, -1);
+    piece.region = view_.cluster.regions.Find(piece.region->id());
+    Recount(piece, 1);
+  }
+  return "";
 }
 
 RingStore* RingBalance::NextLeader(const ArcPiece& piece, const RingStore& from,
@@ -296,6 +346,18 @@ Decision BalanceRingLeaders(const ScheduleView& view, env::Random& random) {
     return Decision::Nothing("balance-ring is paused");
   }
   return AskRings(view, random, &RingBalance::MoveLeaders);
+}
+
+std::string SettleRing(const ScheduleView& view, const HashRing& ring, env::Random& random,
+                       absl::FunctionRef<void(Operator)> carry_out, int64_t& steps_left) {
+  std::string why = WhyTooEarly(view);
+  if (why.empty()) why = RingBalance(view, ring, random).MoveAllReplicas(carry_out, steps_left);
+  for (int round = 0; round < kLeaderRounds && why.empty() && steps_left > 0; ++round) {
+    Decision decision = RingBalance(view, ring, random).MoveLeaders();
+    if (decision.operators.empty()) break;
+    for (Operator& op : decision.operators) carry_out(std::move(op));
+  }
+  return why;
 }
 
 }  // namespace flotilla::pd

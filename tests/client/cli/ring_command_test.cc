@@ -15,7 +15,6 @@ namespace {
 using client::KeyCodec;
 using testing::CliHarness;
 using testing::CliResult;
-using ::testing::DoubleNear;
 using ::testing::Each;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
@@ -76,42 +75,29 @@ TEST(RingTest, AnArcThatWasSplitBelongsToItsRegionsInParts) {
   EXPECT_DOUBLE_EQ(cut.parts.back().end, 4);
 }
 
-TEST(RingPlanTest, AnotherStoreTakesItsShareAndNothingElseMoves) {
-  for (const uint64_t stores : {3, 4, 5, 9}) {
-    const Ring ring = MakeRound(64, std::vector<double>(stores, 1));
-    const RingPlan plan = PlanRing(ring, {.added_weight = 1, .removed_store = {}});
-    EXPECT_THAT(plan.moved / ring.replicas(), Le(1.0 / static_cast<double>(stores + 1) + 0.05));
-    for (const RingStore& store : plan.after.stores) {
-      EXPECT_THAT(store.held, DoubleNear(store.fair, 1.01)) << store.id << " of " << stores;
-    }
-    for (size_t i = 0; i < ring.parts.size(); ++i) {
-      for (const uint64_t store : plan.after.parts[i].stores) {
-        EXPECT_TRUE(store == kNewStore || ring.parts[i].IsOn(store)) << "between old stores";
-      }
-    }
-    EXPECT_EQ(plan.moved_bytes, static_cast<uint64_t>(plan.moved) * 10);
-  }
+void AddPlannedMove(steering::v1::GetRingPlanResponse& plan, uint64_t region, uint64_t from,
+                    uint64_t to) {
+  auto* const move = plan.add_moves();
+  move->set_region_id(region);
+  move->set_from_store(from);
+  move->set_to_store(to);
 }
 
-TEST(RingPlanTest, AStoreThatLeavesGivesToTheOthers) {
-  const Ring ring = MakeRound(60, {1, 1, 1, 2, 1});
-  const RingPlan plan = PlanRing(ring, {.added_weight = {}, .removed_store = 2});
-  EXPECT_DOUBLE_EQ(plan.moved, ring.stores[1].held);
-  EXPECT_DOUBLE_EQ(plan.homeless, 0);
-  for (const RingPart& part : plan.after.parts) {
-    EXPECT_FALSE(part.IsOn(2));
-    EXPECT_THAT(part.stores, SizeIs(3));
-  }
-  const RingPlan bare =
-      PlanRing(MakeRound(60, {1, 1, 1}), {.added_weight = {}, .removed_store = 2});
-  EXPECT_DOUBLE_EQ(bare.homeless, 60);
-}
-
-TEST(RingPlanTest, AReplacementGetsWhatTheOtherHad) {
-  const Ring ring = MakeRound(60, {1, 1, 1, 1});
-  const RingPlan plan = PlanRing(ring, {.added_weight = 1, .removed_store = 4});
-  EXPECT_DOUBLE_EQ(plan.moved, 45);
-  EXPECT_DOUBLE_EQ(plan.after.stores.back().held, 45);
+TEST(RingTest, ThePlanOfPdIsAppliedToTheRing) {
+  steering::v1::GetRingPlanResponse planned;
+  AddPlannedMove(planned, 100, 1, kNewStore);
+  AddPlannedMove(planned, 102, 1, 2);
+  AddPlannedMove(planned, 999, 1, 2);  // Split off meanwhile.
+  (*planned.mutable_leaders())[100] = kNewStore;
+  const RingPlan plan =
+      ApplyPlan(MakeRound(4, {1, 1, 1, 1}), {.added_weight = 2, .removed_store = 1}, planned);
+  EXPECT_DOUBLE_EQ(plan.moved, 2);
+  EXPECT_EQ(plan.moved_bytes, 20u);
+  EXPECT_DOUBLE_EQ(plan.homeless, 1);
+  std::vector<double> held;
+  for (const RingStore& store : plan.after.stores) held.push_back(store.held);
+  EXPECT_THAT(held, ElementsAre(4, 3, 3, 1));
+  EXPECT_DOUBLE_EQ(plan.after.stores.back().led, 1);
 }
 
 TEST(RingPictureTest, LeadersGoAroundTheOthers) {
@@ -139,7 +125,14 @@ TEST(RingCommandTest, TheRingIsDrawnWithItsStores) {
   CliHarness cli(KeyCodec::V2(KeyspaceId(7), 8));
   cli.cluster().SplitArcs();
   for (int i = 0; i < 50; ++i) cli.Run({"kv", "put", "key-" + std::to_string(i), "v"});
+  const std::vector<pdpb::Region> regions = cli.cluster().regions();
+  for (uint64_t i = 0; i < 6; ++i) {
+    AddPlannedMove(*cli.steering().ring_plan, regions[i].region().id(), i % 3 + 1, kNewStore);
+  }
   const CliResult result = cli.Run({"ring", "DEFAULT", "--add", "1"});
+  EXPECT_EQ(cli.steering().ring_plan_request.keyspace_id(), 7u);
+  EXPECT_EQ(cli.steering().ring_plan_request.added_weight(), 1);
+  cli.steering().ring_plan->Clear();
   EXPECT_EQ(result.code, ExitCode::kOk) << result.err;
   EXPECT_THAT(result.out, HasSubstr("8 arcs"));
   EXPECT_THAT(result.out, HasSubstr("A      1       1  33.3 %  33.3 %  100.0 %"));
@@ -149,6 +142,7 @@ TEST(RingCommandTest, TheRingIsDrawnWithItsStores) {
   EXPECT_THAT(cli.Run({"ring", "DEFAULT", "--list"}).out, HasSubstr("1* 2 3"));
   EXPECT_THAT(cli.Run({"ring", "DEFAULT", "--without", "3"}).out,
               HasSubstr("8 arcs would have one replica less"));
+  EXPECT_EQ(cli.steering().ring_plan_request.removed_store(), 3u);
   EXPECT_EQ(cli.Run({"ring", "DEFAULT", "--without", "9"}).code, ExitCode::kNotFound);
   // What the stores count and what PD believes is the same here.
   EXPECT_EQ(cli.Run({"ring", "DEFAULT", "--list", "--count"}).out,
@@ -167,6 +161,18 @@ TEST(RingCommandTest, AnOlderPdTellsNoSizesButTheStoresCount) {
   EXPECT_THAT(cli.Run({"ring", "DEFAULT"}).out, HasSubstr("--count lets them do it now"));
   const Json json = cli.RunJson({"ring", "DEFAULT", "--count"});
   EXPECT_EQ(json.at("stores")[0].at("keys").get<int64_t>(), 1);
+}
+
+TEST(RingCommandTest, AnOlderPdShowsTheRingButPlansNothing) {
+  CliHarness cli(KeyCodec::V2(KeyspaceId(7), 8));
+  cli.cluster().SplitArcs();
+  cli.steering().ring_plan.reset();
+  EXPECT_EQ(cli.Run({"ring", "DEFAULT"}).code, ExitCode::kOk);
+  for (const char* option : {"--add", "--without"}) {
+    const CliResult result = cli.Run({"ring", "DEFAULT", option, "1"});
+    EXPECT_NE(result.code, ExitCode::kOk);
+    EXPECT_THAT(result.err, HasSubstr("upgrade PD"));
+  }
 }
 
 TEST(RingCommandTest, RegionsOfWhichPdHasYetToHearAreNotTakenForEmpty) {

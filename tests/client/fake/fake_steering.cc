@@ -91,6 +91,12 @@ absl::Status FakeSteering::Call(std::string_view method, const Message& request,
     keys->Assign(hot_keys.begin(), hot_keys.end());
     return absl::OkStatus();
   }
+  if (method == "GetRingPlan") {
+    if (!ring_plan.has_value()) return absl::UnimplementedError(std::string(method));
+    ring_plan_request = To<v1::GetRingPlanRequest>(request);
+    response->MergeFrom(*ring_plan);
+    return absl::OkStatus();
+  }
   if (method.find("Store") != method.npos) return CallStores(method, request, response);
   return CallSettings(method, request, response);
 }

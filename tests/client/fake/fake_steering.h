@@ -9,6 +9,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -57,6 +58,9 @@ class FakeSteering {
   // Regions of whose leaders PD has not heard yet.
   std::set<uint64_t> unheard;
   std::vector<registry::v1::HotKey> hot_keys;
+  // The answer to GetRingPlan (none: this PD is too old for it), and the last request.
+  std::optional<steering::v1::GetRingPlanResponse> ring_plan{std::in_place};
+  steering::v1::GetRingPlanRequest ring_plan_request;
   int64_t wall_ms = 1'700'000'000'000;
 
   // The oldest first.

@@ -53,6 +53,7 @@ TEST_F(AccessTest, AtMembersOfPd) {
   EXPECT_EQ(CallersOf(pd_, "keyspacepb.Keyspace/LoadKeyspace"), "client store pd admin");
   EXPECT_EQ(CallersOf(pd_, "keyspacepb.Keyspace/UpdateKeyspaceState"), "admin");
   EXPECT_EQ(CallersOf(pd_, "flotilla.steering.v1.Steering/GetHotKeys"), "client admin");
+  EXPECT_EQ(CallersOf(pd_, "flotilla.steering.v1.Steering/GetRingPlan"), "client store pd admin");
 }
 
 TEST_F(AccessTest, ClientsSeeTheWholeStatus) {
