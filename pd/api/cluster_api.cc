@@ -84,15 +84,11 @@ void ClusterApi::Bootstrap(const pdpb::BootstrapRequest& request, pdpb::Bootstra
   if (state->bootstrapped) {
     SetHeaderError(response->mutable_header(), pdpb::ALREADY_BOOTSTRAPPED,
                    "cluster is already bootstrapped");
-    std::move(done)(absl::OkStatus());
-    return;
+    return std::move(done)(absl::OkStatus());
   }
   absl::Status status = CheckStore(request.store());
   if (status.ok()) status = CheckFirstRegion(request.store(), request.region());
-  if (!status.ok()) {
-    FinishWithError(status, response->mutable_header(), std::move(done));
-    return;
-  }
+  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   meta::v1::Bootstrap* body = command.mutable_bootstrap();
   *body->mutable_store() = request.store();
@@ -133,8 +129,7 @@ void ClusterApi::AllocID(const pdpb::AllocIDRequest& request, pdpb::AllocIDRespo
   state->ids->Allocate(
       count, [response, count, done = std::move(done)](absl::StatusOr<uint64_t> first) mutable {
         if (!first.ok()) {
-          FinishWithError(first.status(), response->mutable_header(), std::move(done));
-          return;
+          return FinishWithError(first.status(), response->mutable_header(), std::move(done));
         }
         response->set_id(*first + count - 1);
         response->set_count(count);
@@ -174,21 +169,14 @@ void ClusterApi::PutStore(const pdpb::PutStoreRequest& request, pdpb::PutStoreRe
   if (state == nullptr) return;
   absl::Status status = CheckStore(request.store());
   if (status.ok()) status = state->cluster.CheckAddress(request.store());
-  if (!status.ok()) {
-    FinishWithError(status, response->mutable_header(), std::move(done));
-    return;
-  }
+  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   *command.mutable_put_store()->mutable_store() = request.store();
   auto on_done = [this, state, id = request.store().id(), response,
                   done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {
     absl::Status status = result.status();
-    if (status.ok()) {
-      // As it was stored: registering does not change the store's state.
-      const auto stored = store_->reader().Store(id);
-      status = stored.status();
-      if (stored.ok() && stored->has_value()) state->cluster.PutStore(**stored);
-    }
+    // As it was stored: registering does not change the store's state.
+    if (status.ok()) status = state->ReloadStore(store_->reader(), id);
     if (status.ok()) return std::move(done)(absl::OkStatus());
     FinishUnregistered(status, response->mutable_header(), std::move(done));
   };

@@ -34,13 +34,11 @@ void EtcdApi::FillHeader(etcdserverpb::ResponseHeader* header) const {
 void EtcdApi::Range(const etcdserverpb::RangeRequest& request,
                     etcdserverpb::RangeResponse* response, rpc::Done done) {
   if (absl::Status status = CheckRange(request); !status.ok()) {
-    std::move(done)(std::move(status));
-    return;
+    return std::move(done)(std::move(status));
   }
   if (request.serializable()) {
     AnswerRange(request, response);
-    std::move(done)(absl::OkStatus());
-    return;
+    return std::move(done)(absl::OkStatus());
   }
   keys_->Sync([this, &request, response, done = std::move(done)](absl::Status status) mutable {
     if (status.ok()) AnswerRange(request, response);
@@ -71,8 +69,7 @@ void EtcdApi::Put(const etcdserverpb::PutRequest& request, etcdserverpb::PutResp
                   rpc::Done done) {
   if (request.lease() != 0 || request.prev_kv() || request.ignore_value() ||
       request.ignore_lease()) {
-    std::move(done)(absl::InvalidArgumentError("puts take a key and a value only"));
-    return;
+    return std::move(done)(absl::InvalidArgumentError("puts take a key and a value only"));
   }
   SharedKeys::Changes changes;
   changes.add_changes()->set_key(request.key());

@@ -22,11 +22,10 @@ void ExternalTimestampApi::SetExternalTimestamp(const pdextra::SetExternalTimest
                    done = std::move(done)](absl::StatusOr<Timestamp> now) mutable {
     if (!now.ok()) return std::move(done)(now.status());
     if (asked > now->Packed()) {
-      FinishWithError(absl::InvalidArgumentError(absl::StrCat(
-                          "the external timestamp should not be larger than global ts ",
-                          now->Packed(), ", but is ", asked)),
-                      response->mutable_header(), std::move(done));
-      return;
+      return FinishWithError(absl::InvalidArgumentError(absl::StrCat(
+                                 "the external timestamp should not be larger than global ts ",
+                                 now->Packed(), ", but is ", asked)),
+                             response->mutable_header(), std::move(done));
     }
     meta::v1::Command command;
     command.mutable_set_external_timestamp()->set_timestamp(asked);

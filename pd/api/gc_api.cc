@@ -70,8 +70,7 @@ void GcApi::GetGCState(const pdpb::GetGCStateRequest& request, pdpb::GetGCStateR
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   if (absl::Status status = CheckScope(*store_, request.keyspace_scope()); !status.ok()) {
-    FinishWithError(status, response->mutable_header(), std::move(done));
-    return;
+    return FinishWithError(status, response->mutable_header(), std::move(done));
   }
   const MetaReader reader = store_->reader();
   const meta::v1::GcState gc = MustRead(reader.Gc());
@@ -100,10 +99,7 @@ void GcApi::Change(const Request& request, Response* response, rpc::Done done, F
   const int64_t now_ms = clock_->WallMillis();
   meta::v1::Command command;
   if (status.ok()) status = fill(command, now_ms);
-  if (!status.ok()) {
-    FinishWithError(status, response->mutable_header(), std::move(done));
-    return;
-  }
+  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   ProposeThen(store_, std::move(state), std::move(command), response->mutable_header(),
               std::move(done), [response, now_ms, describe](const meta::v1::Result& result) {
                 describe(result, now_ms, response);
@@ -219,8 +215,8 @@ void GcApi::UpdateServiceGCSafePoint(const pdpb::UpdateServiceGCSafePointRequest
                     // A point that lies behind is no error here: the response has the lowest one,
                     // which shows the caller that its own is not protected.
                     if (!result.ok() && !absl::IsFailedPrecondition(result.status())) {
-                      FinishWithError(result.status(), response->mutable_header(), std::move(done));
-                      return;
+                      return FinishWithError(result.status(), response->mutable_header(),
+                                             std::move(done));
                     }
                     DescribeLowestService(*store_, now_ms, response);
                     std::move(done)(absl::OkStatus());

@@ -24,10 +24,7 @@ void Answer(absl::StatusOr<std::optional<keyspacepb::KeyspaceMeta>> found, std::
   if (status.ok() && !found->has_value()) {
     status = absl::NotFoundError(absl::StrCat("keyspace ", ToAbsl(what), " does not exist"));
   }
-  if (!status.ok()) {
-    FinishWithError(status, response->mutable_header(), std::move(done));
-    return;
-  }
+  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   *response->mutable_keyspace() = **std::move(found);
   std::move(done)(absl::OkStatus());
 }
@@ -72,10 +69,7 @@ void KeyspaceApi::GetAllKeyspaces(const keyspacepb::GetAllKeyspacesRequest& requ
                            ? kMaxKeyspacesPerPage
                            : std::min<size_t>(request.limit(), kMaxKeyspacesPerPage);
   auto keyspaces = store_->reader().Keyspaces(request.start_id(), limit);
-  if (!keyspaces.ok()) {
-    std::move(done)(keyspaces.status());
-    return;
-  }
+  if (!keyspaces.ok()) return std::move(done)(keyspaces.status());
   for (keyspacepb::KeyspaceMeta& keyspace : *keyspaces) {
     *response->add_keyspaces() = std::move(keyspace);
   }
@@ -110,10 +104,7 @@ void KeyspaceApi::CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& requ
   if (state == nullptr) return;
   absl::Status status = CheckKeyspaceName(request.name());
   if (status.ok()) status = CheckConfig(request.config());
-  if (!status.ok()) {
-    FinishWithError(status, response->mutable_header(), std::move(done));
-    return;
-  }
+  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   command.mutable_create_keyspace()->set_name(request.name());
   *command.mutable_create_keyspace()->mutable_config() = request.config();

@@ -40,10 +40,7 @@ absl::StatusOr<uint64_t> MemberApi::ClusterIdOrError() const {
 void MemberApi::GetMembers(const pdpb::GetMembersRequest&, pdpb::GetMembersResponse* response,
                            rpc::Done done) {
   const absl::StatusOr<uint64_t> cluster_id = ClusterIdOrError();
-  if (!cluster_id.ok()) {
-    std::move(done)(cluster_id.status());
-    return;
-  }
+  if (!cluster_id.ok()) return std::move(done)(cluster_id.status());
   response->mutable_header()->set_cluster_id(*cluster_id);
   for (const Member& member : members_->Voters()) *response->add_members() = Describe(member);
   if (const auto leader = members_->Find(leadership_->leader()); leader.has_value()) {
@@ -56,10 +53,7 @@ void MemberApi::GetMembers(const pdpb::GetMembersRequest&, pdpb::GetMembersRespo
 void MemberApi::GetClusterInfo(const pdpb::GetClusterInfoRequest&,
                                pdpb::GetClusterInfoResponse* response, rpc::Done done) {
   const absl::StatusOr<uint64_t> cluster_id = ClusterIdOrError();
-  if (!cluster_id.ok()) {
-    std::move(done)(cluster_id.status());
-    return;
-  }
+  if (!cluster_id.ok()) return std::move(done)(cluster_id.status());
   response->mutable_header()->set_cluster_id(*cluster_id);
   response->add_servicemodes(pdpb::PD_SVC_MODE);
   for (const Member& member : members_->Voters()) response->add_tso_urls(Url(member));
@@ -69,10 +63,7 @@ void MemberApi::GetClusterInfo(const pdpb::GetClusterInfoRequest&,
 void MemberApi::MemberList(const etcdserverpb::MemberListRequest&,
                            etcdserverpb::MemberListResponse* response, rpc::Done done) {
   const absl::StatusOr<uint64_t> cluster_id = ClusterIdOrError();
-  if (!cluster_id.ok()) {
-    std::move(done)(cluster_id.status());
-    return;
-  }
+  if (!cluster_id.ok()) return std::move(done)(cluster_id.status());
   response->mutable_header()->set_cluster_id(*cluster_id);
   response->mutable_header()->set_member_id(members_->self().id.value());
   for (const Member& member : members_->Voters()) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
 #include "pd/schedule/steered_operator.h"
@@ -54,11 +55,7 @@ void OperatorApi::Audit(const LeaderState& state, const steering::v1::StartOpera
                       peer.id() == region->leader.id() ? "*" : "");
     }
   }
-  std::string steps;
-  for (const std::string& step : op.steps()) {
-    absl::StrAppend(&steps, steps.empty() ? "" : ", ", step);
-  }
-  note.Add("replicas", absl::StrCat("on stores ", stores), steps);
+  note.Add("replicas", absl::StrCat("on stores ", stores), absl::StrJoin(op.steps(), ", "));
   RecordAudit(store_, state, note.Take());
 }
 
@@ -91,7 +88,6 @@ void OperatorApi::StartOperator(const steering::v1::StartOperatorRequest& reques
       status = Start(*state, std::move(op), response->mutable_operator_());
       if (status.ok()) Audit(*state, request, response->operator_());
     }
-    if (status.ok()) return std::move(done)(absl::OkStatus());
     FinishWithError(status, response->mutable_header(), std::move(done));
   });
 }

@@ -35,10 +35,7 @@ void ProposeThen(MetaStore* store, std::shared_ptr<LeaderState> state, meta::v1:
       store, term, std::move(command),
       [state = std::move(state), header, done = std::move(done),
        on_result = std::move(on_result)](absl::StatusOr<meta::v1::Result> result) mutable {
-        if (!result.ok()) {
-          FinishWithError(result.status(), header, std::move(done));
-          return;
-        }
+        if (!result.ok()) return FinishWithError(result.status(), header, std::move(done));
         on_result(*result);
         std::move(done)(absl::OkStatus());
       });

@@ -137,8 +137,7 @@ void RegionApi::ScanRegions(const pdpb::ScanRegionsRequest& request,
   if (state == nullptr) return;
   const KeyRange range{request.start_key(), request.end_key()};
   if (const absl::Status status = CheckRange(range); !status.ok()) {
-    FinishWithError(status, response->mutable_header(), std::move(done));
-    return;
+    return FinishWithError(status, response->mutable_header(), std::move(done));
   }
   std::vector<RegionPtr> regions;
   if (!range.IsEmpty()) regions = state->cluster.ScanRegions(range, ScanLimit(request.limit()));
@@ -157,8 +156,7 @@ void RegionApi::BatchScanRegions(const pdpb::BatchScanRegionsRequest& request,
   if (state == nullptr) return;
   const absl::StatusOr<std::vector<KeyRange>> ranges = MergedRanges(request);
   if (!ranges.ok()) {
-    FinishWithError(ranges.status(), response->mutable_header(), std::move(done));
-    return;
+    return FinishWithError(ranges.status(), response->mutable_header(), std::move(done));
   }
   const size_t limit = ScanLimit(request.limit());
   RegionId last;

@@ -49,26 +49,18 @@ void RepairApi::DeclareLost(const repair::v1::DeclareLostRequest& request,
   const StoreId id(request.store_id());
   absl::Status status;
   state->cluster.WithView([&](const ClusterView& view) { status = CheckMayDeclareLost(view, id); });
-  if (!status.ok()) {
-    FinishWithError(status, response->mutable_header(), std::move(done));
-    return;
-  }
+  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   command.mutable_declare_lost()->set_store_id(id.value());
   *command.mutable_audit() = DescribeLoss(request.header(), *state, id);
   auto on_result = [this, state, id, response](const meta::v1::Result&) {
-    OnDeclaredLost(*state, id);
+    state->ReloadStore(store_->reader(), id.value()).IgnoreError();
     response->set_replicas(state->cluster.PeerCount(id));
     LOG_WARN("store {}: declared lost, PD recreates its {} replicas on other stores", id,
              response->replicas());
   };
   ProposeThen(store_, state, std::move(command), response->mutable_header(), std::move(done),
               std::move(on_result));
-}
-
-void RepairApi::OnDeclaredLost(LeaderState& state, StoreId store) {
-  const auto stored = store_->reader().Store(store.value());
-  if (stored.ok() && stored->has_value()) state.cluster.PutStore(**stored);
 }
 
 void RepairApi::GiveUpStores(const recovery::v1::GiveUpStoresRequest& request,
@@ -108,7 +100,7 @@ void RepairApi::GiveUp(std::shared_ptr<LeaderState> state, std::vector<uint64_t>
           return FinishWithError(result.status(), header, std::move(done));
         }
         LOG_WARN("store {}: declared lost, although regions lose their majority with it", id);
-        OnDeclaredLost(*state, StoreId(id));
+        state->ReloadStore(store_->reader(), id).IgnoreError();
         GiveUp(std::move(state), std::move(stores), header, std::move(done));
       });
 }
@@ -145,8 +137,7 @@ void RepairApi::RebuildReplica(const repair::v1::RebuildReplicaRequest& request,
   const StoreId store(request.store_id());
   absl::StatusOr<Operator> op = Plan(*state, RegionId(request.region_id()), store);
   if (!op.ok()) {
-    FinishWithError(op.status(), response->mutable_header(), std::move(done));
-    return;
+    return FinishWithError(op.status(), response->mutable_header(), std::move(done));
   }
   audit::v1::Entry entry =
       AuditNote(request.header(), "rebuild replica of",
@@ -166,10 +157,7 @@ void RepairApi::RebuildReplica(const repair::v1::RebuildReplicaRequest& request,
       if (old != nullptr) response->set_old_peer_id(old->id());
       status = state->operators.Add(std::move(op));
     }
-    if (!status.ok()) {
-      FinishWithError(status, response->mutable_header(), std::move(done));
-      return;
-    }
+    if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
     RecordAudit(store_, *state, entry);
     state->coordinator->Push(*region);
     std::move(done)(absl::OkStatus());
@@ -187,8 +175,7 @@ void RepairApi::ReportCheck(const repair::v1::ReportCheckRequest& request,
   const auto known = store_->reader().Finding(region.value());
   const bool is_known = known.ok() && known->has_value();
   if (!finding.has_value() || (finding->differing().empty() && !is_known)) {
-    std::move(done)(absl::OkStatus());
-    return;
+    return std::move(done)(absl::OkStatus());
   }
   if (!finding->differing().empty())
     LOG_ERROR("PD leader: replicas differ: {}", finding->ShortDebugString());

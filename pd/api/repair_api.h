@@ -44,8 +44,6 @@ class RepairApi {
   // One after the other, from the last.
   void GiveUp(std::shared_ptr<LeaderState> state, std::vector<uint64_t> stores,
               pdpb::ResponseHeader* header, rpc::Done done);
-  // Makes it known on this leader that the store was declared lost.
-  void OnDeclaredLost(LeaderState& state, StoreId store);
   absl::StatusOr<Operator> Plan(LeaderState& state, RegionId region, StoreId store) const;
 
   const RequestGuard* const guard_;

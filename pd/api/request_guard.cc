@@ -67,10 +67,7 @@ void SetHeaderError(pdpb::ResponseHeader* header, pdpb::ErrorType type, std::str
 
 void FinishWithError(const absl::Status& status, pdpb::ResponseHeader* header, rpc::Done done) {
   const pdpb::ErrorType type = RefusalType(status);
-  if (type == pdpb::OK) {
-    std::move(done)(status);
-    return;
-  }
+  if (type == pdpb::OK) return std::move(done)(status);
   SetHeaderError(header, type, FromAbsl(status.message()));
   std::move(done)(absl::OkStatus());
 }

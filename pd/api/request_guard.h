@@ -41,7 +41,7 @@ class RequestGuard {
 void SetHeaderError(pdpb::ResponseHeader* header, pdpb::ErrorType type, std::string_view message);
 
 // Ends a request whose command was not carried out: a refusal goes into the header, anything else
-// (not leader, undetermined, too busy) becomes the RPC's status.
+// (not leader, undetermined, too busy) becomes the RPC's status, and so does OK.
 void FinishWithError(const absl::Status& status, pdpb::ResponseHeader* header, rpc::Done done);
 
 }  // namespace flotilla::pd

@@ -91,8 +91,7 @@ void SplitApi::AskBatchSplit(const pdpb::AskBatchSplitRequest& request,
   const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   if (absl::Status status = CheckAsk(*state, request); !status.ok()) {
-    FinishWithError(status, response->mutable_header(), std::move(done));
-    return;
+    return FinishWithError(status, response->mutable_header(), std::move(done));
   }
   const uint32_t regions = request.split_count();
   const auto peers = static_cast<uint32_t>(request.region().peers_size());
@@ -104,8 +103,7 @@ void SplitApi::AskBatchSplit(const pdpb::AskBatchSplitRequest& request,
   auto on_ids = [this, state, regions, peers, note = std::move(note), response,
                  done = std::move(done)](absl::StatusOr<uint64_t> first) mutable {
     if (!first.ok()) {
-      FinishWithError(first.status(), response->mutable_header(), std::move(done));
-      return;
+      return FinishWithError(first.status(), response->mutable_header(), std::move(done));
     }
     uint64_t next = *first;
     std::vector<uint64_t> made;
@@ -137,8 +135,7 @@ void SplitApi::SplitThen(const Request& request, Response* response, rpc::Done d
   if (state == nullptr) return;
   absl::StatusOr<std::vector<std::string>> keys = CheckedKeys(request.split_keys());
   if (!keys.ok()) {
-    FinishWithError(keys.status(), response->mutable_header(), std::move(done));
-    return;
+    return FinishWithError(keys.status(), response->mutable_header(), std::move(done));
   }
   const size_t count = keys->size();
   std::vector<std::string> boundaries = NewBoundaries(state->cluster, *keys);
@@ -147,10 +144,7 @@ void SplitApi::SplitThen(const Request& request, Response* response, rpc::Done d
       [this, state, count, boundaries = std::move(boundaries),
        note = AuditNote(request.header(), "split", "regions"), response, on_split,
        done = std::move(done)](absl::StatusOr<SplitOutcome> outcome) mutable {
-        if (!outcome.ok()) {
-          std::move(done)(outcome.status());
-          return;
-        }
+        if (!outcome.ok()) return std::move(done)(outcome.status());
         note.Add("new", "", DescribeNewRegions(state->cluster, boundaries));
         RecordAudit(store_, *state, note.Take());
         on_split(*state, *outcome, Percentage(outcome->finished_keys, count));
@@ -192,8 +186,7 @@ void SplitApi::ScatterRegion(const pdpb::ScatterRegionRequest& request,
     if (state->cluster.GetRegion(id) == nullptr) {
       SetHeaderError(response->mutable_header(), pdpb::REGION_NOT_FOUND,
                      absl::StrCat("region ", id.value(), " not found"));
-      std::move(done)(absl::OkStatus());
-      return;
+      return std::move(done)(absl::OkStatus());
     }
     regions.push_back(id);
   }

@@ -16,10 +16,7 @@ void StoreRegistryApi::Register(const registry::v1::RegisterRequest& request,
   }
   // Before anything is remembered: a copy that is tried out beside the store is not its next start.
   if (status.ok()) status = state->cluster.CheckAddress(request.store());
-  if (!status.ok()) {
-    FinishWithError(status, response->mutable_header(), std::move(done));
-    return;
-  }
+  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   meta::v1::RegisterStore* const body = command.mutable_register_store();
   *body->mutable_store() = request.store();
@@ -31,9 +28,7 @@ void StoreRegistryApi::Register(const registry::v1::RegisterRequest& request,
     absl::Status status = result.status();
     if (status.ok() && result->register_store().accepted()) {
       // As it was stored: registering does not change the store's state.
-      const auto stored = store_->reader().Store(id);
-      status = stored.status();
-      if (stored.ok() && stored->has_value()) state->cluster.PutStore(**stored);
+      status = state->ReloadStore(store_->reader(), id);
       response->set_generation(result->register_store().memory().generation());
     }
     if (!status.ok())
@@ -62,7 +57,6 @@ void StoreRegistryApi::SavePosition(const registry::v1::SavePositionRequest& req
   body->set_position(request.position());
   store_->Propose(state->term, std::move(command),
                   [response, done = std::move(done)](absl::StatusOr<meta::v1::Result> r) mutable {
-                    if (r.ok()) return std::move(done)(absl::OkStatus());
                     FinishWithError(r.status(), response->mutable_header(), std::move(done));
                   });
 }

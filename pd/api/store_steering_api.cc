@@ -207,8 +207,7 @@ void StoreSteeringApi::RemoveStore(const steering::v1::RemoveStoreRequest& reque
   }
   auto on_result = [this, state, turn, id, cancel = request.cancel(),
                     response](const meta::v1::Result&) {
-    const auto stored = store_->reader().Store(id.value());
-    if (stored.ok() && stored->has_value()) state->cluster.PutStore(**stored);
+    state->ReloadStore(store_->reader(), id.value()).IgnoreError();
     response->set_peers(static_cast<uint64_t>(state->cluster.PeerCount(id)));
     LOG_INFO("store {}: {}, it has {} replicas", id,
              cancel ? "removal cancelled" : "removal started", response->peers());

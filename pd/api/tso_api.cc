@@ -20,16 +20,10 @@ void TsoApi::Answer(const pdpb::RequestHeader& header, uint32_t count, Response*
   const env::Instant came = clock_->Now();
   state->tso->Allocate(count, [this, state, response, came, count, done = std::move(done)](
                                   absl::StatusOr<Timestamp> timestamp) mutable {
-    if (!timestamp.ok()) {
-      std::move(done)(timestamp.status());
-      return;
-    }
+    if (!timestamp.ok()) return std::move(done)(timestamp.status());
     // The timestamp was taken while the lease held, or not: only now can it be known. If the lease
     // has run out meanwhile, another leader may have handed out later ones already.
-    if (!guard_->StillLeads(*state)) {
-      std::move(done)(NotLeaderStatus());
-      return;
-    }
+    if (!guard_->StillLeads(*state)) return std::move(done)(NotLeaderStatus());
     timestamps_.Increment(count);
     seconds_.Observe(env::Seconds(clock_->Now() - came));
     response->mutable_timestamp()->set_physical(timestamp->physical_ms);

@@ -23,7 +23,7 @@ namespace {
 
 using rpc::HttpResponse;
 
-HttpResponse ClusterInfo(const PageCall& call) {
+Page ClusterInfo(const PageCall& call) {
   JsonWriter json;
   json.BeginObject().Key("id").Number(call.state->cluster_id.value());
   json.Key("max_peer_count").Number(call.state->directives.Get()->config.replica.max_replicas);
@@ -31,7 +31,7 @@ HttpResponse ClusterInfo(const PageCall& call) {
   return Answer(json);
 }
 
-HttpResponse ClusterStatus(const PageCall& call) {
+Page ClusterStatus(const PageCall& call) {
   const meta::v1::ClusterMeta cluster = MustRead(call.admin.reader().Cluster());
   JsonWriter json;
   json.BeginObject().Key("raft_bootstrap_time").String(TimeText(cluster.created_at_ms()));
@@ -56,7 +56,7 @@ void WriteByStore(const char* name, const std::map<uint64_t, RegionFigures>& sto
 }
 
 // ?start_key=&end_key=; with &count the number of regions alone.
-HttpResponse RegionStats(const PageCall& call) {
+Page RegionStats(const PageCall& call) {
   const KeyRange range{Parameter(call.request, "start_key"), Parameter(call.request, "end_key")};
   const std::vector<RegionPtr> regions = call.state->cluster.ScanRegions(range, 0);
   std::map<uint64_t, RegionFigures> stores;
@@ -93,7 +93,7 @@ HttpResponse RegionStats(const PageCall& call) {
 }
 
 // Resolved timestamps are not collected: 0, as before the first report.
-HttpResponse MinResolvedTs(const PageCall& call) {
+Page MinResolvedTs(const PageCall& call) {
   const std::string scope = Parameter(call.request, "scope");
   JsonWriter json;
   json.BeginObject().Key("is_real_time").Bool(true).Key("min_resolved_ts").Number(0);
@@ -117,7 +117,7 @@ HttpResponse MinResolvedTs(const PageCall& call) {
 
 // ---- Garbage collection ------------------------------------------------------------------------
 
-HttpResponse SafePoints(const PageCall& call) {
+Page SafePoints(const PageCall& call) {
   const int64_t now_ms = call.admin.on.clock->WallMillis();
   const std::vector<meta::v1::GcBarrier> barriers = MustRead(call.admin.reader().Barriers());
   JsonWriter json;
@@ -138,7 +138,7 @@ HttpResponse SafePoints(const PageCall& call) {
   return Answer(json);
 }
 
-HttpResponse DeleteSafePoint(const PageCall& call) {
+Page DeleteSafePoint(const PageCall& call) {
   pdpb::DeleteGCBarrierRequest request;
   request.set_barrier_id(call.request.captures.at(0));
   const auto response = call.Ask(call.admin.gc, &GcApi::DeleteGCBarrier, std::move(request));
@@ -192,7 +192,7 @@ void WriteHotStores(const std::vector<StoreId>& stores, const std::vector<HotReg
 }
 
 template <uint64_t RegionInfo::*bytes, uint64_t RegionInfo::*keys>
-HttpResponse HotRegions(const PageCall& call) {
+Page HotRegions(const PageCall& call) {
   std::vector<StoreId> stores;
   std::vector<HotRegion> regions;
   call.state->cluster.WithView([&](const ClusterView& view) {
@@ -232,7 +232,7 @@ void WriteRates(const char* name, const std::vector<StoreInfo>& stores,
   json.EndObject();
 }
 
-HttpResponse HotStores(const PageCall& call) {
+Page HotStores(const PageCall& call) {
   const std::vector<StoreInfo> stores = call.state->cluster.Stores();
   JsonWriter json;
   json.BeginObject();
@@ -247,7 +247,7 @@ HttpResponse HotStores(const PageCall& call) {
 }
 
 // No history is kept.
-HttpResponse HotHistory(const PageCall&) { return {.body = R"({"history_hot_region":[]})"}; }
+Page HotHistory(const PageCall&) { return HttpResponse{.body = R"({"history_hot_region":[]})"}; }
 
 // ---- Members -----------------------------------------------------------------------------------
 
@@ -258,17 +258,16 @@ absl::StatusOr<uint64_t> MemberNamed(const PageCall& call, const std::string& na
   return absl::NotFoundError(absl::StrCat("not found, pd: ", name));
 }
 
-HttpResponse RemoveMember(const PageCall& call) {
-  const absl::StatusOr<uint64_t> id = MemberNamed(call, call.request.captures.at(0));
-  if (!id.ok()) return Outcome(id.status(), "");
+Page RemoveMember(const PageCall& call) {
+  ASSIGN_OR_RETURN(const uint64_t id, MemberNamed(call, call.request.captures.at(0)));
   membership::v1::RemoveMemberRequest request;
-  request.set_member_id(*id);
+  request.set_member_id(id);
   const auto response =
       call.Ask(call.admin.membership, &MembershipApi::RemoveMember, std::move(request));
   return Outcome(response.status(), absl::StrCat("removed, pd: ", call.request.captures.at(0)));
 }
 
-HttpResponse TransferTo(const PageCall& call, uint64_t member) {
+Page TransferTo(const PageCall& call, uint64_t member) {
   membership::v1::TransferLeaderRequest request;
   request.set_member_id(member);
   const auto response =
@@ -276,12 +275,12 @@ HttpResponse TransferTo(const PageCall& call, uint64_t member) {
   return Outcome(response.status(), "The transfer command is submitted.");
 }
 
-HttpResponse TransferLeader(const PageCall& call) {
-  const absl::StatusOr<uint64_t> id = MemberNamed(call, call.request.captures.at(0));
-  return id.ok() ? TransferTo(call, *id) : Outcome(id.status(), "");
+Page TransferLeader(const PageCall& call) {
+  ASSIGN_OR_RETURN(const uint64_t id, MemberNamed(call, call.request.captures.at(0)));
+  return TransferTo(call, id);
 }
 
-HttpResponse ResignLeader(const PageCall& call) {
+Page ResignLeader(const PageCall& call) {
   const Members& members = *call.admin.on.members;
   const env::Instant now = call.admin.on.clock->Now();
   for (const Member& member : members.Voters()) {

@@ -18,33 +18,33 @@ namespace {
 
 using rpc::HttpResponse;
 
-HttpResponse Config(const PageCall& call) {
+Page Config(const PageCall& call) {
   JsonWriter json;
   WriteConfig(call, call.state->directives.Get()->config, json);
   return Answer(json);
 }
 
-HttpResponse DefaultConfig(const PageCall& call) {
+Page DefaultConfig(const PageCall& call) {
   JsonWriter json;
   WriteConfig(call, ScheduleConfig(), json);
   return Answer(json);
 }
 
-HttpResponse ScheduleOptions(const PageCall& call) {
+Page ScheduleOptions(const PageCall& call) {
   JsonWriter json;
   WriteScheduleConfig(call, call.state->directives.Get()->config, json);
   return Answer(json);
 }
 
-HttpResponse ReplicationOptions(const PageCall& call) {
+Page ReplicationOptions(const PageCall& call) {
   JsonWriter json;
   WriteReplicationConfig(call.state->directives.Get()->config.replica, json);
   return Answer(json);
 }
 
 template <const std::string_view& text>
-HttpResponse Fixed(const PageCall&) {
-  return {.body = std::string(text)};
+Page Fixed(const PageCall&) {
+  return HttpResponse{.body = std::string(text)};
 }
 
 absl::StatusOr<std::optional<uint64_t>> TtlOf(const PageCall& call) {
@@ -72,26 +72,25 @@ absl::Status SetOptions(const PageCall& call) {
   return call.Ask(call.admin.policies, &PolicyApi::SetOptions, std::move(request)).status();
 }
 
-HttpResponse ChangeOptions(const PageCall& call) {
+Page ChangeOptions(const PageCall& call) {
   return Outcome(SetOptions(call), "The config is updated.");
 }
 
-HttpResponse ClusterVersion(const PageCall&) { return Say(200, kProtocolVersion); }
+Page ClusterVersion(const PageCall&) { return Say(200, kProtocolVersion); }
 
 // {"cluster-version": "8.5.0"}
-HttpResponse SetClusterVersion(const PageCall& call) {
-  const absl::StatusOr<JsonBody> body = JsonBody::Parse(call.request.body);
-  const auto version = body.ok() ? body->String("cluster-version") : body.status();
-  if (!version.ok()) return Outcome(version.status(), "");
-  if (*version == kProtocolVersion) return Say(200, "The cluster version is updated.");
+Page SetClusterVersion(const PageCall& call) {
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const auto version, body.String("cluster-version"));
+  if (version == kProtocolVersion) return Say(200, "The cluster version is updated.");
   return Say(400, absl::StrCat("the cluster version is always ", kProtocolVersion));
 }
 
-HttpResponse LabelProperty(const PageCall&) { return {.body = "{}"}; }
+Page LabelProperty(const PageCall&) { return HttpResponse{.body = "{}"}; }
 
-HttpResponse ReplicationStatus(const PageCall&) {
-  return {.body = R"({"mode":"majority","dr-auto-sync":{"label_key":"","state":"",)"
-                  R"("acid_consistent":false}})"};
+Page ReplicationStatus(const PageCall&) {
+  return HttpResponse{.body = R"({"mode":"majority","dr-auto-sync":{"label_key":"","state":"",)"
+                              R"("acid_consistent":false}})"};
 }
 
 constexpr LeaderRoute kConfigRoutes[] = {

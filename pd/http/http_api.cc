@@ -79,7 +79,9 @@ void HttpApi::BindLeader(rpc::HttpServer& server, const std::string& prefix,
       if (name != route.method) continue;
       (server.*add)(prefix + route.path, [this, page = route.page](const Request& request) {
         const State state = deps_.leadership->Current();
-        return state == nullptr ? NotLeader(request) : page({request, state, admin_});
+        if (state == nullptr) return NotLeader(request);
+        Page answer = page({request, state, admin_});
+        return answer.ok() ? *std::move(answer) : Outcome(answer.status(), "");
       });
     }
   }

@@ -87,22 +87,15 @@ void WriteLabelRule(const RegionLabelRule& rule, JsonWriter& json) {
   json.EndArray().EndObject();
 }
 
-HttpResponse AllLabelRules(const PageCall& call) {
-  JsonWriter json;
-  json.BeginArray();
-  for (const RegionLabelRule& rule : RulesInForce(call)) WriteLabelRule(rule, json);
-  json.EndArray();
-  return Answer(json);
-}
+Page AllLabelRules(const PageCall& call) { return AnswerAll(RulesInForce(call), WriteLabelRule); }
 
 // The body is a list of ids.
-HttpResponse SomeLabelRules(const PageCall& call) {
-  const absl::StatusOr<JsonValue> ids = ParseJson(call.request.body);
-  if (!ids.ok()) return Outcome(ids.status(), "");
+Page SomeLabelRules(const PageCall& call) {
+  ASSIGN_OR_RETURN(const JsonValue ids, ParseJson(call.request.body));
   const std::vector<RegionLabelRule> rules = RulesInForce(call);
   JsonWriter json;
   json.BeginArray();
-  for (const JsonValue& id : ids->list_value().values()) {
+  for (const JsonValue& id : ids.list_value().values()) {
     const auto it = std::find_if(rules.begin(), rules.end(), [&id](const RegionLabelRule& rule) {
       return rule.id() == id.string_value();
     });
@@ -115,14 +108,14 @@ HttpResponse SomeLabelRules(const PageCall& call) {
   return Answer(json);
 }
 
-HttpResponse OneLabelRule(const PageCall& call) {
+Page OneLabelRule(const PageCall& call) {
   for (const RegionLabelRule& rule : RulesInForce(call)) {
     if (rule.id() != call.request.captures.at(0)) continue;
     JsonWriter json;
     WriteLabelRule(rule, json);
     return Answer(json);
   }
-  return {.status = 404, .body = "null"};
+  return HttpResponse{.status = 404, .body = "null"};
 }
 
 // ---- Of a region -------------------------------------------------------------------------------
@@ -140,19 +133,15 @@ std::vector<RegionLabel> LabelsOf(const PageCall& call, const RegionInfo& region
   return labels;
 }
 
-HttpResponse RegionLabels(const PageCall& call) {
+Page RegionLabels(const PageCall& call) {
   const RegionPtr region = call.state->cluster.GetRegion(RegionId(IdIn(call.request)));
-  if (region == nullptr) return {.status = 404, .body = "null"};
-  JsonWriter json;
-  json.BeginArray();
-  for (const RegionLabel& label : LabelsOf(call, *region)) WriteLabel(label, json);
-  json.EndArray();
-  return Answer(json);
+  if (region == nullptr) return HttpResponse{.status = 404, .body = "null"};
+  return AnswerAll(LabelsOf(call, *region), WriteLabel);
 }
 
-HttpResponse ValueOfRegionLabel(const PageCall& call) {
+Page ValueOfRegionLabel(const PageCall& call) {
   const RegionPtr region = call.state->cluster.GetRegion(RegionId(IdIn(call.request)));
-  if (region == nullptr) return {.status = 404, .body = "null"};
+  if (region == nullptr) return HttpResponse{.status = 404, .body = "null"};
   for (const RegionLabel& label : LabelsOf(call, *region)) {
     if (label.key() == call.request.captures.at(1)) return Say(200, label.value());
   }
@@ -230,25 +219,21 @@ absl::Status ChangeLabels(const PageCall& call, const std::vector<JsonValue>& ru
   return call.Ask(call.admin.policies, &PolicyApi::SetRegionLabels, std::move(request)).status();
 }
 
-HttpResponse SetLabelRule(const PageCall& call) {
+Page SetLabelRule(const PageCall& call) {
   const absl::StatusOr<JsonValue> rule = ParseJson(call.request.body);
   return Outcome(rule.ok() ? ChangeLabels(call, {*rule}, {}) : rule.status(),
                  "Update region label rule successfully.");
 }
 
 // {"sets": [RULE ...], "deletes": [ID ...]}
-absl::Status PatchLabels(const PageCall& call) {
+Page PatchLabelRules(const PageCall& call) {
   ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
   ASSIGN_OR_RETURN(const std::vector<JsonValue> rules, body.List("sets"));
   ASSIGN_OR_RETURN(const std::vector<std::string> deleted, body.Strings("deletes"));
-  return ChangeLabels(call, rules, deleted);
+  return Outcome(ChangeLabels(call, rules, deleted), "Update region label rules successfully.");
 }
 
-HttpResponse PatchLabelRules(const PageCall& call) {
-  return Outcome(PatchLabels(call), "Update region label rules successfully.");
-}
-
-HttpResponse DeleteLabelRule(const PageCall& call) {
+Page DeleteLabelRule(const PageCall& call) {
   const std::string& id = call.request.captures.at(0);
   const std::vector<RegionLabelRule> rules = MustRead(call.admin.reader().RegionLabels());
   if (std::none_of(rules.begin(), rules.end(),

@@ -40,7 +40,7 @@ HttpResponse Keyspace(const KeyspaceMeta& keyspace) {
 }
 
 // ?page_token=&limit=
-HttpResponse Keyspaces(const PageCall& call) {
+Page Keyspaces(const PageCall& call) {
   const std::string token = Parameter(call.request, "page_token");
   const std::string limit_text = Parameter(call.request, "limit");
   uint32_t first = 0;
@@ -67,12 +67,12 @@ absl::StatusOr<KeyspaceMeta> KeyspaceNamed(const PageCall& call, const std::stri
   return absl::NotFoundError(absl::StrCat("keyspace ", name, " does not exist"));
 }
 
-HttpResponse KeyspaceByName(const PageCall& call) {
-  const auto keyspace = KeyspaceNamed(call, call.request.captures.at(0));
-  return keyspace.ok() ? Keyspace(*keyspace) : Outcome(keyspace.status(), "");
+Page KeyspaceByName(const PageCall& call) {
+  ASSIGN_OR_RETURN(const KeyspaceMeta keyspace, KeyspaceNamed(call, call.request.captures.at(0)));
+  return Keyspace(keyspace);
 }
 
-HttpResponse KeyspaceById(const PageCall& call) {
+Page KeyspaceById(const PageCall& call) {
   const uint64_t id = IdIn(call.request);
   const auto found = id > UINT32_MAX
                          ? std::nullopt
@@ -81,7 +81,7 @@ HttpResponse KeyspaceById(const PageCall& call) {
   return Say(404, absl::StrCat("keyspace ", call.request.captures.at(0), " does not exist"));
 }
 
-absl::StatusOr<KeyspaceMeta> MakeKeyspace(const PageCall& call) {
+Page CreateKeyspace(const PageCall& call) {
   ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
   keyspace::v1::CreateKeyspaceRequest request;
   ASSIGN_OR_RETURN(*request.mutable_name(), body.String("name"));
@@ -93,16 +93,11 @@ absl::StatusOr<KeyspaceMeta> MakeKeyspace(const PageCall& call) {
   }
   ASSIGN_OR_RETURN(const auto response, call.Ask(call.admin.keyspaces, &KeyspaceApi::CreateKeyspace,
                                                  std::move(request)));
-  return response.keyspace();
-}
-
-HttpResponse CreateKeyspace(const PageCall& call) {
-  const absl::StatusOr<KeyspaceMeta> keyspace = MakeKeyspace(call);
-  return keyspace.ok() ? Keyspace(*keyspace) : Outcome(keyspace.status(), "");
+  return Keyspace(response.keyspace());
 }
 
 // {"state": "DISABLED"}
-absl::StatusOr<KeyspaceMeta> ChangeState(const PageCall& call) {
+Page SetKeyspaceState(const PageCall& call) {
   ASSIGN_OR_RETURN(const KeyspaceMeta keyspace, KeyspaceNamed(call, call.request.captures.at(0)));
   ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
   ASSIGN_OR_RETURN(const std::string word, body.String("state"));
@@ -116,15 +111,10 @@ absl::StatusOr<KeyspaceMeta> ChangeState(const PageCall& call) {
   ASSIGN_OR_RETURN(
       const auto response,
       call.Ask(call.admin.keyspaces, &KeyspaceApi::UpdateKeyspaceState, std::move(request)));
-  return response.keyspace();
+  return Keyspace(response.keyspace());
 }
 
-HttpResponse SetKeyspaceState(const PageCall& call) {
-  const absl::StatusOr<KeyspaceMeta> keyspace = ChangeState(call);
-  return keyspace.ok() ? Keyspace(*keyspace) : Outcome(keyspace.status(), "");
-}
-
-HttpResponse KeyspaceGroups(const PageCall&) {
+Page KeyspaceGroups(const PageCall&) {
   return Say(500, "keyspace group manager is not initialized");
 }
 
@@ -134,16 +124,16 @@ constexpr char kDefaultGroup[] =
     R"({"name":"default","mode":1,"r_u_settings":{"r_u":{"settings":{"fill_rate":2147483647,)"
     R"("burst_limit":-1},"state":{"initialized":false}}},"priority":8})";
 
-HttpResponse ResourceGroups(const PageCall&) {
-  return {.body = absl::StrCat("[", kDefaultGroup, "]")};
+Page ResourceGroups(const PageCall&) {
+  return HttpResponse{.body = absl::StrCat("[", kDefaultGroup, "]")};
 }
 
-HttpResponse ResourceGroup(const PageCall& call) {
-  if (call.request.captures.at(0) == "default") return {.body = kDefaultGroup};
+Page ResourceGroup(const PageCall& call) {
+  if (call.request.captures.at(0) == "default") return HttpResponse{.body = kDefaultGroup};
   return Say(404, absl::StrCat("resource group ", call.request.captures.at(0), " not found"));
 }
 
-HttpResponse Controller(const PageCall&) { return {.body = std::string(kControllerConfig)}; }
+Page Controller(const PageCall&) { return HttpResponse{.body = std::string(kControllerConfig)}; }
 
 constexpr LeaderRoute kOtherRoutes[] = {
     {"GET", "/pd/api/v2/keyspaces", &Keyspaces},

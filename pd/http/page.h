@@ -32,12 +32,15 @@ struct PageCall {
   }
 };
 
+// An error is answered as Outcome does.
+using Page = absl::StatusOr<rpc::HttpResponse>;
+
 // A page that only the leader can answer. `path` is a regular expression below /pd/api/v1; `method`
 // is GET, POST, PATCH, PUT or DELETE.
 struct LeaderRoute {
   const char* method;
   const char* path;
-  rpc::HttpResponse (*page)(const PageCall& call);
+  Page (*page)(const PageCall& call);
 };
 
 std::span<const LeaderRoute> RegionRoutes();
@@ -51,6 +54,14 @@ std::span<const LeaderRoute> ClusterRoutes();
 std::span<const LeaderRoute> OtherRoutes();
 
 rpc::HttpResponse Answer(const JsonWriter& json);
+// An array, with what `write(item, json)` writes of each item.
+template <typename Items, typename Write>
+rpc::HttpResponse AnswerAll(const Items& items, Write write) {
+  JsonWriter json;
+  json.BeginArray();
+  for (const auto& item : items) write(item, json);
+  return Answer(json.EndArray());
+}
 // A JSON string, as the reference PD responds to changes and errors.
 rpc::HttpResponse Say(int status, std::string_view text);
 // What became of a change: `text`, or the error with the status that fits it.

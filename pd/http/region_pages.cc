@@ -68,25 +68,24 @@ absl::StatusOr<size_t> LimitIn(const HttpRequest& request) {
   return asked <= 0 ? 0 : std::min<size_t>(static_cast<size_t>(asked), kMostRegions);
 }
 
-HttpResponse AllRegions(const PageCall& call) {
+Page AllRegions(const PageCall& call) {
   return Regions(call.state->cluster.ScanRegions({"", ""}, 0));
 }
 
-HttpResponse RegionCount(const PageCall& call) {
+Page RegionCount(const PageCall& call) {
   JsonWriter json;
   json.BeginObject().Key("count").Number(call.state->cluster.region_count());
   json.Key("regions").Null().EndObject();
   return Answer(json);
 }
 
-HttpResponse RegionsFromKey(const PageCall& call) {
-  const absl::StatusOr<size_t> limit = LimitIn(call.request);
-  if (!limit.ok()) return Outcome(limit.status(), "");
+Page RegionsFromKey(const PageCall& call) {
+  ASSIGN_OR_RETURN(const size_t limit, LimitIn(call.request));
   const KeyRange range{Parameter(call.request, "key"), Parameter(call.request, "end_key")};
-  return Regions(call.state->cluster.ScanRegions(range, *limit));
+  return Regions(call.state->cluster.ScanRegions(range, limit));
 }
 
-HttpResponse RegionsOfStore(const PageCall& call) {
+Page RegionsOfStore(const PageCall& call) {
   std::vector<RegionPtr> regions;
   call.state->cluster.WithView([&](const ClusterView& view) {
     const StoreRegions& on_store = view.regions.On(StoreId(IdIn(call.request)));
@@ -97,24 +96,22 @@ HttpResponse RegionsOfStore(const PageCall& call) {
   return Regions(regions);
 }
 
-HttpResponse RegionById(const PageCall& call) {
+Page RegionById(const PageCall& call) {
   return RegionOrNull(call.state->cluster.GetRegion(RegionId(IdIn(call.request))));
 }
 
-HttpResponse RegionOfKey(const PageCall& call) {
+Page RegionOfKey(const PageCall& call) {
   constexpr std::string_view kBefore = "/region/key/";
   std::string_view sent = call.request.target;
   sent = sent.substr(std::min(sent.size(), sent.find(kBefore) + kBefore.size()));
   std::string key = Decode(sent.substr(0, sent.find('?')));
   if (Parameter(call.request, "format") == "hex") {
-    const absl::StatusOr<std::string> decoded = ParseHexKey(key);
-    if (!decoded.ok()) return Outcome(decoded.status(), "");
-    key = *decoded;
+    ASSIGN_OR_RETURN(key, ParseHexKey(key));
   }
   return RegionOrNull(call.state->cluster.GetRegionByKey(key));
 }
 
-HttpResponse Siblings(const PageCall& call) {
+Page Siblings(const PageCall& call) {
   const RegionPtr region = call.state->cluster.GetRegion(RegionId(IdIn(call.request)));
   if (region == nullptr) {
     return Say(404, absl::StrCat("region ", call.request.captures.at(0), " not found"));
@@ -133,11 +130,10 @@ HttpResponse Siblings(const PageCall& call) {
 
 // The regions with the most of `figure`, the highest first.
 template <uint64_t (*figure)(const RegionInfo&)>
-HttpResponse Top(const PageCall& call) {
-  const absl::StatusOr<size_t> limit = LimitIn(call.request);
-  if (!limit.ok()) return Outcome(limit.status(), "");
+Page Top(const PageCall& call) {
+  ASSIGN_OR_RETURN(const size_t limit, LimitIn(call.request));
   std::vector<RegionPtr> regions = call.state->cluster.ScanRegions({"", ""}, 0);
-  const size_t count = std::min(*limit == 0 ? kMostRegions : *limit, regions.size());
+  const size_t count = std::min(limit == 0 ? kMostRegions : limit, regions.size());
   std::partial_sort(regions.begin(), regions.begin() + static_cast<std::ptrdiff_t>(count),
                     regions.end(),
                     [](const RegionPtr& a, const RegionPtr& b) { return figure(*a) > figure(*b); });
@@ -154,14 +150,13 @@ uint64_t Keys(const RegionInfo& region) { return region.approximate_keys; }
 // Stores report neither queries nor processor time: all regions are alike.
 uint64_t NotMeasured(const RegionInfo&) { return 0; }
 
-HttpResponse RegionsWithProblem(const PageCall& call) {
+Page RegionsWithProblem(const PageCall& call) {
   const auto regions = FindRegions(*call.state, call.request.captures.at(0));
   return regions.has_value() ? Regions(*regions) : NotFoundPage();
 }
 
 // How many regions lie in each class of `width`, from the lowest.
-HttpResponse Histogram(const PageCall& call, uint64_t least_width,
-                       uint64_t (*figure)(const RegionInfo&)) {
+Page Histogram(const PageCall& call, uint64_t least_width, uint64_t (*figure)(const RegionInfo&)) {
   uint64_t width = least_width;
   if (const std::string text = Parameter(call.request, "bound"); !text.empty()) {
     if (!absl::SimpleAtoi(text, &width)) return Say(400, "bound is no number");
@@ -181,14 +176,14 @@ HttpResponse Histogram(const PageCall& call, uint64_t least_width,
   return Answer(json);
 }
 
-HttpResponse SizeHistogram(const PageCall& call) {
+Page SizeHistogram(const PageCall& call) {
   return Histogram(call, 1,
                    [](const RegionInfo& region) { return region.approximate_bytes / kMiB; });
 }
 
-HttpResponse KeyHistogram(const PageCall& call) { return Histogram(call, 1000, &Keys); }
+Page KeyHistogram(const PageCall& call) { return Histogram(call, 1000, &Keys); }
 
-HttpResponse RangeHoles(const PageCall& call) {
+Page RangeHoles(const PageCall& call) {
   JsonWriter json;
   json.BeginArray();
   for (const KeyRange& hole : FindHoles(call.state->cluster.ScanRegions({"", ""}, 0))) {
@@ -199,11 +194,10 @@ HttpResponse RangeHoles(const PageCall& call) {
 }
 
 // What bulk loaders wait for after they have set a placement rule.
-HttpResponse Replicated(const PageCall& call) {
-  const absl::StatusOr<KeyRange> range =
-      ParseHexRange(Parameter(call.request, "startKey"), Parameter(call.request, "endKey"));
-  if (!range.ok()) return Outcome(range.status(), "");
-  return Say(200, IsReplicated(*call.state, *range) ? "REPLICATED" : "INPROGRESS");
+Page Replicated(const PageCall& call) {
+  ASSIGN_OR_RETURN(const KeyRange range, ParseHexRange(Parameter(call.request, "startKey"),
+                                                       Parameter(call.request, "endKey")));
+  return Say(200, IsReplicated(*call.state, range) ? "REPLICATED" : "INPROGRESS");
 }
 
 absl::StatusOr<KeyRange> RangeIn(const JsonBody& body) {
@@ -213,12 +207,11 @@ absl::StatusOr<KeyRange> RangeIn(const JsonBody& body) {
 }
 
 // The checkers look at every region all the time, and need no hint.
-HttpResponse Accelerate(const PageCall& call) {
-  const absl::StatusOr<JsonBody> body = JsonBody::Parse(call.request.body);
-  const absl::StatusOr<KeyRange> range = body.ok() ? RangeIn(*body) : body.status();
-  if (!range.ok()) return Outcome(range.status(), "");
+Page Accelerate(const PageCall& call) {
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const KeyRange range, RangeIn(body));
   return Say(200, absl::StrCat("Accelerate regions scheduling in a given range [",
-                               HexKey(range->start), ",", HexKey(range->end), ")"));
+                               HexKey(range.start), ",", HexKey(range.end), ")"));
 }
 
 absl::StatusOr<pdpb::ScatterRegionRequest> ScatterRequest(const PageCall& call) {
@@ -240,33 +233,29 @@ absl::StatusOr<pdpb::ScatterRegionRequest> ScatterRequest(const PageCall& call) 
   return request;
 }
 
-HttpResponse Scatter(const PageCall& call) {
-  absl::StatusOr<pdpb::ScatterRegionRequest> request = ScatterRequest(call);
-  if (!request.ok()) return Outcome(request.status(), "");
-  const auto response = call.Ask(call.admin.splits, &SplitApi::ScatterRegion, *std::move(request));
-  if (!response.ok()) return Outcome(response.status(), "");
+Page Scatter(const PageCall& call) {
+  ASSIGN_OR_RETURN(pdpb::ScatterRegionRequest request, ScatterRequest(call));
+  ASSIGN_OR_RETURN(const auto response,
+                   call.Ask(call.admin.splits, &SplitApi::ScatterRegion, std::move(request)));
   JsonWriter json;
-  json.BeginObject().Key("processed-percentage").Number(response->finished_percentage());
+  json.BeginObject().Key("processed-percentage").Number(response.finished_percentage());
   json.EndObject();
   return Answer(json);
 }
 
-HttpResponse Split(const PageCall& call) {
+Page Split(const PageCall& call) {
   pdpb::SplitRegionsRequest request;
-  const absl::StatusOr<JsonBody> body = JsonBody::Parse(call.request.body);
-  const auto keys = body.ok() ? body->Strings("split_keys") : body.status();
-  if (!keys.ok()) return Outcome(keys.status(), "");
-  for (const std::string& text : *keys) {
-    const absl::StatusOr<std::string> key = ParseHexKey(text);
-    if (!key.ok()) return Outcome(key.status(), "");
-    request.add_split_keys(*key);
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const auto keys, body.Strings("split_keys"));
+  for (const std::string& text : keys) {
+    ASSIGN_OR_RETURN(*request.add_split_keys(), ParseHexKey(text));
   }
-  const auto response = call.Ask(call.admin.splits, &SplitApi::SplitRegions, std::move(request));
-  if (!response.ok()) return Outcome(response.status(), "");
+  ASSIGN_OR_RETURN(const auto response,
+                   call.Ask(call.admin.splits, &SplitApi::SplitRegions, std::move(request)));
   JsonWriter json;
-  json.BeginObject().Key("processed-percentage").Number(response->finished_percentage());
+  json.BeginObject().Key("processed-percentage").Number(response.finished_percentage());
   json.Key("regions-id").BeginArray();
-  for (const uint64_t id : response->regions_id()) json.Number(id);
+  for (const uint64_t id : response.regions_id()) json.Number(id);
   json.EndArray().EndObject();
   return Answer(json);
 }

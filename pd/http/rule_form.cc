@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "common/base/status_macros.h"
 #include "pd/http/forms.h"
 #include "pd/http/region_checks.h"
@@ -25,8 +26,7 @@ absl::StatusOr<Enum> ParseWord(const std::string_view (&words)[count], const std
                                const std::string& word) {
   const auto* const found = std::find(std::begin(words), std::end(words), word);
   if (found != std::end(words)) return static_cast<Enum>(found - std::begin(words));
-  std::string known;
-  for (const std::string_view one : words) known += (known.empty() ? "" : ", ") + std::string(one);
+  const std::string known = absl::StrJoin(words, ", ", absl::StreamFormatter());
   return absl::InvalidArgumentError(
       absl::StrCat("field \"", field, "\" is \"", word, "\", should be one of ", known));
 }

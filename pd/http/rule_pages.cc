@@ -21,15 +21,9 @@ using rpc::HttpResponse;
 
 RuleList AllRules(const PageCall& call) { return call.state->directives.Get()->rules.all(); }
 
-HttpResponse Rules(const RuleList& rules) {
-  JsonWriter json;
-  json.BeginArray();
-  for (const PlacementRule& rule : rules) WriteRule(rule, json);
-  json.EndArray();
-  return Answer(json);
-}
+HttpResponse Rules(const RuleList& rules) { return AnswerAll(rules, WriteRule); }
 
-HttpResponse EveryRule(const PageCall& call) { return Rules(AllRules(call)); }
+Page EveryRule(const PageCall& call) { return Rules(AllRules(call)); }
 
 RuleList RulesOfGroup(const PageCall& call, const std::string& group) {
   RuleList rules = AllRules(call);
@@ -37,11 +31,11 @@ RuleList RulesOfGroup(const PageCall& call, const std::string& group) {
   return rules;
 }
 
-HttpResponse GroupRules(const PageCall& call) {
+Page GroupRules(const PageCall& call) {
   return Rules(RulesOfGroup(call, call.request.captures.at(0)));
 }
 
-HttpResponse RegionRules(const PageCall& call) {
+Page RegionRules(const PageCall& call) {
   const RegionPtr region = call.state->cluster.GetRegion(RegionId(IdIn(call.request)));
   if (region == nullptr) {
     return Say(404, absl::StrCat("region ", call.request.captures.at(0), " not found"));
@@ -49,20 +43,19 @@ HttpResponse RegionRules(const PageCall& call) {
   return Rules(call.state->directives.Get()->rules.At(region->start()));
 }
 
-HttpResponse KeyRules(const PageCall& call) {
-  const absl::StatusOr<std::string> key = ParseHexKey(call.request.captures.at(0));
-  if (!key.ok()) return Outcome(key.status(), "");
-  return Rules(call.state->directives.Get()->rules.At(*key));
+Page KeyRules(const PageCall& call) {
+  ASSIGN_OR_RETURN(const std::string key, ParseHexKey(call.request.captures.at(0)));
+  return Rules(call.state->directives.Get()->rules.At(key));
 }
 
-HttpResponse OneRule(const PageCall& call) {
+Page OneRule(const PageCall& call) {
   for (const PlacementRule& rule : RulesOfGroup(call, call.request.captures.at(0))) {
     if (rule.id() != call.request.captures.at(1)) continue;
     JsonWriter json;
     WriteRule(rule, json);
     return Answer(json);
   }
-  return {.status = 404, .body = "null"};
+  return HttpResponse{.status = 404, .body = "null"};
 }
 
 absl::btree_set<std::string> GroupsOf(const RuleList& rules) {
@@ -75,17 +68,11 @@ void WriteGroup(const std::string& group, JsonWriter& json) {
   json.BeginObject().Key("id").String(group).EndObject();
 }
 
-HttpResponse Groups(const PageCall& call) {
-  JsonWriter json;
-  json.BeginArray();
-  for (const std::string& group : GroupsOf(AllRules(call))) WriteGroup(group, json);
-  json.EndArray();
-  return Answer(json);
-}
+Page Groups(const PageCall& call) { return AnswerAll(GroupsOf(AllRules(call)), WriteGroup); }
 
-HttpResponse OneGroup(const PageCall& call) {
+Page OneGroup(const PageCall& call) {
   const std::string& group = call.request.captures.at(0);
-  if (!GroupsOf(AllRules(call)).contains(group)) return {.status = 404, .body = "null"};
+  if (!GroupsOf(AllRules(call)).contains(group)) return HttpResponse{.status = 404, .body = "null"};
   JsonWriter json;
   WriteGroup(group, json);
   return Answer(json);
@@ -98,7 +85,7 @@ void WriteBundle(const PageCall& call, const std::string& group, JsonWriter& jso
   json.EndArray().EndObject();
 }
 
-HttpResponse Bundles(const PageCall& call) {
+Page Bundles(const PageCall& call) {
   JsonWriter json;
   json.BeginArray();
   for (const std::string& group : GroupsOf(AllRules(call))) WriteBundle(call, group, json);
@@ -106,7 +93,7 @@ HttpResponse Bundles(const PageCall& call) {
   return Answer(json);
 }
 
-HttpResponse OneBundle(const PageCall& call) {
+Page OneBundle(const PageCall& call) {
   JsonWriter json;
   WriteBundle(call, call.request.captures.at(0), json);
   return Answer(json);
@@ -128,18 +115,18 @@ absl::Status Delete(const PageCall& call, const std::string& group, const std::s
       .status();
 }
 
-HttpResponse SetRule(const PageCall& call) {
+Page SetRule(const PageCall& call) {
   const absl::StatusOr<JsonValue> rule = ParseJson(call.request.body);
   return Outcome(rule.ok() ? Set(call, *rule) : rule.status(), "Update rule successfully.");
 }
 
-HttpResponse DeleteRule(const PageCall& call) {
+Page DeleteRule(const PageCall& call) {
   return Outcome(Delete(call, call.request.captures.at(0), call.request.captures.at(1)),
                  "Delete rule successfully.");
 }
 
 // [{"action": "add" or "del", ... the rule}]: one after the other, up to the first error.
-absl::Status ChangeEach(const PageCall& call) {
+Page ChangeRules(const PageCall& call) {
   ASSIGN_OR_RETURN(const JsonValue list, ParseJson(call.request.body));
   if (list.kind_case() != JsonValue::kListValue) {
     return absl::InvalidArgumentError("the body should be a list of rules");
@@ -167,11 +154,7 @@ absl::Status ChangeEach(const PageCall& call) {
   }
   for (const JsonValue& rule : added) RETURN_IF_ERROR(Set(call, rule));
   for (const auto& [group, id] : deleted) RETURN_IF_ERROR(Delete(call, group, id));
-  return absl::OkStatus();
-}
-
-HttpResponse ChangeRules(const PageCall& call) {
-  return Outcome(ChangeEach(call), "Batch operations successfully.");
+  return Say(200, "Batch operations successfully.");
 }
 
 constexpr LeaderRoute kRuleRoutes[] = {

@@ -31,7 +31,7 @@ bool IsOfKind(const OperatorRecord& record, const std::vector<std::string>& kind
          });
 }
 
-HttpResponse RunningOperators(const PageCall& call) {
+Page RunningOperators(const PageCall& call) {
   const bool as_objects = call.request.query.contains("object");
   const std::vector<std::string> kinds = Parameters(call.request, "kind");
   JsonWriter json;
@@ -48,18 +48,12 @@ HttpResponse RunningOperators(const PageCall& call) {
   return Answer(json);
 }
 
-HttpResponse EndedOperators(const PageCall& call) {
+Page EndedOperators(const PageCall& call) {
   const auto all = [](const OperatorRecord&) { return true; };
-  JsonWriter json;
-  json.BeginArray();
-  for (const OperatorRecord& record : call.state->operators.Ended(all, kMostRecords)) {
-    WriteOperator(record, json);
-  }
-  json.EndArray();
-  return Answer(json);
+  return AnswerAll(call.state->operators.Ended(all, kMostRecords), WriteOperator);
 }
 
-HttpResponse OperatorOfRegion(const PageCall& call) {
+Page OperatorOfRegion(const PageCall& call) {
   const auto record = call.state->operators.Status(RegionId(IdIn(call.request)));
   if (!record.has_value()) return Say(500, "[PD:operator:ErrOperatorNotFound]operator not found");
   JsonWriter json;
@@ -67,10 +61,9 @@ HttpResponse OperatorOfRegion(const PageCall& call) {
   return Answer(json);
 }
 
-HttpResponse StartOperator(const PageCall& call) {
-  const absl::StatusOr<JsonBody> body = JsonBody::Parse(call.request.body);
-  if (!body.ok()) return Outcome(body.status(), "");
-  return Outcome(StartOperators(call, *body), "The operator is created.");
+Page StartOperator(const PageCall& call) {
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  return Outcome(StartOperators(call, body), "The operator is created.");
 }
 
 absl::Status Cancel(const PageCall& call, RegionId region) {
@@ -79,15 +72,15 @@ absl::Status Cancel(const PageCall& call, RegionId region) {
   return call.Ask(call.admin.operators, &OperatorApi::CancelOperator, std::move(request)).status();
 }
 
-HttpResponse CancelOperator(const PageCall& call) {
+Page CancelOperator(const PageCall& call) {
   return Outcome(Cancel(call, RegionId(IdIn(call.request))), "The pending operator is canceled.");
 }
 
-HttpResponse CancelAll(const PageCall& call) {
+Page CancelAll(const PageCall& call) {
   for (const OperatorRecord& record : call.state->operators.Running()) {
     // One that ended meanwhile needs no cancelling.
     const absl::Status status = Cancel(call, record.region_id);
-    if (!status.ok() && !absl::IsNotFound(status)) return Outcome(status, "");
+    if (!status.ok() && !absl::IsNotFound(status)) return status;
   }
   return Say(200, "All pending operators are canceled.");
 }
@@ -95,7 +88,7 @@ HttpResponse CancelAll(const PageCall& call) {
 // ---- Schedulers and checkers -------------------------------------------------------------------
 
 // What is on; ?status=paused: what was paused; ?status=disabled: what is off for good.
-HttpResponse ListSchedulers(const PageCall& call) {
+Page ListSchedulers(const PageCall& call) {
   const std::string status = Parameter(call.request, "status");
   JsonWriter json;
   json.BeginArray();
@@ -108,7 +101,7 @@ HttpResponse ListSchedulers(const PageCall& call) {
   return Answer(json);
 }
 
-HttpResponse Diagnosis(const PageCall& call) {
+Page Diagnosis(const PageCall& call) {
   const std::string name = TheirName(OurName(call.request.captures.at(0)));
   for (const SchedulerState& scheduler : SchedulersOf(call)) {
     if (scheduler.name != name) continue;
@@ -129,12 +122,12 @@ absl::Status AddScheduler(const PageCall& call) {
   return EvictLeadersOf(call, StoreId(store));
 }
 
-HttpResponse CreateScheduler(const PageCall& call) {
+Page CreateScheduler(const PageCall& call) {
   return Outcome(AddScheduler(call), "The scheduler is created.");
 }
 
 // evict-leader-scheduler-4 is that of store 4.
-HttpResponse DeleteScheduler(const PageCall& call) {
+Page DeleteScheduler(const PageCall& call) {
   const std::string& name = call.request.captures.at(0);
   const absl::Status status = absl::StartsWith(name, kEvictLeaderScheduler)
                                   ? StopEvictingLeaders(call, name)
@@ -149,16 +142,16 @@ absl::Status PauseOrResume(const PageCall& call, const std::string& name) {
   return SwitchScheduler(call, name, seconds);
 }
 
-HttpResponse PauseScheduler(const PageCall& call) {
+Page PauseScheduler(const PageCall& call) {
   return Outcome(PauseOrResume(call, OurName(call.request.captures.at(0))),
                  "Pause or resume the scheduler successfully.");
 }
 
-HttpResponse SchedulerConfig(const PageCall& call) {
+Page SchedulerConfig(const PageCall& call) {
   return DescribeScheduler(call, call.request.captures.at(0));
 }
 
-HttpResponse CheckerState(const PageCall& call) {
+Page CheckerState(const PageCall& call) {
   const std::string name = CheckerNamed(call.request.captures.at(0));
   if (name.empty()) return Say(404, "checker not found");
   const bool is_on =
@@ -168,7 +161,7 @@ HttpResponse CheckerState(const PageCall& call) {
   return Answer(json);
 }
 
-HttpResponse PauseChecker(const PageCall& call) {
+Page PauseChecker(const PageCall& call) {
   const std::string name = CheckerNamed(call.request.captures.at(0));
   if (name.empty()) return Say(404, "checker not found");
   return Outcome(PauseOrResume(call, name), "Pause or resume the checker successfully.");

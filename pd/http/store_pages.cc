@@ -22,7 +22,7 @@ namespace {
 using rpc::HttpResponse;
 using IsWanted = absl::FunctionRef<bool(const StoreInfo& store, env::Instant now)>;
 
-HttpResponse Stores(const PageCall& call, IsWanted is_wanted) {
+Page Stores(const PageCall& call, IsWanted is_wanted) {
   JsonWriter json;
   call.state->coordinator->Look([&](const ScheduleView& view) {
     std::vector<const StoreInfo*> stores;
@@ -37,7 +37,7 @@ HttpResponse Stores(const PageCall& call, IsWanted is_wanted) {
 }
 
 // ?state=0 Up, 1 Offline, 2 Tombstone, also several.
-HttpResponse AllStores(const PageCall& call) {
+Page AllStores(const PageCall& call) {
   const std::vector<std::string> states = Parameters(call.request, "state");
   for (const std::string& state : states) {
     if (state != "0" && state != "1" && state != "2") {
@@ -51,7 +51,7 @@ HttpResponse AllStores(const PageCall& call) {
 }
 
 // ?state=up: what stores are called, or what they do (Serving, Removing ...).
-HttpResponse StoresInState(const PageCall& call) {
+Page StoresInState(const PageCall& call) {
   const std::string state = Parameter(call.request, "state");
   return Stores(call, [&state](const StoreInfo& store, env::Instant now) {
     return absl::EqualsIgnoreCase(state, StateName(store, now)) ||
@@ -60,7 +60,7 @@ HttpResponse StoresInState(const PageCall& call) {
   });
 }
 
-HttpResponse OneStore(const PageCall& call) {
+Page OneStore(const PageCall& call) {
   const StoreId id(IdIn(call.request));
   JsonWriter json;
   call.state->coordinator->Look([&](const ScheduleView& view) {
@@ -71,7 +71,7 @@ HttpResponse OneStore(const PageCall& call) {
   return Say(404, absl::StrCat("store ", call.request.captures.at(0), " not found"));
 }
 
-HttpResponse LabelsInUse(const PageCall& call) {
+Page LabelsInUse(const PageCall& call) {
   absl::btree_set<std::pair<std::string, std::string>> labels;
   for (const StoreInfo& store : call.state->cluster.Stores()) {
     if (!store.IsTombstone()) labels.insert(store.labels.begin(), store.labels.end());
@@ -86,7 +86,7 @@ HttpResponse LabelsInUse(const PageCall& call) {
   return Answer(json);
 }
 
-HttpResponse StoresWithLabel(const PageCall& call) {
+Page StoresWithLabel(const PageCall& call) {
   const std::string name = Parameter(call.request, "name");
   const std::string value = Parameter(call.request, "value");
   return Stores(call, [&](const StoreInfo& store, env::Instant) {
@@ -95,7 +95,7 @@ HttpResponse StoresWithLabel(const PageCall& call) {
   });
 }
 
-HttpResponse Limits(const PageCall& call) {
+Page Limits(const PageCall& call) {
   const std::shared_ptr<const Directives> directives = call.state->directives.Get();
   JsonWriter json;
   json.BeginObject();
@@ -110,8 +110,7 @@ HttpResponse Limits(const PageCall& call) {
 
 // ---- Changes -----------------------------------------------------------------------------------
 
-HttpResponse Update(const PageCall& call, steering::v1::UpdateStoreRequest request,
-                    std::string_view text) {
+Page Update(const PageCall& call, steering::v1::UpdateStoreRequest request, std::string_view text) {
   request.set_store_id(IdIn(call.request));
   const auto response =
       call.Ask(call.admin.stores, &StoreSteeringApi::UpdateStore, std::move(request));
@@ -119,14 +118,11 @@ HttpResponse Update(const PageCall& call, steering::v1::UpdateStoreRequest reque
 }
 
 // {"zone": "z1"}; with ?force=true other labels that were set go.
-HttpResponse SetLabels(const PageCall& call) {
-  const absl::StatusOr<JsonBody> body = JsonBody::Parse(call.request.body);
-  if (!body.ok()) return Outcome(body.status(), "");
+Page SetLabels(const PageCall& call) {
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
   steering::v1::UpdateStoreRequest request;
-  for (const auto& [name, value] : body->fields()) {
-    const absl::StatusOr<std::string> text = body->String(name);
-    if (!text.ok()) return Outcome(text.status(), "");
-    (*request.mutable_labels())[name] = *text;
+  for (const auto& [name, value] : body.fields()) {
+    ASSIGN_OR_RETURN((*request.mutable_labels())[name], body.String(name));
   }
   const std::string force = Parameter(call.request, "force");
   const auto store = call.state->cluster.GetStore(StoreId(IdIn(call.request)));
@@ -139,30 +135,25 @@ HttpResponse SetLabels(const PageCall& call) {
 }
 
 // The name of the label, as a JSON string.
-HttpResponse DeleteLabel(const PageCall& call) {
-  const absl::StatusOr<JsonValue> name = ParseJson(call.request.body);
-  if (!name.ok()) return Outcome(name.status(), "");
-  if (name->kind_case() != JsonValue::kStringValue) {
+Page DeleteLabel(const PageCall& call) {
+  ASSIGN_OR_RETURN(const JsonValue name, ParseJson(call.request.body));
+  if (name.kind_case() != JsonValue::kStringValue) {
     return Say(400, "the body should be the label's name as a JSON string");
   }
   steering::v1::UpdateStoreRequest request;
-  request.add_reset_labels(name->string_value());
+  request.add_reset_labels(name.string_value());
   return Update(call, std::move(request),
-                absl::StrCat("The label ", name->string_value(), " is deleted for store ",
+                absl::StrCat("The label ", name.string_value(), " is deleted for store ",
                              call.request.captures.at(0), "."));
 }
 
-HttpResponse SetWeight(const PageCall& call) {
+Page SetWeight(const PageCall& call) {
   steering::v1::UpdateStoreRequest request;
-  const auto fill = [&]() -> absl::Status {
-    ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
-    ASSIGN_OR_RETURN(const double leader, body.Number("leader"));
-    ASSIGN_OR_RETURN(const double region, body.Number("region"));
-    request.set_leader_weight(leader);
-    request.set_region_weight(region);
-    return absl::OkStatus();
-  };
-  if (const absl::Status status = fill(); !status.ok()) return Outcome(status, "");
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const double leader, body.Number("leader"));
+  ASSIGN_OR_RETURN(const double region, body.Number("region"));
+  request.set_leader_weight(leader);
+  request.set_region_weight(region);
   return Update(call, std::move(request), "The store's weight is updated.");
 }
 
@@ -174,7 +165,7 @@ absl::Status Remove(const PageCall& call, bool cancel) {
 }
 
 // With ?force the store is gone for good, and its replicas are made from the others.
-HttpResponse DeleteStore(const PageCall& call) {
+Page DeleteStore(const PageCall& call) {
   if (!call.request.query.contains("force")) {
     return Outcome(Remove(call, false), "The store is set as Offline.");
   }
@@ -184,7 +175,7 @@ HttpResponse DeleteStore(const PageCall& call) {
   return Outcome(response.status(), "The store is set as Offline.");
 }
 
-HttpResponse SetState(const PageCall& call) {
+Page SetState(const PageCall& call) {
   const std::string state = Parameter(call.request, "state");
   if (state != "Up" && state != "Offline") {
     return Say(400, "invalid state, should be Up or Offline");
@@ -193,15 +184,14 @@ HttpResponse SetState(const PageCall& call) {
 }
 
 // They stay known, so that a store with the data of a removed one is refused.
-HttpResponse RemoveTombstones(const PageCall& call) {
+Page RemoveTombstones(const PageCall& call) {
   for (const StoreInfo& store : call.state->cluster.Stores()) {
     if (!store.IsTombstone() || store.settings.hidden) continue;
     steering::v1::UpdateStoreRequest request;
     request.set_store_id(store.meta.id());
     request.set_hidden(true);
-    const auto response =
-        call.Ask(call.admin.stores, &StoreSteeringApi::UpdateStore, std::move(request));
-    if (!response.ok()) return Outcome(response.status(), "");
+    RETURN_IF_ERROR(
+        call.Ask(call.admin.stores, &StoreSteeringApi::UpdateStore, std::move(request)).status());
   }
   return Say(200, "Remove tombstone successfully.");
 }
@@ -221,11 +211,11 @@ absl::Status SetLimit(const PageCall& call, uint64_t store) {
   return SetStoreLimit(call, store, rate, type);
 }
 
-HttpResponse SetLimitOfOne(const PageCall& call) {
+Page SetLimitOfOne(const PageCall& call) {
   return Outcome(SetLimit(call, IdIn(call.request)), "The store's limit is updated.");
 }
 
-HttpResponse SetLimitOfAll(const PageCall& call) {
+Page SetLimitOfAll(const PageCall& call) {
   return Outcome(SetLimit(call, 0), "Set store limit successfully.");
 }
 

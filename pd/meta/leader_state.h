@@ -36,6 +36,13 @@ struct LeaderState {
         directives(schedule),
         directive_source(schedule, store, clock, &directives) {}
 
+  // Takes the store into `cluster` as a command has left it.
+  absl::Status ReloadStore(const MetaReader& reader, uint64_t id) {
+    const auto stored = reader.Store(id);
+    if (stored.ok() && stored->has_value()) cluster.PutStore(**stored);
+    return stored.status();
+  }
+
   const Term term;
   ClusterId cluster_id;
   // Set once the cluster is bootstrapped; before it there are no stores and no regions.

@@ -233,8 +233,7 @@ void Leadership::AddCallbacks(const std::shared_ptr<LeaderState>& state,
         store->Propose(held->term, std::move(command),
                        [store, held, id](const absl::StatusOr<meta::v1::Result>& result) {
                          if (!result.ok()) return;
-                         const auto stored = store->reader().Store(id.value());
-                         if (stored.ok() && stored->has_value()) held->cluster.PutStore(**stored);
+                         held->ReloadStore(store->reader(), id.value()).IgnoreError();
                          LOG_INFO("store {}: no replicas left, now a tombstone", id);
                        });
       });

@@ -11,25 +11,19 @@ std::string Join(std::string_view prefix, std::string_view rest) {
   return key;
 }
 
-}  // namespace
-
-std::string StoreKey(uint64_t id) {
-  std::string key(kStorePrefix);
+std::string JoinId(std::string_view prefix, uint64_t id) {
+  std::string key(prefix);
   PutBigEndian64(key, id);
   return key;
 }
 
-std::string StoreMemoryKey(uint64_t store_id) {
-  std::string key(kStoreMemoryPrefix);
-  PutBigEndian64(key, store_id);
-  return key;
-}
+}  // namespace
 
-std::string StoreSettingsKey(uint64_t store_id) {
-  std::string key(kStoreSettingsPrefix);
-  PutBigEndian64(key, store_id);
-  return key;
-}
+std::string StoreKey(uint64_t id) { return JoinId(kStorePrefix, id); }
+
+std::string StoreMemoryKey(uint64_t store_id) { return JoinId(kStoreMemoryPrefix, store_id); }
+
+std::string StoreSettingsKey(uint64_t store_id) { return JoinId(kStoreSettingsPrefix, store_id); }
 
 std::string SchedulerKey(std::string_view name) { return Join(kSchedulerPrefix, name); }
 std::string OptionKey(std::string_view name) { return Join(kOptionPrefix, name); }
@@ -45,17 +39,9 @@ std::string PlacementRuleKey(std::string_view group, std::string_view id) {
   return key;
 }
 
-std::string RegionKey(uint64_t id) {
-  std::string key(kRegionPrefix);
-  PutBigEndian64(key, id);
-  return key;
-}
+std::string RegionKey(uint64_t id) { return JoinId(kRegionPrefix, id); }
 
-std::string FindingKey(uint64_t region_id) {
-  std::string key(kFindingPrefix);
-  PutBigEndian64(key, region_id);
-  return key;
-}
+std::string FindingKey(uint64_t region_id) { return JoinId(kFindingPrefix, region_id); }
 
 std::string KeyspaceKey(uint32_t id) {
   std::string key(kKeyspacePrefix);
@@ -67,23 +53,11 @@ std::string KeyspaceNameKey(std::string_view name) { return Join(kKeyspaceNamePr
 std::string BarrierKey(std::string_view id) { return Join(kBarrierPrefix, id); }
 std::string EtcdKey(std::string_view key) { return Join(kEtcdPrefix, key); }
 
-std::string AuditKey(uint64_t id) {
-  std::string key(kAuditPrefix);
-  PutBigEndian64(key, id);
-  return key;
-}
+std::string AuditKey(uint64_t id) { return JoinId(kAuditPrefix, id); }
 
-std::string MemberKey(uint64_t id) {
-  std::string key(kMemberPrefix);
-  PutBigEndian64(key, id);
-  return key;
-}
+std::string MemberKey(uint64_t id) { return JoinId(kMemberPrefix, id); }
 
-std::string RemovedMemberKey(uint64_t id) {
-  std::string key(kRemovedMemberPrefix);
-  PutBigEndian64(key, id);
-  return key;
-}
+std::string RemovedMemberKey(uint64_t id) { return JoinId(kRemovedMemberPrefix, id); }
 
 std::string EtcdRangeEnd(std::string_view key, std::string_view range_end) {
   if (range_end.empty()) return std::string(key) + '\0';

@@ -15,6 +15,18 @@ int64_t Seconds(env::Duration duration) {
 
 bool IsVoter(const metapb::Peer& peer) { return peer.role() != metapb::Learner; }
 
+// A recovered PD begins without regions (docs/recovery.md). Where one is missing it may have a
+// replica on any store.
+bool KnowsAllRegions(const ClusterView& view) {
+  const std::vector<RegionPtr> regions = view.regions.Scan({}, 0);
+  std::string_view next;
+  for (const RegionPtr& region : regions) {
+    if (region->meta.start_key() != next) return false;
+    next = region->meta.end_key();
+  }
+  return !regions.empty() && next.empty();
+}
+
 }  // namespace
 
 bool IsSound(const ClusterView& view, const RegionInfo& region, const metapb::Peer& peer) {
@@ -72,22 +84,6 @@ absl::Status CheckMayDeclareLost(const ClusterView& view, StoreId store) {
   }
   return absl::OkStatus();
 }
-
-namespace {
-
-// A recovered PD begins without regions (docs/recovery.md). Where one is missing it may have a
-// replica on any store.
-bool KnowsAllRegions(const ClusterView& view) {
-  const std::vector<RegionPtr> regions = view.regions.Scan({}, 0);
-  std::string_view next;
-  for (const RegionPtr& region : regions) {
-    if (region->meta.start_key() != next) return false;
-    next = region->meta.end_key();
-  }
-  return !regions.empty() && next.empty();
-}
-
-}  // namespace
 
 std::vector<StoreId> StoresToBury(const ClusterView& view) {
   std::vector<StoreId> stores;

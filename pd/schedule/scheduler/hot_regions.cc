@@ -75,9 +75,7 @@ Decision SpreadHotRegions(const ScheduleView& view, env::Random&) {
       return Decision::Nothing("a hot region is being moved");
     }
     if (region->leader_store() != most.store->id() || !IsWell(view, *region)) continue;
-    if (auto op = SpreadOne(view, ranking, most, *region)) {
-      return {.operators = {*std::move(op)}, .why = ""};
-    }
+    if (auto op = SpreadOne(view, ranking, most, *region)) return Decision::Of(*std::move(op));
   }
   return Decision::Nothing(
       absl::StrCat(regions.hot().size(), " regions are hot; store ", most.store->id().value(),

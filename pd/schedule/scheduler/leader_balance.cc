@@ -101,9 +101,9 @@ Decision BalanceLeaders(const ScheduleView& view, env::Random& random) {
   }
   for (size_t i = 0; i < std::min(stores.size(), kStoresTried); ++i) {
     if (auto op = balance.TakeFrom(stores[stores.size() - 1 - i])) {
-      return {.operators = {*std::move(op)}, .why = ""};
+      return Decision::Of(*std::move(op));
     }
-    if (auto op = balance.BringTo(stores[i])) return {.operators = {*std::move(op)}, .why = ""};
+    if (auto op = balance.BringTo(stores[i])) return Decision::Of(*std::move(op));
   }
   return Decision::Nothing(absl::StrCat("store ", stores.back().store->id().value(),
                                         " has the most leaders, but no region was found whose "

@@ -54,7 +54,7 @@ Decision EvictLeaders(const ScheduleView& view, env::Random& random) {
           MakeOperator("evict-leader", OperatorKind::kLeader, *region, {TransferLeader{id, next}},
                        absl::StrCat("store ", id.value(), " is ", ToAbsl(why)));
       op.priority = Priority::kMedium;
-      return {.operators = {std::move(op)}, .why = ""};
+      return Decision::Of(std::move(op));
     }
     stuck = absl::StrCat("store ", id.value(), " is ", ToAbsl(why), " and leads ", led.size(),
                          " regions, which are busy or have no other voter that can lead");

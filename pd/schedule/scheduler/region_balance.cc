@@ -116,9 +116,7 @@ Decision BalanceRegions(const ScheduleView& view, env::Random& random) {
   }
   const bool is_even = ranking.IsEven(Tolerance(view, ranking));
   for (const RankedStore* from : SourcesOf(ranking, is_even)) {
-    if (auto op = RelieveStore(view, ranking, *from, random)) {
-      return {.operators = {*std::move(op)}, .why = ""};
-    }
+    if (auto op = RelieveStore(view, ranking, *from, random)) return Decision::Of(*std::move(op));
   }
   if (is_even) return Decision::Nothing("the stores are even");
   return Decision::Nothing(

@@ -246,7 +246,7 @@ std::optional<Operator> RingBalance::MoveOneReplica() {
 Decision RingBalance::MoveReplica() {
   if (std::string why = FindPieces(); !why.empty()) return Decision::Nothing(std::move(why));
   replicas_ = Count(/*leaders=*/false);
-  if (auto op = MoveOneReplica()) return {.operators = {*std::move(op)}, .why = ""};
+  if (auto op = MoveOneReplica()) return Decision::Of(*std::move(op));
   return Decision::Nothing(kAllEven);
 }
 

@@ -20,6 +20,7 @@ struct Decision {
   // Why there are none.
   std::string why;
 
+  static Decision Of(Operator op) { return {.operators = {std::move(op)}, .why = ""}; }
   static Decision Nothing(std::string why) { return {.operators = {}, .why = std::move(why)}; }
 };
 

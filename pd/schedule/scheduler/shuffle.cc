@@ -40,10 +40,9 @@ Decision ShuffleLeaders(const ScheduleView& view, env::Random& random) {
   if (peer.id() == region->leader.id() || !MayLead(view, *region, peer)) {
     return Decision::Nothing(kNoneFound);
   }
-  return {.operators = {MakeOperator(
-              "shuffle-leader", OperatorKind::kLeader, *region,
-              {TransferLeader{region->leader_store(), StoreId(peer.store_id())}}, kShuffled)},
-          .why = ""};
+  return Decision::Of(
+      MakeOperator("shuffle-leader", OperatorKind::kLeader, *region,
+                   {TransferLeader{region->leader_store(), StoreId(peer.store_id())}}, kShuffled));
 }
 
 Decision ShuffleRegions(const ScheduleView& view, env::Random& random) {
@@ -58,7 +57,7 @@ Decision ShuffleRegions(const ScheduleView& view, env::Random& random) {
   if (targets.empty()) return Decision::Nothing(kNoneFound);
   auto op = replica.MoveTo(targets[random.Uniform(targets.size())], "shuffle-region", kShuffled);
   if (!op.has_value()) return Decision::Nothing(kNoneFound);
-  return {.operators = {*std::move(op)}, .why = ""};
+  return Decision::Of(*std::move(op));
 }
 
 Decision MergeAtRandom(const ScheduleView& view, env::Random& random) {
@@ -70,7 +69,7 @@ Decision MergeAtRandom(const ScheduleView& view, env::Random& random) {
   if (!IsWell(view, target)) return Decision::Nothing(kNoneFound);
   absl::StatusOr<Operator> op = PlanMerge(view, *region, target, kShuffled);
   if (!op.ok()) return Decision::Nothing(std::string(op.status().message()));
-  return {.operators = {*std::move(op)}, .why = ""};
+  return Decision::Of(*std::move(op));
 }
 
 }  // namespace flotilla::pd
