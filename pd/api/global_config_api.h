@@ -7,7 +7,6 @@
 
 #include "absl/status/statusor.h"
 #include "common/rpc/done.h"
-#include "pd/api/key_watch.h"
 #include "pd/api/shared_keys.h"
 #include "pd/meta/key_history.h"
 #include "tikv/global_config.pb.h"

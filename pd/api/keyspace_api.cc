@@ -9,7 +9,6 @@
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
-#include "pd/api/propose.h"
 #include "pd/api/store_options.h"
 #include "pd/keyspace/hash_ring.h"
 #include "pd/keyspace/keyspace_rules.h"

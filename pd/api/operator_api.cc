@@ -1,7 +1,6 @@
 #include "pd/api/operator_api.h"
 
 #include <algorithm>
-#include <memory>
 #include <string>
 #include <utility>
 

@@ -1,7 +1,6 @@
 #include "pd/api/policy_api.h"
 
 #include <algorithm>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -9,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
-#include "pd/api/propose.h"
+#include "pd/api/audit.h"
 #include "pd/api/store_options.h"
 #include "pd/meta/member.h"
 #include "pd/schedule/checker/checker.h"

@@ -1,13 +1,12 @@
 #include "pd/api/repair_api.h"
 
 #include <algorithm>
-#include <set>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
-#include "pd/api/propose.h"
+#include "pd/api/audit.h"
 #include "pd/schedule/replica_rebuild.h"
 #include "pd/schedule/store_loss.h"
 

@@ -1,7 +1,7 @@
 // Resource groups of the public protocol. They are shared keys, where clients also read and watch
 // them; each keyspace has its own, and one named default that is always there.
 //
-// PD hands out a group's tokens (group_tokens.h), to which clients keep by themselves. Priorities,
+// PD hands out a group's tokens (GroupTokens), to which clients keep by themselves. Priorities,
 // runaway queries and background tasks are for clients too: stores do not look at them.
 //
 // The leader alone answers. Refusals are the RPC's status, with the reference PD's codes in their
@@ -11,15 +11,67 @@
 #ifndef FLOTILLA_PD_API_RESOURCE_GROUP_API_H_
 #define FLOTILLA_PD_API_RESOURCE_GROUP_API_H_
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "absl/container/btree_map.h"
+#include "common/base/mutex.h"
+#include "common/env/clock.h"
 #include "common/rpc/done.h"
-#include "pd/api/group_tokens.h"
 #include "pd/api/shared_keys.h"
+#include "tikv/resource_manager.pb.h"
 
 namespace flotilla::pd {
+
+// One client's question.
+struct TokenDemand {
+  uint64_t client = 0;
+  double tokens = 0;
+  // For so long they should last.
+  env::Duration period{};
+};
+
+// The tokens of resource groups: how many request units the clients of a group may use.
+//
+// A bucket fills at the group's rate. What is in it is given away at once; beyond it each client
+// gets its share of what will come while its tokens are to last, to be used evenly over that time.
+// So all clients of a group together stay at its rate, whatever they ask for.
+//
+// Of one leadership: a new leader begins with full buckets. Thread-safe.
+class GroupTokens {
+ public:
+  // A client that asked for nothing for so long loses its share.
+  static constexpr env::Duration kClientLifetime = std::chrono::seconds(30);
+  // Buckets, and clients of each. More of them share what the others leave.
+  static constexpr size_t kMaxBuckets = 1000;
+  static constexpr size_t kMaxClients = 10'000;
+
+  explicit GroupTokens(const env::Clock* clock) : clock_(clock) {}
+
+  // `key`: the group's. A change of the group's settings resets its bucket.
+  pdextra::GrantedRUTokenBucket Grant(const std::string& key,
+                                      const pdextra::TokenLimitSettings& settings,
+                                      const TokenDemand& demand);
+
+ private:
+  struct Bucket {
+    uint64_t fill_rate = 0;
+    int64_t burst_limit = 0;
+    // Below 0: given away before they came.
+    double tokens = 0;
+    env::Instant filled_at;
+    absl::btree_map<uint64_t, env::Instant> clients;
+  };
+
+  Bucket& BucketOf(const std::string& key, const pdextra::TokenLimitSettings& settings)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  const env::Clock* const clock_;
+  Mutex mutex_;
+  absl::btree_map<std::string, Bucket> buckets_ ABSL_GUARDED_BY(mutex_);
+};
 
 class ResourceGroupApi {
  public:

@@ -6,20 +6,57 @@
 #ifndef FLOTILLA_PD_API_SHARED_KEYS_H_
 #define FLOTILLA_PD_API_SHARED_KEYS_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <string_view>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/base/key_range.h"
 #include "common/env/clock.h"
 #include "etcd/mvccpb.pb.h"
+#include "flotilla/pd_meta.pb.h"
 #include "pd/meta/leadership.h"
+#include "pd/meta/meta_reader.h"
 #include "pd/meta/meta_store.h"
 #include "tikv/pdpb.pb.h"
 #include "tikv/resource_manager.pb.h"
 
 namespace flotilla::pd {
+
+// Room for the small facts that clients keep at PD. Each group of keys has a quota
+// of its own, so that a client that fills up its group does not lock out others. Together they fit
+// into what the state machine takes (kMaxEtcdKeys).
+
+struct KeyQuota {
+  // Empty: all keys that belong to no other group.
+  std::string_view prefix;
+  size_t keys;
+};
+
+// TiDB's garbage collection and schema, global configuration, resource groups, PD's own, the rest.
+inline constexpr KeyQuota kKeyQuotas[] = {{"/tidb/", 200},
+                                          {"/global/config", 250},
+                                          {"resource_group/", 250},
+                                          {"/flotilla/", 20},
+                                          {"", 280}};
+// Of the keys and values of one group together.
+inline constexpr size_t kMaxKeyGroupBytes = 4 << 20;
+
+// ResourceExhausted: after the changes a group would be over its quota, and have more than before.
+absl::Status CheckKeyQuota(const MetaReader& reader, const meta::v1::ChangeEtcd& changes);
+
+// The keys that a client watches and its position in their history: shared by the APIs that define
+// watches and the streams that serve them.
+struct KeyWatch {
+  KeyRange range;
+  // The next revision, as stored (KeyHistory::Read).
+  int64_t next = 0;
+  // Events include the previous pair.
+  bool with_before = false;
+};
 
 inline constexpr std::string_view kGroupSettingsPath = "resource_group/settings/";
 // Nothing limits its clients. It exists in every cluster and cannot be deleted.
@@ -61,7 +98,7 @@ class SharedKeys {
 
   // Makes all changes or none, on the leader. Unavailable: another member leads. InvalidArgument:
   // what PutEtcd and ChangeEtcd refuse, and a safe point that lies in the future.
-  // ResourceExhausted: see key_quota.h. FailedPrecondition: a member of PD is too old.
+  // ResourceExhausted: see KeyQuota. FailedPrecondition: a member of PD is too old.
   void Change(const pdpb::RequestHeader& caller, Changes changes, OnChanged done);
 
  private:

@@ -10,7 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "common/base/bytes.h"
 #include "pd/api/audit.h"
-#include "pd/schedule/scheduler/leader_balance.h"
+#include "pd/schedule/scheduler/scheduler.h"
 
 namespace flotilla::pd {
 namespace {

@@ -1,16 +1,15 @@
 #include "pd/api/store_steering_api.h"
 
-#include <chrono>
 #include <memory>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
-#include "pd/api/propose.h"
+#include "pd/api/audit.h"
 #include "pd/meta/member.h"
-#include "pd/schedule/placement/store_score.h"
-#include "pd/schedule/store_removal.h"
+#include "pd/schedule/placement/store_filter.h"
+#include "pd/schedule/store_loss.h"
 
 namespace flotilla::pd {
 namespace {

@@ -1,4 +1,4 @@
-// Timestamps. A refusal is always the RPC's own status: clients look at nothing else.
+// PD's timestamps, and the external timestamp.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_API_TSO_API_H_
@@ -7,9 +7,12 @@
 #include "common/env/clock.h"
 #include "common/metrics/registry.h"
 #include "pd/api/request_guard.h"
+#include "pd/meta/meta_store.h"
+#include "tikv/pd_extra.pb.h"
 
 namespace flotilla::pd {
 
+// Timestamps. A refusal is always the RPC's own status: clients look at nothing else.
 class TsoApi {
  public:
   // All must outlive the API.
@@ -30,6 +33,24 @@ class TsoApi {
   const env::Clock* const clock_;
   metrics::Counter& timestamps_;
   metrics::Histogram& seconds_;
+};
+
+// A timestamp that another system keeps at PD, up to which it has the cluster's data, say. It only
+// grows, and is never later than PD's own timestamps.
+class ExternalTimestampApi {
+ public:
+  // Both must outlive the API.
+  ExternalTimestampApi(const RequestGuard* guard, MetaStore* store)
+      : guard_(guard), store_(store) {}
+
+  void SetExternalTimestamp(const pdextra::SetExternalTimestampRequest& request,
+                            pdextra::SetExternalTimestampResponse* response, rpc::Done done);
+  void GetExternalTimestamp(const pdextra::GetExternalTimestampRequest& request,
+                            pdextra::GetExternalTimestampResponse* response, rpc::Done done);
+
+ private:
+  const RequestGuard* const guard_;
+  MetaStore* const store_;
 };
 
 }  // namespace flotilla::pd

@@ -6,6 +6,7 @@
 #define FLOTILLA_PD_CLUSTER_REGION_TREE_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,14 +14,47 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/status/statusor.h"
 #include "common/base/ids.h"
 #include "common/base/key_range.h"
 #include "pd/cluster/region_info.h"
 #include "pd/cluster/region_past.h"
-#include "pd/cluster/region_set.h"
 
 namespace flotilla::pd {
+
+// A set of regions from which any one can be picked at once: how schedulers find a region of a
+// store among a million.
+//
+// The order is that of the changes, not of a hash: the same changes lead to the same choices.
+class RegionSet {
+ public:
+  // Nothing changes when it is there already.
+  void Insert(RegionId region) {
+    const auto place = static_cast<uint32_t>(regions_.size());
+    if (places_.emplace(region, place).second) regions_.push_back(region);
+  }
+  // The last one takes its place. Nothing changes when it is not there.
+  void Erase(RegionId region) {
+    const auto it = places_.find(region);
+    if (it == places_.end()) return;
+    const size_t place = it->second;
+    places_.erase(it);
+    const RegionId last = regions_.back();
+    regions_.pop_back();
+    if (last == region) return;
+    regions_[place] = last;
+    places_[last] = static_cast<uint32_t>(place);
+  }
+
+  size_t size() const { return regions_.size(); }
+  // REQUIRES: i < size().
+  RegionId at(size_t i) const { return regions_[i]; }
+
+ private:
+  std::vector<RegionId> regions_;
+  absl::flat_hash_map<RegionId, uint32_t> places_;
+};
 
 // What lies on one store.
 struct StoreRegions {

@@ -11,7 +11,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/units.h"
-#include "pd/schedule/placement/store_score.h"
+#include "pd/schedule/placement/store_filter.h"
 
 namespace flotilla::pd {
 

@@ -8,7 +8,6 @@
 
 #include "common/base/json_writer.h"
 #include "common/env/clock.h"
-#include "pd/cluster/cluster.h"
 #include "pd/schedule/operator_controller.h"
 #include "pd/schedule/schedule_view.h"
 

@@ -16,7 +16,6 @@
 #include "common/env/clock.h"
 #include "common/metrics/registry.h"
 #include "common/rpc/http_server.h"
-#include "pd/http/admin.h"
 #include "pd/http/page.h"
 #include "pd/meta/leadership.h"
 #include "pd/meta/members.h"

@@ -16,7 +16,7 @@
 #include "pd/http/page.h"
 #include "pd/http/region_checks.h"
 #include "pd/keyspace/keyspace_rules.h"
-#include "pd/meta/must_read.h"
+#include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
 namespace {

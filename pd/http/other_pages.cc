@@ -9,7 +9,7 @@
 #include "pd/http/config_form.h"
 #include "pd/http/json_body.h"
 #include "pd/http/page.h"
-#include "pd/meta/must_read.h"
+#include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
 namespace {

@@ -1,7 +1,6 @@
 #include "pd/http/scheduler_names.h"
 
 #include <algorithm>
-#include <iterator>
 #include <memory>
 #include <utility>
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "pd/meta/must_read.h"
+#include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
 namespace {

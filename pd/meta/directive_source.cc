@@ -8,7 +8,7 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "pd/keyspace/keyspace_rules.h"
-#include "pd/meta/must_read.h"
+#include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
 namespace {

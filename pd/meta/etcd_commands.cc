@@ -11,7 +11,7 @@
 #include "pd/gc/gc_rules.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
-#include "pd/meta/must_read.h"
+#include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
 namespace {

@@ -10,7 +10,7 @@
 #include "pd/keyspace/keyspace_rules.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
-#include "pd/meta/must_read.h"
+#include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
 namespace {

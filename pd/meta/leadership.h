@@ -21,20 +21,42 @@
 #include <atomic>
 #include <memory>
 #include <optional>
+#include <string>
 #include <variant>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "common/base/mutex.h"
+#include "common/env/clock.h"
 #include "common/env/inbox.h"
 #include "common/env/random.h"
 #include "common/env/stage.h"
 #include "common/multiraft/lease.h"
 #include "pd/meta/leader_state.h"
 #include "pd/meta/meta_store.h"
-#include "pd/meta/version_keeper.h"
 
 namespace flotilla::pd {
+
+// What PD's leader does for the cluster's version (cluster_version.h): it raises it once all
+// servers run a newer release, unless schedule.raise-cluster-version is false.
+//
+// Thread: the leadership stage's.
+class VersionKeeper {
+ public:
+  static constexpr env::Duration kInterval = std::chrono::milliseconds(500);
+
+  // Both must outlive it.
+  VersionKeeper(const env::Clock* clock, MetaStore* store) : clock_(clock), store_(store) {}
+
+  // While this member leads: renews the state's version, and proposes a higher one if there may be.
+  void Tick(const std::shared_ptr<LeaderState>& state);
+
+ private:
+  const env::Clock* const clock_;
+  MetaStore* const store_;
+  env::Instant next_;
+  std::string told_;  // What holds the version, as the log has it.
+};
 
 // What a member that does not lead answers: clients look for these words.
 absl::Status NotLeaderStatus();

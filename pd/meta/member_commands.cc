@@ -4,14 +4,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "common/raft/membership.h"
 #include "pd/meta/cluster_version.h"
 #include "pd/meta/member_plan.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
-#include "pd/meta/must_read.h"
+#include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
 namespace {

@@ -8,7 +8,6 @@
 #include "pd/meta/member_commands.h"
 #include "pd/meta/member_plan.h"
 #include "pd/meta/meta_reader.h"
-#include "pd/meta/must_read.h"
 
 namespace flotilla::pd {
 

@@ -1,5 +1,5 @@
 // Changes of PD's members as they are asked of the leader. What it does for them by itself is in
-// member_keeper.h.
+// MemberKeeper.
 //
 // Thread-safe. Callbacks come on a worker's thread. All of it can be repeated: Unavailable means
 // that another member leads, that another change is in progress, or that the outcome of this one is
@@ -13,7 +13,9 @@
 #include "absl/status/statusor.h"
 #include "common/env/clock.h"
 #include "common/multiraft/host.h"
+#include "common/multiraft/peer_delegate.h"
 #include "flotilla/membership.pb.h"
+#include "pd/meta/member_plan.h"
 #include "pd/meta/members.h"
 
 namespace flotilla::pd {
@@ -48,6 +50,33 @@ class Membership {
   const env::Clock* const clock_;
   multiraft::Host* const host_;
   const Members* const members_;
+};
+
+// What a leader knows of its group. Thread-safe.
+MemberGroup GroupOf(const raft::NodeStatus& leader, const Members& members, env::Instant now);
+
+// PD's leader maintains the members: it promotes learners that have caught up, and replicates the
+// names and addresses that members report.
+//
+// Thread: the raft worker's.
+class MemberKeeper {
+ public:
+  static constexpr env::Duration kInterval = std::chrono::milliseconds(500);
+
+  // Both must outlive it.
+  MemberKeeper(const Members* members, const env::Clock* clock)
+      : members_(members), clock_(clock) {}
+
+  // With each tick, on any member.
+  void Tick(multiraft::PeerHandle& peer);
+
+ private:
+  void WriteDown(multiraft::PeerHandle& peer) const;
+  void Promote(multiraft::PeerHandle& peer) const;
+
+  const Members* const members_;
+  const env::Clock* const clock_;
+  env::Instant next_;
 };
 
 }  // namespace flotilla::pd

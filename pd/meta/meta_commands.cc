@@ -1,17 +1,14 @@
 #include "pd/meta/meta_commands.h"
 
-#include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "pd/gc/gc_rules.h"
 #include "pd/keyspace/keyspace_rules.h"
 #include "pd/meta/cluster_version.h"
 #include "pd/meta/meta_keys.h"
-#include "pd/meta/must_read.h"
+#include "pd/meta/meta_reader.h"
 #include "pd/meta/store_memory.h"
 
 namespace flotilla::pd {
@@ -332,6 +329,21 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::RecordFinding& command) 
     Put(FindingKey(finding.region_id()), finding);
   }
   return meta::v1::Result();
+}
+
+MetaCommands::ResultOr MetaCommands::Do(const meta::v1::RecordAudit&) { return meta::v1::Result(); }
+
+void MetaCommands::Record(audit::v1::Entry entry) {
+  const uint64_t id = MustRead(reader_->LastAuditId()) + 1;
+  entry.set_id(id);
+  entry.set_at_ms(now_ms_);
+  Put(AuditKey(id), entry);
+  if (id > kMaxAuditEntries) {
+    batch_->Delete(engine::ColumnFamily::kMeta, AuditKey(id - kMaxAuditEntries));
+  }
+  meta::v1::AuditHead head;
+  head.set_last_id(id);
+  Put(kAuditHeadKey, head);
 }
 
 }  // namespace flotilla::pd

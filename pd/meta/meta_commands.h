@@ -43,7 +43,7 @@ class MetaCommands {
   using ResultOr = absl::StatusOr<meta::v1::Result>;
 
   ResultOr Carry(const meta::v1::Command& command);
-  // In audit_commands.cc.
+  // The audit log.
   void Record(audit::v1::Entry entry);
   ResultOr Do(const meta::v1::RecordAudit& command);
   // In keyspace_commands.cc.

@@ -11,8 +11,8 @@
 #include "common/raft/membership.h"
 #include "pd/meta/cluster_version.h"
 #include "pd/meta/member_commands.h"
+#include "pd/meta/meta_reader.h"
 #include "pd/meta/meta_state_machine.h"
-#include "pd/meta/must_read.h"
 
 namespace flotilla::pd {
 namespace {

@@ -18,8 +18,8 @@
 #include "common/multiraft/peer_delegate.h"
 #include "pd/meta/key_history.h"
 #include "pd/meta/leadership.h"
-#include "pd/meta/member_keeper.h"
 #include "pd/meta/members.h"
+#include "pd/meta/membership.h"
 
 namespace flotilla::pd {
 

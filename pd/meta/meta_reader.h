@@ -8,10 +8,12 @@
 #include <cstdint>
 #include <optional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "common/base/check.h"
 #include "common/base/key_range.h"
 #include "common/engine/kv_engine.h"
 #include "etcd/mvccpb.pb.h"
@@ -104,6 +106,14 @@ class MetaReader {
   const engine::KvEngine* const engine_;
   const engine::Snapshot* const snapshot_;
 };
+
+// Stops the process when the state cannot be read. For states that PD needs to go on: a member that
+// cannot read them must not change them either.
+template <typename T>
+T MustRead(absl::StatusOr<T> value) {
+  CHECK_OK(value.status());
+  return *std::move(value);
+}
 
 }  // namespace flotilla::pd
 

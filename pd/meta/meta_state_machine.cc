@@ -4,14 +4,13 @@
 #include <string>
 #include <utility>
 
-#include "common/base/check.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
 #include "pd/meta/key_history.h"
 #include "pd/meta/member_commands.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
-#include "pd/meta/must_read.h"
+#include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
 namespace {

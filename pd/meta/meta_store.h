@@ -13,7 +13,6 @@
 #include "flotilla/pd_meta.pb.h"
 #include "pd/meta/cluster_version.h"
 #include "pd/meta/meta_reader.h"
-#include "pd/meta/must_read.h"
 
 namespace flotilla::pd {
 

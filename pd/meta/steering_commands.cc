@@ -3,13 +3,12 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
-#include "pd/meta/must_read.h"
+#include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
 

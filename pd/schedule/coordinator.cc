@@ -5,8 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "common/base/log.h"
-#include "pd/schedule/influence.h"
+#include "pd/schedule/operator.h"
 #include "pd/schedule/placement/store_filter.h"
 #include "pd/schedule/store_loss.h"
 

@@ -5,25 +5,71 @@
 #ifndef FLOTILLA_PD_SCHEDULE_COORDINATOR_H_
 #define FLOTILLA_PD_SCHEDULE_COORDINATOR_H_
 
+#include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "common/base/mutex.h"
 #include "common/env/random.h"
 #include "pd/cluster/cluster.h"
 #include "pd/cluster/heartbeat_streams.h"
 #include "pd/schedule/checker/checker.h"
 #include "pd/schedule/operator_controller.h"
 #include "pd/schedule/peer_id_pool.h"
-#include "pd/schedule/schedule_log.h"
 #include "pd/schedule/scheduler/scheduler.h"
 #include "pd/schedule/split_queue.h"
 
 namespace flotilla::pd {
+
+// What each scheduler and checker did since this leadership began, and why it did nothing the last
+// time: for diagnosis.
+//
+// Thread-safe.
+class ScheduleLog {
+ public:
+  struct Entry {
+    uint64_t operators_made = 0;
+    std::string diagnosis;
+    // Said since the last round over all regions began.
+    bool is_new = false;
+  };
+
+  void OnOperator(std::string_view name, std::string diagnosis) {
+    MutexLock lock(mutex_);
+    Entry& entry = entries_[std::string(name)];
+    ++entry.operators_made;
+    entry.diagnosis = std::move(diagnosis);
+    entry.is_new = true;
+  }
+  void OnNothing(std::string_view name, std::string diagnosis) {
+    MutexLock lock(mutex_);
+    Entry& entry = entries_[std::string(name)];
+    entry.diagnosis = std::move(diagnosis);
+    entry.is_new = true;
+  }
+  // The checker has looked at all regions: what it said of one in an earlier round holds no more.
+  void OnRound(std::string_view name) {
+    MutexLock lock(mutex_);
+    Entry& entry = entries_[std::string(name)];
+    if (!entry.is_new) entry.diagnosis = "no region needs it";
+    entry.is_new = false;
+  }
+  Entry Get(std::string_view name) const {
+    MutexLock lock(mutex_);
+    const auto it = entries_.find(std::string(name));
+    return it == entries_.end() ? Entry() : it->second;
+  }
+
+ private:
+  mutable Mutex mutex_;
+  absl::btree_map<std::string, Entry> entries_ ABSL_GUARDED_BY(mutex_);
+};
 
 class Coordinator {
  public:

@@ -11,6 +11,7 @@
 #include "absl/functional/function_ref.h"
 #include "common/base/ids.h"
 #include "pd/schedule/op_step.h"
+#include "pd/schedule/schedule_view.h"
 
 namespace flotilla::pd {
 
@@ -60,6 +61,10 @@ const TransferLeader* TransferOf(const Operator& op);
 bool GiveIds(Operator& op, absl::FunctionRef<PeerId()> next);
 // How many ids it needs.
 uint32_t WantedIds(const Operator& op);
+
+// What an operator will still change, where stores and regions are compared before it is done.
+// Adds what the steps from `step` on will change of the region as it is now.
+void AddInfluence(const Operator& op, size_t step, const RegionInfo& region, Influence& influence);
 
 }  // namespace flotilla::pd
 

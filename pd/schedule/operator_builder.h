@@ -6,6 +6,7 @@
 #ifndef FLOTILLA_PD_SCHEDULE_OPERATOR_BUILDER_H_
 #define FLOTILLA_PD_SCHEDULE_OPERATOR_BUILDER_H_
 
+#include <string>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -31,6 +32,17 @@ absl::StatusOr<std::vector<OpStep>> PlanPeers(const ScheduleView& view, const Re
 // store with the fewest leaders. 0: there is none.
 StoreId PickNextLeader(const ScheduleView& view, const RegionInfo& region,
                        const absl::btree_set<StoreId>& excluded);
+
+// How a region is merged into a neighbour: its replicas join the neighbour's on their stores, and
+// then the neighbour absorbs it.
+
+// FailedPrecondition: they are no neighbours, a border lies between them, one of them is not well,
+// or the replicas cannot be moved.
+absl::StatusOr<Operator> PlanMerge(const ScheduleView& view, const RegionInfo& region,
+                                   const RegionInfo& target, std::string reason);
+
+// The regions before and behind, as far as they are known and could be merged with it.
+std::vector<RegionPtr> Neighbours(const ScheduleView& view, const RegionInfo& region);
 
 }  // namespace flotilla::pd
 

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
-#include "pd/schedule/influence.h"
+#include "pd/schedule/operator.h"
 
 namespace flotilla::pd {
 namespace {

@@ -23,7 +23,6 @@
 #include "pd/schedule/operator.h"
 #include "pd/schedule/schedule_view.h"
 #include "pd/schedule/store_limiter.h"
-#include "pd/schedule/transfer_windows.h"
 #include "tikv/pdpb.pb.h"
 
 namespace flotilla::pd {

@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
-#include "pd/schedule/checker/replica_checker.h"
-#include "pd/schedule/scheduler/ring_balance.h"
+#include "pd/schedule/checker/checker.h"
+#include "pd/schedule/scheduler/scheduler.h"
 
 namespace flotilla::pd {
 namespace {

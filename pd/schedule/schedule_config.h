@@ -58,7 +58,7 @@ struct MergeConfig {
 
 struct OperatorLimits {
   size_t replica = 64;
-  // At most: what the stores have room for is less (transfer_windows.h).
+  // At most: what the stores have room for is less (TransferWindows).
   size_t leader = 1024;
   size_t split = 64;
   size_t region = 64;

@@ -31,7 +31,7 @@ struct StoreInfluence {
   // Replicas on their way to it, and those of nearly empty regions.
   int adding = 0;
   int adding_empty = 0;
-  // Leaders on their way to it or from it, and how many there may be (transfer_windows.h).
+  // Leaders on their way to it or from it, and how many there may be (TransferWindows).
   int transfers = 0;
   int transfer_window = kFirstTransferWindow;
 };

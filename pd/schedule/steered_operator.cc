@@ -5,9 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
-#include "pd/schedule/merge_plan.h"
 #include "pd/schedule/operator_builder.h"
-#include "pd/schedule/scheduler/leader_balance.h"
+#include "pd/schedule/scheduler/scheduler.h"
 
 namespace flotilla::pd {
 namespace {

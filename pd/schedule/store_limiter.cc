@@ -1,6 +1,8 @@
 #include "pd/schedule/store_limiter.h"
 
 #include <algorithm>
+#include <array>
+#include <chrono>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/units.h"
@@ -38,6 +40,10 @@ void Fill(MoveBudget& budget, uint32_t a_minute, env::Instant now) {
   budget.as_of = now;
 }
 
+constexpr int kMostWindow = 256;
+// Several round trips between distant zones take less, elections that queue in a store take more.
+constexpr env::Duration kSlowTransfer = std::chrono::seconds(1);
+
 }  // namespace
 
 absl::Status StoreLimiter::Check(const OperatorLimits& limits, const Operator& op,
@@ -74,6 +80,39 @@ void StoreLimiter::Take(const OperatorLimits& limits, const Operator& op, env::I
       Fill(budget, RemovalsOf(limits, remove->store), now);
       budget.replicas -= CostOfMove(op);
     }
+  }
+}
+
+void TransferWindows::Begin(const Operator& op) {
+  const TransferLeader* const transfer = TransferOf(op);
+  if (transfer == nullptr) return;
+  for (const StoreId store : std::array{transfer->from, transfer->to}) {
+    Window& window = stores_[store];
+    if (++window.under_way >= window.size) window.was_full = true;
+  }
+}
+
+void TransferWindows::End(const Operator& op, env::Instant began, env::Instant now,
+                          bool succeeded) {
+  const TransferLeader* const transfer = TransferOf(op);
+  if (transfer == nullptr) return;
+  for (const StoreId store : std::array{transfer->from, transfer->to}) {
+    Window& window = stores_[store];
+    if (now - began > kSlowTransfer) {
+      if (began >= window.halved) {
+        window.size = std::max(window.size / 2, kFirstTransferWindow);
+        window.halved = now;
+      }
+    } else if (succeeded && window.was_full) {
+      window.size = std::min(window.size + 1, kMostWindow);
+    }
+    if (--window.under_way == 0) window.was_full = false;
+  }
+}
+
+void TransferWindows::AddTo(Influence& influence) const {
+  for (const auto& [store, window] : stores_) {
+    influence.stores[store].transfer_window = window.size;
   }
 }
 

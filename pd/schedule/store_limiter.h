@@ -1,8 +1,6 @@
-// Limits how fast stores get and lose replicas: one budget per store that refills over time. A
-// store that has used it up waits; a large replica may overdraw it once. What is repaired waits for
-// those alone that get replicas.
+// Limits of each store on moves of replicas and of leaders.
 //
-// Not thread-safe: OperatorController guards it.
+// Not thread-safe: OperatorController guards them.
 #ifndef FLOTILLA_PD_SCHEDULE_STORE_LIMITER_H_
 #define FLOTILLA_PD_SCHEDULE_STORE_LIMITER_H_
 
@@ -13,6 +11,7 @@
 #include "common/env/clock.h"
 #include "pd/schedule/operator.h"
 #include "pd/schedule/schedule_config.h"
+#include "pd/schedule/schedule_view.h"
 
 namespace flotilla::pd {
 
@@ -26,6 +25,9 @@ struct MoveBudgets {
   MoveBudget removals;
 };
 
+// Limits how fast stores get and lose replicas: one budget per store that refills over time. A
+// store that has used it up waits; a large replica may overdraw it once. What is repaired waits for
+// those alone that get replicas.
 class StoreLimiter {
  public:
   // ResourceExhausted, naming the store: the operator has to wait.
@@ -35,6 +37,31 @@ class StoreLimiter {
 
  private:
   absl::btree_map<StoreId, MoveBudgets> stores_;
+};
+
+// How many leaders a store may gain and lose at a time: a window that grows with each transfer that
+// ends quickly and halves when one is slow. So leaders move as fast as the stores elect them.
+class TransferWindows {
+ public:
+  // Operators that do more than transfer a leader do not count: their limits are others.
+  void Begin(const Operator& op);
+  // `succeeded`: the region reported the new leader.
+  void End(const Operator& op, env::Instant began, env::Instant now, bool succeeded);
+
+  // Adds each store's window.
+  void AddTo(Influence& influence) const;
+
+ private:
+  struct Window {
+    int size = kFirstTransferWindow;
+    int under_way = 0;
+    // It was used up since no transfer was under way: only then do quick ones enlarge it.
+    bool was_full = false;
+    // Transfers that began before do not halve it again.
+    env::Instant halved{};
+  };
+
+  absl::btree_map<StoreId, Window> stores_;
 };
 
 }  // namespace flotilla::pd

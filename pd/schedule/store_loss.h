@@ -1,4 +1,4 @@
-// Checks whether a store may be declared lost, and when that is complete.
+// When a store may leave the cluster: declared lost, or removed.
 //
 // Pure: of the view.
 #ifndef FLOTILLA_PD_SCHEDULE_STORE_LOSS_H_
@@ -10,8 +10,11 @@
 #include "absl/status/status.h"
 #include "common/base/ids.h"
 #include "pd/cluster/cluster.h"
+#include "pd/schedule/schedule_view.h"
 
 namespace flotilla::pd {
+
+// Checks whether a store may be declared lost, and when that is complete.
 
 // On a store that is alive, neither down nor catching up, as the region's leader last said?
 bool IsSound(const ClusterView& view, const RegionInfo& region, const metapb::Peer& peer);
@@ -30,6 +33,12 @@ absl::Status CheckMayDeclareLost(const ClusterView& view, StoreId store);
 
 // Stores that were declared lost or removed, and have no replica left: they can be forgotten.
 std::vector<StoreId> StoresToBury(const ClusterView& view);
+
+// May a store be taken out of service: could the others hold what the placement rules want?
+// NotFound: no such store. FailedPrecondition: it was declared lost, is a tombstone, or the others
+// are too few, in the wrong places or too full; the message says which. OK also while it is
+// removed.
+absl::Status CheckMayRemove(const ScheduleView& view, StoreId store);
 
 }  // namespace flotilla::pd
 

@@ -7,23 +7,46 @@
 #include "common/rpc/method_binder.h"
 #include "pd/api/audit.h"
 #include "pd/api/cluster_api.h"
-#include "pd/api/external_timestamp_api.h"
+#include "pd/api/etcd_api.h"
 #include "pd/api/gc_api.h"
+#include "pd/api/global_config_api.h"
 #include "pd/api/heartbeat_api.h"
 #include "pd/api/keyspace_api.h"
-#include "pd/api/member_api.h"
 #include "pd/api/membership_api.h"
+#include "pd/api/meta_storage_api.h"
 #include "pd/api/operator_api.h"
 #include "pd/api/policy_api.h"
 #include "pd/api/region_api.h"
 #include "pd/api/repair_api.h"
+#include "pd/api/resource_group_api.h"
+#include "pd/api/shared_keys.h"
 #include "pd/api/split_api.h"
-#include "pd/api/store_registry_api.h"
 #include "pd/api/store_steering_api.h"
 #include "pd/api/tso_api.h"
-#include "pd/service/shared_key_service.h"
+#include "pd/meta/key_history.h"
 
 namespace flotilla::pd {
+
+// The RPCs that read, change and watch shared keys, bound to what they mean.
+class SharedKeyService {
+ public:
+  // All must outlive the service.
+  SharedKeyService(const env::Clock* clock, const Members* members, const Leadership* leadership,
+                   MetaStore* store, KeyHistory* history);
+
+  // The service must outlive the calls.
+  void Bind(rpc::MethodBinder& binder);
+
+ private:
+  void BindResourceGroups(rpc::MethodBinder& binder);
+
+  KeyHistory* const history_;
+  SharedKeys keys_;
+  EtcdApi etcd_;
+  MetaStorageApi meta_storage_;
+  GlobalConfigApi global_config_;
+  ResourceGroupApi resource_groups_;
+};
 
 class PdService {
  public:

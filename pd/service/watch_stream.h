@@ -12,7 +12,6 @@
 
 #include "common/rpc/method_binder.h"
 #include "common/rpc/stream.h"
-#include "pd/api/key_watch.h"
 #include "pd/api/shared_keys.h"
 #include "pd/meta/key_history.h"
 

@@ -8,11 +8,10 @@
 
 #include "common/base/check.h"
 #include "pd/api/etcd_api.h"
-#include "pd/api/external_timestamp_api.h"
 #include "pd/api/gc_api.h"
 #include "pd/api/global_config_api.h"
 #include "pd/api/keyspace_api.h"
-#include "pd/api/member_api.h"
+#include "pd/api/membership_api.h"
 #include "pd/api/meta_storage_api.h"
 #include "pd/api/region_api.h"
 #include "pd/api/resource_group_api.h"

@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "pd/cluster/cluster.h"
-#include "pd/schedule/influence.h"
+#include "pd/schedule/operator.h"
 #include "pd/schedule/schedule_view.h"
 #include "tests/pd/member_change.h"
 

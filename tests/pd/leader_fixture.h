@@ -13,7 +13,6 @@
 #include "pd/api/heartbeat_api.h"
 #include "pd/api/request_guard.h"
 #include "pd/api/shared_keys.h"
-#include "pd/api/store_registry_api.h"
 #include "pd/meta/leadership.h"
 #include "tests/pd/cluster_builder.h"
 #include "tests/pd/local_meta_store.h"

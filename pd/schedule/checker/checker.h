@@ -32,6 +32,31 @@ struct Checker {
 // In the order in which they are asked: the first one that finds something decides.
 std::span<const Checker> AllCheckers();
 
+// ---- What they ask -----------------------------------------------------------------------------
+
+// The one thing to do for the region now, or nullopt; then `why`, unless null, says what it waits
+// for if it needs something. New peers have id 0: the caller gives them one.
+std::optional<Operator> CheckReplicas(const ScheduleView& view, const RegionInfo& region,
+                                      std::string* why = nullptr);
+
+// A region that is still between two configurations, as a leader's death leaves it.
+std::optional<Operator> CheckJointState(const RegionInfo& region);
+
+// Nothing while the region or its neighbour has its range for less than the configured interval, is
+// hot, or is not as the placement rules want it. `why`, unless null, says what keeps a small
+// region.
+std::optional<Operator> CheckMerge(const ScheduleView& view, const RegionInfo& region,
+                                   std::string* why = nullptr);
+
+// Cuts regions where a keyspace, an arc of its ring or a placement rule begins or ends, so that no
+// region holds keys of two.
+
+// Keys of one split operator: a store carries it out in one step.
+inline constexpr size_t kMaxKeysPerSplit = 512;
+
+// An operator that splits the region at the boundaries that lie inside it, or nullopt.
+std::optional<Operator> CheckSplit(const SplitBoundaries& boundaries, const RegionInfo& region);
+
 }  // namespace flotilla::pd
 
 #endif  // FLOTILLA_PD_SCHEDULE_CHECKER_CHECKER_H_

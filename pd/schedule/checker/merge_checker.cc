@@ -1,11 +1,11 @@
-#include "pd/schedule/checker/merge_checker.h"
-
+// Merges a region that is small or empty into a neighbour, so that what was deleted does not leave
+// a crowd of regions behind.
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "pd/schedule/checker/replica_checker.h"
-#include "pd/schedule/merge_plan.h"
+#include "pd/schedule/checker/checker.h"
+#include "pd/schedule/operator_builder.h"
 
 namespace flotilla::pd {
 namespace {

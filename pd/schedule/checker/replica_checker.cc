@@ -1,15 +1,17 @@
-#include "pd/schedule/checker/replica_checker.h"
-
+// Keeps every region at the replicas that the placement rules want: makes missing ones, promotes
+// learners that were left behind, replaces replicas on stores that are lost or being removed,
+// removes what is too many, and moves what could be kept further apart.
 #include <algorithm>
 #include <tuple>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "pd/schedule/checker/checker.h"
 #include "pd/schedule/operator_builder.h"
 #include "pd/schedule/placement/region_fit.h"
 #include "pd/schedule/placement/store_choice.h"
-#include "pd/schedule/placement/store_score.h"
+#include "pd/schedule/placement/store_filter.h"
 
 namespace flotilla::pd {
 namespace {
@@ -177,7 +179,7 @@ std::optional<Operator> RegionRepair::FixLeader() {
   const bool all_may = std::all_of(rules.begin(), rules.end(), [](const PlacementRule& rule) {
     return rule.role() == PlacementRule::VOTER || rule.role() == PlacementRule::LEARNER;
   });
-  // Stores that shall not lead for other reasons are the scheduler's matter (leader_eviction.h).
+  // Stores that shall not lead for other reasons are the scheduler's matter (EvictLeaders).
   const StoreInfo* const store = view_.Store(region_.leader_store());
   if (all_may || (store != nullptr && RulesLetLead(view_, region_, *store))) return std::nullopt;
   const StoreId next = PickNextLeader(view_, region_, {region_.leader_store()});

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "pd/schedule/placement/store_filter.h"
-#include "pd/schedule/placement/store_score.h"
 
 namespace flotilla::pd {
 namespace {

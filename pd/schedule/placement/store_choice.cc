@@ -3,7 +3,7 @@
 #include <chrono>
 #include <utility>
 
-#include "pd/schedule/placement/store_score.h"
+#include "pd/schedule/placement/store_filter.h"
 
 namespace flotilla::pd {
 namespace {

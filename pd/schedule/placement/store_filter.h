@@ -1,4 +1,4 @@
-// Why a store does not get a replica or a leader: the reasons that hold whatever the region is.
+// How stores are judged: which may get a replica or a leader, and how full each is.
 //
 // Pure.
 #ifndef FLOTILLA_PD_SCHEDULE_PLACEMENT_STORE_FILTER_H_
@@ -12,6 +12,8 @@
 #include "pd/schedule/schedule_view.h"
 
 namespace flotilla::pd {
+
+// Why a store does not get a replica or a leader: the reasons that hold whatever the region is.
 
 // Such as "cordoned"; empty: it may get one, of a region of that size.
 std::string_view WhyNoReplica(const ScheduleView& view, const StoreInfo& store,
@@ -51,6 +53,20 @@ class Refusals {
  private:
   absl::btree_map<std::string_view, int> stores_;
 };
+
+// How full a store is, in leaders and in data, compared with others: the number by which balancers
+// go, with what operators under way will change.
+
+// Leaders for a weight of 1.
+double LeaderScore(const ScheduleView& view, const StoreInfo& store);
+// What one leader more or less changes in it.
+double LeaderStep(const StoreInfo& store);
+
+// Bytes for a weight of 1. Where a disk has less than a fifth left the same data count for more, up
+// to ten times as much on a full one, so that the others are filled first.
+double RegionScore(const ScheduleView& view, const StoreInfo& store);
+// What `cost` more or less changes in it.
+double RegionStep(const StoreInfo& store, int64_t cost);
 
 }  // namespace flotilla::pd
 

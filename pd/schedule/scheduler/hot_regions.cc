@@ -1,14 +1,13 @@
-#include "pd/schedule/scheduler/hot_regions.h"
-
+// Spreads the regions that are read and written most: the leader of one goes from the store that
+// does most to one that does little, or its replica does when no other replica is there.
 #include <algorithm>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "pd/schedule/placement/store_filter.h"
-#include "pd/schedule/scheduler/replica_move.h"
-#include "pd/schedule/scheduler/store_ranking.h"
+#include "pd/schedule/scheduler/balance.h"
+#include "pd/schedule/scheduler/scheduler.h"
 
 namespace flotilla::pd {
 namespace {

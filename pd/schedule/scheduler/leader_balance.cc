@@ -1,5 +1,5 @@
-#include "pd/schedule/scheduler/leader_balance.h"
-
+// Spreads leaders over the stores by their weights: one transfer at a time, from a store that leads
+// much to one that leads little. Also scatters one region's leader on request.
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -7,8 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "pd/schedule/operator_builder.h"
 #include "pd/schedule/placement/store_filter.h"
-#include "pd/schedule/placement/store_score.h"
-#include "pd/schedule/scheduler/store_ranking.h"
+#include "pd/schedule/scheduler/balance.h"
+#include "pd/schedule/scheduler/scheduler.h"
 
 namespace flotilla::pd {
 namespace {

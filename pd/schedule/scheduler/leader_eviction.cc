@@ -1,10 +1,11 @@
-#include "pd/schedule/scheduler/leader_eviction.h"
-
+// Moves leaders away from stores that should not lead: that stop, are being removed, answer slowly,
+// or have a leader weight of 0.
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "pd/schedule/operator_builder.h"
+#include "pd/schedule/scheduler/scheduler.h"
 
 namespace flotilla::pd {
 namespace {

@@ -1,5 +1,5 @@
-#include "pd/schedule/scheduler/region_balance.h"
-
+// Spreads data over the stores by their weights and the room on their disks: one replica at a time,
+// from a full store to an empty one, as long as that makes the two more alike.
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "pd/schedule/placement/store_score.h"
-#include "pd/schedule/scheduler/replica_move.h"
-#include "pd/schedule/scheduler/store_ranking.h"
+#include "pd/schedule/placement/store_filter.h"
+#include "pd/schedule/scheduler/balance.h"
+#include "pd/schedule/scheduler/scheduler.h"
 
 namespace flotilla::pd {
 namespace {

@@ -1,19 +1,17 @@
-#include "pd/schedule/scheduler/ring_balance.h"
-
+// Spreads the arcs of each keyspace that is partitioned by hash over the stores by their weights: a
+// store that joins gets its share from the others, and nothing moves between those.
 #include <algorithm>
 #include <iterator>
 #include <limits>
 #include <map>
 #include <optional>
-#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "pd/schedule/operator_builder.h"
 #include "pd/schedule/placement/store_filter.h"
-#include "pd/schedule/placement/store_score.h"
-#include "pd/schedule/scheduler/replica_move.h"
-#include "pd/schedule/scheduler/store_ranking.h"
+#include "pd/schedule/scheduler/balance.h"
+#include "pd/schedule/scheduler/scheduler.h"
 
 namespace flotilla::pd {
 namespace {

@@ -1,12 +1,5 @@
 #include "pd/schedule/scheduler/scheduler.h"
 
-#include "pd/schedule/scheduler/hot_regions.h"
-#include "pd/schedule/scheduler/leader_balance.h"
-#include "pd/schedule/scheduler/leader_eviction.h"
-#include "pd/schedule/scheduler/region_balance.h"
-#include "pd/schedule/scheduler/ring_balance.h"
-#include "pd/schedule/scheduler/shuffle.h"
-
 namespace flotilla::pd {
 namespace {
 

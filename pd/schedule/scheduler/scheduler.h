@@ -33,13 +33,44 @@ struct Scheduler {
   // It is asked while there is room for another operator of this kind.
   OperatorKind kind = OperatorKind::kLeader;
   Decision (*schedule)(const ScheduleView& view, env::Random& random) = nullptr;
-  // It transfers leaders, as many as the stores' windows allow (transfer_windows.h). Others make a
+  // It transfers leaders, as many as the stores' windows allow (TransferWindows). Others make a
   // few operators and pause.
   bool is_bulk = false;
 };
 
 // In the order in which they are asked.
 std::span<const Scheduler> AllSchedulers();
+
+// ---- The schedulers; the file of each says what it does ----------------------------------------
+
+Decision EvictLeaders(const ScheduleView& view, env::Random& random);
+
+// Of the replicas one at a time, of the leaders all that a ring needs.
+Decision BalanceRings(const ScheduleView& view, env::Random& random);
+Decision BalanceRingLeaders(const ScheduleView& view, env::Random& random);
+
+// The cost of a plan is counted in steps, each about as long as a look at a region or a store.
+inline constexpr int64_t kStepsOfMove = 500;
+
+// For plans (ring_plan.h): what the two schedulers of rings would do to the ring until it is
+// balanced or no steps are left. `carry_out` must apply the operator to the view at once. Returns
+// why they would not begin; empty: they would.
+std::string SettleRing(const ScheduleView& view, const HashRing& ring, env::Random& random,
+                       absl::FunctionRef<void(Operator)> carry_out, int64_t& steps_left);
+
+Decision BalanceLeaders(const ScheduleView& view, env::Random& random);
+
+// Moves the region's leader to the store of its voters that leads fewest; an operator without
+// steps when it is there already. Peers stay where they are.
+Operator ScatterLeader(const ScheduleView& view, const RegionInfo& region);
+
+Decision BalanceRegions(const ScheduleView& view, env::Random& random);
+
+Decision SpreadHotRegions(const ScheduleView& view, env::Random& random);
+
+Decision ShuffleLeaders(const ScheduleView& view, env::Random& random);
+Decision ShuffleRegions(const ScheduleView& view, env::Random& random);
+Decision MergeAtRandom(const ScheduleView& view, env::Random& random);
 
 }  // namespace flotilla::pd
 

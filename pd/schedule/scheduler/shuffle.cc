@@ -1,13 +1,13 @@
-#include "pd/schedule/scheduler/shuffle.h"
-
+// Schedulers without a purpose, for tests: they keep leaders, replicas and ranges in motion. Off
+// until they are resumed.
 #include <iterator>
 #include <utility>
 #include <vector>
 
-#include "pd/schedule/merge_plan.h"
+#include "pd/schedule/operator_builder.h"
 #include "pd/schedule/placement/store_filter.h"
-#include "pd/schedule/scheduler/replica_move.h"
-#include "pd/schedule/scheduler/store_ranking.h"
+#include "pd/schedule/scheduler/balance.h"
+#include "pd/schedule/scheduler/scheduler.h"
 
 namespace flotilla::pd {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "pd/api/member_api.h"
+#include "pd/api/membership_api.h"
 #include "pd/api/region_api.h"
 #include "pd/api/split_api.h"
 #include "pd/api/tso_api.h"

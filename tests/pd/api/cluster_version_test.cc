@@ -6,8 +6,8 @@
 
 #include "common/config/version.h"
 #include "pd/api/keyspace_api.h"
+#include "pd/meta/leadership.h"
 #include "pd/meta/member_commands.h"
-#include "pd/meta/version_keeper.h"
 #include "tests/pd/leader_fixture.h"
 
 namespace flotilla::pd {

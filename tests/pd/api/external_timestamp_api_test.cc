@@ -1,7 +1,6 @@
-#include "pd/api/external_timestamp_api.h"
-
 #include <gtest/gtest.h>
 
+#include "pd/api/tso_api.h"
 #include "pd/tso/timestamp.h"
 #include "tests/pd/leader_fixture.h"
 #include "tikv/pd_extra.pb.h"

@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "pd/api/etcd_api.h"
-#include "pd/api/key_quota.h"
+#include "pd/api/shared_keys.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/tso/timestamp.h"
 #include "tests/pd/leader_fixture.h"

@@ -4,7 +4,7 @@
 
 #include "pd/api/keyspace_api.h"
 #include "pd/keyspace/keyspace_rules.h"
-#include "pd/schedule/checker/merge_checker.h"
+#include "pd/schedule/checker/checker.h"
 #include "tests/pd/leader_fixture.h"
 
 namespace flotilla::pd {

@@ -1,9 +1,8 @@
-#include "pd/api/store_registry_api.h"
-
 #include <gtest/gtest.h>
 
 #include <string>
 
+#include "pd/api/cluster_api.h"
 #include "tests/pd/leader_fixture.h"
 
 namespace flotilla::pd {

@@ -1,11 +1,10 @@
 // What is kept of regions by store, against counting them all.
-#include "pd/cluster/region_set.h"
-
 #include <gtest/gtest.h>
 
 #include <set>
 
 #include "common/env/random.h"
+#include "pd/cluster/region_tree.h"
 #include "tests/pd/cluster_builder.h"
 
 namespace flotilla::pd {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "pd/schedule/checker/replica_checker.h"
+#include "pd/schedule/checker/checker.h"
 #include "tests/pd/cluster_builder.h"
 
 namespace flotilla::pd {

@@ -1,7 +1,6 @@
-#include "pd/schedule/transfer_windows.h"
-
 #include <gtest/gtest.h>
 
+#include "pd/schedule/store_limiter.h"
 #include "tests/pd/cluster_builder.h"
 
 namespace flotilla::pd {

@@ -1,9 +1,8 @@
-#include "pd/schedule/checker/replica_checker.h"
-
 #include <gtest/gtest.h>
 
 #include <map>
 
+#include "pd/schedule/checker/checker.h"
 #include "tests/pd/cluster_builder.h"
 
 namespace flotilla::pd {

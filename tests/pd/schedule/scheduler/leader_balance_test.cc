@@ -1,11 +1,10 @@
-#include "pd/schedule/scheduler/leader_balance.h"
-
 #include <gtest/gtest.h>
 
 #include <algorithm>
 
 #include "absl/strings/str_format.h"
-#include "pd/schedule/checker/split_checker.h"
+#include "pd/schedule/checker/checker.h"
+#include "pd/schedule/scheduler/scheduler.h"
 #include "tests/pd/cluster_builder.h"
 
 namespace flotilla::pd {

@@ -1,7 +1,6 @@
-#include "pd/schedule/scheduler/leader_eviction.h"
-
 #include <gtest/gtest.h>
 
+#include "pd/schedule/scheduler/scheduler.h"
 #include "tests/pd/cluster_builder.h"
 
 namespace flotilla::pd {

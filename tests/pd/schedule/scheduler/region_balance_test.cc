@@ -1,10 +1,9 @@
-#include "pd/schedule/scheduler/region_balance.h"
-
 #include <gtest/gtest.h>
 
 #include <vector>
 
 #include "common/base/units.h"
+#include "pd/schedule/scheduler/scheduler.h"
 #include "tests/pd/cluster_builder.h"
 
 namespace flotilla::pd {

@@ -1,21 +1,24 @@
-// Keys that are hot by themselves, as each store reported them last. In memory of the leader alone:
-// stores report them again every few seconds.
+// What stores report beside their heartbeats, as the leader keeps it in memory.
 //
 // Thread-safe.
-#ifndef FLOTILLA_PD_CLUSTER_HOT_KEYS_H_
-#define FLOTILLA_PD_CLUSTER_HOT_KEYS_H_
+#ifndef FLOTILLA_PD_CLUSTER_STORE_REPORTS_H_
+#define FLOTILLA_PD_CLUSTER_STORE_REPORTS_H_
 
 #include <chrono>
+#include <cstdint>
 #include <vector>
 
 #include "absl/container/btree_map.h"
 #include "common/base/ids.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
+#include "flotilla/repair.pb.h"
 #include "flotilla/store_registry.pb.h"
 
 namespace flotilla::pd {
 
+// Keys that are hot by themselves, as each store reported them last. In memory of the leader alone:
+// stores report them again every few seconds.
 class HotKeys {
  public:
   // Of one store; it should not report more.
@@ -41,6 +44,30 @@ class HotKeys {
   absl::btree_map<StoreId, Report> reports_ ABSL_GUARDED_BY(mutex_);  // Those with keys.
 };
 
+// When the replicas of each region were last compared, and the result, as reported to this
+// leadership. That replicas differ is in the replicated state as well.
+class CheckLog {
+ public:
+  struct Entry {
+    int64_t checked_at_ms = 0;
+    repair::v1::Comparison::Agreement agreement = repair::v1::Comparison::UNKNOWN;
+  };
+  using Entries = absl::btree_map<RegionId, Entry>;
+
+  void Put(RegionId region, const Entry& entry) {
+    MutexLock lock(mutex_);
+    entries_[region] = entry;
+  }
+  Entries All() const {
+    MutexLock lock(mutex_);
+    return entries_;
+  }
+
+ private:
+  mutable Mutex mutex_;
+  Entries entries_ ABSL_GUARDED_BY(mutex_);
+};
+
 }  // namespace flotilla::pd
 
-#endif  // FLOTILLA_PD_CLUSTER_HOT_KEYS_H_
+#endif  // FLOTILLA_PD_CLUSTER_STORE_REPORTS_H_

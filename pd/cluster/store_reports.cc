@@ -1,4 +1,4 @@
-#include "pd/cluster/hot_keys.h"
+#include "pd/cluster/store_reports.h"
 
 #include <algorithm>
 
