@@ -248,9 +248,8 @@ void PolicyApi::GetPlacementRules(const steering::v1::GetPlacementRulesRequest& 
                                   rpc::Done done) {
   const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
-  for (const PlacementRule& rule : state->directives.Get()->rules.all()) {
-    *response->add_rules() = rule;
-  }
+  const auto directives = state->directives.Get();  // Another thread may replace them.
+  for (const PlacementRule& rule : directives->rules.all()) *response->add_rules() = rule;
   std::move(done)(absl::OkStatus());
 }
 
