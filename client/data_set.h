@@ -27,7 +27,7 @@ using TimedPairs = std::vector<TimedPair>;
 // swapped their values.
 struct RangeSums {
   Checksum checksum;
-  // Of each pair's hash (common/base/pair_hash.h), modulo 2^64: equal for equal data sets,
+  // Of each pair's hash (common/base/checksum.h), modulo 2^64: equal for equal data sets,
   // whichever keyspaces and clusters hold them.
   uint64_t hash_sum = 0;
 

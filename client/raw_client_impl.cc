@@ -13,7 +13,6 @@
 #include "client/ring_scan.h"
 #include "client/scan_op.h"
 #include "common/base/checksum.h"
-#include "common/base/pair_hash.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::client {

@@ -12,7 +12,7 @@
 #include "absl/strings/strip.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
-#include "common/config/version.h"
+#include "common/config/option_set.h"
 
 namespace flotilla::pd {
 namespace {

@@ -10,8 +10,8 @@
 
 #include "common/base/log.h"
 #include "common/config/option_set.h"
-#include "common/env/exit_code.h"
-#include "common/env/signals.h"
+#include "common/env/fail_stop.h"
+#include "common/env/process.h"
 #include "common/rpc/process.h"
 #include "pd/pd.h"
 #include "pd/pd_config.h"

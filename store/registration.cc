@@ -9,7 +9,7 @@
 #include "common/base/coding.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
-#include "common/config/version.h"
+#include "common/config/option_set.h"
 #include "store/ask_pd.h"
 
 namespace flotilla::store {

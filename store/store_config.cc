@@ -5,7 +5,7 @@
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
 #include "common/config/own_address.h"
-#include "common/env/memory_limit.h"
+#include "common/env/process.h"
 #include "store/memory_budget.h"
 
 namespace flotilla::store {

@@ -23,7 +23,6 @@
 #include "common/base/bytes.h"
 #include "common/base/checksum.h"
 #include "common/base/mutex.h"
-#include "common/base/pair_hash.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_input.h"
 #include "common/pdclient/waiter.h"

@@ -42,6 +42,12 @@ class Xxh3Stream {
 // first.
 uint64_t Crc64(uint64_t crc, std::string_view data);
 
+// The hash of a key with its value. The sum of the hashes of many pairs, modulo 2^64, depends
+// neither on their order nor on how they are divided, and changes when two keys swap their values.
+inline uint64_t PairHash(std::string_view key, std::string_view value) {
+  return Xxh3(value, Xxh3(key));
+}
+
 }  // namespace flotilla
 
 #endif  // FLOTILLA_COMMON_BASE_CHECKSUM_H_

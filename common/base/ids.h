@@ -4,11 +4,59 @@
 
 #include <spdlog/fmt/fmt.h>
 
+#include <compare>
 #include <cstdint>
-
-#include "common/base/strong_int.h"
+#include <ostream>
+#include <utility>
 
 namespace flotilla {
+
+// An integer that does not mix with others: adding a Term to an Index does not compile.
+template <typename Tag, typename Rep = uint64_t>
+class StrongInt {
+ public:
+  using rep = Rep;
+
+  constexpr StrongInt() = default;
+  constexpr explicit StrongInt(Rep value) : value_(value) {}
+
+  constexpr Rep value() const { return value_; }
+  constexpr auto operator<=>(const StrongInt&) const = default;
+
+  constexpr StrongInt& operator++() {
+    ++value_;
+    return *this;
+  }
+  constexpr StrongInt& operator--() {
+    --value_;
+    return *this;
+  }
+  constexpr StrongInt& operator+=(Rep delta) {
+    value_ += delta;
+    return *this;
+  }
+  constexpr StrongInt& operator-=(Rep delta) {
+    value_ -= delta;
+    return *this;
+  }
+  friend constexpr StrongInt operator+(StrongInt a, Rep delta) {
+    return StrongInt(a.value_ + delta);
+  }
+  friend constexpr StrongInt operator-(StrongInt a, Rep delta) {
+    return StrongInt(a.value_ - delta);
+  }
+  // The distance between two values of the same kind.
+  friend constexpr Rep operator-(StrongInt a, StrongInt b) { return a.value_ - b.value_; }
+
+  template <typename H>
+  friend H AbslHashValue(H state, StrongInt v) {
+    return H::combine(std::move(state), v.value_);
+  }
+  friend std::ostream& operator<<(std::ostream& out, StrongInt v) { return out << +v.value_; }
+
+ private:
+  Rep value_ = 0;
+};
 
 using Term = StrongInt<struct TermTag>;
 using Index = StrongInt<struct IndexTag>;

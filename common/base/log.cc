@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "common/base/log_file.h"
 #include "common/base/mutex.h"
 
 namespace flotilla::base {

@@ -33,6 +33,10 @@ absl::Status SetLogLevel(std::string_view level);
 
 void FlushLogs();
 
+// Opens the log file again by its name, after it was renamed or removed. Without a log file nothing
+// happens. When it fails, lines still go to the old file. Thread-safe.
+absl::Status ReopenLog();
+
 // Where all lines go: spdlog's logger "flotilla", not its default one, which is the application's.
 // One that the application has registered by this name before the first line is used as it is.
 spdlog::logger* Logger();

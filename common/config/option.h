@@ -5,6 +5,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -38,6 +39,12 @@ struct Option {
   // "100ms to 1m", "at least 1", "one of a, b"; empty when everything is allowed.
   std::string LimitsText() const;
 };
+
+// The written forms of a set of options: help text, TOML and JSON.
+std::string RenderHelp(std::string_view program, std::string_view description,
+                       const std::vector<Option>& options);
+std::string RenderToml(const std::vector<Option>& options);
+std::string RenderJson(const std::vector<Option>& options);
 
 }  // namespace flotilla::config
 

@@ -8,7 +8,7 @@
 #include "common/base/status_macros.h"
 #include "common/base/text_input.h"
 #include "common/config/command_line.h"
-#include "common/config/render.h"
+#include "common/config/option.h"
 #include "common/config/toml_file.h"
 #include "spdlog/fmt/fmt.h"
 
@@ -302,5 +302,7 @@ std::string OptionSet::HelpText() const { return RenderHelp(program_, descriptio
 std::string OptionSet::ToToml() const { return RenderToml(options_); }
 
 std::string OptionSet::ToJson() const { return RenderJson(options_); }
+
+std::string_view ProductVersion() { return FLOTILLA_VERSION; }
 
 }  // namespace flotilla::config

@@ -163,6 +163,10 @@ void OptionSet::Add(T* value, Doc doc, std::type_identity_t<Range<T>> range) {
       [value] { return static_cast<int64_t>(*value); });
 }
 
+// The version of this build of Flotilla, as `--version` prints it. Not the version of the public
+// protocol, by which clients choose features. Such as "0.1.0".
+std::string_view ProductVersion();
+
 }  // namespace flotilla::config
 
 #endif  // FLOTILLA_COMMON_CONFIG_OPTION_SET_H_

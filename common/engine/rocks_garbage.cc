@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "common/engine/blob_sizes.h"
 #include "common/engine/rocks_sizes.h"
 #include "common/engine/rocks_status.h"
 

@@ -1,10 +1,12 @@
-// RocksDB's outcomes in our terms.
+// What all users of RocksDB need: its slices and outcomes in our terms, and a durable directory.
 #ifndef FLOTILLA_COMMON_ENGINE_ROCKS_STATUS_H_
 #define FLOTILLA_COMMON_ENGINE_ROCKS_STATUS_H_
 
+#include <rocksdb/env.h>
 #include <rocksdb/slice.h>
 #include <rocksdb/status.h>
 
+#include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
@@ -17,6 +19,11 @@ inline std::string_view FromSlice(const rocksdb::Slice& s) { return {s.data(), s
 // `what` says what was tried. Corruption is DataLoss, a full disk ResourceExhausted, a held lock
 // Unavailable.
 absl::Status FromRocks(std::string_view what, const rocksdb::Status& status);
+
+// Makes `path`, unless it is there, such that it outlives a loss of power: RocksDB syncs what it
+// writes in it, but not the name of it above. Without that a member could come back without a log,
+// as if it had never voted. `env` null: the file system.
+absl::Status MakeDirectoryOutlive(rocksdb::Env* env, const std::string& path);
 
 }  // namespace flotilla::engine
 

@@ -2,6 +2,8 @@
 
 #include <time.h>
 
+#include <ctime>
+
 #include "common/base/check.h"
 
 namespace flotilla::env {
@@ -18,6 +20,12 @@ int64_t SystemClock::WallMillis() const {
   return std::chrono::duration_cast<std::chrono::milliseconds>(
              std::chrono::system_clock::now().time_since_epoch())
       .count();
+}
+
+Duration ThreadCpuTime() {
+  timespec time{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+  return std::chrono::seconds(time.tv_sec) + Duration(time.tv_nsec);
 }
 
 }  // namespace flotilla::env

@@ -61,6 +61,17 @@ class ManualClock final : public Clock {
   int64_t wall_millis_ = 1'700'000'000'000;
 };
 
+// CPU time of the calling thread since it started. Null: it is not measured. Simulated code gets no
+// such clock, because its answers differ between two runs of one seed.
+using ThreadCpuClock = Duration (*)();
+
+Duration ThreadCpuTime();
+
+// How long a thread waits at most before it looks at the clock again.
+// SystemClock goes on while the machine is suspended. The system's waits do not count that time:
+// without a bound, what was due meanwhile would come late by as much.
+inline constexpr Duration kMostWait = std::chrono::seconds(1);
+
 }  // namespace flotilla::env
 
 #endif  // FLOTILLA_COMMON_ENV_CLOCK_H_

@@ -6,7 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/env/exit_code.h"
 
 namespace flotilla::env {
 namespace {

@@ -5,6 +5,7 @@
 #ifndef FLOTILLA_COMMON_ENV_FAIL_STOP_H_
 #define FLOTILLA_COMMON_ENV_FAIL_STOP_H_
 
+#include <cstdlib>
 #include <string>
 
 #include "absl/status/status.h"
@@ -42,6 +43,21 @@ class ExitOnDiskFailure final : public FailStop {
   // Never released by the thread that ends the process, so that only one line is logged.
   Mutex mutex_;
 };
+
+// Exit codes of flotilla-store and flotilla-pd, for process managers. Besides these: 0 (stopped on
+// request), 1 (temporary failure, restart it) and 2 (invalid command line or configuration file).
+
+// The disk has stopped it (FailStop): EX_IOERR of sysexits.h.
+inline constexpr int kDiskFailureExitCode = 74;
+// The process was refused, and a restart fails again until the cause in the log is fixed, such as a
+// store that was removed from the cluster, or a data directory of another cluster. EX_CONFIG of
+// sysexits.h.
+inline constexpr int kRefusedExitCode = 78;
+
+// REQUIRES: `why` is an error.
+inline int ExitCodeOf(const absl::Status& why) {
+  return absl::IsFailedPrecondition(why) ? kRefusedExitCode : EXIT_FAILURE;
+}
 
 }  // namespace flotilla::env
 

@@ -3,20 +3,22 @@
 //   if (const auto count = window_.OnEvent(clock_->Now())) {
 //     LOG_WARN("... ({} since the last such line)", *count);
 //   }
-//
-// Not thread-safe.
 #ifndef FLOTILLA_COMMON_ENV_LOG_WINDOW_H_
 #define FLOTILLA_COMMON_ENV_LOG_WINDOW_H_
 
 #include <chrono>
 #include <cstddef>
 #include <optional>
+#include <string>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
+#include "common/base/mutex.h"
 #include "common/env/clock.h"
 
 namespace flotilla::env {
 
+// Not thread-safe.
 class LogWindow {
  public:
   static constexpr Duration kLength = std::chrono::seconds(5);
@@ -33,6 +35,25 @@ class LogWindow {
  private:
   size_t untold_ = 0;
   std::optional<Instant> told_at_;
+};
+
+// Logs slow requests: one line per LogWindow, with the number of slow requests in it.
+//
+// Thread-safe.
+class SlowLog {
+ public:
+  // A request is slow when it took `limit`; 0: none ever is, and nothing is written.
+  explicit SlowLog(Duration limit) : limit_(limit) {}
+
+  bool IsSlow(Duration took) const { return took >= limit_ && limit_ > Duration::zero(); }
+  // `now` is about the end of the request. Under overload all are slow, and few are written:
+  // `describe` is asked for the text of those alone.
+  void Write(Instant now, absl::FunctionRef<std::string()> describe);
+
+ private:
+  const Duration limit_;
+  Mutex mutex_;
+  LogWindow window_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::env

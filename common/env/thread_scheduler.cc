@@ -8,8 +8,8 @@
 
 #include "common/base/check.h"
 #include "common/base/mutex.h"
-#include "common/env/most_wait.h"
-#include "common/env/thread_priority.h"
+#include "common/env/clock.h"
+#include "common/env/process.h"
 
 namespace flotilla::env {
 

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_COMMON_METRICS_PROCESS_H_
 #define FLOTILLA_COMMON_METRICS_PROCESS_H_
 
-#include "common/metrics/samples.h"
+#include "common/metrics/registry.h"
 
 namespace flotilla::metrics {
 

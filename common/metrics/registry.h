@@ -5,24 +5,80 @@
 #ifndef FLOTILLA_COMMON_METRICS_REGISTRY_H_
 #define FLOTILLA_COMMON_METRICS_REGISTRY_H_
 
+#include <prometheus/client_metric.h>
 #include <prometheus/counter.h>
 #include <prometheus/gauge.h>
+#include <prometheus/metric_family.h>
 
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "common/base/mutex.h"
-#include "common/metrics/histogram.h"
-#include "common/metrics/samples.h"
 
 namespace prometheus {
 class Registry;
 }
 
 namespace flotilla::metrics {
+
+// A histogram that costs no lock to count into: a search in its bounds and two atomic additions.
+//
+// Thread-safe.
+class Histogram {
+ public:
+  // `bounds`: upper bounds of the buckets, increasing.
+  explicit Histogram(std::vector<double> bounds)
+      : bounds_(std::move(bounds)), counts_(bounds_.size() + 1) {}
+
+  void Observe(double value) {
+    const auto bucket = std::lower_bound(bounds_.begin(), bounds_.end(), value) - bounds_.begin();
+    counts_[static_cast<size_t>(bucket)].fetch_add(1, std::memory_order_relaxed);
+    sum_.fetch_add(value, std::memory_order_relaxed);
+  }
+
+  // What was observed so far. What others observe meanwhile may be in the count and not in the sum.
+  prometheus::ClientMetric Collect() const;
+
+ private:
+  const std::vector<double> bounds_;
+  std::vector<std::atomic<uint64_t>> counts_;  // The last one is of what is above all bounds.
+  std::atomic<double> sum_{0};
+};
+
+using Labels = std::map<std::string, std::string>;
+
+// Metrics as of one moment, on their way to a text: those that a registry keeps, and those that are
+// computed on request (Source), because keeping them would cost more, or leave stale series, such
+// as those of a removed store.
+//
+// Not thread-safe.
+class Samples {
+ public:
+  // Of one name all have the same type and help text.
+  void AddCounter(const std::string& name, const std::string& help, double value,
+                  const Labels& labels = {});
+  void AddGauge(const std::string& name, const std::string& help, double value,
+                const Labels& labels = {});
+  void AddHistogram(const std::string& name, const std::string& help, const Histogram& histogram,
+                    const Labels& labels = {});
+  void Add(std::vector<prometheus::MetricFamily> families);
+
+  // Prometheus' text exposition format, in the order of names.
+  std::string ToText() const;
+
+ private:
+  prometheus::ClientMetric& Add(const std::string& name, const std::string& help,
+                                prometheus::MetricType type, const Labels& labels);
+
+  std::map<std::string, prometheus::MetricFamily> families_;
+};
 
 using Counter = prometheus::Counter;
 using Gauge = prometheus::Gauge;

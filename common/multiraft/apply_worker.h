@@ -18,7 +18,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/inbox.h"
-#include "common/env/slow_log.h"
+#include "common/env/log_window.h"
 #include "common/env/stage.h"
 #include "common/multiraft/apply_task.h"
 #include "common/multiraft/host_metrics.h"

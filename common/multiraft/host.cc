@@ -15,7 +15,7 @@
 #include "common/multiraft/raft_worker.h"
 #include "common/multiraft/router.h"
 #include "common/multiraft/ticker.h"
-#include "common/raftlog/log_usage.h"
+#include "common/raftlog/log_engine.h"
 #include "common/raftlog/log_writer.h"
 
 namespace flotilla::multiraft {

@@ -10,7 +10,7 @@
 #include "common/base/ids.h"
 #include "common/env/clock.h"
 #include "common/raft/raw_node.h"
-#include "common/raftlog/log_usage.h"
+#include "common/raftlog/log_engine.h"
 
 namespace flotilla::multiraft {
 

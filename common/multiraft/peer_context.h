@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "common/env/slow_log.h"
+#include "common/env/log_window.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/host_metrics.h"
 #include "common/multiraft/log_flusher.h"
@@ -17,7 +17,6 @@
 #include "common/raftlog/entry_cache.h"
 #include "common/raftlog/group_log.h"
 #include "common/raftlog/log_engine.h"
-#include "common/raftlog/read_budget.h"
 
 namespace flotilla::multiraft {
 

@@ -10,7 +10,7 @@
 #include "common/multiraft/apply_task.h"
 #include "common/multiraft/peer_message.h"
 #include "common/net/envelope.h"
-#include "common/raftlog/log_batch.h"
+#include "common/raftlog/log_engine.h"
 
 namespace flotilla::multiraft {
 

@@ -5,18 +5,50 @@
 #ifndef FLOTILLA_COMMON_RAFTLOG_LOG_ENGINE_H_
 #define FLOTILLA_COMMON_RAFTLOG_LOG_ENGINE_H_
 
+#include <atomic>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/raft/types.h"
-#include "common/raftlog/log_batch.h"
 
 namespace flotilla::raftlog {
+
+// One group's part of a batch. Its fields take effect in the order in which they are declared here.
+struct LogChange {
+  RegionId region_id;
+  // Forgets everything that is stored for the group, records included.
+  bool clear = false;
+  // Drops the whole log, which now starts after this position (an installed snapshot, a new child).
+  std::optional<raft::EntryId> reset_to;
+  // Drops stored entries at or after the first one's index, then appends.
+  std::vector<raft::Entry> entries;
+  std::optional<raft::HardState> hard_state;
+  // Drops entries up to and including this position.
+  std::optional<raft::EntryId> truncate_to;
+  // Small durable facts of the tenant beside the log: (name, value); an empty value removes it.
+  // E.g. "tombstone", "installing".
+  std::vector<std::pair<std::string, std::string>> records;
+
+  bool empty() const {
+    return !clear && !reset_to && entries.empty() && !hard_state && !truncate_to && records.empty();
+  }
+  // What it takes in a batch, about.
+  size_t ByteSize() const;
+};
+
+// Changes of the logs of many groups that become durable together, by one sync.
+struct LogBatch {
+  std::vector<LogChange> changes;
+  size_t ByteSize() const;
+};
 
 // What is stored for one group, entries aside.
 struct GroupState {
@@ -65,6 +97,30 @@ class LogEngine {
   // engine that is opened again is never below what it was when the last Write returned. If it is,
   // its files are an older copy of themselves, or the disk lost what it had synced. Thread-safe.
   virtual uint64_t DurablePosition() const = 0;
+};
+
+// How much the logs of all groups of a process hold: entries that may still be asked for.
+//
+// Thread-safe. Written by the groups' logs, read where truncation is decided.
+class LogUsage {
+ public:
+  void AddGroup() { groups_.fetch_add(1, std::memory_order_relaxed); }
+  // A group that held `bytes` leaves.
+  void RemoveGroup(uint64_t bytes) {
+    groups_.fetch_sub(1, std::memory_order_relaxed);
+    Move(bytes, 0);
+  }
+  // A group's log, which held `before`, now holds `after`.
+  void Move(uint64_t before, uint64_t after) {
+    bytes_.fetch_add(after - before, std::memory_order_relaxed);
+  }
+
+  uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
+  uint64_t groups() const { return groups_.load(std::memory_order_relaxed); }
+
+ private:
+  std::atomic<uint64_t> bytes_{0};  // Differences wrap around, their sum does not.
+  std::atomic<uint64_t> groups_{0};
 };
 
 }  // namespace flotilla::raftlog

@@ -5,7 +5,6 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
-#include "common/engine/rocks_listener.h"
 #include "common/engine/rocks_metrics.h"
 
 namespace flotilla::raftlog {

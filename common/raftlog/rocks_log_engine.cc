@@ -13,8 +13,6 @@
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
-#include "common/engine/rocks_directory.h"
-#include "common/engine/rocks_listener.h"
 #include "common/engine/rocks_metrics.h"
 #include "common/engine/rocks_options.h"
 #include "common/engine/rocks_status.h"

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "common/raft/types.h"
-#include "common/raftlog/log_batch.h"
+#include "common/raftlog/log_engine.h"
 
 namespace flotilla::raftlog {
 

@@ -21,7 +21,6 @@
 #include "common/env/log_window.h"
 #include "common/metrics/registry.h"
 #include "common/tls/guard.h"
-#include "common/tls/peer_certificate.h"
 
 namespace grpc {
 class AuthContext;

@@ -20,8 +20,8 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/env/most_wait.h"
-#include "common/env/thread_priority.h"
+#include "common/env/clock.h"
+#include "common/env/process.h"
 #include "common/rpc/completion.h"
 
 namespace flotilla::rpc {

@@ -13,7 +13,6 @@
 #include "absl/synchronization/mutex.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
-#include "common/base/log_file.h"
 #include "common/config/option_set.h"
 #include "common/rpc/grpc_log.h"
 

@@ -10,7 +10,7 @@
 
 #include "common/config/address.h"
 #include "common/rpc/file_descriptor.h"
-#include "common/tls/greeting.h"
+#include "common/tls/client_hello.h"
 
 namespace flotilla::rpc {
 namespace {

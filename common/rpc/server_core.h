@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "common/base/mutex.h"
-#include "common/env/slow_log.h"
+#include "common/env/log_window.h"
 #include "common/metrics/registry.h"
 #include "common/rpc/caller_check.h"
 #include "common/rpc/completion.h"

@@ -1,4 +1,5 @@
-// The first message of a TLS client, read without answering it: which protocols it offers.
+// The first message of a TLS client: read without answering it, for the protocols that it offers,
+// or made, to find out whether a server speaks TLS.
 #ifndef FLOTILLA_COMMON_TLS_CLIENT_HELLO_H_
 #define FLOTILLA_COMMON_TLS_CLIENT_HELLO_H_
 
@@ -38,6 +39,9 @@ class ClientHelloReader {
  private:
   ssl_ctx_st* const context_;
 };
+
+// A ClientHello for HTTP/2 that every server with TLS answers. Empty when OpenSSL cannot make one.
+std::string ClientGreeting();
 
 }  // namespace flotilla::tls
 

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "common/tls/guard.h"
 #include "common/tls/identity.h"
-#include "common/tls/peer_certificate.h"
 
 // OpenSSL's.
 struct ssl_ctx_st;

@@ -3,7 +3,7 @@
 #ifndef FLOTILLA_PD_HTTP_CLUSTER_METRICS_H_
 #define FLOTILLA_PD_HTTP_CLUSTER_METRICS_H_
 
-#include "common/metrics/samples.h"
+#include "common/metrics/registry.h"
 #include "pd/meta/leader_state.h"
 
 namespace flotilla::pd {

@@ -4,7 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/config/version.h"
+#include "common/config/option_set.h"
 #include "pd/meta/cluster_version.h"
 #include "pd/meta/member.h"
 #include "pd/meta/meta_reader.h"

@@ -4,7 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/checksum.h"
-#include "common/config/version.h"
+#include "common/config/option_set.h"
 
 namespace flotilla::pd {
 

@@ -12,7 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/env/clock.h"
-#include "common/env/slow_log.h"
+#include "common/env/log_window.h"
 #include "common/multiraft/proposal.h"
 #include "store/region/region_index.h"
 #include "tikv/kvrpcpb.pb.h"

@@ -16,7 +16,7 @@
 #include "absl/status/status.h"
 #include "common/env/clock.h"
 #include "common/env/inbox.h"
-#include "common/env/slow_log.h"
+#include "common/env/log_window.h"
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
 #include "common/rpc/in_flight.h"

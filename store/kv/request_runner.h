@@ -12,7 +12,6 @@
 
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
-#include "common/env/thread_cpu.h"
 #include "common/errors/region_error.h"
 #include "common/multiraft/proposal.h"
 #include "common/rpc/done.h"

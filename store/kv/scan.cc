@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/checksum.h"
-#include "common/base/pair_hash.h"
 #include "common/base/status_macros.h"
 #include "store/format/value_format.h"
 

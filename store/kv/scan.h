@@ -14,7 +14,7 @@
 #include "absl/status/statusor.h"
 #include "common/base/key_range.h"
 #include "common/engine/kv_engine.h"
-#include "common/env/thread_cpu.h"
+#include "common/env/clock.h"
 #include "store/format/key_codec.h"
 #include "store/region/region_index.h"
 #include "tikv/kvrpcpb.pb.h"
@@ -39,7 +39,7 @@ struct ChecksumTotals {
   size_t key_prefix_bytes = 0;
 
   uint64_t checksum = 0;  // XOR of each pair's CRC-64.
-  uint64_t hash_sum = 0;  // Of each pair's hash (pair_hash.h).
+  uint64_t hash_sum = 0;  // Of each pair's hash (PairHash).
   uint64_t total_kvs = 0;
   uint64_t total_bytes = 0;
 };

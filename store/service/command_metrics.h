@@ -9,7 +9,7 @@
 #include <string>
 
 #include "common/env/clock.h"
-#include "common/env/slow_log.h"
+#include "common/env/log_window.h"
 #include "common/rpc/method_metrics.h"
 #include "tikv/tikvpb.pb.h"
 

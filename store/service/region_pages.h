@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "common/metrics/samples.h"
+#include "common/metrics/registry.h"
 #include "common/multiraft/host.h"
 #include "store/region/region_index.h"
 

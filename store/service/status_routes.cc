@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/json_writer.h"
-#include "common/config/version.h"
+#include "common/config/option_set.h"
 #include "common/metrics/process.h"
 #include "common/rpc/log_level_route.h"
 #include "store/service/region_pages.h"

@@ -17,7 +17,7 @@
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/env/stage.h"
-#include "common/metrics/histogram.h"
+#include "common/metrics/registry.h"
 
 namespace flotilla::store {
 

@@ -1,6 +1,6 @@
 #include "store/snapshot/work_pace.h"
 
-#include "common/env/thread_priority.h"
+#include "common/env/process.h"
 
 namespace flotilla::store {
 

@@ -4,7 +4,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include "client/data_set.h"
-#include "common/base/pair_hash.h"
+#include "common/base/checksum.h"
 #include "tests/client/client_harness.h"
 
 namespace flotilla::client {

@@ -12,7 +12,7 @@
 
 #include "absl/strings/str_split.h"
 #include "client/cli/posix_processes.h"
-#include "common/env/exit_code.h"
+#include "common/env/fail_stop.h"
 #include "tests/cluster/process_cluster.h"
 #include "tests/support/await.h"
 

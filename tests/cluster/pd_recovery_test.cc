@@ -12,7 +12,7 @@
 
 #include "absl/strings/str_split.h"
 #include "client/cli/posix_processes.h"
-#include "common/env/exit_code.h"
+#include "common/env/fail_stop.h"
 #include "common/pdclient/grpc_pd_client.h"
 #include "common/pdclient/waiter.h"
 #include "common/rpc/grpc_event_loop.h"

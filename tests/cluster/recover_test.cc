@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "common/env/exit_code.h"
+#include "common/env/fail_stop.h"
 #include "tests/cluster/process_cluster.h"
 #include "tests/support/await.h"
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "common/env/exit_code.h"
+#include "common/env/fail_stop.h"
 #include "tests/cluster/process_cluster.h"
 #include "tests/common/rpc/raw_connection.h"
 

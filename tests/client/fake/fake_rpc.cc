@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "common/base/checksum.h"
-#include "common/base/pair_hash.h"
 
 namespace flotilla::client::testing {
 namespace {

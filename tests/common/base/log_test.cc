@@ -14,8 +14,6 @@
 #include <string>
 #include <utility>
 
-#include "common/base/log_file.h"
-
 namespace flotilla::base {
 namespace {
 

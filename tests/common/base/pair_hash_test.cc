@@ -1,8 +1,8 @@
-#include "common/base/pair_hash.h"
-
 #include <gtest/gtest.h>
 
 #include <string>
+
+#include "common/base/checksum.h"
 
 namespace flotilla {
 namespace {

@@ -1,4 +1,3 @@
-#include "common/base/strong_int.h"
 
 #include <gtest/gtest.h>
 

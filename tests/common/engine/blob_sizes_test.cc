@@ -1,11 +1,10 @@
-#include "common/engine/blob_sizes.h"
-
 #include <gtest/gtest.h>
 
 #include <string>
 
 #include "absl/strings/str_format.h"
 #include "common/base/coding.h"
+#include "common/engine/rocks_sizes.h"
 
 namespace flotilla::engine {
 namespace {

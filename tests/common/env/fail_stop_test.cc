@@ -2,8 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "common/env/exit_code.h"
-
 namespace flotilla::env {
 namespace {
 

@@ -1,10 +1,10 @@
-#include "common/env/memory_limit.h"
-
 #include <gtest/gtest.h>
 
 #include <filesystem>
 #include <fstream>
 #include <string>
+
+#include "common/env/process.h"
 
 namespace flotilla::env {
 namespace {

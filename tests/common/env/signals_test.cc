@@ -1,10 +1,9 @@
-#include "common/env/signals.h"
-
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/env/process.h"
 #include "tests/support/await.h"
 
 namespace flotilla::env {

@@ -1,9 +1,9 @@
-#include "common/env/slow_log.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
+
+#include "common/env/log_window.h"
 
 namespace flotilla::env {
 namespace {

@@ -1,11 +1,11 @@
-#include "common/env/thread_priority.h"
-
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <thread>
+
+#include "common/env/process.h"
 
 namespace flotilla::env {
 namespace {

@@ -1,8 +1,8 @@
-#include "common/raftlog/read_budget.h"
-
 #include <gtest/gtest.h>
 
 #include <map>
+
+#include "common/raftlog/group_log.h"
 
 namespace flotilla::raftlog {
 namespace {

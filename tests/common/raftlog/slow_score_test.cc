@@ -1,6 +1,6 @@
-#include "common/raftlog/slow_score.h"
-
 #include <gtest/gtest.h>
+
+#include "common/raftlog/log_writer.h"
 
 namespace flotilla::raftlog {
 namespace {

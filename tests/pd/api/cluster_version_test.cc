@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "common/config/version.h"
+#include "common/config/option_set.h"
 #include "pd/api/keyspace_api.h"
 #include "pd/meta/leadership.h"
 #include "pd/meta/member_commands.h"

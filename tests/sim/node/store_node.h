@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/config/version.h"
+#include "common/config/option_set.h"
 #include "common/env/random.h"
 #include "common/pdclient/pd_client.h"
 #include "store/store_core.h"

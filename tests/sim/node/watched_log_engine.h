@@ -11,7 +11,7 @@
 
 #include "common/env/fail_stop.h"
 #include "common/multiraft/command_frame.h"
-#include "common/raftlog/log_batch.h"
+#include "common/raftlog/log_engine.h"
 #include "store/format/command.h"
 #include "tests/sim/check/raft_log_history.h"
 

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "common/base/checksum.h"
-#include "common/base/pair_hash.h"
 #include "tests/store/kv/direct_region.h"
 
 namespace flotilla::store {

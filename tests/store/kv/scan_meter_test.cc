@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "common/env/thread_cpu.h"
+#include "common/env/clock.h"
 #include "store/format/value_format.h"
 #include "store/kv/scan.h"
 #include "tests/memory/memory_file_system.h"

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "common/base/units.h"
-#include "common/env/thread_priority.h"
+#include "common/env/process.h"
 #include "common/metrics/registry.h"
 #include "store/snapshot/client_latency.h"
 #include "store/snapshot/pacer.h"

@@ -1,4 +1,9 @@
-#include "common/env/memory_limit.h"
+#include "common/env/process.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
@@ -12,6 +17,15 @@
 
 namespace flotilla::env {
 namespace {
+
+sigset_t TakenSignals() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGTERM);
+  sigaddset(&signals, SIGINT);
+  sigaddset(&signals, SIGHUP);
+  return signals;
+}
 
 constexpr uint64_t kNone = std::numeric_limits<uint64_t>::max();
 
@@ -84,6 +98,30 @@ uint64_t GroupBytes(const std::string& root) {
 }
 
 }  // namespace
+
+void TakeSignals() {
+  const sigset_t signals = TakenSignals();
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  signal(SIGPIPE, SIG_IGN);
+  signal(SIGCHLD, SIG_IGN);
+}
+
+int AwaitStop(const std::function<void()>& on_hangup) {
+  const sigset_t signals = TakenSignals();
+  while (true) {
+    int received = 0;
+    if (sigwait(&signals, &received) != 0) continue;
+    if (received != SIGHUP) return received;
+    on_hangup();
+  }
+}
+
+bool SetThreadNice(int nice) {
+  // To Linux a thread's id is a process's; POSIX would mean all threads.
+  return setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), nice) == 0;
+}
+
+int ThreadNice() { return getpriority(PRIO_PROCESS, static_cast<id_t>(gettid())); }
 
 uint64_t MemoryLimitBytes(const std::string& root) {
   const uint64_t limit = std::min(MachineBytes(root), GroupBytes(root));

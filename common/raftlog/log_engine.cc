@@ -1,4 +1,4 @@
-#include "common/raftlog/log_batch.h"
+#include "common/raftlog/log_engine.h"
 
 namespace flotilla::raftlog {
 namespace {

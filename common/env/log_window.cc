@@ -1,4 +1,4 @@
-#include "common/env/slow_log.h"
+#include "common/env/log_window.h"
 
 #include <cstddef>
 #include <optional>

@@ -1,0 +1,38 @@
+// What a server's process arranges with the operating system: signals, the priorities of its
+// threads, and how much memory it may use.
+#ifndef FLOTILLA_COMMON_ENV_PROCESS_H_
+#define FLOTILLA_COMMON_ENV_PROCESS_H_
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+namespace flotilla::env {
+
+// Call in main before any thread starts: then AwaitStop alone takes SIGTERM, SIGINT and SIGHUP.
+// Children are reaped by the kernel: a server starts none, but as process 1 of a container it
+// inherits those that others leave behind.
+void TakeSignals();
+
+// Blocks until SIGTERM or SIGINT, and returns its number. Calls `on_hangup` for each SIGHUP, by
+// which log rotation asks for a new file.
+int AwaitStop(const std::function<void()>& on_hangup);
+
+// For work on which no client waits. A tenth of what a thread at 0 gets that is as busy; next to
+// nothing where it would keep others from starting at once.
+inline constexpr int kBackgroundNice = 10;
+
+// Sets the calling thread's nice value; threads that it starts inherit it. False, and nothing
+// changed, when the system does not permit it: below 0 that takes CAP_SYS_NICE or RLIMIT_NICE.
+bool SetThreadNice(int nice);
+// The calling thread's.
+int ThreadNice();
+
+// The least of the machine's memory (proc/meminfo) and of the limits of the control groups that the
+// process is in (proc/self/cgroup, both versions). 0 when none can be read. `root` is "/" but in
+// tests.
+uint64_t MemoryLimitBytes(const std::string& root = "/");
+
+}  // namespace flotilla::env
+
+#endif  // FLOTILLA_COMMON_ENV_PROCESS_H_
