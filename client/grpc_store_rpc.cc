@@ -9,7 +9,8 @@
 #include "common/base/bytes.h"
 #include "common/errors/region_error.h"
 #include "common/rpc/batch_client.h"
-#include "common/rpc/client_call.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/event_loop.h"
 #include "common/rpc/store_commands.h"
 #include "grpc/health.pb.h"
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "common/base/bytes.h"
-#include "common/rpc/unary_handler.h"
+#include "common/rpc/method_binder.h"
 #include "flotilla/client/internal/undetermined.h"
 
 namespace flotilla::client {

@@ -10,7 +10,6 @@
 #include "common/base/bytes.h"
 #include "common/pdclient/waiter.h"
 #include "common/rpc/channel.h"
-#include "common/rpc/client_call.h"
 #include "common/rpc/event_loop.h"
 #include "grpc/health.pb.h"
 

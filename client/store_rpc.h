@@ -9,8 +9,8 @@
 
 #include "absl/status/status.h"
 #include "common/env/clock.h"
+#include "common/rpc/channel.h"
 #include "common/rpc/done.h"
-#include "common/rpc/not_executed.h"
 #include "common/rpc/store_commands.h"
 #include "flotilla/data_set.pb.h"
 #include "tikv/kvrpcpb.pb.h"

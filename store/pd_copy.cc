@@ -9,7 +9,7 @@
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
-#include "common/rpc/client_call.h"
+#include "common/rpc/event_loop.h"
 
 namespace flotilla::store {
 namespace {

@@ -10,11 +10,9 @@
 #include "common/base/check.h"
 #include "common/multiraft/apply_worker.h"
 #include "common/multiraft/host_metrics.h"
-#include "common/multiraft/install_worker.h"
-#include "common/multiraft/log_flusher.h"
+#include "common/multiraft/peer_context.h"
 #include "common/multiraft/raft_worker.h"
-#include "common/multiraft/router.h"
-#include "common/multiraft/ticker.h"
+#include "common/multiraft/worker_inbox.h"
 #include "common/raftlog/log_engine.h"
 #include "common/raftlog/log_writer.h"
 

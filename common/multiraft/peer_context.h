@@ -4,21 +4,73 @@
 #ifndef FLOTILLA_COMMON_MULTIRAFT_PEER_CONTEXT_H_
 #define FLOTILLA_COMMON_MULTIRAFT_PEER_CONTEXT_H_
 
+#include <atomic>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
+#include "common/base/check.h"
+#include "common/engine/kv_engine.h"
+#include "common/env/clock.h"
 #include "common/env/log_window.h"
+#include "common/multiraft/apply_task.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/host_metrics.h"
-#include "common/multiraft/log_flusher.h"
-#include "common/multiraft/pulse_book.h"
-#include "common/multiraft/round.h"
+#include "common/multiraft/peer_message.h"
+#include "common/multiraft/rest_keeper.h"
+#include "common/net/envelope.h"
 #include "common/raft/raw_node.h"
 #include "common/raftlog/entry_cache.h"
 #include "common/raftlog/group_log.h"
 #include "common/raftlog/log_engine.h"
 
 namespace flotilla::multiraft {
+
+// What one round of a raft worker collects from all the peers that it touched, to hand it on in one
+// piece: one log write, one apply round a worker.
+struct Round {
+  // Read after the inbox was emptied and before anything in it was handled: no read that is
+  // answered in this round began later, and no heartbeat that is sent in it began earlier.
+  env::Instant now;
+
+  // One log write.
+  std::vector<raftlog::LogChange> changes;
+  std::vector<net::Envelope> after_durable;  // Votes and append responses.
+  std::vector<PersistedAppend> appends;
+  std::vector<DurableCallback> durable_callbacks;
+
+  std::vector<ApplyRound> apply;  // By apply worker.
+
+  bool HasLogWrite() const {
+    return !changes.empty() || !after_durable.empty() || !appends.empty() ||
+           !durable_callbacks.empty();
+  }
+};
+
+// Starts flushes of the data engine when logs cannot be cut because what they hold is not flushed.
+//
+// Thread-safe: shared by the raft workers of a host.
+class LogFlusher {
+ public:
+  // At most one flush is started in `min_interval`.
+  LogFlusher(engine::KvEngine* engine, env::Duration min_interval, HostMetrics* metrics)
+      : engine_(engine), min_interval_(min_interval), metrics_(metrics) {}
+
+  void MaybeStart(env::Instant now) {
+    env::Duration::rep next = next_.load(std::memory_order_relaxed);
+    const env::Duration::rep ticks = now.time_since_epoch().count();
+    if (ticks < next) return;
+    if (!next_.compare_exchange_strong(next, ticks + min_interval_.count())) return;
+    CHECK_OK(engine_->StartFlush()) << "the data engine refuses to flush";
+    metrics_->flushes_started.Increment();
+  }
+
+ private:
+  engine::KvEngine* const engine_;
+  const env::Duration min_interval_;
+  HostMetrics* const metrics_;
+  std::atomic<env::Duration::rep> next_{INT64_MIN};
+};
 
 // What the peers of a worker share.
 struct PeerEnvironment {

@@ -16,7 +16,7 @@
 #include "common/multiraft/host.h"
 #include "common/multiraft/peer_delegate.h"
 #include "common/multiraft/proposal.h"
-#include "common/multiraft/pulse_book.h"
+#include "common/multiraft/rest_keeper.h"
 #include "common/net/envelope.h"
 #include "common/raft/ready.h"
 

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/multiraft/round.h"
+#include "common/multiraft/peer_context.h"
 
 namespace flotilla::multiraft {
 

@@ -8,11 +8,13 @@
 #define FLOTILLA_COMMON_MULTIRAFT_RAFT_WORKER_H_
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "common/env/clock.h"
 #include "common/env/stage.h"
 #include "common/multiraft/apply_worker.h"
 #include "common/multiraft/peer.h"
@@ -100,6 +102,37 @@ class RaftWorker final : public env::Stage {
   std::vector<TruncateAll> truncations_;  // Whose time has not come.
   // Groups whose state machine has not answered the StopApplying yet.
   absl::flat_hash_map<RegionId, StopRequest> stopping_;
+};
+
+// The stage that counts Raft time: one message a worker each tick_interval, whatever the number of
+// groups.
+//
+// Two ticks are never closer than the interval, and none is made up for after a pause: a follower's
+// count of ticks must not run faster than the time that a leader's lease is measured in.
+//
+// Thread: its own.
+class Ticker final : public env::Stage {
+ public:
+  Ticker(env::Duration interval, const env::Clock* clock, const Router* router)
+      : interval_(interval), clock_(clock), router_(router) {}
+
+  std::string_view name() const override { return "raft-ticker"; }
+  bool RunOnce() override {
+    const env::Instant now = clock_->Now();
+    if (next_ && now >= *next_) {
+      for (int i = 0; i < router_->workers(); ++i) router_->worker(i).PushTick();
+      next_.reset();
+    }
+    if (!next_) next_ = now + interval_;
+    return false;
+  }
+  std::optional<env::Instant> next_deadline() const override { return next_; }
+
+ private:
+  const env::Duration interval_;
+  const env::Clock* const clock_;
+  const Router* const router_;
+  std::optional<env::Instant> next_;
 };
 
 }  // namespace flotilla::multiraft

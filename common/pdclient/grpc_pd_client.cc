@@ -10,7 +10,8 @@
 #include "common/pdclient/heartbeat_stream.h"
 #include "common/pdclient/leader_finder.h"
 #include "common/pdclient/tso_stream.h"
-#include "common/rpc/client_call.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/event_loop.h"
 
 namespace flotilla::pdclient {
 namespace {

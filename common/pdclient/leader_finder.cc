@@ -11,7 +11,8 @@
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/config/address.h"
-#include "common/rpc/client_call.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/event_loop.h"
 
 namespace flotilla::pdclient {
 

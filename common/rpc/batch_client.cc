@@ -15,7 +15,7 @@
 #include "common/base/check.h"
 #include "common/base/mutex.h"
 #include "common/errors/region_error.h"
-#include "common/rpc/not_executed.h"
+#include "common/rpc/channel.h"
 
 namespace flotilla::rpc {
 namespace {

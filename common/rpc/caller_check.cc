@@ -1,10 +1,13 @@
 #include "common/rpc/caller_check.h"
 
 #include <fmt/format.h>
+#include <google/protobuf/unknown_field_set.h>
 #include <grpc/grpc_security_constants.h>
 #include <grpcpp/security/auth_context.h>
 #include <grpcpp/server_context.h>
 
+#include <algorithm>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -30,6 +33,11 @@ std::string_view ValueOf(const grpc::AuthContext& caller, const char* property) 
 std::string AddressOf(const std::string& peer) {
   return absl::StrReplaceAll(peer.substr(peer.find(':') + 1), {{"%5B", "["}, {"%5D", "]"}});
 }
+
+// Far from those that the protocol assigns.
+constexpr int kCallerField = 100'000'000;
+
+constexpr const char* kPackages[] = {"etcdserverpb", "meta_storagepb", "pdextra", "pdpb"};
 
 }  // namespace
 
@@ -108,6 +116,38 @@ void CallerCheck::Look(Known& known) const {
   }
   known.health = known.certificate->Check(tls::PeerCertificate::End::kClient, material->ca, now);
   known.checked_by = material;
+}
+
+bool TakesCallerNote(const google::protobuf::Descriptor& type) {
+  const google::protobuf::FieldDescriptor* const header = type.FindFieldByName("header");
+  if (header != nullptr && header->message_type() == pdpb::RequestHeader::descriptor()) {
+    return false;
+  }
+  return std::find(std::begin(kPackages), std::end(kPackages), type.file()->package()) !=
+         std::end(kPackages);
+}
+
+void PutCallerNote(const pdpb::RequestHeader& caller, google::protobuf::Message& request) {
+  google::protobuf::UnknownFieldSet* const fields =
+      request.GetReflection()->MutableUnknownFields(&request);
+  fields->DeleteByNumber(kCallerField);
+  fields->AddLengthDelimited(kCallerField, caller.SerializeAsString());
+}
+
+pdpb::RequestHeader CallerNoteOf(const google::protobuf::Message& request) {
+  pdpb::RequestHeader caller;
+  const google::protobuf::UnknownFieldSet& fields =
+      request.GetReflection()->GetUnknownFields(request);
+  for (int i = 0; i < fields.field_count(); ++i) {
+    const google::protobuf::UnknownField& field = fields.field(i);
+    if (field.number() != kCallerField ||
+        field.type() != google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED ||
+        !caller.ParseFromString(field.length_delimited())) {
+      continue;
+    }
+    break;
+  }
+  return caller;
 }
 
 }  // namespace flotilla::rpc

@@ -1,5 +1,5 @@
 // Asks of each call whether its caller may make it, before a handler sees it; and of open streams,
-// again and again. Internal to common/rpc.
+// again and again. Internal to common/rpc, but for CallerNoteOf.
 //
 // gRPC looks at a certificate when the connection is made. Here it is looked at once a second, by
 // the authorities and the lists as they are then, so that revoked rights end for open connections
@@ -8,6 +8,8 @@
 // Thread: the loop thread, but for construction.
 #ifndef FLOTILLA_COMMON_RPC_CALLER_CHECK_H_
 #define FLOTILLA_COMMON_RPC_CALLER_CHECK_H_
+
+#include <google/protobuf/message.h>
 
 #include <functional>
 #include <memory>
@@ -21,6 +23,7 @@
 #include "common/env/log_window.h"
 #include "common/metrics/registry.h"
 #include "common/tls/guard.h"
+#include "tikv/pdpb.pb.h"
 
 namespace grpc {
 class AuthContext;
@@ -87,6 +90,19 @@ class CallerCheck {
   // By their PEM texts.
   std::unordered_map<std::string, Known, Hash, std::equal_to<>> known_;
 };
+
+// The caller's name and address in a request, where its handler finds them: for audit logs.
+//
+// Requests to PD have a header for it (pdpb.RequestHeader), which the server fills in whatever the
+// caller wrote there. Some of the public protocol have none; they carry it as a field that the
+// protocol does not know.
+
+// Is `type` a request of PD's part of the public protocol that has no such header?
+bool TakesCallerNote(const google::protobuf::Descriptor& type);
+// In place of whatever the caller wrote there.
+void PutCallerNote(const pdpb::RequestHeader& caller, google::protobuf::Message& request);
+// Empty: there is none.
+pdpb::RequestHeader CallerNoteOf(const google::protobuf::Message& request);
 
 }  // namespace flotilla::rpc
 

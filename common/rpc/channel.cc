@@ -7,6 +7,7 @@
 
 #include <utility>
 
+#include "absl/strings/cord.h"
 #include "common/rpc/tls_credentials.h"
 
 namespace flotilla::rpc {
@@ -58,6 +59,8 @@ std::shared_ptr<grpc::Channel> Connect(const std::string& address, const Channel
   return grpc::CreateCustomChannel(TargetOf(address, options), CredentialsOf(options, material),
                                    arguments);
 }
+
+constexpr char kPayload[] = "flotilla/not-executed";
 
 }  // namespace
 
@@ -160,5 +163,12 @@ void ChannelPool::EvictUnused() {
     at = at->second.use_count() == 1 ? channels_.erase(at) : std::next(at);
   }
 }
+
+absl::Status MarkNotExecuted(absl::Status status) {
+  status.SetPayload(kPayload, absl::Cord("1"));
+  return status;
+}
+
+bool WasNotExecuted(const absl::Status& status) { return status.GetPayload(kPayload).has_value(); }
 
 }  // namespace flotilla::rpc

@@ -1,4 +1,5 @@
-// Connections to servers, and a pool of them by address.
+// Connections to servers, a pool of them by address, and the mark of failed calls of which the
+// server has executed nothing, so that even a write may be sent again.
 #ifndef FLOTILLA_COMMON_RPC_CHANNEL_H_
 #define FLOTILLA_COMMON_RPC_CHANNEL_H_
 
@@ -11,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/status/status.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/tls/identity.h"
@@ -111,6 +113,11 @@ class ChannelPool {
   mutable Mutex mutex_;
   std::map<std::pair<std::string, int>, std::shared_ptr<Channel>> channels_ ABSL_GUARDED_BY(mutex_);
 };
+
+// Marks a failed call as one that never left this process, or was refused before a handler saw it.
+// Of a stream: nothing was executed of what it brought and was not answered.
+absl::Status MarkNotExecuted(absl::Status status);
+bool WasNotExecuted(const absl::Status& status);
 
 }  // namespace flotilla::rpc
 

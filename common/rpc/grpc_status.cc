@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "common/rpc/not_executed.h"
+#include "common/rpc/channel.h"
 
 namespace flotilla::rpc {
 namespace {

@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -26,10 +27,41 @@
 #include "common/rpc/file_descriptor.h"
 #include "common/rpc/http_connection.h"
 #include "common/rpc/http_server.h"
-#include "common/rpc/http_workers.h"
 #include "common/tls/http_session.h"
 
 namespace flotilla::rpc {
+
+// The threads that run HTTP handlers, and the requests that wait for them: a bounded number.
+//
+// Thread-safe.
+class HttpWorkers {
+ public:
+  using Task = std::function<void()>;
+
+  HttpWorkers(int threads, size_t max_waiting);
+  // REQUIRES: Stop was called.
+  ~HttpWorkers();
+
+  // False: too many wait already.
+  [[nodiscard]] bool Add(Task task);
+  // While held, no further task is begun.
+  void Hold(bool held);
+  // Drops what waits, and returns when no task runs any more. Idempotent.
+  void Stop();
+
+ private:
+  void Run();
+
+  const size_t max_waiting_;
+  Mutex mutex_;
+  CondVar changed_;
+  std::deque<Task> waiting_ ABSL_GUARDED_BY(mutex_);
+  // That run no task. What they are about to take does not count as waiting.
+  size_t free_threads_ ABSL_GUARDED_BY(mutex_);
+  bool held_ ABSL_GUARDED_BY(mutex_) = false;
+  bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
+  std::vector<std::thread> threads_;
+};
 
 class HttpLoop {
  public:

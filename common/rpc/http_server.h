@@ -109,6 +109,10 @@ class HttpServer {
   const std::unique_ptr<Impl> impl_;
 };
 
+// The log level of the running process. GET returns it; PUT and POST set it, to a body such as:
+// debug, "debug", {"log_level":"debug"}.
+void AddLogLevelRoute(HttpServer& server, const std::string& path);
+
 }  // namespace flotilla::rpc
 
 #endif  // FLOTILLA_COMMON_RPC_HTTP_SERVER_H_

@@ -5,8 +5,14 @@
 
 #include <cstddef>
 #include <functional>
+#include <map>
+#include <optional>
 #include <string>
 #include <vector>
+
+#include "common/base/mutex.h"
+#include "common/env/clock.h"
+#include "common/env/log_window.h"
 
 namespace flotilla::config {
 class OptionSet;
@@ -34,6 +40,27 @@ void OnHangup(config::OptionSet& options, int argc, const char* const* argv,
 // open: `wanted`, or fewer, with a warning in the log, where the limit of open files is lower. Of a
 // limit that is lower than twice `other_files`, connections get half.
 size_t FitConnections(size_t wanted, size_t other_files);
+
+// gRPC's errors in our log, instead of on standard error in a form of their own.
+
+// Decides which of gRPC's log lines are logged. Every connection without a valid certificate causes
+// one, so there is one per window for each reason. Thread-safe.
+class GrpcLogFilter {
+ public:
+  // "the TLS handshake failed: certificate verify failed (3 since the last such line)"; nothing:
+  // not now.
+  std::optional<std::string> Filter(const std::string& message, env::Instant now);
+
+ private:
+  // Messages that differ in numbers count as different; beyond this limit they share a window.
+  static constexpr size_t kMostWindows = 64;
+
+  Mutex mutex_;
+  std::map<std::string, env::LogWindow> windows_ ABSL_GUARDED_BY(mutex_);
+};
+
+// For the whole process, and for good.
+void TakeGrpcLog();
 
 }  // namespace flotilla::rpc
 

@@ -17,8 +17,8 @@
 #include "absl/status/statusor.h"
 #include "common/rpc/backoff.h"
 #include "common/rpc/channel.h"
-#include "common/rpc/client_stream.h"
 #include "common/rpc/event_loop.h"
+#include "common/rpc/stream.h"
 
 namespace flotilla::rpc {
 

@@ -24,7 +24,6 @@
 #include "common/rpc/in_flight.h"
 #include "common/rpc/method_binder.h"
 #include "common/rpc/stream.h"
-#include "common/rpc/unary_handler.h"
 #include "common/tls/guard.h"
 
 namespace flotilla::rpc {

@@ -79,6 +79,13 @@ class TypedStreamHandler : public StreamHandler {
 using StreamAcceptor =
     std::function<std::shared_ptr<StreamHandler>(std::shared_ptr<StreamControl> control)>;
 
+// The client's side of a stream, as EventLoop::OpenStream opens it.
+class ClientStreamHandler : public StreamHandler {
+ public:
+  // The stream is on its way to a server that was reached. Not called if it fails before.
+  virtual void OnOpened() {}
+};
+
 }  // namespace flotilla::rpc
 
 #endif  // FLOTILLA_COMMON_RPC_STREAM_H_

@@ -9,7 +9,7 @@
 #include "absl/strings/escaping.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
-#include "common/rpc/caller_note.h"
+#include "common/rpc/caller_check.h"
 #include "common/rpc/grpc_status.h"
 #include "tikv/pdpb.pb.h"
 

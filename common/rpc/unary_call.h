@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
+#include "common/rpc/method_binder.h"
 #include "common/rpc/server_core.h"
-#include "common/rpc/unary_handler.h"
 
 namespace flotilla::rpc {
 

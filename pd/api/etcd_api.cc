@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/rpc/caller_note.h"
+#include "common/rpc/caller_check.h"
 
 namespace flotilla::pd {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
-#include "common/rpc/caller_note.h"
+#include "common/rpc/caller_check.h"
 #include "pd/api/request_guard.h"
 #include "pd/meta/meta_keys.h"
 

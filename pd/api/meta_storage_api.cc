@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/errors/region_error.h"
-#include "common/rpc/caller_note.h"
+#include "common/rpc/caller_check.h"
 #include "pd/meta/meta_keys.h"
 
 namespace flotilla::pd {

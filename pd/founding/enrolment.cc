@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/base/log.h"
-#include "common/rpc/client_call.h"
+#include "common/rpc/event_loop.h"
 #include "pd/meta/member_commands.h"
 
 namespace flotilla::pd {

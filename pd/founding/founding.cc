@@ -8,7 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
-#include "common/rpc/client_call.h"
+#include "common/rpc/event_loop.h"
 
 namespace flotilla::pd {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "common/metrics/process.h"
-#include "common/rpc/log_level_route.h"
+#include "common/rpc/http_server.h"
 #include "pd/http/cluster_metrics.h"
 #include "pd/http/forms.h"
 

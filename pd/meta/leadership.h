@@ -6,7 +6,7 @@
 //   3. It builds the LeaderState from the stored metadata and publishes it: requests are answered.
 //   4. While it leads, the stage runs the coordinator's ticks.
 //   5. A leader may have no lease for the rest of its term, because a leadership transfer was begun
-//      and failed (multiraft/lease_keeper.h). It cannot answer requests, so it transfers leadership
+//      and failed (multiraft/lease.h). It cannot answer requests, so it transfers leadership
 //      again until that succeeds.
 //   6. Raft says that the role changed: OnStepDown withdraws the state at once and answers whatever
 //      still waits in it with "not leader".

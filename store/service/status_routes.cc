@@ -11,7 +11,7 @@
 #include "common/base/json_writer.h"
 #include "common/config/option_set.h"
 #include "common/metrics/process.h"
-#include "common/rpc/log_level_route.h"
+#include "common/rpc/http_server.h"
 #include "store/service/region_pages.h"
 
 namespace flotilla::store {

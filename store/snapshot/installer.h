@@ -3,7 +3,7 @@
 // A crash may interrupt every step, and repeating it is harmless; the .cc lists what each leaves.
 // Memory does not depend on the size: files are linked into the engine.
 //
-// Thread: the install worker (common/multiraft/install_worker.h), or that of the store's start.
+// Thread: the install worker (common/multiraft/apply_worker.h), or that of the store's start.
 #ifndef FLOTILLA_STORE_SNAPSHOT_INSTALLER_H_
 #define FLOTILLA_STORE_SNAPSHOT_INSTALLER_H_
 

@@ -18,7 +18,7 @@
 #include "common/metrics/registry.h"
 #include "common/rpc/batch_client.h"
 #include "common/rpc/channel.h"
-#include "common/rpc/client_call.h"
+#include "common/rpc/event_loop.h"
 #include "common/rpc/grpc_event_loop.h"
 #include "common/rpc/server.h"
 #include "common/rpc/stream_queue.h"

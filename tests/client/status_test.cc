@@ -5,7 +5,7 @@
 #include <chrono>
 #include <string>
 
-#include "common/rpc/not_executed.h"
+#include "common/rpc/channel.h"
 #include "tests/client/client_harness.h"
 
 namespace flotilla::client {

@@ -13,7 +13,7 @@
 #include "client/key_codec.h"
 #include "common/pdclient/waiter.h"
 #include "common/rpc/channel.h"
-#include "common/rpc/client_call.h"
+#include "common/rpc/event_loop.h"
 #include "common/rpc/grpc_event_loop.h"
 #include "tests/cluster/process_cluster.h"
 #include "tests/support/await.h"

@@ -9,7 +9,7 @@
 #include "common/env/random.h"
 #include "common/errors/region_error.h"
 #include "common/pdclient/waiter.h"
-#include "common/rpc/client_call.h"
+#include "common/rpc/event_loop.h"
 
 namespace flotilla::cluster_test {
 namespace {

@@ -1,6 +1,6 @@
-#include "common/multiraft/lease_keeper.h"
-
 #include <gtest/gtest.h>
+
+#include "common/multiraft/lease.h"
 
 namespace flotilla::multiraft {
 namespace {

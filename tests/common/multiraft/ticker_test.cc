@@ -1,8 +1,8 @@
-#include "common/multiraft/ticker.h"
-
 #include <gtest/gtest.h>
 
 #include <vector>
+
+#include "common/multiraft/raft_worker.h"
 
 namespace flotilla::multiraft {
 namespace {

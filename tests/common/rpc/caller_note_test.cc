@@ -1,7 +1,6 @@
-#include "common/rpc/caller_note.h"
-
 #include <gtest/gtest.h>
 
+#include "common/rpc/caller_check.h"
 #include "tikv/global_config.pb.h"
 #include "tikv/kvrpcpb.pb.h"
 #include "tikv/resource_manager.pb.h"

@@ -8,8 +8,8 @@
 #include <memory>
 #include <string>
 
+#include "common/rpc/channel.h"
 #include "common/rpc/http_server.h"
-#include "common/rpc/not_executed.h"
 #include "tests/common/rpc/tls_client.h"
 #include "tests/common/rpc/tls_fixture.h"
 #include "tests/common/tls/sign_again.h"

@@ -14,7 +14,7 @@
 #include <thread>
 #include <vector>
 
-#include "common/rpc/client_call.h"
+#include "common/rpc/event_loop.h"
 #include "common/rpc/file_descriptor.h"
 #include "grpc/health.pb.h"
 #include "tests/common/rpc/loopback.h"

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/rpc/client_call.h"
+#include "common/rpc/event_loop.h"
 #include "common/rpc/process.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/common/rpc/raw_connection.h"

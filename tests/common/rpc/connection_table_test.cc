@@ -1,10 +1,9 @@
-#include "common/rpc/connection_table.h"
-
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/rpc/connection_acceptor.h"
 #include "common/rpc/file_descriptor.h"
 
 namespace flotilla::rpc {

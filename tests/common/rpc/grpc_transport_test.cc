@@ -10,7 +10,7 @@
 #include <thread>
 #include <vector>
 
-#include "common/rpc/client_call.h"
+#include "common/rpc/event_loop.h"
 #include "common/rpc/raft_codec.h"
 #include "common/rpc/raft_receiver.h"
 #include "flotilla/raft.pb.h"

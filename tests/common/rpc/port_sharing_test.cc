@@ -7,9 +7,10 @@
 #include <memory>
 #include <string>
 
-#include "common/rpc/client_call.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/connection_sorter.h"
+#include "common/rpc/event_loop.h"
 #include "common/rpc/http_server.h"
-#include "common/rpc/protocol_memory.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/common/rpc/raw_connection.h"
 #include "tests/common/rpc/tls_client.h"

@@ -10,10 +10,11 @@
 #include <utility>
 #include <vector>
 
-#include "common/rpc/client_call.h"
-#include "common/rpc/client_stream.h"
-#include "common/rpc/grpc_log.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/event_loop.h"
+#include "common/rpc/process.h"
 #include "common/rpc/raft_receiver.h"
+#include "common/rpc/stream.h"
 #include "flotilla/raft.pb.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/common/tls/log_lines.h"

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "common/rpc/channel.h"
 #include "common/rpc/http_server.h"
-#include "common/rpc/not_executed.h"
 #include "common/rpc/protocol_probe.h"
 #include "tests/common/rpc/tls_client.h"
 #include "tests/common/rpc/tls_fixture.h"

@@ -6,8 +6,8 @@
 #include <thread>
 #include <vector>
 
-#include "common/rpc/client_call.h"
-#include "common/rpc/not_executed.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/event_loop.h"
 #include "grpc/health.pb.h"
 #include "tests/common/rpc/loopback.h"
 #include "tikv/kvrpcpb.pb.h"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "common/rpc/caller_note.h"
+#include "common/rpc/caller_check.h"
 #include "pd/api/audit.h"
 #include "pd/api/etcd_api.h"
 #include "pd/api/global_config_api.h"

@@ -4,7 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/rpc/channel.h"
-#include "common/rpc/client_stream.h"
+#include "common/rpc/stream.h"
 #include "tests/sim/rpc/stream_end.h"
 
 namespace flotilla::sim {

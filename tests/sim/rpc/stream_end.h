@@ -11,7 +11,6 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "common/rpc/client_stream.h"
 #include "common/rpc/stream.h"
 #include "tests/sim/rpc/fabric.h"
 

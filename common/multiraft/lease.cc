@@ -1,4 +1,4 @@
-#include "common/multiraft/lease_keeper.h"
+#include "common/multiraft/lease.h"
 
 #include <utility>
 
