@@ -21,11 +21,13 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/status/statusor.h"
 #include "common/base/mutex.h"
+#include "common/engine/kv_engine.h"
 #include "common/env/file_system.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
 #include "flotilla/pd_recovery.pb.h"
 #include "store/file_writer.h"
+#include "store/format/key_codec.h"
 
 namespace flotilla::store {
 
@@ -94,6 +96,10 @@ class PdCopy : public std::enable_shared_from_this<PdCopy> {
   CondVar reported_;
   bool has_reported_ ABSL_GUARDED_BY(mutex_) = false;
 };
+
+// What the store's data say of the ids that PD gave out, for a PD that has lost everything. Reads
+// the states of all regions, and one key of each keyspace. What cannot be read is left out.
+pdrecovery::v1::Findings FindIds(const engine::KvEngine& engine, const KeyCodec& codec);
 
 }  // namespace flotilla::store
 

@@ -40,16 +40,13 @@
 #include "store/bootstrap.h"
 #include "store/core_options.h"
 #include "store/file_writer.h"
-#include "store/id_findings.h"
 #include "store/memory_budget.h"
 #include "store/pd_address_book.h"
 #include "store/pd_copy.h"
-#include "store/registration.h"
 #include "store/service/status_routes.h"
 #include "store/snapshot/client_latency.h"
 #include "store/snapshot/grpc_snapshot.h"
 #include "store/snapshot/pacer.h"
-#include "store/snapshot/work_pace.h"
 #include "store/store_core.h"
 
 namespace flotilla::store {

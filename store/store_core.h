@@ -30,9 +30,7 @@
 #include "store/format/cluster_version.h"
 #include "store/heartbeat/instruction_handler.h"
 #include "store/heartbeat/pd_sync.h"
-#include "store/heartbeat/position_report.h"
 #include "store/heartbeat/store_heartbeat.h"
-#include "store/kv/data_set_api.h"
 #include "store/kv/kv_api.h"
 #include "store/kv/read_stage.h"
 #include "store/kv/write_admission.h"
@@ -42,10 +40,10 @@
 #include "store/peer/snapshot_hub.h"
 #include "store/quorum_loss/survivors_api.h"
 #include "store/region/disk_room.h"
-#include "store/service/command_metrics.h"
+#include "store/service/batch_commands.h"
 #include "store/snapshot/service.h"
 #include "store/split/load_splitter.h"
-#include "store/split/pd_region_splitter.h"
+#include "store/split/region_splitter.h"
 #include "store/split/split_checker.h"
 
 namespace flotilla::store {

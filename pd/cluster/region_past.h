@@ -31,7 +31,7 @@ struct Flow {
 };
 
 // A region that does more than this in one of them is busy; small clusters at rest have none.
-// Stores report such regions every few seconds (store/peer/load_watch.h).
+// Stores report such regions every few seconds (store/peer/split_watch.h).
 inline constexpr Flow kBusy{.bytes = 1 << 20, .keys = 1000, .cpu_percent = 5};
 // Reports in a row, give or take some, that make a region hot, and that cool it down again.
 inline constexpr int kHotReports = 3;

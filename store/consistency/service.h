@@ -7,15 +7,37 @@
 
 #include "absl/functional/any_invocable.h"
 #include "common/engine/kv_engine.h"
+#include "common/env/clock.h"
 #include "common/env/stage.h"
 #include "common/net/envelope.h"
 #include "common/pdclient/pd_client.h"
+#include "common/rpc/done.h"
 #include "common/rpc/method_binder.h"
-#include "store/consistency/check_api.h"
+#include "flotilla/repair.pb.h"
 #include "store/consistency/checker.h"
 #include "store/consistency/replica_hasher.h"
 
 namespace flotilla::store {
+
+repair::v1::Comparison ToProto(const Comparison& comparison);
+
+// What an operator asks of one store: to compare the replicas of a region that it leads.
+//
+// Thread-safe; never blocks.
+class CheckApi {
+ public:
+  // All must outlive the API.
+  CheckApi(ClusterId cluster_id, ConsistencyChecker* checker, const env::Clock* clock)
+      : cluster_id_(cluster_id), checker_(checker), clock_(clock) {}
+
+  void CheckRegion(const repair::v1::CheckRegionRequest& request,
+                   repair::v1::CheckRegionResponse* response, rpc::Done done);
+
+ private:
+  const ClusterId cluster_id_;
+  ConsistencyChecker* const checker_;
+  const env::Clock* const clock_;
+};
 
 class ConsistencyService {
  public:

@@ -1,12 +1,13 @@
 #include "store/format/key_codec.h"
 
+#include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/coding.h"
-#include "store/format/deleted_keyspaces.h"
 #include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::store {
@@ -67,6 +68,27 @@ std::string KeyspaceEnd(std::string_view key) {
 }
 
 }  // namespace
+
+void DeletedKeyspaces::Set(keyspace::v1::DeletedKeyspaces deleted) {
+  MutexLock lock(mutex_);
+  if (deleted.version() <= deleted_.version()) return;
+  deleted_ = std::move(deleted);
+  has_any_ = !deleted_.ranges().empty();
+}
+
+keyspace::v1::DeletedKeyspaces DeletedKeyspaces::Get() const {
+  MutexLock lock(mutex_);
+  return deleted_;
+}
+
+bool DeletedKeyspaces::Find(uint32_t keyspace) const {
+  MutexLock lock(mutex_);
+  const auto& ranges = deleted_.ranges();
+  const auto behind =
+      std::upper_bound(ranges.begin(), ranges.end(), keyspace,
+                       [](uint32_t id, const auto& range) { return id < range.first(); });
+  return behind != ranges.begin() && keyspace <= std::prev(behind)->last();
+}
 
 KeyCodec::KeyCodec(ApiVersion version)
     : version_(version), deleted_(std::make_shared<DeletedKeyspaces>()) {}

@@ -4,7 +4,7 @@
 
 #include "common/base/log.h"
 #include "store/format/command.h"
-#include "store/format/deleted_keyspaces.h"
+#include "store/format/key_codec.h"
 
 namespace flotilla::store {
 namespace {

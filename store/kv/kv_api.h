@@ -18,6 +18,8 @@
 #include <string>
 #include <string_view>
 
+#include "common/rpc/done.h"
+#include "flotilla/data_set.pb.h"
 #include "store/kv/request_runner.h"
 #include "tikv/kvrpcpb.pb.h"
 
@@ -83,6 +85,28 @@ class KvApi {
   const KvLimits limits_;
   const RequestRunner runner_;
   std::atomic<uint64_t> feedback_seq_;
+};
+
+// What copies and comparisons of whole data sets ask a store for (proto/flotilla/data_set.proto):
+// scans that return TTLs, sums of hashes, and the largest write. Errors are given as in KvApi.
+//
+// Thread-safe. Handlers never block; all reads run on the executor.
+class DataSetApi {
+ public:
+  DataSetApi(const KvDependencies& store, const KvLimits& limits)
+      : store_(store), limits_(limits), runner_(store, limits) {}
+
+  void Scan(const kvrpcpb::RawScanRequest& request, dataset::v1::ScanResponse* response,
+            rpc::Done done);
+  void Checksum(const dataset::v1::ChecksumRequest& request,
+                dataset::v1::ChecksumResponse* response, rpc::Done done);
+  void GetLimits(const dataset::v1::GetLimitsRequest& request,
+                 dataset::v1::GetLimitsResponse* response, rpc::Done done);
+
+ private:
+  const KvDependencies store_;
+  const KvLimits limits_;
+  const RequestRunner runner_;
 };
 
 }  // namespace flotilla::store

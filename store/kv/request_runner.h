@@ -6,10 +6,14 @@
 #ifndef FLOTILLA_STORE_KV_REQUEST_RUNNER_H_
 #define FLOTILLA_STORE_KV_REQUEST_RUNNER_H_
 
+#include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <utility>
 
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
 #include "common/errors/region_error.h"
@@ -20,11 +24,19 @@
 #include "store/kv/api_reply.h"
 #include "store/kv/local_reader.h"
 #include "store/kv/read_stage.h"
-#include "store/kv/request_checks.h"
 #include "store/kv/write_admission.h"
 #include "store/split/region_splitter.h"
+#include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::store {
+
+// What is checked of a request besides its keys (key_codec.h). Pure.
+absl::Status CheckColumnFamily(std::string_view cf);
+
+// The TTL of the i-th pair.
+absl::StatusOr<uint64_t> TtlOf(const kvrpcpb::RawBatchPutRequest& request, int i);
+
+absl::Status CheckAnswerSize(uint64_t bytes, uint64_t limit);
 
 struct KvLimits {
   // Largest command, framing included.

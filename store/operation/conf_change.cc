@@ -3,11 +3,11 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
-#include "store/operation/forced_change.h"
 #include "store/region/region_storage.h"
 
 namespace flotilla::store {
@@ -127,6 +127,8 @@ void DeleteWhatLeft(engine::WriteBatch& batch, const KeyRange& before, const Key
   if (!after.end.empty() && after.end != before.end) DeleteData(batch, {after.end, before.end});
 }
 
+constexpr char kForcedMark = '\0';
+
 }  // namespace
 
 raft::ConfChange MakeConfChange(net::Epoch epoch, const std::vector<PeerChange>& changes) {
@@ -194,6 +196,32 @@ multiraft::CommandResult ApplyMemberChange(multiraft::ApplyContext& context, Pee
   }
   result.effect = std::make_unique<ConfChangeEffect>(region, context.at(), removed);
   return result;
+}
+
+raft::ConfChange MakeForcedChange(const raft::ConfChangeStep& step, const metapb::Region& after) {
+  raft::ConfChange change;
+  change.steps.push_back(step);
+  std::string context(1, kForcedMark);
+  after.AppendToString(&context);
+  change.context = Bytes(std::move(context));
+  return change;
+}
+
+bool IsForcedChange(const raft::ConfChange& change) {
+  const std::string_view context = change.context.view();
+  return !context.empty() && context.front() == kForcedMark;
+}
+
+absl::StatusOr<Region> AfterForcedChange(const Region& region, const raft::ConfChange& change) {
+  std::string_view context = change.context.view();
+  context.remove_prefix(1);
+  metapb::Region after;
+  if (!after.ParseFromArray(context.data(), static_cast<int>(context.size())) ||
+      after.id() != region.id().value()) {
+    return absl::DataLossError(
+        absl::StrCat("region ", region.id().value(), ": a malformed forced change of its members"));
+  }
+  return Region(std::move(after));
 }
 
 }  // namespace flotilla::store

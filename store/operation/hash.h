@@ -6,7 +6,7 @@
 //      region as of this entry, and handed to the replica hasher (consistency/replica_hasher.h). A
 //      replica whose hasher has no room says so: applying never waits.
 //   4. The hasher reads the view in the background, and each store reports to the leader's store.
-//   5. The leader compares (consistency/verdict.h).
+//   5. The leader compares (consistency/checker.h).
 //
 // The hash is of bytes as they are stored: nothing of it depends on a clock or a configuration.
 // After a crash the entry may be applied once more; the leader does not wait for it any more.

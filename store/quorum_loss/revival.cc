@@ -6,7 +6,6 @@
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "store/operation/conf_change.h"
-#include "store/operation/forced_change.h"
 
 namespace flotilla::store {
 namespace {

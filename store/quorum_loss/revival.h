@@ -3,7 +3,7 @@
 //
 //   1. All that its log holds counts as committed, and is applied. Some of it may never have been
 //      acknowledged, which cannot be distinguished.
-//   2. Behind it come forced changes of the members (operation/forced_change.h), committed as well,
+//   2. Behind it come forced changes of the members (operation/conf_change.h), committed as well,
 //      that leave out the lost stores. The replicas that are left are the region's voters from then
 //      on; they elect this one, whose log is the longest, and follow it.
 //

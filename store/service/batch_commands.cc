@@ -1,5 +1,9 @@
 #include "store/service/batch_commands.h"
 
+#include <fmt/format.h>
+#include <google/protobuf/io/coded_stream.h>
+#include <google/protobuf/wire_format_lite.h>
+
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -12,11 +16,22 @@
 #include "common/rpc/store_commands.h"
 #include "flotilla/batch_frame.pb.h"
 #include "store/kv/api_reply.h"
-#include "store/service/unparsed_request.h"
 #include "tikv/tikvpb.pb.h"
 
 namespace flotilla::store {
 namespace {
+
+using Response = CommandMetrics::Response;
+
+// Of the store's server (rpc::ServerOptions::name).
+constexpr char kServer[] = "store";
+
+// The region error in the answer to one kind of command; null: none.
+template <auto kAnswer>
+const errorpb::Error* ErrorIn(const Response& response) {
+  const auto& answer = (response.*kAnswer)();
+  return answer.has_region_error() ? &answer.region_error() : nullptr;
+}
 
 using batch::v1::BatchCommandsFrame;
 using tikvpb::BatchCommandsRequest;
@@ -354,6 +369,94 @@ void BatchCommands::Dispatch(BatchCommand command, const absl::Status& refusal, 
 }
 
 }  // namespace
+
+CommandMetrics::CommandMetrics(const env::Clock* clock, metrics::Registry* registry,
+                               env::Duration slow_after)
+    : clock_(clock), region_errors_(registry, kServer), slow_(slow_after) {
+  const auto add = [&](Response::CmdCase command, const std::string& name, auto* region_error) {
+    commands_.emplace(command,
+                      Command{name, rpc::MethodMetrics(registry, kServer, name), region_error});
+  };
+#define FLOTILLA_ADD(COST, NAME, MESSAGE, FIELD) \
+  add(Response::k##MESSAGE, "tikvpb.Tikv/" #NAME, &ErrorIn<&Response::FIELD>);
+  FLOTILLA_STREAM_COMMANDS(FLOTILLA_ADD)
+#undef FLOTILLA_ADD
+}
+
+void CommandMetrics::OnAnswer(const Response& response, env::Instant came, env::Instant now) {
+  const auto it = commands_.find(response.cmd_case());
+  if (it == commands_.end()) return;
+  const Command& command = it->second;
+  command.metrics.requests.Increment();
+  command.metrics.seconds.Observe(env::Seconds(now - came));
+  if (const errorpb::Error* const error = command.region_error(response)) [[unlikely]] {
+    command.metrics.errors.Increment();
+    region_errors_.Count(*error);
+  }
+  if (slow_.IsSlow(now - came)) [[unlikely]] {
+    slow_.Write(now, [&] {
+      return fmt::format("{} in a batch took {:.3f} s", command.name, env::Seconds(now - came));
+    });
+  }
+}
+
+using Request = tikvpb::BatchCommandsRequest::Request;
+using google::protobuf::internal::WireFormatLite;
+using google::protobuf::io::CodedInputStream;
+
+namespace {
+
+CodedInputStream Read(std::string_view request) {
+  return CodedInputStream(reinterpret_cast<const uint8_t*>(request.data()),
+                          static_cast<int>(request.size()));
+}
+
+// Enters the message that comes next, and returns its field number; 0 when something else comes.
+int Enter(CodedInputStream& input) {
+  uint32_t size = 0;
+  const uint32_t tag = input.ReadTag();
+  if (WireFormatLite::GetTagWireType(tag) != WireFormatLite::WIRETYPE_LENGTH_DELIMITED ||
+      !input.ReadVarint32(&size)) {
+    return 0;
+  }
+  input.PushLimit(static_cast<int>(size));
+  return WireFormatLite::GetTagFieldNumber(tag);
+}
+
+}  // namespace
+
+uint64_t MaxExecutionMsIn(std::string_view request) {
+  // Of every command, the first one.
+  constexpr int kContext = kvrpcpb::RawPutRequest::kContextFieldNumber;
+  constexpr int kField = kvrpcpb::Context::kMaxExecutionDurationMsFieldNumber;
+  CodedInputStream input = Read(request);
+  if (Enter(input) == 0 || Enter(input) != kContext) return 0;
+  while (const uint32_t tag = input.ReadTag()) {
+    uint64_t value = 0;
+    if (WireFormatLite::GetTagFieldNumber(tag) == kField) {
+      return input.ReadVarint64(&value) ? value : 0;
+    }
+    if (!WireFormatLite::SkipField(&input, tag)) return 0;
+  }
+  return 0;
+}
+
+BatchCommand WriteIn(std::string_view request) {
+  CodedInputStream input = Read(request);
+  const uint32_t tag = input.ReadTag();
+  if (WireFormatLite::GetTagWireType(tag) != WireFormatLite::WIRETYPE_LENGTH_DELIMITED) {
+    return Request::CMD_NOT_SET;
+  }
+  switch (WireFormatLite::GetTagFieldNumber(tag)) {
+#define FLOTILLA_IF_WRITE(COST, NAME, MESSAGE, FIELD) \
+  case Request::k##MESSAGE:                           \
+    return rpc::IsWrite(rpc::CommandCost::COST) ? Request::k##MESSAGE : Request::CMD_NOT_SET;
+    FLOTILLA_STREAM_COMMANDS(FLOTILLA_IF_WRITE)
+#undef FLOTILLA_IF_WRITE
+    default:
+      return Request::CMD_NOT_SET;
+  }
+}
 
 rpc::StreamAcceptor BatchCommandsAcceptor(KvApi* api, rpc::InFlight* in_flight,
                                           std::shared_ptr<CommandMetrics> metrics) {

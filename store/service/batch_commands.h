@@ -3,14 +3,60 @@
 #ifndef FLOTILLA_STORE_SERVICE_BATCH_COMMANDS_H_
 #define FLOTILLA_STORE_SERVICE_BATCH_COMMANDS_H_
 
+#include <map>
 #include <memory>
+#include <string>
+#include <string_view>
 
+#include "common/env/clock.h"
+#include "common/env/log_window.h"
 #include "common/rpc/in_flight.h"
+#include "common/rpc/method_metrics.h"
 #include "common/rpc/stream.h"
 #include "store/kv/kv_api.h"
-#include "store/service/command_metrics.h"
+#include "tikv/tikvpb.pb.h"
 
 namespace flotilla::store {
+
+// Counts the commands that come in batches as if each had been a call of its own, so that a command
+// has one name in all metrics however clients send it.
+//
+// Thread-safe.
+class CommandMetrics {
+ public:
+  using Response = tikvpb::BatchCommandsResponse::Response;
+
+  // Both must outlive it. `slow_after`: see rpc::ServerOptions.
+  CommandMetrics(const env::Clock* clock, metrics::Registry* registry, env::Duration slow_after);
+
+  env::Instant Now() const { return clock_->Now(); }
+  // The answer to a command that came at `came` leaves `now`.
+  void OnAnswer(const Response& response, env::Instant came, env::Instant now);
+
+ private:
+  struct Command {
+    std::string name;
+    rpc::MethodMetrics metrics;
+    // Null: the answer holds none.
+    const errorpb::Error* (*region_error)(const Response& answer);
+  };
+
+  const env::Clock* const clock_;
+  rpc::RegionErrorCounters region_errors_;
+  env::SlowLog slow_;
+  std::map<Response::CmdCase, Command> commands_;  // Never changed once made.
+};
+
+// What the first bytes of a request in a batch (tikvpb.BatchCommandsRequest.Request) show, so that
+// a write that is refused needs no parsing.
+using BatchCommand = tikvpb::BatchCommandsRequest::Request::CmdCase;
+
+// The write that it begins with; CMD_NOT_SET when it is anything else. A request with more than one
+// command, which no client sends, may turn out to be another one.
+BatchCommand WriteIn(std::string_view request);
+
+// How long its client waits, by its context; 0: it does not say.
+uint64_t MaxExecutionMsIn(std::string_view request);
 
 // API and limit must outlive the server.
 rpc::StreamAcceptor BatchCommandsAcceptor(KvApi* api, rpc::InFlight* in_flight,

@@ -7,9 +7,8 @@
 
 #include "common/rpc/in_flight.h"
 #include "common/rpc/method_binder.h"
-#include "store/kv/data_set_api.h"
 #include "store/kv/kv_api.h"
-#include "store/service/command_metrics.h"
+#include "store/service/batch_commands.h"
 
 namespace flotilla::store {
 

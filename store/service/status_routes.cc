@@ -1,10 +1,14 @@
 #include "store/service/status_routes.h"
 
+#include <algorithm>
 #include <chrono>
 #include <future>
+#include <map>
 #include <memory>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
@@ -12,10 +16,123 @@
 #include "common/config/option_set.h"
 #include "common/metrics/process.h"
 #include "common/rpc/http_server.h"
-#include "store/service/region_pages.h"
 
 namespace flotilla::store {
 namespace {
+
+bool Leads(const RegionView& view) { return view.peer->leader.load() == view.self.id(); }
+
+// The members of an object that is begun.
+void WriteRegion(const RegionView& view, JsonWriter& json) {
+  const metapb::Region& meta = view.region.meta();
+  json.Key("id").Number(meta.id());
+  json.Key("start_key").String(absl::BytesToHexString(meta.start_key()));
+  json.Key("end_key").String(absl::BytesToHexString(meta.end_key()));
+  json.Key("conf_ver").Number(meta.region_epoch().conf_ver());
+  json.Key("version").Number(meta.region_epoch().version());
+  json.Key("peers").BeginArray();
+  for (const metapb::Peer& peer : meta.peers()) {
+    json.BeginObject().Key("id").Number(peer.id()).Key("store_id").Number(peer.store_id());
+    json.Key("role").String(metapb::PeerRole_Name(peer.role())).EndObject();
+  }
+  json.EndArray();
+  const PublishedPeer& peer = *view.peer;
+  json.Key("peer_id").Number(view.self.id());
+  json.Key("leader_peer_id").Number(peer.leader.load()).Key("term").Number(peer.term.load());
+  json.Key("approximate_bytes").Number(peer.approximate_bytes.load());
+  json.Key("approximate_keys").Number(peer.approximate_keys.load());
+}
+
+const char* NameOf(raft::Role role) {
+  switch (role) {
+    case raft::Role::kFollower:
+      return "follower";
+    case raft::Role::kPreCandidate:
+      return "pre-candidate";
+    case raft::Role::kCandidate:
+      return "candidate";
+    case raft::Role::kLeader:
+      return "leader";
+  }
+  return "";
+}
+
+const char* NameOf(raft::ProgressState state) {
+  switch (state) {
+    case raft::ProgressState::kProbe:
+      return "probe";
+    case raft::ProgressState::kReplicate:
+      return "replicate";
+    case raft::ProgressState::kSnapshot:
+      return "snapshot";
+  }
+  return "";
+}
+
+void WriteProgress(const std::map<PeerId, raft::PeerProgress>& progress, JsonWriter& json) {
+  json.BeginArray();
+  for (const auto& [id, peer] : progress) {
+    json.BeginObject().Key("peer_id").Number(id.value());
+    json.Key("state").String(NameOf(peer.state)).Key("match").Number(peer.match.value());
+    json.Key("next").Number(peer.next.value()).Key("learner").Bool(peer.is_learner);
+    json.Key("recently_active").Bool(peer.recently_active);
+    json.Key("inflight_messages").Number(peer.inflight_messages);
+    json.Key("pending_snapshot").Number(peer.pending_snapshot.value()).EndObject();
+  }
+  json.EndArray();
+}
+
+void WriteRaft(const multiraft::GroupStatus& status, JsonWriter& json) {
+  const raft::NodeStatus& node = status.node;
+  json.BeginObject().Key("role").String(NameOf(node.soft_state.role));
+  json.Key("term").Number(node.hard_state.term.value());
+  json.Key("vote").Number(node.hard_state.vote.value());
+  json.Key("leader").Number(node.soft_state.leader.value());
+  json.Key("lead_transferee").Number(node.lead_transferee.value());
+  json.Key("truncated_index").Number(status.log_truncated.index.value());
+  json.Key("applied_index").Number(node.applied.value());
+  json.Key("committed_index").Number(node.hard_state.commit.value());
+  json.Key("last_index").Number(node.last_index.value());
+  json.Key("progress");
+  WriteProgress(node.progress, json);
+  json.EndObject();
+}
+
+uint64_t UseOf(const RegionView& view) {
+  const PeerTraffic& traffic = view.peer->traffic;
+  return traffic.keys_written.load() + traffic.AllKeysRead();
+}
+
+void DescribeReplica(const RegionView& view, metrics::Samples& samples) {
+  const PublishedPeer& peer = *view.peer;
+  const PeerTraffic& traffic = peer.traffic;
+  const metrics::Labels labels = {{"region", std::to_string(view.region.id().value())}};
+  const auto gauge = [&](const char* name, const char* help, uint64_t value) {
+    samples.AddGauge(name, help, static_cast<double>(value), labels);
+  };
+  const auto counter = [&](const char* name, const char* help, uint64_t value) {
+    samples.AddCounter(name, help, static_cast<double>(value), labels);
+  };
+  gauge("flotilla_region_leader", "1 if this store leads the region, else 0", Leads(view) ? 1 : 0);
+  gauge("flotilla_region_term", "Raft term of the region", peer.term.load());
+  gauge("flotilla_region_committed_index", "Commit index of the region's Raft log",
+        peer.committed.load());
+  gauge("flotilla_region_applied_index", "Applied index of the region's Raft log",
+        peer.applied.load());
+  counter("flotilla_region_read_keys_total", "Keys read from the region on this store",
+          traffic.AllKeysRead());
+  counter("flotilla_region_read_bytes_total", "Bytes read from the region on this store",
+          traffic.bytes_read.load());
+  if (!Leads(view)) return;
+  gauge("flotilla_region_bytes", "Approximate size of the region in bytes",
+        peer.approximate_bytes.load());
+  gauge("flotilla_region_keys", "Approximate number of keys in the region",
+        peer.approximate_keys.load());
+  counter("flotilla_region_written_keys_total", "Keys written to the region",
+          traffic.keys_written.load());
+  counter("flotilla_region_written_bytes_total", "Bytes written to the region",
+          traffic.bytes_written.load());
+}
 
 using rpc::HttpRequest;
 using rpc::HttpResponse;
@@ -138,6 +255,61 @@ HttpResponse StatusPages::Region(const HttpRequest& request) const {
 }
 
 }  // namespace
+
+std::string RegionsToJson(const RegionIndex& index) {
+  std::string text = "[";
+  for (const RegionViewPtr& view : index.All()) {
+    JsonWriter json;
+    json.BeginObject();
+    WriteRegion(*view, json);
+    json.EndObject();
+    absl::StrAppend(&text, text.size() == 1 ? "" : ",\n", json.text());
+  }
+  return text + "]";
+}
+
+std::string RegionToJson(const RegionView& view, const multiraft::GroupStatus& status,
+                         const multiraft::QueueLengths& queues) {
+  const PeerTraffic& traffic = view.peer->traffic;
+  JsonWriter json;
+  json.BeginObject();
+  WriteRegion(view, json);
+  json.Key("raft");
+  WriteRaft(status, json);
+  json.Key("queues").BeginObject();
+  json.Key("pending_proposals").Number(status.pending_proposals);
+  json.Key("pending_reads").Number(status.pending_reads);
+  json.Key("store_inbox_messages").Number(queues.inbox_messages);
+  json.Key("store_log_bytes").Number(queues.log_bytes);
+  json.Key("store_apply_bytes").Number(queues.apply_bytes).EndObject();
+  json.Key("traffic").BeginObject();
+  json.Key("written_bytes").Number(traffic.bytes_written.load());
+  json.Key("written_keys").Number(traffic.keys_written.load());
+  json.Key("read_bytes").Number(traffic.bytes_read.load());
+  json.Key("read_keys").Number(traffic.AllKeysRead()).EndObject();
+  json.EndObject();
+  return json.text();
+}
+
+void DescribeRegions(const RegionIndex& index, metrics::Samples& samples) {
+  std::vector<RegionViewPtr> views = index.All();
+  const size_t all = views.size();
+  if (all > kMostMeasuredReplicas) {
+    // Counted since the start, so that it is about the same ones every time.
+    std::vector<std::pair<uint64_t, RegionViewPtr>> by_use;
+    by_use.reserve(all);
+    for (const RegionViewPtr& view : views) by_use.emplace_back(UseOf(*view), view);
+    const auto end = by_use.begin() + kMostMeasuredReplicas;
+    std::nth_element(by_use.begin(), end, by_use.end(),
+                     [](const auto& a, const auto& b) { return a.first > b.first; });
+    views.clear();
+    for (auto it = by_use.begin(); it != end; ++it) views.push_back(std::move(it->second));
+  }
+  samples.AddGauge("flotilla_region_replicas_left_out",
+                   "Replicas on this store without their own flotilla_region_* metrics",
+                   static_cast<double>(all - views.size()));
+  for (const RegionViewPtr& view : views) DescribeReplica(*view, samples);
+}
 
 void AddStatusRoutes(rpc::HttpServer& server, StatusSources sources) {
   server.AddMetrics(sources.metrics);

@@ -7,6 +7,8 @@
 #ifndef FLOTILLA_STORE_SNAPSHOT_INSTALLER_H_
 #define FLOTILLA_STORE_SNAPSHOT_INSTALLER_H_
 
+#include <cstdint>
+#include <string>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -15,11 +17,17 @@
 #include "common/base/key_range.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
+#include "common/env/file_system.h"
 #include "common/metrics/registry.h"
+#include "store/snapshot/pacer.h"
 #include "store/snapshot/registry.h"
-#include "store/snapshot/work_pace.h"
 
 namespace flotilla::store {
+
+// SnapshotFile::checksum of the file at `path`, all `size_bytes` of it. DataLoss when it is
+// shorter. `pace` may hold it up after each block; null: nothing does.
+absl::StatusOr<uint64_t> FileChecksum(const env::FileSystem& files, const std::string& path,
+                                      uint64_t size_bytes, WorkPace* pace = nullptr);
 
 class SnapshotInstaller {
  public:

@@ -21,11 +21,11 @@
 #include "common/raft/types.h"
 #include "store/snapshot/builder.h"
 #include "store/snapshot/installer.h"
+#include "store/snapshot/pacer.h"
 #include "store/snapshot/receiver.h"
 #include "store/snapshot/registry.h"
 #include "store/snapshot/sender.h"
 #include "store/snapshot/stream.h"
-#include "store/snapshot/work_pace.h"
 
 namespace flotilla::store {
 

@@ -7,6 +7,10 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "common/base/check.h"
+#include "common/base/log.h"
+#include "common/errors/region_error.h"
+#include "store/operation/split.h"
 
 namespace flotilla::store {
 namespace {
@@ -63,6 +67,72 @@ void SplitInSteps(RegionSplitter* splitter, RegionViewPtr view, std::vector<std:
   if (keys.size() > 1 && keys.front() == view->region.range().start) keys.erase(keys.begin());
   Begin(std::make_unique<Steps>(Steps{splitter, std::move(keys), 0, {}, std::move(done)}),
         std::move(view));
+}
+
+PdRegionSplitter::PdRegionSplitter(pdclient::PdClient* pd, multiraft::Replicator* replicator,
+                                   const KeyCodec* codec, const env::Clock* clock,
+                                   pdpb::SplitReason reason)
+    : pd_(pd), replicator_(replicator), codec_(codec), clock_(clock), reason_(reason) {}
+
+void PdRegionSplitter::Split(RegionViewPtr view, std::vector<std::string> keys,
+                             SplitCallback done) {
+  if (auto status = CheckSplitKeys(view->region, *codec_, keys); !status.ok()) {
+    std::move(done)(std::move(status));
+    return;
+  }
+  if (view->peer->leader.load() != view->self.id()) {
+    const metapb::Peer* leader = view->region.FindPeer(PeerId(view->peer->leader.load()));
+    std::move(done)(errors::NotLeader(view->region.id(), leader));
+    return;
+  }
+  const metapb::Region& meta = view->region.meta();
+  const auto count = static_cast<uint32_t>(keys.size());
+  pd_->AskBatchSplit(meta, count, reason_,
+                     [this, view, keys = std::move(keys), done = std::move(done)](
+                         absl::StatusOr<std::vector<pdpb::SplitID>> ids) mutable {
+                       if (ids.ok() && ids->size() != keys.size()) {
+                         ids = absl::InternalError(absl::StrCat(
+                             "PD gave ", ids->size(), " ids for ", keys.size(), " new regions"));
+                       }
+                       if (!ids.ok()) {
+                         // PD not being there is no fault of the request's.
+                         std::move(done)(absl::UnavailableError(absl::StrCat(
+                             "no ids for a split from PD: ", ids.status().ToString())));
+                         return;
+                       }
+                       Propose(std::move(view), std::move(keys), *ids, std::move(done));
+                     });
+}
+
+void PdRegionSplitter::Propose(RegionViewPtr view, std::vector<std::string> keys,
+                               const std::vector<pdpb::SplitID>& ids, SplitCallback done) {
+  SplitCommand command;
+  command.epoch = view->region.epoch();
+  for (size_t i = 0; i < keys.size(); ++i) {
+    SplitPiece piece{std::move(keys[i]), RegionId(ids[i].new_region_id()), {}};
+    for (const uint64_t peer : ids[i].new_peer_ids()) piece.peer_ids.push_back(PeerId(peer));
+    command.pieces.push_back(std::move(piece));
+  }
+  multiraft::Proposal proposal;
+  proposal.command = EncodeSplit(command);
+  // So that it is seen for what it is when it is committed (PeerDelegate::OutlivesSnapshots).
+  proposal.own_entry = true;
+  proposal.epoch_version = command.epoch.version;
+  proposal.deadline = clock_->Now() + multiraft::kOwnProposalTimeout;
+  proposal.callback = [pd = pd_,
+                       done = std::move(done)](absl::StatusOr<multiraft::Applied> applied) mutable {
+    if (!applied.ok()) {
+      std::move(done)(std::move(applied).status());
+      return;
+    }
+    auto regions = DecodeRegions(applied->payload);
+    CHECK_OK(regions.status());
+    pd->ReportBatchSplit(*regions, [](absl::Status status) {
+      if (!status.ok()) LOG_DEBUG("could not report a split to PD: {}", status.ToString());
+    });
+    std::move(done)(*std::move(regions));
+  };
+  replicator_->Propose(view->region.id(), std::move(proposal));
 }
 
 }  // namespace flotilla::store

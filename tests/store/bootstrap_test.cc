@@ -12,7 +12,6 @@
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "store/region/region_storage.h"
-#include "store/registration.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
 #include "tests/store/last_call_pd.h"

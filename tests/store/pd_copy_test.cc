@@ -6,7 +6,6 @@
 #include <map>
 #include <utility>
 
-#include "store/id_findings.h"
 #include "store/region/region_storage.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"

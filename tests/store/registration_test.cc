@@ -1,5 +1,3 @@
-#include "store/registration.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -8,6 +6,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "store/bootstrap.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/store/last_call_pd.h"
 

@@ -18,7 +18,7 @@
 #include "store/peer/region_manager.h"
 #include "store/peer/snapshot_hub.h"
 #include "store/snapshot/service.h"
-#include "store/split/pd_region_splitter.h"
+#include "store/split/region_splitter.h"
 #include "store/split/split_checker.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"

@@ -8,7 +8,7 @@
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/grpc_pd_client.h"
-#include "store/registration.h"
+#include "store/bootstrap.h"
 #include "store/snapshot/grpc_snapshot.h"
 #include "tests/sim/node/starting_pd_client.h"
 #include "tests/sim/node/watched_log_engine.h"

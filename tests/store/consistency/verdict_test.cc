@@ -1,7 +1,7 @@
-#include "store/consistency/verdict.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
+#include "store/consistency/checker.h"
 
 namespace flotilla::store {
 namespace {

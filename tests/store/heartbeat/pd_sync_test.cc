@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "store/format/deleted_keyspaces.h"
+#include "store/format/key_codec.h"
 #include "tests/store/fake_pd.h"
 #include "tests/store/kv/direct_region.h"
 

@@ -1,11 +1,10 @@
-#include "store/heartbeat/position_report.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
+#include "store/heartbeat/store_heartbeat.h"
 #include "tests/memory/memory_log_engine.h"
 #include "tests/store/fake_pd.h"
 

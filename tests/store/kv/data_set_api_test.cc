@@ -1,6 +1,4 @@
 // Scans with TTLs and sums of hashes, on one region that this store leads.
-#include "store/kv/data_set_api.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -8,6 +6,7 @@
 #include <utility>
 
 #include "common/base/checksum.h"
+#include "store/kv/kv_api.h"
 #include "tests/store/kv/direct_region.h"
 
 namespace flotilla::store {

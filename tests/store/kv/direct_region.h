@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "store/kv/data_set_api.h"
 #include "store/kv/kv_api.h"
 #include "store/peer/region_peer.h"
 #include "store/peer/region_state_machine.h"

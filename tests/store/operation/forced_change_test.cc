@@ -1,4 +1,3 @@
-#include "store/operation/forced_change.h"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // When regions are measured, and when PD hears of it.
-#include "store/peer/growth_watch.h"
-
 #include <gtest/gtest.h>
+
+#include "store/peer/split_watch.h"
 
 namespace flotilla::store {
 namespace {

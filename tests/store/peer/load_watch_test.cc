@@ -1,12 +1,11 @@
 // From the requests of a region to its split: sampling, and what is done when it stays hot.
-#include "store/peer/load_watch.h"
-
 #include <gtest/gtest.h>
 
 #include <string>
 #include <utility>
 
 #include "common/env/random.h"
+#include "store/peer/split_watch.h"
 
 namespace flotilla::store {
 namespace {

@@ -18,7 +18,7 @@
 #include "common/rpc/event_loop.h"
 #include "common/rpc/stream.h"
 #include "flotilla/batch_frame.pb.h"
-#include "store/service/unparsed_request.h"
+#include "store/service/batch_commands.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"

@@ -1,11 +1,11 @@
-#include "store/service/region_pages.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <memory>
 #include <string>
 #include <vector>
+
+#include "store/service/status_routes.h"
 
 namespace flotilla::store {
 namespace {

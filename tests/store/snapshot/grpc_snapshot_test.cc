@@ -11,7 +11,7 @@
 
 #include "common/base/check.h"
 #include "common/env/thread_scheduler.h"
-#include "store/snapshot/file_checksum.h"
+#include "store/snapshot/installer.h"
 #include "store/snapshot/receiver.h"
 #include "store/snapshot/registry.h"
 #include "store/snapshot/sender.h"

@@ -7,7 +7,6 @@
 #include "store/snapshot/client_latency.h"
 #include "store/snapshot/pacer.h"
 #include "store/snapshot/rate_limit.h"
-#include "store/snapshot/work_pace.h"
 
 namespace flotilla::store {
 namespace {

@@ -1,6 +1,4 @@
 // Where hot regions are split: against random loads whose shape is known.
-#include "store/split/load_split_key.h"
-
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -8,6 +6,7 @@
 #include <utility>
 
 #include "common/env/random.h"
+#include "store/split/load_splitter.h"
 
 namespace flotilla::store {
 namespace {

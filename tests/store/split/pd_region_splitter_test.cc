@@ -1,5 +1,3 @@
-#include "store/split/pd_region_splitter.h"
-
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -8,6 +6,7 @@
 
 #include "common/env/clock.h"
 #include "store/operation/split.h"
+#include "store/split/region_splitter.h"
 #include "tests/store/fake_pd.h"
 
 namespace flotilla::store {

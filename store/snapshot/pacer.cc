@@ -1,4 +1,4 @@
-#include "store/snapshot/work_pace.h"
+#include "store/snapshot/pacer.h"
 
 #include "common/env/process.h"
 
