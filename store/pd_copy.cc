@@ -1,7 +1,6 @@
 #include "store/pd_copy.h"
 
 #include <algorithm>
-#include <memory>
 #include <string>
 #include <string_view>
 #include <tuple>

@@ -1,7 +1,6 @@
 #include "store/recovery.h"
 
 #include <map>
-#include <optional>
 #include <string>
 #include <utility>
 

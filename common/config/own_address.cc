@@ -12,7 +12,6 @@
 #include <map>
 #include <memory>
 #include <sstream>
-#include <tuple>
 
 #include "common/base/status_macros.h"
 #include "common/config/address.h"

@@ -5,7 +5,6 @@
 #include <cmath>
 #include <limits>
 #include <system_error>
-#include <utility>
 
 #include "common/base/check.h"
 #include "common/base/status_macros.h"

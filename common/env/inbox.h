@@ -6,7 +6,6 @@
 #ifndef FLOTILLA_COMMON_ENV_INBOX_H_
 #define FLOTILLA_COMMON_ENV_INBOX_H_
 
-#include <atomic>
 #include <cstddef>
 #include <utility>
 #include <vector>

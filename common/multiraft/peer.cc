@@ -7,7 +7,6 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/base/status_macros.h"
 #include "common/errors/region_error.h"
 
 namespace flotilla::multiraft {

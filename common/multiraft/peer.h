@@ -20,11 +20,8 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <string>
-#include <utility>
 #include <vector>
 
-#include "common/engine/kv_engine.h"
 #include "common/multiraft/hibernation.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/lease.h"

@@ -4,7 +4,6 @@
 #include <utility>
 #include <variant>
 
-#include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/multiraft/command_frame.h"
 #include "common/multiraft/peer.h"

@@ -9,7 +9,6 @@
 
 #include <deque>
 #include <optional>
-#include <string>
 #include <vector>
 
 #include "common/env/clock.h"

@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <optional>
-#include <vector>
 
 #include "common/base/ids.h"
 #include "common/raft/conf_change.h"

@@ -2,8 +2,6 @@
 #ifndef FLOTILLA_COMMON_NET_TRANSPORT_H_
 #define FLOTILLA_COMMON_NET_TRANSPORT_H_
 
-#include <vector>
-
 #include "absl/functional/any_invocable.h"
 #include "common/net/envelope.h"
 

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "common/base/bytes.h"
-#include "common/base/check.h"
 #include "common/pdclient/heartbeat_stream.h"
 #include "common/pdclient/leader_finder.h"
 #include "common/pdclient/tso_stream.h"

@@ -3,7 +3,6 @@
 #ifndef FLOTILLA_COMMON_PDCLIENT_GRPC_PD_CLIENT_H_
 #define FLOTILLA_COMMON_PDCLIENT_GRPC_PD_CLIENT_H_
 
-#include <atomic>
 #include <memory>
 #include <string>
 #include <vector>

@@ -1,7 +1,5 @@
 #include "common/raftlog/log_format.h"
 
-#include <utility>
-
 #include "absl/strings/str_format.h"
 #include "common/base/checksum.h"
 #include "common/base/coding.h"

@@ -1,7 +1,6 @@
 #include "common/raftlog/log_writer.h"
 
 #include <algorithm>
-#include <chrono>
 #include <iterator>
 #include <utility>
 

@@ -1,6 +1,5 @@
 #include "common/raftlog/truncation_filter.h"
 
-#include <string_view>
 #include <utility>
 
 #include "common/raftlog/log_format.h"

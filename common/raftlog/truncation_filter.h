@@ -18,7 +18,6 @@
 #include <rocksdb/compaction_filter.h>
 
 #include <memory>
-#include <string>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/container/flat_hash_map.h"

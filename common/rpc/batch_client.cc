@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "common/base/bytes.h"
-#include "common/base/check.h"
 #include "common/base/mutex.h"
 #include "common/errors/region_error.h"
 #include "common/rpc/channel.h"

@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "common/base/check.h"
 #include "common/rpc/listen_socket.h"

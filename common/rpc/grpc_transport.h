@@ -19,7 +19,6 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "common/base/mutex.h"
-#include "common/env/random.h"
 #include "common/metrics/registry.h"
 #include "common/net/transport.h"
 #include "common/rpc/backoff.h"

@@ -5,7 +5,6 @@
 #include <limits>
 #include <memory>
 #include <regex>
-#include <string_view>
 #include <utility>
 
 #include "absl/status/status.h"

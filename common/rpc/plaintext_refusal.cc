@@ -6,8 +6,6 @@
 #include <grpcpp/server.h>
 #include <grpcpp/server_builder.h>
 
-#include <chrono>
-
 #include "common/base/check.h"
 
 namespace flotilla::rpc {

@@ -6,7 +6,6 @@
 #include <google/protobuf/repeated_field.h>
 
 #include <algorithm>
-#include <string>
 #include <utility>
 #include <variant>
 #include <vector>

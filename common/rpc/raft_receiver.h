@@ -5,8 +5,6 @@
 #ifndef FLOTILLA_COMMON_RPC_RAFT_RECEIVER_H_
 #define FLOTILLA_COMMON_RPC_RAFT_RECEIVER_H_
 
-#include <memory>
-
 #include "absl/status/status.h"
 #include "common/metrics/registry.h"
 #include "common/net/transport.h"

@@ -28,7 +28,6 @@
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
 #include "common/multiraft/proposal.h"
-#include "common/raft/types.h"
 #include "store/operation/hash.h"
 #include "store/region/message_context.h"
 #include "store/region/region_index.h"

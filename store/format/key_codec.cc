@@ -1,7 +1,6 @@
 #include "store/format/key_codec.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/escaping.h"

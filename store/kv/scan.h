@@ -11,7 +11,6 @@
 #include <memory>
 
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "common/base/key_range.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"

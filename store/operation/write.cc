@@ -1,6 +1,5 @@
 #include "store/operation/write.h"
 
-#include <optional>
 #include <string>
 
 #include "common/base/check.h"

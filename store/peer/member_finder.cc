@@ -1,7 +1,5 @@
 #include "store/peer/member_finder.h"
 
-#include <utility>
-
 #include "common/base/log.h"
 #include "store/region/message_context.h"
 

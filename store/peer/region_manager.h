@@ -8,7 +8,6 @@
 
 #include <atomic>
 #include <map>
-#include <memory>
 #include <optional>
 #include <vector>
 
@@ -21,7 +20,6 @@
 #include "store/operation/split.h"
 #include "store/peer/member_finder.h"
 #include "store/peer/region_peer.h"
-#include "store/peer/region_state_machine.h"
 #include "store/peer/snapshot_hub.h"
 #include "store/peer/unknown_region.h"
 #include "store/region/message_context.h"

@@ -15,8 +15,6 @@
 #include "store/operation/merge.h"
 #include "store/operation/split.h"
 #include "store/peer/member_finder.h"
-#include "store/peer/region_manager.h"
-#include "store/peer/snapshot_hub.h"
 #include "store/region/message_context.h"
 #include "store/region/region_storage.h"
 

@@ -10,7 +10,6 @@
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/mutex.h"
-#include "common/base/status_macros.h"
 
 namespace flotilla::store {
 namespace {

@@ -9,9 +9,6 @@
 #ifndef FLOTILLA_STORE_QUORUM_LOSS_SURVIVORS_API_H_
 #define FLOTILLA_STORE_QUORUM_LOSS_SURVIVORS_API_H_
 
-#include <memory>
-#include <set>
-
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "common/engine/kv_engine.h"

@@ -21,7 +21,6 @@
 #include "common/base/mutex.h"
 #include "common/disk/disk_reserve.h"
 #include "common/metrics/registry.h"
-#include "common/net/envelope.h"
 #include "store/region/region.h"
 
 namespace flotilla::store {

@@ -6,7 +6,6 @@
 #define FLOTILLA_STORE_REGION_REGION_H_
 
 #include <string_view>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "common/base/ids.h"

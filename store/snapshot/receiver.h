@@ -7,7 +7,6 @@
 #ifndef FLOTILLA_STORE_SNAPSHOT_RECEIVER_H_
 #define FLOTILLA_STORE_SNAPSHOT_RECEIVER_H_
 
-#include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>

@@ -1,7 +1,6 @@
 #include "store/snapshot/registry.h"
 
 #include <algorithm>
-#include <optional>
 
 #include "absl/strings/str_format.h"
 #include "common/base/check.h"
