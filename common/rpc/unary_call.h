@@ -67,7 +67,7 @@ class UnaryMethod {
   // Loop thread. One more offer.
   void AcceptOne();
   void Recycle(UnaryCall* call);
-  // Writes the caller's identity into a request to PD (caller_note.h), over whatever the caller
+  // Writes the caller's identity into a request to PD (PutCallerNote), over whatever the caller
   // wrote there.
   void NameCaller(const grpc::ServerContext& context, google::protobuf::Message& request) const;
   // A response with this region error, which is counted. Under overload it is the same one all the
