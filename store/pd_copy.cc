@@ -1,6 +1,7 @@
 #include "store/pd_copy.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -55,33 +56,33 @@ std::string PrefixOf(uint32_t keyspace) {
   return prefix;
 }
 
+// Of the key at `it`. Nothing: there is none, or it is no raw key.
+std::optional<uint32_t> KeyspaceAt(const engine::Iterator& it, const KeyCodec& codec) {
+  std::string key;
+  if (!it.Valid() || !codec.Decode(it.key(), key).ok()) return std::nullopt;
+  if (key.size() < kKeyspacePrefixBytes || key[0] != 'r') return std::nullopt;
+  key[0] = 0;
+  std::string_view rest = key;
+  uint32_t keyspace = 0;
+  GetBigEndian32(rest, keyspace);
+  return keyspace;
+}
+
 void FindKeyspaces(const engine::KvEngine& engine, const KeyCodec& codec,
                    pdrecovery::v1::Findings& findings) {
   const auto it = engine.NewIterator(engine::ColumnFamily::kDefault);
-  std::string key;
   it->Seek(codec.Encode(PrefixOf(0)));
-  while (it->Valid() && findings.keyspaces_size() < kMaxKeyspaces) {
-    if (!codec.Decode(it->key(), key).ok() || key.size() < kKeyspacePrefixBytes || key[0] != 'r')
-      break;
-    key[0] = 0;
-    std::string_view rest = key;
-    uint32_t keyspace = 0;
-    GetBigEndian32(rest, keyspace);
-    findings.add_keyspaces(keyspace);
-    if (keyspace >= 0xFFFFFF) break;
-    it->Seek(codec.Encode(PrefixOf(keyspace + 1)));
+  while (findings.keyspaces_size() < kMaxKeyspaces) {
+    const std::optional<uint32_t> keyspace = KeyspaceAt(*it, codec);
+    if (!keyspace) return;
+    findings.add_keyspaces(*keyspace);
+    if (*keyspace >= 0xFFFFFF) break;
+    it->Seek(codec.Encode(PrefixOf(*keyspace + 1)));
   }
   if (findings.keyspaces_size() < kMaxKeyspaces) return;
   // New ids must begin beyond the highest one.
   it->SeekForPrev(codec.Encode("s"));
-  if (!it->Valid() || !codec.Decode(it->key(), key).ok() || key.size() < kKeyspacePrefixBytes)
-    return;
-  if (key[0] != 'r') return;
-  key[0] = 0;
-  std::string_view rest = key;
-  uint32_t last = 0;
-  GetBigEndian32(rest, last);
-  findings.add_keyspaces(last);
+  if (const auto last = KeyspaceAt(*it, codec)) findings.add_keyspaces(*last);
 }
 
 }  // namespace

@@ -18,6 +18,13 @@ namespace flotilla {
 inline absl::string_view ToAbsl(std::string_view s) { return {s.data(), s.size()}; }
 inline std::string_view FromAbsl(absl::string_view s) { return {s.data(), s.size()}; }
 
+// Without any of `chars` at either end.
+inline std::string_view Trimmed(std::string_view text, std::string_view chars) {
+  const size_t begin = text.find_first_not_of(chars);
+  if (begin == text.npos) return "";
+  return text.substr(begin, text.find_last_not_of(chars) - begin + 1);
+}
+
 // A byte string that is never changed, so that copies share it: an entry's payload is held by the
 // log, by each follower's message and by the applier at once. Thread-safe as a shared_ptr is.
 class Bytes {

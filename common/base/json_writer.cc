@@ -17,35 +17,15 @@ JsonWriter& JsonWriter::String(std::string_view value) {
   return *this;
 }
 
-JsonWriter& JsonWriter::Number(uint64_t value) {
-  Separate();
-  text_ += std::to_string(value);
-  return *this;
-}
+JsonWriter& JsonWriter::Number(uint64_t value) { return Json(std::to_string(value)); }
 
-JsonWriter& JsonWriter::Signed(int64_t value) {
-  Separate();
-  text_ += std::to_string(value);
-  return *this;
-}
+JsonWriter& JsonWriter::Signed(int64_t value) { return Json(std::to_string(value)); }
 
-JsonWriter& JsonWriter::Real(double value) {
-  Separate();
-  absl::StrAppendFormat(&text_, "%g", value);
-  return *this;
-}
+JsonWriter& JsonWriter::Real(double value) { return Json(absl::StrFormat("%g", value)); }
 
-JsonWriter& JsonWriter::Bool(bool value) {
-  Separate();
-  text_ += value ? "true" : "false";
-  return *this;
-}
+JsonWriter& JsonWriter::Bool(bool value) { return Json(value ? "true" : "false"); }
 
-JsonWriter& JsonWriter::Null() {
-  Separate();
-  text_ += "null";
-  return *this;
-}
+JsonWriter& JsonWriter::Null() { return Json("null"); }
 
 JsonWriter& JsonWriter::Json(std::string_view value) {
   Separate();

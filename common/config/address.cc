@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "spdlog/fmt/fmt.h"
 
@@ -18,12 +19,6 @@ constexpr std::string_view kSpace = " \t\r\n";
 constexpr size_t kMaxHostBytes = 253;  // RFC 1035
 constexpr size_t kMaxQuotedBytes = 100;
 constexpr int kMaxPort = 65535;
-
-std::string_view Trim(std::string_view text) {
-  const size_t begin = text.find_first_not_of(kSpace);
-  if (begin == text.npos) return {};
-  return text.substr(begin, text.find_last_not_of(kSpace) - begin + 1);
-}
 
 std::string Lower(std::string_view text) {
   std::string lower(text);
@@ -211,7 +206,7 @@ bool Address::IsLoopback() const {
 }
 
 absl::StatusOr<Address> ParseAddress(std::string_view text, const AddressRules& rules) {
-  std::string_view rest = Trim(text);
+  std::string_view rest = Trimmed(text, kSpace);
   Address address;
   RETURN_IF_ERROR(TakeScheme(text, rest, address.wants_tls));
   if (rest.empty()) return Bad(text, "is no address, host:port");

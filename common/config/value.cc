@@ -6,6 +6,7 @@
 #include <limits>
 #include <system_error>
 
+#include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "spdlog/fmt/fmt.h"
@@ -82,11 +83,7 @@ const Unit* FindUnit(const std::array<Unit, N>& units, std::string_view name) {
   return nullptr;
 }
 
-std::string_view WithoutSpaces(std::string_view text) {
-  const size_t first = text.find_first_not_of(' ');
-  if (first == text.npos) return {};
-  return text.substr(first, text.find_last_not_of(' ') - first + 1);
-}
+std::string_view WithoutSpaces(std::string_view text) { return Trimmed(text, " "); }
 
 bool IsQuoted(std::string_view text) {
   return text.size() >= 2 && (text.front() == '"' || text.front() == '\'') &&

@@ -19,11 +19,7 @@ namespace {
 // No key needs a longer target.
 constexpr size_t kMostTargetBytes = 8000;
 
-std::string_view Trim(std::string_view text) {
-  const size_t begin = text.find_first_not_of(" \t");
-  if (begin == std::string_view::npos) return "";
-  return text.substr(begin, text.find_last_not_of(" \t") - begin + 1);
-}
+std::string_view Trim(std::string_view text) { return Trimmed(text, " \t"); }
 
 bool IsToken(std::string_view text) {
   constexpr std::string_view kOthers = "!#$%&'*+-.^_`|~";

@@ -9,7 +9,6 @@ namespace {
 
 constexpr char kManifestVersion = 3;
 constexpr char kVersionWithOtherChecksums = 2;
-constexpr size_t kChecksumBytes = 8;
 // Larger than any disk; a sum of these does not overflow.
 constexpr uint64_t kMaxFileBytes = uint64_t{1} << 56;
 
@@ -98,18 +97,14 @@ std::string EncodeManifest(const SnapshotManifest& manifest) {
     PutVarint64(data, file.key_count);
     PutBigEndian64(data, file.checksum);
   }
-  PutBigEndian64(data, Xxh3(data));
-  return data;
+  return Seal(/*magic=*/"", data);
 }
 
 absl::StatusOr<SnapshotManifest> DecodeManifest(std::string_view data) {
   const absl::Status malformed =
       absl::DataLossError("the manifest of a snapshot is damaged or of an unknown version");
-  if (data.size() < 1 + kChecksumBytes) return malformed;
-  std::string_view rest = data.substr(0, data.size() - kChecksumBytes);
-  std::string_view trailer = data.substr(rest.size());
-  uint64_t checksum = 0;
-  if (!GetBigEndian64(trailer, checksum) || checksum != Xxh3(rest)) return malformed;
+  std::string_view rest = Unseal(/*magic=*/"", data).value_or("");
+  if (rest.empty()) return malformed;
   const char version = rest.front();
   if (version != kManifestVersion && version != kVersionWithOtherChecksums) return malformed;
   rest.remove_prefix(1);
