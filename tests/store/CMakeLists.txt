@@ -8,7 +8,7 @@ flotilla_test(store_test SOURCES ${store_test_sources} fake_pd.cc DEPS flotilla:
 flotilla_library(store_cluster SOURCES fake_pd.cc kv_workload_history.cc region_changer.cc region_history.cc
     snapshot_links.cc store_client.cc store_cluster.cc
   DEPS flotilla::store_core flotilla::pd_meta flotilla::support)
-flotilla_test(store_cluster_test SOURCES cluster/store_cluster_test.cc cluster/message_faults_test.cc
+flotilla_test(store_cluster_test SOURCES cluster/store_cluster_test.cc cluster/leadership_test.cc cluster/message_faults_test.cc
     cluster/crash_point_test.cc cluster/partition_test.cc cluster/late_apply_test.cc cluster/removed_peer_test.cc
     cluster/child_snapshot_test.cc cluster/merge_test.cc cluster/merge_crash_test.cc cluster/quorum_loss_test.cc cluster/region_rest_test.cc
   DEPS flotilla::store_cluster
