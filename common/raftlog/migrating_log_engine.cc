@@ -110,8 +110,9 @@ absl::Status MigratingLogEngine::CopyTo(const std::string& path) {
   for (const auto& [region_id, state] : groups) {
     LogChange& start = batch.changes.emplace_back();
     start.region_id = region_id;
-    start.reset_to = state.truncated;
-    start.hard_state = state.hard_state;
+    // A group that has only records must vanish with them.
+    if (state.truncated.index > Index(0)) start.reset_to = state.truncated;
+    if (state.hard_state != raft::HardState{}) start.hard_state = state.hard_state;
     start.records.assign(state.records.begin(), state.records.end());
     for (Index next = state.truncated.index + 1; next <= state.last.index;) {
       LogChange& piece = batch.changes.emplace_back();

@@ -123,6 +123,15 @@ TEST_F(MigratingLogEngineTest, EverythingIsKeptAndThePositionGrows) {
   EXPECT_GT(engine_->DurablePosition(), position);
 }
 
+TEST_F(MigratingLogEngineTest, AGroupWithOnlyARecordVanishesWithIt) {
+  Migrate();
+  LogChange change;
+  change.region_id = RegionId(4);
+  change.records = {{"tombstone", ""}};
+  ASSERT_TRUE(engine_->Write({{change}}).ok());
+  EXPECT_EQ(engine_->Load(RegionId(4)).status().code(), absl::StatusCode::kNotFound);
+}
+
 TEST_F(MigratingLogEngineTest, AfterwardsTheOlderReleaseIsToldWhatItNeeds) {
   Migrate();
   engine_.reset();
