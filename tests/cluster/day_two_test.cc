@@ -40,6 +40,20 @@ TEST_F(DayTwoTest, OneStoreComesUpAndIsReportedAsTooFew) {
   EXPECT_THAT(audit.at("entries")[0].at("address").get<std::string>(), HasSubstr("127.0.0.1:"));
 }
 
+TEST_F(DayTwoTest, PdPlansWhatAnotherStoreWouldGetOfARing) {
+  ASSERT_EQ(cluster_.Up({"--stores", "3", "--pds", "1"}).code, 0);
+  ASSERT_EQ(
+      cluster_.Run({"keyspace", "create", "orders", "--partitioning", "hash", "--arcs", "16"}).code,
+      0);
+  CommandResult plan;
+  // Until all arcs have regions PD refuses.
+  EXPECT_TRUE(Await(seconds(60), [&] {
+    plan = cluster_.Run({"ring", "orders", "--add", "1"});
+    return plan.code == 0;
+  })) << plan.output;
+  EXPECT_THAT(plan.output, HasSubstr("25.0 % of the replicas would move"));
+}
+
 TEST_F(DayTwoTest, OptionsOfStoresChangeWhileTheyRunAndSurviveARestart) {
   ASSERT_EQ(cluster_.Up({"--stores", "1", "--pds", "1"}).code, 0);
   const CommandResult set = cluster_.Run({"config", "set", "store.log.level=debug"});

@@ -1,11 +1,14 @@
 // What the log engine reads back, and what is inside a log entry. A row whose checksum does not fit
 // is refused; one that fits is built here around the input.
+#include <algorithm>
+
 #include "common/base/check.h"
 #include "common/base/coding.h"
 #include "common/multiraft/command_frame.h"
 #include "common/raft/conf_change.h"
 #include "common/raft/membership.h"
 #include "common/raftlog/log_format.h"
+#include "common/raftlog/segment_format.h"
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"
 
@@ -38,6 +41,31 @@ void ReadEntry(std::string_view data) {
   const auto read = raftlog::ParseEntry(key, value);
   CHECK_OK(read.status());
   CHECK(*read == entry);
+}
+
+// A frame of a segment with `damage` XORed over it is not found, or is as it was written but for
+// entries that do not match their checksums.
+void ReadSegmentFrame(std::string_view payload, std::string_view damage) {
+  constexpr uint64_t kSalt = 7;
+  raftlog::LogChange written;
+  written.region_id = RegionId(3);
+  written.entries = {{Term(4), Index(5), raft::EntryType::kNormal, Bytes::Copy(payload)}};
+  written.records = {{"name", std::string(payload)}};
+  std::string bytes;
+  raftlog::EncodeFrame({.sequence = 9, .oldest_segment = 1}, {{written}}, kSalt, bytes);
+  for (size_t i = 0; i < std::min(bytes.size(), damage.size()); ++i) bytes[i] ^= damage[i];
+  CHECK(!raftlog::FrameReader::FindLater(bytes, 9, kSalt + 1));
+  auto frame = raftlog::FrameReader::At(bytes, kSalt);
+  CHECK(frame || !damage.empty());
+  if (!frame) return;
+  raftlog::StoredChange read;
+  CHECK(frame->Next(read) && read.records == written.records && read.entries.size() == 1);
+  const std::string_view stored = std::string_view(bytes).substr(
+      read.entries[0].offset, raftlog::kChecksumBytes + read.entries[0].bytes);
+  if (raftlog::EntryMatches(read.region_id, read.entries[0].term, read.first, stored)) {
+    CHECK(stored.substr(raftlog::kChecksumBytes) == payload);
+  }
+  CHECK(!frame->Next(read));
 }
 
 void ReadFrame(std::string_view data) {
@@ -85,7 +113,7 @@ class LogRecordTarget final : public FuzzTarget {
  public:
   void Run(std::string_view input) override {
     FuzzInput in(input);
-    switch (in.Below(6)) {
+    switch (in.Below(7)) {
       case 0: {
         const std::string_view key = in.Piece();
         return ReadRow(key, in.Rest());
@@ -98,6 +126,10 @@ class LogRecordTarget final : public FuzzTarget {
         return ReadFrame(in.Rest());
       case 4:
         return ReadConfChange(in.Rest());
+      case 6: {
+        const std::string_view payload = in.Piece();
+        return ReadSegmentFrame(payload, in.Rest());
+      }
       default:
         return ReadCoding(in.Rest());
     }
@@ -122,6 +154,7 @@ class LogRecordTarget final : public FuzzTarget {
             Row(entry_key, raftlog::EntryPrefix(entry_key, entry) + "x"),
             "\1record",
             "\2entry",
+            "\6\3abc",
             "\3" + frame.Take(),
             "\4" + std::string(raft::EncodeConfChange(change).view()),
             "\5\3abc\xff\xff\xff\xff\xff\xff\xff\xff\xff\1"};
