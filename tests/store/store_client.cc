@@ -89,9 +89,9 @@ void StoreClient::Begin() {
   ReadMark(view, key);
 }
 
-template <typename Request, typename Response, typename Finish>
+template <typename Request, typename Response, typename Callback>
 void StoreClient::Call(const RegionView& view, Request request,
-                       void (KvApi::*method)(const Request&, Response*, Finish),
+                       void (KvApi::*method)(const Request&, Response*, Callback),
                        std::function<void(const absl::Status&, const Response&)> done) {
   *request.mutable_context() = cluster_->ContextOf(view);
   if (random_.Chance(0.3)) request.mutable_context()->set_max_execution_duration_ms(300);
@@ -100,8 +100,8 @@ void StoreClient::Call(const RegionView& view, Request request,
   auto answer = std::make_shared<Response>();
   KvApi& api = cluster_->store(static_cast<int>(view.self.store_id())).api();
   (api.*method)(*asked, answer.get(),
-                Finish{[this, asked, answer, done = std::move(done),
-                        mine = generation_](absl::Status status) {
+                Callback{[this, asked, answer, done = std::move(done),
+                          mine = generation_](absl::Status status) {
                   // An answer that comes after the client gave up is true all the same.
                   done(status, *answer);
                   if (mine == generation_) Done();

@@ -56,9 +56,9 @@ class StoreClient final : public env::Stage {
   std::string AnyCounter();
   // Whoever leads the key's region, or some store that has it.
   RegionViewPtr Pick(const std::string& key);
-  template <typename Request, typename Response, typename Finish>
+  template <typename Request, typename Response, typename Callback>
   void Call(const RegionView& view, Request request,
-            void (KvApi::*method)(const Request&, Response*, Finish),
+            void (KvApi::*method)(const Request&, Response*, Callback),
             std::function<void(const absl::Status&, const Response&)> done);
   void Done();
 

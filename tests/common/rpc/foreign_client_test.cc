@@ -97,11 +97,12 @@ class ForeignClientTest : public ::testing::Test {
  protected:
   void SetUp() override {
     ASSERT_NE(tikvpb::BatchCommandsRequest::descriptor(), nullptr);
-    server_.server().Bind("tikvpb.Tikv/RawPut", &Api::RawPut, &api_,
-                          [this](size_t bytes, env::Duration) {
-                            if (bytes <= room_.load()) return absl::OkStatus();
-                            return errors::ServerIsBusy("no room", 100);
-                          });
+    server_.server().Bind(
+        "tikvpb.Tikv/RawPut", &Api::RawPut, &api_,
+        [this](size_t bytes, env::Duration) -> absl::StatusOr<std::unique_ptr<Permit>> {
+          if (bytes <= room_.load()) return nullptr;
+          return errors::ServerIsBusy("no room", 100);
+        });
     server_.server().AddStream("tikvpb.Tikv/BatchCommands",
                                [this](std::shared_ptr<StreamControl> control) {
                                  auto stream = std::make_shared<HoldingStream>(std::move(control));

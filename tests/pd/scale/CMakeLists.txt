@@ -1,5 +1,5 @@
 # PD's own code against any number of simulated stores.
-flotilla_library(pd_scale DEPS flotilla::pd_api flotilla::pd_http
+flotilla_library(pd_scale DEPS flotilla::memory flotilla::pd_api flotilla::pd_http
   SOURCES fleet.cc plan.cc report.cc simulation.cc ${PROJECT_SOURCE_DIR}/tests/cluster/process_usage.cc)
 
 add_executable(flotilla-pd-sim main.cc)
