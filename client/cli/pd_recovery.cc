@@ -78,11 +78,16 @@ class PdRecovery {
     pdrecovery::v1::ApplyRequest request;
     *request.mutable_plan() = request_;
     RETURN_IF_ERROR(context_.session.probe().ApplyPdRecovery(best().address, request));
-    RETURN_IF_ERROR(AwaitLeader(context_.clock.Now() + patience));
+    const env::Instant end = context_.clock.Now() + patience;
+    RETURN_IF_ERROR(AwaitCluster(best(), "lead", end));
     request.set_rejoin(true);
     for (const Candidate& other : others()) {
       const absl::Status told = context_.session.probe().ApplyPdRecovery(other.address, request);
-      if (told.ok()) continue;
+      if (told.ok()) {
+        // Else the next command could reach its own cluster, and wait for that one in vain.
+        if (other.plan.is_unused()) RETURN_IF_ERROR(AwaitCluster(other, "follow", end));
+        continue;
+      }
       context_.console.err << fmt::format(
           "flotilla: {} at {} did not take the order to join: {}. Empty its data directory and "
           "start it again\n",
@@ -132,9 +137,10 @@ class PdRecovery {
                     silence));
   }
 
-  absl::Status AwaitLeader(env::Instant end) {
+  // Until the recovered PD is reached through `member`.
+  absl::Status AwaitCluster(const Candidate& member, std::string_view verb, env::Instant end) {
     client::ClientOptions options = context_.client_options;
-    options.pd_addresses = {best().address};
+    options.pd_addresses = {member.address};
     options.connect_timeout = std::chrono::seconds(2);
     absl::Status status;
     while (context_.clock.Now() < end) {
@@ -150,8 +156,8 @@ class PdRecovery {
       if (context_.processes.Pause(kRecoveryPause)) return absl::CancelledError("interrupted");
     }
     return absl::DeadlineExceededError(
-        fmt::format("{} at {} does not lead PD yet: see its log. Last answer: {}",
-                    best().plan.member().name(), best().address, FromAbsl(status.message())));
+        fmt::format("{} at {} does not {} PD yet: see its log. Last answer: {}",
+                    member.plan.member().name(), member.address, verb, FromAbsl(status.message())));
   }
 
   CommandContext& context_;

@@ -162,7 +162,8 @@ TEST_F(PdRecoveryTest, FromTheStoresAlone) {
   ASSERT_EQ(recovered.code, 0) << recovered.output;
   EXPECT_THAT(recovered.output, HasSubstr("from the stores' copy"));
   AwaitThreeVoters();
-  EXPECT_EQ(cluster_.Run({"keyspace", "create", "more"}).code, 0);
+  const CommandResult created = cluster_.Run({"keyspace", "create", "more"});
+  EXPECT_EQ(created.code, 0) << created.output;
   CheckEverything();
 }
 

@@ -63,6 +63,14 @@ TEST_F(PdRecoverCommandTest, TheMemberWithTheLatestStateGoesOnAndOthersJoinIt) {
   EXPECT_THAT(result.out, HasSubstr("pd-2 leads PD of cluster 42"));
 }
 
+TEST_F(PdRecoverCommandTest, AnEmptyMemberIsWaitedForUntilItHasLeftItsOwnCluster) {
+  Add("pd-1", 7).set_is_unused(true);
+  Add("pd-2", 8);
+  const CliResult result = Run({"--apply", "--yes"});
+  EXPECT_EQ(result.code, ExitCode::kOk) << result.err;
+  EXPECT_THAT(cli_.last_options().pd_addresses, ElementsAre("pd-1:1"));
+}
+
 TEST_F(PdRecoverCommandTest, MembersThatOthersNameAreAskedToo) {
   Add("pd-1", 7);
   Add("pd-9", 9);
