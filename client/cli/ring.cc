@@ -232,6 +232,10 @@ absl::StatusOr<RingPlan> LoadPlan(client::Admin& admin, const Ring& ring,
         "this PD cannot plan moves: upgrade PD to use --add and --without");
   }
   RETURN_IF_ERROR(planned.status());
+  // PD may have finished after `ring` was read.
+  if (ring.parts.size() < ring.arcs) {
+    return absl::FailedPreconditionError("no plan yet: the arcs are still being cut");
+  }
   return ApplyPlan(ring, change, *planned);
 }
 

@@ -163,6 +163,13 @@ TEST(RingCommandTest, AnOlderPdTellsNoSizesButTheStoresCount) {
   EXPECT_EQ(json.at("stores")[0].at("keys").get<int64_t>(), 1);
 }
 
+TEST(RingCommandTest, APlanIsNotAppliedToARingThatWasReadBeforeItWasCut) {
+  CliHarness cli(KeyCodec::V2(KeyspaceId(7), 8));
+  const CliResult result = cli.Run({"ring", "DEFAULT", "--add", "1"});
+  EXPECT_NE(result.code, ExitCode::kOk);
+  EXPECT_THAT(result.err, HasSubstr("no plan yet"));
+}
+
 TEST(RingCommandTest, AnOlderPdShowsTheRingButPlansNothing) {
   CliHarness cli(KeyCodec::V2(KeyspaceId(7), 8));
   cli.cluster().SplitArcs();
