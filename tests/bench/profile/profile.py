@@ -190,7 +190,8 @@ def main():
     system = Flotilla(options)
     profiles = []
     try:
-        system.start()
+        # Else the region is split after ten busy seconds, and no store is only leader or only follower.
+        system.start("--store-flag=--split.hot-requests=0", "--store-flag=--split.hot-bytes=0")
         point = Point(options.clients, options.value_size)
         run_client(system.command("fill", point, 0, options.keys, "batch"))
         for workload in ("write", "read"):

@@ -136,7 +136,7 @@ def etcd_version(options):
 
 def report(etcd, flotilla, options):
     parts = [f"Machine: {machine()}; {etcd_version(options)}.", "",
-             f"Command: `tests/bench/versus_etcd/run{' --quick' if options.quick else ''}`;"
+             f"Command: `tests/bench/versus_etcd/run{''.join(f' {word}' for word in sys.argv[1:])}`;"
              f" {options.keys} keys, {options.warm_up} s of warm-up and {options.seconds} s a cell. Pairs are"
              " etcd / Flotilla with Flotilla's part of etcd's in brackets; CPU, disk and memory are the sums"
              " of all server processes."]
