@@ -44,7 +44,7 @@ enum class Agreement {
 
 enum class ReplicaVerdict {
   kAgrees,       // With all that were compared, or with a majority.
-  kDiffers,      // From a majority that agrees; or there is none, and nobody knows who is right.
+  kDiffers,      // From a majority that agrees; or there is no such majority.
   kNotCompared,  // It did not answer, or had no time.
 };
 

@@ -179,7 +179,7 @@ TEST_F(WriteAdmissionTest, AnImpatientClientIsRefusedAtOnce) {
   Put(100, seconds(20));
   EXPECT_EQ(outcome_.busy, 1);
   EXPECT_GT(admission_.waiting_bytes(), 0u);
-  EXPECT_FALSE(admission_.Acquire(100, seconds(1)).ok()) << "nobody is overtaken";
+  EXPECT_FALSE(admission_.Acquire(100, seconds(1)).ok()) << "waiting writes go first";
 }
 
 TEST_F(WriteAdmissionTest, WhoseTurnWouldComeTooLateIsRefused) {
