@@ -44,7 +44,6 @@ RegionPtr RegionAfter(const Operator& op, const RegionInfo& before) {
     } else if (const auto* remove = std::get_if<RemovePeer>(&step)) {
       peers.erase(peer_on(remove->store));
       const uint64_t id = remove->peer.value();
-      std::erase_if(region->pending_peers, [id](const auto& peer) { return peer.id() == id; });
       std::erase_if(region->down_peers, [id](const auto& down) { return down.peer().id() == id; });
     }
   }
@@ -86,7 +85,12 @@ RingPlanner::RingPlanner(const Cluster& cluster, const Directives& directives, c
     regions = view.regions.Scan(ring.range(), kMostPlannedRegions + 1);
     CountOutside(view.regions, 1);
   });
-  for (RegionPtr& region : regions) CHECK(regions_.Put(std::move(region)).ok());
+  for (const RegionPtr& region : regions) {
+    // Lagging replicas, such as all followers just after a split, only delay moves.
+    auto caught_up = std::make_shared<RegionInfo>(*region);
+    caught_up->pending_peers.clear();
+    CHECK(regions_.Put(std::move(caught_up)).ok());
+  }
   CountOutside(regions_, -1);
 }
 

@@ -94,6 +94,16 @@ TEST(RingPlanTest, AnotherStoreTakesItsShareAndNothingElseMoves) {
   }
 }
 
+TEST(RingPlanTest, LaggingReplicasDoNotChangeThePlan) {
+  PlannedRing ring(16, {1, 1, 1});
+  for (const RegionPtr& region : ring.world.Regions()) {
+    auto lagging = std::make_shared<RegionInfo>(*region);
+    lagging->pending_peers.push_back(region->meta.peers(2));
+    ring.world.Report(lagging);
+  }
+  EXPECT_EQ(ring.Ask(1, 0).value().moves_size(), 12);
+}
+
 TEST(RingPlanTest, AStoreThatLeavesGivesToTheOthers) {
   PlannedRing ring(60, {1, 1, 1, 2, 1});
   ASSERT_GT(ring.world.RunUntilQuiet(), 0);
