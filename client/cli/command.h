@@ -153,8 +153,8 @@ class Patience {
   bool no_wait_ = false;
 };
 
-// A new leader of PD refuses at first what it would do a moment later: it has to hear of the
-// regions' leaders, and of the stores.
+// A new PD leader refuses operators until it has received heartbeats of the regions and stores.
+// Such refusals are retried for a while.
 class NewLeaderExcuse {
  public:
   // May what was asked for again be granted yet? `refusal`: PD's answer, just now.

@@ -275,7 +275,7 @@ ShellCompletion::Candidates ShellCompletion::Complete(std::string_view before,
   // An option's value behind = is what it is behind a space.
   if (!text.empty() && text.back() == '=') text.back() = ' ';
   const auto words = SplitWords(text);
-  // Within quotes nobody knows better.
+  // No completion inside an open quote.
   if (!words.ok()) return {};
   const Place place = PlaceAfter(*words);
   const CommandWords& command = *place.command;

@@ -39,7 +39,7 @@ class ProcessControl {
   // Those of this machine whose program has this base name.
   virtual std::vector<RunningProcess> FindByProgram(const std::string& base_name) = 0;
   virtual bool IsPortFree(int port) = 0;
-  // The path of the program `base_name`: beside this one, or on PATH. NotFound names both places.
+  // The path of the program `base_name`: beside this one, or on PATH. The error names both places.
   virtual absl::StatusOr<std::string> FindProgram(const std::string& base_name) = 0;
   // Lets `wait` go by. True when SIGINT or SIGTERM came since CatchInterrupts; the first one ends
   // the wait.
