@@ -67,6 +67,8 @@ HostMetrics::HostMetrics(metrics::Registry& registry)
           registry.AddCounter("flotilla_raft_log_flushes_total",
                               "Flushes of the data engine started to allow log truncation")),
       log_bytes(registry.AddGauge("flotilla_raft_log_bytes",
-                                  "Size of all Raft logs in bytes, without truncated entries")) {}
+                                  "Size of all Raft logs in bytes, without truncated entries")),
+      entry_cache_bytes(registry.AddGauge("flotilla_raft_entry_cache_bytes",
+                                          "Size of the cached Raft log entries in bytes")) {}
 
 }  // namespace flotilla::multiraft

@@ -39,6 +39,7 @@ struct HostMetrics {
   metrics::Counter& entries_truncated;
   metrics::Counter& flushes_started;
   metrics::Gauge& log_bytes;
+  metrics::Gauge& entry_cache_bytes;
 };
 
 }  // namespace flotilla::multiraft

@@ -136,6 +136,19 @@ void LogTruncator::MaybeTruncate() {
            history_.Old());
 }
 
+void LogTruncator::TrimCache() {
+  raftlog::EntryCache& cache = *peer_.env->entry_cache;
+  // This entry stays: the next append asks for its term.
+  Index kept = peer_.applied->index;
+  if (cache.FirstIndex(peer_.region_id).value_or(kept) >= kept) return;
+  if (peer_.node->role() == raft::Role::kLeader) {
+    for (const auto& [peer, progress] : peer_.node->Status().progress) {
+      kept = std::min(kept, progress.match);
+    }
+  }
+  if (kept > Index(0)) cache.TruncateTo(peer_.region_id, kept - 1);
+}
+
 void LogTruncator::TruncateBeforeFlush() {
   TruncationLimits limits = Limits();
   limits.min_entries = 1;

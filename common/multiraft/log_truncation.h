@@ -118,6 +118,9 @@ class LogTruncator {
 
   // Truncates once per HostConfig::truncate_interval, or if all logs together are too large.
   void MaybeTruncate();
+  // Drops the cached entries that are applied and that no follower needs. The log keeps them much
+  // longer, until the data engine flushes.
+  void TrimCache();
   // Up to `index`, as far as the data are flushed.
   void TruncateTo(Index index);
   // Drops all entries that are not needed any more, however few.

@@ -280,6 +280,7 @@ void Peer::Tick() {
 void Peer::DoDuties() {
   delegate_->OnTick();
   truncator_->MaybeTruncate();
+  truncator_->TrimCache();
 }
 
 bool Peer::IsIdle() const {

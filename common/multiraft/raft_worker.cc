@@ -261,6 +261,9 @@ void RaftWorker::Handle(TickAll&) {
   env_.metrics->log_bytes.Set(static_cast<double>(env_.log_usage->bytes()));
   env_.pulses.Tick();
   TickInTurn();
+  // The gauge is the sum over all workers.
+  const auto cached = static_cast<double>(entry_cache_.bytes());
+  env_.metrics->entry_cache_bytes.Increment(cached - std::exchange(reported_cache_bytes_, cached));
   SendPulses();
   TruncateAllInTime();
 }

@@ -91,6 +91,7 @@ class RaftWorker final : public env::Stage {
   WorkerInbox* const inbox_;
   const WorkerSinks sinks_;
   raftlog::EntryCache entry_cache_;
+  double reported_cache_bytes_ = 0;
   raftlog::ReadBudget read_budget_;
   PeerEnvironment env_;
   std::vector<PeerMessage> taken_;

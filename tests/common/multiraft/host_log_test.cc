@@ -276,6 +276,34 @@ TEST(HostLogTest, AllLogsTogetherAreBoundedWhileAFollowerIsDown) {
   EXPECT_THAT(cluster.history().violations(), IsEmpty());
 }
 
+TEST(HostLogTest, EntriesStayCachedOnlyWhileAFollowerLacksThem) {
+  constexpr int kWrites = 50;
+  constexpr int kValueBytes = 1000;
+  SimCluster cluster({.seed = 22});
+  const auto cached = [&](int store) {
+    const std::string text = cluster.store(store).metrics().ToText();
+    const std::string name = "\nflotilla_raft_entry_cache_bytes ";
+    return std::stod(text.substr(text.find(name) + name.size()));
+  };
+  ASSERT_TRUE(cluster.Put(1, "k", "first"));
+  const int leader = cluster.WaitForLeader(1);
+  const int away = leader % 3 + 1;
+  const int follower = away % 3 + 1;
+  cluster.network().Isolate(StoreId(away));
+  for (int i = 0; i < kWrites; ++i) {
+    ASSERT_TRUE(cluster.Put(1, "k", std::to_string(i) + std::string(kValueBytes, 'v')));
+  }
+  cluster.world().RunFor(seconds(1));
+  EXPECT_GT(cached(leader), kWrites * kValueBytes);
+  EXPECT_LT(cached(follower), 2 * kValueBytes);
+
+  cluster.network().Heal();
+  ASSERT_TRUE(cluster.WaitForEqualApplied(1));
+  cluster.world().RunFor(seconds(1));
+  for (const int store : {1, 2, 3}) EXPECT_LT(cached(store), 2 * kValueBytes) << store;
+  EXPECT_THAT(cluster.history().violations(), IsEmpty());
+}
+
 // With a budget of less than two entries a round, and no cache, all its groups in turns.
 TEST(HostLogTest, AFollowerThatWasAwayCatchesUpByTheLogALittleInEachRound) {
   constexpr int kRegions = 5;
