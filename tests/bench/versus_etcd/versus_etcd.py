@@ -13,6 +13,7 @@ burst of writes etcd's linearizable reads fall to a third.
 """
 import argparse
 import dataclasses
+import itertools
 import json
 import pathlib
 import shutil
@@ -80,9 +81,9 @@ def measure(system, point, client, options):
 
 
 def measure_system(system, workload, value_size, options):
-    """{(point, client): Measured} of one system, on a cluster of its own."""
+    """{(point, client): Measured} of one system, each on a new cluster."""
     results = {}
-    for client in system.clients:
+    for client, clients in itertools.product(system.clients, options.clients):
         shutil.rmtree(system.data, ignore_errors=True)
         system.start()
         try:
@@ -91,13 +92,12 @@ def measure_system(system, workload, value_size, options):
             if workload == "read":
                 system.restart()
             wait_until_quiet(system.pids())
-            for clients in options.clients:
-                point = Point(workload, value_size, clients)
-                results[(point, client)] = found = measure(system, point, client, options)
-                print(f"{system.name:9} {client:6} {workload:6} {value_size:5} B {clients:4} clients:"
-                      f" {found.rate:9.0f}/s  p50 {found.p50_us:7.0f} us  p99 {found.p99_us:7.0f} us"
-                      f"  cpu {found.cpu_us:6.1f} us  disk {found.disk_bytes:6.0f} B"
-                      f"  rss {found.usage.resident_bytes / 2**20:5.0f} MiB", flush=True)
+            point = Point(workload, value_size, clients)
+            results[(point, client)] = found = measure(system, point, client, options)
+            print(f"{system.name:9} {client:6} {workload:6} {value_size:5} B {clients:4} clients:"
+                  f" {found.rate:9.0f}/s  p50 {found.p50_us:7.0f} us  p99 {found.p99_us:7.0f} us"
+                  f"  cpu {found.cpu_us:6.1f} us  disk {found.disk_bytes:6.0f} B"
+                  f"  rss {found.usage.resident_bytes / 2**20:5.0f} MiB", flush=True)
         finally:
             system.stop()
     shutil.rmtree(system.data, ignore_errors=True)
