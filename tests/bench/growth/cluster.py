@@ -91,7 +91,7 @@ class Cluster(Flotilla):
         """Data and logs of all stores."""
         total = 0
         for part in ("data", "log"):
-            for path in self.data.glob(f"store-*/{part}/*"):
+            for path in self.data.glob(f"store-*/{part}/**/*"):
                 with contextlib.suppress(FileNotFoundError):
                     total += path.stat().st_blocks * 512
         return round(total / MB, 1)
