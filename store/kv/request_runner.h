@@ -179,6 +179,10 @@ void RequestRunner::Propose(const kvrpcpb::Context& context, const RegionView& v
   if (bytes > max_entry_bytes_) [[unlikely]]
     return Reply(errors::RaftEntryTooLarge(region_id, bytes, max_entry_bytes_), response,
                  std::move(call.done));
+  // A unary call is admitted before it is parsed, without its context: whether it may wait is
+  // decided again.
+  if (call.permit != nullptr && !call.permit->is_due() && context.max_execution_duration_ms() != 0)
+    call.permit.reset();
   if (call.permit == nullptr) [[unlikely]] {
     auto permit = AdmitWrite(bytes, LocalReader::TimeOf(context));
     if (!permit.ok()) return Reply(permit.status(), response, std::move(call.done));

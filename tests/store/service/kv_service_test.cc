@@ -257,6 +257,23 @@ TEST_F(KvServiceTest, AWriteThatFailsGivesItsPermitBack) {
   }
 }
 
+TEST_F(KvServiceTest, AnImpatientUnaryWriteIsRefusedInsteadOfQueued) {
+  metapb::Region region;
+  region.set_id(3);
+  region.add_peers()->set_store_id(1);
+  index_.Put({std::make_shared<const RegionView>(
+      RegionView{Region(region), region.peers(0), std::make_shared<PublishedPeer>()})});
+  kvrpcpb::RawPutRequest put;
+  put.set_key("k");
+  *put.mutable_context() = Get(1).context();
+  put.mutable_context()->set_max_execution_duration_ms(1000);
+  const auto all_room = admission_.AcquireUrgent(kMiB);
+  const auto answer = AskAlone<kvrpcpb::RawPutResponse>("RawPut", put);
+  ASSERT_TRUE(answer.ok()) << answer.status();
+  EXPECT_TRUE(answer->region_error().has_server_is_busy()) << answer->DebugString();
+  EXPECT_EQ(admission_.waiting_bytes(), 0u);
+}
+
 TEST(UnparsedRequestTest, AWriteIsToldByItsFirstByte) {
   using Request = BatchClient::Request;
   Request request;
