@@ -80,6 +80,7 @@ constexpr FormerFailure kFormerFailures[] = {
     {10861, Profile::kSwarm, 20, 3,
      "two of four replicas were removed, a third was on a dead disk"},
     {8031, Profile::kSwarm, 20, 5, "a reverse scan passed over regions that merged meanwhile"},
+    {7002504, Profile::kStorm, 30, 8, "the liveness check ran while an entry was in flight"},
 };
 
 TEST(SimulationTest, SeedsThatFoundSomethingPass) {
