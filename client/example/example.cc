@@ -54,7 +54,7 @@ absl::Status UseFutures(RawClient& client) {
   return all;
 }
 
-// Coroutines go on where the client's callbacks run, so they must not block.
+// Coroutines resume where the client's callbacks run, so they must not block.
 Task<absl::Status> Rename(AsyncClient client, std::string from, std::string to) {
   const auto value = co_await client.Get(from);
   if (!value.ok()) co_return value.status();

@@ -96,7 +96,7 @@ multiraft::CommandResult CounterStateMachine::Apply(multiraft::ApplyContext& con
                                                     std::string_view command) {
   int64_t sum = 0;
   if (__builtin_add_overflow(value_, ParseValue(command), &sum) || sum < 0) {
-    return Refused(absl::OutOfRangeError(absl::StrCat("it is ", value_, ": no sum from 0 on")));
+    return Refused(absl::OutOfRangeError(absl::StrCat("out of range, value is ", value_)));
   }
   value_ = sum;
   storage_.PutValue(context.batch(), value_);
