@@ -14,10 +14,10 @@ static_assert(std::size(kOperationNames) == static_cast<size_t>(Operation::kCoun
 }  // namespace
 
 ClientMetrics::ClientMetrics(metrics::Registry* registry)
-    : region_loads(registry->AddCounter("flotilla_client_region_loads_total",
-                                        "Regions that were asked of PD")),
+    : region_loads(
+          registry->AddCounter("flotilla_client_region_loads_total", "Region lookups sent to PD")),
       store_loads(registry->AddCounter("flotilla_client_store_loads_total",
-                                       "Store addresses that were asked of PD")),
+                                       "Store address lookups sent to PD")),
       requests(registry->AddCounter("flotilla_client_requests_total",
                                     "Requests that were sent to stores, retries included")),
       resent_writes(registry->AddCounter("flotilla_client_resent_writes_total",
@@ -25,8 +25,7 @@ ClientMetrics::ClientMetrics(metrics::Registry* registry)
                                          "still arrive, because their caller allows it")),
       rejected_in_flight(registry->AddCounter(
           "flotilla_client_rejected_total", "Operations refused because too many were in flight")),
-      in_flight(registry->AddGauge("flotilla_client_operations_in_flight",
-                                   "Operations that were begun and not answered")),
+      in_flight(registry->AddGauge("flotilla_client_operations_in_flight", "Operations in flight")),
       registry_(registry),
       source_(registry, [this](metrics::Samples& samples) { Collect(samples); }) {}
 
@@ -40,9 +39,8 @@ void ClientMetrics::Collect(metrics::Samples& samples) const {
     add("ok", operations_[i].ok);
     add("failed", operations_[i].failed);
     add("undetermined", operations_[i].undetermined);
-    samples.AddHistogram("flotilla_client_operation_seconds",
-                         "Time from call to answer, retries included", operations_[i].latency,
-                         {{"operation", name}});
+    samples.AddHistogram("flotilla_client_operation_seconds", "Operation latency, retries included",
+                         operations_[i].latency, {{"operation", name}});
   }
   for (size_t i = 0; i < backoff_seconds_.size(); ++i) {
     const std::string kind(BackoffKindName(static_cast<BackoffKind>(i)));
@@ -69,7 +67,7 @@ void ClientMetrics::OnRefusal(const char* arm) {
   metrics::Counter*& counter = refusals_[arm];
   if (counter == nullptr) {
     counter = &registry_->AddCounter("flotilla_client_refusals_total",
-                                     "Requests that a store refused or that broke, by cause",
+                                     "Requests rejected by a store or failed in transit, by cause",
                                      {{"cause", arm}});
   }
   counter->Increment();

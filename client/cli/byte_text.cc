@@ -92,7 +92,7 @@ absl::StatusOr<std::string> Unescape(std::string_view text) {
     }
     if (name != 'x' || !IsHexByte(text.substr(i + 2, 2))) {
       return absl::InvalidArgumentError(
-          fmt::format("'{}' is not an escape: use \\\\ \\n \\r \\t \\0 or \\xHH, or say --literal",
+          fmt::format("'{}' is not an escape: use \\\\ \\n \\r \\t \\0 or \\xHH, or pass --literal",
                       text.substr(i, 4)));
     }
     out += absl::HexStringToBytes(ToAbsl(text.substr(i + 2, 2)));

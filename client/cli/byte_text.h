@@ -25,7 +25,7 @@ enum class ByteForm { kEscaped, kHex, kLiteral };
 std::string ToText(std::string_view bytes, ByteForm form = ByteForm::kEscaped);
 absl::StatusOr<std::string> FromText(std::string_view text, ByteForm form = ByteForm::kEscaped);
 
-// The same of the fields of tsv files.
+// Like ToText and FromText, for the fields of tsv files.
 std::string ToField(std::string_view bytes, ByteForm form);
 absl::StatusOr<std::string> FromField(std::string_view text, ByteForm form);
 

@@ -66,7 +66,7 @@ absl::Status WriteFile(const std::string& path, const std::string& text, mode_t 
   return failure;
 }
 
-// The key first: whoever follows the files waits for the certificate that fits it.
+// The key first: a process that reloads the files waits for the matching certificate.
 absl::Status WritePair(const std::string& directory, const std::string& holder,
                        const tls::KeyPair& pair) {
   RETURN_IF_ERROR(WriteFile(KeyPath(directory, holder), pair.key, kForOwner));
@@ -126,7 +126,7 @@ class CertCommand final : public ResultCommand {
     std::error_code error;
     std::filesystem::create_directories(directory_, error);
     if (error) {
-      return absl::UnknownError(fmt::format("cannot make {}: {}", directory_, error.message()));
+      return absl::UnknownError(fmt::format("cannot create {}: {}", directory_, error.message()));
     }
     for (const std::string& text : std::exchange(hosts_, {})) AddHosts(HostsIn(text));
     AddHosts(HostsOfThisMachine());
@@ -150,16 +150,16 @@ class CertCommand final : public ResultCommand {
 
   absl::StatusOr<tls::CertificateAuthority> NewAuthority() const {
     if (!replace_ && std::filesystem::exists(CertPath(directory_, "ca"))) {
-      return absl::FailedPreconditionError(fmt::format(
-          "{} holds an authority: --renew makes new certificates by it, --replace a new authority, "
-          "which servers and clients trust once they have its {}",
-          directory_, CertPath(directory_, "ca")));
+      return absl::FailedPreconditionError(
+          fmt::format("{} already holds a CA: --renew issues new certificates with it; --replace "
+                      "creates a new CA, which servers and clients trust once they have its {}",
+                      directory_, CertPath(directory_, "ca")));
     }
     return tls::CertificateAuthority::Make("Flotilla authority of " + DateOf(now_),
                                            GoodFor(std::max<int64_t>(kAuthorityDays, days_)));
   }
 
-  // Whoever was reached by a name is reached by it afterwards.
+  // Renewed certificates keep the host names of the existing ones.
   absl::StatusOr<tls::CertificateAuthority> LoadAuthority() {
     const env::PosixFileSystem files;
     tls::KeyPair pair;
@@ -198,7 +198,7 @@ class CertCommand final : public ResultCommand {
         "--security.ca {0} --security.cert {1}/ROLE.pem --security.key {1}/ROLE-key.pem", admin.ca,
         directory_);
     const std::string usage = fmt::format(
-        "\nThey are good until {}, and for servers at {}.\n"
+        "\nThey are valid until {}, and for servers at {}.\n"
         "All servers and clients need {}. Only this command needs {}: keep it safe.\n"
         "\n"
         "Servers, ROLE being pd or store:\n"

@@ -20,8 +20,8 @@ constexpr char kVersion[] = "flotilla " FLOTILLA_VERSION;
 constexpr char kFooter[] =
     "Keys and values on the command line are text in which \\\\ \\n \\r \\t \\0 and \\xHH stand "
     "for\n"
-    "bytes. JSON stands for itself; with --literal, every text does. With --hex they are\n"
-    "hexadecimal digits. What follows -- is no option, even if it begins with a dash.\n"
+    "bytes. JSON is taken literally; with --literal, all text is. With --hex they are\n"
+    "hexadecimal digits. Arguments after -- are not options, even with a leading dash.\n"
     "\n"
     "Exit codes: 0 success, 1 failed, 2 wrong usage, 3 not found, 4 cluster not reached in time,\n"
     "5 undetermined (a write may or may not have taken effect), 6 not swapped, 7 unhealthy,\n"

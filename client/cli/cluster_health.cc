@@ -76,7 +76,7 @@ void FindMemberProblems(const ClusterState& state, std::vector<std::string>& pro
                                      member.address, HealthText(member.health)));
     }
   }
-  if (!has_leader) problems.push_back("PD has no leader: no route, id or timestamp is given out");
+  if (!has_leader) problems.push_back("PD has no leader: it serves no routes, ids or timestamps");
   if (healthy * 2 <= state.members.size()) {
     problems.push_back(fmt::format("only {} of {} PD members answer: there is no majority", healthy,
                                    state.members.size()));
@@ -102,7 +102,7 @@ void FindStoreProblems(const ClusterState& state, std::vector<std::string>& prob
   for (const StoreState& store : state.stores) {
     const std::string name = fmt::format("store {} at {}", store.store.id(), store.store.address());
     if (store.store.physically_destroyed()) {
-      problems.push_back(fmt::format("{} was declared lost: {} still to be made on other stores",
+      problems.push_back(fmt::format("{} was declared lost: {} still to be rebuilt on other stores",
                                      name, Counted(store.peers, "replica")));
       continue;
     }
@@ -133,10 +133,10 @@ void FindRegionProblems(const ClusterState& state, std::vector<std::string>& pro
   for (const StoreState& store : state.stores) {
     if (store.health.ok()) serving.insert(store.store.id());
   }
-  RegionComplaint leaderless("without a leader that PD knows");
-  RegionComplaint dead_leader("led, as PD believes, by a store that does not answer");
+  RegionComplaint leaderless("without a leader known to PD");
+  RegionComplaint dead_leader("whose last reported leader is on an unreachable store");
   RegionComplaint thin("with too few replicas");
-  RegionComplaint no_majority("without a majority of replicas that answer");
+  RegionComplaint no_majority("without a reachable majority of replicas");
   RegionComplaint catching_up("with a replica that is down or catching up");
   const size_t stores = CountLasting(state);
   for (const pdpb::Region& region : state.regions) {
@@ -172,10 +172,10 @@ void FindDifferences(const ClusterState& state, std::vector<std::string>& proble
       stores += fmt::format("{}{}", stores.empty() ? "" : ", ", peer.store_id());
     }
     if (check.has_majority()) {
-      problems.push_back(fmt::format(
-          "region {}: the replica on store {} does not hold what the majority holds: `flotilla "
-          "region repair {} --store {}` makes it anew",
-          id, stores, id, check.differing(0).store_id()));
+      problems.push_back(
+          fmt::format("region {}: the replica on store {} does not hold what the majority holds: "
+                      "`flotilla region repair {} --store {}` rebuilds it",
+                      id, stores, id, check.differing(0).store_id()));
     } else {
       problems.push_back(fmt::format(
           "region {}: the replicas on stores {} differ, and no majority agrees", id, stores));
@@ -192,13 +192,13 @@ void FindGaps(const ClusterState& state, std::vector<std::string>& problems) {
   std::string expected_start;
   for (const pdpb::Region& region : state.regions) {
     if (region.region().start_key() != expected_start) {
-      problems.push_back(fmt::format("no region that PD knows covers the keys before region {}",
+      problems.push_back(fmt::format("no region known to PD covers the keys before region {}",
                                      region.region().id()));
     }
     expected_start = region.region().end_key();
   }
   if (!expected_start.empty()) {
-    problems.push_back("no region that PD knows covers the end of the key space");
+    problems.push_back("no region known to PD covers the end of the key space");
   }
 }
 
@@ -332,9 +332,8 @@ std::vector<std::string> FindNotes(const ClusterState& state) {
     const int64_t ahead = store_seconds - pd_seconds;
     if (std::abs(ahead) <= kClockToleranceSeconds) continue;
     notes.push_back(
-        fmt::format("the clock of store {} at {} is {} {} PD's: keys with a TTL may expire so much "
-                    "too early or "
-                    "too late. Check the time synchronisation of both machines",
+        fmt::format("the clock of store {} at {} is {} {} PD's: keys with a TTL may expire early "
+                    "or late by that much. Check the time synchronisation of both machines",
                     store.store.id(), store.store.address(), HumanSeconds(std::abs(ahead)),
                     ahead > 0 ? "ahead of" : "behind"));
   }

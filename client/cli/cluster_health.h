@@ -76,9 +76,9 @@ struct ClusterState {
 
 // Asks PD, and each process whether it serves. An error only when PD cannot be asked at all.
 absl::StatusOr<ClusterState> CollectClusterState(Session& session, int64_t now_wall_ms);
-// The same, but gives the stores a moment to report to a leader of PD that is new.
+// Like CollectClusterState, but waits briefly for stores to report to a new PD leader.
 absl::StatusOr<ClusterState> AwaitClusterState(CommandContext& context);
-// The same of one store, which is "unreachable" when PD does not know yet that it is dead.
+// Like AwaitClusterState, for one store; "unreachable" if it is down but PD has not detected it.
 absl::StatusOr<steering::v1::StoreDetail> AwaitStore(const CommandContext& context,
                                                      client::Admin& admin, StoreId id);
 

@@ -32,7 +32,7 @@ std::string LogTail(const std::string& path) {
 }
 
 absl::Status HasEnded(const LocalProcess& process) {
-  return absl::UnknownError(fmt::format("{} has ended; the end of {}:\n{}", process.name,
+  return absl::UnknownError(fmt::format("{} has exited; the end of {}:\n{}", process.name,
                                         process.log, LogTail(process.log)));
 }
 

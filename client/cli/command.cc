@@ -33,7 +33,7 @@ Result DescribeChanges(Json json, const std::string& subject, const std::vector<
     text +=
         fmt::format("{}: {} was {}, is {}\n", subject, name, or_nothing(before), or_nothing(after));
   }
-  if (list.empty()) text = subject + ": nothing to change, all was so already\n";
+  if (list.empty()) text = subject + ": nothing to change, already set\n";
   json["changes"] = std::move(list);
   return {std::move(json), std::move(text)};
 }
@@ -106,13 +106,14 @@ absl::Status Patience::Await(const CommandContext& context, std::string_view unf
     }
     if (context.clock.Now() >= end) {
       if (is_done.ok()) {
-        return absl::DeadlineExceededError(fmt::format("{} yet; PD goes on with it", unfinished));
+        return absl::DeadlineExceededError(
+            fmt::format("{} yet; PD continues in the background", unfinished));
       }
-      return absl::DeadlineExceededError(fmt::format("{}, as far as is known: {}", unfinished,
+      return absl::DeadlineExceededError(fmt::format("{} (could not be verified): {}", unfinished,
                                                      FromAbsl(is_done.status().message())));
     }
     if (context.processes.Pause(pause)) {
-      return absl::CancelledError("interrupted; PD goes on with it");
+      return absl::CancelledError("interrupted; PD continues in the background");
     }
     pause = std::min(pause * 2, kLongestPause);
   }

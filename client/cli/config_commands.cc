@@ -23,7 +23,7 @@ using steering::v1::SetSchedulerRequest;
 
 Result DescribeOptions(const std::vector<Option>& options) {
   Json list = Json::array();
-  Table table({"OPTION", "VALUE", "DEFAULT", "WHAT IT IS"});
+  Table table({"OPTION", "VALUE", "DEFAULT", "DESCRIPTION"});
   for (const Option& option : options) {
     list.push_back({{"name", option.name()},
                     {"value", option.value()},
@@ -142,7 +142,7 @@ class SchedulerListCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const std::vector<Scheduler> schedulers, admin->steering().Schedulers());
     Json list = Json::array();
-    Table table({"SCHEDULER", "STATE", ">MADE", "WHAT IT DOES"});
+    Table table({"SCHEDULER", "STATE", ">MADE", "DESCRIPTION"});
     for (const Scheduler& scheduler : schedulers) {
       list.push_back(SchedulerToJson(scheduler));
       table.AddRow({scheduler.name(), PauseText(scheduler, context.clock.WallMillis()),
@@ -223,8 +223,8 @@ class SchedulerWhyCommand final : public OneSchedulerCommand {
   absl::StatusOr<Result> RunWith(CommandContext& context, client::Admin&,
                                  const Scheduler& scheduler) override {
     std::string text =
-        fmt::format("{} is {}, and has made {} since PD's leader began\n", scheduler.name(),
-                    PauseText(scheduler, context.clock.WallMillis()),
+        fmt::format("{} is {}, and has created {} since the PD leader was elected\n",
+                    scheduler.name(), PauseText(scheduler, context.clock.WallMillis()),
                     Counted(scheduler.operators_made(), "operator"));
     if (!scheduler.diagnosis().empty()) text += scheduler.diagnosis() + "\n";
     return Result{SchedulerToJson(scheduler), std::move(text)};

@@ -75,9 +75,9 @@ absl::Status Confirm(const Console& console, bool yes, std::string_view what) {
   if (yes) return absl::OkStatus();
   if (!console.in_is_terminal) {
     return absl::FailedPreconditionError(absl::StrCat(
-        ToAbsl(what), " Nothing was done: there is no terminal for the question, say --yes."));
+        ToAbsl(what), " Nothing was done: there is no terminal to confirm on, pass --yes."));
   }
-  console.err << what << " Go on? (yes/no) " << std::flush;
+  console.err << what << " Continue? (yes/no) " << std::flush;
   std::string answer;
   std::getline(console.in, answer);
   const auto is = [&answer](absl::string_view word) {

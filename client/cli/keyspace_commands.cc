@@ -92,7 +92,7 @@ class KeyspaceCreateCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    if (arcs_ && partitioning_ != kHash) return Misuse("--arcs goes with --partitioning hash");
+    if (arcs_ && partitioning_ != kHash) return Misuse("--arcs requires --partitioning hash");
     ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace,
                      admin->CreateKeyspace(name_, Config()));
     return Result{KeyspaceToJson(keyspace),
@@ -133,8 +133,8 @@ class KeyspaceDeleteCommand final : public ResultCommand {
     }
     ASSIGN_OR_RETURN(const uint64_t keys, CountKeys(context, *admin, keyspace));
     const std::string what = fmt::format("{} with {}", name_, Counted(keys, "key"));
-    RETURN_IF_ERROR(
-        Confirm(context.console, yes_, fmt::format("Keyspace {} will be deleted for good.", what)));
+    RETURN_IF_ERROR(Confirm(context.console, yes_,
+                            fmt::format("Keyspace {} will be deleted permanently.", what)));
     ASSIGN_OR_RETURN(const auto deleted, admin->DeleteKeyspace(name_));
     const bool waits = !patience_.is_none();
     if (waits) RETURN_IF_ERROR(AwaitPurge(context, *admin, deleted.version()));

@@ -254,8 +254,8 @@ class CasCommand final : public OneKeyCommand {
   }
   std::string FindMisuse() const override {
     if (!surplus_.empty()) {
-      return "kv cas takes the new value alone; the old one goes behind --expect, as in "
-             "`flotilla kv cas KEY NEW --expect OLD`";
+      return "kv cas takes only the new value; pass the old one with --expect, as in `flotilla kv "
+             "cas KEY NEW --expect OLD`";
     }
     return expected_ || absent_ ? "" : "kv cas needs --expect OLD or --absent";
   }

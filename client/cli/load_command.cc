@@ -192,7 +192,7 @@ class LoadVerifier {
         if (expiring_.contains(it->first)) ++expiring_found;
         if (PairHash(pair.key, pair.value) != it->second) {
           return absl::DataLossError(fmt::format(
-              "verification failed: key {} holds another value than was loaded", ToText(pair.key)));
+              "verification failed: key {} does not hold the loaded value", ToText(pair.key)));
         }
       }
     }

@@ -213,7 +213,7 @@ absl::StatusOr<LocalCluster> LocalCluster::Load(const std::string& directory) {
   const absl::StatusOr<Json> json = ParseCluster(text);
   if (!json.ok() || IntegerOf(*json, "format") != kFormat) {
     return absl::DataLossError(
-        fmt::format("{} makes no sense: {}", FileOf(directory),
+        fmt::format("{} is invalid: {}", FileOf(directory),
                     json.ok() ? "unknown format" : FromAbsl(json.status().message())));
   }
   Plan plan;
@@ -236,7 +236,7 @@ absl::StatusOr<LocalCluster> LocalCluster::Load(const std::string& directory) {
   cluster.plan_ = std::move(plan);
   const int members = cluster.CountOf(LocalProcess::Kind::kPd);
   if (cluster.plan_.stores < 0 || members < 1 || cluster.plan_.port_base < 1) {
-    return absl::DataLossError(fmt::format("{} makes no sense: {} stores, {} PD members, port {}",
+    return absl::DataLossError(fmt::format("{} is invalid: {} stores, {} PD members, port {}",
                                            FileOf(directory), cluster.plan_.stores, members,
                                            cluster.plan_.port_base));
   }
@@ -274,7 +274,7 @@ absl::Status LocalCluster::Save() const {
   const bool is_new = std::filesystem::create_directories(logs, error);
   // A log may name keys.
   if (is_new) std::filesystem::permissions(logs, std::filesystem::perms::owner_all, error);
-  if (error) return absl::UnknownError(fmt::format("cannot make {}: {}", logs, error.message()));
+  if (error) return absl::UnknownError(fmt::format("cannot create {}: {}", logs, error.message()));
   const std::string path = FileOf(plan_.directory);
   const std::string next = path + ".new";
   {

@@ -55,7 +55,7 @@ Result DescribeStopped(const std::vector<Stopped>& stopped) {
     has_killed = has_killed || one.was_killed;
     list.push_back({{"name", one.name}, {"pid", one.pid}, {"killed", one.was_killed}});
     text += fmt::format("{} (pid {}) {}\n", one.name, one.pid,
-                        one.is_left      ? "was killed and still has not ended"
+                        one.is_left      ? "was killed and still has not exited"
                         : one.was_killed ? "did not stop in time and was killed"
                                          : "stopped");
   }
@@ -125,7 +125,7 @@ class UpCommand final : public ResultCommand {
     console.out.flush();
     while (!context.processes.Pause(seconds(1))) {
       if (const LocalProcess* dead = ClusterStarter::FindDead(context.processes, cluster)) {
-        console.err << fmt::format("flotilla: {} (pid {}) has ended; its output is in {}\n",
+        console.err << fmt::format("flotilla: {} (pid {}) has exited; its output is in {}\n",
                                    dead->name, dead->pid, dead->log);
         cluster.processes()[dead - cluster.processes().data()].pid = 0;
       }

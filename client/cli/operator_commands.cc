@@ -63,7 +63,7 @@ class OperatorListCommand final : public ResultCommand {
     request.set_region_id(region_);
     ASSIGN_OR_RETURN(const GetOperatorsResponse found,
                      AskForOperators(context, std::move(request)));
-    Table table({">ID", ">REGION", "WHAT", "PRIORITY", ">SINCE", "HOW FAR"});
+    Table table({">ID", ">REGION", "WHAT", "PRIORITY", ">SINCE", "PROGRESS"});
     for (const Operator& op : found.running()) {
       table.AddRow({std::to_string(op.id()), std::to_string(op.region_id()), op.desc(),
                     op.priority(), AgeText(op.began_at_ms(), PdNow(context, found)),
@@ -71,7 +71,7 @@ class OperatorListCommand final : public ResultCommand {
     }
     return Result{OperatorsToJson(found.running()),
                   found.running().empty()
-                      ? "PD changes nothing now; `flotilla scheduler why NAME` prints why\n"
+                      ? "no operators are running; `flotilla scheduler why NAME` prints why\n"
                       : table.Take()};
   }
 
@@ -99,8 +99,9 @@ class OperatorHistoryCommand final : public ResultCommand {
                     AgeText(op.ended_at_ms(), PdNow(context, found)) + " ago",
                     AgeText(op.began_at_ms(), op.ended_at_ms()), std::move(outcome)});
     }
-    return Result{OperatorsToJson(found.ended()),
-                  found.ended().empty() ? "PD's leader has changed nothing yet\n" : table.Take()};
+    return Result{
+        OperatorsToJson(found.ended()),
+        found.ended().empty() ? "no operators have finished under this PD leader\n" : table.Take()};
   }
 
   uint64_t region_ = 0;
@@ -118,8 +119,8 @@ absl::StatusOr<Operator> FindOperator(CommandContext& context, uint64_t id) {
       if (op.id() == id) return op;
     }
   }
-  return absl::NotFoundError(
-      fmt::format("PD's leader knows no operator {}; another leader numbers them anew", id));
+  return absl::NotFoundError(fmt::format(
+      "the PD leader has no operator {}; operator ids restart after a leader change", id));
 }
 
 class OperatorShowCommand final : public ResultCommand {
@@ -152,7 +153,7 @@ class OperatorCancelCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     if (id_ == 0 && region_ == 0) {
-      return absl::InvalidArgumentError("which one? Give its id, or --region");
+      return absl::InvalidArgumentError("specify an operator id or --region");
     }
     uint64_t region = region_;
     if (id_ != 0) {
@@ -165,9 +166,10 @@ class OperatorCancelCommand final : public ResultCommand {
     }
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const Operator op, admin->steering().Cancel(RegionId(region)));
-    return Result{OperatorToJson(op),
-                  fmt::format("cancelled {} of region {}; {} of {} stay done\n", op.desc(),
-                              op.region_id(), op.steps_done(), Counted(op.steps_size(), "step"))};
+    return Result{
+        OperatorToJson(op),
+        fmt::format("cancelled {} of region {}; {} of {} completed, not rolled back\n", op.desc(),
+                    op.region_id(), op.steps_done(), Counted(op.steps_size(), "step"))};
   }
 
   uint64_t id_ = 0;

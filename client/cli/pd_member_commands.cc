@@ -19,7 +19,7 @@ using membership::v1::MemberDetail;
 constexpr char kHowToAdd[] =
     "A member is added by starting it with an empty data directory:\n"
     "  flotilla-pd --name pd-4 --listen HOST:PORT --join ADDRESS_OF_A_MEMBER --data-dir DIR\n"
-    "If most members of PD are lost, `flotilla pd recover` goes on with what is left.\n";
+    "If most members of PD are lost, `flotilla pd recover` recovers PD from the remaining data.\n";
 
 std::string RoleText(const MemberDetail& member) {
   if (member.is_leader()) return "leader";
@@ -56,7 +56,7 @@ class PdMemberListCommand final : public ResultCommand {
                       {"lag_entries", detail.lag_entries()}});
       const bool is_unheard = health.ok() && !detail.answers();
       table.AddRow({member.name(), std::to_string(member.id()), member.address(), RoleText(detail),
-                    is_unheard ? "not heard of by the leader" : HealthText(health),
+                    is_unheard ? "unreachable from the leader" : HealthText(health),
                     WithCommas(detail.lag_entries())});
       one_waits = one_waits || detail.is_ready();
     }
@@ -85,11 +85,10 @@ class PdMemberRemoveCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const MemberDetail detail, members.Find(member_));
     const std::string& name = detail.member().name();
     const uint64_t id = detail.member().id();
-    RETURN_IF_ERROR(Confirm(
-        context.console, yes_,
-        fmt::format("{} at {} will leave PD for good: it stops, and what its disk holds is of no "
-                    "use any more.",
-                    name, detail.member().address())));
+    RETURN_IF_ERROR(Confirm(context.console, yes_,
+                            fmt::format("{} at {} will be removed from PD permanently: it stops, "
+                                        "and its data cannot be reused.",
+                                        name, detail.member().address())));
     RETURN_IF_ERROR(members.Remove(id));
     const bool waits = !patience_.is_none();
     if (waits) RETURN_IF_ERROR(AwaitGone(context, members, id, name));
@@ -128,9 +127,8 @@ class PdTransferLeaderCommand final : public ResultCommand {
     RETURN_IF_ERROR(members.TransferLeader(id));
     const bool waits = !patience_.is_none();
     if (waits) RETURN_IF_ERROR(AwaitLeader(context, members, id));
-    return Result{
-        {{"member", detail.member().name()}, {"id", id}, {"done", waits}},
-        fmt::format("{} {} PD\n", detail.member().name(), waits ? "leads" : "is to lead")};
+    return Result{{{"member", detail.member().name()}, {"id", id}, {"done", waits}},
+                  fmt::format("{} {} PD\n", detail.member().name(), waits ? "leads" : "will lead")};
   }
 
   // Asked again as long as another one leads: the word of a transfer may be lost.

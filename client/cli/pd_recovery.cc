@@ -33,8 +33,7 @@ constexpr int kTimestampLogicalBits = 18;
 constexpr int64_t kMostMilliseconds = 10'000'000'000'000;
 constexpr int64_t kFarthestMs = int64_t{366} * 24 * 3600 * 1000;
 
-// Which member of PD goes on when most are gone, and what becomes of the others that run. Not
-// thread-safe.
+// Picks the member to recover PD from and makes the other live members rejoin. Not thread-safe.
 class PdRecovery {
  public:
   struct Candidate {
@@ -56,7 +55,7 @@ class PdRecovery {
     while (true) {
       const absl::Status asked = AskAll();
       if (asked.ok()) {
-        // One that leads speaks for all. Others may not have noticed yet that their leader is gone.
+        // A leader's answer is authoritative. Followers may not have detected its loss yet.
         const auto led = std::find_if(candidates_.begin(), candidates_.end(), IsLeader);
         if (led != candidates_.end()) std::iter_swap(led, candidates_.begin());
         if (led != candidates_.end() || !best().plan.is_temporary()) return absl::OkStatus();
@@ -73,7 +72,7 @@ class PdRecovery {
   // Other members that run; they join the best one.
   std::vector<Candidate> others() const { return {candidates_.begin() + 1, candidates_.end()}; }
 
-  // Returns when the best one leads PD, and the others were told to join it.
+  // OK once the best one leads PD and the others were asked to rejoin; their failures only warn.
   absl::Status Apply(env::Duration patience) {
     pdrecovery::v1::ApplyRequest request;
     *request.mutable_plan() = request_;
@@ -81,17 +80,26 @@ class PdRecovery {
     const env::Instant end = context_.clock.Now() + patience;
     RETURN_IF_ERROR(AwaitCluster(best(), "lead", end));
     request.set_rejoin(true);
+    std::vector<Candidate> unused;
     for (const Candidate& other : others()) {
       const absl::Status told = context_.session.probe().ApplyPdRecovery(other.address, request);
       if (told.ok()) {
-        // Else the next command could reach its own cluster, and wait for that one in vain.
-        if (other.plan.is_unused()) RETURN_IF_ERROR(AwaitCluster(other, "follow", end));
+        if (other.plan.is_unused()) unused.push_back(other);
         continue;
       }
       context_.console.err << fmt::format(
-          "flotilla: {} at {} did not take the order to join: {}. Empty its data directory and "
-          "start it again\n",
+          "flotilla: {} at {} did not accept the request to rejoin: {}. Empty its data directory "
+          "and start it again\n",
           other.plan.member().name(), other.address, FromAbsl(told.message()));
+    }
+    // Until an unused member restarts, the next command could reach that member's own cluster.
+    for (const Candidate& other : unused) {
+      const absl::Status follows = AwaitCluster(other, "follow", end);
+      if (follows.ok()) continue;
+      if (absl::IsCancelled(follows)) return follows;
+      context_.console.err << fmt::format(
+          "flotilla: warning: {}. If it does not join, empty its data directory and restart it\n",
+          FromAbsl(follows.message()));
     }
     return absl::OkStatus();
   }
@@ -137,13 +145,13 @@ class PdRecovery {
                     silence));
   }
 
-  // Until the recovered PD is reached through `member`.
+  // Waits until the recovered PD is reachable through `member`. Tries once even after `end`.
   absl::Status AwaitCluster(const Candidate& member, std::string_view verb, env::Instant end) {
     client::ClientOptions options = context_.client_options;
     options.pd_addresses = {member.address};
     options.connect_timeout = std::chrono::seconds(2);
     absl::Status status;
-    while (context_.clock.Now() < end) {
+    while (true) {
       const std::unique_ptr<Session> session = context_.open_session(options);
       const auto admin = session->admin();
       status = admin.status();
@@ -153,6 +161,7 @@ class PdRecovery {
       }
       if (status.ok()) status = (*admin)->pd_members().List().status();
       if (status.ok()) return status;
+      if (context_.clock.Now() >= end) break;
       if (context_.processes.Pause(kRecoveryPause)) return absl::CancelledError("interrupted");
     }
     return absl::DeadlineExceededError(
@@ -194,16 +203,16 @@ std::string KeyspacesText(const PlanResponse& plan) {
 // What would be done, or was.
 Result Describe(const PdRecovery& recovery, bool is_applied) {
   const PlanResponse& plan = recovery.best().plan;
-  std::string text = fmt::format("{} at {} would go on alone, as PD of cluster {}\n",
+  std::string text = fmt::format("{} at {} would become the only PD member of cluster {}\n",
                                  plan.member().name(), recovery.best().address, plan.cluster_id());
   text += fmt::format("  metadata:    from {}\n", SourceText(plan));
   if (plan.keyspaces_size() > 0) text += fmt::format("  keyspaces:   {}\n", KeyspacesText(plan));
-  text += fmt::format("  new ids:     from {} on\n", WithCommas(plan.limits().next_id()));
-  text += fmt::format("  timestamps:  from {} UTC on\n", UtcText(plan.limits().timestamp_ms()));
+  text += fmt::format("  new ids:     start at {}\n", WithCommas(plan.limits().next_id()));
+  text += fmt::format("  timestamps:  start at {} UTC\n", UtcText(plan.limits().timestamp_ms()));
   Json given_up = Json::array();
   for (const auto& member : plan.given_up()) {
     given_up.push_back({{"name", member.name()}, {"address", member.address()}});
-    text += fmt::format("  given up:    {} at {}\n", member.name(), member.address());
+    text += fmt::format("  to remove:   {} at {}\n", member.name(), member.address());
   }
   Json stores = Json::array();
   Table table({">STORE", "ADDRESS", "HAS REPORTED"});
@@ -295,9 +304,9 @@ class PdRecoverCommand final : public ResultCommand {
     std::vector<std::string> names;
     for (const auto& member : plan.given_up()) names.push_back(member.name());
     return fmt::format(
-        "{} goes on as the only member of PD{}. What only lost members knew is lost.",
+        "{} becomes the only member of PD{}. Metadata held only by lost members is lost.",
         plan.member().name(),
-        names.empty() ? "" : fmt::format("; given up for good: {}", fmt::join(names, ", ")));
+        names.empty() ? "" : fmt::format("; permanently removed: {}", fmt::join(names, ", ")));
   }
 
   static Result Report(const PdRecovery& recovery) {

@@ -46,7 +46,7 @@ class RuleListCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const std::vector<PlacementRule> rules, admin->steering().PlacementRules());
     ASSIGN_OR_RETURN(const std::vector<keyspacepb::KeyspaceMeta> keyspaces, admin->Keyspaces());
     Json list = Json::array();
-    Table table({"RULE", ">INDEX", "OF WHAT", "WHAT"});
+    Table table({"RULE", ">INDEX", "APPLIES TO", "WHAT"});
     for (const PlacementRule& rule : rules) {
       list.push_back(RuleToJson(rule));
       table.AddRow({RuleName(rule), fmt::format("{}{}", rule.index(), rule.override() ? "!" : ""),
@@ -177,7 +177,7 @@ class RuleDeleteCommand final : public ResultCommand {
       return absl::NotFoundError(fmt::format("there is no placement rule {}/{}", group_, id_));
     }
     RETURN_IF_ERROR(Confirm(context.console, yes_,
-                            fmt::format("PD will not look any more for {}, as rule {} asks.",
+                            fmt::format("PD will no longer maintain {}, as required by rule {}.",
                                         RuleText(*rule), RuleName(*rule))));
     RETURN_IF_ERROR(admin->steering().DeletePlacementRule(group_, id_));
     return Result{{{"deleted", RuleToJson(*rule)}},

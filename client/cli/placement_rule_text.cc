@@ -113,8 +113,8 @@ absl::StatusOr<LabelConstraint> ParseConstraint(std::string_view text) {
     constraint.set_op(is_not ? LabelConstraint::NOT_EXISTS : LabelConstraint::EXISTS);
   }
   if (is_valid) return constraint;
-  return absl::InvalidArgumentError(
-      fmt::format("'{}' is no constraint; it is LABEL=A,B or LABEL!=A,B or LABEL or !LABEL", text));
+  return absl::InvalidArgumentError(fmt::format(
+      "'{}' is not a constraint; use LABEL=A,B or LABEL!=A,B or LABEL or !LABEL", text));
 }
 
 std::string ConstraintText(const LabelConstraint& constraint) {
@@ -166,7 +166,7 @@ absl::StatusOr<std::vector<PlacementRule>> ParseRules(std::string_view text) {
     RETURN_IF_ERROR(CheckObject(json));
     if (json.size() > 1 || !json["rules"].is_array()) {
       return absl::InvalidArgumentError(
-          "\"rules\" must be a list of placement rules, with nothing beside it");
+          "\"rules\" must be a list of placement rules, and the only JSON member");
     }
     json = Json(std::move(json["rules"]));
   }

@@ -131,7 +131,7 @@ class TextRecords : public RecordReader {
     if (!IsUtf8(line)) {
       return lines_.Error(
           "it is not UTF-8; name its --encoding (older Windows programs write windows-1252), or "
-          "say --encoding bytes to store it as it is");
+          "pass --encoding bytes to store it as it is");
     }
     if (is_literal_) return true;
     // Where several files were put together, each brings its own.
@@ -139,7 +139,7 @@ class TextRecords : public RecordReader {
     if (line.find('\0') == line.npos) return true;
     return lines_.Error(
         "it has a NUL, as text in UTF-16 without a byte-order mark does; name its --encoding "
-        "(UTF-16LE), or say --encoding bytes to store it as it is");
+        "(UTF-16LE), or pass --encoding bytes to store it as it is");
   }
 
  private:
@@ -161,7 +161,7 @@ class LineReader final : public TextRecords {
     const bool is_tsv = options_.format == RecordFormat::kTsv;
     if (is_tsv && options_.refuses_quotes && HasSpreadsheetQuotes(line_)) {
       return Error(
-          "it has quotes as spreadsheets write them: say --format csv, or --format tsv if they "
+          "it has quotes as spreadsheets write them: pass --format csv, or --format tsv if they "
           "belong to the data");
     }
     absl::StatusOr<client::TimedPair> pair =
@@ -195,7 +195,7 @@ class CsvReader final : public TextRecords {
       while (fields->size() > 2 && fields->back().empty()) fields->pop_back();
       const bool is_first = std::exchange(is_first_, false);
       if (!has_values_ && TakeHeader(*fields)) {
-        if (!is_first) return Error("the header stands here: delete the lines above it");
+        if (!is_first) return Error("this line is the header: delete the lines above it");
         has_values_ = true;
         continue;
       }
@@ -242,7 +242,7 @@ class CsvReader final : public TextRecords {
       if (i >= line.size()) {
         fields.back() += '\n';
         ASSIGN_OR_RETURN(const bool has_line, NextLine(line));
-        if (!has_line) return Error("a quote has no end");
+        if (!has_line) return Error("unterminated quote");
         if (fields.back().size() > kMaxRecordBytes) return Error("a quoted field is too long");
         i = static_cast<size_t>(-1);
       } else if (line[i] == '"' && is_quoted && line.substr(i, 2) == "\"\"") {

@@ -229,7 +229,7 @@ std::string SurvivorsText(const RegionPlan& region) {
 std::string StepText(const RegionPlan& region) {
   switch (region.step) {
     case RecoveryStep::kRevive:
-      return fmt::format("goes on from store {}", region.survivors.front().store);
+      return fmt::format("recovers from store {}", region.survivors.front().store);
     case RecoveryStep::kAwaitLeader:
       return "elects its leader";
     case RecoveryStep::kCreate:
@@ -244,7 +244,7 @@ std::string LossText(const RegionPlan& region) {
   if (region.has_majority) return "nothing: it has a majority";
   switch (region.loss) {
     case PossibleLoss::kNothing:
-      return "nothing: it led last";
+      return "nothing: the last leader survives";
     case PossibleLoss::kLatest:
       return "the latest writes";
     case PossibleLoss::kSome:
@@ -285,8 +285,8 @@ Json RegionToJson(const client::KeyCodec& codec, const RegionPlan& region, const
 Result Describe(const client::KeyCodec& codec, const std::vector<RegionPlan>& regions,
                 const Console& console) {
   Json list = Json::array();
-  Table table({">REGION", "FROM", "TO", "LOST ON", "LEFT: TERM/LAST (COMMITTED)", "WHAT IS DONE",
-               "WHAT MAY BE LOST"});
+  Table table({">REGION", "FROM", "TO", "LOST ON", "LEFT: TERM/LAST (COMMITTED)", "ACTION",
+               "POSSIBLE LOSS"});
   for (const RegionPlan& region : regions) {
     list.push_back(RegionToJson(codec, region, console));
     table.AddRow({region.region_id == 0 ? "-" : std::to_string(region.region_id),
@@ -353,11 +353,11 @@ class RecoverCommand final : public ResultCommand {
         plan.regions.begin(), plan.regions.end(),
         [](const RegionPlan& region) { return region.step == RecoveryStep::kCreate; }));
     std::string question =
-        fmt::format("Given up for good: {} {}, and what only they had of {}.",
+        fmt::format("Permanently declared lost: {} {}, with any data of {} held only there.",
                     lost_.size() == 1 ? "store" : "stores", fmt::join(lost_, ", "),
                     Counted(plan.regions.size(), "region"));
     if (create_empty_ && gone > 0) {
-      question += fmt::format(" Made anew without data: {}.", Counted(gone, "region"));
+      question += fmt::format(" Recreated empty: {}.", Counted(gone, "region"));
     }
     return question;
   }
@@ -365,10 +365,10 @@ class RecoverCommand final : public ResultCommand {
   static Result Announce(const RecoveryPlan& plan, Result planned,
                          const absl::Status& may_be_lost) {
     std::string text = plan.regions.empty() ? "" : std::move(planned.text);
-    text += fmt::format("{} without a majority of replicas, {} left alone\n",
+    text += fmt::format("{} without a majority of replicas, {} unchanged\n",
                         Counted(plan.regions.size(), "region"), Counted(plan.sound, "region"));
     if (plan.regions.empty()) {
-      text += "nothing is to be recovered; `flotilla store declare-lost` gives up a store\n";
+      text += "nothing to recover; `flotilla store declare-lost` declares a store lost\n";
     } else if (may_be_lost.ok()) {
       text += "nothing was changed; --apply does it\n";
     } else {
@@ -430,7 +430,7 @@ class RecoverCommand final : public ResultCommand {
 
   static absl::Status Unfinished(bool is_interrupted, const std::vector<RegionPlan>& left,
                                  const Recovery& recovery) {
-    std::string what = fmt::format("not recovered yet: {}; the same command goes on from here",
+    std::string what = fmt::format("not recovered yet: {}; run the same command again to resume",
                                    Counted(left.size(), "region"));
     for (const RegionPlan& region : left) {
       const auto refusal = recovery.refusals().find(region.region_id);
@@ -449,12 +449,13 @@ class RecoverCommand final : public ResultCommand {
     Result recovered = Describe(codec, done, console);
     std::string text = done.empty() ? "" : "\nrecovered:\n" + recovered.text;
     text += fmt::format(
-        "{} recovered; PD makes the missing replicas as far as stores have room, and `flotilla "
+        "{} recovered; PD rebuilds the missing replicas if stores have space, and `flotilla "
         "status` shows when that is done\n",
         Counted(done.size(), "region"));
     if (!left.empty()) {
       text += fmt::format(
-          "{} without any replica, whose keys are unavailable; --create-empty gives them up\n",
+          "{} without any replica, whose keys are unavailable; --create-empty recreates them "
+          "without data\n",
           Counted(left.size(), "region"));
     }
     return {{{"applied", true},

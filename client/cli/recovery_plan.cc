@@ -52,8 +52,8 @@ bool IsFurther(const Survivor& a, const Survivor& b) {
   return place(a) != place(b) ? place(a) > place(b) : a.store < b.store;
 }
 
-// Has it a majority, and a leader that may be there? PD hears of a new leader within seconds; where
-// it did not, what it knows of the members may be out of date.
+// Whether the region has a majority and a leader that may be alive. A new leader reports to PD
+// within seconds; without that report, PD's view of the membership may be stale.
 bool IsServed(const pdpb::Region& region, const std::set<uint64_t>& lost) {
   return HasMajorityWithout(region.region(), lost) && region.leader().id() != 0 &&
          !lost.contains(region.leader().store_id());
@@ -149,10 +149,10 @@ class Planner {
     const uint64_t target = known.survivors.front().replica.merges_into();
     const auto it = known_.find(target);
     if (!dead_.contains(target) || it->second.survivors.empty()) return "";
-    return fmt::format("it was merging into region {}, which comes first", target);
+    return fmt::format("it was merging into region {}, which must be recovered first", target);
   }
   static std::string Silence(uint64_t store) {
-    return fmt::format("store {} does not answer: start it, or name it as lost", store);
+    return fmt::format("store {} does not answer: start it, or add it to --lost-stores", store);
   }
 
   static PossibleLoss LossOf(const Known& known) {

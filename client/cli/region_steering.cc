@@ -221,8 +221,8 @@ class SteerCommand : public ResultCommand {
 
   static Result DescribeBegun(const Operator& op) {
     const bool is_done = op.steps().empty();
-    std::string text = is_done ? "nothing to do: it was so already\n"
-                               : fmt::format("PD has begun operator {}:\n", op.id());
+    std::string text = is_done ? "nothing to do: already in that state\n"
+                               : fmt::format("PD started operator {}:\n", op.id());
     for (const std::string& step : op.steps()) text += "  " + step + "\n";
     return {{{"region", op.region_id()},
              {"operator", op.id()},
@@ -317,8 +317,8 @@ class RemovePeerCommand final : public SteerCommand {
   }
   absl::Status MayBegin(const Console& console, const pdpb::Region& before) const override {
     return Confirm(console, yes_,
-                   fmt::format("Region {} on stores {} will have one replica less, until PD makes "
-                               "another one where the rules want it.",
+                   fmt::format("Region {} on stores {} will have one replica fewer until PD adds "
+                               "one according to the placement rules.",
                                id(), PeersText(before)));
   }
 
@@ -369,8 +369,7 @@ class ScatterCommand final : public SteerCommand {
       const uint64_t leader = now == nullptr ? 0 : now->leader().store_id();
       return leader != 0 && leader != before.leader().store_id();
     };
-    return {fmt::format("region {} is led by the one of its stores that leads fewest", id()),
-            is_granted};
+    return {fmt::format("region {} is led by its store with the fewest leaders", id()), is_granted};
   }
 };
 

@@ -61,7 +61,7 @@ std::string StoresThat(const Comparison& comparison, Comparison::Verdict verdict
 absl::StatusOr<Comparison> Attempt(CommandContext& context, client::Admin& admin, RegionId id,
                                    env::Duration limit) {
   ASSIGN_OR_RETURN(const pdpb::Region region, admin.RegionById(id));
-  if (region.leader().id() == 0) return absl::UnavailableError("PD knows no leader of it");
+  if (region.leader().id() == 0) return absl::UnavailableError("no leader known to PD");
   ASSIGN_OR_RETURN(const metapb::Store store, admin.StoreById(StoreId(region.leader().store_id())));
   CheckRegionRequest request;
   request.mutable_context()->set_cluster_id(admin.cluster_id());
@@ -77,7 +77,7 @@ absl::StatusOr<Comparison> Attempt(CommandContext& context, client::Admin& admin
   }
   if (answer->has_region_error()) {
     return absl::UnavailableError(absl::StrCat(
-        "store ", store.id(), " does not check it: ", answer->region_error().message()));
+        "store ", store.id(), " refused the check: ", answer->region_error().message()));
   }
   if (!answer->error().empty()) return absl::FailedPreconditionError(answer->error());
   return answer->comparison();
@@ -211,8 +211,8 @@ class CheckCommand final : public ResultCommand {
              {"equal", equal},
              {"differ", differ},
              {"not_compared", rest}},
-            fmt::format("{}{}: {} equal, {} differ, {} not, or not wholly, compared\n",
-                        table.Take(), Counted(regions.size(), "region"), equal, differ, rest),
+            fmt::format("{}{}: {} equal, {} differ, {} not fully compared\n", table.Take(),
+                        Counted(regions.size(), "region"), equal, differ, rest),
             differ > 0 ? ExitCode::kFailed
             : rest > 0 ? ExitCode::kUnavailable
                        : ExitCode::kOk};
@@ -235,11 +235,11 @@ class RepairCommand final : public ResultCommand {
     const Console& console = context.console;
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const pdpb::Region region, admin->RegionById(RegionId(id_)));
-    RETURN_IF_ERROR(
-        Confirm(console, yes_,
-                fmt::format("The replica of region {} on store {} will be thrown away and made "
-                            "anew from the others.",
-                            id_, store_)));
+    RETURN_IF_ERROR(Confirm(
+        console, yes_,
+        fmt::format(
+            "The replica of region {} on store {} will be deleted and rebuilt from the others.",
+            id_, store_)));
     ASSIGN_OR_RETURN(const auto begun, admin->Rebuild(RegionId(id_), StoreId(store_)));
     if (!console.json) {
       for (const std::string& step : begun.steps()) console.err << "  " << step << '\n';
@@ -248,7 +248,7 @@ class RepairCommand final : public ResultCommand {
     if (waits) RETURN_IF_ERROR(Await(context, *admin, region, begun.old_peer_id()));
     return Result{{{"region", id_}, {"store", store_}, {"done", waits}, {"steps", begun.steps()}},
                   fmt::format("the replica of region {} on store {} {}\n", id_, store_,
-                              waits ? "was made anew" : "is being made anew")};
+                              waits ? "was rebuilt" : "is being rebuilt")};
   }
 
   static auto Voters(const pdpb::Region& region) {
@@ -272,7 +272,7 @@ class RepairCommand final : public ResultCommand {
   absl::Status Await(CommandContext& context, client::Admin& admin, const pdpb::Region& before,
                      uint64_t old_peer) const {
     const std::string unfinished =
-        fmt::format("the replica of region {} on store {} is not made anew", id_, store_);
+        fmt::format("the replica of region {} on store {} is not rebuilt", id_, store_);
     NewLeaderExcuse excuse;
     return patience_.Await(context, unfinished, [&]() -> absl::StatusOr<bool> {
       const auto now = admin.RegionById(RegionId(id_));

@@ -171,9 +171,9 @@ class RingCommand final : public ResultCommand {
                                    Percent(plan.moved, ring.replicas()),
                                    HumanBytes(plan.moved_bytes), table.Take());
     if (plan.homeless > 0) {
-      text +=
-          fmt::format("{:.4g} arcs would have one replica less: too few stores are left for them\n",
-                      plan.homeless);
+      text += fmt::format(
+          "{:.4g} arcs would have one replica fewer: too few stores are left for them\n",
+          plan.homeless);
     }
     return text;
   }

@@ -129,7 +129,7 @@ class ShellCommand final : public Command {
     const Console& console = context.console;
     const ShellCompletion completion(CollectCommandWords(*root_));
     if (console.in_is_terminal) {
-      console.out << "exit or Ctrl-D ends, help lists the commands\n";
+      console.out << "exit or Ctrl-D quits, help lists the commands\n";
       TerminalLines lines(&completion);
       RunLines(context, completion, lines);
       // A script that failed anywhere failed; a person has seen the messages.

@@ -58,14 +58,14 @@ class DeclareLostCommand final : public OneStoreCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     RETURN_IF_ERROR(Confirm(
         context.console, yes_,
-        fmt::format("Store {} may never come back once it is declared lost, and what its disk "
-                    "holds is of no use any more.",
-                    id())));
+        fmt::format(
+            "Store {} can never rejoin once it is declared lost, and its data cannot be reused.",
+            id())));
     ASSIGN_OR_RETURN(const uint64_t replicas, admin->DeclareLost(StoreId(id())));
     return Result{
         {{"store", id()}, {"replicas", replicas}},
         fmt::format(
-            "store {} is declared lost; {} made anew on other stores as far as these have room\n"
+            "store {} is declared lost; {} being rebuilt on other stores if they have space\n"
             "`flotilla status` shows when that is done\n",
             id(), replicas == 1 ? "its replica is" : fmt::format("its {} replicas are", replicas))};
   }
@@ -187,7 +187,7 @@ class StoreLabelCommand final : public StoreUpdateCommand {
       // It takes all names that follow it.
       if (name.find('=') != name.npos) {
         return absl::InvalidArgumentError(
-            fmt::format("--reset takes names; '{}' is to stand before it", name));
+            fmt::format("--reset takes names; '{}' must come before it", name));
       }
       request.add_reset_labels(name);
     }
@@ -225,11 +225,11 @@ class StoreRemoveCommand final : public OneStoreCommand {
     client::Steering& steering = admin->steering();
     ASSIGN_OR_RETURN(const StoreDetail before, steering.StoreById(StoreId(id())));
     if (!cancel_) {
-      RETURN_IF_ERROR(Confirm(
-          context.console, yes_,
-          fmt::format("The {} of store {} at {} will be moved to other stores, and it leaves the "
-                      "cluster for good.",
-                      Counted(before.peers(), "replica"), id(), before.store().address())));
+      RETURN_IF_ERROR(
+          Confirm(context.console, yes_,
+                  fmt::format("The {} of store {} at {} will be moved to other stores, and it "
+                              "leaves the cluster permanently.",
+                              Counted(before.peers(), "replica"), id(), before.store().address())));
     }
     ASSIGN_OR_RETURN(const uint64_t peers, steering.RemoveStore(StoreId(id()), cancel_));
     const bool waits = !cancel_ && !patience_.is_none();
@@ -238,10 +238,11 @@ class StoreRemoveCommand final : public OneStoreCommand {
     return Result{
         {{"store", id()}, {"cancelled", cancel_}, {"done", cancel_ || waits}, {"replicas", peers}},
         cancel_ ? fmt::format("store {} is in service again, with {}\n", id(), replicas)
-        : waits ? fmt::format("store {} has left the cluster; {} moved\n", id(), replicas)
-                : fmt::format("store {} is being emptied of {}; `flotilla store show {}` shows how "
-                              "far it is\n",
-                              id(), replicas, id())};
+        : waits
+            ? fmt::format("store {} has left the cluster; {} moved\n", id(), replicas)
+            : fmt::format(
+                  "store {} is being drained of {}; `flotilla store show {}` shows the progress\n",
+                  id(), replicas, id())};
   }
 
   absl::Status AwaitEmpty(CommandContext& context, client::Steering& steering,
@@ -255,7 +256,7 @@ class StoreRemoveCommand final : public OneStoreCommand {
           if (store->state() == "tombstone") return true;
           // One that is declared lost meanwhile is emptied all the same.
           if (store->state() != "removing" && store->state() != "lost") {
-            return absl::CancelledError("the store was taken back into service meanwhile");
+            return absl::CancelledError("the removal of the store was cancelled meanwhile");
           }
           line.Show(fmt::format("store {}: {} of {} left", id(), store->peers(),
                                 Counted(at_first, "replica")));

@@ -112,7 +112,7 @@ absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line) {
       words.back() += c;
     }
   }
-  if (quote != '\0') return absl::InvalidArgumentError("a quote has no end");
+  if (quote != '\0') return absl::InvalidArgumentError("unterminated quote");
   return words;
 }
 

@@ -253,7 +253,7 @@ class BenchCommand final : public ResultCommand {
         std::move(json),
         fmt::format("{}: {} in flight, {} B values, {} keys, {:.1f} s\n{}{}", workload_,
                     options_.concurrency, options_.value_size, WithCommas(options_.keys),
-                    result.seconds, result.was_interrupted ? "interrupted before its end\n" : "",
+                    result.seconds, result.was_interrupted ? "interrupted before completion\n" : "",
                     table.Take())};
   }
 

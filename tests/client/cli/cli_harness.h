@@ -57,6 +57,7 @@ class FakeProbe final : public client::ServerProbe {
   }
 
   std::set<std::string> dead;
+  std::set<std::string> down_pds;  // Sessions cannot connect to these PD addresses.
 
   // By region; others are equal on the stores 1 to 3.
   std::map<uint64_t, repair::v1::CheckRegionResponse> comparisons;
@@ -84,7 +85,12 @@ class FakeSession final : public Session {
   FakeSession(client::testing::FakeCluster* cluster, const client::ClientOptions& options,
               FakeProbe* probe);
 
-  absl::StatusOr<client::Admin*> admin() override { return &admin_; }
+  absl::StatusOr<client::Admin*> admin() override {
+    for (const std::string& address : options_.pd_addresses) {
+      if (probe_->down_pds.contains(address)) return absl::UnavailableError("connection refused");
+    }
+    return &admin_;
+  }
   absl::StatusOr<client::RawClient*> raw() override;
   absl::StatusOr<client::DataSetClient*> data_sets() override;
   absl::StatusOr<client::RegionAdmin*> regions() override;

@@ -189,8 +189,8 @@ TEST(CliTest, AKeyspaceIsDeletedWithItsKeysOnlyWhenThatWasMeant) {
   cli.Run({"kv", "put", "k", "v", "--keyspace", "mine"});
   const CliResult refused = cli.Run({"keyspace", "delete", "mine"});
   EXPECT_EQ(refused.code, ExitCode::kFailed);
-  EXPECT_THAT(refused.err, HasSubstr("Keyspace mine with 1 key will be deleted for good"));
-  EXPECT_THAT(refused.err, HasSubstr("say --yes"));
+  EXPECT_THAT(refused.err, HasSubstr("Keyspace mine with 1 key will be deleted permanently"));
+  EXPECT_THAT(refused.err, HasSubstr("pass --yes"));
   EXPECT_EQ(cli.Run({"keyspace", "delete", "yours", "--yes"}).code, ExitCode::kNotFound);
   const CliResult deleted = cli.Run({"keyspace", "delete", "mine", "--yes", "--progress"});
   EXPECT_EQ(deleted.code, ExitCode::kOk) << deleted.err;
@@ -241,15 +241,15 @@ TEST(CliTest, AStoreIsDeclaredLostOnlyWhenThatWasMeant) {
   CliHarness cli;
   const CliResult refused = cli.Run({"store", "declare-lost", "3"});
   EXPECT_EQ(refused.code, ExitCode::kFailed);
-  EXPECT_THAT(refused.err, HasSubstr("say --yes"));
+  EXPECT_THAT(refused.err, HasSubstr("pass --yes"));
   EXPECT_EQ(cli.Run({"store", "declare-lost", "9", "--yes"}).code, ExitCode::kNotFound);
   EXPECT_EQ(cli.Run({"store", "declare-lost"}).code, ExitCode::kUsage);
   EXPECT_EQ(cli.Run({"status"}).code, ExitCode::kOk);
 
   EXPECT_THAT(cli.Run({"store", "declare-lost", "3", "--yes"}).out,
-              HasSubstr("store 3 is declared lost; its replica is made anew"));
+              HasSubstr("store 3 is declared lost; its replica is being rebuilt"));
   EXPECT_THAT(cli.Run({"status"}).out,
-              HasSubstr("store 3 at store-3 was declared lost: 1 replica still to be made"));
+              HasSubstr("store 3 at store-3 was declared lost: 1 replica still to be rebuilt"));
   EXPECT_THAT(cli.Run({"store", "list"}).out, HasSubstr("lost"));
   EXPECT_EQ(cli.RunJson({"store", "declare-lost", "2", "--yes"}).at("replicas").get<int64_t>(), 1);
 }
@@ -272,7 +272,7 @@ TEST(CliTest, StatusSaysWhatIsWrong) {
   const CliResult result = cli.Run({"status"});
   EXPECT_EQ(result.code, ExitCode::kUnhealthy);
   EXPECT_THAT(result.out, HasSubstr("! store 1 at store-1 does not answer"));
-  EXPECT_THAT(result.out, HasSubstr("! region 1 led, as PD believes, by a store that does not"));
+  EXPECT_THAT(result.out, HasSubstr("! region 1 whose last reported leader is on an unreachable"));
   cli.cluster().AddPdError(absl::UnavailableError("no PD leader"));
   EXPECT_EQ(cli.Run({"status"}).code, ExitCode::kUnavailable);
 }

@@ -80,9 +80,10 @@ TEST_F(ClusterHealthTest, AStoreThatWasDeclaredLost) {
   state_.stores[2].health = Dead();
   state_.stores[2].silent_ms = 25'000;
   state_.stores[2].peers = 2;
-  EXPECT_THAT(FindProblems(state_),
-              ElementsAre(HasSubstr("store 3 at s3 was declared lost: 2 replicas still to be made"),
-                          HasSubstr("2 stores cannot hold the 3 replicas")));
+  EXPECT_THAT(
+      FindProblems(state_),
+      ElementsAre(HasSubstr("store 3 at s3 was declared lost: 2 replicas still to be rebuilt"),
+                  HasSubstr("2 stores cannot hold the 3 replicas")));
 }
 
 TEST_F(ClusterHealthTest, ReplicasThatDiffer) {
@@ -105,8 +106,9 @@ TEST_F(ClusterHealthTest, ReplicasThatDiffer) {
 TEST_F(ClusterHealthTest, AMajorityOfReplicasIsGone) {
   state_.stores[1].health = Dead();
   state_.stores[2].health = Dead();
-  EXPECT_THAT(FindProblems(state_), ElementsAre(HasSubstr("store 2"), HasSubstr("store 3"),
-                                                HasSubstr("2 regions: 10, 11 without a majority")));
+  EXPECT_THAT(FindProblems(state_),
+              ElementsAre(HasSubstr("store 2"), HasSubstr("store 3"),
+                          HasSubstr("2 regions: 10, 11 without a reachable majority")));
 }
 
 TEST_F(ClusterHealthTest, Regions) {
@@ -211,9 +213,9 @@ TEST_F(ClusterHealthTest, ManyRegionsAreOneSentence) {
               i == 19 ? "" : std::string(1, 'b' + i))
         .clear_leader();
   }
-  EXPECT_THAT(FindProblems(state_),
-              ElementsAre("20 regions: 100, 101, 102, 103, 104 and others without a leader that PD "
-                          "knows"));
+  EXPECT_THAT(
+      FindProblems(state_),
+      ElementsAre("20 regions: 100, 101, 102, 103, 104 and others without a leader known to PD"));
 }
 
 }  // namespace

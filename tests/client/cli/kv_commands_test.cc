@@ -328,7 +328,7 @@ TEST_F(KvCommandsTest, VerifyFindsWhatDiffers) {
   cli_.cluster().AddScript(0, script);
   const CliResult result = cli_.Run({"kv", "load", "-", "--verify"}, "c\t3\n");
   EXPECT_EQ(result.code, ExitCode::kMismatch) << result.out;
-  EXPECT_THAT(result.err, HasSubstr("key c holds another value"));
+  EXPECT_THAT(result.err, HasSubstr("key c does not hold the loaded value"));
 }
 
 TEST_F(KvCommandsTest, AWrongFileNamesTheLine) {

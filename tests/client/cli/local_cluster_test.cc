@@ -299,7 +299,7 @@ TEST_F(LocalClusterTest, DownEndsThoughAProcessDoesNot) {
   cli_.processes().undead.insert(104);
   const CliResult down = Down();
   EXPECT_EQ(down.code, ExitCode::kFailed);
-  EXPECT_THAT(down.out, HasSubstr("store-2 (pid 104) was killed and still has not ended"));
+  EXPECT_THAT(down.out, HasSubstr("store-2 (pid 104) was killed and still has not exited"));
 }
 
 TEST_F(LocalClusterTest, UpAddsStoresToAClusterThatRuns) {
@@ -333,7 +333,7 @@ TEST_F(LocalClusterTest, AddedStoresStayThoughAnOldOneEnds) {
   cli_.processes().dies_at_start = "store-1";
   const CliResult grown = Up({"--stores", "3"});
   EXPECT_EQ(grown.code, ExitCode::kUnhealthy);
-  EXPECT_THAT(grown.err, HasSubstr("store-1 has ended"));
+  EXPECT_THAT(grown.err, HasSubstr("store-1 has exited"));
   EXPECT_THAT(cli_.processes().running, SizeIs(3));
 }
 
@@ -392,7 +392,7 @@ TEST_F(LocalClusterTest, AProcessThatDiesEndsTheStart) {
   cli_.processes().dies_at_start = "store-3";
   const CliResult result = Up();
   EXPECT_EQ(result.code, ExitCode::kFailed);
-  EXPECT_THAT(result.err, HasSubstr("store-3 has ended"));
+  EXPECT_THAT(result.err, HasSubstr("store-3 has exited"));
   EXPECT_THAT(cli_.processes().running, IsEmpty());
 }
 

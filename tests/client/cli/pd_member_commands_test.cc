@@ -22,7 +22,7 @@ TEST(PdMemberCommandsTest, TheListTellsRolesHealthAndLag) {
   const CliResult list = cli.Run({"pd", "member", "list"});
   EXPECT_EQ(list.code, ExitCode::kOk) << list.err;
   EXPECT_THAT(list.out, HasSubstr("pd-1     1  127.0.0.1:2379  leader    serving"));
-  EXPECT_THAT(list.out, HasSubstr("follower  not heard of by the leader  1,234"));
+  EXPECT_THAT(list.out, HasSubstr("follower  unreachable from the leader  1,234"));
   EXPECT_THAT(list.out, HasSubstr("learner   not reachable"));
   EXPECT_THAT(list.out, Not(HasSubstr("gets a vote when")));
   members[2].set_is_ready(true);
@@ -38,7 +38,7 @@ TEST(PdMemberCommandsTest, ARemovalAsksAndWaitsUntilTheMemberIsGone) {
   CliHarness cli;
   const CliResult asked = cli.Run({"pd", "member", "remove", "pd-3"});
   EXPECT_EQ(asked.code, ExitCode::kFailed);
-  EXPECT_THAT(asked.err, HasSubstr("pd-3 at 127.0.0.1:2381 will leave PD for good"));
+  EXPECT_THAT(asked.err, HasSubstr("pd-3 at 127.0.0.1:2381 will be removed from PD permanently"));
   EXPECT_EQ(cli.steering().membership.members.size(), 3u);
   const CliResult removed = cli.Run({"pd", "member", "remove", "pd-3", "--yes"});
   EXPECT_EQ(removed.out, "pd-3 has left PD\n") << removed.err;
@@ -62,7 +62,7 @@ TEST(PdMemberCommandsTest, ATransferIsAskedForUntilTheMemberLeads) {
   EXPECT_EQ(cli.Run({"pd", "member", "transfer-leader", "pd-2"}).out, "pd-2 leads PD\n");
   EXPECT_TRUE(cli.steering().membership.members[1].is_leader());
   EXPECT_EQ(cli.Run({"pd", "member", "transfer-leader", "pd-3", "--no-wait"}).out,
-            "pd-3 is to lead PD\n");
+            "pd-3 will lead PD\n");
   EXPECT_EQ(cli.RunJson({"pd", "member", "transfer-leader", "pd-3"}).at("id").get<int64_t>(), 3);
 }
 

@@ -15,6 +15,7 @@ using testing::CliResult;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
+using ::testing::Not;
 
 class PdRecoverCommandTest : public ::testing::Test {
  protected:
@@ -45,9 +46,10 @@ TEST_F(PdRecoverCommandTest, ThePlanChangesNothing) {
   Add("pd-2", 7);
   const CliResult result = Run({});
   EXPECT_EQ(result.code, ExitCode::kOk) << result.err;
-  EXPECT_THAT(result.out, HasSubstr("pd-2 at pd-2:1 would go on alone, as PD of cluster 42"));
-  EXPECT_THAT(result.out, HasSubstr("given up:    pd-9 at pd-9:1"));
-  EXPECT_THAT(result.out, HasSubstr("from 1,005,000 on"));
+  EXPECT_THAT(result.out,
+              HasSubstr("pd-2 at pd-2:1 would become the only PD member of cluster 42"));
+  EXPECT_THAT(result.out, HasSubstr("to remove:   pd-9 at pd-9:1"));
+  EXPECT_THAT(result.out, HasSubstr("start at 1,005,000"));
   EXPECT_THAT(result.out, HasSubstr("nothing was changed; --apply does it"));
   EXPECT_THAT(cli_.probe().pd_applied, IsEmpty());
 }
@@ -71,10 +73,30 @@ TEST_F(PdRecoverCommandTest, AnEmptyMemberIsWaitedForUntilItHasLeftItsOwnCluster
   EXPECT_THAT(cli_.last_options().pd_addresses, ElementsAre("pd-1:1"));
 }
 
+TEST_F(PdRecoverCommandTest, AnEmptyMemberThatNeverRestartsOnlyCausesAWarning) {
+  Add("pd-1", 7).set_is_unused(true);
+  Add("pd-2", 8);
+  Add("pd-9", 6).set_is_unused(true);
+  cli_.probe().down_pds = {"pd-1:1"};
+  const CliResult result = Run({"--apply", "--yes", "--wait", "5"});
+  EXPECT_EQ(result.code, ExitCode::kOk) << result.err;
+  EXPECT_THAT(cli_.probe().pd_applied,
+              ElementsAre("pd-2:1 goes on", "pd-1:1 joins", "pd-9:1 joins"));
+  EXPECT_THAT(result.err, HasSubstr("warning: pd-1 at pd-1:1 does not follow PD yet"));
+  EXPECT_THAT(result.err, HasSubstr("empty its data directory"));
+  EXPECT_THAT(result.err, Not(HasSubstr("pd-9 at pd-9:1 does not follow")));
+  EXPECT_THAT(cli_.last_options().pd_addresses, ElementsAre("pd-9:1")) << "checked after the wait";
+
+  cli_.processes().interrupt_after_pauses = 0;
+  const CliResult stopped = Run({"--apply", "--yes"});
+  EXPECT_NE(stopped.code, ExitCode::kOk);
+  EXPECT_THAT(stopped.err, HasSubstr("interrupted"));
+}
+
 TEST_F(PdRecoverCommandTest, MembersThatOthersNameAreAskedToo) {
   Add("pd-1", 7);
   Add("pd-9", 9);
-  EXPECT_THAT(Run({}).out, HasSubstr("pd-9 at pd-9:1 would go on"));
+  EXPECT_THAT(Run({}).out, HasSubstr("pd-9 at pd-9:1 would become"));
 }
 
 TEST_F(PdRecoverCommandTest, WhereThereIsALeaderNothingIsDone) {

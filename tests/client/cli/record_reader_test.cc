@@ -169,7 +169,8 @@ TEST(RecordReaderTest, ReadsWhatASpreadsheetSaves) {
   }
   EXPECT_THAT(Read(RecordFormat::kCsv, "a,1\nb\n").status.ToString(),
               HasSubstr("line 2: there are 1"));
-  EXPECT_THAT(Read(RecordFormat::kCsv, "a,\"1\n").status.ToString(), HasSubstr("has no end"));
+  EXPECT_THAT(Read(RecordFormat::kCsv, "a,\"1\n").status.ToString(),
+              HasSubstr("unterminated quote"));
 }
 
 TEST(RecordReaderTest, AHeaderNamesTheColumns) {
@@ -183,7 +184,7 @@ TEST(RecordReaderTest, AHeaderNamesTheColumns) {
     EXPECT_EQ(all.pairs, rows) << text;
   }
   EXPECT_THAT(Read(RecordFormat::kCsv, "Report of May,\n,\nkey,value\na,1\n").status.ToString(),
-              HasSubstr("line 3: the header stands here"));
+              HasSubstr("line 3: this line is the header"));
   EXPECT_EQ(Read(RecordFormat::kCsv, "a,1\nkey,value\n").pairs.back(), (TimedPair{"key", "value"}));
 }
 

@@ -48,7 +48,7 @@ TEST_F(RecoverCommandTest, ThePlanChangesNothing) {
   const CliResult result = cli_.Run({"recover", "--lost-stores", "2,3"});
   EXPECT_EQ(result.code, ExitCode::kOk) << result.err;
   EXPECT_THAT(result.out, HasSubstr("1: 6/30 (28)"));
-  EXPECT_THAT(result.out, HasSubstr("goes on from store 1"));
+  EXPECT_THAT(result.out, HasSubstr("recovers from store 1"));
   EXPECT_THAT(result.out, HasSubstr("the latest writes"));
   EXPECT_THAT(result.out, HasSubstr("nothing was changed; --apply does it"));
   const Json json = cli_.RunJson({"recover", "--lost-stores", "2,3", "--plan"});
@@ -64,8 +64,8 @@ TEST_F(RecoverCommandTest, ThePlanChangesNothing) {
 TEST_F(RecoverCommandTest, ItIsDoneOnlyWhenAgreedTo) {
   const CliResult refused = cli_.Run({"recover", "--lost-stores", "2,3", "--apply"});
   EXPECT_EQ(refused.code, ExitCode::kFailed);
-  EXPECT_THAT(refused.err, HasSubstr("Given up for good: stores 2, 3"));
-  EXPECT_THAT(refused.err, HasSubstr("say --yes"));
+  EXPECT_THAT(refused.err, HasSubstr("Permanently declared lost: stores 2, 3"));
+  EXPECT_THAT(refused.err, HasSubstr("pass --yes"));
   EXPECT_FALSE(IsGivenUp(2));
   const CliResult result = cli_.Run({"recover", "--lost-stores", "2,3", "--apply", "--yes"});
   EXPECT_EQ(result.code, ExitCode::kOk) << result.err;
@@ -75,7 +75,7 @@ TEST_F(RecoverCommandTest, ItIsDoneOnlyWhenAgreedTo) {
   EXPECT_EQ(RegionAtPd().peers_size(), 1);
   // Once more does nothing.
   EXPECT_THAT(cli_.Run({"recover", "--lost-stores", "2,3", "--apply", "--yes"}).out,
-              HasSubstr("nothing is to be recovered"));
+              HasSubstr("nothing to recover"));
 }
 
 TEST_F(RecoverCommandTest, TheReportNamesTheRegions) {
@@ -103,7 +103,7 @@ TEST_F(RecoverCommandTest, AStoreThatSpeaksIsNotLost) {
 TEST_F(RecoverCommandTest, NothingIsTouchedWhereAMajorityIsLeft) {
   const CliResult result = cli_.Run({"recover", "--lost-stores", "3", "--apply", "--yes"});
   EXPECT_EQ(result.code, ExitCode::kOk) << result.err;
-  EXPECT_THAT(result.out, HasSubstr("nothing is to be recovered"));
+  EXPECT_THAT(result.out, HasSubstr("nothing to recover"));
   EXPECT_FALSE(IsGivenUp(3));
 }
 
@@ -112,7 +112,7 @@ TEST_F(RecoverCommandTest, WhatIsNotDoneInTimeIsSaid) {
   const CliResult result =
       cli_.Run({"recover", "--lost-stores", "2,3", "--apply", "--yes", "--wait", "3"});
   EXPECT_EQ(result.code, ExitCode::kUnavailable);
-  EXPECT_THAT(result.err, HasSubstr("not recovered yet: 1 region; the same command goes on"));
+  EXPECT_THAT(result.err, HasSubstr("not recovered yet: 1 region; run the same command again"));
   EXPECT_THAT(result.err, HasSubstr("region 1: it is busy"));
 }
 

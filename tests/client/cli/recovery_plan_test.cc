@@ -190,7 +190,7 @@ TEST_F(RecoveryPlanTest, TheTargetOfAMergeComesFirst) {
   std::vector<RegionPlan> plan = Plan();
   ASSERT_EQ(plan.size(), 2u);
   EXPECT_EQ(plan[0].step, RecoveryStep::kWait);
-  EXPECT_THAT(plan[0].reason, HasSubstr("region 2, which comes first"));
+  EXPECT_THAT(plan[0].reason, HasSubstr("region 2, which must be recovered first"));
   EXPECT_EQ(plan[1].step, RecoveryStep::kRevive);
   // The target is whole again.
   *view_.survivors[1].replica.mutable_region() = MakeRegion(2, {"m", ""}, 8, {1});

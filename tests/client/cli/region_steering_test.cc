@@ -83,14 +83,14 @@ TEST_F(RegionSteeringTest, WithoutWaitingItSaysWhatHasBegun) {
   const CliResult begun =
       cli_.Run({"region", "move", "1", "--from", "2", "--to", "4", "--no-wait"});
   EXPECT_EQ(begun.code, ExitCode::kOk);
-  EXPECT_THAT(begun.out, HasSubstr("PD has begun operator 1:\n  add a learner\n"));
+  EXPECT_THAT(begun.out, HasSubstr("PD started operator 1:\n  add a learner\n"));
   EXPECT_THAT(StoresOf("k"), ElementsAre(1, 2, 3));
 }
 
 TEST_F(RegionSteeringTest, AReplicaIsNotRemovedUnasked) {
   const CliResult refused = cli_.Run({"region", "remove-peer", "1", "2"});
   EXPECT_EQ(refused.code, ExitCode::kFailed);
-  EXPECT_THAT(refused.err, HasSubstr("will have one replica less"));
+  EXPECT_THAT(refused.err, HasSubstr("will have one replica fewer"));
   EXPECT_TRUE(cli_.steering().started.empty());
 }
 
@@ -173,7 +173,7 @@ TEST_F(RegionSteeringTest, AScatteredRegionHasAnotherLeader) {
     cli_.steering().LoseOperators();
   };
   const CliResult result = cli_.Run({"region", "scatter", "1"});
-  EXPECT_THAT(result.out, HasSubstr("region 1 is led by the one of its stores that leads fewest"));
+  EXPECT_THAT(result.out, HasSubstr("region 1 is led by its store with the fewest leaders"));
   EXPECT_THAT(result.out, HasSubstr("after   region 1 on stores 1 2* 4"));
 }
 
@@ -181,12 +181,12 @@ TEST_F(RegionSteeringTest, TheDeadlineAndAnInterruptionLeavePdToIt) {
   const CliResult late =
       cli_.Run({"region", "move", "1", "--from", "2", "--to", "4", "--wait", "0"});
   EXPECT_EQ(late.code, ExitCode::kUnavailable);
-  EXPECT_THAT(late.err, HasSubstr("region 1 is not changed yet; PD goes on with it"));
+  EXPECT_THAT(late.err, HasSubstr("region 1 is not changed yet; PD continues in the background"));
   cli_.steering().LoseOperators();
   cli_.processes().interrupt_after_pauses = 0;
   const CliResult stopped = cli_.Run({"region", "move", "1", "--from", "2", "--to", "4"});
   EXPECT_EQ(stopped.code, ExitCode::kFailed);
-  EXPECT_THAT(stopped.err, HasSubstr("interrupted; PD goes on with it"));
+  EXPECT_THAT(stopped.err, HasSubstr("interrupted; PD continues in the background"));
 }
 
 TEST_F(RegionSteeringTest, PdBetweenTwoLeadersIsWaitedFor) {
@@ -205,7 +205,7 @@ TEST_F(RegionSteeringTest, ADeadlineWithoutAWordFromPdSaysSo) {
   const CliResult result =
       cli_.Run({"region", "move", "1", "--from", "2", "--to", "4", "--wait", "0.01"});
   EXPECT_EQ(result.code, ExitCode::kUnavailable);
-  EXPECT_THAT(result.err, HasSubstr("is not changed, as far as is known: no member answers"));
+  EXPECT_THAT(result.err, HasSubstr("is not changed (could not be verified): no member answers"));
 }
 
 TEST_F(RegionSteeringTest, Usage) {

@@ -91,12 +91,12 @@ TEST(RegionRepairTest, AReplicaIsMadeAnew) {
   CliHarness cli;
   const CliResult refused = cli.Run({"region", "repair", "1", "--store", "2"});
   EXPECT_EQ(refused.code, ExitCode::kFailed);
-  EXPECT_THAT(refused.err, HasSubstr("say --yes"));
+  EXPECT_THAT(refused.err, HasSubstr("pass --yes"));
   EXPECT_EQ(cli.Run({"region", "repair", "1", "--store", "9", "--yes"}).code, ExitCode::kNotFound);
   EXPECT_EQ(cli.Run({"region", "repair", "99", "--store", "2", "--yes"}).code, ExitCode::kNotFound);
   EXPECT_EQ(cli.Run({"region", "repair", "1"}).code, ExitCode::kUsage);
   EXPECT_THAT(cli.Run({"region", "repair", "1", "--store", "2", "--yes"}).out,
-              HasSubstr("the replica of region 1 on store 2 was made anew"));
+              HasSubstr("the replica of region 1 on store 2 was rebuilt"));
   const Json json = cli.RunJson({"region", "repair", "1", "--store", "2", "--yes", "--no-wait"});
   EXPECT_FALSE(json.at("done").get<bool>());
   EXPECT_EQ(json.at("steps").size(), 1u);
@@ -111,7 +111,7 @@ TEST(RegionRepairTest, ANewLeaderOfPdHasToHearOfTheClusterFirst) {
   const CliResult result =
       cli.Run({"region", "repair", "1", "--store", "2", "--yes", "--wait", "1"});
   EXPECT_EQ(result.code, ExitCode::kUnavailable) << result.err;
-  EXPECT_THAT(result.err, HasSubstr("is not made anew yet; PD goes on with it"));
+  EXPECT_THAT(result.err, HasSubstr("is not rebuilt yet; PD continues in the background"));
 }
 
 TEST(RegionCheckTest, DifferencesAreShownWithTheRegion) {

@@ -141,7 +141,7 @@ TEST(RingCommandTest, TheRingIsDrawnWithItsStores) {
   for (std::string line; std::getline(lines, line);) EXPECT_LE(line.size(), 80u) << line;
   EXPECT_THAT(cli.Run({"ring", "DEFAULT", "--list"}).out, HasSubstr("1* 2 3"));
   EXPECT_THAT(cli.Run({"ring", "DEFAULT", "--without", "3"}).out,
-              HasSubstr("8 arcs would have one replica less"));
+              HasSubstr("8 arcs would have one replica fewer"));
   EXPECT_EQ(cli.steering().ring_plan_request.removed_store(), 3u);
   EXPECT_EQ(cli.Run({"ring", "DEFAULT", "--without", "9"}).code, ExitCode::kNotFound);
   // What the stores count and what PD believes is the same here.

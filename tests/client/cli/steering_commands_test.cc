@@ -28,7 +28,7 @@ TEST(StoreSteeringTest, WeightsLabelsAndCordonsAreToldBeforeAndAfter) {
   EXPECT_EQ(cli.Run({"store", "label", "2", "--reset", "rack"}).out,
             "store 2: label rack was 7, is nothing\n");
   EXPECT_EQ(cli.Run({"store", "cordon", "2"}).out, "store 2: state was up, is up, cordoned\n");
-  EXPECT_THAT(cli.Run({"store", "cordon", "2"}).out, HasSubstr("all was so already"));
+  EXPECT_THAT(cli.Run({"store", "cordon", "2"}).out, HasSubstr("already set"));
   const std::string list = cli.Run({"store", "list"}).out;
   EXPECT_THAT(list, HasSubstr("up, cordoned"));
   EXPECT_THAT(list, HasSubstr("1.5, leaders 0  zone=east"));
@@ -44,7 +44,7 @@ TEST(StoreSteeringTest, WrongArgumentsChangeNothing) {
   EXPECT_THAT(cli.Run({"store", "label", "2", "zone"}).err, HasSubstr("'zone' is not of the form"));
   EXPECT_THAT(cli.Run({"store", "label", "2", "a=1", "a=2"}).err, HasSubstr("a is given twice"));
   EXPECT_THAT(cli.Run({"store", "label", "2", "--reset", "rack", "zone=east"}).err,
-              HasSubstr("--reset takes names; 'zone=east' is to stand before it"));
+              HasSubstr("--reset takes names; 'zone=east' must come before it"));
   EXPECT_TRUE(cli.steering().settings.empty());
 }
 
@@ -74,7 +74,7 @@ TEST(StoreSteeringTest, ARemovalIsFollowedUntilTheStoreIsEmpty) {
 TEST(StoreSteeringTest, ARemovalCanBeTakenBack) {
   CliHarness cli;
   EXPECT_THAT(cli.Run({"store", "remove", "3", "--yes", "--no-wait"}).out,
-              HasSubstr("store 3 is being emptied of 1 replica"));
+              HasSubstr("store 3 is being drained of 1 replica"));
   EXPECT_THAT(cli.Run({"store", "remove", "3", "--cancel"}).out,
               HasSubstr("store 3 is in service again"));
   EXPECT_EQ(cli.steering().store_states[3], "up");
@@ -91,19 +91,19 @@ TEST(StoreSteeringTest, ARemovalThatSomebodyTakesBackIsNotWaitedFor) {
   };
   const CliResult result = cli.Run({"store", "remove", "3", "--yes"});
   EXPECT_EQ(result.code, ExitCode::kFailed);
-  EXPECT_THAT(result.err, HasSubstr("the store was taken back into service meanwhile"));
+  EXPECT_THAT(result.err, HasSubstr("the removal of the store was cancelled meanwhile"));
 }
 
 TEST(OperatorCommandsTest, OperatorsAreListedShownAndCancelled) {
   CliHarness cli;
   cli.cluster().AddStore(4);
-  EXPECT_THAT(cli.Run({"operator", "list"}).out, HasSubstr("PD changes nothing now"));
+  EXPECT_THAT(cli.Run({"operator", "list"}).out, HasSubstr("no operators are running"));
   const std::vector<std::string> move = {"region", "move", "1", "--from",
                                          "2",      "--to", "4", "--no-wait"};
   cli.Run(move);
   EXPECT_THAT(cli.Run({"operator", "list"}).out, HasSubstr("step 2 of 3: promote it"));
   EXPECT_THAT(cli.Run({"operator", "cancel", "1"}).out,
-              HasSubstr("cancelled steered of region 1; 2 of 3 steps stay done"));
+              HasSubstr("cancelled steered of region 1; 2 of 3 steps completed, not rolled back"));
   EXPECT_THAT(cli.Run({"operator", "history"}).out, HasSubstr("cancelled"));
   EXPECT_THAT(cli.Run({"operator", "show", "1"}).out, HasSubstr("  done  add a learner\n"));
   EXPECT_THAT(cli.Run({"operator", "cancel", "1"}).err,
@@ -191,7 +191,7 @@ TEST(PlacementCommandsTest, SpacesAndCommasAreNoPartsOfLabels) {
             "host\n");
   for (const char* constraint : {"zone:a", "zone==a", "zone=a,,b", "zone=", "!", "=a"}) {
     EXPECT_THAT(cli.Run({"placement", "rule", "set", "x", "--on", constraint}).err,
-                HasSubstr("is no constraint"));
+                HasSubstr("is not a constraint"));
   }
 }
 
@@ -243,10 +243,10 @@ TEST(PlacementCommandsTest, AWrongRuleIsNamed) {
            {R"({"id":"a","id":"b"})", "\"id\" is given twice"},
            {R"([{"id":"a"},{"id":7}])", "rule 2: \"id\" is 7"},
            {R"({"rules":"a"})", "\"rules\" must be a list"},
-           {R"({"rules":[{"id":"a"}],"more":1})", "nothing beside it"},
+           {R"({"rules":[{"id":"a"}],"more":1})", "the only JSON member"},
            {R"({"id":"a","role":"king"})", "no role 'king'"},
-           {R"({"id":"a","constraints":["=x"]})", "'=x' is no constraint"},
-           {R"({"id":"a","constraints":["zone="]})", "'zone=' is no constraint"}}) {
+           {R"({"id":"a","constraints":["=x"]})", "'=x' is not a constraint"},
+           {R"({"id":"a","constraints":["zone="]})", "'zone=' is not a constraint"}}) {
     const auto rules = ParseRules(text);
     ASSERT_FALSE(rules.ok()) << text;
     EXPECT_THAT(rules.status().ToString(), HasSubstr(complaint));

@@ -7,7 +7,7 @@
 //     next suspension the coroutine must neither block nor destroy the client. A call that ends
 //     at once, as one with a wrong argument, does not suspend the coroutine.
 //   - is cancelled by a std::stop_token (StopWith): the coroutine resumes with Cancelled, or, if it
-//     was a write that had begun, Undetermined. The call goes on without it.
+//     was a write that had begun, Undetermined. The call continues without it.
 //   - may be abandoned: a suspended coroutine may be destroyed on the executor's thread, if it has
 //     only one. The result is dropped. Without an executor a coroutine must run to its end, which
 //     stopping it or destroying the client brings about.
@@ -49,7 +49,7 @@ class [[nodiscard]] AsyncCall {
   AsyncCall(CallKind kind, Start start, CoroutineExecutor executor = {})
       : kind_(kind), start_(std::move(start)), executor_(std::move(executor)) {}
 
-  // Begins the call. The future may be dropped: the call goes on.
+  // Begins the call. The future may be dropped: the call continues.
   std::future<T> Future() && {
     std::promise<T> promise;
     std::future<T> future = promise.get_future();
@@ -114,7 +114,7 @@ class AsyncCall<T>::Awaiter {
     void End(T value) {
       if (has_ended.exchange(true)) return;
       result.emplace(std::move(value));
-      if (!is_past_start.exchange(true)) return;  // await_suspend goes on with the coroutine.
+      if (!is_past_start.exchange(true)) return;  // await_suspend continues the coroutine.
       if (!executor) return Resume();
       executor([wait = this->shared_from_this()] { wait->Resume(); });
     }

@@ -4,7 +4,7 @@
 //   std::future<absl::Status> put = async.Put("key", "value").Future();
 //   absl::StatusOr<RawClient::Value> value = co_await async.Get("key");
 //
-// async_call.h says on which thread a coroutine goes on and how it is cancelled; task.h has a
+// async_call.h says on which thread a coroutine resumes and how it is cancelled; task.h has a
 // coroutine type for applications that have none.
 //
 // GCC 12 rejects a list of unknown length inside a co_await expression ("array used as
@@ -118,7 +118,7 @@ class AsyncClient {
                                   std::move(done));
     });
   }
-  // Counter::Add. The counter may go before the operation ends.
+  // Counter::Add. The counter may be destroyed before the operation ends.
   Result<int64_t> Add(const Counter& counter, int64_t delta, WriteOptions options = {}) const {
     return Write<absl::StatusOr<int64_t>>([counter, delta, options](auto done) mutable {
       counter.AddAsync(delta, options, std::move(done));

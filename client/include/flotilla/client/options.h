@@ -21,8 +21,8 @@ enum class Transport {
   kUnary,
 };
 
-// Paths of PEM files for a cluster with TLS: the authorities that its servers' certificates are of,
-// this client's certificate, and the key of that. Files that change are read again.
+// Paths of PEM files for a cluster with TLS: the CAs that issued its servers' certificates,
+// this client's certificate, and its private key. Files that change are read again.
 struct TlsFiles {
   std::string ca;
   std::string cert;
@@ -39,22 +39,22 @@ struct ClientOptions {
   TlsFiles tls;
 
   ApiVersion api_version = ApiVersion::kV2;
-  // With API V2: keys of different keyspaces never meet.
+  // With API V2: keys of different keyspaces are isolated.
   std::string keyspace = "DEFAULT";
 
   Transport transport = Transport::kBatch;
 
   // The time that an operation may take in all, retries included, when the call does not say.
   // Scans, checksums and range deletions, which go from region to region, may take it for each
-  // region or page: they go on as long as they make progress.
+  // region or page: they continue as long as they make progress.
   std::chrono::milliseconds timeout{20'000};
   // The time that one request to a store may take. An answer that is later is ignored, and the
-  // operation goes on as if the connection had broken.
+  // operation continues as if the connection had broken.
   std::chrono::milliseconds request_timeout{5'000};
   // The sum of an operation's waits between attempts.
   std::chrono::milliseconds retry_budget{20'000};
 
-  // Operations under way at most; one more is refused with ResourceExhausted.
+  // Maximum operations in flight; one more is refused with ResourceExhausted.
   uint64_t max_in_flight = 65'536;
 
   // A batch is cut into requests of at most so many keys and bytes (4 MiB at most), of which so

@@ -60,15 +60,15 @@ struct CallOptions {
 };
 
 struct WriteOptions {
-  // The key goes away by itself after this time. Zero: never.
+  // The key expires after this time. Zero: never.
   std::chrono::seconds ttl{0};
   std::chrono::milliseconds timeout{0};
   // For Put and BatchPut: send the write again when its answer did not come, instead of ending it
   // as undetermined. The first copy may be held back on its way (by a link that is down, a kernel
   // that retransmits, a proxy) and be executed late, after the second one was acknowledged and
-  // after what anybody wrote to the same keys since, which is lost then although it was
-  // acknowledged; a late copy also begins the TTL anew. Harmless only where nobody writes these
-  // keys afterwards, for as long as a link may hold data back: keys that are each loaded once, say.
+  // after later writes to the same keys, which are then lost although they were acknowledged; a
+  // late copy also restarts the TTL. Safe only if no client writes these keys afterwards, for as
+  // long as the network may delay a request: for example, keys that are each loaded once.
   bool resend_unanswered = false;
 };
 
@@ -121,7 +121,7 @@ class RawClient {
   using Value = std::optional<std::string>;  // Absent: no such key.
   using Pairs = std::vector<KeyValue>;
 
-  // Ends operations under way with Cancelled, or Undetermined, and waits for their callbacks.
+  // Ends operations in flight with Cancelled, or Undetermined, and waits for their callbacks.
   virtual ~RawClient() = default;
 
   virtual void GetAsync(std::string key, CallOptions options, Callback<Value> callback) = 0;
@@ -145,12 +145,12 @@ class RawClient {
   // Writes `value` if the key holds `expected` (absent: if there is no such key).
   virtual void CompareAndSwapAsync(std::string key, Value expected, std::string value,
                                    WriteOptions options, Callback<CasResult> callback) = 0;
-  // The rest of the key's life; zero: it has no end. Absent: no such key.
+  // The remaining TTL; zero: the key never expires. Absent: no such key.
   virtual void GetTtlAsync(std::string key, CallOptions options,
                            Callback<std::optional<std::chrono::seconds>> callback) = 0;
   virtual void ChecksumAsync(Range range, CallOptions options, Callback<Checksum> callback) = 0;
 
-  // The forms that wait.
+  // The blocking forms.
   absl::StatusOr<Value> Get(std::string key, CallOptions options = {}) {
     return internal::WaitFor<absl::StatusOr<Value>>(
         [&](auto done) { GetAsync(std::move(key), options, std::move(done)); });

@@ -5,7 +5,7 @@
 //   if (!rows.status().ok()) ...
 //
 // Works upwards and downwards (ScanOptions::reverse), and in keyspaces that are partitioned by
-// hash. A page is a consistent read of each region it touches. The scan as a whole is no snapshot:
+// hash. A page is a consistent read of each region it touches. The scan as a whole is not atomic:
 // writes made meanwhile are seen in the part that was not read yet.
 #ifndef FLOTILLA_CLIENT_SCAN_ITERATOR_H_
 #define FLOTILLA_CLIENT_SCAN_ITERATOR_H_
@@ -27,7 +27,7 @@ class ScanPager {
  public:
   using Pairs = RawClient::Pairs;
 
-  // The size of a page when ScanOptions::max_bytes does not say.
+  // The size of a page when ScanOptions::max_bytes is not set.
   static constexpr uint64_t kPageBytes = 1 << 20;
 
   // `client` must outlive the pager. In `options`, `limit` is the number of rows in all pages
@@ -42,7 +42,7 @@ class ScanPager {
     return internal::WaitFor<absl::StatusOr<Pairs>>(
         [this](auto done) { NextPageAsync(std::move(done)); });
   }
-  // The pager may go before `callback` is called.
+  // The pager may be destroyed before `callback` is called.
   void NextPageAsync(RawClient::Callback<Pairs> callback) {
     if (place_->is_at_end) return std::move(callback)(Pairs());
     const ScanOptions options = place_->NextOptions();

@@ -101,7 +101,7 @@ class [[nodiscard]] Task {
     if (coroutine_) coroutine_.destroy();
   }
 
-  // Awaited by another coroutine, which goes on where the task ends.
+  // Awaited by another coroutine, which resumes where the task ends.
   auto operator co_await() && noexcept {
     struct Awaiter : End {
       decltype(auto) await_resume() {
@@ -113,7 +113,7 @@ class [[nodiscard]] Task {
   }
 
   // Runs the task on this thread up to its first suspension. The future gets its result, also when
-  // the task is an exception's victim; it may be dropped, and the task goes on.
+  // the task throws an exception; it may be dropped, and the task continues.
   std::future<T> Future() && {
     std::promise<T> promise;
     std::future<T> future = promise.get_future();
