@@ -81,14 +81,14 @@ absl::Status DataDir::Read(const std::string& identity, const std::string& membe
   }
   uint64_t id = 0;
   if (!absl::ConsumePrefix(&name, "member ")) {
-    return absl::DataLossError(absl::StrCat("data directory ", path_, ": IDENTITY makes no sense"));
+    return absl::DataLossError(absl::StrCat("data directory ", path_, ": IDENTITY is malformed"));
   }
   if (absl::ConsumePrefix(&rest, "of ")) {
     founders_ = std::string(rest);
   } else if (absl::ConsumePrefix(&rest, "joined ") && absl::SimpleAtoi(rest, &id) && id != 0) {
     joined_as_ = PeerId(id);
   } else {
-    return absl::DataLossError(absl::StrCat("data directory ", path_, ": IDENTITY makes no sense"));
+    return absl::DataLossError(absl::StrCat("data directory ", path_, ": IDENTITY is malformed"));
   }
   RETURN_IF_ERROR(TakeRelease(name));
   member_ = member;

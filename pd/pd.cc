@@ -269,7 +269,7 @@ uint64_t Pd::Impl::ClusterIdOrZero() const {
   return cluster.ok() ? cluster->cluster_id() : 0;
 }
 
-// Before the engines: a directory with a Raft log and no record is from before there were records.
+// Before the engines: a directory with a Raft log and no record predates founding records.
 absl::Status Pd::Impl::OpenFounding() {
   Founding::Parts parts;
   parts.members = &configured_;

@@ -16,8 +16,8 @@ namespace flotilla::pd {
 
 class Pd {
  public:
-  // Why the member must not go on, found out after it was started: the others know its data
-  // directory from before, and it is empty. Aborted: the process is to start anew at once, with the
+  // Why the member must stop, found out after it was started: its data directory is empty, but the
+  // others have a record of a previous one. Aborted: the process is to restart at once, with the
   // same options. Called at most once, on a thread of the member's.
   using OnRefused = absl::AnyInvocable<void(const absl::Status&)>;
 

@@ -103,7 +103,7 @@ absl::Status CarryOutOrder(env::FileSystem& files, const std::string& dir, const
     RETURN_IF_ERROR(files.RemoveAll(dir + "/meta"));
   } else {
     LOG_WARN("PD member {}: recovers PD of cluster {} from {}, as its only member", self.name,
-             order.cluster_id(), order.has_copy() ? "a store's copy" : "what is left");
+             order.cluster_id(), order.has_copy() ? "a store's copy" : "the remaining data");
     RETURN_IF_ERROR(Begin(files, dir, order, renewed));
   }
   RETURN_IF_ERROR(DataDir::Rename(files, dir, renewed));

@@ -3,7 +3,7 @@
 //   RECOVERY         in the data directory: what is to be done
 //   RECOVERY.state   the new state, as soon as it was made
 //
-// A crash at any point leaves one of them, from which the next start goes on.
+// A crash at any point leaves one of them, from which the next start resumes.
 #ifndef FLOTILLA_PD_RECOVERY_ORDER_H_
 #define FLOTILLA_PD_RECOVERY_ORDER_H_
 

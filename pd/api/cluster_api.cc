@@ -37,7 +37,7 @@ metapb::Store Describe(const StoreInfo& info) {
 }  // namespace
 
 absl::Status CheckStore(const metapb::Store& store) {
-  if (store.id() == 0) return absl::InvalidArgumentError("store id 0 is none");
+  if (store.id() == 0) return absl::InvalidArgumentError("store id must not be 0");
   if (store.address().empty() || store.address().size() > kMaxAddressBytes) {
     return absl::InvalidArgumentError(absl::StrCat("store ", store.id(), ": address of ",
                                                    store.address().size(),
@@ -232,7 +232,7 @@ void StoreRegistryApi::Register(const registry::v1::RegisterRequest& request,
   if (state == nullptr) return;
   absl::Status status = CheckStore(request.store());
   if (status.ok() && request.nonce() == 0) {
-    status = absl::InvalidArgumentError("a start without a nonce");
+    status = absl::InvalidArgumentError("the store start request has no nonce");
   }
   // Before anything is remembered: a copy that is tried out beside the store is not its next start.
   if (status.ok()) status = state->cluster.CheckAddress(request.store());

@@ -10,7 +10,7 @@
 
 namespace flotilla::pd {
 
-// The errors of a store that may not register: STORE_TOMBSTONE, it was removed for good or declared
+// The errors of a store that may not register: STORE_TOMBSTONE, it is a tombstone or was declared
 // lost; INCOMPATIBLE_VERSION, its release is older than the cluster's version.
 void FinishUnregistered(const absl::Status& status, pdpb::ResponseHeader* header, rpc::Done done);
 

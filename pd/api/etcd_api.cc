@@ -13,7 +13,7 @@ absl::Status CheckRange(const etcdserverpb::RangeRequest& request) {
   if (request.key().empty()) return absl::InvalidArgumentError("key is not provided");
   if (request.revision() > 0 || request.min_mod_revision() > 0 || request.max_mod_revision() > 0 ||
       request.min_create_revision() > 0 || request.max_create_revision() > 0) {
-    return absl::InvalidArgumentError("ranges of revisions are not kept here");
+    return absl::InvalidArgumentError("reads by revision are not supported");
   }
   if (request.sort_order() != etcdserverpb::RangeRequest::NONE &&
       request.sort_target() != etcdserverpb::RangeRequest::KEY) {

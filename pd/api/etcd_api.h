@@ -23,7 +23,7 @@ class EtcdApi {
   // InvalidArgument for what the slice does not have: old revisions and orders by other than key.
   void Range(const etcdserverpb::RangeRequest& request, etcdserverpb::RangeResponse* response,
              rpc::Done done);
-  // InvalidArgument for what it does not have: leases, and values kept from before. The rest is as
+  // InvalidArgument for what is not supported: leases and previous values. The rest is as
   // SharedKeys::Change has it.
   void Put(const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response,
            rpc::Done done);

@@ -212,7 +212,7 @@ void GcApi::UpdateServiceGCSafePoint(const pdpb::UpdateServiceGCSafePointRequest
   store_->Propose(state->term, std::move(command),
                   [this, state, now_ms, response,
                    done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {
-                    // A point that lies behind is no error here: the response has the lowest one,
+                    // An older point is not an error here: the response has the lowest one,
                     // which shows the caller that its own is not protected.
                     if (!result.ok() && !absl::IsFailedPrecondition(result.status())) {
                       return FinishWithError(result.status(), response->mutable_header(),

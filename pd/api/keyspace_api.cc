@@ -130,7 +130,7 @@ absl::Status KeyspaceApi::CheckMayDelete(const LeaderState& state) const {
     if (!store.meta.git_hash().empty()) continue;
     return absl::FailedPreconditionError(
         absl::StrCat("store ", store.meta.id(), " at ", store.meta.address(),
-                     " is of a version that cannot delete keyspaces: upgrade all stores first"));
+                     " runs a version that cannot delete keyspaces: upgrade all stores first"));
   }
   return absl::OkStatus();
 }

@@ -91,8 +91,8 @@ absl::Status MembershipApi::DescribeCluster(const membership::v1::JoinRequest& r
   }
   if (request.cluster_id() != 0 && request.cluster_id() != cluster.cluster_id()) {
     return absl::InvalidArgumentError(absl::StrCat("member ", request.member().name(),
-                                                   " is of cluster ", request.cluster_id(),
-                                                   ", this one of cluster ", cluster.cluster_id()));
+                                                   " belongs to cluster ", request.cluster_id(),
+                                                   ", this PD to cluster ", cluster.cluster_id()));
   }
   response->set_cluster_id(cluster.cluster_id());
   response->set_recovered_at_ms(cluster.recovered_at_ms());

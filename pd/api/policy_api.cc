@@ -117,7 +117,7 @@ bool EndsTemporary(const steering::v1::SetOptionsRequest& request) {
   return request.has_ttl_seconds() && request.ttl_seconds() == 0;
 }
 
-// `texts`: what is set for good.
+// `texts`: the permanent values.
 audit::v1::Entry DescribeOptions(const steering::v1::SetOptionsRequest& request,
                                  const std::vector<steering::v1::Option>& before,
                                  const OptionTexts& texts) {
@@ -213,11 +213,11 @@ void PolicyApi::SetScheduler(const steering::v1::SetSchedulerRequest& request,
   if (it == all.end()) {
     status = absl::NotFoundError(absl::StrCat("there is no scheduler ", request.name()));
   } else if (!request.resume() && !request.has_pause_seconds()) {
-    status = absl::InvalidArgumentError("neither a pause nor its end is asked for");
+    status = absl::InvalidArgumentError("the request must either pause or resume");
   } else if (request.pause_seconds() > kMostPauseSeconds) {
     status = absl::InvalidArgumentError(absl::StrCat("a pause of ", request.pause_seconds(),
                                                      " s, at most ", kMostPauseSeconds,
-                                                     ": 0 is for good"));
+                                                     ": 0 pauses indefinitely"));
   }
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   const int64_t now_ms = clock_->WallMillis();
@@ -348,7 +348,7 @@ absl::Status PolicyApi::CheckSetting(const steering::v1::SetOptionsRequest& requ
     return absl::OkStatus();
   }
   if (has_stores || !request.reset().empty()) {
-    return absl::InvalidArgumentError("only options of PD can be set for a time");
+    return absl::InvalidArgumentError("only PD options can be set temporarily");
   }
   if (request.ttl_seconds() > kMostPauseSeconds) {
     return absl::InvalidArgumentError(absl::StrCat("a time to live of ", request.ttl_seconds(),

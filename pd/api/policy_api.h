@@ -40,13 +40,13 @@ class PolicyApi {
 
   void GetOptions(const steering::v1::GetOptionsRequest& request,
                   steering::v1::GetOptionsResponse* response, rpc::Done done);
-  // Header error INVALID_VALUE also for an option that is to be set for good while it has a
+  // Header error INVALID_VALUE also for an option that is to be set permanently while it has a
   // temporary value.
   void SetOptions(const steering::v1::SetOptionsRequest& request,
                   steering::v1::SetOptionsResponse* response, rpc::Done done);
 
  private:
-  // Proposes the command; then the directives are made anew and `on_result` fills the response.
+  // Proposes the command; then the directives are rebuilt and `on_result` fills the response.
   template <typename Response, typename OnResult>
   void Change(const std::shared_ptr<LeaderState>& state, meta::v1::Command command,
               Response* response, rpc::Done done, OnResult on_result);

@@ -141,7 +141,7 @@ void RepairApi::RebuildReplica(const repair::v1::RebuildReplicaRequest& request,
   audit::v1::Entry entry =
       AuditNote(request.header(), "rebuild replica of",
                 absl::StrCat("region ", request.region_id()))
-          .Add(absl::StrCat("replica on store ", store.value()), "as it was", "made anew")
+          .Add(absl::StrCat("replica on store ", store.value()), "as it was", "rebuilt")
           .Take();
   // Younger than the plan, so above every id that the region has.
   state->ids->Allocate(1, [this, state, store, entry, op = *std::move(op), response,

@@ -107,7 +107,7 @@ pdextra::GrantedRUTokenBucket GroupTokens::Grant(const std::string& key,
                                                  const TokenDemand& demand) {
   pdextra::GrantedRUTokenBucket granted;
   granted.mutable_granted_tokens()->mutable_settings()->set_burst_limit(settings.burst_limit());
-  // Also what is no number.
+  // Also catches NaN.
   const double wanted = demand.tokens > 0 ? demand.tokens : 0;
   if (settings.burst_limit() < 0) {
     granted.mutable_granted_tokens()->set_tokens(wanted);

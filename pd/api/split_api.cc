@@ -32,7 +32,7 @@ absl::Status CheckAsk(const LeaderState& state, const pdpb::AskBatchSplitRequest
   if (known != nullptr && (known->version() > region.region_epoch().version() ||
                            known->conf_ver() > region.region_epoch().conf_ver())) {
     return absl::FailedPreconditionError(absl::StrCat("invalid region epoch of ",
-                                                      DescribeRegion(region), ", known is ",
+                                                      DescribeRegion(region), ", PD has ",
                                                       DescribeRegion(known->meta)));
   }
   return absl::OkStatus();

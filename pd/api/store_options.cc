@@ -19,7 +19,7 @@ std::vector<steering::v1::Option> DescribeStoreOptions(const OptionTexts& set) {
     if (it != set.end()) option.set_value(it->second);
     option.set_is_set(it != set.end());
     const std::string limits = one.LimitsText();
-    option.set_description(absl::StrCat("On all stores; else as each is configured. ",
+    option.set_description(absl::StrCat("On all stores; if unset, each uses its own value. ",
                                         one.description, limits.empty() ? "" : " ",
                                         limits.empty() ? "" : absl::StrCat("[", limits, "]")));
   }

@@ -53,7 +53,7 @@ void Fill(const ScheduleView& view, const StoreInfo& store, steering::v1::StoreD
 }
 
 absl::Status CheckWeight(const char* what, double weight) {
-  // Not so written, a weight that is no number would pass.
+  // Written this way so that NaN is rejected.
   if (weight == 0 || (weight >= kLeastWeight && weight <= kMostWeight)) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(what, " is ", weight, ", should be ", kLeastWeight,
                                                  " to ", kMostWeight, ", or 0 for nothing"));

@@ -38,7 +38,7 @@ class Cluster {
       : clock_(clock), store_down_after_(store_down_after) {}
 
   // --- Stores -----------------------------------------------------------------------------------
-  // May it register? AlreadyExists: its id was heard of lately at another address, so that either
+  // May it register? AlreadyExists: its id sent a recent heartbeat from another address, so either
   // it moved a moment ago, or a second process runs with a copy of its data.
   absl::Status CheckAddress(const metapb::Store& meta) const;
   // Adds the store or replaces what it registered; its heartbeats are kept.

@@ -41,7 +41,7 @@ absl::Status RegionTree::CheckFresh(const RegionInfo& region, const RegionPtr& o
         region.term < origin->term) {
       return absl::FailedPreconditionError(
           absl::StrCat(DescribeRegion(region.meta), " reported by the leader of term ", region.term,
-                       ", known is a leader of term ", origin->term));
+                       ", but PD has a leader of term ", origin->term));
     }
   }
   for (const RegionPtr& other : overlaps) {

@@ -58,7 +58,7 @@ class Enrolment : public std::enable_shared_from_this<Enrolment> {
   // `is_new`: it has no state.
   Enrolment(Parts parts, bool is_new) : parts_(std::move(parts)), is_new_(is_new) {}
 
-  // Once. Goes on as long as the loop runs.
+  // Call once. Continues as long as the loop runs.
   void Begin(OnStanding on_standing);
 
  private:

@@ -51,7 +51,7 @@ class Founding : public std::enable_shared_from_this<Founding> {
   using OnEnd = absl::AnyInvocable<void(absl::Status) &&>;
 
   // Reads the directory's record, or makes it. `holds_data`: the directory has a Raft log; without
-  // a record it is from before there were any, and takes part. A member that is alone always does.
+  // a record it predates founding records, and takes part. A member that is alone always does.
   static absl::StatusOr<std::shared_ptr<Founding>> Open(Parts parts, bool holds_data,
                                                         env::Random random);
 

@@ -27,8 +27,8 @@ std::string Objection(const std::string& self, const FoundingRecord& own, const 
       heard.cluster_id == 0 ? "" : absl::StrCat(" of cluster ", heard.cluster_id);
   if (record.founded && NonceOf(record.founders, self) != own.nonce) {
     return absl::StrCat("its data directory is empty, and member ", other, cluster,
-                        " knows it from before: it has lost its votes and acknowledgements, and "
-                        "must not take part");
+                        " has a record of its previous one: it has lost its votes and "
+                        "acknowledgements, and must not take part");
   }
   if (record.founded && record.founders != own.founders) {
     return absl::StrCat("its data directory is older than the cluster that member ", other, cluster,
@@ -36,7 +36,7 @@ std::string Objection(const std::string& self, const FoundingRecord& own, const 
   }
   if (!record.founders.empty() && NonceOf(record.founders, self) != own.nonce) {
     return absl::StrCat("its data directory was emptied while the cluster was founded, as member ",
-                        other, " knows");
+                        other, " reports");
   }
   return "";
 }

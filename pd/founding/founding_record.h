@@ -42,7 +42,7 @@ namespace flotilla::pd {
 using Founders = std::map<std::string, uint64_t>;
 
 struct FoundingRecord {
-  // 0: the directory is from before there were records.
+  // 0: the directory predates founding records.
   uint64_t nonce = 0;
   // Empty, or of all members.
   Founders founders;

@@ -103,7 +103,7 @@ absl::Status CheckBarrier(const meta::v1::GcState& state, const meta::v1::GcBarr
   if (barrier.barrier_ts() < state.txn_safe_point()) {
     return absl::FailedPreconditionError(
         absl::StrCat("GC barrier \"", barrier.barrier_id(), "\" at ", barrier.barrier_ts(),
-                     " lies behind the transaction safe point ", state.txn_safe_point()));
+                     " is below the transaction safe point ", state.txn_safe_point()));
   }
   return absl::OkStatus();
 }

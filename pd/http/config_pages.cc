@@ -63,7 +63,7 @@ absl::Status SetOptions(const PageCall& call) {
   // "log.level" is this member's own.
   if (const absl::StatusOr<std::string> level = body.String("log.level"); level.ok()) {
     if (body.fields().size() > 1) {
-      return absl::InvalidArgumentError("log.level is set by itself");
+      return absl::InvalidArgumentError("log.level must be set in a separate request");
     }
     return base::SetLogLevel(*level);
   }

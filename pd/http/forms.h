@@ -24,7 +24,7 @@ std::string TimeText(int64_t wall_ms);
 // "1h0m0s", which Go reads.
 std::string DurationText(int64_t seconds);
 
-// What StateName may say of a store that is no tombstone.
+// What StateName may return for a store that is not a tombstone.
 inline constexpr const char* kStoreStates[] = {"Up", "Disconnected", "Down", "Offline", "Lost"};
 const char* StateName(const StoreInfo& store, env::Instant now);
 

@@ -172,7 +172,7 @@ absl::StatusOr<RegionLabel> ParseLabel(const JsonValue& value, int64_t now_ms) {
   label.set_since_ms(absl::ToUnixMillis(start));
   label.set_expires_at_ms(label.since_ms() + env::Millis(ttl));
   if (label.expires_at_ms() > now_ms) return label;
-  return absl::InvalidArgumentError("the time to live of a region label is over");
+  return absl::InvalidArgumentError("the TTL of a region label has expired");
 }
 
 absl::StatusOr<RegionLabelRule> ParseLabelRule(const JsonValue& value, int64_t now_ms) {

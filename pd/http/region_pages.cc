@@ -64,7 +64,7 @@ absl::StatusOr<size_t> LimitIn(const HttpRequest& request) {
   const std::string text = Parameter(request, "limit");
   if (text.empty()) return kUsualLimit;
   int64_t asked = 0;
-  if (!absl::SimpleAtoi(text, &asked)) return absl::InvalidArgumentError("limit is no number");
+  if (!absl::SimpleAtoi(text, &asked)) return absl::InvalidArgumentError("limit is not a number");
   return asked <= 0 ? 0 : std::min<size_t>(static_cast<size_t>(asked), kMostRegions);
 }
 
@@ -159,7 +159,7 @@ Page RegionsWithProblem(const PageCall& call) {
 Page Histogram(const PageCall& call, uint64_t least_width, uint64_t (*figure)(const RegionInfo&)) {
   uint64_t width = least_width;
   if (const std::string text = Parameter(call.request, "bound"); !text.empty()) {
-    if (!absl::SimpleAtoi(text, &width)) return Say(400, "bound is no number");
+    if (!absl::SimpleAtoi(text, &width)) return Say(400, "bound is not a number");
     width = std::max(width, least_width);
   }
   std::map<uint64_t, uint64_t> counts;

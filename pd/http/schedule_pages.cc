@@ -191,7 +191,7 @@ Page CancelAll(const PageCall& call) {
 
 // ---- Schedulers and checkers -------------------------------------------------------------------
 
-// What is on; ?status=paused: what was paused; ?status=disabled: what is off for good.
+// The enabled schedulers; ?status=paused: the paused ones; ?status=disabled: the disabled ones.
 Page ListSchedulers(const PageCall& call) {
   const std::string status = Parameter(call.request, "status");
   JsonWriter json;

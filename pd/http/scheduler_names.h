@@ -32,7 +32,7 @@ struct SchedulerState {
 // Without those that are for tests and were never turned on.
 std::vector<SchedulerState> SchedulersOf(const PageCall& call);
 
-// `name`: ours. nullopt resumes it, 0 turns it off for good.
+// `name`: ours. nullopt resumes it, 0 turns it off indefinitely.
 absl::Status SwitchScheduler(const PageCall& call, const std::string& name,
                              std::optional<uint64_t> pause_seconds);
 

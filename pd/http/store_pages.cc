@@ -164,7 +164,7 @@ absl::Status Remove(const PageCall& call, bool cancel) {
   return call.Ask(call.admin.stores, &StoreSteeringApi::RemoveStore, std::move(request)).status();
 }
 
-// With ?force the store is gone for good, and its replicas are made from the others.
+// With ?force the store is declared lost, and its replicas are rebuilt from the others.
 Page DeleteStore(const PageCall& call) {
   if (!call.request.query.contains("force")) {
     return Outcome(Remove(call, false), "The store is set as Offline.");

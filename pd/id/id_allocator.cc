@@ -22,7 +22,7 @@ void IdAllocator::Allocate(uint32_t count, Callback callback) {
       result = closed_;
     } else if (waiting_.size() >= kMaxIdsWaiting) {
       result = absl::ResourceExhaustedError(
-          absl::StrCat("more than ", kMaxIdsWaiting, " requests wait for ids"));
+          absl::StrCat("more than ", kMaxIdsWaiting, " requests are waiting for ids"));
     } else {
       answered = waiting_.empty() && TryAllocate(count, result);
       if (!answered) waiting_.push_back({count, std::move(callback)});

@@ -18,7 +18,7 @@
 
 namespace flotilla::pd {
 
-// Those that are set for good, as they are stored. Errors are the reader's.
+// The options that are set permanently, as they are stored. Errors are the reader's.
 absl::StatusOr<OptionTexts> ReadOptionTexts(const MetaReader& reader);
 
 class DirectiveSource {

@@ -54,14 +54,14 @@ void AddDeletion(const Change& change, const MetaReader& reader, meta::v1::EtcdE
   }
 }
 
-// InvalidArgument: a key comes twice. ResourceExhausted: there would be too many.
+// InvalidArgument: a key appears twice. ResourceExhausted: there would be too many.
 absl::Status CheckEvents(const meta::v1::EtcdEvents& events, const MetaReader& reader) {
   absl::btree_set<std::string> keys;
   int64_t more = 0;
   for (const meta::v1::EtcdEvents::Event& event : events.events()) {
     if (!keys.insert(event.pair().key()).second) {
       return absl::InvalidArgumentError(
-          absl::StrCat("etcd key \"", absl::CHexEscape(event.pair().key()), "\" comes twice"));
+          absl::StrCat("etcd key \"", absl::CHexEscape(event.pair().key()), "\" appears twice"));
     }
     if (event.deletes()) {
       --more;

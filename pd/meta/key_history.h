@@ -1,6 +1,6 @@
 // The latest changes of the etcd keys, for clients that watch them.
 //
-// Every member applies the same commands, so each has the same history and a client can go on at
+// Every member applies the same commands, so each has the same history and a client can resume at
 // another one. It is in memory: a member that has just started knows the changes since then, and
 // one that got its state as a snapshot those after it. A client that asks for older changes
 // gets an error and has to read the keys again.

@@ -24,7 +24,7 @@ absl::Status WriteFirstState(engine::KvEngine& engine, const meta::v1::Snapshot&
 absl::Status FinishInstallation(engine::KvEngine& engine, const raftlog::GroupState& log);
 
 // Applies the whole Raft log, whether or not it is known to be committed: what a majority
-// acknowledged is among it, if this member has it at all. Not for a member that goes on with the
+// acknowledged is among it, if this member has it at all. Not for a member that continues with the
 // others. Repeatable. DataLoss: one of the two engines was lost.
 absl::Status ApplyWholeLog(engine::KvEngine& engine, const raftlog::LogEngine& log_engine);
 

@@ -230,7 +230,7 @@ void Leadership::AddCallbacks(const std::shared_ptr<LeaderState>& state,
       clock_, cluster.tso_limit_ms(),
       [store = store_, weak](int64_t limit_ms, absl::AnyInvocable<void(absl::Status) &&> done) {
         std::shared_ptr<LeaderState> held = weak.lock();
-        CHECK(held != nullptr) << "a timestamp was asked of a leadership that is gone";
+        CHECK(held != nullptr) << "a timestamp was requested after the leadership ended";
         meta::v1::Command command;
         command.mutable_save_tso_limit()->set_limit_ms(limit_ms);
         store->Propose(
@@ -243,7 +243,7 @@ void Leadership::AddCallbacks(const std::shared_ptr<LeaderState>& state,
   state->ids = std::make_unique<IdAllocator>(
       [store = store_, weak](uint64_t count, IdAllocator::Callback done) {
         std::shared_ptr<LeaderState> held = weak.lock();
-        CHECK(held != nullptr) << "an id was asked of a leadership that is gone";
+        CHECK(held != nullptr) << "an id was requested after the leadership ended";
         meta::v1::Command command;
         command.mutable_reserve_ids()->set_count(count);
         store->Propose(

@@ -127,7 +127,7 @@ absl::StatusOr<raft::ConfState> ChangeMembers(const MetaReader& reader, engine::
   constexpr auto kFamily = engine::ColumnFamily::kMeta;
   ASSIGN_OR_RETURN(const meta::v1::MemberChange context, ContextOf(change));
   if (context.voters_size() > 0 && PeersIn(context.voters()) != conf_state.voters) {
-    return absl::FailedPreconditionError("the members changed since it was decided");
+    return absl::FailedPreconditionError("the members changed after this change was planned");
   }
   ASSIGN_OR_RETURN(raft::MembershipChange changed, raft::ChangeMembership(conf_state, change));
   if (!changed.added.empty()) {
@@ -163,7 +163,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::PutMember& command) {
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::RaiseClusterVersion& command) {
   const std::optional<Release> version = Release::Parse(command.version());
   if (!version.has_value()) {
-    return absl::InvalidArgumentError(absl::StrCat("\"", command.version(), "\" is no release"));
+    return absl::InvalidArgumentError(absl::StrCat("\"", command.version(), "\" is not a release"));
   }
   meta::v1::ClusterMeta cluster = Cluster();
   if (*version <= VersionOf(cluster)) return meta::v1::Result();

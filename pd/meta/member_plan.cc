@@ -77,8 +77,7 @@ absl::StatusOr<raft::ConfChange> PlanRemoval(const MemberGroup& group, PeerId me
   if (raft::IsLearner(conf_state, member)) return change;
   Promote(group, member, conf_state.voters.size() - 1, change.steps);
   if (conf_state.voters.size() == 1 && change.steps.size() == 1) {
-    return absl::FailedPreconditionError(
-        absl::StrCat(NameIn(group, member), " is the only member that has a vote"));
+    return absl::FailedPreconditionError(absl::StrCat(NameIn(group, member), " is the only voter"));
   }
   if (absl::Status status = CheckMajority(group, change); !status.ok()) return status;
   return change;

@@ -107,7 +107,7 @@ void Membership::TransferLeader(PeerId member, Done done) {
     }
     if (RoleOf(member, leader->conf_state) != membership::v1::VOTER) {
       return std::move(done)(
-          absl::FailedPreconditionError(absl::StrCat("member ", name, " has no vote")));
+          absl::FailedPreconditionError(absl::StrCat("member ", name, " is not a voter")));
     }
     // A transfer that cannot succeed costs the leader its lease, and PD some seconds.
     const env::Instant now = clock_->Now();

@@ -25,7 +25,7 @@ absl::Status CheckPlaceFor(const metapb::Store& store, const std::vector<metapb:
       return absl::AlreadyExistsError(
           absl::StrCat("duplicated store address: store ", store.id(), " address ", store.address(),
                        ", already registered by store ", other.id(),
-                       ". If that store is gone for good, such as after "
+                       ". If that store is permanently lost, such as after "
                        "its data directory was lost, free its address: "
                        "flotilla store declare-lost ",
                        other.id()));
@@ -198,7 +198,7 @@ absl::Status MetaCommands::Register(metapb::Store store, bool is_ours) {
   if (former.has_value() && former->physically_destroyed()) {
     return absl::FailedPreconditionError(absl::StrCat(
         "store ", store.id(),
-        " was declared lost and may not come back: start a new store with an empty directory"));
+        " was declared lost and may not rejoin: start a new store with an empty directory"));
   }
   if (former.has_value() && former->state() == metapb::Tombstone) {
     return absl::FailedPreconditionError(

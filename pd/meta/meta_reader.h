@@ -107,7 +107,7 @@ class MetaReader {
   const engine::Snapshot* const snapshot_;
 };
 
-// Stops the process when the state cannot be read. For states that PD needs to go on: a member that
+// Stops the process when the state cannot be read. For states that PD needs to run: a member that
 // cannot read them must not change them either.
 template <typename T>
 T MustRead(absl::StatusOr<T> value) {

@@ -35,7 +35,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::RemoveStore& command) {
   }
   if (store->physically_destroyed() || store->state() == metapb::Tombstone) {
     return absl::FailedPreconditionError(
-        absl::StrCat("store ", command.store_id(), " is gone for good already"));
+        absl::StrCat("store ", command.store_id(), " is already removed or declared lost"));
   }
   store->set_state(command.cancel() ? metapb::Up : metapb::Offline);
   store->set_node_state(command.cancel() ? metapb::Serving : metapb::Removing);

@@ -8,7 +8,7 @@
 //
 // A start and what may interrupt it:
 //  1. The store is of generation g, and so PD remembers it. It draws a nonce and makes it durable.
-//     A crash here: the next start finds the nonce and goes on with 2.
+//     A crash here: the next start finds the nonce and resumes at step 2.
 //  2. It sends PD (g, nonce). PD makes it g + 1 and remembers the nonce, if it is g itself. A crash
 //     here, or an answer that is lost: the next attempt says the same, and PD knows it by the
 //     nonce.

@@ -23,7 +23,7 @@ meta::v1::Snapshot MakeRecoveredState(const pdrecovery::v1::Order& order,
                                       const std::vector<PeerId>& former,
                                       const membership::v1::Member& self);
 
-// The same from the engines of the member that is to go on. Changes `metadata` in a way that only
+// That state, from the engines of the surviving member. Changes `metadata` in a way that only
 // this may follow: the whole log is applied.
 absl::StatusOr<meta::v1::Snapshot> RecoverFromDisk(const pdrecovery::v1::Order& order,
                                                    engine::KvEngine& metadata,

@@ -32,7 +32,7 @@ class RecoveryApi {
     const Leadership* leadership = nullptr;
     MetaStore* store = nullptr;
     const raftlog::LogEngine* log = nullptr;
-    // Makes the order durable, and has the member start anew soon after.
+    // Makes the order durable, and restarts the member soon after.
     std::function<absl::Status(const pdrecovery::v1::Order&)> carry_out;
     // PD was recovered without this member, which must stop.
     std::function<void(int64_t recovered_at_ms)> on_superseded;

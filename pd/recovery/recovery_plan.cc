@@ -195,9 +195,10 @@ class Planner {
                             report.store().address(), ")");
       }
       if (age < kFreshReport && HadLeader(report)) {
-        Refuse(absl::StrCat("store ", report.store().id(), " reached a leader of PD ",
-                            report.leader_silent_ms() / 1000, " s ago: a majority may be there"),
-               /*is_temporary=*/true);
+        Refuse(
+            absl::StrCat("store ", report.store().id(), " reached a leader of PD ",
+                         report.leader_silent_ms() / 1000, " s ago: a majority may still be alive"),
+            /*is_temporary=*/true);
       }
       if (report.copy().checksum() != 0 &&
           (source_ == nullptr || IsLater(report.copy().position(), source_->position()))) {

@@ -1,4 +1,4 @@
-// What becomes of PD when one member goes on alone after the majority was lost.
+// What becomes of PD when one member continues alone after the majority was lost.
 //
 // Pure: of this member's disk, of what stores report and of what an operator says. The latest state
 // counts, whether it is on this disk or in the copy of a store. Ids and timestamps begin beyond

@@ -145,7 +145,7 @@ void Coordinator::CheckRegion(const CheckView& view, const RegionInfo& region) {
     std::optional<Operator> op = checker.check(view, region, &why);
     if (!why.empty()) log_.OnNothing(checker.name, std::move(why));
     if (!op.has_value()) continue;
-    // Such as a drain, which is no repair: it would take ids for nothing, again and again.
+    // Such as a drain, which is not a repair: it would waste ids again and again.
     if (IsLimited(*op) && !parts_.operators->HasRoom(op->kind)) {
       return log_.OnNothing(checker.name, kNoRoom);
     }

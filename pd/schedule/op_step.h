@@ -86,7 +86,7 @@ bool ChangesRange(const OpStep& step);
 // Stores that get a replica, or a vote, by the step.
 std::vector<StoreId> TargetsOf(const OpStep& step);
 
-// How long the step may take, for a region of that size, before the operator is given up. Steps
+// How long the step may take, for a region of that size, before the operator times out. Steps
 // that copy data are slow.
 env::Duration StepTimeout(const OpStep& step, uint64_t region_bytes);
 

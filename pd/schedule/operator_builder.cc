@@ -194,7 +194,7 @@ absl::StatusOr<Operator> PlanMerge(const ScheduleView& view, const RegionInfo& r
   const bool behind = !region.end().empty() && target.start() == region.end();
   if (!before && !behind) {
     return absl::FailedPreconditionError(
-        absl::StrCat("region ", target.meta.id(), " is no neighbour of region ", region.meta.id()));
+        absl::StrCat("region ", target.meta.id(), " is not adjacent to region ", region.meta.id()));
   }
   if (view.IsBorder(before ? region.start() : region.end())) {
     return absl::FailedPreconditionError(absl::StrCat(

@@ -36,7 +36,7 @@ StoreId PickNextLeader(const ScheduleView& view, const RegionInfo& region,
 // How a region is merged into a neighbour: its replicas join the neighbour's on their stores, and
 // then the neighbour absorbs it.
 
-// FailedPrecondition: they are no neighbours, a border lies between them, one of them is not well,
+// FailedPrecondition: they are not adjacent, a border lies between them, one of them is unhealthy,
 // or the replicas cannot be moved.
 absl::StatusOr<Operator> PlanMerge(const ScheduleView& view, const RegionInfo& region,
                                    const RegionInfo& target, std::string reason);

@@ -13,7 +13,7 @@ namespace {
 // FailedPrecondition when the region is not the one that the operator was made for any more: its
 // range changed, or its peers changed by more than what the operator's own steps have done. What
 // they have yet to do explains nothing:
-//  1. An operator removes peer A and is given up, for A leads. The change is in A's log.
+//  1. An operator removes peer A and is cancelled because A leads. The change is in A's log.
 //  2. The next one is to remove B. The region loses A: conf_ver grows, as by the removal of B.
 //  3. If that counted for B, B would be removed next, and two of four replicas would be lost.
 absl::Status CheckSameRegion(const Operator& op, size_t steps_begun, const RegionInfo& region) {
@@ -188,7 +188,7 @@ void OperatorController::OnRegionGone(RegionId region, const RegionInfo& other) 
   MutexLock lock(mutex_);
   const auto it = running_.find(region);
   if (it == running_.end()) return;
-  // Of a split the new regions may report first: that is no end.
+  // After a split the new regions may report first: that does not end the operator.
   const auto* merge = std::get_if<MergeInto>(&it->second.op.steps[it->second.step]);
   if (merge == nullptr) return;
   if (RegionId(merge->target.id()) == other.id() &&

@@ -1,5 +1,5 @@
 // The operators under way: at most one a region, limited by kind and by store, driven by the
-// heartbeats of their regions, given up when they time out or when the region changed under them.
+// heartbeats of their regions, aborted when they time out or when the region changed under them.
 //
 // Thread-safe: one mutex. RPC threads report heartbeats; the leadership stage adds and expires.
 #ifndef FLOTILLA_PD_SCHEDULE_OPERATOR_CONTROLLER_H_
@@ -40,7 +40,7 @@ struct OperatorRecord {
   size_t steps_done = 0;
   // Why it was made.
   std::string purpose;
-  // Why it was given up.
+  // Why it was aborted.
   std::string reason;
   // By the wall clock; 0: it has not ended.
   int64_t began_at_ms = 0;

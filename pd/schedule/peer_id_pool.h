@@ -20,7 +20,7 @@ class PeerIdPool {
  public:
   static constexpr uint32_t kRefill = 64;
 
-  // An id above `floor`; those below are given up. 0: none is left; the pool must be refilled.
+  // An id above `floor`; those below are discarded. 0: none is left; the pool must be refilled.
   PeerId TakeAbove(uint64_t floor) {
     MutexLock lock(mutex_);
     next_ = std::min(end_, std::max(next_, floor + 1));

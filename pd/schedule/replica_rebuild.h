@@ -26,7 +26,7 @@ struct RebuildRequest {
 // The steps: leadership goes elsewhere first if it is there; then a new replica is added on another
 // store and the old one removed, or, where no other store has room, the other way round on the same
 // store. New peers have id 0: the caller gives them one. NotFound: no replica there.
-// FailedPrecondition: the others are no majority of sound voters, or there is no room.
+// FailedPrecondition: the others are not a majority of healthy voters, or there is no room.
 absl::StatusOr<Operator> PlanRebuild(const ScheduleView& view, const RegionInfo& region,
                                      const RebuildRequest& request);
 

@@ -48,7 +48,7 @@ void SplitQueue::SplitAt(std::vector<std::string> keys, env::Instant deadline, S
       refused = closed_;
     } else if (waiting_keys_ + keys.size() > kMaxWaitingSplitKeys) {
       refused = absl::ResourceExhaustedError(
-          absl::StrCat("more than ", kMaxWaitingSplitKeys, " keys wait to be split at"));
+          absl::StrCat("more than ", kMaxWaitingSplitKeys, " split keys are pending"));
     } else {
       asked_for_.insert(keys.begin(), keys.end());
       uncut_.insert(keys.begin(), keys.end());

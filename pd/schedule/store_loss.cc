@@ -140,7 +140,7 @@ absl::Status CheckMayRemove(const ScheduleView& view, StoreId id) {
   }
   if (store->meta.physically_destroyed() || store->IsTombstone()) {
     return absl::FailedPreconditionError(
-        absl::StrCat("store ", id.value(), " is gone for good already"));
+        absl::StrCat("store ", id.value(), " is already removed or declared lost"));
   }
   OtherStores others;
   for (const auto& [other, info] : view.cluster.stores) {
@@ -163,12 +163,12 @@ absl::Status CheckMayRemove(const ScheduleView& view, StoreId id) {
       if (it->second >= rule.count()) continue;
       return absl::FailedPreconditionError(absl::StrCat(
           "without store ", id.value(), " there are places for ", it->second, " of ", rule.count(),
-          " replicas that placement rule ", rule.group(), "/", rule.id(), " wants"));
+          " replicas that placement rule ", rule.group(), "/", rule.id(), " requires"));
     }
     if (wanted <= others.size()) continue;
     return absl::FailedPreconditionError(
         absl::StrCat("without store ", id.value(), " there are ", others.size(),
-                     " stores in service for regions that want ", wanted, " replicas"));
+                     " stores in service for regions that need ", wanted, " replicas"));
   }
   return CheckRoom(view, id, others);
 }

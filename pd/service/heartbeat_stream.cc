@@ -26,7 +26,7 @@ void HeartbeatStream::Send(pdpb::RegionHeartbeatResponse instruction) {
   if (waiting_.TryPush(std::move(instruction), bytes)) {
     control_->Wake();
   } else {
-    LOG_DEBUG("{}: too many instructions wait, one is dropped", control_->peer());
+    LOG_DEBUG("{}: too many queued instructions, dropped one", control_->peer());
   }
 }
 

@@ -26,7 +26,7 @@ class WatchStream final : public rpc::TypedStreamHandler<Request, Response>, pub
 
   void OnKeysChanged() override { control_->Wake(); }
 
-  // Clients half-close the stream after their one request; the watch goes on.
+  // Clients half-close the stream after their one request; the watch continues.
   bool HasOutstanding() override { return true; }
   // Clients continue at another member from their last revision.
   bool EndsOnlyWhenQuiet() const override { return false; }

@@ -89,7 +89,7 @@ void TsoOracle::FollowClock() {
 bool TsoOracle::TryAllocate(uint32_t count, absl::StatusOr<Timestamp>& result) {
   if (logical_ + count > kMaxLogical) {
     if (borrowed_ns_ >= kMaxBorrowedNs) {
-      result = absl::ResourceExhaustedError(absl::StrCat("timestamps are asked for faster than ",
+      result = absl::ResourceExhaustedError(absl::StrCat("timestamps are requested faster than ",
                                                          kMaxLogical, " a millisecond, try later"));
       return true;
     }

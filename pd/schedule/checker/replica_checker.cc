@@ -186,7 +186,7 @@ std::optional<Operator> RegionRepair::FixLeader() {
   if (next == StoreId()) return std::nullopt;
   return MakeOperator("fix-leader", OperatorKind::kLeader, region_,
                       {TransferLeader{region_.leader_store(), next}},
-                      "the placement rules want the leader elsewhere");
+                      "the placement rules require the leader elsewhere");
 }
 
 std::optional<Operator> RegionRepair::KeepApart(const RuleFit& fit) {

@@ -94,7 +94,7 @@ absl::Status CheckRule(const PlacementRule& rule) {
     return BadRule(rule, absl::StrCat("count is ", rule.count(), ", should be 1 to ", most));
   }
   if (!rule.end_key().empty() && rule.start_key() >= rule.end_key()) {
-    return BadRule(rule, "its end does not lie behind its start");
+    return BadRule(rule, "its end key is not after its start key");
   }
   if (rule.constraints_size() > kMostConstraints) {
     return BadRule(rule, absl::StrCat("more than ", kMostConstraints, " constraints"));
@@ -110,7 +110,7 @@ absl::Status CheckRule(const PlacementRule& rule) {
   }
   if (!rule.isolation_level().empty() &&
       std::find(labels.begin(), labels.end(), rule.isolation_level()) == labels.end()) {
-    return BadRule(rule, "isolation_level is none of its location_labels");
+    return BadRule(rule, "isolation_level is not one of its location_labels");
   }
   return absl::OkStatus();
 }
@@ -170,9 +170,9 @@ absl::Status PlacementRules::Check() const {
     });
     if (!all_follow && leaders <= 1 && replicas <= kMostReplicasTogether) continue;
     return absl::InvalidArgumentError(absl::StrCat(
-        "the rules from key \"", absl::CHexEscape(start), "\" on want ", replicas, " replicas, ",
+        "the rules from key \"", absl::CHexEscape(start), "\" on require ", replicas, " replicas, ",
         leaders, " of them as leader, and ", all_follow ? "none" : "some",
-        " that may lead: they should want one that may lead, and at most ", kMostReplicasTogether,
+        " that may lead: they must require one that may lead, and at most ", kMostReplicasTogether,
         " in all"));
   }
   return absl::OkStatus();

@@ -75,7 +75,7 @@ class RingBalance {
   // All leaders that have to move for each store to lead its share, as far as the stores have room
   // for transfers; or why nothing.
   Decision MoveLeaders();
-  // As MoveReplica again and again, without counting the ring anew for each move.
+  // Like repeated MoveReplica, without recounting the ring for each move.
   std::string MoveAllReplicas(absl::FunctionRef<void(Operator)> carry_out, int64_t& steps_left);
 
  private:

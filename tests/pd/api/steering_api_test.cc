@@ -128,7 +128,7 @@ TEST_F(SteeringApiTest, WhatCannotBeIsRefusedWithItsReason) {
               HasSubstr("no voter on store 4"));
   request.mutable_merge();
   EXPECT_THAT(Call(operators_, &OperatorApi::StartOperator, request).header().error().message(),
-              HasSubstr("no neighbour"));
+              HasSubstr("not adjacent"));
 }
 
 // PD's leader went in the middle, and the next one is asked for the same.
@@ -234,7 +234,7 @@ TEST_F(SteeringApiTest, AStoreIsRemovedUnlessTheOthersAreTooFew) {
   EXPECT_EQ(Call(cluster_api_, &ClusterApi::StoreHeartbeat, heartbeat).state(), metapb::Removed);
   request.set_cancel(true);
   EXPECT_THAT(Call(stores_, &StoreSteeringApi::RemoveStore, request).header().error().message(),
-              HasSubstr("gone for good"));
+              HasSubstr("already removed or declared lost"));
 }
 
 // Each of them could go alone, but not both.
@@ -374,7 +374,7 @@ TEST_F(SteeringApiTest, ATemporaryOptionEndsByItself) {
   request.clear_values();
   (*request.mutable_values())["store.log.level"] = "debug";
   EXPECT_THAT(Call(policies_, &PolicyApi::SetOptions, request).header().error().message(),
-              HasSubstr("only options of PD can be set for a time"));
+              HasSubstr("only PD options can be set temporarily"));
   request.clear_values();
   (*request.mutable_values())[name] = "9";
   store_.SetCommandLevel(0);

@@ -83,7 +83,7 @@ TEST(MemberPlanTest, FromFiveToOne) {
   }
   const absl::Status last = PlanRemoval(GroupWith(1, 0), PeerId(1)).status();
   EXPECT_TRUE(absl::IsFailedPrecondition(last));
-  EXPECT_THAT(std::string(last.message()), HasSubstr("1 is the only member that has a vote"));
+  EXPECT_THAT(std::string(last.message()), HasSubstr("1 is the only voter"));
 }
 
 TEST(MemberPlanTest, NobodyGoesWhoseAbsenceWouldStopTheRest) {

@@ -68,7 +68,7 @@ TEST(PlacementRulesTest, ABadRuleIsNamedWithItsLimit) {
   rule = Rule("g", "a", 0, 3);
   rule.set_start_key("b");
   rule.set_end_key("a");
-  EXPECT_THAT(refusal(rule), HasSubstr("does not lie behind"));
+  EXPECT_THAT(refusal(rule), HasSubstr("is not after its start key"));
 }
 
 class RegionFitTest : public ::testing::Test {
