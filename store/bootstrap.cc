@@ -33,7 +33,7 @@ void PauseBetweenQuestions() {
   never.WaitFor(mutex, kPauseBetweenQuestions);
 }
 
-// For questions that a store's start cannot go on without: asks again until PD answers.
+// For requests that a store's start depends on: retries until PD answers.
 // `call` takes a callback for a Result, which is a Status or a StatusOr. Errors that PD itself
 // gives are answers.
 template <typename Result, typename Call>
@@ -187,7 +187,7 @@ constexpr uint64_t kMaxGenerationBytes = 4096;
 // Longer than PD waits before it accepts a store's new address.
 constexpr int kMoveAttempts = 125;
 
-constexpr char kWayOut[] =
+constexpr char kRemedy[] =
     "It may lack votes and acknowledged writes, so the store must not start. Restore the latest "
     "directory from the same disk; or declare the store lost (flotilla store declare-lost) and "
     "start a new store with an empty directory: PD then recreates the lost replicas "
@@ -239,9 +239,9 @@ absl::Status OlderCopy(const StartingData& data, const RegisterRequest& start,
   }
   return absl::FailedPreconditionError(absl::StrCat(
       "data directory ", data.dir, " of store ", start.store().id(),
-      " is an older copy of itself, or its disk has lost what was synced: it knows ",
-      start.generation(), " starts and its log has come to position ", start.position(),
-      "; PD knows ", known.generation(), " starts and position ", known.position(), ". ", kWayOut));
+      " is an older copy of itself, or its disk has lost synced writes: it records ",
+      start.generation(), " starts and Raft log position ", start.position(), "; PD has ",
+      known.generation(), " starts and position ", known.position(), ". ", kRemedy));
 }
 
 // Registers the start that `generation` has a nonce for with PD, and makes PD's acceptance durable.

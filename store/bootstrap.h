@@ -58,7 +58,7 @@ absl::StatusOr<StoreIdentity> EnsureIdentity(env::FileSystem& files, const std::
 absl::Status EnsureClusterBootstrapped(engine::KvEngine& engine, pdclient::PdClient& pd,
                                        const metapb::Store& self);
 
-// Calls of PD that start-up cannot go on without: tried again until PD answers.
+// Calls of PD that start-up depends on: retried until PD answers.
 absl::StatusOr<ClusterId> WaitForPd(pdclient::PdClient& pd);
 
 // A store's start as PD knows it: where the store is, and that its data directory is the one with

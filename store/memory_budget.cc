@@ -77,7 +77,7 @@ absl::Status FitMemory(StoreConfig& config, uint64_t limit_bytes) {
   return absl::InvalidArgumentError(
       absl::StrCat("memory.budget (", Size(budget), ") is too small: ", parts, "and ", kRestPercent,
                    " % of it are for the rest, together ", Size(sum),
-                   "; raise it, or lower some of them (0 leaves one to the budget)"));
+                   "; raise it, or lower some of them (0: a share of the budget)"));
 }
 
 void ReportShares(const StoreConfig& config, metrics::Registry& metrics) {

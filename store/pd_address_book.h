@@ -31,7 +31,7 @@ class PdAddressBook : public std::enable_shared_from_this<PdAddressBook> {
                 pdclient::PdClient* pd, rpc::EventLoop* loop)
       : files_(files), writer_(writer), dir_(std::move(dir)), pd_(pd), loop_(loop) {}
 
-  // REQUIRES: the store is of this PD's cluster. Goes on as long as the book lives.
+  // REQUIRES: the store is of this PD's cluster. Runs until the book is destroyed.
   void Begin();
 
  private:

@@ -59,7 +59,7 @@ class PdCopy : public std::enable_shared_from_this<PdCopy> {
 
   explicit PdCopy(Parts parts) : parts_(std::move(parts)) {}
 
-  // Once. Goes on as long as it lives.
+  // Call once. Runs until this object is destroyed.
   void Begin();
   // Waits, for at most `limit`, until a member without a leader has what it asks for: before a
   // store ends that PD does not want. Not on the loop's thread.
@@ -90,7 +90,7 @@ class PdCopy : public std::enable_shared_from_this<PdCopy> {
   std::optional<env::Instant> unknown_;
   std::optional<env::Instant> asked_;
   std::set<std::string> waiting_;  // Whose answers are to come.
-  std::set<std::string> eager_;    // Who asked for the pairs.
+  std::set<std::string> eager_;    // Members that asked for the pairs.
 
   Mutex mutex_;
   CondVar reported_;

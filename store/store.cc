@@ -420,7 +420,7 @@ void Store::Impl::Drain(env::Duration limit) {
     led = left;
   }
   const bool has_successors = led == 0;
-  if (!has_successors) LOG_WARN("{} regions found no new leader in time", led);
+  if (!has_successors) LOG_WARN("store: leadership transfer timed out for {} regions", led);
   // Writes in progress wait for the next leader's commit, and that for another election if the
   // first one fails. The rest of the time is for unanswered calls, and for the stages.
   const env::Duration usual = limit / 4;

@@ -146,12 +146,11 @@ void AddAdmission(config::OptionSet& options, StoreConfig& config) {
                    "Lower bound of the adaptive limit on writes in progress: what one sync of a "
                    "slow disk should cover. Each write counts its keys and values plus 512 bytes."},
                   {64 * kKiB, kGiB});
-  options.AddSize(
-      &config.admission.max_write_bytes,
-      {"admission.max-writes",
-       "Upper bound of the adaptive limit on writes in progress; never more than a quarter of "
-       "storage.reserve."},
-      {64 * kKiB, 16 * kGiB});
+  options.AddSize(&config.admission.max_write_bytes,
+                  {"admission.max-writes",
+                   "Upper bound of the adaptive limit on writes in progress; at most 1/24 of "
+                   "raft.max-queues and a quarter of storage.reserve."},
+                  {64 * kKiB, 16 * kGiB});
   options.AddCheck([&config]() -> absl::Status {
     const uint64_t least = config.admission.min_write_bytes;
     const uint64_t most = config.admission.max_write_bytes;
@@ -260,7 +259,7 @@ absl::Status TidyLabels(std::vector<std::string>& labels) {
     const size_t equals = text.find('=');
     const absl::string_view name = absl::StripAsciiWhitespace(text.substr(0, equals));
     if (equals == text.npos || name.empty()) {
-      return absl::InvalidArgumentError(absl::StrCat("labels: \"", label, "\" is no key=value"));
+      return absl::InvalidArgumentError(absl::StrCat("labels: \"", label, "\" is not key=value"));
     }
     label = absl::StrCat(name, "=", absl::StripAsciiWhitespace(text.substr(equals + 1)));
   }
@@ -292,7 +291,7 @@ void AddOptions(config::OptionSet& options, StoreConfig& config) {
                "seconds. 0: none."},
               {milliseconds(0), milliseconds(3'600'000)});
   options.AddCheck([&config]() -> absl::Status {
-    if (config.pd.empty()) return absl::InvalidArgumentError("pd: at least one address");
+    if (config.pd.empty()) return absl::InvalidArgumentError("pd: an address is required");
     if (config.data_dir.empty()) return absl::InvalidArgumentError("data-dir must not be empty");
     return TidyLabels(config.labels);
   });

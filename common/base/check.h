@@ -1,5 +1,5 @@
 // Assertions of programmer errors, on in release builds too: a process that broke one of its own
-// invariants must not go on answering. Errors of a request are absl::Status, never a CHECK.
+// invariants must stop answering. Errors of a request are absl::Status, never a CHECK.
 #ifndef FLOTILLA_COMMON_BASE_CHECK_H_
 #define FLOTILLA_COMMON_BASE_CHECK_H_
 

@@ -176,7 +176,7 @@ void TextInput::Convert() {
     text_.swap(raw_);
   } else if (!converter_->Run(raw_, text_) && text_.empty()) {
     // What came before it is given out first.
-    status_ = absl::InvalidArgumentError("the text has bytes that are not of its encoding");
+    status_ = absl::InvalidArgumentError("the text has bytes that are invalid in its encoding");
   }
 }
 

@@ -25,7 +25,7 @@ class TextInput {
     // the format that is read.
     std::string encoding = {};
     // Taken from the source at a time. 1: nothing beyond what was asked for, for a source that
-    // others go on reading.
+    // others keep reading.
     size_t chunk_bytes = 64 * 1024;
   };
 
@@ -74,7 +74,7 @@ absl::StatusOr<std::string> ReadTextFile(const std::string& path, size_t max_byt
 // All that is left of a stream; the same errors, without a name.
 absl::StatusOr<std::string> ReadText(std::istream* source, size_t max_bytes = 64 << 20);
 
-// The same of bytes that were read otherwise.
+// Decodes bytes that are already in memory, as ReadText does.
 absl::StatusOr<std::string> DecodeText(std::string bytes);
 
 // Without opening it: why the file at `path` cannot be read, as ReadTextFile says it.

@@ -44,7 +44,7 @@ absl::Status Bad(std::string_view text, std::string_view problem) {
   return absl::InvalidArgumentError(fmt::format("\"{}\": {}", quoted, problem));
 }
 
-// In its shortest form, with its zone; nothing when it is no IPv6 address.
+// In its shortest form, with its zone; nothing when it is not an IPv6 address.
 std::optional<std::string> CanonicalIpv6(std::string_view text) {
   const size_t percent = text.find('%');
   in6_addr parsed = {};
@@ -117,7 +117,7 @@ absl::StatusOr<HostAndPort> Split(std::string_view text, std::string_view rest) 
     const size_t end = rest.find(']');
     if (end == rest.npos) return Bad(text, "the bracket [ is not closed");
     const std::optional<std::string> host = CanonicalIpv6(rest.substr(1, end - 1));
-    if (!host) return Bad(text, "the text in brackets is no IPv6 address");
+    if (!host) return Bad(text, "the text in brackets is not an IPv6 address");
     const std::string_view after = rest.substr(end + 1);
     if (after.empty()) return HostAndPort{*host, std::nullopt};
     if (after.front() != ':') return Bad(text, "after the bracket ] only :PORT may follow");
@@ -161,7 +161,7 @@ absl::Status TakeScheme(std::string_view text, std::string_view& rest, bool& wan
   if (const size_t end = rest.find("://"); end != rest.npos) {
     const std::string scheme = Lower(rest.substr(0, end));
     if (scheme != "http" && scheme != "https") {
-      return Bad(text, "only http:// and https:// may stand before an address");
+      return Bad(text, "only http:// and https:// may precede an address");
     }
     wants_tls = scheme == "https";
     rest.remove_prefix(end + 3);
@@ -209,7 +209,7 @@ absl::StatusOr<Address> ParseAddress(std::string_view text, const AddressRules& 
   std::string_view rest = Trimmed(text, kSpace);
   Address address;
   RETURN_IF_ERROR(TakeScheme(text, rest, address.wants_tls));
-  if (rest.empty()) return Bad(text, "is no address, host:port");
+  if (rest.empty()) return Bad(text, "is not an address: expected host:port");
   ASSIGN_OR_RETURN(HostAndPort split, Split(text, rest));
   ASSIGN_OR_RETURN(address.port, ParsePort(text, split.port, rules));
   address.host = std::move(split.host);

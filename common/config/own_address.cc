@@ -111,7 +111,7 @@ absl::StatusOr<std::string> AdvertisedAddress(const std::string& listen,
   const std::string option = advertise.empty() ? "listen" : "advertise";
   if (address.host.find('%') != std::string::npos) {
     return absl::InvalidArgumentError(fmt::format(
-        "{}: other machines cannot connect to {}, whose zone is of this machine: give --advertise",
+        "{}: other machines cannot connect to {}, whose IPv6 zone is local: give --advertise",
         option, given));
   }
   if (!address.IsWildcard()) return given;

@@ -19,7 +19,7 @@ void AddNames(OptionSet& options, std::vector<std::string>& names, const std::st
     for (const std::string& pattern : names) {
       if (!pattern.empty() && pattern.find('*', 1) == pattern.npos) continue;
       return absl::InvalidArgumentError(
-          fmt::format("{}: \"{}\" is no name: it is empty, or has a * that is not its first sign",
+          fmt::format("{}: \"{}\" is not a name: it is empty, or has a * after its first character",
                       name, pattern));
     }
     return absl::OkStatus();
@@ -46,7 +46,7 @@ absl::Status CheckFiles(const Security& security) {
   }
   if (security.insecure) {
     return absl::InvalidArgumentError(
-        "insecure: excludes security.ca, security.cert and security.key: with them there is TLS");
+        "insecure: excludes security.ca, security.cert and security.key, which enable TLS");
   }
   return absl::OkStatus();
 }
@@ -97,7 +97,7 @@ void AddSecurity(OptionSet& options, Security& security, std::vector<ListenOptio
   AddNames(options, security.client_names, "client", "that may read and write keys");
   AddNames(options, security.store_names, "store", "of stores");
   AddNames(options, security.pd_names, "pd", "of members of PD");
-  AddNames(options, security.admin_names, "admin", "that may change the cluster, and all else");
+  AddNames(options, security.admin_names, "admin", "that may change the cluster and access keys");
   options.AddCheck([&options, &security, addresses = std::move(addresses)]() -> absl::Status {
     if (absl::Status status = CheckFiles(security); !status.ok()) return status;
     if (absl::Status status = CheckHttps(security, options); !status.ok()) return status;

@@ -4,12 +4,12 @@
 // Two things are missing then. The deletions may be few bytes in a memtable that no write fills:
 // Add says when a flush is worth it, and space_reclaimer.h has the rest flushed when no more
 // deletions follow. And their tables may lie in a level that is not full: the
-// collectors mark those that make more garbage than they cost to merge, on each level anew, until
+// collectors mark those that make more garbage than they cost to merge, on each level again, until
 // the deletions have met all that they delete. The marks are in RocksDB's manifest. Values in blob
 // files count: a file of which all are deleted goes with the merge, the others are for
 // space_reclaimer.h.
 //
-// Unflushed deletions of ranges are sorted anew for the first scan after each of them, so that
+// Unflushed deletions of ranges are sorted again for the first scan after each of them, so that
 // there is a limit to their number too.
 //
 // Thread-safe.

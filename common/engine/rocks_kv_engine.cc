@@ -455,7 +455,7 @@ absl::Status RocksKvEngine::IngestFiles(const std::vector<TableFile>& files) {
     // The number of a file's keys stays in the manifest: the file keeps its checksum.
     argument.options.write_global_seqno = false;
     for (size_t i = 0; i < files.size(); ++i) {
-      CHECK(files[i].cf != ColumnFamily::kMeta) << files[i].path << ": states are not taken in";
+      CHECK(files[i].cf != ColumnFamily::kMeta) << files[i].path << ": cannot ingest metadata";
       if (files[i].cf == cf) argument.external_files.push_back(linked ? links[i] : files[i].path);
     }
     if (!argument.external_files.empty()) arguments.push_back(std::move(argument));
@@ -463,7 +463,7 @@ absl::Status RocksKvEngine::IngestFiles(const std::vector<TableFile>& files) {
   rocksdb::Status status;
   if (!arguments.empty()) status = db_->IngestExternalFiles(arguments);
   for (const std::string& link : links) ::unlink(link.c_str());
-  return FromRocks("data engine: take in " + std::to_string(files.size()) + " files", status);
+  return FromRocks("data engine: ingest " + std::to_string(files.size()) + " files", status);
 }
 
 uint64_t RocksKvEngine::ApproximateBytes(const KeyRange& range) const {

@@ -46,7 +46,7 @@ class LimitedFile final : public rocksdb::FSWritableFileOwnerWrapper {
         free >= keep_free_) {
       return IOStatus::OK();
     }
-    IOStatus full = IOStatus::NoSpace("a merge leaves the last of the disk to the log", path_);
+    IOStatus full = IOStatus::NoSpace("compaction: free space is kept for the Raft log", path_);
     full.SetRetryable(true);  // As RocksDB's POSIX files say.
     return full;
   }

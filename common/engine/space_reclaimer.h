@@ -1,7 +1,7 @@
 // Frees space that RocksDB and the marks of rocks_garbage.h leave to garbage:
 //
 //   - Blob files of which a part is deleted or replaced. When garbage is a good share of a column
-//     family, the live values of the oldest files are written anew, and the files removed. It goes
+//     family, the live values of the oldest files are rewritten, and the files removed. It goes
 //     on with the next oldest ones until little garbage is left: so each byte of garbage costs a
 //     limited number of bytes written, wherever it lies.
 //   - The last deletions before a pause, when they are worth a merge but made too little garbage

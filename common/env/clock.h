@@ -68,7 +68,7 @@ using ThreadCpuClock = Duration (*)();
 Duration ThreadCpuTime();
 
 // How long a thread waits at most before it looks at the clock again.
-// SystemClock goes on while the machine is suspended. The system's waits do not count that time:
+// SystemClock advances while the machine is suspended. The system's waits do not count that time:
 // without a bound, what was due meanwhile would come late by as much.
 inline constexpr Duration kMostWait = std::chrono::seconds(1);
 

@@ -140,7 +140,7 @@ absl::Status PosixFileSystem::CreateDir(const std::string& path, unsigned mode) 
   if (errno == EEXIST) {
     std::error_code error;
     if (std::filesystem::is_directory(path, error)) return absl::OkStatus();
-    return absl::AlreadyExistsError(absl::StrFormat("%s exists and is no directory", path));
+    return absl::AlreadyExistsError(absl::StrFormat("%s exists and is not a directory", path));
   }
   if (errno != ENOENT) return LastError("create directory", path);
   // Others may have directories of their own there.
@@ -241,7 +241,7 @@ absl::Status PosixFileSystem::Allocate(const std::string& path, uint64_t bytes) 
   if (::fallocate(fd.get(), 0, 0, static_cast<off_t>(bytes)) == 0) return absl::OkStatus();
   const absl::Status status =
       errno == EOPNOTSUPP || errno == ENOSYS
-          ? absl::UnimplementedError("allocate " + path + ": the file system cannot do it")
+          ? absl::UnimplementedError("allocate " + path + ": unsupported by the file system")
           : LastError("allocate", path);
   ::unlink(path.c_str());
   return status;

@@ -167,7 +167,7 @@ absl::Status ServerIsBusy(std::string reason, uint64_t backoff_ms) {
 
 absl::Status StaleCommand() {
   errorpb::Error error;
-  error.set_message("stale command: given up before it was proposed");
+  error.set_message("stale command: dropped before it was proposed");
   error.mutable_stale_command();
   return FromRegionError(error);
 }

@@ -35,7 +35,7 @@ prometheus::ClientMetric& Samples::Add(const std::string& name, const std::strin
     family.help = help;
     family.type = type;
   }
-  CHECK(family.type == type && family.help == help) << "metric " << name << " is two things";
+  CHECK(family.type == type && family.help == help) << "metric " << name << " is redefined";
   prometheus::ClientMetric& metric = family.metric.emplace_back();
   for (const auto& [label, value] : labels) {
     prometheus::ClientMetric::Label& added = metric.label.emplace_back();

@@ -40,8 +40,8 @@ struct InstallTask {
 };
 
 // The stage that replaces the states of groups by snapshots. That takes files to be checked and
-// flushes to be waited for; meanwhile the apply workers go on with all other groups, of which this
-// store may lead some.
+// flushes to be waited for; meanwhile the apply workers proceed with all other groups, of which
+// this store may lead some.
 //
 // Thread: its own. Place in the pipeline: ApplyWorker -> InstallWorker -> the same ApplyWorker,
 // which keeps what follows for the group until then.

@@ -53,7 +53,7 @@ struct HostConfig {
   // Each group's log is looked at for truncation once in this time.
   env::Duration truncate_interval = std::chrono::seconds(2);
   // Entries and bytes kept for slow followers before a log is truncated beneath them; a quarter of
-  // it for followers that are not heard of, and four times as much for those that get a snapshot.
+  // it for followers that do not respond, and four times as much for those that get a snapshot.
   uint64_t max_log_entries = 100'000;
   uint64_t max_log_bytes = 64 << 20;
   // Total log size kept for slow followers, all groups. Beyond it logs are truncated although
@@ -135,7 +135,7 @@ class Host final : public Replicator {
  public:
   // Adds its stages to the scheduler; nothing runs before Scheduler::Start.
   Host(const HostConfig& config, HostDependencies dependencies);
-  // Stops. REQUIRES: the scheduler was stopped, and nobody calls the host any more, callbacks
+  // Stops. REQUIRES: the scheduler was stopped, and no thread calls the host any more, callbacks
   // included.
   ~Host() override;
 

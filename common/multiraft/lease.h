@@ -1,6 +1,6 @@
 // The leader's lease, published to reading threads: while it holds, this peer is certainly the
 // leader, and everything that any leader has acknowledged is applied here, so that a read of the
-// engine is linearizable without asking anybody (thesis 6.4.1).
+// engine is linearizable without contacting other peers (thesis 6.4.1).
 //
 // Written by the group's RaftWorker, read by any thread. A reader that finds the lease valid and
 // *then* reads the engine is right even if it is paused in between: the value was current when the
@@ -77,9 +77,9 @@ class LeaseKeeper {
   void OnRoundBegun(uint64_t round, env::Instant before);
 
   // Leadership is being transferred. No lease for the rest of the term, even if the transfer is
-  // given up:
+  // aborted:
   //  1. The leader sends TimeoutNow to B; the network holds it back.
-  //  2. The transfer is given up after an election timeout. A quorum answers the next heartbeats.
+  //  2. The transfer is aborted after an election timeout. A quorum answers the next heartbeats.
   //  3. TimeoutNow reaches B, which campaigns at once; because the leader itself asked for this
   //     election, followers vote although they hear from the leader.
   //  4. B leads and acknowledges a write. A lease from 2 would let the old leader serve the value

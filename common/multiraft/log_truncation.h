@@ -43,7 +43,7 @@ TruncationLimits Tighten(TruncationLimits limits, const raftlog::LogUsage& usage
 // moment ago. Without the log after them the snapshots would be useless.
 class SnapshotsUnderWay {
  public:
-  // Who asks for one does so again every second or sooner; who was sent one installs it.
+  // A follower repeats its request at least every second, and installs a snapshot it was sent.
   static constexpr env::Duration kForgotten = std::chrono::seconds(30);
 
   // `to` needs one from `min_index` on, and it is not there yet. It shows at least what is applied

@@ -238,7 +238,7 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
   if (const auto* install = std::get_if<raft::InstallSnapshot>(&message.body)) {
     const absl::Status status = truncator_->MayReplaceState()
                                     ? delegate_->CheckSnapshot(install->snapshot)
-                                    : absl::UnavailableError("what was applied before is not safe");
+                                    : absl::UnavailableError("applied state is not durable yet");
     if (!status.ok()) {
       LOG_WARN("region {}: refused the snapshot at index {} from peer {}: {}", region_id_,
                install->snapshot.meta.index, message.from, status.ToString());

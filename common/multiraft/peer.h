@@ -149,7 +149,7 @@ class Peer final : public PeerHandle {
     // Differs from what was written by its commit index only.
     std::optional<raft::HardState> deferred;
   } writes_;
-  // Ticks since a leader was heard of; a peer that may have answered one lately must not campaign.
+  // Ticks since a leader's last message; a peer that may have just answered one must not campaign.
   uint32_t ticks_since_leader_ = 0;
   // As leader.
   struct {

@@ -46,7 +46,7 @@ struct Proposal {
   // The tenant's own view of the command for PeerDelegate::CheckProposal.
   uint64_t epoch_version = 0;
   bool adds_data = false;
-  ProposalCallback callback;  // May be null: nobody waits.
+  ProposalCallback callback;  // May be null: the result is discarded.
 };
 
 // OK: everything that any replica had applied or acknowledged when the read began is applied here.
@@ -59,7 +59,7 @@ struct ReadRequest {
   ReadCallback callback;
 };
 
-// After so long, a proposal that a server made by itself is given up, and made again if it is still
+// After so long, a proposal that a server made by itself is dropped, and made again if it is still
 // needed.
 inline constexpr env::Duration kOwnProposalTimeout = std::chrono::seconds(10);
 

@@ -28,7 +28,7 @@ const PulseBook::Record* PulseBook::CountOn(const Worker& worker) {
 
 void PulseBook::LetGo(const Worker& worker) {
   const auto it = records_.find(worker);
-  CHECK(it != records_.end()) << "no group counts on worker " << worker.id;
+  CHECK(it != records_.end()) << "no group depends on worker " << worker.id;
   if (--it->second.groups == 0) records_.erase(it);
 }
 

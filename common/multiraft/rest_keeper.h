@@ -23,7 +23,7 @@
 // No guarantee depends on a pulse. Two examples of why leases stay valid:
 //  1. A leader rests; pulses come and go. Its lease runs from the last round of heartbeats that a
 //     quorum answered, and ends by the clock.
-//  2. Its next read finds no lease and asks the quorum, whoever leads by then.
+//  2. Its next read finds no lease and asks the quorum, whichever peer leads by then.
 // and
 //  1. F answers a heartbeat, on which a lease stands, and rests. Its leader's store falls silent.
 //  2. F wakes and lets its node make up for the silence, so that an election comes as soon as
@@ -105,13 +105,13 @@ class RestKeeper {
   RestKeeper& operator=(const RestKeeper&) = delete;
 
   // --- On a leader that is awake ----------------------------------------------------------------
-  // Somebody proposes or reads. `forget_after` so many ticks without that, use begins anew.
+  // Called for each proposal or read. After `forget_after` idle ticks a new period of use starts.
   void OnUse(uint32_t forget_after);
   // For how many ticks the group is to be quiet before it rests: as many as it was in use, within
   // these bounds. One that is used once in a while, or was elected and not used at all, costs
   // little more than that, even where it is ten thousand groups at the same time.
   uint32_t QuietNeeded(uint32_t least, uint32_t most) const;
-  // The group is in use: quiet begins anew, and what followers have said does not count any more.
+  // The group is in use: the idle time restarts, and the followers' earlier responses are void.
   void OnBusy();
   // A tick in which nothing was under way. True when there were `after` of them in a row.
   bool OnQuietTick(uint32_t after);
@@ -126,7 +126,7 @@ class RestKeeper {
 
   // --- Rest -------------------------------------------------------------------------------------
   bool resting() const { return resting_; }
-  // REQUIRES: !resting(). For at most so many ticks. A leader counts on all who agreed, ...
+  // REQUIRES: !resting(). For at most so many ticks. A leader relies on peers that agreed, ...
   void BeginAsLeader(uint64_t most_ticks) { Begin(most_ticks); }
   // ... a follower on its leader.
   void BeginAsFollower(PeerId leader, const PulseBook::Worker& worker, uint64_t most_ticks);

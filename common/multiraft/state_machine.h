@@ -69,7 +69,7 @@ class StateMachine {
   virtual void PersistApplied(ApplyContext& context, raft::EntryId applied) = 0;
 
   // Replaces the whole state by the snapshot's, whose position becomes the applied one. It is
-  // flushed before the group goes on, together with those of other groups. Must be repeatable after
+  // flushed before the group resumes, together with those of other groups. Must be repeatable after
   // a crash at any point. An error stops the process.
   virtual CommandResult InstallSnapshot(const raft::Snapshot& snapshot) = 0;
 

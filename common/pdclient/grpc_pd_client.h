@@ -43,7 +43,7 @@ struct GrpcPdClientOptions {
   // streams without any, such as a PD's that knows no answers.
   rpc::StallWatchOptions heartbeat_stall = {.timeout = std::chrono::seconds(10),
                                             .max_timeout = std::chrono::seconds(80)};
-  // Streams that were given up because they stood still are counted here. May be null; must
+  // Streams that were closed because they stalled are counted here. May be null; must
   // outlive the loop.
   metrics::Registry* metrics = nullptr;
 };

@@ -2,7 +2,7 @@
 //
 // PD acknowledges reports within about a second by a response without a region, one for many
 // reports. A stream on which none comes for too long stands still though its connection lives: it
-// is given up like a broken one, and its connection with it. Instructions do not acknowledge
+// is closed like a broken one, and its connection with it. Instructions do not acknowledge
 // reports: PD sends them on its own.
 //
 // Thread-safe.
@@ -25,7 +25,7 @@ namespace flotilla::pdclient {
 class HeartbeatStream final : public rpc::StreamDelegate,
                               public std::enable_shared_from_this<HeartbeatStream> {
  public:
-  // `stalled` counts streams that were given up because they stood still; it may be null.
+  // `stalled` counts streams that were closed because they stalled; it may be null.
   HeartbeatStream(rpc::EventLoop* loop, std::shared_ptr<LeaderFinder> finder, size_t max_waiting,
                   const rpc::StallWatchOptions& stall, metrics::Counter* stalled);
 

@@ -175,7 +175,7 @@ absl::Status LeaderFinder::CheckCluster(const pdpb::GetMembersResponse& answer) 
   uint64_t known = 0;
   if (!cluster_id_.compare_exchange_strong(known, told) && known != told) {
     return absl::FailedPreconditionError(
-        ToAbsl(fmt::format("it is of cluster {}, others are of cluster {}", told, known)));
+        ToAbsl(fmt::format("it belongs to cluster {}, other members to cluster {}", told, known)));
   }
   return absl::OkStatus();
 }

@@ -35,14 +35,14 @@ class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
     // Asked only when no other member answers.
     std::vector<std::string> fallback;
     env::Duration attempt_timeout;
-    // How often the members are learned anew once a leader was found.
+    // How often the member list is refreshed once a leader was found.
     env::Duration refresh;
   };
   LeaderFinder(rpc::EventLoop* loop, rpc::ChannelPool* pool, Options options);
 
   // The leader, found first if need be. Unavailable when no member that answers knows one.
   void WithLeader(ChannelCallback done);
-  // `channel` does not lead (any more), or does not answer: the next WithLeader looks anew.
+  // `channel` does not lead (any more), or does not answer: the next WithLeader looks again.
   void Invalidate(const std::shared_ptr<rpc::Channel>& channel);
   // Something stands still on `channel`, whose connection may be spoiled: likewise, and the next
   // connection to the same member is another one.

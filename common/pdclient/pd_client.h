@@ -99,7 +99,7 @@ class PdClient {
   // What a comparison of a region's replicas found.
   void ReportCheck(const repair::v1::Comparison& comparison, StatusCallback done);
   void GetChecks(Callback<std::vector<repair::v1::RegionCheck>> done);
-  // Begins to make the region's replica on that store anew. AlreadyExists: the region has an
+  // Begins to rebuild the region's replica on that store. AlreadyExists: the region has an
   // operator under way. NotFound: no replica there. Unknown: it cannot be done now.
   void RebuildReplica(RegionId region_id, StoreId store_id,
                       Callback<repair::v1::RebuildReplicaResponse> done);

@@ -2,7 +2,7 @@
 //
 // Thread-safe. A request that was sent and not answered is sent again to the next leader: unused
 // timestamps do no harm. A stream that owes answers and gives none for too long, though its
-// connection lives, is given up like a broken one, and its connection with it.
+// connection lives, is closed like a broken one, and its connection with it.
 #ifndef FLOTILLA_COMMON_PDCLIENT_TSO_STREAM_H_
 #define FLOTILLA_COMMON_PDCLIENT_TSO_STREAM_H_
 
@@ -29,7 +29,7 @@ class TsoStream final : public rpc::StreamDelegate, public std::enable_shared_fr
     size_t max_waiting;
     rpc::StallWatchOptions stall;
   };
-  // `stalled` counts streams that were given up because they stood still; it may be null.
+  // `stalled` counts streams that were closed because they stalled; it may be null.
   TsoStream(rpc::EventLoop* loop, std::shared_ptr<LeaderFinder> finder, const Limits& limits,
             metrics::Counter* stalled);
 
@@ -72,7 +72,7 @@ class TsoStream final : public rpc::StreamDelegate, public std::enable_shared_fr
   // Loop thread only.
   std::shared_ptr<rpc::Channel> channel_;
   rpc::StallWatch watch_;
-  // The stream answered what was not asked, or nothing, and is being given up.
+  // The stream answered what was not asked, or nothing, and is being closed.
   bool given_up_ = false;
 
   Mutex mutex_;

@@ -156,7 +156,7 @@ absl::StatusOr<MembershipChange> EnterJoint(const ConfState& conf, bool auto_lea
                                             const std::vector<ConfChangeStep>& steps) {
   if (IsJoint(conf)) return absl::FailedPreconditionError("already in joint state");
   if (conf.voters.empty()) {
-    return absl::FailedPreconditionError("joint state needs voters to come from");
+    return absl::FailedPreconditionError("cannot enter joint state without voters");
   }
   MembershipChange change{.conf_state = conf, .added = {}};
   change.conf_state.voters_outgoing = conf.voters;

@@ -22,7 +22,7 @@ struct MembershipChange {
 
 inline bool IsJoint(const ConfState& conf) { return !conf.voters_outgoing.empty(); }
 bool IsVoter(const ConfState& conf, PeerId peer);    // In either half.
-bool IsLearner(const ConfState& conf, PeerId peer);  // Not those of learners_next, who still vote.
+bool IsLearner(const ConfState& conf, PeerId peer);  // Not those of learners_next; they still vote.
 bool IsMember(const ConfState& conf, PeerId peer);
 // The voters of both halves, sorted, each once.
 std::vector<PeerId> AllVoters(const ConfState& conf);
@@ -37,7 +37,7 @@ absl::Status ValidateConfState(const ConfState& conf);
 // Changes at most one voter, and any number of learners. Not in joint state.
 absl::StatusOr<MembershipChange> SimpleChange(const ConfState& conf,
                                               const std::vector<ConfChangeStep>& steps);
-// From C_old to C_old,new: the old voters go on as the outgoing half.
+// From C_old to C_old,new: the old voters remain as the outgoing half.
 absl::StatusOr<MembershipChange> EnterJoint(const ConfState& conf, bool auto_leave,
                                             const std::vector<ConfChangeStep>& steps);
 // From C_old,new to C_new.

@@ -122,13 +122,13 @@ void Raft::SetRole(RoleState role) {
 }
 
 void Raft::ResetFor(Term term) {
-  CHECK_GE(term, term_) << "a term may not go back";
+  CHECK_GE(term, term_) << "the term must not decrease";
   if (term_ != term) {
     term_ = term;
     vote_ = PeerId(0);
   }
   election_elapsed_ticks_ = 0;
-  // Thesis 3.4: drawn anew each time, so that split votes do not repeat themselves.
+  // Thesis 3.4: randomized each time, so that split votes do not repeat themselves.
   const uint32_t timeout = config_.election_timeout_ticks;
   randomized_timeout_ticks_ = timeout + static_cast<uint32_t>(NextRandom(random_state_) % timeout);
 }

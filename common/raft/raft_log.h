@@ -50,7 +50,7 @@ class RaftLog {
   // REQUIRES: committed <= high, low >= first_index.
   std::vector<Entry> Slice(Index low, Index high, uint64_t max_bytes) const;
 
-  // A snapshot for `to`, from which it can go on with the log. Unavailable: not made yet.
+  // A snapshot for `to`, from which it can continue with the log. Unavailable: not made yet.
   absl::StatusOr<Snapshot> SnapshotFor(PeerId to) const;
 
   // --- Appending ---

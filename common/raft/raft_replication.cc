@@ -30,7 +30,7 @@ void Raft::BroadcastAppend() {
 
 bool Raft::MaybeSendAppend(PeerId to, bool even_empty) {
   Progress* progress = AsLeader().tracker.Find(to);
-  CHECK(progress != nullptr) << "append to " << to << ", who is no member";
+  CHECK(progress != nullptr) << "append to " << to << ", which is not a member";
   if (progress->Paused()) return false;
 
   const Index prev = progress->next() - 1;
@@ -142,7 +142,7 @@ bool Raft::Restore(const Snapshot& snapshot) {
   return true;
 }
 
-// --- The leader hears ---------------------------------------------------------------------------
+// --- Responses, on the leader -------------------------------------------------------------------
 
 void Raft::OnAppendResponse(PeerId from, const AppendResponse& response) {
   if (!std::holds_alternative<LeaderRole>(role_)) return;

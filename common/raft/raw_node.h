@@ -170,7 +170,7 @@ class RawNode {
   // Ready::dropped_reads (step-down; on followers also when the leader does not answer within an
   // election timeout). FailedPrecondition: no leader is known.
   absl::Status ReadIndex(ReadId read_id);
-  // Moves leadership to `target` (thesis 3.10); given up after an election timeout.
+  // Moves leadership to `target` (thesis 3.10); aborted after an election timeout.
   void TransferLeadership(PeerId target);
   // A follower that knows that its leader is gone need not wait for the timeout to help to elect
   // another one. Not on leaders, nor with lease_based_reads.
@@ -222,11 +222,11 @@ class RawNode {
   // answered. A host that noted the clock *before* a round began holds the lease for less than an
   // election timeout from then on. Both are reset by a change of term. The latter is 0 for the rest
   // of a term in which this leader has sent a peer TimeoutNow (TransferLeadership), even if the
-  // transfer was given up: that message may still arrive. Expire a lease when starting one.
+  // transfer was aborted: that message may still arrive. Expire a lease when starting one.
   uint64_t HeartbeatRound() const;
   uint64_t QuorumHeartbeatRound() const;
 
-  // Replaces the randomized election timeout until it is drawn anew (with the next change of role
+  // Replaces the randomized election timeout until it is redrawn (with the next change of role
   // or term). For scenario scripts.
   void SetRandomizedElectionTimeout(uint32_t ticks);
 

@@ -12,7 +12,7 @@
 namespace flotilla::raft {
 
 struct PendingRead {
-  PeerId from;  // Who asked.
+  PeerId from;  // The requesting peer.
   ReadId read_id;
   Index index;         // The commit index when the read came.
   uint64_t round = 0;  // The round of heartbeats that proves it.

@@ -1,7 +1,7 @@
 // What a flush of the log engine goes through before it writes: a chance for the entries in memory
 // to be truncated first, because then they are never written to a table.
 //
-// A memtable that is full does not change any more, and writes go on to the next one. So its flush
+// A memtable that is full does not change any more, and writes go to the next one. So its flush
 // can wait until the data engine has flushed what these entries wrote and the logs are cut behind
 // it; what is left to write are the entries that slow followers need. The wait is bounded: by time,
 // and by further memtables that become full meanwhile.
@@ -27,7 +27,7 @@ class FlushGate {
   FlushGate();
   ~FlushGate();
 
-  // See LogEngine::SetFlushPreparation. A flush that waits goes on.
+  // See LogEngine::SetFlushPreparation. A waiting flush resumes.
   void SetPreparation(FlushPreparation preparation);
   // Prepares, then waits for the end of it, but no longer than kMaxWait and only while `may_wait`.
   // Without a preparation there is nothing to wait for. Called by one thread at a time.

@@ -125,7 +125,7 @@ absl::StatusOr<RowKey> ParseKey(std::string_view key) {
     }
   }
   return absl::DataLossError(absl::StrFormat(
-      "raft log: a key of %d bytes, of region %d, is none of its rows", key.size(), region_id));
+      "raft log: a key of %d bytes, of region %d, is not a valid row key", key.size(), region_id));
 }
 
 std::string EntryPrefix(std::string_view key, const raft::Entry& entry) {

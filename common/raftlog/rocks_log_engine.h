@@ -65,7 +65,7 @@ class RocksLogEngine final : public LogEngine {
   static absl::StatusOr<std::unique_ptr<RocksLogEngine>> Open(const std::string& path,
                                                               const RocksLogOptions& options);
   ~RocksLogEngine() override;
-  // Empties the database in `path`, which is not open, for good: Open fails from now on, in release
+  // Permanently empties the closed database in `path`: Open fails from now on, in release
   // 0.1.0 too, with a message that says why.
   static absl::Status Retire(const std::string& path);
 

@@ -50,7 +50,7 @@ struct StoredChange {
 struct FrameHead {
   uint64_t sequence = 0;
   uint64_t oldest_segment = 0;
-  // The entries are copies from a segment that is given up: they replace nothing.
+  // The entries are copies from a segment that is reclaimed: they replace nothing.
   bool moved = false;
 };
 

@@ -43,7 +43,7 @@ class SegmentIndex {
                                                  uint64_t max_bytes) const;
   absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const;
 
-  // What must be written again before the segment, the oldest one, is given up.
+  // What must be written again before the segment, the oldest one, is reclaimed.
   std::vector<Remainder> RemaindersOf(uint32_t segment) const;
   // What all groups would take in segments, about, if nothing obsolete lay between.
   uint64_t LiveBytes() const;

@@ -22,7 +22,7 @@ constexpr uint64_t kPageBytes = 4 * kKiB;
 // More files than that are not kept for new segments.
 constexpr size_t kMaxFree = 4;
 constexpr uint64_t kMaxFrameBytesKept = kMiB;
-// A segment of which no more than one in so many bytes is needed is given up at once.
+// A segment of which no more than one in so many bytes is needed is reclaimed at once.
 constexpr uint64_t kCheapShare = 8;
 
 uint64_t RoundUp(uint64_t bytes, uint64_t unit) { return (bytes + unit - 1) / unit * unit; }

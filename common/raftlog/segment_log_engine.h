@@ -37,7 +37,7 @@ struct SegmentLogOptions {
   bool create = true;
   // For tests: how segments are opened.
   env::UpdatableFileOpener open = env::OpenUpdatableFile;
-  // Hears that an entry is damaged; null: the reader hears alone.
+  // Notified of a damaged entry; if null, only the reader gets the error.
   env::FailStop* fail_stop = nullptr;
 };
 
@@ -60,7 +60,7 @@ class SegmentLogEngine final : public LogEngine {
   uint64_t ApproximateBytes() const override { return bytes_; }
   uint64_t DurablePosition() const override { return position_; }
 
-  // Gives up all segments but a new one. For tests and benchmarks.
+  // Reclaims all segments but a new one. For tests and benchmarks.
   absl::Status Compact();
 
  private:
@@ -87,7 +87,7 @@ class SegmentLogEngine final : public LogEngine {
   void Apply(FrameReader frame, uint32_t segment, uint64_t offset, std::string_view read)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  // `moved`: the entries are copies from the oldest segment, which is given up.
+  // `moved`: the entries are copies from the oldest segment, which is reclaimed.
   absl::Status WriteFrame(const LogBatch& batch, bool moved)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);
   absl::Status BeginSegment() ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);

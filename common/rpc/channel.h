@@ -25,7 +25,7 @@ namespace flotilla::rpc {
 
 struct ChannelOptions {
   // A connection on which nothing came for this long is pinged; without an answer in time it is
-  // given up. Finds peers whose machine stopped without a word.
+  // closed. Detects peers whose machine stopped silently.
   env::Duration keepalive_interval = std::chrono::seconds(10);
   env::Duration keepalive_timeout = std::chrono::seconds(3);
   // Between attempts to connect, the transport waits from `first` up to `max`.

@@ -75,7 +75,7 @@ ConnectionTable::Room ConnectionTable::RoomFor(const std::string& address) const
 
 void ConnectionTable::Add(int fd, const std::string& address, const std::string& peer) {
   const ino_t inode = SocketInode(fd);
-  CHECK(inode != 0) << fd << " is no socket";
+  CHECK(inode != 0) << fd << " is not a socket";
   const auto before = connections_.find(fd);
   if (before != connections_.end()) Remove(before);
   connections_.emplace(fd, Connection{inode, address, peer});

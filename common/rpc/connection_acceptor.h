@@ -1,4 +1,4 @@
-// The door of a server: listens, takes connections in, and turns those away that are too many.
+// A server's listener: accepts connections and refuses those over the limits.
 // Internal to common/rpc.
 //
 // One thread of its own. A connection over a limit is closed at once, so that its client notices

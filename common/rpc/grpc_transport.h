@@ -61,7 +61,7 @@ class GrpcTransport final : public net::Transport {
 
   // Closes the streams to all stores; later messages are dropped.
   void Stop();
-  // Closes the streams to a store that is gone for good.
+  // Closes the streams to a store that is permanently gone.
   void Forget(StoreId store_id);
 
  private:

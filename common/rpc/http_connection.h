@@ -43,7 +43,7 @@ class HttpConnection {
   HttpConnection(FileDescriptor socket, std::unique_ptr<tls::HttpSession> session,
                  HttpLimits limits, Gate gate);
 
-  // Goes on; to be called when the socket is ready for what the connection waits for.
+  // Resumes I/O; called when the socket is ready for what the connection waits for.
   void Step();
   // REQUIRES: kAsked. Moves to kServed.
   HttpMessage Take();

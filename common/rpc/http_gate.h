@@ -29,7 +29,7 @@ class HttpGate {
   // `host_names`: see HttpServerOptions.
   HttpGate(tls::Guard guard, const std::vector<std::string>& host_names);
 
-  // Why the request is refused, which is logged; nothing: it may go on.
+  // Why the request is refused, which is logged; nothing: it is allowed.
   std::optional<HttpError> Check(const HttpConnection& connection, const HttpMessage& request);
 
  private:

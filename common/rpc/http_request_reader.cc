@@ -123,7 +123,7 @@ std::optional<std::string_view> HttpRequestReader::NextLine() {
     // The beginning of TLS, for instance, has no line to wait for.
     if (phase_ == Phase::kRequestLine && length > 0 && !IsText(buffer_.substr(at_, 1)) &&
         buffer_[at_] != '\r') {
-      Fail(400, "this is no HTTP request");
+      Fail(400, "malformed HTTP request");
     }
     no_end_before_ = buffer_.size() - at_;
     return std::nullopt;
@@ -147,7 +147,7 @@ void HttpRequestReader::OnLine(std::string_view line) {
       return OnChunkSize(line);
     case Phase::kChunkEnd:
       phase_ = Phase::kChunkSize;
-      return line.empty() ? void() : Fail(400, "a chunk is longer than its length");
+      return line.empty() ? void() : Fail(400, "a chunk exceeds its declared size");
     default:
       // Trailers are of no use here.
       if (line.empty()) phase_ = Phase::kWhole;
@@ -159,15 +159,15 @@ void HttpRequestReader::OnRequestLine(std::string_view line) {
   const size_t last = line.rfind(' ');
   const std::string_view version = last == first ? "" : line.substr(last + 1);
   if (!version.starts_with("HTTP/") || !IsText(line)) {
-    return Fail(400, "this is no HTTP request");
+    return Fail(400, "malformed HTTP request");
   }
   message_.method = line.substr(0, first);
   if (version != "HTTP/1.1" && version != "HTTP/1.0") {
-    return Fail(505, "the versions of HTTP served here are 1.0 and 1.1");
+    return Fail(505, "only HTTP 1.0 and 1.1 are supported");
   }
   const std::string_view target = line.substr(first + 1, last - first - 1);
   if (!IsToken(message_.method) || target.empty() || target.find(' ') != std::string_view::npos) {
-    return Fail(400, "this is no HTTP request");
+    return Fail(400, "malformed HTTP request");
   }
   if (target.size() > kMostTargetBytes) {
     return Fail(414, fmt::format("the path has more than {} bytes", kMostTargetBytes));
@@ -199,26 +199,26 @@ void HttpRequestReader::OnHeadersEnd() {
       length = value;
     } else if (name == "transfer-encoding") {
       if (is_chunked || !EqualsIgnoreCase(value, "chunked")) {
-        return Fail(501, "the only Transfer-Encoding served here is chunked");
+        return Fail(501, "the only supported Transfer-Encoding is chunked");
       }
       is_chunked = true;
     } else if (name == "content-encoding" && !EqualsIgnoreCase(value, "identity")) {
-      return Fail(415, "compressed bodies are not served here");
+      return Fail(415, "compressed bodies are not supported");
     }
   }
   if (is_chunked) {
-    if (length.has_value()) return Fail(400, "there are Content-Length and Transfer-Encoding");
+    if (length.has_value()) return Fail(400, "both Content-Length and Transfer-Encoding are set");
     phase_ = Phase::kChunkSize;
     return;
   }
   const std::optional<size_t> size = ToSize(length.value_or("0"), 10);
-  if (!size.has_value()) return Fail(400, "Content-Length is no number");
+  if (!size.has_value()) return Fail(400, "Content-Length is not a number");
   ExpectBytes(*size, Phase::kBody);
 }
 
 void HttpRequestReader::OnChunkSize(std::string_view line) {
   const std::optional<size_t> size = ToSize(Trim(line.substr(0, line.find(';'))), 16);
-  if (!size.has_value()) return Fail(400, "the length of a chunk is no number");
+  if (!size.has_value()) return Fail(400, "the chunk size is not a number");
   if (*size == 0) {
     phase_ = Phase::kTrailer;
     return;

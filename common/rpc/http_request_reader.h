@@ -51,7 +51,7 @@ class HttpRequestReader {
     kHeaders,
     kBody,
     kWhole,
-    // See error(). The connection cannot go on.
+    // See error(). The connection is unusable.
     kBad,
   };
 

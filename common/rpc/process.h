@@ -59,7 +59,7 @@ class GrpcLogFilter {
   std::map<std::string, env::LogWindow> windows_ ABSL_GUARDED_BY(mutex_);
 };
 
-// For the whole process, and for good.
+// Applies to the whole process, permanently.
 void TakeGrpcLog();
 
 }  // namespace flotilla::rpc

@@ -216,7 +216,7 @@ absl::StatusOr<raft::MessageBody> DecodeBody(wire::Message* in) {
     case wire::Message::kForwardedProposal: {
       ASSIGN_OR_RETURN(auto entries,
                        DecodeEntries(in->mutable_forwarded_proposal()->mutable_entries()));
-      if (entries.empty()) return absl::InvalidArgumentError("a forwarded proposal of nothing");
+      if (entries.empty()) return absl::InvalidArgumentError("an empty forwarded proposal");
       return raft::ForwardedProposal{std::move(entries)};
     }
     case wire::Message::kReadIndexRequest:
@@ -258,7 +258,7 @@ uint64_t LargestNumber(const raft::MessageBody& body) {
 // Messages that no peer can have sent in any state: corrupt or forged.
 absl::Status CheckMessage(const raft::Message& message) {
   if (message.from == message.to) {
-    return absl::InvalidArgumentError(fmt::format("peer {} writes to itself", message.from));
+    return absl::InvalidArgumentError(fmt::format("message from peer {} to itself", message.from));
   }
   if (std::max(message.term.value(), LargestNumber(message.body)) > kMaxRaftNumber) {
     return absl::InvalidArgumentError(fmt::format(

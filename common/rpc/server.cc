@@ -357,7 +357,7 @@ void Server::Shutdown(env::Duration grace, HasPart has_part) {
   if (impl_ == nullptr || !impl_->running()) return;
   if (!impl_->Shutdown(grace, std::move(has_part))) {
     // The holder of such a call may still answer it, so what it points to must stay for ever.
-    LOG_ERROR("calls were not answered within {} s of being cancelled",
+    LOG_ERROR("RPC server: calls were not answered within {} s of being cancelled",
               std::chrono::duration_cast<std::chrono::seconds>(kAnswerGrace).count());
     impl_->KeepForEver();
   }

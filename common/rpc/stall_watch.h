@@ -3,7 +3,7 @@
 // acknowledgement at intervals, in a message of its own if need be; the stream is stalled if one
 // does not come in time.
 //
-// On a narrow link a large message takes its time: after each stream that was given up without a
+// On a narrow link a large message takes its time: after each stream that was closed without a
 // word the next one has twice as long, up to a bound.
 //
 // Not thread-safe. Has no stream and no clock: its owner reports events with their times.
@@ -46,7 +46,7 @@ class StallWatch {
   // which it has to say a word.
   void OnOwed(env::Instant now);
 
-  // True once for each stream that should be given up.
+  // True once for each stream that should be closed.
   [[nodiscard]] bool GivesUp(env::Instant now);
   // An acknowledgement is pending, so that the owner must check again.
   bool is_watching() const { return owed_since_.has_value(); }

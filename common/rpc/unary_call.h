@@ -33,7 +33,7 @@ class UnaryCall final : public Completion {
 
  private:
   void Handle();
-  // Each false, and answered, when the call must not go on: its caller may not make it or does not
+  // Each false, and answered, when the call must not run: its caller may not make it or does not
   // wait any more, too much is in flight or the handler has no room, its request is no message.
   bool CheckCall(env::Duration allowed);
   bool Enter(env::Duration allowed, std::unique_ptr<Permit>& permit);

@@ -36,7 +36,7 @@ class HttpSession {
   HttpSession(const HttpSession&) = delete;
   HttpSession& operator=(const HttpSession&) = delete;
 
-  // Goes on with the handshake. After kEnded `why` has OpenSSL's reason; empty: the other end went
+  // Continues the handshake. After kEnded `why` has OpenSSL's reason; empty: the other end went
   // away.
   Progress Handshake(std::string& why);
   // REQUIRES: the handshake is done. `count` is set after kDone.

@@ -69,7 +69,7 @@ std::string Describe(const Comparison& comparison) {
       absl::CEscape(comparison.region.end_key()), ") at entry ", comparison.at.value(), ": ");
   const std::string differ = StoresThat(comparison, ReplicaVerdict::kDiffers);
   if (comparison.agreement == Agreement::kEqual) {
-    absl::StrAppend(&text, "all replicas hold the same");
+    absl::StrAppend(&text, "all replicas match");
   } else if (comparison.agreement == Agreement::kIncomplete) {
     absl::StrAppend(&text, "no difference was seen");
   } else if (comparison.has_majority) {
@@ -163,7 +163,7 @@ void ConsistencyChecker::Stop() {
   for (auto& [check_id, round] : rounds_) waiting.push_back(std::move(round->done));
   rounds_.clear();
   for (CheckCallback& done : waiting) {
-    std::move(done)(absl::UnavailableError("the store stops"));
+    std::move(done)(absl::UnavailableError("the store is stopping"));
   }
 }
 

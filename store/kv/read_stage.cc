@@ -36,7 +36,7 @@ ReadStage::~ReadStage() {
 void ReadStage::Run(env::Instant deadline, Work work) {
   if (waiting_.fetch_add(1, std::memory_order_relaxed) >= kMaxWaiting) {
     waiting_.fetch_sub(1, std::memory_order_relaxed);
-    std::move(work)(errors::ServerIsBusy("too many long reads wait", kBackoffMs));
+    std::move(work)(errors::ServerIsBusy("too many long reads are queued", kBackoffMs));
     return;
   }
   inbox_.PushCompletion({deadline, clock_->Now(), std::move(work)});

@@ -20,7 +20,7 @@ absl::StatusOr<uint64_t> TtlOf(const kvrpcpb::RawBatchPutRequest& request, int i
   if (given == request.pairs_size()) return request.ttls(i);
   return absl::InvalidArgumentError(absl::StrCat("InvalidTtls: ", given, " TTLs for ",
                                                  request.pairs_size(),
-                                                 " pairs; give none, one, or one a pair"));
+                                                 " pairs; give none, one, or one per pair"));
 }
 
 absl::Status CheckAnswerSize(uint64_t bytes, uint64_t limit) {
@@ -35,7 +35,7 @@ bool RequestRunner::IsOfCluster(const kvrpcpb::Context& context, rpc::Done& done
     return true;
   std::move(done)(absl::InvalidArgumentError(
       absl::StrCat("cluster id mismatch: the request is for cluster ", cluster_id,
-                   ", this store is of cluster ", store_.cluster_id.value())));
+                   ", this store is in cluster ", store_.cluster_id.value())));
   return false;
 }
 

@@ -1,7 +1,7 @@
 // Scans of raw keys inside one region, in either direction, and checksums of ranges.
 //
 // A scan is never cut short inside its region: clients take fewer pairs than the limit as the end
-// of the region and go on behind it, so a short page would silently lose rows. What bounds the
+// of the region and resume after it, so a short page would silently lose rows. What bounds the
 // memory is the limit of the request, the size of a region, and `max_bytes`: a scan whose answer
 // would be larger is refused as a whole, with the advice to ask for fewer pairs.
 #ifndef FLOTILLA_STORE_KV_SCAN_H_

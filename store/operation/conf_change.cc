@@ -32,7 +32,7 @@ absl::Status AddPeer(metapb::Region& region, const metapb::Peer& peer, metapb::P
   if (peer.id() == 0 || peer.store_id() == 0) {
     return Unfit(
         region, peer,
-        absl::StrCat("a peer with an id on a store with one is wanted, not on ", peer.store_id()));
+        absl::StrCat("the peer id and store id must not be 0; the store id is ", peer.store_id()));
   }
   for (const auto& other : region.peers()) {
     if (other.store_id() == peer.store_id()) {

@@ -52,7 +52,7 @@ multiraft::CommandResult ApplyMemberChange(multiraft::ApplyContext& context, Pee
 // A change of a region's members that no majority has agreed to, because there is none any more.
 // The whole life of it.
 //
-//   1. An operator says which stores are gone for good, and PD gives them up (`flotilla recover`).
+//   1. An operator declares stores permanently lost, and PD records that (`flotilla recover`).
 //   2. The survivor whose log is furthest is taken down, and the entries of this change are put
 //      behind its log, as committed (quorum_loss/revival.h).
 //   3. Apply, on this replica, and by its log on every other one that is left: the region becomes

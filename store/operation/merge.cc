@@ -43,7 +43,7 @@ absl::Status CheckPair(const Region& region, const Region& other) {
                                                       " does not merge with region ",
                                                       other.id().value(), ": ", std::string(why)));
   };
-  if (!AreNeighbours(region.range(), other.range())) return unfit("they are no neighbours");
+  if (!AreNeighbours(region.range(), other.range())) return unfit("they are not adjacent");
   if (region.InJointState() || other.InJointState()) return unfit("members are being changed");
   if (!LiveTogether(region, other)) return unfit("their replicas are on different stores");
   return absl::OkStatus();

@@ -12,7 +12,7 @@
 //   4. Each replica of the source flushes what it holds, and reports to the source's leader: no
 //      crash takes it back to before the first step, and nothing of its log has to be replayed.
 //   5. Yield, in the source, once all replicas have done so and the target has accepted: it is over
-//      for good. Or Cancel, when that takes too long: a new version, and it serves again.
+//      permanently. Or Cancel, when that takes too long: a new version, and it serves again.
 //   6. Commit, in the target: its range grows, its version is greater than both were. Or Cancel.
 //   7. OnApplied, on each store: the index shows the joined region in the place of both. The
 //      source's peer goes, once the merge is in the flushed data; its keys stay.

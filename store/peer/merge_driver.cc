@@ -56,7 +56,7 @@ absl::Status MergeDriver::CheckBeginning(const metapb::Region& target,
   for (const auto& [replica, heard] : followers.heard()) {
     if (!followers.pending().contains(replica) && now - heard <= kPresence) continue;
     return Unfit(absl::StrCat("peer ", replica.value(), " of region ", self_.region_id.value(),
-                              " is away or far behind"));
+                              " is unreachable or far behind"));
   }
   return absl::OkStatus();
 }

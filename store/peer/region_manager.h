@@ -1,5 +1,5 @@
 // All peers of a store: which groups exist, are being started or stopped, and which were removed
-// for good. Starts them at boot, for splits and for messages; destroys them.
+// permanently. Starts them at boot, for splits and for messages; destroys them.
 //
 // Thread-safe. One mutex around the table of groups; it is never held while the host or the engine
 // is called.
@@ -81,14 +81,14 @@ class RegionManager final : public multiraft::Tenant {
   RegionIndex& index() { return *deps_.index; }
 
   // --- For peers, on raft workers ---------------------------------------------------------------
-  // True when that peer, or a later one of the region on this store, was removed for good.
+  // True when that peer, or a later one of the region on this store, was removed permanently.
   bool IsTombstone(RegionId region_id, PeerId peer);
   // Shows the pieces in the index and starts the children's peers. `parent` is the view before the
   // split.
   void OnSplitApplied(const SplitEffect& effect, const RegionView& parent, bool is_leader);
   // Starts the group of a new region that is in the index already; its state is in the engine.
   void StartChild(const RegionViewPtr& child, bool campaign);
-  // Stops the group for good. `region` is the last state known; `removed_at` is the entry that
+  // Stops the group permanently. `region` is the last state known; `removed_at` is the entry that
   // removed the peer, if the state machine applied it and deleted the data itself.
   void DestroyPeer(const Region& region, PeerId self, std::optional<raft::EntryId> removed_at);
   // A peer that never got a state was notified that it is not a member.
@@ -106,8 +106,8 @@ class RegionManager final : public multiraft::Tenant {
   void MergeMoved(RegionId region, RegionId by);
   // Notifies the target's peers, on all stores, that the source has yielded.
   void TellYielded(const Region& source);
-  // The source's range is the target's here, durably: stops the source's peer for good and leaves
-  // its keys alone.
+  // The source's range is the target's here, durably: stops the source's peer permanently and
+  // leaves its keys alone.
   void BurySource(const Region& source, PeerId self);
 
  private:

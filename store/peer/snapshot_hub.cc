@@ -163,12 +163,12 @@ absl::Status PeerSnapshots::Check(const raft::Snapshot& snapshot, const Region* 
   if (!meta.ok()) return std::move(meta).status();
   const Region received(*std::move(meta));
   if (received.id() != self_.region_id || received.FindPeer(self_.peer_id) == nullptr) {
-    return absl::FailedPreconditionError("the snapshot's region does not know this peer");
+    return absl::FailedPreconditionError("the snapshot's region does not include this peer");
   }
   // The snapshot has nothing new, and while it is being installed the target may start to serve the
   // keys.
   if (region != nullptr && region->merge().IsSource() && received.version() <= region->version()) {
-    return absl::FailedPreconditionError("the region merges, and holds all that it will");
+    return absl::FailedPreconditionError("the merge source already has the snapshot's data");
   }
   if (!index_->Reserve(self_.region_id, received.range())) {
     return absl::FailedPreconditionError("the snapshot overlaps another region of this store");
@@ -177,7 +177,7 @@ absl::Status PeerSnapshots::Check(const raft::Snapshot& snapshot, const Region* 
   // Until a split on another thread makes this region, its parent holds the range; then the child
   // does, which waits for this peer to make room for it.
   if (region == nullptr && index_->Find(self_.region_id) != nullptr) {
-    return absl::UnavailableError("a split has just made this region here");
+    return absl::UnavailableError("a split has just created this region on this store");
   }
   return absl::OkStatus();
 }

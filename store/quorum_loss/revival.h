@@ -1,4 +1,4 @@
-// How one replica becomes the beginning of its region again when most others are gone for good. In
+// How a region is restored from one replica when most of the others are permanently lost. In
 // two steps, each a change of its log while the peer is down:
 //
 //   1. All that its log holds counts as committed, and is applied. Some of it may never have been

@@ -247,9 +247,9 @@ absl::Status SurvivorsApi::StartEmpty(const metapb::Region& meta) {
   RegionIndex& index = deps_.manager->index();
   if (index.Find(region.id()) != nullptr) return absl::OkStatus();
   if (!index.Reserve(region.id(), region.range())) {
-    return absl::FailedPreconditionError(absl::StrCat("store ", deps_.store_id.value(),
-                                                      " has a replica in the range of region ",
-                                                      meta.id(), ", which was to be empty"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("store ", deps_.store_id.value(), " has a replica in the range of region ",
+                     meta.id(), ", which was to be recreated empty"));
   }
   const metapb::Peer& self = meta.peers(0);
   const auto batch = deps_.engine->NewBatch();

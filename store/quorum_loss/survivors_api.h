@@ -1,9 +1,9 @@
-// What an operator asks of a store when most replicas of some regions are gone for good: which
+// What an operator asks of a store when most replicas of some regions are permanently lost: which
 // replicas it has, and that some of them become the beginning of their regions again. See
 // revival.h.
 //
-// No replica is touched while the voters on stores that were not given up are a majority, nor for
-// stores that PD has not given up.
+// No replica is touched while the voters on stores not declared lost are a majority, nor for
+// stores that PD has not recorded as lost.
 //
 // Thread-safe; never blocks.
 #ifndef FLOTILLA_STORE_QUORUM_LOSS_SURVIVORS_API_H_

@@ -28,9 +28,9 @@ absl::Status DiskRoom::CheckGrowth(const Region& region) {
   const std::optional<StoreId> full = WhatStopsGrowth(region);
   if (!full.has_value()) return absl::OkStatus();
   refused_.Increment();
-  return errors::DiskFull(*full,
-                          absl::StrCat("no majority of region ", region.id().value(),
-                                       "'s stores has room; store ", full->value(), " has none"));
+  return errors::DiskFull(
+      *full, absl::StrCat("no majority of region ", region.id().value(),
+                          "'s stores has disk space; store ", full->value(), " has none"));
 }
 
 std::optional<StoreId> DiskRoom::WhatStopsGrowth(const Region& region) const {

@@ -45,7 +45,7 @@ struct HashReport {
 struct MergeReady {
   uint64_t version = 0;
 };
-// To the region into which `source` merges: it has yielded, for good. The Raft message is to be
+// To the region into which `source` merges: it has irrevocably yielded. The Raft message is to be
 // ignored.
 struct MergeYielded {
   metapb::Region source;

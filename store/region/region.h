@@ -29,7 +29,7 @@ struct MergeState {
     kNone = 0,
     // The source serves no requests any more. The merge can still be rolled back.
     kPrepared = 1,
-    // The source has given itself up, for good: its range is the target's to take.
+    // The source has irrevocably yielded: its range is the target's to take.
     kYielded = 2,
     // The target keeps its range and its members until the source has decided.
     kAccepted = 3,

@@ -92,7 +92,7 @@ struct PeerExpiry {
 //     did), so the parent's lease says nothing of the child's keys. So `applied_version` changes
 //     before the split can be seen in the engine, and a reader compares it with its view's.
 //  2. A peer that is removed, or that installs a snapshot, deletes its data while a reader that was
-//     admitted before may still be at it. So `applied_version` is kNoVersion while that goes on,
+//     admitted before may still be at it. So `applied_version` is kNoVersion in the meantime,
 //     `generation` changes, and a reader looks at it again after it has read.
 //  3. A region merges into its neighbour, whose leader on another store acknowledges writes to its
 //     keys, while the lease of the region's own leader still holds. So `applied_version` is

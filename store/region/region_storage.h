@@ -92,7 +92,7 @@ absl::StatusOr<raft::EntryId> LoadFlushedApplied(const engine::KvEngine& engine,
 // "The log was reset to this snapshot; its files must be installed." Written together with the
 // reset, removed when the installed state is flushed.
 inline constexpr std::string_view kInstallingRecord = "installing";
-// "This store's peer of the region was removed for good": a RegionState. Written when the log is
+// "This store's peer of the region was permanently removed": a RegionState. Written when the log is
 // cleared, removed when a later peer of the region gets its first state.
 inline constexpr std::string_view kTombstoneRecord = "tombstone";
 

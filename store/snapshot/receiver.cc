@@ -104,7 +104,7 @@ absl::Status SnapshotReceiver::Transfer::Write(const SnapshotChunk& chunk, env::
   const std::string name = ToString(header.manifest.id);
   if (complete() || chunk.file != file || chunk.offset != offset) {
     return absl::InvalidArgumentError(
-        absl::StrFormat("snapshot %s: a block of file %d at %d came, not the next one of file %d "
+        absl::StrFormat("snapshot %s: received a block of file %d at %d, expected file %d "
                         "at %d",
                         name, chunk.file, chunk.offset, file, offset));
   }

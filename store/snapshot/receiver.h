@@ -29,7 +29,7 @@ class SnapshotReceiver final : public env::Stage {
  public:
   // Messages of one stream that wait to be written; each is at most a block.
   static constexpr size_t kMaxMessagesWaiting = 64;
-  // A stream on which nothing comes for so long is given up.
+  // A stream that receives no data for this long is closed.
   static constexpr env::Duration kStallTimeout = std::chrono::seconds(60);
 
   // Gets the Raft message of a snapshot that is complete and in the registry.

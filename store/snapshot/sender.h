@@ -41,7 +41,7 @@ class SnapshotSender final : public env::Stage {
   static constexpr size_t kMaxWaiting = 256;
   // Messages handed to one stream that have not left yet; each is at most a block.
   static constexpr size_t kMaxMessagesUnderWay = 64;
-  // A stream on which nothing moves for so long is given up.
+  // A stream that makes no progress for this long is closed.
   static constexpr env::Duration kStallTimeout = std::chrono::seconds(30);
 
   // Gets the outcome of a Send, once, on this stage's thread (or the caller's, when it is refused

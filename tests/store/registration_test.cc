@@ -102,8 +102,7 @@ TEST(RegistrationTest, ACopyFromBeforeTheLastStartIsNamedWithTheWayOut) {
     EXPECT_EQ(refused.code(), absl::StatusCode::kFailedPrecondition);
     const std::string message(refused.message());
     EXPECT_THAT(message, HasSubstr("data directory data of store 3 is an older copy of itself"));
-    EXPECT_THAT(message,
-                HasSubstr("knows 1 starts and its log has come to position 5; PD knows 2"));
+    EXPECT_THAT(message, HasSubstr("records 1 starts and Raft log position 5; PD has 2"));
     EXPECT_THAT(message, HasSubstr("start a new store with an empty directory"));
     EXPECT_THAT(message, HasSubstr("docs/repair.md"));
   }

@@ -29,7 +29,7 @@ TEST_F(StoreConfigTest, LabelsHaveNoSpacesAround) {
   EXPECT_EQ(Read("labels = 'zone = east, host=a b'"), "");
   EXPECT_THAT(config_.labels, ElementsAre("zone=east", "host=a b"));
   for (const char* label : {"zone", "=east", " = east"}) {
-    EXPECT_THAT(Read(std::string("labels = ['") + label + "']"), HasSubstr("is no key=value"));
+    EXPECT_THAT(Read(std::string("labels = ['") + label + "']"), HasSubstr("is not key=value"));
   }
 }
 

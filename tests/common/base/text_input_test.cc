@@ -59,7 +59,7 @@ TEST(TextInputTest, RefusesWhatIsNotWhole) {
                    "b\0"s)
                   .status()
                   .ToString(),
-              HasSubstr("not of its enc"));
+              HasSubstr("invalid in its enc"));
 }
 
 TEST(TextInputTest, NamesWhatIsNoText) {

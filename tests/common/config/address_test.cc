@@ -52,8 +52,8 @@ TEST(AddressTest, FormsThatPeopleWrite) {
 
 TEST(AddressTest, ErrorsQuoteTheAddressAndNameTheProblem) {
   const std::pair<const char*, const char*> bad[] = {
-      {"", "is no address"},
-      {"http://", "is no address"},
+      {"", "is not an address"},
+      {"http://", "is not an address"},
       {":2379", "the host is missing"},
       {"pd:", "no port after the colon"},
       {"pd:http", "not a number"},
@@ -74,8 +74,8 @@ TEST(AddressTest, ErrorsQuoteTheAddressAndNameTheProblem) {
       {"me@pd:1", "no user"},
       {"[::1", "not closed"},
       {"[::1]5", "only :PORT"},
-      {"[10.0.0.1]:5", "no IPv6 address"},
-      {"[fe80::1%]:5", "no IPv6 address"},
+      {"[10.0.0.1]:5", "not an IPv6 address"},
+      {"[fe80::1%]:5", "not an IPv6 address"},
       {"a:b:1", "[IPV6]:PORT"},
       {"2001:db8::1:2379", "write [2001:db8::1]:2379 with port 2379, or [2001:db8::1:2379]"},
   };

@@ -56,7 +56,7 @@ TEST_F(SecurityTest, FilesComeTogether) {
 
 TEST_F(SecurityTest, NamesThatFitNothingAreRefused) {
   EXPECT_EQ(ProblemOf("[security]\nclient-names = ['*.example.com', 'a', '*']"), "");
-  EXPECT_THAT(ProblemOf("[security]\nclient-names = ['a*']"), HasSubstr("\"a*\" is no name"));
+  EXPECT_THAT(ProblemOf("[security]\nclient-names = ['a*']"), HasSubstr("\"a*\" is not a name"));
   EXPECT_THAT(ProblemOf("[security]\nstore-names = ['']"), HasSubstr("security.store-names"));
 }
 

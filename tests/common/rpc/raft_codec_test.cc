@@ -149,7 +149,7 @@ absl::Status RefusalOf(raft::MessageBody body, Term term = Term(7)) {
 
 TEST(RaftCodecTest, RefusesAMessageFromItsReceiver) {
   const absl::Status status = DecodeError([](auto* e) { e->mutable_message()->set_from(12); });
-  EXPECT_THAT(std::string(status.message()), HasSubstr("peer 12 writes to itself"));
+  EXPECT_THAT(std::string(status.message()), HasSubstr("from peer 12 to itself"));
 }
 
 // Adopted, they would bring the end of 64 bits, behind which there is no next term or index.
