@@ -115,7 +115,7 @@ absl::Status MemoryFileSystem::CreateDir(const std::string& path) {
   MutexLock lock(shared_->mutex);
   const auto [it, added] = shared_->live.try_emplace(path, nullptr);
   if (it->second != nullptr) {
-    return absl::AlreadyExistsError(absl::StrFormat("%s exists and is no directory", path));
+    return absl::AlreadyExistsError(absl::StrFormat("%s exists and is not a directory", path));
   }
   shared_->durable[path] = nullptr;
   return absl::OkStatus();
