@@ -33,12 +33,12 @@ absl::StatusOr<T> WaitForPd(PdClient* pd, Method method, Args&&... args) {
 }
 
 constexpr int kRegionsPerPage = 1000;
-// A store splits at up to 512 keys in one step. So few are done well within
-// ClientOptions::request_timeout on a busy machine, too.
+// A store splits at up to 512 keys in one step. This smaller number finishes well within
+// ClientOptions::request_timeout, even on a busy machine.
 constexpr size_t kSplitKeysPerRequest = 128;
-// Requests in a row whose answer did not come.
+// Consecutive requests without a response.
 constexpr int kMostUnansweredSplits = 3;
-// A moment after a split PD knows the new regions. Until then it may know none for their keys.
+// PD learns of new regions shortly after a split. Until then it may have none for their keys.
 constexpr env::Duration kSplitReportTime = std::chrono::milliseconds(200);
 constexpr int kMostSplitReportTimes = 50;
 
@@ -98,7 +98,7 @@ class SplitOp final : public TypedRegionOp<&StoreConnection::SplitRegion> {
 
   // `keys`: request keys in order, at least one. They must outlive it.
   SplitOp(OperationScope scope, RetryBudget budget, absl::Span<const std::string> keys, Done done)
-      // A copy that comes late names an epoch that is over, and is refused.
+      // A delayed duplicate carries a stale epoch and is rejected.
       : TypedRegionOp(scope.core(), Effect::kRepeatableWrite, budget),
         scope_(scope),
         keys_(keys),
@@ -333,7 +333,7 @@ absl::StatusOr<std::vector<metapb::Region>> RegionAdmin::Split(
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   std::vector<metapb::Region> regions;
   int unanswered = 0;
-  int unknown = 0;  // PD's answers in a row that there is no region.
+  int unknown = 0;  // Consecutive "no region" responses from PD.
   for (absl::Span<const std::string> rest = keys; !rest.empty();) {
     const absl::StatusOr<pdpb::Region> holder = HolderOf(rest.front());
     if (absl::IsNotFound(holder.status()) && unknown++ < kMostSplitReportTimes) {

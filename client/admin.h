@@ -51,7 +51,7 @@ class Admin {
   // `pd` must outlive it.
   explicit Admin(pdclient::PdClient* pd) : pd_(pd), steering_(pd), pd_members_(pd) {}
 
-  // What PD decides by itself, decided by a person.
+  // Manual control of PD's scheduling.
   Steering& steering() { return steering_; }
   PdMembers& pd_members() { return pd_members_; }
 
@@ -98,7 +98,7 @@ class Admin {
   PdMembers pd_members_;
 };
 
-// What needs to know how the keys of one keyspace are spelt.
+// Admin calls that depend on the key encoding of one keyspace.
 class RegionAdmin {
  public:
   // `core` and `pd` must outlive it.

@@ -59,7 +59,7 @@ std::optional<env::Duration> RetryBudget::Next(BackoffKind kind, BackoffJitter& 
       ++*attempts;
       return env::Duration::zero();
     }
-    // Until a follower has missed its leader for long enough it names a store that is gone.
+    // Until its election timeout, a follower still names the failed store as leader.
     kind = BackoffKind::kNoLeader;
     attempts = &attempts_[static_cast<size_t>(kind)];
   }

@@ -1,8 +1,8 @@
 // How long to wait before a retry, and when to give up.
 //
 // Each cause of a retry has its own curve: exponential from `base` to `cap`, half of it fixed and
-// half drawn, so that clients which failed together do not come back together. One RetryBudget
-// serves one operation: it bounds the sum of its waits and the time that it may take.
+// half jitter, so that clients which failed together do not retry together. One RetryBudget serves
+// one operation: it bounds the sum of its waits and the time that it may take.
 #ifndef FLOTILLA_CLIENT_BACKOFF_H_
 #define FLOTILLA_CLIENT_BACKOFF_H_
 
@@ -59,7 +59,7 @@ class RetryBudget {
   RetryBudget(env::Instant deadline, env::Duration max_total_wait)
       : deadline_(deadline), waits_left_(max_total_wait) {}
   // For operations that go from region to region: each step has this time and these waits, so that
-  // an operation of any length goes on while it makes progress.
+  // an operation of any length continues while it makes progress.
   static RetryBudget ForEachStep(env::Duration step_timeout, env::Duration max_total_wait) {
     RetryBudget budget(env::Instant(), max_total_wait);
     budget.step_timeout_ = step_timeout;
@@ -77,7 +77,7 @@ class RetryBudget {
 
   // The wait before the next attempt, or nothing when there may be none: the deadline would pass or
   // the waits are used up. Retries without a wait become kRegionMiss ones when they do not help.
-  // `least` is the server's own wish.
+  // `least` is the minimum backoff that the server requested.
   std::optional<env::Duration> Next(BackoffKind kind, BackoffJitter& jitter, env::Instant now,
                                     env::Duration least = env::Duration::zero());
 

@@ -1,4 +1,4 @@
-// The client's metrics, declared once. Code increments; whoever owns the registry exports.
+// The client's metrics, declared once. The client updates them; the registry's owner exports them.
 #ifndef FLOTILLA_CLIENT_CLIENT_METRICS_H_
 #define FLOTILLA_CLIENT_CLIENT_METRICS_H_
 

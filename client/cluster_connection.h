@@ -29,8 +29,8 @@ class ClusterConnection {
   ClusterConnection& operator=(const ClusterConnection&) = delete;
 
   // Reaches PD. Unavailable, naming the addresses, when no member answers within
-  // options.connect_timeout; InvalidArgument and the like when the files of options.tls are no
-  // good.
+  // options.connect_timeout; InvalidArgument and the like when the files of options.tls are
+  // invalid.
   absl::Status ReachPd();
   // Reaches PD and learns the keyspace; then raw() and regions() may be used. NotFound when there
   // is no such keyspace. Idempotent.
@@ -48,7 +48,7 @@ class ClusterConnection {
   absl::StatusOr<KeyCodec> LearnCodec();
   // Asks PD for its members; retries while attempts fail slowly, as with a distant server.
   absl::Status AskPd();
-  // Why `failure` may be: PD answers, but one side speaks TLS and the other does not.
+  // A possible cause of `failure`: PD answers, but only one side uses TLS.
   absl::Status Explain(const absl::Status& failure) const;
 
   // Of options.pd_addresses.

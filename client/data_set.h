@@ -12,7 +12,7 @@
 
 namespace flotilla::client {
 
-// A pair with the rest of its life.
+// A pair with its remaining TTL.
 struct TimedPair {
   std::string key;
   std::string value;

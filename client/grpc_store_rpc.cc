@@ -32,7 +32,7 @@ constexpr env::Duration kOpenTimeout = std::chrono::seconds(5);
 
 // What becomes of a write of `bytes` at a store that answered with its limits.
 absl::Status CheckSize(size_t bytes, const absl::Status& answer, uint64_t limit) {
-  // One with TLS takes calls that it does not know for an administrator's.
+  // An old store with TLS treats unknown methods as admin calls: PermissionDenied.
   const bool is_old = absl::IsUnimplemented(answer) || absl::IsPermissionDenied(answer);
   if (!answer.ok() && !is_old) return answer;
   if (is_old) limit = kOldLimit;
@@ -45,7 +45,7 @@ absl::Status ShutDown() {
   return rpc::MarkNotExecuted(absl::CancelledError("the client is closed"));
 }
 
-// The batch client says by the kind of its status what became of the request.
+// The batch client's status code indicates the outcome of the request.
 absl::Status FromBatch(const absl::Status& status) {
   if (errors::IsUndetermined(status)) return absl::UnavailableError(status.message());
   if (absl::IsUnimplemented(status)) return status;
@@ -118,7 +118,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
       is_shut_down_ = true;
       batch = std::move(batch_);
     }
-    // Its destructor ends what is under way, by callbacks, which may come back here.
+    // Its destructor ends calls in flight through their callbacks, which may re-enter this object.
   }
 
  private:

@@ -1,4 +1,4 @@
-// The three spellings of a key.
+// The three encodings of a key.
 //
 //   user key     what the caller passes: any bytes, not empty.
 //   request key  what kvrpcpb requests carry. API V1: the user key. API V2: 'r', the keyspace id in
@@ -46,7 +46,7 @@ class KeyCodec {
   KeyRange WholeRange() const { return {prefix_, prefix_end_}; }
   // The request keys of `user_range` on one arc, which is 0 where keys are partitioned by range.
   KeyRange ToRequestRange(const KeyRange& user_range, uint32_t arc = 0) const;
-  // The same on all arcs, in key order: as few ranges as hold these keys and no others.
+  // The request keys of `user_range` on all arcs, in key order, in as few ranges as possible.
   std::vector<KeyRange> ToRequestRanges(const KeyRange& user_range) const;
 
   // Where a region begins within the keyspace. `user_key` is empty at the start of an arc.

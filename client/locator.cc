@@ -17,7 +17,7 @@ constexpr size_t kMaxPage = 128;
 // Longer than any key, and above all of them: the position of the last region.
 constexpr size_t kBeyondKeyBytes = 16 * 1024;
 
-// PD does not answer, as opposed to: it has no answer.
+// PD is unreachable, as opposed to returning an error of its own.
 bool IsAway(const absl::Status& error) {
   return absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error);
 }
@@ -125,7 +125,7 @@ void Locator::OnLoaded(Waiter waiter, absl::StatusOr<pdpb::Region> region) {
   });
 }
 
-// Stores serve what they lead whether PD is there or not.
+// Stores keep serving the regions that they lead while PD is unavailable.
 void Locator::OnLoadFailed(Waiter waiter, absl::Status error) {
   if (IsAway(error)) {
     RegionRef last = waiter.before ? cache_->ReviveBefore(waiter.key) : cache_->Revive(waiter.key);
@@ -184,8 +184,8 @@ std::shared_ptr<StoreConnection> Locator::FindStore(StoreId id) {
   return it == stores_.end() || it->second.is_suspect ? nullptr : ConnectionTo(it->second);
 }
 
-// All addresses in one answer: when a store fails, its clients go to others, and PD has no question
-// of each about each.
+// Loads all addresses in one request: when a store fails, its clients turn to other stores, and PD
+// is spared one request per client and store.
 void Locator::LoadStore(StoreId id, ConnectionCallback callback) {
   {
     MutexLock lock(mutex_);
@@ -227,7 +227,7 @@ void Locator::LearnAddress(const metapb::Store& store) {
 absl::StatusOr<std::shared_ptr<StoreConnection>> Locator::StoreAfterLoad(
     StoreId id, const absl::StatusOr<std::vector<metapb::Store>>& stores) {
   const auto it = stores_.find(id);
-  // While PD cannot say where a store is, it is where it was.
+  // While PD is unavailable, the cached address is used.
   if (!stores.ok() && !(IsAway(stores.status()) && it != stores_.end())) return stores.status();
   if (it == stores_.end() || (stores.ok() && it->second.is_suspect)) {
     return absl::NotFoundError(fmt::format("PD has no store {}", id));

@@ -41,8 +41,8 @@ class Locator {
     bool before = false;
   };
 
-  // Where an operation goes on after its position: at most so many regions in a row, that one
-  // included, and none that starts at or after `end`, a request key (empty: the last region's end).
+  // How far an operation continues from its position: at most this many consecutive regions, the
+  // first included, and none that starts at or after `end`, a request key (empty: no bound).
   static constexpr size_t kAllRegions = SIZE_MAX;
   struct Reach {
     size_t regions = 1;
@@ -65,11 +65,11 @@ class Locator {
   void LoadStore(StoreId id, ConnectionCallback callback);
   // Connects to the stores that may lead the region, as far as their addresses are known.
   void OpenStores(const RegionRoute& route);
-  // The address may have changed: the next one to ask goes to PD.
+  // The address may have changed: the next lookup goes to PD.
   void ForgetStore(StoreId id);
 
-  // Takes in what a store says of regions; ranges are region keys. Regions without peers, and those
-  // whose boundaries are malformed, are left out.
+  // Caches the regions that a store returned; ranges are region keys. Regions without peers, and
+  // those whose boundaries are malformed, are left out.
   void Learn(std::vector<RegionRoute> regions, StoreId leader_store);
 
  private:

@@ -1,6 +1,6 @@
 // How a keyspace spreads its keys over regions, as its config says when it is created:
 //
-//   partitioning=range   in key order; so it is where nothing is said.
+//   partitioning=range   in key order; the default.
 //   partitioning=hash    by hash, on a ring of arcs=N (docs/ring.md).
 #ifndef FLOTILLA_CLIENT_PARTITIONING_H_
 #define FLOTILLA_CLIENT_PARTITIONING_H_
@@ -17,8 +17,8 @@ inline constexpr uint32_t kFewestArcs = 2;
 inline constexpr uint32_t kMostArcs = 4096;
 inline constexpr uint32_t kDefaultArcs = 64;
 
-// The spelling of the keyspace's keys. FailedPrecondition, naming what it says, when its config
-// names a partitioning that this client does not know: to guess would be to miss its keys.
+// The key codec of the keyspace. FailedPrecondition, with the name, if its config has a
+// partitioning that this client does not support: a wrong guess would miss its keys.
 absl::StatusOr<KeyCodec> CodecOf(const keyspacepb::KeyspaceMeta& keyspace);
 
 }  // namespace flotilla::client

@@ -44,8 +44,8 @@ absl::Status CheckWrite(std::string_view key, const WriteOptions& options) {
   return CheckTtl(options.ttl);
 }
 
-// A store of release 0.1.0 does not know the calls for data sets; one with TLS takes them for an
-// administrator's.
+// A store of release 0.1.0 does not implement the calls for data sets; with TLS it treats them as
+// admin calls.
 bool IsUnknownToStore(const absl::Status& status) {
   return absl::IsUnimplemented(status) || absl::IsPermissionDenied(status);
 }

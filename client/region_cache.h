@@ -1,7 +1,7 @@
 // The client's cached routes, ordered by start key.
 //
-// Nothing here is authoritative: a store refuses a request whose epoch or leader is wrong, and says
-// in the refusal what it knows; the cache is repaired from that, and asks PD only when it has to.
+// Nothing here is authoritative: a store rejects a request whose epoch or leader is wrong, and
+// returns its own view in the error; the cache is repaired from that, and asks PD only if needed.
 // Ranges and lookups are in request keys (key_codec.h).
 //
 // An invalidated or expired route is kept until another replaces it: it is used only while PD is
@@ -57,7 +57,7 @@ struct PeerRoute {
 struct RegionRoute {
   RegionId id;
   RegionEpoch epoch;
-  // As the bringer gives it: encoded when it comes from PD or a store, decoded in the region cache.
+  // Encoded when it comes from PD or a store, decoded in the region cache.
   KeyRange range;
   std::vector<PeerRoute> peers;
   // Zero: unknown.
@@ -111,8 +111,8 @@ using RegionRef = std::shared_ptr<const CachedRegion>;
 class RegionCache {
  public:
   struct Options {
-    // A route that is never refused is still asked for again after this time, up to a tenth more so
-    // that not all routes go at once.
+    // A route that is never refused is still reloaded after this time, plus up to 10 % of jitter so
+    // that not all routes expire at once.
     env::Duration ttl = std::chrono::seconds(600);
     // A client that still uses a region after this time, or up to twice as long, connects to all
     // stores that may lead it. Otherwise all clients would connect to the next leader at the moment
@@ -137,8 +137,8 @@ class RegionCache {
 
   // Invalidates `region`.
   void Invalidate(const CachedRegion& region);
-  // Believes for a minute what was last known of a position, as for Find and FindBefore; null:
-  // nothing was.
+  // Makes the last cached route of a position valid for a minute, looked up as by Find and
+  // FindBefore; null: there is none.
   RegionRef Revive(std::string_view key);
   RegionRef ReviveBefore(std::string_view key);
   // Forgets everything.
@@ -151,7 +151,7 @@ class RegionCache {
 
   RegionRef Fresh(RegionRef region) const;
   RegionRef Revived(RegionRef region) const;
-  // Believed or not; null: none.
+  // Valid or not; null: none.
   RegionRef Known(std::string_view key) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   RegionRef KnownBefore(std::string_view key) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void EraseOverlapping(const KeyRange& range) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -62,8 +62,8 @@ class RegionOp {
   // Makes the request ask for less, because its answer would be too large for the store. False when
   // that is not what `error` says, or when there is no less.
   virtual bool AskForLess(std::string_view /*error*/) { return false; }
-  // Takes the answer in. True: the operation is done. False: go on from position(). An error when
-  // the answer makes no sense.
+  // Processes the response. True: the operation is done. False: continue from position(). An error
+  // if the response is malformed.
   virtual absl::StatusOr<bool> Accept() = 0;
   // The end; OK or what went wrong. `this` may be deleted by it.
   virtual void Finish(absl::Status status) = 0;

@@ -78,7 +78,7 @@ class RingScan {
       if (arcs.empty()) return Finish(absl::OkStatus());
       awaited_.store(arcs.size() + 1);
       for (const uint32_t arc : arcs) Fill(arc, rows);
-      if (awaited_.fetch_sub(1) > 1) return;  // The last answer goes on.
+      if (awaited_.fetch_sub(1) > 1) return;  // The last response continues the scan.
       if (!EndRound()) return;
     }
   }

@@ -2,7 +2,7 @@
 // range.
 //
 // A store answers fewer rows than asked only when its region has no more, so that a short page
-// moves the cursor to the region's border. A page that is too large for it, it refuses. The border
+// moves the cursor to the region's border. The store rejects a page that is too large. The border
 // used is that of the route under which the store accepted the request: if the region had changed
 // meanwhile, the store would have refused the epoch.
 #ifndef FLOTILLA_CLIENT_SCAN_OP_H_

@@ -31,7 +31,7 @@ class GrpcServerProbe final : public ServerProbe {
       if (absl::IsDeadlineExceeded(response.status())) {
         return absl::UnavailableError("no answer within a second");
       }
-      // gRPC says what it tried before what went wrong in the end.
+      // gRPC's message lists what it tried before the final error.
       const std::string_view text = FromAbsl(response.status().message());
       const size_t last = text.rfind(": ");
       return absl::UnavailableError(

@@ -32,7 +32,7 @@ class ServerProbe {
       env::Duration timeout) = 0;
 
   // Regions that have lost the majority of their replicas (proto/flotilla/recovery.proto): what a
-  // store holds of them, and making them whole again.
+  // store holds of them, and recovering them.
   virtual absl::StatusOr<recovery::v1::SurveyResponse> Survey(
       const std::string& address, const recovery::v1::SurveyRequest& request,
       env::Duration timeout) = 0;

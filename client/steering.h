@@ -1,4 +1,4 @@
-// Taking the wheel: what a person asks of PD's schedulers (proto/flotilla/steering.proto).
+// The admin API of PD's schedulers (proto/flotilla/steering.proto).
 //
 // Every call waits for its answer: never on a thread of the client's. Thread-safe. NotFound names
 // what does not exist, AlreadyExists what is in the way, InvalidArgument a value with its limit,
@@ -23,7 +23,7 @@ class Steering {
   // `pd` must outlive it.
   explicit Steering(pdclient::PdClient* pd) : pd_(pd) {}
 
-  // An operator without steps: all was so already.
+  // An operator without steps: the region is already in the requested state.
   absl::StatusOr<steering::v1::Operator> Start(steering::v1::StartOperatorRequest request);
   absl::StatusOr<steering::v1::GetOperatorsResponse> Operators(
       steering::v1::GetOperatorsRequest request);
@@ -34,7 +34,7 @@ class Steering {
   // Tombstones too.
   absl::StatusOr<steering::v1::StoreDetail> StoreById(StoreId store);
   absl::StatusOr<steering::v1::StoreDetail> UpdateStore(steering::v1::UpdateStoreRequest request);
-  // Begins to drain the store, or takes it back; returns how many replicas it still has.
+  // Starts or cancels draining the store; returns how many replicas it still has.
   absl::StatusOr<uint64_t> RemoveStore(StoreId store, bool cancel);
 
   // `range`: of region keys. Regions that have not reported to PD's leader are left out.

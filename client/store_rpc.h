@@ -1,5 +1,5 @@
-// One store as the client speaks to it. The production form sends over gRPC, on a batch stream or
-// as unary calls (grpc_store_rpc.h); tests answer in the process.
+// The client's RPC interface to one store. The production form sends over gRPC, on a batch stream
+// or as unary calls (grpc_store_rpc.h); tests answer in the process.
 #ifndef FLOTILLA_CLIENT_STORE_RPC_H_
 #define FLOTILLA_CLIENT_STORE_RPC_H_
 
@@ -67,7 +67,7 @@ struct StoreCall<kCall> {
 class StoreConnector {
  public:
   virtual ~StoreConnector() = default;
-  // Does not wait for the connection to stand: calls on it fail when it does not come about.
+  // Does not wait for the connection to be established: if that fails, calls on it fail.
   virtual std::shared_ptr<StoreConnection> Connect(const std::string& address) = 0;
   // Fails every call under way with kCancelled, and those to come: the client is closing.
   virtual void Shutdown() = 0;

@@ -1,5 +1,4 @@
-// `flotilla cert`: an authority and a certificate for each role, for development and small
-// clusters.
+// `flotilla cert`: a CA and a certificate for each role, for development and small clusters.
 #include <fcntl.h>
 #include <spdlog/fmt/fmt.h>
 #include <sys/stat.h>
@@ -36,7 +35,7 @@ constexpr mode_t kForOwner = 0600;
 
 struct CertRole {
   const char* name;
-  // The certificate's, as the servers' lists have it unless they are told another one.
+  // The certificate's CN, as in the servers' default allow lists.
   const char* common_name;
   bool is_server;
   const char* rights;
@@ -48,13 +47,13 @@ constexpr CertRole kCertRoles[] = {
     {"admin", "flotilla-admin", false, "administrators: change the cluster, read and write keys"},
 };
 
-// The new file is there as a whole or not at all, and never readable by more than `mode` says.
+// Replaces the file atomically; it is never more readable than `mode` allows.
 absl::Status WriteFile(const std::string& path, const std::string& text, mode_t mode) {
   const std::string next = path + ".new";
   unlink(next.c_str());
   const int fd = open(next.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (fd < 0) return absl::ErrnoToStatus(errno, "cannot write " + next);
-  // A disk that has room for a part of it only names no error.
+  // A short write on a full disk does not set errno.
   errno = ENOSPC;
   const bool written =
       write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size()) && fsync(fd) == 0;
@@ -82,8 +81,8 @@ std::vector<std::string> HostsOfThisMachine() {
   return hosts;
 }
 
-// Of an option that may hold whole addresses, or several with commas. What is none stays as it is:
-// a name such as *.example.com, or what is refused when the certificate is made.
+// Extracts the hosts from an option with comma-separated addresses. Other items stay unchanged: a
+// name such as *.example.com, or text that is rejected when the certificate is made.
 std::vector<std::string> HostsIn(const std::string& text) {
   std::vector<std::string> hosts;
   std::istringstream items(text);
@@ -119,7 +118,7 @@ class CertCommand final : public ResultCommand {
     return Describe();
   }
 
-  // Clocks differ.
+  // Allows for clock skew.
   tls::Validity GoodFor(int64_t days) const { return {now_ - kHour, now_ + days * kDay}; }
 
   absl::Status MakeAll() {
@@ -132,7 +131,7 @@ class CertCommand final : public ResultCommand {
     AddHosts(HostsOfThisMachine());
     ASSIGN_OR_RETURN(const tls::CertificateAuthority authority,
                      renew_ ? LoadAuthority() : NewAuthority());
-    // All are made before the first one is written: a host that is none spoils nothing.
+    // All are generated before any is written, so an invalid host changes no file.
     std::vector<tls::KeyPair> pairs;
     for (const CertRole& role : kCertRoles) {
       ASSIGN_OR_RETURN(

@@ -148,10 +148,10 @@ void PrintAllHelp(const CLI::App& app, const std::string& path, std::ostream& ou
   }
 }
 
-// What an argument that does not fit, or the wish for help, ends with.
+// The exit code for a parse error or a request for help.
 ExitCode OnParseError(const CLI::App& app, const CLI::ParseError& error, const Console& console) {
   if (error.get_exit_code() == static_cast<int>(CLI::ExitCodes::RequiredError)) {
-    // What is said of a command that is missing is no help where one is misspelt.
+    // CLI11's message about a missing command does not help if the command is misspelt.
     const std::vector<std::string> unknown = app.remaining(/*recurse=*/true);
     if (!unknown.empty()) {
       console.err << "flotilla: there is no command '" << RemoveGuards(unknown.front())
@@ -216,7 +216,7 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
   return command->Run(context);
 }
 
-// Output that did not arrive is a failure, whatever was done.
+// If the output could not be written, the command fails whatever its result.
 ExitCode RunCheckedLine(const std::vector<std::string>& arguments,
                         const CliEnvironment& environment, const GlobalOptions& defaults,
                         std::unique_ptr<Session>& session) {

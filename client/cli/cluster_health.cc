@@ -19,11 +19,11 @@
 namespace flotilla::cli {
 namespace {
 
-// Stores speak to PD every few seconds; one that missed several times is in trouble.
+// Stores send a heartbeat to PD every few seconds; several missed ones indicate a fault.
 constexpr int64_t kSilenceMs = 20'000;
 constexpr size_t kMostRegionsNamed = 5;
 // Keys with a TTL expire by the clocks of their regions' leaders. Synchronised ones differ by
-// milliseconds; heartbeats tell seconds, and may wait for a moment.
+// milliseconds; heartbeats have a resolution of seconds, and may be delayed briefly.
 constexpr int64_t kClockToleranceSeconds = 5;
 // Stores report to a new leader of PD at once, those of 0.1.0 within 10 s.
 constexpr env::Duration kReportPause = std::chrono::milliseconds(200);
@@ -46,7 +46,7 @@ int ReportPauses(const metapb::Store& store) {
   return store.git_hash().empty() ? kSilentReleasePauses : kReportPauses;
 }
 
-// Says the same of many regions in one sentence.
+// Reports one problem of many regions in one sentence.
 class RegionComplaint {
  public:
   explicit RegionComplaint(std::string what) : what_(std::move(what)) {}
@@ -90,7 +90,7 @@ size_t CountLasting(const ClusterState& state) {
   }));
 }
 
-// Voters that the placement rules ask for. PD 0.1.0 does not say: then as many as are there.
+// Voters that the placement rules require. PD 0.1.0 omits this: then the current number.
 size_t WantedVoters(const ClusterState& state, uint64_t region_id) {
   const auto it = state.figures.find(region_id);
   return it == state.figures.end() ? 0 : it->second.wanted_voters();
@@ -153,7 +153,7 @@ void FindRegionProblems(const ClusterState& state, std::vector<std::string>& pro
     } else if (!serving.contains(region.leader().store_id())) {
       dead_leader.Add(id);
     }
-    // Where stores are missing that is said of the cluster, not of each region.
+    // A shortage of stores is reported for the cluster, not for each region.
     if (voters < std::min(WantedVoters(state, id), stores)) thin.Add(id);
     if (answering * 2 <= voters) no_majority.Add(id);
     if (region.down_peers_size() + region.pending_peers_size() > 0) catching_up.Add(id);
@@ -262,7 +262,7 @@ absl::StatusOr<ClusterState> CollectClusterState(Session& session, int64_t now_w
       one.detail = it->second;
       one.silent_ms = one.detail.silent_ms();
     } else if (store.last_heartbeat() > 0) {
-      // An older PD tells a time by its own clock, in nanoseconds.
+      // An older PD reports a timestamp of its own clock, in nanoseconds.
       one.silent_ms = std::max<int64_t>(0, now_wall_ms - store.last_heartbeat() / 1'000'000);
     }
     state.stores.push_back(std::move(one));

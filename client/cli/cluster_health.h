@@ -49,14 +49,14 @@ struct StoreState {
   bool IsFull() const { return stats.capacity() > 0 && stats.available() == 0; }
 
   metapb::Store store;
-  // Its last word to PD.
+  // From its last heartbeat to PD.
   pdpb::StoreStats stats;
   absl::Status health;
   // Since its last heartbeat, by PD's clock; -1: this leader of PD has received none.
   int64_t silent_ms = -1;
   uint64_t peers = 0;
   uint64_t leaders = 0;
-  // Empty when PD, an older one, tells nothing of it.
+  // Empty if an older PD does not report it.
   steering::v1::StoreDetail detail;
 };
 
@@ -82,10 +82,10 @@ absl::StatusOr<ClusterState> AwaitClusterState(CommandContext& context);
 absl::StatusOr<steering::v1::StoreDetail> AwaitStore(const CommandContext& context,
                                                      client::Admin& admin, StoreId id);
 
-// What is wrong, a sentence each; empty: all is well. A pure function.
+// The problems, a sentence each; empty: healthy. A pure function.
 std::vector<std::string> FindProblems(const ClusterState& state);
-// The one of them that is no fault of a process, and that no waiting ends: the cluster has fewer
-// stores than the placement rules ask for replicas. Empty: it has enough.
+// The one problem that is no fault of a process and does not resolve by itself: the cluster has
+// fewer stores than the placement rules require replicas. Empty: it has enough.
 std::string FindStoreShortage(const ClusterState& state);
 // What is worth knowing though the cluster is healthy, a sentence each.
 std::vector<std::string> FindNotes(const ClusterState& state);
@@ -104,11 +104,11 @@ Json StoresToJson(const ClusterState& state);
 // Which releases of Flotilla the servers run, and the cluster's version: the release whose log
 // entries and formats are in use (cluster_notes.cc, pd/meta/cluster_version.h).
 
-// Of a member of PD or a store that does not name its release, too.
+// Also for a PD member or a store that does not report its release.
 std::string ReleaseText(std::string_view reported);
 
-// Fills in the releases of PD's members and the cluster's version; a PD of release 0.1.0 says
-// neither. The stores are there already.
+// Fills in the releases of PD's members and the cluster's version; a PD of release 0.1.0 reports
+// neither. The stores are already filled in.
 void LoadReleases(client::Admin& admin, ClusterState& state);
 
 // Which servers run an older release than others, or why the cluster's version stays below what all

@@ -232,7 +232,7 @@ absl::Status ClusterStarter::NoteRemovedStores() {
   int removed = 0;
   for (LocalProcess& process : cluster_->processes()) {
     if (process.kind != Kind::kStore || process.is_removed) continue;
-    // The address of a store that is gone may be another one's now.
+    // The address of a removed store may have been reused by another store.
     const auto is_it = [&process](const metapb::Store& store) {
       return process.store_id != 0 ? store.id() == process.store_id
                                    : store.address() == process.address();

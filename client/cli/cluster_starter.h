@@ -1,5 +1,5 @@
-// Starts the processes of a local cluster: PD first, which says what has been removed since and
-// gives new stores their ids, then the stores.
+// Starts the processes of a local cluster: PD first, which reports what has been removed since and
+// allocates ids for new stores, then the stores.
 #ifndef FLOTILLA_CLIENT_CLI_CLUSTER_STARTER_H_
 #define FLOTILLA_CLIENT_CLI_CLUSTER_STARTER_H_
 
@@ -32,7 +32,7 @@ class ClusterStarter {
   bool KeepsRunning(const absl::Status& failure) const {
     return !is_new_ && all_started_ && !absl::IsCancelled(failure);
   }
-  // After any other failure: what was running before goes on.
+  // After any other failure. Processes that were already running are unaffected.
   void StopStarted();
 
   // Null: all that were started run.
@@ -48,9 +48,9 @@ class ClusterStarter {
   absl::Status AwaitPd();
   absl::StatusOr<Members> ListMembers();
   absl::Status NoteRemovedMembers();
-  // By `flotilla pd recover`: then members of before are none until they have joined again.
+  // By `flotilla pd recover`: former members are then not members until they have rejoined.
   absl::StatusOr<bool> WasPdRecovered(const Members& members);
-  // With an empty directory it joins by itself, with the old one it ends.
+  // With an empty directory the member joins by itself; with its old one it exits.
   absl::Status AwaitRejoin(LocalProcess& process);
   absl::Status NoteRemovedStores();
   void NoteRemoved(LocalProcess& process, bool is_replaced);
@@ -58,7 +58,7 @@ class ClusterStarter {
   absl::Status AwaitHealthy();
   // Why the cluster is not healthy yet; empty: it is, as far as it can be with its stores.
   std::string WhatIsMissing();
-  // Now and then it says what is missing.
+  // Periodically reports what is missing.
   absl::Status PauseUntil(const std::string& missing);
 
   CommandContext* const context_;

@@ -16,7 +16,7 @@ namespace {
 constexpr env::Duration kFirstPause = std::chrono::milliseconds(50);
 constexpr env::Duration kLongestPause = std::chrono::milliseconds(500);
 constexpr double kMostSeconds = 30 * 24 * 3600;
-// Stores speak to PD every 10 s at least.
+// Stores send a heartbeat to PD at least every 10 s.
 constexpr env::Duration kAcquaintance = std::chrono::seconds(30);
 
 }  // namespace

@@ -28,7 +28,7 @@ class App;
 
 namespace flotilla::cli {
 
-// One command's, or one shell's, way to the cluster: opened when first needed, so that commands
+// The cluster connection of one command or one shell: opened when first needed, so that commands
 // which need no cluster work without one.
 //
 // Not thread-safe; what it returns lives as long as the session.
@@ -132,8 +132,8 @@ class CommandTree {
 // what a new leader of PD does not do at once.
 class Patience {
  public:
-  // True: it is done. An error ends the waiting, but for Unavailable and DeadlineExceeded, which
-  // say that PD is between two leaders.
+  // True: it is done. An error ends the wait, except Unavailable and DeadlineExceeded, which
+  // indicate a PD leader change.
   using Look = std::function<absl::StatusOr<bool>()>;
 
   // `seconds`: when --wait is not given.
@@ -142,9 +142,9 @@ class Patience {
   void Declare(CLI::App& app);
   bool is_none() const { return no_wait_; }
 
-  // Looks now and then until it is done. DeadlineExceeded, saying `unfinished`, when it is not in
-  // time; Cancelled when the user interrupts it. PD goes on in both cases. Where PD could not be
-  // asked in the end, that is said instead.
+  // Polls until it is done. DeadlineExceeded with the message `unfinished` on a timeout; Cancelled
+  // if the user interrupts it. PD continues in both cases. If PD was unreachable at the end, that
+  // is reported instead.
   absl::Status Await(const CommandContext& context, std::string_view unfinished,
                      const Look& look) const;
 
@@ -157,7 +157,7 @@ class Patience {
 // Such refusals are retried for a while.
 class NewLeaderExcuse {
  public:
-  // May what was asked for again be granted yet? `refusal`: PD's answer, just now.
+  // Whether a retry may still succeed. `refusal`: PD's latest response.
   bool Covers(const absl::Status& refusal, env::Instant now);
 
  private:

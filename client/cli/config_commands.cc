@@ -30,7 +30,7 @@ Result DescribeOptions(const std::vector<Option>& options) {
                     {"default", option.default_value()},
                     {"is_set", option.is_set()},
                     {"description", option.description()}});
-    // A default that holds is not said twice.
+    // The default is not printed if it is the current value.
     table.AddRow({option.name(), option.value(),
                   option.value() == option.default_value() ? "" : option.default_value(),
                   option.description()});
@@ -38,7 +38,7 @@ Result DescribeOptions(const std::vector<Option>& options) {
   return {{{"options", std::move(list)}}, table.Take()};
 }
 
-// Sets options and tells what each was and is. All of them are set or none.
+// Sets options and prints their old and new values. All of them are set or none.
 absl::StatusOr<Result> ChangeOptions(client::Admin& admin,
                                      const std::map<std::string, std::string>& values,
                                      const std::vector<std::string>& reset) {
@@ -121,7 +121,7 @@ std::string PauseText(const Scheduler& scheduler, int64_t now_ms) {
   // Until it is resumed, whatever pause was requested as well.
   if (!scheduler.enabled()) return "off";
   if (scheduler.paused_until_ms() == 0) return "on";
-  // PD's clock may differ from the one here. PD 0.1.0 tells the end alone.
+  // PD's clock may differ from the local one. PD 0.1.0 reports only the end time.
   const int64_t left_ms = scheduler.pause_left_ms() > 0 ? scheduler.pause_left_ms()
                                                         : scheduler.paused_until_ms() - now_ms;
   if (left_ms <= 0) return "on";

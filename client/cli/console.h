@@ -47,15 +47,15 @@ struct Console {
   std::string Text(std::string_view bytes) const { return ToText(bytes, form); }
   // What was written so far has arrived. Otherwise Unknown, with the reason.
   absl::Status CheckOutput() const;
-  // Says what went wrong, in words and with --json as an object too, and returns the exit code.
+  // Prints the error, as text and with --json also as an object, and returns the exit code.
   ExitCode Fail(const absl::Status& status) const;
   // In words only.
   ExitCode Explain(const absl::Status& status) const;
 };
 
-// Asks before something that cannot be taken back. OK: `yes` (--yes was given), or the user at the
-// terminal says "yes" to `what`, a sentence that tells what would be done. FailedPrecondition: not
-// agreed, or no terminal to ask at.
+// Asks for confirmation of an irreversible action. OK: `yes` (--yes was given), or the user at the
+// terminal answers "yes" to `what`, a sentence that describes the action. FailedPrecondition: not
+// confirmed, or there is no terminal.
 absl::Status Confirm(const Console& console, bool yes, std::string_view what);
 
 // An object with a list that is printed while it is made, so that memory does not grow with it:
@@ -79,7 +79,7 @@ class JsonList {
   bool has_begun_ = false;
 };
 
-// Lines on standard error that tell what is going on, rewritten in place.
+// Status lines on standard error, rewritten in place.
 //
 // Not thread-safe.
 class StatusLine {
@@ -101,7 +101,7 @@ class StatusLine {
   size_t columns_ = 0;  // Of what stands there; 0: nothing does.
 };
 
-// Tells how far a long command is. Not thread-safe.
+// Shows the progress of a long command. Not thread-safe.
 class ProgressBar {
  public:
   // Writes to console.err when that is a terminal or --progress was given. `what`: "loaded".

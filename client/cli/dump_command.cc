@@ -62,7 +62,7 @@ bool LockFile(int file, const std::string& path) {
 }
 
 void KeepOwnerAndMode(int file, const struct stat& old) {
-  // Only an administrator may give a file away.
+  // Only root may change the owner of a file.
   [[maybe_unused]] const int not_allowed = fchown(file, old.st_uid, old.st_gid);
   fchmod(file, old.st_mode & 07777);
 }
@@ -75,8 +75,8 @@ void SyncDirectoryOf(const std::string& path) {
   close(handle);
 }
 
-// A file that is there as a whole or not at all: what it replaces stays until the new one is
-// complete on the disk. Not thread-safe.
+// A file that is replaced atomically: the old one stays until the new one is complete on disk. Not
+// thread-safe.
 class OutputFile {
  public:
   // Writes to PATH.part, which Commit renames; a symbolic link stays one. A device or a pipe, and a
@@ -192,7 +192,7 @@ class DumpCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.session.regions());
     uint64_t total = 0;
     if (console.shows_progress()) {
-      // The stores count by themselves, but read all for it: only where the bar is seen.
+      // The stores do the counting, but it is a full scan: only if the progress bar is shown.
       ASSIGN_OR_RETURN(const client::RangeSums sums, SumRange(*client, *regions, range));
       total = sums.checksum.keys;
     }

@@ -114,8 +114,8 @@ bool IsNumber(std::string_view text) {
   return text.empty();
 }
 
-// Numbers that no double can hold are valid all the same. Smaller ones take their place, which are
-// as long, so that errors name the right position.
+// Numbers that overflow a double are still valid JSON. They are replaced by smaller ones of the
+// same length, so that errors name the right position.
 std::string WithoutOverflows(std::string text) {
   bool in_string = false;
   for (size_t at = 0; at < text.size();) {
@@ -165,7 +165,7 @@ absl::Status WrongKind(std::string_view name, const Json& value, std::string_vie
 }  // namespace
 
 absl::StatusOr<Json> ParseJson(std::string_view text) {
-  // The library skips the one and ends at the other.
+  // The library would skip a byte-order mark and stop at a NUL.
   if (text.starts_with("\xef\xbb\xbf") || text.find('\0') != text.npos) {
     return absl::InvalidArgumentError("JSON has no byte-order mark and no NUL");
   }
@@ -210,7 +210,7 @@ absl::StatusOr<bool> BooleanIn(std::string_view name, const Json& value) {
 absl::StatusOr<int64_t> IntegerIn(std::string_view name, const Json& value, int64_t least,
                                   int64_t most) {
   const std::string wanted = fmt::format("a whole number from {} to {}", least, most);
-  // 60.0 too, as programs write it that know only one type of numbers.
+  // Also 60.0, as written by programs that have only one number type.
   const double number = value.is_number() ? value.get<double>() : 0.5;
   if (number != std::trunc(number)) return WrongKind(name, value, wanted);
   const bool is_in_range =

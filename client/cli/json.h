@@ -1,5 +1,5 @@
 // JSON by nlohmann-json: objects keep the order in which members were added. Read with a limit on
-// the depth, for its values are copied and written by recursion.
+// the depth, because its values are copied and written recursively.
 //
 // Strings are UTF-8; bytes that are not go out through AddBytes (byte_text.h), never into a string
 // here.

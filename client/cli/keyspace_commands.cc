@@ -1,4 +1,4 @@
-// `flotilla keyspace`: sets of keys that never meet.
+// `flotilla keyspace`: isolated sets of keys.
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
@@ -50,7 +50,7 @@ Json KeyspaceToJson(const keyspacepb::KeyspaceMeta& keyspace) {
     json["partitioning"] = codec->is_hashed() ? kHash : kRange;
     if (codec->is_hashed()) json["arcs"] = codec->arcs();
   }
-  // In order, for a map of the protocol has none.
+  // Sorted, because protobuf maps are unordered.
   json["config"] =
       std::map<std::string, std::string>(keyspace.config().begin(), keyspace.config().end());
   return json;
@@ -143,7 +143,7 @@ class KeyspaceDeleteCommand final : public ResultCommand {
         fmt::format("deleted keyspace {}{}\n", what, waits ? "" : "; stores are removing them")};
   }
 
-  // As the stores count them, for people who have the wrong one in mind.
+  // Counted by the stores, so that the user notices if this is the wrong keyspace.
   absl::StatusOr<uint64_t> CountKeys(const CommandContext& context, client::Admin& admin,
                                      const keyspacepb::KeyspaceMeta& keyspace) const {
     client::ClientOptions options = context.client_options;
@@ -152,7 +152,7 @@ class KeyspaceDeleteCommand final : public ResultCommand {
     const absl::StatusOr<client::RegionAdmin*> regions = session->regions();
     uint64_t keys = 0;
     if (absl::IsFailedPrecondition(regions.status())) {
-      // It is not enabled, so that no client can ask. PD knows about how many there are.
+      // The keyspace is not enabled, so no client can count its keys. PD has an estimate.
       ASSIGN_OR_RETURN(const client::KeyCodec codec, client::CodecOf(keyspace));
       ASSIGN_OR_RETURN(const std::vector<steering::v1::RegionSize> sizes,
                        admin.steering().RegionSizes(codec.ToRegionRange(codec.WholeRange())));

@@ -66,7 +66,7 @@ class ScanCommand final : public Command {
     if (console.json) context.processes.CatchInterrupts();
     const auto client = context.session.raw();
     if (!client.ok()) return console.Fail(client.status());
-    // One row more than is printed tells whether there is more.
+    // One extra row is read to detect whether there are more.
     const uint64_t asked = limit_ == 0 ? 0 : limit_ + 1;
     ScanPager pager(**client, *range,
                     {.limit = asked, .reverse = reverse_, .key_only = keys_only_});
@@ -112,7 +112,7 @@ class ScanCommand final : public Command {
 
 using client::RawClient;
 
-// Stores take no longer one.
+// The longest TTL that stores accept.
 constexpr double kMostTtlSeconds = 1000.0 * 366 * 86400;
 
 // A command whose first argument is a key.
@@ -223,7 +223,7 @@ class DeleteCommand final : public ResultCommand {
   absl::Status DeleteRange(CommandContext& context) {
     ASSIGN_OR_RETURN(const client::Range range, range_.Read(context.console.form));
     ASSIGN_OR_RETURN(RawClient* const client, context.session.raw());
-    // Counting reads the whole range. Where that takes too long it is deleted all the same.
+    // Counting reads the whole range. If that takes too long, the range is still deleted.
     const auto checksum = client->ComputeChecksum(range, {context.client_options.timeout});
     if (checksum.ok()) count_ = checksum->keys;
     if (all_ && context.console.in_is_terminal) {
@@ -249,7 +249,7 @@ class CasCommand final : public OneKeyCommand {
         ->required();
     auto* expect = app.add_option("--expect", expected_, "Write only if the key has this value");
     app.add_flag("--absent", absent_, "Write only if the key does not exist")->excludes(expect);
-    // Hidden: for those who give the old value and the new one.
+    // Hidden: catches the mistake of passing both the old and the new value.
     app.add_option("surplus", surplus_)->group("");
   }
   std::string FindMisuse() const override {

@@ -132,8 +132,8 @@ class Loader {
   absl::Status status_ ABSL_GUARDED_BY(mutex_);
 };
 
-// Proves that what was loaded is stored: knows a hash of each record that was given, the last one
-// of each key, and compares with the cluster. Sixteen bytes of memory a key and a half.
+// Verifies that what was loaded is stored: keeps a hash of the last record of each key and compares
+// with the cluster. Sixteen bytes of memory a key and a half.
 class LoadVerifier {
  public:
   // `client` and `regions` must outlive it.

@@ -62,7 +62,7 @@ int PortOf(const Json& json, const std::string& name) {
   return address.ok() ? address->port : 0;
 }
 
-// An entry of "processes". Nothing when it makes no sense.
+// An entry of "processes". Nothing if it is malformed.
 std::optional<LocalProcess> ProcessFromJson(const std::string& directory, const Json& json) {
   LocalProcess process;
   process.name = TextOf(json, "name");

@@ -61,7 +61,7 @@ class LocalCluster {
   // With its members of PD, and no stores yet.
   static LocalCluster Make(const Plan& plan);
   // NotFound when the directory holds no cluster, PermissionDenied when cluster.json cannot be
-  // read, DataLoss when it makes no sense.
+  // read, DataLoss when it is malformed.
   static absl::StatusOr<LocalCluster> Load(const std::string& directory);
   // Makes the directories, and writes cluster.json such that a crash leaves the old or the new one.
   absl::Status Save() const;
@@ -103,7 +103,7 @@ struct Stopped {
   int pid = 0;
   // It did not stop by itself within the time.
   bool was_killed = false;
-  // Not even then, as a process whose disk does not answer.
+  // It did not exit even after SIGKILL, like a process blocked on a hung disk.
   bool is_left = false;
 };
 

@@ -44,7 +44,7 @@ Json OperatorsToJson(const Operators& operators) {
 }
 
 // The operators' times are by PD's clock, which may differ from the one here. PD 0.1.0 does not
-// tell its own.
+// report its current time.
 int64_t PdNow(const CommandContext& context, const GetOperatorsResponse& response) {
   return response.now_ms() > 0 ? response.now_ms() : context.clock.WallMillis();
 }

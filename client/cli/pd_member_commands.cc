@@ -1,4 +1,4 @@
-// `flotilla pd member`: who belongs to PD, who leaves it, and who leads.
+// `flotilla pd member`: lists and removes PD members, and transfers the leadership.
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
@@ -131,7 +131,7 @@ class PdTransferLeaderCommand final : public ResultCommand {
                   fmt::format("{} {} PD\n", detail.member().name(), waits ? "leads" : "will lead")};
   }
 
-  // Asked again as long as another one leads: the word of a transfer may be lost.
+  // Retried while another member is the leader: the transfer message may be lost.
   absl::Status AwaitLeader(CommandContext& context, client::PdMembers& members, uint64_t id) const {
     return patience_.Await(context, fmt::format("{} does not lead", member_),
                            [&]() -> absl::StatusOr<bool> {

@@ -47,8 +47,7 @@ class PdRecovery {
              pdrecovery::v1::PlanRequest request)
       : context_(context), addresses_(std::move(addresses)), request_(std::move(request)) {}
 
-  // Asks again while the refusal ends by itself, for at most `patience`. Unavailable: no member
-  // answers.
+  // Retries while the refusal is transient, for at most `patience`. Unavailable: no member answers.
   absl::Status Look(env::Duration patience) {
     const env::Instant end = context_.clock.Now() + patience;
     StatusLine line(context_.console);
@@ -67,7 +66,7 @@ class PdRecovery {
     }
   }
 
-  // The member whose recovery brings back the most. REQUIRES: Look was OK.
+  // The member from which the most can be recovered. REQUIRES: Look was OK.
   const Candidate& best() const { return candidates_.front(); }
   // Other members that run; they join the best one.
   std::vector<Candidate> others() const { return {candidates_.begin() + 1, candidates_.end()}; }
@@ -105,7 +104,7 @@ class PdRecovery {
   }
 
  private:
-  // A later state is better, and of the same one a disk, which knows the regions as well.
+  // A later state is better; for equal states, one on disk, which also has the regions.
   static auto WorthOf(const Candidate& candidate) {
     const pdrecovery::v1::PlanResponse& plan = candidate.plan;
     const pdrecovery::v1::Position& position = plan.position();

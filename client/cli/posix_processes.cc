@@ -50,8 +50,8 @@ void SendToMainThread(int signal_number) {
 std::vector<std::string> ArgumentsOf(const std::string& pid) {
   std::ifstream file("/proc/" + pid + "/cmdline", std::ios::binary);
   std::vector<std::string> arguments;
-  // By getline, which ends in peace when the process goes away while it is read: the stream's
-  // iterators would throw.
+  // Uses getline, which fails cleanly if the process exits while it is read: the stream's iterators
+  // would throw.
   for (std::string part; std::getline(file, part, '\0');) arguments.push_back(part);
   return arguments;
 }
@@ -75,7 +75,7 @@ absl::StatusOr<int> PosixProcesses::Spawn(const std::vector<std::string>& argume
   posix_spawn_file_actions_adddup2(&actions, STDOUT_FILENO, STDERR_FILENO);
   posix_spawnattr_t attributes;
   posix_spawnattr_init(&attributes);
-  // The child must not inherit that this process holds its interrupts back.
+  // The child must not inherit this process's blocked signals.
   sigset_t none;
   sigemptyset(&none);
   posix_spawnattr_setsigmask(&attributes, &none);
@@ -98,9 +98,9 @@ bool PosixProcesses::IsAlive(int pid) {
   std::ifstream file("/proc/" + std::to_string(pid) + "/stat");
   std::string text;
   if (!std::getline(file, text)) return false;
-  // "pid (name) state ...", and 17 fields later the number of threads. A zombie of somebody else's
-  // has ended too; but after a kill -9 a process looks like one as soon as its first thread has
-  // ended, while the others still hold its ports and files.
+  // "pid (name) state ...", and 17 fields later the number of threads. A zombie child of another
+  // process has also exited; but after a kill -9 a process looks like a zombie as soon as its first
+  // thread has exited, while the others still hold its ports and files.
   const size_t name_end = text.rfind(") ");
   if (name_end == text.npos || text[name_end + 2] != 'Z') return true;
   std::istringstream fields(text.substr(name_end + 2));

@@ -41,7 +41,7 @@ class ProcessControl {
   virtual bool IsPortFree(int port) = 0;
   // The path of the program `base_name`: beside this one, or on PATH. The error names both places.
   virtual absl::StatusOr<std::string> FindProgram(const std::string& base_name) = 0;
-  // Lets `wait` go by. True when SIGINT or SIGTERM came since CatchInterrupts; the first one ends
+  // Sleeps for `wait`. True if SIGINT or SIGTERM arrived since CatchInterrupts; the first one ends
   // the wait.
   virtual bool Pause(env::Duration wait) = 0;
   // From now on these signals end Pause and not the process. On the main thread.

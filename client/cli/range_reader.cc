@@ -65,9 +65,9 @@ absl::StatusOr<RangeReader::Pairs> RangeReader::NextPage() {
       MutexLock lock(mutex_);
       while (true) {
         if (!status_.ok()) return status_;
-        // First of all, for only the first part goes on whatever waits.
+        // Done first, because only the first part may scan when the buffer is full.
         DropFinished();
-        // Scans go on while the caller works on what it takes.
+        // Scans continue while the caller processes the page.
         scans = TakeScans();
         if (!scans.empty()) break;
         if (Part* part = PartToTake()) {
@@ -95,7 +95,7 @@ std::vector<RangeReader::Scan> RangeReader::TakeScans() {
     if (scans_under_way_ >= options_.scans) break;
     if (part.is_read || part.is_scanning) continue;
     const size_t expected_bytes = buffered_bytes_ + (scans_under_way_ + 1) * kPageBytes;
-    // What is waited for goes on always.
+    // The part that the caller waits for is scanned even if the buffer is full.
     const bool is_awaited = &part == &parts_.front() && part.pages.empty();
     if (expected_bytes > options_.buffer_bytes && !is_awaited) break;
     part.is_begun = part.is_scanning = true;

@@ -21,7 +21,7 @@ namespace {
 constexpr size_t kMaxRecordBytes = 64 << 20;
 constexpr char kTtl[] = "ttl_seconds";
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-// Stores take no longer one.
+// The longest TTL that stores accept.
 constexpr int64_t kMostRecordTtlSeconds = int64_t{1000} * 366 * 24 * 3600;
 
 absl::StatusOr<client::TimedPair> ParseTsv(std::string_view line, ByteForm form) {
@@ -229,7 +229,7 @@ class CsvReader final : public TextRecords {
     return true;
   }
 
-  // Of the next line that is not blank, and of those on which its quoted fields go on.
+  // Of the next line that is not blank, and of those on which its quoted fields continue.
   absl::StatusOr<std::optional<std::vector<std::string>>> NextFields() {
     std::string line;
     do {

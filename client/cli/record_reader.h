@@ -38,7 +38,7 @@ struct RecordOptions {
   // With kDeb822: the field that is the key.
   std::string key_field = "Package";
   ByteForm form = ByteForm::kEscaped;
-  // With kTsv: a field in a spreadsheet's quotes is an error, for it is more likely csv.
+  // With kTsv: a field in a spreadsheet's quotes is an error, because the input is probably csv.
   bool refuses_quotes = false;
   // As iconv names it, or kAnyBytes; empty: UTF-8, or UTF-16 if the text begins so.
   std::string encoding = {};

@@ -1,4 +1,4 @@
-// `flotilla recover`: what to do when most replicas of some regions are gone for good.
+// `flotilla recover`: what to do when most replicas of some regions are permanently lost.
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
@@ -24,18 +24,18 @@
 namespace flotilla::cli {
 namespace {
 
-// For one answer of a store. One that does not answer in time is asked again with the next look.
+// Timeout of one request to a store. A store that times out is asked again by the next Look.
 constexpr env::Duration kAnswerLimit = std::chrono::seconds(5);
 // A store syncs its log for each.
 constexpr int kRevivalsInOneCall = 200;
 
-// Looks at what is left of regions without a majority, and makes them whole again step by step.
+// Inspects the surviving replicas of regions without a quorum, and recovers them step by step.
 //
-// It keeps nothing between two looks: whatever an interruption leaves, another run goes on from
-// there. Not thread-safe.
+// It keeps no state between two calls of Look: after an interruption, another run resumes from the
+// cluster's state. Not thread-safe.
 class Recovery {
  public:
-  // `lost`: stores that are gone for good. `context` must outlive it.
+  // `lost`: stores that are permanently lost. `context` must outlive it.
   Recovery(CommandContext& context, std::set<uint64_t> lost)
       : context_(context), lost_(std::move(lost)) {}
 
@@ -46,7 +46,7 @@ class Recovery {
     RecoveryView view;
     ASSIGN_OR_RETURN(view.regions, pd->Regions({}));
     view.lost = lost_;
-    // Those that PD does not know may be there all the same.
+    // Regions that PD does not know may still exist.
     for (const pdpb::Region& region : view.regions) {
       for (const metapb::Peer& peer : region.region().peers()) {
         const uint64_t store = peer.store_id();
@@ -67,7 +67,7 @@ class Recovery {
     return MakeRecoveryPlan(view);
   }
 
-  // As Admin::GiveUpStores. Unless `check_only`, it cannot be taken back.
+  // As Admin::GiveUpStores. Irreversible unless `check_only`.
   absl::Status GiveUpStores(bool check_only) {
     ASSIGN_OR_RETURN(client::Admin* const pd, admin());
     std::set<StoreId> ids;
@@ -75,7 +75,7 @@ class Recovery {
     return pd->GiveUpStores(ids, check_only);
   }
 
-  // Makes the next step of every region that waits for none: Look tells what became of it.
+  // Starts the next step of every region that is not waiting; Look reports the outcome.
   void Revive(const RecoveryPlan& plan) {
     refusals_.clear();
     std::map<uint64_t, std::vector<recovery::v1::ReviveRequest>> requests;  // By store.
@@ -149,7 +149,7 @@ class Recovery {
   };
 
   absl::StatusOr<client::Admin*> admin() { return context_.session.admin(); }
-  // Learns who is there; those that were declared lost before are lost as well.
+  // Lists the stores; those that were declared lost earlier also count as lost.
   absl::Status FindStores(client::Admin& pd) {
     ASSIGN_OR_RETURN(const std::vector<steering::v1::StoreDetail> stores, pd.steering().Stores());
     stores_.clear();
@@ -175,7 +175,7 @@ class Recovery {
       ASSIGN_OR_RETURN(const recovery::v1::SurveyResponse response,
                        context_.session.probe().Survey(store.address, request, kAnswerLimit));
       for (const recovery::v1::Replica& replica : response.replicas()) {
-        // Without a region: it has just gone.
+        // Without a region: the replica has just been destroyed.
         if (replica.region().id() != 0) survivors.push_back({store.id, replica});
       }
       const std::string& more_from = response.more_from();

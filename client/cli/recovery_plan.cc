@@ -32,7 +32,7 @@ struct Known {
     }
     return *newest;
   }
-  // As it is, or as the one knows it who is to go on.
+  // The newest metadata, or that of the survivor from which the region is recovered.
   const metapb::Region& Meta(bool is_sound) const {
     return is_sound || survivors.empty() ? Newest() : survivors.front().replica.region();
   }

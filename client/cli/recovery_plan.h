@@ -1,8 +1,8 @@
-// What can be saved when most replicas of some regions are gone for good.
+// What can be saved when most replicas of some regions are permanently lost.
 //
-// Pure: of what PD knows and what the stores that are left say they hold. PD may be behind: regions
-// may have split, merged or moved just before it all went down. So whoever knows the latest epoch
-// of a region is believed, and of regions whose ranges overlap the newer one has the keys.
+// A pure function of PD's metadata and the surviving stores' reports. PD may be stale: regions may
+// have split, merged or moved just before the failure. So the latest epoch of a region wins,
+// whatever its source, and of regions whose ranges overlap the newer one has the keys.
 #ifndef FLOTILLA_CLIENT_CLI_RECOVERY_PLAN_H_
 #define FLOTILLA_CLIENT_CLI_RECOVERY_PLAN_H_
 
@@ -34,8 +34,8 @@ struct RecoveryView {
 };
 
 enum class RecoveryStep {
-  kRevive,       // The first of the survivors goes on.
-  kAwaitLeader,  // It is whole again, and PD has not heard of its leader yet.
+  kRevive,       // Recover from the first of the survivors.
+  kAwaitLeader,  // It has a quorum again, but no leader has reported to PD yet.
   kWait,         // For what `reason` says.
   kCreate,       // Nothing is left: a region without data would take its place.
 };
@@ -43,7 +43,7 @@ enum class RecoveryStep {
 enum class PossibleLoss {
   kNothing,  // The survivor led: it has all that was acknowledged, unless others led after it.
   kLatest,   // What was acknowledged and had not reached the survivor.
-  kSome,     // The same, and something is missing for certain: PD knows of a later epoch.
+  kSome,     // Like kLatest, and some loss is certain: PD has a later epoch.
   kEverything,
 };
 

@@ -1,4 +1,4 @@
-// `flotilla region`: the cut of the key space.
+// `flotilla region`: how the key space is split into regions.
 #include <CLI/App.hpp>
 #include <algorithm>
 #include <string>

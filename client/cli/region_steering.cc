@@ -60,9 +60,9 @@ absl::StatusOr<std::string> FindSurplus(const pdpb::Region& region, client::Admi
 
 // One change of a region: asked of PD, and followed until the region is as it was wanted.
 //
-// PD forgets its operators when another of its members takes the lead, and numbers them anew. The
-// term of that leadership tells; the region itself shows then whether the change was made, and when
-// it was not, it is asked for again.
+// When its leader changes, PD drops its operators and restarts their ids. A new term indicates
+// this; the region itself then shows whether the change was made, and if it was not, the change is
+// requested again.
 class RegionChange {
  public:
   // Whether a region is as it was wanted; null: there is no such region any more.
@@ -79,13 +79,13 @@ class RegionChange {
 
   // Asks PD to begin.
   absl::Status Begin() {
-    // The term first: should the lead change after it, the operator's id is known to be of no use.
+    // The term first: if the leader changes afterwards, the operator's id is detected as stale.
     ASSIGN_OR_RETURN(const GetOperatorsResponse before, AskForOperator());
     leadership_term_ = before.leadership_term();
     ASSIGN_OR_RETURN(operator_, admin_->steering().Start(request_));
     return absl::OkStatus();
   }
-  // Without steps: all was so already.
+  // No steps: the region is already in the requested state.
   const Operator& op() const { return operator_; }
 
   // After Begin: until the change is made. Unknown, with PD's reason: it gave up.

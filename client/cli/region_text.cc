@@ -38,7 +38,7 @@ std::string_view CheckText(repair::v1::Comparison::Agreement agreement) {
   }
 }
 
-// PD 0.1.0 knows sizes only, and says so by not telling how many voters there should be.
+// PD 0.1.0 reports only sizes; it is recognized by the missing target number of voters.
 bool HasTraffic(const steering::v1::RegionSize& figures) { return figures.wanted_voters() > 0; }
 
 // "350 (1.5 KiB)".

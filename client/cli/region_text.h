@@ -24,7 +24,7 @@ namespace flotilla::cli {
 std::string BoundaryText(const client::KeyCodec& codec, std::string_view region_key,
                          const Console& console);
 
-// What PD told, by the id that `id_of` reads. None from a PD that is too old for the question.
+// PD's results, by the id that `id_of` reads. Empty if PD is too old for the request.
 template <typename T, typename IdOf>
 absl::StatusOr<std::map<uint64_t, T>> ById(absl::StatusOr<std::vector<T>> list, IdOf id_of) {
   std::map<uint64_t, T> by_id;
@@ -38,7 +38,7 @@ absl::StatusOr<std::map<uint64_t, T>> ById(absl::StatusOr<std::vector<T>> list, 
 using RegionChecks = std::map<uint64_t, repair::v1::RegionCheck>;
 absl::StatusOr<RegionChecks> LoadChecks(client::Admin& admin);
 
-// Size, keys and traffic, by region. Regions of which PD's leader has not heard are missing.
+// Size, keys and traffic, by region. Omits regions that have not reported to PD's leader.
 using RegionFigures = std::map<uint64_t, steering::v1::RegionSize>;
 // `range`: of region keys.
 absl::StatusOr<RegionFigures> LoadFigures(client::Admin& admin, const KeyRange& range);

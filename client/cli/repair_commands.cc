@@ -1,5 +1,5 @@
 // `flotilla region check` and `flotilla region repair`: replicas that differ, and a replica that is
-// made anew.
+// rebuilt.
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
@@ -57,7 +57,7 @@ std::string StoresThat(const Comparison& comparison, Comparison::Verdict verdict
   return text;
 }
 
-// One attempt; Unavailable: another one may go better.
+// One attempt; Unavailable: a retry may succeed.
 absl::StatusOr<Comparison> Attempt(CommandContext& context, client::Admin& admin, RegionId id,
                                    env::Duration limit) {
   ASSIGN_OR_RETURN(const pdpb::Region region, admin.RegionById(id));
@@ -102,7 +102,7 @@ absl::StatusOr<Comparison> CheckRegion(CommandContext& context, RegionId region,
   }
 }
 
-// What came of the check of one region.
+// The result of the check of one region.
 struct CheckedRegion {
   uint64_t id = 0;
   absl::StatusOr<Comparison> outcome = absl::UnknownError("");
@@ -175,7 +175,7 @@ class CheckCommand final : public ResultCommand {
       if (absl::IsCancelled(region.outcome.status()) || (is_gone && !all_)) {
         return region.outcome.status();
       }
-      // A region that is gone since the list was made is another one's now.
+      // A region that has disappeared since the listing was merged into another.
       if (is_gone) continue;
       regions.push_back(std::move(region));
       progress.Update(regions.size(), regions.size());
@@ -276,11 +276,11 @@ class RepairCommand final : public ResultCommand {
     NewLeaderExcuse excuse;
     return patience_.Await(context, unfinished, [&]() -> absl::StatusOr<bool> {
       const auto now = admin.RegionById(RegionId(id_));
-      // PD may be between two leaders.
+      // PD may be electing a leader.
       if (!now.ok()) return false;
       if (IsDone(*now, before, old_peer)) return true;
       if (!HasPeer(*now, old_peer)) return false;
-      // A new leader of PD, or one that gave up, does not know what was asked for.
+      // A new PD leader, or one that gave up, has no record of the request.
       const absl::Status again = admin.Rebuild(RegionId(id_), StoreId(store_)).status();
       if (absl::IsAlreadyExists(again) || absl::IsNotFound(again)) return false;
       if (excuse.Covers(again, context.clock.Now())) return false;

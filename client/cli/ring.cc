@@ -27,7 +27,7 @@ Border BorderAt(const client::KeyCodec& codec, const std::string& region_key, Bo
   return {place->arc, !place->user_key.empty()};
 }
 
-// An arc that was split belongs to its regions in equal parts, for their keys tell no length.
+// A split arc is attributed to its regions in equal parts, because their keys give no length.
 void MeasureParts(const client::KeyCodec& codec, const std::vector<pdpb::Region>& regions,
                   std::vector<RingPart>& parts) {
   std::vector<uint32_t> first(regions.size());

@@ -54,11 +54,11 @@ struct Ring {
   uint32_t arcs = 0;
   std::vector<RingPart> parts;    // In order, without gaps.
   std::vector<RingStore> stores;  // By id.
-  bool has_sizes = false;         // PD told of keys and bytes ...
-  uint64_t unheard = 0;           // ... but for so many parts, whose leaders it has yet to hear.
+  bool has_sizes = false;         // PD reported keys and bytes ...
+  uint64_t unheard = 0;           // ... except for this many parts, not yet reported to it.
 };
 
-// What PD says of a keyspace.
+// What PD reports about a keyspace.
 struct RingSources {
   client::KeyCodec codec;
   std::vector<pdpb::Region> regions;
@@ -68,11 +68,11 @@ struct RingSources {
 
 Ring MakeRing(std::string keyspace, const RingSources& sources);
 // FailedPrecondition when the keyspace is partitioned by range. `counting`: of this keyspace; the
-// stores count keys and bytes then, which reads all data. Null: what PD believes is enough.
+// stores count keys and bytes then, which reads all data. Null: PD's estimates are used.
 absl::StatusOr<Ring> LoadRing(client::Admin& admin, std::string_view keyspace,
                               client::RegionAdmin* counting);
 
-// Counts anew what each store has and what would be fair.
+// Recomputes what each store holds and its fair share.
 void CountStores(Ring& ring);
 
 // What another store, or one less, would move on a ring, as PD plans it.

@@ -1,4 +1,4 @@
-// `flotilla ring`: how a keyspace that is partitioned by hash lies on the stores.
+// `flotilla ring`: how a hash-partitioned keyspace is distributed over the stores.
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>

@@ -28,8 +28,8 @@ constexpr char kHelp[] =
     "`flotilla kv`; status, region, store, keyspace, bench as after `flotilla`; exit.\n"
     "Words may be quoted with ' or \". `COMMAND --help` explains a command.\n";
 
-// Readline's hooks are plain functions, of which a process has one: this is what they know. Not
-// null while a TerminalLines lives.
+// Readline's hooks are plain, process-wide functions, so their state is global. Not null while a
+// TerminalLines exists.
 const ShellCompletion* terminal_completion = nullptr;
 
 // In the form that readline takes over and frees: what all matches begin with, then each of them.

@@ -62,7 +62,7 @@ class LiveView {
       frame += kHome;
       // The last row stays free: the cursor rests there.
       for (int row = 1; row < size.rows && !text.empty(); ++row) {
-        // A line that is too long goes on in the next row.
+        // A line that is too long wraps to the next row.
         const std::string_view part = Clip(text.substr(0, text.find('\n')), size.columns);
         text.remove_prefix(part.size());
         frame += part;
@@ -152,7 +152,7 @@ class StatusCommand final : public ResultCommand {
     return DescribeCluster(state);
   }
 
-  // What goes wrong is shown like all else, for it may end.
+  // Errors are shown like any other state, because they may be transient.
   Result Watch(CommandContext& context) const {
     context.processes.CatchInterrupts();
     client::ClientOptions options = context.client_options;

@@ -1,4 +1,4 @@
-// `flotilla store`: the stores, and what an operator says of one.
+// `flotilla store`: shows and administers stores.
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
@@ -254,7 +254,7 @@ class StoreRemoveCommand final : public OneStoreCommand {
           if (absl::IsNotFound(store.status())) return true;
           RETURN_IF_ERROR(store.status());
           if (store->state() == "tombstone") return true;
-          // One that is declared lost meanwhile is emptied all the same.
+          // A store that is declared lost meanwhile is still drained.
           if (store->state() != "removing" && store->state() != "lost") {
             return absl::CancelledError("the removal of the store was cancelled meanwhile");
           }

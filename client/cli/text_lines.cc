@@ -58,7 +58,7 @@ bool TextLines::Next(std::string& line) {
       if (!input_.status().ok()) status_ = Error(FromAbsl(input_.status().message()));
       return status_.ok() && !line.empty();
     }
-    // Only the first line tells whether a CR ends lines; later it may be a part of a value.
+    // Only the first line decides whether a CR ends lines; later it may be a part of a value.
     const bool cr_counts = number_ == 1 || ends_in_cr_;
     const size_t end = cr_counts ? text.find_first_of("\r\n") : text.find('\n');
     line += text.substr(0, end);

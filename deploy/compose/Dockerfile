@@ -9,7 +9,7 @@ FROM debian:bookworm-slim AS base
 COPY deploy/packages deploy/install-packages /deploy/
 RUN /deploy/install-packages library && rm -rf /var/cache/apt/* /var/lib/apt/lists/*
 COPY deploy/compose/flotilla-ready deploy/compose/flotilla-scaled-store /usr/local/bin/
-# With a number of its own, for the volumes outlive the image.
+# A fixed id, because the volumes outlive the image.
 RUN useradd --uid 10001 --user-group --no-create-home --home-dir /var/lib/flotilla --shell /usr/sbin/nologin flotilla
 WORKDIR /var/lib/flotilla
 HEALTHCHECK --interval=5s --timeout=3s --start-period=60s CMD ["flotilla-ready"]

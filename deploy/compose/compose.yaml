@@ -2,8 +2,8 @@
 #
 #   docker compose -f deploy/compose/compose.yaml up -d --build
 #
-# Settings are in .env. It has no TLS, which tls.yaml adds: whoever reaches its network, this machine's users among them,
-# may read and write everything.
+# Settings are in .env. It has no TLS, which tls.yaml adds: any client that can reach its network,
+# including this machine's users, may read and write everything.
 
 x-server: &server
   image: ${FLOTILLA_IMAGE}

@@ -19,8 +19,8 @@ x-pd: &pd
     SECURITY: --security.ca /certs/ca.pem --security.cert /certs/pd.pem --security.key /certs/pd-key.pem
 
 services:
-  # Makes an authority and certificates, and at each later `up` new certificates, which the servers take while they run.
-  # They are good at all addresses that a container may get. The authority's key stays root's, whom no server runs as.
+  # Creates a CA and certificates for every container address; each later `up` renews them and the
+  # running servers reload them. The CA key belongs to root, and no server runs as root.
   certs:
     image: ${FLOTILLA_IMAGE}
     build:

@@ -1,6 +1,6 @@
 # 3 PD members and 3 stores (docs/deployment.md): kubectl apply -k deploy/kubernetes
 #
-# Without TLS whoever reaches them in the cluster may read and write everything.
+# Without TLS, any client that can reach them in the cluster may read and write everything.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: flotilla

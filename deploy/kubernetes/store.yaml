@@ -1,4 +1,4 @@
-# The stores. More are had by `kubectl scale`; before there are fewer, the last ones are to be emptied: docs/deployment.md.
+# The stores. Add more with `kubectl scale`; drain the last ones before removal: docs/deployment.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -6,7 +6,7 @@ metadata:
   labels: {app: flotilla-store}
 spec:
   clusterIP: None
-  # A store is to be found before it is ready: by the others, whose word makes it so.
+  # A store must be resolvable before it is ready: it needs messages from its peers to become ready.
   publishNotReadyAddresses: true
   selector: {app: flotilla-store}
   ports:

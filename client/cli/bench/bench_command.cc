@@ -45,7 +45,7 @@ void AddLatencies(Json& json, const LatencyHistogram& latency) {
   json["max_us"] = Micros(latency.max());
 }
 
-// Shorter ones would keep the terminal busier than the cluster.
+// Shorter intervals would keep the terminal busier than the cluster.
 constexpr env::Duration kLeastInterval = std::chrono::milliseconds(10);
 
 class BenchCommand final : public ResultCommand {
@@ -151,7 +151,7 @@ class BenchCommand final : public ResultCommand {
     return absl::OkStatus();
   }
 
-  // False where it cannot be told: what may be another's is not deleted.
+  // False if the scan fails, so that keys that may belong to the user are not deleted.
   bool HasNoKeys(client::RawClient& client) const {
     const auto found = client.Scan(KeysUpTo(options_.keys), {.limit = 1, .key_only = true});
     return found.ok() && found->empty();

@@ -10,7 +10,7 @@
 namespace flotilla::cli {
 namespace {
 
-// Values are slices of this many random bytes: making each one anew would cost more than sending
+// Values are slices of this many random bytes: generating each value would cost more than sending
 // it.
 constexpr size_t kValuePool = 1 << 20;
 constexpr uint64_t kMaxScanRows = 100;
@@ -53,7 +53,7 @@ class BenchRunner::Slot {
  private:
   enum class State { kStarting, kInFlight, kAnswered };
 
-  // Answered while it was begun: Pump goes on; else this callback does.
+  // If the operation completed inline, the running Pump continues; otherwise this callback pumps.
   void OnAnswer(const absl::Status& status, uint64_t not_found, uint64_t rows) {
     runner_.Record(operation_, begin_, status, not_found, rows);
     State expected = State::kStarting;
@@ -96,7 +96,7 @@ class BenchRunner::Slot {
     CHECK(false) << "no operation";
   }
 
-  // The newest keys may still be on their way: as many as operations are in flight.
+  // The newest keys may not be written yet: as many as there are operations in flight.
   std::string NextKey() {
     const uint64_t begun = runner_.existing_keys_.load();
     const uint64_t in_flight = std::min<uint64_t>(runner_.options_.concurrency, begun);

@@ -61,8 +61,8 @@ struct BenchOptions {
   double rate = 0;
   std::string key_prefix = "bench/";
 
-  // If not zero, `on_interval` hears what was answered in each such part when it ends, counted from
-  // the beginning of the measured part, on Run's thread; the last one may be shorter.
+  // If not zero, `on_interval` receives the results of each such interval when it ends, counted
+  // from the start of the measured part, on Run's thread; the last one may be shorter.
   env::Duration interval = env::Duration::zero();
   std::function<void(double end_seconds, const BenchResult::PerOperation&)> on_interval;
   // Asked a few times a second on Run's thread; true: begin no further operation.

@@ -1,4 +1,4 @@
-// How a status says that the outcome of a write is unknown: by a mark beside its message.
+// Marks a status as undetermined: the outcome of the write is unknown.
 #ifndef FLOTILLA_CLIENT_INTERNAL_UNDETERMINED_H_
 #define FLOTILLA_CLIENT_INTERNAL_UNDETERMINED_H_
 
