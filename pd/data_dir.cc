@@ -29,8 +29,8 @@ std::string NamesOf(const MemberList& members) {
   return absl::StrJoin(names, ",");
 }
 
-// Two lines say whose the directory is: "member NAME", and "of NAME,NAME,NAME", the founders, or
-// "joined ID". After the name may stand the release that the data need, " of release 0.2.0 or
+// Two lines identify the directory's owner: "member NAME", and "of NAME,NAME,NAME", the founders,
+// or "joined ID". After the name may stand the release that the data need, " of release 0.2.0 or
 // later". Release 0.1.0 takes that for a part of the name, and refuses the directory with a message
 // that has these words.
 std::string IdentityOf(const MemberList& configured, PeerId joins_as) {

@@ -1,7 +1,7 @@
-// A member's data directory: locked for one process, and bound for ever to one member.
+// A member's data directory: locked for one process, and bound permanently to one member.
 //
 //   LOCK       held while the process lives
-//   IDENTITY   who the data belong to
+//   IDENTITY   the member that owns the data
 //   log/       the Raft log
 //   meta/      the replicated metadata
 #ifndef FLOTILLA_PD_DATA_DIR_H_
@@ -49,7 +49,7 @@ class DataDir {
   DataDir(std::string path, std::unique_ptr<env::FileLock> lock)
       : path_(std::move(path)), lock_(std::move(lock)) {}
 
-  // Takes in what IDENTITY says.
+  // Parses the contents of IDENTITY.
   absl::Status Read(const std::string& identity, const std::string& member);
   absl::Status TakeRelease(absl::string_view& name);
 

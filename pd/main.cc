@@ -32,7 +32,7 @@ void StartAnew(char** argv) {
   LOG_ERROR("flotilla-pd: could not restart itself, start it again");
 }
 
-// Under the 10 s after which a process manager loses patience.
+// Less than the 10 s after which a process manager kills the process.
 constexpr std::chrono::seconds kDrainLimit{8};
 
 }  // namespace

@@ -95,7 +95,7 @@ struct Storage {
   std::unique_ptr<engine::RocksKvEngine> meta_engine;
 };
 
-// A member that joined later goes by the id of its data directory.
+// A member that joined later uses the id of its data directory.
 MemberList ListOf(std::vector<Member> members, const std::string& self, PeerId joined_as) {
   for (Member& member : members) {
     if (member.name == self && joined_as != PeerId()) member.id = joined_as;
@@ -132,7 +132,7 @@ class Pd::Impl {
   absl::Status StartServer();
   // Its pages are at the status address and at the client port.
   void MakeHttp(std::string config_json);
-  // Finds out whether this member may take part in Raft, and whether it must stop.
+  // Determines whether this member may take part in Raft, and whether it must stop.
   void BeginToTakePart();
   void OnStanding(absl::Status status);
   // At most once: on another thread the process may be ending already.
@@ -140,7 +140,7 @@ class Pd::Impl {
   void OpenRecovery();
   // Makes the order durable, which the process carries out as soon as it has answered.
   absl::Status BeginAnew(const pdrecovery::v1::Order& order);
-  // It is no member any more, and ends after kFarewell.
+  // The member was removed, and exits after kFarewell.
   void BidFarewell();
   void AwaitSuccessor(env::Instant deadline);
 
@@ -411,7 +411,7 @@ void Pd::Impl::MakeHttp(std::string config_json) {
   http_api_->Bind(*http_);
 }
 
-// Waits while this member leads: the next one must be found before the clients are sent away.
+// Waits while this member leads: the next one must be found before clients are disconnected.
 void Pd::Impl::AwaitSuccessor(env::Instant deadline) {
   Mutex mutex;
   CondVar never;

@@ -29,7 +29,7 @@ class Pd {
   // As after a crash, but for threads: Drain first.
   ~Pd();
 
-  // Hands the leadership over, ends the streams, answers what is under way and flushes, in at most
+  // Transfers leadership, ends the streams, answers requests in flight and flushes, in at most
   // about `limit`.
   void Drain(env::Duration limit);
 

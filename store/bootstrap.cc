@@ -380,7 +380,7 @@ absl::StatusOr<Generation> ReadGeneration(const env::FileSystem& files, const st
 absl::StatusOr<uint64_t> RegisterStore(const StartingData& data, pdclient::PdClient& pd,
                                        const metapb::Store& self, env::Random random) {
   ASSIGN_OR_RETURN(Generation generation, ReadGeneration(*data.files, data.dir));
-  // An earlier start ended before it got PD's response, or before it could write it down.
+  // An earlier start ended before it got PD's response, or before it could persist it.
   if (generation.nonce != 0) RETURN_IF_ERROR(Begin(data, pd, self, generation));
   generation.nonce = std::max<uint64_t>(1, random.Next());
   RETURN_IF_ERROR(WriteGeneration(data, generation));

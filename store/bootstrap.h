@@ -1,7 +1,7 @@
-// A store's birth and its identity: which cluster the data directory belongs to, which store it is,
+// A store's bootstrap and identity: which cluster the data directory belongs to, which store it is,
 // and the first region of a new cluster.
 //
-// Every step may be interrupted by a crash and is taken up again by the next start:
+// Every step may be interrupted by a crash and is resumed by the next start:
 //  1. The directory is locked, and is empty or has an identity.
 //  2. PD gives a store id; it is made durable as the identity. A crash before: the id is lost.
 //  3. If the cluster is new: the first region is written and flushed, with a mark; it is reported
@@ -38,8 +38,8 @@ struct StoreIdentity {
   bool operator==(const StoreIdentity&) const = default;
 };
 
-// Creates the directory if need be and locks it until the result goes. Unavailable when another
-// process has it.
+// Creates the directory if need be and locks it until the result is destroyed. Unavailable when
+// another process has it.
 absl::StatusOr<std::unique_ptr<env::FileLock>> LockDataDir(env::FileSystem& files,
                                                            const std::string& dir);
 
@@ -64,8 +64,8 @@ absl::StatusOr<ClusterId> WaitForPd(pdclient::PdClient& pd);
 // A store's start as PD knows it: where the store is, and that its data directory is the one with
 // which it stopped and not an older copy of it.
 //
-//   GENERATION   in the data directory: the store's last start that PD has taken, and what was
-//                drawn for the next one, until PD has taken that
+//   GENERATION   in the data directory: the store's last start that PD has accepted, and what was
+//                drawn for the next one, until PD has accepted that
 //
 // pd/meta/store_memory.h explains how PD handles interrupted starts. Blocks; called by main before
 // any stage runs.

@@ -1,5 +1,5 @@
 // The options of this store that may change while it runs: its own configuration, and over that
-// what people have set through PD for all stores.
+// what is set through PD for all stores.
 //
 // Thread-safe.
 #ifndef FLOTILLA_STORE_LIVE_OPTIONS_H_
@@ -17,7 +17,7 @@ namespace flotilla::store {
 
 class LiveOptions {
  public:
-  // Makes the store go by other values. Called with one change at a time.
+  // Applies new values to the store. Called with one change at a time.
   using OnChange = std::function<void(const config::LiveStoreOptions& before,
                                       const config::LiveStoreOptions& now)>;
 

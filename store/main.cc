@@ -76,7 +76,7 @@ int Run(int argc, char** argv) {
   env::TakeSignals();
   for (const std::string& note : options.Notes()) LOG_INFO("{}", note);
 
-  // Until the store serves, it may be stopped like by a crash: every step is taken up again.
+  // Until the store serves, stopping it abruptly is safe: the next start resumes every step.
   std::atomic<bool> serves{false};
   std::atomic<bool> stop{false};
   const StoreConfig started_with = config;

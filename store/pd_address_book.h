@@ -1,4 +1,4 @@
-// Where PD's members are, written down in the store's data directory: for a start when all of those
+// PD's member addresses, persisted in the store's data directory: for a start when all of those
 // that the store's options name have been replaced.
 //
 //   PD   in the data directory: an address a line
@@ -22,8 +22,8 @@ class PdAddressBook : public std::enable_shared_from_this<PdAddressBook> {
  public:
   static constexpr env::Duration kInterval = std::chrono::seconds(10);
 
-  // host:port of each member that was written down last. Nothing when that cannot be read: the
-  // options have addresses too.
+  // host:port of each member that was persisted last. Nothing when that cannot be read: the options
+  // have addresses too.
   static std::vector<std::string> Read(const env::FileSystem& files, const std::string& dir);
 
   // What is pointed to must outlive the loop's callbacks.

@@ -73,9 +73,9 @@ class PdCopy : public std::enable_shared_from_this<PdCopy> {
   void OnAnswer(const std::string& address, const Answer& answer);
   // At most kFindingsAge old, if PD can be recovered.
   const pdrecovery::v1::Findings& Findings();
-  // Takes in what the leader says, and has it written down.
+  // Applies the leader's changes, and has them persisted.
   void Update(const pdrecovery::v1::Copy& changes);
-  // But for timestamps, which are written down now and then.
+  // Ignores timestamps, which are persisted only periodically.
   bool IsWritten() const;
 
   const Parts parts_;
@@ -86,10 +86,10 @@ class PdCopy : public std::enable_shared_from_this<PdCopy> {
   std::optional<pdrecovery::v1::Findings> findings_;
   env::Instant found_;
   std::optional<env::Instant> led_;  // When a leader answered last.
-  // When a member last said that it is of a version without this.
+  // When a member last reported that its version does not support this.
   std::optional<env::Instant> unknown_;
   std::optional<env::Instant> asked_;
-  std::set<std::string> waiting_;  // Whose answers are to come.
+  std::set<std::string> waiting_;  // Requests in flight.
   std::set<std::string> eager_;    // Members that asked for the pairs.
 
   Mutex mutex_;
@@ -97,8 +97,8 @@ class PdCopy : public std::enable_shared_from_this<PdCopy> {
   bool has_reported_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-// What the store's data say of the ids that PD gave out, for a PD that has lost everything. Reads
-// the states of all regions, and one key of each keyspace. What cannot be read is left out.
+// The ids from PD that the store's data use, for a PD that has lost everything. Reads the states of
+// all regions, and one key of each keyspace. What cannot be read is left out.
 pdrecovery::v1::Findings FindIds(const engine::KvEngine& engine, const KeyCodec& codec);
 
 }  // namespace flotilla::store

@@ -61,13 +61,13 @@ absl::Status FinishInstallation(engine::KvEngine& engine, raftlog::LogEngine& lo
     if (!state.has_value()) return absl::DataLossError("an installed region without a state");
     regions[region_id] = {*std::move(state), position};
   }
-  // Before the record goes: without it nothing would install the snapshot again.
+  // Before the record is deleted: without it nothing would install the snapshot again.
   RETURN_IF_ERROR(engine.Flush());
   return WriteRecord(log_engine, region_id, /*clear=*/false, kInstallingRecord, "");
 }
 
-// Sources of merges whose ranges are their neighbours' now, durably: their peers go, their keys
-// stay. Before the log is asked, which may call them removed already: their keys would be deleted.
+// Merge sources that were durably absorbed: their peers are destroyed, their keys stay. This
+// precedes the log check, which may show them as removed already: their keys would be deleted.
 absl::StatusOr<std::vector<RegionState>> BurySources(engine::KvEngine& engine,
                                                      raftlog::LogEngine& log_engine,
                                                      Regions& regions) {

@@ -165,7 +165,7 @@ struct Storage {
   std::unique_ptr<raftlog::MigratingLogEngine> log_engine;
 };
 
-// The stages' threads, and the way to other stores. Destroyed when no stage runs any more.
+// The stages' threads, and the transport to other stores. Destroyed when no stage runs any more.
 struct Exchange {
   Exchange(Foundation& base, const StoreIdentity& identity, net::UnreachableHandler on_unreachable)
       : scheduler(&base.clock),
@@ -352,7 +352,7 @@ absl::Status Store::Impl::OpenCore() {
   dependencies.fail_stop = &base_.fail_stop;
   dependencies.disk = storage_.disk.get();
   dependencies.thread_cpu = &env::ThreadCpuTime;
-  // As if the process manager had asked for it: leaders are handed over, and nothing else is to do.
+  // As if the process manager had asked for it: leaders are transferred, and nothing else is to do.
   dependencies.on_removed = [] { kill(getpid(), SIGTERM); };
   StoreCoreOptions options = CoreOptionsOf(config_);
   options.snapshot.sender.are_clients_well = storage_.AreClientsWell();
@@ -426,7 +426,7 @@ void Store::Impl::Drain(env::Duration limit) {
   const env::Duration usual = limit / 4;
   const env::Duration grace =
       has_successors ? std::max(begin + limit * 5 / 8 - base_.clock.Now(), usual) : usual;
-  // A region may elect this store once more while the server goes down. It then transfers
+  // A region may elect this store once more while the server shuts down. It then transfers
   // leadership again, for which it needs the messages of others.
   serving_->server.Shutdown(grace, [&] { return HandOver() > 0 && has_successors; });
   StopStages();

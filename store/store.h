@@ -23,7 +23,7 @@ class Store {
   // As after a crash, but for threads: Drain first.
   ~Store();
 
-  // Hands over all leaderships, ends the streams and flushes, in at most about `limit`.
+  // Transfers all leaderships, ends the streams and flushes, in at most about `limit`.
   void Drain(env::Duration limit);
 
   // `config` has new values, of options whose names are `changed`: applies those that may change

@@ -92,7 +92,7 @@ struct StoreDependencies {
 class StoreCore {
  public:
   // Recovers the regions that the engines hold; their stages run once the scheduler is started.
-  // `used_bytes`: of the data directory, as PD is told.
+  // `used_bytes`: of the data directory, as reported to PD.
   static absl::StatusOr<std::unique_ptr<StoreCore>> Open(const StoreCoreOptions& options,
                                                          const StoreIdentity& identity,
                                                          const StoreDependencies& dependencies,
@@ -173,7 +173,7 @@ class StoreCore {
   absl::Status OpenSnapshots(const SnapshotOptions& options);
   absl::Status Recover();
 
-  // Goes by other values from now on.
+  // Applies new option values.
   void Change(const config::LiveStoreOptions& before, const config::LiveStoreOptions& now);
 
   const StoreIdentity identity_;

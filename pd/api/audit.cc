@@ -61,7 +61,7 @@ void ProposeAudited(MetaStore* store, Term term, meta::v1::Command command,
                     MetaStore::Callback callback) {
   if (command.audit().changes().empty()) command.clear_audit();
   const std::string audited = command.has_audit() ? AuditText(command.audit()) : "";
-  // Older members would not write it down, and come to another state.
+  // Older members would not record it, and their state would diverge.
   if (!audited.empty() && !store->MayPropose(kAuditCommandLevel)) command.clear_audit();
   store->Propose(
       term, std::move(command),

@@ -1,7 +1,7 @@
 // Audit log of administrative changes: writing and reading it.
 //
-// A change that is a replicated command carries its entry (Command::audit), so that both are there
-// or neither. Any other change is recorded once it has been made or begun. While a member of PD is
+// A change that is a replicated command carries its entry (Command::audit), so that both apply
+// atomically. Any other change is recorded once it has been made or begun. While a member of PD is
 // too old to keep the log, entries go to the leader's log file alone.
 //
 // Thread-safe.
@@ -30,7 +30,7 @@ class AuditNote {
   // `caller`: of the request; the server writes the caller's identity there.
   AuditNote(const pdpb::RequestHeader& caller, std::string_view action, std::string_view subject);
 
-  // Keeps nothing of what stays as it was. Long texts are cut.
+  // Omits unchanged values. Long texts are truncated.
   AuditNote& Add(std::string_view name, std::string_view before, std::string_view after);
   audit::v1::Entry Take() { return std::move(entry_); }
 
@@ -46,7 +46,7 @@ std::string AuditText(const audit::v1::Entry& entry);
 void ProposeAudited(MetaStore* store, Term term, meta::v1::Command command,
                     MetaStore::Callback callback);
 
-// Of a change that was made or begun, and is no replicated command. Nothing when nothing changed.
+// Records a completed or started change that is not a replicated command. No-op if it is empty.
 void RecordAudit(MetaStore* store, const LeaderState& state, audit::v1::Entry entry);
 
 class AuditApi {
@@ -75,8 +75,8 @@ inline absl::Status CheckMayPropose(const MetaStore& store, uint32_t command_lev
 }
 
 // Runs `on_result(const meta::v1::Result&)`, which fills the response, once the command is durable
-// and applied, and then answers OK; on failure answers by FinishWithError.
-// The command is moved on, which the check does not see in a template.
+// and applied, and then answers OK; on failure answers by FinishWithError. The command is moved,
+// which the check does not see in a template.
 template <typename OnResult>  // NOLINTNEXTLINE(performance-unnecessary-value-param)
 void ProposeThen(MetaStore* store, std::shared_ptr<LeaderState> state, meta::v1::Command command,
                  pdpb::ResponseHeader* header, rpc::Done done, OnResult on_result) {

@@ -1,4 +1,4 @@
-// The cluster's birth, its ids and its stores.
+// Cluster bootstrap, id allocation and store registration.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_API_CLUSTER_API_H_
@@ -28,7 +28,7 @@ class ClusterApi {
   void AllocID(const pdpb::AllocIDRequest& request, pdpb::AllocIDResponse* response,
                rpc::Done done);
 
-  // Header error "invalid store ID <id>, not found": clients look for these words.
+  // Header error "invalid store ID <id>, not found": clients match this text.
   void GetStore(const pdpb::GetStoreRequest& request, pdpb::GetStoreResponse* response,
                 rpc::Done done);
   void GetAllStores(const pdpb::GetAllStoresRequest& request, pdpb::GetAllStoresResponse* response,

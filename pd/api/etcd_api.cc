@@ -27,7 +27,7 @@ absl::Status CheckRange(const etcdserverpb::RangeRequest& request) {
 void EtcdApi::FillHeader(etcdserverpb::ResponseHeader* header) const {
   header->set_cluster_id(keys_->ClusterId());
   header->set_member_id(members_->self().id.value());
-  // Never 0: clients take it for a server that knows no revisions.
+  // Never 0: clients take it for a server without revisions.
   header->set_revision(keys_->Revision());
 }
 

@@ -32,7 +32,7 @@ class KeyspaceApi {
   // Regions are cut at the new keyspace's boundaries from then on, in the background.
   void CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& request,
                       keyspace::v1::CreateKeyspaceResponse* response, rpc::Done done);
-  // Stores learn of it by Sync, refuse requests for its keys and delete them. Its regions are
+  // Stores receive it through Sync, refuse requests for its keys and delete them. Its regions are
   // merged from then on.
   void DeleteKeyspace(const keyspace::v1::DeleteKeyspaceRequest& request,
                       keyspace::v1::DeleteKeyspaceResponse* response, rpc::Done done);

@@ -107,7 +107,7 @@ void MembershipApi::Join(const membership::v1::JoinRequest& request, JoinRespons
   const Member member = FromProto(request.member());
   const auto removed = store_->reader().RemovedMember(member.id.value());
   if (!removed.ok()) return std::move(done)(removed.status());
-  // That is never taken back, so every member may say it.
+  // A removal is irreversible, so any member may report it.
   if (removed->has_value()) {
     response->set_standing(JoinResponse::REMOVED);
     return std::move(done)(absl::OkStatus());

@@ -19,8 +19,8 @@ void SetError(const absl::Status& status, meta_storagepb::ErrorType type,
   header->mutable_error()->set_message(std::string(status.message()));
 }
 
-// A refusal of the request itself goes into the header; what another member or a later try may
-// answer is the RPC's status.
+// A refusal of the request itself goes into the header; an error that another member or a retry may
+// avoid is the RPC's status.
 void Finish(const absl::Status& status, meta_storagepb::ResponseHeader* header, rpc::Done done) {
   const bool is_refusal = !errors::IsUndetermined(status) &&
                           (absl::IsInvalidArgument(status) || absl::IsFailedPrecondition(status) ||

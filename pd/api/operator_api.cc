@@ -76,8 +76,8 @@ void OperatorApi::StartOperator(const steering::v1::StartOperatorRequest& reques
   }
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   if (ids == 0) return std::move(done)(absl::OkStatus());
-  // Younger than the plan, so above every id that the region has. An operator that was started is
-  // not here any more. NOLINTNEXTLINE(bugprone-use-after-move)
+  // Allocated after the plan, so above every id that the region has. An operator that was started
+  // is not here any more. NOLINTNEXTLINE(bugprone-use-after-move)
   state->ids->Allocate(ids, [this, state, &request, op = *std::move(op), response,
                              done = std::move(done)](absl::StatusOr<uint64_t> first) mutable {
     absl::Status status = first.status();

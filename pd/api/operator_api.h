@@ -1,4 +1,4 @@
-// Operators as people see and steer them: begun by hand, listed, cancelled.
+// The admin API for operators: create, list, cancel.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_API_OPERATOR_API_H_

@@ -1,5 +1,5 @@
-// What scheduling goes by, as people see and change it: schedulers and checkers, placement rules,
-// and options. What is changed is kept, and holds at once.
+// The admin API for scheduling policy: schedulers and checkers, placement rules, and options.
+// Changes are persisted and take effect immediately.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_API_POLICY_API_H_
@@ -50,7 +50,7 @@ class PolicyApi {
   template <typename Response, typename OnResult>
   void Change(const std::shared_ptr<LeaderState>& state, meta::v1::Command command,
               Response* response, rpc::Done done, OnResult on_result);
-  // Do all members of PD know such options, and may they be set for that time?
+  // Do all PD members support such options, and may they be set for that time?
   absl::Status CheckSetting(const steering::v1::SetOptionsRequest& request) const;
 
   const RequestGuard* const guard_;

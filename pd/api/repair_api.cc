@@ -143,7 +143,7 @@ void RepairApi::RebuildReplica(const repair::v1::RebuildReplicaRequest& request,
                 absl::StrCat("region ", request.region_id()))
           .Add(absl::StrCat("replica on store ", store.value()), "as it was", "rebuilt")
           .Take();
-  // Younger than the plan, so above every id that the region has.
+  // Allocated after the plan, so above every id that the region has.
   state->ids->Allocate(1, [this, state, store, entry, op = *std::move(op), response,
                            done = std::move(done)](absl::StatusOr<uint64_t> id) mutable {
     absl::Status status = id.status();

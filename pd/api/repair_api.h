@@ -1,4 +1,4 @@
-// Replicas that differ, and what an operator asks for when a replica or a store is damaged or gone.
+// Inconsistent replicas, and admin requests for damaged or lost replicas and stores.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_API_REPAIR_API_H_

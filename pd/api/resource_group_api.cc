@@ -12,7 +12,7 @@
 namespace flotilla::pd {
 namespace {
 
-// What a bucket without a bound saves up.
+// The burst capacity of an unbounded bucket, in seconds of its fill rate.
 constexpr double kUnboundedSeconds = 60;
 
 double Capacity(uint64_t fill_rate, int64_t burst_limit) {

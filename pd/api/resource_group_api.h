@@ -29,20 +29,20 @@ namespace flotilla::pd {
 struct TokenDemand {
   uint64_t client = 0;
   double tokens = 0;
-  // For so long they should last.
+  // How long the tokens should last.
   env::Duration period{};
 };
 
 // The tokens of resource groups: how many request units the clients of a group may use.
 //
-// A bucket fills at the group's rate. What is in it is given away at once; beyond it each client
-// gets its share of what will come while its tokens are to last, to be used evenly over that time.
-// So all clients of a group together stay at its rate, whatever they ask for.
+// A bucket fills at the group's rate. Available tokens are granted at once; beyond them each client
+// gets its share of the refill during its requested period, to be used evenly over that time. So
+// all clients of a group together stay at its rate, whatever they ask for.
 //
 // Of one leadership: a new leader begins with full buckets. Thread-safe.
 class GroupTokens {
  public:
-  // A client that asked for nothing for so long loses its share.
+  // A client that requests nothing for this long loses its share.
   static constexpr env::Duration kClientLifetime = std::chrono::seconds(30);
   // Buckets, and clients of each. More of them share what the others leave.
   static constexpr size_t kMaxBuckets = 1000;
@@ -59,7 +59,7 @@ class GroupTokens {
   struct Bucket {
     uint64_t fill_rate = 0;
     int64_t burst_limit = 0;
-    // Below 0: given away before they came.
+    // Negative: tokens were granted in advance.
     double tokens = 0;
     env::Instant filled_at;
     absl::btree_map<uint64_t, env::Instant> clients;

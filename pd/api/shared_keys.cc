@@ -128,7 +128,7 @@ std::vector<mvccpb::KeyValue> SharedKeys::Find(std::string_view key,
   const MetaReader reader = store_->reader();
   const KeyRange range{std::string(key), EtcdRangeEnd(key, range_end)};
   std::vector<mvccpb::KeyValue> pairs = MustRead(reader.EtcdRange(range.start, range.end));
-  // The safe point's key says what the safe point is, however it was moved.
+  // The safe point's key always holds the current safe point, however it was advanced.
   const std::string safe_point = absl::StrCat(MustRead(reader.Gc()).txn_safe_point());
   for (mvccpb::KeyValue& pair : pairs) {
     ShowRevisions(pair);

@@ -86,7 +86,7 @@ class SharedKeys {
   // In the order of keys, with revisions as clients see them. `range_end` as in etcd: empty for the
   // one key, a zero byte for all from `key` on.
   std::vector<mvccpb::KeyValue> Find(std::string_view key, std::string_view range_end) const;
-  // The same with the default resource group, which need not be stored.
+  // Like Find, but includes the default resource group, which need not be stored.
   std::vector<mvccpb::KeyValue> FindWithGroups(std::string_view key,
                                                std::string_view range_end) const;
   // As clients see it.

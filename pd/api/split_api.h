@@ -1,5 +1,5 @@
-// Splits and scattering: ids for a split that a store wants, splits that clients want, and how
-// operators fare.
+// Splits and scattering: ids for a split that a store wants, splits that clients want, and operator
+// status.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_API_SPLIT_API_H_
@@ -30,7 +30,7 @@ class SplitApi {
   // region's epoch is older than what is known. Splits that a client asks of a store are audited.
   void AskBatchSplit(const pdpb::AskBatchSplitRequest& request,
                      pdpb::AskBatchSplitResponse* response, rpc::Done done);
-  // Taken note of only: the new regions' own heartbeats, which follow at once, name their leaders.
+  // Only acknowledged: the new regions' own heartbeats, which follow at once, name their leaders.
   void ReportBatchSplit(const pdpb::ReportBatchSplitRequest& request,
                         pdpb::ReportBatchSplitResponse* response, rpc::Done done);
 

@@ -1,5 +1,5 @@
-// Options of stores that people set through PD, for all stores and while these run. They are kept
-// beside PD's own, with a prefix before the name that they have in a store's configuration.
+// Store options that are set through PD, for all stores and at runtime. They are kept beside PD's
+// own, with a prefix before the name that they have in a store's configuration.
 //
 // Pure.
 #ifndef FLOTILLA_PD_API_STORE_OPTIONS_H_

@@ -1,4 +1,4 @@
-// Stores as people see and steer them: weights, labels, cordons, and their removal.
+// The admin API for stores: weights, labels, cordons and removal.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_API_STORE_STEERING_API_H_

@@ -25,7 +25,7 @@ using StoreMap = absl::btree_map<StoreId, StoreInfo>;
 // What schedulers and checkers decide by: pure functions of it.
 struct ClusterView {
   env::Instant now;
-  // For what was agreed with people, such as the end of a pause.
+  // Wall-clock time, for deadlines set by administrators, such as the end of a pause.
   int64_t wall_ms = 0;
   const StoreMap& stores;
   const RegionTree& regions;
@@ -33,7 +33,7 @@ struct ClusterView {
 
 class Cluster {
  public:
-  // A store that was silent for `store_down_after` is taken for lost.
+  // A store without a heartbeat for `store_down_after` is considered lost.
   explicit Cluster(const env::Clock* clock, env::Duration store_down_after = kStoreDownAfter)
       : clock_(clock), store_down_after_(store_down_after) {}
 
@@ -45,7 +45,7 @@ class Cluster {
   void PutStore(const metapb::Store& meta);
   // REQUIRES: the store is known.
   void PutSettings(StoreId id, StoreSettings settings);
-  // From now on this is the silence after which stores are taken for lost.
+  // Sets the time without heartbeats after which stores are considered lost.
   void SetStoreDownAfter(env::Duration down_after);
   std::optional<StoreInfo> GetStore(StoreId id) const;
   std::vector<StoreInfo> Stores() const;
@@ -64,9 +64,9 @@ class Cluster {
     // Those whose stored metadata must go with it: they, and such of earlier attempts.
     std::vector<RegionId> to_delete;
   };
-  // Takes a report in. FailedPrecondition: it is older than what is known, and ignored.
+  // Applies a report. FailedPrecondition: it is stale, and ignored.
   absl::StatusOr<RegionUpdate> PutRegion(RegionPtr region);
-  // From the stored metadata: nothing has to be saved. Of overlapping regions the newest stands.
+  // From the stored metadata: nothing has to be saved. Of overlapping regions the newest wins.
   void LoadRegion(RegionPtr region);
   // The region's metadata as of this epoch is stored, and that of `deleted` is not any more.
   void OnRegionSaved(const metapb::Region& saved, const std::vector<RegionId>& deleted = {});
@@ -92,7 +92,7 @@ class Cluster {
   StoreMap stores_ ABSL_GUARDED_BY(mutex_);
   RegionTree regions_ ABSL_GUARDED_BY(mutex_);
   absl::btree_set<RegionId> unsaved_ ABSL_GUARDED_BY(mutex_);
-  // Gone, but stored for all that is known.
+  // Removed, but possibly still persisted.
   absl::btree_set<RegionId> undeleted_ ABSL_GUARDED_BY(mutex_);
 };
 

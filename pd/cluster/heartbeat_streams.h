@@ -1,5 +1,5 @@
-// The open region heartbeat streams, by store: the way on which instructions reach the leaders of
-// regions without waiting for their next heartbeat.
+// The open region heartbeat streams, by store: they carry instructions to region leaders without
+// waiting for their next heartbeat.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_CLUSTER_HEARTBEAT_STREAMS_H_
@@ -21,8 +21,8 @@ class HeartbeatSink {
   virtual ~HeartbeatSink() = default;
   // Never blocks; may drop when too much waits: instructions are repeated.
   virtual void Send(pdpb::RegionHeartbeatResponse instruction) = 0;
-  // Answers the reports that came since this was called last, if any: so its store knows that they
-  // are read. Never blocks.
+  // Acknowledges the reports received since the last call, if any, so that the store can detect
+  // that they are read. Never blocks.
   virtual void Acknowledge() = 0;
   // Ends the stream: its store looks for the next leader.
   virtual void Close(absl::Status reason) = 0;

@@ -54,7 +54,7 @@ struct RegionInfo {
   // For how long the leader has received nothing from the peer, as it reported; 0: the peer
   // responds.
   uint64_t DownSeconds(PeerId peer) const;
-  // Between two configurations: some peer is coming or going.
+  // In a joint configuration: a peer is being added or removed.
   bool IsJoint() const;
 };
 

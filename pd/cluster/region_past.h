@@ -1,5 +1,5 @@
-// What a region's reports show one after the other, which no single one does: how busy it is and
-// since when it has its range.
+// History derived from a region's successive reports: how busy it is, and since when it has had its
+// range.
 #ifndef FLOTILLA_PD_CLUSTER_REGION_PAST_H_
 #define FLOTILLA_PD_CLUSTER_REGION_PAST_H_
 
@@ -10,7 +10,7 @@
 
 namespace flotilla::pd {
 
-// What a region's leader does, read and written together, a second.
+// A region leader's load per second, reads and writes combined.
 struct Flow {
   double bytes = 0;
   double keys = 0;

@@ -1,5 +1,5 @@
 // All regions by key and by id. Ranges never overlap: of two reports that do, the one with the
-// newer epoch stands and the other one's region is forgotten until it reports again.
+// newer epoch wins and the other one's region is forgotten until it reports again.
 //
 // Pure; not thread-safe (Cluster guards it).
 #ifndef FLOTILLA_PD_CLUSTER_REGION_TREE_H_
@@ -77,7 +77,7 @@ class RegionTree {
     std::vector<RegionId> removed;
   };
 
-  // Takes a report in. FailedPrecondition, and nothing changes: the report is older than what is
+  // Applies a report. FailedPrecondition, and nothing changes: the report is older than what is
   // known, of this region (epoch, or the same epoch and an older term) or of one that overlaps it.
   absl::StatusOr<PutOutcome> Put(RegionPtr region, env::Instant now = {});
 
@@ -115,7 +115,7 @@ class RegionTree {
   void Insert(const RegionPtr& region, const RegionPast& past);
   // Returns what was known of its past.
   RegionPast Erase(const RegionPtr& region);
-  // Takes a report in that changes neither range, peers nor leader.
+  // Applies a report that changes neither range, peers nor leader.
   void Refresh(RegionPtr region);
   void AddToStores(const Known& known);
   void TakeFromStores(const Known& known);

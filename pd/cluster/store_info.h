@@ -1,5 +1,5 @@
-// What PD knows about one store: what it registered, what its last heartbeat said, and how many
-// regions and leaders the region heartbeats put there.
+// What PD knows about one store: what it registered, its last heartbeat, and how many regions and
+// leaders the region heartbeats put there.
 #ifndef FLOTILLA_PD_CLUSTER_STORE_INFO_H_
 #define FLOTILLA_PD_CLUSTER_STORE_INFO_H_
 
@@ -18,16 +18,16 @@
 
 namespace flotilla::pd {
 
-// A store that was silent for so long gets no new replicas and no leaders.
+// A store without a heartbeat for this long gets no new replicas and no leaders.
 inline constexpr env::Duration kStoreDisconnectedAfter = std::chrono::seconds(20);
-// A store that was silent for so long is taken for lost, if the configuration says nothing else:
-// its replicas are made elsewhere.
+// By default, a store without a heartbeat for this long is considered lost: its replicas are
+// recreated elsewhere.
 inline constexpr env::Duration kStoreDownAfter = std::chrono::minutes(30);
 
-// From 1 (well) to 100, as the store says; from here on it is too slow to lead ...
+// Slow score, 1 (healthy) to 100, as the store reports it; from here on it is too slow to lead ...
 inline constexpr uint64_t kSlowScore = 80;
-// ... until it is as well as that again: without its leaders it recovers, and would get them back
-// only to be slow once more.
+// ... until its score is back at this value: without its leaders it recovers, and would get them
+// back only to be slow once more.
 inline constexpr uint64_t kRecoveredScore = 10;
 
 using Labels = absl::btree_map<std::string, std::string>;
@@ -72,7 +72,7 @@ struct StoreInfo {
   // Those that count, made of both.
   Labels labels;
   pdpb::StoreStats stats;
-  // By this leadership; none until the store speaks to it.
+  // Received in this leadership; none until the store's first heartbeat.
   std::optional<env::Instant> last_heartbeat;
   int64_t last_heartbeat_wall_ms = 0;
   // When this leadership began to know the store: silence is counted from here at the earliest.
@@ -93,10 +93,10 @@ struct StoreInfo {
   env::Duration SilentFor(env::Instant now) const {
     return now - last_heartbeat.value_or(known_since);
   }
-  // As reported to people: silent for long. Right after PD's leader changed a store that has not
+  // As shown to users: no heartbeat for long. Right after PD's leader changed a store that has not
   // reported yet is as it was before; it gets no replicas and leaders until it does.
   bool IsDisconnected(env::Instant now) const { return SilentFor(now) >= kStoreDisconnectedAfter; }
-  // Does it do its part for the replicas that it has? One that is being drained does.
+  // Does it still serve its replicas? A draining store does.
   bool IsAlive(env::Instant now) const {
     return last_heartbeat.has_value() && SilentFor(now) < kStoreDisconnectedAfter &&
            (IsRemoving() || !IsLost(now));

@@ -23,7 +23,7 @@ class HotKeys {
  public:
   // Of one store; it should not report more.
   static constexpr int kMostPerStore = 20;
-  // What a store that is silent for so long reported does not count any more.
+  // Reports older than this are ignored.
   static constexpr env::Duration kForgetAfter = std::chrono::seconds(20);
 
   explicit HotKeys(const env::Clock* clock) : clock_(clock) {}

@@ -53,7 +53,7 @@ void Enrolment::Look() {
 bool Enrolment::Wonders() {
   if (is_new_) return true;
   const env::Instant now = parts_.loop->clock().Now();
-  // A learner never doubts its leader; so it is the silence that counts.
+  // A learner never times out on its leader, so check whether the leader responds.
   const PeerId leader = parts_.leader();
   if (leader != PeerId() && parts_.members->IsAnswering(leader, now)) {
     leaderless_.reset();

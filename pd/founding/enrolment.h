@@ -1,6 +1,6 @@
-// A member's standing in a cluster that exists: a new one asks to join; one that was away asks at
-// its start, and whenever it has had no leader for long, whether it was removed meanwhile. Members
-// that were away together, while PD was recovered without them, learn it in no other way.
+// Membership in an existing cluster: a new one asks to join; one that was away asks at its start,
+// and whenever it has had no leader for long, whether it was removed meanwhile. Members that were
+// away together, while PD was recovered without them, cannot detect it otherwise.
 //
 // A new member is known by an id that its data directory keeps (pd/data_dir.h). The steps, and what
 // a crash between them leaves:
@@ -10,7 +10,7 @@
 //  3. It takes part in Raft, without a state: the leader sends its own. Before that has arrived it
 //     begins at 2 again.
 // If the directory is emptied later, the next start draws another id, and is refused: the name is
-// taken by a member that may have promised something.
+// taken by a member that may have voted or acked.
 //
 // Thread: the event loop's.
 #ifndef FLOTILLA_PD_FOUNDING_ENROLMENT_H_
@@ -38,7 +38,7 @@ class Enrolment : public std::enable_shared_from_this<Enrolment> {
   static constexpr env::Duration kInterval = std::chrono::milliseconds(500);
   // Elections take less.
   static constexpr env::Duration kLeaderlessLimit = std::chrono::seconds(5);
-  // A member with a state waits so long for the others' word before it takes part.
+  // A member with state waits this long for the others to respond before it joins Raft.
   static constexpr env::Duration kCheckLimit = std::chrono::seconds(1);
 
   // What is pointed to must outlive the loop's callbacks.
@@ -84,7 +84,7 @@ class Enrolment : public std::enable_shared_from_this<Enrolment> {
   std::optional<env::Instant> leaderless_;
   // Addresses of members that others named: only the leader adds one, and it may be any of them.
   std::set<std::string> told_;
-  std::set<std::string> asked_;                 // Whose answers are to come.
+  std::set<std::string> asked_;                 // Requests in flight.
   std::map<std::string, std::string> unheard_;  // Addresses and what went wrong.
   int rounds_ = 0;
 };

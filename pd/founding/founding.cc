@@ -171,7 +171,7 @@ absl::Status Founding::Proceed() {
     case FoundingStep::Kind::kRemember:
       next.founders = std::move(step.founders);
       RETURN_IF_ERROR(Save(next));
-      // The others may have written down the same.
+      // The others may have persisted the same.
       return Proceed();
     case FoundingStep::Kind::kJoin:
       next.founded = true;

@@ -1,5 +1,5 @@
-// A member's part in the founding of its cluster: it asks the others what they remember, answers
-// them, and says when this member may take part in Raft, or that it must not
+// A member's part in the founding of its cluster: it queries the others' records, answers their
+// queries, and decides when this member may take part in Raft, or that it must not
 // (pd/founding/founding_record.h).
 //
 // Thread-safe. Files are written on the loop's thread, three times in a member's life.
@@ -86,7 +86,7 @@ class Founding : public std::enable_shared_from_this<Founding> {
   FoundingRecord record_ ABSL_GUARDED_BY(mutex_);  // As it is on disk.
   std::map<std::string, Heard> heard_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, std::string> unheard_ ABSL_GUARDED_BY(mutex_);  // Names and errors.
-  std::set<std::string> asked_ ABSL_GUARDED_BY(mutex_);  // Whose answers are to come.
+  std::set<std::string> asked_ ABSL_GUARDED_BY(mutex_);                 // Requests in flight.
   OnEnd on_end_ ABSL_GUARDED_BY(mutex_);
   int rounds_ ABSL_GUARDED_BY(mutex_) = 0;
 };

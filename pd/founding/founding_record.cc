@@ -19,7 +19,7 @@ uint64_t NonceOf(const Founders& founders, const std::string& member) {
   return it == founders.end() ? 0 : it->second;
 }
 
-// What one other member has written down is against this one's directory. Empty: it is not.
+// Why another member's record conflicts with this member's directory. Empty: no conflict.
 std::string Objection(const std::string& self, const FoundingRecord& own, const std::string& other,
                       const Heard& heard) {
   const FoundingRecord& record = heard.record;
@@ -73,7 +73,7 @@ FoundingStep NextStep(const MemberList& members, const FoundingRecord& own,
     std::string objection = Objection(self, own, other, answer);
     if (!objection.empty()) return Refuse(std::move(objection));
   }
-  // Its founders are this member's: all had written them down before it began.
+  // Its founders are this member's: all had persisted them before it began.
   for (const auto& [other, answer] : heard) {
     if (answer.record.founded) return {FoundingStep::Kind::kJoin, {}, {}};
   }
@@ -87,8 +87,8 @@ FoundingStep NextStep(const MemberList& members, const FoundingRecord& own,
   FoundingStep step{FoundingStep::Kind::kRemember, {{self, own.nonce}}, {}};
   for (const auto& [other, answer] : heard) step.founders[other] = answer.record.nonce;
   for (const auto& [other, answer] : heard) {
-    // Another member's directory was emptied after this one had written down the founders; the
-    // emptied one will be refused.
+    // Another member's directory was emptied after this one had persisted the founders; the emptied
+    // one will be refused.
     if (!answer.record.founders.empty() && answer.record.founders != step.founders) return {};
   }
   return step;

@@ -1,20 +1,19 @@
-// What a member's data directory remembers of the founding of its cluster, and what follows from
-// that and from what the other members remember.
+// The founding record in a member's data directory, and the decisions that follow from it and from
+// the other members' records.
 //
 // The danger: a member's directory is emptied, it starts again, and casts votes or acknowledgements
 // that contradict lost ones. So no member takes part in Raft before the cluster is *founded*: every
-// directory has a life, named by a nonce that is drawn when the directory is empty; all members
-// learn the nonces of all, write them down as the *founders*, and begin once all are known to have
-// written down the same. A life writes founders down once and never others.
+// directory has an incarnation, named by a nonce that is drawn when the directory is empty; all
+// members learn the nonces of all, persist them as the *founders*, and begin once all are known to
+// have persisted the same. An incarnation persists its founders only once.
 //
-// So there are no two foundings that share a life: a life would have written down both. Once a
-// cluster is founded, a member that was emptied, whose life is another one, is no founder of it,
-// and cannot found another one before *every* other member was emptied too. It is refused, or
-// waits.
+// So no two foundings share an incarnation: it would have persisted both. Once a cluster is
+// founded, an emptied member is a new incarnation and not a founder of it, and cannot found another
+// cluster until *every* other member was emptied too. It is refused, or waits.
 //
 // The steps of a first start, and what a crash between them leaves:
 //  1. The nonce is on disk. Before: it was never sent, and another one is drawn. After: each later
-//     start sends the same one, so that members that have written it down recognize this one.
+//     start sends the same one, so that members that have persisted it recognize this one.
 //  2. The nonces of all members are known, and are on disk as the founders. Before: they are asked
 //     for again. After: they stay, however long the others take.
 //  3. All others have the same founders, or one of them takes part already and has the same: that
@@ -24,7 +23,7 @@
 // A member that is slow, or that comes weeks later, finds the others founded with its own nonce and
 // joins them: it was a founder and has promised nothing yet.
 //
-// Not in this picture: a directory that is an older copy of itself. It has its life's nonce.
+// Not covered: a directory restored from an older copy. It has the same incarnation's nonce.
 #ifndef FLOTILLA_PD_FOUNDING_FOUNDING_RECORD_H_
 #define FLOTILLA_PD_FOUNDING_FOUNDING_RECORD_H_
 
@@ -69,7 +68,7 @@ struct FoundingStep {
   enum class Kind {
     // Nothing: members are missing, or have not come as far.
     kWait,
-    // Writes `founders` down.
+    // Persists `founders`.
     kRemember,
     // Takes part.
     kJoin,

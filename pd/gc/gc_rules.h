@@ -29,7 +29,7 @@ inline constexpr int64_t kMaxSafePointLeadMs = 60'000;
 absl::Status CheckNotAhead(uint64_t timestamp, int64_t newest_ms);
 
 bool IsBarrierExpired(const meta::v1::GcBarrier& barrier, int64_t now_ms);
-// Null: no barrier stands.
+// Null: there is no active barrier.
 const meta::v1::GcBarrier* LowestBarrier(const std::vector<meta::v1::GcBarrier>& barriers,
                                          int64_t now_ms);
 

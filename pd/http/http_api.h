@@ -1,7 +1,7 @@
-// PD's pages for people and their tools: /pd/api/v1/... in the forms of the public protocol's tools
+// PD's HTTP API for users and tools: /pd/api/v1/... in the forms of the public protocol's tools
 // (docs/pd.md lists it), /health, /ready, /status, /config, /log-level and /metrics.
 //
-// What only the leader knows the others answer with 307 and its address, or 503 if there is none.
+// Followers answer leader-only requests with 307 and the leader's address, or 503 without a leader.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_HTTP_HTTP_API_H_

@@ -29,8 +29,8 @@
 
 namespace flotilla::pd {
 
-// Changes that people ask for over HTTP: the same calls as over gRPC, one after the other and
-// blocking, as handlers of HTTP have threads of their own.
+// Changes requested over HTTP: the same calls as over gRPC, one after the other and blocking, as
+// handlers of HTTP have threads of their own.
 //
 // Thread-safe.
 
@@ -128,7 +128,7 @@ rpc::HttpResponse AnswerAll(const Items& items, Write write) {
 }
 // A JSON string, as the reference PD responds to changes and errors.
 rpc::HttpResponse Say(int status, std::string_view text);
-// What became of a change: `text`, or the error with the status that fits it.
+// The outcome of a change: `text`, or the error with the status that fits it.
 rpc::HttpResponse Outcome(const absl::Status& status, std::string_view text);
 rpc::HttpResponse NotFoundPage();
 

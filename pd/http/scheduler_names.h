@@ -13,7 +13,7 @@
 
 namespace flotilla::pd {
 
-// There, a scheduler that people create for single stores; here, a leader weight of 0.
+// There, a scheduler that users create for single stores; here, a leader weight of 0.
 inline constexpr char kEvictLeaderScheduler[] = "evict-leader-scheduler";
 
 // "balance-leader-scheduler" and "balance-leader". Both take either form.

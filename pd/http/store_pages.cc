@@ -117,7 +117,7 @@ Page Update(const PageCall& call, steering::v1::UpdateStoreRequest request, std:
   return Outcome(response.status(), text);
 }
 
-// {"zone": "z1"}; with ?force=true other labels that were set go.
+// {"zone": "z1"}; with ?force=true other labels that were set are removed.
 Page SetLabels(const PageCall& call) {
   ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
   steering::v1::UpdateStoreRequest request;

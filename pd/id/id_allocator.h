@@ -1,4 +1,4 @@
-// Hands out ids of regions, peers and stores that no leader ever hands out twice.
+// Allocates ids of regions, peers and stores that no leader ever allocates twice.
 //
 // Ids are reserved through Raft in runs; what is left of a run when the leadership ends is lost,
 // never reused. Ids of one request are consecutive.

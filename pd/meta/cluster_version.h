@@ -2,7 +2,7 @@
 // release stop at such entries or skip them, so the version is raised only once every store and
 // every member of PD runs that release, and is never lowered.
 //
-// Pure: of the stored state alone, so that every member comes to the same.
+// Pure: of the stored state alone, so that every member gets the same result.
 #ifndef FLOTILLA_PD_META_CLUSTER_VERSION_H_
 #define FLOTILLA_PD_META_CLUSTER_VERSION_H_
 
@@ -31,9 +31,9 @@ RunningServer FindOldest(const MetaReader& reader, RunningServer self);
 
 // OutOfRange, with both releases and the remedy, when the server's is older than `version`.
 absl::Status CheckRelease(const RunningServer& server, Release version);
-// The same for a store that registers. `is_ours`: through StoreRegistry, which only Flotilla's
-// stores call, and where no release means 0.1.0. PutStore is called by programs for the public
-// protocol with any `git_hash` or none: there only one that is a release counts.
+// Checks the release of a registering store. `is_ours`: through StoreRegistry, which only
+// Flotilla's stores call, and where no release means 0.1.0. PutStore is called by programs for the
+// public protocol with any `git_hash` or none: there only one that is a release counts.
 absl::Status CheckStoreRelease(const metapb::Store& store, bool is_ours, Release version);
 absl::Status CheckMemberRelease(const membership::v1::Member& member, Release version);
 

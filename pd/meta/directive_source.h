@@ -40,7 +40,7 @@ class DirectiveSource {
   // A keyspace was deleted. Refresh comes afterwards. Returns where regions need not be cut any
   // more.
   std::vector<std::string> RemoveKeyspace(const keyspacepb::KeyspaceMeta& keyspace);
-  // Puts what is stored now on the board: at the beginning, and after each command that changes it.
+  // Publishes the stored state to the board: at the start, and after each command that changes it.
   void Refresh();
   // Refreshes if a temporary option or label has ended since.
   void FollowTime();

@@ -46,7 +46,7 @@ class KeyWatcher {
 
 class KeyHistory {
  public:
-  // What is kept: the older ones go first, but for the last.
+  // Retention limits: the oldest changes are dropped first, but never the last one.
   static constexpr size_t kMaxEvents = 4096;
   static constexpr size_t kMaxBytes = 8 << 20;
   static constexpr size_t kMaxWatchers = 4096;

@@ -1,6 +1,6 @@
 // Follows whether this member leads, and keeps what runs only on the leader.
 //
-// The story of one leadership:
+// The lifecycle of one leadership:
 //   1. Raft elects this member; once everything committed before is applied, OnLeaderReady(term).
 //   2. The stage makes sure that the cluster has an id: the first leader ever proposes one.
 //   3. It builds the LeaderState from the stored metadata and publishes it: requests are answered.
@@ -8,7 +8,7 @@
 //   5. A leader may have no lease for the rest of its term, because a leadership transfer was begun
 //      and failed (multiraft/lease.h). It cannot answer requests, so it transfers leadership
 //      again until that succeeds.
-//   6. Raft says that the role changed: OnStepDown withdraws the state at once and answers whatever
+//   6. Raft reports a role change: OnStepDown withdraws the state at once and answers whatever
 //      still waits in it with "not leader".
 // Between 3 and 6 a request is answered only while the lease holds, so that a leader that was cut
 // off, or stood still, is silent before the next one can speak.
@@ -58,7 +58,7 @@ class VersionKeeper {
   std::string told_;  // What holds the version, as the log has it.
 };
 
-// What a member that does not lead answers: clients look for these words.
+// The error that a non-leader returns: clients match this text.
 absl::Status NotLeaderStatus();
 
 struct LeadershipOptions {
@@ -136,8 +136,8 @@ class Leadership final : public env::Stage {
   VersionKeeper version_keeper_;
 
   mutable Mutex mutex_;
-  // The term that Raft says this member leads and is ready for; 0: none. A state of another term is
-  // never published, however late its making ends.
+  // The term in which Raft reports this member as a ready leader; 0: none. A state of another term
+  // is never published, however late it finishes loading.
   Term ready_term_ ABSL_GUARDED_BY(mutex_);
   std::shared_ptr<LeaderState> published_ ABSL_GUARDED_BY(mutex_);
 };

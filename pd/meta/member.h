@@ -35,7 +35,7 @@ struct Member {
   // Its Raft peer, and the store id under which the transport knows it. A founder's is made of its
   // name, that of a member which joined later is drawn.
   PeerId id;
-  // Of the program that it runs; empty and 0: Flotilla 0.1.0, which does not say.
+  // Of the program that it runs; empty and 0: Flotilla 0.1.0, which does not report them.
   std::string version = {};
   uint32_t command_level = 0;
 

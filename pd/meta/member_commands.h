@@ -3,7 +3,7 @@
 //
 // The configuration itself lies beside the applied position; the records of members have their
 // names and addresses. Removed members leave a record too, so that they are refused however late
-// they return: ids are never reused.
+// they reconnect: ids are never reused.
 //
 // Thread: the apply worker.
 #ifndef FLOTILLA_PD_META_MEMBER_COMMANDS_H_

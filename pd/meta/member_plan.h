@@ -25,13 +25,13 @@ inline constexpr size_t kMostMembers = 7;
 
 struct MemberGroup {
   raft::ConfState conf_state;
-  // For messages; one that is missing goes by its id.
+  // For messages; one that is missing is shown by its id.
   std::map<PeerId, std::string> names;
   // Members that the leader has received messages from lately, and itself.
   std::set<PeerId> answering;
   // Learners that answer and hold nearly all of the log.
   std::set<PeerId> ready;
-  // The leader leads for so short a time that silence says nothing.
+  // The leader was elected too recently to judge members by missing responses.
   bool is_young = false;
 };
 
@@ -41,8 +41,8 @@ std::vector<PeerId> PeersOf(const raft::ConfState& conf_state);
 // Makes voters of learners that are ready, as many as fit. nullopt: nothing to do.
 std::optional<raft::ConfChange> PlanPromotion(const MemberGroup& group);
 
-// NotFound: no member. FailedPrecondition: why it cannot go, in a sentence. Unavailable: ask again
-// in a moment.
+// NotFound: no member. FailedPrecondition: why it cannot be removed. Unavailable: ask again in a
+// moment.
 absl::StatusOr<raft::ConfChange> PlanRemoval(const MemberGroup& group, PeerId member);
 
 }  // namespace flotilla::pd

@@ -1,9 +1,8 @@
 // The members of PD as this one knows them: the list is what it has applied; addresses also come
 // from the members' messages and from this process' own options.
 //
-// What the cluster has decided wins over the options. These are used for members without a
-// replicated record, and as addresses to try, so that members which all moved at once find each
-// other again.
+// Replicated state overrides the options. These are used for members without a replicated record,
+// and as addresses to try, so that members which all moved at once find each other again.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_META_MEMBERS_H_
@@ -28,12 +27,12 @@ namespace flotilla::pd {
 // The message for a removed member: why it stops, and the remedy.
 absl::Status RemovedStatus(const Member& member);
 
-// The same for one that was away when PD was recovered without it.
+// The message for a member that was offline when PD was recovered without it.
 absl::Status SupersededStatus(const Member& member, int64_t recovered_at_ms);
 
 class Members {
  public:
-  // A member that was silent for longer does not answer.
+  // A member with no message for longer than this is unresponsive.
   static constexpr env::Duration kPatience = std::chrono::seconds(2);
 
   // `engine` must outlive it.
@@ -57,7 +56,7 @@ class Members {
   // This member leads, and all live members will answer it.
   void OnElected(env::Instant now);
   bool IsAnswering(PeerId id, env::Instant now) const;
-  // Has it led for so long that the silence of others says something?
+  // Has it led long enough to judge other members by missing responses?
   bool HasListened(env::Instant now) const;
 
   // For reports: a newly elected leader has not received answers yet, which does not mean that
@@ -67,7 +66,7 @@ class Members {
   }
 
   // Can every member, learners included, apply the replicated commands of this level? What a member
-  // reported last counts, else what is written down of it.
+  // reported last counts, else its stored record.
   bool AllKnow(uint32_t command_level) const;
 
   // --- The oldest release that may be started with a member's data ------------------------------
@@ -79,18 +78,18 @@ class Members {
   //   3. All members have reported it.
   // A member that is down and has not written the floor holds the version.
 
-  // OK: all members have written `floor` down, or a higher one. Unavailable: they have not yet.
+  // OK: all members have persisted `floor`, or a higher one. Unavailable: they have not yet.
   // FailedPrecondition, naming one: it has not and does not answer.
   absl::Status RaiseFloor(Release floor, env::Instant now);
-  // The member has written it down.
+  // The member has persisted the floor.
   void OnFloor(PeerId id, Release floor);
   Release FloorOf(PeerId id) const;
-  // What this member should have written down.
+  // The floor that this member should have persisted.
   Release WantedFloor() const;
 
   // Where to try to reach it next: all addresses that may be its own, in turn. NotFound: none.
   absl::StatusOr<std::string> NextAddress(PeerId id);
-  // Those whose records are missing, or are not what they say themselves.
+  // Members whose records are missing, or differ from what they report.
   std::vector<Member> NotWrittenDown() const;
 
  private:

@@ -39,11 +39,11 @@ class Membership {
   void Remove(Term term, PeerId member, Done done);
   // OK: it has begun. NotFound, FailedPrecondition: why that one cannot lead.
   void TransferLeader(PeerId member, Done done);
-  // What the leader knows of all members, in the order of their names.
+  // The leader's view of all members, sorted by name.
   void Look(absl::AnyInvocable<void(absl::StatusOr<Details>) &&> done);
 
  private:
-  // Calls `done` with what Raft knows, unless this member does not lead.
+  // Calls `done` with the Raft status, unless this member does not lead.
   void Inspect(absl::AnyInvocable<void(absl::StatusOr<raft::NodeStatus>) &&> done);
   void Propose(Term term, raft::ConfChange change, Done done);
 
@@ -52,7 +52,7 @@ class Membership {
   const Members* const members_;
 };
 
-// What a leader knows of its group. Thread-safe.
+// A leader's view of its group. Thread-safe.
 MemberGroup GroupOf(const raft::NodeStatus& leader, const Members& members, env::Instant now);
 
 // PD's leader maintains the members: it promotes learners that have caught up, and replicates the

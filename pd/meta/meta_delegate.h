@@ -1,5 +1,4 @@
-// PD's side of its Raft group: addresses of members, snapshots inside messages, and news of the
-// leadership.
+// PD's side of its Raft group: addresses of members, snapshots inside messages, and leader changes.
 //
 // Thread: the raft worker's.
 #ifndef FLOTILLA_PD_META_META_DELEGATE_H_
@@ -63,7 +62,7 @@ class MetaDelegate final : public multiraft::PeerDelegate {
   void OnStop() override;
 
  private:
-  // Writes down which release this member's data need now.
+  // Persists the release that this member's data now require.
   void FollowFloor();
 
   const Parts parts_;

@@ -48,7 +48,7 @@ class MetaReader {
   absl::StatusOr<registry::v1::StoreMemory> StoreMemory(uint64_t store_id) const;
   // All unset for a store without settings.
   absl::StatusOr<steering::v1::StoreSettings> StoreSettings(uint64_t store_id) const;
-  // What people have set, and nothing else: neither defaults nor what keyspaces bring along.
+  // What users have set, and nothing else: neither defaults nor what keyspaces bring along.
   absl::StatusOr<std::vector<meta::v1::SchedulerSwitch>> SchedulerSwitches() const;
   absl::StatusOr<std::optional<steering::v1::PlacementRule>> PlacementRule(
       std::string_view group, std::string_view id) const;
@@ -84,7 +84,7 @@ class MetaReader {
   // Entries from `first` to `last`, those that are still kept.
   absl::StatusOr<std::vector<audit::v1::Entry>> AuditEntries(uint64_t first, uint64_t last) const;
 
-  // PD's own members, as far as their names and addresses were written down.
+  // PD's own members, as far as their names and addresses were recorded.
   absl::StatusOr<std::optional<membership::v1::Member>> Member(uint64_t id) const;
   absl::StatusOr<std::vector<membership::v1::Member>> Members() const;
   absl::StatusOr<std::optional<membership::v1::Member>> RemovedMember(uint64_t id) const;

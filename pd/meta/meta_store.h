@@ -37,13 +37,13 @@ class MetaStore {
   // Can all members of PD apply commands of this level (kCommandLevel in member.h)?
   virtual bool AllMembersKnow(uint32_t command_level) const = 0;
   // May they be proposed? Not before the cluster's version is raised: until then a member may be of
-  // an older release, or become one again. It would refuse them, and come to another state.
+  // an older release, or become one again. It would refuse them, and diverge.
   bool MayPropose(uint32_t command_level) const {
     return AllMembersKnow(command_level) && VersionOf(MustRead(reader().Cluster())) >= kRelease0_2;
   }
 
-  // Sees to it that no member of PD can be started with a release older than this one, which must
-  // hold before the cluster's version is raised to it. Answers as Members::RaiseFloor.
+  // Ensures that no member of PD can be started with a release older than this one, which must hold
+  // before the cluster's version is raised to it. Answers as Members::RaiseFloor.
   virtual absl::Status RefuseOlder(Release release) = 0;
 };
 

@@ -41,8 +41,8 @@ struct ReplicaDependencies {
   net::Transport* transport = nullptr;
   metrics::Registry* metrics = nullptr;
   env::FailStop* fail_stop = nullptr;
-  // Writes down that the member's data need this release or a later one. On the raft worker's
-  // thread, once for each release.
+  // Persists that the member's data need this release or a later one. On the raft worker's thread,
+  // once for each release.
   std::function<absl::Status(Release)> refuse_older = [](Release) { return absl::OkStatus(); };
   // This member was notified that it was removed: it must stop. On the raft worker's thread,
   // perhaps more than once; may be null.
@@ -69,17 +69,17 @@ class Replica final : public multiraft::Tenant {
   Members& members() { return members_; }
   KeyHistory& keys() { return keys_; }
   Membership& membership() { return *membership_; }
-  // Has it what the cluster has decided, be it old? False for a new member that waits for it.
+  // Does it have replicated state, even if stale? False for a new member that waits for it.
   bool HasState() const { return !members_.conf_state().voters.empty(); }
 
   // A message from another member. Thread-safe.
   void Step(net::Envelope envelope);
   // Messages to that member were probably lost. Thread-safe.
   void ReportUnreachable(StoreId store) { host_->ReportUnreachable(store); }
-  // Hands the leadership to the member whose log is most complete, if this one leads; returns at
+  // Transfers leadership to the member whose log is most complete, if this one leads; returns at
   // once. Thread-safe.
   void TransferLeadershipAway();
-  // What Raft says of the group.
+  // The group's Raft status.
   void Inspect(absl::AnyInvocable<void(absl::StatusOr<multiraft::GroupStatus>) &&> done) {
     host_->Inspect(kMetaGroup, std::move(done));
   }

@@ -5,7 +5,7 @@
 namespace flotilla::pd {
 namespace {
 
-// Every start that PD took left its nonce.
+// Every start that PD accepted left its nonce.
 bool MayBeBehind(const registry::v1::StoreMemory& memory, uint64_t generation, bool was_recovered) {
   return was_recovered && memory.nonce() == 0 && generation >= memory.generation();
 }

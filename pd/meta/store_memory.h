@@ -1,16 +1,15 @@
 // Whether a store that starts still has the data that it stopped with: a data directory that is an
-// older copy of itself has forgotten votes and entries that it promised to keep.
+// older copy of itself has forgotten votes and entries that it acknowledged.
 //
-// PD remembers two things of each store. The *generation* counts its starts: a store that does not
-// know the last one is an older copy. The *position* is how far its log had come on its disk when
-// it said so last: a store that has not reached it is an older copy as well, of the same
-// generation.
+// PD records two values per store. The *generation* counts its starts: a store that lacks the last
+// one is an older copy. The *position* is its last reported durable log position: a store that has
+// not reached it is also an older copy, of the same generation.
 //
 // A start and what may interrupt it:
 //  1. The store is of generation g, and so PD remembers it. It draws a nonce and makes it durable.
 //     A crash here: the next start finds the nonce and resumes at step 2.
 //  2. It sends PD (g, nonce). PD makes it g + 1 and remembers the nonce, if it is g itself. A crash
-//     here, or an answer that is lost: the next attempt says the same, and PD knows it by the
+//     here, or an answer that is lost: the next attempt sends the same, and PD detects it by the
 //     nonce.
 //  3. It makes g + 1 durable, without a nonce. A crash before: as in 2, and then a start of its own
 //     is begun at 1, as g + 1. So whatever was copied before the last start is refused: it says g
@@ -18,8 +17,8 @@
 // A start that is refused changes nothing, here or there: the next attempt says the same and is
 // refused again, however often it comes.
 //
-// A PD that was recovered may remember less than there was. Such memories have no nonce, and what a
-// store says next replaces them unless it is older.
+// A recovered PD may have outdated records. These have no nonce, and the store's next report
+// replaces them unless it is older.
 #ifndef FLOTILLA_PD_META_STORE_MEMORY_H_
 #define FLOTILLA_PD_META_STORE_MEMORY_H_
 
@@ -29,12 +28,12 @@
 
 namespace flotilla::pd {
 
-// What PD remembers after it; nullopt: the start is refused. `was_recovered`: PD was, once.
+// PD's record after the start; nullopt: it is refused. `was_recovered`: PD was once recovered.
 std::optional<registry::v1::StoreMemory> AfterStart(const registry::v1::StoreMemory& memory,
                                                     const meta::v1::RegisterStore& start,
                                                     bool was_recovered = false);
 
-// The same for a position that a running store reports.
+// PD's record after a running store reports a position.
 registry::v1::StoreMemory AfterReport(const registry::v1::StoreMemory& memory,
                                       const meta::v1::SaveStorePosition& report,
                                       bool was_recovered = false);

@@ -56,7 +56,7 @@ class CopySource {
   const env::Clock* const clock_;
   Mutex mutex_;
   std::shared_ptr<const pdrecovery::v1::Copy> copy_ ABSL_GUARDED_BY(mutex_);
-  // The copy's pairs are the state as of `position_`, which moves on while nothing changes.
+  // The copy's pairs are the state as of `position_`, which advances while nothing changes.
   pdrecovery::v1::Position position_ ABSL_GUARDED_BY(mutex_);
   uint64_t last_change_ ABSL_GUARDED_BY(mutex_) = 0;
   env::Instant refreshed_at_ ABSL_GUARDED_BY(mutex_);

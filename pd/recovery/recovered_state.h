@@ -1,8 +1,8 @@
 // The state with which a recovered PD begins, as its only member.
 //
-// What the member had (as of the end of its log) is the ground; where a store's copy is later, that
+// What the member had (as of the end of its log) is the base; where a store's copy is later, that
 // replaces all but what stores report again. All former ids of members are removed ones: a member
-// that comes back with its old disk is refused, and its messages are dropped.
+// that restarts with its old disk is refused, and its messages are dropped.
 #ifndef FLOTILLA_PD_RECOVERY_RECOVERED_STATE_H_
 #define FLOTILLA_PD_RECOVERY_RECOVERED_STATE_H_
 

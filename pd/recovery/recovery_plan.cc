@@ -145,7 +145,7 @@ class Planner {
            std::chrono::milliseconds(report.leader_silent_ms()) < kLeaderSilence;
   }
 
-  // Does the report say anything about PD's leader today? Stores that reach an unused member first
+  // Is the report evidence about PD's current leader? Stores that reach an unused member first
   // stop, because it is of another cluster: their last report stands.
   bool Counts(const StoreReport& report) const {
     return report.age < kFreshReport || (!view_.is_used && !HadLeader(report.request));
@@ -169,7 +169,7 @@ class Planner {
     return absl::StrJoin(old, ", ");
   }
 
-  // What stands against any recovery. Sets temporary ones itself.
+  // Reasons to refuse any recovery. Sets temporary ones itself.
   std::string Refusal() {
     if (!plan_.leader().empty()) {
       // A member notices within seconds that its leader is gone.

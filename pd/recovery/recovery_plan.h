@@ -1,6 +1,6 @@
 // What becomes of PD when one member continues alone after the majority was lost.
 //
-// Pure: of this member's disk, of what stores report and of what an operator says. The latest state
+// Pure: of this member's disk, of what stores report and of the operator's input. The latest state
 // counts, whether it is on this disk or in the copy of a store. Ids and timestamps begin beyond
 // everything that may have been given out since.
 #ifndef FLOTILLA_PD_RECOVERY_RECOVERY_PLAN_H_

@@ -1,5 +1,5 @@
 // What the leader does by itself: walks over the regions and lets the checkers and schedulers,
-// which are pure functions, decide; hands the operators on; repeats instructions that may be lost.
+// which are pure functions, decide; submits the operators; repeats instructions that may be lost.
 //
 // Thread: Tick is called by the leadership stage; all else by any thread.
 #ifndef FLOTILLA_PD_SCHEDULE_COORDINATOR_H_
@@ -36,7 +36,7 @@ class ScheduleLog {
   struct Entry {
     uint64_t operators_made = 0;
     std::string diagnosis;
-    // Said since the last round over all regions began.
+    // Reported since the last patrol of all regions began.
     bool is_new = false;
   };
 
@@ -53,7 +53,7 @@ class ScheduleLog {
     entry.diagnosis = std::move(diagnosis);
     entry.is_new = true;
   }
-  // The checker has looked at all regions: what it said of one in an earlier round holds no more.
+  // The checker has patrolled all regions: its findings from earlier rounds are obsolete.
   void OnRound(std::string_view name) {
     MutexLock lock(mutex_);
     Entry& entry = entries_[std::string(name)];

@@ -12,9 +12,9 @@ namespace {
 
 constexpr env::Duration kFastStepTimeout = std::chrono::seconds(60);
 constexpr env::Duration kSlowStepTimeout = std::chrono::minutes(10);
-// Every replica of the region that goes is flushed, whatever else its store does.
+// Every replica of the source region is flushed, whatever else its store does.
 constexpr env::Duration kMergeTimeout = std::chrono::minutes(3);
-// A slow disk takes in that much and more.
+// Even a slow disk ingests a MiB within this time.
 constexpr env::Duration kTimePerMib = std::chrono::seconds(6);
 
 template <typename... Handlers>

@@ -15,12 +15,12 @@
 
 namespace flotilla::pd {
 
-// What it works on; each kind has its own limit. kReplica repairs; kRegion moves what is well, for
-// balance or away from a store that is being removed.
+// What it works on; each kind has its own limit. kReplica repairs; kRegion moves healthy replicas,
+// for balance or away from a store that is being removed.
 enum class OperatorKind { kReplica, kLeader, kSplit, kRegion, kMerge };
 inline constexpr size_t kOperatorKinds = 5;
 
-// A higher one takes the place of a lower one: balance, repair, people.
+// A higher priority preempts a lower one: balance, repair, admin.
 enum class Priority { kLow, kMedium, kHigh, kUrgent };
 
 struct Operator {
@@ -37,7 +37,7 @@ struct Operator {
   uint64_t conf_ver = 0;
   uint64_t bytes = 0;
   std::vector<OpStep> steps;
-  // Why it was made, for people.
+  // Why it was created, for display.
   std::string reason;
 };
 

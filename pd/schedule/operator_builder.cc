@@ -16,7 +16,7 @@ using Members = std::vector<ChangeRoles::Member>;
 struct PeerChanges {
   std::vector<StoreId> add;
   Members promote;  // New ones too, with id 0.
-  Members demote;   // Also those that go afterwards.
+  Members demote;   // Including those removed afterwards.
   std::vector<RemovePeer> remove;
 };
 
@@ -71,8 +71,8 @@ bool Demotes(const PeerChanges& changes, StoreId store) {
                      [store](const ChangeRoles::Member& member) { return member.store == store; });
 }
 
-// One change alone needs no joint configuration, and a lone voter that goes need not be a learner
-// first.
+// One change alone needs no joint configuration, and a lone voter being removed need not be a
+// learner first.
 void AddRoleSteps(const PeerChanges& changes, std::vector<OpStep>& steps) {
   const size_t count = changes.promote.size() + changes.demote.size();
   if (count == 0) return;

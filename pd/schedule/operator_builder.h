@@ -1,6 +1,6 @@
 // From the replicas that a region has to those that are wanted, so that it keeps its majority at
-// every moment: what is new comes as a learner and catches up, voters change places all at once,
-// and what is not wanted goes last, as a learner, without having led.
+// every moment: new replicas join as learners and catch up, voters are swapped atomically, and
+// unwanted replicas are removed last, as a learner, without having led.
 //
 // Pure: of the view and the region.
 #ifndef FLOTILLA_PD_SCHEDULE_OPERATOR_BUILDER_H_

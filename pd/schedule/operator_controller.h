@@ -69,16 +69,16 @@ class OperatorController {
   // False: there is none.
   bool Cancel(RegionId region, const std::string& reason);
 
-  // Takes note of what the region's heartbeat shows and returns what its leader should do now;
-  // nullopt: nothing, or it was sent a moment ago.
+  // Processes the region's heartbeat and returns what its leader should do now; nullopt: nothing,
+  // or it was sent a moment ago.
   std::optional<pdpb::RegionHeartbeatResponse> OnRegion(const RegionInfo& region);
-  // `other` covers what was known as `region`: so a merge ends, well or otherwise.
+  // `other` covers what was known as `region`: this ends a merge, successfully or not.
   void OnRegionGone(RegionId region, const RegionInfo& other);
-  // The same without a new report: repeats an instruction that may be lost.
+  // Regions whose instruction is due to be resent without a new report, in case it was lost.
   std::vector<RegionId> RegionsToRemind() const;
-  // Gives up what took too long.
+  // Aborts operators that timed out.
   void ExpireOverdue();
-  // Gives up what makes a replica on a store that is lost: it would not get there.
+  // Aborts operators that add a replica on a lost store: they cannot finish.
   void GiveUpLostTargets(const absl::btree_set<StoreId>& lost);
 
   bool HasOperator(RegionId region) const;
@@ -95,7 +95,7 @@ class OperatorController {
   std::optional<OperatorRecord> Status(RegionId region) const;
   // Those under way, by region.
   std::vector<OperatorRecord> Running() const;
-  // Those that ended, the latest first, of which `wanted` says so; at most `limit`.
+  // Finished operators that match `wanted`, the latest first; at most `limit`.
   std::vector<OperatorRecord> Ended(absl::FunctionRef<bool(const OperatorRecord&)> wanted,
                                     size_t limit) const;
   // Since this leadership began, those that are not remembered any more too.
@@ -106,7 +106,7 @@ class OperatorController {
     Operator op;
     int64_t began_at_ms = 0;
     env::Instant began;
-    // The other region of a merge, whose operator ends badly with this one.
+    // The other region of a merge, whose operator fails with this one.
     RegionId partner;
     size_t step = 0;
     env::Instant step_began;
@@ -124,7 +124,7 @@ class OperatorController {
   // Passes over the steps that are done. False: the operator came to its end and is gone.
   bool AdvanceSteps(Runs::iterator it, const RegionInfo& region)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // Ends those of which `why` has something to say.
+  // Ends the operators for which `why` returns a reason.
   void GiveUp(pdpb::OperatorStatus status, absl::FunctionRef<std::string(const Run&)> why)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Finish(Runs::iterator it, pdpb::OperatorStatus status, std::string reason)

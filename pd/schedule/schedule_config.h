@@ -1,4 +1,4 @@
-// What scheduling goes by, with the defaults: the options schedule.* of PD's configuration, which
+// The scheduling settings, with the defaults: the options schedule.* of PD's configuration, which
 // may also be changed while the cluster runs, and what only tests change.
 #ifndef FLOTILLA_PD_SCHEDULE_SCHEDULE_CONFIG_H_
 #define FLOTILLA_PD_SCHEDULE_SCHEDULE_CONFIG_H_
@@ -69,7 +69,7 @@ struct OperatorLimits {
   // For single stores instead of the two above: "4=30" is 30 replicas of 64 MiB for store 4.
   std::vector<std::string> own_store_adds = {};
   std::vector<std::string> own_store_removals = {};
-  // An instruction that brought nothing is repeated after so long.
+  // An instruction without effect is resent after this long.
   env::Duration resend_after = std::chrono::seconds(2);
   // Finished operators that are remembered.
   size_t history = 1000;
@@ -81,16 +81,16 @@ struct ScheduleConfig {
   RegionBalanceConfig region_balance;
   MergeConfig merge;
   OperatorLimits limits;
-  // Silence after which a store is taken for lost.
+  // Time without heartbeats after which a store is considered lost.
   env::Duration store_down_after = kStoreDownAfter;
   // False: leaders stay where elections put them.
   bool balance_leaders = true;
-  // False: replicas stay where they are while they are well there.
+  // False: healthy, correctly placed replicas are not moved.
   bool balance_regions = true;
   // False: the cluster's version stays as it is (pd/meta/cluster_version.h).
   bool raise_cluster_version = true;
   env::Duration tick_interval = std::chrono::milliseconds(100);
-  // Each scheduler is asked once in so long.
+  // Interval between calls of each scheduler.
   env::Duration balance_interval = std::chrono::milliseconds(500);
   // Regions looked at in one tick.
   size_t patrol_batch = 256;

@@ -1,5 +1,5 @@
-// Everything that checkers and schedulers decide by: the cluster, what people want, and what is
-// under way already. The same view and seed give the same decision.
+// Everything that checkers and schedulers decide by: the cluster, the directives, and what is under
+// way already. The same view and seed give the same decision.
 #ifndef FLOTILLA_PD_SCHEDULE_SCHEDULE_VIEW_H_
 #define FLOTILLA_PD_SCHEDULE_SCHEDULE_VIEW_H_
 

@@ -1,5 +1,5 @@
-// What a person asks to be done with one region, as an operator: they may do what no scheduler
-// would, but for what would leave the region without a majority.
+// An operator for an administrator's request on one region. It may do what no scheduler would,
+// except leave the region without a majority.
 //
 // Pure: of the view and the region.
 #ifndef FLOTILLA_PD_SCHEDULE_STEERED_OPERATOR_H_

@@ -26,8 +26,8 @@ struct MoveBudgets {
 };
 
 // Limits how fast stores get and lose replicas: one budget per store that refills over time. A
-// store that has used it up waits; a large replica may overdraw it once. What is repaired waits for
-// those alone that get replicas.
+// store that has used it up waits; a large replica may overdraw it once. Repairs wait only for the
+// stores that receive replicas.
 class StoreLimiter {
  public:
   // ResourceExhausted, naming the store: the operator has to wait.

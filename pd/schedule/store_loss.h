@@ -16,15 +16,15 @@ namespace flotilla::pd {
 
 // Checks whether a store may be declared lost, and when that is complete.
 
-// On a store that is alive, neither down nor catching up, as the region's leader last said?
+// On a store that is alive, neither down nor catching up, as the region's leader last reported?
 bool IsSound(const ClusterView& view, const RegionInfo& region, const metapb::Peer& peer);
 
 // Are the sound voters but for those that `is_out` a majority of all voters?
 bool HasMajorityWithout(const ClusterView& view, const RegionInfo& region,
                         absl::FunctionRef<bool(const metapb::Peer&)> is_out);
 
-// NotFound: no such store. FailedPrecondition: it still speaks. OK also when it is declared lost
-// already.
+// NotFound: no such store. FailedPrecondition: it still sends heartbeats. OK also when it is
+// declared lost already.
 absl::Status CheckIsSilent(const ClusterView& view, StoreId store);
 
 // As CheckIsSilent; FailedPrecondition also when a region, which the message names, would be left

@@ -10,7 +10,7 @@ HeartbeatStream::HeartbeatStream(HeartbeatApi* api, std::shared_ptr<rpc::StreamC
     : api_(api), control_(std::move(control)) {}
 
 void HeartbeatStream::OnMessage(pdpb::RegionHeartbeatRequest* message) {
-  // Before the instructions that the report may call forth.
+  // Before the instructions that the report may trigger.
   cluster_id_ = message->header().cluster_id();
   absl::Status status = api_->OnHeartbeat(*message, shared_from_this());
   if (!status.ok()) {

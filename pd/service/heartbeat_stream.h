@@ -1,6 +1,6 @@
 // One region heartbeat stream: a store's reports come in, instructions for the regions that it
-// leads go out. Reports are acknowledged, many at a time, by an answer without a region, as which
-// the public protocol knows a sign of life.
+// leads go out. Reports are acknowledged, many at a time, by a response without a region, which is
+// the public protocol's keepalive.
 //
 // Thread: the loop thread; Send and Close come from any.
 #ifndef FLOTILLA_PD_SERVICE_HEARTBEAT_STREAM_H_

@@ -1,4 +1,4 @@
-// All RPCs of PD, bound to what they mean: one line an RPC.
+// All RPCs of PD, bound to their handlers: one line per RPC.
 #ifndef FLOTILLA_PD_SERVICE_PD_SERVICE_H_
 #define FLOTILLA_PD_SERVICE_PD_SERVICE_H_
 
@@ -27,7 +27,7 @@
 
 namespace flotilla::pd {
 
-// The RPCs that read, change and watch shared keys, bound to what they mean.
+// The RPCs that read, change and watch shared keys, bound to their handlers.
 class SharedKeyService {
  public:
   // All must outlive the service.

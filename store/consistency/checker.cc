@@ -116,7 +116,7 @@ struct ConsistencyChecker::Round {
   RegionId region_id;
   env::Instant deadline;
   CheckCallback done;
-  // What the first round saw, if this one is to make sure.
+  // What the first round found, if this round is the confirmation.
   std::optional<Comparison> suspicion;
   // Set while the second round waits for its time.
   std::optional<env::Instant> confirm_at;
@@ -265,7 +265,7 @@ void ConsistencyChecker::Conclude(Rounds::iterator it, absl::StatusOr<Comparison
     rounds_[random_.Next()] = std::move(round);
     return;
   }
-  // What was seen once stands unless all replicas are found to hold the same.
+  // A difference found once is kept unless all replicas are then found equal.
   const bool is_gone = outcome.ok() && outcome->agreement == Agreement::kEqual;
   if (round->suspicion.has_value() && !differs && !is_gone) outcome = *round->suspicion;
   Finish(std::move(round), std::move(outcome));
@@ -323,7 +323,7 @@ void ConsistencyChecker::Handle(PublishEnded& event) {
 bool ConsistencyChecker::WaitsForRemoved(const Round& round) const {
   if (!round.region.has_value()) return false;
   const RegionViewPtr view = deps_.index->Find(round.region_id);
-  // Beginning again says that there is no such region.
+  // The retry reports that there is no such region.
   if (view == nullptr) return true;
   std::set<uint64_t> present;
   for (const metapb::Peer& peer : view->region.meta().peers()) present.insert(peer.id());

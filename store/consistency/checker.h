@@ -1,5 +1,5 @@
 // Compares the replicas of the regions that this store leads: each region once in a while, and on
-// request. docs/durability.md has what for.
+// request. docs/durability.md explains why.
 //
 // One round: propose kComputeHash (see operation/hash.h), wait for every replica's report or the
 // end of the time, compare. A difference is reported only when a second round finds one too: a
@@ -79,12 +79,12 @@ struct ConsistencyOptions {
   uint64_t bytes_per_second = 32 << 20;
   // The replicas' time to answer.
   env::Duration timeout = std::chrono::minutes(5);
-  // Between the round that saw a difference and the one that makes sure.
+  // Delay between the round that found a difference and the one that confirms it.
   env::Duration confirm_after = std::chrono::seconds(5);
 };
 
 // The outcome. Errors: the region is not led here, and whatever a proposal is refused with;
-// DeadlineExceeded: not even this replica knows in time; ServerIsBusy: too many rounds.
+// DeadlineExceeded: even this replica's hash is late; ServerIsBusy: too many rounds.
 using CheckCallback = absl::AnyInvocable<void(absl::StatusOr<Comparison>) &&>;
 
 class ConsistencyChecker final : public env::Stage {

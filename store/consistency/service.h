@@ -1,5 +1,5 @@
 // The comparison of replicas, put together: the hasher of this store's replicas, the checker of the
-// regions that it leads, what others may ask for, and the way of the answers.
+// regions that it leads, what others may ask for, and the routing of results.
 //
 // Thread-safe.
 #ifndef FLOTILLA_STORE_CONSISTENCY_SERVICE_H_

@@ -157,7 +157,7 @@ bool ExpirySweeper::BeginNext() {
     due_.pop_front();
     if (view == nullptr || !IsDue(*view)) continue;
     PeerExpiry& expiry = view->peer->expiry;
-    // Not known until the end: a split meanwhile makes children of which nothing is known. What is
+    // Not known until the end: a split meanwhile makes children without expiry statistics. What is
     // written from now on may be passed already, and counts for the next sweep.
     expiry.swept_ms = 0;
     expiry.written = 0;

@@ -1,10 +1,10 @@
 // The stage that finds expired keys in the regions that this store leads, and has them removed.
 //
 // A sweep reads a region piece by piece. Where an eighth of a piece has expired it proposes to
-// remove that (operation/remove_expired.h); less would cost more than it gives back. On its way it
-// learns when the next piece will be worth it, so that a region is read again then, or when many
-// new values that expire have been written, and not at all if it has none. A region of which this
-// process knows nothing is read once.
+// remove that (operation/remove_expired.h); less would cost more than it gives back. It also
+// estimates when the next piece will be worth it, so that a region is read again then, or when many
+// new values that expire have been written, and not at all if it has none. A region without such an
+// estimate is read once.
 //
 // Time is the earlier one of the store's wall clock and PD's timestamps: a store whose clock is far
 // ahead must not remove what others still serve. Without PD nothing is removed.

@@ -1,7 +1,7 @@
 // The release whose log entries and formats every server of the cluster supports, as PD reported it
 // last. A store of an older release stops at a log entry of an unknown kind, so what proposes one
 // or writes a new format asks here first. Applying never does: replicas learn the version at
-// different times, and must come to the same state.
+// different times, and must reach the same state.
 //
 // Thread-safe.
 #ifndef FLOTILLA_STORE_FORMAT_CLUSTER_VERSION_H_

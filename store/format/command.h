@@ -4,7 +4,7 @@
 //
 // Keys and values are in the engine's form already (key_codec.h, value_format.h), so that applying
 // a write is copying it into the batch. The format is in the log of every replica: kinds and
-// operations keep their numbers for ever.
+// operations keep their numbers permanently.
 #ifndef FLOTILLA_STORE_FORMAT_COMMAND_H_
 #define FLOTILLA_STORE_FORMAT_COMMAND_H_
 

@@ -84,7 +84,7 @@ void PdSync::Ask(uint64_t refused_version) {
       [mailbox = mailbox_](absl::StatusOr<registry::v1::SyncResponse> response) {
         MutexLock lock(mailbox->mutex);
         mailbox->is_waiting = false;
-        // An older PD does not know the question.
+        // An older PD does not implement this RPC.
         if (response.ok()) mailbox->answer = *std::move(response);
       });
 }

@@ -22,8 +22,8 @@ namespace flotilla::store {
 // Fills in the figures of the data directory's disk: capacity, available, used_size, slow_score.
 using DiskUsage = absl::AnyInvocable<void(pdpb::StoreStats&) const>;
 
-// PD has answered that this store is none of the cluster's any more: it was drained, or declared
-// lost. Called on a thread of the PD client's, perhaps more than once.
+// PD has answered that this store is no longer in the cluster: it was drained, or declared lost.
+// Called on a thread of the PD client's, perhaps more than once.
 using OnStoreRemoved = std::function<void()>;
 
 struct StoreHeartbeatOptions {
@@ -43,7 +43,7 @@ class StoreHeartbeat final : public env::Stage {
 
   // Set once, after Scheduler::Add.
   void SetWaker(env::Waker* waker) { waker_ = waker; }
-  // Does not wait for the interval: a new leader of PD knows nothing of this store's disk yet.
+  // Does not wait for the interval: a new leader of PD has no disk statistics of this store yet.
   // Thread-safe.
   void SendNow();
 
@@ -77,7 +77,7 @@ class PositionReport final : public env::Stage {
  public:
   static constexpr env::Duration kInterval = std::chrono::seconds(10);
 
-  // Which start of which store, as PD took it.
+  // Which start of which store, as PD accepted it.
   struct Start {
     StoreId store_id;
     uint64_t generation = 0;

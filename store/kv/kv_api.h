@@ -63,7 +63,7 @@ class KvApi {
 
   void SplitRegion(const kvrpcpb::SplitRegionRequest& request,
                    kvrpcpb::SplitRegionResponse* response, rpc::Done done);
-  // How the store is at the moment, with a number that only grows, over restarts as well.
+  // The store's current health, with a number that only grows, over restarts as well.
   kvrpcpb::HealthFeedback NextHealthFeedback();
   void GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest& request,
                          kvrpcpb::GetHealthFeedbackResponse* response, rpc::Done done);

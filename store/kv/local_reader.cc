@@ -57,7 +57,7 @@ absl::StatusOr<RegionViewPtr> LocalReader::Admit(const kvrpcpb::Context& context
   if (context.peer().id() != view->self.id()) [[unlikely]] {
     return errors::MismatchPeerId(PeerId(context.peer().id()), PeerId(view->self.id()));
   }
-  // The client saw a leader of long ago.
+  // The client saw a leader of a much older term.
   if (context.term() != 0 && view->peer->term.load() > context.term() + 1) [[unlikely]] {
     return errors::StaleCommand();
   }

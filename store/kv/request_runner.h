@@ -60,7 +60,7 @@ struct KvDependencies {
   WriteAdmission* admission = nullptr;
   ReadExecutor* executor = nullptr;
   RegionSplitter* splitter = nullptr;
-  // From 1, well, to 100. Thread-safe.
+  // The slow score, from 1 (healthy) to 100. Thread-safe.
   std::function<double()> slow_score;
   // Null: the CPU time of scans is not measured.
   env::ThreadCpuClock thread_cpu = nullptr;
@@ -76,8 +76,8 @@ class RequestRunner {
 
   // False, and `done` called, when the request is another cluster's.
   bool IsOfCluster(const kvrpcpb::Context& context, rpc::Done& done) const;
-  // The same; another API version's or column family's cannot be served either, nor can one in
-  // which its handler found a `fault`.
+  // Rejects a request for another cluster, API version or column family, and one in which its
+  // handler found a `fault`.
   template <typename Request, typename Response>
   bool Begin(const Request& request, Response* response, rpc::Done& done,
              const absl::Status& fault = absl::OkStatus()) const;

@@ -2,8 +2,8 @@
 // further ones would only wait.
 //
 // When even the shortest write of an interval took longer than the delay that is wanted, then all
-// of them stood in a queue: the limit shrinks by a quarter. When none stood, and writes were
-// refused, it grows by an eighth. So under any load the writes that are let in take about the
+// of them were queued: the limit shrinks by a quarter. When none was queued, and writes were
+// refused, it grows by an eighth. So under any load the writes that are admitted take about the
 // wanted delay, whatever a write costs and wherever it waits; the others are refused at once, which
 // costs little. The limit never falls below what one sync of the log should cover: a slow disk is
 // slow with few writes, too.
@@ -57,7 +57,7 @@ class WriteLimiter {
   absl::Status CheckInTime(env::Duration allowed);
   // ServerIsBusy, counted.
   absl::Status Refuse();
-  // `entered`: when, of a write that was applied; what was refused says nothing about delays.
+  // `entered`: when, of a write that was applied; what was refused is no latency sample.
   void Leave(uint64_t bytes) { in_flight_.fetch_sub(bytes); }
   void LeaveApplied(uint64_t bytes, env::Instant entered);
 
@@ -87,7 +87,7 @@ class WriteLimiter {
   std::atomic<env::Duration> shortest_{env::Duration::max()};
   std::atomic<bool> was_full_{false};
   std::atomic<env::Instant> interval_end_;
-  // What the fastest write of the last interval took, and for how long that says something.
+  // What the fastest write of the last interval took, and for how long that value is valid.
   std::atomic<env::Duration> fastest_{env::Duration::zero()};
   std::atomic<env::Instant> fastest_until_{env::Instant{}};
   Mutex adjusting_;

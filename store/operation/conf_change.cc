@@ -28,7 +28,7 @@ absl::Status Unfit(const metapb::Region& region, const metapb::Peer& peer, std::
 }
 
 absl::Status AddPeer(metapb::Region& region, const metapb::Peer& peer, metapb::PeerRole role) {
-  // It could never be reached, and its vote would be missing for ever.
+  // It could never be reached, and its vote would be missing permanently.
   if (peer.id() == 0 || peer.store_id() == 0) {
     return Unfit(
         region, peer,

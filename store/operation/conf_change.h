@@ -1,4 +1,4 @@
-// A change of a region's members: adding, promoting, demoting and removing peers. The whole life.
+// A change of a region's members: adding, promoting, demoting and removing peers. Lifecycle:
 //
 //   1. PD asks for it in the answer to a heartbeat (ChangePeer, ChangePeerV2).
 //   2. Check, on the leader's raft worker: the epoch is the present one and the change fits.
@@ -50,7 +50,7 @@ multiraft::CommandResult ApplyMemberChange(multiraft::ApplyContext& context, Pee
                                            bool& removed);
 
 // A change of a region's members that no majority has agreed to, because there is none any more.
-// The whole life of it.
+// Lifecycle:
 //
 //   1. An operator declares stores permanently lost, and PD records that (`flotilla recover`).
 //   2. The survivor whose log is furthest is taken down, and the entries of this change are put

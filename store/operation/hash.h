@@ -1,10 +1,10 @@
-// A hash of what every replica holds at one entry: how replicas are compared. The whole life of it.
+// A hash of what every replica holds at one entry: how replicas are compared. Lifecycle:
 //
 //   1. The leader's checker (consistency/checker.h) proposes the command.
 //   2. Check, on the leader's raft worker: the region's version, as for a write.
 //   3. Apply, on every replica: nothing is written. A view of the engine is taken that shows the
 //      region as of this entry, and handed to the replica hasher (consistency/replica_hasher.h). A
-//      replica whose hasher has no room says so: applying never waits.
+//      replica whose hasher has no room reports that: applying never waits.
 //   4. The hasher reads the view in the background, and each store reports to the leader's store.
 //   5. The leader compares (consistency/checker.h).
 //

@@ -16,7 +16,7 @@ namespace {
 using Phase = MergeState::Phase;
 
 // Why the source's log decides, between kYield and kCancel, and not the target's: a target that has
-// taken the source in may be split again at the same key, and then looks as if it had never merged.
+// absorbed the source may be split again at the same key, and then looks as if it had never merged.
 // It would have to remember every source for as long as any replica of it may exist. A source needs
 // no memory: if it was cancelled, its version is higher than the accepted one; if it has yielded,
 // it never changes again. So a target withdraws its acceptance only when the source's peer on the

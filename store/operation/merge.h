@@ -1,5 +1,5 @@
 // A merge: the source's range becomes a part of its neighbour, the target, without moving a byte.
-// The whole life of it.
+// Lifecycle:
 //
 // Both have their voters, and their learners, on the same stores: what one of them must know of the
 // other it reads from the peer beside it. Each step is an entry in the log of one of the two.
@@ -15,9 +15,9 @@
 //      permanently. Or Cancel, when that takes too long: a new version, and it serves again.
 //   6. Commit, in the target: its range grows, its version is greater than both were. Or Cancel.
 //   7. OnApplied, on each store: the index shows the joined region in the place of both. The
-//      source's peer goes, once the merge is in the flushed data; its keys stay.
+//      source's peer is destroyed once the merge is in the flushed data; its keys stay.
 //
-// store/peer/merge_driver.h moves it on. merge.cc says why the source decides.
+// store/peer/merge_driver.h drives it. merge.cc explains why the source decides.
 #ifndef FLOTILLA_STORE_OPERATION_MERGE_H_
 #define FLOTILLA_STORE_OPERATION_MERGE_H_
 
@@ -35,7 +35,7 @@
 
 namespace flotilla::store {
 
-// In the log of every replica: they keep their numbers for ever.
+// In the log of every replica: they keep their numbers permanently.
 enum class MergeStep : uint8_t { kPrepare = 1, kAccept = 2, kYield = 3, kCommit = 4, kCancel = 5 };
 
 struct MergeCommand {
@@ -69,8 +69,8 @@ multiraft::CommandResult ApplyMerge(multiraft::ApplyContext& context,
                                     const engine::KvEngine& engine, PeerId self,
                                     const MergeCommand& command, Region& region);
 
-// What a store remembers of a source whose range was taken in: no member is left, and stores that
-// still ask get that answer.
+// The record that a store keeps of a merged source: it has no members, and stores that still ask
+// get that answer.
 metapb::Region BuriedSource(const metapb::Region& source);
 // True if the notice that a peer was removed comes from there.
 bool IsBuriedSource(const metapb::Region& region);

@@ -1,4 +1,4 @@
-// The removal of expired keys. The whole life of it.
+// The removal of expired keys. Lifecycle:
 //
 //   1. The sweeper of the leader's store (expiry/expiry_sweeper.h) finds a range of which a good
 //      share has expired, and proposes the command with a time that its clock has passed.

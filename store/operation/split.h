@@ -1,4 +1,4 @@
-// A split: one region becomes several, without moving a byte. The whole life of it.
+// A split: one region becomes several, without moving a byte. Lifecycle:
 //
 //   1. The split checker, PD or an administrator names keys; PD gives ids (AskBatchSplit).
 //   2. Check, on the leader's raft worker: the epoch is the present one, the keys lie in the

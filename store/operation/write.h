@@ -1,4 +1,4 @@
-// A write of raw keys: plain operations in one batch, and compare-and-swap. The whole life of both.
+// A write of raw keys: plain operations in one batch, and compare-and-swap. Lifecycle of both:
 //
 //   Check      RPC thread (kv/kv_api): keys lie in the region, sizes are within the limits;
 //              raft worker (region_peer): the region's version is still the one of the request

@@ -179,7 +179,7 @@ bool MergeDriver::WaitsForTarget(const Region& region) const {
   if (!region.merge().IsSource()) return false;
   const RegionViewPtr target = deps_.index->Find(region.merge().other_id());
   if (target != nullptr && region.MayBeTakenInBy(target->region)) return true;
-  // In this order: where the target has just taken the range in, this region left the index with
+  // In this order: where the target has just absorbed the range, this region left the index with
   // that.
   return deps_.index->Find(self_.region_id) == nullptr;
 }

@@ -1,5 +1,5 @@
-// Moves a merge on: what a peer of the source or of the target says to others, and what its leader
-// proposes next. operation/merge.h has the steps.
+// Drives a merge: the messages that a source or target peer sends, and what its leader proposes
+// next. operation/merge.h has the steps.
 //
 // Each check starts from the region's own state and that of the neighbour's peer, so that crashes
 // and changes of leaders need no handling; messages are repeated. Other stores report only what is
@@ -29,7 +29,7 @@ class RegionManager;
 
 class MergeDriver {
  public:
-  // What is said is said again after so long, and so is what was proposed.
+  // Messages and proposals are repeated after this long.
   static constexpr env::Duration kRepeat = std::chrono::seconds(1);
 
   // What is pointed to must outlive the driver.
@@ -38,7 +38,7 @@ class MergeDriver {
     const env::Clock* clock = nullptr;
     RegionManager* manager = nullptr;
     RegionIndex* index = nullptr;
-    // A source that has not yielded by then comes back.
+    // If the source has not yielded by then, the merge is cancelled.
     env::Duration timeout{};
   };
   MergeDriver(const PeerIdentity& self, const Parts& parts) : self_(self), deps_(parts) {}
@@ -58,7 +58,7 @@ class MergeDriver {
   // `source` has yielded to this region.
   void OnYielded(const Region& region, const metapb::Region& source, multiraft::PeerHandle& peer);
 
-  // Is it for the target's peer on this store to say what becomes of this region's keys here?
+  // Does the target's peer on this store decide what happens to this region's keys here?
   bool WaitsForTarget(const Region& region) const;
 
  private:
@@ -68,7 +68,7 @@ class MergeDriver {
   // May the region begin to merge into `target` now? Each replica must be flushed before its keys
   // are served again: one that is away or behind would keep all waiting.
   absl::Status CheckBeginning(const metapb::Region& target, const FollowerWatch& followers) const;
-  // Forgets what was said at an earlier step, or to another leader.
+  // Forgets messages sent at an earlier step, or to another leader.
   void Note(const Region& region, PeerId leader);
   bool IsTimeToSpeak();
 
@@ -76,7 +76,7 @@ class MergeDriver {
   void AdvanceTarget(const Region& region, multiraft::PeerHandle& peer);
   bool LeaveToTarget(const Region& region);
   bool IsTargetAsChosen(const Region& region) const;
-  // Can no crash take this store back to before the source was prepared, or the target chosen?
+  // Is the source's prepare, or the choice of the target, durable on this store?
   bool IsFlushed(const Region& region) const;
   void TellReady(const Region& region, PeerId leader) const;
   bool AllReady(const Region& region) const;

@@ -218,8 +218,8 @@ void RegionManager::StartChild(const RegionViewPtr& child, bool campaign) {
     if (it == groups_.end()) {
       groups_[id] = {peer, Life::kRunning};
     } else {
-      // A message was here first. The peer that it made has no state, but perhaps a vote, which the
-      // log keeps for the child.
+      // A message arrived first. The peer that it created has no state, but perhaps a vote, which
+      // the log keeps for the child.
       CHECK(it->second.life != Life::kRunning) << "region " << id << " exists before its split";
       stop_uninitialized = it->second.life == Life::kMadeByMessage;
       it->second.life = Life::kStopping;
@@ -253,8 +253,8 @@ void RegionManager::OnSplitApplied(const SplitEffect& effect, const RegionView& 
     const metapb::Peer* self = child.FindPeerOn(StoreId(parent.self.store_id()));
     CHECK(self != nullptr);
     if (IsTombstone(child.id(), PeerId(self->id()))) {
-      // The child was removed from here already and this is a replay: what the replay wrote again
-      // of it goes away again.
+      // The child was removed from here already and this is a replay: its replayed state is deleted
+      // again.
       DropReplayedPeer(child);
       continue;
     }
@@ -444,7 +444,7 @@ void RegionManager::BurySource(const Region& source, PeerId self) {
   Stop(source.id(), tombstone, [this, id = source.id(), self] { ForgetState(id, self); });
 }
 
-// --- Word to others -----------------------------------------------------------------------------
+// --- Notices to others --------------------------------------------------------------------------
 
 absl::Status RegionManager::GroupNotFound(RegionId region_id) const {
   return errors::RegionNotFound(region_id);

@@ -68,9 +68,9 @@ class RegionManager final : public multiraft::Tenant {
   void OnEnvelope(net::Envelope envelope);
   // Heartbeats every region that is led here.
   void ReportAll();
-  // Asks every region that is led here, and has another voter that keeps up, to hand its leadership
-  // over. Returns how many there are; the outcome shows in the next call, which counts as a further
-  // attempt and asks others. From the first call on the store takes no leadership that is offered.
+  // Starts a leader transfer in every region led here that has another up-to-date voter. Returns
+  // how many there are; the outcome shows in the next call, which counts as a further attempt and
+  // picks other targets. From the first call on the store refuses leader transfers to it.
   size_t TransferLeadersAway(size_t attempt);
 
   // multiraft::Tenant.
@@ -93,7 +93,7 @@ class RegionManager final : public multiraft::Tenant {
   void DestroyPeer(const Region& region, PeerId self, std::optional<raft::EntryId> removed_at);
   // A peer that never got a state was notified that it is not a member.
   void DestroyUninitialized(RegionId region_id, PeerId self);
-  // This store is about to stop, and gives its leaderships away.
+  // This store is about to stop, and transfers its leaderships.
   bool is_leaving() const { return is_leaving_.load(std::memory_order_relaxed); }
   // Notifies another store that `removed` is no longer a member of `region`.
   void TellRemoved(StoreId store, const metapb::Region& region, PeerId removed);
@@ -102,7 +102,7 @@ class RegionManager final : public multiraft::Tenant {
   // --- For merges (operation/merge.h) -----------------------------------------------------------
   // What is written now should be durable soon.
   void StartFlush();
-  // The merge of `region` with `by` has moved on: its peer here looks what there is to do.
+  // The merge of `region` with `by` has advanced: its peer here checks for the next step.
   void MergeMoved(RegionId region, RegionId by);
   // Notifies the target's peers, on all stores, that the source has yielded.
   void TellYielded(const Region& source);
@@ -132,8 +132,8 @@ class RegionManager final : public multiraft::Tenant {
   void OnYielded(RegionId target, metapb::Region source);
   // The group is gone from the host and from the log. Starts the child that waited for that.
   void OnRemoved(RegionId region_id, std::optional<RegionState> tombstone);
-  // Deletes what the engine holds of a peer whose group is gone, and gives its range free; but for
-  // keys that a neighbour has taken in.
+  // Deletes what the engine holds of a peer whose group is gone, and releases its range; keys that
+  // a neighbour has absorbed are kept.
   void ForgetState(RegionId region_id, PeerId self);
   void Stop(RegionId region_id, const RegionState& tombstone,
             absl::AnyInvocable<void() &&> before_free);
@@ -147,7 +147,7 @@ class RegionManager final : public multiraft::Tenant {
   Mutex mutex_;
   std::map<RegionId, Group> groups_ ABSL_GUARDED_BY(mutex_);
   std::map<RegionId, RegionState> tombstones_ ABSL_GUARDED_BY(mutex_);
-  // Children whose uninitialized peers have to go first.
+  // Children whose uninitialized peers must be destroyed first.
   std::map<RegionId, WaitingChild> waiting_ ABSL_GUARDED_BY(mutex_);
   PendingVotes votes_ ABSL_GUARDED_BY(mutex_);
   env::Instant next_flush_ ABSL_GUARDED_BY(mutex_){};

@@ -143,7 +143,7 @@ bool RegionPeer::AcceptMessage(const net::Envelope& envelope) {
     told_conf_ver_ = std::max(told_conf_ver_, envelope.epoch.conf_ver);
   }
   if (leads()) followers_.Heard(message.from, now_);
-  // The node of a learner never forgets its leader, since it has no election to begin.
+  // A learner's Raft node never clears its leader, because it never campaigns.
   if (IsFromLeader(message.body)) SawLeader(now_);
   env_.room->Heard(envelope.from_store, envelope.disk_full);
   return !env_.room->Drops(message.body, view_ == nullptr ? nullptr : &view_->region);
@@ -408,7 +408,7 @@ void RegionPeer::OnTick() {
   AdvanceMerge();
   if (destroying_) return;
   const env::Instant now = now_ = env_.clock->Now();
-  // During hibernation the pulses of its store show that the leader is alive.
+  // During hibernation store-level heartbeats show that the leader is alive.
   if (leads() || handle_->resting()) SawLeader(now);
   if (handle_->resting()) followers_.AllHeard(now);
   if (now >= next_inspection_) {
@@ -431,7 +431,7 @@ void RegionPeer::OnTick() {
 
 void RegionPeer::InspectFollowers(env::Instant now) {
   if (view_->region.meta().peers_size() == 1) return;
-  // At rest they hold all that there is.
+  // Hibernated followers have the whole log.
   if (handle_->resting() && followers_.AllWell()) return;
   if (followers_.Update(handle_->node().Status(), now)) Report();
 }

@@ -39,7 +39,7 @@ struct RegionPeerConfig {
   // A peer without a leader for so long asks whether it is still a member: first the members that
   // it knows, and after the same time again also those that PD returns.
   env::Duration leader_missing_timeout = std::chrono::seconds(10);
-  // A region that began to merge into a neighbour, and has not got there by then, comes back.
+  // If a merge into a neighbour has not reached its yield step by then, it is cancelled.
   env::Duration merge_timeout = std::chrono::seconds(10);
   // What is written until a region is measured, and split if it is too large (GrowthWatch).
   uint64_t check_after_bytes = 6 << 20;
@@ -72,8 +72,8 @@ class RegionPeer final : public multiraft::PeerDelegate {
   absl::Status CheckProposal(const multiraft::Proposal& proposal) override;
   absl::Status NotLeader(PeerId leader) const override;
   bool AcceptMessage(const net::Envelope& envelope) override;
-  // Stores that stop together would pass their leaderships around, and one that stops alone could
-  // not answer what it took in at the last moment.
+  // Stores that stop together would transfer leaderships in circles, and one that stops alone could
+  // not answer requests that it accepted at the last moment.
   bool MayLead() const override;
   bool AddressMessage(net::Envelope& envelope) override;
   absl::StatusOr<raft::Snapshot> SnapshotFor(PeerId to, Index min_index) override;
@@ -91,7 +91,7 @@ class RegionPeer final : public multiraft::PeerDelegate {
   void OnTick() override;
   void OnStop() override;
 
-  // Another store says that this peer was removed.
+  // Another store reports that this peer was removed.
   void OnRemovedNotice(const metapb::Region& region, PeerId removed);
   // Another peer, on `store`, asks whether it is still a member.
   void OnMembershipQuestion(PeerId peer, StoreId store);

@@ -74,7 +74,7 @@ void SnapshotHub::Send(net::Envelope envelope) {
 // --- The follower's side ------------------------------------------------------------------------
 
 // Why a flush comes first. What is applied here and not flushed yet may be lost by a crash and is
-// then replayed from the log, while the files of a snapshot, once taken in, stay:
+// then replayed from the log, while the files of a snapshot, once ingested, stay:
 //  1. Region P is split here; its child C, on this store, falls behind and gets a snapshot.
 //  2. The process dies before P's split was flushed. C's snapshot is installed, or will be.
 //  3. P's log is replayed from before the split: it writes old values into what is C's range.

@@ -1,5 +1,5 @@
-// Joins the way of a snapshot (snapshot/service.h) to regions: what Raft asks of snapshots on one
-// side, files and streams on the other.
+// Connects the snapshot pipeline (snapshot/service.h) to regions: what Raft asks of snapshots on
+// one side, files and streams on the other.
 //
 //   leader    SnapshotFor -> builder (Unavailable meanwhile) ; Send -> sender -> ReportSnapshot
 //   follower  receiver -> OnReceived -> RegionPeer::CheckSnapshot -> log reset with the record

@@ -25,7 +25,7 @@ class GrowthWatch {
     uint64_t bytes = 0;
     uint64_t keys = 0;
   };
-  // Of a size: changes that are not larger are no news.
+  // Of a size: changes that are not larger are not reported.
   static constexpr uint64_t kNewsShare = 8;
   // Intervals for which a region may have grown by more, while it is written all the time.
   static constexpr int kLongestWait = 60;

@@ -1,5 +1,5 @@
-// What becomes of Raft messages to regions that this store does not have: a new peer, no response,
-// or a notice to the sender that it is out of date.
+// Handling of Raft messages to regions that this store does not have: a new peer, no response, or a
+// notice to the sender that it is out of date.
 //
 // The race that makes it delicate: a child of a split elects its leader on one
 // store while another store has not applied the split yet. A message for the child must not create

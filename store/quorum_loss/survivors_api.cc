@@ -18,7 +18,7 @@ namespace proto = recovery::v1;
 
 KeyRange RangeOf(const pdpb::KeyRange& range) { return {range.start_key(), range.end_key()}; }
 
-// Answers of many regions, each on its own thread. The last one to let go of it answers the call.
+// Answers of many regions, each on its own thread. The last one to release it answers the call.
 class Gathering {
  public:
   explicit Gathering(rpc::Done done) : done_(std::move(done)) {}

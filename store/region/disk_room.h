@@ -3,9 +3,9 @@
 // A write that makes the data grow is refused where it is proposed, as long as that costs nothing:
 // by a leader whose own disk is full, and by one that would not find a majority with room. A full
 // store that is in the minority still takes entries, out of its reserve; when that runs low, it
-// takes none, falls behind, and is caught up with when it has room again. A region whose stores are
-// mostly full does not grow: its entries are always accepted, because they are the deletions and
-// changes of members that free disk space.
+// takes none, falls behind, and catches up when it has room again. A region whose stores are mostly
+// full does not grow: its entries are always accepted, because they are the deletions and changes
+// of members that free disk space.
 //
 // Thread-safe.
 #ifndef FLOTILLA_STORE_REGION_DISK_ROOM_H_

@@ -65,8 +65,8 @@ class Region {
   bool MergesInto(RegionId target) const {
     return merge_.IsSource() && merge_.other_id() == target;
   }
-  // Is `present`, the target as this store has it, still before the merge? Then it is for the
-  // target to say what becomes of this region's range here; a target that is past it never will.
+  // Is `present`, the target as this store has it, still before the merge? Then the target decides
+  // what happens to this region's range here; a target that is past it never will.
   bool MayBeTakenInBy(const Region& present) const {
     return MergesInto(present.id()) && present.version() <= merge_.other.region_epoch().version();
   }
@@ -77,7 +77,7 @@ class Region {
   // Null when there is none.
   const metapb::Peer* FindPeer(PeerId peer) const;
   const metapb::Peer* FindPeerOn(StoreId store) const;
-  // Some peer is in both halves' dispute: a change of several members is under way.
+  // In a joint configuration: a change of several members is under way.
   bool InJointState() const;
   // The Raft configuration that the peers' roles describe. Joint states are always left by
   // themselves.

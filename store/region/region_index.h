@@ -56,8 +56,8 @@ struct PeerTraffic {
   }
 };
 
-// What is known of the keys of a peer that expire; expiry/expiry_sweeper.h goes by it. All times
-// are milliseconds of the wall clock.
+// What is known of the keys of a peer that expire; expiry/expiry_sweeper.h uses it. All times are
+// milliseconds of the wall clock.
 struct PeerExpiry {
   static constexpr int64_t kNever = INT64_MAX;
 
@@ -180,7 +180,7 @@ class RegionIndex {
   void Release(RegionId region_id);
   // Some region that holds a part of `range` and does not make room for a snapshot of `region_id`;
   // null: there is none. A region that merges into that one makes room: that the snapshot covers
-  // its range says that the merge was committed.
+  // its range proves that the merge was committed.
   RegionViewPtr Obstacle(RegionId region_id, const KeyRange& range) const;
 
   // `view`'s region and, to its left, those that came out of the same split: what a client that

@@ -7,8 +7,8 @@
 //                                merge (version 3) the phase and the region on the other side, and
 //                                the region's metadata
 //   'a' region id (big-endian)   the applied position: term and index, big-endian
-//   't' region id (big-endian)   "a neighbour has taken the region's range in": its peer and its
-//                                other records are to go, its keys are not
+//   't' region id (big-endian)   "a neighbour has absorbed the region's range": its peer and its
+//                                other records are to be deleted, its keys are not
 //
 // All are part of the consistent prefix that a crash leaves (docs/durability.md), so a replayed
 // split or merge finds either none of its records or all of them. The first two are written by the
@@ -76,7 +76,7 @@ absl::StatusOr<std::optional<RegionState>> LoadRegionState(const engine::KvEngin
 // The region's state with its applied position; nullopt when it has none here.
 absl::StatusOr<std::optional<PersistedRegion>> LoadRegion(const engine::KvEngine& engine,
                                                           RegionId region_id);
-// Was the region's range taken in by a neighbour? `flushed`: would a crash right now leave that?
+// Was the region's range absorbed by a neighbour? `flushed`: would a crash right now leave that?
 absl::StatusOr<bool> IsTakenIn(const engine::KvEngine& engine, RegionId region_id, bool flushed);
 // Those of which that is so, by id.
 absl::StatusOr<std::vector<RegionId>> LoadTakenIn(const engine::KvEngine& engine);
@@ -98,7 +98,7 @@ inline constexpr std::string_view kTombstoneRecord = "tombstone";
 
 struct InstallRecord {
   PeerId peer_id;
-  raft::Snapshot snapshot;  // Without its configuration, which the region's metadata tell.
+  raft::Snapshot snapshot;  // Without its configuration, which the region's metadata give.
 };
 
 std::string EncodeInstallRecord(const InstallRecord& record);

@@ -55,7 +55,7 @@ using BatchCommand = tikvpb::BatchCommandsRequest::Request::CmdCase;
 // command, which no client sends, may turn out to be another one.
 BatchCommand WriteIn(std::string_view request);
 
-// How long its client waits, by its context; 0: it does not say.
+// How long its client waits, by its context; 0: not specified.
 uint64_t MaxExecutionMsIn(std::string_view request);
 
 // API and limit must outlive the server.

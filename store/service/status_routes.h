@@ -1,4 +1,4 @@
-// What a store shows over HTTP, for people, their tools, and clients' own checks.
+// A store's HTTP pages, for users, tools, and clients' own checks.
 #ifndef FLOTILLA_STORE_SERVICE_STATUS_ROUTES_H_
 #define FLOTILLA_STORE_SERVICE_STATUS_ROUTES_H_
 
@@ -14,14 +14,14 @@
 
 namespace flotilla::store {
 
-// Regions of a store as people and their tools see them over HTTP.
+// The HTTP pages for a store's regions.
 
 // Replicas that have metrics of their own; with more of them, those that are used most.
 inline constexpr size_t kMostMeasuredReplicas = 5000;
 
 // All regions, a line each.
 std::string RegionsToJson(const RegionIndex& index);
-// One of them, with what Raft knows of it and what waits for the stages that all regions share.
+// One of them, with its Raft status and what waits for the stages that all regions share.
 std::string RegionToJson(const RegionView& view, const multiraft::GroupStatus& status,
                          const multiraft::QueueLengths& queues);
 // flotilla_region_*, by region. Only the leader's store reports what is equal on all replicas.

@@ -101,7 +101,7 @@ bool SnapshotBuilder::RunOnce() {
     pending_.erase(region_id);
     return true;
   }
-  // Others leave the full disk first: it is no failure to wait for them.
+  // Other snapshots must leave the full disk first: waiting for them is not a failure.
   if (!absl::IsUnavailable(built.status())) {
     metrics_->failures.Increment();
     LOG_WARN("region {}: could not create a snapshot: {}", region_id, built.status().ToString());
@@ -116,7 +116,7 @@ absl::StatusOr<StoredSnapshotPtr> SnapshotBuilder::Build(RegionId region_id) {
   const std::shared_ptr<const engine::Snapshot> view = engine_->NewSnapshot();
   ASSIGN_OR_RETURN(const RegionInView region, reader_(*view, region_id));
   const SnapshotId id{region_id, region.applied};
-  // Asked for beyond what is applied here: the one that there is will have to do.
+  // The requested index is beyond the applied one: use the snapshot that exists.
   if (StoredSnapshotPtr same = registry_->Find(SnapshotKind::kBuilt, id)) return same;
 
   // What was sent or replaced may hold the room that this one needs.

@@ -1,7 +1,7 @@
 // Makes snapshots of regions: exports a region's range from one view of the engine to files.
 //
 // Thread: the snapshot-build stage, which blocks on the disk; Request is thread-safe. Place in the
-// way of a snapshot: progress -> builder -> registry -> sender -> receiver -> installer.
+// snapshot pipeline: progress -> builder -> registry -> sender -> receiver -> installer.
 #ifndef FLOTILLA_STORE_SNAPSHOT_BUILDER_H_
 #define FLOTILLA_STORE_SNAPSHOT_BUILDER_H_
 

@@ -31,7 +31,7 @@ class ClientLatency final : public env::Stage {
   static constexpr env::Duration kLongestWindow = std::chrono::milliseconds(500);
   // The usual p99 holds for longer, so it needs more.
   static constexpr uint64_t kLeastUsualRequests = 1000;
-  // Clients notice a p99 of twice the usual one: what slows them down is to stop before.
+  // Clients notice a p99 of twice the usual one: throttling must start before that.
   static constexpr double kTolerated = 1.5;
 
   // Of requests that take about the same time each, so not of scans. All have the buckets of

@@ -73,7 +73,7 @@ absl::StatusOr<SnapshotMessage> DecodeMessage(const SnapshotOrigin& self, WireMe
   return SnapshotMessage(std::move(chunk));
 }
 
-// What the receiver holds of its stream. Lets go of it when it is closed: the server may be gone
+// What the receiver holds of its stream. Releases it when it is closed: the server may be gone
 // before the receiver.
 class Control final : public IncomingSnapshotControl {
  public:

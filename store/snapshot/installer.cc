@@ -58,7 +58,7 @@ absl::StatusOr<SnapshotManifest> SnapshotInstaller::Install(
   RETURN_IF_ERROR(VerifyFiles(*snapshot));
   const SnapshotManifest& manifest = snapshot->manifest;
 
-  // Not in one batch with the state: a state without data would be a lie after a crash between.
+  // Not in one batch with the state: a state without data would be wrong after a crash in between.
   const std::unique_ptr<engine::WriteBatch> batch = engine_->NewBatch();
   RETURN_IF_ERROR(AddDeletion(manifest.range, *batch));
   for (const KeyRange& range : also_delete) RETURN_IF_ERROR(AddDeletion(range, *batch));
@@ -88,7 +88,7 @@ void SnapshotInstaller::Forget(const SnapshotId& id) {
   registry_->Remove(SnapshotKind::kReceived, id);
 }
 
-// A range without a key gets no deletion, which would cost a flush when the files are taken in. If
+// A range without a key gets no deletion, which would cost a flush when the files are ingested. If
 // it is empty only by a deletion that a crash takes back, the installation is repeated and sees the
 // keys.
 absl::Status SnapshotInstaller::AddDeletion(const KeyRange& range,

@@ -25,7 +25,7 @@
 namespace flotilla::store {
 
 // SnapshotFile::checksum of the file at `path`, all `size_bytes` of it. DataLoss when it is
-// shorter. `pace` may hold it up after each block; null: nothing does.
+// shorter. `pace` may throttle it after each block; null: no throttling.
 absl::StatusOr<uint64_t> FileChecksum(const env::FileSystem& files, const std::string& path,
                                       uint64_t size_bytes, WorkPace* pace = nullptr);
 
@@ -39,12 +39,12 @@ class SnapshotInstaller {
       absl::FunctionRef<void(const SnapshotManifest& manifest, engine::WriteBatch& batch)>;
 
   // 1. verifies the files, 2. deletes the data of the snapshot's range and of `also_delete` (what
-  // the region held besides and no other region of the store holds), 3. takes the files in, 4.
+  // the region held besides and no other region of the store holds), 3. ingests the files, 4.
   // writes what `add_state` puts into a batch (region state, applied position). Returns the
   // manifest. The caller flushes, once for several snapshots. The received files stay: Forget
-  // removes them when they are not needed any more.
-  // NotFound: no such snapshot was received. DataLoss: a file does not match the manifest; nothing
-  // was changed. Any other error leaves the range without a meaning, to be installed again.
+  // removes them when they are not needed any more. NotFound: no such snapshot was received.
+  // DataLoss: a file does not match the manifest; nothing was changed. Any other error leaves the
+  // range undefined, to be installed again.
   absl::StatusOr<SnapshotManifest> Install(const SnapshotId& id,
                                            const std::vector<KeyRange>& also_delete,
                                            StateWriter add_state);

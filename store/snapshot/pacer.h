@@ -1,6 +1,6 @@
 // How fast snapshots are made, checked and sent: at full speed while clients are served as fast as
-// usual, slower while they are not, and never below a floor, for until a replica is there the
-// region has one copy less.
+// usual, slower while they are not, and never below a floor, because the region lacks a replica
+// until then.
 //
 // Not thread-safe.
 #ifndef FLOTILLA_STORE_SNAPSHOT_PACER_H_
@@ -80,8 +80,8 @@ class Pacer {
   RateLimit floor_{0};
 };
 
-// Holds up a thread that goes through a whole region: reading and writing it takes more of the
-// machine than sending it does, and clients feel it alike.
+// Throttles a thread that processes a whole region: reading and writing it takes more of the
+// machine than sending it does, and it affects clients as much.
 //
 // Call it after small pieces of work. How long a thread works without a pause matters as much as
 // how much it does: a thread that clients wait for may have to wait for all of it, whatever the

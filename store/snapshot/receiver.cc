@@ -78,7 +78,7 @@ class SnapshotReceiver::Stream final : public IncomingSnapshot,
   std::atomic<size_t> waiting_{0};
 };
 
-// A snapshot on its way in.
+// A snapshot being received.
 class SnapshotReceiver::Transfer {
  public:
   Transfer(SnapshotHeader header, std::unique_ptr<SnapshotRegistry::Draft> draft, env::Instant now)

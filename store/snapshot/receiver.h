@@ -1,8 +1,8 @@
 // Takes snapshots from other stores: checks every block, writes the files, makes them durable, puts
-// them into the registry and hands on the Raft message that came with them.
+// them into the registry and delivers the Raft message that came with them.
 //
 // Thread: the snapshot-receive stage, which blocks on the disk; Accept and the streams are called
-// by the network. Place in the way of a snapshot: builder -> registry -> sender -> receiver ->
+// by the network. Place in the snapshot pipeline: builder -> registry -> sender -> receiver ->
 // installer.
 #ifndef FLOTILLA_STORE_SNAPSHOT_RECEIVER_H_
 #define FLOTILLA_STORE_SNAPSHOT_RECEIVER_H_

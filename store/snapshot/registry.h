@@ -9,7 +9,7 @@
 //
 // On a full disk nothing is received. What is built there, so that data can leave, takes a part of
 // the disk's reserve: from when the disk is nearly full there is one built snapshot at a time,
-// which goes once it is sent or idle. Thread-safe.
+// which is deleted once it is sent or idle. Thread-safe.
 #ifndef FLOTILLA_STORE_SNAPSHOT_REGISTRY_H_
 #define FLOTILLA_STORE_SNAPSHOT_REGISTRY_H_
 
@@ -34,9 +34,9 @@ namespace flotilla::store {
 
 struct SnapshotRegistryOptions {
   std::string root;
-  // All snapshots together, those being made included (by what they say they will take).
+  // All snapshots together, those being made included (by their declared size).
   uint64_t max_bytes = 64ull << 30;
-  // Snapshots that may be on their way in at once.
+  // Snapshots that may be received concurrently.
   size_t max_receiving = 8;
   // Must outlive the registry; null: there is always room.
   const disk::DiskReserve* disk = nullptr;
@@ -103,7 +103,7 @@ class SnapshotRegistry {
   // Removes the region's snapshots of that kind before `index`.
   void RemoveBefore(SnapshotKind kind, RegionId region_id, Index index);
   // A follower has the snapshot. On a disk that is nearly full, or when more than half of max_bytes
-  // is taken, it goes: the next one waits for that.
+  // is taken, it is deleted: the next one waits for that.
   void OnSent(const SnapshotId& id);
   // Deletes the files of what was removed, and of what is idle for too long.
   void CollectGarbage();

@@ -36,7 +36,7 @@ struct SnapshotSender::Metrics {
   metrics::Gauge& rate;
 };
 
-// One snapshot on its way. Its handler's part is shared with the network's threads.
+// One snapshot being sent. Its handler's part is shared with the network's threads.
 class SnapshotSender::Transfer {
  public:
   // Notifications of the network.
@@ -211,7 +211,7 @@ absl::StatusOr<uint64_t> SnapshotSender::SendBlock(Transfer& transfer) {
   transfer.checksum.Add(chunk.data);
   chunk.checksum = transfer.checksum.Digest();
   const bool last = transfer.offset == file.size_bytes;
-  // The receiver would find out too, after gigabytes perhaps.
+  // The receiver would detect it too, but perhaps only after gigabytes.
   if (bytes == 0 || transfer.offset > file.size_bytes ||
       (last && chunk.checksum != file.checksum)) {
     return absl::DataLossError(absl::StrFormat("%s does not match its manifest", path));

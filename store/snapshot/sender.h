@@ -1,8 +1,8 @@
 // Sends snapshots to other stores: reads their files block by block and keeps a few blocks under
 // way on each stream.
 //
-// Thread: the snapshot-send stage, which blocks on the disk; Send is thread-safe. Place in the way
-// of a snapshot: progress -> builder -> registry -> sender -> receiver -> installer.
+// Thread: the snapshot-send stage, which blocks on the disk; Send is thread-safe. Place in the
+// snapshot pipeline: progress -> builder -> registry -> sender -> receiver -> installer.
 #ifndef FLOTILLA_STORE_SNAPSHOT_SENDER_H_
 #define FLOTILLA_STORE_SNAPSHOT_SENDER_H_
 
@@ -36,7 +36,7 @@ struct SnapshotSenderOptions {
 
 class SnapshotSender final : public env::Stage {
  public:
-  // Snapshots on their way at once, and waiting for their turn.
+  // Snapshots being sent concurrently, and snapshots queued.
   static constexpr size_t kMaxSending = 4;
   static constexpr size_t kMaxWaiting = 256;
   // Messages handed to one stream that have not left yet; each is at most a block.
@@ -62,7 +62,7 @@ class SnapshotSender final : public env::Stage {
   void Send(StoredSnapshotPtr snapshot, net::Envelope envelope, Done done);
 
   std::string_view name() const override { return "snapshot-send"; }
-  // Moves every stream on by at most one block.
+  // Advances every stream by at most one block.
   bool RunOnce() override;
   std::optional<env::Instant> next_deadline() const override;
 

@@ -60,7 +60,7 @@ void SnapshotService::Send(net::Envelope envelope) {
   }
   sender_.Send(stored, std::move(envelope), [this, stored, to](const absl::Status& status) {
     const SnapshotId& id = stored->manifest.id;
-    // Damaged on its way, or here? Then it would fail for ever, and another one has to be made.
+    // Damaged in transit, or here? If here, it would always fail, and must be rebuilt.
     if (absl::IsDataLoss(status) && !installer_.VerifyFiles(*stored).ok()) {
       registry_->Remove(SnapshotKind::kBuilt, id);
     }

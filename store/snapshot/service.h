@@ -1,4 +1,4 @@
-// The way of a snapshot, put together: what a store's regions ask for, send, receive and install.
+// The assembled snapshot pipeline: what a store's regions ask for, send, receive and install.
 //
 // Thread-safe; nothing here blocks but Open and the installer. Its stages (builder, sender,
 // receiver) run by the scheduler.

@@ -95,7 +95,7 @@ void PdRegionSplitter::Split(RegionViewPtr view, std::vector<std::string> keys,
                              "PD gave ", ids->size(), " ids for ", keys.size(), " new regions"));
                        }
                        if (!ids.ok()) {
-                         // PD not being there is no fault of the request's.
+                         // An unavailable PD is not the request's fault.
                          std::move(done)(absl::UnavailableError(absl::StrCat(
                              "no ids for a split from PD: ", ids.status().ToString())));
                          return;

@@ -1,5 +1,5 @@
-// What all checkers are: a name, a sentence, and a pure function that looks at one region and
-// answers what it needs now.
+// The checker interface: a name, a description, and a pure function that inspects one region and
+// returns what it needs now.
 #ifndef FLOTILLA_PD_SCHEDULE_CHECKER_CHECKER_H_
 #define FLOTILLA_PD_SCHEDULE_CHECKER_CHECKER_H_
 
@@ -24,7 +24,7 @@ struct Checker {
   // What it does, in a sentence.
   std::string_view description;
   OperatorKind kind = OperatorKind::kReplica;
-  // Nothing to do leaves `why` alone, or says in it what the region waits for.
+  // If there is nothing to do, `why` is unchanged or set to what the region waits for.
   std::optional<Operator> (*check)(const CheckView& view, const RegionInfo& region,
                                    std::string* why) = nullptr;
 };
@@ -34,17 +34,17 @@ std::span<const Checker> AllCheckers();
 
 // ---- What they ask -----------------------------------------------------------------------------
 
-// The one thing to do for the region now, or nullopt; then `why`, unless null, says what it waits
+// The one thing to do for the region now, or nullopt; then `why`, unless null, names what it waits
 // for if it needs something. New peers have id 0: the caller gives them one.
 std::optional<Operator> CheckReplicas(const ScheduleView& view, const RegionInfo& region,
                                       std::string* why = nullptr);
 
-// A region that is still between two configurations, as a leader's death leaves it.
+// Finishes a joint configuration that a leader's failure left behind.
 std::optional<Operator> CheckJointState(const RegionInfo& region);
 
 // Nothing while the region or its neighbour has its range for less than the configured interval, is
-// hot, or is not as the placement rules want it. `why`, unless null, says what keeps a small
-// region.
+// hot, or is not as the placement rules want it. `why`, unless null, gives the reason why a small
+// region is not merged.
 std::optional<Operator> CheckMerge(const ScheduleView& view, const RegionInfo& region,
                                    std::string* why = nullptr);
 

@@ -1,5 +1,5 @@
-// Merges a region that is small or empty into a neighbour, so that what was deleted does not leave
-// a crowd of regions behind.
+// Merges a region that is small or empty into a neighbour, so that deletions do not leave many
+// empty regions behind.
 #include <utility>
 #include <vector>
 

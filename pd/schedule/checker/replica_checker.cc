@@ -1,6 +1,6 @@
 // Keeps every region at the replicas that the placement rules want: makes missing ones, promotes
 // learners that were left behind, replaces replicas on stores that are lost or being removed,
-// removes what is too many, and moves what could be kept further apart.
+// removes surplus ones, and moves what could be kept further apart.
 #include <algorithm>
 #include <tuple>
 #include <utility>
@@ -68,12 +68,12 @@ std::optional<Operator> RegionRepair::Next() {
   using Step = std::optional<Operator> (RegionRepair::*)(const RuleFit&);
   for (const Step step :
        {&RegionRepair::FixRole, &RegionRepair::Complete, &RegionRepair::ReplaceGone}) {
-    // What one rule waits for must not keep the others from what they need.
+    // A blocked rule must not block the other rules.
     for (const RuleFit& fit : fit_.rules) {
       if (std::optional<Operator> op = (this->*step)(fit); op.has_value()) return op;
     }
   }
-  // As long as something is missing nothing is too much.
+  // No replica counts as surplus while one is missing.
   if (waits_) return std::nullopt;
   if (std::optional<Operator> op = RemoveOrphan(); op.has_value() || waits_) return op;
   if (std::optional<Operator> op = FixLeader(); op.has_value()) return op;
@@ -133,7 +133,7 @@ std::optional<Operator> RegionRepair::Complete(const RuleFit& fit) {
 std::optional<Operator> RegionRepair::ReplaceGone(const RuleFit& fit) {
   const metapb::Peer* gone = nullptr;
   for (const metapb::Peer* peer : fit.peers) {
-    // One that is only to be drained still does its part: what is lost comes first.
+    // A draining replica still serves: lost replicas come first.
     if (!IsGone(view_, region_, *peer)) continue;
     if (gone == nullptr || IsDrained(view_, region_, *gone)) gone = peer;
   }
@@ -155,8 +155,8 @@ std::optional<Operator> RegionRepair::ReplaceGone(const RuleFit& fit) {
               absl::StrCat("store ", old.value(), " is lost"));
 }
 
-// Lost ones first, then learners, then those in trouble, then those on the fullest stores; the
-// leader only if it must go.
+// Lost ones first, then learners, then unhealthy ones, then those on the fullest stores; the leader
+// only if unavoidable.
 std::optional<Operator> RegionRepair::RemoveOrphan() {
   const auto rank = [this](const metapb::Peer* peer) {
     const StoreInfo* const store = view_.Store(StoreId(peer->store_id()));

@@ -31,7 +31,7 @@ PlacementRule DefaultRule(const ReplicaConfig& config);
 // Of a keyspace that wants its own number of replicas: as `usual`, and in its place.
 PlacementRule KeyspaceRule(const PlacementRule& usual, KeyspaceId keyspace, uint32_t replicas);
 
-// InvalidArgument: the rule says something that cannot be.
+// InvalidArgument: the rule is invalid.
 absl::Status CheckRule(const PlacementRule& rule);
 
 class PlacementRules {

@@ -1,5 +1,5 @@
-// How a region's replicas fit the placement rules: which replica stands for which rule, what is
-// missing, and what is too many.
+// How a region's replicas fit the placement rules: which replica satisfies which rule, and which
+// replicas are missing or surplus.
 //
 // Pure.
 #ifndef FLOTILLA_PD_SCHEDULE_PLACEMENT_REGION_FIT_H_

@@ -19,7 +19,7 @@ struct ReplicaWish {
   const Peers& beside;
 };
 
-// Why this store is none for it; empty: it is one.
+// Why this store is not eligible; empty: it is.
 std::string_view WhyNotThere(const ScheduleView& view, const ReplicaWish& wish,
                              const StoreInfo& store);
 

@@ -9,7 +9,7 @@
 namespace flotilla::pd {
 namespace {
 
-// Snapshots that a store sends, receives and takes in at a time, above which it gets no more.
+// Snapshots that a store sends, receives and applies at a time, above which it gets no more.
 constexpr uint32_t kManySnapshots = 64;
 
 std::string_view WhyNothing(const ScheduleView& view, const StoreInfo& store) {

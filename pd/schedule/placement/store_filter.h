@@ -37,7 +37,7 @@ bool Matches(const StoreInfo& store, const steering::v1::PlacementRule& rule);
 // as long as a store may be silent?
 bool IsGone(const ScheduleView& view, const RegionInfo& region, const metapb::Peer& peer);
 
-// Is it gone only because its store is being removed, and does its part until then?
+// Is it gone only because its store is being removed, and still serves until then?
 bool IsDrained(const ScheduleView& view, const RegionInfo& region, const metapb::Peer& peer);
 
 // 2: its store is silent, or its leader receives nothing from it; 1: it lags behind; 0: healthy.

@@ -40,7 +40,7 @@ struct StoreRanking {
 StoreRanking RankByLeaders(const ScheduleView& view);
 StoreRanking RankByRegions(const ScheduleView& view);
 
-// Empty once nine tenths of the leaders are known: until then the counts say little.
+// Empty once nine tenths of the leaders are known: until then the counts are unreliable.
 std::string WhyTooEarly(const ScheduleView& view);
 
 // Not changing, without an operator, and with all its replicas at hand.
@@ -48,10 +48,10 @@ bool IsWell(const ScheduleView& view, const RegionInfo& region);
 // And not on a ring; nor is it hot and led from that store. Both have balancers of their own.
 bool IsMovable(const ScheduleView& view, const RegionInfo& region, StoreId from);
 
-// Moving one replica that is well to another store where the placement rules like it as well.
+// Moving one replica that is healthy to another store that fits the placement rules equally well.
 //
 // The region's replica on a store, and what it stands for. Not valid: the region has not the voters
-// that the placement rules want, or none of them wants this replica; the checkers will see to it.
+// that the placement rules want, or none of them wants this replica; the checkers handle that.
 class MovableReplica {
  public:
   // All must outlive it.

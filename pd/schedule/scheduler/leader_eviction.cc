@@ -19,7 +19,7 @@ std::string_view WhyEvicted(const StoreInfo& store, size_t slow_count, size_t st
   if (store.stats.is_stopping()) return "stopping";
   if (store.IsRemoving()) return "being removed";
   if (store.settings.leader_weight <= 0) return "of leader weight 0";
-  // When many are slow it is not the stores.
+  // If many stores are slow, the cause lies elsewhere.
   if (store.is_slow && slow_count * 3 <= store_count) return "slow";
   return store.IsFull() ? kFull : "";
 }

@@ -53,7 +53,7 @@ std::optional<Operator> MoveFrom(const ScheduleView& view, const StoreRanking& r
     // Then. To a store of little weight one replica is much, and the next one may be the better.
     const double score = to.score + RegionStep(*to.store, cost);
     if (best != nullptr && score >= best_score) continue;
-    // Afterwards `from` is still no emptier: nothing goes back.
+    // Afterwards `from` is still no emptier: the move is not reversed.
     const bool helps = must_go || from.score - step >= score;
     if (!helps || !replica.MayGoTo(*to.store)) continue;
     best = &to;

@@ -22,7 +22,7 @@ constexpr size_t kRegionsARound = 20'000;
 constexpr size_t kRingSourcesTried = 16;
 constexpr size_t kRingTargetsTried = 64;
 // Of the pieces that one store could give to another; the next round begins elsewhere. Where places
-// are of different sizes and replicas are kept apart there is a difference that never goes away.
+// are of different sizes and replicas are kept apart there is a difference that always remains.
 constexpr size_t kPiecesTried = 16;
 // Of a plan: the cost of asking the placement rules about a replica.
 constexpr int64_t kStepsOfTry = 50;
@@ -99,7 +99,7 @@ class RingBalance {
                                const std::vector<const ArcPiece*>& pieces);
   // The one of the region's stores that should lead it instead of `from`; null: none.
   RingStore* NextLeader(const ArcPiece& piece, const RingStore& from, Stores& stores) const;
-  // Where hot ones are led is for another scheduler to say.
+  // Another scheduler places the leaders of hot regions.
   bool MayMoveLeader(const RegionInfo& region) const {
     return !view_.cluster.regions.hot().contains(region.id()) && IsWell(view_, region);
   }

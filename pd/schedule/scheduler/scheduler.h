@@ -1,5 +1,5 @@
-// What all schedulers are: a name, a sentence, and a pure function of a view and a seed that
-// decides what to do now, or says why nothing.
+// The scheduler interface: a name, a description, and a pure function of a view and a seed that
+// returns what to do now, or the reason for doing nothing.
 #ifndef FLOTILLA_PD_SCHEDULE_SCHEDULER_SCHEDULER_H_
 #define FLOTILLA_PD_SCHEDULE_SCHEDULER_SCHEDULER_H_
 
