@@ -19,7 +19,7 @@ std::string Seal(std::string_view magic, std::string_view body);
 // The body; nullopt if the magic or the checksum does not match.
 std::optional<std::string_view> Unseal(std::string_view magic, std::string_view sealed);
 
-// XXH3-64 of data that come in pieces: the same as of the whole. Not thread-safe.
+// Incremental XXH3-64; equal to the checksum of the concatenated data. Not thread-safe.
 class Xxh3Stream {
  public:
   Xxh3Stream();

@@ -1,5 +1,5 @@
-// The log of a process: LOG_INFO("region {} split into {}", id, count). spdlog is behind it, and
-// only log.cc and this header know. Lines say what, who, which region and why.
+// The log of a process: LOG_INFO("region {} split into {}", id, count). Only log.cc and this header
+// depend on spdlog. A line names the event, the component, the region and the cause.
 //
 // Thread-safe. InitLogging is called once by main(), before other threads start. Without it, as in
 // an application that uses the client library, lines of level warning and above go to standard

@@ -1,5 +1,4 @@
-// Reads a command line into texts by option name; CLI11 is behind it, and only command_line.cc
-// knows.
+// Parses a command line into strings by option name. Only command_line.cc depends on CLI11.
 #ifndef FLOTILLA_COMMON_CONFIG_COMMAND_LINE_H_
 #define FLOTILLA_COMMON_CONFIG_COMMAND_LINE_H_
 

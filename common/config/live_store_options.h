@@ -1,5 +1,5 @@
-// Options of stores that can be changed while these run. PD keeps the values that people set and
-// gives them to all stores; a store's own configuration holds where nothing is set.
+// Store options that can be changed at run time. PD persists the values that operators set and
+// distributes them to all stores; for unset options a store uses its own configuration.
 #ifndef FLOTILLA_COMMON_CONFIG_LIVE_STORE_OPTIONS_H_
 #define FLOTILLA_COMMON_CONFIG_LIVE_STORE_OPTIONS_H_
 
@@ -17,7 +17,7 @@ struct LiveStoreOptions {
   uint64_t snapshot_bytes_per_second = 100ull << 20;
   std::chrono::milliseconds consistency_interval{24 * 3'600'000};
   uint64_t consistency_bytes_per_second = 32ull << 20;
-  // What makes a region hot, a second; 0: nothing does.
+  // Per-second thresholds for a hot region; 0: disabled.
   uint64_t hot_requests = 5000;
   uint64_t hot_bytes = 32ull << 20;
   uint32_t hot_cpu_percent = 25;

@@ -1,4 +1,4 @@
-// Reads TOML into a flat list of keys and values; toml++ is behind it, and only toml_file.cc knows.
+// Parses TOML into a flat list of keys and values. Only toml_file.cc depends on toml++.
 #ifndef FLOTILLA_COMMON_CONFIG_TOML_FILE_H_
 #define FLOTILLA_COMMON_CONFIG_TOML_FILE_H_
 

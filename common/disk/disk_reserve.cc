@@ -73,7 +73,7 @@ void DiskReserve::Look() {
   SetLevel(LevelAt(free_bytes), free_bytes);
   KeepFile(level() == DiskLevel::kRoomy);
   if (reserve_ > 0) {
-    // What is free besides the file must not be written up between two looks.
+    // The free space outside the file must not be used up between two checks.
     next_look_ = now + std::clamp(TimeToWrite(free_bytes - held_), kInterval / 100, kInterval);
   }
   // The file is released only when the disk is full, a second later: a quarter is free without

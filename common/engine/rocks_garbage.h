@@ -1,13 +1,12 @@
-// Gives the space of deleted data back soon. RocksDB by itself merges tables when a level is full:
-// after a deletion nothing may be, and what was deleted keeps its space for ever.
+// Reclaims the space of deleted data promptly. RocksDB compacts only when a level is full: after a
+// deletion no level may be full, and the deleted data then keep their space indefinitely.
 //
-// Two things are missing then. The deletions may be few bytes in a memtable that no write fills:
-// Add says when a flush is worth it, and space_reclaimer.h has the rest flushed when no more
-// deletions follow. And their tables may lie in a level that is not full: the
-// collectors mark those that make more garbage than they cost to merge, on each level again, until
-// the deletions have met all that they delete. The marks are in RocksDB's manifest. Values in blob
-// files count: a file of which all are deleted goes with the merge, the others are for
-// space_reclaimer.h.
+// This leaves two gaps. The deletions may be a few bytes in a memtable that no write fills: Add
+// reports when a flush is worthwhile, and space_reclaimer.h flushes the rest when no more deletions
+// follow. And their tables may be in a level that is not full: the collectors mark tables that free
+// more garbage than they cost to compact, again on each level, until the deletions have reached all
+// keys that they cover. The marks are in RocksDB's manifest. Values in blob files count: the
+// compaction removes a file whose values are all deleted, and space_reclaimer.h handles the others.
 //
 // Unflushed deletions of ranges are sorted again for the first scan after each of them, so that
 // there is a limit to their number too.
@@ -35,7 +34,7 @@ class RocksGarbage final : public rocksdb::TablePropertiesCollectorFactory {
  public:
   using Handles = std::array<rocksdb::ColumnFamilyHandle*, kColumnFamilyCount>;
 
-  // Bytes of garbage: the least that is worth a flush, and a merge of tables.
+  // Minimum bytes of garbage that justify a flush, and a compaction.
   RocksGarbage(uint64_t worth_a_flush, uint64_t worth_a_merge)
       : worth_a_flush_(worth_a_flush), worth_a_merge_(worth_a_merge) {}
 
@@ -52,7 +51,7 @@ class RocksGarbage final : public rocksdb::TablePropertiesCollectorFactory {
 
   // Deletions of so many bytes, and so many of ranges, were written. True: they are to be flushed.
   bool Add(uint64_t bytes, uint64_t ranges);
-  // What was added since the last flush, if it is worth a merge; otherwise 0.
+  // Garbage added since the last flush, if it justifies a compaction; otherwise 0.
   uint64_t UnflushedBytes() const {
     const uint64_t bytes = unflushed_.load(std::memory_order_relaxed);
     return bytes >= worth_a_merge_ ? bytes : 0;

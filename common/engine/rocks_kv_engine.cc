@@ -354,7 +354,7 @@ absl::Status RocksKvEngine::StartOrWaitForFlush(bool wait) {
   // Even when writes have to wait for it: the caller needs the flush, not a free path.
   options.allow_write_stall = true;
   const rocksdb::Status status = db_->Flush(options, {handles_.begin(), handles_.end()});
-  // Writes are stopped, until the flushes or merges that are under way have caught up.
+  // Write stall: writes are stopped until the running flushes or compactions catch up.
   if (!wait && status.IsTryAgain()) return absl::OkStatus();
   return FromRocks("data engine: flush", status);
 }

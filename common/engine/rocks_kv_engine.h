@@ -74,8 +74,8 @@ class RocksKvEngine final : public KvEngine {
   // How much larger values in blob files are before compression, for ApproximateBytes.
   void SetBlobExpansion(double expansion) { blob_expansion_ = expansion; }
 
-  // For SpaceReclaimer. Bytes of tables that are garbage by deletions in memory; 0: not worth a
-  // merge.
+  // For SpaceReclaimer. Bytes of tables made garbage by unflushed deletions; 0: not worth a
+  // compaction.
   uint64_t UnflushedGarbage() const;
   rocksdb::DB& db() const { return *db_; }
   rocksdb::ColumnFamilyHandle* handle(ColumnFamily cf) const {

@@ -13,7 +13,7 @@ using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 using rocksdb::Slice;
 
-// RocksDB writes what merges make at low priority, and what flushes make at high priority.
+// RocksDB writes compaction output at low priority and flush output at high priority.
 class LimitedFile final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   LimitedFile(std::unique_ptr<rocksdb::FSWritableFile> file, std::string path,
@@ -32,7 +32,7 @@ class LimitedFile final : public rocksdb::FSWritableFileOwnerWrapper {
     const IOStatus room = CheckRoom(options, debug);
     return room.ok() ? FSWritableFileOwnerWrapper::Append(data, options, info, debug) : room;
   }
-  // It would take the size of all that is merged at once, also if most of that is deleted.
+  // It would reserve the size of the whole compaction input, even if most of it is deleted.
   void PrepareWrite(size_t offset, size_t length, const IOOptions& options,
                     IODebugContext* debug) override {
     if (!IsMerge()) FSWritableFileOwnerWrapper::PrepareWrite(offset, length, options, debug);

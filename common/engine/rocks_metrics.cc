@@ -157,8 +157,8 @@ void RocksListener::OnBackgroundError(rocksdb::BackgroundErrorReason reason,
     LOG_WARN("{} engine: no disk space for a compaction, retrying: {}", engine_,
              status->ToString());
     if (without_space_ != nullptr) without_space_->Increment();
-    // Nothing is lost: the tables that were to be merged are there, and RocksDB merges them again a
-    // second later. If it stayed the database's error, every atomic flush that ends before RocksDB
+    // Nothing is lost: the input tables still exist, and RocksDB retries the compaction a second
+    // later. If this remained the database's error, every atomic flush that ends before RocksDB
     // clears it would fail with it, and a failed flush is fatal.
     *status = rocksdb::Status::OK();
     return;

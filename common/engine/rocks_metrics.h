@@ -29,7 +29,7 @@ class RocksStatistics final : public rocksdb::Statistics {
 
   uint64_t cache_hits() const { return cache_hits_.load(std::memory_order_relaxed); }
   uint64_t cache_misses() const { return cache_misses_.load(std::memory_order_relaxed); }
-  // For which writers were made to wait.
+  // Time that writers spent in write stalls.
   uint64_t stall_micros() const { return stall_micros_.load(std::memory_order_relaxed); }
 
   const char* Name() const override { return "FlotillaStatistics"; }

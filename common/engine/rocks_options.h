@@ -35,11 +35,11 @@ struct RocksKvOptions {
   // Called by ExportRange with the bytes that it wrote since the last call, at intervals; may block
   // to throttle it. Null: not throttled.
   std::function<void(uint64_t bytes)> on_exported;
-  // Deletions are flushed once so many bytes of tables are garbage by them, and tables are merged
-  // for a sixteenth of it.
+  // Deletions are flushed once they make this many bytes of tables garbage; a sixteenth of it
+  // triggers a compaction.
   uint64_t garbage_bytes = 64 * kMiB;
-  // Merges of tables fail, and are tried again, where less than this would be left of the disk; 0:
-  // they may take all.
+  // A compaction fails and is retried if it would leave less free disk space than this; 0: no
+  // limit.
   uint64_t keep_free_bytes = 0;
   // True drops the key from a data column family when a compaction meets it, also for snapshots.
   // Runs on compaction threads. Each store compacts at its own time, so replicas differ meanwhile.

@@ -20,9 +20,9 @@ inline std::string_view FromSlice(const rocksdb::Slice& s) { return {s.data(), s
 // Unavailable.
 absl::Status FromRocks(std::string_view what, const rocksdb::Status& status);
 
-// Makes `path`, unless it is there, such that it outlives a loss of power: RocksDB syncs what it
-// writes in it, but not the name of it above. Without that a member could come back without a log,
-// as if it had never voted. `env` null: the file system.
+// Creates `path` durably if it is missing: RocksDB syncs the files in the directory, but not the
+// directory's entry in its parent. Otherwise a member could restart without a log after a power
+// loss, as if it had never voted. `env` null: the file system.
 absl::Status MakeDirectoryOutlive(rocksdb::Env* env, const std::string& path);
 
 }  // namespace flotilla::engine

@@ -1,10 +1,10 @@
 // Frees space that RocksDB and the marks of rocks_garbage.h leave to garbage:
 //
 //   - Blob files of which a part is deleted or replaced. When garbage is a good share of a column
-//     family, the live values of the oldest files are rewritten, and the files removed. It goes
-//     on with the next oldest ones until little garbage is left: so each byte of garbage costs a
+//     family, the live values of the oldest files are rewritten, and the files removed. This
+//     repeats with the next oldest ones until little garbage is left: each byte of garbage costs a
 //     limited number of bytes written, wherever it lies.
-//   - The last deletions before a pause, when they are worth a merge but made too little garbage
+//   - The last deletions before a pause, if they justify a compaction but made too little garbage
 //     for a flush at once.
 //   - Deletions that release 0.1.0 wrote, whose tables have no marks.
 //
@@ -39,7 +39,7 @@ class SpaceReclaimer final : public env::Stage {
   std::optional<env::Instant> next_deadline() const override { return next_; }
   bool in_background() const override { return true; }
 
-  // Ends the step that is under way, and all others.
+  // Aborts the running step and prevents further ones.
   void Stop() { stopped_ = true; }
 
  private:

@@ -1,4 +1,4 @@
-// Time comes in by constructor: production code asks a Clock, never the system.
+// Time is injected by constructor: production code reads a Clock, never the system clock.
 //
 // Thread-safe.
 #ifndef FLOTILLA_COMMON_ENV_CLOCK_H_
@@ -44,7 +44,7 @@ class SystemClock final : public Clock {
   int64_t WallMillis() const override;
 };
 
-// A clock that stands still until it is told to move: for tests and the simulator. Not thread-safe.
+// A clock that advances only when set explicitly: for tests and the simulator. Not thread-safe.
 class ManualClock final : public Clock {
  public:
   Instant Now() const override { return now_; }

@@ -23,8 +23,8 @@ class LogWindow {
  public:
   static constexpr Duration kLength = std::chrono::seconds(5);
 
-  // Call it for every event. Nothing: say nothing of this one. Otherwise the number of events since
-  // the last line, this one included.
+  // Call it for every event. Returns nullopt if this event should not be logged, otherwise the
+  // number of events since the last line, this one included.
   std::optional<size_t> OnEvent(Instant now) {
     ++untold_;
     if (told_at_.has_value() && now < *told_at_ + kLength) return std::nullopt;

@@ -13,8 +13,7 @@
 
 namespace flotilla::env {
 
-// Tells a scheduler that a stage has something to do. Thread-safe; cheap when the stage runs
-// already.
+// Notifies a scheduler that a stage has work. Thread-safe; cheap if the stage is already running.
 class Waker {
  public:
   virtual ~Waker() = default;

@@ -1,4 +1,4 @@
-// What the system says of this process, by the names that Prometheus' own clients give it.
+// Operating system metrics of this process, under the standard Prometheus client names.
 #ifndef FLOTILLA_COMMON_METRICS_PROCESS_H_
 #define FLOTILLA_COMMON_METRICS_PROCESS_H_
 

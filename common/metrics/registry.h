@@ -103,7 +103,7 @@ class Registry {
 
   // For Source alone.
   void Attach(const Source* source);
-  // Waits for a look that is under way.
+  // Waits for a running Source callback to return.
   void Detach(const Source* source);
 
  private:
@@ -119,8 +119,8 @@ class Registry {
   std::vector<const Source*> sources_ ABSL_GUARDED_BY(sources_mutex_);
 };
 
-// Has a look whenever the registry's text is asked for, as long as it lives: it sets gauges, or
-// adds samples. A member of what it looks at, declared last.
+// A callback that runs on every scrape while this object lives: it sets gauges or adds samples.
+// Declare it as the last member of the object that it reads.
 class Source {
  public:
   // Called when the text is requested, one call at a time; must not block for long. `registry` must

@@ -43,13 +43,13 @@ struct ApplySnapshot {
   raft::Snapshot snapshot;
 };
 
-// The install worker has done so. The apply worker tells itself.
+// The install worker has installed the snapshot. The apply worker sends this to itself.
 struct SnapshotApplied {
   RegionId region_id;
   CommandResult result;
 };
 
-// The group leaves: what came before is applied and written first. Answered by a GroupStopped.
+// The group is being removed: earlier tasks are applied and written first. Reply: GroupStopped.
 struct StopApplying {
   RegionId region_id;
   bool clears_log = false;

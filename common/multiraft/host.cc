@@ -139,8 +139,8 @@ class Host::Impl {
                      static_cast<double>(bytes));
   }
 
-  // On a thread of the log engine. What is in its memory is applied already, most of it: once the
-  // data are flushed, every group can forget it.
+  // On a thread of the log engine. Most entries in its memory are already applied: once the data
+  // are flushed, every group can truncate them.
   void PrepareLogFlush(absl::AnyInvocable<void() &&> done) {
     const env::Instant not_before =
         clock_->Now() + (AppliedHistory::kRecent + 1) * AppliedHistory::kInterval;

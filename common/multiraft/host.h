@@ -33,9 +33,8 @@ struct HostConfig {
   env::Duration tick_interval = std::chrono::milliseconds(100);
   uint32_t election_timeout_ticks = 10;
   uint32_t heartbeat_ticks = 3;
-  // A group that was quiet for so long, or for as long as it was in use, rests (rest_keeper.h); 0:
-  // never. After the other time at the latest each of its members looks whether the others still
-  // are there.
+  // A group hibernates (rest_keeper.h) after being idle this long, or as long as it was in use; 0:
+  // never. After max_rest_ticks at the latest, each member checks that the others are still alive.
   uint32_t rest_after_ticks = 0;
   uint32_t max_rest_ticks = 6000;
   uint64_t max_append_bytes = 1 << 20;
@@ -50,7 +49,7 @@ struct HostConfig {
   size_t inbox_capacity = 40'960;
   // Recent entries of all groups, kept for followers and the applier.
   uint64_t entry_cache_bytes = 256ull << 20;
-  // Each group's log is looked at for truncation once in this time.
+  // Interval at which each group's log is checked for truncation.
   env::Duration truncate_interval = std::chrono::seconds(2);
   // Entries and bytes kept for slow followers before a log is truncated beneath them; a quarter of
   // it for followers that do not respond, and four times as much for those that get a snapshot.
@@ -124,7 +123,7 @@ struct GroupStatus {
   uint64_t pending_reads = 0;
 };
 
-// What waits for the stages, of each kind the most that waits for one of them.
+// Queue lengths: the maximum over the stages of each kind.
 struct QueueLengths {
   uint64_t inbox_messages = 0;  // For a raft worker.
   uint64_t log_bytes = 0;       // For the log's disk.

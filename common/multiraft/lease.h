@@ -62,7 +62,7 @@ class LeaseKeeper {
  public:
   // `length` counts from the start of a round.
   LeaseKeeper(std::shared_ptr<LeaderLease> lease, env::Duration length);
-  // A peer that is gone answers no reads.
+  // A destroyed peer serves no reads.
   ~LeaseKeeper() { lease_->Expire(); }
   LeaseKeeper(const LeaseKeeper&) = delete;
   LeaseKeeper& operator=(const LeaseKeeper&) = delete;

@@ -138,7 +138,7 @@ void LogTruncator::MaybeTruncate() {
 
 void LogTruncator::TrimCache() {
   raftlog::EntryCache& cache = *peer_.env->entry_cache;
-  // This entry stays: the next append asks for its term.
+  // This entry is kept: the next append needs its term.
   Index kept = peer_.applied->index;
   if (cache.FirstIndex(peer_.region_id).value_or(kept) >= kept) return;
   if (peer_.node->role() == raft::Role::kLeader) {

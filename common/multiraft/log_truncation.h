@@ -1,5 +1,5 @@
-// Truncation of a group's log. Where it may be cut is a pure decision, taken once in a
-// truncate_interval; LogTruncator carries it out.
+// Truncation of a group's log. The truncation index is a pure function, evaluated once per
+// truncate_interval; LogTruncator performs the truncation.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_LOG_TRUNCATION_H_
 #define FLOTILLA_COMMON_MULTIRAFT_LOG_TRUNCATION_H_
 
@@ -17,16 +17,16 @@
 namespace flotilla::multiraft {
 
 struct TruncationLimits {
-  // A log beyond one of these is cut beneath followers that need more than half of it. Until then
-  // it is kept for them even if they are down: to catch up by log takes less than a snapshot of the
-  // region.
+  // A log over one of these limits is truncated past followers that need more than half of it.
+  // Until then it is kept for them even if they are down: catching up from the log is cheaper than
+  // a snapshot of the region.
   uint64_t max_entries = 0;
   uint64_t max_bytes = 0;
   // What is kept is more by this factor for a follower that waits for a snapshot or takes one:
   // without the log after it the snapshot would be useless, and so would the next one while writes
   // continue at that rate.
   uint64_t snapshot_factor = 4;
-  // A cut that frees fewer entries is not worth a write, unless the log is beyond a limit.
+  // A truncation that frees fewer entries is skipped, unless the log is over a limit.
   uint64_t min_entries = 128;
 };
 
@@ -94,7 +94,7 @@ struct TruncationView {
   std::map<PeerId, Index> snapshots{};
 };
 
-// The position to cut at; `view.truncated` when there is nothing to cut.
+// The position to truncate at; `view.truncated` if there is nothing to truncate.
 //  - Never above flushed.
 //  - A leader keeps what its followers have not got yet, within the limits: a follower that needs
 //    few entries keeps them even if another needs too many.
@@ -103,7 +103,7 @@ struct TruncationView {
 Index TruncationPoint(const TruncationView& view, const raft::NodeStatus& status,
                       const TruncationLimits& limits);
 
-// True when more of the log could be cut if the data engine flushed, and it is half way to a limit.
+// True if a data engine flush would allow more truncation and the log is halfway to a limit.
 bool WantsFlush(const TruncationView& view, const raft::NodeStatus& status,
                 const TruncationLimits& limits);
 

@@ -368,7 +368,7 @@ void Peer::ReportSnapshot(PeerId to, bool succeeded) {
 void Peer::ReportUnreachable(StoreId store_id) {
   // No messages were in flight to a hibernated group.
   if (node_->role() != raft::Role::kLeader || resting()) return;
-  // The tenant alone knows which peer lives on which store: it addresses an empty message to each.
+  // Only the tenant maps peers to stores: it addresses an empty message to each peer.
   for (const auto& [peer, progress] : node_->Status().progress) {
     if (peer == peer_id_) continue;
     net::Envelope probe;

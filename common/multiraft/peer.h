@@ -56,8 +56,8 @@ class Peer final : public PeerHandle {
   void Tick();
   void OnPersisted(PersistedAppend append);
   void OnApplied(GroupApplied applied);
-  // Hands the leadership over if the target says that it could lead at once; nothing else happens
-  // when it does not.
+  // Transfers leadership if the target confirms that it could lead immediately; otherwise does
+  // nothing.
   absl::Status OfferLeadership(PeerId target);
   // It is this group's turn to read its log for followers.
   void SendPostponed();
@@ -156,7 +156,7 @@ class Peer final : public PeerHandle {
     // Followers should know that this index is committed before the next heartbeat: a read waits
     // for it there, or it holds more than data.
     Index owed;
-    Index told;  // All were told that this index is committed.
+    Index told;  // This commit index was sent to all followers.
   } commit_;
   bool touched_ = false;
   bool retired_ = false;

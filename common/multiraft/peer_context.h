@@ -46,7 +46,7 @@ struct Round {
   }
 };
 
-// Starts flushes of the data engine when logs cannot be cut because what they hold is not flushed.
+// Starts data engine flushes when unflushed data prevent log truncation.
 //
 // Thread-safe: shared by the raft workers of a host.
 class LogFlusher {
@@ -88,7 +88,7 @@ struct PeerEnvironment {
   uint64_t next_read_id = 0;
   Incarnation last_incarnation;
   PulseBook pulses;
-  // Peers that rest do what is to be done by the clock once in so many ticks.
+  // Hibernated peers do their periodic work once per this many ticks.
   uint32_t duty_ticks = 1;
   // Peers that have something to Advance, filled by Peer::Touch; null where one left meanwhile.
   std::vector<class Peer*> touched;

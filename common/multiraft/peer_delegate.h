@@ -24,7 +24,7 @@ class PeerHandle {
   virtual ~PeerHandle() = default;
   virtual const raft::RawNode& node() const = 0;
   virtual Index applied() const = 0;
-  // The group is quiet, and its members' stores speak for them (rest_keeper.h).
+  // The group is hibernated: store-level heartbeats replace its own (rest_keeper.h).
   virtual bool resting() const = 0;
   virtual void Propose(Proposal proposal) = 0;
   virtual void Campaign() = 0;
@@ -50,7 +50,7 @@ class PeerDelegate {
   // May an incoming message be stepped? False drops it (stale epoch, foreign peer). It may be used
   // to learn from it.
   virtual bool AcceptMessage(const net::Envelope& envelope) = 0;
-  // False: the group should do without this peer as its leader, whose process is about to end, say.
+  // False if this peer should not be the leader, for example because its process is stopping.
   virtual bool MayLead() const { return true; }
   // Fills in to_store, epoch and context of an outgoing message. False: the receiver's store is not
   // known; the message is dropped.
@@ -86,9 +86,9 @@ class PeerDelegate {
   // An effect of an applied command, in log order and visible; also while the group is removed.
   virtual void OnApplied(std::unique_ptr<AppliedEffect> effect) = 0;
   virtual void OnConfChanged(const raft::ConfState& conf_state) = 0;
-  // May the group rest, as far as the tenant knows? Asked of each member when nothing is under way.
+  // Does the tenant allow the group to hibernate? Called on each member when nothing is pending.
   virtual bool MayRest() const { return true; }
-  // After each tick of the group; while it rests, once a second or in ten ticks.
+  // After each tick of the group; while it is hibernated, once a second or every ten ticks.
   virtual void OnTick() = 0;
   // The group is removed from the host; no more calls.
   virtual void OnStop() = 0;

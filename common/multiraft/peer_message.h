@@ -45,7 +45,7 @@ struct Received {
   net::Envelope envelope;
 };
 
-// A raft worker of another store lives: concerns all groups of this worker that count on it.
+// A store-level heartbeat of a remote raft worker: concerns all groups here that rely on it.
 struct Pulse {
   PulseBook::Worker from;
 };
@@ -56,7 +56,7 @@ struct Pulse {
 struct StartGroup {
   std::unique_ptr<GroupSpec> spec;
 };
-// A group leaves.
+// A group is removed.
 struct StopGroup {
   RegionId region_id;
   bool clear_log = false;
@@ -73,13 +73,13 @@ struct TransferRequest {
 struct CampaignRequest {
   RegionId region_id;
 };
-// The tenant wants the log cut up to `index`.
+// The tenant requests log truncation up to `index`.
 struct TruncateRequest {
   RegionId region_id;
   Index index;
 };
-// The log engine is about to write tables: from `not_before` on, when followers need not keep what
-// is to be written, every group forgets what it can. `done` is called when that is durable.
+// The log engine is about to write tables: from `not_before` on, when followers no longer need
+// those entries, every group truncates what it can. `done` is called when that is durable.
 struct TruncateAll {
   env::Instant not_before;
   DurableCallback done;
@@ -104,7 +104,7 @@ struct PeerWork {
   RegionId region_id;
   absl::AnyInvocable<void(PeerDelegate&, PeerHandle&) &&> work;
 };
-// A unit of Raft time went by: concerns all groups of the worker.
+// A Raft tick: concerns all groups of the worker.
 struct TickAll {};
 
 // --- Completions: bounded by what is under way, always taken -------------------------------------
@@ -127,7 +127,7 @@ struct Persisted {
 struct AppliedGroups {
   std::vector<GroupApplied> groups;
 };
-// From an apply worker: the group's state machine is gone, and nothing of it is under way.
+// From an apply worker: the group's state machine is destroyed, and has no pending work.
 struct GroupStopped {
   RegionId region_id;
 };

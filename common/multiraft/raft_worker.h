@@ -75,7 +75,7 @@ class RaftWorker final : public env::Stage {
   Peer* Find(RegionId region_id) const;
   // The peer that the completion belongs to; null when it left meanwhile.
   Peer* Find(RegionId region_id, Incarnation incarnation) const;
-  // More than `times` what may wait, waits to be applied or for the log's disk.
+  // True if the apply queue or the log write queue exceeds `times` its limit.
   bool IsBehind(RegionId region_id, uint64_t times) const;
   void ServePostponed();
   void FinishStop(RegionId region_id, StopRequest request);

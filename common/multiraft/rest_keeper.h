@@ -1,41 +1,41 @@
 // When a group hibernates, and which stores it then relies on.
 //
-// An idle group needs no heartbeats of its own. Its leader, once it was quiet for long enough
-// (QuietNeeded), offers rest with its heartbeats: the term, and the end of the log. A follower that
-// holds exactly that, has applied it and waits for nothing rests and says so in its answer. When
-// all have said so the leader rests as well. The node of a peer that rests is not ticked: no
-// heartbeats, no election timer, no check of the quorum.
+// An idle group needs no heartbeats of its own. After it has been idle long enough (QuietNeeded),
+// its leader offers hibernation in its heartbeats: the term and the last log index. A follower that
+// holds exactly that log, has applied it and has nothing pending hibernates and confirms this in
+// its response. Once all have confirmed, the leader hibernates too. A hibernated peer's node is not
+// ticked: no heartbeats, no election timer, no quorum check.
 //
-// In their place the raft workers send pulses to each other, one a heartbeat interval to each store
-// with which any of their groups rests. A pulse names the worker and this start of its process. As
-// the groups' heartbeats would, it comes only while the worker does its work, not while a network
-// thread alone is alive.
+// Instead, raft workers send pulses (store-level heartbeats), one per heartbeat interval to each
+// store with which they share a hibernated group. A pulse identifies the worker and this run of its
+// process. Like group heartbeats, pulses are sent only while the worker makes progress, not while
+// only a network thread is alive.
 //
 // What wakes a peer (Peer::Wake):
 //  - whatever needs the group: proposals, reads, transfers, and any message but an answer that
-//    confirms the rest;
-//  - the silence, for an election timeout, of a worker that it counts on: for a follower the
+//    confirms the hibernation;
+//  - an election timeout without a pulse from a worker that it relies on: for a follower the
 //    leader's, for a leader each of its followers';
 //  - HostConfig::max_rest_ticks.
 // A leader that wakes sends heartbeats at once, which wake its followers. A follower that wakes
 // first notifies its leader.
 //
 // No guarantee depends on a pulse. Two examples of why leases stay valid:
-//  1. A leader rests; pulses come and go. Its lease runs from the last round of heartbeats that a
+//  1. A leader hibernates; pulses continue. Its lease runs from the last heartbeat round that a
 //     quorum answered, and ends by the clock.
 //  2. Its next read finds no lease and asks the quorum, whichever peer leads by then.
 // and
-//  1. F answers a heartbeat, on which a lease stands, and rests. Its leader's store falls silent.
-//  2. F wakes and lets its node make up for the silence, so that an election comes as soon as
-//     without rest. The silence counts from F's last answer or later: never more ticks than have
-//     gone by, so that F ignores requests for votes as long as the lease may hold.
+//  1. F answers a heartbeat that a lease is based on, and hibernates. The leader's pulses stop.
+//  2. F wakes and its node catches up on the missed ticks, so an election starts as soon as without
+//     hibernation. Ticks count from F's last response or later, never more than have really
+//     elapsed, so F ignores vote requests as long as the lease may hold.
 //
-// A wrong belief costs time, and no more than max_rest_ticks:
-//  1. F rests; the message that wakes the group is lost on its way to F, and F is removed from the
-//     group. F gets no more messages, while its former leader's store pulses for other groups.
+// Stale state only causes a delay, of at most max_rest_ticks:
+//  1. F hibernates; the message that wakes the group is lost on its way to F, and F is removed from
+//     the group. F gets no more messages, while its former leader's store pulses for other groups.
 //  2. F wakes by itself, finds no leader, and asks whether it is still a member.
-// A leader wakes after half of that time at the latest, so that where all is well followers need
-// not.
+// A leader wakes after half of that time at the latest, so followers in a healthy group never reach
+// it.
 //
 // Thread: the raft worker that owns the group.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_REST_KEEPER_H_
@@ -51,7 +51,7 @@
 
 namespace flotilla::multiraft {
 
-// Which raft workers of other stores live, as far as groups that rest here count on them.
+// Tracks the liveness of the remote raft workers that hibernated groups here rely on.
 //
 // Counts in ticks, so that a worker that was stalled, and received nothing meanwhile, does not
 // consider other stores dead.
@@ -66,7 +66,7 @@ class PulseBook {
     auto operator<=>(const Worker&) const = default;
   };
   struct Record {
-    uint32_t groups = 0;    // How many rest here and count on the worker.
+    uint32_t groups = 0;    // Hibernated groups here that rely on the worker.
     uint64_t heard_at = 0;  // The tick of its last pulse, or of the first group.
   };
 
@@ -82,10 +82,10 @@ class PulseBook {
   void Tick() { ++now_; }
   // The stores to send a pulse to in this tick.
   std::vector<StoreId> Due() const;
-  // Of a worker that no group counts on, nothing is kept.
+  // Pulses of a worker that no group relies on are not recorded.
   void OnPulse(const Worker& from);
 
-  // One more group counts on the worker. The record is valid until as many have let go of it.
+  // Adds a group that relies on the worker. The record is valid until all have released it.
   const Record* CountOn(const Worker& worker);
   void LetGo(const Worker& worker);
 
@@ -107,24 +107,24 @@ class RestKeeper {
   // --- On a leader that is awake ----------------------------------------------------------------
   // Called for each proposal or read. After `forget_after` idle ticks a new period of use starts.
   void OnUse(uint32_t forget_after);
-  // For how many ticks the group is to be quiet before it rests: as many as it was in use, within
-  // these bounds. One that is used once in a while, or was elected and not used at all, costs
-  // little more than that, even where it is ten thousand groups at the same time.
+  // Idle ticks required before the group hibernates: as many as it was in use, within these bounds.
+  // A group that is used rarely, or was elected and never used, then costs little more than that
+  // use, even with ten thousand such groups at once.
   uint32_t QuietNeeded(uint32_t least, uint32_t most) const;
   // The group is in use: the idle time restarts, and the followers' earlier responses are void.
   void OnBusy();
   // A tick in which nothing was under way. True when there were `after` of them in a row.
   bool OnQuietTick(uint32_t after);
-  // Heartbeats offer rest at `last` from now on, until the group is in use or the rest ends;
-  // `round` is the last one that did not.
+  // From now on heartbeats offer hibernation at `last`, until the group is used or hibernation
+  // ends; `round` is the last round without the offer.
   void Offer(Index last, uint64_t round);
   bool Offers(Index last) const { return offered_ == last; }
-  // `peer`, on `worker`, has answered `round` and rests.
+  // `peer`, on `worker`, has answered `round` and is hibernated.
   void OnAgreed(PeerId peer, const PulseBook::Worker& worker, uint64_t round);
-  // Do all members but `self` rest?
+  // Are all members except `self` hibernated?
   bool AllAgree(const raft::ConfState& members, PeerId self) const;
 
-  // --- Rest -------------------------------------------------------------------------------------
+  // --- Hibernation ------------------------------------------------------------------------------
   bool resting() const { return resting_; }
   // REQUIRES: !resting(). For at most so many ticks. A leader relies on peers that agreed, ...
   void BeginAsLeader(uint64_t most_ticks) { Begin(most_ticks); }
@@ -139,7 +139,7 @@ class RestKeeper {
   struct Other {
     PeerId peer;
     PulseBook::Worker worker;
-    const PulseBook::Record* record = nullptr;  // While resting.
+    const PulseBook::Record* record = nullptr;  // While hibernated.
   };
   void Begin(uint64_t most_ticks);
 

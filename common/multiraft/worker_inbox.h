@@ -1,5 +1,5 @@
-// The inbox of one raft worker, with a bound for each kind of sender: requests of callers first
-// feel that the worker is behind, messages of other stores later, completions never.
+// The inbox of one raft worker, with a bound for each kind of sender. Backpressure hits client
+// requests first, messages from other stores later, and completions never.
 //
 // Thread-safe.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_WORKER_INBOX_H_

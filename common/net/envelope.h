@@ -18,12 +18,12 @@ struct Epoch {
   bool operator==(const Epoch&) const = default;
 };
 
-// What is said of groups that rest (common/multiraft/rest_keeper.h).
+// Hibernation fields of a message (common/multiraft/rest_keeper.h).
 struct RestNote {
-  // Names the sender's raft worker since its process started; 0: nothing is said.
+  // Identifies the sender's raft worker in this run of its process; 0: not set.
   uint64_t worker = 0;
-  // On a heartbeat: the end of the log at which the receiver may rest. On its answer: at which the
-  // sender rests.
+  // On a heartbeat: the last log index at which the receiver may hibernate. On its response: the
+  // index at which the sender hibernates.
   Index at;
   bool operator==(const RestNote&) const = default;
 };
@@ -41,7 +41,7 @@ struct Envelope {
   raft::Message message;
 };
 
-// The sign that a raft worker lives, for all groups that rest: an envelope of no region.
+// A raft worker's store-level heartbeat for all hibernated groups: an envelope without a region.
 inline Envelope MakePulse(StoreId from, StoreId to, uint64_t worker) {
   Envelope pulse;
   pulse.from_store = from;

@@ -35,12 +35,12 @@ struct GrpcPdClientOptions {
   // Timestamps and heartbeats that may wait for a leader.
   size_t max_waiting_timestamps = 100'000;
   size_t max_waiting_heartbeats = 1'000'000;
-  // How long the stream of timestamps may give none while it owes some. PD makes them from memory:
-  // a live leader answers in milliseconds. A call is so asked three times before it ends.
+  // How long the TSO stream may be silent while requests are pending. PD allocates from memory: a
+  // live leader responds in milliseconds. This gives a call three attempts before it times out.
   rpc::StallWatchOptions tso_stall = {.timeout = std::chrono::seconds(3),
                                       .max_timeout = std::chrono::seconds(3)};
-  // How long PD may owe an answer to region heartbeats; it comes after a second or so. Longer after
-  // streams without any, such as a PD's that knows no answers.
+  // Timeout for PD's acknowledgement of region heartbeats, which takes about a second. It grows
+  // after streams without any, such as those to a PD that does not send acknowledgements.
   rpc::StallWatchOptions heartbeat_stall = {.timeout = std::chrono::seconds(10),
                                             .max_timeout = std::chrono::seconds(80)};
   // Streams that were closed because they stalled are counted here. May be null; must

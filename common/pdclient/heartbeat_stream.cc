@@ -123,7 +123,7 @@ void HeartbeatStream::OnIncoming(Message* message) {
     LOG_WARN("PD refused a region heartbeat: {}", status.ToString());
     return;
   }
-  // Words without a region acknowledge, or open a stream; instructions have one.
+  // Responses without a region acknowledge reports or open a stream; instructions have a region.
   if (response->region_id() == 0) return;
   MutexLock lock(listener_mutex_);
   if (listener_ != nullptr) listener_->OnInstruction(std::move(*response));

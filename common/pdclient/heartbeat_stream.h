@@ -1,7 +1,7 @@
 // The region heartbeat stream to PD's leader. Of each region only the newest heartbeat waits.
 //
 // PD acknowledges reports within about a second by a response without a region, one for many
-// reports. A stream on which none comes for too long stands still though its connection lives: it
+// reports. If none arrives in time, the stream is stalled although its connection is alive: it
 // is closed like a broken one, and its connection with it. Instructions do not acknowledge
 // reports: PD sends them on its own.
 //

@@ -22,7 +22,7 @@ std::string StripScheme(std::string_view url) {
   return address.ok() ? address->ToString() : std::string(url);
 }
 
-// One question to all members. Loop thread only, once it was sent.
+// One GetMembers request to all members. Loop thread only, once it was sent.
 struct LeaderFinder::Round {
   size_t unanswered = 0;
   // Leaders that had been left when it was asked.
@@ -149,8 +149,8 @@ void LeaderFinder::OnLeader(const pdpb::Member& member, uint64_t leaders_left) {
   const std::shared_ptr<rpc::Channel> leader = pool_->Get(StripScheme(member.client_urls(0)));
   {
     MutexLock lock(mutex_);
-    // It is left only when it fails or says that it does not lead. An answer to a question from
-    // before that may name it again.
+    // The leader is dropped only when it fails or reports that it is not the leader. A response to
+    // an earlier request may name it again.
     if (leader_ != nullptr || leaders_left != leaders_left_) return;
     leader_ = leader;
   }

@@ -44,8 +44,8 @@ class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
   void WithLeader(ChannelCallback done);
   // `channel` does not lead (any more), or does not answer: the next WithLeader looks again.
   void Invalidate(const std::shared_ptr<rpc::Channel>& channel);
-  // Something stands still on `channel`, whose connection may be spoiled: likewise, and the next
-  // connection to the same member is another one.
+  // A stream on `channel` stalled, so its connection may be corrupt: looks for the leader again,
+  // and uses a new connection to that member next time.
   void GiveUp(const std::shared_ptr<rpc::Channel>& channel);
   // The answer of a member that knows the leader or else of any; the first error when none answers.
   void AskMembers(MembersCallback done);

@@ -11,7 +11,7 @@
 //   AlreadyExists       it is already; the name is taken
 //   NotFound            no such region, store (or a tombstone), keyspace
 //   InvalidArgument     PD refused a value
-//   Unknown             anything else, with PD's words
+//   Unknown             anything else, with PD's error message
 #ifndef FLOTILLA_COMMON_PDCLIENT_PD_CLIENT_H_
 #define FLOTILLA_COMMON_PDCLIENT_PD_CLIENT_H_
 
@@ -104,7 +104,7 @@ class PdClient {
   void RebuildReplica(RegionId region_id, StoreId store_id,
                       Callback<repair::v1::RebuildReplicaResponse> done);
 
-  // --- The cluster's birth, and ids
+  // --- Cluster bootstrap and ids
   // ----------------------------------------------------------------
   void IsBootstrapped(Callback<bool> done);
   void Bootstrap(const metapb::Store& store, const metapb::Region& region, StatusCallback done);

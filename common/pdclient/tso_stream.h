@@ -1,8 +1,8 @@
 // Timestamps: all calls that wait when the stream can send share one request. In-order answers.
 //
 // Thread-safe. A request that was sent and not answered is sent again to the next leader: unused
-// timestamps do no harm. A stream that owes answers and gives none for too long, though its
-// connection lives, is closed like a broken one, and its connection with it.
+// timestamps do no harm. A stream with pending requests that is silent for too long, although its
+// connection is alive, is closed like a broken one, together with its connection.
 #ifndef FLOTILLA_COMMON_PDCLIENT_TSO_STREAM_H_
 #define FLOTILLA_COMMON_PDCLIENT_TSO_STREAM_H_
 
@@ -72,7 +72,7 @@ class TsoStream final : public rpc::StreamDelegate, public std::enable_shared_fr
   // Loop thread only.
   std::shared_ptr<rpc::Channel> channel_;
   rpc::StallWatch watch_;
-  // The stream answered what was not asked, or nothing, and is being closed.
+  // The stream sent an unexpected response, or stalled, and is being closed.
   bool given_up_ = false;
 
   Mutex mutex_;

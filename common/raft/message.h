@@ -1,4 +1,4 @@
-// What Raft peers say to each other: one typed struct a kind, so that no field has two meanings.
+// Raft messages: one struct per message type, so that no field has two meanings.
 #ifndef FLOTILLA_COMMON_RAFT_MESSAGE_H_
 #define FLOTILLA_COMMON_RAFT_MESSAGE_H_
 
@@ -67,7 +67,7 @@ struct InstallSnapshot {
 struct TimeoutNow {
   bool operator==(const TimeoutNow&) const = default;
 };
-// A follower passes on to its leader the wish that leadership move to `target`.
+// A follower forwards a request to transfer leadership to `target` to its leader.
 struct TransferLeaderRequest {
   PeerId target;
   bool operator==(const TransferLeaderRequest&) const = default;

@@ -65,7 +65,7 @@ class Progress {
   void SentEntries(uint64_t entries, uint64_t bytes);
   // `commit` was sent to the peer.
   void SentCommit(Index commit) { sent_commit_ = commit; }
-  // Would telling `commit` move the peer's commit index, as far as we know?
+  // Would sending `commit` advance the peer's commit index, as far as the leader knows?
   bool CanBumpCommit(Index commit) const {
     return commit > sent_commit_ && sent_commit_ < next_ - 1;
   }

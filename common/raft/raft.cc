@@ -263,7 +263,7 @@ absl::Status Raft::Step(Message message) {
 
 void Raft::OnPersisted(const PersistToken& token) {
   CHECK_LE(token.term, term_);
-  // A token of an older term says nothing about the tail any more: see the story in raw_node.cc.
+  // A token of an older term no longer describes the tail: see the example in raw_node.cc.
   if (token.term == term_ && token.last.index != Index(0)) log_.StableTo(token.last);
   // A snapshot is committed state, whatever the term in which it was written.
   if (token.snapshot.has_value()) {

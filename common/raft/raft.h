@@ -24,8 +24,8 @@ namespace flotilla::raft {
 // What waits for the next Ready. Its order is the order in which it arose.
 struct Outbox {
   std::vector<Message> messages;
-  // Promises that must not leave before what they promise is durable: votes and answers to appends.
-  // Those to the node itself come back when that is so, and count only then.
+  // Votes and append responses, which must not be sent before the state they promise is durable.
+  // Those addressed to the node itself are stepped then, and count only from then on.
   std::vector<Message> after_persist;
   std::vector<ReadState> reads;
   std::vector<ReadId> dropped_reads;
@@ -92,7 +92,7 @@ class Raft {
   void BecomeLeader();
   void ResetFor(Term term);
   void SetRole(RoleState role);
-  // A leader of this term speaks.
+  // Called on a message from the leader of this term.
   void FollowLeader(PeerId leader);
   void Send(PeerId to, MessageBody body);
   void SendAt(Term term, PeerId to, MessageBody body);

@@ -212,8 +212,8 @@ void Raft::OnHeartbeatResponse(PeerId from, const HeartbeatResponse& response) {
   progress->MarkActive();
   progress->ResumeAppends();
   progress->AnsweredRound(response.round);
-  // It lives but is behind: what was sent to it may be lost. A peer that is only being probed needs
-  // an append, even an empty one, to resume replication.
+  // The peer is alive but behind: messages to it may be lost. A peer that is only being probed
+  // needs an append, even an empty one, to resume replication.
   if (progress->match() < log_.last_index() || progress->state() == ProgressState::kProbe) {
     MaybeSendAppend(from, /*even_empty=*/true);
   }

@@ -1,4 +1,4 @@
-// The public face of the Raft core: a pure state machine. Messages, ticks and proposals go in; a
+// The public API of the Raft core: a pure state machine. Messages, ticks and proposals go in; a
 // Ready comes out; no clock, thread, file or network inside. The same calls give the same Readys.
 //
 // Thread: one owner. Nothing here blocks.
@@ -114,7 +114,7 @@ struct PeerProgress {
   Index match;
   Index next;
   ProgressState state = ProgressState::kProbe;
-  bool recently_active = false;  // Since the last look, one in an election timeout.
+  bool recently_active = false;  // Since the last quorum check, one per election timeout.
   bool is_learner = false;
   Index pending_snapshot;  // Only in kSnapshot.
   uint32_t inflight_messages = 0;
@@ -146,7 +146,7 @@ class RawNode {
   ~RawNode();
 
   // --- Inputs -----------------------------------------------------------------------------------
-  // One unit of time went by.
+  // Advances the logical clock by one tick.
   void Tick();
   // A message from another peer, or one of this node's own that waited for its write.
   // NotFound: an answer of a peer that is not a member, and of no use (this node's own too, after
@@ -175,8 +175,8 @@ class RawNode {
   // A follower that knows that its leader is gone need not wait for the timeout to help to elect
   // another one. Not on leaders, nor with lease_based_reads.
   void ForgetLeader();
-  // Leader: sends every follower an append, empty if there is nothing new, which tells the commit
-  // index. Only needed without Config::tell_commits_at_once, for a follower that should not wait.
+  // Leader: sends every follower an append, empty if there is nothing new, with the commit index.
+  // Only needed without Config::tell_commits_at_once, for a follower that should not wait.
   void TellCommit();
   // Leader: a round of heartbeats now, and not only when it is due.
   void SendHeartbeats();

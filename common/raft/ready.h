@@ -12,7 +12,7 @@
 namespace flotilla::raft {
 
 // Names the durable state after a Ready's `append` was written. The core ignores a token that a
-// later term has made stale: see the story in raw_node.cc at OnPersisted.
+// later term has made stale: see the example in raw_node.cc at OnPersisted.
 struct PersistToken {
   Term term;  // The node's term when the Ready was taken.
   // The end of the log when the Ready was taken; {0, 0}: everything was durable already. Not only

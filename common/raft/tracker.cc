@@ -8,7 +8,7 @@
 namespace flotilla::raft {
 namespace {
 
-// Does `holds` say yes to the progress of a quorum?
+// Is `holds` true for the progress of a quorum?
 template <typename Predicate>
 bool HoldsForQuorum(const Tracker& tracker, const ConfState& conf, Predicate holds) {
   auto vote = [&](PeerId peer) -> std::optional<bool> {

@@ -26,8 +26,8 @@
 
 namespace flotilla::raftlog {
 
-// How slow the disk under a log is, as one figure that PD and clients understand: 1 is well, 100 as
-// slow as can be (pdpb.StoreStats.slow_score, kvrpcpb.HealthFeedback.slow_score).
+// The slow score of the log's disk, as reported to PD and clients: from 1 (healthy) to 100
+// (slowest); see pdpb.StoreStats.slow_score, kvrpcpb.HealthFeedback.slow_score.
 //
 // Each second counts. If writes took longer than kSlow, or one that is under way does, the score
 // grows by their part of all writes; a tenth of them doubles it. A second without one lowers it,

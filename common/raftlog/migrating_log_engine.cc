@@ -127,7 +127,7 @@ absl::Status MigratingLogEngine::CopyTo(const std::string& path) {
     }
   }
   RETURN_IF_ERROR(copy->Write(batch));
-  // Damage in the last frame passes for a torn write, so that frame must hold nothing.
+  // Damage in the last frame looks like a torn write, so that frame must be empty.
   return copy->Write({});
 }
 

@@ -36,13 +36,12 @@ constexpr uint64_t kMaxSingleDeletes = 64;
 constexpr int kFlushThreads = 4;
 constexpr int kMergeThreads = 2;
 
-// Tables are merged into one when the newer ones take more than so much of the oldest.
+// Tables are compacted into one when the newer ones exceed this share of the oldest.
 constexpr unsigned kMaxGarbagePercent = 50;
 
-// How many tables there may be, those that are being merged included, before writes wait: otherwise
-// merges could lag so far behind that tables fill the disk. As a rule a table is what is left of
-// one memtable. Two are there when merges keep up; more than 36, RocksDB's own limit, would make
-// reads slow.
+// Maximum number of tables, including those being compacted, before writes stall: otherwise
+// compaction could lag until tables fill the disk. A table is usually what remains of one memtable.
+// There are two when compaction keeps up; more than 36, RocksDB's own limit, would make reads slow.
 int MostTables(const RocksLogOptions& options) {
   const uint64_t unmerged = options.max_unmerged_bytes / options.memtable_bytes;
   return 2 + static_cast<int>(std::clamp<uint64_t>(unmerged, 10, 34));
@@ -57,9 +56,8 @@ rocksdb::Options MakeOptions(const RocksLogOptions& options) {
   rocks.max_write_buffer_number = options.max_memtables;
   rocks.max_background_jobs = options.background_jobs;
   rocks.compression = engine::CompressionOf(options.compression);
-  // Every merge of all tables drops all that was truncated. Tables therefore take no more than once
-  // and a half what the logs held when the oldest was made, and hardly anything while no follower
-  // is behind.
+  // Every full compaction drops all truncated entries. Tables therefore take at most 1.5 times what
+  // the logs held when the oldest was written, and almost nothing while no follower lags.
   rocks.compaction_style = rocksdb::kCompactionStyleUniversal;
   rocks.compaction_options_universal.max_size_amplification_percent = kMaxGarbagePercent;
   rocks.level0_file_num_compaction_trigger = 2;
@@ -156,8 +154,8 @@ absl::StatusOr<std::unique_ptr<RocksLogEngine>> RocksLogEngine::Open(
   rocks.listeners.push_back(std::make_shared<Listener>(gate, options));
   const auto statistics = std::make_shared<engine::RocksStatistics>();
   rocks.statistics = statistics;
-  // A flush that waits at the gate must not keep the data engine's flush from running, nor a long
-  // merge of data the short ones of logs.
+  // A flush that waits at the gate must not block the data engine's flush, and a long data
+  // compaction must not block the short log compactions.
   rocks.env->IncBackgroundThreadsIfNeeded(kFlushThreads, rocksdb::Env::Priority::HIGH);
   rocks.env->IncBackgroundThreadsIfNeeded(kMergeThreads, rocksdb::Env::Priority::LOW);
 

@@ -41,8 +41,8 @@ struct RocksLogOptions {
   uint64_t memtable_bytes = 48 * kMiB;
   // Memtables, one being written and the others on their way to disk, before writes wait.
   int max_memtables = 4;
-  // Tables that merges may fall behind by, about, before writes wait for them; at least ten
-  // memtables. Half of it may be in a merge while the other half is written.
+  // Approximate compaction backlog in tables before writes stall; at least ten memtables. Half of
+  // it may be in a compaction while the other half is written.
   uint64_t max_unmerged_bytes = 1 * kGiB;
   uint64_t block_cache_bytes = 32 * kMiB;
   // Threads for flushes and compactions.
@@ -79,8 +79,8 @@ class RocksLogEngine final : public LogEngine {
   uint64_t ApproximateBytes() const override;
   uint64_t DurablePosition() const override;
 
-  // Writes what is in memory to tables, and merges all tables into one level, without the entries
-  // that were truncated. For tests and benchmarks.
+  // Flushes the memtables and compacts all tables into one level, dropping truncated entries. For
+  // tests and benchmarks.
   absl::Status Compact();
 
  private:

@@ -211,8 +211,8 @@ absl::Status SegmentLogEngine::Replay(const Segment& segment, std::string_view d
   // What was read may be in the kernel's memory alone, and even be taken for written there when its
   // sync had failed.
   std::string end(data.substr(last, offset_ - last));
-  // What is left of a torn frame must not pass for a damaged one, should the next frame go to
-  // another segment.
+  // If the next frame goes to another segment, the remains of a torn frame must not look like a
+  // damaged one.
   if (offset_ + kFrameHeaderBytes <= data.size()) end.append(kFrameHeaderBytes, '\0');
   RETURN_IF_ERROR(segment.file->WriteAt(last, end));
   return segment.file->Sync();

@@ -19,7 +19,7 @@
 namespace flotilla::rpc {
 namespace {
 
-// Between two looks at the deadlines, at least.
+// Minimum interval between two deadline checks.
 constexpr env::Duration kSweepInterval = std::chrono::milliseconds(20);
 // No request has it: generations begin at 1.
 constexpr uint64_t kProbeId = 0;

@@ -1,9 +1,8 @@
-// Asks of each call whether its caller may make it, before a handler sees it; and of open streams,
-// again and again. Internal to common/rpc, but for CallerNoteOf.
+// Authorizes each call before a handler sees it, and open streams periodically. Internal to
+// common/rpc, except for CallerNoteOf.
 //
-// gRPC looks at a certificate when the connection is made. Here it is looked at once a second, by
-// the authorities and the lists as they are then, so that revoked rights end for open connections
-// too.
+// gRPC verifies a certificate only when the connection is made. Here it is checked once a second
+// against the current CAs and name lists, so revoking rights also affects open connections.
 //
 // Thread: the loop thread, but for construction.
 #ifndef FLOTILLA_COMMON_RPC_CALLER_CHECK_H_
@@ -66,7 +65,7 @@ class CallerCheck {
  private:
   struct Known {
     std::shared_ptr<const tls::PeerCertificate> certificate;
-    // As it was at the last look.
+    // As of the last check.
     absl::Status health = {};
     env::Instant next_look{};
     // By whose authorities it was checked.

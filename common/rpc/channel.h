@@ -31,12 +31,12 @@ struct ChannelOptions {
   // Between attempts to connect, the transport waits from `first` up to `max`.
   env::Duration reconnect_first = std::chrono::milliseconds(50);
   env::Duration reconnect_max = std::chrono::seconds(1);
-  // What an attempt may take, handshakes included. Calls wait for the quick ones, so that a server
-  // which does not answer, or has moved, fails them soon; beside those a patient attempt goes on,
-  // for servers that are far away or busy.
+  // Timeouts of a connection attempt, handshakes included. Calls wait for the quick attempts, so
+  // they fail fast if a server is unresponsive or has moved; a patient attempt with a longer
+  // timeout runs in parallel, for distant or busy servers.
   env::Duration quick_attempt = std::chrono::milliseconds(1500);
   env::Duration patient_attempt = std::chrono::seconds(20);
-  // By which servers know this process, and it them. Null: plaintext.
+  // The identity for mutual TLS with servers. Null: plaintext.
   std::shared_ptr<const tls::Identity> identity = nullptr;
   // IP:port of the name server to ask. Empty: those of the machine.
   std::string name_server = {};

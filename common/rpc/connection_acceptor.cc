@@ -1,4 +1,4 @@
-// A round: wait for a connection, take some, look once in a while which have ended.
+// Each round waits for connections, accepts some, and periodically checks which have closed.
 
 #include "common/rpc/connection_acceptor.h"
 

@@ -157,7 +157,7 @@ class ConnectionAcceptor {
   FileDescriptor spare_;
   std::set<std::string> ending_;
   env::Instant prune_not_before_{};
-  // After an error that only time can cure.
+  // After an error that can only be waited out.
   env::Instant paused_until_{};
 };
 

@@ -37,7 +37,7 @@ ConnectionSorter::ConnectionSorter(bool has_tls, env::Duration timeout, const en
 }
 
 void ConnectionSorter::Add(FileDescriptor socket) {
-  // Most have spoken by the time they are accepted.
+  // Most clients have sent their first bytes by the time they are accepted.
   if (IsSorted(socket)) return;
   const uint64_t id = next_id_++;
   // Edge-triggered, because the bytes are only peeked at and stay in the socket.

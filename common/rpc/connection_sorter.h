@@ -66,7 +66,7 @@ class ConnectionSorter {
   using OnHttp2 = std::function<void(env::Instant now)>;
   using Handler = std::function<void(Kind kind, int socket, OnHttp2 on_http2)>;
 
-  // A connection that says too little within `timeout` is closed.
+  // A connection that sends too few bytes within `timeout` is closed.
   ConnectionSorter(bool has_tls, env::Duration timeout, const env::Clock* clock, Handler handler);
 
   // `socket` is non-blocking.
@@ -75,7 +75,7 @@ class ConnectionSorter {
   int poll_fd() const { return epoll_.get(); }
   std::optional<env::Instant> next_deadline() const;
   void Sort();
-  // Closes those that have not said enough.
+  // Closes connections that have not sent enough bytes.
   void Clear() { waiting_.clear(); }
 
  private:
@@ -86,7 +86,7 @@ class ConnectionSorter {
 
   // Whether it was handed on, or has ended.
   bool IsSorted(FileDescriptor& socket);
-  // Nothing: the bytes are too few to say.
+  // nullopt: too few bytes to determine the protocol.
   std::optional<Kind> KindOf(int socket, std::string_view bytes, OnHttp2& on_http2) const;
   Kind KindOfTls(int socket, std::string_view bytes, OnHttp2& on_http2) const;
 

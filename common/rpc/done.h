@@ -26,7 +26,7 @@ class Permit {
   // `proceed` runs once it is due, on any thread. REQUIRES: !is_due(), and the permit lives until
   // then.
   virtual void AwaitTurn(absl::AnyInvocable<void() &&> proceed) = 0;
-  // The request took effect: its duration tells how busy the server is.
+  // The request took effect: its duration is a measure of the server's load.
   virtual void OnExecuted() = 0;
 };
 

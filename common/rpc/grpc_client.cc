@@ -144,7 +144,7 @@ class ClientStream final : public StreamControl,
 
   void OnWritten(bool ok) {
     progress_.writing = false;
-    // What the server still said, and its status, is read.
+    // Reads the server's remaining messages and its status.
     if (!ok) progress_.write_failed = true;
     Pump();
   }

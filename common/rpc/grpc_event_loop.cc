@@ -82,7 +82,7 @@ void GrpcEventLoop::Stop() {
     Post([] {});
     thread_.join();
   } else if (!IsShutDown()) {
-    // A loop that was never started still owes its queue a shutdown.
+    // The queue must be shut down even if the loop was never started.
     Run();
   }
   std::vector<std::shared_ptr<void>> kept;

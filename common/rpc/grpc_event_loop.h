@@ -27,9 +27,9 @@ namespace flotilla::rpc {
 
 class GrpcEventLoop final : public EventLoop {
  public:
-  // A server's loop goes before the threads that do the work where cores are scarce: under too much
-  // load it must still refuse what is too much, and hand on what Raft and PD say. It takes effect
-  // where the system permits it, and changes nothing where every thread has a core.
+  // A server's loop has priority over worker threads when cores are scarce: under overload it must
+  // still reject excess requests and forward Raft and PD messages. It takes effect if the system
+  // permits it, and changes nothing if every thread has a core.
   enum class Priority { kNormal, kBeforeWorkers };
 
   // An operation of a client that is under way: Stop cancels it and waits for its end.
@@ -89,7 +89,7 @@ class GrpcEventLoop final : public EventLoop {
   grpc::ServerCompletionQueue* queue() { return queue_.get(); }
   // What the queue was made with; a server that uses the queue must be built by it. Once.
   std::unique_ptr<grpc::ServerBuilder> TakeServerBuilder();
-  // Lets go of `object` once nothing on the queue can point to it any more.
+  // Releases `object` once nothing on the queue can point to it any more.
   void KeepUntilStopped(std::shared_ptr<void> object);
 
  private:

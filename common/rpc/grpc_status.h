@@ -1,5 +1,5 @@
-// Statuses between gRPC and ours, and the one thing that a server says besides: that it executed
-// nothing of a call that it refused (WasNotExecuted). Internal to common/rpc; includes gRPC.
+// Converts between gRPC statuses and ours, including the server's mark that a refused call was not
+// executed (WasNotExecuted). Internal to common/rpc; includes gRPC.
 #ifndef FLOTILLA_COMMON_RPC_GRPC_STATUS_H_
 #define FLOTILLA_COMMON_RPC_GRPC_STATUS_H_
 

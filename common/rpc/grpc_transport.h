@@ -5,7 +5,7 @@
 //
 // Thread-safe. Messages are queued and encoded on the loop thread. They are dropped, and the store
 // reported unreachable, when its queue is full or its stream breaks; Raft repeats what matters. A
-// stream that stands still is broken, and its connection with it (stall_watch.h).
+// stalled stream is closed, together with its connection (stall_watch.h).
 #ifndef FLOTILLA_COMMON_RPC_GRPC_TRANSPORT_H_
 #define FLOTILLA_COMMON_RPC_GRPC_TRANSPORT_H_
 

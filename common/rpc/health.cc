@@ -22,7 +22,7 @@ class HealthService::Watcher final
 
   void Wake() { control_->Wake(); }
 
-  // The client sends its one request and says that it has no more: that does not end the watch.
+  // The client sends its one request and half-closes the stream: that does not end the watch.
   bool HasOutstanding() override { return true; }
   bool EndsOnlyWhenQuiet() const override { return false; }
 

@@ -53,7 +53,7 @@ class HttpConnection {
   void Refuse(const HttpError& error);
 
   Phase phase() const { return phase_; }
-  // What the socket must become ready for; neither: the loop has the next word.
+  // The readiness that the connection waits for; neither: it waits for the loop.
   bool wants_read() const;
   bool wants_write() const;
   int socket() const { return socket_.get(); }

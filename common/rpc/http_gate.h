@@ -4,8 +4,8 @@
 // With TLS the certificate must have a role for it. Without TLS every machine on the network may
 // send requests, but a web page must not through its reader's browser:
 // - its domain may stand for our address (DNS rebinding), which the browser then takes for its own
-//   server. So Host must name us by an address, by a name that no stranger can register (without a
-//   dot, or of a private domain), or by one that is configured.
+//   server. So Host must name us by an address, by a name that cannot be publicly registered (no
+//   dot, or in a private domain), or by one that is configured.
 // - it may send forms to any server. So what changes something must not come from another Origin.
 //
 // Thread: the HTTP loop's.

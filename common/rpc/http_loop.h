@@ -3,7 +3,7 @@
 // no thread. Internal to common/rpc.
 //
 // Connections, their time and their memory are bounded. One beyond the limit takes the place of the
-// one that has stood still for longest, and health checks have a thread of their own: they are
+// one that has been inactive longest, and health checks have a thread of their own: they are
 // answered whatever other clients do.
 #ifndef FLOTILLA_COMMON_RPC_HTTP_LOOP_H_
 #define FLOTILLA_COMMON_RPC_HTTP_LOOP_H_
@@ -148,7 +148,7 @@ class HttpLoop {
   void Sweep(env::Instant now);
   // The server stops: ends those that wait for no response.
   void DropIdle();
-  // Ends the connection that has stood still for longest.
+  // Closes the connection that has been inactive longest.
   void DropOldest();
   // Ends the one with the largest request that is still on its way.
   void DropLargest();

@@ -3,7 +3,7 @@
 // Routes are added before Start. Handlers run on the server's own few threads, may block for a
 // short while, and must be thread-safe. /health, /ready and /ping have a thread of their own.
 //
-// Without TLS a web page that somebody on this machine or in its network looks at must neither read
+// Without TLS, a web page opened in a browser on this machine or in its network must neither read
 // nor change anything here: see http_gate.h.
 #ifndef FLOTILLA_COMMON_RPC_HTTP_SERVER_H_
 #define FLOTILLA_COMMON_RPC_HTTP_SERVER_H_
@@ -69,7 +69,7 @@ struct HttpServerOptions {
   std::vector<std::string> host_names = {};
   // For a handshake, and again for a whole request.
   env::Duration request_timeout = std::chrono::seconds(10);
-  // Beyond it, connections that stand still make room for new ones.
+  // Beyond this limit, inactive connections are closed to make room for new ones.
   size_t max_connections = 512;
   // Memory for requests, and for responses that wait for their clients.
   size_t max_request_bytes = 16 << 20;

@@ -1,5 +1,5 @@
-// What a process has of its clients' requests and of the answers to them, in number and bytes,
-// against its limits: from the arrival of a request until its answer is with the transport.
+// Counts and limits a process's in-flight client requests and responses, by number and bytes: from
+// the arrival of a request until its response is handed to the transport.
 //
 // Thread-safe.
 #ifndef FLOTILLA_COMMON_RPC_IN_FLIGHT_H_

@@ -22,7 +22,7 @@ namespace flotilla::rpc {
 
 // Call first in main. abseil's mutexes, with which gRPC is full, look for lock cycles in Debian's
 // build as they do in a debug build: about 3 % of a store's CPU. The limit of open files is raised
-// as far as the process may. What gRPC has to say goes to our log. Standard input, output and error
+// as far as the process may. gRPC's log output goes to our log. Standard input, output and error
 // are open afterwards.
 void SetUpProcess();
 

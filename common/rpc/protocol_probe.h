@@ -1,5 +1,5 @@
-// Finds out why a server that answers cannot be talked to: one side speaks TLS, the other does not.
-// gRPC says no more than that the socket was closed.
+// Detects a TLS mismatch with a reachable server: one side uses TLS, the other does not. gRPC
+// reports only that the socket was closed.
 #ifndef FLOTILLA_COMMON_RPC_PROTOCOL_PROBE_H_
 #define FLOTILLA_COMMON_RPC_PROTOCOL_PROBE_H_
 

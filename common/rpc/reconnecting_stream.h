@@ -36,7 +36,7 @@ class StreamDelegate {
   virtual void OnIncoming(Message* message) = 0;
   virtual bool FillNext(Message* message) = 0;
   // Asked whenever the stream is down and may connect now. False: do not until the next Wake,
-  // because there is nothing to say.
+  // because there is nothing to send.
   virtual bool WantsStream() { return true; }
   virtual void OnUp() {}
   // The stream broke, or could not be opened (`was_up` false).

@@ -47,7 +47,7 @@ struct ServerOptions {
   // A new connection that has not become one of HTTP/2 by then is closed.
   env::Duration handshake_timeout = std::chrono::seconds(10);
   // A connection on which nothing came for `keepalive_interval` is pinged; without an answer within
-  // `keepalive_timeout` it is closed. Finds clients whose machine stopped without a word.
+  // `keepalive_timeout` it is closed. Detects clients whose machine stopped silently.
   env::Duration keepalive_interval = std::chrono::seconds(10);
   env::Duration keepalive_timeout = std::chrono::seconds(5);
   // Unary calls that may be under way at once; more are refused with RESOURCE_EXHAUSTED.
@@ -63,9 +63,9 @@ struct ServerOptions {
   int max_concurrent_streams = 512;
   // Calls of one method that the server is ready to take before the loop thread looks again.
   int accepts_per_method = 16;
-  // A draining server takes its clients for gone when no unary call came for so long. Until then it
-  // answers them: what comes after gRPC's shutdown is cancelled, and its client cannot know what
-  // became of it.
+  // A draining server assumes that its clients are gone once no unary call has arrived for this
+  // long. Until then it serves them: calls that arrive after gRPC's shutdown are cancelled, with an
+  // outcome unknown to the client.
   env::Duration drain_quiet = std::chrono::milliseconds(50);
   // Leaves out the transport's filters for message size, compression and tracing, which makes a
   // unary call about a sixth cheaper. Only where every client is trusted: `max_receive_bytes` does
@@ -110,10 +110,10 @@ class Server final : public MethodBinder {
   // needs their messages to answer requests that still arrive.
   using HasPart = absl::AnyInvocable<bool()>;
 
-  // Says NOT_SERVING, ends each stream once nothing is outstanding on it and no message came for a
-  // moment, or a quarter of `grace` is over (those that answer no requests when no request waits
-  // any more and `has_part` denies, or three quarters are over), stops listening, and cancels what
-  // is still under way after `grace`. Blocks; idempotent. REQUIRES: not on the loop thread.
+  // Reports NOT_SERVING, ends each stream once nothing is outstanding on it and it was briefly
+  // idle, or a quarter of `grace` is over (those that answer no requests when no request waits any
+  // more and `has_part` is false, or three quarters are over), stops listening, and cancels what is
+  // still running after `grace`. Blocks; idempotent. REQUIRES: not on the loop thread.
   void Shutdown(env::Duration grace, HasPart has_part = nullptr);
 
  private:

@@ -67,7 +67,7 @@ class LiveCalls {
   CondVar none_;
 };
 
-// What a server that goes down refuses.
+// What a draining server refuses.
 enum class Draining {
   kNo,
   // New streams of requests are refused. Others are accepted: pending requests may depend on their
@@ -99,7 +99,7 @@ struct ServerCore {
   size_t stream_count = 0;
   env::Instant last_unary_call;
   Draining draining = Draining::kNo;
-  // No request is read or handled any more, also of clients that never fall silent.
+  // No more requests are read or handled, even from clients that keep sending.
   bool refuses_requests = false;
 };
 

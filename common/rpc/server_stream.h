@@ -56,7 +56,7 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
     bool done_returned = false;
     bool half_closed = false;
     bool broken = false;
-    // No message came since the last look of a draining server.
+    // No message arrived since the draining server's last check.
     bool quiet = false;
     bool pumps_before_waiting = false;
   };

@@ -1,10 +1,10 @@
-// Notices that a stream stands still though its connection lives, such as one in whose frames a bit
-// flipped: behind a corrupted length no frame can be read. Messages on the stream ask for an
-// acknowledgement at intervals, in a message of its own if need be; the stream is stalled if one
-// does not come in time.
+// Detects a stream that is stalled although its connection is alive, for example after a bit flip:
+// no frame can be read after a corrupted length. Messages on the stream request an acknowledgement
+// at intervals, in a separate message if necessary; the stream is stalled if one does not arrive in
+// time.
 //
-// On a narrow link a large message takes its time: after each stream that was closed without a
-// word the next one has twice as long, up to a bound.
+// On a slow link a large message takes long: after each stream that was closed without any
+// acknowledgement, the timeout of the next one doubles, up to a bound.
 //
 // Not thread-safe. Has no stream and no clock: its owner reports events with their times.
 #ifndef FLOTILLA_COMMON_RPC_STALL_WATCH_H_
@@ -18,11 +18,11 @@
 namespace flotilla::rpc {
 
 struct StallWatchOptions {
-  // How long the other end may owe an acknowledgement; at least a second.
+  // Timeout for an acknowledgement; at least a second.
   env::Duration timeout = std::chrono::seconds(10);
-  // To what it grows after streams without any.
+  // The timeout's upper bound after streams without any acknowledgement.
   env::Duration max_timeout = std::chrono::seconds(80);
-  // Not more often than this is asked.
+  // Minimum interval between acknowledgement requests.
   env::Duration ask_interval = std::chrono::seconds(1);
 };
 
@@ -37,13 +37,13 @@ class StallWatch {
   // It ended, for whatever reason.
   void OnDown();
 
-  // Should the next message ask, though it brings nothing else?
+  // Should an acknowledgement be requested now, even in an otherwise empty message?
   bool ShouldAsk(env::Instant now) const { return unasked_ && MayAsk(now); }
   // A message is sent; returns whether it must ask for an acknowledgement.
   [[nodiscard]] bool OnSend(env::Instant now);
   void OnAcknowledged(env::Instant now);
-  // For streams on which the other end answers unasked: something was sent, or waits to be, to
-  // which it has to say a word.
+  // For streams on which the other end acknowledges without a request: a message that it must
+  // acknowledge was sent or is queued.
   void OnOwed(env::Instant now);
 
   // True once for each stream that should be closed.
@@ -59,7 +59,7 @@ class StallWatch {
   env::Duration timeout_;
   env::Instant next_ask_{};
   bool asked_ = false;
-  // Something was sent after what asked last.
+  // A message was sent after the last acknowledgement request.
   bool unasked_ = false;
   std::optional<env::Instant> owed_since_;
 };

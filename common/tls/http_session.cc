@@ -66,7 +66,7 @@ Progress HttpSession::Handshake(std::string& why) {
   const int reason = ERR_GET_REASON(error);
   ERR_clear_error();
   if (reason == SSL_R_HTTP_REQUEST) return Progress::kPlaintext;
-  // One that only looks whether the port is open says nothing at all.
+  // A client that only probes whether the port is open sends nothing.
   if (error == 0 || reason == SSL_R_UNEXPECTED_EOF_WHILE_READING) return progress;
   const char* const text = ERR_reason_error_string(error);
   why = text == nullptr ? "unknown error" : text;
@@ -99,7 +99,7 @@ HttpSessions::HttpSessions(std::shared_ptr<const Identity> identity)
   CHECK(context_ != nullptr) << TakeError();
   SSL_CTX_set_min_proto_version(context_, TLS1_2_VERSION);
   SSL_CTX_set_verify(context_, SSL_VERIFY_PEER, nullptr);
-  // A session that is taken up again would not be checked again.
+  // A resumed session would not be verified again.
   SSL_CTX_set_session_cache_mode(context_, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_options(context_, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION);
   SSL_CTX_set_num_tickets(context_, 0);

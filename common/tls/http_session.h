@@ -31,7 +31,7 @@ class HttpSession {
  public:
   // Takes it. See HttpSessions::Begin.
   explicit HttpSession(ssl_st* session) : session_(session) {}
-  // Says good-bye to the other end: its socket must be there still.
+  // Sends TLS close_notify: the socket must still be open.
   ~HttpSession();
   HttpSession(const HttpSession&) = delete;
   HttpSession& operator=(const HttpSession&) = delete;

@@ -1,10 +1,9 @@
 // This process' TLS identity and trusted authorities: a certificate, its key and the CA
 // certificates, reloaded when their files change. Servers and clients of a process share one.
 //
-// The files are read once a second. What they hold is used from then on, by connections that are
-// made later; if it makes no sense (half a file, or a key that is not the certificate's, as in the
-// midst of a renewal; a certificate that has expired) what was there before stays in use, and the
-// log says so.
+// The files are read once a second. New contents are used for later connections. If they are
+// invalid (a partial file, or a key that does not match the certificate, as during a renewal; an
+// expired certificate), the previous contents stay in use and the problem is logged.
 //
 // Thread-safe. It has a thread of its own: a disk that hangs must not block handshakes.
 #ifndef FLOTILLA_COMMON_TLS_IDENTITY_H_
@@ -44,14 +43,14 @@ struct Material {
 class Identity final : private env::Stage {
  public:
   static constexpr env::Duration kInterval = std::chrono::seconds(1);
-  // What else must hold of files that make sense; called on both threads.
+  // An additional check of valid files; called on both threads.
   using Rule = std::function<absl::Status(const Material&)>;
 
   // Reads the files. `metrics` must outlive the identity. `rule` may be null.
   Identity(Files files, metrics::Registry* metrics, Rule rule = nullptr);
   ~Identity() override;
 
-  // What was wrong with the files at first, by name; OK once they made sense.
+  // The initial error of the files, with their name; OK once they were valid.
   absl::Status status() const;
   // What to connect with: another object after each change. Null while status() is not OK.
   std::shared_ptr<const Material> Current() const;
@@ -64,7 +63,7 @@ class Identity final : private env::Stage {
   void Look();
   void OnProblem(const absl::Status& problem);
   absl::StatusOr<Material> Read() const;
-  // Seconds since the epoch at which it expires. InvalidArgument: it makes no sense.
+  // Expiry time in seconds since the epoch. InvalidArgument: the contents are invalid.
   absl::StatusOr<int64_t> Check(const Material& material) const;
 
   const Files files_;
@@ -79,7 +78,7 @@ class Identity final : private env::Stage {
 
   // The constructor's thread, then the stage's.
   env::Instant next_look_;
-  // The last look's, and how many looks in a row have seen it.
+  // The result of the last check, and how many consecutive checks have seen it.
   absl::Status problem_;
   int problem_looks_ = 0;
 

@@ -41,7 +41,7 @@ StorePtr MakeTrustStore(std::string_view authorities);
 std::vector<std::string> NamesOf(const X509* certificate);
 // Seconds since the Unix epoch.
 int64_t ToUnixSeconds(const ASN1_TIME* time);
-// What OpenSSL has to say of the last failure on this thread; forgets it.
+// Returns and clears OpenSSL's error for the last failure on this thread.
 std::string TakeError();
 
 }  // namespace flotilla::tls
