@@ -133,7 +133,7 @@ class Loader {
 };
 
 // Verifies that what was loaded is stored: keeps a hash of the last record of each key and compares
-// with the cluster. Sixteen bytes of memory a key and a half.
+// with the cluster. Its memory grows with the number of keys.
 class LoadVerifier {
  public:
   // `client` and `regions` must outlive it.

@@ -51,7 +51,7 @@ class LocalCluster {
     int pds = 3;            // What it was founded by.
     int port_base = 2379;
     int api_version = 2;
-    // Handed to every process of the kind, before nothing else.
+    // Extra flags for every PD member and every store.
     std::vector<std::string> pd_flags;
     std::vector<std::string> store_flags;
     // Of `flotilla cert`, absolute; empty: no TLS.
