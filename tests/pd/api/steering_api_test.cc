@@ -128,7 +128,7 @@ TEST_F(SteeringApiTest, WhatCannotBeIsRefusedWithItsReason) {
               HasSubstr("no voter on store 4"));
   request.mutable_merge();
   EXPECT_THAT(Call(operators_, &OperatorApi::StartOperator, request).header().error().message(),
-              HasSubstr("not adjacent"));
+              HasSubstr("no neighbour"));
 }
 
 // PD's leader went in the middle, and the next one is asked for the same.
