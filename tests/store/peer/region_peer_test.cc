@@ -19,7 +19,9 @@ TEST(RegionPeerTest, IsElectedBeforeItsFirstSnapshotIsInstalled) {
   batch->Put(engine::ColumnFamily::kDefault, "of another region", "value");
   ASSERT_TRUE(engine.Write(*batch).ok());
   env::ManualClock clock;
+  RegionIndex index;
   RegionPeerEnvironment environment;
+  environment.index = &index;
   environment.engine = &engine;
   environment.clock = &clock;
   const auto published = std::make_shared<PublishedPeer>();
