@@ -164,13 +164,12 @@ void ApplyWorker::Finish(Group& group, CommandResult result, std::optional<raft:
     group.events.push_back(
         {.index = at_.index, .conf_change = std::move(change), .effect = std::move(result.effect)});
   }
-  if (waiter == nullptr || !waiter->callback) return;
+  if (waiter == nullptr) return;
   if (result.status.ok()) {
-    answers_.push_back({std::move(waiter->callback), Applied{at_, std::move(result.payload)}});
+    answers_.push_back({std::exchange(*waiter, {}), Applied{at_, std::move(result.payload)}});
   } else {
-    answers_.push_back({std::move(waiter->callback), std::move(result.status)});
+    answers_.push_back({std::exchange(*waiter, {}), std::move(result.status)});
   }
-  waiter->callback = nullptr;
 }
 
 void ApplyWorker::Run(ApplySnapshot& task) {
@@ -265,7 +264,11 @@ void ApplyWorker::WriteBatchOut() {
     batch_entries_ = 0;
   }
   CHECK(batch_->empty()) << "a batch without an applied position";
-  for (Answer& answer : answers_) std::move(answer.callback)(std::move(answer.result));
+  for (auto& [waiter, result] : answers_) {
+    // First: a client that has its response may send the next command for those keys at once.
+    waiter.settled.reset();
+    if (waiter.callback) std::move(waiter.callback)(std::move(result));
+  }
   answers_.clear();
   for (Group* group : dirty_) {
     group->dirty = false;

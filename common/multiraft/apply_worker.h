@@ -113,7 +113,7 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
     std::vector<ApplyTask> held;
   };
   struct Answer {
-    ProposalCallback callback;
+    ProposalWaiter waiter;
     absl::StatusOr<Applied> result;
   };
   // An entry with what happened to it when.

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -27,6 +28,13 @@ struct Applied {
 //  - anything else: the command did not and will not take effect.
 using ProposalCallback = absl::AnyInvocable<void(absl::StatusOr<Applied>) &&>;
 
+// What a proposer holds for as long as its command may still be applied here, such as latches.
+class Settlement {
+ public:
+  // Runs on any thread, and must not block.
+  virtual ~Settlement() = default;
+};
+
 struct Proposal {
   // The tenant's command, handed to StateMachine::Apply. The commands of several proposals share an
   // entry (command_frame.h).
@@ -47,6 +55,10 @@ struct Proposal {
   uint64_t epoch_version = 0;
   bool adds_data = false;
   ProposalCallback callback;  // May be null: the result is discarded.
+  // May be null. Destroyed when the proposal is settled: refused, applied and visible, lost to a
+  // later term or covered by a snapshot, or when the peer is removed. Unlike `callback` it outlives
+  // the deadline.
+  std::unique_ptr<Settlement> settled;
 };
 
 // OK: everything that any replica had applied or acknowledged when the read began is applied here.

@@ -21,30 +21,33 @@ void ProposalQueue::FailAll() {
 }
 
 void ProposalQueue::Add(PendingEntry entry) {
-  while (!entries_.empty() && entries_.back().at.index >= entry.at.index) {
-    CHECK_LT(entries_.back().at.term, entry.at.term);
-    entries_.back().Answer(errors::StaleCommand());
-    entries_.pop_back();
-  }
+  CHECK(entries_.empty() || entries_.back().at.term < entry.at.term ||
+        (entries_.back().at.term == entry.at.term && entries_.back().at.index < entry.at.index));
   entries_.push_back(std::move(entry));
 }
 
 std::optional<PendingEntry> ProposalQueue::TakeCommitted(raft::EntryId committed) {
-  if (entries_.empty() || entries_.front().at.index > committed.index) return std::nullopt;
+  while (!entries_.empty() && entries_.front().at.term < committed.term) {
+    entries_.front().Answer(errors::StaleCommand());
+    entries_.pop_front();
+  }
+  if (entries_.empty() || entries_.front().at.term > committed.term ||
+      entries_.front().at.index > committed.index) {
+    return std::nullopt;
+  }
   CHECK_EQ(entries_.front().at.index, committed.index) << "a committed entry was skipped";
   PendingEntry entry = std::move(entries_.front());
   entries_.pop_front();
-  if (entry.at.term == committed.term) return entry;
-  entry.Answer(errors::StaleCommand());
-  return std::nullopt;
+  return entry;
 }
 
 void ProposalQueue::OnSnapshot(Index index) {
-  while (!entries_.empty() && entries_.front().at.index <= index) {
-    entries_.front().Answer(
-        errors::Undetermined("a snapshot replaced the log that held the proposal"));
-    entries_.pop_front();
+  const auto is_covered = [index](const PendingEntry& entry) { return entry.at.index <= index; };
+  for (PendingEntry& entry : entries_) {
+    if (!is_covered(entry)) continue;
+    entry.Answer(errors::Undetermined("a snapshot replaced the log that held the proposal"));
   }
+  std::erase_if(entries_, is_covered);
 }
 
 size_t ProposalQueue::Expire(env::Instant now) {

@@ -1,13 +1,16 @@
 // The proposals of a group that were appended to a log and whose outcome is not known yet.
 //
-// A pending proposal outlives its leader's term: only the entry committed at its index decides its
-// outcome. Same term: it is applied. Another term: it was overwritten and never takes effect.
+// A pending proposal outlives its leader's term: only committed entries decide its outcome. If its
+// own is committed, it is applied. If one of a later term is committed first, it never takes
+// effect, because terms in a log do not decrease. That this peer's log no longer has it decides
+// nothing: a peer that still has it may be elected (figure 8 of the Raft paper).
 //
 // Thread: the raft worker that owns the group.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_PROPOSAL_QUEUE_H_
 #define FLOTILLA_COMMON_MULTIRAFT_PROPOSAL_QUEUE_H_
 
 #include <deque>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -21,6 +24,7 @@ namespace flotilla::multiraft {
 struct ProposalWaiter {
   env::Instant deadline = env::Instant::max();
   ProposalCallback callback;
+  std::unique_ptr<Settlement> settled = nullptr;
 };
 
 // An appended entry and its waiting callers, in the order of its commands.
@@ -44,12 +48,11 @@ class ProposalQueue {
   ProposalQueue(const ProposalQueue&) = delete;
   ProposalQueue& operator=(const ProposalQueue&) = delete;
 
-  // The entry was appended to this leader's log. Those that it replaces have failed: this peer
-  // would not lead its term if they had been committed.
+  // The entry was appended to this leader's log.
   void Add(PendingEntry entry);
 
-  // `committed` is the next committed entry: its waiters, if they wait here. Answers those of the
-  // same index and another term (StaleCommand).
+  // `committed` is the next committed entry: its waiters, if they wait here. Answers all those of
+  // earlier terms (StaleCommand).
   std::optional<PendingEntry> TakeCommitted(raft::EntryId committed);
 
   // A snapshot replaces the log up to `index`: what was pending there cannot be known any more.
@@ -66,7 +69,7 @@ class ProposalQueue {
   bool empty() const { return entries_.empty(); }
 
  private:
-  std::deque<PendingEntry> entries_;  // By index, without repetition.
+  std::deque<PendingEntry> entries_;  // By term, then by index.
 };
 
 }  // namespace flotilla::multiraft

@@ -54,7 +54,8 @@ void Proposer::ProposeWaiting(Transfer transfer) {
     if (full || proposal.own_entry) close_frame();
     if (builder.empty()) came = proposal.came;
     builder.Add(proposal.command);
-    waiters.push_back({proposal.deadline, std::move(proposal.callback)});
+    waiters.push_back(
+        {proposal.deadline, std::move(proposal.callback), std::move(proposal.settled)});
     if (proposal.own_entry) close_frame();
   }
   close_frame();
@@ -114,7 +115,8 @@ void Proposer::ProposeConfChange(Proposal proposal, Transfer transfer) {
                        .waiters = {},
                        .since = peer_.env->round.now,
                        .came = proposal.came};
-  pending.waiters.push_back({proposal.deadline, std::move(proposal.callback)});
+  pending.waiters.push_back(
+      {proposal.deadline, std::move(proposal.callback), std::move(proposal.settled)});
   appended_.Add(std::move(pending));
   peer_.env->metrics->proposals.Increment();
   peer_.env->metrics->entries_proposed.Increment();

@@ -44,25 +44,44 @@ TEST_F(ProposalQueueTest, HandsOutTheWaitersOfACommittedEntry) {
   EXPECT_EQ(outcomes_.size(), 1u);
 }
 
-TEST_F(ProposalQueueTest, AnEntryOfAnotherTermAtItsPlaceMeansFailure) {
+TEST_F(ProposalQueueTest, ACommittedEntryOfALaterTermFailsAllOlderProposals) {
   ProposalQueue queue;
   queue.Add(Entry(2, 10, "a"));
   queue.Add(Entry(2, 11, "b"));
   EXPECT_FALSE(queue.TakeCommitted({Term(3), Index(10)}).has_value());
   EXPECT_TRUE(Failed("a"));
-  EXPECT_FALSE(outcomes_.contains("b")) << "nothing is known of b yet";
+  EXPECT_TRUE(Failed("b")) << "nothing may ever be committed at its index";
+  EXPECT_TRUE(queue.empty());
 }
 
-TEST_F(ProposalQueueTest, ALeaderOfALaterTermReplacesItsOwnOldProposals) {
+// Figure 8 of the Raft paper: a peer that still has the entry of term 2 is elected in term 6.
+TEST_F(ProposalQueueTest, AProposalThatItsOwnLogHasReplacedMayStillBeCommitted) {
   ProposalQueue queue;
-  queue.Add(Entry(2, 10, "a"));
-  queue.Add(Entry(2, 11, "b"));
-  queue.Add(Entry(2, 12, "c"));
-  queue.Add(Entry(5, 11, "d"));
-  EXPECT_TRUE(Failed("b"));
-  EXPECT_TRUE(Failed("c"));
-  EXPECT_FALSE(outcomes_.contains("a"));
-  EXPECT_EQ(queue.size(), 2u);
+  queue.Add(Entry(2, 11, "old"));
+  queue.Add(Entry(5, 11, "new"));
+  EXPECT_TRUE(outcomes_.empty());
+  EXPECT_TRUE(queue.TakeCommitted({Term(2), Index(11)}).has_value());
+  EXPECT_TRUE(outcomes_.empty());
+  EXPECT_FALSE(queue.TakeCommitted({Term(6), Index(12)}).has_value());
+  EXPECT_TRUE(Failed("new"));
+}
+
+TEST_F(ProposalQueueTest, ADeadlineDoesNotSettleAProposal) {
+  struct Flag : Settlement {
+    explicit Flag(bool* flag) : settled(flag) {}
+    ~Flag() override { *settled = true; }
+    bool* settled;
+  };
+  bool settled = false;
+  ProposalQueue queue;
+  PendingEntry entry = Entry(2, 10, "a", env::Instant());
+  entry.waiters[0].settled = std::make_unique<Flag>(&settled);
+  queue.Add(std::move(entry));
+  EXPECT_EQ(queue.Expire(env::Instant()), 1u);
+  EXPECT_TRUE(Undetermined("a"));
+  EXPECT_FALSE(settled);
+  EXPECT_FALSE(queue.TakeCommitted({Term(3), Index(7)}).has_value());
+  EXPECT_TRUE(settled);
 }
 
 TEST_F(ProposalQueueTest, ASnapshotLeavesWhatItCoversUndetermined) {
