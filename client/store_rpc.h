@@ -14,6 +14,7 @@
 #include "common/rpc/store_commands.h"
 #include "flotilla/data_set.pb.h"
 #include "tikv/kvrpcpb.pb.h"
+#include "tikv/kvrpcpb_txn.pb.h"
 
 namespace flotilla::client {
 

@@ -15,6 +15,8 @@ pkg_check_modules(cpphttplib REQUIRED IMPORTED_TARGET cpp-httplib)
 if(NOT FLOTILLA_SDK_ONLY)
   find_package(RocksDB CONFIG REQUIRED)
   find_package(mimalloc CONFIG REQUIRED)
+  # The public protocol reports deadlocks with this hash of a key.
+  find_library(FLOTILLA_FARMHASH libfarmhash.a REQUIRED)
 endif()
 if(FLOTILLA_BUILD_TESTS)
   find_package(GTest CONFIG REQUIRED)

@@ -1,9 +1,12 @@
-# One library of everything but main: the folders of a store are one floor. snapshot/ has its own.
+# One library of everything but main: the folders of a store are one floor. snapshot/ and txn/ have
+# their own.
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/snapshot/CMakeLists.txt)
   add_subdirectory(snapshot)
 endif()
+add_subdirectory(txn)
 set(store_sources)
-foreach(folder . format kv region operation peer split consistency expiry heartbeat quorum_loss service)
+foreach(folder . format kv region operation peer split consistency expiry heartbeat quorum_loss service
+    concurrency gc resolve)
   file(GLOB folder_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.cc)
   list(FILTER folder_sources EXCLUDE REGEX "/main\\.cc$")
   list(APPEND store_sources ${folder_sources})
@@ -11,7 +14,7 @@ endforeach()
 flotilla_library(store_core SOURCES ${store_sources} DEPS flotilla::base flotilla::env flotilla::metrics
   flotilla::raft flotilla::net flotilla::engine flotilla::disk flotilla::errors flotilla::tls flotilla::multiraft flotilla::proto
   flotilla::raftlog flotilla::config flotilla::rpc flotilla::pdclient flotilla::store_snapshot
-  flotilla::store_snapshot_grpc)
+  flotilla::store_snapshot_grpc flotilla::store_txn ${FLOTILLA_FARMHASH})
 
 add_executable(flotilla-store main.cc)
 target_link_libraries(flotilla-store PRIVATE flotilla::store_core flotilla_warnings flotilla_allocator)

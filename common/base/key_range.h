@@ -24,6 +24,13 @@ struct KeyRange {
   bool operator==(const KeyRange&) const = default;
 };
 
+// The keys that lie in both; it may be empty.
+inline KeyRange Intersection(KeyRange a, const KeyRange& b) {
+  if (a.start < b.start) a.start = b.start;
+  if (!b.end.empty() && (a.end.empty() || a.end > b.end)) a.end = b.end;
+  return a;
+}
+
 }  // namespace flotilla
 
 #endif  // FLOTILLA_COMMON_BASE_KEY_RANGE_H_

@@ -2,7 +2,7 @@
 // unary calls, its dispatch of the batch stream, its metrics and the client's stubs follow from it.
 //
 // To add a command: declare its messages and its method in proto/tikv, add a line here, and write
-// its handler, KvApi::NAME. The columns:
+// its handler, KvApi::NAME or TxnApi::NAME. The columns:
 //
 //   COST     of CommandCost
 //   NAME     the method, and its handler
@@ -15,7 +15,7 @@
 #include <string_view>
 
 // Each calls X(COST, NAME, MESSAGE, FIELD) for every command of the batch stream,
-#define FLOTILLA_STREAM_COMMANDS(X)                              \
+#define FLOTILLA_RAW_STREAM_COMMANDS(X)                          \
   X(kRead, RawGet, RawGet, rawget)                               \
   X(kRead, RawBatchGet, RawBatchGet, rawbatchget)                \
   X(kScan, RawScan, RawScan, rawscan)                            \
@@ -27,14 +27,40 @@
   X(kRangeWrite, RawDeleteRange, RawDeleteRange, rawdeleterange) \
   X(kControl, GetHealthFeedback, GetHealthFeedback, gethealthfeedback)
 
+#define FLOTILLA_TXN_STREAM_COMMANDS(X)                                       \
+  X(kRead, KvGet, Get, get)                                                   \
+  X(kScan, KvScan, Scan, scan)                                                \
+  X(kWrite, KvPrewrite, Prewrite, prewrite)                                   \
+  X(kUrgent, KvCommit, Commit, commit)                                        \
+  X(kUrgent, KvCleanup, Cleanup, cleanup)                                     \
+  X(kRead, KvBatchGet, BatchGet, batchget)                                    \
+  X(kUrgent, KvBatchRollback, BatchRollback, batchrollback)                   \
+  X(kScan, KvScanLock, ScanLock, scanlock)                                    \
+  X(kUrgent, KvResolveLock, ResolveLock, resolvelock)                         \
+  X(kRangeWrite, KvDeleteRange, DeleteRange, deleterange)                     \
+  X(kWrite, KvPessimisticLock, PessimisticLock, pessimisticlock)              \
+  X(kUrgent, KVPessimisticRollback, PessimisticRollback, pessimisticrollback) \
+  X(kUrgent, KvCheckTxnStatus, CheckTxnStatus, checktxnstatus)                \
+  X(kUrgent, KvTxnHeartBeat, TxnHeartBeat, txnheartbeat)                      \
+  X(kUrgent, KvCheckSecondaryLocks, CheckSecondaryLocks, checksecondarylocks)
+
 // and X(COST, NAME, MESSAGE) for those that the public protocol has as unary calls only.
-#define FLOTILLA_UNARY_COMMANDS(X)      \
+#define FLOTILLA_RAW_UNARY_COMMANDS(X)  \
   X(kRead, RawGetKeyTTL, RawGetKeyTTL)  \
   X(kScan, RawChecksum, RawChecksum)    \
   X(kWrite, RawCompareAndSwap, RawCAS)  \
   X(kControl, SplitRegion, SplitRegion) \
   X(kControl, UnsafeDestroyRange, UnsafeDestroyRange)
 
+#define FLOTILLA_TXN_UNARY_COMMANDS(X)         \
+  X(kRead, MvccGetByKey, MvccGetByKey)         \
+  X(kScan, MvccGetByStartTs, MvccGetByStartTs) \
+  X(kControl, GetStoreSafeTS, StoreSafeTS)
+
+#define FLOTILLA_STREAM_COMMANDS(X) FLOTILLA_RAW_STREAM_COMMANDS(X) FLOTILLA_TXN_STREAM_COMMANDS(X)
+#define FLOTILLA_UNARY_COMMANDS(X) FLOTILLA_RAW_UNARY_COMMANDS(X) FLOTILLA_TXN_UNARY_COMMANDS(X)
+#define FLOTILLA_RAW_COMMANDS(X) FLOTILLA_RAW_STREAM_COMMANDS(X) FLOTILLA_RAW_UNARY_COMMANDS(X)
+#define FLOTILLA_TXN_COMMANDS(X) FLOTILLA_TXN_STREAM_COMMANDS(X) FLOTILLA_TXN_UNARY_COMMANDS(X)
 #define FLOTILLA_COMMANDS(X)  \
   FLOTILLA_STREAM_COMMANDS(X) \
   FLOTILLA_UNARY_COMMANDS(X)
@@ -46,6 +72,7 @@ enum class CommandCost : uint8_t {
   kScan,        // Every key of a range.
   kWrite,       // A log entry with a few keys. Refused unparsed when there is no room for it.
   kRangeWrite,  // The same, for every key of a range.
+  kUrgent,      // A write that releases or renews locks. Others wait for it, so it is not queued.
   kControl,     // Served however many requests of its stream are in flight.
 };
 

@@ -21,6 +21,10 @@ constexpr uint8_t kExisted = 2;
 // Header, one operation byte and the lengths of a key and a value.
 constexpr size_t kFramingBytes = 32;
 
+char OperationByte(engine::ColumnFamily cf, WriteKind kind) {
+  return static_cast<char>(static_cast<int>(cf) << kFamilyShift | static_cast<int>(kind));
+}
+
 bool TakeByte(std::string_view& in, uint8_t& byte) {
   if (in.empty()) return false;
   byte = static_cast<uint8_t>(in.front());
@@ -77,9 +81,20 @@ std::string_view WriteCommand::Delete(const KeyCodec& codec, std::string_view ke
   return PutKey(WriteKind::kDelete, codec, key);
 }
 
-void WriteCommand::DeleteRange(const KeyRange& engine_range) {
+void WriteCommand::Put(engine::ColumnFamily cf, std::string_view key, std::string_view value) {
+  command_.push_back(OperationByte(cf, WriteKind::kPut));
+  PutLengthPrefixed(command_, key);
+  PutLengthPrefixed(command_, value);
+}
+
+void WriteCommand::Delete(engine::ColumnFamily cf, std::string_view key) {
+  command_.push_back(OperationByte(cf, WriteKind::kDelete));
+  PutLengthPrefixed(command_, key);
+}
+
+void WriteCommand::DeleteRange(const KeyRange& engine_range, engine::ColumnFamily cf) {
   CHECK(!engine_range.IsEmpty());
-  command_.push_back(static_cast<char>(WriteKind::kDeleteRange));
+  command_.push_back(OperationByte(cf, WriteKind::kDeleteRange));
   PutLengthPrefixed(command_, engine_range.start);
   PutLengthPrefixed(command_, engine_range.end);
 }

@@ -53,7 +53,12 @@ class WriteCommand {
                        uint64_t expire_at_ms);
   std::string_view Delete(const KeyCodec& codec, std::string_view key);
   // REQUIRES: the engine range is not empty.
-  void DeleteRange(const KeyRange& engine_range);
+  void DeleteRange(const KeyRange& engine_range,
+                   engine::ColumnFamily cf = engine::ColumnFamily::kDefault);
+
+  // Operations on engine keys and stored values, in any column family.
+  void Put(engine::ColumnFamily cf, std::string_view key, std::string_view value);
+  void Delete(engine::ColumnFamily cf, std::string_view key);
 
   size_t ByteSize() const { return command_.size(); }
   std::string Take() && { return std::move(command_); }

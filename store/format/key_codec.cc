@@ -13,6 +13,7 @@ namespace flotilla::store {
 namespace {
 
 constexpr char kRawMode = 'r';
+constexpr char kTxnMode = 'x';
 constexpr size_t kPrefixBytes = 4;  // The mode and a keyspace id of three bytes.
 constexpr size_t kGroupBytes = 8;   // Of the memcomparable form.
 constexpr uint32_t kNoKeyspace = 0xFFFFFFFF;
@@ -36,12 +37,13 @@ absl::Status CheckLength(std::string_view key) {
 }
 
 absl::Status CheckKeyspace(const DeletedKeyspaces& deleted, const kvrpcpb::Context& context,
-                           std::string_view key) {
-  if (key.size() < kPrefixBytes || key[0] != kRawMode) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("InvalidKeyMode: under API V2 a raw key begins with 'r' and three bytes of "
-                     "keyspace id; this one begins with 0x",
-                     Hex(key.substr(0, kPrefixBytes))));
+                           std::string_view key, char mode = kRawMode) {
+  if (key.size() < kPrefixBytes || key[0] != mode) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "InvalidKeyMode: under API V2 a ",
+        mode == kRawMode ? "raw key begins with 'r'" : "transactional key begins with 'x'",
+        " and three bytes of keyspace id; this one begins with 0x",
+        Hex(key.substr(0, kPrefixBytes))));
   }
   if (deleted.Contains(KeyspaceOf(key))) [[unlikely]] {
     return absl::InvalidArgumentError(absl::StrCat("KeyspaceDeleted: keyspace ", KeyspaceOf(key),
@@ -56,6 +58,10 @@ absl::Status CheckKeyspace(const DeletedKeyspaces& deleted, const kvrpcpb::Conte
                                                  context.keyspace_id()));
 }
 
+std::string PrefixOfKeyspace(char mode, uint32_t id) {
+  return {mode, static_cast<char>(id >> 16), static_cast<char>(id >> 8), static_cast<char>(id)};
+}
+
 // The first key after the keyspace of `key`.
 std::string KeyspaceEnd(std::string_view key) {
   std::string end(key.substr(0, kPrefixBytes));
@@ -64,6 +70,18 @@ std::string KeyspaceEnd(std::string_view key) {
     if (end[i] != 0) break;
   }
   return end;
+}
+
+// The engine keys of all keyspaces in one mode.
+KeyRange RangeOfMode(char mode) {
+  return {EncodeMemcomparable(std::string(1, mode)),
+          EncodeMemcomparable(std::string(1, static_cast<char>(mode + 1)))};
+}
+
+absl::Status CheckOrder(std::string_view start, std::string_view end) {
+  if (end.empty() || end >= start) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("InvalidRange: the end 0x", Hex(end), " lies before the start 0x", Hex(start)));
 }
 
 }  // namespace
@@ -93,11 +111,8 @@ KeyCodec::KeyCodec(ApiVersion version)
     : version_(version), deleted_(std::make_shared<DeletedKeyspaces>()) {}
 
 KeyRange KeyCodec::RangeOfKeyspaces(uint32_t first, uint32_t last) const {
-  const auto prefix = [](uint32_t id) {
-    return std::string{kRawMode, static_cast<char>(id >> 16), static_cast<char>(id >> 8),
-                       static_cast<char>(id)};
-  };
-  return EncodeRange(prefix(first), KeyspaceEnd(prefix(last)));
+  return EncodeRange(PrefixOfKeyspace(kRawMode, first),
+                     KeyspaceEnd(PrefixOfKeyspace(kRawMode, last)));
 }
 
 void KeyCodec::Encode(std::string_view key, std::string& out) const {
@@ -149,6 +164,11 @@ std::string KeyCodec::EncodeBound(std::string_view bound) const {
 }
 
 absl::Status KeyCodec::CheckContext(const kvrpcpb::Context& context) const {
+  if (version_ == ApiVersion::kV1Transactional) [[unlikely]] {
+    return absl::InvalidArgumentError(
+        "ApiVersionNotMatched: this cluster was started with --transactional and holds no raw "
+        "keys");
+  }
   const auto wanted = version_ == ApiVersion::kV1 ? kvrpcpb::V1 : kvrpcpb::V2;
   if (context.api_version() == wanted) return absl::OkStatus();
   return absl::InvalidArgumentError(
@@ -172,10 +192,7 @@ absl::Status KeyCodec::CheckRawKey(const kvrpcpb::Context& context, std::string_
 
 absl::Status KeyCodec::CheckRawRange(const kvrpcpb::Context& context, std::string_view start,
                                      std::string_view end) const {
-  if (!end.empty() && end < start) {
-    return absl::InvalidArgumentError(absl::StrCat("InvalidRange: the end 0x", Hex(end),
-                                                   " lies before the start 0x", Hex(start)));
-  }
+  if (auto status = CheckOrder(start, end); !status.ok()) return status;
   if (version_ == ApiVersion::kV1) return absl::OkStatus();
   if (auto status = CheckKeyspace(*deleted_, context, start); !status.ok()) return status;
   if (end.empty() || end > KeyspaceEnd(start)) {
@@ -184,6 +201,76 @@ absl::Status KeyCodec::CheckRawRange(const kvrpcpb::Context& context, std::strin
                      Hex(end), " is beyond keyspace ", KeyspaceOf(start)));
   }
   return absl::OkStatus();
+}
+
+absl::Status KeyCodec::CheckTxnContext(const kvrpcpb::Context& context) const {
+  if (version_ == ApiVersion::kV1) [[unlikely]] {
+    return absl::InvalidArgumentError(
+        "ApiVersionNotMatched: this cluster holds only raw keys of API V1; transactions need a "
+        "cluster of API V2, or one started with --api-version 1 --transactional");
+  }
+  if (context.api_version() == kvrpcpb::V1 ||
+      (context.api_version() == kvrpcpb::V2 && version_ == ApiVersion::kV2)) [[likely]] {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(absl::StrCat(
+      "ApiVersionNotMatched: the request's API version is ",
+      kvrpcpb::APIVersion_Name(context.api_version()), ", the cluster's storage.api-version is ",
+      version_ == ApiVersion::kV2 ? "V2" : "V1"));
+}
+
+absl::Status KeyCodec::CheckTxnKey(const kvrpcpb::Context& context, std::string_view key) const {
+  const bool has_prefix = context.api_version() == kvrpcpb::V2;
+  if (has_prefix && !key.empty()) {
+    if (auto status = CheckKeyspace(*deleted_, context, key, kTxnMode); !status.ok()) return status;
+  }
+  if (key.size() <= (has_prefix ? kPrefixBytes : 0)) [[unlikely]]
+    return absl::InvalidArgumentError("KeyIsEmpty: a key has at least one byte");
+  if (!has_prefix && version_ == ApiVersion::kV2 && (key[0] == kRawMode || key[0] == kTxnMode)) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "InvalidKeyMode: keys that begin with 'r' or 'x', such as 0x", Hex(key),
+        ", belong to keyspaces in this cluster; use a keyspace (API V2), other keys, or a cluster "
+        "started with --api-version 1 --transactional"));
+  }
+  return CheckLength(key);
+}
+
+absl::StatusOr<std::vector<KeyRange>> KeyCodec::TxnRanges(const kvrpcpb::Context& context,
+                                                          std::string_view start,
+                                                          std::string_view end) const {
+  if (auto status = CheckOrder(start, end); !status.ok()) return status;
+  std::vector<KeyRange> allowed = {KeyRange()};
+  if (context.api_version() == kvrpcpb::V2) {
+    // A scan that has reached the end of its keyspace may begin there.
+    const std::string prefix = context.has_keyspace_id() && context.keyspace_id() != kNoKeyspace
+                                   ? PrefixOfKeyspace(kTxnMode, context.keyspace_id())
+                                   : std::string(start.substr(0, kPrefixBytes));
+    if (auto status = CheckKeyspace(*deleted_, context, prefix, kTxnMode); !status.ok()) {
+      return status;
+    }
+    allowed = {EncodeRange(prefix, KeyspaceEnd(prefix))};
+  } else if (version_ == ApiVersion::kV2) {
+    const KeyRange raw = RangeOfMode(kRawMode);
+    const KeyRange txn = RangeOfMode(kTxnMode);
+    allowed = {{"", raw.start}, {raw.end, txn.start}, {txn.end, ""}};
+  }
+  const KeyRange asked = EncodeRange(start, end);
+  for (KeyRange& range : allowed) range = Intersection(range, asked);
+  std::erase_if(allowed, [](const KeyRange& range) { return range.IsEmpty(); });
+  return allowed;
+}
+
+KeyRange KeyCodec::RawPartOf(const KeyRange& engine_range) const {
+  if (version_ == ApiVersion::kV1) return engine_range;
+  const KeyRange raw = RangeOfMode(kRawMode);
+  if (version_ == ApiVersion::kV1Transactional) return {raw.start, raw.start};
+  return Intersection(engine_range, raw);
+}
+
+bool KeyCodec::MayHoldTxnKeys(const KeyRange& engine_range) const {
+  if (version_ != ApiVersion::kV2) return version_ == ApiVersion::kV1Transactional;
+  // Cheaper than RawPartOf: it is asked of all regions at intervals.
+  return !engine_range.start.starts_with(kRawMode) || !engine_range.end.starts_with(kRawMode);
 }
 
 absl::Status KeyCodec::CheckBoundary(std::string_view engine_key) const {

@@ -3,7 +3,9 @@
 //  - V2 (the default): a request's raw key is 'r', three bytes of keyspace id, and the user's key;
 //    transactional keys begin with 'x' instead. Engine keys and region boundaries are the
 //    memcomparable form of the whole.
+//    Transactions of V1 clients are accepted too, on keys that begin with neither letter.
 //  - V1: plain raw keys, taken as they are everywhere.
+//  - V1, transactional: plain transactional keys, memcomparable in the engine; no raw keys.
 //
 // Engine keys and region boundaries have the same form, so that a region's range is the range of
 // its data in every column family: checks, scans, snapshots and deletions need no translation.
@@ -18,8 +20,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "common/base/key_range.h"
 #include "common/base/mutex.h"
 #include "flotilla/keyspace.pb.h"
@@ -51,7 +55,7 @@ class DeletedKeyspaces {
   keyspace::v1::DeletedKeyspaces deleted_ ABSL_GUARDED_BY(mutex_);
 };
 
-enum class ApiVersion : uint8_t { kV1 = 1, kV2 = 2 };
+enum class ApiVersion : uint8_t { kV1 = 1, kV2 = 2, kV1Transactional = 3 };
 
 // Longest key of a request, its API V2 prefix included.
 inline constexpr size_t kMaxKeyBytes = 8 * 1024;
@@ -84,6 +88,20 @@ class KeyCodec {
                              std::string_view end) const;
   // The engine range of these keyspaces, both included. REQUIRES: API V2.
   KeyRange RangeOfKeyspaces(uint32_t first, uint32_t last) const;
+
+  // The same checks for transactional requests.
+  absl::Status CheckTxnContext(const kvrpcpb::Context& context) const;
+  absl::Status CheckTxnKey(const kvrpcpb::Context& context, std::string_view key) const;
+  // The engine ranges of the caller's keys in [start, end), in order. Bounds are clipped to its
+  // keyspace; a V1 caller in a V2 cluster gets the gaps between the keyspaces.
+  absl::StatusOr<std::vector<KeyRange>> TxnRanges(const kvrpcpb::Context& context,
+                                                  std::string_view start,
+                                                  std::string_view end) const;
+  // The part of an engine range that holds raw keys; it may be empty.
+  KeyRange RawPartOf(const KeyRange& engine_range) const;
+  // False: all its keys are raw.
+  bool MayHoldTxnKeys(const KeyRange& engine_range) const;
+
   // Whose requests are refused. Copies of the codec share it.
   DeletedKeyspaces& deleted_keyspaces() const { return *deleted_; }
 

@@ -37,7 +37,7 @@ bool PdSync::RunOnce() {
 
 bool PdSync::Purge(const keyspace::v1::DeletedKeyspaces& deleted) {
   // There, all keys are the users' own, whatever they look like.
-  if (deps_.codec->version() == ApiVersion::kV1) return true;
+  if (deps_.codec->version() != ApiVersion::kV2) return true;
   bool is_clean = true;
   for (const auto& ids : deleted.ranges()) {
     const KeyRange keys = deps_.codec->RangeOfKeyspaces(ids.first(), ids.last());

@@ -92,14 +92,7 @@ absl::Status Region::CheckRange(const KeyRange& range) const {
   return KeyOutside(range_.Contains(range.start) ? range.end : range.start);
 }
 
-KeyRange Region::Clip(const KeyRange& range) const {
-  KeyRange clipped = range;
-  if (clipped.start < range_.start) clipped.start = range_.start;
-  if (!range_.end.empty() && (clipped.end.empty() || clipped.end > range_.end)) {
-    clipped.end = range_.end;
-  }
-  return clipped;
-}
+KeyRange Region::Clip(const KeyRange& range) const { return Intersection(range, range_); }
 
 absl::Status Region::KeyOutside(std::string_view engine_key) const {
   return errors::KeyNotInRegion(engine_key, meta_);

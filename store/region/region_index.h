@@ -113,6 +113,11 @@ struct PublishedPeer {
   // Of the log, as of the last tick.
   std::atomic<uint64_t> committed{0};
   std::atomic<uint64_t> applied{0};
+  // No entry beyond it is visible in the engine.
+  std::atomic<uint64_t> applying{0};
+  // Identifies the term and region version for which the store's max-read timestamp is known to
+  // cover all earlier reads of this region (concurrency/read_guard.h).
+  std::atomic<uint64_t> max_ts_synced{0};
   PeerTraffic traffic;
   PeerExpiry expiry;
   // As of the last split check; 0 before it.

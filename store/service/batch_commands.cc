@@ -357,12 +357,12 @@ void BatchCommands::Dispatch(BatchCommand command, const absl::Status& refusal, 
   case Request::k##MESSAGE:                                                                        \
     return Run(rpc::CommandCost::COST, refusal, request.FIELD(), response.mutable_##FIELD(), item, \
                &KvApi::NAME);
-    FLOTILLA_STREAM_COMMANDS(FLOTILLA_RUN)
+    FLOTILLA_RAW_STREAM_COMMANDS(FLOTILLA_RUN)
 #undef FLOTILLA_RUN
     case Request::kEmpty:
       response.mutable_empty()->set_test_id(request.empty().test_id());
       return item.Finish(absl::OkStatus());
-    case Request::CMD_NOT_SET:
+    default:
       // A command that we do not know: its id comes back with nothing.
       return item.Finish(absl::OkStatus());
   }
@@ -379,7 +379,7 @@ CommandMetrics::CommandMetrics(const env::Clock* clock, metrics::Registry* regis
   };
 #define FLOTILLA_ADD(COST, NAME, MESSAGE, FIELD) \
   add(Response::k##MESSAGE, "tikvpb.Tikv/" #NAME, &ErrorIn<&Response::FIELD>);
-  FLOTILLA_STREAM_COMMANDS(FLOTILLA_ADD)
+  FLOTILLA_RAW_STREAM_COMMANDS(FLOTILLA_ADD)
 #undef FLOTILLA_ADD
 }
 
@@ -451,7 +451,7 @@ BatchCommand WriteIn(std::string_view request) {
 #define FLOTILLA_IF_WRITE(COST, NAME, MESSAGE, FIELD) \
   case Request::k##MESSAGE:                           \
     return rpc::IsWrite(rpc::CommandCost::COST) ? Request::k##MESSAGE : Request::CMD_NOT_SET;
-    FLOTILLA_STREAM_COMMANDS(FLOTILLA_IF_WRITE)
+    FLOTILLA_RAW_STREAM_COMMANDS(FLOTILLA_IF_WRITE)
 #undef FLOTILLA_IF_WRITE
     default:
       return Request::CMD_NOT_SET;

@@ -15,7 +15,7 @@ void BindKvService(rpc::MethodBinder& binder, KvApi* api, rpc::InFlight* in_flig
 #define FLOTILLA_BIND(COST, NAME, ...)                 \
   binder.Bind("tikvpb.Tikv/" #NAME, &KvApi::NAME, api, \
               rpc::IsWrite(rpc::CommandCost::COST) ? writes : nullptr);
-  FLOTILLA_COMMANDS(FLOTILLA_BIND)
+  FLOTILLA_RAW_COMMANDS(FLOTILLA_BIND)
 #undef FLOTILLA_BIND
   binder.AddStream("tikvpb.Tikv/BatchCommands",
                    BatchCommandsAcceptor(api, in_flight, std::move(metrics)));

@@ -114,7 +114,7 @@ constexpr Call CallOf() {
 }
 
 #define FLOTILLA_CALL(COST, NAME, ...) CallOf<&KvApi::NAME>(),
-constexpr Call kCalls[] = {{&CallBatch, &BatchSeed}, FLOTILLA_COMMANDS(FLOTILLA_CALL)};
+constexpr Call kCalls[] = {{&CallBatch, &BatchSeed}, FLOTILLA_RAW_COMMANDS(FLOTILLA_CALL)};
 #undef FLOTILLA_CALL
 
 class KvRequestTarget final : public FuzzTarget {

@@ -1,7 +1,7 @@
 add_subdirectory(snapshot)
 file(GLOB store_test_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_test.cc
   ${CMAKE_CURRENT_SOURCE_DIR}/*/*_test.cc)
-list(FILTER store_test_sources EXCLUDE REGEX "/(snapshot|cluster)/")
+list(FILTER store_test_sources EXCLUDE REGEX "/(snapshot|cluster|txn)/")
 flotilla_test(store_test SOURCES ${store_test_sources} fake_pd.cc DEPS flotilla::store_core flotilla::pd_meta flotilla::memory
   APART operation/forced_change_test.cc peer/region_peer_test.cc quorum_loss/revival_test.cc)
 # Whole stores under virtual time, with what changes and checks them.

@@ -17,8 +17,8 @@ FLOOR_OF = dict(FLOORS)
 # The folders inside store/ and pd/, from the lowest layer up. What lies directly in store/ or pd/ assembles them and
 # is above all.
 LAYERS = {
-    "store": ["format snapshot", "region", "operation", "split", "kv peer",
-              "consistency expiry heartbeat quorum_loss service"],
+    "store": ["format snapshot", "region txn", "concurrency operation", "split", "kv peer",
+              "consistency expiry gc heartbeat quorum_loss resolve service"],
     "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "api founding recovery", "http service"],
 }
 LAYER_OF = {f"{folder}/{name}": number for folder, layers in LAYERS.items()
