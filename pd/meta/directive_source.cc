@@ -99,7 +99,10 @@ RuleList DirectiveSource::RulesWith(const ScheduleConfig& config, const RuleList
   const auto it = std::find_if(set.begin(), set.end(), IsUsual);
   const PlacementRule usual = it == set.end() ? rules[0] : *it;
   for (const auto& [id, layout] : keyspaces_) {
-    if (layout.replicas > 0) rules.push_back(KeyspaceRule(usual, id, layout.replicas));
+    if (layout.replicas == 0) continue;
+    rules.push_back(KeyspaceRule(usual, id, layout.replicas));
+    // Keyspaces that are partitioned by hash hold only raw keys.
+    if (layout.arcs == 0) rules.push_back(KeyspaceTxnRule(usual, id, layout.replicas));
   }
   rules.insert(rules.end(), set.begin(), set.end());
   return rules;

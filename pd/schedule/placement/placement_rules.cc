@@ -81,6 +81,15 @@ PlacementRule KeyspaceRule(const PlacementRule& usual, KeyspaceId keyspace, uint
   return rule;
 }
 
+PlacementRule KeyspaceTxnRule(const PlacementRule& usual, KeyspaceId keyspace, uint32_t replicas) {
+  PlacementRule rule = KeyspaceRule(usual, keyspace, replicas);
+  rule.set_id(absl::StrCat(rule.id(), "-txn"));
+  const std::vector<std::string> borders = KeyspaceBoundaries(keyspace);
+  rule.set_start_key(borders[2]);
+  rule.set_end_key(borders[3]);
+  return rule;
+}
+
 absl::Status CheckRule(const PlacementRule& rule) {
   for (const std::string* name : {&rule.group(), &rule.id()}) {
     if (name->empty() || name->size() > kMostNameBytes) {

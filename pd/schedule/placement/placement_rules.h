@@ -30,6 +30,8 @@ inline constexpr size_t kMostPlacementRules = 10'000;
 PlacementRule DefaultRule(const ReplicaConfig& config);
 // Of a keyspace that wants its own number of replicas: as `usual`, and in its place.
 PlacementRule KeyspaceRule(const PlacementRule& usual, KeyspaceId keyspace, uint32_t replicas);
+// The same rule for the keyspace's transactional keys, which are another range.
+PlacementRule KeyspaceTxnRule(const PlacementRule& usual, KeyspaceId keyspace, uint32_t replicas);
 
 // InvalidArgument: the rule is invalid.
 absl::Status CheckRule(const PlacementRule& rule);

@@ -427,6 +427,17 @@ TEST_F(SteeringApiTest, PlacementRulesAreCheckedTogether) {
   EXPECT_EQ(ObeyFor(region, seconds(5))->meta.peers_size(), 3);
 }
 
+TEST_F(SteeringApiTest, TheReplicasOfAKeyspaceCountForItsTransactionalKeys) {
+  KeyspaceApi keyspaces(&guard_, &store_);
+  keyspace::v1::CreateKeyspaceRequest request;
+  request.set_name("orders");
+  (*request.mutable_config())["replicas"] = "2";
+  const KeyspaceId id(Call(keyspaces, &KeyspaceApi::CreateKeyspace, request).keyspace().id());
+  const std::shared_ptr<const Directives> directives = leadership_.Current()->directives.Get();
+  EXPECT_EQ(VotersOf(directives->rules.At(KeyspaceBoundaries(id)[2])), 2u);
+  EXPECT_EQ(VotersOf(directives->rules.At(KeyspaceBoundaries(id)[3])), 3u);
+}
+
 TEST_F(SteeringApiTest, AKeyspaceOnARingBringsItsArcsAndReplicas) {
   KeyspaceApi keyspaces(&guard_, &store_);
   keyspace::v1::CreateKeyspaceRequest request;
