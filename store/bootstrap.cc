@@ -99,6 +99,11 @@ absl::Status CheckEmpty(const env::FileSystem& files, const std::string& dir) {
   return absl::OkStatus();
 }
 
+std::string OptionsOf(ApiVersion version) {
+  if (version == ApiVersion::kV1Transactional) return "--api-version 1 --transactional";
+  return absl::StrCat("--api-version ", static_cast<int>(version));
+}
+
 absl::Status CheckIdentity(const StoreIdentity& identity, const std::string& dir,
                            ClusterId cluster_id, ApiVersion api_version) {
   if (identity.cluster_id != cluster_id) {
@@ -111,9 +116,9 @@ absl::Status CheckIdentity(const StoreIdentity& identity, const std::string& dir
   }
   if (identity.api_version != api_version) {
     return absl::FailedPreconditionError(
-        absl::StrCat("data directory ", dir, " holds keys of API version ",
-                     static_cast<int>(identity.api_version), ", the configuration says ",
-                     static_cast<int>(api_version)));
+        absl::StrCat("data directory ", dir, " was created with ", OptionsOf(identity.api_version),
+                     ", the configuration says ", OptionsOf(api_version),
+                     "; the key format cannot be changed, so start the store as before"));
   }
   return absl::OkStatus();
 }

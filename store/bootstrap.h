@@ -70,7 +70,8 @@ absl::StatusOr<ClusterId> WaitForPd(pdclient::PdClient& pd);
 // pd/meta/store_memory.h explains how PD handles interrupted starts. Blocks; called by main before
 // any stage runs.
 inline ApiVersion ApiVersionOf(const StoreConfig& config) {
-  return config.storage.api_version == 1 ? ApiVersion::kV1 : ApiVersion::kV2;
+  if (config.storage.api_version != 1) return ApiVersion::kV2;
+  return config.storage.transactional ? ApiVersion::kV1Transactional : ApiVersion::kV1;
 }
 
 // The store as it registers.

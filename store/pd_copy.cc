@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -37,8 +38,8 @@ auto OrderOf(const pdrecovery::v1::Position& position) {
   return std::tuple(position.recovered_at_ms(), position.term(), position.index());
 }
 
-constexpr int kMaxKeyspaces = 1000;
-constexpr size_t kKeyspacePrefixBytes = 4;  // 'r' and the keyspace's id.
+constexpr size_t kMaxKeyspaces = 1000;
+constexpr size_t kKeyspacePrefixBytes = 4;  // The mode, 'r' or 'x', and the keyspace's id.
 
 uint64_t HighestId(const RegionState& state) {
   uint64_t id = std::max(state.region.id(), state.peer_id.value());
@@ -48,19 +49,19 @@ uint64_t HighestId(const RegionState& state) {
   return id;
 }
 
-// "r" and the id, big-endian in three bytes.
-std::string PrefixOf(uint32_t keyspace) {
+// The mode and the id, big-endian in three bytes.
+std::string PrefixOf(char mode, uint32_t keyspace) {
   std::string prefix;
   PutBigEndian32(prefix, keyspace);
-  prefix[0] = 'r';
+  prefix[0] = mode;
   return prefix;
 }
 
-// Of the key at `it`. Nothing: there is none, or it is no raw key.
-std::optional<uint32_t> KeyspaceAt(const engine::Iterator& it, const KeyCodec& codec) {
+// Of the record at `it`. Nothing: there is none, or it is of another mode.
+std::optional<uint32_t> KeyspaceAt(const engine::Iterator& it, const KeyCodec& codec, char mode) {
   std::string key;
-  if (!it.Valid() || !codec.Decode(it.key(), key).ok()) return std::nullopt;
-  if (key.size() < kKeyspacePrefixBytes || key[0] != 'r') return std::nullopt;
+  if (!it.Valid() || !codec.Decode(codec.KeyOfRecord(it.key()), key).ok()) return std::nullopt;
+  if (key.size() < kKeyspacePrefixBytes || key[0] != mode) return std::nullopt;
   key[0] = 0;
   std::string_view rest = key;
   uint32_t keyspace = 0;
@@ -68,21 +69,36 @@ std::optional<uint32_t> KeyspaceAt(const engine::Iterator& it, const KeyCodec& c
   return keyspace;
 }
 
+// Adds the first kMaxKeyspaces that have keys of this mode, and the last one.
+void CollectKeyspaces(engine::Iterator& it, const KeyCodec& codec, char mode,
+                      std::set<uint32_t>& found) {
+  it.Seek(codec.Encode(PrefixOf(mode, 0)));
+  for (size_t count = 0; count < kMaxKeyspaces; ++count) {
+    const std::optional<uint32_t> keyspace = KeyspaceAt(it, codec, mode);
+    if (!keyspace) return;
+    found.insert(*keyspace);
+    if (*keyspace >= 0xFFFFFF) return;
+    it.Seek(codec.Encode(PrefixOf(mode, *keyspace + 1)));
+  }
+  // Not encoded: the next letter alone may be a key of a V1 transaction.
+  it.SeekForPrev(std::string(1, static_cast<char>(mode + 1)));
+  if (const auto last = KeyspaceAt(it, codec, mode)) found.insert(*last);
+}
+
 void FindKeyspaces(const engine::KvEngine& engine, const KeyCodec& codec,
                    pdrecovery::v1::Findings& findings) {
-  const auto it = engine.NewIterator(engine::ColumnFamily::kDefault);
-  it->Seek(codec.Encode(PrefixOf(0)));
-  while (findings.keyspaces_size() < kMaxKeyspaces) {
-    const std::optional<uint32_t> keyspace = KeyspaceAt(*it, codec);
-    if (!keyspace) return;
-    findings.add_keyspaces(*keyspace);
-    if (*keyspace >= 0xFFFFFF) break;
-    it->Seek(codec.Encode(PrefixOf(*keyspace + 1)));
+  std::set<uint32_t> found;
+  CollectKeyspaces(*engine.NewIterator(engine::ColumnFamily::kDefault), codec, 'r', found);
+  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
+    CollectKeyspaces(*engine.NewIterator(cf), codec, 'x', found);
   }
-  if (findings.keyspaces_size() < kMaxKeyspaces) return;
-  // New ids must begin beyond the highest one.
-  it->SeekForPrev(codec.Encode("s"));
-  if (const auto last = KeyspaceAt(*it, codec)) findings.add_keyspaces(*last);
+  for (const uint32_t keyspace : found) {
+    // New ids must begin beyond the highest one, so it is never left out.
+    if (static_cast<size_t>(findings.keyspaces_size()) < kMaxKeyspaces ||
+        keyspace == *found.rbegin()) {
+      findings.add_keyspaces(keyspace);
+    }
+  }
 }
 
 }  // namespace

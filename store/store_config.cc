@@ -88,6 +88,15 @@ void AddStorage(config::OptionSet& options, StoreConfig& config) {
   options.Add(&config.storage.api_version,
               {"storage.api-version", "Alias of api-version, read by the tests of TiKV's clients."},
               {1, 2});
+  options.Add(&config.storage.transactional,
+              {"transactional",
+               "With api-version 1: the cluster holds transactional keys instead of raw keys. It "
+               "must be the same on all stores and cannot be changed later."});
+  options.AddCheck([&config] {
+    if (!config.storage.transactional || config.storage.api_version == 1) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        "transactional requires api-version 1; API version 2 serves transactions without it");
+  });
   AddShare(options, &config.storage.block_cache_bytes, "storage.block-cache",
            "Size of the data engine's block cache, which holds uncompressed blocks.", kMiB,
            1024 * kGiB);

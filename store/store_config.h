@@ -42,6 +42,7 @@ struct StoreConfig {
 
   struct {
     int api_version = 2;
+    bool transactional = false;
     uint64_t block_cache_bytes = 0;
     uint64_t memtable_bytes = 0;
     uint64_t log_memtable_bytes = 0;

@@ -50,9 +50,9 @@ StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* 
     : splitter(deps.pd, replicator, deps.codec, deps.clock),
       for_clients(deps.pd, replicator, deps.codec, deps.clock, pdpb::ADMIN),
       for_load(deps.pd, replicator, deps.codec, deps.clock, pdpb::LOAD),
-      checker(deps.engine, &splitter, options.split),
+      checker(deps.engine, deps.codec, &splitter, options.split),
       expiry(of_expiry),
-      load(&for_load, deps.clock, LoadLimitsOf(options.live), deps.metrics) {}
+      load(&for_load, deps.codec, deps.clock, LoadLimitsOf(options.live), deps.metrics) {}
 
 StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& identity,
                      const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes)
@@ -79,7 +79,8 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                 .snapshots = &hub_,
                 .room = &room_,
                 .members = &members_,
-                .hashes = &consistency_.hashes()},
+                .hashes = &consistency_.hashes(),
+                .codec = deps_.codec},
                options.peer),
       host_(MakeHost(options.host, identity.store_id, deps_, &manager_)),
       write_limiter_(options.writes, deps_.clock, deps_.metrics),
@@ -158,6 +159,7 @@ ExpirySweeper::Parts StoreCore::PartsOfExpiry(env::Duration interval) {
           .clock = deps_.clock,
           .metrics = deps_.metrics,
           .cluster_version = &reports_.cluster_version,
+          .codec = deps_.codec,
           .interval = interval};
 }
 

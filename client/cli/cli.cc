@@ -59,6 +59,7 @@ struct GlobalOptions {
   std::string key;
   std::string keyspace = "DEFAULT";
   int api_version = 2;
+  bool transactional = false;
   bool unary = false;
   double timeout_seconds = 20;
   bool json = false;
@@ -82,6 +83,8 @@ struct GlobalOptions {
                    "API version of the cluster: 1 for plain keys, 2 for keyspaces")
         ->check(CLI::IsMember({1, 2}))
         ->capture_default_str();
+    app.add_flag("--transactional", transactional,
+                 "With --api-version 1: the cluster holds transactional keys instead of raw keys");
     app.add_flag("--unary", unary, "Send one RPC per request instead of using batch streams");
     TakeTime(app.add_option("--timeout", timeout_seconds,
                             "Timeout of an operation; for scan, checksum and dump, of each region"),
@@ -212,7 +215,8 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
                          environment.processes,
                          [&](const std::vector<std::string>& line) {
                            return RunCheckedLine(line, environment, global, session);
-                         }};
+                         },
+                         global.transactional};
   return command->Run(context);
 }
 

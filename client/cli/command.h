@@ -59,6 +59,8 @@ struct CommandContext {
   ProcessControl& processes;
   // Runs another command line in the same session; for the shell.
   std::function<ExitCode(const std::vector<std::string>&)> run;
+  // --transactional: the cluster, or the keys of region commands.
+  bool transactional = false;
 };
 
 class Command {

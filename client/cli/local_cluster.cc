@@ -127,6 +127,8 @@ absl::Status CheckMembers(const Json& json) {
       status = StringsIn(name, value).status();
     } else if (name == "certs") {
       status = StringIn(name, value).status();
+    } else if (name == "transactional" && !value.is_boolean()) {
+      status = absl::InvalidArgumentError("transactional must be true or false");
     }
     RETURN_IF_ERROR(status);
   }
@@ -222,6 +224,7 @@ absl::StatusOr<LocalCluster> LocalCluster::Load(const std::string& directory) {
   plan.pds = IntegerOf(*json, "pds");
   plan.port_base = IntegerOf(*json, "port_base");
   plan.api_version = IntegerOf(*json, "api_version");
+  plan.transactional = json->value("transactional", false);
   using Flags = std::vector<std::string>;
   plan.pd_flags = json->value("pd_flags", Flags());
   plan.store_flags = json->value("store_flags", Flags());
@@ -253,6 +256,7 @@ Json LocalCluster::ToJson() const {
             {"pd_flags", plan_.pd_flags},
             {"store_flags", plan_.store_flags}};
   if (!plan_.certs.empty()) json["certs"] = plan_.certs;
+  if (plan_.transactional) json["transactional"] = true;
   Json& processes = json["processes"] = Json::array();
   for (const LocalProcess& process : processes_) {
     Json one{{"name", process.name},
@@ -320,6 +324,7 @@ std::vector<std::string> LocalCluster::CommandOf(const LocalProcess& process,
   } else {
     add("pd", members);
     add("api-version", std::to_string(plan_.api_version));
+    if (plan_.transactional) command.emplace_back("--transactional");
     if (process.store_id != 0) add("store-id", std::to_string(process.store_id));
   }
   if (!plan_.certs.empty()) {

@@ -56,6 +56,8 @@ class LocalCluster {
     std::vector<std::string> store_flags;
     // Of `flotilla cert`, absolute; empty: no TLS.
     std::string certs;
+    // With API version 1.
+    bool transactional = false;
   };
 
   // With its members of PD, and no stores yet.

@@ -144,7 +144,12 @@ class UpCommand final : public ResultCommand {
                             context.client_options.api_version == client::ApiVersion::kV1 ? 1 : 2,
                             pd_flags_,
                             store_flags_,
-                            certs_.empty() ? "" : Absolute(certs_)};
+                            certs_.empty() ? "" : Absolute(certs_),
+                            context.transactional};
+    if (plan.transactional && plan.api_version != 1) {
+      return absl::InvalidArgumentError(
+          "--transactional requires --api-version 1; API version 2 serves transactions without it");
+    }
     absl::StatusOr<LocalCluster> cluster = LocalCluster::Load(plan.directory);
     is_new_ = absl::IsNotFound(cluster.status());
     if (is_new_) {
@@ -161,7 +166,7 @@ class UpCommand final : public ResultCommand {
             "{} holds a cluster of {} PD members and {} stores: starting that\n", plan.directory,
             cluster->CountOf(LocalProcess::Kind::kPd), cluster->plan().stores);
       }
-      RETURN_IF_ERROR(CheckSame(*cluster));
+      RETURN_IF_ERROR(CheckSame(*cluster, plan));
       cluster->FindRunning(context.processes);
       RETURN_IF_ERROR(CheckMayStop(context.processes, cluster->processes()));
     }
@@ -176,7 +181,7 @@ class UpCommand final : public ResultCommand {
   }
 
   // What was asked for must be what is there, but for the number of stores.
-  absl::Status CheckSame(const LocalCluster& cluster) const {
+  absl::Status CheckSame(const LocalCluster& cluster, const LocalCluster::Plan& asked) const {
     const LocalCluster::Plan& has = cluster.plan();
     const int members = cluster.CountOf(LocalProcess::Kind::kPd);
     if (pds_option_->count() > 0 && pds_ != members && pds_ != has.pds) {
@@ -184,6 +189,11 @@ class UpCommand final : public ResultCommand {
           fmt::format("{} holds a cluster of {} PD members, not {}; `flotilla-pd --join` adds one, "
                       "`flotilla pd member remove` removes one",
                       has.directory, members, pds_));
+    }
+    if (asked.transactional && !has.transactional) {
+      return absl::FailedPreconditionError(fmt::format(
+          "{} holds a cluster of API version {} without --transactional, which is for a new one",
+          has.directory, has.api_version));
     }
     if (!certs_.empty() && Absolute(certs_) != has.certs) {
       return absl::FailedPreconditionError(fmt::format(

@@ -162,9 +162,10 @@ bool ExpirySweeper::BeginNext() {
     expiry.swept_ms = 0;
     expiry.written = 0;
     expiry.first_ms = PeerExpiry::kNever;
-    std::string start = view->region.range().start;
-    sweep_.emplace(Sweep{.view = std::move(view), .next_key = std::move(start)});
-    return true;
+    const KeyRange raw = deps_.codec->RawPartOf(view->region.range());
+    sweep_.emplace(Sweep{.view = std::move(view), .next_key = raw.start, .end_key = raw.end});
+    if (!raw.IsEmpty()) return true;
+    Finish();
   }
   return false;
 }
@@ -172,7 +173,7 @@ bool ExpirySweeper::BeginNext() {
 void ExpirySweeper::ReadPiece(env::Instant now) {
   const int64_t until_ms = UntilMillis();
   Piece piece;
-  piece.range = {sweep_->next_key, sweep_->view->region.range().end};
+  piece.range = {sweep_->next_key, sweep_->end_key};
   const auto it =
       deps_.engine->NewIterator(engine::ColumnFamily::kDefault,
                                 {.snapshot = nullptr, .bounds = piece.range, .fill_cache = false});

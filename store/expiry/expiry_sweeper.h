@@ -32,6 +32,7 @@
 #include "common/multiraft/proposal.h"
 #include "common/pdclient/pd_client.h"
 #include "store/format/cluster_version.h"
+#include "store/format/key_codec.h"
 #include "store/region/region_index.h"
 #include "store/snapshot/rate_limit.h"
 
@@ -55,6 +56,7 @@ class ExpirySweeper final : public env::Stage {
     const env::Clock* clock = nullptr;
     metrics::Registry* metrics = nullptr;
     const ClusterVersion* cluster_version = nullptr;
+    const KeyCodec* codec = nullptr;
     // Between two sweeps of a region, at least.
     env::Duration interval = kInterval;
   };
@@ -74,7 +76,9 @@ class ExpirySweeper final : public env::Stage {
   // Of the region that is being read.
   struct Sweep {
     RegionViewPtr view;
+    // Of the region's raw keys.
     std::string next_key;
+    std::string end_key;
     uint64_t keys = 0;
     uint64_t removed = 0;
     int64_t due_ms = PeerExpiry::kNever;

@@ -115,6 +115,11 @@ KeyRange KeyCodec::RangeOfKeyspaces(uint32_t first, uint32_t last) const {
                      KeyspaceEnd(PrefixOfKeyspace(kRawMode, last)));
 }
 
+KeyRange KeyCodec::TxnRangeOfKeyspaces(uint32_t first, uint32_t last) const {
+  return EncodeRange(PrefixOfKeyspace(kTxnMode, first),
+                     KeyspaceEnd(PrefixOfKeyspace(kTxnMode, last)));
+}
+
 void KeyCodec::Encode(std::string_view key, std::string& out) const {
   if (version_ == ApiVersion::kV1) {
     out.append(key);
@@ -273,12 +278,20 @@ bool KeyCodec::MayHoldTxnKeys(const KeyRange& engine_range) const {
   return !engine_range.start.starts_with(kRawMode) || !engine_range.end.starts_with(kRawMode);
 }
 
+std::string_view KeyCodec::KeyOfRecord(std::string_view record_key) const {
+  if (version_ == ApiVersion::kV1) return record_key;
+  // Only the last group of the memcomparable form has padding, which its marker counts.
+  size_t marker = kGroupBytes;
+  while (marker < record_key.size() && record_key[marker] == '\xFF') marker += kGroupBytes + 1;
+  return record_key.substr(0, marker + 1);
+}
+
 absl::Status KeyCodec::CheckBoundary(std::string_view engine_key) const {
   if (engine_key.empty()) return absl::InvalidArgumentError("a region boundary is not empty");
   std::string key;
   if (Decode(engine_key, key).ok()) return CheckLength(key);
-  return absl::InvalidArgumentError(
-      absl::StrCat("under API V2 a region boundary is memcomparable, not 0x", Hex(engine_key)));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "a region boundary is a memcomparable key without a suffix, not 0x", Hex(engine_key)));
 }
 
 }  // namespace flotilla::store

@@ -88,6 +88,8 @@ class KeyCodec {
                              std::string_view end) const;
   // The engine range of these keyspaces, both included. REQUIRES: API V2.
   KeyRange RangeOfKeyspaces(uint32_t first, uint32_t last) const;
+  // The engine range of the transactional keys of these keyspaces. REQUIRES: API V2.
+  KeyRange TxnRangeOfKeyspaces(uint32_t first, uint32_t last) const;
 
   // The same checks for transactional requests.
   absl::Status CheckTxnContext(const kvrpcpb::Context& context) const;
@@ -105,6 +107,9 @@ class KeyCodec {
   // Whose requests are refused. Copies of the codec share it.
   DeletedKeyspaces& deleted_keyspaces() const { return *deleted_; }
 
+  // The engine key that a record belongs to: its own key without the suffix that transactional
+  // records may have. All records of a key are neighbours, and must stay in one region.
+  std::string_view KeyOfRecord(std::string_view record_key) const;
   // InvalidArgument when `key` cannot bound a region.
   absl::Status CheckBoundary(std::string_view engine_key) const;
 

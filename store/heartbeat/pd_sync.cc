@@ -1,5 +1,6 @@
 #include "store/heartbeat/pd_sync.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/log.h"
@@ -40,21 +41,33 @@ bool PdSync::Purge(const keyspace::v1::DeletedKeyspaces& deleted) {
   if (deps_.codec->version() != ApiVersion::kV2) return true;
   bool is_clean = true;
   for (const auto& ids : deleted.ranges()) {
-    const KeyRange keys = deps_.codec->RangeOfKeyspaces(ids.first(), ids.last());
-    for (const RegionViewPtr& view : deps_.index->Overlapping(keys)) {
-      const KeyRange range = view->region.Clip(keys);
-      if (range.IsEmpty() || !HoldsKeys(range)) continue;
-      is_clean = false;
-      WriteCommand command(view->region.version(), 2 * kMaxKeyBytes);
-      command.DeleteRange(range);
-      multiraft::Proposal proposal;
-      proposal.command = std::move(command).Take();
-      proposal.deadline = deps_.clock->Now() + multiraft::kOwnProposalTimeout;
-      proposal.epoch_version = view->region.version();
-      // Followers are refused; what fails is tried again.
-      proposal.callback = [](const absl::StatusOr<multiraft::Applied>&) {};
-      deps_.replicator->Propose(view->region.id(), std::move(proposal));
+    const bool has_no_raw = PurgeRange(deps_.codec->RangeOfKeyspaces(ids.first(), ids.last()));
+    const bool has_no_txn = PurgeRange(deps_.codec->TxnRangeOfKeyspaces(ids.first(), ids.last()));
+    is_clean = is_clean && has_no_raw && has_no_txn;
+  }
+  return is_clean;
+}
+
+bool PdSync::PurgeRange(const KeyRange& keys) {
+  bool is_clean = true;
+  for (const RegionViewPtr& view : deps_.index->Overlapping(keys)) {
+    const KeyRange range = view->region.Clip(keys);
+    if (range.IsEmpty() || !HoldsKeys(range)) continue;
+    is_clean = false;
+    WriteCommand command(view->region.version(), 2 * kMaxKeyBytes);
+    // In one entry, so that no reader finds a commit record without its value.
+    for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
+      if (cf == engine::ColumnFamily::kDefault || deps_.codec->MayHoldTxnKeys(range)) {
+        command.DeleteRange(range, cf);
+      }
     }
+    multiraft::Proposal proposal;
+    proposal.command = std::move(command).Take();
+    proposal.deadline = deps_.clock->Now() + multiraft::kOwnProposalTimeout;
+    proposal.epoch_version = view->region.version();
+    // Followers are refused; what fails is tried again.
+    proposal.callback = [](const absl::StatusOr<multiraft::Applied>&) {};
+    deps_.replicator->Propose(view->region.id(), std::move(proposal));
   }
   return is_clean;
 }
@@ -62,9 +75,11 @@ bool PdSync::Purge(const keyspace::v1::DeletedKeyspaces& deleted) {
 bool PdSync::HoldsKeys(const KeyRange& range) const {
   engine::ReadOptions options;
   options.bounds = range;
-  const auto it = deps_.engine->NewIterator(engine::ColumnFamily::kDefault, options);
-  it->SeekToFirst();
-  return it->Valid();
+  return std::ranges::any_of(engine::kDataColumnFamilies, [&](engine::ColumnFamily cf) {
+    const auto it = deps_.engine->NewIterator(cf, options);
+    it->SeekToFirst();
+    return it->Valid();
+  });
 }
 
 void PdSync::Ask(uint64_t refused_version) {

@@ -77,6 +77,7 @@ class PdSync final : public env::Stage {
   bool TakeAnswer();
   // False: this store holds keys of deleted keyspaces.
   bool Purge(const keyspace::v1::DeletedKeyspaces& deleted);
+  bool PurgeRange(const KeyRange& keys);
   bool HoldsKeys(const KeyRange& range) const;
 
   const Parts deps_;

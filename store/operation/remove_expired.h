@@ -1,7 +1,8 @@
 // The removal of expired keys. Lifecycle:
 //
 //   1. The sweeper of the leader's store (expiry/expiry_sweeper.h) finds a range of which a good
-//      share has expired, and proposes the command with a time that its clock has passed.
+//      share has expired, and proposes the command with a time that its clock has passed. The range
+//      holds only raw keys (KeyCodec::RawPartOf): transactional records have another format.
 //   2. Check, on the leader's raft worker: the region's version, as for a write.
 //   3. Apply, on every replica: reads the range and deletes the keys that had expired at that time.
 //

@@ -9,8 +9,8 @@
 namespace flotilla::store {
 namespace {
 
-void NoteExpiry(PublishedPeer& peer, std::string_view stored) {
-  if (!Expires(stored)) [[likely]]
+void NoteExpiry(PublishedPeer& peer, std::string_view key, std::string_view stored) {
+  if (!Expires(stored) || !peer.expiry.raw_keys.Contains(key)) [[likely]]
     return;
   const auto value = ParseStoredValue(stored);
   if (value.ok()) peer.expiry.OnWritten(static_cast<int64_t>(value->expire_at_ms));
@@ -37,7 +37,7 @@ multiraft::CommandResult ApplyWrite(engine::WriteBatch& batch, std::string_view 
       case WriteKind::kPut:
         batch.Put(operation->cf, operation->key, operation->value);
         bytes += operation->key.size() + operation->value.size();
-        NoteExpiry(peer, operation->value);
+        NoteExpiry(peer, operation->key, operation->value);
         Sample(peer.traffic, operation->key, operation->key.size() + operation->value.size());
         break;
       case WriteKind::kDelete:
@@ -83,7 +83,7 @@ multiraft::CommandResult ApplyCompareAndSwap(multiraft::ApplyContext& context,
       context.batch().Delete(engine::ColumnFamily::kDefault, command->key);
     } else {
       context.batch().Put(engine::ColumnFamily::kDefault, command->key, command->replacement);
-      NoteExpiry(peer, command->replacement);
+      NoteExpiry(peer, command->key, command->replacement);
     }
     peer.traffic.CountWritten(1, command->key.size() + command->replacement.size());
   } else {

@@ -85,6 +85,7 @@ void RegionManager::AddGroup(const RegionViewPtr& view, raft::EntryId applied, b
   spec.init_log_if_absent = applied == kInitialPosition;
   spec.campaign_at_start = campaign;
   spec.lease = std::shared_ptr<multiraft::LeaderLease>(view->peer, &view->peer->lease);
+  if (deps_.codec != nullptr) view->peer->expiry.raw_keys = deps_.codec->RawPartOf({});
   spec.delegate = std::make_unique<RegionPeer>(self, view, view->peer, peer_environment_);
   spec.state_machine = std::make_unique<RegionStateMachine>(
       self, view->region, deps_.engine, deps_.snapshots, deps_.hashes, view->peer);
@@ -98,6 +99,7 @@ void RegionManager::AddUninitialized(RegionId region_id, PeerId peer) {
   spec.region_id = region_id;
   spec.peer_id = peer;
   spec.lease = std::shared_ptr<multiraft::LeaderLease>(published, &published->lease);
+  if (deps_.codec != nullptr) published->expiry.raw_keys = deps_.codec->RawPartOf({});
   spec.delegate = std::make_unique<RegionPeer>(self, nullptr, published, peer_environment_);
   spec.state_machine = std::make_unique<RegionStateMachine>(
       self, std::nullopt, deps_.engine, deps_.snapshots, deps_.hashes, published);

@@ -41,6 +41,8 @@ struct RegionManagerDependencies {
   MemberFinder* members = nullptr;
   // May be null.
   HashSink* hashes = nullptr;
+  // Null: all keys are raw.
+  const KeyCodec* codec = nullptr;
 };
 
 class RegionManager final : public multiraft::Tenant {

@@ -13,6 +13,15 @@ constexpr double kSamplesPerSecond = 32;
 // The latest ones: a region may be hot every other second for a long time.
 constexpr size_t kMostSamples = 640;
 
+// A region of so many times GrowthWatch::Limits is well above the size at which it is split: it is
+// mostly one key with its versions. Measuring it at fixed steps would take quadratic time.
+constexpr uint64_t kStepsOfOversized = 24;
+constexpr uint64_t kOversizedShare = 4;
+
+uint64_t GrowthStep(uint64_t limit, uint64_t size) {
+  return size / kStepsOfOversized > limit ? size / kOversizedShare : limit;
+}
+
 }  // namespace
 
 bool GrowthWatch::ShouldMeasure(PublishedPeer& peer) {
@@ -26,8 +35,10 @@ bool GrowthWatch::ShouldMeasure(PublishedPeer& peer) {
   // A few keys may be most of a large region: measuring it for each of their updates would be
   // expensive.
   grown_for_ = has_grown ? grown_for_ + 1 : 0;
-  if (!peer.traffic.range_deleted.exchange(false) && bytes < limits_.bytes && keys < limits_.keys &&
-      !(is_off && is_quiet) && grown_for_ < kLongestWait) {
+  const bool made_step = bytes >= GrowthStep(limits_.bytes, peer.approximate_bytes.load()) ||
+                         keys >= GrowthStep(limits_.keys, known_keys);
+  if (!peer.traffic.range_deleted.exchange(false) && !made_step && !(is_off && is_quiet) &&
+      grown_for_ < kLongestWait) {
     return false;
   }
   measured_ = written;

@@ -20,7 +20,8 @@ namespace flotilla::store {
 // Thread: that of the region's peer.
 class GrowthWatch {
  public:
-  // A region that is written all the time is measured each time that it got so much.
+  // A region that is written all the time is measured each time that it got so much; one that is
+  // far too large and cannot be split, each time that it grew by a quarter.
   struct Limits {
     uint64_t bytes = 0;
     uint64_t keys = 0;

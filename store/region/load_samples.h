@@ -15,7 +15,7 @@
 
 namespace flotilla::store {
 
-// One request. Keys have the form of region boundaries.
+// One request. Keys are those of the engine, with the suffix of a transactional record if any.
 struct LoadSample {
   std::string key;
   // The last key that a scan returned; empty: the request is for `key` alone.

@@ -69,6 +69,9 @@ struct PeerExpiry {
   // Values with an expiry that were written since then, and the earliest expiry.
   std::atomic<uint64_t> written{0};
   std::atomic<int64_t> first_ms{kNever};
+  // Values of other keys are transactional records, whatever they look like. Set before the peer
+  // starts; read by its apply worker.
+  KeyRange raw_keys;
 
   void OnWritten(int64_t expire_at_ms) {
     written.fetch_add(1, std::memory_order_relaxed);

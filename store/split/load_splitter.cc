@@ -118,9 +118,10 @@ bool LoadLimits::IsHot(const RegionLoad& load) const {
          ShareOf(load.scan_cpu, scan_cpu) >= 1;
 }
 
-LoadSplitter::LoadSplitter(RegionSplitter* splitter, const env::Clock* clock,
+LoadSplitter::LoadSplitter(RegionSplitter* splitter, const KeyCodec* codec, const env::Clock* clock,
                            const LoadLimits& limits, metrics::Registry* metrics)
     : splitter_(splitter),
+      codec_(codec),
       clock_(clock),
       splits_(
           metrics->AddCounter("flotilla_store_load_splits_total", "Region splits caused by load")),
@@ -140,8 +141,12 @@ LoadLimits LoadSplitter::limits() const {
 }
 
 void LoadSplitter::OnHot(const RegionViewPtr& view, const RegionLoad& load,
-                         const std::vector<LoadSample>& samples) {
+                         std::vector<LoadSample> samples) {
   const Region& region = view->region;
+  for (LoadSample& sample : samples) {
+    sample.key.resize(codec_->KeyOfRecord(sample.key).size());
+    sample.last_key.resize(codec_->KeyOfRecord(sample.last_key).size());
+  }
   LoadSplitKey found = FindLoadSplitKey(samples, region.range(), CostsOf(load, limits()));
   const bool is_stuck = found.split_key.empty() && !found.hot_key.empty();
   {

@@ -79,15 +79,14 @@ class LoadSplitter {
   static constexpr env::Duration kForgetAfter = std::chrono::seconds(30);
 
   // All must outlive the splitter.
-  LoadSplitter(RegionSplitter* splitter, const env::Clock* clock, const LoadLimits& limits,
-               metrics::Registry* metrics);
+  LoadSplitter(RegionSplitter* splitter, const KeyCodec* codec, const env::Clock* clock,
+               const LoadLimits& limits, metrics::Registry* metrics);
 
   void SetLimits(const LoadLimits& limits);
   LoadLimits limits() const;
 
   // The region has been hot all the time while the samples were taken.
-  void OnHot(const RegionViewPtr& view, const RegionLoad& load,
-             const std::vector<LoadSample>& samples);
+  void OnHot(const RegionViewPtr& view, const RegionLoad& load, std::vector<LoadSample> samples);
   // The busiest first.
   std::vector<registry::v1::HotKey> HotKeys();
 
@@ -98,6 +97,7 @@ class LoadSplitter {
   };
 
   RegionSplitter* const splitter_;
+  const KeyCodec* const codec_;
   const env::Clock* const clock_;
   metrics::Counter& splits_;
   metrics::Gauge& hot_key_count_;

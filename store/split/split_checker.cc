@@ -13,10 +13,16 @@
 namespace flotilla::store {
 namespace {
 
-// Calls `visit(key, bytes)` for each key of `range` in order, until it returns false. A key that is
-// in several column families is visited once, with the bytes of all its records.
+// What the records of one key take in all column families.
+struct KeyWeight {
+  uint64_t bytes = 0;
+  uint64_t versions = 0;
+};
+
+// Calls `visit(key, weight)` once for each key of `range` in order, until it returns false.
 template <typename Visit>
-absl::Status VisitKeys(const engine::KvEngine& engine, const KeyRange& range, Visit visit) {
+absl::Status VisitKeys(const engine::KvEngine& engine, const KeyCodec& codec, const KeyRange& range,
+                       Visit visit) {
   std::vector<std::unique_ptr<engine::Iterator>> families;
   for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
     auto family =
@@ -27,38 +33,42 @@ absl::Status VisitKeys(const engine::KvEngine& engine, const KeyRange& range, Vi
   }
   std::string key;
   while (!families.empty()) {
-    key = (*std::ranges::min_element(families, {}, &engine::Iterator::key))->key();
-    uint64_t bytes = 0;
+    key =
+        codec.KeyOfRecord((*std::ranges::min_element(families, {}, &engine::Iterator::key))->key());
+    KeyWeight weight;
     for (auto& family : families) {
-      if (family->key() != key) continue;
-      bytes += key.size() + family->value().size();
-      family->Next();
+      uint64_t records = 0;
+      for (; family->Valid() && codec.KeyOfRecord(family->key()) == key; family->Next()) {
+        weight.bytes += family->key().size() + family->value().size();
+        ++records;
+      }
+      weight.versions = std::max(weight.versions, records);
       if (family->Valid()) continue;
       RETURN_IF_ERROR(family->status());
       family.reset();
     }
     std::erase(families, nullptr);
-    if (!visit(key, bytes)) break;
+    if (!visit(key, weight)) break;
   }
   return absl::OkStatus();
 }
 
 }  // namespace
 
-absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, const KeyRange& range,
-                                            const SplitLimits& limits) {
+absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, const KeyCodec& codec,
+                                            const KeyRange& range, const SplitLimits& limits) {
   RegionMeasure measure;
   uint64_t piece_bytes = 0;
   uint64_t piece_keys = 0;
-  RETURN_IF_ERROR(VisitKeys(engine, range, [&](const std::string& key, uint64_t bytes) {
+  RETURN_IF_ERROR(VisitKeys(engine, codec, range, [&](const std::string& key, KeyWeight weight) {
     if (piece_bytes >= limits.region_bytes || piece_keys >= limits.region_keys) {
       measure.split_keys.push_back(key);
       piece_bytes = piece_keys = 0;
     }
-    measure.bytes += bytes;
-    piece_bytes += bytes;
-    measure.keys += 1;
-    piece_keys += 1;
+    measure.bytes += weight.bytes;
+    piece_bytes += weight.bytes;
+    measure.keys += weight.versions;
+    piece_keys += weight.versions;
     return true;
   }));
   const bool large = static_cast<double>(measure.bytes) >
@@ -75,14 +85,17 @@ absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, cons
   return measure;
 }
 
-absl::StatusOr<std::string> MiddleKey(const engine::KvEngine& engine, const KeyRange& range) {
-  ASSIGN_OR_RETURN(const RegionMeasure total, MeasureRegion(engine, range, {}));
+absl::StatusOr<std::string> MiddleKey(const engine::KvEngine& engine, const KeyCodec& codec,
+                                      const KeyRange& range) {
+  ASSIGN_OR_RETURN(const RegionMeasure total, MeasureRegion(engine, codec, range, {}));
   std::string middle;
   uint64_t before = 0;
-  RETURN_IF_ERROR(VisitKeys(engine, range, [&](const std::string& key, uint64_t bytes) {
-    if (before >= total.bytes / 2 && key > range.start) middle = key;
-    before += bytes;
-    return middle.empty();
+  RETURN_IF_ERROR(VisitKeys(engine, codec, range, [&](const std::string& key, KeyWeight weight) {
+    // If the last key has more than half of the bytes, it is the result.
+    if (before > 0) middle = key;
+    const bool is_found = !middle.empty() && before >= total.bytes / 2;
+    before += weight.bytes;
+    return !is_found;
   }));
   return middle;
 }
@@ -116,9 +129,10 @@ class SplitChecker::UnderWay {
   std::map<RegionId, std::optional<Request>> regions_ ABSL_GUARDED_BY(mutex_);
 };
 
-SplitChecker::SplitChecker(const engine::KvEngine* engine, RegionSplitter* splitter,
-                           const SplitLimits& limits)
+SplitChecker::SplitChecker(const engine::KvEngine* engine, const KeyCodec* codec,
+                           RegionSplitter* splitter, const SplitLimits& limits)
     : engine_(engine),
+      codec_(codec),
       splitter_(splitter),
       limits_(limits),
       under_way_(std::make_shared<UnderWay>(this)),
@@ -147,13 +161,13 @@ void SplitChecker::Run(const Request& request) {
   // Split or merged meanwhile: the range is not the region's any more, and a split of it would be
   // refused. What came of it is looked at by its own check (RegionPeer::OnApplied).
   if (request.view->peer->applied_version.load() != region.version()) return;
-  const auto measure = MeasureRegion(*engine_, region.range(), limits_);
+  const auto measure = MeasureRegion(*engine_, *codec_, region.range(), limits_);
   CHECK_OK(measure.status());
   request.view->peer->approximate_bytes = measure->bytes;
   request.view->peer->approximate_keys = measure->keys;
   std::vector<std::string> keys = measure->split_keys;
   if (keys.empty() && request.force) {
-    auto middle = MiddleKey(*engine_, region.range());
+    auto middle = MiddleKey(*engine_, *codec_, region.range());
     CHECK_OK(middle.status());
     if (!middle->empty()) keys.push_back(*std::move(middle));
   }

@@ -14,6 +14,7 @@
 #include "common/engine/kv_engine.h"
 #include "common/env/inbox.h"
 #include "common/env/stage.h"
+#include "store/format/key_codec.h"
 #include "store/region/region_index.h"
 #include "store/split/region_splitter.h"
 
@@ -29,15 +30,17 @@ struct SplitLimits {
 
 struct RegionMeasure {
   uint64_t bytes = 0;
-  uint64_t keys = 0;
+  uint64_t keys = 0;                    // Each version of a transactional key counts.
   std::vector<std::string> split_keys;  // Empty: small enough.
 };
 
-// Counts the keys of `range` in all data column families. Pure but for reading the engine.
-absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, const KeyRange& range,
-                                            const SplitLimits& limits);
-// The key in the middle of a range, by bytes; empty when there is none to split at.
-absl::StatusOr<std::string> MiddleKey(const engine::KvEngine& engine, const KeyRange& range);
+// Counts the keys of `range` in all data column families. No split key lies between the records of
+// one key. Pure but for reading the engine.
+absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, const KeyCodec& codec,
+                                            const KeyRange& range, const SplitLimits& limits);
+// The split key next to the middle of a range, by bytes; empty when there is none.
+absl::StatusOr<std::string> MiddleKey(const engine::KvEngine& engine, const KeyCodec& codec,
+                                      const KeyRange& range);
 
 class SplitChecker final : public env::Stage {
  public:
@@ -46,8 +49,9 @@ class SplitChecker final : public env::Stage {
   // New regions of one split. What is left is looked at again when they are there.
   static constexpr size_t kMaxNewRegions = 10;
 
-  // Both must outlive the checker.
-  SplitChecker(const engine::KvEngine* engine, RegionSplitter* splitter, const SplitLimits& limits);
+  // All must outlive the checker.
+  SplitChecker(const engine::KvEngine* engine, const KeyCodec* codec, RegionSplitter* splitter,
+               const SplitLimits& limits);
   ~SplitChecker() override;
 
   void SetWaker(env::Waker* waker) { inbox_.SetWaker(waker); }
@@ -71,6 +75,7 @@ class SplitChecker final : public env::Stage {
   void Run(const Request& request);
 
   const engine::KvEngine* const engine_;
+  const KeyCodec* const codec_;
   RegionSplitter* const splitter_;
   const SplitLimits limits_;
   const std::shared_ptr<UnderWay> under_way_;

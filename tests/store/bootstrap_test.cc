@@ -86,6 +86,17 @@ TEST_F(BootstrapTest, ForeignDirectoriesAreRefused) {
   EXPECT_NE(status.message().find("belongs to cluster 7"), absl::string_view::npos) << status;
 }
 
+TEST_F(BootstrapTest, ATransactionalStoreStaysOne) {
+  ASSERT_TRUE(files_.CreateDir("data").ok());
+  ASSERT_TRUE(Ensure(ApiVersion::kV1Transactional).ok());
+  EXPECT_EQ(Ensure(ApiVersion::kV1Transactional)->api_version, ApiVersion::kV1Transactional);
+  const absl::Status status = Ensure(ApiVersion::kV1).status();
+  EXPECT_NE(status.message().find("created with --api-version 1 --transactional, the configuration "
+                                  "says --api-version 1;"),
+            absl::string_view::npos)
+      << status;
+}
+
 TEST_F(BootstrapTest, TheFirstStoreMakesTheFirstRegion) {
   ASSERT_TRUE(EnsureClusterBootstrapped(engine_, pd_, Self()).ok());
   ASSERT_TRUE(pd_.bootstrapped.has_value());

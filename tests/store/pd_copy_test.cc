@@ -224,10 +224,16 @@ TEST(IdFindingsTest, FindsTheHighestIdAndTheKeyspacesInUse) {
         std::string_view("r\0\0\5b", 5), std::string_view("r\0\1\0a", 5)}) {
     batch->Put(engine::ColumnFamily::kDefault, codec.Encode(key), "value");
   }
+  const auto txn_key = [&](char id) { return codec.Encode(std::string{'x', 0, 0, id, 'k'}); };
+  batch->Put(engine::ColumnFamily::kDefault, txn_key(2) + "suffix", "value");
+  batch->Put(engine::ColumnFamily::kLock, txn_key(3), "lock");
+  batch->Put(engine::ColumnFamily::kWrite, txn_key(5), "commit");
+  batch->Put(engine::ColumnFamily::kWrite, txn_key(9) + "suffix", "commit");
+  batch->Put(engine::ColumnFamily::kWrite, codec.Encode("yours"), "of a V1 client");
   ASSERT_TRUE(engine.Write(*batch).ok());
   const pdrecovery::v1::Findings findings = FindIds(engine, codec);
   EXPECT_EQ(findings.max_id(), 44u);
-  EXPECT_THAT(findings.keyspaces(), ElementsAre(0, 5, 256));
+  EXPECT_THAT(findings.keyspaces(), ElementsAre(0, 2, 3, 5, 9, 256));
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "store/bootstrap.h"
 #include "store/core_options.h"
 
 namespace flotilla::store {
@@ -45,6 +46,12 @@ TEST_F(StoreConfigTest, WritesUnderWayFitIntoASmallReserve) {
   EXPECT_EQ(CoreOptionsOf(config_).writes.max_bytes, 4 << 20);
   config_.storage.reserve_bytes = 0;
   EXPECT_EQ(CoreOptionsOf(config_).writes.max_bytes, usual);
+}
+
+TEST_F(StoreConfigTest, TransactionalIsAFormOfApiVersion1) {
+  EXPECT_THAT(Read("transactional = true"), HasSubstr("requires api-version 1"));
+  EXPECT_EQ(Read("transactional = true\napi-version = 1"), "");
+  EXPECT_EQ(ApiVersionOf(config_), ApiVersion::kV1Transactional);
 }
 
 }  // namespace

@@ -32,7 +32,8 @@ class PdWithTime final : public FakePd {
 
 class ExpirySweeperTest : public ::testing::Test {
  protected:
-  explicit ExpirySweeperTest(Release cluster = kRelease0_2) : version_(cluster) {}
+  explicit ExpirySweeperTest(Release cluster = kRelease0_2, ApiVersion api = ApiVersion::kV1)
+      : region_(api), version_(cluster) {}
 
   // `ttl` 0: for ever.
   void Put(int first, int last, seconds ttl) {
@@ -72,7 +73,7 @@ class ExpirySweeperTest : public ::testing::Test {
         .Value();
   }
 
-  DirectRegion region_{ApiVersion::kV1};
+  DirectRegion region_;
   PdWithTime pd_{&region_.clock};
   ClusterVersion version_;
   ExpirySweeper sweeper_{{.index = &region_.index,
@@ -81,7 +82,8 @@ class ExpirySweeperTest : public ::testing::Test {
                           .pd = &pd_,
                           .clock = &region_.clock,
                           .metrics = &region_.metrics,
-                          .cluster_version = &version_}};
+                          .cluster_version = &version_,
+                          .codec = region_.codec.get()}};
 };
 
 TEST_F(ExpirySweeperTest, RemovesWhatHasExpiredSoonAfter) {
@@ -177,6 +179,33 @@ TEST_F(ExpirySweeperTest, LeavesRegionsToTheirLeaders) {
   region_.published->leader = DirectRegion::kPeer + 1;
   Run(seconds(100));
   EXPECT_EQ(region_.replicator.proposals, 0);
+}
+
+class MixedKeysSweeperTest : public ExpirySweeperTest {
+ protected:
+  MixedKeysSweeperTest() : ExpirySweeperTest(kRelease0_2, ApiVersion::kV2) {}
+
+  void Apply(const std::string& key, const std::string& stored) {
+    WriteCommand command(3, 0);
+    command.Put(ColumnFamily::kDefault, key, stored);
+    DirectContext context(&region_.engine);
+    CHECK_OK(region_.machine->Apply(context, std::move(command).Take()).status);
+    context.WriteOut();
+  }
+};
+
+TEST_F(MixedKeysSweeperTest, TransactionalRecordsAreNoRawValues) {
+  std::string expired;
+  AppendStoredValue("v", 1, expired);
+  for (const std::string key : {"meta", "table", "x001key"}) {
+    Apply(region_.codec->Encode(key) + "version1", expired);
+    Apply(region_.codec->Encode(key) + "version2", "no raw value ends like this");
+  }
+  EXPECT_EQ(region_.published->expiry.written.load(), 0u);
+  Apply(region_.codec->Encode("r001key"), expired);
+  EXPECT_EQ(region_.published->expiry.written.load(), 1u);
+  Run(seconds(20));
+  EXPECT_EQ(Keys(), 6);
 }
 
 }  // namespace

@@ -80,6 +80,23 @@ TEST_F(PdSyncTest, KeysOfADeletedKeyspaceGoAndRequestsForThemAreRefused) {
   EXPECT_EQ(pd_.keyspace_sync.purged_version(), 1u);
 }
 
+TEST_F(PdSyncTest, TransactionalRecordsOfADeletedKeyspaceGoFromEveryColumnFamily) {
+  const auto record = [this](char keyspace) {
+    return region_.codec->Encode(std::string{'x', 0, 0, keyspace, 'k'}) + "suffix";
+  };
+  Start();
+  Delete(7, 7);
+  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
+    const auto batch = region_.engine.NewBatch();
+    batch->Put(cf, record(7), "record");
+    batch->Put(cf, record(8), "record");
+    ASSERT_TRUE(region_.engine.Write(*batch).ok());
+    RunFor(3 * PdSync::kInterval);
+    EXPECT_FALSE(region_.engine.Get(cf, record(7))->has_value());
+    EXPECT_TRUE(region_.engine.Get(cf, record(8))->has_value());
+  }
+}
+
 TEST_F(PdSyncTest, PdHearsThatKeysAreGoneOnlyOnceTheyAre) {
   EXPECT_EQ(Put(Key(7, "k")).error(), "");
   Start();

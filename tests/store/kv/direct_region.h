@@ -109,6 +109,7 @@ struct DirectRegion {
     member->set_id(kPeer);
     member->set_store_id(kStore);
     published = std::make_shared<PublishedPeer>();
+    published->expiry.raw_keys = codec->RawPartOf({});
     const PeerIdentity self{RegionId(kRegion), PeerId(kPeer), StoreId(kStore)};
     machine = std::make_unique<RegionStateMachine>(self, Region(meta), &engine, nullptr, nullptr,
                                                    published);

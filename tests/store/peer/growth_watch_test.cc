@@ -110,5 +110,20 @@ TEST_F(GrowthWatchTest, PdHearsOfAnEighth) {
   EXPECT_TRUE(watch_.IsNews(7 * kMiB - 1));
 }
 
+TEST_F(GrowthWatchTest, S68_ARegionThatCannotBeSplitIsMeasuredEverMoreRarely) {
+  Settle();
+  uint64_t measured_bytes = 0;
+  constexpr uint64_t kWrites = 4000;
+  for (uint64_t written = 1; written <= kWrites; ++written) {
+    Write(kMiB);
+    // The second call finds the region quiet.
+    if (!ShouldMeasure() && !ShouldMeasure()) continue;
+    Measure(written * kMiB, written);
+    measured_bytes += written * kMiB;
+  }
+  EXPECT_LT(measured_bytes, 12 * kWrites * kMiB);
+  EXPECT_GT(peer_.approximate_bytes.load(), kWrites * kMiB * 3 / 4);
+}
+
 }  // namespace
 }  // namespace flotilla::store

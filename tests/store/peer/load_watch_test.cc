@@ -44,7 +44,8 @@ class LoadWatchTest : public ::testing::Test {
   env::Random random_{1};
   metrics::Registry metrics_;
   RecordingSplitter splitter_;
-  LoadSplitter load_{&splitter_, &clock_, {.requests = 3000}, &metrics_};
+  const KeyCodec codec_{ApiVersion::kV1};
+  LoadSplitter load_{&splitter_, &codec_, &clock_, {.requests = 3000}, &metrics_};
   RegionViewPtr view_;
   LoadWatch watch_;
   int reports_ = 0;
@@ -131,6 +132,20 @@ TEST(LoadSamplesTest, OnlySoManyAreKept) {
   for (int i = 0; i < 1000; ++i) samples.Add({"k", "", 1});
   EXPECT_EQ(samples.Take().size(), LoadSamples::kMost);
   EXPECT_TRUE(samples.Take().empty());
+}
+
+TEST_F(LoadWatchTest, S68_TheVersionsOfAKeyAreOneHotKey) {
+  const KeyCodec txn(ApiVersion::kV1Transactional);
+  LoadSplitter load(&splitter_, &txn, &clock_, {.requests = 3000}, &metrics_);
+  std::vector<LoadSample> samples(100);
+  for (size_t i = 0; i < samples.size(); ++i) {
+    samples[i].key = txn.Encode("counter") + std::to_string(i % 10);
+  }
+  const auto view = std::make_shared<const RegionView>(
+      RegionView{Region(metapb::Region()), metapb::Peer(), std::make_shared<PublishedPeer>()});
+  load.OnHot(view, {.requests = 5000}, samples);
+  ASSERT_EQ(load.HotKeys().size(), 1u);
+  EXPECT_EQ(load.HotKeys()[0].key(), txn.Encode("counter"));
 }
 
 }  // namespace

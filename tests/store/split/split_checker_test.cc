@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/coding.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
 
@@ -24,6 +25,7 @@ class MeasureTest : public ::testing::Test {
     ASSERT_TRUE(engine_.Write(*batch).ok());
   }
 
+  const KeyCodec codec_{ApiVersion::kV1};
   env::MemoryFileSystem files_;
   engine::MemoryKvEngine engine_{&files_};
 };
@@ -31,7 +33,7 @@ class MeasureTest : public ::testing::Test {
 TEST_F(MeasureTest, SmallRegionsStayWhole) {
   Fill(149, 5);
   const auto measure =
-      MeasureRegion(engine_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
+      MeasureRegion(engine_, codec_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
   ASSERT_TRUE(measure.ok());
   EXPECT_EQ(measure->keys, 149u);
   EXPECT_EQ(measure->bytes, 149u * 10);
@@ -41,7 +43,7 @@ TEST_F(MeasureTest, SmallRegionsStayWhole) {
 TEST_F(MeasureTest, ByKeys) {
   Fill(250, 5);
   const auto measure =
-      MeasureRegion(engine_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
+      MeasureRegion(engine_, codec_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
   ASSERT_TRUE(measure.ok());
   EXPECT_EQ(measure->split_keys, (std::vector<std::string>{"k1100", "k1200"}));
 }
@@ -49,26 +51,26 @@ TEST_F(MeasureTest, ByKeys) {
 TEST_F(MeasureTest, ASmallRestStaysWithItsNeighbour) {
   Fill(230, 5);
   const auto measure =
-      MeasureRegion(engine_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
+      MeasureRegion(engine_, codec_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
   ASSERT_TRUE(measure.ok());
   EXPECT_EQ(measure->split_keys, (std::vector<std::string>{"k1100"}));
 }
 
 TEST_F(MeasureTest, ByBytesAndOnlyInTheRange) {
   Fill(100, 95);
-  const auto measure =
-      MeasureRegion(engine_, {"k1020", "k1080"}, {.region_bytes = 3000, .region_keys = 1000});
+  const auto measure = MeasureRegion(engine_, codec_, {"k1020", "k1080"},
+                                     {.region_bytes = 3000, .region_keys = 1000});
   ASSERT_TRUE(measure.ok());
   EXPECT_EQ(measure->bytes, 6000u);
   EXPECT_EQ(measure->split_keys, (std::vector<std::string>{"k1050"}));
 }
 
 TEST_F(MeasureTest, TheMiddle) {
-  EXPECT_EQ(*MiddleKey(engine_, {"k", "l"}), "");
+  EXPECT_EQ(*MiddleKey(engine_, codec_, {"k", "l"}), "");
   Fill(1, 5);
-  EXPECT_EQ(*MiddleKey(engine_, {"k1000", "l"}), "") << "nothing to split at";
+  EXPECT_EQ(*MiddleKey(engine_, codec_, {"k1000", "l"}), "") << "nothing to split at";
   Fill(10, 5);
-  EXPECT_EQ(*MiddleKey(engine_, {"k", "l"}), "k1005");
+  EXPECT_EQ(*MiddleKey(engine_, codec_, {"k", "l"}), "k1005");
 }
 
 TEST_F(MeasureTest, AllDataColumnFamiliesCount) {
@@ -77,12 +79,49 @@ TEST_F(MeasureTest, AllDataColumnFamiliesCount) {
   Fill(4, 95, engine::ColumnFamily::kWrite);
   Fill(9, 95, engine::ColumnFamily::kMeta);
   const auto measure =
-      MeasureRegion(engine_, {"k", "l"}, {.region_bytes = 100, .region_keys = 100});
+      MeasureRegion(engine_, codec_, {"k", "l"}, {.region_bytes = 100, .region_keys = 100});
   ASSERT_TRUE(measure.ok());
   EXPECT_EQ(measure->bytes, 700u);
   EXPECT_EQ(measure->keys, 4u);
   EXPECT_EQ(measure->split_keys, (std::vector<std::string>{"k1001", "k1002", "k1003"}));
-  EXPECT_EQ(*MiddleKey(engine_, {"k", "l"}), "k1002");
+  EXPECT_EQ(*MiddleKey(engine_, codec_, {"k", "l"}), "k1002");
+}
+
+class VersionsTest : public MeasureTest {
+ protected:
+  // A lock, and commit records with long values.
+  void Write(const std::string& key, uint64_t versions) {
+    const auto batch = engine_.NewBatch();
+    batch->Put(engine::ColumnFamily::kLock, txn_.Encode(key), "lock");
+    for (uint64_t ts = 1; ts <= versions; ++ts) {
+      std::string record = txn_.Encode(key);
+      PutBigEndian64(record, ~ts);
+      batch->Put(engine::ColumnFamily::kWrite, record, "commit");
+      batch->Put(engine::ColumnFamily::kDefault, record, "value");
+    }
+    ASSERT_TRUE(engine_.Write(*batch).ok());
+  }
+  RegionMeasure Measure(const KeyRange& range) {
+    return *MeasureRegion(engine_, txn_, range, {.region_bytes = 1 << 20, .region_keys = 100});
+  }
+
+  const KeyCodec txn_{ApiVersion::kV1Transactional};
+};
+
+TEST_F(VersionsTest, S68_TheVersionsOfAKeyStayTogether) {
+  Write("a", 2);
+  Write("counter", 5000);
+  Write("counter2", 2);
+  const RegionMeasure whole = Measure({});
+  EXPECT_EQ(whole.keys, 5004u);
+  ASSERT_EQ(whole.split_keys, std::vector<std::string>{txn_.Encode("counter2")});
+  EXPECT_TRUE(txn_.CheckBoundary(whole.split_keys[0]).ok());
+  EXPECT_EQ(*MiddleKey(engine_, txn_, {}), txn_.Encode("counter2"));
+
+  const KeyRange left{"", txn_.Encode("counter2")};
+  EXPECT_TRUE(Measure(left).split_keys.empty());
+  EXPECT_EQ(*MiddleKey(engine_, txn_, left), txn_.Encode("counter"));
+  EXPECT_EQ(*MiddleKey(engine_, txn_, {txn_.Encode("b"), left.end}), "");
 }
 
 class KeptSplits final : public RegionSplitter {
@@ -130,7 +169,7 @@ class SplitCheckerTest : public MeasureTest {
 
   KeptSplits splitter_;
   std::unique_ptr<SplitChecker> checker_ = std::make_unique<SplitChecker>(
-      &engine_, &splitter_, SplitLimits{.region_bytes = 1 << 20, .region_keys = 10});
+      &engine_, &codec_, &splitter_, SplitLimits{.region_bytes = 1 << 20, .region_keys = 10});
 };
 
 TEST_F(SplitCheckerTest, ASplitMakesOnlySoManyRegions) {
