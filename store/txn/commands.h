@@ -7,7 +7,7 @@
 //
 // A key error is part of the response, and the status is OK; such a command writes nothing. Other
 // statuses: InvalidArgument for a malformed request, ResourceExhausted beyond ReadLimits, DataLoss
-// for a damaged record.
+// for a damaged record. `writes` must be empty at the call, and is void after such a status.
 #ifndef FLOTILLA_STORE_TXN_COMMANDS_H_
 #define FLOTILLA_STORE_TXN_COMMANDS_H_
 
@@ -94,7 +94,8 @@ absl::Status CheckSecondaryLocks(const engine::KvEngine& engine,
 absl::Status HeartBeat(const engine::KvEngine& engine, const kvrpcpb::TxnHeartBeatRequest& request,
                        kvrpcpb::TxnHeartBeatResponse* response, Writes* writes);
 // Of the request's keys only: without keys, the caller finds them first (VisitLocks). With
-// txn_infos, each key's lock is resolved by the entry of its transaction, if there is one.
+// txn_infos, each key's lock is resolved by the entry of its transaction, if there is one;
+// use that form for keys that were found before they were latched: their locks may be gone.
 absl::Status ResolveLock(const engine::KvEngine& engine, const kvrpcpb::ResolveLockRequest& request,
                          kvrpcpb::ResolveLockResponse* response, Writes* writes);
 // Does not wait. At another transaction's lock, the response's only error is `locked`.
@@ -119,6 +120,7 @@ struct Garbage {
 // Searches an engine range of transactional keys for what no read at or above `safe_point` needs.
 // Stops after `max_steps` records, also within the versions of one key. Any prefix of the calls
 // leaves those reads unchanged. With `latched` (sorted engine keys), it collects only from these.
+// `resume` may lie within a key; it is the next call's range.start, unchanged.
 absl::StatusOr<Garbage> FindGarbage(const engine::KvEngine& engine, const KeyRange& range,
                                     Timestamp safe_point, uint64_t max_steps,
                                     const std::vector<std::string>* latched = nullptr);
