@@ -49,6 +49,11 @@ env::Duration BackoffJitter::Draw(const BackoffCurve& curve, int attempt) {
   return env::Duration(static_cast<int64_t>(half + random_.Uniform(half + 1)));
 }
 
+uint64_t BackoffJitter::Pick(uint64_t count) {
+  MutexLock lock(mutex_);
+  return random_.Uniform(count);
+}
+
 std::optional<env::Duration> RetryBudget::Next(BackoffKind kind, BackoffJitter& jitter,
                                                env::Instant now, env::Duration least) {
   if (now >= deadline_) return std::nullopt;

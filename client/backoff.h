@@ -47,6 +47,8 @@ class BackoffJitter {
   explicit BackoffJitter(env::Random random) : random_(random) {}
   // The `attempt`-th wait (from 0) on the curve.
   env::Duration Draw(const BackoffCurve& curve, int attempt);
+  // One of `count` alternatives. REQUIRES: count > 0.
+  uint64_t Pick(uint64_t count);
 
  private:
   Mutex mutex_;

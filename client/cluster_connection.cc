@@ -6,6 +6,7 @@
 
 #include "client/grpc_store_rpc.h"
 #include "client/partitioning.h"
+#include "client/txn/engine.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
@@ -118,6 +119,7 @@ struct ClusterConnection::DataPath {
   Core core;
   RawClientImpl client;
   RegionAdmin regions;
+  std::unique_ptr<txn::Engine> transactions;  // Null until it is needed.
 };
 
 ClusterConnection::ClusterConnection(const ClientOptions& options)
@@ -135,6 +137,10 @@ ClusterConnection::ClusterConnection(const ClientOptions& options)
 
 ClusterConnection::~ClusterConnection() {
   if (data_path_ != nullptr) {
+    if (data_path_->transactions != nullptr) {
+      data_path_->transactions->Drain(options_.request_timeout);
+      data_path_->transactions->core().StartClosing();
+    }
     // In this order: nothing new begins; what waits for a store ends; what waits for PD or for
     // a retry ends with the loop; then the client's destructor finds nothing under way.
     data_path_->core.StartClosing();
@@ -199,6 +205,32 @@ absl::Status ClusterConnection::OpenKeyspace() {
   data_path_ = std::make_unique<DataPath>(this, std::move(codec));
   return absl::OkStatus();
 }
+
+absl::Status ClusterConnection::OpenTransactions() {
+  RETURN_IF_ERROR(OpenKeyspace());
+  DataPath& path = *data_path_;
+  if (path.transactions != nullptr) return absl::OkStatus();
+  const KeyCodec& raw_codec = path.core.codec();
+  if (raw_codec.is_hashed()) {
+    return absl::FailedPreconditionError(
+        fmt::format("the keyspace {} is partitioned by hash and holds raw keys only; transactions "
+                    "need a keyspace that is partitioned by range",
+                    options_.keyspace));
+  }
+  path.transactions = std::make_unique<txn::Engine>(
+      txn::Engine::Parts{&clock_, &path.executor, &pd_, &path.connector, &path.metrics, &registry_},
+      raw_codec.is_v2() ? KeyCodec::TxnV2(raw_codec.keyspace()) : KeyCodec::TxnV1(), options_,
+      random_.Fork("transactions"));
+  return absl::OkStatus();
+}
+
+txn::Engine& ClusterConnection::txn_engine() {
+  CHECK(data_path_ != nullptr && data_path_->transactions != nullptr)
+      << "call OpenTransactions first";
+  return *data_path_->transactions;
+}
+
+TxnClient& ClusterConnection::transactions() { return txn_engine().client(); }
 
 RawClientImpl& ClusterConnection::raw() {
   CHECK(data_path_ != nullptr) << "call OpenKeyspace first";

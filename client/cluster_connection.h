@@ -18,6 +18,11 @@
 
 namespace flotilla::client {
 
+class TxnClient;
+namespace txn {
+class Engine;
+}  // namespace txn
+
 // Thread-safe but for opening and destruction.
 class ClusterConnection {
  public:
@@ -35,12 +40,17 @@ class ClusterConnection {
   // Reaches PD and learns the keyspace; then raw() and regions() may be used. NotFound when there
   // is no such keyspace. Idempotent.
   absl::Status OpenKeyspace();
+  // The same for transactions(). FailedPrecondition: the keyspace is partitioned by hash.
+  absl::Status OpenTransactions();
 
   Admin& admin() { return admin_; }
   ServerProbe& probe() { return *probe_; }
   // REQUIRES: OpenKeyspace was OK.
   RawClientImpl& raw();
   RegionAdmin& regions();
+  // REQUIRES: OpenTransactions was OK.
+  TxnClient& transactions();
+  txn::Engine& txn_engine();
 
  private:
   struct DataPath;

@@ -14,6 +14,7 @@ namespace flotilla::client {
 namespace {
 
 constexpr char kRawMode = 'r';
+constexpr char kTxnMode = 'x';
 constexpr uint32_t kKeyspaceIdLimit = 1u << 24;
 constexpr uint32_t kArcLimit = 1u << 16;
 constexpr size_t kArcBytes = 2;
@@ -38,10 +39,24 @@ KeyCodec KeyCodec::V2(KeyspaceId keyspace, uint32_t arcs) {
   KeyCodec codec;
   codec.keyspace_ = keyspace;
   codec.arcs_ = arcs;
+  codec.encodes_region_keys_ = true;
   const uint32_t mode_and_id = (static_cast<uint32_t>(kRawMode) << 24) | keyspace.value();
   PutBigEndian32(codec.prefix_, mode_and_id);
   // The last keyspace is followed by mode 's': the sum carries into the mode byte.
   PutBigEndian32(codec.prefix_end_, mode_and_id + 1);
+  return codec;
+}
+
+KeyCodec KeyCodec::TxnV1() {
+  KeyCodec codec;
+  codec.encodes_region_keys_ = true;
+  return codec;
+}
+
+KeyCodec KeyCodec::TxnV2(KeyspaceId keyspace) {
+  KeyCodec codec = V2(keyspace);
+  codec.prefix_[0] = kTxnMode;
+  codec.prefix_end_[0] = codec.prefix_end_[0] == kRawMode ? kTxnMode : kTxnMode + 1;
   return codec;
 }
 
@@ -113,12 +128,12 @@ absl::StatusOr<KeyCodec::Place> KeyCodec::PlaceOf(std::string_view boundary) con
 }
 
 std::string KeyCodec::ToRegionKey(std::string_view request_key) const {
-  return is_v2() && !request_key.empty() ? EncodeMemcomparable(request_key)
-                                         : std::string(request_key);
+  return encodes_region_keys_ && !request_key.empty() ? EncodeMemcomparable(request_key)
+                                                      : std::string(request_key);
 }
 
 absl::StatusOr<KeyRange> KeyCodec::ToRequestBounds(const KeyRange& region_range) const {
-  if (!is_v2()) return region_range;
+  if (!encodes_region_keys_) return region_range;
   KeyRange bounds;
   ASSIGN_OR_RETURN(bounds.start, DecodeBoundary(region_range.start));
   ASSIGN_OR_RETURN(bounds.end, DecodeBoundary(region_range.end));

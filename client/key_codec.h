@@ -4,8 +4,9 @@
 //   request key  what kvrpcpb requests carry. API V1: the user key. API V2: 'r', the keyspace id in
 //                three big-endian bytes, the user key; in a keyspace partitioned by hash the key's
 //                arc in two big-endian bytes before the user key (docs/ring.md).
-//   region key   what PD and region metadata carry. API V1 raw: the request key. API V2: its
-//                memcomparable encoding.
+//                Transactional keys have 'x' instead of 'r'.
+//   region key   what PD and region metadata carry. API V1 raw: the request key. Otherwise
+//                its memcomparable encoding.
 //
 // The region cache works on request keys, so that a lookup encodes nothing. Immutable, thread-safe.
 #ifndef FLOTILLA_CLIENT_KEY_CODEC_H_
@@ -30,6 +31,9 @@ class KeyCodec {
   // `arcs`: into which the ring of hashes is cut; 1: the keys are partitioned by range.
   // REQUIRES: `keyspace` fits in three bytes, 0 < arcs <= 65536.
   static KeyCodec V2(KeyspaceId keyspace, uint32_t arcs = 1);
+  // Transactional keys, which are always partitioned by range.
+  static KeyCodec TxnV1();
+  static KeyCodec TxnV2(KeyspaceId keyspace);
 
   bool is_v2() const { return !prefix_.empty(); }
   KeyspaceId keyspace() const { return keyspace_; }
@@ -71,6 +75,7 @@ class KeyCodec {
 
   KeyspaceId keyspace_;
   uint32_t arcs_ = 1;
+  bool encodes_region_keys_ = false;
   std::string prefix_;      // Empty: API V1.
   std::string prefix_end_;  // The first request key after the keyspace.
 };

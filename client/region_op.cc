@@ -34,7 +34,7 @@ void RegionOp::OnLocated(absl::StatusOr<RegionRef> region) {
   }
   if (region_ != *region) failed_peers_ = 0;
   region_ = *std::move(region);
-  target_ = region_->target();
+  target_ = ChooseTarget(*region_);
   if (auto store = core_->locator().FindStore(target_.store_id))
     return OnConnected(std::move(store));
   core_->locator().LoadStore(target_.store_id,
@@ -90,7 +90,7 @@ void RegionOp::OnAnswer(absl::Status status) {
     return Fail(absl::FailedPreconditionError(
         fmt::format("store {} refused: {}", target_.store_id, error)));
   }
-  if (const errorpb::Error* error = region_error()) return OnRefused(ReactToRegionError(*error));
+  if (const errorpb::Error* error = region_error()) return OnRefused(ReactTo(*error));
   const absl::StatusOr<bool> done = Accept();
   if (!done.ok()) return Fail(done.status());
   if (*done) return Finish(absl::OkStatus());

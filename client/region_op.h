@@ -50,6 +50,9 @@ class RegionOp {
   virtual Locator::Position position() const = 0;
   // And how far it goes from there; by default no further than that region.
   virtual Locator::Reach reach() const { return {}; }
+  // The peer for the next attempt.
+  virtual PeerRoute ChooseTarget(const CachedRegion& region) { return region.target(); }
+  virtual Reaction ReactTo(const errorpb::Error& error) const { return ReactToRegionError(error); }
   // Makes the request fit `region`: what reaches beyond it is cut off and taken care of elsewhere.
   // Called before each attempt.
   virtual void FitTo(const CachedRegion& region) = 0;

@@ -1,6 +1,6 @@
 # What applications link, and the package that brings it (docs/client.md, "Installation"): the same client as an
 # archive, for programs, and as a shared library, for shared libraries. Both show the functions of
-# flotilla/client/internal/boundary.h only. In the archive, gRPC, Protobuf and abseil are hidden as well;
+# flotilla/client/internal/boundary.h and txn_boundary.h only. In the archive, gRPC, Protobuf and abseil are hidden as well;
 # Debian's archives of these cannot be linked into a shared library, which therefore needs the shared ones.
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
@@ -61,7 +61,11 @@ endforeach()
 file(GLOB sdk_absl ${sdk_hidden_dir}/libabsl_*.a)
 list(APPEND sdk_libraries ${sdk_absl})
 
-file(STRINGS ${sdk_include_dir}/flotilla/client/internal/boundary.h sdk_exports REGEX "flotilla_client_v[0-9]+_[a-z_]+\\(")
+set(sdk_exports)
+foreach(header boundary.h txn_boundary.h)
+  file(STRINGS ${sdk_include_dir}/flotilla/client/internal/${header} declared REGEX "flotilla_client_v[0-9]+_[a-z_]+\\(")
+  list(APPEND sdk_exports ${declared})
+endforeach()
 list(TRANSFORM sdk_exports REPLACE ".*(flotilla_client_v[0-9]+_[a-z_]+)\\(.*" "\\1")
 # The linker that can take groups apart; it comes with the compiler.
 find_program(FLOTILLA_LD_BFD ld.bfd REQUIRED)

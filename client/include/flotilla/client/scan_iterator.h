@@ -6,13 +6,15 @@
 //
 // Works upwards and downwards (ScanOptions::reverse), and in keyspaces that are partitioned by
 // hash. A page is a consistent read of each region it touches. The scan as a whole is not atomic:
-// writes made meanwhile are seen in the part that was not read yet.
+// writes made meanwhile are seen in the part that was not read yet. On a Snapshot or a
+// Transaction all pages are of one snapshot.
 #ifndef FLOTILLA_CLIENT_SCAN_ITERATOR_H_
 #define FLOTILLA_CLIENT_SCAN_ITERATOR_H_
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -21,6 +23,12 @@
 #include "flotilla/client/raw_client.h"
 
 namespace flotilla::client {
+
+// A RawClient, a Snapshot or a Transaction.
+template <typename Source>
+concept Scannable = requires(Source& source) {
+  source.ScanAsync(Range(), ScanOptions(), RawClient::Callback<RawClient::Pairs>());
+};
 
 // The pages of a scan. Not thread-safe: one page is read at a time.
 class ScanPager {
@@ -32,8 +40,13 @@ class ScanPager {
 
   // `client` must outlive the pager. In `options`, `limit` is the number of rows in all pages
   // together, `timeout` the time for one page, and `max_bytes` the size of a page.
-  ScanPager(RawClient& client, Range range, ScanOptions options = {})
-      : client_(&client), place_(std::make_shared<Place>(std::move(range), options)) {}
+  template <Scannable Source>
+  ScanPager(Source& client, Range range, ScanOptions options = {})
+      : scan_(
+            [&client](const Range& rest, const ScanOptions& next, RawClient::Callback<Pairs> done) {
+              client.ScanAsync(rest, next, std::move(done));
+            }),
+        place_(std::make_shared<Place>(std::move(range), options)) {}
   ScanPager(ScanPager&&) = default;
   ScanPager& operator=(ScanPager&&) = default;
 
@@ -46,12 +59,12 @@ class ScanPager {
   void NextPageAsync(RawClient::Callback<Pairs> callback) {
     if (place_->is_at_end) return std::move(callback)(Pairs());
     const ScanOptions options = place_->NextOptions();
-    client_->ScanAsync(place_->rest, options,
-                       [place = place_, asked = options.limit,
-                        callback = std::move(callback)](absl::StatusOr<Pairs> page) mutable {
-                         if (page.ok()) place->Advance(*page, asked);
-                         std::move(callback)(std::move(page));
-                       });
+    scan_(place_->rest, options,
+          [place = place_, asked = options.limit,
+           callback = std::move(callback)](absl::StatusOr<Pairs> page) mutable {
+            if (page.ok()) place->Advance(*page, asked);
+            std::move(callback)(std::move(page));
+          });
   }
 
  private:
@@ -97,7 +110,7 @@ class ScanPager {
     bool is_at_end = false;
   };
 
-  RawClient* client_;
+  std::function<void(const Range&, const ScanOptions&, RawClient::Callback<Pairs>)> scan_;
   std::shared_ptr<Place> place_;
 };
 
@@ -105,7 +118,8 @@ class ScanPager {
 class ScanIterator {
  public:
   // As of ScanPager.
-  ScanIterator(RawClient& client, Range range, ScanOptions options = {})
+  template <Scannable Source>
+  ScanIterator(Source& client, Range range, ScanOptions options = {})
       : pager_(client, std::move(range), options) {}
 
   // Moves to the next row, which may wait for a page. False at the end and after a failure:

@@ -207,23 +207,29 @@ inline boundary::Settings SettingsOf(const ClientOptions& options,
   return settings;
 }
 
+inline absl::StatusOr<boundary::Client*> OpenConnection(const ClientOptions& options) {
+  std::vector<boundary::Bytes> pd_addresses;
+  for (const std::string& address : options.pd_addresses) {
+    pd_addresses.push_back(View(address));
+  }
+  const boundary::Settings settings = SettingsOf(options, pd_addresses);
+  absl::Status failure;
+  const boundary::Done fail = [](void* context, const boundary::Answer* answer) {
+    *static_cast<absl::Status*>(context) = StatusOf(*answer);
+  };
+  boundary::Client* const client = boundary::flotilla_client_v1_connect(&settings, fail, &failure);
+  if (client == nullptr) return failure;
+  return client;
+}
+
 }  // namespace flotilla::client::internal
 
 namespace flotilla::client {
 
 inline absl::StatusOr<std::unique_ptr<RawClient>> Connect(const ClientOptions& options) {
-  std::vector<boundary::Bytes> pd_addresses;
-  for (const std::string& address : options.pd_addresses) {
-    pd_addresses.push_back(internal::View(address));
-  }
-  const boundary::Settings settings = internal::SettingsOf(options, pd_addresses);
-  absl::Status failure;
-  const boundary::Done fail = [](void* context, const boundary::Answer* answer) {
-    *static_cast<absl::Status*>(context) = internal::StatusOf(*answer);
-  };
-  boundary::Client* const client = boundary::flotilla_client_v1_connect(&settings, fail, &failure);
-  if (client == nullptr) return failure;
-  return std::make_unique<internal::BoundClient>(client);
+  const absl::StatusOr<boundary::Client*> client = internal::OpenConnection(options);
+  if (!client.ok()) return client.status();
+  return std::make_unique<internal::BoundClient>(*client);
 }
 
 }  // namespace flotilla::client
