@@ -55,6 +55,7 @@ constexpr Rule kRules[] = {
     {"etcdserverpb.KV/Range", kEverybody},
     {"flotilla.membership.v1.Membership/GetMembers", kEverybody},
     {"flotilla.repair.v1.Repair/GetChecks", kEverybody},
+    {"flotilla.gc.v1.GcAdmin/GetStatus", kEverybody},
     // Keys of users: for roles that may read them.
     {"flotilla.steering.v1.Steering/GetHotKeys", kClients},
     {"flotilla.steering.v1.Steering/Get", kEverybody},

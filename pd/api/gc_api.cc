@@ -9,6 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "pd/api/audit.h"
 #include "pd/gc/gc_rules.h"
+#include "pd/meta/gc_driver.h"
+#include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
@@ -50,12 +52,28 @@ void DescribeLowestService(const MetaStore& store, int64_t now_ms,
   response->set_service_id(kGcWorker);
   response->set_ttl(std::numeric_limits<int64_t>::max());
   response->set_min_safe_point(state.txn_safe_point());
-  const std::vector<meta::v1::GcBarrier> barriers = MustRead(reader.Barriers());
+  const std::vector<meta::v1::GcBarrier> barriers = AllBarriers(reader);
   const meta::v1::GcBarrier* lowest = LowestBarrier(barriers, now_ms);
   if (lowest != nullptr && lowest->barrier_ts() <= state.txn_safe_point()) {
     response->set_service_id(lowest->barrier_id());
     response->set_ttl(BarrierTtlSeconds(*lowest, now_ms));
   }
+}
+
+absl::Status CheckRun(const LeaderState& state, const gc::v1::RunRequest& request) {
+  if (state.version.load() < kRelease0_2) {
+    return absl::FailedPreconditionError(
+        "garbage collection needs the cluster version 0.2.0: upgrade all PD members and stores "
+        "first (`flotilla status`)");
+  }
+  const auto least_ms = static_cast<uint64_t>(env::Millis(GcConfig::kLeastRetention));
+  const auto most_ms = static_cast<uint64_t>(env::Millis(GcConfig::kMostRetention));
+  const uint64_t retention_ms = request.retention_ms();
+  if (retention_ms == 0 || (retention_ms >= least_ms && retention_ms <= most_ms)) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(absl::StrCat("a retention of ", retention_ms, " ms, should be ",
+                                                 least_ms / 1000, " to ", most_ms / 1000, " s"));
 }
 
 }  // namespace
@@ -221,6 +239,59 @@ void GcApi::UpdateServiceGCSafePoint(const pdpb::UpdateServiceGCSafePointRequest
                     DescribeLowestService(*store_, now_ms, response);
                     std::move(done)(absl::OkStatus());
                   });
+}
+
+void GcApi::GetStatus(const gc::v1::GetStatusRequest& request, gc::v1::GetStatusResponse* response,
+                      rpc::Done done) {
+  const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  const GcConfig config = state->directives.Get()->config.gc;
+  response->set_now(TimestampAgo(*state, *clock_, env::Duration(0)));
+  response->set_automatic(config.automatic);
+  response->set_retention_ms(static_cast<uint64_t>(env::Millis(config.retention)));
+  response->set_supported(state->version.load() >= kRelease0_2);
+  const MetaReader reader = store_->reader();
+  state->gc.Describe(MustRead(reader.Gc()), *response);
+  std::vector<meta::v1::GcBarrier> barriers = AllBarriers(reader);
+  std::stable_sort(barriers.begin(), barriers.end(),
+                   [](const auto& a, const auto& b) { return a.barrier_ts() < b.barrier_ts(); });
+  const int64_t now_ms = clock_->WallMillis();
+  for (const meta::v1::GcBarrier& barrier : barriers) {
+    if (!IsBarrierExpired(barrier, now_ms)) Describe(barrier, now_ms, response->add_barriers());
+  }
+  std::move(done)(absl::OkStatus());
+}
+
+void GcApi::Run(const gc::v1::RunRequest& request, gc::v1::RunResponse* response, rpc::Done done) {
+  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  if (const absl::Status status = CheckRun(*state, request); !status.ok()) {
+    return FinishWithError(status, response->mutable_header(), std::move(done));
+  }
+  const env::Duration retention =
+      request.retention_ms() == 0
+          ? state->directives.Get()->config.gc.retention
+          : std::chrono::milliseconds(static_cast<int64_t>(request.retention_ms()));
+  const uint64_t target = request.resume() ? 0 : TimestampAgo(*state, *clock_, retention);
+  auto answer = [this, state, response,
+                 done = std::move(done)](const absl::StatusOr<meta::v1::Result>& result) mutable {
+    // FailedPrecondition: the safe point has passed the target meanwhile.
+    if (!result.ok() && !absl::IsFailedPrecondition(result.status())) {
+      return FinishWithError(result.status(), response->mutable_header(), std::move(done));
+    }
+    if (result.ok()) response->set_blocker(result->safe_point().blocker());
+    response->set_txn_safe_point(MustRead(store_->reader().Gc()).txn_safe_point());
+    state->gc.Request(response->txn_safe_point());
+    std::move(done)(absl::OkStatus());
+  };
+  if (target <= MustRead(store_->reader().Gc()).txn_safe_point()) return answer(meta::v1::Result());
+  meta::v1::Command command;
+  command.mutable_advance_txn_safe_point()->set_target(target);
+  *command.mutable_audit() =
+      AuditNote(request.header(), "run", "garbage collection")
+          .Add("retention", "", absl::StrCat(env::Millis(retention) / 1000, " s"))
+          .Take();
+  ProposeAudited(store_, state->term, std::move(command), std::move(answer));
 }
 
 }  // namespace flotilla::pd

@@ -1,11 +1,12 @@
-// Garbage collection's safe points and barriers, in the protocol's present and older forms. The
-// rules are in pd/gc; all keyspaces share one pair of points.
+// Garbage collection's safe points and barriers, in the protocol's present and older forms, and
+// its admin API. The rules are in pd/gc; all keyspaces share one pair of points.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_API_GC_API_H_
 #define FLOTILLA_PD_API_GC_API_H_
 
 #include "common/env/clock.h"
+#include "flotilla/gc.pb.h"
 #include "pd/api/request_guard.h"
 #include "pd/meta/meta_store.h"
 
@@ -42,6 +43,11 @@ class GcApi {
   // transaction safe point instead. Answers the lowest of all.
   void UpdateServiceGCSafePoint(const pdpb::UpdateServiceGCSafePointRequest& request,
                                 pdpb::UpdateServiceGCSafePointResponse* response, rpc::Done done);
+
+  // --- The admin API ----------------------------------------------------------------------------
+  void GetStatus(const gc::v1::GetStatusRequest& request, gc::v1::GetStatusResponse* response,
+                 rpc::Done done);
+  void Run(const gc::v1::RunRequest& request, gc::v1::RunResponse* response, rpc::Done done);
 
  private:
   // Checks the scope, proposes the command that `fill`(command, now_ms) writes or refuses, and

@@ -189,6 +189,10 @@ void KeyspaceApi::Sync(const registry::v1::SyncRequest& request,
   response->set_cluster_version(state->version.load().ToString());
   state->cluster.OnPurged(StoreId(request.store_id()), request.purged_version());
   state->hot_keys.OnReport(request);
+  if (state->version.load() >= kRelease0_2) {
+    state->gc.OnReport(StoreId(request.store_id()), request.gc());
+    *response->mutable_gc() = state->gc.OrdersFor(MustRead(store_->reader().Gc()));
+  }
   if (deleted->version() != request.refused_version()) {
     *response->mutable_deleted() = *std::move(deleted);
   }

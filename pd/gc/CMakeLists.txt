@@ -1,1 +1,1 @@
-flotilla_library(pd_gc DEPS flotilla::base flotilla::proto flotilla::pd_tso)
+flotilla_library(pd_gc DEPS flotilla::base flotilla::env flotilla::proto flotilla::pd_tso)

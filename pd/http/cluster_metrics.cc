@@ -132,6 +132,10 @@ void DescribeCluster(const LeaderState& state, metrics::Samples& samples) {
     DescribeStores(view, state.operators.Remaining(view), samples);
   });
   DescribeRegions(state, samples);
+  samples.AddGauge("flotilla_pd_gc_lag_seconds",
+                   "Time beyond gc.retention for which old versions are kept; 0 without automatic "
+                   "GC or transactional data",
+                   static_cast<double>(state.gc.lag_ms()) / 1000);
   DescribeOperators(state.operators, samples);
 }
 

@@ -196,6 +196,7 @@ void WriteScheduleConfig(const PageCall& call, ScheduleConfig schedule, JsonWrit
   AddScheduleOptions(options, schedule);
   json.BeginObject();
   for (const config::Option& option : options.options()) {
+    if (!option.name.starts_with("schedule.")) continue;
     json.Key(option.name.substr(kPrefix)).Json(config::ToJson(option.kind, option.get()));
   }
   WriteReferenceSchedule(call, schedule, json);

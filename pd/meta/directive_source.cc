@@ -20,7 +20,9 @@ constexpr std::string_view kDeny = "deny";
 // Options that do not fit this member's own are left out, one by one.
 ScheduleConfig Effective(const ScheduleConfig& base, OptionTexts texts) {
   // Others are the stores'.
-  absl::erase_if(texts, [](const auto& text) { return !text.first.starts_with("schedule."); });
+  absl::erase_if(texts, [](const auto& text) {
+    return !text.first.starts_with("schedule.") && !text.first.starts_with("gc.");
+  });
   if (absl::StatusOr<ScheduleConfig> all = WithOptions(base, texts); all.ok()) return *all;
   ScheduleConfig config = base;
   for (const auto& option : texts) {

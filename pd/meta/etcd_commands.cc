@@ -9,6 +9,7 @@
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "pd/gc/gc_rules.h"
+#include "pd/meta/cluster_version.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/meta/meta_reader.h"
@@ -77,14 +78,28 @@ absl::Status CheckEvents(const meta::v1::EtcdEvents& events, const MetaReader& r
 
 }  // namespace
 
+std::vector<meta::v1::GcBarrier> AllBarriers(const MetaReader& reader) {
+  std::vector<meta::v1::GcBarrier> barriers = MustRead(reader.Barriers());
+  // Members of release 0.1.0 ignore these keys, and all members must apply a command alike.
+  if (VersionOf(MustRead(reader.Cluster())) < kRelease0_2) return barriers;
+  const KeyRange range = PrefixRange(kEtcdMinStartPrefix);
+  for (const mvccpb::KeyValue& pair : MustRead(reader.EtcdRange(range.start, range.end))) {
+    uint64_t start_ts = 0;
+    if (!absl::SimpleAtoi(pair.value(), &start_ts) || start_ts == 0) continue;
+    meta::v1::GcBarrier& barrier = barriers.emplace_back();
+    barrier.set_barrier_id(pair.key());
+    barrier.set_barrier_ts(start_ts);
+  }
+  return barriers;
+}
+
 absl::Status MetaCommands::MoveSafePoint(absl::string_view value) {
   uint64_t target = 0;
   if (!absl::SimpleAtoi(value, &target)) {
     return absl::InvalidArgumentError(absl::StrCat("safe point \"", value, "\" is not a number"));
   }
   meta::v1::GcState state = MustRead(reader_->Gc());
-  RETURN_IF_ERROR(
-      pd::AdvanceTxnSafePoint(state, MustRead(reader_->Barriers()), target, now_ms_).status());
+  RETURN_IF_ERROR(pd::AdvanceTxnSafePoint(state, AllBarriers(*reader_), target, now_ms_).status());
   Put(kGcStateKey, state);
   return absl::OkStatus();
 }

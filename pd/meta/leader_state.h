@@ -14,6 +14,7 @@
 #include "pd/cluster/cluster.h"
 #include "pd/cluster/heartbeat_streams.h"
 #include "pd/cluster/store_reports.h"
+#include "pd/gc/gc_rounds.h"
 #include "pd/id/id_allocator.h"
 #include "pd/meta/directive_source.h"
 #include "pd/meta/meta_store.h"
@@ -30,6 +31,7 @@ struct LeaderState {
       : term(its_term),
         cluster(clock, schedule.store_down_after),
         hot_keys(clock),
+        gc(clock),
         operators(clock, schedule.limits),
         directives(schedule),
         directive_source(schedule, store, clock, &directives) {}
@@ -49,6 +51,7 @@ struct LeaderState {
   std::atomic<Release> version{kRelease0_1};
   Cluster cluster;
   HotKeys hot_keys;
+  GcRounds gc;
   OperatorController operators;
   DirectiveBoard directives;
   DirectiveSource directive_source;

@@ -70,7 +70,8 @@ Leadership::Leadership(const env::Clock* clock, env::Random random,
       store_(store),
       lease_(std::move(lease)),
       inbox_(kInboxCapacity),
-      version_keeper_(clock, store) {}
+      version_keeper_(clock, store),
+      gc_driver_(clock, store) {}
 
 Leadership::~Leadership() { OnStepDown(); }
 
@@ -136,6 +137,7 @@ bool Leadership::RunOnce() {
       state_->directive_source.FollowTime();
       state_->coordinator->Tick();
       version_keeper_.Tick(state_);
+      gc_driver_.Tick(state_);
     }
     HandOnIfSilent(now);
   }

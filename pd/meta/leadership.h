@@ -32,6 +32,7 @@
 #include "common/env/random.h"
 #include "common/env/stage.h"
 #include "common/multiraft/lease.h"
+#include "pd/meta/gc_driver.h"
 #include "pd/meta/leader_state.h"
 #include "pd/meta/meta_store.h"
 
@@ -134,6 +135,7 @@ class Leadership final : public env::Stage {
   env::Instant hand_on_at_;  // Unless there is a lease by then.
   absl::AnyInvocable<void()> hand_on_;
   VersionKeeper version_keeper_;
+  GcDriver gc_driver_;
 
   mutable Mutex mutex_;
   // The term in which Raft reports this member as a ready leader; 0: none. A state of another term

@@ -237,7 +237,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::AdvanceTxnSafePoint& com
   meta::v1::Result result;
   ASSIGN_OR_RETURN(
       *result.mutable_safe_point(),
-      pd::AdvanceTxnSafePoint(state, MustRead(reader_->Barriers()), command.target(), now_ms_));
+      pd::AdvanceTxnSafePoint(state, AllBarriers(*reader_), command.target(), now_ms_));
   Put(kGcStateKey, state);
   return result;
 }
@@ -247,7 +247,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::AdvanceGcSafePoint& comm
   meta::v1::Result result;
   if (command.with_txn_safe_point()) {
     *result.mutable_safe_point() =
-        AdvanceBothSafePoints(state, MustRead(reader_->Barriers()), command.target(), now_ms_);
+        AdvanceBothSafePoints(state, AllBarriers(*reader_), command.target(), now_ms_);
   } else {
     ASSIGN_OR_RETURN(*result.mutable_safe_point(), pd::AdvanceGcSafePoint(state, command.target()));
   }
@@ -280,7 +280,16 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::SetGcBarrier& command) {
 
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::DeleteGcBarrier& command) {
   meta::v1::Result result;
-  for (const meta::v1::GcBarrier& barrier : MustRead(reader_->Barriers())) {
+  const std::vector<meta::v1::GcBarrier> barriers = AllBarriers(*reader_);
+  if (command.barrier_id().starts_with(kEtcdMinStartPrefix) &&
+      VersionOf(Cluster()) >= kRelease0_2) {
+    // No lease removes the key of a server that has stopped.
+    meta::v1::ChangeEtcd deletion;
+    deletion.add_changes()->set_key(command.barrier_id());
+    deletion.mutable_changes(0)->set_deletes(true);
+    ASSIGN_OR_RETURN(result, Do(deletion));
+  }
+  for (const meta::v1::GcBarrier& barrier : barriers) {
     if (barrier.barrier_id() != command.barrier_id()) continue;
     batch_->Delete(kMeta, BarrierKey(command.barrier_id()));
     if (!IsBarrierExpired(barrier, now_ms_)) *result.mutable_barrier() = barrier;

@@ -8,6 +8,7 @@
 #define FLOTILLA_PD_META_META_COMMANDS_H_
 
 #include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "common/engine/kv_engine.h"
@@ -28,6 +29,13 @@ inline constexpr uint64_t kMaxAuditEntries = 5000;
 
 // The key under which older clients keep the transaction safe point, as a decimal number.
 inline constexpr std::string_view kEtcdSafePointKey = "/tidb/store/gcworker/saved_safe_point";
+
+// Under it, older TiDB servers keep the start timestamp of their oldest transaction, in decimal.
+inline constexpr std::string_view kEtcdMinStartPrefix = "/tidb/server/minstartts/";
+
+// The GC barriers, also expired ones. From cluster version 0.2.0 on, each key under
+// kEtcdMinStartPrefix counts as a barrier of that name.
+std::vector<meta::v1::GcBarrier> AllBarriers(const MetaReader& reader);
 
 class MetaCommands {
  public:

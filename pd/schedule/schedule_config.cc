@@ -47,6 +47,18 @@ void AddBalanceOptions(config::OptionSet& options, ScheduleConfig& config) {
       {0.0, 1.0});
 }
 
+void AddGcOptions(config::OptionSet& options, GcConfig& gc) {
+  options.Add(&gc.automatic,
+              {"gc.automatic",
+               "Advance the safe points of transactional data automatically. false: only `flotilla "
+               "gc run` or an external driver such as TiDB does."});
+  options.Add(&gc.retention,
+              {"gc.retention",
+               "Time for which old versions of transactional keys stay readable, and the maximum "
+               "age of a transaction that has no GC barrier."},
+              {GcConfig::kLeastRetention, GcConfig::kMostRetention});
+}
+
 void AddMergeOptions(config::OptionSet& options, ScheduleConfig& config) {
   MergeConfig& merge = config.merge;
   options.Add(&merge.enabled, {"schedule.merge-regions", "Merge small regions with a neighbour."});
@@ -161,6 +173,7 @@ void AddScheduleOptions(config::OptionSet& options, ScheduleConfig& config) {
                "Raise the cluster version once all servers run a newer release. From then on older "
                "releases cannot be started. false: a downgrade stays possible, and new log entries "
                "and formats are not used."});
+  AddGcOptions(options, config.gc);
   options.AddCheck([&config]() -> absl::Status {
     const std::vector<std::string>& labels = config.replica.location_labels;
     if (labels.size() > size_t{kMostLocationLabels}) {

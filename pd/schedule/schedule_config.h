@@ -1,5 +1,5 @@
-// The scheduling settings, with the defaults: the options schedule.* of PD's configuration, which
-// may also be changed while the cluster runs, and what only tests change.
+// The scheduling settings, with the defaults: the options schedule.* and gc.* of PD's
+// configuration, which may also be changed while the cluster runs, and what only tests change.
 #ifndef FLOTILLA_PD_SCHEDULE_SCHEDULE_CONFIG_H_
 #define FLOTILLA_PD_SCHEDULE_SCHEDULE_CONFIG_H_
 
@@ -75,12 +75,21 @@ struct OperatorLimits {
   size_t history = 1000;
 };
 
+struct GcConfig {
+  static constexpr env::Duration kLeastRetention = std::chrono::seconds(10);
+  static constexpr env::Duration kMostRetention = std::chrono::hours(24 * 3650);
+
+  bool automatic = true;
+  env::Duration retention = std::chrono::minutes(10);
+};
+
 struct ScheduleConfig {
   ReplicaConfig replica;
   LeaderBalanceConfig leader_balance;
   RegionBalanceConfig region_balance;
   MergeConfig merge;
   OperatorLimits limits;
+  GcConfig gc;
   // Time without heartbeats after which a store is considered lost.
   env::Duration store_down_after = kStoreDownAfter;
   // False: leaders stay where elections put them.
@@ -99,7 +108,7 @@ struct ScheduleConfig {
 // The limit of `store`: its own among `own`, else `usual`.
 uint32_t StoreLimitOf(const std::vector<std::string>& own, StoreId store, uint32_t usual);
 
-// Declares the options schedule.*. `config` must outlive `options`.
+// Declares the options schedule.* and gc.*. `config` must outlive `options`.
 void AddScheduleOptions(config::OptionSet& options, ScheduleConfig& config);
 
 // By name, written as in the configuration file.

@@ -156,6 +156,8 @@ void PdService::BindGc(rpc::MethodBinder& binder) {
   binder.Bind("pdpb.PD/SetGCBarrier", &GcApi::SetGCBarrier, &gc_);
   binder.Bind("pdpb.PD/DeleteGCBarrier", &GcApi::DeleteGCBarrier, &gc_);
   binder.Bind("pdpb.PD/GetGCState", &GcApi::GetGCState, &gc_);
+  binder.Bind("flotilla.gc.v1.GcAdmin/GetStatus", &GcApi::GetStatus, &gc_);
+  binder.Bind("flotilla.gc.v1.GcAdmin/Run", &GcApi::Run, &gc_);
 }
 
 void PdService::BindSteering(rpc::MethodBinder& binder) {

@@ -60,7 +60,7 @@ TEST_F(AccessTest, ClientsSeeTheWholeStatus) {
   for (const char* method :
        {"pdpb.PD/GetMembers", "pdpb.PD/GetAllStores", "pdpb.PD/ScanRegions", "pdpb.PD/GetStore",
         "flotilla.repair.v1.Repair/GetChecks", "flotilla.steering.v1.Steering/GetStores",
-        "flotilla.steering.v1.Steering/GetOptions",
+        "flotilla.steering.v1.Steering/GetOptions", "flotilla.gc.v1.GcAdmin/GetStatus",
         "flotilla.membership.v1.Membership/GetMembers"}) {
     EXPECT_EQ(CallersOf(pd_, method), "client store pd admin") << method;
   }
@@ -75,7 +75,8 @@ TEST_F(AccessTest, WhatChangesTheClusterIsForAdministratorsUnlessAClientNeedsIt)
         "meta_storagepb.MetaStorage/Delete", "resource_manager.ResourceManager/ModifyResourceGroup",
         "resource_manager.ResourceManager/DeleteResourceGroup",
         "resource_manager.ResourceManager/AddResourceGroup",
-        "flotilla.steering.v1.Steering/SetOptions", "flotilla.repair.v1.Repair/RebuildReplica"}) {
+        "flotilla.steering.v1.Steering/SetOptions", "flotilla.repair.v1.Repair/RebuildReplica",
+        "flotilla.gc.v1.GcAdmin/Run"}) {
     EXPECT_EQ(CallersOf(pd_, method), "admin") << method;
   }
   for (const char* method : {"pdpb.PD/ScatterRegion", "pdpb.PD/UpdateServiceGCSafePoint",
