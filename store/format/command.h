@@ -28,6 +28,7 @@ enum class CommandKind : uint8_t {
   kMerge = 5,
   // Only where the cluster's version is 0.2.0 or later.
   kRemoveExpired = 6,
+  kCollect = 7,
 };
 
 struct CommandHeader {

@@ -10,7 +10,7 @@
 namespace flotilla::store {
 namespace {
 
-// While there are keys to delete.
+// While there are keys to delete, or PD waits for garbage collection.
 constexpr env::Duration kBusyInterval = std::chrono::seconds(1);
 // Between two looks whether PD has answered.
 constexpr env::Duration kAnswerPause = std::chrono::milliseconds(100);
@@ -90,6 +90,7 @@ void PdSync::Ask(uint64_t refused_version) {
   if (deps_.hot_keys) {
     for (registry::v1::HotKey& key : deps_.hot_keys()) *request.add_hot_keys() = std::move(key);
   }
+  if (deps_.gc_report) *request.mutable_gc() = deps_.gc_report();
   {
     MutexLock lock(mailbox_->mutex);
     mailbox_->is_waiting = true;
@@ -125,6 +126,9 @@ bool PdSync::TakeAnswer() {
     deps_.codec->deleted_keyspaces().Set(std::move(*answer->mutable_deleted()));
     // Their keys go at once.
     next_question_ = deps_.clock->Now();
+  }
+  if (deps_.on_gc_orders && deps_.on_gc_orders(answer->gc())) {
+    next_question_ = std::min(next_question_, deps_.clock->Now() + kBusyInterval);
   }
   if (deps_.on_options) deps_.on_options({answer->options().begin(), answer->options().end()});
   return true;

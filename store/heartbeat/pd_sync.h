@@ -1,5 +1,5 @@
 // The stage that asks PD what holds for all stores: the cluster's version, options that were set
-// for them, and deleted keyspaces; and reports the keys that are hot here.
+// for them, deleted keyspaces and safe points; and reports hot keys and garbage collection.
 //
 // Of a deleted keyspace
 //   1. requests for its keys are refused from then on (DeletedKeyspaces);
@@ -55,6 +55,9 @@ class PdSync final : public env::Stage {
     OnOptions on_options = nullptr;
     // May be empty.
     std::function<std::vector<registry::v1::HotKey>()> hot_keys = nullptr;
+    // Both or neither. If the second returns true, the next report is sent sooner.
+    std::function<gc::v1::Report()> gc_report = nullptr;
+    std::function<bool(const gc::v1::Orders&)> on_gc_orders = nullptr;
   };
   explicit PdSync(const Parts& parts) : deps_(parts), next_(parts.clock->Now()) {}
 

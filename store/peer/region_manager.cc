@@ -87,9 +87,17 @@ void RegionManager::AddGroup(const RegionViewPtr& view, raft::EntryId applied, b
   spec.lease = std::shared_ptr<multiraft::LeaderLease>(view->peer, &view->peer->lease);
   if (deps_.codec != nullptr) view->peer->expiry.raw_keys = deps_.codec->RawPartOf({});
   spec.delegate = std::make_unique<RegionPeer>(self, view, view->peer, peer_environment_);
-  spec.state_machine = std::make_unique<RegionStateMachine>(
-      self, view->region, deps_.engine, deps_.snapshots, deps_.hashes, view->peer);
+  spec.state_machine = MakeStateMachine(self, view->region, view->peer);
   host_->AddGroup(std::move(spec));
+}
+
+std::unique_ptr<multiraft::StateMachine> RegionManager::MakeStateMachine(
+    const PeerIdentity& self, std::optional<Region> region,
+    std::shared_ptr<PublishedPeer> published) const {
+  auto machine = std::make_unique<RegionStateMachine>(
+      self, std::move(region), deps_.engine, deps_.snapshots, deps_.hashes, std::move(published));
+  machine->SetSafePoints(safe_points_);
+  return machine;
 }
 
 void RegionManager::AddUninitialized(RegionId region_id, PeerId peer) {
@@ -101,8 +109,7 @@ void RegionManager::AddUninitialized(RegionId region_id, PeerId peer) {
   spec.lease = std::shared_ptr<multiraft::LeaderLease>(published, &published->lease);
   if (deps_.codec != nullptr) published->expiry.raw_keys = deps_.codec->RawPartOf({});
   spec.delegate = std::make_unique<RegionPeer>(self, nullptr, published, peer_environment_);
-  spec.state_machine = std::make_unique<RegionStateMachine>(
-      self, std::nullopt, deps_.engine, deps_.snapshots, deps_.hashes, published);
+  spec.state_machine = MakeStateMachine(self, std::nullopt, published);
   host_->AddGroup(std::move(spec));
 }
 

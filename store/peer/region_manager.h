@@ -17,6 +17,7 @@
 #include "common/env/clock.h"
 #include "common/multiraft/host.h"
 #include "common/net/transport.h"
+#include "store/format/safe_points.h"
 #include "store/operation/split.h"
 #include "store/peer/member_finder.h"
 #include "store/peer/region_peer.h"
@@ -57,6 +58,8 @@ class RegionManager final : public multiraft::Tenant {
   // Call before anything else, or never: sets the receiver of the hashes of replicas on other
   // stores.
   void SetHashReportSink(HashReportSink sink) { on_hash_report_ = std::move(sink); }
+  // Call before Start, or never: the store's GC point follows what its replicas have collected.
+  void SetSafePoints(SafePoints* safe_points) { safe_points_ = safe_points; }
   // The peers that bootstrap found. `tombstones` are of regions without a peer.
   void Start(const std::vector<PersistedRegion>& regions, std::vector<RegionState> tombstones);
 
@@ -128,6 +131,9 @@ class RegionManager final : public multiraft::Tenant {
   void DropReplayedPeer(const Region& child);
   void StartAgain(RegionId region_id);
   void AddGroup(const RegionViewPtr& view, raft::EntryId applied, bool campaign);
+  std::unique_ptr<multiraft::StateMachine> MakeStateMachine(
+      const PeerIdentity& self, std::optional<Region> region,
+      std::shared_ptr<PublishedPeer> published) const;
   void AddUninitialized(RegionId region_id, PeerId peer);
   void StepPendingVotes(RegionId region_id);
   // Of another region's peer, which has yielded to `target`.
@@ -144,6 +150,7 @@ class RegionManager final : public multiraft::Tenant {
   RegionPeerEnvironment peer_environment_;
   multiraft::Host* host_ = nullptr;
   HashReportSink on_hash_report_;
+  SafePoints* safe_points_ = nullptr;
   std::atomic<bool> is_leaving_{false};
 
   Mutex mutex_;

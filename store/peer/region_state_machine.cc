@@ -5,6 +5,7 @@
 #include "common/base/status_macros.h"
 #include "common/errors/region_error.h"
 #include "store/format/command.h"
+#include "store/operation/collect.h"
 #include "store/operation/conf_change.h"
 #include "store/operation/merge.h"
 #include "store/operation/remove_expired.h"
@@ -85,6 +86,12 @@ multiraft::CommandResult RegionStateMachine::Apply(multiraft::ApplyContext& cont
       CHECK_OK(removal.status());
       return ApplyRemoveExpired(context, *engine_, *removal, published_->traffic);
     }
+    case CommandKind::kCollect: {
+      const auto collect = DecodeCollect(command);
+      CHECK_OK(collect.status());
+      ApplyCollect(context.batch(), *engine_, *collect, safe_points_);
+      return result;
+    }
   }
   CHECK(false) << "unreachable: headers have known kinds only";
   return result;
@@ -120,6 +127,9 @@ multiraft::CommandResult RegionStateMachine::InstallSnapshot(const raft::Snapsho
   auto meta = installer_->Install(snapshot, self_.peer_id);
   // The log was already reset to the snapshot: that cannot be undone.
   CHECK_OK(meta.status());
+  const auto gc_point = LoadGcPoint(*engine_);
+  CHECK_OK(gc_point.status());
+  if (safe_points_ != nullptr) safe_points_->RaiseGc(*gc_point);
   auto state = LoadRegionState(*engine_, self_.region_id);
   CHECK_OK(state.status());
   CHECK(state->has_value()) << "region " << self_.region_id << " was installed without a state";

@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "common/engine/kv_engine.h"
 #include "common/multiraft/state_machine.h"
+#include "store/format/safe_points.h"
 #include "store/operation/hash.h"
 #include "store/region/region.h"
 #include "store/region/region_index.h"
@@ -43,6 +44,9 @@ class RegionStateMachine final : public multiraft::StateMachine {
                      StateInstaller* installer, HashSink* hashes,
                      std::shared_ptr<PublishedPeer> published);
 
+  // Before the first entry, or never: its GC point is raised before collected records disappear.
+  void SetSafePoints(SafePoints* safe_points) { safe_points_ = safe_points; }
+
   multiraft::CommandResult Apply(multiraft::ApplyContext& context,
                                  std::string_view command) override;
   multiraft::CommandResult ApplyConfChange(multiraft::ApplyContext& context,
@@ -57,6 +61,7 @@ class RegionStateMachine final : public multiraft::StateMachine {
   StateInstaller* const installer_;
   HashSink* const hashes_;
   const std::shared_ptr<PublishedPeer> published_;
+  SafePoints* safe_points_ = nullptr;
   std::optional<Region> region_;
   // This peer was removed: its data are deleted and must not come back by what follows in the log.
   bool removed_ = false;

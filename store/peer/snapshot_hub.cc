@@ -38,21 +38,22 @@ absl::StatusOr<std::vector<RegionId>> FindTakenIn(const engine::KvEngine& engine
 absl::StatusOr<RegionInView> ReadRegionInView(const engine::KvEngine& engine,
                                               const engine::Snapshot& view, RegionId region_id) {
   const engine::ReadOptions options{.snapshot = &view, .bounds = {}};
-  ASSIGN_OR_RETURN(auto data,
+  ASSIGN_OR_RETURN(const auto data,
                    engine.Get(engine::ColumnFamily::kMeta, RegionStateKey(region_id), options));
   ASSIGN_OR_RETURN(const auto applied,
                    engine.Get(engine::ColumnFamily::kMeta, AppliedKey(region_id), options));
   if (!data.has_value() || !applied.has_value()) {
     return absl::NotFoundError(absl::StrCat("region ", region_id.value(), " has no state"));
   }
-  ASSIGN_OR_RETURN(const RegionState state, DecodeRegionState(*data));
+  ASSIGN_OR_RETURN(RegionState state, DecodeRegionState(*data));
   if (state.kind != RegionState::Kind::kNormal) {
     return absl::NotFoundError(absl::StrCat("region ", region_id.value(), " was removed"));
   }
   RegionInView region;
   ASSIGN_OR_RETURN(region.applied, DecodeApplied(*applied));
   region.range = {state.region.start_key(), state.region.end_key()};
-  region.state = *std::move(data);
+  ASSIGN_OR_RETURN(state.gc_point, LoadGcPoint(engine, &view));
+  region.state = EncodeRegionState(state);
   return region;
 }
 
@@ -137,6 +138,12 @@ absl::StatusOr<metapb::Region> SnapshotHub::Install(const raft::Snapshot& snapsh
     if (!before.ContainsRange(region.range())) {
       ASSIGN_OR_RETURN(taken_in, FindTakenIn(*engine_, region, held));
     }
+  }
+  if (received.gc_point != 0) {
+    // Before the state, so that no crash leaves the region without it.
+    const auto batch = engine_->NewBatch();
+    RETURN_IF_ERROR(RaiseGcPoint(*batch, *engine_, received.gc_point));
+    if (!batch->empty()) RETURN_IF_ERROR(engine_->Write(*batch));
   }
   RETURN_IF_ERROR(service_->installer()
                       .Install(id, held,

@@ -14,9 +14,12 @@ using engine::ColumnFamily;
 constexpr char kStatePrefix = 's';
 constexpr char kAppliedPrefix = 'a';
 constexpr char kTakenInPrefix = 't';
+constexpr char kGcPointPrefix = 'g';
 constexpr char kStateFormat = 1;
 constexpr char kTombstoneFormat = 2;
 constexpr char kMergeFormat = 3;
+// A GC point, followed by a state of another format.
+constexpr char kGcPointFormat = 4;
 
 std::string MetaKey(char prefix, RegionId region_id) {
   std::string key(1, prefix);
@@ -71,6 +74,10 @@ std::string AppliedKey(RegionId region_id) { return MetaKey(kAppliedPrefix, regi
 
 std::string EncodeRegionState(const RegionState& state) {
   std::string out;
+  if (state.gc_point != 0) {
+    out.push_back(kGcPointFormat);
+    PutVarint64(out, state.gc_point);
+  }
   const bool tombstone = state.kind == RegionState::Kind::kTombstone;
   const bool merging = !tombstone && state.merge.any();
   out.push_back(tombstone ? kTombstoneFormat : merging ? kMergeFormat : kStateFormat);
@@ -90,6 +97,10 @@ std::string EncodeRegionState(const RegionState& state) {
 
 absl::StatusOr<RegionState> DecodeRegionState(std::string_view data) {
   RegionState state;
+  if (data.starts_with(kGcPointFormat)) {
+    data.remove_prefix(1);
+    if (!GetVarint64(data, state.gc_point)) return absl::DataLossError("a malformed region state");
+  }
   if (data.size() < 2 || data[0] < kStateFormat || data[0] > kMergeFormat) {
     return absl::DataLossError("a region state of an unknown format");
   }
@@ -141,6 +152,37 @@ void PutApplied(engine::WriteBatch& batch, RegionId region_id, raft::EntryId app
 
 void PutTakenIn(engine::WriteBatch& batch, RegionId region_id) {
   batch.Put(ColumnFamily::kMeta, MetaKey(kTakenInPrefix, region_id), "");
+}
+
+// The timestamp is in the key because apply workers write their batches in any order: a lower one
+// must not overwrite a higher one.
+absl::Status RaiseGcPoint(engine::WriteBatch& batch, const engine::KvEngine& engine,
+                          uint64_t timestamp) {
+  std::string key(1, kGcPointPrefix);
+  PutBigEndian64(key, timestamp);
+  const auto iterator = engine.NewIterator(ColumnFamily::kMeta, AllWith(kGcPointPrefix));
+  iterator->Seek(key);
+  if (iterator->Valid() || !iterator->status().ok()) return iterator->status();
+  for (iterator->SeekToFirst(); iterator->Valid(); iterator->Next()) {
+    batch.Delete(ColumnFamily::kMeta, iterator->key());
+  }
+  batch.Put(ColumnFamily::kMeta, key, "");
+  return iterator->status();
+}
+
+absl::StatusOr<uint64_t> LoadGcPoint(const engine::KvEngine& engine, const engine::Snapshot* view) {
+  engine::ReadOptions options = AllWith(kGcPointPrefix);
+  options.snapshot = view;
+  const auto iterator = engine.NewIterator(ColumnFamily::kMeta, options);
+  iterator->SeekToLast();
+  RETURN_IF_ERROR(iterator->status());
+  uint64_t timestamp = 0;
+  if (!iterator->Valid()) return timestamp;
+  std::string_view key = iterator->key().substr(1);
+  if (!GetBigEndian64(key, timestamp) || !key.empty()) {
+    return absl::DataLossError("a malformed record of garbage collection");
+  }
+  return timestamp;
 }
 
 void DeleteRegionRecords(engine::WriteBatch& batch, RegionId region_id) {

@@ -9,6 +9,8 @@
 //   'a' region id (big-endian)   the applied position: term and index, big-endian
 //   't' region id (big-endian)   "a neighbour has absorbed the region's range": its peer and its
 //                                other records are to be deleted, its keys are not
+//   'g' timestamp (big-endian)   of the store as a whole: garbage may have been collected up to the
+//                                highest of these
 //
 // All are part of the consistent prefix that a crash leaves (docs/durability.md), so a replayed
 // split or merge finds either none of its records or all of them. The first two are written by the
@@ -45,6 +47,8 @@ struct RegionState {
   // was notified of its removal by others.
   raft::EntryId removed_at = {};
   MergeState merge = {};
+  // Only in a snapshot: the GC point of the store that made it.
+  uint64_t gc_point = 0;
 };
 
 struct PersistedRegion {
@@ -66,7 +70,13 @@ absl::StatusOr<raft::EntryId> DecodeApplied(std::string_view data);
 void PutRegionState(engine::WriteBatch& batch, const RegionState& state);
 void PutApplied(engine::WriteBatch& batch, RegionId region_id, raft::EntryId applied);
 void PutTakenIn(engine::WriteBatch& batch, RegionId region_id);
-// Forgets all three records.
+// Records that garbage is collected up to `timestamp`, unless a higher one is recorded.
+absl::Status RaiseGcPoint(engine::WriteBatch& batch, const engine::KvEngine& engine,
+                          uint64_t timestamp);
+// 0: nothing was collected. Null `view`: the latest state.
+absl::StatusOr<uint64_t> LoadGcPoint(const engine::KvEngine& engine,
+                                     const engine::Snapshot* view = nullptr);
+// Forgets the region's three records.
 void DeleteRegionRecords(engine::WriteBatch& batch, RegionId region_id);
 // Deletes the data of `range` in all data column families. REQUIRES: the range is not empty.
 void DeleteData(engine::WriteBatch& batch, const KeyRange& range);

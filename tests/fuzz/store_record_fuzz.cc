@@ -3,6 +3,7 @@
 #include "common/base/check.h"
 #include "store/format/command.h"
 #include "store/format/value_format.h"
+#include "store/operation/collect.h"
 #include "store/operation/conf_change.h"
 #include "store/operation/merge.h"
 #include "store/operation/remove_expired.h"
@@ -79,6 +80,7 @@ bool Decodes(std::string_view command) {
   if (header->kind == store::CommandKind::kRemoveExpired) {
     return store::DecodeRemoveExpired(command).ok();
   }
+  if (header->kind == store::CommandKind::kCollect) return store::DecodeCollect(command).ok();
   if (header->kind == store::CommandKind::kSplit) {
     return store::DecodeSplit(header->version, command).ok();
   }

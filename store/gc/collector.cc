@@ -1,0 +1,268 @@
+#include "store/gc/collector.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/check.h"
+#include "common/base/log.h"
+#include "common/base/status_macros.h"
+#include "store/operation/collect.h"
+
+namespace flotilla::store {
+namespace {
+
+// A region up to this size is swept for any garbage.
+constexpr uint64_t kCheapRegionBytes = 1 << 20;
+// Reads pass deleted records one by one as long as record and deletion are in one memtable: so many
+// are worth a flush, once in kGcFlushInterval.
+constexpr uint64_t kRecordsForFlush = 10'000;
+constexpr env::Duration kGcFlushInterval = std::chrono::seconds(60);
+constexpr uint64_t kSampledRecords = 32;
+constexpr uint64_t kSampledBytes = 1 << 20;
+
+std::deque<KeyRange> TxnPartsOf(const KeyCodec& codec, const KeyRange& range) {
+  const KeyRange raw = codec.RawPartOf(range);
+  if (raw.IsEmpty()) return {range};
+  std::deque<KeyRange> parts;
+  if (range.start < raw.start) parts.push_back({range.start, raw.start});
+  if (raw.end != range.end) parts.push_back({raw.end, range.end});
+  return parts;
+}
+
+// Of the first records that `writes` delete: reading all long values would cost more than GC
+// itself.
+uint64_t MeanDeletedBytes(const engine::KvEngine& engine, const txn::Writes& writes) {
+  uint64_t records = 0;
+  uint64_t bytes = 0;
+  for (const txn::Writes::Operation& operation : writes.operations) {
+    if (records == kSampledRecords || bytes >= kSampledBytes) break;
+    if (operation.value.has_value()) continue;
+    const auto value = engine.Get(operation.cf, operation.key,
+                                  {.snapshot = nullptr, .bounds = {}, .fill_cache = false});
+    ++records;
+    bytes += operation.key.size() + (value.ok() && value->has_value() ? (*value)->size() : 0);
+  }
+  return bytes / std::max<uint64_t>(records, 1);
+}
+
+}  // namespace
+
+struct GarbageCollector::Metrics {
+  explicit Metrics(metrics::Registry* registry)
+      : records(registry->AddCounter(
+            "flotilla_gc_collected_records_total",
+            "Old versions, long values and rollback marks deleted in regions led by this store")),
+        bytes(registry->AddCounter("flotilla_gc_collected_bytes_total",
+                                   "Estimated bytes of the records deleted by garbage collection")),
+        swept(registry->AddCounter("flotilla_gc_regions_swept_total",
+                                   "Regions read by garbage collection")),
+        failed(registry->AddCounter("flotilla_gc_sweeps_failed_total",
+                                    "Sweeps of garbage collection that are retried, such as after "
+                                    "a split or leader change")),
+        waiting(registry->AddGauge("flotilla_gc_regions_waiting",
+                                   "Regions led by this store that wait for garbage collection")) {}
+  metrics::Counter& records;
+  metrics::Counter& bytes;
+  metrics::Counter& swept;
+  metrics::Counter& failed;
+  metrics::Gauge& waiting;
+};
+
+GarbageCollector::GarbageCollector(Parts parts)
+    : deps_(std::move(parts)), metrics_(std::make_unique<Metrics>(deps_.metrics)) {}
+
+GarbageCollector::~GarbageCollector() = default;
+
+void GarbageCollector::SetWaker(env::Waker* waker) {
+  waker_ = waker;
+  inbox_->SetWaker(waker);
+}
+
+void GarbageCollector::Wake() const {
+  if (waker_ != nullptr) waker_->Wake();
+}
+
+uint64_t GarbageCollector::regions_waiting() const {
+  return static_cast<uint64_t>(metrics_->waiting.Value());
+}
+
+bool GarbageCollector::RunOnce() {
+  std::vector<Outcome> outcomes;
+  inbox_->TakeAll(outcomes);
+  for (const Outcome& outcome : outcomes) OnProposed(outcome);
+  const env::Instant now = deps_.clock->Now();
+  if (is_proposed_ || !rate_.MayPass(now)) return false;
+  if (!sweep_.has_value() && due_.empty()) BeginPass(now);
+  if (!sweep_.has_value()) {
+    if (due_.empty()) return false;
+    BeginSweep();
+  }
+  if (const absl::Status status = ReadPiece(now); !status.ok()) EndSweep(status);
+  return true;
+}
+
+std::optional<env::Instant> GarbageCollector::next_deadline() const {
+  if (is_proposed_) return std::nullopt;
+  if (sweep_.has_value() || !due_.empty() || deps_.safe_points->gc() > point_) return rate_.next();
+  if (point_ == 0) return std::nullopt;
+  return std::max(next_pass_, rate_.next());
+}
+
+void GarbageCollector::BeginPass(env::Instant now) {
+  const uint64_t point = deps_.safe_points->gc();
+  if (point == 0 || (point == point_ && now < next_pass_)) return;
+  point_ = point;
+  next_pass_ = now + kPassInterval;
+  has_failed_ = false;
+  MaybeFlush(now);
+  absl::btree_map<RegionId, Known> led;
+  std::vector<std::pair<uint64_t, RegionViewPtr>> due;
+  for (RegionViewPtr& view : deps_.index->All()) {
+    if (!view->IsLedHere() || !deps_.codec->MayHoldTxnKeys(view->region.range())) continue;
+    Known known{.peer = view->peer, .generation = view->peer->generation.load()};
+    const auto before = known_.find(view->region.id());
+    if (before != known_.end() && before->second.generation == known.generation &&
+        before->second.peer.lock() == view->peer) {
+      known = before->second;
+    }
+    known.written_before = std::exchange(known.written, view->peer->traffic.keys_written.load());
+    const uint64_t priority = Priority(*view, known, now);
+    led.emplace(view->region.id(), std::move(known));
+    if (priority > 0) due.emplace_back(priority, std::move(view));
+  }
+  known_ = std::move(led);
+  std::stable_sort(due.begin(), due.end(),
+                   [](const auto& a, const auto& b) { return a.first < b.first; });
+  for (auto& [priority, view] : due) due_.push_back(std::move(view));
+  metrics_->waiting.Set(static_cast<double>(due_.size()));
+  if (due_.empty()) collected_ = point_;
+}
+
+uint64_t GarbageCollector::Priority(const RegionView& view, const Known& known,
+                                    env::Instant now) const {
+  const uint64_t garbage = known.left + (known.written - known.written_at_sweep);
+  if (known.point == 0) return garbage + 1;
+  if (known.point >= point_) return 0;
+  const bool is_worth = garbage >= view.peer->approximate_keys.load() / kWorthShare ||
+                        view.peer->approximate_bytes.load() <= kCheapRegionBytes ||
+                        now - known.swept_at >= kLongestPause;
+  return is_worth ? garbage : 0;
+}
+
+void GarbageCollector::BeginSweep() {
+  RegionViewPtr view = std::move(due_.back());
+  due_.pop_back();
+  std::deque<KeyRange> ranges = TxnPartsOf(*deps_.codec, view->region.range());
+  sweep_.emplace(Sweep{.view = std::move(view), .ranges = std::move(ranges)});
+}
+
+absl::Status GarbageCollector::ReadPiece(env::Instant now) {
+  const RegionView& view = *sweep_->view;
+  if (!view.IsLedHere() || view.peer->applied_version.load() != view.region.version()) {
+    return absl::AbortedError("the region or its leader has changed");
+  }
+  if (sweep_->ranges.empty()) {
+    if (std::exchange(sweep_->is_counting, true)) {
+      EndSweep(absl::OkStatus());
+    } else {
+      sweep_->ranges = TxnPartsOf(*deps_.codec, view.region.range());
+    }
+    return absl::OkStatus();
+  }
+  rate_.OnPassed(kPieceRecords, now);
+  // The two readings share no position: where a search resumes holds for its own safe point only.
+  const txn::Timestamp point = sweep_->is_counting ? txn::kMaxTimestamp - 1 : point_;
+  ASSIGN_OR_RETURN(txn::Garbage garbage,
+                   txn::FindGarbage(*deps_.engine, sweep_->ranges.front(), point, kPieceRecords));
+  if (!sweep_->is_counting && !garbage.keys.empty()) {
+    Propose(std::move(garbage));
+    return absl::OkStatus();
+  }
+  sweep_->left += garbage.writes.operations.size();
+  MoveOn(garbage.resume);
+  // Enough for the next sweep: a busy region has the versions of a whole retention.
+  if (sweep_->left > view.peer->approximate_keys.load() / kWorthShare + kPieceRecords) {
+    sweep_->ranges.clear();
+  }
+  return absl::OkStatus();
+}
+
+void GarbageCollector::Propose(txn::Garbage candidates) {
+  const auto outcome = std::make_shared<Outcome>();
+  outcome->resume = std::move(candidates.resume);
+  Decide decide = [outcome, keys = candidates.keys, engine = deps_.engine,
+                   mean_bytes = MeanDeletedBytes(*deps_.engine, candidates.writes),
+                   range = sweep_->ranges.front(), version = sweep_->view->region.version(),
+                   point = point_]() -> absl::StatusOr<std::string> {
+    ASSIGN_OR_RETURN(txn::Garbage garbage,
+                     txn::FindGarbage(*engine, range, point, kPieceRecords, &keys));
+    // New records may have ended this search before the first one.
+    if (garbage.resume.has_value() &&
+        (!outcome->resume.has_value() || *garbage.resume < *outcome->resume)) {
+      outcome->resume = std::move(garbage.resume);
+    }
+    if (garbage.writes.operations.empty()) return std::string();
+    for (const auto& operation : garbage.writes.operations) {
+      if (!operation.value.has_value()) ++outcome->records;
+    }
+    outcome->bytes = outcome->records * mean_bytes;
+    return EncodeCollect(version, point, garbage.writes);
+  };
+  is_proposed_ = true;
+  deps_.run_latched(sweep_->view, std::move(candidates.keys), std::move(decide),
+                    [outcome, inbox = inbox_](absl::Status status) {
+                      outcome->status = std::move(status);
+                      inbox->PushCompletion(std::move(*outcome));
+                    });
+}
+
+void GarbageCollector::OnProposed(const Outcome& outcome) {
+  is_proposed_ = false;
+  if (!outcome.status.ok()) return EndSweep(outcome.status);
+  sweep_->deleted += outcome.records;
+  unflushed_records_ += outcome.records;
+  metrics_->records.Increment(static_cast<double>(outcome.records));
+  metrics_->bytes.Increment(static_cast<double>(outcome.bytes));
+  MoveOn(outcome.resume);
+}
+
+void GarbageCollector::MoveOn(const std::optional<std::string>& resume) {
+  if (resume.has_value()) sweep_->ranges.front().start = *resume;
+  if (!resume.has_value() || sweep_->ranges.front().IsEmpty()) sweep_->ranges.pop_front();
+}
+
+void GarbageCollector::EndSweep(const absl::Status& status) {
+  const RegionId id = sweep_->view->region.id();
+  if (status.ok()) {
+    Known& known = known_[id];
+    known.point = point_;
+    known.written_at_sweep = known.written_before;
+    known.left = sweep_->left;
+    known.swept_at = deps_.clock->Now();
+    metrics_->swept.Increment();
+    LOG_DEBUG("region {}: garbage collection deleted {} records, at least {} more are too recent",
+              id, sweep_->deleted, known.left);
+  } else {
+    has_failed_ = true;
+    metrics_->failed.Increment();
+    if (absl::IsDataLoss(status)) {
+      LOG_WARN("region {}: garbage collection failed: {}", id, status.ToString());
+    } else {
+      LOG_DEBUG("region {}: garbage collection is retried: {}", id, status.ToString());
+    }
+  }
+  // So that the region is measured, and merged if it has become small.
+  if (sweep_->deleted > 0) sweep_->view->peer->traffic.range_deleted = true;
+  sweep_.reset();
+  metrics_->waiting.Set(static_cast<double>(due_.size()));
+  if (due_.empty() && !has_failed_) collected_ = point_;
+}
+
+void GarbageCollector::MaybeFlush(env::Instant now) {
+  if (unflushed_records_ < kRecordsForFlush || now < next_flush_) return;
+  unflushed_records_ = 0;
+  next_flush_ = now + kGcFlushInterval;
+  CHECK_OK(deps_.engine->StartFlush());
+}
+
+}  // namespace flotilla::store

@@ -1,0 +1,152 @@
+// The stage that deletes old versions and rollback marks in the regions that this store leads, up
+// to SafePoints::gc(). That is 0 until the cluster version allows the log entries
+// (operation/collect.h).
+//
+// A pass sweeps the regions that are due, those with most garbage first. A sweep reads a region
+// piece by piece without latches; where it finds garbage, it looks again under the latches of those
+// keys and proposes the deletions. Then it counts the records that a later safe point will make
+// garbage. These and the keys written since are the region's estimated garbage: with none, the
+// region is not read again, and with little, only once in kLongestPause. Reading does not wake a
+// hibernated region.
+//
+// One region at a time, at a limited rate. Thread: its own; the accessors are thread-safe.
+#ifndef FLOTILLA_STORE_GC_COLLECTOR_H_
+#define FLOTILLA_STORE_GC_COLLECTOR_H_
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "common/engine/kv_engine.h"
+#include "common/env/clock.h"
+#include "common/env/inbox.h"
+#include "common/env/stage.h"
+#include "common/metrics/registry.h"
+#include "store/format/key_codec.h"
+#include "store/format/safe_points.h"
+#include "store/region/region_index.h"
+#include "store/snapshot/rate_limit.h"
+#include "store/txn/commands.h"
+
+namespace flotilla::store {
+
+class GarbageCollector final : public env::Stage {
+ public:
+  // Between two passes at one safe point, for new leaders and failed sweeps.
+  static constexpr env::Duration kPassInterval = std::chrono::seconds(10);
+  // A region is worth a sweep when one in so many of its records is estimated to be garbage.
+  static constexpr uint64_t kWorthShare = 16;
+  static constexpr env::Duration kLongestPause = std::chrono::hours(1);
+  // Also bounds the latches that clients may have to wait for.
+  static constexpr uint64_t kPieceRecords = 512;
+  // Searches read no long values, so their cost depends on the number of records.
+  static constexpr uint64_t kRecordsPerSecond = 200'000;
+
+  using Decide = absl::AnyInvocable<absl::StatusOr<std::string>()>;
+  using Done = absl::AnyInvocable<void(absl::Status) &&>;
+
+  // All must outlive the stage.
+  struct Parts {
+    const RegionIndex* index = nullptr;
+    engine::KvEngine* engine = nullptr;
+    const KeyCodec* codec = nullptr;
+    const env::Clock* clock = nullptr;
+    metrics::Registry* metrics = nullptr;
+    const SafePoints* safe_points = nullptr;
+    // As TxnScheduler::RunInternal.
+    std::function<void(RegionViewPtr, std::vector<std::string> keys, Decide, Done)> run_latched;
+  };
+  explicit GarbageCollector(Parts parts);
+  ~GarbageCollector() override;
+
+  void SetWaker(env::Waker* waker);
+  // The safe point may have been raised.
+  void Wake() const;
+  // The safe point of the last pass in which no sweep failed.
+  uint64_t collected() const { return collected_.load(); }
+  uint64_t regions_waiting() const;
+
+  std::string_view name() const override { return "gc"; }
+  bool in_background() const override { return true; }
+  bool RunOnce() override;
+  std::optional<env::Instant> next_deadline() const override;
+
+ private:
+  struct Metrics;
+  // Of a region that is led here, as long as its range and data are the same peer's.
+  struct Known {
+    std::weak_ptr<PublishedPeer> peer;
+    uint64_t generation = 0;
+    // Keys written as of the last two passes. They are counted before they are visible, so a sweep
+    // answers only for the earlier number.
+    uint64_t written = 0;
+    uint64_t written_before = 0;
+    // Of the last sweep; `point` 0: there was none.
+    uint64_t point = 0;
+    uint64_t written_at_sweep = 0;
+    uint64_t left = 0;
+    env::Instant swept_at{};
+  };
+  struct Sweep {
+    RegionViewPtr view;
+    // Of transactional keys that have not been read.
+    std::deque<KeyRange> ranges;
+    // The second reading, which counts what is left.
+    bool is_counting = false;
+    uint64_t deleted = 0;
+    uint64_t left = 0;
+  };
+  // Of the latched step of a piece.
+  struct Outcome {
+    absl::Status status;
+    uint64_t records = 0;
+    uint64_t bytes = 0;
+    std::optional<std::string> resume;
+  };
+
+  void BeginPass(env::Instant now);
+  // 0: the region is not due.
+  uint64_t Priority(const RegionView& view, const Known& known, env::Instant now) const;
+  void BeginSweep();
+  absl::Status ReadPiece(env::Instant now);
+  void Propose(txn::Garbage candidates);
+  void OnProposed(const Outcome& outcome);
+  void MoveOn(const std::optional<std::string>& resume);
+  void EndSweep(const absl::Status& status);
+  void MaybeFlush(env::Instant now);
+
+  const Parts deps_;
+  const std::unique_ptr<Metrics> metrics_;
+  env::Waker* waker_ = nullptr;
+  // One outcome is under way at most; it may come after the end of this stage.
+  const std::shared_ptr<env::Inbox<Outcome>> inbox_ = std::make_shared<env::Inbox<Outcome>>(1);
+  bool is_proposed_ = false;
+  RateLimit rate_{kRecordsPerSecond};
+  absl::btree_map<RegionId, Known> known_;
+
+  // Of the present or last pass.
+  uint64_t point_ = 0;
+  bool has_failed_ = false;
+  std::vector<RegionViewPtr> due_;  // The next one last.
+  std::optional<Sweep> sweep_;
+  env::Instant next_pass_{};
+  std::atomic<uint64_t> collected_{0};
+
+  uint64_t unflushed_records_ = 0;  // Deleted since the last flush for it.
+  env::Instant next_flush_{};
+};
+
+}  // namespace flotilla::store
+
+#endif  // FLOTILLA_STORE_GC_COLLECTOR_H_

@@ -1,0 +1,68 @@
+#include "store/gc/garbage_collection.h"
+
+#include <utility>
+
+namespace flotilla::store {
+
+GarbageCollection::GarbageCollection(const GarbageCollector::Parts& parts, SafePoints* safe_points,
+                                     SafeTs safe_ts)
+    : index_(parts.index),
+      engine_(parts.engine),
+      codec_(parts.codec),
+      safe_points_(safe_points),
+      safe_ts_(std::move(safe_ts)),
+      collector_(parts) {}
+
+gc::v1::Report GarbageCollection::Report() {
+  has_txn_data_ = has_txn_data_ || HasTxnData();
+  gc::v1::Report report;
+  report.set_has_txn_data(has_txn_data_);
+  report.set_collected_point(collector_.collected() + 1);
+  report.set_regions_waiting(collector_.regions_waiting());
+  report.set_round_point(orders_.round_point());
+  if (orders_.round_point() != 0) AddResolved(report);
+  return report;
+}
+
+bool GarbageCollection::Follow(const gc::v1::Orders& orders) {
+  // The collect point follows soon after the end of a round.
+  const bool had_round = std::exchange(orders_, orders).round_point() != 0;
+  if (orders.txn_safe_point() != 0) safe_points_->RaiseTxn(orders.txn_safe_point() - 1);
+  const bool is_behind = orders.collect_point() > collector_.collected() + 1;
+  if (is_behind) {
+    safe_points_->RaiseGc(orders.collect_point() - 1);
+    collector_.Wake();
+  }
+  return had_round || orders.round_point() != 0 || is_behind;
+}
+
+bool GarbageCollection::HasTxnData() const {
+  for (const auto cf : {engine::ColumnFamily::kWrite, engine::ColumnFamily::kLock}) {
+    const auto it = engine_->NewIterator(cf);
+    it->SeekToFirst();
+    if (it->Valid()) return true;
+  }
+  return false;
+}
+
+void GarbageCollection::AddResolved(gc::v1::Report& report) const {
+  size_t bytes = 0;
+  gc::v1::Range* last = nullptr;
+  for (const RegionViewPtr& view : index_->Overlapping({orders_.round_key(), ""})) {
+    const KeyRange& range = view->region.range();
+    // Any replica can answer for raw keys, so that raw regions without a leader hold nothing back.
+    if (codec_->MayHoldTxnKeys(range) &&
+        (!view->IsLedHere() || safe_ts_(*view) < orders_.round_point() - 1)) {
+      continue;
+    }
+    if (last == nullptr || last->end_key() != range.start) {
+      if (report.resolved_size() == kMostRanges || bytes >= kMostRangeBytes) return;
+      last = report.add_resolved();
+      last->set_start_key(range.start);
+      bytes += range.start.size() + range.end.size();
+    }
+    last->set_end_key(range.end);
+  }
+}
+
+}  // namespace flotilla::store
