@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/core.h"
+#include "client/gc_admin.h"
 #include "client/steering.h"
 #include "common/pdclient/pd_client.h"
 #include "flotilla/audit.pb.h"
@@ -49,11 +50,12 @@ class PdMembers {
 class Admin {
  public:
   // `pd` must outlive it.
-  explicit Admin(pdclient::PdClient* pd) : pd_(pd), steering_(pd), pd_members_(pd) {}
+  explicit Admin(pdclient::PdClient* pd) : pd_(pd), steering_(pd), pd_members_(pd), gc_(pd) {}
 
   // Manual control of PD's scheduling.
   Steering& steering() { return steering_; }
   PdMembers& pd_members() { return pd_members_; }
+  GcAdmin& gc() { return gc_; }
 
   uint64_t cluster_id() const { return pd_->cluster_id().value(); }
   absl::StatusOr<pdpb::GetMembersResponse> Members();
@@ -96,6 +98,7 @@ class Admin {
   pdclient::PdClient* const pd_;
   Steering steering_;
   PdMembers pd_members_;
+  GcAdmin gc_;
 };
 
 // Admin calls that depend on the key encoding of one keyspace.

@@ -130,6 +130,7 @@ void DeclareAll(CommandTree& tree) {
   DeclareConfigCommands(tree);
   DeclarePdCommands(tree);
   DeclareKeyspaceCommands(tree);
+  DeclareGcCommands(tree);
   DeclareRingCommand(tree);
   DeclareRecoverCommand(tree);
   DeclareBenchCommand(tree);

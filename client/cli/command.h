@@ -190,6 +190,7 @@ void DeclarePdRecoverCommand(CommandTree& tree, CLI::App& pd);
 void DeclareRingCommand(CommandTree& tree);
 void DeclareRecoverCommand(CommandTree& tree);
 void DeclareKeyspaceCommands(CommandTree& tree);
+void DeclareGcCommands(CommandTree& tree);
 void DeclareStatusCommands(CommandTree& tree);
 void DeclareLocalClusterCommands(CommandTree& tree);
 void DeclareCertCommand(CommandTree& tree);

@@ -78,6 +78,9 @@ absl::Status FakeCluster::CallPd(std::string_view method, const google::protobuf
     if (steering == nullptr) return absl::UnimplementedError(std::string(method));
     return steering->Call(method, request, response);
   }
+  if (method.starts_with("flotilla.gc") || method.ends_with("GCBarrier")) {
+    if (steering != nullptr && steering->on_gc) return steering->on_gc(method, request, response);
+  }
   if (method == "flotilla.audit.v1.AuditLog/GetEntries") {
     if (steering == nullptr) return absl::UnimplementedError(std::string(method));
     steering->GetAuditEntries(As<audit::v1::GetEntriesRequest>(request),

@@ -63,6 +63,9 @@ class FakeSteering {
   steering::v1::GetRingPlanRequest ring_plan_request;
   int64_t wall_ms = 1'700'000'000'000;
 
+  // Answers the calls about garbage collection.
+  std::function<absl::Status(std::string_view method, const Message&, Message*)> on_gc;
+
   // The oldest first.
   std::vector<audit::v1::Entry> audit_log;
   // Of PD itself.

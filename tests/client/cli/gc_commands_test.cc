@@ -1,0 +1,102 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <limits>
+#include <string>
+#include <vector>
+
+#include "common/base/coding.h"
+#include "flotilla/gc.pb.h"
+#include "tests/client/cli/cli_harness.h"
+
+namespace flotilla::cli {
+namespace {
+
+class GcCommandsTest : public ::testing::Test {
+ protected:
+  using Message = google::protobuf::Message;
+  static constexpr uint64_t kSecond = uint64_t{1000} << 18;
+  static constexpr uint64_t kNow = 1'700'000'000 * kSecond;
+  static constexpr uint64_t kPoint = kNow - 600 * kSecond;
+
+  GcCommandsTest() {
+    status_.set_now(kNow);
+    status_.set_supported(true);
+    status_.set_automatic(true);
+    status_.set_has_txn_data(true);
+    status_.set_retention_ms(600'000);
+    status_.set_txn_safe_point(kPoint);
+    cli_.steering().on_gc = [this](std::string_view method, const Message& request,
+                                   Message* response) {
+      if (method.ends_with("GetStatus")) {
+        response->CopyFrom(status_);
+      } else if (method.ends_with("Run")) {
+        runs_.push_back(static_cast<const gc::v1::RunRequest&>(request));
+        status_.set_requested_point(kPoint);
+        static_cast<gc::v1::RunResponse*>(response)->set_txn_safe_point(kPoint);
+      } else if (method.ends_with("SetGCBarrier")) {
+        const auto& asked = static_cast<const pdpb::SetGCBarrierRequest&>(request);
+        pdpb::GCBarrierInfo* const barrier = status_.add_barriers();
+        barrier->set_barrier_id(asked.barrier_id());
+        barrier->set_barrier_ts(asked.barrier_ts());
+        barrier->set_ttl_seconds(asked.ttl_seconds());
+        *static_cast<pdpb::SetGCBarrierResponse*>(response)->mutable_new_barrier_info() = *barrier;
+      }
+      return absl::OkStatus();
+    };
+  }
+
+  testing::CliHarness cli_;
+  gc::v1::GetStatusResponse status_;
+  std::vector<gc::v1::RunRequest> runs_;
+};
+
+TEST_F(GcCommandsTest, StatusNamesTheBarrierAndTheRangesThatHoldGcBack) {
+  EXPECT_THAT(cli_.Run({"gc", "status"}).out, ::testing::HasSubstr("nothing holds"));
+  cli_.Run({"gc", "barrier", "set", "backup", "--ago", "10m", "--ttl", "2h"});
+  status_.set_round_point(kPoint);
+  status_.set_unresolved_count(1);
+  status_.add_unresolved()->set_start_key(EncodeMemcomparable("orders"));
+  const std::string text = cli_.Run({"gc", "status"}).out;
+  EXPECT_THAT(text, ::testing::HasSubstr("held back by barrier backup"));
+  EXPECT_THAT(text, ::testing::HasSubstr("[orders, end), from region"));
+  const Json json = cli_.RunJson({"gc", "status"});
+  EXPECT_EQ(json["blocking_barrier"]["timestamp"], kPoint);
+  EXPECT_EQ(json["blocking_barrier"]["ttl_seconds"], 7200);
+  EXPECT_EQ(json["unresolved"][0]["start"], "orders");
+}
+
+TEST_F(GcCommandsTest, RunWaitsForTheStoresAndRepeatsItsRequestToANewLeader) {
+  int pauses = 0;
+  cli_.processes().on_pause = [&] {
+    if (++pauses == 1) status_.set_requested_point(0);
+    if (pauses == 3) status_.set_collect_point(kPoint);
+    if (pauses == 5) status_.set_collected_point(kPoint);
+  };
+  const testing::CliResult result = cli_.Run({"gc", "run", "--retention", "30s", "--progress"});
+  EXPECT_EQ(result.code, ExitCode::kOk);
+  EXPECT_EQ(pauses, 5);
+  EXPECT_THAT(result.err, ::testing::HasSubstr("resolving locks"));
+  ASSERT_EQ(runs_.size(), 2u);
+  EXPECT_EQ(runs_[0].retention_ms(), 30'000u);
+  EXPECT_TRUE(runs_[1].resume());
+}
+
+TEST_F(GcCommandsTest, ExitCodes) {
+  EXPECT_EQ(cli_.Run({"gc", "run", "--wait", "5"}).code, ExitCode::kUnavailable);
+  EXPECT_EQ(cli_.RunJson({"gc", "run", "--no-wait"})["done"], false);
+  EXPECT_EQ(cli_.Run({"gc", "run", "--retention", "1s"}).code, ExitCode::kUsage);
+  EXPECT_EQ(cli_.Run({"gc", "barrier", "delete", "none"}).code, ExitCode::kNotFound);
+  EXPECT_EQ(cli_.Run({"gc", "barrier", "set", "b", "--ttl", "5", "--forever"}).code,
+            ExitCode::kUsage);
+}
+
+TEST_F(GcCommandsTest, BarriersAreListed) {
+  cli_.Run({"gc", "barrier", "set", "audit", "--at", std::to_string(kNow - 1), "--forever"});
+  EXPECT_EQ(status_.barriers(0).ttl_seconds(), std::numeric_limits<int64_t>::max());
+  EXPECT_THAT(cli_.Run({"gc", "barrier", "list"}).out, ::testing::ContainsRegex("audit.*never"));
+  EXPECT_EQ(cli_.RunJson({"gc", "barrier", "list"})["barriers"][0]["timestamp"], kNow - 1);
+}
+
+}  // namespace
+}  // namespace flotilla::cli
