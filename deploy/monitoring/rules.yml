@@ -86,6 +86,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B left for data"
+      - alert: FlotillaGcBehind
+        expr: max(flotilla_pd_gc_lag_seconds) > 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Garbage collection is {{ $value | humanizeDuration }} behind its retention"
       - alert: FlotillaDiskSlow
         expr: max by (instance) (flotilla_raftlog_slow_score) >= 80 or histogram_quantile(0.99, sum by (le, instance) (rate(flotilla_raftlog_write_seconds_bucket[5m]))) > 0.5
         for: 5m

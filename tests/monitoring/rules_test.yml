@@ -26,6 +26,7 @@ tests:
       - {series: 'flotilla_disk_available_bytes{instance="s1"}', values: 50x120}
       - {series: 'flotilla_disk_capacity_bytes{instance="s1"}', values: 100x120}
       - {series: 'flotilla_raftlog_slow_score{instance="s1"}', values: 1x120}
+      - {series: 'flotilla_pd_gc_lag_seconds{instance="pd1"}', values: 60x50 7200x4 60x65}
       - {series: 'flotilla_store_writes_refused_total{instance="s1"}', values: 0x10 3000x110}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m, exp_samples: []}
@@ -54,6 +55,7 @@ tests:
       - {series: 'flotilla_disk_available_bytes{instance="s2"}', values: 5368709120x120}
       - {series: 'flotilla_disk_capacity_bytes{instance="s2"}', values: 107374182400x120}
       - {series: 'flotilla_raftlog_slow_score{instance="s1"}', values: 100x120}
+      - {series: 'flotilla_pd_gc_lag_seconds{instance="pd1"}', values: 7200x120}
       - {series: 'flotilla_raftlog_write_seconds_bucket{instance="s2",le="0.8"}', values: 0x120}
       - {series: 'flotilla_raftlog_write_seconds_bucket{instance="s2",le="1.6"}', values: 0+60x120}
       - {series: 'flotilla_raftlog_write_seconds_bucket{instance="s2",le="+Inf"}', values: 0+60x120}
@@ -134,6 +136,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: s2, severity: warning}
             exp_annotations: {summary: "s2 has 5GiB left for data"}
+      - alertname: FlotillaGcBehind
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "Garbage collection is 2h 0m 0s behind its retention"}
       - alertname: FlotillaDiskSlow
         eval_time: 2h
         exp_alerts:
