@@ -348,6 +348,8 @@ absl::Status Store::Impl::OpenCore() {
   dependencies.transport = &exchange_->transport;
   dependencies.connector = &exchange_->connector;
   dependencies.pd = &base_.pd;
+  dependencies.loop = &base_.loop;
+  dependencies.pool = &base_.pool;
   dependencies.metrics = &base_.metrics;
   dependencies.fail_stop = &base_.fail_stop;
   dependencies.disk = storage_.disk.get();

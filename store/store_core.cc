@@ -108,20 +108,10 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      .split_checker = &splits_.checker,
                      .heartbeat = &reports_.heartbeat,
                      .clock = deps_.clock}),
-      apis_({.store_id = identity.store_id,
-             .cluster_id = identity.cluster_id,
-             .codec = deps_.codec,
-             .engine = deps_.engine,
-             .clock = deps_.clock,
-             .reader = &reader_,
-             .replicator = &host_,
-             .admission = &admission_,
-             .executor = &reads_,
-             .splitter = &splits_.for_clients,
-             .slow_score = [host = &host_] { return host->SlowScore(); },
-             .thread_cpu = deps_.thread_cpu},
-            options.kv, PartsOfSurvivors(),
-            std::make_shared<CommandMetrics>(deps_.clock, deps_.metrics, options.host.slow_after)) {
+      apis_(PartsOfRequests(), options.kv, PartsOfSurvivors(),
+            std::make_shared<CommandMetrics>(deps_.clock, deps_.metrics, options.host.slow_after)),
+      txns_(PartsOfRequests(), options.kv,
+            {&index_, &reports_.cluster_version, deps_.pd, deps_.loop, deps_.pool, deps_.metrics}) {
   AddStages();
 }
 
@@ -130,6 +120,7 @@ void StoreCore::AddStages() {
   reads_.SetWaker(deps_.scheduler->Add(&reads_));
   splits_.checker.SetWaker(deps_.scheduler->Add(&splits_.checker));
   splits_.expiry.SetWaker(deps_.scheduler->Add(&splits_.expiry));
+  txns_.AddStages(*deps_.scheduler);
   consistency_.AddStages(*deps_.scheduler);
   reports_.heartbeat.SetWaker(deps_.scheduler->Add(&reports_.heartbeat));
   deps_.scheduler->Add(&reports_.position);
@@ -138,6 +129,21 @@ void StoreCore::AddStages() {
 }
 
 StoreCore::~StoreCore() { StopGroups(); }
+
+KvDependencies StoreCore::PartsOfRequests() {
+  return {.store_id = identity_.store_id,
+          .cluster_id = identity_.cluster_id,
+          .codec = deps_.codec,
+          .engine = deps_.engine,
+          .clock = deps_.clock,
+          .reader = &reader_,
+          .replicator = &host_,
+          .admission = &admission_,
+          .executor = &reads_,
+          .splitter = &splits_.for_clients,
+          .slow_score = [host = &host_] { return host->SlowScore(); },
+          .thread_cpu = deps_.thread_cpu};
+}
 
 SurvivorsApi::Parts StoreCore::PartsOfSurvivors() {
   return {.store_id = identity_.store_id,
@@ -243,7 +249,8 @@ absl::Status StoreCore::Recover() {
 }
 
 void StoreCore::Bind(rpc::MethodBinder& binder) {
-  BindKvService(binder, &apis_.kv, &in_flight_, apis_.commands);
+  BindKvService(binder, {&apis_.kv, &txns_.api()}, &in_flight_, apis_.commands);
+  txns_.Bind(binder);
   BindDataSetService(binder, &apis_.data_sets);
   consistency_.Bind(binder);
   apis_.survivors.Bind(binder);

@@ -45,6 +45,7 @@
 #include "store/split/load_splitter.h"
 #include "store/split/region_splitter.h"
 #include "store/split/split_checker.h"
+#include "store/transactions.h"
 
 namespace flotilla::store {
 
@@ -79,6 +80,9 @@ struct StoreDependencies {
   net::Transport* transport = nullptr;
   SnapshotConnector* connector = nullptr;
   pdclient::PdClient* pd = nullptr;
+  // For calls to other stores.
+  rpc::EventLoop* loop = nullptr;
+  rpc::ChannelPool* pool = nullptr;
   metrics::Registry* metrics = nullptr;
   // Of the data directory; becomes a stage of `scheduler`.
   disk::DiskReserve* disk = nullptr;
@@ -114,6 +118,7 @@ class StoreCore {
   // Fails the pending requests of all groups, while their callers still exist. The network may
   // still call. REQUIRES: no stage runs any more.
   void StopGroups() {
+    txns_.Stop();
     host_.Stop();
     consistency_.checker().Stop();
   }
@@ -124,6 +129,7 @@ class StoreCore {
   LiveOptions& live_options() { return reports_.live; }
   RegionIndex& index() { return index_; }
   rpc::InFlight& in_flight() { return in_flight_; }
+  Transactions& txns() { return txns_; }
   multiraft::Host& host() { return host_; }
   RegionManager& manager() { return manager_; }
   ConsistencyChecker& checker() { return consistency_.checker(); }
@@ -167,6 +173,7 @@ class StoreCore {
   StoreCore(const StoreCoreOptions& options, const StoreIdentity& identity,
             const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes);
   void AddStages();
+  KvDependencies PartsOfRequests();
   SurvivorsApi::Parts PartsOfSurvivors();
   ExpirySweeper::Parts PartsOfExpiry(env::Duration interval);
   PdSync::Parts PartsOfSync();
@@ -195,6 +202,7 @@ class StoreCore {
   Reports reports_;
   InstructionHandler instructions_;
   Apis apis_;
+  Transactions txns_;
 };
 
 }  // namespace flotilla::store

@@ -28,7 +28,13 @@ constexpr Rule kRules[] = {
     {"grpc.health.v1.Health/", Role::kAnybody},
 
     // Stores.
+    // Stores resolve expired locks with these.
+    {"tikvpb.Tikv/KvCheck", kClients | Role::kStore},
+    {"tikvpb.Tikv/KvResolveLock", kClients | Role::kStore},
+    {"tikvpb.Tikv/KVPessimisticRollback", kClients | Role::kStore},
     {"tikvpb.Tikv/", kClients},
+    {"flotilla.txn.v1.Locks/", kClients},
+    {"flotilla.txn.v1.TxnPeers/", Role::kStore},
     {"flotilla.dataset.v1.DataSets/", kClients},
     {"flotilla.raft.v1.RaftTransport/", std::nullopt},
     {"flotilla.snapshot.v1.SnapshotTransport/", std::nullopt},

@@ -272,6 +272,19 @@ KeyRange KeyCodec::RawPartOf(const KeyRange& engine_range) const {
   return Intersection(engine_range, raw);
 }
 
+std::vector<KeyRange> KeyCodec::TxnSpace() const {
+  if (version_ == ApiVersion::kV1) return {};
+  if (version_ == ApiVersion::kV1Transactional) return {KeyRange()};
+  const KeyRange raw = RangeOfMode(kRawMode);
+  return {{"", raw.start}, {raw.end, ""}};
+}
+
+std::optional<uint32_t> KeyCodec::KeyspaceOfTxnKey(std::string_view key) const {
+  if (version_ != ApiVersion::kV2 || key.size() < kPrefixBytes || key[0] != kTxnMode)
+    return std::nullopt;
+  return KeyspaceOf(key);
+}
+
 bool KeyCodec::MayHoldTxnKeys(const KeyRange& engine_range) const {
   if (version_ != ApiVersion::kV2) return version_ == ApiVersion::kV1Transactional;
   // Cheaper than RawPartOf: it is asked of all regions at intervals.

@@ -18,6 +18,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -101,6 +102,10 @@ class KeyCodec {
                                                   std::string_view end) const;
   // The part of an engine range that holds raw keys; it may be empty.
   KeyRange RawPartOf(const KeyRange& engine_range) const;
+  // The engine ranges outside the raw keys.
+  std::vector<KeyRange> TxnSpace() const;
+  // None: the key is of API V1.
+  std::optional<uint32_t> KeyspaceOfTxnKey(std::string_view key) const;
   // False: all its keys are raw.
   bool MayHoldTxnKeys(const KeyRange& engine_range) const;
 

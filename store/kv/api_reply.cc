@@ -4,6 +4,12 @@
 
 namespace flotilla::store {
 
+absl::Status WithoutDataLoss(const absl::Status& status) {
+  if (!absl::IsDataLoss(status)) [[likely]]
+    return status;
+  return absl::InternalError(status.ToString());
+}
+
 bool ToReplyError(const absl::Status& status, errorpb::Error* error) {
   if (errors::ToRegionError(status, error)) return true;
   const std::string message(FromAbsl(status.message()));

@@ -13,23 +13,39 @@
 #include "tikv/errorpb.pb.h"
 #include "tikv/kvrpcpb.pb.h"
 
+namespace kvrpcpb {
+class CheckSecondaryLocksResponse;
+}
+
 namespace flotilla::store {
+
+// A transactional record that does not fit the others fails the request and not the store:
+// UnsafeDestroyRange can leave such records. The engine itself stops the store at a damaged file.
+absl::Status WithoutDataLoss(const absl::Status& status);
 
 // Fills `error` with what a client should do about `status`; false when the fault is the request's
 // own, or nothing is wrong.
 bool ToReplyError(const absl::Status& status, errorpb::Error* error);
 
 // Puts a fault of the request itself where clients look for it. Those of the public protocol look
-// at the `error` of every answer but a checksum's, and at no pair's.
+// at the `error` of every answer but a checksum's and CheckSecondaryLocks', and at no pair's.
 template <typename Response>
 void SetFault(const std::string& fault, Response* response) {
   constexpr bool kHasError = requires { response->set_error(std::string()); };
-  if constexpr (!kHasError || std::is_same_v<Response, kvrpcpb::RawChecksumResponse>) {
+  constexpr bool kHasKeyError = requires { response->error().abort(); };
+  constexpr bool kHasKeyErrors = requires { response->errors(0).abort(); };
+  if constexpr (!(kHasError || kHasKeyError || kHasKeyErrors) ||
+                std::is_same_v<Response, kvrpcpb::RawChecksumResponse> ||
+                std::is_same_v<Response, kvrpcpb::CheckSecondaryLocksResponse>) {
     *response->mutable_region_error() = errors::RequestFault(fault);
   }
   // NOLINTNEXTLINE(bugprone-branch-clone): pairs and kvs are other messages.
   if constexpr (kHasError) {
     response->set_error(fault);
+  } else if constexpr (kHasKeyError) {
+    response->mutable_error()->set_abort(fault);
+  } else if constexpr (kHasKeyErrors) {
+    response->add_errors()->set_abort(fault);
   } else if constexpr (requires { response->add_pairs(); }) {
     response->add_pairs()->mutable_error()->set_abort(fault);
   } else if constexpr (requires { response->add_kvs(); }) {

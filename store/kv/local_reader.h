@@ -6,6 +6,7 @@
 #define FLOTILLA_STORE_KV_LOCAL_READER_H_
 
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "absl/functional/any_invocable.h"
@@ -56,26 +57,36 @@ class LocalReader {
       serve(std::move(view).status());
       return;
     }
-    const PublishedPeer& peer = *(*view)->peer;
-    const uint64_t generation = peer.generation.load();
-    if (!context.stale_read() && peer.lease.ValidAt(clock_->Now()) && IsSettled(**view))
-        [[likely]] {
-      (*view)->peer->lease.NoteUse();
+    const uint64_t generation = (*view)->peer->generation.load();
+    if (!context.stale_read() && UseLease(**view)) [[likely]] {
       serve(ReadPermit{*std::move(view), generation});
       return;
     }
     AskGroup(context, *std::move(view), std::move(serve));
   }
 
+  // None: the lease does not hold, or the region has changed.
+  std::optional<ReadPermit> PermitByLease(const RegionViewPtr& view) const {
+    const uint64_t generation = view->peer->generation.load();
+    if (!UseLease(*view)) return std::nullopt;
+    return ReadPermit{view, generation};
+  }
+  // For the data as they are, however old.
+  absl::StatusOr<ReadPermit> PermitNow(const kvrpcpb::Context& context) const;
+
  private:
   using ServeLater = absl::AnyInvocable<void(absl::StatusOr<ReadPermit>) &&>;
 
   // The view is of the version that the engine holds.
   static bool IsSettled(const RegionView& view);
+  bool UseLease(const RegionView& view) const {
+    if (!view.peer->lease.ValidAt(clock_->Now()) || !IsSettled(view)) return false;
+    view.peer->lease.NoteUse();
+    return true;
+  }
   void AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, ServeLater serve);
   // A read behind all that was proposed before: for the short time of a split.
   void ReadBehindProposals(const kvrpcpb::Context& context, RegionViewPtr view, ServeLater serve);
-  absl::StatusOr<ReadPermit> PermitNow(const kvrpcpb::Context& context) const;
   // The group has answered a read that was asked at `asked`.
   void MeasureWait(RegionId region_id, env::Instant asked);
 

@@ -54,9 +54,9 @@ class BatchCommands final
     : public rpc::TypedStreamHandler<BatchCommandsFrame, BatchCommandsResponse>,
       public std::enable_shared_from_this<BatchCommands> {
  public:
-  BatchCommands(KvApi* api, rpc::InFlight* in_flight, std::shared_ptr<CommandMetrics> metrics,
+  BatchCommands(CommandApis apis, rpc::InFlight* in_flight, std::shared_ptr<CommandMetrics> metrics,
                 std::shared_ptr<rpc::StreamControl> control)
-      : api_(api),
+      : apis_(apis),
         in_flight_(in_flight),
         metrics_(std::move(metrics)),
         control_(std::move(control)) {}
@@ -122,17 +122,18 @@ class BatchCommands final
   void Gather();
   // Executes the item's request, which is a `command`, or answers it with the `refusal`.
   void Dispatch(BatchCommand command, const absl::Status& refusal, Item& item);
-  template <typename Request, typename Response, typename Call>
+  template <typename Api, typename Request, typename Response, typename Call>
   void Run(rpc::CommandCost cost, const absl::Status& refusal, const Request& request,
-           Response* response, Item& item, void (KvApi::*method)(const Request&, Response*, Call)) {
+           Response* response, Item& item, Api* api,
+           void (Api::*method)(const Request&, Response*, Call)) {
     // One word: it needs no allocation.
     const auto finish = [item = &item](absl::Status status) { item->Finish(status); };
     if (!refusal.ok() && cost != rpc::CommandCost::kControl) [[unlikely]]
       return Reply(refusal, response, finish);
     if constexpr (std::is_same_v<Call, rpc::Admitted>) {
-      (api_->*method)(request, response, {finish, std::move(item.permit)});
+      (api->*method)(request, response, {finish, std::move(item.permit)});
     } else {
-      (api_->*method)(request, response, finish);
+      (api->*method)(request, response, finish);
     }
   }
   void Shrink(size_t requests, size_t bytes);
@@ -144,7 +145,7 @@ class BatchCommands final
     return control_;
   }
 
-  KvApi* const api_;
+  const CommandApis apis_;
   rpc::InFlight* const in_flight_;
   const std::shared_ptr<CommandMetrics> metrics_;
   // What this stream has of in_flight_: requests until their answers are sent, and the bytes of
@@ -252,7 +253,7 @@ bool BatchCommands::Refuse(const std::string& unparsed, Item& item) {
   absl::Status refusal = item.batch->refusal;
   if (refusal.ok()) {
     const env::Duration allowed = LocalReader::TimeOf(MaxExecutionMsIn(unparsed));
-    auto permit = api_->AdmitWrite(unparsed.size(), allowed);
+    auto permit = apis_.raw->AdmitWrite(unparsed.size(), allowed);
     refusal = permit.status();
     if (permit.ok()) item.permit = *std::move(permit);
   }
@@ -318,7 +319,7 @@ void BatchCommands::AttachFeedback(env::Instant now, BatchCommandsResponse* mess
   }
   if (!message->has_health_feedback()) {
     if (now < next_feedback_) return;
-    *message->mutable_health_feedback() = api_->NextHealthFeedback();
+    *message->mutable_health_feedback() = apis_.raw->NextHealthFeedback();
   }
   next_feedback_ = now + kFeedbackInterval;
 }
@@ -353,16 +354,21 @@ void BatchCommands::Dispatch(BatchCommand command, const absl::Status& refusal, 
   const Request& request = item.request;
   BatchCommandsResponse::Response& response = item.response;
   switch (command) {
-#define FLOTILLA_RUN(COST, NAME, MESSAGE, FIELD)                                                   \
+#define FLOTILLA_RUN(COST, MESSAGE, FIELD, ...)                                                    \
   case Request::k##MESSAGE:                                                                        \
     return Run(rpc::CommandCost::COST, refusal, request.FIELD(), response.mutable_##FIELD(), item, \
-               &KvApi::NAME);
-    FLOTILLA_RAW_STREAM_COMMANDS(FLOTILLA_RUN)
+               __VA_ARGS__);
+#define FLOTILLA_RAW(COST, NAME, ...) FLOTILLA_RUN(COST, __VA_ARGS__, apis_.raw, &KvApi::NAME)
+#define FLOTILLA_TXN(COST, NAME, ...) FLOTILLA_RUN(COST, __VA_ARGS__, apis_.txn, &TxnApi::NAME)
+    FLOTILLA_RAW_STREAM_COMMANDS(FLOTILLA_RAW)
+    FLOTILLA_TXN_STREAM_COMMANDS(FLOTILLA_TXN)
+#undef FLOTILLA_TXN
+#undef FLOTILLA_RAW
 #undef FLOTILLA_RUN
     case Request::kEmpty:
       response.mutable_empty()->set_test_id(request.empty().test_id());
       return item.Finish(absl::OkStatus());
-    default:
+    case Request::CMD_NOT_SET:
       // A command that we do not know: its id comes back with nothing.
       return item.Finish(absl::OkStatus());
   }
@@ -379,7 +385,7 @@ CommandMetrics::CommandMetrics(const env::Clock* clock, metrics::Registry* regis
   };
 #define FLOTILLA_ADD(COST, NAME, MESSAGE, FIELD) \
   add(Response::k##MESSAGE, "tikvpb.Tikv/" #NAME, &ErrorIn<&Response::FIELD>);
-  FLOTILLA_RAW_STREAM_COMMANDS(FLOTILLA_ADD)
+  FLOTILLA_STREAM_COMMANDS(FLOTILLA_ADD)
 #undef FLOTILLA_ADD
 }
 
@@ -451,18 +457,18 @@ BatchCommand WriteIn(std::string_view request) {
 #define FLOTILLA_IF_WRITE(COST, NAME, MESSAGE, FIELD) \
   case Request::k##MESSAGE:                           \
     return rpc::IsWrite(rpc::CommandCost::COST) ? Request::k##MESSAGE : Request::CMD_NOT_SET;
-    FLOTILLA_RAW_STREAM_COMMANDS(FLOTILLA_IF_WRITE)
+    FLOTILLA_STREAM_COMMANDS(FLOTILLA_IF_WRITE)
 #undef FLOTILLA_IF_WRITE
     default:
       return Request::CMD_NOT_SET;
   }
 }
 
-rpc::StreamAcceptor BatchCommandsAcceptor(KvApi* api, rpc::InFlight* in_flight,
+rpc::StreamAcceptor BatchCommandsAcceptor(CommandApis apis, rpc::InFlight* in_flight,
                                           std::shared_ptr<CommandMetrics> metrics) {
   return
-      [api, in_flight, metrics = std::move(metrics)](std::shared_ptr<rpc::StreamControl> control) {
-        return std::make_shared<BatchCommands>(api, in_flight, metrics, std::move(control));
+      [apis, in_flight, metrics = std::move(metrics)](std::shared_ptr<rpc::StreamControl> control) {
+        return std::make_shared<BatchCommands>(apis, in_flight, metrics, std::move(control));
       };
 }
 

@@ -14,6 +14,7 @@
 #include "common/rpc/method_metrics.h"
 #include "common/rpc/stream.h"
 #include "store/kv/kv_api.h"
+#include "store/kv/txn_api.h"
 #include "tikv/tikvpb.pb.h"
 
 namespace flotilla::store {
@@ -58,8 +59,13 @@ BatchCommand WriteIn(std::string_view request);
 // How long its client waits, by its context; 0: not specified.
 uint64_t MaxExecutionMsIn(std::string_view request);
 
-// API and limit must outlive the server.
-rpc::StreamAcceptor BatchCommandsAcceptor(KvApi* api, rpc::InFlight* in_flight,
+struct CommandApis {
+  KvApi* raw = nullptr;
+  TxnApi* txn = nullptr;
+};
+
+// APIs and limit must outlive the server.
+rpc::StreamAcceptor BatchCommandsAcceptor(CommandApis apis, rpc::InFlight* in_flight,
                                           std::shared_ptr<CommandMetrics> metrics);
 
 }  // namespace flotilla::store

@@ -7,18 +7,23 @@
 
 namespace flotilla::store {
 
-void BindKvService(rpc::MethodBinder& binder, KvApi* api, rpc::InFlight* in_flight,
+void BindKvService(rpc::MethodBinder& binder, CommandApis apis, rpc::InFlight* in_flight,
                    std::shared_ptr<CommandMetrics> metrics) {
-  const rpc::Gate writes = [api](size_t bytes, env::Duration allowed) {
+  const rpc::Gate writes = [api = apis.raw](size_t bytes, env::Duration allowed) {
     return api->AdmitWrite(bytes, allowed);
   };
-#define FLOTILLA_BIND(COST, NAME, ...)                 \
-  binder.Bind("tikvpb.Tikv/" #NAME, &KvApi::NAME, api, \
+#define FLOTILLA_BIND(COST, NAME, ...)                      \
+  binder.Bind("tikvpb.Tikv/" #NAME, &KvApi::NAME, apis.raw, \
               rpc::IsWrite(rpc::CommandCost::COST) ? writes : nullptr);
   FLOTILLA_RAW_COMMANDS(FLOTILLA_BIND)
 #undef FLOTILLA_BIND
+#define FLOTILLA_BIND(COST, NAME, ...)                       \
+  binder.Bind("tikvpb.Tikv/" #NAME, &TxnApi::NAME, apis.txn, \
+              rpc::IsWrite(rpc::CommandCost::COST) ? writes : nullptr);
+  FLOTILLA_TXN_COMMANDS(FLOTILLA_BIND)
+#undef FLOTILLA_BIND
   binder.AddStream("tikvpb.Tikv/BatchCommands",
-                   BatchCommandsAcceptor(api, in_flight, std::move(metrics)));
+                   BatchCommandsAcceptor(apis, in_flight, std::move(metrics)));
 }
 
 void BindDataSetService(rpc::MethodBinder& binder, DataSetApi* api) {

@@ -12,9 +12,9 @@
 
 namespace flotilla::store {
 
-// Both must outlive the calls. `in_flight` limits the requests in streams, and `metrics` counts
+// All must outlive the calls. `in_flight` limits the requests in streams, and `metrics` counts
 // them; what does so for unary calls is the server's.
-void BindKvService(rpc::MethodBinder& binder, KvApi* api, rpc::InFlight* in_flight,
+void BindKvService(rpc::MethodBinder& binder, CommandApis apis, rpc::InFlight* in_flight,
                    std::shared_ptr<CommandMetrics> metrics);
 
 // `api` must outlive the calls.

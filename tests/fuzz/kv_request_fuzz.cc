@@ -78,7 +78,7 @@ void CallBatch(DirectRegion& region, std::string_view wire, bool as_is) {
   rpc::InFlight in_flight({}, &metrics);
   const env::ManualClock clock;
   const auto stream = store::BatchCommandsAcceptor(
-      region.api.get(), &in_flight,
+      {.raw = region.api.get()}, &in_flight,
       std::make_shared<store::CommandMetrics>(&clock, &metrics, env::Duration(0)))(
       std::make_shared<NoStream>());
   stream->OnIncoming(&frame);

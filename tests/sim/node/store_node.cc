@@ -126,6 +126,8 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   dependencies.transport = place_.network->TransportOf(id_);
   dependencies.connector = running.connector.get();
   dependencies.pd = running.pd.get();
+  dependencies.loop = &process.loop;
+  dependencies.pool = &process.pool;
   dependencies.metrics = &process.metrics;
   dependencies.disk = running.reserve.get();
   dependencies.fail_stop = &process;

@@ -70,7 +70,7 @@ class KvServiceTest : public ::testing::Test {
     on.slow_score = [this] { return slow_score_; };
     api_ = std::make_unique<KvApi>(on, KvLimits{});
     BindKvService(
-        server_.server(), api_.get(), &in_flight_,
+        server_.server(), {.raw = api_.get()}, &in_flight_,
         std::make_shared<CommandMetrics>(&clock_, &metrics_, std::chrono::milliseconds(0)));
     server_.Start();
     channel_ = client_.pool().Get(server_.address());

@@ -1,0 +1,130 @@
+#include "store/concurrency/lock_waits.h"
+
+#include <algorithm>
+
+#include "common/base/coding.h"
+
+namespace flotilla::store {
+
+void LockWaits::Add(Waiter& waiter, const kvrpcpb::LockInfo& lock, env::Instant now) {
+  waiter.id = ++last_id_;
+  waiter.engine_key = EncodeMemcomparable(lock.key());
+  waiter.retry_at = waiter.until;
+  waiter.holder = lock.lock_version();
+  const auto [at, is_new] = queues_.try_emplace(waiter.engine_key);
+  if (is_new) at->second = {lock.key(), waiter.holder, waiter.since, {}};
+  OnLocked(waiter.engine_key, waiter.holder, now);
+  at->second.waiters.emplace(std::pair(waiter.start_ts, waiter.id), &waiter);
+  if (waiter.holds_locks) changed_.insert(waiter.engine_key);
+  ++size_;
+}
+
+void LockWaits::OnLocked(const std::string& engine_key, txn::Timestamp holder, env::Instant now) {
+  const auto at = queues_.find(engine_key);
+  if (at == queues_.end() || at->second.holder == holder) return;
+  at->second.holder = holder;
+  at->second.holder_changed = now;
+  changed_.insert(engine_key);
+}
+
+LockWaits::Waiter* LockWaits::Remove(Queues::iterator queue, Waiter& waiter) {
+  if (queue->second.holder != waiter.holder) {
+    waiter.holder = queue->second.holder;
+    waiter.holder_changed = queue->second.holder_changed;
+  }
+  if (std::exchange(waiter.reported, 0) != 0) ended_.push_back(waiter.id);
+  queue->second.waiters.erase({waiter.start_ts, waiter.id});
+  if (queue->second.waiters.empty()) {
+    changed_.erase(queue->first);
+    queues_.erase(queue);
+  }
+  --size_;
+  return &waiter;
+}
+
+LockWaits::Waiter* LockWaits::TakeFirst(const std::string& engine_key) {
+  const auto at = queues_.find(engine_key);
+  if (at == queues_.end() || at->second.holder != 0) return nullptr;
+  return Remove(at, *at->second.waiters.begin()->second);
+}
+
+void LockWaits::RetryAllBy(const std::string& engine_key, env::Instant time) {
+  const auto at = queues_.find(engine_key);
+  if (at == queues_.end() || at->second.holder != 0) return;
+  for (const auto& [order, waiter] : at->second.waiters) {
+    waiter->retry_at = std::min(waiter->retry_at, time);
+  }
+}
+
+std::vector<LockWaits::Waiter*> LockWaits::TakeIf(absl::FunctionRef<bool(const Waiter&)> is_due) {
+  std::vector<Waiter*> due;
+  for (const auto& [key, queue] : queues_) {
+    for (const auto& [order, waiter] : queue.waiters) {
+      if (is_due(*waiter)) due.push_back(waiter);
+    }
+  }
+  for (Waiter* waiter : due) Remove(queues_.find(waiter->engine_key), *waiter);
+  return due;
+}
+
+LockWaits::Waiter* LockWaits::Take(uint64_t id, const deadlock::WaitForEntry& edge) {
+  const auto queue = queues_.find(EncodeMemcomparable(edge.key()));
+  if (queue == queues_.end()) return nullptr;
+  const auto waiter = queue->second.waiters.find({edge.txn(), id});
+  if (waiter == queue->second.waiters.end()) return nullptr;
+  // The detector did not add the edge.
+  waiter->second->reported = 0;
+  if (queue->second.holder != edge.wait_for_txn()) return nullptr;
+  return Remove(queue, *waiter->second);
+}
+
+deadlock::WaitForEntry LockWaits::EdgeOf(const Queue& queue, const Waiter& waiter,
+                                         env::Instant now) {
+  deadlock::WaitForEntry edge;
+  edge.set_txn(waiter.start_ts);
+  edge.set_wait_for_txn(queue.holder);
+  edge.set_key(queue.key);
+  edge.set_resource_group_tag(std::string(waiter.resource_tag));
+  edge.set_wait_time(static_cast<uint64_t>(env::Millis(now - waiter.since)));
+  return edge;
+}
+
+void LockWaits::TakeChanges(env::Instant now, txnpb::DetectRequest& request) {
+  // First, so that no new edge closes a cycle with one that is gone.
+  for (const uint64_t id : std::exchange(ended_, {})) request.add_waits()->set_id(id);
+  for (const std::string& key : std::exchange(changed_, {})) {
+    const Queue& queue = queues_.at(key);
+    for (const auto& [order, waiter] : queue.waiters) {
+      // A request that was sent twice may wait for its own transaction.
+      const txn::Timestamp holder = queue.holder == waiter->start_ts ? 0 : queue.holder;
+      if (!waiter->holds_locks || std::exchange(waiter->reported, holder) == holder) continue;
+      txnpb::Wait& wait = *request.add_waits();
+      wait.set_id(waiter->id);
+      if (holder == 0) continue;
+      *wait.mutable_edge() = EdgeOf(queue, *waiter, now);
+      wait.set_remaining_ms(
+          static_cast<uint32_t>(std::max<int64_t>(env::Millis(waiter->until - now), 1)));
+    }
+  }
+}
+
+void LockWaits::ForgetReports() {
+  for (const auto& [key, queue] : queues_) {
+    for (const auto& [order, waiter] : queue.waiters) {
+      if (std::exchange(waiter->reported, 0) != 0) changed_.insert(key);
+    }
+  }
+}
+
+void LockWaits::List(const KeyRange& engine_range, size_t limit, env::Instant now,
+                     txnpb::ListWaitersResponse& response) const {
+  for (auto at = queues_.lower_bound(engine_range.start);
+       at != queues_.end() && engine_range.Contains(at->first); ++at) {
+    for (const auto& [order, waiter] : at->second.waiters) {
+      if (static_cast<size_t>(response.waiters_size()) >= limit) return;
+      *response.add_waiters() = EdgeOf(at->second, *waiter, now);
+    }
+  }
+}
+
+}  // namespace flotilla::store

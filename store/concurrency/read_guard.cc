@@ -1,0 +1,118 @@
+#include "store/concurrency/read_guard.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace flotilla::store {
+
+void ReadGuard::Raise(txn::Timestamp version) {
+  txn::Timestamp before = max_ts_.load();
+  while (before < version && !max_ts_.compare_exchange_weak(before, version)) {
+  }
+}
+
+bool ReadGuard::TryRaise(txn::Timestamp version) {
+  if (version == txn::kMaxTimestamp || version <= max_ts_.load()) return true;
+  const int64_t limit_ms =
+      env::Millis(clock_->Now().time_since_epoch() + kMaxLead) + pd_offset_ms_.load();
+  if (static_cast<int64_t>(txn::MillisOf(version)) > limit_ms) return false;
+  Raise(version);
+  return true;
+}
+
+void ReadGuard::RaiseAfterCheck(txn::Timestamp version, pdclient::StatusCallback done) {
+  Sync([this, version, done = std::move(done)](absl::StatusOr<txn::Timestamp> now) mutable {
+    if (!now.ok()) {
+      return std::move(done)(absl::UnavailableError(
+          absl::StrCat("cannot check the timestamp without PD: ", now.status().message())));
+    }
+    if (TryRaise(version)) return std::move(done)(absl::OkStatus());
+    // client-go matches the first words, and gives up.
+    std::move(done)(absl::FailedPreconditionError(absl::StrCat("invalid max_ts update: timestamp ",
+                                                               version, " is ahead of PD's, ", *now,
+                                                               "; use timestamps from PD")));
+  });
+}
+
+void ReadGuard::Sync(pdclient::Callback<txn::Timestamp> done) {
+  pd_->GetTimestamps(1, [this, done = std::move(done)](absl::StatusOr<txn::Timestamp> now) mutable {
+    if (now.ok()) {
+      pd_offset_ms_ =
+          static_cast<int64_t>(txn::MillisOf(*now)) - env::Millis(clock_->Now().time_since_epoch());
+      Raise(*now);
+    }
+    std::move(done)(std::move(now));
+  });
+}
+
+txn::Timestamp ReadGuard::Lock(MemoryLock& lock) {
+  MutexLock guard(mutex_);
+  for (const std::string& key : lock.keys) locks_.emplace(key, &lock);
+  const txn::Timestamp max_ts = max_ts_.load();
+  lock.min_commit_ts = std::max(lock.min_commit_ts, max_ts + 1);
+  return max_ts;
+}
+
+std::vector<ReadGuard::Reader> ReadGuard::Unlock(MemoryLock& lock) {
+  MutexLock guard(mutex_);
+  for (const std::string& key : std::exchange(lock.keys, {})) locks_.erase(key);
+  readers_ -= lock.readers.size();
+  return std::exchange(lock.readers, {});
+}
+
+ReadGuard::MemoryLock* ReadGuard::FindLock(const ReadSpan& span, txn::Timestamp version) const {
+  for (const std::string& key : span.keys) {
+    const auto at = locks_.find(key);
+    if (at != locks_.end() && at->second->min_commit_ts <= version) return at->second;
+  }
+  for (const KeyRange& range : span.ranges) {
+    for (auto at = locks_.lower_bound(range.start); at != locks_.end() && range.Contains(at->first);
+         ++at) {
+      if (at->second->min_commit_ts <= version) return at->second;
+    }
+  }
+  return nullptr;
+}
+
+bool ReadGuard::MustWait(const ReadSpan& span, txn::Timestamp version,
+                         absl::FunctionRef<Reader()> reader) {
+  // A read of the newest value may be ordered before a commit that was not answered yet.
+  if (version == txn::kMaxTimestamp) return false;
+  MutexLock guard(mutex_);
+  MemoryLock* const lock = FindLock(span, version);
+  if (lock == nullptr) return false;
+  lock->readers.push_back(reader());
+  ++readers_;
+  return true;
+}
+
+std::vector<ReadGuard::Reader> ReadGuard::TakeExpired(env::Instant now) {
+  std::vector<Reader> expired;
+  if (!has_readers()) return expired;
+  MutexLock guard(mutex_);
+  for (const auto& [key, lock] : locks_) {
+    if (key != lock->keys.front()) continue;
+    auto& readers = lock->readers;
+    const auto late = std::partition(readers.begin(), readers.end(),
+                                     [now](const Reader& reader) { return reader.deadline > now; });
+    std::move(late, readers.end(), std::back_inserter(expired));
+    readers.erase(late, readers.end());
+  }
+  readers_ -= expired.size();
+  return expired;
+}
+
+txn::Timestamp ReadGuard::OldestStartIn(const KeyRange& range) const {
+  txn::Timestamp oldest = txn::kMaxTimestamp;
+  MutexLock guard(mutex_);
+  for (auto at = locks_.lower_bound(range.start); at != locks_.end() && range.Contains(at->first);
+       ++at) {
+    oldest = std::min(oldest, at->second->start_ts);
+  }
+  return oldest;
+}
+
+}  // namespace flotilla::store

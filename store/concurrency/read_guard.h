@@ -1,0 +1,101 @@
+// Keeps async commit and one-phase commit, whose commit timestamps the store computes, from
+// changing what a read has returned.
+//
+//  - A read raises the store's max-read timestamp to its version, then looks for memory locks.
+//  - A prewrite puts its memory locks and reads that timestamp in one step, and commits above it.
+//
+// So a read either is below the commit or waits until the prewrite is settled. Reads that another
+// store served are covered by a timestamp from PD, fetched after this store took the region over.
+//
+// Thread-safe.
+#ifndef FLOTILLA_STORE_CONCURRENCY_READ_GUARD_H_
+#define FLOTILLA_STORE_CONCURRENCY_READ_GUARD_H_
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "absl/functional/any_invocable.h"
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "common/base/key_range.h"
+#include "common/base/mutex.h"
+#include "common/env/clock.h"
+#include "common/pdclient/pd_client.h"
+#include "store/txn/commands.h"
+
+namespace flotilla::store {
+
+// The engine keys that a read covers.
+struct ReadSpan {
+  std::span<const std::string> keys = {};
+  std::span<const KeyRange> ranges = {};
+};
+
+class ReadGuard {
+ public:
+  // How far a version may be ahead of PD's estimated time without asking PD. A bogus version within
+  // this margin delays the visibility of commits by at most as much.
+  static constexpr env::Duration kMaxLead = std::chrono::milliseconds(200);
+
+  struct Reader {
+    env::Instant deadline;
+    absl::AnyInvocable<void(absl::Status) &&> resume;
+  };
+  // It must not move between Lock and Unlock.
+  struct MemoryLock {
+    std::span<const std::string> keys;
+    txn::Timestamp start_ts = 0;
+    // A lower bound of the commit timestamp.
+    txn::Timestamp min_commit_ts = 0;
+    std::vector<Reader> readers;
+  };
+
+  // Both must outlive it, and it the calls to PD.
+  ReadGuard(pdclient::PdClient* pd, const env::Clock* clock) : pd_(pd), clock_(clock) {}
+
+  txn::Timestamp max_ts() const { return max_ts_.load(); }
+  // Raises the max-read timestamp to `version`; the maximum timestamp leaves it as it is. False,
+  // and no change: PD may not have issued that timestamp yet, so RaiseAfterCheck must decide.
+  bool TryRaise(txn::Timestamp version);
+  // Fails with a region error if `version` lies in PD's future, or PD does not answer.
+  void RaiseAfterCheck(txn::Timestamp version, pdclient::StatusCallback done);
+  // Raises it to a new timestamp from PD, and returns that.
+  void Sync(pdclient::Callback<txn::Timestamp> done);
+
+  // Returns the max-read timestamp, and raises the lock's min_commit_ts above it.
+  // REQUIRES: the caller holds the latches of the keys.
+  txn::Timestamp Lock(MemoryLock& lock);
+  // Returns the reads that waited for it.
+  std::vector<Reader> Unlock(MemoryLock& lock);
+  // True if a commit at or below `version` may be under way in `span`; `reader()` then waits for
+  // it.
+  bool MustWait(const ReadSpan& span, txn::Timestamp version, absl::FunctionRef<Reader()> reader);
+  std::vector<Reader> TakeExpired(env::Instant now);
+  bool has_readers() const { return readers_.load() != 0; }
+  // Of the memory locks in the range; the maximum timestamp if there is none.
+  txn::Timestamp OldestStartIn(const KeyRange& range) const;
+
+ private:
+  void Raise(txn::Timestamp version);
+  MemoryLock* FindLock(const ReadSpan& span, txn::Timestamp version) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  pdclient::PdClient* const pd_;
+  const env::Clock* const clock_;
+  std::atomic<txn::Timestamp> max_ts_{0};
+  // PD's time minus the monotonic clock, as of the last answer.
+  std::atomic<int64_t> pd_offset_ms_{INT64_MIN / 2};
+  std::atomic<size_t> readers_{0};
+  mutable Mutex mutex_;
+  absl::btree_map<std::string_view, MemoryLock*> locks_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace flotilla::store
+
+#endif  // FLOTILLA_STORE_CONCURRENCY_READ_GUARD_H_

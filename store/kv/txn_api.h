@@ -1,0 +1,115 @@
+// The transactional calls of the public protocol, without gRPC. A handler checks the request, and
+// has TxnReader read or TxnScheduler latch and propose; store/txn decides. Errors are placed as in
+// KvApi, with a fault of the request in `abort`.
+//
+// Thread-safe. Handlers never block.
+#ifndef FLOTILLA_STORE_KV_TXN_API_H_
+#define FLOTILLA_STORE_KV_TXN_API_H_
+
+#include <chrono>
+#include <functional>
+#include <memory>
+
+#include "common/metrics/registry.h"
+#include "store/format/cluster_version.h"
+#include "store/format/safe_points.h"
+#include "store/kv/request_runner.h"
+#include "store/kv/txn_reader.h"
+#include "store/kv/txn_scheduler.h"
+#include "tikv/kvrpcpb_txn.pb.h"
+
+namespace flotilla::store {
+
+class TxnApi {
+ public:
+  static constexpr int kMaxKeys = 65'536;
+  // The client then asks again, after it has checked that the lock's holder is alive.
+  static constexpr env::Duration kMaxLockWait = std::chrono::seconds(1);
+
+  // All must outlive it.
+  struct Parts {
+    TxnReader* reader = nullptr;
+    TxnScheduler* scheduler = nullptr;
+    const ClusterVersion* cluster_version = nullptr;
+    const SafePoints* safe_points = nullptr;
+    metrics::Registry* metrics = nullptr;
+    // The least safe timestamp of the replicas in an engine range.
+    std::function<txn::Timestamp(const KeyRange&)> safe_ts_in;
+  };
+  TxnApi(const KvDependencies& store, const KvLimits& limits, Parts parts);
+
+#define FLOTILLA_HANDLER(NAME, MESSAGE, CALL) \
+  void NAME(const kvrpcpb::MESSAGE##Request& request, kvrpcpb::MESSAGE##Response* response, CALL)
+  // txn_api_reads.cc
+  FLOTILLA_HANDLER(KvGet, Get, rpc::Done done);
+  FLOTILLA_HANDLER(KvBatchGet, BatchGet, rpc::Done done);
+  FLOTILLA_HANDLER(KvScan, Scan, rpc::Done done);
+  FLOTILLA_HANDLER(KvScanLock, ScanLock, rpc::Done done);
+  FLOTILLA_HANDLER(MvccGetByKey, MvccGetByKey, rpc::Done done);
+  FLOTILLA_HANDLER(MvccGetByStartTs, MvccGetByStartTs, rpc::Done done);
+  FLOTILLA_HANDLER(GetStoreSafeTS, StoreSafeTS, rpc::Done done);
+  // txn_api_writes.cc
+  FLOTILLA_HANDLER(KvPrewrite, Prewrite, rpc::Admitted call);
+  FLOTILLA_HANDLER(KvPessimisticLock, PessimisticLock, rpc::Admitted call);
+  FLOTILLA_HANDLER(KvDeleteRange, DeleteRange, rpc::Admitted call);
+  FLOTILLA_HANDLER(KvCommit, Commit, rpc::Done done);
+  FLOTILLA_HANDLER(KvBatchRollback, BatchRollback, rpc::Done done);
+  FLOTILLA_HANDLER(KvCleanup, Cleanup, rpc::Done done);
+  FLOTILLA_HANDLER(KvCheckTxnStatus, CheckTxnStatus, rpc::Done done);
+  FLOTILLA_HANDLER(KvCheckSecondaryLocks, CheckSecondaryLocks, rpc::Done done);
+  FLOTILLA_HANDLER(KvTxnHeartBeat, TxnHeartBeat, rpc::Done done);
+  FLOTILLA_HANDLER(KvResolveLock, ResolveLock, rpc::Done done);
+  FLOTILLA_HANDLER(KVPessimisticRollback, PessimisticRollback, rpc::Done done);
+#undef FLOTILLA_HANDLER
+
+ private:
+  struct Metrics {
+    explicit Metrics(metrics::Registry& registry);
+    metrics::Counter& one_phase;
+    metrics::Counter& async_commit;
+    metrics::Counter& two_phase;
+    metrics::Counter& conflicts;
+    metrics::Counter& resolved;
+  };
+  template <typename Request, typename Response>
+  struct LockSweep;
+
+  // The region of a transactional request that fits it.
+  absl::StatusOr<RegionViewPtr> Admit(const kvrpcpb::Context& context) const;
+  // Checks a key of the request, and appends its engine key.
+  absl::Status AddKey(const kvrpcpb::Context& context, const RegionView& view,
+                      const std::string& key, std::vector<std::string>& engine_keys) const;
+  // The engine ranges of the caller's keys in [start, end) and in the region.
+  absl::StatusOr<std::vector<KeyRange>> RangesOf(const kvrpcpb::Context& context,
+                                                 const RegionView& view, std::string_view start,
+                                                 std::string_view end) const;
+  // Checks the request, has `prepare(read)` fill in its keys, and serves it with `serve`.
+  template <typename Request, typename Response, typename Prepare, typename Serve>
+  void Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,
+            Serve serve);
+
+  // Checks a command on `keys` and prepares it. None: it was answered.
+  template <typename Request, typename Response, typename Keys>
+  std::optional<TxnCommand> Begin(const Request& request, const Keys& keys, Response* response,
+                                  rpc::Done done, bool may_commit = false);
+  // Runs it with `decide(max_ts, writes)`.
+  template <typename Response, typename Decide>
+  void Run(TxnCommand command, Response* response, Decide decide);
+  // For commands that take new locks: refuses oversized ones, and gets a permit.
+  absl::Status AdmitLocks(TxnCommand& command, const std::string& primary, size_t request_bytes,
+                          std::unique_ptr<rpc::Permit> permit) const;
+  absl::Status CheckNotCollected(txn::Timestamp start_ts) const;
+  // Repeats a request without keys for the matching locks of the region, in batches.
+  template <typename Request, typename Response>
+  void SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep);
+
+  const KvDependencies store_;
+  const KvLimits limits_;
+  const Parts parts_;
+  const RequestRunner runner_;
+  Metrics metrics_;
+};
+
+}  // namespace flotilla::store
+
+#endif  // FLOTILLA_STORE_KV_TXN_API_H_

@@ -1,0 +1,210 @@
+// The part of TxnApi that checks requests and reads. See txn_api.h.
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "common/base/coding.h"
+#include "common/base/status_macros.h"
+#include "store/kv/txn_api.h"
+
+namespace flotilla::store {
+namespace {
+
+void CountScan(const TxnRead& read, const kvrpcpb::ScanResponse& response) {
+  PeerTraffic& traffic = read.view->peer->traffic;
+  uint64_t bytes = 0;
+  for (const kvrpcpb::KvPair& pair : response.pairs()) {
+    bytes += pair.key().size() + pair.value().size();
+  }
+  traffic.scans.fetch_add(1, std::memory_order_relaxed);
+  traffic.keys_scanned.fetch_add(static_cast<uint64_t>(response.pairs_size()),
+                                 std::memory_order_relaxed);
+  traffic.bytes_read.fetch_add(bytes, std::memory_order_relaxed);
+  if (response.pairs().empty() || !traffic.samples.IsDue()) return;
+  const auto [first, last] =
+      std::minmax(response.pairs().begin()->key(), response.pairs().rbegin()->key());
+  traffic.samples.Add(
+      {.key = EncodeMemcomparable(first), .last_key = EncodeMemcomparable(last), .bytes = bytes});
+}
+
+}  // namespace
+
+TxnApi::TxnApi(const KvDependencies& store, const KvLimits& limits, Parts parts)
+    : store_(store),
+      limits_(limits),
+      parts_(std::move(parts)),
+      runner_(store, limits),
+      metrics_(*parts_.metrics) {}
+
+absl::StatusOr<RegionViewPtr> TxnApi::Admit(const kvrpcpb::Context& context) const {
+  RETURN_IF_ERROR(store_.codec->CheckTxnContext(context));
+  return store_.reader->Admit(context);
+}
+
+absl::Status TxnApi::AddKey(const kvrpcpb::Context& context, const RegionView& view,
+                            const std::string& key, std::vector<std::string>& engine_keys) const {
+  if (engine_keys.size() >= kMaxKeys) [[unlikely]] {
+    return absl::InvalidArgumentError(
+        absl::StrCat("TooManyKeys: a request has at most ", kMaxKeys, " keys; send it in parts"));
+  }
+  RETURN_IF_ERROR(store_.codec->CheckTxnKey(context, key));
+  return view.region.CheckKey(engine_keys.emplace_back(store_.codec->Encode(key)));
+}
+
+absl::StatusOr<std::vector<KeyRange>> TxnApi::RangesOf(const kvrpcpb::Context& context,
+                                                       const RegionView& view,
+                                                       std::string_view start,
+                                                       std::string_view end) const {
+  ASSIGN_OR_RETURN(std::vector<KeyRange> ranges, store_.codec->TxnRanges(context, start, end));
+  for (KeyRange& range : ranges) range = view.region.Clip(range);
+  std::erase_if(ranges, [](const KeyRange& range) { return range.IsEmpty(); });
+  return ranges;
+}
+
+template <typename Request, typename Response, typename Prepare, typename Serve>
+void TxnApi::Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,
+                  Serve serve) {
+  if (!runner_.IsOfCluster(request.context(), done)) return;
+  absl::StatusOr<RegionViewPtr> view = Admit(request.context());
+  if (!view.ok()) return Reply(view.status(), response, std::move(done));
+  TxnRead read;
+  read.context = &request.context();
+  read.view = *std::move(view);
+  if (const absl::Status status = prepare(read); !status.ok()) {
+    return Reply(status, response, std::move(done));
+  }
+  read.serve = std::move(serve);
+  read.done = [response, done = std::move(done)](const absl::Status& status) mutable {
+    Reply(WithoutDataLoss(status), response, std::move(done));
+  };
+  parts_.reader->Read(std::move(read));
+}
+
+void TxnApi::KvGet(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* response,
+                   rpc::Done done) {
+  const auto prepare = [&](TxnRead& read) {
+    read.version = request.version();
+    return AddKey(request.context(), *read.view, request.key(), read.keys);
+  };
+  const auto serve = [this, &request, response](const TxnRead& read, const txn::ReadLimits&) {
+    absl::Status status = txn::Get(*store_.engine, request, response);
+    read.view->peer->traffic.CountGet(read.keys.front(),
+                                      request.key().size() + response->value().size());
+    return status;
+  };
+  Read(request, response, std::move(done), prepare, serve);
+}
+
+void TxnApi::KvBatchGet(const kvrpcpb::BatchGetRequest& request,
+                        kvrpcpb::BatchGetResponse* response, rpc::Done done) {
+  const auto prepare = [&](TxnRead& read) -> absl::Status {
+    read.version = request.version();
+    read.is_heavy = static_cast<uint32_t>(request.keys_size()) > limits_.max_inline_pairs;
+    for (const std::string& key : request.keys()) {
+      RETURN_IF_ERROR(AddKey(request.context(), *read.view, key, read.keys));
+    }
+    return absl::OkStatus();
+  };
+  const auto serve = [this, &request, response](const TxnRead& read,
+                                                const txn::ReadLimits& limits) -> absl::Status {
+    response->Clear();
+    RETURN_IF_ERROR(txn::BatchGet(*store_.engine, request, limits, response));
+    uint64_t bytes = 0;
+    for (const kvrpcpb::KvPair& pair : response->pairs()) bytes += pair.value().size();
+    for (const std::string& key : read.keys) {
+      read.view->peer->traffic.CountGet(key, key.size() + bytes / read.keys.size());
+    }
+    return absl::OkStatus();
+  };
+  Read(request, response, std::move(done), prepare, serve);
+}
+
+void TxnApi::KvScan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response,
+                    rpc::Done done) {
+  const auto prepare = [&](TxnRead& read) -> absl::Status {
+    read.version = request.version();
+    read.is_heavy = request.limit() > limits_.max_inline_pairs;
+    const std::string& lower = request.reverse() ? request.end_key() : request.start_key();
+    const std::string& upper = request.reverse() ? request.start_key() : request.end_key();
+    ASSIGN_OR_RETURN(read.ranges, RangesOf(request.context(), *read.view, lower, upper));
+    return absl::OkStatus();
+  };
+  const auto serve = [this, &request, response](const TxnRead& read,
+                                                const txn::ReadLimits& limits) -> absl::Status {
+    response->Clear();
+    RETURN_IF_ERROR(txn::Scan(*store_.engine, request, read.ranges, limits, response));
+    CountScan(read, *response);
+    return absl::OkStatus();
+  };
+  Read(request, response, std::move(done), prepare, serve);
+}
+
+void TxnApi::KvScanLock(const kvrpcpb::ScanLockRequest& request,
+                        kvrpcpb::ScanLockResponse* response, rpc::Done done) {
+  const auto prepare = [&](TxnRead& read) -> absl::Status {
+    read.version = request.max_version();
+    read.reads_versions = false;
+    read.is_heavy = true;
+    ASSIGN_OR_RETURN(read.ranges, RangesOf(request.context(), *read.view, request.start_key(),
+                                           request.end_key()));
+    return absl::OkStatus();
+  };
+  const auto serve = [this, &request, response](const TxnRead& read,
+                                                const txn::ReadLimits& limits) -> absl::Status {
+    uint64_t bytes = 0;
+    bool wants_more = true;
+    const auto visit = [&](kvrpcpb::LockInfo& lock) {
+      if (lock.lock_version() > request.max_version()) return true;
+      bytes += lock.ByteSizeLong();
+      response->add_locks()->Swap(&lock);
+      wants_more = static_cast<uint32_t>(response->locks_size()) != request.limit() &&
+                   bytes <= limits.max_bytes;
+      return wants_more;
+    };
+    for (const KeyRange& range : read.ranges) {
+      if (wants_more) RETURN_IF_ERROR(txn::VisitLocks(*store_.engine, range, visit));
+    }
+    return CheckAnswerSize(bytes, limits.max_bytes);
+  };
+  Read(request, response, std::move(done), prepare, serve);
+}
+
+void TxnApi::MvccGetByKey(const kvrpcpb::MvccGetByKeyRequest& request,
+                          kvrpcpb::MvccGetByKeyResponse* response, rpc::Done done) {
+  const auto prepare = [&](TxnRead& read) {
+    read.is_heavy = true;
+    return AddKey(request.context(), *read.view, request.key(), read.keys);
+  };
+  const auto serve = [this, &request, response](const TxnRead&, const txn::ReadLimits& limits) {
+    return txn::MvccByKey(*store_.engine, request.key(), limits, response->mutable_info());
+  };
+  Read(request, response, std::move(done), prepare, serve);
+}
+
+void TxnApi::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& request,
+                              kvrpcpb::MvccGetByStartTsResponse* response, rpc::Done done) {
+  const auto prepare = [&](TxnRead& read) -> absl::Status {
+    read.is_heavy = true;
+    ASSIGN_OR_RETURN(read.ranges, RangesOf(request.context(), *read.view, "", ""));
+    return absl::OkStatus();
+  };
+  const auto serve = [this, &request, response](const TxnRead& read,
+                                                const txn::ReadLimits& limits) -> absl::Status {
+    ASSIGN_OR_RETURN(const std::optional<std::string> key,
+                     txn::FindKeyOfTxn(*store_.engine, read.ranges, request.start_ts()));
+    if (!key.has_value()) return absl::OkStatus();
+    response->set_key(*key);
+    return txn::MvccByKey(*store_.engine, *key, limits, response->mutable_info());
+  };
+  Read(request, response, std::move(done), prepare, serve);
+}
+
+void TxnApi::GetStoreSafeTS(const kvrpcpb::StoreSafeTSRequest& request,
+                            kvrpcpb::StoreSafeTSResponse* response, rpc::Done done) {
+  const kvrpcpb::KeyRange& range = request.key_range();
+  response->set_safe_ts(
+      parts_.safe_ts_in(store_.codec->EncodeRange(range.start_key(), range.end_key())));
+  std::move(done)(absl::OkStatus());
+}
+
+}  // namespace flotilla::store

@@ -1,0 +1,399 @@
+// The part of TxnApi that may write. See txn_api.h.
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "absl/container/flat_hash_set.h"
+#include "absl/strings/str_cat.h"
+#include "common/base/status_macros.h"
+#include "store/kv/txn_api.h"
+
+namespace flotilla::store {
+namespace {
+
+// One command of a request without keys takes so many locks.
+constexpr int kSweptKeys = 256;
+constexpr size_t kSweptKeyBytes = 64 << 10;
+
+const std::string& RequestKeyOf(const std::string& key) { return key; }
+const std::string& RequestKeyOf(const kvrpcpb::Mutation& mutation) { return mutation.key(); }
+std::span<const std::string> OneKey(const std::string& key) { return {&key, 1}; }
+
+// Of the timestamps that stand for a time.
+txn::Timestamp Latest(std::initializer_list<txn::Timestamp> timestamps) {
+  txn::Timestamp latest = 0;
+  for (const txn::Timestamp timestamp : timestamps) {
+    if (timestamp != txn::kMaxTimestamp) latest = std::max(latest, timestamp);
+  }
+  return latest;
+}
+
+// Repeating a transactional command reveals its outcome, so clients are asked to. Only at its
+// deadline is a commit reported as undetermined: a client that gives up after region errors would
+// report it as failed.
+absl::Status ForRetry(const absl::Status& status, bool is_late_commit) {
+  if (!errors::IsUndetermined(status) || is_late_commit) return WithoutDataLoss(status);
+  return errors::StaleCommand();
+}
+
+void Encode(txn::Writes writes, uint64_t region_version, TxnDecision& decision) {
+  if (writes.operations.empty()) return;
+  size_t bytes = 0;
+  for (const auto& [cf, key, value] : writes.operations) {
+    bytes += key.size() + (value.has_value() ? value->size() : 0) + 8;
+  }
+  WriteCommand command(region_version, bytes);
+  for (auto& [cf, key, value] : writes.operations) {
+    if (!value.has_value()) {
+      command.Delete(cf, key);
+      continue;
+    }
+    command.Put(cf, key, *value);
+    if (cf == engine::ColumnFamily::kLock) decision.locked.push_back(std::move(key));
+  }
+  decision.command = std::move(command).Take();
+  decision.unlocked = std::move(writes.unlocked);
+}
+
+metrics::Counter& PrewriteCounter(metrics::Registry& registry, const std::string& mode) {
+  return registry.AddCounter("flotilla_txn_prewrites_total",
+                             "Prewrites that were accepted, by the way in which they commit",
+                             {{"mode", mode}});
+}
+
+}  // namespace
+
+TxnApi::Metrics::Metrics(metrics::Registry& registry)
+    : one_phase(PrewriteCounter(registry, "1pc")),
+      async_commit(PrewriteCounter(registry, "async")),
+      two_phase(PrewriteCounter(registry, "2pc")),
+      conflicts(registry.AddCounter("flotilla_txn_conflicts_total",
+                                    "Prewrites that met a lock or a newer commit")),
+      resolved(registry.AddCounter("flotilla_txn_locks_resolved_total",
+                                   "Locks committed or rolled back on behalf of their owner")) {}
+
+template <typename Request, typename Response, typename Keys>
+std::optional<TxnCommand> TxnApi::Begin(const Request& request, const Keys& keys,
+                                        Response* response, rpc::Done done, bool may_commit) {
+  const kvrpcpb::Context& context = request.context();
+  if (!runner_.IsOfCluster(context, done)) return std::nullopt;
+  TxnCommand command;
+  const auto check = [&]() -> absl::Status {
+    ASSIGN_OR_RETURN(command.view, Admit(context));
+    if (!parts_.cluster_version->AtLeast(kRelease0_2)) [[unlikely]] {
+      return absl::UnavailableError(
+          "transactions need cluster version 0.2.0: upgrade all servers, or wait until this store "
+          "has reached PD");
+    }
+    for (const auto& key : keys) {
+      RETURN_IF_ERROR(AddKey(context, *command.view, RequestKeyOf(key), command.keys));
+    }
+    return absl::OkStatus();
+  };
+  const absl::Status status = check();
+  constexpr bool kNeedsKeys = !std::is_same_v<Request, kvrpcpb::DeleteRangeRequest>;
+  if (!status.ok() || (kNeedsKeys && command.keys.empty())) {
+    Reply(status, response, std::move(done));
+    return std::nullopt;
+  }
+  command.context = &context;
+  const env::Instant late = may_commit ? store_.reader->DeadlineOf(context) : env::Instant::max();
+  command.done = [clock = store_.clock, late, response,
+                  done = std::move(done)](const absl::Status& outcome) mutable {
+    Reply(outcome.ok() ? outcome : ForRetry(outcome, clock->Now() >= late), response,
+          std::move(done));
+  };
+  return command;
+}
+
+template <typename Response, typename Decide>
+void TxnApi::Run(TxnCommand command, Response* response, Decide decide) {
+  command.decide = [version = command.view->region.version(), response, decide](
+                       std::optional<txn::Timestamp> max_ts,
+                       TxnDecision& decision) -> absl::Status {
+    response->Clear();
+    txn::Writes writes;
+    RETURN_IF_ERROR(decide(max_ts, &writes));
+    Encode(std::move(writes), version, decision);
+    if constexpr (std::is_same_v<Response, kvrpcpb::PessimisticLockResponse>) {
+      if (response->errors_size() == 1 && response->errors(0).has_locked()) {
+        decision.blocked = response->mutable_errors(0);
+      }
+    }
+    return absl::OkStatus();
+  };
+  parts_.scheduler->Run(std::move(command));
+}
+
+absl::Status TxnApi::AdmitLocks(TxnCommand& command, const std::string& primary,
+                                size_t request_bytes, std::unique_ptr<rpc::Permit> permit) const {
+  // Others must be able to ask for the primary in order to resolve the locks.
+  RETURN_IF_ERROR(store_.codec->CheckTxnKey(*command.context, primary));
+  // Each lock repeats the primary key.
+  const size_t bytes = command.keys.size() * primary.size();
+  if (bytes > limits_.max_entry_bytes) {
+    return errors::RaftEntryTooLarge(command.view->region.id(), bytes, limits_.max_entry_bytes);
+  }
+  command.adds_data = true;
+  command.permit = std::move(permit);
+  if (command.permit != nullptr) return absl::OkStatus();
+  ASSIGN_OR_RETURN(command.permit,
+                   runner_.AdmitWrite(request_bytes, LocalReader::TimeOf(*command.context)));
+  return absl::OkStatus();
+}
+
+absl::Status TxnApi::CheckNotCollected(txn::Timestamp start_ts) const {
+  const txn::Timestamp collected = parts_.safe_points->gc();
+  if (collected == 0 || start_ts > collected) [[likely]]
+    return absl::OkStatus();
+  return absl::OutOfRangeError(absl::StrCat(
+      "SnapshotTooOld: the transaction started at ", start_ts, ", not above the GC safe point ",
+      collected, "; start a new transaction, or protect long ones with a GC barrier"));
+}
+
+void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
+                        kvrpcpb::PrewriteResponse* response, rpc::Admitted call) {
+  const bool may_commit = request.use_async_commit() || request.try_one_pc();
+  auto command = Begin(request, request.mutations(), response, std::move(call.done), may_commit);
+  if (!command.has_value()) return;
+  const size_t bytes = call.permit == nullptr ? request.ByteSizeLong() : 0;
+  absl::Status status = AdmitLocks(*command, request.primary_lock(), bytes, std::move(call.permit));
+  for (const std::string& key : request.secondaries()) {
+    status.Update(store_.codec->CheckTxnKey(request.context(), key));
+  }
+  if (!status.ok()) return std::move(command->done)(status);
+  command->start_ts = request.start_version();
+  const bool reads = std::ranges::any_of(request.mutations(), [](const auto& mutation) {
+    return mutation.op() == kvrpcpb::Insert || mutation.op() == kvrpcpb::CheckNotExists;
+  });
+  if (reads) command->reads_at = request.start_version();
+  if (may_commit) command->min_commit_ts = request.min_commit_ts();
+  Run(*std::move(command), response,
+      [this, &request, response](auto max_ts, txn::Writes* writes) -> absl::Status {
+        RETURN_IF_ERROR(txn::Prewrite(*store_.engine, request, max_ts, response, writes));
+        RETURN_IF_ERROR(CheckNotCollected(request.start_version()));
+        if (!response->errors().empty()) {
+          const kvrpcpb::KeyError& error = response->errors(0);
+          if (error.has_locked() || error.has_conflict()) metrics_.conflicts.Increment();
+        } else if (response->one_pc_commit_ts() != 0) {
+          metrics_.one_phase.Increment();
+        } else {
+          (response->min_commit_ts() != 0 ? metrics_.async_commit : metrics_.two_phase).Increment();
+        }
+        return absl::OkStatus();
+      });
+}
+
+void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
+                               kvrpcpb::PessimisticLockResponse* response, rpc::Admitted call) {
+  auto command = Begin(request, request.mutations(), response, std::move(call.done));
+  if (!command.has_value()) return;
+  const size_t bytes = call.permit == nullptr ? request.ByteSizeLong() : 0;
+  const absl::Status status =
+      AdmitLocks(*command, request.primary_lock(), bytes, std::move(call.permit));
+  if (!status.ok()) return std::move(command->done)(status);
+  command->start_ts = request.start_version();
+  command->forces_lock = request.wake_up_mode() == kvrpcpb::WakeUpModeForceLock;
+  command->holds_locks = !request.is_first_lock();
+  const bool reads = request.return_values() || request.check_existence() ||
+                     std::ranges::any_of(request.mutations(), [](const auto& mutation) {
+                       return mutation.assertion() == kvrpcpb::NotExist;
+                     });
+  if (reads) command->reads_at = request.for_update_ts();
+  const int64_t most_ms = env::Millis(kMaxLockWait);
+  command->lock_wait = std::chrono::milliseconds(
+      request.wait_timeout() == 0 ? most_ms
+                                  : std::clamp<int64_t>(request.wait_timeout(), 0, most_ms));
+  Run(*std::move(command), response,
+      [this, &request, response](auto, txn::Writes* writes) -> absl::Status {
+        RETURN_IF_ERROR(txn::PessimisticLock(*store_.engine, request, response, writes));
+        return CheckNotCollected(request.start_version());
+      });
+}
+
+void TxnApi::KvCommit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResponse* response,
+                      rpc::Done done) {
+  auto command = Begin(request, request.keys(), response, std::move(done), /*may_commit=*/true);
+  if (!command.has_value()) return;
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    return txn::Commit(*store_.engine, request, response, writes);
+  });
+}
+
+void TxnApi::KvBatchRollback(const kvrpcpb::BatchRollbackRequest& request,
+                             kvrpcpb::BatchRollbackResponse* response, rpc::Done done) {
+  auto command = Begin(request, request.keys(), response, std::move(done));
+  if (!command.has_value()) return;
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    return txn::Rollback(*store_.engine, request, response, writes);
+  });
+}
+
+void TxnApi::KvCleanup(const kvrpcpb::CleanupRequest& request, kvrpcpb::CleanupResponse* response,
+                       rpc::Done done) {
+  auto command = Begin(request, OneKey(request.key()), response, std::move(done));
+  if (!command.has_value()) return;
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    return txn::Cleanup(*store_.engine, request, response, writes);
+  });
+}
+
+void TxnApi::KvCheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
+                              kvrpcpb::CheckTxnStatusResponse* response, rpc::Done done) {
+  auto command = Begin(request, OneKey(request.primary_key()), response, std::move(done));
+  if (!command.has_value()) return;
+  command->start_ts = request.lock_ts();
+  command->reads_at = Latest({request.lock_ts(), request.caller_start_ts(), request.current_ts()});
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    absl::Status status = txn::CheckTxnStatus(*store_.engine, request, response, writes);
+    metrics_.resolved.Increment(static_cast<double>(writes->unlocked.size()));
+    return status;
+  });
+}
+
+void TxnApi::KvCheckSecondaryLocks(const kvrpcpb::CheckSecondaryLocksRequest& request,
+                                   kvrpcpb::CheckSecondaryLocksResponse* response, rpc::Done done) {
+  auto command = Begin(request, request.keys(), response, std::move(done));
+  if (!command.has_value()) return;
+  command->reads_at = request.start_version();
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    return txn::CheckSecondaryLocks(*store_.engine, request, response, writes);
+  });
+}
+
+void TxnApi::KvTxnHeartBeat(const kvrpcpb::TxnHeartBeatRequest& request,
+                            kvrpcpb::TxnHeartBeatResponse* response, rpc::Done done) {
+  auto command = Begin(request, OneKey(request.primary_lock()), response, std::move(done));
+  if (!command.has_value()) return;
+  command->start_ts = request.start_version();
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    return txn::HeartBeat(*store_.engine, request, response, writes);
+  });
+}
+
+template <typename Request, typename Response>
+struct TxnApi::LockSweep {
+  // A copy of the request, with the keys of one batch.
+  Request batch;
+  Response* response = nullptr;
+  rpc::Done done;
+  void (TxnApi::*handler)(const Request&, Response*, rpc::Done) = nullptr;
+  absl::flat_hash_set<txn::Timestamp> transactions;
+  // The request key at which the search goes on.
+  std::string from;
+};
+
+template <typename Request, typename Response>
+void TxnApi::SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep) {
+  Request& batch = sweep->batch;
+  if (!runner_.IsOfCluster(batch.context(), sweep->done)) return;
+  TxnRead read;
+  const auto prepare = [&]() -> absl::Status {
+    ASSIGN_OR_RETURN(read.view, Admit(batch.context()));
+    ASSIGN_OR_RETURN(read.ranges, RangesOf(batch.context(), *read.view, sweep->from, ""));
+    return absl::OkStatus();
+  };
+  if (const absl::Status status = prepare(); !status.ok()) {
+    return Reply(status, sweep->response, std::move(sweep->done));
+  }
+  batch.clear_keys();
+  read.context = &batch.context();
+  read.is_heavy = true;
+  read.serve = [this, &batch, &transactions = sweep->transactions](const TxnRead& asked,
+                                                                   const auto&) -> absl::Status {
+    size_t bytes = 0;
+    const auto has_room = [&] { return batch.keys_size() < kSweptKeys && bytes < kSweptKeyBytes; };
+    const auto visit = [&](kvrpcpb::LockInfo& lock) {
+      if (!transactions.contains(lock.lock_version())) return true;
+      bytes += lock.key().size();
+      batch.add_keys(std::move(*lock.mutable_key()));
+      return has_room();
+    };
+    for (const KeyRange& range : asked.ranges) {
+      if (has_room()) RETURN_IF_ERROR(txn::VisitLocks(*store_.engine, range, visit));
+    }
+    return absl::OkStatus();
+  };
+  read.done = [this, sweep = std::move(sweep)](const absl::Status& status) mutable {
+    auto& state = *sweep;
+    if (!status.ok() || state.batch.keys().empty()) {
+      return Reply(WithoutDataLoss(status), state.response, std::move(state.done));
+    }
+    state.from = *state.batch.keys().rbegin() + '\0';
+    auto next = [this, sweep = std::move(sweep)](absl::Status answered) mutable {
+      // Without errors, the responses of both commands are empty.
+      if (answered.ok() && sweep->response->ByteSizeLong() == 0)
+        return SweepLocks(std::move(sweep));
+      std::move(sweep->done)(std::move(answered));
+    };
+    (this->*state.handler)(state.batch, state.response, std::move(next));
+  };
+  parts_.reader->Read(std::move(read));
+}
+
+void TxnApi::KvResolveLock(const kvrpcpb::ResolveLockRequest& request,
+                           kvrpcpb::ResolveLockResponse* response, rpc::Done done) {
+  if (request.keys().empty()) {
+    using Sweep = LockSweep<kvrpcpb::ResolveLockRequest, kvrpcpb::ResolveLockResponse>;
+    auto sweep = std::make_unique<Sweep>(
+        Sweep{request, response, std::move(done), &TxnApi::KvResolveLock, {}, {}});
+    for (const kvrpcpb::TxnInfo& info : request.txn_infos()) sweep->transactions.insert(info.txn());
+    if (request.txn_infos().empty()) sweep->transactions.insert(request.start_version());
+    return SweepLocks(std::move(sweep));
+  }
+  auto command = Begin(request, request.keys(), response, std::move(done));
+  if (!command.has_value()) return;
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    absl::Status status = txn::ResolveLock(*store_.engine, request, response, writes);
+    metrics_.resolved.Increment(static_cast<double>(writes->unlocked.size()));
+    return status;
+  });
+}
+
+void TxnApi::KVPessimisticRollback(const kvrpcpb::PessimisticRollbackRequest& request,
+                                   kvrpcpb::PessimisticRollbackResponse* response, rpc::Done done) {
+  if (request.keys().empty()) {
+    using Sweep =
+        LockSweep<kvrpcpb::PessimisticRollbackRequest, kvrpcpb::PessimisticRollbackResponse>;
+    return SweepLocks(std::make_unique<Sweep>(Sweep{request,
+                                                    response,
+                                                    std::move(done),
+                                                    &TxnApi::KVPessimisticRollback,
+                                                    {request.start_version()},
+                                                    {}}));
+  }
+  auto command = Begin(request, request.keys(), response, std::move(done));
+  if (!command.has_value()) return;
+  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
+    return txn::PessimisticRollback(*store_.engine, request, response, writes);
+  });
+}
+
+// It excludes the region's other commands: one that was decided before the deletion and applied
+// after it would bring back versions, or refer to a value that is gone.
+void TxnApi::KvDeleteRange(const kvrpcpb::DeleteRangeRequest& request,
+                           kvrpcpb::DeleteRangeResponse* response, rpc::Admitted call) {
+  auto command = Begin(request, std::span<const std::string>(), response, std::move(call.done));
+  if (!command.has_value()) return;
+  const Region& region = command->view->region;
+  const auto ranges =
+      store_.codec->TxnRanges(request.context(), request.start_key(), request.end_key());
+  if (!ranges.ok() || ranges->empty() || request.notify_only()) {
+    return std::move(command->done)(ranges.status());
+  }
+  WriteCommand deletion(region.version(), 0);
+  for (const KeyRange& range : *ranges) {
+    if (absl::Status status = region.CheckRange(range); !status.ok()) {
+      return std::move(command->done)(std::move(status));
+    }
+    for (const auto cf : engine::kDataColumnFamilies) deletion.DeleteRange(range, cf);
+  }
+  command->permit = std::move(call.permit);
+  command->decide = [entry = std::move(deletion).Take()](auto, TxnDecision& decision) {
+    decision.command = entry;
+    return absl::OkStatus();
+  };
+  parts_.scheduler->Run(*std::move(command));
+}
+
+}  // namespace flotilla::store

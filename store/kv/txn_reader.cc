@@ -1,0 +1,116 @@
+#include "store/kv/txn_reader.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "store/kv/scan.h"
+
+namespace flotilla::store {
+namespace {
+
+absl::Status AboveSafeTimestamp(const TxnRead& read, txn::Timestamp safe_ts) {
+  errorpb::Error error;
+  error.set_message(absl::StrCat("this replica serves stale reads up to timestamp ", safe_ts,
+                                 ", not at ", read.version));
+  error.mutable_data_is_not_ready()->set_region_id(read.view->region.id().value());
+  error.mutable_data_is_not_ready()->set_peer_id(read.view->self.id());
+  error.mutable_data_is_not_ready()->set_safe_ts(safe_ts);
+  return errors::FromRegionError(error);
+}
+
+}  // namespace
+
+void TxnReader::Read(TxnRead read) {
+  const kvrpcpb::Context& context = *read.context;
+  if (context.stale_read() || (context.replica_read() && !read.view->IsLedHere())) [[unlikely]] {
+    const txn::Timestamp safe_ts = parts_.safe_ts(*read.view);
+    if (safe_ts != 0 && read.version <= safe_ts && read.reads_versions) {
+      return Serve(std::move(read), store_.reader->PermitNow(context));
+    }
+    if (context.stale_read()) return std::move(read.done)(AboveSafeTimestamp(read, safe_ts));
+    return ReadAtFollower(std::move(read));
+  }
+  const env::Instant deadline = store_.reader->DeadlineOf(context);
+  const txn::Timestamp version = read.version;
+  if (parts_.guard->TryRaise(version)) [[likely]]
+    return ReadAtLeader(std::move(read), deadline);
+  parts_.guard->RaiseAfterCheck(
+      version, [this, deadline, read = std::move(read)](absl::Status status) mutable {
+        if (!status.ok()) return std::move(read.done)(std::move(status));
+        ReadAtLeader(std::move(read), deadline);
+      });
+}
+
+void TxnReader::ReadAtFollower(TxnRead read) {
+  if (read.version == txn::kMaxTimestamp) return AwaitPermit(std::move(read), std::nullopt);
+  auto held = std::make_unique<TxnRead>(std::move(read));
+  const TxnRead& asked = *held;
+  parts_.prepare_at_leader(asked, [this, held = std::move(held)](absl::Status status) {
+    if (!status.ok()) return std::move(held->done)(std::move(status));
+    AwaitPermit(std::move(*held), std::nullopt);
+  });
+}
+
+void TxnReader::ReadAtLeader(TxnRead read, env::Instant deadline) {
+  const auto wait = [&] {
+    return ReadGuard::Reader{deadline,
+                             [this, deadline, read = std::move(read)](absl::Status status) mutable {
+                               if (!status.ok()) return std::move(read.done)(std::move(status));
+                               ReadAtLeader(std::move(read), deadline);
+                             }};
+  };
+  if (parts_.scheduler->MustWait({read.keys, read.ranges}, read.version, wait)) [[unlikely]]
+    return;
+  if (auto permit = store_.reader->PermitByLease(read.view)) [[likely]]
+    return Serve(std::move(read), *std::move(permit));
+  // A peer that has become a follower would get a read index from a leader that has not seen this
+  // version.
+  const RegionView& view = *read.view;
+  const uint64_t term = view.peer->term.load();
+  if (view.IsLedHere()) return AwaitPermit(std::move(read), term);
+  std::move(read.done)(
+      errors::NotLeader(view.region.id(), view.region.FindPeer(PeerId(view.peer->leader))));
+}
+
+void TxnReader::AwaitPermit(TxnRead read, std::optional<uint64_t> term) {
+  const kvrpcpb::Context& context = *read.context;
+  store_.reader->Read(
+      context, [this, term, read = std::move(read)](absl::StatusOr<ReadPermit> permit) mutable {
+        if (permit.ok() && term.has_value() && permit->view->peer->term.load() != *term) {
+          permit = errors::StaleCommand();
+        }
+        Serve(std::move(read), std::move(permit));
+      });
+}
+
+void TxnReader::Serve(TxnRead read, absl::StatusOr<ReadPermit> permit) {
+  if (!permit.ok()) return std::move(read.done)(std::move(permit).status());
+  if (!read.is_heavy) {
+    absl::Status status = ServeNow(read, *permit, kMaxBriefSteps);
+    if (!absl::IsAborted(status)) return std::move(read.done)(std::move(status));
+  }
+  const env::Instant deadline = store_.reader->DeadlineOf(*read.context);
+  store_.executor->Run(deadline, [this, read = std::move(read),
+                                  permit = *std::move(permit)](absl::Status status) mutable {
+    if (status.ok()) status = ServeNow(read, permit, 0);
+    std::move(read.done)(std::move(status));
+  });
+}
+
+absl::Status TxnReader::ServeNow(TxnRead& read, const ReadPermit& permit,
+                                 uint64_t max_steps) const {
+  absl::Status status =
+      read.serve(read, {.max_bytes = limits_.max_scan_bytes, .max_steps = max_steps});
+  // Both come first: they explain records that were missing.
+  if (absl::Status moved = permit.CheckAfterRead(); !moved.ok()) [[unlikely]]
+    return moved;
+  const txn::Timestamp collected = parts_.safe_points->gc();
+  if (read.reads_versions && read.version < collected) [[unlikely]] {
+    return absl::OutOfRangeError(absl::StrCat(
+        "SnapshotTooOld: timestamp ", read.version, " is below the GC safe point ", collected,
+        "; start a new transaction, or protect long ones with a GC barrier"));
+  }
+  return status;
+}
+
+}  // namespace flotilla::store

@@ -1,0 +1,463 @@
+#include "store/kv/txn_scheduler.h"
+
+#include <farmhash.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/coding.h"
+
+namespace flotilla::store {
+namespace {
+
+// The resolution of timeouts, while anything waits.
+constexpr env::Duration kSweepInterval = std::chrono::milliseconds(10);
+
+absl::Status StoreIsStopping() { return absl::UnavailableError("the store is stopping"); }
+
+absl::Status NotLeaderOf(const RegionView& view) {
+  if (view.IsLedHere()) return errors::StaleCommand();
+  return errors::NotLeader(view.region.id(), view.region.FindPeer(PeerId(view.peer->leader)));
+}
+
+bool HasMoved(const RegionView& view) {
+  return !view.IsLedHere() || view.peer->applied_version.load() != view.region.version();
+}
+
+// Clients compare it with the hashes of their own keys, which have no keyspace prefix.
+uint64_t DeadlockHashOf(const kvrpcpb::Context& context, std::string_view key) {
+  constexpr size_t kPrefixBytes = 4;
+  if (context.api_version() == kvrpcpb::V2) key.remove_prefix(std::min(key.size(), kPrefixBytes));
+  return util::Fingerprint64(key.data(), key.size());
+}
+
+}  // namespace
+
+// What a command holds from its latches on, until it is settled.
+struct TxnScheduler::Claim final : multiraft::Settlement, Latches::Ticket {
+  explicit Claim(TxnScheduler* owner) : scheduler(owner) {}
+  ~Claim() override { scheduler->Release(*this); }
+
+  TxnScheduler* const scheduler;
+  // In `unlatched_`.
+  uint64_t arrival = 0;
+  ReadGuard::MemoryLock memory;
+  std::vector<std::string> memory_keys;
+  txn::Timestamp start_ts = 0;
+  std::vector<std::string> locked;
+  std::vector<std::string> unlocked;
+};
+
+struct TxnScheduler::Task : LockWaits::Waiter {
+  TxnCommand command;
+  env::Instant deadline;
+  std::unique_ptr<Claim> claim;
+  bool has_synced = false;
+  // It has left the queue of `engine_key` because the lock was released.
+  bool has_turn = false;
+  kvrpcpb::KeyError* blocked = nullptr;
+};
+
+TxnScheduler::TxnScheduler(const KvDependencies& store, const KvLimits& limits, ReadGuard* guard,
+                           metrics::Registry* metrics)
+    : store_(store),
+      limits_(limits),
+      guard_(guard),
+      waits_(static_cast<uint64_t>(store.clock->WallMillis()) << 20),
+      deadlocks_(metrics->AddCounter("flotilla_txn_deadlocks_total",
+                                     "Lock requests refused because they would deadlock")),
+      lock_wait_seconds_(metrics->AddHistogram("flotilla_txn_lock_wait_seconds",
+                                               "Time that lock requests waited, of those that did",
+                                               metrics::LatencyBounds())),
+      figures_(metrics, [this](metrics::Samples& samples) {
+        MutexLock lock(mutex_);
+        samples.AddGauge("flotilla_txn_lock_waiters", "Requests that wait for a lock",
+                         static_cast<double>(waits_.size()));
+        samples.AddGauge("flotilla_txn_latch_waiters",
+                         "Commands that wait for an earlier command on the same key",
+                         static_cast<double>(unlatched_.size()));
+      }) {}
+
+TxnScheduler::~TxnScheduler() { Stop(); }
+
+void TxnScheduler::Run(TxnCommand command) {
+  auto task = std::make_unique<Task>();
+  task->command = std::move(command);
+  task->since = store_.clock->Now();
+  task->deadline = task->since + LocalReader::TimeOf(*task->command.context);
+  if (!task->command.view->IsLedHere()) {
+    absl::Status status = NotLeaderOf(*task->command.view);
+    return Finish(std::move(task), std::move(status));
+  }
+  const txn::Timestamp version = task->command.reads_at;
+  if (guard_->TryRaise(version)) [[likely]]
+    return AwaitTurn(std::move(task));
+  guard_->RaiseAfterCheck(version, [this, task = std::move(task)](absl::Status status) mutable {
+    if (!status.ok()) return Finish(std::move(task), std::move(status));
+    AwaitTurn(std::move(task));
+  });
+}
+
+void TxnScheduler::RunInternal(RegionViewPtr view, std::vector<std::string> engine_keys,
+                               absl::AnyInvocable<absl::StatusOr<std::string>()> decide,
+                               rpc::Done done) {
+  auto context = std::make_unique<kvrpcpb::Context>();
+  context->set_region_id(view->region.id().value());
+  *context->mutable_region_epoch() = view->region.meta().region_epoch();
+  *context->mutable_peer() = view->self;
+  context->set_max_execution_duration_ms(env::Millis(multiraft::kOwnProposalTimeout));
+  TxnCommand command;
+  command.context = context.get();
+  command.view = std::move(view);
+  command.keys = std::move(engine_keys);
+  command.decide = [decide = std::move(decide)](auto, TxnDecision& decision) mutable {
+    absl::StatusOr<std::string> entry = decide();
+    if (entry.ok()) decision.command = *std::move(entry);
+    return entry.status();
+  };
+  command.done = [context = std::move(context), done = std::move(done)](
+                     absl::Status status) mutable { std::move(done)(std::move(status)); };
+  Run(std::move(command));
+}
+
+void TxnScheduler::AwaitTurn(TaskPtr task) {
+  rpc::Permit* const permit = task->command.permit.get();
+  if (permit == nullptr || permit->is_due()) [[likely]]
+    return Latch(std::move(task));
+  // The turn comes on an apply worker, which must not read the engine for others.
+  permit->AwaitTurn([this, task = std::move(task)]() mutable {
+    Post([this, task = std::move(task)](const absl::Status&) mutable { Latch(std::move(task)); });
+  });
+}
+
+void TxnScheduler::Latch(TaskPtr task) {
+  if (is_stopped_) [[unlikely]]
+    return Finish(std::move(task), StoreIsStopping());
+  const bool is_large = task->command.keys.size() > limits_.max_inline_pairs;
+  std::unique_ptr<rpc::Permit> permit = std::move(task->command.permit);
+  Wakeups wakeups;
+  {
+    MutexLock lock(mutex_);
+    Enqueue(std::move(task), wakeups);
+  }
+  // A command that waits gives up its permit, for which the command ahead of it may be waiting.
+  if (wakeups.latched.empty()) return Deliver(std::move(wakeups));
+  task = std::move(wakeups.latched.front());
+  task->command.permit = std::move(permit);
+  is_large ? Resume(std::move(task)) : ConfirmLeader(std::move(task));
+}
+
+void TxnScheduler::Enqueue(TaskPtr task, Wakeups& wakeups) {
+  task->claim = std::make_unique<Claim>(this);
+  Claim& claim = *task->claim;
+  const std::vector<std::string>& keys = task->command.keys;
+  const RegionId region_id = task->command.view->region.id();
+  bool holds = false;
+  if (keys.empty()) {
+    holds = latches_.AcquireRegion(claim, region_id);
+  } else if (task->has_turn && keys.size() == 1) {
+    holds = latches_.AcquireNext(claim, region_id, keys.front());
+  } else {
+    holds = latches_.Acquire(claim, region_id, keys);
+  }
+  if (holds) return wakeups.latched.push_back(std::move(task));
+  claim.arrival = ++arrivals_;
+  unlatched_.emplace(claim.arrival, std::move(task));
+  wakeups.starts_sweeps |= !std::exchange(is_sweeping_, true);
+}
+
+void TxnScheduler::Resume(TaskPtr task) {
+  Post([this, task = std::move(task)](absl::Status status) mutable {
+    if (!status.ok()) return Finish(std::move(task), std::move(status));
+    ConfirmLeader(std::move(task));
+  });
+}
+
+// An answer without a write is a linearizable read, so it needs a permit like any other.
+void TxnScheduler::ConfirmLeader(TaskPtr task) {
+  if (const auto permit = store_.reader->PermitByLease(task->command.view)) [[likely]]
+    return Decide(std::move(task), *permit);
+  const kvrpcpb::Context& context = *task->command.context;
+  store_.reader->Read(context, [this,
+                                task = std::move(task)](absl::StatusOr<ReadPermit> permit) mutable {
+    Post([this, task = std::move(task), permit = std::move(permit)](absl::Status status) mutable {
+      if (status.ok()) status = permit.status();
+      if (!status.ok()) return Finish(std::move(task), std::move(status));
+      Decide(std::move(task), *permit);
+    });
+  });
+}
+
+void TxnScheduler::Decide(TaskPtr task, const ReadPermit& permit) {
+  TxnCommand& command = task->command;
+  const RegionView& view = *permit.view;
+  // Before the engine is read: it then holds all writes of earlier terms.
+  const Term term(view.peer->ready_term.load());
+  if (term == Term()) return Finish(std::move(task), NotLeaderOf(view));
+  std::optional<txn::Timestamp> max_ts;
+  if (command.min_commit_ts.has_value()) {
+    // A merge changes the version and not the term.
+    const uint64_t key = term.value() << 32 ^ view.region.version();
+    if (view.peer->max_ts_synced.load() == key) {
+      Claim& claim = *task->claim;
+      claim.memory_keys = std::move(command.keys);
+      claim.memory = {claim.memory_keys, command.start_ts, *command.min_commit_ts, {}};
+      max_ts = guard_->Lock(claim.memory);
+    } else if (!std::exchange(task->has_synced, true)) {
+      return SyncMaxTs(std::move(task), key);
+    }
+  }
+  TxnDecision decision;
+  const absl::Status decided = command.decide(max_ts, decision);
+  absl::Status status = permit.CheckAfterRead();
+  status.Update(decided);
+  if (status.ok() && decision.command.size() > limits_.max_entry_bytes) {
+    status = errors::RaftEntryTooLarge(view.region.id(), decision.command.size(),
+                                       limits_.max_entry_bytes);
+  }
+  if (status.ok() && decision.blocked != nullptr && WaitForLock(task, *decision.blocked)) return;
+  if (!status.ok() || decision.command.empty()) return Finish(std::move(task), std::move(status));
+  Propose(std::move(task), std::move(decision), term);
+}
+
+// If PD does not answer, the commit falls back to two phases.
+void TxnScheduler::SyncMaxTs(TaskPtr task, uint64_t key) {
+  guard_->Sync([this, key, task = std::move(task)](absl::StatusOr<txn::Timestamp> now) mutable {
+    if (now.ok()) task->command.view->peer->max_ts_synced.store(key);
+    Resume(std::move(task));
+  });
+}
+
+bool TxnScheduler::WaitForLock(TaskPtr& task, kvrpcpb::KeyError& error) {
+  const TxnCommand& command = task->command;
+  const env::Instant now = store_.clock->Now();
+  if (task->id != 0 && task->holder != error.locked().lock_version()) task->holder_changed = now;
+  task->until = std::min(task->since + command.lock_wait, task->deadline);
+  if (now >= task->until || is_stopped_) {
+    if (task->holder_changed.has_value()) {
+      error.mutable_locked()->set_duration_to_last_update_ms(
+          static_cast<uint64_t>(std::max<int64_t>(env::Millis(now - *task->holder_changed), 1)));
+    }
+    return false;
+  }
+  task->start_ts = command.start_ts;
+  task->holds_locks = command.holds_locks;
+  task->resource_tag = command.context->resource_group_tag();
+  task->blocked = &error;
+  task->command.permit.reset();
+  // Released after the task is in the queue, so that it cannot miss the lock's release.
+  const std::unique_ptr<Claim> claim = std::move(task->claim);
+  Wakeups wakeups;
+  {
+    MutexLock lock(mutex_);
+    waits_.OnLocked(EncodeMemcomparable(error.locked().key()), error.locked().lock_version(), now);
+    PassTurn(*task, wakeups);
+    waits_.Add(*task.release(), error.locked(), now);
+    wakeups.starts_sweeps |= !std::exchange(is_sweeping_, true);
+    wakeups.waits_changed = waits_.has_changes();
+  }
+  Deliver(std::move(wakeups));
+  return true;
+}
+
+void TxnScheduler::Propose(TaskPtr task, TxnDecision decision, Term term) {
+  TxnCommand& command = task->command;
+  if (command.permit == nullptr && store_.admission != nullptr) {
+    command.permit = store_.admission->AcquireUrgent(decision.command.size());
+  }
+  task->claim->start_ts = command.start_ts;
+  task->claim->locked = std::move(decision.locked);
+  task->claim->unlocked = std::move(decision.unlocked);
+  const RegionId region_id = command.view->region.id();
+  multiraft::Proposal proposal;
+  proposal.command = std::move(decision.command);
+  proposal.term = term;
+  proposal.deadline = task->deadline;
+  proposal.epoch_version = command.view->region.version();
+  proposal.adds_data = command.adds_data;
+  proposal.settled = std::move(task->claim);
+  proposal.callback =
+      [this, task = std::move(task)](const absl::StatusOr<multiraft::Applied>& applied) mutable {
+        if (applied.ok() && task->command.permit != nullptr) task->command.permit->OnExecuted();
+        Finish(std::move(task), applied.status());
+      };
+  store_.replicator->Propose(region_id, std::move(proposal));
+}
+
+void TxnScheduler::Finish(TaskPtr task, absl::Status status) {
+  if (task->id != 0) [[unlikely]] {
+    lock_wait_seconds_.Observe(env::Seconds(store_.clock->Now() - task->since));
+    Wakeups wakeups;
+    {
+      MutexLock lock(mutex_);
+      PassTurn(*task, wakeups);
+    }
+    Deliver(std::move(wakeups));
+  }
+  rpc::Done done = std::move(task->command.done);
+  // First: a client that has its response may send the next command at once.
+  task.reset();
+  std::move(done)(std::move(status));
+}
+
+void TxnScheduler::PassTurn(Task& task, Wakeups& wakeups) {
+  if (!std::exchange(task.has_turn, false)) return;
+  if (task.command.forces_lock) return WakeFirst(task.engine_key, wakeups);
+  // The task's client has a moment to come back with a newer timestamp.
+  waits_.RetryAllBy(task.engine_key, store_.clock->Now() + kWakeDelay);
+}
+
+void TxnScheduler::WakeFirst(const std::string& key, Wakeups& wakeups) {
+  TaskPtr first(static_cast<Task*>(waits_.TakeFirst(key)));
+  if (first == nullptr) return;
+  first->has_turn = true;
+  Enqueue(std::move(first), wakeups);
+}
+
+// Whether the proposal took effect is not known here. If it did not, a waiter is woken in vain, or
+// later than it could be.
+void TxnScheduler::Release(Claim& claim) {
+  if (!claim.memory.keys.empty()) {
+    for (ReadGuard::Reader& reader : guard_->Unlock(claim.memory)) Post(std::move(reader.resume));
+  }
+  Wakeups wakeups;
+  {
+    MutexLock lock(mutex_);
+    if (waits_.size() != 0) {
+      const env::Instant now = store_.clock->Now();
+      for (const std::string& key : claim.locked) waits_.OnLocked(key, claim.start_ts, now);
+      for (const std::string& key : claim.unlocked) {
+        waits_.OnUnlocked(key, now);
+        // While the latch is still held, so that no newcomer gets the lock first.
+        WakeFirst(key, wakeups);
+      }
+      wakeups.waits_changed = waits_.has_changes();
+    }
+    std::vector<Latches::Ticket*> holders;
+    latches_.Release(claim, holders);
+    for (Latches::Ticket* holder : holders) {
+      // Missing if a sweep is about to fail it.
+      auto waiting = unlatched_.extract(static_cast<Claim*>(holder)->arrival);
+      if (!waiting.empty()) wakeups.latched.push_back(std::move(waiting.mapped()));
+    }
+  }
+  Deliver(std::move(wakeups));
+}
+
+void TxnScheduler::Deliver(Wakeups wakeups) {
+  for (TaskPtr& task : wakeups.latched) Resume(std::move(task));
+  if (wakeups.starts_sweeps) Post([](const absl::Status&) {});
+  if (wakeups.waits_changed && detector_ != nullptr && !is_stopped_) detector_->Wake();
+}
+
+bool TxnScheduler::MustWait(const ReadSpan& span, txn::Timestamp version,
+                            absl::FunctionRef<ReadGuard::Reader()> reader) {
+  if (!guard_->MustWait(span, version, reader)) [[likely]]
+    return false;
+  Wakeups wakeups;
+  {
+    MutexLock lock(mutex_);
+    wakeups.starts_sweeps = !std::exchange(is_sweeping_, true);
+  }
+  Deliver(std::move(wakeups));
+  return true;
+}
+
+void TxnScheduler::Post(rpc::Done work) {
+  if (is_stopped_) [[unlikely]]
+    return std::move(work)(StoreIsStopping());
+  inbox_.PushCompletion(std::move(work));
+}
+
+bool TxnScheduler::RunOnce() {
+  inbox_.TakeAll(taken_);
+  for (rpc::Done& work : taken_) std::move(work)(absl::OkStatus());
+  taken_.clear();
+  const env::Instant now = store_.clock->Now();
+  if (next_sweep_.has_value() && now < *next_sweep_) return false;
+  if (next_sweep_.has_value()) Sweep(now);
+  MutexLock lock(mutex_);
+  is_sweeping_ = !unlatched_.empty() || waits_.size() != 0 || guard_->has_readers();
+  next_sweep_ = is_sweeping_ ? std::optional(now + kSweepInterval) : std::nullopt;
+  return false;
+}
+
+void TxnScheduler::Sweep(env::Instant now) {
+  std::vector<TaskPtr> failed;
+  Wakeups wakeups;
+  {
+    MutexLock lock(mutex_);
+    const auto is_due = [now](const LockWaits::Waiter& waiter) {
+      return waiter.retry_at <= now || HasMoved(*static_cast<const Task&>(waiter).command.view);
+    };
+    // They decide again, and so find the lock free, or the error to answer with.
+    for (LockWaits::Waiter* waiter : waits_.TakeIf(is_due)) {
+      Enqueue(TaskPtr(static_cast<Task*>(waiter)), wakeups);
+    }
+    wakeups.waits_changed = waits_.has_changes();
+    for (auto& [arrival, task] : unlatched_) {
+      if (task->deadline <= now || !task->command.view->IsLedHere())
+        failed.push_back(std::move(task));
+    }
+    std::erase_if(unlatched_, [](const auto& entry) { return entry.second == nullptr; });
+  }
+  const absl::Status late =
+      is_stopped_ ? StoreIsStopping()
+                  : absl::DeadlineExceededError("an earlier write of the key is still under way");
+  for (TaskPtr& task : failed) {
+    const RegionViewPtr view = task->command.view;
+    Finish(std::move(task), view->IsLedHere() ? late : NotLeaderOf(*view));
+  }
+  for (ReadGuard::Reader& reader : guard_->TakeExpired(now)) std::move(reader.resume)(late);
+  Deliver(std::move(wakeups));
+}
+
+void TxnScheduler::Stop() {
+  is_stopped_ = true;
+  Sweep(env::Instant::max());
+  inbox_.TakeAll(taken_);
+  for (rpc::Done& work : std::exchange(taken_, {})) std::move(work)(StoreIsStopping());
+}
+
+void TxnScheduler::TakeWaitChanges(txnpb::DetectRequest& request) {
+  MutexLock lock(mutex_);
+  waits_.TakeChanges(store_.clock->Now(), request);
+}
+
+void TxnScheduler::ForgetWaitReports() {
+  MutexLock lock(mutex_);
+  waits_.ForgetReports();
+}
+
+void TxnScheduler::OnDeadlock(const txnpb::DetectResponse::Cycle& cycle) {
+  const auto& chain = cycle.wait_chain();
+  if (chain.size() < 2) return;
+  const deadlock::WaitForEntry& own = chain[chain.size() - 1];
+  TaskPtr task;
+  {
+    MutexLock lock(mutex_);
+    task.reset(static_cast<Task*>(waits_.Take(cycle.id(), own)));
+  }
+  if (task == nullptr) return;
+  const kvrpcpb::Context& context = *task->command.context;
+  task->blocked->Clear();
+  kvrpcpb::Deadlock& deadlock = *task->blocked->mutable_deadlock();
+  deadlock.set_lock_ts(own.wait_for_txn());
+  deadlock.set_lock_key(own.key());
+  deadlock.set_deadlock_key(chain[chain.size() - 2].key());
+  deadlock.set_deadlock_key_hash(DeadlockHashOf(context, deadlock.deadlock_key()));
+  *deadlock.mutable_wait_chain() = chain;
+  for (deadlock::WaitForEntry& edge : *deadlock.mutable_wait_chain()) {
+    edge.set_key_hash(DeadlockHashOf(context, edge.key()));
+  }
+  deadlocks_.Increment();
+  Finish(std::move(task), absl::OkStatus());
+}
+
+void TxnScheduler::ListWaiters(const KeyRange& engine_range, size_t limit,
+                               txnpb::ListWaitersResponse& response) const {
+  MutexLock lock(mutex_);
+  waits_.List(engine_range, limit, store_.clock->Now(), response);
+}
+
+}  // namespace flotilla::store

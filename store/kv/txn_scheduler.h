@@ -1,0 +1,157 @@
+// Runs the transactional commands that may write. A command latches its keys, confirms that this
+// store leads, reads the engine, decides (store/txn) and proposes plain writes in the term and
+// region version in which it read. It keeps the latches until the proposal is settled, so the next
+// command on those keys sees its outcome.
+//
+// Thread-safe, and never blocks. A command that need not wait is decided on the caller's thread.
+// Large ones, and those that waited, are decided on this stage.
+#ifndef FLOTILLA_STORE_KV_TXN_SCHEDULER_H_
+#define FLOTILLA_STORE_KV_TXN_SCHEDULER_H_
+
+#include <chrono>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/env/inbox.h"
+#include "common/env/stage.h"
+#include "common/metrics/registry.h"
+#include "store/concurrency/latches.h"
+#include "store/concurrency/lock_waits.h"
+#include "store/concurrency/read_guard.h"
+#include "store/kv/request_runner.h"
+
+namespace flotilla::store {
+
+struct TxnDecision {
+  // For the log; empty: nothing is written.
+  std::string command;
+  // Engine keys.
+  std::vector<std::string> locked;
+  std::vector<std::string> unlocked;
+  // The `locked` error in the response, if the command may wait for that lock.
+  kvrpcpb::KeyError* blocked = nullptr;
+};
+
+struct TxnCommand {
+  // Lives until `done` is called.
+  const kvrpcpb::Context* context = nullptr;
+  RegionViewPtr view;
+  // Engine keys. None: the command excludes all others of the region.
+  std::vector<std::string> keys;
+  txn::Timestamp start_ts = 0;
+  // The command is also a read at this version.
+  txn::Timestamp reads_at = 0;
+  // Set if the store chooses the commit timestamp: its lower bound.
+  std::optional<txn::Timestamp> min_commit_ts;
+  // How long it waits for another transaction's lock.
+  env::Duration lock_wait = {};
+  // After a wait it takes the lock in spite of a conflict.
+  bool forces_lock = false;
+  bool holds_locks = false;
+  bool adds_data = false;
+  // Null: the write does not wait for its turn.
+  std::unique_ptr<rpc::Permit> permit;
+  // Fills in the response. Called again after each wait for a lock. `max_ts`: see txn::Prewrite.
+  absl::AnyInvocable<absl::Status(std::optional<txn::Timestamp> max_ts, TxnDecision&)> decide;
+  // OK: the response is valid. errors::IsUndetermined: the writes may have been applied.
+  rpc::Done done;
+};
+
+class TxnScheduler final : public env::Stage {
+ public:
+  // Waiters of the normal mode retry so long after the first was sent back with a conflict.
+  static constexpr env::Duration kWakeDelay = std::chrono::milliseconds(20);
+
+  // All must outlive it.
+  TxnScheduler(const KvDependencies& store, const KvLimits& limits, ReadGuard* guard,
+               metrics::Registry* metrics);
+  ~TxnScheduler() override;
+
+  // Set both once, before the first command. `detector` is woken when waits have changed.
+  void SetWaker(env::Waker* waker) { inbox_.SetWaker(waker); }
+  void SetDetector(env::Waker* detector) { detector_ = detector; }
+
+  void Run(TxnCommand command);
+  // For the store's own commands. `decide` returns a log command for the version of `view`, or an
+  // empty string.
+  void RunInternal(RegionViewPtr view, std::vector<std::string> engine_keys,
+                   absl::AnyInvocable<absl::StatusOr<std::string>()> decide, rpc::Done done);
+  // As ReadGuard::MustWait; the reader resumes on this stage.
+  bool MustWait(const ReadSpan& span, txn::Timestamp version,
+                absl::FunctionRef<ReadGuard::Reader()> reader);
+  // Calls `work` on this stage with OK, or at once with an error if the store is stopping.
+  void Post(rpc::Done work);
+  // Fails all that waits, and later commands. REQUIRES: no stage runs any more.
+  void Stop();
+
+  // For the deadlock detector; see LockWaits.
+  void TakeWaitChanges(txnpb::DetectRequest& request);
+  void ForgetWaitReports();
+  void OnDeadlock(const txnpb::DetectResponse::Cycle& cycle);
+  void ListWaiters(const KeyRange& engine_range, size_t limit,
+                   txnpb::ListWaitersResponse& response) const;
+
+  std::string_view name() const override { return "txn"; }
+  bool RunOnce() override;
+  std::optional<env::Instant> next_deadline() const override { return next_sweep_; }
+
+ private:
+  struct Task;
+  struct Claim;
+  using TaskPtr = std::unique_ptr<Task>;
+  // What is to be done once the mutex is released.
+  struct Wakeups {
+    std::vector<TaskPtr> latched;
+    bool starts_sweeps = false;
+    bool waits_changed = false;
+  };
+
+  // The steps of a command, in order.
+  void AwaitTurn(TaskPtr task);
+  void Latch(TaskPtr task);
+  void ConfirmLeader(TaskPtr task);
+  void Decide(TaskPtr task, const ReadPermit& permit);
+  void SyncMaxTs(TaskPtr task, uint64_t key);
+  // False: it does not wait, and `task` is still the caller's.
+  bool WaitForLock(TaskPtr& task, kvrpcpb::KeyError& error);
+  void Propose(TaskPtr task, TxnDecision decision, Term term);
+  void Finish(TaskPtr task, absl::Status status);
+  void Release(Claim& claim);
+
+  void Resume(TaskPtr task);
+  void Enqueue(TaskPtr task, Wakeups& wakeups) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void WakeFirst(const std::string& key, Wakeups& wakeups) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // The task was woken for a lock and does not take it: the next waiters get their turn.
+  void PassTurn(Task& task, Wakeups& wakeups) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Deliver(Wakeups wakeups);
+  // Ends the waits that are over by `now`, or whose region is not led here any more.
+  void Sweep(env::Instant now);
+
+  const KvDependencies store_;
+  const KvLimits limits_;
+  ReadGuard* const guard_;
+  env::Waker* detector_ = nullptr;
+  // Bounded by the requests in flight.
+  env::Inbox<rpc::Done> inbox_{SIZE_MAX};
+  std::vector<rpc::Done> taken_;
+  std::optional<env::Instant> next_sweep_;
+  std::atomic<bool> is_stopped_{false};
+  mutable Mutex mutex_;
+  Latches latches_ ABSL_GUARDED_BY(mutex_);
+  // Those that wait for latches, in order of arrival.
+  std::map<uint64_t, TaskPtr> unlatched_ ABSL_GUARDED_BY(mutex_);
+  uint64_t arrivals_ ABSL_GUARDED_BY(mutex_) = 0;
+  // Owns the tasks that wait for locks.
+  LockWaits waits_ ABSL_GUARDED_BY(mutex_);
+  bool is_sweeping_ ABSL_GUARDED_BY(mutex_) = false;
+  metrics::Counter& deadlocks_;
+  metrics::Histogram& lock_wait_seconds_;
+  const metrics::Source figures_;
+};
+
+}  // namespace flotilla::store
+
+#endif  // FLOTILLA_STORE_KV_TXN_SCHEDULER_H_

@@ -1,0 +1,187 @@
+#include "store/resolve/lock_resolver.h"
+
+#include <algorithm>
+#include <functional>
+#include <iterator>
+
+#include "common/base/coding.h"
+
+namespace flotilla::store {
+namespace {
+
+constexpr env::Duration kResolveTimeout = std::chrono::seconds(10);
+
+}  // namespace
+
+// Its destruction ends the attempt.
+struct LockResolver::Job : ExpiredLocks {
+  Job(LockResolver* owner, ExpiredLocks locks) : ExpiredLocks(std::move(locks)), resolver(owner) {}
+  Job(const Job&) = delete;
+  Job& operator=(const Job&) = delete;
+  ~Job() {
+    {
+      MutexLock guard(resolver->mutex_);
+      resolver->running_.erase({route.region.id(), lock.lock_version()});
+    }
+    resolver->StartJobs();
+  }
+
+  LockResolver* const resolver;
+  StoreCaller::Route primary;
+  // Not checked yet, in descending order.
+  std::vector<std::string> secondaries;
+  // 0: rolled back. While secondaries are checked: the greatest min_commit_ts so far.
+  txn::Timestamp commit_ts = 0;
+};
+
+void LockResolver::Resolve(std::vector<ExpiredLocks> found) {
+  {
+    MutexLock lock(mutex_);
+    waiting_.assign(std::make_move_iterator(found.begin()), std::make_move_iterator(found.end()));
+  }
+  StartJobs();
+}
+
+void LockResolver::StartJobs() {
+  mutex_.Lock();
+  // A job that fails at once calls this again.
+  if (!std::exchange(is_starting_, true)) {
+    while (!waiting_.empty() && running_.size() < kMaxRunning) {
+      ExpiredLocks locks = std::move(waiting_.front());
+      waiting_.pop_front();
+      if (!running_.emplace(locks.route.region.id(), locks.lock.lock_version()).second) continue;
+      mutex_.Unlock();
+      const std::string primary = EncodeMemcomparable(locks.lock.primary_lock());
+      caller_->Locate(primary, [this, job = std::make_unique<Job>(this, std::move(locks))](
+                                   absl::StatusOr<StoreCaller::Route> route) mutable {
+        if (!route.ok()) return;
+        job->primary = *std::move(route);
+        CheckPrimary(std::move(job), /*force_sync_commit=*/false);
+      });
+      mutex_.Lock();
+    }
+    is_starting_ = false;
+  }
+  mutex_.Unlock();
+}
+
+template <typename Response, typename Request, typename Next>
+void LockResolver::Call(JobPtr job, const StoreCaller::Route& route, std::string_view method,
+                        Request request, Next next) {
+  if (const auto keyspace = codec_->KeyspaceOfTxnKey(job->lock.key())) {
+    request.mutable_context()->set_api_version(kvrpcpb::V2);
+    request.mutable_context()->set_keyspace_id(*keyspace);
+  }
+  caller_->CallLeader<Response>(
+      route, method, std::move(request), kResolveTimeout,
+      [job = std::move(job), next](const absl::StatusOr<Response>& response) mutable {
+        if (response.ok()) next(std::move(job), *response);
+      });
+}
+
+void LockResolver::CheckPrimary(JobPtr job, bool force_sync_commit) {
+  kvrpcpb::CheckTxnStatusRequest request;
+  request.set_primary_key(job->lock.primary_lock());
+  request.set_lock_ts(job->lock.lock_version());
+  request.set_current_ts(job->now);
+  request.set_rollback_if_not_exist(true);
+  request.set_force_sync_commit(force_sync_commit);
+  request.set_resolving_pessimistic_lock(!job->pessimistic_keys.empty());
+  request.set_verify_is_primary(true);
+  const StoreCaller::Route route = job->primary;
+  Call<kvrpcpb::CheckTxnStatusResponse>(std::move(job), route, "tikvpb.Tikv/KvCheckTxnStatus",
+                                        std::move(request),
+                                        std::bind_front(&LockResolver::OnStatus, this));
+}
+
+void LockResolver::OnStatus(JobPtr job, const kvrpcpb::CheckTxnStatusResponse& status) {
+  const bool is_pessimistic = !job->pessimistic_keys.empty();
+  // A pessimistic lock of a failed statement may name a key that is no longer the primary.
+  if (status.has_error() && !(is_pessimistic && status.error().has_primary_mismatch())) return;
+  if (!status.has_lock_info() && status.lock_ttl() == 0) {
+    job->commit_ts = status.commit_version();
+    return ResolveRegion(std::move(job));
+  }
+  const kvrpcpb::LockInfo& primary = status.lock_info();
+  const uint64_t age_ms = txn::MillisOf(job->now) - txn::MillisOf(primary.lock_version());
+  const bool is_expired = job->now == txn::kMaxTimestamp || age_ms > primary.lock_ttl();
+  if (!primary.use_async_commit() || !is_expired) return;
+  job->commit_ts = primary.min_commit_ts();
+  job->secondaries.assign(primary.secondaries().begin(), primary.secondaries().end());
+  std::vector<std::string>& keys = job->secondaries;
+  std::ranges::sort(keys, std::greater());
+  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+  CheckSecondaries(std::move(job));
+}
+
+void LockResolver::CheckSecondaries(JobPtr job) {
+  if (job->secondaries.empty()) return ResolvePrimary(std::move(job));
+  const std::string first = EncodeMemcomparable(job->secondaries.back());
+  caller_->Locate(
+      first, [this, job = std::move(job)](const absl::StatusOr<StoreCaller::Route>& route) mutable {
+        if (!route.ok()) return;
+        kvrpcpb::CheckSecondaryLocksRequest request;
+        request.set_start_version(job->lock.lock_version());
+        const KeyRange range{route->region.start_key(), route->region.end_key()};
+        for (auto& keys = job->secondaries;
+             !keys.empty() && range.Contains(EncodeMemcomparable(keys.back())); keys.pop_back()) {
+          request.add_keys(std::move(keys.back()));
+        }
+        const int asked = request.keys_size();
+        if (asked == 0) return;
+        Call<kvrpcpb::CheckSecondaryLocksResponse>(
+            std::move(job), *route, "tikvpb.Tikv/KvCheckSecondaryLocks", std::move(request),
+            [this, asked](JobPtr same, const auto& response) {
+              OnSecondaries(std::move(same), asked, response);
+            });
+      });
+}
+
+void LockResolver::OnSecondaries(JobPtr job, int asked,
+                                 const kvrpcpb::CheckSecondaryLocksResponse& response) {
+  if (response.has_error()) return;
+  if (response.locks_size() < asked) {
+    job->commit_ts = response.commit_ts();
+    return ResolvePrimary(std::move(job));
+  }
+  for (const kvrpcpb::LockInfo& lock : response.locks()) {
+    // The transaction fell back to two phases, so its primary decides.
+    if (!lock.use_async_commit()) return CheckPrimary(std::move(job), /*force_sync_commit=*/true);
+    job->commit_ts = std::max(job->commit_ts, lock.min_commit_ts());
+  }
+  CheckSecondaries(std::move(job));
+}
+
+void LockResolver::ResolvePrimary(JobPtr job) {
+  kvrpcpb::ResolveLockRequest request;
+  request.set_start_version(job->lock.lock_version());
+  request.set_commit_version(job->commit_ts);
+  request.add_keys(job->lock.primary_lock());
+  const StoreCaller::Route route = job->primary;
+  Call<kvrpcpb::ResolveLockResponse>(std::move(job), route, "tikvpb.Tikv/KvResolveLock",
+                                     std::move(request), [this](JobPtr same, const auto& response) {
+                                       if (!response.has_error()) ResolveRegion(std::move(same));
+                                     });
+}
+
+void LockResolver::ResolveRegion(JobPtr job) {
+  const StoreCaller::Route route = job->route;
+  const auto end = [](JobPtr, const auto&) {};
+  // Without a mark on its primary, the transaction may still commit the keys that it has
+  // prewritten.
+  if (!job->pessimistic_keys.empty()) {
+    kvrpcpb::PessimisticRollbackRequest request;
+    request.set_start_version(job->lock.lock_version());
+    request.set_for_update_ts(job->lock.lock_for_update_ts());
+    for (std::string& key : job->pessimistic_keys) request.add_keys(std::move(key));
+    return Call<kvrpcpb::PessimisticRollbackResponse>(
+        std::move(job), route, "tikvpb.Tikv/KVPessimisticRollback", std::move(request), end);
+  }
+  kvrpcpb::ResolveLockRequest request;
+  request.set_start_version(job->lock.lock_version());
+  request.set_commit_version(job->commit_ts);
+  Call<kvrpcpb::ResolveLockResponse>(std::move(job), route, "tikvpb.Tikv/KvResolveLock",
+                                     std::move(request), end);
+}
+
+}  // namespace flotilla::store

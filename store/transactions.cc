@@ -1,0 +1,131 @@
+#include "store/transactions.h"
+
+#include <functional>
+#include <utility>
+
+namespace flotilla::store {
+
+Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, const Parts& parts)
+    : store_(store),
+      runner_(store, limits),
+      guard_(parts.pd, store.clock),
+      scheduler_(store, limits, &guard_, parts.metrics),
+      caller_(store.cluster_id, parts.pd, parts.loop, parts.pool),
+      reporter_(store.store_id, &scheduler_, &caller_, store.clock),
+      resolver_(&caller_, store.codec),
+      resolved_({.store_id = store.store_id,
+                 .cluster_id = store.cluster_id,
+                 .index = parts.index,
+                 .engine = store.engine,
+                 .codec = store.codec,
+                 .clock = store.clock,
+                 .cluster_version = parts.cluster_version,
+                 .safe_points = &safe_points_,
+                 .guard = &guard_,
+                 .caller = &caller_,
+                 .resolver = &resolver_,
+                 .metrics = parts.metrics}),
+      reader_(store, limits,
+              {.guard = &guard_,
+               .scheduler = &scheduler_,
+               .safe_points = &safe_points_,
+               .safe_ts = std::bind_front(&ResolvedTimestamps::SafeTs, &resolved_),
+               .prepare_at_leader = std::bind_front(&Transactions::PrepareAtLeader, this)}),
+      api_(store, limits,
+           {.reader = &reader_,
+            .scheduler = &scheduler_,
+            .cluster_version = parts.cluster_version,
+            .safe_points = &safe_points_,
+            .metrics = parts.metrics,
+            .safe_ts_in = std::bind_front(&ResolvedTimestamps::SafeTsIn, &resolved_)}) {}
+
+void Transactions::AddStages(env::Scheduler& stages) {
+  scheduler_.SetWaker(stages.Add(&scheduler_));
+  env::Waker* const reporter = stages.Add(&reporter_);
+  reporter_.SetWaker(reporter);
+  scheduler_.SetDetector(reporter);
+  resolved_.SetWaker(stages.Add(&resolved_));
+}
+
+void Transactions::Stop() {
+  caller_.Stop();
+  scheduler_.Stop();
+}
+
+void Transactions::Bind(rpc::MethodBinder& binder) {
+  binder.Bind("flotilla.txn.v1.TxnPeers/Detect", &Transactions::Detect, this);
+  binder.Bind("flotilla.txn.v1.TxnPeers/PrepareRead", &Transactions::PrepareRead, this);
+  binder.Bind("flotilla.txn.v1.TxnPeers/CheckLeaders", &ResolvedTimestamps::OnCheck, &resolved_);
+  binder.Bind("flotilla.txn.v1.Locks/ListWaiters", &Transactions::ListWaiters, this);
+}
+
+// It needs no lease: with two detectors, a deadlock is only found later.
+void Transactions::Detect(const txnpb::DetectRequest& request, txnpb::DetectResponse* response,
+                          rpc::Done done) {
+  if (!runner_.IsOfCluster(request.context(), done)) return;
+  const absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(request.context());
+  absl::Status status = view.status();
+  if (status.ok()) status = (*view)->region.CheckKey("");
+  if (status.ok() && !(*view)->IsLedHere())
+    status = errors::NotLeader((*view)->region.id(), nullptr);
+  if (status.ok()) graph_.Update(request, store_.clock->Now(), response);
+  Reply(status, response, std::move(done));
+}
+
+void Transactions::PrepareRead(const txnpb::PrepareReadRequest& request,
+                               txnpb::PrepareReadResponse* response, rpc::Done done) {
+  if (!runner_.IsOfCluster(request.context(), done)) return;
+  absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(request.context());
+  if (!view.ok()) return Reply(view.status(), response, std::move(done));
+  TxnRead read;
+  read.context = &request.context();
+  read.view = *std::move(view);
+  read.version = request.version();
+  read.reads_versions = false;
+  for (const kvrpcpb::KeyRange& range : request.ranges()) {
+    read.ranges.push_back({range.start_key(), range.end_key()});
+  }
+  read.serve = [](const TxnRead&, const txn::ReadLimits&) { return absl::OkStatus(); };
+  read.done = [response, done = std::move(done)](const absl::Status& status) mutable {
+    Reply(status, response, std::move(done));
+  };
+  reader_.Read(std::move(read));
+}
+
+void Transactions::PrepareAtLeader(const TxnRead& read, rpc::Done done) {
+  const Region& region = read.view->region;
+  const metapb::Peer* const leader = region.FindPeer(PeerId(read.view->peer->leader));
+  if (leader == nullptr) return std::move(done)(errors::NotLeader(region.id(), nullptr));
+  txnpb::PrepareReadRequest request;
+  request.set_version(read.version);
+  const auto add = [&request](const std::string& start, const std::string& end) {
+    kvrpcpb::KeyRange& range = *request.add_ranges();
+    range.set_start_key(start);
+    range.set_end_key(end);
+  };
+  for (const std::string& key : read.keys) add(key, key + '\0');
+  for (const KeyRange& range : read.ranges) add(range.start, range.end);
+  constexpr env::Duration kLongest = std::chrono::seconds(2);
+  using Response = txnpb::PrepareReadResponse;
+  caller_.CallLeader<Response>(
+      {region.meta(), *leader}, "flotilla.txn.v1.TxnPeers/PrepareRead", std::move(request),
+      std::min(kLongest, LocalReader::TimeOf(*read.context)),
+      [region_id = region.id(),
+       done = std::move(done)](const absl::StatusOr<Response>& answer) mutable {
+        if (answer.ok()) return std::move(done)(absl::OkStatus());
+        // The leader's region errors are about another store than the client asked.
+        std::move(done)(
+            errors::ReadIndexNotReady(region_id, std::string(answer.status().message())));
+      });
+}
+
+void Transactions::ListWaiters(const txnpb::ListWaitersRequest& request,
+                               txnpb::ListWaitersResponse* response, rpc::Done done) {
+  constexpr uint32_t kMostListed = 10'000;
+  scheduler_.ListWaiters(
+      store_.codec->EncodeRange(request.range().start_key(), request.range().end_key()),
+      request.limit() == 0 ? kMostListed : std::min(request.limit(), kMostListed), *response);
+  std::move(done)(absl::OkStatus());
+}
+
+}  // namespace flotilla::store

@@ -1,0 +1,67 @@
+// The parts of a store that serve transactions, put together, and the calls that they make to the
+// same parts of other stores (proto/flotilla/txn.proto).
+//
+// Thread-safe.
+#ifndef FLOTILLA_STORE_TRANSACTIONS_H_
+#define FLOTILLA_STORE_TRANSACTIONS_H_
+
+#include "common/env/stage.h"
+#include "common/rpc/method_binder.h"
+#include "store/kv/txn_api.h"
+#include "store/resolve/deadlock_detector.h"
+#include "store/resolve/lock_resolver.h"
+#include "store/resolve/resolved_timestamps.h"
+
+namespace flotilla::store {
+
+class Transactions {
+ public:
+  // All must outlive it.
+  struct Parts {
+    const RegionIndex* index = nullptr;
+    const ClusterVersion* cluster_version = nullptr;
+    pdclient::PdClient* pd = nullptr;
+    rpc::EventLoop* loop = nullptr;
+    rpc::ChannelPool* pool = nullptr;
+    metrics::Registry* metrics = nullptr;
+  };
+  Transactions(const KvDependencies& store, const KvLimits& limits, const Parts& parts);
+
+  void AddStages(env::Scheduler& stages);
+  // Fails the requests that wait. REQUIRES: no stage runs any more.
+  void Stop();
+  // Our own services; those of the public protocol are api()'s.
+  void Bind(rpc::MethodBinder& binder);
+
+  TxnApi& api() { return api_; }
+  TxnScheduler& scheduler() { return scheduler_; }
+  SafePoints& safe_points() { return safe_points_; }
+  const ReadGuard& guard() const { return guard_; }
+  txn::Timestamp SafeTs(const RegionView& view) const { return resolved_.SafeTs(view); }
+
+ private:
+  void Detect(const txnpb::DetectRequest& request, txnpb::DetectResponse* response, rpc::Done done);
+  void PrepareRead(const txnpb::PrepareReadRequest& request, txnpb::PrepareReadResponse* response,
+                   rpc::Done done);
+  void ListWaiters(const txnpb::ListWaitersRequest& request, txnpb::ListWaitersResponse* response,
+                   rpc::Done done);
+  // The follower's side of PrepareRead.
+  void PrepareAtLeader(const TxnRead& read, rpc::Done done);
+
+  const KvDependencies store_;
+  const RequestRunner runner_;
+  SafePoints safe_points_;
+  ReadGuard guard_;
+  TxnScheduler scheduler_;
+  StoreCaller caller_;
+  WaitForGraph graph_;
+  WaitReporter reporter_;
+  LockResolver resolver_;
+  ResolvedTimestamps resolved_;
+  TxnReader reader_;
+  TxnApi api_;
+};
+
+}  // namespace flotilla::store
+
+#endif  // FLOTILLA_STORE_TRANSACTIONS_H_
