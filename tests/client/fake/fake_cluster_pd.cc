@@ -35,7 +35,7 @@ metapb::Region FakeCluster::Encoded(const metapb::Region& region) const {
 }
 
 std::string FakeCluster::DecodeRegionKey(const std::string& region_key) const {
-  if (!codec_.is_v2() || region_key.empty()) return region_key;
+  if (codec_.ToRegionKey(region_key) == region_key) return region_key;
   std::string_view rest = region_key;
   std::string key;
   // The position above all keys is not an encoding.

@@ -107,6 +107,9 @@ class InstalledTest(unittest.TestCase):
     def test_the_example_works(self):
         self.assertRegex(run(self.example / "flotilla_example", Cluster.pd), r"swapped\nvisits: \d+\nusers: 1000$")
 
+    def test_the_example_of_transactions_works(self):
+        self.assertRegex(run(self.example / "flotilla_bank", Cluster.pd), r"10 accounts hold 1000$")
+
     def test_a_program_of_the_first_release_works(self):
         self.assertIn("wrote 1000 keys at once", run(self.build / "old_example", Cluster.pd))
 
