@@ -1,7 +1,7 @@
 // Transactions: transfers between accounts. The total never changes, however many copies of the
 // program run at the same time.
 //
-// usage: flotilla_bank [PD_ADDRESS]
+// usage: flotilla_bank [PD_ADDRESS [KEYSPACE]]
 #include <flotilla/client/prefix_range.h>
 #include <flotilla/client/scan_iterator.h>
 #include <flotilla/client/txn_client.h>
@@ -74,6 +74,7 @@ absl::Status RunBank(TxnClient& client) {
 int main(int argc, char** argv) {
   flotilla::client::ClientOptions options;
   if (argc > 1) options.pd_addresses = {argv[1]};
+  if (argc > 2) options.keyspace = argv[2];
   const auto client = flotilla::client::ConnectTxn(options);
   const absl::Status status = client.ok() ? RunBank(**client) : client.status();
   if (!status.ok()) std::cerr << status << '\n';

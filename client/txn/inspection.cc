@@ -181,7 +181,7 @@ void ReadHistory(Services* services, const std::string& key, RetryBudget budget,
                  Callback<KeyHistory> callback) {
   kvrpcpb::MvccGetByKeyRequest request;
   request.set_key(key);
-  KeyCall<&StoreConnection::MvccGetByKey>::Send(
+  KeyCall<&StoreConnection::MvccGetByKey>::Run(
       services, budget, key, std::move(request),
       [services, key, callback = std::move(callback)](
           absl::StatusOr<kvrpcpb::MvccGetByKeyResponse> response) mutable {

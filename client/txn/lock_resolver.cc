@@ -122,7 +122,7 @@ class Resolver {
     request.set_force_sync_commit(force_sync_commit);
     request.set_resolving_pessimistic_lock(IsPessimisticLock(lock()));
     request.set_verify_is_primary(true);
-    KeyCall<&StoreConnection::KvCheckTxnStatus>::Send(
+    KeyCall<&StoreConnection::KvCheckTxnStatus>::Run(
         services_, budget_, lock().primary_lock(), std::move(request),
         [this, force_sync_commit](absl::StatusOr<kvrpcpb::CheckTxnStatusResponse> response) {
           if (!response.ok()) return End(response.status());

@@ -102,6 +102,7 @@ bool Session::Abort(const absl::Status& cause) {
   Keys locked;
   {
     MutexLock lock(mutex_);
+    if (state_ == State::kBusy) aborted_while_busy_.Update(cause);
     if (state_ != State::kOpen) return state_ == State::kEnded && !may_be_committed();
     locked = LockedKeys();
     End(cause);
@@ -114,8 +115,8 @@ absl::Status Session::Write(std::string key, std::optional<std::string> value, b
   absl::Status status;
   {
     MutexLock lock(mutex_);
-    RETURN_IF_ERROR(CheckOpen());
-    status = WriteLocked(std::move(key), std::move(value), is_insert);
+    status = CheckOpen();
+    if (status.ok()) status = WriteLocked(std::move(key), std::move(value), is_insert);
   }
   if (!status.ok()) Abort(status);
   return status;
@@ -140,8 +141,8 @@ absl::Status Session::RollbackTo(Savepoint savepoint) {
   absl::Status status;
   {
     MutexLock lock(mutex_);
-    RETURN_IF_ERROR(CheckOpen());
-    status = buffer_.RollbackTo(savepoint);
+    status = CheckOpen();
+    if (status.ok()) status = buffer_.RollbackTo(savepoint);
   }
   if (!status.ok()) Abort(status);
   return status;
@@ -219,14 +220,16 @@ void Session::Lock(std::vector<std::string> keys, bool reads_values, Timeout tim
     }
     if (status.ok() && !items.empty()) state_ = State::kBusy;
   }
-  if (absl::IsResourceExhausted(status)) Abort(status);
+  if (!status.ok()) Abort(status);
   if (!status.ok() || items.empty()) return std::move(callback)(std::move(status));
   LockItems(std::move(items), reads_values, timeout,
             [self = shared_from_this(), callback = std::move(callback)](absl::Status done) mutable {
               if (done.ok()) {
                 MutexLock lock(self->mutex_);
                 self->state_ = State::kOpen;
+                done = self->aborted_while_busy_;
               }
+              if (!done.ok()) self->Abort(done);
               std::move(callback)(std::move(done));
             });
 }

@@ -56,7 +56,7 @@ class Session : public std::enable_shared_from_this<Session> {
   absl::StatusOr<Savepoint> SetSavepoint();
   absl::Status RollbackTo(Savepoint savepoint);
   // Ends it with `cause`, if it is open, and releases its locks in the background. False: it is
-  // busy, committed, or may be committed.
+  // committed, may be committed, or is busy; then a locking call in flight ends with `cause`.
   bool Abort(const absl::Status& cause);
 
   void Get(std::vector<std::string> keys, Timeout timeout, Callback<Pairs> callback);
@@ -99,6 +99,7 @@ class Session : public std::enable_shared_from_this<Session> {
   mutable Mutex mutex_;
   State state_ ABSL_GUARDED_BY(mutex_) = State::kOpen;
   std::optional<absl::StatusOr<CommitResult>> outcome_ ABSL_GUARDED_BY(mutex_);
+  absl::Status aborted_while_busy_ ABSL_GUARDED_BY(mutex_);
   WriteBuffer buffer_ ABSL_GUARDED_BY(mutex_);
 };
 

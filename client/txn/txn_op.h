@@ -84,8 +84,8 @@ class KeyCall final : public TxnOp<kMethod> {
  public:
   using Response = typename TxnOp<kMethod>::Response;
 
-  static void Send(Services* services, RetryBudget budget, std::string key,
-                   typename TxnOp<kMethod>::Request request, Callback<Response> callback) {
+  static void Run(Services* services, RetryBudget budget, std::string key,
+                  typename TxnOp<kMethod>::Request request, Callback<Response> callback) {
     auto* call = new KeyCall(services, budget, std::move(key), std::move(callback));
     call->request() = std::move(request);
     call->Start();

@@ -110,6 +110,10 @@ class InstalledTest(unittest.TestCase):
     def test_the_example_of_transactions_works(self):
         self.assertRegex(run(self.example / "flotilla_bank", Cluster.pd), r"10 accounts hold 1000$")
 
+    def test_a_keyspace_partitioned_by_hash_has_no_transactions(self):
+        run(BIN / "flotilla", "--pd", Cluster.pd, "keyspace", "create", "hashed", "--partitioning", "hash")
+        self.assertIn("partitioned by hash", run(self.example / "flotilla_bank", Cluster.pd, "hashed", fails=True))
+
     def test_a_program_of_the_first_release_works(self):
         self.assertIn("wrote 1000 keys at once", run(self.build / "old_example", Cluster.pd))
 

@@ -110,6 +110,15 @@ TEST_F(PessimisticTest, RollbackAndDestructionReleaseTheLocks) {
   EXPECT_EQ(world_.LockCount(), 0u);
 }
 
+TEST_F(PessimisticTest, AWriteThatIsRefusedDuringALockingCallFailsTheCommit) {
+  Transaction txn = Writing({"a"}, "1", kPessimistic);
+  txn.LockAsync({"a"}, {}, [](const absl::Status&) {});
+  EXPECT_TRUE(absl::IsFailedPrecondition(txn.Put("b", "1")));
+  Settle();
+  EXPECT_TRUE(absl::IsFailedPrecondition(Commit(txn).status()));
+  EXPECT_EQ(world_.LockCount(), 0u);
+}
+
 TEST_F(PessimisticTest, Scenario42ALockThatADelayedRequestTookAgainDoesNotCount) {
   Transaction txn = Begin(kPessimistic);
   world_.Inject("PessimisticLock", {Loss::kDelayed});
