@@ -2,6 +2,7 @@
 // Each is answered exactly once, whatever it says.
 #include <cstdint>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "common/base/check.h"
@@ -11,7 +12,7 @@
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"
 #include "tests/fuzz/seed_messages.h"
-#include "tests/store/kv/direct_region.h"
+#include "tests/store/kv/direct_txns.h"
 #include "tikv/tikvpb.pb.h"
 
 namespace flotilla::fuzz {
@@ -19,27 +20,32 @@ namespace {
 
 using store::ApiVersion;
 using store::DirectRegion;
+using store::DirectTxns;
 using store::KvApi;
+using store::TxnApi;
 
 constexpr int kMaxRequests = 32;
 
 // One unary call. `as_is`: with the input's own context, else with that of a client that knows the
 // region.
-using Handler = void (*)(DirectRegion& region, std::string_view wire, bool as_is);
+using Handler = void (*)(DirectTxns& store, std::string_view wire, bool as_is);
 
 template <auto method>
 struct Unary;
-template <typename Request, typename Response, typename Finish,
-          void (KvApi::*method)(const Request&, Response*, Finish)>
+template <typename Api, typename Request, typename Response, typename Finish,
+          void (Api::*method)(const Request&, Response*, Finish)>
 struct Unary<method> {
-  static void Call(DirectRegion& region, std::string_view wire, bool as_is) {
+  static void Call(DirectTxns& store, std::string_view wire, bool as_is) {
     Request request;
     if (!request.ParseFromArray(wire.data(), static_cast<int>(wire.size()))) return;
-    if (!as_is) region.FillContext(request.mutable_context());
+    if constexpr (requires { request.context(); }) {
+      if (!as_is) store.region->FillContext(request.mutable_context());
+    }
     Response response;
     int answers = 0;
-    (region.api.get()->*method)(request, &response,
-                                Finish{[&answers](absl::Status) { ++answers; }});
+    Api* const api = std::get<Api*>(std::tuple(store.region->api.get(), &store.api));
+    (api->*method)(request, &response, Finish{[&answers](absl::Status) { ++answers; }});
+    store.Drain();
     CHECK_EQ(answers, 1) << request.DebugString();
     response.SerializeAsString();
   }
@@ -58,7 +64,8 @@ class NoStream final : public rpc::StreamControl {
 };
 
 // A message of the stream; its commands bring their own contexts.
-void CallBatch(DirectRegion& region, std::string_view wire, bool as_is) {
+void CallBatch(DirectTxns& store, std::string_view wire, bool as_is) {
+  DirectRegion& region = *store.region;
   batch::v1::BatchCommandsFrame frame;  // As it is, a command may be anything.
   if (as_is) {
     if (!frame.ParseFromArray(wire.data(), static_cast<int>(wire.size()))) return;
@@ -78,10 +85,11 @@ void CallBatch(DirectRegion& region, std::string_view wire, bool as_is) {
   rpc::InFlight in_flight({}, &metrics);
   const env::ManualClock clock;
   const auto stream = store::BatchCommandsAcceptor(
-      {.raw = region.api.get()}, &in_flight,
+      {region.api.get(), &store.api}, &in_flight,
       std::make_shared<store::CommandMetrics>(&clock, &metrics, env::Duration(0)))(
       std::make_shared<NoStream>());
   stream->OnIncoming(&frame);
+  store.Drain();
   int answered = 0;
   for (tikvpb::BatchCommandsResponse response; stream->FillNext(&response); response.Clear()) {
     CHECK_EQ(response.responses_size(), response.request_ids_size());
@@ -114,7 +122,11 @@ constexpr Call CallOf() {
 }
 
 #define FLOTILLA_CALL(COST, NAME, ...) CallOf<&KvApi::NAME>(),
-constexpr Call kCalls[] = {{&CallBatch, &BatchSeed}, FLOTILLA_RAW_COMMANDS(FLOTILLA_CALL)};
+#define FLOTILLA_TXN_CALL(COST, NAME, ...) CallOf<&TxnApi::NAME>(),
+constexpr Call kCalls[] = {{&CallBatch, &BatchSeed},
+                           FLOTILLA_RAW_COMMANDS(FLOTILLA_CALL)
+                               FLOTILLA_TXN_COMMANDS(FLOTILLA_TXN_CALL)};
+#undef FLOTILLA_TXN_CALL
 #undef FLOTILLA_CALL
 
 class KvRequestTarget final : public FuzzTarget {
@@ -123,22 +135,23 @@ class KvRequestTarget final : public FuzzTarget {
   void Run(std::string_view input) override {
     FuzzInput in(input);
     DirectRegion region(in.Bool() ? ApiVersion::kV2 : ApiVersion::kV1);
+    DirectTxns store(&region);
     for (int i = 0; i < kMaxRequests && !in.empty(); ++i) {
       const uint8_t which = in.Byte();
       const bool as_is = (which & 0x80) != 0;
-      kCalls[(which & 0x7f) % std::size(kCalls)].handler(region, in.Piece(), as_is);
+      kCalls[(which & 0x7f) % std::size(kCalls)].handler(store, in.Piece(), as_is);
     }
   }
 
   std::vector<std::string> Seeds() const override {
     std::vector<std::string> seeds;
-    const std::string keys[] = {"k", std::string("r\0\0\1k", 5)};
-    for (const size_t version : {0, 1}) {
-      const std::string first(1, static_cast<char>(version));
+    const std::string keys[] = {"k", std::string("r\0\0\1k", 5), std::string("x\0\0\1k", 5)};
+    for (const std::string& key : keys) {
+      const std::string first(1, static_cast<char>(key.size() > 1));
       std::string all = first;
       for (size_t i = 0; i < std::size(kCalls); ++i) {
         const std::string call =
-            std::string(1, static_cast<char>(i)) + AsPiece(kCalls[i].seed(keys[version]));
+            std::string(1, static_cast<char>(i)) + AsPiece(kCalls[i].seed(key));
         seeds.push_back(first + call);
         all += call;
       }

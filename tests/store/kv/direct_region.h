@@ -129,7 +129,7 @@ struct DirectRegion {
     replicator.machine = machine.get();
     replicator.peer = peer.get();
     reader = std::make_unique<LocalReader>(StoreId(kStore), &index, &replicator, &clock);
-    KvDependencies on;
+    KvDependencies& on = dependencies;
     on.store_id = StoreId(kStore);
     on.cluster_id = ClusterId(kCluster);
     on.codec = codec.get();
@@ -140,7 +140,7 @@ struct DirectRegion {
     on.executor = &executor;
     on.splitter = &splitter;
     on.slow_score = [this] { return slow_score; };
-    const KvLimits limits{.max_entry_bytes = 1 << 20, .max_scan_bytes = max_scan_bytes};
+    limits = {.max_entry_bytes = 1 << 20, .max_scan_bytes = max_scan_bytes};
     api = std::make_unique<KvApi>(on, limits);
     data_sets = std::make_unique<DataSetApi>(on, limits);
   }
@@ -182,6 +182,8 @@ struct DirectRegion {
   RefusingSplitter splitter;
   double slow_score = 1;
   std::unique_ptr<LocalReader> reader;
+  KvDependencies dependencies;
+  KvLimits limits;
   std::unique_ptr<KvApi> api;
   std::unique_ptr<DataSetApi> data_sets;
 };
