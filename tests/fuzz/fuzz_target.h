@@ -23,6 +23,7 @@ std::unique_ptr<FuzzTarget> MakeRaftMessageTarget();
 std::unique_ptr<FuzzTarget> MakeRaftNodeTarget();
 std::unique_ptr<FuzzTarget> MakeLogRecordTarget();
 std::unique_ptr<FuzzTarget> MakeStoreRecordTarget();
+std::unique_ptr<FuzzTarget> MakeTxnRecordTarget();
 std::unique_ptr<FuzzTarget> MakeKeyCodecTarget();
 std::unique_ptr<FuzzTarget> MakeSnapshotStreamTarget();
 std::unique_ptr<FuzzTarget> MakeKvRequestTarget();
@@ -42,6 +43,7 @@ inline constexpr NamedTarget kTargets[] = {
     {"raft_node", MakeRaftNodeTarget},
     {"log_record", MakeLogRecordTarget},
     {"store_record", MakeStoreRecordTarget},
+    {"txn_record", MakeTxnRecordTarget},
     {"key_codec", MakeKeyCodecTarget},
     {"snapshot_stream", MakeSnapshotStreamTarget},
     {"kv_request", MakeKvRequestTarget},

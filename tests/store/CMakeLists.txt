@@ -1,4 +1,5 @@
 add_subdirectory(snapshot)
+add_subdirectory(txn)
 file(GLOB store_test_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_test.cc
   ${CMAKE_CURRENT_SOURCE_DIR}/*/*_test.cc)
 list(FILTER store_test_sources EXCLUDE REGEX "/(snapshot|cluster|txn)/")
