@@ -113,7 +113,7 @@ struct Garbage {
   Writes writes;
   // The engine keys whose latches are held while `writes` are computed and applied.
   std::vector<std::string> keys;
-  // Where the search goes on; none: the range is done.
+  // Where the search goes on, with the same or a higher safe point; none: the range is done.
   std::optional<std::string> resume;
 };
 
