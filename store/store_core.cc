@@ -5,6 +5,7 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "store/recovery.h"
+#include "store/region/region_storage.h"
 #include "store/service/kv_service.h"
 #include "store/snapshot/grpc_snapshot.h"
 
@@ -111,7 +112,8 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
       apis_(PartsOfRequests(), options.kv, PartsOfSurvivors(),
             std::make_shared<CommandMetrics>(deps_.clock, deps_.metrics, options.host.slow_after)),
       txns_(PartsOfRequests(), options.kv,
-            {&index_, &reports_.cluster_version, deps_.pd, deps_.loop, deps_.pool, deps_.metrics}) {
+            {&index_, deps_.engine, &reports_.cluster_version, deps_.pd, deps_.loop, deps_.pool,
+             deps_.metrics}) {
   AddStages();
 }
 
@@ -179,7 +181,9 @@ PdSync::Parts StoreCore::PartsOfSync() {
           .clock = deps_.clock,
           .cluster_version = &reports_.cluster_version,
           .on_options = [this](const auto& texts) { reports_.live.Apply(texts); },
-          .hot_keys = [this] { return splits_.load.HotKeys(); }};
+          .hot_keys = [this] { return splits_.load.HotKeys(); },
+          .gc_report = [this] { return txns_.gc().Report(); },
+          .on_gc_orders = [this](const auto& orders) { return txns_.gc().Follow(orders); }};
 }
 
 void StoreCore::Change(const config::LiveStoreOptions& before,
@@ -238,6 +242,10 @@ absl::Status StoreCore::OpenSnapshots(const SnapshotOptions& options) {
 absl::Status StoreCore::Recover() {
   ASSIGN_OR_RETURN(RecoveredRegions recovered,
                    RecoverRegions(*deps_.engine, *deps_.log_engine, hub_));
+  // After the recovery, which may install snapshots.
+  ASSIGN_OR_RETURN(const uint64_t gc_point, LoadGcPoint(*deps_.engine));
+  txns_.safe_points().RaiseGc(gc_point);
+  manager_.SetSafePoints(&txns_.safe_points());
   manager_.Connect(&host_, &splits_.checker, &splits_.load);
   manager_.SetHashReportSink(
       [checker = &consistency_.checker()](RegionId, PeerId from, const HashReport& report) {

@@ -37,7 +37,15 @@ Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, 
             .cluster_version = parts.cluster_version,
             .safe_points = &safe_points_,
             .metrics = parts.metrics,
-            .safe_ts_in = std::bind_front(&ResolvedTimestamps::SafeTsIn, &resolved_)}) {}
+            .safe_ts_in = std::bind_front(&ResolvedTimestamps::SafeTsIn, &resolved_)}),
+      gc_({.index = parts.index,
+           .engine = parts.engine,
+           .codec = store.codec,
+           .clock = store.clock,
+           .metrics = parts.metrics,
+           .safe_points = &safe_points_,
+           .run_latched = std::bind_front(&TxnScheduler::RunInternal, &scheduler_)},
+          &safe_points_, std::bind_front(&ResolvedTimestamps::SafeTs, &resolved_)) {}
 
 void Transactions::AddStages(env::Scheduler& stages) {
   scheduler_.SetWaker(stages.Add(&scheduler_));
@@ -45,6 +53,7 @@ void Transactions::AddStages(env::Scheduler& stages) {
   reporter_.SetWaker(reporter);
   scheduler_.SetDetector(reporter);
   resolved_.SetWaker(stages.Add(&resolved_));
+  gc_.collector().SetWaker(stages.Add(&gc_.collector()));
 }
 
 void Transactions::Stop() {

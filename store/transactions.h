@@ -7,6 +7,7 @@
 
 #include "common/env/stage.h"
 #include "common/rpc/method_binder.h"
+#include "store/gc/garbage_collection.h"
 #include "store/kv/txn_api.h"
 #include "store/resolve/deadlock_detector.h"
 #include "store/resolve/lock_resolver.h"
@@ -19,6 +20,8 @@ class Transactions {
   // All must outlive it.
   struct Parts {
     const RegionIndex* index = nullptr;
+    // That of the requests; garbage collection flushes it.
+    engine::KvEngine* engine = nullptr;
     const ClusterVersion* cluster_version = nullptr;
     pdclient::PdClient* pd = nullptr;
     rpc::EventLoop* loop = nullptr;
@@ -36,6 +39,7 @@ class Transactions {
   TxnApi& api() { return api_; }
   TxnScheduler& scheduler() { return scheduler_; }
   SafePoints& safe_points() { return safe_points_; }
+  GarbageCollection& gc() { return gc_; }
   const ReadGuard& guard() const { return guard_; }
   txn::Timestamp SafeTs(const RegionView& view) const { return resolved_.SafeTs(view); }
 
@@ -60,6 +64,7 @@ class Transactions {
   ResolvedTimestamps resolved_;
   TxnReader reader_;
   TxnApi api_;
+  GarbageCollection gc_;
 };
 
 }  // namespace flotilla::store

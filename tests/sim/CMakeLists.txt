@@ -12,7 +12,7 @@ add_executable(flotilla-sim main.cc)
 target_link_libraries(flotilla-sim PRIVATE flotilla::sim CLI11::CLI11 flotilla_warnings flotilla_allocator)
 
 flotilla_test(sim_test SOURCES simulation_test.cc lost_store_test.cc workers_test.cc shortest_test.cc pd_away_test.cc repair_test.cc
-  disk_copy_test.cc founding_test.cc hot_region_test.cc mixed_releases_test.cc pd_streams_test.cc
+  disk_copy_test.cc founding_test.cc gc_test.cc hot_region_test.cc mixed_releases_test.cc pd_streams_test.cc
   DEPS flotilla::sim LABELS slow asan TIMEOUT 600)
 # The other half of the 1,000 seeds, so that the two run side by side.
 add_custom_target(sim_more_seeds_test DEPENDS sim_test)
