@@ -5,6 +5,7 @@
 #include <chrono>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -62,6 +63,16 @@ class Caller {
     const Pair pair{{}, value ? View(*value) : Bytes()};
     answer.pairs = &pair;
     answer.pair_count = value ? 1 : 0;
+    Answer(answer);
+  }
+  // Of an operation on a group.
+  void AnswerValues(boundary::Answer answer, const std::vector<RawClient::Value>& values) const {
+    std::vector<Pair> views;
+    views.reserve(values.size());
+    for (const RawClient::Value& value : values)
+      views.push_back({{}, value ? View(*value) : Bytes()});
+    answer.pairs = views.data();
+    answer.pair_count = views.size();
     Answer(answer);
   }
 
@@ -169,6 +180,40 @@ void StartPoint(RawClient& client, const Request& request, const Caller& caller)
   }
 }
 
+RawClient::Value ValueOf(const GroupItem& item) {
+  return item.value.data == nullptr ? RawClient::Value() : Copy(item.value);
+}
+
+void StartGroupGet(RawClient& client, const GroupRequest& request, const Caller& caller) {
+  std::vector<std::string> keys;
+  keys.reserve(request.read_count);
+  for (size_t i = 0; i < request.read_count; ++i) keys.push_back(Copy(request.reads[i].key));
+  client.GroupGetAsync(std::move(keys), {milliseconds(request.timeout_ms)},
+                       [caller](const absl::StatusOr<std::vector<RawClient::Value>>& values) {
+                         if (!values.ok()) return caller(values.status());
+                         caller.AnswerValues({}, *values);
+                       });
+}
+
+void StartGroupSwap(RawClient& client, const GroupRequest& request, const Caller& caller) {
+  std::vector<GroupCondition> conditions;
+  for (const GroupItem& item : std::span(request.reads, request.read_count)) {
+    conditions.push_back({Copy(item.key), ValueOf(item)});
+  }
+  std::vector<GroupMutation> mutations;
+  for (const GroupItem& item : std::span(request.writes, request.write_count)) {
+    mutations.push_back({Copy(item.key), ValueOf(item), std::chrono::seconds(item.ttl_s)});
+  }
+  client.GroupCompareAndSwapAsync(std::move(conditions), std::move(mutations),
+                                  {milliseconds(request.timeout_ms)},
+                                  [caller](const absl::StatusOr<GroupCasResult>& result) {
+                                    if (!result.ok()) return caller(result.status());
+                                    Answer answer;
+                                    answer.swapped = result->swapped;
+                                    caller.AnswerValues(answer, result->current);
+                                  });
+}
+
 }  // namespace
 
 extern "C" {
@@ -205,6 +250,12 @@ void flotilla_client_v1_start(Client* client, const Request* request, Done done,
     default:
       return StartPoint(raw, *request, caller);
   }
+}
+
+void flotilla_client_v1_start_group(Client* client, const GroupRequest* request, Done done,
+                                    void* context) {
+  if (request->is_read) return StartGroupGet(*client->raw, *request, {done, context});
+  StartGroupSwap(*client->raw, *request, {done, context});
 }
 
 void flotilla_client_v1_checksum_of(Client* client, const Pair* pair, Answer* answer) {

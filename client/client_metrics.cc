@@ -7,8 +7,9 @@ namespace {
 
 // In the order of Operation.
 constexpr const char* kOperationNames[] = {
-    "get",  "put",          "delete",           "batch_get", "batch_put", "batch_delete",
-    "scan", "delete_range", "compare_and_swap", "get_ttl",   "checksum",  "split"};
+    "get",          "put",   "delete",       "batch_get",        "batch_put",
+    "batch_delete", "scan",  "delete_range", "compare_and_swap", "get_ttl",
+    "checksum",     "split", "group_get",    "group_write"};
 static_assert(std::size(kOperationNames) == static_cast<size_t>(Operation::kCount));
 
 }  // namespace

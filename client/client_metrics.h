@@ -30,6 +30,8 @@ enum class Operation : uint8_t {
   kGetTtl,
   kChecksum,
   kSplit,
+  kGroupGet,
+  kGroupWrite,
   kCount,
 };
 

@@ -99,6 +99,14 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
     CallMethod("flotilla.dataset.v1.DataSets/Checksum", request, response, deadline,
                std::move(done));
   }
+  void GroupGet(const group::v1::GetRequest& request, group::v1::GetResponse* response,
+                env::Instant deadline, rpc::Done done) override {
+    CallMethod("flotilla.group.v1.Groups/Get", request, response, deadline, std::move(done));
+  }
+  void GroupWrite(const group::v1::WriteRequest& request, group::v1::WriteResponse* response,
+                  env::Instant deadline, rpc::Done done) override {
+    Unary("flotilla.group.v1.Groups/Write", request, response, deadline, std::move(done));
+  }
 
   void Open() override {
     if (!uses_batch_) {

@@ -3,11 +3,14 @@
 #include <spdlog/fmt/bin_to_hex.h>
 #include <spdlog/fmt/fmt.h>
 
+#include <utility>
+
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
+#include "common/base/key_group.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::client {
@@ -33,13 +36,14 @@ absl::StatusOr<std::string> DecodeBoundary(std::string_view boundary) {
 
 }  // namespace
 
-KeyCodec KeyCodec::V2(KeyspaceId keyspace, uint32_t arcs) {
+KeyCodec KeyCodec::V2(KeyspaceId keyspace, uint32_t arcs, std::string group_separator) {
   CHECK_LT(keyspace.value(), kKeyspaceIdLimit) << "keyspace ids have three bytes";
   CHECK(arcs > 0 && arcs <= kArcLimit) << "arcs have two bytes";
   KeyCodec codec;
   codec.keyspace_ = keyspace;
   codec.arcs_ = arcs;
   codec.encodes_region_keys_ = true;
+  codec.group_separator_ = std::move(group_separator);
   const uint32_t mode_and_id = (static_cast<uint32_t>(kRawMode) << 24) | keyspace.value();
   PutBigEndian32(codec.prefix_, mode_and_id);
   // The last keyspace is followed by mode 's': the sum carries into the mode byte.
@@ -63,7 +67,7 @@ KeyCodec KeyCodec::TxnV2(KeyspaceId keyspace) {
 uint32_t KeyCodec::ArcOf(std::string_view user_key) const {
   // The upper half of the hash times the number of arcs, which has 128 bits: as the number of arcs
   // is small, its parts fit into 64.
-  const uint64_t hash = Xxh3(user_key);
+  const uint64_t hash = Xxh3(GroupOf(user_key, group_separator_));
   const uint64_t low = (hash & 0xFFFFFFFF) * arcs_;
   return static_cast<uint32_t>(((hash >> 32) * arcs_ + (low >> 32)) >> 32);
 }

@@ -29,17 +29,20 @@ class KeyCodec {
   // Plain raw keys.
   static KeyCodec V1() { return KeyCodec(); }
   // `arcs`: into which the ring of hashes is cut; 1: the keys are partitioned by range.
+  // `group_separator`: see common/base/key_group.h; empty: the keyspace has no groups.
   // REQUIRES: `keyspace` fits in three bytes, 0 < arcs <= 65536.
-  static KeyCodec V2(KeyspaceId keyspace, uint32_t arcs = 1);
+  static KeyCodec V2(KeyspaceId keyspace, uint32_t arcs = 1, std::string group_separator = "");
   // Transactional keys, which are always partitioned by range.
   static KeyCodec TxnV1();
   static KeyCodec TxnV2(KeyspaceId keyspace);
 
   bool is_v2() const { return !prefix_.empty(); }
+  bool encodes_region_keys() const { return encodes_region_keys_; }
   KeyspaceId keyspace() const { return keyspace_; }
   bool is_hashed() const { return arcs_ > 1; }
   uint32_t arcs() const { return arcs_; }
-  // On which arc the key's hash lies.
+  const std::string& group_separator() const { return group_separator_; }
+  // On which arc the hash of the key's group lies.
   uint32_t ArcOf(std::string_view user_key) const;
 
   std::string ToRequestKey(std::string_view user_key) const;
@@ -76,6 +79,7 @@ class KeyCodec {
   KeyspaceId keyspace_;
   uint32_t arcs_ = 1;
   bool encodes_region_keys_ = false;
+  std::string group_separator_;
   std::string prefix_;      // Empty: API V1.
   std::string prefix_end_;  // The first request key after the keyspace.
 };

@@ -2,6 +2,7 @@
 //
 //   partitioning=range   in key order; the default.
 //   partitioning=hash    by hash, on a ring of arcs=N (docs/ring.md).
+//   partitioning=hash-group   the same, by the hash of the key's group (common/base/key_group.h).
 #ifndef FLOTILLA_CLIENT_PARTITIONING_H_
 #define FLOTILLA_CLIENT_PARTITIONING_H_
 

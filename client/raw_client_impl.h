@@ -40,6 +40,12 @@ class RawClientImpl final : public RawClient, public DataSetClient {
   void ChecksumAsync(Range range, CallOptions options, Callback<Checksum> callback) override;
   Checksum ChecksumOf(const KeyValue& pair) const override;
   std::string MetricsText() const override;
+  // In group_op.cc.
+  void GroupGetAsync(std::vector<std::string> keys, CallOptions options,
+                     Callback<std::vector<Value>> callback) override;
+  void GroupCompareAndSwapAsync(std::vector<GroupCondition> conditions,
+                                std::vector<GroupMutation> mutations, CallOptions options,
+                                Callback<GroupCasResult> callback) override;
 
   void ScanTimedAsync(Range range, ScanOptions options, bool needs_ttls,
                       Callback<TimedPairs> callback) override;

@@ -13,12 +13,13 @@
 #include "common/rpc/done.h"
 #include "common/rpc/store_commands.h"
 #include "flotilla/data_set.pb.h"
+#include "flotilla/group.pb.h"
 #include "tikv/kvrpcpb.pb.h"
 #include "tikv/kvrpcpb_txn.pb.h"
 
 namespace flotilla::client {
 
-// The calls that the client uses: those of the public protocol, and two of our own. Thread-safe.
+// The calls that the client uses: those of the public protocol, and some of our own. Thread-safe.
 //
 // `request` and `response` live until `done` was called, exactly once and on any thread, at latest
 // soon after `deadline`. A status that is not OK is the RPC's own: kUnavailable and kCancelled for
@@ -50,6 +51,15 @@ class StoreConnection {
   virtual void HashRange(const dataset::v1::ChecksumRequest&, dataset::v1::ChecksumResponse*,
                          env::Instant, rpc::Done done) {
     std::move(done)(absl::UnimplementedError("the store does not know DataSets/Checksum"));
+  }
+  // For key groups.
+  virtual void GroupGet(const group::v1::GetRequest&, group::v1::GetResponse*, env::Instant,
+                        rpc::Done done) {
+    std::move(done)(absl::UnimplementedError("the store does not know Groups/Get"));
+  }
+  virtual void GroupWrite(const group::v1::WriteRequest&, group::v1::WriteResponse*, env::Instant,
+                          rpc::Done done) {
+    std::move(done)(absl::UnimplementedError("the store does not know Groups/Write"));
   }
 };
 

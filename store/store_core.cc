@@ -48,12 +48,13 @@ DiskUsage DescribeDisk(multiraft::Host* host, disk::DiskReserve* disk,
 
 StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* replicator,
                           const StoreCoreOptions& options, const ExpirySweeper::Parts& of_expiry)
-    : splitter(deps.pd, replicator, deps.codec, deps.clock),
-      for_clients(deps.pd, replicator, deps.codec, deps.clock, pdpb::ADMIN),
-      for_load(deps.pd, replicator, deps.codec, deps.clock, pdpb::LOAD),
-      checker(deps.engine, deps.codec, &splitter, options.split),
+    : groups(deps.codec, deps.pd, deps.clock),
+      splitter(deps.pd, replicator, &groups, deps.clock),
+      for_clients(deps.pd, replicator, &groups, deps.clock, pdpb::ADMIN),
+      for_load(deps.pd, replicator, &groups, deps.clock, pdpb::LOAD),
+      checker(deps.engine, &groups, &splitter, options.split),
       expiry(of_expiry),
-      load(&for_load, deps.codec, deps.clock, LoadLimitsOf(options.live), deps.metrics) {}
+      load(&for_load, &groups, deps.clock, LoadLimitsOf(options.live), deps.metrics) {}
 
 StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& identity,
                      const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes)
@@ -110,7 +111,8 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      .heartbeat = &reports_.heartbeat,
                      .clock = deps_.clock}),
       apis_(PartsOfRequests(), options.kv, PartsOfSurvivors(),
-            std::make_shared<CommandMetrics>(deps_.clock, deps_.metrics, options.host.slow_after)),
+            std::make_shared<CommandMetrics>(deps_.clock, deps_.metrics, options.host.slow_after),
+            &splits_.groups, &reports_.cluster_version),
       txns_(PartsOfRequests(), options.kv,
             {&index_, deps_.engine, &reports_.cluster_version, deps_.pd, deps_.loop, deps_.pool,
              deps_.metrics}) {
@@ -260,6 +262,7 @@ void StoreCore::Bind(rpc::MethodBinder& binder) {
   BindKvService(binder, {&apis_.kv, &txns_.api()}, &in_flight_, apis_.commands);
   txns_.Bind(binder);
   BindDataSetService(binder, &apis_.data_sets);
+  apis_.groups.Bind(binder);
   consistency_.Bind(binder);
   apis_.survivors.Bind(binder);
   binder.AddStream(kSnapshotMethod,

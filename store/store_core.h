@@ -31,6 +31,7 @@
 #include "store/heartbeat/instruction_handler.h"
 #include "store/heartbeat/pd_sync.h"
 #include "store/heartbeat/store_heartbeat.h"
+#include "store/kv/group_api.h"
 #include "store/kv/kv_api.h"
 #include "store/kv/read_stage.h"
 #include "store/kv/write_admission.h"
@@ -140,6 +141,7 @@ class StoreCore {
   struct Splits {
     Splits(const StoreDependencies& deps, multiraft::Replicator* replicator,
            const StoreCoreOptions& options, const ExpirySweeper::Parts& of_expiry);
+    KeyGroups groups;
     PdRegionSplitter splitter;
     PdRegionSplitter for_clients;
     PdRegionSplitter for_load;
@@ -159,13 +161,16 @@ class StoreCore {
   // What is asked of the store by name of a method.
   struct Apis {
     Apis(const KvDependencies& deps, const KvLimits& limits, SurvivorsApi::Parts of_survivors,
-         std::shared_ptr<CommandMetrics> metrics)
+         std::shared_ptr<CommandMetrics> metrics, KeyGroups* key_groups,
+         const ClusterVersion* version)
         : kv(deps, limits),
           data_sets(deps, limits),
+          groups(deps, limits, key_groups, version),
           survivors(std::move(of_survivors)),
           commands(std::move(metrics)) {}
     KvApi kv;
     DataSetApi data_sets;
+    GroupApi groups;
     SurvivorsApi survivors;
     std::shared_ptr<CommandMetrics> commands;
   };

@@ -174,6 +174,7 @@ void AddExamples(CLI::App& app, const std::vector<std::string>& lines);
 
 // Each adds the commands of one subject.
 void DeclareKvCommands(CommandTree& tree);
+void DeclareGroupCommands(CommandTree& tree, CLI::App& kv);
 void DeclareLoadCommand(CommandTree& tree, CLI::App& kv);
 void DeclareDumpCommands(CommandTree& tree, CLI::App& kv);
 void DeclareShellCommand(CommandTree& tree, CLI::App& kv);

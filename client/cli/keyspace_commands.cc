@@ -10,9 +10,11 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "client/cli/byte_text.h"
 #include "client/cli/command.h"
 #include "client/cli/table.h"
 #include "client/partitioning.h"
+#include "common/base/key_group.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -30,11 +32,13 @@ std::string StateName(keyspacepb::KeyspaceState state) {
   return absl::AsciiStrToLower(keyspacepb::KeyspaceState_Name(state));
 }
 
-// "range", or "hash, 64 arcs".
+// "range", or "hash, 64 arcs"; with groups 'range, groups up to ":"'.
 std::string PartitioningText(const keyspacepb::KeyspaceMeta& keyspace) {
   const auto codec = client::CodecOf(keyspace);
   if (!codec.ok()) return "not known here";
-  return codec->is_hashed() ? "hash, " + Counted(codec->arcs(), "arc") : kRange;
+  std::string text = codec->is_hashed() ? "hash, " + Counted(codec->arcs(), "arc") : kRange;
+  if (codec->group_separator().empty()) return text;
+  return fmt::format("{}, groups up to \"{}\"", text, ToText(codec->group_separator()));
 }
 
 // "" where the cluster's rules say how many.
@@ -49,6 +53,7 @@ Json KeyspaceToJson(const keyspacepb::KeyspaceMeta& keyspace) {
   if (const auto codec = client::CodecOf(keyspace); codec.ok()) {
     json["partitioning"] = codec->is_hashed() ? kHash : kRange;
     if (codec->is_hashed()) json["arcs"] = codec->arcs();
+    if (!codec->group_separator().empty()) json["group_separator"] = codec->group_separator();
   }
   // Sorted, because protobuf maps are unordered.
   json["config"] =
@@ -86,26 +91,38 @@ class KeyspaceCreateCommand final : public ResultCommand {
     app.add_option("--replicas", replicas_,
                    "Number of replicas of each key; default: as in the cluster's placement rules")
         ->check(CLI::Range(1, 9));
-    AddExamples(
-        app, {"keyspace create orders", "keyspace create events --partitioning hash --arcs 256"});
+    app.add_option(
+        "--group-separator", separator_,
+        "Keys that are equal up to their first separator form a group, which stays in one "
+        "region and can be changed atomically; cannot be changed later");
+    AddExamples(app,
+                {"keyspace create orders", "keyspace create events --partitioning hash --arcs 256",
+                 "keyspace create carts --group-separator :"});
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     if (arcs_ && partitioning_ != kHash) return Misuse("--arcs requires --partitioning hash");
+    ASSIGN_OR_RETURN(const std::string separator,
+                     FromText(separator_.value_or(""), context.console.form));
+    if (separator_ && !IsGroupSeparator(separator)) {
+      return Misuse(
+          fmt::format("--group-separator takes 1 to {} ASCII characters", kMaxGroupSeparatorBytes));
+    }
     ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace,
-                     admin->CreateKeyspace(name_, Config()));
+                     admin->CreateKeyspace(name_, Config(separator)));
     return Result{KeyspaceToJson(keyspace),
                   fmt::format("created keyspace {} with id {}, partitioned by {}\n",
                               keyspace.name(), keyspace.id(), PartitioningText(keyspace))};
   }
 
-  std::map<std::string, std::string> Config() const {
+  std::map<std::string, std::string> Config(const std::string& separator) const {
     std::map<std::string, std::string> config;
     if (partitioning_ == kHash) {
-      config[kPartitioning] = kHash;
+      config[kPartitioning] = separator.empty() ? kHash : kHashByGroup;
       config[kArcs] = std::to_string(arcs_.value_or(client::kDefaultArcs));
     }
+    if (!separator.empty()) config[kGroupSeparatorEntry] = separator;
     if (replicas_) config[kReplicas] = std::to_string(*replicas_);
     return config;
   }
@@ -114,6 +131,7 @@ class KeyspaceCreateCommand final : public ResultCommand {
   std::string partitioning_ = kRange;
   std::optional<uint32_t> arcs_;
   std::optional<uint32_t> replicas_;
+  std::optional<std::string> separator_;
 };
 
 class KeyspaceDeleteCommand final : public ResultCommand {

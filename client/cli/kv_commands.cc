@@ -112,9 +112,6 @@ class ScanCommand final : public Command {
 
 using client::RawClient;
 
-// The longest TTL that stores accept.
-constexpr double kMostTtlSeconds = 1000.0 * 366 * 86400;
-
 // A command whose first argument is a key.
 class OneKeyCommand : public ResultCommand {
  public:
@@ -303,6 +300,7 @@ void DeclareKvCommands(CommandTree& tree) {
   tree.Add<ScanCommand>(kv, "scan", "Print the pairs of a range");
   tree.Add<CasCommand>(kv, "cas", "Write a key if it has the expected value (compare and swap)");
   tree.Add<TtlCommand>(kv, "ttl", "Print the remaining time to live of a key");
+  DeclareGroupCommands(tree, kv);
   DeclareLoadCommand(tree, kv);
   DeclareDumpCommands(tree, kv);
   DeclareShellCommand(tree, kv);

@@ -36,6 +36,9 @@ inline std::chrono::milliseconds ToMillis(double seconds) {
   return std::chrono::milliseconds(static_cast<int64_t>(seconds * 1000));
 }
 
+// The longest TTL that stores accept.
+inline constexpr double kMostTtlSeconds = 1000.0 * 366 * 86400;
+
 enum class Seconds { kAny, kWhole };
 
 // The option, which holds a number of seconds, takes such a time.

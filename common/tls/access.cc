@@ -36,6 +36,7 @@ constexpr Rule kRules[] = {
     {"flotilla.txn.v1.Locks/", kClients},
     {"flotilla.txn.v1.TxnPeers/", Role::kStore},
     {"flotilla.dataset.v1.DataSets/", kClients},
+    {"flotilla.group.v1.Groups/", kClients},
     {"flotilla.raft.v1.RaftTransport/", std::nullopt},
     {"flotilla.snapshot.v1.SnapshotTransport/", std::nullopt},
 

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
+#include "common/base/key_group.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
 #include "pd/api/store_options.h"
@@ -32,6 +33,7 @@ absl::Status CheckConfig(const google::protobuf::Map<std::string, std::string>& 
   size_t bytes = 0;
   for (const auto& [key, value] : config) bytes += key.size() + value.size();
   if (config.size() <= kMaxKeyspaceConfigEntries && bytes <= kMaxKeyspaceConfigBytes) {
+    RETURN_IF_ERROR(CheckGroupConfig({config.begin(), config.end()}));
     return LayoutOf({config.begin(), config.end()}).status();
   }
   return absl::InvalidArgumentError(absl::StrCat(
@@ -103,6 +105,13 @@ void KeyspaceApi::CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& requ
   if (state == nullptr) return;
   absl::Status status = CheckKeyspaceName(request.name());
   if (status.ok()) status = CheckConfig(request.config());
+  if (status.ok() && request.config().contains(kGroupSeparatorEntry) &&
+      state->version.load() < kRelease0_2) {
+    status = absl::FailedPreconditionError(
+        "a keyspace with groups needs cluster version 0.2.0, because older stores would split "
+        "them; "
+        "`flotilla status` shows what holds the version back");
+  }
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   command.mutable_create_keyspace()->set_name(request.name());

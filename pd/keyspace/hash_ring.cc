@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/coding.h"
+#include "common/base/key_group.h"
 #include "common/base/status_macros.h"
 #include "pd/keyspace/keyspace_rules.h"
 
@@ -35,11 +36,12 @@ absl::StatusOr<KeyspaceLayout> LayoutOf(const std::map<std::string, std::string>
   RETURN_IF_ERROR(ReadNumber(config, "replicas", 1, kMostReplicas, layout.replicas));
   const auto partitioning = config.find("partitioning");
   const std::string by = partitioning == config.end() ? "range" : partitioning->second;
-  if (by != "range" && by != "hash") {
-    return absl::InvalidArgumentError(absl::StrCat("keyspace configuration: partitioning is \"", by,
-                                                   "\", should be range or hash"));
+  if (by != "range" && by != "hash" && by != kHashByGroup) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("keyspace configuration: partitioning is \"", by,
+                     "\", should be range or hash, or hash-group with a group-separator"));
   }
-  if (by == "hash") {
+  if (by != "range") {
     layout.arcs = kDefaultArcs;
     RETURN_IF_ERROR(ReadNumber(config, "arcs", kLeastArcs, kMostArcs, layout.arcs));
   } else if (config.contains("arcs")) {

@@ -24,8 +24,8 @@ inline constexpr uint32_t kDefaultArcs = 64;
 // As schedule.max-replicas.
 inline constexpr uint32_t kMostReplicas = 9;
 
-// What a keyspace's configuration says of its place: `partitioning` (range or hash), `arcs`,
-// `replicas`. Other keys are the clients' own.
+// What a keyspace's configuration says of its place: `partitioning` (range, hash or hash-group),
+// `arcs`, `replicas`. Other keys are the clients' own.
 struct KeyspaceLayout {
   uint32_t arcs = 0;      // 0: partitioned by range.
   uint32_t replicas = 0;  // 0: as everywhere.

@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/coding.h"
+#include "common/base/key_group.h"
 
 namespace flotilla::pd {
 namespace {
@@ -32,6 +33,26 @@ absl::Status CheckKeyspaceName(std::string_view name) {
     }
   }
   return absl::OkStatus();
+}
+
+absl::Status CheckGroupConfig(const std::map<std::string, std::string>& config) {
+  const auto partitioning = config.find("partitioning");
+  const std::string by = partitioning == config.end() ? "" : partitioning->second;
+  const auto separator = config.find(kGroupSeparatorEntry);
+  if (separator == config.end()) {
+    if (by != kHashByGroup) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        "keyspace configuration: partitioning hash-group needs a group-separator");
+  }
+  if (!IsGroupSeparator(separator->second)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("keyspace configuration: group-separator should be 1 to ",
+                     kMaxGroupSeparatorBytes, " ASCII characters"));
+  }
+  if (by != "hash") return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "keyspace configuration: partitioning hash would spread the keys of a group over all arcs; "
+      "with a group-separator use hash-group");
 }
 
 std::vector<std::string> KeyspaceBoundaries(KeyspaceId id) {

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,6 +24,10 @@ inline constexpr size_t kMaxKeyspaceConfigBytes = 4096;
 
 // InvalidArgument: empty, too long, or other characters than letters, digits, '-' and '_'.
 absl::Status CheckKeyspaceName(std::string_view name);
+
+// InvalidArgument: the config's group separator (common/base/key_group.h) is invalid, or does not
+// fit its partitioning.
+absl::Status CheckGroupConfig(const std::map<std::string, std::string>& config);
 
 // Where regions have to be cut for the keyspace, as region boundaries (memcomparable), in order:
 // start and end of its raw keys, start and end of its transactional keys.

@@ -29,6 +29,7 @@ enum class CommandKind : uint8_t {
   // Only where the cluster's version is 0.2.0 or later.
   kRemoveExpired = 6,
   kCollect = 7,
+  kGroupSwap = 8,
 };
 
 struct CommandHeader {

@@ -7,6 +7,7 @@
 #include "store/format/command.h"
 #include "store/operation/collect.h"
 #include "store/operation/conf_change.h"
+#include "store/operation/group_swap.h"
 #include "store/operation/merge.h"
 #include "store/operation/remove_expired.h"
 #include "store/operation/split.h"
@@ -61,6 +62,11 @@ multiraft::CommandResult RegionStateMachine::Apply(multiraft::ApplyContext& cont
       return ApplyWrite(context.batch(), command, *published_);
     case CommandKind::kCompareAndSwap:
       return ApplyCompareAndSwap(context, *engine_, command, *published_);
+    case CommandKind::kGroupSwap: {
+      const auto swap = DecodeGroupSwap(command);
+      CHECK_OK(swap.status());
+      return ApplyGroupSwap(context, *engine_, *swap, *published_);
+    }
     case CommandKind::kSplit: {
       const auto split = DecodeSplit(header->version, command);
       CHECK_OK(split.status());

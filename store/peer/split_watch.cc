@@ -14,7 +14,8 @@ constexpr double kSamplesPerSecond = 32;
 constexpr size_t kMostSamples = 640;
 
 // A region of so many times GrowthWatch::Limits is well above the size at which it is split: it is
-// mostly one key with its versions. Measuring it at fixed steps would take quadratic time.
+// mostly one key with its versions, or one key group. Measuring it at fixed steps would take
+// quadratic time.
 constexpr uint64_t kStepsOfOversized = 24;
 constexpr uint64_t kOversizedShare = 4;
 

@@ -118,10 +118,11 @@ bool LoadLimits::IsHot(const RegionLoad& load) const {
          ShareOf(load.scan_cpu, scan_cpu) >= 1;
 }
 
-LoadSplitter::LoadSplitter(RegionSplitter* splitter, const KeyCodec* codec, const env::Clock* clock,
-                           const LoadLimits& limits, metrics::Registry* metrics)
+LoadSplitter::LoadSplitter(RegionSplitter* splitter, const KeyGroups* groups,
+                           const env::Clock* clock, const LoadLimits& limits,
+                           metrics::Registry* metrics)
     : splitter_(splitter),
-      codec_(codec),
+      groups_(groups),
       clock_(clock),
       splits_(
           metrics->AddCounter("flotilla_store_load_splits_total", "Region splits caused by load")),
@@ -143,9 +144,10 @@ LoadLimits LoadSplitter::limits() const {
 void LoadSplitter::OnHot(const RegionViewPtr& view, const RegionLoad& load,
                          std::vector<LoadSample> samples) {
   const Region& region = view->region;
+  // A group counts as its first key.
   for (LoadSample& sample : samples) {
-    sample.key.resize(codec_->KeyOfRecord(sample.key).size());
-    sample.last_key.resize(codec_->KeyOfRecord(sample.last_key).size());
+    sample.key = groups_->BoundaryBefore(sample.key);
+    sample.last_key = groups_->BoundaryBefore(sample.last_key);
   }
   LoadSplitKey found = FindLoadSplitKey(samples, region.range(), CostsOf(load, limits()));
   const bool is_stuck = found.split_key.empty() && !found.hot_key.empty();

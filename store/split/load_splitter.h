@@ -19,6 +19,7 @@
 #include "flotilla/store_registry.pb.h"
 #include "store/region/load_samples.h"
 #include "store/region/region_index.h"
+#include "store/split/key_groups.h"
 #include "store/split/region_splitter.h"
 
 namespace flotilla::store {
@@ -79,7 +80,7 @@ class LoadSplitter {
   static constexpr env::Duration kForgetAfter = std::chrono::seconds(30);
 
   // All must outlive the splitter.
-  LoadSplitter(RegionSplitter* splitter, const KeyCodec* codec, const env::Clock* clock,
+  LoadSplitter(RegionSplitter* splitter, const KeyGroups* groups, const env::Clock* clock,
                const LoadLimits& limits, metrics::Registry* metrics);
 
   void SetLimits(const LoadLimits& limits);
@@ -97,7 +98,7 @@ class LoadSplitter {
   };
 
   RegionSplitter* const splitter_;
-  const KeyCodec* const codec_;
+  const KeyGroups* const groups_;
   const env::Clock* const clock_;
   metrics::Counter& splits_;
   metrics::Gauge& hot_key_count_;

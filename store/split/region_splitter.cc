@@ -70,13 +70,13 @@ void SplitInSteps(RegionSplitter* splitter, RegionViewPtr view, std::vector<std:
 }
 
 PdRegionSplitter::PdRegionSplitter(pdclient::PdClient* pd, multiraft::Replicator* replicator,
-                                   const KeyCodec* codec, const env::Clock* clock,
+                                   KeyGroups* groups, const env::Clock* clock,
                                    pdpb::SplitReason reason)
-    : pd_(pd), replicator_(replicator), codec_(codec), clock_(clock), reason_(reason) {}
+    : pd_(pd), replicator_(replicator), groups_(groups), clock_(clock), reason_(reason) {}
 
 void PdRegionSplitter::Split(RegionViewPtr view, std::vector<std::string> keys,
                              SplitCallback done) {
-  if (auto status = CheckSplitKeys(view->region, *codec_, keys); !status.ok()) {
+  if (auto status = CheckSplitKeys(view->region, groups_->codec(), keys); !status.ok()) {
     std::move(done)(std::move(status));
     return;
   }
@@ -85,6 +85,16 @@ void PdRegionSplitter::Split(RegionViewPtr view, std::vector<std::string> keys,
     std::move(done)(errors::NotLeader(view->region.id(), leader));
     return;
   }
+  groups_->CheckSplit(std::move(keys),
+                      [this, view = std::move(view), done = std::move(done)](
+                          absl::StatusOr<std::vector<std::string>> checked) mutable {
+                        if (!checked.ok()) return std::move(done)(checked.status());
+                        AskForIds(std::move(view), *std::move(checked), std::move(done));
+                      });
+}
+
+void PdRegionSplitter::AskForIds(RegionViewPtr view, std::vector<std::string> keys,
+                                 SplitCallback done) {
   const metapb::Region& meta = view->region.meta();
   const auto count = static_cast<uint32_t>(keys.size());
   pd_->AskBatchSplit(meta, count, reason_,

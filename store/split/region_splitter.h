@@ -10,8 +10,8 @@
 #include "common/env/clock.h"
 #include "common/multiraft/proposal.h"
 #include "common/pdclient/pd_client.h"
-#include "store/format/key_codec.h"
 #include "store/region/region_index.h"
+#include "store/split/key_groups.h"
 
 namespace flotilla::store {
 
@@ -45,19 +45,21 @@ class PdRegionSplitter final : public RegionSplitter {
  public:
   // All must outlive the splitter and what it has under way. `reason`: PD has splits that clients
   // ask for in its audit log (ADMIN).
-  PdRegionSplitter(pdclient::PdClient* pd, multiraft::Replicator* replicator, const KeyCodec* codec,
+  PdRegionSplitter(pdclient::PdClient* pd, multiraft::Replicator* replicator, KeyGroups* groups,
                    const env::Clock* clock, pdpb::SplitReason reason = pdpb::SIZE);
 
-  // InvalidArgument, KeyNotInRegion for unfit keys; what PD and the group refuse otherwise.
+  // InvalidArgument, KeyNotInRegion for unfit keys, such as one inside a key group; what PD and the
+  // group refuse otherwise.
   void Split(RegionViewPtr view, std::vector<std::string> keys, SplitCallback done) override;
 
  private:
+  void AskForIds(RegionViewPtr view, std::vector<std::string> keys, SplitCallback done);
   void Propose(RegionViewPtr view, std::vector<std::string> keys,
                const std::vector<pdpb::SplitID>& ids, SplitCallback done);
 
   pdclient::PdClient* const pd_;
   multiraft::Replicator* const replicator_;
-  const KeyCodec* const codec_;
+  KeyGroups* const groups_;
   const env::Clock* const clock_;
   const pdpb::SplitReason reason_;
 };

@@ -53,24 +53,37 @@ absl::Status VisitKeys(const engine::KvEngine& engine, const KeyCodec& codec, co
   return absl::OkStatus();
 }
 
+// The split key that separates two neighbours; empty: they are of one group, or `previous` is none.
+std::string BoundaryBetween(const KeyGroups& groups, const std::string& previous,
+                            const std::string& key) {
+  if (previous.empty()) return "";
+  std::string boundary = groups.BoundaryBefore(key);
+  return boundary > previous ? boundary : "";
+}
+
 }  // namespace
 
-absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, const KeyCodec& codec,
+absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, const KeyGroups& groups,
                                             const KeyRange& range, const SplitLimits& limits) {
   RegionMeasure measure;
   uint64_t piece_bytes = 0;
   uint64_t piece_keys = 0;
-  RETURN_IF_ERROR(VisitKeys(engine, codec, range, [&](const std::string& key, KeyWeight weight) {
-    if (piece_bytes >= limits.region_bytes || piece_keys >= limits.region_keys) {
-      measure.split_keys.push_back(key);
-      piece_bytes = piece_keys = 0;
-    }
-    measure.bytes += weight.bytes;
-    piece_bytes += weight.bytes;
-    measure.keys += weight.versions;
-    piece_keys += weight.versions;
-    return true;
-  }));
+  std::string previous;
+  RETURN_IF_ERROR(
+      VisitKeys(engine, groups.codec(), range, [&](const std::string& key, KeyWeight weight) {
+        if (piece_bytes >= limits.region_bytes || piece_keys >= limits.region_keys) {
+          if (std::string boundary = BoundaryBetween(groups, previous, key); !boundary.empty()) {
+            measure.split_keys.push_back(std::move(boundary));
+            piece_bytes = piece_keys = 0;
+          }
+        }
+        previous = key;
+        measure.bytes += weight.bytes;
+        piece_bytes += weight.bytes;
+        measure.keys += weight.versions;
+        piece_keys += weight.versions;
+        return true;
+      }));
   const bool large = static_cast<double>(measure.bytes) >
                          SplitLimits::kSlack * static_cast<double>(limits.region_bytes) ||
                      static_cast<double>(measure.keys) >
@@ -85,18 +98,22 @@ absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, cons
   return measure;
 }
 
-absl::StatusOr<std::string> MiddleKey(const engine::KvEngine& engine, const KeyCodec& codec,
+absl::StatusOr<std::string> MiddleKey(const engine::KvEngine& engine, const KeyGroups& groups,
                                       const KeyRange& range) {
-  ASSIGN_OR_RETURN(const RegionMeasure total, MeasureRegion(engine, codec, range, {}));
+  ASSIGN_OR_RETURN(const RegionMeasure total, MeasureRegion(engine, groups, range, {}));
   std::string middle;
+  std::string previous;
   uint64_t before = 0;
-  RETURN_IF_ERROR(VisitKeys(engine, codec, range, [&](const std::string& key, KeyWeight weight) {
-    // If the last key has more than half of the bytes, it is the result.
-    if (before > 0) middle = key;
-    const bool is_found = !middle.empty() && before >= total.bytes / 2;
-    before += weight.bytes;
-    return !is_found;
-  }));
+  RETURN_IF_ERROR(
+      VisitKeys(engine, groups.codec(), range, [&](const std::string& key, KeyWeight weight) {
+        // If no boundary follows the middle, the last one before it is the result.
+        std::string boundary = BoundaryBetween(groups, previous, key);
+        const bool is_found = !boundary.empty() && before >= total.bytes / 2;
+        if (!boundary.empty()) middle = std::move(boundary);
+        before += weight.bytes;
+        previous = key;
+        return !is_found;
+      }));
   return middle;
 }
 
@@ -111,10 +128,12 @@ class SplitChecker::UnderWay {
     if (!is_new) at->second = request;
     return is_new;
   }
-  void End(RegionId id) {
+  // `repeat`: `request` comes back, unless another one waits.
+  void End(const Request& request, bool repeat) {
     MutexLock lock(mutex_);
-    const auto at = regions_.find(id);
-    const std::optional<Request> later = std::move(at->second);
+    const auto at = regions_.find(request.view->region.id());
+    std::optional<Request> later = std::move(at->second);
+    if (repeat && !later.has_value()) later = request;
     regions_.erase(at);
     if (later.has_value() && checker_ != nullptr) checker_->Check(later->view, later->force);
   }
@@ -129,10 +148,10 @@ class SplitChecker::UnderWay {
   std::map<RegionId, std::optional<Request>> regions_ ABSL_GUARDED_BY(mutex_);
 };
 
-SplitChecker::SplitChecker(const engine::KvEngine* engine, const KeyCodec* codec,
+SplitChecker::SplitChecker(const engine::KvEngine* engine, const KeyGroups* groups,
                            RegionSplitter* splitter, const SplitLimits& limits)
     : engine_(engine),
-      codec_(codec),
+      groups_(groups),
       splitter_(splitter),
       limits_(limits),
       under_way_(std::make_shared<UnderWay>(this)),
@@ -161,13 +180,13 @@ void SplitChecker::Run(const Request& request) {
   // Split or merged meanwhile: the range is not the region's any more, and a split of it would be
   // refused. What came of it is looked at by its own check (RegionPeer::OnApplied).
   if (request.view->peer->applied_version.load() != region.version()) return;
-  const auto measure = MeasureRegion(*engine_, *codec_, region.range(), limits_);
+  const auto measure = MeasureRegion(*engine_, *groups_, region.range(), limits_);
   CHECK_OK(measure.status());
   request.view->peer->approximate_bytes = measure->bytes;
   request.view->peer->approximate_keys = measure->keys;
   std::vector<std::string> keys = measure->split_keys;
   if (keys.empty() && request.force) {
-    auto middle = MiddleKey(*engine_, *codec_, region.range());
+    auto middle = MiddleKey(*engine_, *groups_, region.range());
     CHECK_OK(middle.status());
     if (!middle->empty()) keys.push_back(*std::move(middle));
   }
@@ -176,10 +195,12 @@ void SplitChecker::Run(const Request& request) {
   LOG_INFO("region {}: {} bytes in {} keys, splitting at {} keys", region.id(), measure->bytes,
            measure->keys, keys.size());
   splitter_->Split(request.view, std::move(keys),
-                   [id = region.id(),
+                   [id = region.id(), request,
                     under_way = under_way_](absl::StatusOr<std::vector<metapb::Region>> regions) {
-                     under_way->End(id);
-                     if (regions.ok()) return;
+                     // The keys were chosen before this store knew the keyspace's groups.
+                     const bool repeat = KeyGroups::IsInsideGroup(regions.status());
+                     under_way->End(request, repeat);
+                     if (regions.ok() || repeat) return;
                      LOG_WARN("region {}: split failed: {}", id, regions.status().ToString());
                    });
 }

@@ -14,8 +14,8 @@
 #include "common/engine/kv_engine.h"
 #include "common/env/inbox.h"
 #include "common/env/stage.h"
-#include "store/format/key_codec.h"
 #include "store/region/region_index.h"
+#include "store/split/key_groups.h"
 #include "store/split/region_splitter.h"
 
 namespace flotilla::store {
@@ -35,11 +35,11 @@ struct RegionMeasure {
 };
 
 // Counts the keys of `range` in all data column families. No split key lies between the records of
-// one key. Pure but for reading the engine.
-absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, const KeyCodec& codec,
+// one key or inside a known group. Pure but for reading the engine.
+absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, const KeyGroups& groups,
                                             const KeyRange& range, const SplitLimits& limits);
 // The split key next to the middle of a range, by bytes; empty when there is none.
-absl::StatusOr<std::string> MiddleKey(const engine::KvEngine& engine, const KeyCodec& codec,
+absl::StatusOr<std::string> MiddleKey(const engine::KvEngine& engine, const KeyGroups& groups,
                                       const KeyRange& range);
 
 class SplitChecker final : public env::Stage {
@@ -50,7 +50,7 @@ class SplitChecker final : public env::Stage {
   static constexpr size_t kMaxNewRegions = 10;
 
   // All must outlive the checker.
-  SplitChecker(const engine::KvEngine* engine, const KeyCodec* codec, RegionSplitter* splitter,
+  SplitChecker(const engine::KvEngine* engine, const KeyGroups* groups, RegionSplitter* splitter,
                const SplitLimits& limits);
   ~SplitChecker() override;
 
@@ -75,7 +75,7 @@ class SplitChecker final : public env::Stage {
   void Run(const Request& request);
 
   const engine::KvEngine* const engine_;
-  const KeyCodec* const codec_;
+  const KeyGroups* const groups_;
   RegionSplitter* const splitter_;
   const SplitLimits limits_;
   const std::shared_ptr<UnderWay> under_way_;

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "common/base/bytes.h"
@@ -38,6 +39,21 @@ TEST(PartitioningTest, WhatIsNotKnownIsRefused) {
     const absl::Status wrong = Codec({{"partitioning", "hash"}, {"arcs", arcs}}).status();
     EXPECT_TRUE(absl::IsFailedPrecondition(wrong)) << arcs;
   }
+}
+
+TEST(PartitioningTest, TheKeysOfAGroupShareAnArc) {
+  EXPECT_EQ(Codec({{"group-separator", ":"}})->group_separator(), ":");
+  const auto codec = Codec({{"partitioning", "hash-group"}, {"group-separator", "::"}});
+  std::set<uint32_t> arcs;
+  for (int i = 0; i < 100; ++i) {
+    const std::string group = std::to_string(i) + "::";
+    EXPECT_EQ(codec->ArcOf(group + "a"), codec->ArcOf(group + "b::c"));
+    arcs.insert(codec->ArcOf(group));
+  }
+  EXPECT_GT(arcs.size(), kDefaultArcs / 2);
+  EXPECT_EQ(Codec({{"partitioning", "hash"}, {"group-separator", ":"}})->group_separator(), "")
+      << "clients of release 0.1.0 hash the whole key there";
+  EXPECT_FALSE(Codec({{"partitioning", "hash-group"}}).ok());
 }
 
 }  // namespace

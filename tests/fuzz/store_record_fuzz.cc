@@ -5,6 +5,7 @@
 #include "store/format/value_format.h"
 #include "store/operation/collect.h"
 #include "store/operation/conf_change.h"
+#include "store/operation/group_swap.h"
 #include "store/operation/merge.h"
 #include "store/operation/remove_expired.h"
 #include "store/operation/split.h"
@@ -62,6 +63,9 @@ void ReadValues(std::string_view data) {
       [](const auto& merge) { return store::EncodeMerge(merge).substr(2); });
   RoundTrip(data, store::DecodeComputeHash,
             [](const auto& command) { return store::EncodeComputeHash(1, command).substr(2); });
+  RoundTrip(data, store::DecodeGroupSwap,
+            [](const auto& command) { return store::EncodeGroupSwap(1, command).substr(2); });
+  store::DecodeGroupSwapOutcome(data).IgnoreError();
   RoundTrip(data, store::DecodeRemoveExpired,
             [](const auto& command) { return store::EncodeRemoveExpired(1, command).substr(2); });
 }
@@ -81,6 +85,7 @@ bool Decodes(std::string_view command) {
     return store::DecodeRemoveExpired(command).ok();
   }
   if (header->kind == store::CommandKind::kCollect) return store::DecodeCollect(command).ok();
+  if (header->kind == store::CommandKind::kGroupSwap) return store::DecodeGroupSwap(command).ok();
   if (header->kind == store::CommandKind::kSplit) {
     return store::DecodeSplit(header->version, command).ok();
   }
@@ -173,8 +178,12 @@ class StoreRecordTarget final : public FuzzTarget {
     const std::string swap = store::EncodeCompareAndSwap(
         3, {.key = "k", .expected = "a", .replacement = value, .now_ms = 5});
     const std::string split = store::EncodeSplit({{1, 3}, {{"m", RegionId(9), {PeerId(91)}}}});
-    return {"\4" + std::move(write).Take(), "\4" + swap,           "\4" + split, "\3" + value,
-            "\3" + swap.substr(2),          "\3" + split.substr(2)};
+    const std::string plain = std::move(write).Take();
+    const std::string operations = plain.substr(2);
+    const std::string holds = store::EncodeGroupSwap(3, {5, {{"k", std::nullopt}}, operations});
+    const std::string fails = store::EncodeGroupSwap(3, {5, {{"k", "a"}}, operations});
+    return {"\4" + holds, "\4" + fails, "\3" + fails.substr(2), "\4" + plain,          "\4" + swap,
+            "\4" + split, "\3" + value, "\3" + swap.substr(2),  "\3" + split.substr(2)};
   }
 };
 

@@ -70,10 +70,21 @@ void FakePd::Call(std::string_view method, std::unique_ptr<Message> request,
   } else if (method == "pdpb.PD/StoreHeartbeat") {
     store_heartbeat = static_cast<const pdpb::StoreHeartbeatRequest&>(*request).stats();
     ++store_heartbeats;
+  } else if (method == "keyspacepb.Keyspace/LoadKeyspaceByID") {
+    status = LoadConfig(*request, *response);
   } else if (method != "pdpb.PD/ReportBatchSplit") {
     status = absl::UnimplementedError(std::string(method));
   }
   std::move(done)(std::move(status), std::move(response));
+}
+
+absl::Status FakePd::LoadConfig(const Message& request, Message& response) const {
+  const auto it =
+      keyspaces.find(static_cast<const keyspacepb::LoadKeyspaceByIDRequest&>(request).id());
+  if (it == keyspaces.end()) return absl::NotFoundError("no such keyspace");
+  auto* keyspace = static_cast<keyspacepb::LoadKeyspaceResponse&>(response).mutable_keyspace();
+  keyspace->mutable_config()->insert(it->second.begin(), it->second.end());
+  return absl::OkStatus();
 }
 
 absl::Status FakePd::Register(const registry::v1::RegisterRequest& asked,

@@ -40,6 +40,8 @@ class FakePd : public pdclient::PdClient {
   pdpb::StoreStats store_heartbeat;
   int store_heartbeats = 0;
   keyspace::v1::DeletedKeyspaces deleted_keyspaces;
+  // The configs of the keyspaces that exist, by id.
+  std::map<uint32_t, std::map<std::string, std::string>> keyspaces;
   // Empty: 0.1.0.
   std::string cluster_version = "0.2.0";
   registry::v1::SyncRequest keyspace_sync;      // The last one.
@@ -58,6 +60,7 @@ class FakePd : public pdclient::PdClient {
             absl::AnyInvocable<void(absl::Status, std::unique_ptr<Message>) &&> done) override;
 
  private:
+  absl::Status LoadConfig(const Message& request, Message& response) const;
   absl::Status Register(const registry::v1::RegisterRequest& asked,
                         registry::v1::RegisterResponse* answer);
 };

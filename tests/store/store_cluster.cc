@@ -17,7 +17,8 @@ SimStore::SimStore(const Parts& parts, const StoreClusterOptions& options)
     : reserve_(parts.files, ".", 0, parts.process, &metrics_),
       room_(parts.id, &reserve_, &metrics_),
       members_(parts.pd, parts.transport, &metrics_),
-      hub_(parts.engine, &index_) {
+      hub_(parts.engine, &index_),
+      groups_(parts.codec, parts.pd, parts.process) {
   manager_ = std::make_unique<RegionManager>(RegionManagerDependencies{.store_id = parts.id,
                                                                        .engine = parts.engine,
                                                                        .clock = parts.process,
@@ -45,9 +46,9 @@ SimStore::SimStore(const Parts& parts, const StoreClusterOptions& options)
   in_flight_ = std::make_unique<rpc::InFlight>(rpc::InFlightLimits{}, &metrics_);
   reads_ = std::make_unique<ReadStage>(parts.process, in_flight_.get());
   reads_->SetWaker(parts.process->Add(reads_.get()));
-  splitter_ = std::make_unique<PdRegionSplitter>(parts.pd, host_.get(), parts.codec, parts.process);
+  splitter_ = std::make_unique<PdRegionSplitter>(parts.pd, host_.get(), &groups_, parts.process);
   split_checker_ =
-      std::make_unique<SplitChecker>(parts.engine, parts.codec, splitter_.get(), options.split);
+      std::make_unique<SplitChecker>(parts.engine, &groups_, splitter_.get(), options.split);
   split_checker_->SetWaker(parts.process->Add(split_checker_.get()));
   instructions_ = std::make_unique<InstructionHandler>(
       InstructionHandler::Targets{.host = host_.get(),
@@ -55,18 +56,18 @@ SimStore::SimStore(const Parts& parts, const StoreClusterOptions& options)
                                   .splitter = splitter_.get(),
                                   .split_checker = split_checker_.get(),
                                   .clock = parts.process});
-  api_ = std::make_unique<KvApi>(
-      KvDependencies{.store_id = parts.id,
-                     .cluster_id = parts.pd->cluster_id(),
-                     .codec = parts.codec,
-                     .engine = parts.engine,
-                     .clock = parts.process,
-                     .reader = reader_.get(),
-                     .replicator = host_.get(),
-                     .executor = reads_.get(),
-                     .splitter = splitter_.get(),
-                     .slow_score = [host = host_.get()] { return host->SlowScore(); }},
-      KvLimits{});
+  const KvDependencies of_apis{.store_id = parts.id,
+                               .cluster_id = parts.pd->cluster_id(),
+                               .codec = parts.codec,
+                               .engine = parts.engine,
+                               .clock = parts.process,
+                               .reader = reader_.get(),
+                               .replicator = host_.get(),
+                               .executor = reads_.get(),
+                               .splitter = splitter_.get(),
+                               .slow_score = [host = host_.get()] { return host->SlowScore(); }};
+  api_ = std::make_unique<KvApi>(of_apis, KvLimits{});
+  group_api_ = std::make_unique<GroupApi>(of_apis, KvLimits{}, &groups_, &version_);
   manager_->Connect(host_.get(), split_checker_.get(), /*load=*/nullptr);
   Recover(parts);
 }

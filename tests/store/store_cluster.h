@@ -12,6 +12,7 @@
 
 #include "common/multiraft/host.h"
 #include "store/heartbeat/instruction_handler.h"
+#include "store/kv/group_api.h"
 #include "store/kv/kv_api.h"
 #include "store/kv/local_reader.h"
 #include "store/kv/read_stage.h"
@@ -45,6 +46,8 @@ struct StoreClusterOptions {
   uint64_t flush_at_bytes = 64 << 20;
   // Clocks of the stores run fast or slow by up to so much.
   uint64_t max_drift_ppm = 0;
+  // Of the keys that StoreCluster takes.
+  char keyspace = 0;
 };
 
 // One store, as long as its process lives.
@@ -104,7 +107,9 @@ class StoreCluster final : public testing::FaultTarget {
   RegionViewPtr ViewOn(int store, const std::string& key);
 
   kvrpcpb::Context ContextOf(const RegionView& view) const;
-  std::string RawKey(const std::string& key) const { return std::string("r\0\0\0", 4) + key; }
+  std::string RawKey(const std::string& key) const {
+    return std::string{'r', 0, 0, options_.keyspace} + key;
+  }
 
  private:
   struct Node {
@@ -154,6 +159,7 @@ class SimStore {
   ~SimStore();
 
   KvApi& api() { return *api_; }
+  GroupApi& group_api() { return *group_api_; }
   RegionIndex& index() { return index_; }
   RegionManager& manager() { return *manager_; }
   multiraft::Host& host() { return *host_; }
@@ -178,10 +184,13 @@ class SimStore {
   std::unique_ptr<LocalReader> reader_;
   std::unique_ptr<rpc::InFlight> in_flight_;
   std::unique_ptr<ReadStage> reads_;
+  const ClusterVersion version_{kRelease0_2};
+  KeyGroups groups_;
   std::unique_ptr<PdRegionSplitter> splitter_;
   std::unique_ptr<SplitChecker> split_checker_;
   std::unique_ptr<InstructionHandler> instructions_;
   std::unique_ptr<KvApi> api_;
+  std::unique_ptr<GroupApi> group_api_;
 };
 
 }  // namespace flotilla::store

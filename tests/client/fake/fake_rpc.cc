@@ -1,6 +1,8 @@
 #include "tests/client/fake/fake_rpc.h"
 
+#include <algorithm>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "common/base/checksum.h"
@@ -183,7 +185,45 @@ class FakeConnection final : public StoreConnection {
     });
   }
 
+  void GroupGet(const group::v1::GetRequest& request, group::v1::GetResponse* response,
+                env::Instant, rpc::Done done) override {
+    const auto [first, last] = std::minmax_element(request.keys().begin(), request.keys().end());
+    Serve("GroupGet", request, response, {*first, After(*last)}, done, [&](Data& data) {
+      for (const std::string& key : request.keys()) *response->add_values() = ValueIn(data, key);
+    });
+  }
+  void GroupWrite(const group::v1::WriteRequest& request, group::v1::WriteResponse* response,
+                  env::Instant, rpc::Done done) override {
+    std::set<std::string> keys;
+    for (const auto& condition : request.conditions()) keys.insert(condition.key());
+    for (const auto& mutation : request.mutations()) keys.insert(mutation.key());
+    const auto write = [&](Data& data) {
+      bool holds = true;
+      for (const auto& condition : request.conditions()) {
+        const auto& current = *response->add_current() = ValueIn(data, condition.key());
+        holds = holds && current.SerializeAsString() == condition.expected().SerializeAsString();
+      }
+      if (!holds) return;
+      response->clear_current();
+      response->set_applied(true);
+      for (const auto& mutation : request.mutations()) {
+        data[mutation.key()] = {mutation.value(), mutation.ttl_seconds()};
+        if (mutation.remove()) data.erase(mutation.key());
+      }
+    };
+    ServeWrite(&StoreConnection::GroupWrite, "GroupWrite", request, response,
+               {*keys.begin(), After(*keys.rbegin())}, done, write);
+  }
+
  private:
+  static group::v1::Value ValueIn(const Data& data, const std::string& key) {
+    group::v1::Value value;
+    const auto it = data.find(key);
+    value.set_found(it != data.end());
+    if (it != data.end()) value.set_value(it->second.value);
+    return value;
+  }
+
   // `on_ttl` receives that of each pair.
   template <typename Response>
   void ServeScan(std::string_view name, const kvrpcpb::RawScanRequest& request, Response* response,

@@ -45,7 +45,8 @@ class LoadWatchTest : public ::testing::Test {
   metrics::Registry metrics_;
   RecordingSplitter splitter_;
   const KeyCodec codec_{ApiVersion::kV1};
-  LoadSplitter load_{&splitter_, &codec_, &clock_, {.requests = 3000}, &metrics_};
+  const KeyGroups groups_{&codec_, /*pd=*/nullptr, &clock_};
+  LoadSplitter load_{&splitter_, &groups_, &clock_, {.requests = 3000}, &metrics_};
   RegionViewPtr view_;
   LoadWatch watch_;
   int reports_ = 0;
@@ -136,7 +137,8 @@ TEST(LoadSamplesTest, OnlySoManyAreKept) {
 
 TEST_F(LoadWatchTest, S68_TheVersionsOfAKeyAreOneHotKey) {
   const KeyCodec txn(ApiVersion::kV1Transactional);
-  LoadSplitter load(&splitter_, &txn, &clock_, {.requests = 3000}, &metrics_);
+  const KeyGroups groups(&txn, /*pd=*/nullptr, &clock_);
+  LoadSplitter load(&splitter_, &groups, &clock_, {.requests = 3000}, &metrics_);
   std::vector<LoadSample> samples(100);
   for (size_t i = 0; i < samples.size(); ++i) {
     samples[i].key = txn.Encode("counter") + std::to_string(i % 10);

@@ -35,13 +35,14 @@ TEST(PdRegionSplitterTest, ASplitHasAnEntryOfItsOwn) {
   KeepingReplicator replicator;
   const KeyCodec codec(ApiVersion::kV1);
   env::ManualClock clock;
-  PdRegionSplitter splitter(&pd, &replicator, &codec, &clock);
+  KeyGroups groups(&codec, &pd, &clock);
+  PdRegionSplitter splitter(&pd, &replicator, &groups, &clock);
   splitter.Split(view, {"k"}, [](const absl::StatusOr<std::vector<metapb::Region>>&) {});
   ASSERT_EQ(replicator.proposals.size(), 1u);
   EXPECT_TRUE(replicator.proposals[0].own_entry);
   EXPECT_EQ(pd.split_reason, pdpb::SIZE);
   // PD's audit log has those that clients ask for.
-  PdRegionSplitter for_clients(&pd, &replicator, &codec, &clock, pdpb::ADMIN);
+  PdRegionSplitter for_clients(&pd, &replicator, &groups, &clock, pdpb::ADMIN);
   for_clients.Split(view, {"k"}, [](const absl::StatusOr<std::vector<metapb::Region>>&) {});
   EXPECT_EQ(pd.split_reason, pdpb::ADMIN);
 }

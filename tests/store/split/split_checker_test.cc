@@ -26,6 +26,7 @@ class MeasureTest : public ::testing::Test {
   }
 
   const KeyCodec codec_{ApiVersion::kV1};
+  const KeyGroups groups_{&codec_, /*pd=*/nullptr, /*clock=*/nullptr};
   env::MemoryFileSystem files_;
   engine::MemoryKvEngine engine_{&files_};
 };
@@ -33,7 +34,7 @@ class MeasureTest : public ::testing::Test {
 TEST_F(MeasureTest, SmallRegionsStayWhole) {
   Fill(149, 5);
   const auto measure =
-      MeasureRegion(engine_, codec_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
+      MeasureRegion(engine_, groups_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
   ASSERT_TRUE(measure.ok());
   EXPECT_EQ(measure->keys, 149u);
   EXPECT_EQ(measure->bytes, 149u * 10);
@@ -43,7 +44,7 @@ TEST_F(MeasureTest, SmallRegionsStayWhole) {
 TEST_F(MeasureTest, ByKeys) {
   Fill(250, 5);
   const auto measure =
-      MeasureRegion(engine_, codec_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
+      MeasureRegion(engine_, groups_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
   ASSERT_TRUE(measure.ok());
   EXPECT_EQ(measure->split_keys, (std::vector<std::string>{"k1100", "k1200"}));
 }
@@ -51,14 +52,14 @@ TEST_F(MeasureTest, ByKeys) {
 TEST_F(MeasureTest, ASmallRestStaysWithItsNeighbour) {
   Fill(230, 5);
   const auto measure =
-      MeasureRegion(engine_, codec_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
+      MeasureRegion(engine_, groups_, {"k", "l"}, {.region_bytes = 1 << 20, .region_keys = 100});
   ASSERT_TRUE(measure.ok());
   EXPECT_EQ(measure->split_keys, (std::vector<std::string>{"k1100"}));
 }
 
 TEST_F(MeasureTest, ByBytesAndOnlyInTheRange) {
   Fill(100, 95);
-  const auto measure = MeasureRegion(engine_, codec_, {"k1020", "k1080"},
+  const auto measure = MeasureRegion(engine_, groups_, {"k1020", "k1080"},
                                      {.region_bytes = 3000, .region_keys = 1000});
   ASSERT_TRUE(measure.ok());
   EXPECT_EQ(measure->bytes, 6000u);
@@ -66,11 +67,11 @@ TEST_F(MeasureTest, ByBytesAndOnlyInTheRange) {
 }
 
 TEST_F(MeasureTest, TheMiddle) {
-  EXPECT_EQ(*MiddleKey(engine_, codec_, {"k", "l"}), "");
+  EXPECT_EQ(*MiddleKey(engine_, groups_, {"k", "l"}), "");
   Fill(1, 5);
-  EXPECT_EQ(*MiddleKey(engine_, codec_, {"k1000", "l"}), "") << "nothing to split at";
+  EXPECT_EQ(*MiddleKey(engine_, groups_, {"k1000", "l"}), "") << "nothing to split at";
   Fill(10, 5);
-  EXPECT_EQ(*MiddleKey(engine_, codec_, {"k", "l"}), "k1005");
+  EXPECT_EQ(*MiddleKey(engine_, groups_, {"k", "l"}), "k1005");
 }
 
 TEST_F(MeasureTest, AllDataColumnFamiliesCount) {
@@ -79,12 +80,12 @@ TEST_F(MeasureTest, AllDataColumnFamiliesCount) {
   Fill(4, 95, engine::ColumnFamily::kWrite);
   Fill(9, 95, engine::ColumnFamily::kMeta);
   const auto measure =
-      MeasureRegion(engine_, codec_, {"k", "l"}, {.region_bytes = 100, .region_keys = 100});
+      MeasureRegion(engine_, groups_, {"k", "l"}, {.region_bytes = 100, .region_keys = 100});
   ASSERT_TRUE(measure.ok());
   EXPECT_EQ(measure->bytes, 700u);
   EXPECT_EQ(measure->keys, 4u);
   EXPECT_EQ(measure->split_keys, (std::vector<std::string>{"k1001", "k1002", "k1003"}));
-  EXPECT_EQ(*MiddleKey(engine_, codec_, {"k", "l"}), "k1002");
+  EXPECT_EQ(*MiddleKey(engine_, groups_, {"k", "l"}), "k1002");
 }
 
 class VersionsTest : public MeasureTest {
@@ -102,10 +103,11 @@ class VersionsTest : public MeasureTest {
     ASSERT_TRUE(engine_.Write(*batch).ok());
   }
   RegionMeasure Measure(const KeyRange& range) {
-    return *MeasureRegion(engine_, txn_, range, {.region_bytes = 1 << 20, .region_keys = 100});
+    return *MeasureRegion(engine_, of_txn_, range, {.region_bytes = 1 << 20, .region_keys = 100});
   }
 
   const KeyCodec txn_{ApiVersion::kV1Transactional};
+  const KeyGroups of_txn_{&txn_, /*pd=*/nullptr, /*clock=*/nullptr};
 };
 
 TEST_F(VersionsTest, S68_TheVersionsOfAKeyStayTogether) {
@@ -116,12 +118,12 @@ TEST_F(VersionsTest, S68_TheVersionsOfAKeyStayTogether) {
   EXPECT_EQ(whole.keys, 5004u);
   ASSERT_EQ(whole.split_keys, std::vector<std::string>{txn_.Encode("counter2")});
   EXPECT_TRUE(txn_.CheckBoundary(whole.split_keys[0]).ok());
-  EXPECT_EQ(*MiddleKey(engine_, txn_, {}), txn_.Encode("counter2"));
+  EXPECT_EQ(*MiddleKey(engine_, of_txn_, {}), txn_.Encode("counter2"));
 
   const KeyRange left{"", txn_.Encode("counter2")};
   EXPECT_TRUE(Measure(left).split_keys.empty());
-  EXPECT_EQ(*MiddleKey(engine_, txn_, left), txn_.Encode("counter"));
-  EXPECT_EQ(*MiddleKey(engine_, txn_, {txn_.Encode("b"), left.end}), "");
+  EXPECT_EQ(*MiddleKey(engine_, of_txn_, left), txn_.Encode("counter"));
+  EXPECT_EQ(*MiddleKey(engine_, of_txn_, {txn_.Encode("b"), left.end}), "");
 }
 
 class KeptSplits final : public RegionSplitter {
@@ -169,7 +171,7 @@ class SplitCheckerTest : public MeasureTest {
 
   KeptSplits splitter_;
   std::unique_ptr<SplitChecker> checker_ = std::make_unique<SplitChecker>(
-      &engine_, &codec_, &splitter_, SplitLimits{.region_bytes = 1 << 20, .region_keys = 10});
+      &engine_, &groups_, &splitter_, SplitLimits{.region_bytes = 1 << 20, .region_keys = 10});
 };
 
 TEST_F(SplitCheckerTest, ASplitMakesOnlySoManyRegions) {

@@ -137,6 +137,30 @@ class AsyncClient {
           client->ChecksumAsync(std::move(range), options, std::move(done));
         });
   }
+  Result<std::vector<Value>> GroupGet(std::vector<std::string> keys,
+                                      CallOptions options = {}) const {
+    return Read<std::vector<Value>>(
+        [client = client_, keys = std::move(keys), options](auto done) mutable {
+          client->GroupGetAsync(std::move(keys), options, std::move(done));
+        });
+  }
+  AsyncCall<absl::Status> GroupWrite(std::vector<GroupMutation> mutations,
+                                     CallOptions options = {}) const {
+    return Write<absl::Status>(
+        [client = client_, mutations = std::move(mutations), options](auto done) mutable {
+          client->GroupWriteAsync(std::move(mutations), options, std::move(done));
+        });
+  }
+  Result<GroupCasResult> GroupCompareAndSwap(std::vector<GroupCondition> conditions,
+                                             std::vector<GroupMutation> mutations,
+                                             CallOptions options = {}) const {
+    return Write<absl::StatusOr<GroupCasResult>>(
+        [client = client_, conditions = std::move(conditions), mutations = std::move(mutations),
+         options](auto done) mutable {
+          client->GroupCompareAndSwapAsync(std::move(conditions), std::move(mutations), options,
+                                           std::move(done));
+        });
+  }
 
  private:
   template <typename T, typename Start>

@@ -38,76 +38,13 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "flotilla/client/group.h"
 #include "flotilla/client/internal/undetermined.h"
 #include "flotilla/client/internal/wait.h"
 #include "flotilla/client/options.h"
+#include "flotilla/client/raw_types.h"
 
 namespace flotilla::client {
-
-// Longer keys, and empty ones, are refused with InvalidArgument.
-inline constexpr size_t kMaxKeyBytes = 8 * 1024;
-
-struct KeyValue {
-  std::string key;
-  std::string value;
-
-  bool operator==(const KeyValue&) const = default;
-};
-
-struct CallOptions {
-  // Zero: ClientOptions::timeout.
-  std::chrono::milliseconds timeout{0};
-};
-
-struct WriteOptions {
-  // The key expires after this time. Zero: never.
-  std::chrono::seconds ttl{0};
-  std::chrono::milliseconds timeout{0};
-  // For Put and BatchPut: send the write again when its answer did not come, instead of ending it
-  // as undetermined. The first copy may be held back on its way (by a link that is down, a kernel
-  // that retransmits, a proxy) and be executed late, after the second one was acknowledged and
-  // after later writes to the same keys, which are then lost although they were acknowledged; a
-  // late copy also restarts the TTL. Safe only if no client writes these keys afterwards, for as
-  // long as the network may delay a request: for example, keys that are each loaded once.
-  bool resend_unanswered = false;
-};
-
-struct ScanOptions {
-  // Rows at most. Zero: no limit; the whole result is held in memory, so mind the range.
-  uint64_t limit = 0;
-  // From the end of the range down, rows in descending order.
-  bool reverse = false;
-  // Leaves the values out.
-  bool key_only = false;
-  // Of the whole scan. Zero: ClientOptions::timeout for each of its steps.
-  std::chrono::milliseconds timeout{0};
-  // The scan ends with the row that brings the result's keys and values to this size, so that more
-  // rows may follow. Zero: no limit. ScanIterator uses it to read a range of any size.
-  uint64_t max_bytes = 0;
-};
-
-struct CasResult {
-  bool swapped = false;
-  // What the key held before: not there, or its value.
-  std::optional<std::string> previous;
-};
-
-struct Checksum {
-  // The XOR over all pairs of CRC-64/XZ(request key, value), so that the order and the cut into
-  // regions do not matter.
-  uint64_t crc64_xor = 0;
-  uint64_t keys = 0;
-  // Of request keys and values.
-  uint64_t bytes = 0;
-
-  bool operator==(const Checksum&) const = default;
-};
-
-// Half-open [start, end). An empty start is the keyspace's first key; an empty end, its end.
-struct Range {
-  std::string start;
-  std::string end;
-};
 
 // True when a write failed such that it may have taken effect.
 inline bool IsUndetermined(const absl::Status& status) { return internal::IsUndetermined(status); }
@@ -206,6 +143,41 @@ class RawClient {
 
   // The client's metrics in Prometheus' text format.
   virtual std::string MetricsText() const = 0;
+
+  // Atomic operations on the keys of one group (group.h). They come last and have defaults, so that
+  // implementations written for release 0.1.0 stay valid. The first returns a value for each key;
+  // the second applies all mutations if all conditions hold, and otherwise none.
+  virtual void GroupGetAsync(std::vector<std::string>, CallOptions,
+                             Callback<std::vector<Value>> callback) {
+    std::move(callback)(absl::UnimplementedError("this RawClient has no group operations"));
+  }
+  virtual void GroupCompareAndSwapAsync(std::vector<GroupCondition>, std::vector<GroupMutation>,
+                                        CallOptions, Callback<GroupCasResult> callback) {
+    std::move(callback)(absl::UnimplementedError("this RawClient has no group operations"));
+  }
+  void GroupWriteAsync(std::vector<GroupMutation> mutations, CallOptions options,
+                       StatusCallback callback) {
+    auto done = [to = std::move(callback)](const auto& got) mutable {
+      std::move(to)(got.status());
+    };
+    GroupCompareAndSwapAsync({}, std::move(mutations), options, std::move(done));
+  }
+  absl::StatusOr<std::vector<Value>> GroupGet(std::vector<std::string> keys,
+                                              CallOptions options = {}) {
+    return internal::WaitFor<absl::StatusOr<std::vector<Value>>>(
+        [&](auto done) { GroupGetAsync(std::move(keys), options, std::move(done)); });
+  }
+  absl::StatusOr<GroupCasResult> GroupCompareAndSwap(std::vector<GroupCondition> conditions,
+                                                     std::vector<GroupMutation> mutations,
+                                                     CallOptions options = {}) {
+    return internal::WaitFor<absl::StatusOr<GroupCasResult>>([&](auto done) {
+      GroupCompareAndSwapAsync(std::move(conditions), std::move(mutations), options,
+                               std::move(done));
+    });
+  }
+  absl::Status GroupWrite(std::vector<GroupMutation> mutations, CallOptions options = {}) {
+    return GroupCompareAndSwap({}, std::move(mutations), options).status();
+  }
 };
 
 // Reaches PD and learns the keyspace. Unavailable when no PD member answers within

@@ -11,22 +11,13 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "flotilla/client/internal/bound_answer.h"
+#include "flotilla/client/internal/bound_group.h"
 #include "flotilla/client/internal/boundary.h"
-#include "flotilla/client/internal/undetermined.h"
 #include "flotilla/client/options.h"
 #include "flotilla/client/raw_client.h"
 
 namespace flotilla::client::internal {
-
-inline boundary::Bytes View(const std::string& text) { return {text.data(), text.size()}; }
-inline std::string Copy(const boundary::Bytes& bytes) {
-  return std::string(bytes.data, bytes.size);
-}
-
-inline absl::Status StatusOf(const boundary::Answer& answer) {
-  if (answer.is_undetermined) return Undetermined(Copy(answer.message));
-  return absl::Status(static_cast<absl::StatusCode>(answer.code), Copy(answer.message));
-}
 
 class BoundClient final : public RawClient {
  public:
@@ -116,6 +107,17 @@ class BoundClient final : public RawClient {
     boundary::flotilla_client_v1_metrics(client_, copy, &text);
     return text;
   }
+  void GroupGetAsync(std::vector<std::string> keys, CallOptions options,
+                     Callback<std::vector<Value>> callback) override {
+    GroupCall(keys).Start(client_, options.timeout,
+                          AnswerTo(std::move(callback), GroupCall::ValuesIn));
+  }
+  void GroupCompareAndSwapAsync(std::vector<GroupCondition> conditions,
+                                std::vector<GroupMutation> mutations, CallOptions options,
+                                Callback<GroupCasResult> callback) override {
+    GroupCall(conditions, mutations)
+        .Start(client_, options.timeout, AnswerTo(std::move(callback), GroupCall::ResultIn));
+  }
 
  private:
   static Value ValueIn(const boundary::Answer& answer) {
@@ -174,11 +176,7 @@ class BoundClient final : public RawClient {
   }
   template <typename T, typename Convert>
   void Start(const boundary::Request& request, Callback<T> callback, Convert convert) {
-    Send(request,
-         [callback = std::move(callback), convert](const boundary::Answer& answer) mutable {
-           if (answer.code != 0) return std::move(callback)(StatusOf(answer));
-           std::move(callback)(convert(answer));
-         });
+    Send(request, AnswerTo(std::move(callback), convert));
   }
 
   boundary::Client* const client_;

@@ -74,6 +74,24 @@ struct Request {
   bool resend_unanswered = false;
 };
 
+// A key of a group. `value.data` is null where there is no value, here and in the answer's pairs.
+struct GroupItem {
+  Bytes key;
+  Bytes value;
+  int64_t ttl_s = 0;
+};
+
+struct GroupRequest {
+  // Otherwise it is a compare-and-swap.
+  bool is_read = false;
+  // The keys to read, or the conditions.
+  const GroupItem* reads = nullptr;
+  size_t read_count = 0;
+  const GroupItem* writes = nullptr;
+  size_t write_count = 0;
+  int64_t timeout_ms = 0;
+};
+
 struct Answer {
   // The number of an absl::StatusCode, the same in all versions of abseil. 0: OK.
   int32_t code = 0;
@@ -101,6 +119,9 @@ Client* flotilla_client_v1_connect(const Settings* settings, Done done, void* co
 void flotilla_client_v1_close(Client* client);
 // Calls `done` exactly once, maybe before it returns. Thread-safe.
 void flotilla_client_v1_start(Client* client, const Request* request, Done done, void* context);
+// The same for an operation on a group.
+void flotilla_client_v1_start_group(Client* client, const GroupRequest* request, Done done,
+                                    void* context);
 // Fills crc64_xor, keys and bytes of `answer`.
 void flotilla_client_v1_checksum_of(Client* client, const Pair* pair, Answer* answer);
 // Calls `done` with the text as the answer's message, before it returns.

@@ -1,0 +1,53 @@
+// Key groups: in a keyspace that declares a separator, the raw keys with the same first component.
+// No split divides a group, so one log entry can change several of its keys. PD, stores and clients
+// share this definition.
+//
+// Pure.
+#ifndef FLOTILLA_COMMON_BASE_KEY_GROUP_H_
+#define FLOTILLA_COMMON_BASE_KEY_GROUP_H_
+
+#include <algorithm>
+#include <cstddef>
+#include <string>
+#include <string_view>
+
+namespace flotilla {
+
+// The entry of a keyspace's config that holds the separator.
+inline constexpr char kGroupSeparatorEntry[] = "group-separator";
+// The partitioning that hashes a key's group. It is not called "hash", so that clients which would
+// hash the whole key refuse the keyspace.
+inline constexpr char kHashByGroup[] = "hash-group";
+inline constexpr size_t kMaxGroupSeparatorBytes = 8;
+// Of one operation: keys read, or conditions and mutations together.
+inline constexpr size_t kMaxGroupOperationKeys = 4096;
+
+// ASCII, because a config holds text.
+inline bool IsGroupSeparator(std::string_view text) {
+  return !text.empty() && text.size() <= kMaxGroupSeparatorBytes &&
+         std::all_of(text.begin(), text.end(), [](char c) { return (c & 0x80) == 0; });
+}
+
+// The separator in a keyspace's config, a map of strings; empty: the keyspace has no groups.
+template <typename Config>
+std::string GroupSeparatorIn(const Config& config) {
+  const auto separator = config.find(kGroupSeparatorEntry);
+  const auto partitioning = config.find("partitioning");
+  // PD of release 0.1.0 accepted any entry.
+  if (separator == config.end() || !IsGroupSeparator(separator->second) ||
+      (partitioning != config.end() && partitioning->second == "hash")) {
+    return "";
+  }
+  return separator->second;
+}
+
+// The user's key up to and including its first separator, which is also the least key of the group.
+// A key without the separator is a group of its own.
+inline std::string_view GroupOf(std::string_view user_key, std::string_view separator) {
+  const size_t at = separator.empty() ? std::string_view::npos : user_key.find(separator);
+  return at == std::string_view::npos ? user_key : user_key.substr(0, at + separator.size());
+}
+
+}  // namespace flotilla
+
+#endif  // FLOTILLA_COMMON_BASE_KEY_GROUP_H_
