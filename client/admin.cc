@@ -103,8 +103,8 @@ class SplitOp final : public TypedRegionOp<&StoreConnection::SplitRegion> {
         scope_(scope),
         keys_(keys),
         done_(std::move(done)) {
-    // Plain keys stay plain in region metadata; V2's are encoded by the store.
-    request_.set_is_raw_kv(!scope.core()->codec().is_v2());
+    // Plain keys stay plain in region metadata; all others are encoded by the store.
+    request_.set_is_raw_kv(!scope.core()->codec().encodes_region_keys());
   }
 
  private:

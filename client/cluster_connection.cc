@@ -120,6 +120,7 @@ struct ClusterConnection::DataPath {
   RawClientImpl client;
   RegionAdmin regions;
   std::unique_ptr<txn::Engine> transactions;  // Null until it is needed.
+  std::unique_ptr<RegionAdmin> txn_regions;   // Null until it is needed.
 };
 
 ClusterConnection::ClusterConnection(const ClientOptions& options)
@@ -228,6 +229,13 @@ txn::Engine& ClusterConnection::txn_engine() {
   CHECK(data_path_ != nullptr && data_path_->transactions != nullptr)
       << "call OpenTransactions first";
   return *data_path_->transactions;
+}
+
+RegionAdmin& ClusterConnection::txn_regions() {
+  Core& core = txn_engine().core();
+  std::unique_ptr<RegionAdmin>& regions = data_path_->txn_regions;
+  if (regions == nullptr) regions = std::make_unique<RegionAdmin>(&core, &pd_);
+  return *regions;
 }
 
 TxnClient& ClusterConnection::transactions() { return txn_engine().client(); }

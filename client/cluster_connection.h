@@ -51,6 +51,7 @@ class ClusterConnection {
   // REQUIRES: OpenTransactions was OK.
   TxnClient& transactions();
   txn::Engine& txn_engine();
+  RegionAdmin& txn_regions();
 
  private:
   struct DataPath;

@@ -84,7 +84,8 @@ struct GlobalOptions {
         ->check(CLI::IsMember({1, 2}))
         ->capture_default_str();
     app.add_flag("--transactional", transactional,
-                 "With --api-version 1: the cluster holds transactional keys instead of raw keys");
+                 "Keys are transactional, not raw: those of region commands and placement rules, "
+                 "and with --api-version 1 those of a new cluster");
     app.add_flag("--unary", unary, "Send one RPC per request instead of using batch streams");
     TakeTime(app.add_option("--timeout", timeout_seconds,
                             "Timeout of an operation; for scan, checksum and dump, of each region"),

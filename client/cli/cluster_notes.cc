@@ -24,14 +24,19 @@ void FindOwner(const std::vector<keyspacepb::KeyspaceMeta>& keyspaces,
   for (const keyspacepb::KeyspaceMeta& keyspace : keyspaces) {
     const auto codec = client::CodecOf(keyspace);
     if (!codec.ok()) continue;
-    const auto bounds = codec->ToRequestBounds({region_key, ""});
-    if (!bounds.ok() || !codec->WholeRange().Contains(bounds->start)) continue;
-    const auto user_key = codec->ToUserKey(bounds->start);
-    if (!user_key.ok()) continue;
-    key.keyspace = keyspace.name();
-    key.user_key = std::string(*user_key);
-    return;
+    for (const client::KeyCodec& mode : {*codec, client::KeyCodec::TxnV2(codec->keyspace())}) {
+      const auto bounds = mode.ToRequestBounds({region_key, ""});
+      if (!bounds.ok() || !mode.WholeRange().Contains(bounds->start)) continue;
+      const auto user_key = mode.ToUserKey(bounds->start);
+      if (!user_key.ok()) continue;
+      key.keyspace = keyspace.name();
+      key.user_key = std::string(*user_key);
+      return;
+    }
   }
+  // A transactional key of API V1.
+  const auto bounds = client::KeyCodec::TxnV1().ToRequestBounds({region_key, ""});
+  if (bounds.ok()) key.user_key = bounds->start;
 }
 
 constexpr std::string_view kOption = "schedule.raise-cluster-version";

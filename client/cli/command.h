@@ -41,6 +41,8 @@ class Session {
   virtual absl::StatusOr<client::RawClient*> raw() = 0;
   virtual absl::StatusOr<client::DataSetClient*> data_sets() = 0;
   virtual absl::StatusOr<client::RegionAdmin*> regions() = 0;
+  // The same for the keyspace's transactional keys.
+  virtual absl::StatusOr<client::RegionAdmin*> txn_regions() = 0;
   // Needs nothing.
   virtual client::ServerProbe& probe() = 0;
 };
@@ -61,6 +63,10 @@ struct CommandContext {
   std::function<ExitCode(const std::vector<std::string>&)> run;
   // --transactional: the cluster, or the keys of region commands.
   bool transactional = false;
+
+  absl::StatusOr<client::RegionAdmin*> regions() const {
+    return transactional ? session.txn_regions() : session.regions();
+  }
 };
 
 class Command {

@@ -12,6 +12,7 @@
 #include "absl/strings/ascii.h"
 #include "client/cli/byte_text.h"
 #include "client/cli/command.h"
+#include "client/cli/region_text.h"
 #include "client/cli/table.h"
 #include "client/partitioning.h"
 #include "common/base/key_group.h"
@@ -150,7 +151,10 @@ class KeyspaceDeleteCommand final : public ResultCommand {
           fmt::format("{} is the default keyspace and cannot be deleted", name_));
     }
     ASSIGN_OR_RETURN(const uint64_t keys, CountKeys(context, *admin, keyspace));
-    const std::string what = fmt::format("{} with {}", name_, Counted(keys, "key"));
+    ASSIGN_OR_RETURN(const uint64_t versions, EstimateVersions(*admin, keyspace));
+    std::string what = fmt::format("{} with {}", name_, Counted(keys, "key"));
+    if (versions > 0)
+      what += fmt::format(" and about {}", Counted(versions, "transactional version"));
     RETURN_IF_ERROR(Confirm(context.console, yes_,
                             fmt::format("Keyspace {} will be deleted permanently.", what)));
     ASSIGN_OR_RETURN(const auto deleted, admin->DeleteKeyspace(name_));
@@ -182,6 +186,22 @@ class KeyspaceDeleteCommand final : public ResultCommand {
                      (*regions)->Count({(*regions)->codec().WholeRange()}));
     for (const client::Checksum& count : counts) keys += count.keys;
     return keys;
+  }
+
+  // Of its transactional keys, as their regions last reported to PD.
+  static absl::StatusOr<uint64_t> EstimateVersions(client::Admin& admin,
+                                                   const keyspacepb::KeyspaceMeta& keyspace) {
+    const client::KeyCodec codec = client::KeyCodec::TxnV2(KeyspaceId(keyspace.id()));
+    const KeyRange range = codec.ToRegionRange(codec.WholeRange());
+    ASSIGN_OR_RETURN(const std::vector<pdpb::Region> regions, admin.Regions(range));
+    ASSIGN_OR_RETURN(RegionFigures figures, LoadFigures(admin, range));
+    uint64_t versions = 0;
+    for (const pdpb::Region& region : regions) {
+      const metapb::Region& meta = region.region();
+      if (range.ContainsRange({meta.start_key(), meta.end_key()}))
+        versions += figures[meta.id()].approximate_keys();
+    }
+    return versions;
   }
 
   absl::Status AwaitPurge(const CommandContext& context, client::Admin& admin,

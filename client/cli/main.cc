@@ -39,6 +39,10 @@ class NetworkSession final : public Session {
     RETURN_IF_ERROR(connection().OpenKeyspace());
     return &connection().regions();
   }
+  absl::StatusOr<client::RegionAdmin*> txn_regions() override {
+    RETURN_IF_ERROR(connection().OpenTransactions());
+    return &connection().txn_regions();
+  }
   client::ServerProbe& probe() override { return connection().probe(); }
 
  private:

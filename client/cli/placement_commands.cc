@@ -20,8 +20,10 @@ namespace {
 using steering::v1::PlacementRule;
 
 // The region keys of a keyspace, whatever its partitioning.
-KeyRange RangeOf(const keyspacepb::KeyspaceMeta& keyspace) {
-  const client::KeyCodec codec = client::KeyCodec::V2(KeyspaceId(keyspace.id()));
+KeyRange RangeOf(const keyspacepb::KeyspaceMeta& keyspace, bool transactional) {
+  const KeyspaceId id(keyspace.id());
+  const client::KeyCodec codec =
+      transactional ? client::KeyCodec::TxnV2(id) : client::KeyCodec::V2(id);
   return codec.ToRegionRange(codec.WholeRange());
 }
 
@@ -59,7 +61,9 @@ class RuleListCommand final : public ResultCommand {
                                const std::vector<keyspacepb::KeyspaceMeta>& keyspaces) {
     if (rule.start_key().empty() && rule.end_key().empty()) return "everything";
     for (const keyspacepb::KeyspaceMeta& keyspace : keyspaces) {
-      if (RangeOf(keyspace) == KeyRange{rule.start_key(), rule.end_key()}) {
+      const KeyRange range{rule.start_key(), rule.end_key()};
+      if (RangeOf(keyspace, true) == range) return "transactions of " + keyspace.name();
+      if (RangeOf(keyspace, false) == range) {
         return "keyspace " + keyspace.name();
       }
     }
@@ -97,7 +101,7 @@ class RuleSetCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    ASSIGN_OR_RETURN(const std::vector<PlacementRule> rules, Rules(context.console, *admin));
+    ASSIGN_OR_RETURN(const std::vector<PlacementRule> rules, Rules(context, *admin));
     ASSIGN_OR_RETURN(const std::vector<PlacementRule> before, admin->steering().PlacementRules());
     Json list = Json::array();
     for (const PlacementRule& rule : rules) {
@@ -109,11 +113,11 @@ class RuleSetCommand final : public ResultCommand {
     return Result{{{"rules", std::move(list)}}, ""};
   }
 
-  absl::StatusOr<std::vector<PlacementRule>> Rules(const Console& console,
+  absl::StatusOr<std::vector<PlacementRule>> Rules(const CommandContext& context,
                                                    client::Admin& admin) const {
     if (!file_.empty()) {
       ASSIGN_OR_RETURN(const std::string text,
-                       file_ == "-" ? ReadText(&console.in) : ReadTextFile(file_));
+                       file_ == "-" ? ReadText(&context.console.in) : ReadTextFile(file_));
       return ParseRules(text);
     }
     if (id_.empty()) return absl::InvalidArgumentError("a rule needs an id, or --file");
@@ -132,7 +136,7 @@ class RuleSetCommand final : public ResultCommand {
     rule.set_isolation_level(isolate_);
     if (!keyspace_.empty()) {
       ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace, admin.KeyspaceByName(keyspace_));
-      const KeyRange range = RangeOf(keyspace);
+      const KeyRange range = RangeOf(keyspace, context.transactional);
       rule.set_start_key(range.start);
       rule.set_end_key(range.end);
     }

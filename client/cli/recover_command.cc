@@ -320,7 +320,7 @@ class RecoverCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
-    ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.session.regions());
+    ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
     const client::KeyCodec& codec = regions->codec();
     Recovery recovery(context, {lost_.begin(), lost_.end()});
     const absl::Status may_be_lost = recovery.GiveUpStores(/*check_only=*/true);

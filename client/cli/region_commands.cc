@@ -34,7 +34,7 @@ class ListCommand final : public Command {
   absl::Status List(CommandContext& context, JsonList& list) const {
     const Console& console = context.console;
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.session.regions());
+    ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
     const client::KeyCodec& codec = regions->codec();
     KeyRange rest = all_ ? KeyRange() : codec.ToRegionRange(codec.WholeRange());
     RegionFacts facts;
@@ -69,7 +69,7 @@ class ListCommand final : public Command {
 
 // The one region that a command found.
 absl::StatusOr<Result> Describe(CommandContext& context, const pdpb::Region& region) {
-  ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.session.regions());
+  ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
   ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
   const KeyRange range{region.region().start_key(), region.region().end_key()};
   RegionFacts facts;
@@ -97,7 +97,7 @@ class KeyCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(const std::string key, FromText(key_, context.console.form));
-    ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.session.regions());
+    ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
     ASSIGN_OR_RETURN(const pdpb::Region region, regions->RegionOf(key));
     return Describe(context, region);
   }
@@ -118,7 +118,7 @@ class SplitCommand final : public ResultCommand {
       ASSIGN_OR_RETURN(keys.emplace_back(), FromText(text, context.console.form));
       if (keys.back().empty()) return absl::InvalidArgumentError("a split key is empty");
     }
-    ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.session.regions());
+    ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
     ASSIGN_OR_RETURN(const std::vector<metapb::Region> parts, regions->Split(keys));
     Json list = Json::array();
     Table table = MakeRegionTable();

@@ -78,7 +78,11 @@ std::string BoundaryText(const client::KeyCodec& codec, std::string_view region_
   const auto bounds = codec.ToRequestBounds({std::string(region_key), ""});
   if (bounds.ok()) {
     const auto place = codec.PlaceOf(bounds->start);
-    if (!place.ok()) return "raw:" + console.Text(bounds->start);
+    if (!place.ok()) {
+      const auto of_txn = client::KeyCodec::TxnV2(codec.keyspace()).PlaceOf(bounds->start);
+      return of_txn.ok() ? "txn:" + console.Text(of_txn->user_key)
+                         : "raw:" + console.Text(bounds->start);
+    }
     if (!codec.is_hashed()) return console.Text(place->user_key);
     const std::string arc = fmt::format("arc {}", place->arc);
     return place->user_key.empty() ? arc : arc + " " + console.Text(place->user_key);

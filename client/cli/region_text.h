@@ -20,7 +20,8 @@
 namespace flotilla::cli {
 
 // A region's boundary as people read it: the user key where it is one of this keyspace, on a ring
-// with "arc N" before; "" at the ends of the key space; else the bytes with the word "raw:" before.
+// with "arc N" before; with "txn:" before for its transactional keys if the codec is for raw ones;
+// "" at the ends of the key space; else the bytes with the word "raw:" before.
 std::string BoundaryText(const client::KeyCodec& codec, std::string_view region_key,
                          const Console& console);
 

@@ -94,6 +94,8 @@ class FakeSession final : public Session {
   absl::StatusOr<client::RawClient*> raw() override;
   absl::StatusOr<client::DataSetClient*> data_sets() override;
   absl::StatusOr<client::RegionAdmin*> regions() override;
+  // The fake cluster holds keys of one kind, that of its codec.
+  absl::StatusOr<client::RegionAdmin*> txn_regions() override { return regions(); }
   client::ServerProbe& probe() override { return *probe_; }
 
  private:

@@ -48,6 +48,20 @@ class LocalClusterTest : public ::testing::Test {
   CliHarness cli_;
 };
 
+TEST_F(LocalClusterTest, ATransactionalClusterStaysOne) {
+  EXPECT_THAT(Up({"--transactional"}).err, HasSubstr("requires --api-version 1"));
+  const auto flagged = [this] {
+    return std::ranges::count_if(cli_.processes().running, [](const auto& process) {
+      return std::ranges::count(process.second, "--transactional") == 1;
+    });
+  };
+  ASSERT_EQ(Up({"--api-version", "1", "--transactional"}).code, ExitCode::kOk);
+  EXPECT_EQ(flagged(), 3);
+  ASSERT_EQ(Down().code, ExitCode::kOk);
+  ASSERT_EQ(Up().code, ExitCode::kOk);
+  EXPECT_EQ(flagged(), 3);
+}
+
 TEST_F(LocalClusterTest, UpStartsEverythingAndDownStopsIt) {
   cli_.cluster().BeforePd("pdpb.PD/GetAllStores", [this] {
     cli_.cluster().AddPdError(absl::FailedPreconditionError("cluster is not bootstrapped"));
