@@ -64,9 +64,9 @@ list(APPEND sdk_libraries ${sdk_absl})
 set(sdk_exports)
 foreach(header boundary.h txn_boundary.h)
   file(STRINGS ${sdk_include_dir}/flotilla/client/internal/${header} declared REGEX "flotilla_client_v[0-9]+_[a-z_]+\\(")
+  list(TRANSFORM declared REPLACE ".*(flotilla_client_v[0-9]+_[a-z_]+)\\(.*" "\\1")
   list(APPEND sdk_exports ${declared})
 endforeach()
-list(TRANSFORM sdk_exports REPLACE ".*(flotilla_client_v[0-9]+_[a-z_]+)\\(.*" "\\1")
 # The linker that can take groups apart; it comes with the compiler.
 find_program(FLOTILLA_LD_BFD ld.bfd REQUIRED)
 add_custom_command(OUTPUT ${sdk_archive}
