@@ -130,3 +130,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "PD operators time out: {{ $labels.name }}"
+
+      # --- Transactions -----------------------------------------------------------------------------------------------
+      - alert: FlotillaLockOld
+        expr: max by (instance) (flotilla_txn_oldest_lock_age_seconds) > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction with a lock on {{ $labels.instance }} began {{ $value | humanizeDuration }} ago"
+      # Readers also resolve locks of healthy clients, so the rate is compared with that of prewrites.
+      - alert: FlotillaManyLocksResolved
+        expr: sum(rate(flotilla_txn_locks_resolved_total[5m])) > 10 and sum(rate(flotilla_txn_locks_resolved_total[5m])) > 0.5 * sum(rate(flotilla_txn_prewrites_total[5m]))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize }} locks per second are resolved on behalf of their owners"
+      - alert: FlotillaManyDeadlocks
+        expr: sum(rate(flotilla_txn_deadlocks_total[5m])) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize }} transactions per second fail with a deadlock"

@@ -173,3 +173,40 @@ tests:
         exp_alerts:
           - exp_labels: {name: balance-region, severity: warning}
             exp_annotations: {summary: "PD operators time out: balance-region"}
+
+  - name: transactions under contention are no trouble
+    interval: 1m
+    input_series:
+      - {series: 'flotilla_pd_is_leader{instance="p1"}', values: 1x60}
+      - {series: 'flotilla_txn_oldest_lock_age_seconds{instance="s1"}', values: 5x56 700x3}
+      - {series: 'flotilla_txn_locks_resolved_total{instance="s1"}', values: 0+6000x60}
+      - {series: 'flotilla_txn_prewrites_total{instance="s1",mode="async"}', values: 0+60000x60}
+      - {series: 'flotilla_txn_deadlocks_total{instance="s1"}', values: 0+30x60}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1h, exp_samples: []}
+
+  - name: transactions in trouble
+    interval: 1m
+    input_series:
+      - {series: 'flotilla_txn_oldest_lock_age_seconds{instance="s1"}', values: 0+60x60}
+      - {series: 'flotilla_txn_oldest_lock_age_seconds{instance="s2"}', values: 1x60}
+      - {series: 'flotilla_txn_locks_resolved_total{instance="s1"}', values: 0+1200x60}
+      - {series: 'flotilla_txn_prewrites_total{instance="s1",mode="async"}', values: 0+1800x60}
+      - {series: 'flotilla_txn_deadlocks_total{instance="s1"}', values: 0+60x60}
+      - {series: 'flotilla_txn_deadlocks_total{instance="s2"}', values: 0+60x60}
+    alert_rule_test:
+      - alertname: FlotillaLockOld
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {instance: s1, severity: warning}
+            exp_annotations: {summary: "A transaction with a lock on s1 began 1h 0m 0s ago"}
+      - alertname: FlotillaManyLocksResolved
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "20 locks per second are resolved on behalf of their owners"}
+      - alertname: FlotillaManyDeadlocks
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "2 transactions per second fail with a deadlock"}
