@@ -25,6 +25,12 @@ void LockWaits::OnLocked(const std::string& engine_key, txn::Timestamp holder, e
   at->second.holder = holder;
   at->second.holder_changed = now;
   changed_.insert(engine_key);
+  // A request that was sent twice need not wait for its own transaction.
+  auto& waiters = at->second.waiters;
+  for (auto own = waiters.lower_bound({holder, 0});
+       own != waiters.end() && own->first.first == holder; ++own) {
+    own->second->retry_at = now;
+  }
 }
 
 LockWaits::Waiter* LockWaits::Remove(Queues::iterator queue, Waiter& waiter) {

@@ -290,7 +290,7 @@ void TxnApi::SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep) {
   TxnRead read;
   const auto prepare = [&]() -> absl::Status {
     ASSIGN_OR_RETURN(read.view, Admit(batch.context()));
-    ASSIGN_OR_RETURN(read.ranges, RangesOf(batch.context(), *read.view, sweep->from, ""));
+    ASSIGN_OR_RETURN(read.ranges, RangesFrom(batch.context(), *read.view, sweep->from));
     return absl::OkStatus();
   };
   if (const absl::Status status = prepare(); !status.ok()) {
@@ -337,8 +337,13 @@ void TxnApi::KvResolveLock(const kvrpcpb::ResolveLockRequest& request,
     using Sweep = LockSweep<kvrpcpb::ResolveLockRequest, kvrpcpb::ResolveLockResponse>;
     auto sweep = std::make_unique<Sweep>(
         Sweep{request, response, std::move(done), &TxnApi::KvResolveLock, {}, {}});
-    for (const kvrpcpb::TxnInfo& info : request.txn_infos()) sweep->transactions.insert(info.txn());
-    if (request.txn_infos().empty()) sweep->transactions.insert(request.start_version());
+    // In this form, a key whose lock is gone before it is latched is no error.
+    if (request.txn_infos().empty()) {
+      kvrpcpb::TxnInfo& info = *sweep->batch.add_txn_infos();
+      info.set_txn(request.start_version());
+      info.set_status(request.commit_version());
+    }
+    for (const auto& info : sweep->batch.txn_infos()) sweep->transactions.insert(info.txn());
     return SweepLocks(std::move(sweep));
   }
   auto command = Begin(request, request.keys(), response, std::move(done));

@@ -1,5 +1,7 @@
 #include "store/kv/txn_reader.h"
 
+#include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -7,6 +9,9 @@
 
 namespace flotilla::store {
 namespace {
+
+// While a read waits for a memory lock.
+constexpr env::Duration kLeaderCheckInterval = std::chrono::milliseconds(100);
 
 absl::Status AboveSafeTimestamp(const TxnRead& read, txn::Timestamp safe_ts) {
   errorpb::Error error;
@@ -52,24 +57,28 @@ void TxnReader::ReadAtFollower(TxnRead read) {
 }
 
 void TxnReader::ReadAtLeader(TxnRead read, env::Instant deadline) {
+  // A peer that has become a follower would get a read index from a leader that has not seen this
+  // version. And its memory locks stay for as long as it is cut off.
+  const RegionView& view = *read.view;
+  const uint64_t term = view.peer->term.load();
+  if (!view.IsLedHere()) [[unlikely]] {
+    return std::move(read.done)(
+        errors::NotLeader(view.region.id(), view.region.FindPeer(PeerId(view.peer->leader))));
+  }
   const auto wait = [&] {
-    return ReadGuard::Reader{deadline,
-                             [this, deadline, read = std::move(read)](absl::Status status) mutable {
-                               if (!status.ok()) return std::move(read.done)(std::move(status));
-                               ReadAtLeader(std::move(read), deadline);
-                             }};
+    const env::Instant until = std::min(deadline, store_.clock->Now() + kLeaderCheckInterval);
+    auto resume = [this, deadline, until, read = std::move(read)](absl::Status status) mutable {
+      const bool has_time = absl::IsDeadlineExceeded(status) && until < deadline;
+      if (!status.ok() && !has_time) return std::move(read.done)(std::move(status));
+      ReadAtLeader(std::move(read), deadline);
+    };
+    return ReadGuard::Reader{until, std::move(resume)};
   };
   if (parts_.scheduler->MustWait({read.keys, read.ranges}, read.version, wait)) [[unlikely]]
     return;
   if (auto permit = store_.reader->PermitByLease(read.view)) [[likely]]
     return Serve(std::move(read), *std::move(permit));
-  // A peer that has become a follower would get a read index from a leader that has not seen this
-  // version.
-  const RegionView& view = *read.view;
-  const uint64_t term = view.peer->term.load();
-  if (view.IsLedHere()) return AwaitPermit(std::move(read), term);
-  std::move(read.done)(
-      errors::NotLeader(view.region.id(), view.region.FindPeer(PeerId(view.peer->leader))));
+  AwaitPermit(std::move(read), term);
 }
 
 void TxnReader::AwaitPermit(TxnRead read, std::optional<uint64_t> term) {

@@ -346,7 +346,12 @@ void TxnScheduler::Release(Claim& claim) {
 
 void TxnScheduler::Deliver(Wakeups wakeups) {
   for (TaskPtr& task : wakeups.latched) Resume(std::move(task));
-  if (wakeups.starts_sweeps) Post([](const absl::Status&) {});
+  if (wakeups.starts_sweeps) {
+    Post([this](const absl::Status& status) {
+      // It began to wait while the store stopped.
+      if (!status.ok()) Stop();
+    });
+  }
   if (wakeups.waits_changed && detector_ != nullptr && !is_stopped_) detector_->Wake();
 }
 
@@ -367,6 +372,8 @@ void TxnScheduler::Post(rpc::Done work) {
   if (is_stopped_) [[unlikely]]
     return std::move(work)(StoreIsStopping());
   inbox_.PushCompletion(std::move(work));
+  if (is_stopped_) [[unlikely]]
+    Stop();
 }
 
 bool TxnScheduler::RunOnce() {
@@ -414,9 +421,14 @@ void TxnScheduler::Sweep(env::Instant now) {
 
 void TxnScheduler::Stop() {
   is_stopped_ = true;
+  {
+    MutexLock lock(mutex_);
+    is_sweeping_ = false;
+  }
   Sweep(env::Instant::max());
-  inbox_.TakeAll(taken_);
-  for (rpc::Done& work : std::exchange(taken_, {})) std::move(work)(StoreIsStopping());
+  std::vector<rpc::Done> posted;
+  inbox_.TakeAll(posted);
+  for (rpc::Done& work : posted) std::move(work)(StoreIsStopping());
 }
 
 void TxnScheduler::TakeWaitChanges(txnpb::DetectRequest& request) {

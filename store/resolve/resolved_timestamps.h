@@ -5,8 +5,7 @@
 //  2. takes the minimum of R and the start timestamps of memory locks and prewritten locks, and
 //     then the applied index;
 //  3. asks the other stores whether their replicas are still in its term. If a majority is, no
-//  other
-//     leader was elected before R. The call carries the results of the last round to the followers.
+//     other leader was elected before R. The call also carries the last round's results.
 //
 // No Raft message is sent, so hibernated groups stay so. Regions of raw keys take no part. Expired
 // locks that step 2 finds go to the LockResolver.

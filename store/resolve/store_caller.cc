@@ -15,6 +15,7 @@ void StoreCaller::Locate(std::string_view engine_key, pdclient::Callback<Route> 
 
 void StoreCaller::Call(StoreId store_id, std::string_view method, MessagePtr request,
                        MessagePtr response, env::Duration timeout, rpc::EventLoop::UnaryDone done) {
+  if (is_stopped_) return std::move(done)(absl::CancelledError("the store is stopping"), nullptr);
   auto send = [this, store_id, method, request = std::move(request), response = std::move(response),
                timeout, done = std::move(done)](absl::StatusOr<std::string> address) mutable {
     if (!address.ok()) return std::move(done)(std::move(address).status(), nullptr);
