@@ -1,5 +1,7 @@
 #include "store/concurrency/lock_waits.h"
 
+#include <farmhash.h>
+
 #include <algorithm>
 
 #include "common/base/coding.h"
@@ -7,21 +9,49 @@
 namespace flotilla::store {
 
 void LockWaits::Add(Waiter& waiter, const kvrpcpb::LockInfo& lock, env::Instant now) {
-  waiter.id = ++last_id_;
   waiter.engine_key = EncodeMemcomparable(lock.key());
   waiter.retry_at = waiter.until;
-  waiter.holder = lock.lock_version();
   const auto [at, is_new] = queues_.try_emplace(waiter.engine_key);
-  if (is_new) at->second = {lock.key(), waiter.holder, waiter.since, {}};
-  OnLocked(waiter.engine_key, waiter.holder, now);
-  at->second.waiters.emplace(std::pair(waiter.start_ts, waiter.id), &waiter);
+  if (is_new) at->second = {lock.key(), lock.lock_version(), waiter.since, {}, {}};
+  OnLocked(waiter.engine_key, lock.lock_version(), now);
+  Enter(at->second, waiter);
+}
+
+bool LockWaits::AddIfBehind(Waiter& waiter, const std::string& engine_key, env::Instant now,
+                            env::Instant retry_at) {
+  const auto at = queues_.find(engine_key);
+  if (at == queues_.end() || at->second.holder != 0) return false;
+  Queue& queue = at->second;
+  const bool is_behind =
+      (!queue.waiters.empty() && queue.waiters.begin()->first.first < waiter.start_ts) ||
+      std::any_of(queue.places.begin(), queue.places.lower_bound(waiter.start_ts),
+                  [now](const auto& place) { return place.second > now; });
+  if (!is_behind) return false;
+  waiter.engine_key = engine_key;
+  waiter.retry_at = retry_at;
+  Enter(queue, waiter);
+  return true;
+}
+
+void LockWaits::Enter(Queue& queue, Waiter& waiter) {
+  waiter.id = ++last_id_;
+  waiter.holder = queue.holder;
+  queue.places.erase(waiter.start_ts);
+  queue.waiters.emplace(std::pair(waiter.start_ts, waiter.id), &waiter);
   if (waiter.holds_locks) changed_.insert(waiter.engine_key);
   ++size_;
+}
+
+void LockWaits::EraseIfEmpty(Queues::iterator queue) {
+  if (!queue->second.waiters.empty() || !queue->second.places.empty()) return;
+  changed_.erase(queue->first);
+  queues_.erase(queue);
 }
 
 void LockWaits::OnLocked(const std::string& engine_key, txn::Timestamp holder, env::Instant now) {
   const auto at = queues_.find(engine_key);
   if (at == queues_.end() || at->second.holder == holder) return;
+  at->second.places.erase(holder);
   at->second.holder = holder;
   at->second.holder_changed = now;
   changed_.insert(engine_key);
@@ -40,10 +70,7 @@ LockWaits::Waiter* LockWaits::Remove(Queues::iterator queue, Waiter& waiter) {
   }
   if (std::exchange(waiter.reported, 0) != 0) ended_.push_back(waiter.id);
   queue->second.waiters.erase({waiter.start_ts, waiter.id});
-  if (queue->second.waiters.empty()) {
-    changed_.erase(queue->first);
-    queues_.erase(queue);
-  }
+  EraseIfEmpty(queue);
   --size_;
   return &waiter;
 }
@@ -51,7 +78,11 @@ LockWaits::Waiter* LockWaits::Remove(Queues::iterator queue, Waiter& waiter) {
 LockWaits::Waiter* LockWaits::TakeFirst(const std::string& engine_key) {
   const auto at = queues_.find(engine_key);
   if (at == queues_.end() || at->second.holder != 0) return nullptr;
-  return Remove(at, *at->second.waiters.begin()->second);
+  const Queue& queue = at->second;
+  if (queue.waiters.empty()) return nullptr;
+  Waiter& first = *queue.waiters.begin()->second;
+  if (!queue.places.empty() && queue.places.begin()->first < first.start_ts) return nullptr;
+  return Remove(at, first);
 }
 
 void LockWaits::RetryAllBy(const std::string& engine_key, env::Instant time) {
@@ -62,11 +93,18 @@ void LockWaits::RetryAllBy(const std::string& engine_key, env::Instant time) {
   }
 }
 
-std::vector<LockWaits::Waiter*> LockWaits::TakeIf(absl::FunctionRef<bool(const Waiter&)> is_due) {
+std::vector<LockWaits::Waiter*> LockWaits::TakeIf(env::Instant now,
+                                                  absl::FunctionRef<bool(const Waiter&)> is_due) {
   std::vector<Waiter*> due;
-  for (const auto& [key, queue] : queues_) {
+  for (auto at = queues_.begin(); at != queues_.end(); EraseIfEmpty(at++)) {
+    Queue& queue = at->second;
+    std::erase_if(queue.places, [now](const auto& place) { return place.second <= now; });
     for (const auto& [order, waiter] : queue.waiters) {
-      if (is_due(*waiter)) due.push_back(waiter);
+      if (!is_due(*waiter)) continue;
+      due.push_back(waiter);
+      if (waiter->keeps_place)
+        queue.places[waiter->start_ts] =
+            std::min(now, env::Instant::max() - kPlaceKept) + kPlaceKept;
     }
   }
   for (Waiter* waiter : due) Remove(queues_.find(waiter->engine_key), *waiter);
@@ -131,6 +169,26 @@ void LockWaits::List(const KeyRange& engine_range, size_t limit, env::Instant no
       *response.add_waiters() = EdgeOf(at->second, *waiter, now);
     }
   }
+}
+
+void SetDeadlock(const kvrpcpb::Context& context, const txnpb::DetectResponse::Cycle& cycle,
+                 kvrpcpb::KeyError& error) {
+  // Clients compare it with the hashes of their own keys, which have no keyspace prefix.
+  const auto hash = [&context](std::string_view key) {
+    constexpr size_t kPrefixBytes = 4;
+    if (context.api_version() == kvrpcpb::V2) key.remove_prefix(std::min(key.size(), kPrefixBytes));
+    return util::Fingerprint64(key.data(), key.size());
+  };
+  const auto& chain = cycle.wait_chain();
+  error.Clear();
+  kvrpcpb::Deadlock& deadlock = *error.mutable_deadlock();
+  deadlock.set_lock_ts(chain.rbegin()->wait_for_txn());
+  deadlock.set_lock_key(chain.rbegin()->key());
+  deadlock.set_deadlock_key(chain[chain.size() - 2].key());
+  deadlock.set_deadlock_key_hash(hash(deadlock.deadlock_key()));
+  *deadlock.mutable_wait_chain() = chain;
+  for (deadlock::WaitForEntry& edge : *deadlock.mutable_wait_chain())
+    edge.set_key_hash(hash(edge.key()));
 }
 
 }  // namespace flotilla::store

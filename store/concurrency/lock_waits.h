@@ -5,6 +5,7 @@
 #ifndef FLOTILLA_STORE_CONCURRENCY_LOCK_WAITS_H_
 #define FLOTILLA_STORE_CONCURRENCY_LOCK_WAITS_H_
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -27,11 +28,16 @@ namespace txnpb = flotilla::txn::v1;
 
 class LockWaits {
  public:
+  // How long the place of a waiter is kept for its next request.
+  static constexpr env::Duration kPlaceKept = std::chrono::milliseconds(250);
+
   // Lives as long as its request, which may enter queues several times.
   struct Waiter {
     txn::Timestamp start_ts = 0;
     // False: its transaction holds no lock, so it cannot be part of a deadlock.
     bool holds_locks = false;
+    // Its client asks again when the wait is over, and does not lose its turn meanwhile.
+    bool keeps_place = false;
     std::string_view resource_tag;
     env::Instant since;
     // The wait is over.
@@ -52,14 +58,19 @@ class LockWaits {
   explicit LockWaits(uint64_t last_id) : last_id_(last_id) {}
 
   void Add(Waiter& waiter, const kvrpcpb::LockInfo& lock, env::Instant now);
+  // If the key has no holder but it is an older transaction's turn, adds the waiter and returns
+  // true.
+  bool AddIfBehind(Waiter& waiter, const std::string& engine_key, env::Instant now,
+                   env::Instant retry_at);
   void OnLocked(const std::string& engine_key, txn::Timestamp holder, env::Instant now);
   void OnUnlocked(const std::string& engine_key, env::Instant now) { OnLocked(engine_key, 0, now); }
-  // If the key has no holder, the first of its queue leaves it and is returned; otherwise null.
+  // If the key has no holder, the first of its queue leaves it and is returned. Null also if
+  // the first place is kept for a request that is on its way.
   Waiter* TakeFirst(const std::string& engine_key);
   // If the key has no holder, all that wait for it now try again by `time`.
   void RetryAllBy(const std::string& engine_key, env::Instant time);
-  // In the order of the queues.
-  std::vector<Waiter*> TakeIf(absl::FunctionRef<bool(const Waiter&)> is_due);
+  // In the order of the queues. Also drops the places that were kept until `now`.
+  std::vector<Waiter*> TakeIf(env::Instant now, absl::FunctionRef<bool(const Waiter&)> is_due);
   // The waiter of this edge; null if it has left, or waits for another transaction by now.
   Waiter* Take(uint64_t id, const deadlock::WaitForEntry& edge);
 
@@ -72,6 +83,8 @@ class LockWaits {
   void List(const KeyRange& engine_range, size_t limit, env::Instant now,
             txnpb::ListWaitersResponse& response) const;
   size_t size() const { return size_; }
+  // No waiter, and no place kept.
+  bool empty() const { return queues_.empty(); }
 
  private:
   struct Queue {
@@ -81,10 +94,14 @@ class LockWaits {
     env::Instant holder_changed;
     // By start timestamp and id.
     std::map<std::pair<txn::Timestamp, uint64_t>, Waiter*> waiters;
+    // By start timestamp: until when the place is kept.
+    std::map<txn::Timestamp, env::Instant> places;
   };
   using Queues = std::map<std::string, Queue>;
 
   static deadlock::WaitForEntry EdgeOf(const Queue& queue, const Waiter& waiter, env::Instant now);
+  void Enter(Queue& queue, Waiter& waiter);
+  void EraseIfEmpty(Queues::iterator queue);
   Waiter* Remove(Queues::iterator queue, Waiter& waiter);
 
   Queues queues_;
@@ -93,6 +110,10 @@ class LockWaits {
   uint64_t last_id_;
   size_t size_ = 0;
 };
+
+// Replaces `error` by the deadlock of the cycle's last edge. REQUIRES: it has two edges or more.
+void SetDeadlock(const kvrpcpb::Context& context, const txnpb::DetectResponse::Cycle& cycle,
+                 kvrpcpb::KeyError& error);
 
 }  // namespace flotilla::store
 

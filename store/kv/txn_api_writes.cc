@@ -204,6 +204,8 @@ void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
   command->lock_wait = std::chrono::milliseconds(
       request.wait_timeout() == 0 ? most_ms
                                   : std::clamp<int64_t>(request.wait_timeout(), 0, most_ms));
+  command->keeps_place =
+      command->forces_lock && command->lock_wait == kMaxLockWait && command->keys.size() == 1;
   Run(*std::move(command), response,
       [this, &request, response](auto, txn::Writes* writes) -> absl::Status {
         RETURN_IF_ERROR(txn::PessimisticLock(*store_.engine, request, response, writes));

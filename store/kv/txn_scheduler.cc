@@ -1,7 +1,5 @@
 #include "store/kv/txn_scheduler.h"
 
-#include <farmhash.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -22,13 +20,6 @@ absl::Status NotLeaderOf(const RegionView& view) {
 
 bool HasMoved(const RegionView& view) {
   return !view.IsLedHere() || view.peer->applied_version.load() != view.region.version();
-}
-
-// Clients compare it with the hashes of their own keys, which have no keyspace prefix.
-uint64_t DeadlockHashOf(const kvrpcpb::Context& context, std::string_view key) {
-  constexpr size_t kPrefixBytes = 4;
-  if (context.api_version() == kvrpcpb::V2) key.remove_prefix(std::min(key.size(), kPrefixBytes));
-  return util::Fingerprint64(key.data(), key.size());
 }
 
 }  // namespace
@@ -85,6 +76,11 @@ void TxnScheduler::Run(TxnCommand command) {
   task->command = std::move(command);
   task->since = store_.clock->Now();
   task->deadline = task->since + LocalReader::TimeOf(*task->command.context);
+  task->until = std::min(task->since + task->command.lock_wait, task->deadline);
+  task->start_ts = task->command.start_ts;
+  task->holds_locks = task->command.holds_locks;
+  task->keeps_place = task->command.keeps_place;
+  task->resource_tag = task->command.context->resource_group_tag();
   if (!task->command.view->IsLedHere()) {
     absl::Status status = NotLeaderOf(*task->command.view);
     return Finish(std::move(task), std::move(status));
@@ -194,6 +190,7 @@ void TxnScheduler::Decide(TaskPtr task, const ReadPermit& permit) {
   // Before the engine is read: it then holds all writes of earlier terms.
   const Term term(view.peer->ready_term.load());
   if (term == Term()) return Finish(std::move(task), NotLeaderOf(view));
+  if (task->keeps_place && WaitForTurn(task)) return;
   std::optional<txn::Timestamp> max_ts;
   if (command.min_commit_ts.has_value()) {
     // A merge changes the version and not the term.
@@ -228,11 +225,27 @@ void TxnScheduler::SyncMaxTs(TaskPtr task, uint64_t key) {
   });
 }
 
+bool TxnScheduler::WaitForTurn(TaskPtr& task) {
+  const env::Instant now = store_.clock->Now();
+  if (task->has_turn || now >= task->deadline || is_stopped_) return false;
+  std::unique_ptr<rpc::Permit> permit;
+  std::unique_ptr<Claim> claim;
+  Wakeups wakeups;
+  {
+    MutexLock lock(mutex_);
+    if (!waits_.AddIfBehind(*task, task->command.keys.front(), now, now + kWakeDelay)) return false;
+    permit = std::move(task->command.permit);
+    claim = std::move(task->claim);
+    task.release()->blocked = nullptr;
+    wakeups.starts_sweeps = !std::exchange(is_sweeping_, true);
+  }
+  Deliver(std::move(wakeups));
+  return true;
+}
+
 bool TxnScheduler::WaitForLock(TaskPtr& task, kvrpcpb::KeyError& error) {
-  const TxnCommand& command = task->command;
   const env::Instant now = store_.clock->Now();
   if (task->id != 0 && task->holder != error.locked().lock_version()) task->holder_changed = now;
-  task->until = std::min(task->since + command.lock_wait, task->deadline);
   if (now >= task->until || is_stopped_) {
     if (task->holder_changed.has_value()) {
       error.mutable_locked()->set_duration_to_last_update_ms(
@@ -240,9 +253,6 @@ bool TxnScheduler::WaitForLock(TaskPtr& task, kvrpcpb::KeyError& error) {
     }
     return false;
   }
-  task->start_ts = command.start_ts;
-  task->holds_locks = command.holds_locks;
-  task->resource_tag = command.context->resource_group_tag();
   task->blocked = &error;
   task->command.permit.reset();
   // Released after the task is in the queue, so that it cannot miss the lock's release.
@@ -309,7 +319,7 @@ void TxnScheduler::PassTurn(Task& task, Wakeups& wakeups) {
 
 void TxnScheduler::WakeFirst(const std::string& key, Wakeups& wakeups) {
   TaskPtr first(static_cast<Task*>(waits_.TakeFirst(key)));
-  if (first == nullptr) return;
+  if (first == nullptr) return waits_.RetryAllBy(key, store_.clock->Now() + kWakeDelay);
   first->has_turn = true;
   Enqueue(std::move(first), wakeups);
 }
@@ -323,7 +333,7 @@ void TxnScheduler::Release(Claim& claim) {
   Wakeups wakeups;
   {
     MutexLock lock(mutex_);
-    if (waits_.size() != 0) {
+    if (!waits_.empty()) {
       const env::Instant now = store_.clock->Now();
       for (const std::string& key : claim.locked) waits_.OnLocked(key, claim.start_ts, now);
       for (const std::string& key : claim.unlocked) {
@@ -384,7 +394,7 @@ bool TxnScheduler::RunOnce() {
   if (next_sweep_.has_value() && now < *next_sweep_) return false;
   if (next_sweep_.has_value()) Sweep(now);
   MutexLock lock(mutex_);
-  is_sweeping_ = !unlatched_.empty() || waits_.size() != 0 || guard_->has_readers();
+  is_sweeping_ = !unlatched_.empty() || !waits_.empty() || guard_->has_readers();
   next_sweep_ = is_sweeping_ ? std::optional(now + kSweepInterval) : std::nullopt;
   return false;
 }
@@ -398,7 +408,7 @@ void TxnScheduler::Sweep(env::Instant now) {
       return waiter.retry_at <= now || HasMoved(*static_cast<const Task&>(waiter).command.view);
     };
     // They decide again, and so find the lock free, or the error to answer with.
-    for (LockWaits::Waiter* waiter : waits_.TakeIf(is_due)) {
+    for (LockWaits::Waiter* waiter : waits_.TakeIf(now, is_due)) {
       Enqueue(TaskPtr(static_cast<Task*>(waiter)), wakeups);
     }
     wakeups.waits_changed = waits_.has_changes();
@@ -444,24 +454,16 @@ void TxnScheduler::ForgetWaitReports() {
 void TxnScheduler::OnDeadlock(const txnpb::DetectResponse::Cycle& cycle) {
   const auto& chain = cycle.wait_chain();
   if (chain.size() < 2) return;
-  const deadlock::WaitForEntry& own = chain[chain.size() - 1];
   TaskPtr task;
+  Wakeups wakeups;
   {
     MutexLock lock(mutex_);
-    task.reset(static_cast<Task*>(waits_.Take(cycle.id(), own)));
+    task.reset(static_cast<Task*>(waits_.Take(cycle.id(), *chain.rbegin())));
+    // It waited for its turn, and has not seen the lock yet.
+    if (task != nullptr && task->blocked == nullptr) Enqueue(std::exchange(task, nullptr), wakeups);
   }
-  if (task == nullptr) return;
-  const kvrpcpb::Context& context = *task->command.context;
-  task->blocked->Clear();
-  kvrpcpb::Deadlock& deadlock = *task->blocked->mutable_deadlock();
-  deadlock.set_lock_ts(own.wait_for_txn());
-  deadlock.set_lock_key(own.key());
-  deadlock.set_deadlock_key(chain[chain.size() - 2].key());
-  deadlock.set_deadlock_key_hash(DeadlockHashOf(context, deadlock.deadlock_key()));
-  *deadlock.mutable_wait_chain() = chain;
-  for (deadlock::WaitForEntry& edge : *deadlock.mutable_wait_chain()) {
-    edge.set_key_hash(DeadlockHashOf(context, edge.key()));
-  }
+  if (task == nullptr) return Deliver(std::move(wakeups));
+  SetDeadlock(*task->command.context, cycle, *task->blocked);
   deadlocks_.Increment();
   Finish(std::move(task), absl::OkStatus());
 }

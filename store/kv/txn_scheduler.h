@@ -50,7 +50,9 @@ struct TxnCommand {
   env::Duration lock_wait = {};
   // After a wait it takes the lock in spite of a conflict.
   bool forces_lock = false;
+  // See LockWaits::Waiter.
   bool holds_locks = false;
+  bool keeps_place = false;
   bool adds_data = false;
   // Null: the write does not wait for its turn.
   std::unique_ptr<rpc::Permit> permit;
@@ -116,6 +118,7 @@ class TxnScheduler final : public env::Stage {
   void Decide(TaskPtr task, const ReadPermit& permit);
   void SyncMaxTs(TaskPtr task, uint64_t key);
   // False: it does not wait, and `task` is still the caller's.
+  bool WaitForTurn(TaskPtr& task);
   bool WaitForLock(TaskPtr& task, kvrpcpb::KeyError& error);
   void Propose(TaskPtr task, TxnDecision decision, Term term);
   void Finish(TaskPtr task, absl::Status status);
