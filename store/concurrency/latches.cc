@@ -76,7 +76,6 @@ void Latches::Release(Ticket& ticket, std::vector<Ticket*>& holders) {
   }
   if (ticket.is_exclusive && --exclusive_[ticket.region_id] == 0)
     exclusive_.erase(ticket.region_id);
-  ticket = {};
 }
 
 }  // namespace flotilla::store

@@ -26,7 +26,7 @@ class Latches {
     Place* before = nullptr;
     Place* behind = nullptr;
   };
-  // One command's places in the queues. It must not move between Acquire and Release.
+  // One command's places in the queues. It is used once, and must not move until it is released.
   struct Ticket {
     RegionId region_id;
     absl::InlinedVector<Place, 2> places;
