@@ -59,6 +59,19 @@ TEST_F(ChaosTest, NoAnomalyUnderAllFaults) {
   EXPECT_THAT(result.output, HasSubstr("verdict: no anomaly"));
 }
 
+TEST_F(ChaosTest, S70_TransactionsKeepSnapshotIsolationAndLeaveNoLocks) {
+  const CommandResult result =
+      Chaos("--transactions --seed 4 --seconds 18 --fault-every 2.5 --stores 3");
+  EXPECT_EQ(result.code, kClean) << "evidence in " << evidence_;
+  for (const char* done :
+       {"transfer optimistic", "transfer pessimistic", "append optimistic", "append pessimistic",
+        "commit 1pc", "commit async", "commit 2pc", "sum of balances", "checked for cycles",
+        "txn split", "vanished with locks"}) {
+    EXPECT_THAT(result.output, ::testing::ContainsRegex(std::string(done) + " +[1-9]"));
+  }
+  EXPECT_THAT(result.output, HasSubstr("none remained after"));
+}
+
 // Wall clocks that are wrong or jump.
 TEST_F(ChaosTest, TimestampsGrowThoughTheClocksOfPdJumpByAYear) {
   const CommandResult result = Chaos(

@@ -4,12 +4,15 @@
 
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <iostream>
+#include <optional>
 #include <utility>
 
 #include "common/base/status_macros.h"
 #include "tests/cluster/chaos/chaos_clients.h"
 #include "tests/cluster/chaos/region_watch.h"
+#include "tests/cluster/chaos/txn_clients.h"
 #include "tests/support/await.h"
 
 namespace flotilla::chaos {
@@ -97,15 +100,30 @@ void Settle(ChaosCluster& cluster, ChaosClients& clients, ChaosReport* report,
   report->replicas = CompareReplicas(&clients.connection(), violations);
 }
 
+void CheckTransactions(TxnClients& clients, const std::string& directory, ChaosReport* report,
+                       testing::Violations* violations) {
+  // Otherwise the cluster may never become readable.
+  if (violations->empty()) report->transactions += clients.ReadAndCheck();
+  AddAll(violations, clients.workloads().violations());
+  report->operations.merge(clients.workloads().tallies());
+  if (!violations->empty()) clients.workloads().WriteHistory(directory + "/transactions.txt");
+}
+
 void Hurt(const ChaosPlan& plan, const std::vector<Fault>& faults, ChaosCluster& cluster,
           ChaosReport* report, testing::Violations* violations) {
   ChaosClients::Plan of_clients;
   of_clients.pds = cluster.pd_endpoints();
   of_clients.seed = plan.seed;
+  if (plan.transactions) of_clients.clients = 1;
   ChaosClients clients(of_clients);
   if (const absl::Status connected = clients.Connect(); !connected.ok()) {
     violations->Add("clients cannot connect: " + connected.ToString());
     return;
+  }
+  std::optional<TxnClients> transactions;
+  if (plan.transactions) {
+    const absl::Status started = transactions.emplace(of_clients.pds, plan.seed).Start();
+    if (!started.ok()) return violations->Add("transactions do not start: " + started.ToString());
   }
   report->started = true;
   cluster.SetControl(clients.control());
@@ -114,20 +132,31 @@ void Hurt(const ChaosPlan& plan, const std::vector<Fault>& faults, ChaosCluster&
   RegionWatch regions(&admin);
   clients.Start();
   Nemesis nemesis(&faults, &cluster, violations);
-  nemesis.Run(plan.schedule, plan.length,
-              [&] { return clients.is_clean() && violations->empty(); });
+  nemesis.Run(plan.schedule, plan.length, [&] {
+    return clients.is_clean() && violations->empty() &&
+           (!transactions.has_value() || transactions->workloads().violations().empty());
+  });
   Say("faults are over");
   report->faults = nemesis.struck();
   if (plan.shuffles) {
     NoteFailure(Shuffle(admin.steering(), false), violations);
     report->operators = OperatorsMade(admin.steering());
   }
+  // Meanwhile Settle starts the processes that are down.
+  std::future<std::string> locks;
+  if (transactions.has_value()) {
+    locks = std::async(std::launch::async, [&] { return transactions->StopAndAwaitNoLocks(); });
+  }
   Settle(cluster, clients, report, violations);
+  if (locks.valid()) report->transactions = locks.get();
   regions.Stop();
   report->looks_at_regions = regions.looks();
   AddAll(violations, regions.violations());
   AddAll(violations, clients.violations());
   report->operations = clients.tallies();
+  if (transactions.has_value()) {
+    CheckTransactions(*transactions, plan.cluster.directory, report, violations);
+  }
   if (!violations->empty()) {
     clients.WriteHistories(plan.cluster.directory);
     KeepDisks(cluster);
@@ -172,6 +201,7 @@ std::string ChaosReport::Text() const {
     text +=
         fmt::format("  {:20} {:6} {:10} {:8}\n", name, tally.done, tally.unknown, tally.refused);
   }
+  text += transactions;
   text += fmt::format(
       "processes started {} times; {} stopped themselves for their disk\n"
       "in the end {} pairs of {} regions, read from {} replicas\n",

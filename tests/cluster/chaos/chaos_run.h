@@ -26,11 +26,15 @@ struct ChaosPlan {
   bool disks_lie = false;
   // PD moves leaders and replicas and merges regions at random.
   bool shuffles = false;
+  // Transactional clients work next to fewer raw ones.
+  bool transactions = false;
 };
 
 struct ChaosReport {
   std::map<std::string, Hits> faults;
   testing::Tallies operations;
+  // Lines about locks and garbage collection.
+  std::string transactions;
   ReplicasRead replicas;
   uint64_t starts = 0;
   uint64_t stopped_themselves = 0;

@@ -33,6 +33,7 @@ struct Arguments {
   std::string evidence;
   bool disks_lie = false;
   bool shuffles = false;
+  bool transactions = false;
 };
 
 Names Numbered(const std::string& kind, int count) {
@@ -95,6 +96,7 @@ ExitCode Run(const Arguments& arguments) {
   plan.length = std::chrono::seconds(arguments.seconds);
   plan.disks_lie = arguments.disks_lie;
   plan.shuffles = arguments.shuffles;
+  plan.transactions = arguments.transactions;
   plan.cluster.pds = arguments.pds;
   plan.cluster.stores = arguments.stores;
   plan.cluster.seed = arguments.seed;
@@ -131,8 +133,9 @@ ExitCode Run(const Arguments& arguments) {
     return kClean;
   }
   std::cout << fmt::format(
-      "replay: flotilla-chaos --seed {} --seconds {} --schedule {}/schedule.json\n", arguments.seed,
-      arguments.seconds, plan.cluster.directory);
+      "replay: flotilla-chaos --seed {} --seconds {}{} --schedule {}/schedule.json\n",
+      arguments.seed, arguments.seconds, arguments.transactions ? " --transactions" : "",
+      plan.cluster.directory);
   return report.started ? kAnomaly : kCannotRun;
 }
 
@@ -168,6 +171,9 @@ int Main(int argc, char** argv) {
                "Disks answer syncs and do nothing: with power-loss, an anomaly must be found");
   app.add_flag("--shuffle", arguments.shuffles,
                "PD moves leaders and replicas and merges regions at random all the time");
+  app.add_flag("--transactions", arguments.transactions,
+               "Also bank transfers and append-only lists in transactions, with clients that "
+               "vanish, splits, merges and garbage collection");
   app.footer(FaultsText());
   CLI11_PARSE(app, argc, argv);
   // Of the clients, for which faults are no news.
