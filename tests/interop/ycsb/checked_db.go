@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -16,6 +17,11 @@ var errNoRecord = errors.New("a loaded record was not found")
 type checkedDB struct {
 	db           ycsb.DB
 	done, failed atomic.Int64
+	// The transactional driver does not retry, so an aborted transaction is no failure.
+	transactional bool
+	aborted       atomic.Int64
+	// How many more commits may have an unknown outcome.
+	mayBeUndetermined atomic.Int64
 	// Of all scans. One scan may be empty: the core workload starts scans at keys that it means to
 	// insert later, and hashed names put some of them behind all others.
 	rows  atomic.Int64
@@ -26,6 +32,7 @@ type checkedDB struct {
 func (c *checkedDB) reset() {
 	c.done.Store(0)
 	c.failed.Store(0)
+	c.aborted.Store(0)
 }
 
 func (c *checkedDB) counts() (done, failed int64, first error) {
@@ -34,9 +41,17 @@ func (c *checkedDB) counts() (done, failed int64, first error) {
 	return c.done.Load(), c.failed.Load(), c.first
 }
 
+func isAbort(err error) bool {
+	return strings.Contains(err.Error(), "write conflict") || strings.Contains(err.Error(), "TxnLockNotFound")
+}
+
 func (c *checkedDB) count(err error) error {
 	c.done.Add(1)
-	if err != nil {
+	if err != nil && c.transactional && isAbort(err) {
+		c.aborted.Add(1)
+	} else if err != nil && strings.Contains(err.Error(), "result undetermined") && c.mayBeUndetermined.Add(-1) >= 0 {
+		fmt.Printf("        a commit was undetermined\n")
+	} else if err != nil {
 		c.failed.Add(1)
 		c.mutex.Lock()
 		defer c.mutex.Unlock()

@@ -1,7 +1,8 @@
-// go-ycsb with its own TiKV driver (raw), core workloads and client, against a running Flotilla
+// go-ycsb with its own TiKV driver (raw or txn), core workloads and client, against a running Flotilla
 // cluster. Its main program links thirty databases; this one links the one.
 //
 //	ycsb --pd ADDRESSES --workload a|b|c|d|e|f [--batch-size N] [--records N] [--operations N]
+//	     [--type raw|txn] [--until FILE]
 //
 // Loads the records, runs the workload, and ends with 1 when an operation failed or too few were done:
 // go-ycsb itself only counts them.
@@ -21,6 +22,7 @@ import (
 	"github.com/pingcap/go-ycsb/pkg/prop"
 	_ "github.com/pingcap/go-ycsb/pkg/workload"
 	"github.com/pingcap/go-ycsb/pkg/ycsb"
+	"github.com/tikv/client-go/v2/metrics"
 
 	_ "github.com/pingcap/go-ycsb/db/tikv"
 )
@@ -46,6 +48,8 @@ func main() {
 	records := flag.Int("records", 2000, "records to load")
 	operations := flag.Int("operations", 10000, "operations to run")
 	threads := flag.Int("threads", 32, "goroutines")
+	kind := flag.String("type", "raw", "tikv.type: raw, or txn, for which the driver has only API V1")
+	until := flag.String("until", "", "repeat the run at 100 operations a second until this file exists")
 	flag.Parse()
 
 	mix, known := workloads[*workload]
@@ -64,7 +68,9 @@ func main() {
 		set(key, value)
 	}
 	set("tikv.pd", *pd)
-	set("tikv.type", "raw")
+	set("tikv.type", *kind)
+	set("tikv.async_commit", "true")
+	set("tikv.one_pc", "true")
 	set("tikv.apiversion", "V"+strconv.Itoa(*apiVersion))
 	set("tikv.conncount", "4")
 	set("tikv.batchsize", strconv.Itoa(*batchSize))
@@ -74,14 +80,14 @@ func main() {
 	set(prop.FieldCount, "10")
 	set(prop.FieldLength, "100")
 
-	if err := run(p, *records, *operations); err != nil {
+	if err := run(p, *records, *operations, *until); err != nil {
 		fmt.Fprintf(os.Stderr, "ycsb: workload %s, batch size %d: %v\n", *workload, *batchSize, err)
 		os.Exit(1)
 	}
 	fmt.Printf("ok      ycsb workload %s, batch size %d\n", *workload, *batchSize)
 }
 
-func run(p *properties.Properties, records, operations int) error {
+func run(p *properties.Properties, records, operations int, until string) error {
 	measurement.InitMeasure(p)
 	creator := ycsb.GetDBCreator("tikv")
 	db, err := creator.Create(p)
@@ -89,7 +95,7 @@ func run(p *properties.Properties, records, operations int) error {
 		return fmt.Errorf("connecting: %w", err)
 	}
 	defer db.Close()
-	checked := &checkedDB{db: db}
+	checked := &checkedDB{db: db, transactional: p.GetString("tikv.type", "") == "txn"}
 	// The core workload draws keys from 0 to the number of records, both included: one more is loaded.
 	if _, _, err := p.Set(prop.RecordCount, strconv.Itoa(records+1)); err != nil {
 		return err
@@ -100,8 +106,21 @@ func run(p *properties.Properties, records, operations int) error {
 	if _, _, err := p.Set(prop.RecordCount, strconv.Itoa(records)); err != nil {
 		return err
 	}
-	if err := phase(p, "run", checked, operations); err != nil {
-		return err
+	if until != "" {
+		p.MustSet(prop.Target, "100")
+		// The loss of a store may interrupt one commit in each thread.
+		checked.mayBeUndetermined.Store(p.GetInt64(prop.ThreadCount, 0))
+	}
+	for isLast := false; !isLast; {
+		_, err := os.Stat(until)
+		isLast = until == "" || err == nil
+		if err := phase(p, "run", checked, operations); err != nil {
+			return err
+		}
+	}
+	// Each transaction writes one key, so 1PC is the rule; the client falls back silently.
+	if commits := metrics.GetTxnCommitCounter(); checked.transactional && commits.OnePC <= commits.TwoPC+commits.AsyncCommit {
+		return fmt.Errorf("too few commits used 1PC: %+v", commits)
 	}
 	scans := p.GetFloat64(prop.ScanProportion, 0)
 	if rows := checked.rows.Load(); float64(rows) < scans*float64(operations)*10 {
@@ -128,10 +147,13 @@ func phase(p *properties.Properties, command string, db *checkedDB, wanted int) 
 	client.NewClient(p, workload, client.DbWrapper{DB: db}).Run(context.Background())
 	seconds := time.Since(started).Seconds()
 	done, failed, first := db.counts()
-	fmt.Printf("        %s: %d operations in %.1f s (%.0f/s), %d failed\n", command, done, seconds,
-		float64(done)/seconds, failed)
+	fmt.Printf("        %s: %d operations in %.1f s (%.0f/s), %d failed, %d aborted\n", command, done, seconds,
+		float64(done)/seconds, failed, db.aborted.Load())
 	if failed > 0 {
 		return fmt.Errorf("%s: %d of %d operations failed, the first one: %w", command, failed, done, first)
+	}
+	if aborted := db.aborted.Load(); aborted > done/2 {
+		return fmt.Errorf("%s: %d of %d transactions were aborted", command, aborted, done)
 	}
 	// The client shares operations among its goroutines by whole numbers.
 	if done < int64(wanted)*9/10 {
