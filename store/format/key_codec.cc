@@ -246,10 +246,12 @@ absl::StatusOr<std::vector<KeyRange>> KeyCodec::TxnRanges(const kvrpcpb::Context
   if (auto status = CheckOrder(start, end); !status.ok()) return status;
   std::vector<KeyRange> allowed = {KeyRange()};
   if (context.api_version() == kvrpcpb::V2) {
-    // A scan that has reached the end of its keyspace may begin there.
-    const std::string prefix = context.has_keyspace_id() && context.keyspace_id() != kNoKeyspace
-                                   ? PrefixOfKeyspace(kTxnMode, context.keyspace_id())
-                                   : std::string(start.substr(0, kPrefixBytes));
+    // A scan that has reached the end of its keyspace may begin there. client-go does not send the
+    // id 0, so a request with neither id nor key is for the default keyspace.
+    const bool is_named =
+        (context.has_keyspace_id() || start.empty()) && context.keyspace_id() != kNoKeyspace;
+    const std::string prefix = is_named ? PrefixOfKeyspace(kTxnMode, context.keyspace_id())
+                                        : std::string(start.substr(0, kPrefixBytes));
     if (auto status = CheckKeyspace(*deleted_, context, prefix, kTxnMode); !status.ok()) {
       return status;
     }

@@ -75,6 +75,15 @@ TEST_F(TxnKeyCodecTest, RangesAreClippedToTheCallersKeys) {
   EXPECT_FALSE(v2_.TxnRanges(of_v1_, "b", "a").ok());
 }
 
+// As client-go sends KvResolveLock for a whole region.
+TEST_F(TxnKeyCodecTest, ARangeWithoutKeysAndKeyspaceIdIsTheDefaultKeyspace) {
+  kvrpcpb::Context context;
+  context.set_api_version(kvrpcpb::V2);
+  const auto ranges = v2_.TxnRanges(context, "", "");
+  ASSERT_TRUE(ranges.ok()) << ranges.status();
+  EXPECT_THAT(*ranges, ElementsAre(Range(Key('x', 0), Key('x', 1))));
+}
+
 TEST_F(TxnKeyCodecTest, TheRawPartOfARange) {
   EXPECT_EQ(raw_.RawPartOf({"a", ""}), (KeyRange{"a", ""}));
   EXPECT_TRUE(txn_.RawPartOf({}).IsEmpty());
