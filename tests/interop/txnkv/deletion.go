@@ -37,6 +37,10 @@ func checkOtherKeyForms(s *session) {
 		ok(t.Set([]byte(key), []byte("v")))
 		err, reserved := t.Commit(s.ctx), s.besideRaw && s.version == 1
 		that((err != nil) == reserved, "writing %q gave: %v", key, err)
+		if !reserved {
+			// The scans of go-ycsb have no end and would meet it.
+			must(s.client.DeleteRange(s.ctx, []byte(key), []byte(key+"\x00"), 1))
+		}
 	}
 	if !s.besideRaw {
 		return

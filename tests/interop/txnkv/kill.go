@@ -30,11 +30,10 @@ func (s *session) kill(address string) {
 
 // The deadlock detector runs on the store that leads the cluster's first region.
 func checkDeadlockWithoutDetector(s *session) {
-	first, second := s.namesOnTwoStores()
 	// The session's own PD client sees only its keyspace.
 	pd := must(tikv.NewPDClient(s.pd))
 	defer pd.Close()
-	took := s.deadlock([2]string{first, second}, func() {
+	took := s.deadlock(s.namesOnTwoStores(), func() {
 		leader := must(pd.GetRegion(s.ctx, nil)).Leader
 		s.kill(must(pd.GetStore(s.ctx, leader.GetStoreId())).Address)
 	})

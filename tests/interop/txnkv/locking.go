@@ -5,13 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"math/rand"
+	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/dgryski/go-farm"
 	"github.com/pingcap/kvproto/pkg/deadlock"
+	"github.com/pingcap/kvproto/pkg/metapb"
 	tikverr "github.com/tikv/client-go/v2/error"
 	"github.com/tikv/client-go/v2/kv"
 	"github.com/tikv/client-go/v2/tikvrpc"
@@ -137,19 +140,28 @@ func checkFairLocking(s *session) {
 	that(len(served) == count, "%d of %d updates are in the value: %v", len(served), count, served)
 	steady := slices.DeleteFunc(slices.Clone(served), func(i byte) bool { return repeated[i].Load() })
 	that(slices.IsSorted(steady), "served in the order %v", steady)
+	that(len(steady) > count/2, "only %d of %d waiters kept their place in the queue", len(steady), count)
 	s.note("%d waiters, %d with one request, all in order: %t", count, len(steady), slices.IsSorted(served))
 }
 
-// Splits off regions and returns names in two of them that different stores lead.
-func (s *session) namesOnTwoStores() (first, second string) {
-	names := []string{"1", "2", "3", "4", "5", "6"}
-	must(s.client.SplitRegions(s.ctx, s.keys(names...), true, nil))
-	s.await("scattering has moved a leader", func() bool {
-		other := slices.IndexFunc(names, func(name string) bool { return s.leaderOf(s.key(name)) != s.leaderOf(s.key(names[0])) })
-		first, second = names[0], names[max(other, 0)]
-		return other > 0
+// Returns names in two regions that different stores lead.
+func (s *session) namesOnTwoStores() [2]string {
+	s.split("m")
+	s.await("two stores lead the regions", func() bool {
+		if s.leaderOf(s.key("a")) != s.leaderOf(s.key("z")) {
+			return true
+		}
+		// A new region may not be ready for the transfer yet; the next round tries again.
+		if region := must(s.client.GetPDClient().GetRegion(s.ctx, s.key("a"))); region != nil {
+			follower := slices.IndexFunc(region.Meta.Peers, func(p *metapb.Peer) bool { return p.Id != region.Leader.GetId() })
+			err := exec.CommandContext(s.ctx, s.flotilla, "--pd", strings.Join(s.pd, ","), "region", "transfer-leader",
+				fmt.Sprint(region.Meta.Id), fmt.Sprint(region.Meta.Peers[follower].StoreId)).Run()
+			var exit *exec.ExitError
+			that(err == nil || errors.As(err, &exit), "%v", err)
+		}
+		return false
 	})
-	return first, second
+	return [2]string{"a", "z"}
 }
 
 // Two transactions each hold one key and ask for the other. `meanwhile` runs when the first one waits.
@@ -196,6 +208,5 @@ func (s *session) deadlock(names [2]string, meanwhile func()) time.Duration {
 }
 
 func checkDeadlock(s *session) {
-	first, second := s.namesOnTwoStores()
-	s.note("reported after %d ms", s.deadlock([2]string{first, second}, func() {}).Milliseconds())
+	s.note("reported after %d ms", s.deadlock(s.namesOnTwoStores(), func() {}).Milliseconds())
 }

@@ -30,6 +30,7 @@ type options struct {
 	prefix    string
 	until     string
 	cluster   string
+	flotilla  string
 	only      string
 	seed      int64
 	patience  time.Duration
@@ -82,6 +83,7 @@ func main() {
 	flag.StringVar(&opts.prefix, "prefix", "check", "first bytes of the keys")
 	flag.StringVar(&opts.until, "until", "", "endure ends once this file exists")
 	flag.StringVar(&opts.cluster, "cluster", "", "for kill: the cluster.json that `flotilla up` wrote")
+	flag.StringVar(&opts.flotilla, "flotilla", "flotilla", "the command-line tool, which transfers leaders")
 	flag.StringVar(&opts.only, "only", "", "run the checks whose name contains this")
 	flag.Int64Var(&opts.seed, "seed", 1, "seed of the random choices")
 	flag.DurationVar(&opts.patience, "patience", 120*time.Second, "longest time that one check may take")
@@ -112,6 +114,10 @@ func run(opts options, checks []check) error {
 		return fmt.Errorf("connecting to %s: %w", strings.Join(opts.pd, ","), err)
 	}
 	defer client.Close()
+	// The client judges the expiry of locks by this timestamp, which it refreshes every 2 s by default.
+	if err := client.GetOracle().SetLowResolutionTimestampUpdateInterval(100 * time.Millisecond); err != nil {
+		return err
+	}
 	passed, failed := 0, 0
 	for _, c := range checks {
 		if !strings.Contains(c.name, opts.only) {
