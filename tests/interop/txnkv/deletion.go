@@ -69,7 +69,7 @@ func checkGarbageCollection(s *session) {
 	for version := range 3 {
 		s.put("kept", fmt.Sprint(long, version), "deleted", long)
 	}
-	s.put("deleted", "")
+	oldTS := s.put("deleted", "")
 	committed := s.begin(twoPC).set("a", "v", "z", "v").committer(longTTL)
 	ok(committed.PrewriteAllMutations(s.ctx))
 	ok(s.commitPrimary(committed))
@@ -85,7 +85,14 @@ func checkGarbageCollection(s *session) {
 		return len(send[kvrpcpb.MvccGetByKeyResponse](s, s.key(name), tikvrpc.CmdMvccGetByKey,
 			&kvrpcpb.MvccGetByKeyRequest{Key: s.key(name)}).GetInfo().GetWrites())
 	}
-	s.await("old versions are collected", func() bool { return versions("kept") == 2 && versions("deleted") == 0 })
+	s.await("the store refuses older reads", func() bool {
+		return send[kvrpcpb.GetResponse](s, s.key("kept"), tikvrpc.CmdGet,
+			&kvrpcpb.GetRequest{Key: s.key("kept"), Version: oldTS}).GetError().GetAbort() != ""
+	})
+	// With API V2 this client encodes the key of MvccGetByKey as a region boundary, so it names another key.
+	if s.version == 1 {
+		s.await("old versions are collected", func() bool { return versions("kept") == 2 && versions("deleted") == 0 })
+	}
 	m := model{"kept": fmt.Sprint(long, 2), "deleted": "", "a": "v", "z": "v", "b": "", "y": ""}
 	s.compare(s.client.GetSnapshot(safePoint), m, "", lastName)
 	s.expect("kept", "newer")

@@ -113,8 +113,9 @@ func checkFairLocking(s *session) {
 	var repeated [count]atomic.Bool
 	for i := range queue {
 		queue[i] = s.beginPessimistic(onePC)
+		var asked atomic.Bool
 		queue[i].SetRPCInterceptor(observe(func(_ string, request *tikvrpc.Request) func(*tikvrpc.Response) {
-			if request.Type == tikvrpc.CmdPessimisticLock {
+			if request.Type == tikvrpc.CmdPessimisticLock && asked.Swap(true) {
 				repeated[i].Store(true)
 			}
 			return nil
