@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dgryski/go-farm"
@@ -17,8 +16,6 @@ import (
 	"github.com/pingcap/kvproto/pkg/metapb"
 	tikverr "github.com/tikv/client-go/v2/error"
 	"github.com/tikv/client-go/v2/kv"
-	"github.com/tikv/client-go/v2/tikvrpc"
-	"github.com/tikv/client-go/v2/tikvrpc/interceptor"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -77,20 +74,6 @@ func checkLockWaits(s *session) {
 	s.expect("k", "second")
 }
 
-// Calls `seen` before each request of a transaction or snapshot, and its result after the response.
-func observe(seen func(address string, request *tikvrpc.Request) func(*tikvrpc.Response)) interceptor.RPCInterceptor {
-	return interceptor.NewRPCInterceptor("observer", func(next interceptor.RPCInterceptorFunc) interceptor.RPCInterceptorFunc {
-		return func(address string, request *tikvrpc.Request) (*tikvrpc.Response, error) {
-			answered := seen(address, request)
-			response, err := next(address, request)
-			if err == nil && answered != nil {
-				answered(response)
-			}
-			return response, err
-		}
-	})
-}
-
 // Locks one key with the wake-up mode ForceLock and returns its value.
 func (t *txn) lockFairly(name string) (string, error) {
 	t.StartAggressiveLocking()
@@ -103,23 +86,14 @@ func (t *txn) lockFairly(name string) (string, error) {
 	return string(values[string(t.s.key(name))].Value), nil
 }
 
-// Each waiter appends to the value. A request whose wait times out leaves the queue until the client
-// repeats it, so the order is binding for the waiters that did not repeat theirs.
+// The waiters arrive in random order, and each appends its rank by start timestamp to the value.
 func checkFairLocking(s *session) {
 	const count = 100
 	holder := s.beginPessimistic(onePC)
 	must(holder.lock(kv.LockAlwaysWait, "k"))
 	var queue [count]*txn
-	var repeated [count]atomic.Bool
 	for i := range queue {
 		queue[i] = s.beginPessimistic(onePC)
-		var asked atomic.Bool
-		queue[i].SetRPCInterceptor(observe(func(_ string, request *tikvrpc.Request) func(*tikvrpc.Response) {
-			if request.Type == tikvrpc.CmdPessimisticLock && asked.Swap(true) {
-				repeated[i].Store(true)
-			}
-			return nil
-		}))
 	}
 	var waits []func()
 	for _, i := range rand.New(rand.NewSource(s.seed)).Perm(count) {
@@ -127,22 +101,14 @@ func checkFairLocking(s *session) {
 			queue[i].set("k", must(queue[i].lockFairly("k"))+string(rune(i))).commit()
 		}))
 	}
-	s.await("all waiters are queued", func() bool {
-		for i := range repeated {
-			repeated[i].Store(false)
-		}
-		return s.waiters("k", holder) == count
-	})
+	s.await("all waiters are queued", func() bool { return s.waiters("k", holder) == count })
 	ok(holder.Rollback())
 	for _, wait := range waits {
 		wait()
 	}
 	served := []byte(valueOf(s.client.GetSnapshot(s.now()).Get(s.ctx, s.key("k"))))
 	that(len(served) == count, "%d of %d updates are in the value: %v", len(served), count, served)
-	steady := slices.DeleteFunc(slices.Clone(served), func(i byte) bool { return repeated[i].Load() })
-	that(slices.IsSorted(steady), "served in the order %v", steady)
-	that(len(steady) > count/2, "only %d of %d waiters kept their place in the queue", len(steady), count)
-	s.note("%d waiters, %d with one request, all in order: %t", count, len(steady), slices.IsSorted(served))
+	that(slices.IsSorted(served), "served in the order %v", served)
 }
 
 // Returns names in two regions that different stores lead.

@@ -6,17 +6,20 @@ import (
 	"github.com/tikv/client-go/v2/kv"
 	"github.com/tikv/client-go/v2/oracle"
 	"github.com/tikv/client-go/v2/tikvrpc"
+	"github.com/tikv/client-go/v2/tikvrpc/interceptor"
 	"github.com/tikv/client-go/v2/txnkv/txnsnapshot"
 )
 
 // The client falls back to the leader silently, so this reports which request got the value.
 func (s *session) readFromReplica(snapshot *txnsnapshot.KVSnapshot, name, want string) (byFollower, stale bool) {
 	leader := s.leaderOf(s.key(name))
-	snapshot.SetRPCInterceptor(observe(func(address string, request *tikvrpc.Request) func(*tikvrpc.Response) {
-		if request.Type == tikvrpc.CmdGet {
-			byFollower, stale = address != leader, request.StaleRead
+	snapshot.SetRPCInterceptor(interceptor.NewRPCInterceptor("observer", func(next interceptor.RPCInterceptorFunc) interceptor.RPCInterceptorFunc {
+		return func(address string, request *tikvrpc.Request) (*tikvrpc.Response, error) {
+			if request.Type == tikvrpc.CmdGet {
+				byFollower, stale = address != leader, request.StaleRead
+			}
+			return next(address, request)
 		}
-		return nil
 	}))
 	got := valueOf(snapshot.Get(s.ctx, s.key(name)))
 	that(got == want, "%s is %q instead of %q (follower: %t, stale: %t)", name, got, want, byFollower, stale)
