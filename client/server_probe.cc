@@ -17,6 +17,7 @@ namespace flotilla::client {
 namespace {
 
 constexpr env::Duration kHealthTimeout = std::chrono::seconds(1);
+constexpr env::Duration kListWaitersTimeout = std::chrono::seconds(2);
 constexpr env::Duration kPdRecoveryTimeout = std::chrono::seconds(5);
 
 class GrpcServerProbe final : public ServerProbe {
@@ -46,6 +47,12 @@ class GrpcServerProbe final : public ServerProbe {
       env::Duration timeout) override {
     return Ask<repair::v1::CheckRegionResponse>(
         address, "flotilla.repair.v1.Consistency/CheckRegion", request, timeout);
+  }
+
+  absl::StatusOr<::flotilla::txn::v1::ListWaitersResponse> ListWaiters(
+      const std::string& address, const ::flotilla::txn::v1::ListWaitersRequest& request) override {
+    return Ask<::flotilla::txn::v1::ListWaitersResponse>(
+        address, "flotilla.txn.v1.Locks/ListWaiters", request, kListWaitersTimeout);
   }
 
   absl::StatusOr<recovery::v1::SurveyResponse> Survey(const std::string& address,

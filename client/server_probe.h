@@ -13,6 +13,7 @@
 #include "flotilla/pd_recovery.pb.h"
 #include "flotilla/recovery.pb.h"
 #include "flotilla/repair.pb.h"
+#include "flotilla/txn.pb.h"
 
 namespace flotilla::client {
 
@@ -30,6 +31,10 @@ class ServerProbe {
   virtual absl::StatusOr<repair::v1::CheckRegionResponse> CompareReplicas(
       const std::string& address, const repair::v1::CheckRegionRequest& request,
       env::Duration timeout) = 0;
+
+  // The requests that wait for locks on a store.
+  virtual absl::StatusOr<::flotilla::txn::v1::ListWaitersResponse> ListWaiters(
+      const std::string& address, const ::flotilla::txn::v1::ListWaitersRequest& request) = 0;
 
   // Regions that have lost the majority of their replicas (proto/flotilla/recovery.proto): what a
   // store holds of them, and recovering them.

@@ -26,6 +26,10 @@ namespace CLI {
 class App;
 }
 
+namespace flotilla::client {
+class TxnClient;
+}
+
 namespace flotilla::cli {
 
 // The cluster connection of one command or one shell: opened when first needed, so that commands
@@ -39,6 +43,7 @@ class Session {
   virtual absl::StatusOr<client::Admin*> admin() = 0;
   // Need the keyspace too.
   virtual absl::StatusOr<client::RawClient*> raw() = 0;
+  virtual absl::StatusOr<client::TxnClient*> transactions() = 0;
   virtual absl::StatusOr<client::DataSetClient*> data_sets() = 0;
   virtual absl::StatusOr<client::RegionAdmin*> regions() = 0;
   // The same for the keyspace's transactional keys.
@@ -184,6 +189,8 @@ void DeclareGroupCommands(CommandTree& tree, CLI::App& kv);
 void DeclareLoadCommand(CommandTree& tree, CLI::App& kv);
 void DeclareDumpCommands(CommandTree& tree, CLI::App& kv);
 void DeclareShellCommand(CommandTree& tree, CLI::App& kv);
+void DeclareTxnCommand(CommandTree& tree);
+void DeclareLockCommands(CommandTree& tree);
 void DeclareRegionCommands(CommandTree& tree);
 void DeclareRepairCommands(CommandTree& tree, CLI::App& region);
 void DeclareRegionSteering(CommandTree& tree, CLI::App& region);

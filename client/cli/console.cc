@@ -14,12 +14,15 @@
 #include "client/cli/table.h"
 #include "common/base/bytes.h"
 #include "flotilla/client/raw_client.h"
+#include "flotilla/client/txn_error.h"
 
 namespace flotilla::cli {
 namespace {
 
 ExitCode ExitCodeOf(const absl::Status& status) {
   if (client::IsUndetermined(status)) return ExitCode::kUndetermined;
+  if (client::IsRetryable(status) || client::IsLockWaitTimeout(status)) return ExitCode::kConflict;
+  if (client::IsTxnError(status, client::TxnError::Kind::kKeyExists)) return ExitCode::kNotSwapped;
   switch (status.code()) {
     case absl::StatusCode::kOk:
       return ExitCode::kOk;
@@ -35,12 +38,26 @@ ExitCode ExitCodeOf(const absl::Status& status) {
   }
 }
 
+Json TxnErrorToJson(const client::TxnError& error) {
+  constexpr const char* kKinds[] = {"conflict",          "deadlock",   "lock_lost",
+                                    "lock_wait_timeout", "key_exists", "snapshot_too_old"};
+  static_assert(std::size(kKinds) ==
+                static_cast<size_t>(client::TxnError::Kind::kSnapshotTooOld) + 1);
+  Json json{{"kind", kKinds[static_cast<size_t>(error.kind)]}, {"start_ts", error.start_ts}};
+  if (!error.key.empty()) AddBytes(json, "key", error.key);
+  if (error.other_start_ts != 0) json["other_start_ts"] = error.other_start_ts;
+  if (error.other_commit_ts != 0) json["other_commit_ts"] = error.other_commit_ts;
+  return json;
+}
+
 // {"error":{"code":...,"message":...}}
 Json ErrorToJson(const absl::Status& status) {
   const std::string code =
       client::IsUndetermined(status) ? "UNDETERMINED" : absl::StatusCodeToString(status.code());
   const std::string message(FromAbsl(status.message()));
-  return {{"error", {{"code", code}, {"message", IsUtf8(message) ? message : ToText(message)}}}};
+  Json error{{"code", code}, {"message", IsUtf8(message) ? message : ToText(message)}};
+  if (const auto details = client::TxnErrorOf(status)) error["txn"] = TxnErrorToJson(*details);
+  return {{"error", std::move(error)}};
 }
 
 constexpr env::Duration kRedraw = std::chrono::milliseconds(200);

@@ -24,9 +24,10 @@ enum class ExitCode {
   kNotFound = 3,      // No such key, region, store or keyspace.
   kUnavailable = 4,   // The cluster could not be reached, or not in time.
   kUndetermined = 5,  // A write may or may not have taken effect.
-  kNotSwapped = 6,    // The key did not hold what `kv cas` expected.
+  kNotSwapped = 6,    // The key did not hold what `kv cas` or `insert` expected.
   kUnhealthy = 7,     // `status` found something wrong, or `up` did when all was started.
   kMismatch = 8,      // A verification found other data than was expected.
+  kConflict = 9,      // Another transaction was in the way; this one had no effect.
 };
 
 struct Console {

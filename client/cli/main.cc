@@ -31,6 +31,10 @@ class NetworkSession final : public Session {
     RETURN_IF_ERROR(connection().OpenKeyspace());
     return &connection().raw();
   }
+  absl::StatusOr<client::TxnClient*> transactions() override {
+    RETURN_IF_ERROR(connection().OpenTransactions());
+    return &connection().transactions();
+  }
   absl::StatusOr<client::DataSetClient*> data_sets() override {
     RETURN_IF_ERROR(connection().OpenKeyspace());
     return &connection().raw();

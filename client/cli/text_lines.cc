@@ -83,7 +83,7 @@ bool TextLines::Next(std::string& line) {
   }
 }
 
-absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line) {
+absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line, Comments comments) {
   std::vector<std::string> words;
   bool in_word = false;
   char quote = '\0';
@@ -94,6 +94,7 @@ absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line) {
       continue;
     }
     if (!in_word) {
+      if (c == '#' && comments == Comments::kFromHash) break;
       words.emplace_back(PlainJson(line, i));
       i += words.back().size();
       if (!words.back().empty()) continue;

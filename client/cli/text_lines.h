@@ -28,6 +28,8 @@ class TextLines {
   const absl::Status& status() const { return status_; }
   // InvalidArgument, naming the line that came last.
   absl::Status Error(std::string_view what) const;
+  // Of the line that came last.
+  uint64_t number() const { return number_; }
   uint64_t source_bytes() const { return input_.source_bytes(); }
 
  private:
@@ -37,11 +39,15 @@ class TextLines {
   absl::Status status_;
 };
 
+// Whether a word that begins with an unquoted # ends the line, as in sh.
+enum class Comments { kNone, kFromHash };
+
 // Words are apart by spaces and tabs; '...' and "..." keep them, and may stand within a word. A
 // backslash stays in the word, for the escapes of keys and values, and before a quote keeps the
 // quote from counting. JSON objects and arrays stay as they are, alone or between single quotes.
 // InvalidArgument when a quote has no end.
-absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line);
+absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line,
+                                                    Comments comments = Comments::kNone);
 
 }  // namespace flotilla::cli
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "client/cli/bench/bench_runner.h"
+#include "client/cli/bench/txn_bench.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/cli/table.h"
@@ -52,7 +53,9 @@ class BenchCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     std::vector<std::string> names = WorkloadNames();
     for (const char* name : {"a", "b", "c", "d", "e", "f"}) names.push_back(name);
-    app.add_option("--workload", workload_, "Workload; a to f are short for ycsb-a to ycsb-f")
+    app.add_option("--workload", workload_,
+                   "Workload; a to f are short for ycsb-a to ycsb-f. With --transactional each "
+                   "operation is a transaction")
         ->check(CLI::IsMember(names))
         ->capture_default_str();
     app.add_option("--distribution", distribution_,
@@ -90,11 +93,16 @@ class BenchCommand final : public ResultCommand {
     app.add_flag("--keep", keep_,
                  "Keep the keys; by default, keys that did not exist before are deleted, except "
                  "after the workload load");
+    txn_.Declare(app, options_);
+    AddExamples(
+        app, {"bench --workload ycsb-a --duration 30s", "bench --workload ycsb-a --transactional",
+              "bench --workload bank --keys 100 --pessimistic",
+              "bench --workload snapshot --keys 100 --versions 1000"});
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
-    absl::Status status = ReadOptions();
+    const absl::Status status = ReadOptions(context.transactional);
     if (!status.ok()) return Misuse(std::string(FromAbsl(status.message())));
     client::ClientOptions client_options = context.client_options;
     if (transport_ == "batch") client_options.transport = client::Transport::kBatch;
@@ -102,42 +110,64 @@ class BenchCommand final : public ResultCommand {
     context.processes.CatchInterrupts();
     options_.is_interrupted = [&context] { return context.processes.Pause(env::Duration::zero()); };
     const std::unique_ptr<Session> session = context.open_session(client_options);
-    ASSIGN_OR_RETURN(client::RawClient* const client, session->raw());
+    ASSIGN_OR_RETURN(const std::unique_ptr<BenchClient> client, OpenClient(*session));
+    client->SetLoading(options_.workload.is_load);
+    const bool is_deleted = !keep_ && !options_.workload.is_load && HasNoKeys(*client);
+    uint64_t written_keys = options_.keys;
+    const absl::StatusOr<ExitCode> code = Measure(context, client_options, *client, written_keys);
+    if (is_deleted) DeleteKeys(console, *client, written_keys);
+    if (!code.ok()) return code.status();
+    return Result{{}, "", *code};
+  }
+
+  absl::StatusOr<std::unique_ptr<BenchClient>> OpenClient(Session& session) {
+    if (!is_transactional_) {
+      ASSIGN_OR_RETURN(client::RawClient* const raw, session.raw());
+      return MakeRawBenchClient(raw);
+    }
+    ASSIGN_OR_RETURN(client::TxnClient* const transactions, session.transactions());
+    return MakeTxnBenchClient(transactions, txn_.Read(options_));
+  }
+
+  // Prints the result. `written_keys`: raised to the number of keys that may exist afterwards.
+  absl::StatusOr<ExitCode> Measure(CommandContext& context,
+                                   const client::ClientOptions& client_options, BenchClient& client,
+                                   uint64_t& written_keys) {
+    const Console& console = context.console;
     client::Executor executor(&context.clock);
     env::ThreadScheduler scheduler(&context.clock);
     executor.SetWaker(scheduler.Add(&executor));
     scheduler.Start();
-    env::Random random(seed_ != 0 ? seed_ : env::Random::SystemSeed());
-    const bool is_deleted = !keep_ && !options_.workload.is_load && HasNoKeys(*client);
-    status = LoadIfNeeded(context, *client, executor, random);
-    if (!status.ok()) {
-      if (is_deleted) DeleteKeys(console, *client, options_.keys);
-      return status;
-    }
+    const env::Random random(seed_ != 0 ? seed_ : env::Random::SystemSeed());
+    RETURN_IF_ERROR(LoadIfNeeded(context, client, executor, random));
+    RETURN_IF_ERROR(client.Prepare());
     options_.on_interval = [&](double end_seconds, const BenchResult::PerOperation& all) {
       OnInterval(console, end_seconds, all);
     };
-    BenchRunner runner(options_, client, &executor, &context.clock, random);
+    BenchRunner runner(options_, &client, &executor, &context.clock, random);
     const BenchResult result = runner.Run();
-    Print(console, Describe(client_options, result));
+    written_keys = result.keys;
+    Result report = Describe(client_options, result);
+    if (is_transactional_) DescribeCommits(result, report);
+    const absl::Status verified = client.Verify(report.json, report.text);
+    Print(console, report);
     if (!result.first_error.ok() && !console.json) {
       console.err << "flotilla: the first error: " << result.first_error.ToString() << '\n';
     }
-    if (is_deleted) DeleteKeys(console, *client, result.keys);
+    if (!verified.ok()) return console.Explain(verified);
     const BenchResult::PerOperation all = result.Sum();
-    return Result{{},
-                  "",
-                  all.errors > 0         ? ExitCode::kFailed
-                  : all.undetermined > 0 ? ExitCode::kUndetermined
-                                         : ExitCode::kOk};
+    if (all.errors > 0) return ExitCode::kFailed;
+    return all.undetermined > 0 ? ExitCode::kUndetermined : ExitCode::kOk;
   }
 
-  absl::Status ReadOptions() {
+  absl::Status ReadOptions(bool transactional) {
     const std::optional<Workload> workload = FindWorkload(workload_);
     if (!workload) {
       return absl::InvalidArgumentError(fmt::format("there is no workload '{}'", workload_));
     }
     options_.workload = *workload;
+    is_transactional_ = transactional || workload->NeedsTransactions();
+    RETURN_IF_ERROR(txn_.Check(options_, is_transactional_));
     if (distribution_ == "uniform") options_.workload.distribution = KeyDistribution::kUniform;
     if (distribution_ == "zipfian") options_.workload.distribution = KeyDistribution::kZipfian;
     if (distribution_ == "latest") options_.workload.distribution = KeyDistribution::kLatest;
@@ -152,11 +182,10 @@ class BenchCommand final : public ResultCommand {
   }
 
   // False if the scan fails, so that keys that may belong to the user are not deleted.
-  bool HasNoKeys(client::RawClient& client) const {
-    const auto found = client.Scan(KeysUpTo(options_.keys), {.limit = 1, .key_only = true});
-    return found.ok() && found->empty();
+  bool HasNoKeys(BenchClient& client) const {
+    return client.IsEmpty(KeysUpTo(options_.keys)).value_or(false);
   }
-  void DeleteKeys(const Console& console, client::RawClient& client, uint64_t keys) const {
+  void DeleteKeys(const Console& console, BenchClient& client, uint64_t keys) const {
     const absl::Status deleted = client.DeleteRange(KeysUpTo(keys));
     if (deleted.ok()) return;
     console.err << fmt::format("flotilla: keys that begin with {} were not deleted: {}\n",
@@ -168,20 +197,22 @@ class BenchCommand final : public ResultCommand {
   }
 
   // Reads of keys that are not there would measure something else.
-  absl::Status LoadIfNeeded(CommandContext& context, client::RawClient& client,
+  absl::Status LoadIfNeeded(CommandContext& context, BenchClient& client,
                             client::Executor& executor, const env::Random& random) {
     if (!options_.workload.NeedsKeys() || no_load_) return absl::OkStatus();
-    ASSIGN_OR_RETURN(const client::Checksum there,
-                     client.ComputeChecksum(client::PrefixRange(options_.key_prefix)));
-    if (there.keys >= options_.keys) return absl::OkStatus();
+    ASSIGN_OR_RETURN(const uint64_t there, client.Count(client::PrefixRange(options_.key_prefix)));
+    if (there >= options_.keys && options_.versions == 1) return absl::OkStatus();
     BenchOptions load = options_;
     load.workload = *FindWorkload("load");
     load.rate = 0;
+    load.warm_up = env::Duration::zero();
     load.interval = env::Duration::zero();
     load.operations = 0;
-    load.concurrency = std::max<size_t>(options_.concurrency, 64);
+    load.concurrency = std::min<uint64_t>(std::max<size_t>(options_.concurrency, 64), load.keys);
+    client.SetLoading(true);
     BenchRunner runner(load, &client, &executor, &context.clock, random.Fork("load"));
     const BenchResult result = runner.Run();
+    client.SetLoading(false);
     if (!context.console.json) {
       context.console.out << fmt::format("wrote {} keys first, in {:.1f} s\n",
                                          WithCommas(options_.keys), result.seconds);
@@ -262,6 +293,8 @@ class BenchCommand final : public ResultCommand {
   }
 
   BenchOptions options_;
+  TxnBenchArguments txn_;
+  bool is_transactional_ = false;
   std::string workload_ = "mixed";
   std::string distribution_;
   std::string duration_ = "10s";

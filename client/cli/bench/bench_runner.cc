@@ -14,6 +14,7 @@ namespace {
 // it.
 constexpr size_t kValuePool = 1 << 20;
 constexpr uint64_t kMaxScanRows = 100;
+constexpr uint64_t kMaxTransfer = 100;
 // How soon an interrupt is seen.
 constexpr env::Duration kLook = std::chrono::milliseconds(50);
 
@@ -34,7 +35,7 @@ BenchResult::PerOperation BenchResult::Sum() const {
 }
 
 // One operation in flight. Its callbacks come one after another, on whichever thread.
-class BenchRunner::Slot {
+class BenchRunner::Slot final : public BenchCall {
  public:
   Slot(BenchRunner* runner, WorkloadStream stream) : runner_(*runner), stream_(stream) {}
 
@@ -54,8 +55,8 @@ class BenchRunner::Slot {
   enum class State { kStarting, kInFlight, kAnswered };
 
   // If the operation completed inline, the running Pump continues; otherwise this callback pumps.
-  void OnAnswer(const absl::Status& status, uint64_t not_found, uint64_t rows) {
-    runner_.Record(operation_, begin_, status, not_found, rows);
+  void Finish(const absl::Status& status) override {
+    runner_.Record(operation, begin_, status, counts);
     State expected = State::kStarting;
     if (state_.compare_exchange_strong(expected, State::kAnswered)) return;
     Pump();
@@ -77,74 +78,47 @@ class BenchRunner::Slot {
   void Begin() {
     // Interrupted while it waited for its turn.
     if (runner_.is_stopped_.load()) return runner_.OnSlotDone();
-    operation_ =
-        runner_.options_.workload.is_load ? BenchOperation::kInsert : stream_.NextOperation();
-    switch (operation_) {
-      case BenchOperation::kRead:
-        return Read();
-      case BenchOperation::kUpdate:
-        return Write(NextKey());
-      case BenchOperation::kInsert:
-        return Write(runner_.KeyOf(runner_.existing_keys_.fetch_add(1)));
-      case BenchOperation::kScan:
-        return Scan();
-      case BenchOperation::kReadModifyWrite:
-        return ReadModifyWrite();
-      case BenchOperation::kCount:
-        break;
+    const BenchOptions& options = runner_.options_;
+    counts = {};
+    operation = options.workload.is_load ? BenchOperation::kInsert : stream_.NextOperation();
+    const uint64_t number = operation == BenchOperation::kInsert ? NewKey() : NextKey();
+    key = runner_.KeyOf(number);
+    if (operation == BenchOperation::kScan) {
+      other_key = options.key_prefix + "~";
+      amount = 1 + stream_.Uniform(kMaxScanRows);
+    } else if (operation == BenchOperation::kTransfer) {
+      uint64_t other = NextKey();
+      if (other == number) other = (number + 1 + stream_.Uniform(options.keys - 1)) % options.keys;
+      other_key = runner_.KeyOf(other);
+      amount = 1 + stream_.Uniform(kMaxTransfer);
+    } else if (operation != BenchOperation::kRead) {
+      value = runner_.NextValue(*this);
     }
-    CHECK(false) << "no operation";
+    runner_.client_->Start(*this);
+  }
+
+  uint64_t NewKey() {
+    const uint64_t number = runner_.existing_keys_.fetch_add(1);
+    return runner_.options_.workload.is_load ? number % runner_.options_.keys : number;
   }
 
   // The newest keys may not be written yet: as many as there are operations in flight.
-  std::string NextKey() {
+  uint64_t NextKey() {
     const uint64_t begun = runner_.existing_keys_.load();
     const uint64_t in_flight = std::min<uint64_t>(runner_.options_.concurrency, begun);
-    return runner_.KeyOf(stream_.NextKey(std::max(runner_.options_.keys, begun - in_flight)));
-  }
-
-  void Read() {
-    runner_.client_->GetAsync(NextKey(), {},
-                              [this](absl::StatusOr<client::RawClient::Value> value) {
-                                OnAnswer(value.status(), value.ok() && !value->has_value(), 0);
-                              });
-  }
-  void Write(std::string key) {
-    client::WriteOptions options;
-    // This one writer writes each key once.
-    options.resend_unanswered = runner_.options_.workload.is_load;
-    runner_.client_->PutAsync(std::move(key), runner_.NextValue(*this), options,
-                              [this](absl::Status status) { OnAnswer(status, 0, 0); });
-  }
-  void Scan() {
-    client::ScanOptions options;
-    options.limit = 1 + stream_.Uniform(kMaxScanRows);
-    client::Range range{NextKey(), runner_.options_.key_prefix + "~"};
-    runner_.client_->ScanAsync(std::move(range), options,
-                               [this](absl::StatusOr<client::RawClient::Pairs> pairs) {
-                                 OnAnswer(pairs.status(), 0, pairs.ok() ? pairs->size() : 0);
-                               });
-  }
-  void ReadModifyWrite() {
-    std::string key = NextKey();
-    runner_.client_->GetAsync(key, {},
-                              [this, key](absl::StatusOr<client::RawClient::Value> value) mutable {
-                                if (!value.ok()) return OnAnswer(value.status(), 0, 0);
-                                Write(std::move(key));
-                              });
+    return stream_.NextKey(std::max(runner_.options_.keys, begun - in_flight));
   }
 
   BenchRunner& runner_;
   WorkloadStream stream_;
   std::atomic<State> state_{State::kStarting};
-  BenchOperation operation_ = BenchOperation::kRead;
   env::Instant begin_;
 };
 
-BenchRunner::BenchRunner(BenchOptions options, client::RawClient* client,
-                         client::Executor* executor, const env::Clock* clock, env::Random random)
+BenchRunner::BenchRunner(BenchOptions options, BenchClient* client, client::Executor* executor,
+                         const env::Clock* clock, env::Random random)
     : options_(std::move(options)), client_(client), executor_(executor), clock_(clock) {
-  CHECK_GT(options_.keys, 0u);
+  CHECK_GT(options_.keys, options_.workload.transfer > 0 ? 1u : 0u);
   if (options_.workload.distribution != KeyDistribution::kUniform) zipfian_.emplace(options_.keys);
   value_bytes_.resize(kValuePool + options_.value_size);
   for (char& c : value_bytes_) c = static_cast<char>(random.Next());
@@ -170,7 +144,7 @@ BenchResult BenchRunner::Run() {
   if (options_.interval > env::Duration::zero()) ReportIntervals();
   MutexLock lock(mutex_);
   while (active_slots_ > 0) AwaitSlot(env::Instant::max());
-  result_.keys = std::max(options_.keys, existing_keys_.load());
+  result_.keys = options_.workload.is_load ? options_.keys : existing_keys_.load();
   result_.was_interrupted = is_stopped_.load();
   result_.seconds = std::chrono::duration<double>(last_answer_ - measure_from_).count();
   return std::move(result_);
@@ -210,7 +184,7 @@ void BenchRunner::ReportIntervals() {
 bool BenchRunner::TakeTurn(env::Instant& due) {
   if (is_stopped_.load()) return false;
   const uint64_t turn = turns_.fetch_add(1);
-  if (options_.workload.is_load && turn >= options_.keys) return false;
+  if (options_.workload.is_load && turn / options_.versions >= options_.keys) return false;
   if (options_.operations > 0 && turn >= options_.operations) return false;
   const bool is_timed = options_.operations == 0 && !options_.workload.is_load;
   due = start_;
@@ -221,12 +195,13 @@ bool BenchRunner::TakeTurn(env::Instant& due) {
   return !is_timed || (clock_->Now() < end && due < end);
 }
 
-std::string BenchRunner::NextValue(Slot& slot) {
-  return value_bytes_.substr(slot.stream().Uniform(kValuePool), options_.value_size);
+std::string_view BenchRunner::NextValue(Slot& slot) {
+  return std::string_view(value_bytes_)
+      .substr(slot.stream().Uniform(kValuePool), options_.value_size);
 }
 
 void BenchRunner::Record(BenchOperation operation, env::Instant begin, const absl::Status& status,
-                         uint64_t not_found, uint64_t rows) {
+                         const BenchCall::Counts& counts) {
   const env::Instant now = clock_->Now();
   MutexLock lock(mutex_);
   if (now < measure_from_) return;
@@ -240,9 +215,11 @@ void BenchRunner::Record(BenchOperation operation, env::Instant begin, const abs
     }
   }
   result_.first_error.Update(status);
+  result_.conflicts += counts.conflicts;
   if (!status.ok()) return;
-  result_.not_found += not_found;
-  result_.rows_scanned += rows;
+  result_.not_found += counts.not_found;
+  result_.rows_scanned += counts.rows;
+  ++result_.commits[static_cast<size_t>(counts.commit_mode)];
 }
 
 void BenchRunner::OnSlotDone() {

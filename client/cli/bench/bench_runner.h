@@ -16,13 +16,13 @@
 #include <string>
 #include <vector>
 
+#include "client/cli/bench/bench_client.h"
 #include "client/cli/bench/latency_histogram.h"
 #include "client/cli/bench/workload.h"
 #include "client/executor.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/env/random.h"
-#include "flotilla/client/raw_client.h"
 
 namespace flotilla::cli {
 
@@ -37,6 +37,10 @@ struct BenchResult {
   double seconds = 0;
   uint64_t not_found = 0;
   uint64_t rows_scanned = 0;
+  // Attempts of transactions that failed because of another transaction.
+  uint64_t conflicts = 0;
+  // By client::CommitMode; kAuto counts the operations that committed no writes.
+  std::array<uint64_t, 4> commits{};
   // Those that a workload may have written: number 0 up to this one.
   uint64_t keys = 0;
   bool was_interrupted = false;
@@ -50,6 +54,8 @@ struct BenchResult {
 struct BenchOptions {
   Workload workload;
   uint64_t keys = 10'000;
+  // How often a load writes each key.
+  uint64_t versions = 1;
   size_t value_size = 128;
   size_t concurrency = 64;
   // The measured part ends after this time, or, if not zero, this number of operations.
@@ -76,7 +82,7 @@ std::string BenchKey(const std::string& prefix, uint64_t number);
 class BenchRunner {
  public:
   // `client`, `executor` (which serves the rate) and `clock` must outlive it.
-  BenchRunner(BenchOptions options, client::RawClient* client, client::Executor* executor,
+  BenchRunner(BenchOptions options, BenchClient* client, client::Executor* executor,
               const env::Clock* clock, env::Random random);
   ~BenchRunner();
 
@@ -88,9 +94,9 @@ class BenchRunner {
 
   bool TakeTurn(env::Instant& due);
   std::string KeyOf(uint64_t number) const { return BenchKey(options_.key_prefix, number); }
-  std::string NextValue(Slot& slot);
+  std::string_view NextValue(Slot& slot);
   void Record(BenchOperation operation, env::Instant begin, const absl::Status& status,
-              uint64_t not_found, uint64_t rows);
+              const BenchCall::Counts& counts);
   void OnSlotDone();
   // Returns when all slots are done.
   void ReportIntervals();
@@ -98,7 +104,7 @@ class BenchRunner {
   void AwaitSlot(env::Instant end) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const BenchOptions options_;
-  client::RawClient* const client_;
+  BenchClient* const client_;
   client::Executor* const executor_;
   const env::Clock* const clock_;
   std::optional<Zipfian> zipfian_;

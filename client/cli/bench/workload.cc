@@ -26,12 +26,15 @@ constexpr Named kWorkloads[] = {
     {"ycsb-d", {.read = 95, .insert = 5, .distribution = KeyDistribution::kLatest}},
     {"ycsb-e", {.insert = 5, .scan = 95, .distribution = kZipf}},
     {"ycsb-f", {.read = 50, .read_modify_write = 50, .distribution = kZipf}},
+    {"bank", {.transfer = 100}},
+    {"snapshot", {.read = 100, .is_snapshot = true}},
 };
 
 }  // namespace
 
 std::string_view BenchOperationName(BenchOperation operation) {
-  constexpr std::string_view kNames[] = {"read", "update", "insert", "scan", "read-modify-write"};
+  constexpr std::string_view kNames[] = {"read",    "update", "insert", "scan", "read-modify-write",
+                                         "transfer"};
   static_assert(std::size(kNames) == static_cast<size_t>(BenchOperation::kCount));
   return kNames[static_cast<size_t>(operation)];
 }
@@ -81,7 +84,7 @@ BenchOperation WorkloadStream::NextOperation() {
   if ((draw -= workload_.update) < 0) return BenchOperation::kUpdate;
   if ((draw -= workload_.insert) < 0) return BenchOperation::kInsert;
   if ((draw -= workload_.scan) < 0) return BenchOperation::kScan;
-  return BenchOperation::kReadModifyWrite;
+  return draw < workload_.transfer ? BenchOperation::kTransfer : BenchOperation::kReadModifyWrite;
 }
 
 uint64_t WorkloadStream::NextKey(uint64_t existing) {

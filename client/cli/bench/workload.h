@@ -14,7 +14,7 @@
 
 namespace flotilla::cli {
 
-enum class BenchOperation { kRead, kUpdate, kInsert, kScan, kReadModifyWrite, kCount };
+enum class BenchOperation { kRead, kUpdate, kInsert, kScan, kReadModifyWrite, kTransfer, kCount };
 
 std::string_view BenchOperationName(BenchOperation operation);
 
@@ -27,14 +27,18 @@ struct Workload {
   int insert = 0;
   int scan = 0;
   int read_modify_write = 0;
+  int transfer = 0;
   KeyDistribution distribution = KeyDistribution::kUniform;
   // Writes each key once, in order, and ends.
   bool is_load = false;
+  // All reads are of one snapshot.
+  bool is_snapshot = false;
 
-  bool NeedsKeys() const { return read + scan + read_modify_write > 0; }
+  bool NeedsKeys() const { return read + scan + read_modify_write + transfer > 0; }
+  bool NeedsTransactions() const { return transfer > 0 || is_snapshot; }
 };
 
-// load, write, read, mixed, scan, ycsb-a to ycsb-f (or a to f).
+// load, write, read, mixed, scan, ycsb-a to ycsb-f (or a to f), bank, snapshot.
 std::vector<std::string> WorkloadNames();
 std::optional<Workload> FindWorkload(const std::string& name);
 

@@ -52,7 +52,7 @@ TEST(WorkloadTest, SharesAddUp) {
   for (const std::string& name : WorkloadNames()) {
     const Workload workload = *FindWorkload(name);
     EXPECT_EQ(workload.read + workload.update + workload.insert + workload.scan +
-                  workload.read_modify_write,
+                  workload.read_modify_write + workload.transfer,
               100)
         << name;
   }
@@ -108,6 +108,7 @@ TEST(BenchCommandTest, LoadsThenMeasures) {
   CliHarness cli;
   cli.cluster().Split("bench/000000000050");
   for (const std::string& name : WorkloadNames()) {
+    if (FindWorkload(name)->NeedsTransactions()) continue;
     const Json json = cli.RunJson({"bench", "--workload", name, "--keys", "100", "--count", "300",
                                    "--concurrency", "4", "--value-size", "10"});
     EXPECT_EQ(json.at("workload").get<std::string>(), name);

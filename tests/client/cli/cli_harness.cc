@@ -8,9 +8,11 @@ namespace flotilla::cli::testing {
 using client::KeyCodec;
 
 FakeSession::FakeSession(client::testing::FakeCluster* cluster,
-                         const client::ClientOptions& options, FakeProbe* probe)
+                         const client::ClientOptions& options, FakeProbe* probe,
+                         client::TxnClient* transactions)
     : options_(options),
       probe_(probe),
+      transactions_(transactions),
       pd_(cluster),
       connector_(cluster),
       metrics_(&registry_),
@@ -161,7 +163,7 @@ CliResult CliHarness::Run(const std::vector<std::string>& arguments, const std::
                                    [this](const client::ClientOptions& options) {
                                      last_options_ = options;
                                      return std::make_unique<FakeSession>(&cluster_, options,
-                                                                          &probe_);
+                                                                          &probe_, transactions_);
                                    },
                                    processes_,
                                    [this](const std::string& name) -> std::optional<std::string> {

@@ -34,6 +34,11 @@ class FakeProbe final : public client::ServerProbe {
   absl::StatusOr<repair::v1::CheckRegionResponse> CompareReplicas(
       const std::string& address, const repair::v1::CheckRegionRequest& request,
       env::Duration timeout) override;
+  absl::StatusOr<txn::v1::ListWaitersResponse> ListWaiters(
+      const std::string& address, const txn::v1::ListWaitersRequest& request) override {
+    if (dead.contains(address)) return absl::UnavailableError("not reachable");
+    return list_waiters ? list_waiters(address, request) : txn::v1::ListWaitersResponse();
+  }
   absl::StatusOr<recovery::v1::SurveyResponse> Survey(const std::string& address,
                                                       const recovery::v1::SurveyRequest& request,
                                                       env::Duration timeout) override;
@@ -59,6 +64,10 @@ class FakeProbe final : public client::ServerProbe {
   std::set<std::string> dead;
   std::set<std::string> down_pds;  // Sessions cannot connect to these PD addresses.
 
+  std::function<txn::v1::ListWaitersResponse(const std::string& address,
+                                             const txn::v1::ListWaitersRequest&)>
+      list_waiters;
+
   // By region; others are equal on the stores 1 to 3.
   std::map<uint64_t, repair::v1::CheckRegionResponse> comparisons;
   // The next comparisons fail so.
@@ -83,7 +92,7 @@ class FakeProbe final : public client::ServerProbe {
 class FakeSession final : public Session {
  public:
   FakeSession(client::testing::FakeCluster* cluster, const client::ClientOptions& options,
-              FakeProbe* probe);
+              FakeProbe* probe, client::TxnClient* transactions);
 
   absl::StatusOr<client::Admin*> admin() override {
     for (const std::string& address : options_.pd_addresses) {
@@ -92,6 +101,10 @@ class FakeSession final : public Session {
     return &admin_;
   }
   absl::StatusOr<client::RawClient*> raw() override;
+  absl::StatusOr<client::TxnClient*> transactions() override {
+    if (transactions_ == nullptr) return absl::UnavailableError("this test has no transactions");
+    return transactions_;
+  }
   absl::StatusOr<client::DataSetClient*> data_sets() override;
   absl::StatusOr<client::RegionAdmin*> regions() override;
   // The fake cluster holds keys of one kind, that of its codec.
@@ -103,6 +116,7 @@ class FakeSession final : public Session {
 
   const client::ClientOptions options_;
   FakeProbe* const probe_;
+  client::TxnClient* const transactions_;
   env::SystemClock clock_;
   client::testing::FakePdClient pd_;
   client::testing::FakeConnector connector_;
@@ -170,6 +184,8 @@ class CliHarness {
   client::testing::FakeSteering& steering() { return steering_; }
   FakeProbe& probe() { return probe_; }
   FakeProcesses& processes() { return processes_; }
+  // Of all later sessions.
+  void UseTransactions(client::TxnClient* client) { transactions_ = client; }
   // Standard output is a terminal.
   void UseTerminal() { out_is_terminal_ = true; }
   // What commands see stands still but for their pauses ...
@@ -187,6 +203,7 @@ class CliHarness {
   client::testing::FakeCluster cluster_;
   client::testing::FakeSteering steering_;
   FakeProbe probe_;
+  client::TxnClient* transactions_ = nullptr;
   env::ManualClock clock_;
   const env::SystemClock real_clock_;
   const env::Clock* command_clock_ = &clock_;
