@@ -138,6 +138,8 @@ class Flotilla:
         command += ["--unary"] if client == "unary" else []
         command += ["bench", "--concurrency", str(point.clients), "--value-size", str(point.value_size),
                     "--keys", str(keys)]
+        if workload == "fill-bank":
+            return command + ["--workload", "bank", "--count", "1", "--keep"]
         if workload == "fill":
             return command + ["--workload", "load"]
         return command + ["--workload", workload, "--duration", f"{seconds}s", "--no-load"]

@@ -10,6 +10,10 @@ are the client's; CPU, bytes written to disk and resident memory are those of th
 
 Every cell starts from a fresh cluster that was filled with all keys. Reads follow a restart: after a
 burst of writes etcd's linearizable reads fall to a third.
+
+The workload bank runs only if --workloads names it, and has a table of its own. A transfer reads two
+accounts and writes both, and is retried after a conflict: in Flotilla an optimistic transaction, in etcd
+a Txn that reads both keys and a Txn that compares their revisions. Both clients check the sum at the end.
 """
 import argparse
 import dataclasses
@@ -45,6 +49,8 @@ class Measured:
     p50_us: float
     p99_us: float
     usage: Usage
+    conflicts: int = 0
+    commit_modes: dict = dataclasses.field(default_factory=dict)
 
     @property
     def rate(self):
@@ -77,18 +83,21 @@ def measure(system, point, client, options):
     failed = answer["errors"] + answer.get("undetermined", 0)
     if failed:
         sys.exit(f"versus_etcd: {system.name} {point}: {failed} operations failed")
-    return Measured(answer["operations"], answer["seconds"], answer["p50_us"], answer["p99_us"], used)
+    return Measured(answer["operations"], answer["seconds"], answer["p50_us"], answer["p99_us"], used,
+                    answer.get("conflicts", 0), answer.get("commit_modes", {}))
 
 
 def measure_system(system, workload, value_size, options):
     """{(point, client): Measured} of one system, each on a new cluster."""
     results = {}
-    for client, clients in itertools.product(system.clients, options.clients):
+    # Transfers are compared through each system's best client.
+    kinds = system.clients[:1] if workload == "bank" else system.clients
+    for client, clients in itertools.product(kinds, options.clients):
         shutil.rmtree(system.data, ignore_errors=True)
         system.start()
         try:
             fill = Point(workload, value_size, 64)
-            run_client(system.command("fill", fill, 0, options.keys, client))
+            run_client(system.command("fill-bank" if workload == "bank" else "fill", fill, 0, options.keys, client))
             if workload == "read":
                 system.restart()
             wait_until_quiet(system.pids())
@@ -129,6 +138,17 @@ def table(client, etcd, flotilla):
     return "\n".join(lines)
 
 
+def transfer_notes(etcd, flotilla):
+    lines = ["| value | in flight | conflicts per 100 transfers | Flotilla's commit modes |", "|---|---|---|---|"]
+    for (point, _), theirs in etcd.items():
+        mine = flotilla[(point, "batch")]
+        conflicts = " / ".join(f"{100 * m.conflicts / m.operations:.2f}" for m in (theirs, mine))
+        modes = ", ".join(f"{mode} {100 * count / mine.operations:.0f} %"
+                          for mode, count in mine.commit_modes.items() if count)
+        lines.append(f"| {point.value_size} B | {point.clients} | {conflicts} | {modes} |")
+    return "\n".join(lines)
+
+
 def etcd_version(options):
     made = subprocess.run([options.work / "etcd_server", "--version"], capture_output=True, text=True, check=True)
     return made.stdout.splitlines()[0].replace("etcd Version:", "etcd")
@@ -140,6 +160,8 @@ def report(etcd, flotilla, options):
              f" {options.keys} keys, {options.warm_up} s of warm-up and {options.seconds} s a cell. Pairs are"
              " etcd / Flotilla with Flotilla's part of etcd's in brackets; CPU, disk and memory are the sums"
              " of all server processes."]
+    if options.is_bank:
+        return "\n".join(parts + ["", table("batch", etcd, flotilla), "", transfer_notes(etcd, flotilla)])
     for client, title in (("batch", "Flotilla's client over batch streams"), ("unary", "Unary RPCs on both sides")):
         parts += ["", f"### {title}", "", table(client, etcd, flotilla)]
     return "\n".join(parts)
@@ -159,12 +181,15 @@ def parse_options():
     parser.add_argument("--keys", type=int, default=20000)
     parser.add_argument("--seconds", type=int, default=5)
     parser.add_argument("--warm-up", type=int, default=1)
-    parser.add_argument("--workloads", nargs="+", choices=WORKLOADS, default=WORKLOADS)
+    parser.add_argument("--workloads", nargs="+", choices=(*WORKLOADS, "bank"), default=WORKLOADS)
     parser.add_argument("--clients", nargs="+", type=int, default=CLIENTS, help="operations in flight")
     parser.add_argument("--value-sizes", nargs="+", type=int, default=VALUE_SIZES)
     parser.add_argument("--port-base", type=int, default=27379)
     parser.add_argument("--work", type=pathlib.Path, help="for data: on a disk, not in memory; else a new folder in /var/tmp")
     options = parser.parse_args()
+    options.is_bank = "bank" in options.workloads
+    if options.is_bank and len(options.workloads) > 1:
+        parser.error("bank has a table of its own: run it without other workloads")
     if options.quick:
         options.clients, options.value_sizes = (64,), (128,)
         options.seconds = min(options.seconds, 3)
@@ -187,7 +212,7 @@ def main():
             text = report(results["etcd"], results["flotilla"], options)
             print("\n" + text)
             if options.write_docs:
-                write_docs("versus_etcd", text)
+                write_docs("transfers" if options.is_bank else "versus_etcd", text)
     finally:
         if own_work:
             shutil.rmtree(options.work, ignore_errors=True)

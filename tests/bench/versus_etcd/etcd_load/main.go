@@ -1,10 +1,11 @@
 // A load generator for etcd on its own Go client: one process, a fixed number of operations in flight.
 //
-//	etcd_load --endpoints A,B,C --workload wait|fill|write|read|mixed [--clients N] [--value-size B]
-//	          [--keys N] [--seconds S] [--connections N]
+//	etcd_load --endpoints A,B,C --workload wait|fill|write|read|mixed|fill-bank|bank [--clients N]
+//	          [--value-size B] [--keys N] [--seconds S] [--connections N]
 //
 // write and read choose keys uniformly; mixed does half of each; reads are linearizable. Prints one
 // line of JSON: operations, errors, seconds, and percentiles of latency in microseconds.
+// bank transfers money between the accounts that fill-bank creates (bank.go).
 package main
 
 import (
@@ -27,6 +28,7 @@ import (
 type result struct {
 	Operations int64   `json:"operations"`
 	Errors     int64   `json:"errors"`
+	Conflicts  int64   `json:"conflicts"`
 	Seconds    float64 `json:"seconds"`
 	P50        float64 `json:"p50_us"`
 	P99        float64 `json:"p99_us"`
@@ -39,23 +41,31 @@ type load struct {
 	keys      int
 	value     string
 	errors    atomic.Int64
+	conflicts atomic.Int64
 	nextFill  atomic.Int64
 	latencies [][]time.Duration
 }
 
 func main() {
 	endpoints := flag.String("endpoints", "127.0.0.1:2379", "addresses of members, separated by commas")
-	workload := flag.String("workload", "write", "wait, fill, write, read or mixed")
+	workload := flag.String("workload", "write", "wait, fill, write, read, mixed, fill-bank or bank")
 	inFlight := flag.Int("clients", 1, "operations in flight")
 	valueSize := flag.Int("value-size", 128, "bytes of a value")
 	keys := flag.Int("keys", 100000, "number of keys")
-	seconds := flag.Int("seconds", 5, "how long write, read and mixed go on")
+	seconds := flag.Int("seconds", 5, "how long write, read, mixed and bank go on")
 	connections := flag.Int("connections", 0, "connections; 0: one for 16 operations in flight")
 	flag.Parse()
 	if *connections == 0 {
 		*connections = (*inFlight + 15) / 16
 	}
 	l := &load{workload: *workload, keys: *keys, value: strings.Repeat("v", *valueSize)}
+	if *workload == "fill-bank" {
+		l.workload, l.value = "fill", l.balanceText(openingBalance)
+	}
+	if *workload == "bank" && *keys < 2 {
+		fmt.Fprintln(os.Stderr, "etcd_load: bank needs two keys or more")
+		os.Exit(2)
+	}
 	if err := l.connect(strings.Split(*endpoints, ","), *connections); err != nil {
 		fmt.Fprintf(os.Stderr, "etcd_load: %v\n", err)
 		os.Exit(1)
@@ -68,6 +78,12 @@ func main() {
 		return
 	}
 	r := l.run(*inFlight, time.Duration(*seconds)*time.Second)
+	if *workload == "bank" {
+		if err := l.audit(); err != nil {
+			fmt.Fprintf(os.Stderr, "etcd_load: %v\n", err)
+			os.Exit(1)
+		}
+	}
 	if err := json.NewEncoder(os.Stdout).Encode(r); err != nil || r.Operations == 0 {
 		os.Exit(1)
 	}
@@ -119,19 +135,25 @@ func (l *load) run(inFlight int, duration time.Duration) result {
 	return l.summarize(time.Since(started))
 }
 
+func keyOf(number int) string { return fmt.Sprintf("key-%012d", number) }
+
 func (l *load) work(worker int, until time.Time) {
 	client := l.clients[worker%len(l.clients)]
 	random := rand.New(rand.NewSource(int64(worker) + 1))
 	for {
-		key, isWrite := fmt.Sprintf("key-%012d", random.Intn(l.keys)), l.workload == "write"
+		key, isWrite := keyOf(random.Intn(l.keys)), l.workload == "write"
 		if l.workload == "fill" {
 			next := l.nextFill.Add(1) - 1
 			if next >= int64(l.keys) {
 				return
 			}
-			key, isWrite = fmt.Sprintf("key-%012d", next), true
+			key, isWrite = keyOf(int(next)), true
 		} else if time.Now().After(until) {
 			return
+		}
+		if l.workload == "bank" {
+			l.oneTransfer(client, worker, random)
+			continue
 		}
 		if l.workload == "mixed" {
 			isWrite = random.Intn(2) == 0
@@ -173,6 +195,6 @@ func (l *load) summarize(took time.Duration) result {
 		}
 		return float64(all[min(int(p*float64(len(all))), len(all)-1)].Nanoseconds()) / 1e3
 	}
-	return result{Operations: int64(len(all)), Errors: l.errors.Load(), Seconds: took.Seconds(),
-		P50: percentile(0.5), P99: percentile(0.99), P999: percentile(0.999)}
+	return result{Operations: int64(len(all)), Errors: l.errors.Load(), Conflicts: l.conflicts.Load(),
+		Seconds: took.Seconds(), P50: percentile(0.5), P99: percentile(0.99), P999: percentile(0.999)}
 }
