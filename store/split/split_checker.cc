@@ -132,10 +132,11 @@ class SplitChecker::UnderWay {
   void End(const Request& request, bool repeat) {
     MutexLock lock(mutex_);
     const auto at = regions_.find(request.view->region.id());
-    std::optional<Request> later = std::move(at->second);
-    if (repeat && !later.has_value()) later = request;
+    if (checker_ != nullptr && (repeat || at->second.has_value())) {
+      const Request& later = at->second.has_value() ? *at->second : request;
+      checker_->Check(later.view, later.force);
+    }
     regions_.erase(at);
-    if (later.has_value() && checker_ != nullptr) checker_->Check(later->view, later->force);
   }
   void Stop() {
     MutexLock lock(mutex_);
