@@ -83,10 +83,6 @@ class TxnApi {
   absl::StatusOr<std::vector<KeyRange>> RangesOf(const kvrpcpb::Context& context,
                                                  const RegionView& view, std::string_view start,
                                                  std::string_view end) const;
-  // The same from `start` on, for requests without a range.
-  absl::StatusOr<std::vector<KeyRange>> RangesFrom(const kvrpcpb::Context& context,
-                                                   const RegionView& view,
-                                                   std::string_view start) const;
   // Checks the request, has `prepare(read)` fill in its keys, and serves it with `serve`.
   template <typename Request, typename Response, typename Prepare, typename Serve>
   void Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,

@@ -61,19 +61,6 @@ absl::StatusOr<std::vector<KeyRange>> TxnApi::RangesOf(const kvrpcpb::Context& c
   return ranges;
 }
 
-absl::StatusOr<std::vector<KeyRange>> TxnApi::RangesFrom(const kvrpcpb::Context& context,
-                                                         const RegionView& view,
-                                                         std::string_view start) const {
-  // Older clients leave out the id of keyspace 0, and here no key names the keyspace.
-  if (context.api_version() != kvrpcpb::V2 || context.has_keyspace_id()) {
-    return RangesOf(context, view, start, "");
-  }
-  constexpr uint32_t kLastKeyspace = 0xFFFFFF;
-  const KeyRange range = view.region.Clip(Intersection(
-      store_.codec->TxnRangeOfKeyspaces(0, kLastKeyspace), store_.codec->EncodeRange(start, "")));
-  return range.IsEmpty() ? std::vector<KeyRange>() : std::vector{range};
-}
-
 template <typename Request, typename Response, typename Prepare, typename Serve>
 void TxnApi::Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,
                   Serve serve) {
@@ -198,7 +185,7 @@ void TxnApi::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& request,
                               kvrpcpb::MvccGetByStartTsResponse* response, rpc::Done done) {
   const auto prepare = [&](TxnRead& read) -> absl::Status {
     read.is_heavy = true;
-    ASSIGN_OR_RETURN(read.ranges, RangesFrom(request.context(), *read.view, ""));
+    ASSIGN_OR_RETURN(read.ranges, RangesOf(request.context(), *read.view, "", ""));
     return absl::OkStatus();
   };
   const auto serve = [this, &request, response](const TxnRead& read,

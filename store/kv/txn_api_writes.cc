@@ -292,7 +292,7 @@ void TxnApi::SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep) {
   TxnRead read;
   const auto prepare = [&]() -> absl::Status {
     ASSIGN_OR_RETURN(read.view, Admit(batch.context()));
-    ASSIGN_OR_RETURN(read.ranges, RangesFrom(batch.context(), *read.view, sweep->from));
+    ASSIGN_OR_RETURN(read.ranges, RangesOf(batch.context(), *read.view, sweep->from, ""));
     return absl::OkStatus();
   };
   if (const absl::Status status = prepare(); !status.ok()) {

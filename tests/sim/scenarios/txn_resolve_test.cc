@@ -39,14 +39,15 @@ TEST_F(TxnClusterTest, ResolveLockWithoutKeysPassesOverALockThatGoesMeanwhile) {
   EXPECT_EQ(Read(left_), "new");
 }
 
-TEST_F(TxnClusterTest, ResolveLockWithoutKeysNeedsNoKeyspaceId) {
-  const Txn txn = Begin(left_);
-  ASSERT_TRUE(IsOk(Do(txn.Prewrite({left_}))));
+TEST_F(TxnClusterTest, ResolveLockWithoutKeysOrKeyspaceIdIsOfTheDefaultKeyspace) {
+  const std::string key = Key("a", 0);
+  const Txn txn = Begin(key);
+  ASSERT_TRUE(IsOk(Do(txn.Prewrite({key}))));
   kvrpcpb::ResolveLockRequest request = txn.Resolve(0);
-  Address(node(1), left_, *request.mutable_context());
+  Address(node(0), key, *request.mutable_context());
   request.mutable_context()->clear_keyspace_id();
-  EXPECT_TRUE(IsOk(Do(request, left_)));
-  EXPECT_EQ(Read(left_), kAbsent);
+  EXPECT_TRUE(IsOk(Do(request, key)));
+  EXPECT_EQ(Read(key), kAbsent);
 }
 
 TEST_F(TxnClusterTest, PessimisticRollbackWithoutKeysLeavesPrewrittenLocks) {

@@ -124,6 +124,27 @@ TEST_F(TxnClusterTest, S49_ForceLockServesAHundredWaitersOldestFirst) {
   EXPECT_EQ(Records(left_).writes_size(), 101);
 }
 
+TEST_F(TxnClusterTest, S49_ForceLockWaiterKeepsItsPlaceForAMomentAfterATimeout) {
+  for (const bool comes_back : {true, false}) {
+    const std::string key = Key(comes_back ? "a" : "b");
+    const Txn holder = Begin(key);
+    const Txn older = Begin(key);
+    const Txn younger = Begin(key);
+    ASSERT_TRUE(IsOk(Do(holder.Lock(key))));
+    ASSERT_TRUE(ErrorOf(Do(older.ForceLock(key))).has_locked());
+    const auto waiting = Send(younger.ForceLock(key));
+    ASSERT_TRUE(IsOk(Do(holder.Unlock({key}))));
+    RunFor(milliseconds(100));
+    ASSERT_EQ(waiting->answers, 0);
+    if (comes_back) {
+      ASSERT_TRUE(IsOk(Do(older.ForceLock(key))));
+      ASSERT_TRUE(IsOk(Do(older.Unlock({key}))));
+    }
+    ASSERT_TRUE(RunUntil([&] { return waiting->answers != 0; }, milliseconds(200)));
+    EXPECT_TRUE(IsOk(waiting->response));
+  }
+}
+
 TEST_F(TxnClusterTest, S49_NoneOfAHundredWaitersStarvesInTheNormalMode) {
   const Txn holder = Begin(left_);
   ASSERT_TRUE(IsOk(Do(holder.Prewrite({left_}))));
