@@ -1,6 +1,7 @@
 #include "client/txn/locker.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "client/txn/failure.h"
@@ -51,7 +52,11 @@ class Locker final : public Fanout<&StoreConnection::KvPessimisticLock> {
                                  (part.budget().deadline() - sent_at_) / 2,
                                  services().core().options().request_timeout / 2});
     const int64_t wait_ms = std::chrono::duration_cast<std::chrono::milliseconds>(wait).count();
-    request.set_wait_timeout(is_single && wait_ms > 0 ? wait_ms : -1);
+    const bool may_wait = is_single && wait_ms > 0;
+    // Each further key of a crashed transaction would cost a whole wait, so look at the holder
+    // first.
+    is_probing_ = may_wait && locked_key_ != part.begin() && services().suspect() != 0;
+    request.set_wait_timeout(may_wait && !is_probing_ ? wait_ms : -1);
   }
 
   void OnResponse(Part& part) override {
@@ -108,6 +113,11 @@ class Locker final : public Fanout<&StoreConnection::KvPessimisticLock> {
 
   void OnLocked(Part& part, const kvrpcpb::LockInfo& lock) {
     Services* const shared = &services();
+    locked_key_ = part.begin();
+    if (is_probing_) {
+      if (lock.lock_version() != shared->suspect()) return part.Resend();
+      shared->Suspect(lock.lock_version());
+    }
     const std::chrono::milliseconds asked(part.request().wait_timeout());
     const bool has_waited = asked.count() > 0 && shared->Now() - sent_at_ >= asked / 2;
     if (has_waited && part.PatienceLeft(txn_.options.lock_wait_timeout) > env::Duration::zero()) {
@@ -115,6 +125,7 @@ class Locker final : public Fanout<&StoreConnection::KvPessimisticLock> {
       // removal of its lock ends the new wait.
       const uint64_t held_ms = lock.duration_to_last_update_ms();
       if (held_ms == 0 || held_ms >= kFreshHolderMs) {
+        shared->Suspect(lock.lock_version());
         shared->CleanUp([&](StatusCallback done) {
           ResolveLocks(shared, {lock}, {}, shared->BackgroundBudget(),
                        [done = std::move(done)](absl::StatusOr<Resolution> resolution) mutable {
@@ -147,6 +158,10 @@ class Locker final : public Fanout<&StoreConnection::KvPessimisticLock> {
   Callback<std::vector<TakenLock>> callback_;
   std::vector<TakenLock> taken_;
   env::Instant sent_at_;
+  // The last key that another transaction was found to hold.
+  std::optional<size_t> locked_key_;
+  // The request in flight does not wait, although it might.
+  bool is_probing_ = false;
 };
 
 }  // namespace

@@ -47,6 +47,19 @@ void Services::AskForTimestamp(RetryBudget budget, Callback<Timestamp> callback)
   });
 }
 
+void Services::Suspect(Timestamp start_ts) {
+  const env::Instant until = Now() + kSuspicion;
+  MutexLock lock(mutex_);
+  suspect_ = start_ts;
+  suspected_until_ = until;
+}
+
+Timestamp Services::suspect() const {
+  const env::Instant now = Now();
+  MutexLock lock(mutex_);
+  return now < suspected_until_ ? suspect_ : 0;
+}
+
 bool Services::BeginBackground() {
   if (!core_->BeginOperation().ok()) return false;
   MutexLock lock(mutex_);

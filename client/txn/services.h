@@ -61,6 +61,12 @@ class Services {
   // Retries while PD is unavailable. The PD client merges concurrent calls into one request.
   void GetTimestamp(RetryBudget budget, Callback<Timestamp> callback);
 
+  // A lock request has waited in vain for this transaction, whose client may have crashed.
+  void Suspect(Timestamp start_ts);
+  // The last of them; 0: none within kSuspicion.
+  Timestamp suspect() const;
+  static constexpr env::Duration kSuspicion = std::chrono::seconds(2);
+
   // Counts in work that no caller waits for. False: the client is closing or has too much in
   // flight, and the work must be left out. EndBackground must follow success.
   bool BeginBackground();
@@ -82,6 +88,8 @@ class Services {
   mutable Mutex mutex_;
   CondVar idle_;
   size_t background_ ABSL_GUARDED_BY(mutex_) = 0;
+  Timestamp suspect_ ABSL_GUARDED_BY(mutex_) = 0;
+  env::Instant suspected_until_ ABSL_GUARDED_BY(mutex_);
 };
 
 // What the requests of one transaction have in common.
