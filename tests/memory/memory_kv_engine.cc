@@ -145,8 +145,13 @@ std::unique_ptr<WriteBatch> MemoryKvEngine::NewBatch() {
 }
 
 absl::Status MemoryKvEngine::Write(WriteBatch& batch) {
-  const uint64_t unflushed =
-      store_->Apply(static_cast<const MemoryWriteBatch&>(batch).operations());
+  const auto& operations = static_cast<const MemoryWriteBatch&>(batch).operations();
+  const uint64_t unflushed = store_->Apply(operations);
+  for (const MemoryStore::Operation& operation : operations) {
+    const auto* const put = std::get_if<MemoryStore::Put>(&operation);
+    if (put_listener_ && put != nullptr && put->value)
+      put_listener_(put->cf, put->key, *put->value);
+  }
   if (unflushed > options_.flush_at_bytes) FlushAndTell();
   return absl::OkStatus();
 }

@@ -69,6 +69,10 @@ class MemoryKvEngine final : public KvEngine {
   void Damage(ColumnFamily cf, const std::string& key, uint64_t bit);
   // Of the process that has the engine open.
   void SetFailStop(env::FailStop* fail_stop) { fail_stop_ = fail_stop; }
+  // Called with each Put of a batch that is written. Set it while nothing writes.
+  using PutListener =
+      absl::AnyInvocable<void(ColumnFamily, std::string_view key, std::string_view value) const>;
+  void SetPutListener(PutListener listener) { put_listener_ = std::move(listener); }
 
  private:
   class View;
@@ -82,6 +86,7 @@ class MemoryKvEngine final : public KvEngine {
   const MemoryKvOptions options_;
   const std::shared_ptr<MemoryStore> store_;
   absl::AnyInvocable<void() const> flush_listener_;
+  PutListener put_listener_;
   env::FailStop* fail_stop_ = nullptr;
   std::atomic<bool> fails_next_flush_{false};
 };

@@ -51,7 +51,7 @@ Cluster::Cluster(const Plan& plan, const TraceFilter& trace)
   store.pd = pd_addresses;
   for (int i = 1; i <= plan_.stores; ++i) {
     stores_.push_back(std::make_unique<StoreNode>(
-        StoreNode::Place{&world_, &fabric_, &network_, &promises_, &logs_}, store,
+        StoreNode::Place{&world_, &fabric_, &network_, &promises_, &logs_, &transactions_}, store,
         fmt::format("store{}", i), DrawClock()));
   }
   ClientNodeOptions client = plan_.client;

@@ -44,6 +44,7 @@ class Cluster {
   Fabric& fabric() { return fabric_; }
   testing::Violations& violations() { return violations_; }
   RaftLogHistory& logs() { return logs_; }
+  testing::SnapshotHistory& transactions() { return transactions_; }
   std::vector<std::unique_ptr<PdNode>>& pd() { return pd_; }
   std::vector<std::unique_ptr<StoreNode>>& stores() { return stores_; }
   std::vector<std::unique_ptr<ClientNode>>& clients() { return clients_; }
@@ -100,6 +101,7 @@ class Cluster {
   testing::Violations violations_;
   testing::RaftPromises promises_{&violations_};
   store::RegionHistory regions_{&violations_};
+  testing::SnapshotHistory transactions_{&violations_};
   testing::SimWorld world_;
   RaftLogHistory logs_{&world_.clock(), &violations_};
   testing::SimScheduler network_process_;

@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "flotilla/steering.pb.h"
 #include "tests/sim/cluster.h"
+#include "tests/sim/node/txn_process.h"
 
 namespace flotilla::sim {
 namespace {
@@ -116,6 +117,34 @@ TEST_F(MixedReleasesTest, NewEntriesComeOnceTheLastStoreIsUpgraded) {
   EXPECT_THAT(std::string(refused.message()),
               HasSubstr("runs release 0.1.0, but the cluster's version is 0.2.0"));
   EXPECT_TRUE(Restart(*stores[0], kNew).ok()) << "nothing is lost by the attempt";
+  EXPECT_EQ(cluster_->violations().all(), std::vector<std::string>());
+}
+
+TEST_F(MixedReleasesTest, TransactionsCommitOnceTheLastStoreIsUpgraded) {
+  Begin(1);
+  testing::Tallies tallies;
+  testing::SnapshotWorkload workload({.clock = &cluster_->world().clock(),
+                                      .violations = &cluster_->violations(),
+                                      .tallies = &tallies},
+                                     &cluster_->transactions());
+  const auto commits = [&] {
+    testing::SnapshotWorkload::Writer writer{.keys = {"a", "b"}};
+    client::ClientOptions options;
+    options.pd_addresses = {cluster_->pd().front()->host()};
+    bool has_ended = false;
+    const TxnProcess application(&cluster_->world(), &cluster_->fabric(), "application", options,
+                                 env::Random(1), [&](TxnProcess& process) {
+                                   workload.BeginWriter(process, writer, [&] { has_ended = true; });
+                                 });
+    EXPECT_TRUE(cluster_->world().RunUntil([&] { return has_ended; }, minutes(2)));
+    return writer.commit_ts != 0;
+  };
+  for (auto& store : cluster_->stores()) {
+    EXPECT_FALSE(commits()) << store->host() << " is of 0.1.0";
+    ExpectAllServing();
+    ASSERT_TRUE(Restart(*store, kNew).ok());
+  }
+  EXPECT_TRUE(commits());
   EXPECT_EQ(cluster_->violations().all(), std::vector<std::string>());
 }
 

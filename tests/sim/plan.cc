@@ -223,6 +223,43 @@ void DrawMoments(env::Random random, Plan& plan) {
   random.Chance(0.7) ? DrawMergeMoments(plan) : DrawRestMoments(plan);
 }
 
+void DrawTransactions(env::Random& random, Profile profile, Plan& plan) {
+  plan.txn = {.clients = 2,
+              .slots = 2,
+              .keys = OneOf<uint64_t>(random, {6, 15, 40}),
+              .max_pause = milliseconds(400)};
+  if (profile != Profile::kQuiet) plan.txn.strike_chance = OneOf(random, {0.0, 0.03, 0.1});
+  // Below the least that operators can set, so that a short run collects garbage.
+  plan.pd.replica.schedule.gc.retention = seconds(OneOf(random, {2, 5, 600}));
+}
+
+// Few raw keys, so that the faults of regions hit transactional ones.
+void ConcentrateOnTransactions(env::Random& random, Plan& plan) {
+  plan.stores = OneOf(random, {3, 3, 4});
+  plan.clients = 1;
+  plan.slots = 1;
+  plan.keys = 5;
+  plan.max_client_pause = milliseconds(2000);
+  plan.max_fault_pause = milliseconds(OneOf(random, {300, 1000}));
+  plan.txn.clients = 4;
+  plan.txn.max_pause = milliseconds(OneOf(random, {30, 200}));
+  // Rounds of garbage collection advance with heartbeats.
+  plan.store.core.heartbeat_interval = seconds(1);
+  // With all of them the cluster is unavailable for most of the time.
+  const double kept = OneOf(random, {0.0, 0.15, 0.4});
+  std::erase_if(plan.faults, [&](const WeightedName&) { return !random.Chance(kept); });
+  plan.faults.insert(plan.faults.end(), {{"split", 4}, {"merge", 2}, {"move-leader", 6}});
+  plan.faults.insert(plan.faults.end(), {{"restart-store", 1}, {"mend", 5}});
+  if (random.Chance(0.5)) plan.faults.push_back({"move-and-cut", 2});
+}
+
+void DrawNinthEdition(env::Random random, Profile profile, Plan& plan) {
+  const bool is_shared = profile == Profile::kSwarm || profile == Profile::kMoments;
+  if (is_shared && !random.Chance(0.15)) return;
+  DrawTransactions(random, profile, plan);
+  if (profile == Profile::kTransactions) ConcentrateOnTransactions(random, plan);
+}
+
 }  // namespace
 
 absl::StatusOr<Profile> ProfileOf(std::string_view name) {
@@ -230,8 +267,9 @@ absl::StatusOr<Profile> ProfileOf(std::string_view name) {
   if (name == "storm") return Profile::kStorm;
   if (name == "quiet") return Profile::kQuiet;
   if (name == "moments") return Profile::kMoments;
-  return absl::InvalidArgumentError(
-      fmt::format("there is no profile {}: take swarm, storm, quiet or moments", name));
+  if (name == "transactions") return Profile::kTransactions;
+  return absl::InvalidArgumentError(fmt::format(
+      "there is no profile {}: take swarm, storm, quiet, moments or transactions", name));
 }
 
 Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
@@ -245,6 +283,7 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   if (profile == Profile::kMoments) DrawMoments(env::Random(seed).Fork("moments"), plan);
   // Of its own: regions of moments are small, and were joined and split for ever.
   if (edition >= 8) FitMergesToSplits(plan);
+  if (edition >= 9) DrawNinthEdition(env::Random(seed).Fork("plan 9"), profile, plan);
   return plan;
 }
 
@@ -290,6 +329,13 @@ std::string Plan::Describe() const {
       client.library.transport == client::Transport::kBatch ? "batch streams" : "unary",
       ms(client.library.request_timeout), ms(client.library.timeout), client.library.batch_keys,
       client.library.scan_page_rows, client.replica_reads);
+  if (txn.clients > 0) {
+    text += fmt::format(
+        "transactions: {} clients of {}, {} keys, pauses {} ms, struck in {:.2f} of locking calls; "
+        "retention {} ms\n",
+        txn.clients, txn.slots, txn.keys, ms(txn.max_pause), txn.strike_chance,
+        ms(schedule.gc.retention));
+  }
   text += fmt::format(
       "raft messages: drop {:.3f}, double {:.3f}, repeat {:.3f}, delay {} us, {} bytes/s; rpc: "
       "reset {:.4f}, delay {} us, {} bytes/s, held ones lost {:.2f}\nfaults:",

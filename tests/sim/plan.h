@@ -27,6 +27,8 @@ enum class Profile {
   kQuiet,
   // Few, again and again: those that strike at a moment at which it is hard to be right.
   kMoments,
+  // Mostly transactions, on regions that split, merge and move, with some faults of the swarm.
+  kTransactions,
 };
 
 // InvalidArgument: there is none of that name.
@@ -35,6 +37,16 @@ absl::StatusOr<Profile> ProfileOf(std::string_view name);
 struct WeightedName {
   std::string name;
   uint64_t weight = 0;
+};
+
+// Transactional clients, besides the raw ones.
+struct TxnPlan {
+  int clients = 0;
+  int slots = 1;
+  uint64_t keys = 20;
+  env::Duration max_pause = std::chrono::milliseconds(100);
+  // That a client crashes or is paused during a call that takes locks.
+  double strike_chance = 0;
 };
 
 struct Plan {
@@ -60,10 +72,11 @@ struct Plan {
   env::Duration max_fault_pause = std::chrono::milliseconds(1000);
   env::Duration max_client_pause = std::chrono::milliseconds(100);
   uint64_t keys = 50;
+  TxnPlan txn;
 
   // Plans have editions: what a later one has added is drawn apart, so that a seed of an earlier
   // edition still has the plan that it had.
-  static constexpr int kEdition = 8;
+  static constexpr int kEdition = 9;
   static Plan Draw(uint64_t seed, Profile profile, int edition = kEdition);
   // In a few lines, for people.
   std::string Describe() const;

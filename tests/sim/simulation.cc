@@ -45,6 +45,7 @@ Report Simulation::Run() {
   if (!started.ok()) {
     cluster_.violations().Add("the cluster does not start: " + started.ToString());
   } else {
+    if (plan_.txn.clients > 0) StartTransactions();
     for (const auto& client : cluster_.clients()) {
       drivers_.push_back(
           std::make_unique<Driver>(client.get(), &workloads_, plan_, env::Random(random_.Next())));
@@ -64,6 +65,12 @@ Report Simulation::Run() {
   return report_;
 }
 
+void Simulation::StartTransactions() {
+  txn_clients_ = std::make_unique<TxnClients>(&cluster_, &report_.operations);
+  const auto unready = [this] { return txn_clients_->WhoIsNotReady(); };
+  if (Await("the cluster version", unready, kAnswerLimit)) txn_clients_->Start();
+}
+
 void Simulation::Safety() {
   cluster_.BeginFaults();
   const env::Instant end = cluster_.world().now() + faulty_;
@@ -79,6 +86,7 @@ void Simulation::RunFor(env::Duration time) {
   while (cluster_.world().now() < end) {
     cluster_.world().RunFor(std::min(kLookInterval, end - cluster_.world().now()));
     cluster_.BuryTheDead();
+    if (txn_clients_ != nullptr) txn_clients_->Look();
     if (cluster_.world().steps() > kMostSteps) {
       cluster_.violations().Add(fmt::format("resources: more than {} steps", kMostSteps));
       return;
@@ -127,12 +135,15 @@ void Simulation::Liveness() {
     cluster_.violations().Add("liveness: a process does not start: " + healed.ToString());
     return;
   }
+  if (txn_clients_ != nullptr) txn_clients_->Finish();
   const auto unanswered = [this] {
     const auto busy = std::count_if(drivers_.begin(), drivers_.end(),
                                     [](const auto& driver) { return !driver->IsIdle(); });
-    return busy == 0 ? std::string() : fmt::format("{} clients wait for answers", busy);
+    if (busy > 0) return fmt::format("{} clients wait for answers", busy);
+    return txn_clients_ == nullptr ? std::string() : txn_clients_->WhoIsBusy();
   };
   if (!Await("operations", unanswered, kAnswerLimit)) return;
+  if (txn_clients_ != nullptr) txn_clients_->CrashAll();
   const env::Instant half_time = cluster_.world().now() + kSettleLimit / 2;
   AppliedIndexes at_half_time;
   const auto unsettled = [&] {
@@ -146,7 +157,19 @@ void Simulation::Liveness() {
   for (auto& driver : drivers_) driver->BeginLastReads();
   if (!Await("the last reads", unanswered, kAnswerLimit)) return;
   for (auto& workload : workloads_) workload->Check();
+  if (txn_clients_ != nullptr) CheckTransactions();
   CheckNothingWaits();
+}
+
+void Simulation::CheckTransactions() {
+  const auto locked = [this] { return txn_clients_->WhatIsLocked(); };
+  const auto busy = [this] { return txn_clients_->WhoIsBusy(); };
+  if (!Await("locks without clients", locked, kAnswerLimit)) return;
+  txn_clients_->BeginCrashProbe();
+  if (!Await("a write after a client's crash", busy, kAnswerLimit)) return;
+  txn_clients_->BeginLastRead();
+  if (!Await("the last scan", busy, kAnswerLimit)) return;
+  if (Await("the last locks", locked, kAnswerLimit)) cluster_.transactions().Check();
 }
 
 void Simulation::CheckNothingWaits() {

@@ -17,6 +17,7 @@
 #include "tests/sim/driver.h"
 #include "tests/sim/fault/fault.h"
 #include "tests/sim/plan.h"
+#include "tests/sim/txn_clients.h"
 #include "tests/workload/workload.h"
 
 namespace flotilla::sim {
@@ -51,8 +52,11 @@ class Simulation {
   Report Run();
 
  private:
+  void StartTransactions();
   void Safety();
   void Liveness();
+  // Locks go away without clients, a crash blocks for a bounded time, and the history is valid.
+  void CheckTransactions();
   // Whatever was asked for was answered, and nothing is kept for it any more.
   void CheckNothingWaits();
   void StrikeOnce();
@@ -73,6 +77,8 @@ class Simulation {
   std::vector<std::unique_ptr<testing::Workload>> workloads_;
   std::vector<std::unique_ptr<Driver>> drivers_;
   Cluster cluster_;
+  // Null: the plan has none.
+  std::unique_ptr<TxnClients> txn_clients_;
 };
 
 }  // namespace flotilla::sim

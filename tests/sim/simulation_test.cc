@@ -9,6 +9,8 @@
 #include <cstdlib>
 #include <iostream>
 #include <iterator>
+#include <map>
+#include <string>
 
 #include "common/base/check.h"
 #include "common/base/log.h"
@@ -116,6 +118,60 @@ TEST(SimulationTest, PromisesHoldAtHardMoments) {
   for (uint64_t seed = first; seed < first + seeds; ++seed) {
     const Report report = RunSeed(seed, Profile::kMoments, seconds(20));
     ASSERT_TRUE(report.violations.empty()) << TextOf(report);
+  }
+}
+
+// A lock request waits for a second before its client checks the holder: once, not for every key.
+TEST(SimulationTest, ACrashedHolderOfManyKeysCostsOneWait) {
+  CHECK_OK(base::SetLogLevel("error"));
+  Plan plan = Plan::Draw(1, Profile::kQuiet);
+  Cluster cluster(plan);
+  ASSERT_TRUE(cluster.Start().ok());
+  testing::SimWorld& world = cluster.world();
+  world.RunFor(seconds(15));
+  testing::Tallies tallies;
+  testing::SnapshotWorkload workload(
+      {.clock = &world.clock(), .violations = &cluster.violations(), .tallies = &tallies},
+      &cluster.transactions());
+  testing::SnapshotWorkload::Writer victim{.keys = {"a", "b", "c", "d", "e"},
+                                           .options = {.mode = client::TxnMode::kPessimistic,
+                                                       .lock_ttl = std::chrono::milliseconds(300)}};
+  testing::SnapshotWorkload::Writer successor = victim;
+  client::ClientOptions options;
+  options.pd_addresses = {cluster.pd().front()->host()};
+  const TxnProcess first(&world, &cluster.fabric(), "first", options, env::Random(1),
+                         [&](TxnProcess& process) {
+                           workload.BeginWriter(process, victim, [] {});
+                           // The first call locks the keys, the second is the commit.
+                           process.SetLockingHook([calls = 0](TxnProcess& same) mutable {
+                             if (++calls == 2) same.Crash();
+                           });
+                         });
+  ASSERT_TRUE(world.RunUntil([&] { return first.has_crashed(); }, seconds(10)));
+  const env::Instant crashed_at = world.now();
+  const TxnProcess second(
+      &world, &cluster.fabric(), "second", options, env::Random(2),
+      [&](TxnProcess& process) { workload.BeginWriter(process, successor, [] {}); });
+  ASSERT_TRUE(world.RunUntil([&] { return successor.commit_ts != 0; }, seconds(10)));
+  EXPECT_GT(env::Millis(world.now() - crashed_at), 250);
+  EXPECT_LT(env::Millis(world.now() - crashed_at), 1500);
+}
+
+TEST(SimulationTest, TransactionsAreAtomicAndIsolated) {
+  const uint64_t first = FromEnvironment("FLOTILLA_FIRST_SEED", 1);
+  const uint64_t seeds = 1 + FromEnvironment("FLOTILLA_SEEDS", 500) / 16;
+  std::map<std::string, uint64_t> done;
+  for (uint64_t seed = first; seed < first + seeds; ++seed) {
+    const Report report = RunSeed(seed, Profile::kTransactions, seconds(20));
+    ASSERT_TRUE(report.violations.empty()) << TextOf(report);
+    for (const auto& [name, tally] : report.operations) done[name] += tally.done;
+  }
+  if (seeds < 10) return;
+  // Otherwise the test shows nothing.
+  for (const char* name :
+       {"txn two-phase", "txn async", "txn one-phase", "txn locking read", "txn scan", "txn newest",
+        "txn follower read", "txn stale read", "txn conflict", "txn client crash"}) {
+    EXPECT_GT(done[name], seeds) << name;
   }
 }
 

@@ -13,18 +13,21 @@ namespace {
 constexpr uint64_t kEvery = 20;
 
 // Of the region as its replica knows it, and of its keys.
-uint64_t HashOf(StoreNode& node, const store::RegionState& state) {
+uint64_t HashOf(StoreNode& node, const store::RegionState& state, bool has_transactions) {
   uint64_t hash = Xxh3(state.region.SerializeAsString()) +
                   Xxh3(state.merge.other.SerializeAsString()) +
                   static_cast<uint64_t>(state.merge.phase);
   engine::ReadOptions options;
   options.bounds = {state.region.start_key(), state.region.end_key()};
-  const auto it = node.disk().engine.NewIterator(engine::ColumnFamily::kDefault, options);
-  for (it->SeekToFirst(); it->Valid(); it->Next()) {
-    hash = hash * 31 + Xxh3(it->key());
-    hash = hash * 31 + Xxh3(it->value());
+  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
+    if (cf != engine::ColumnFamily::kDefault && !has_transactions) continue;
+    const auto it = node.disk().engine.NewIterator(cf, options);
+    for (it->SeekToFirst(); it->Valid(); it->Next()) {
+      hash = hash * 31 + Xxh3(it->key());
+      hash = hash * 31 + Xxh3(it->value());
+    }
+    CHECK_OK(it->status());
   }
-  CHECK_OK(it->status());
   return hash;
 }
 
@@ -49,7 +52,7 @@ void AppliedStates::LookAt(Cluster& cluster, StoreNode& node) {
     CHECK_OK(taken_in.status());
     if (*taken_in) continue;
     cluster.logs().OnApplied(node.id(), id, region.applied);
-    const State state{node.id(), HashOf(node, region.state)};
+    const State state{node.id(), HashOf(node, region.state, cluster.plan().txn.clients > 0)};
     const auto [known, is_new] = states_.emplace(std::pair(id, region.applied.index), state);
     if (is_new || known->second.hash == state.hash) continue;
     cluster.violations().Add(

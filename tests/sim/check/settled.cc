@@ -10,7 +10,7 @@
 namespace flotilla::sim {
 namespace {
 
-using Rows = std::map<std::string, std::string>;
+using Rows = std::map<std::pair<engine::ColumnFamily, std::string>, std::string>;
 using store::RegionView;
 using store::RegionViewPtr;
 
@@ -28,9 +28,12 @@ Rows RowsOn(StoreNode& node, const KeyRange& range) {
   Rows rows;
   engine::ReadOptions options;
   options.bounds = range;
-  const auto it = node.disk().engine.NewIterator(engine::ColumnFamily::kDefault, options);
-  for (it->SeekToFirst(); it->Valid(); it->Next()) rows.emplace(it->key(), it->value());
-  CHECK_OK(it->status());
+  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
+    const auto it = node.disk().engine.NewIterator(cf, options);
+    for (it->SeekToFirst(); it->Valid(); it->Next())
+      rows[{cf, std::string(it->key())}] = it->value();
+    CHECK_OK(it->status());
+  }
   return rows;
 }
 
@@ -139,7 +142,7 @@ void CheckReplicas(Cluster& cluster) {
   }
   for (auto& node : cluster.stores()) {
     for (const auto& [key, value] : RowsOn(*node, KeyRange{})) {
-      if (node->core().index().FindByKey(key) != nullptr) continue;
+      if (node->core().index().FindByKey(key.second) != nullptr) continue;
       cluster.violations().Add(node->host() + " holds a key of none of its regions");
       break;
     }

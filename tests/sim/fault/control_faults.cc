@@ -2,22 +2,29 @@
 // logs that are cut so that followers need snapshots, members that come and go.
 #include <spdlog/fmt/fmt.h>
 
+#include <iterator>
+#include <set>
+
 #include "common/base/check.h"
 #include "store/format/key_codec.h"
 #include "tests/sim/fault/fault.h"
 
 namespace flotilla::sim {
 std::string CutOf(StoreNode& node, const store::Region& region, env::Random& random) {
-  std::vector<std::string> keys;
+  const store::KeyCodec codec(store::ApiVersion::kV2);
+  std::set<std::string> keys;
   engine::ReadOptions options;
   options.bounds = region.range();
-  const auto rows = node.disk().engine.NewIterator(engine::ColumnFamily::kDefault, options);
-  for (rows->SeekToFirst(); rows->Valid(); rows->Next()) keys.emplace_back(rows->key());
-  CHECK_OK(rows->status());
+  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
+    const auto rows = node.disk().engine.NewIterator(cf, options);
+    for (rows->SeekToFirst(); rows->Valid(); rows->Next()) {
+      keys.emplace(codec.KeyOfRecord(rows->key()));
+    }
+    CHECK_OK(rows->status());
+  }
   if (keys.empty()) return "";
-  std::string key = keys[random.Uniform(keys.size())];
+  std::string key = *std::next(keys.begin(), static_cast<ptrdiff_t>(random.Uniform(keys.size())));
   if (random.Chance(0.3)) {
-    const store::KeyCodec codec(store::ApiVersion::kV2);
     std::string raw;
     CHECK_OK(codec.Decode(key, raw));
     key = codec.Encode(raw + "5");

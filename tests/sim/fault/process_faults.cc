@@ -91,6 +91,20 @@ bool WipeStore(Cluster& cluster, env::Random& random) {
   return true;
 }
 
+// The opposite of a fault, for plans whose clients must get much done.
+bool Mend(Cluster& cluster, env::Random&) {
+  cluster.Note("heal all links");
+  cluster.HealLinks();
+  for (auto& node : cluster.pd()) {
+    if (!node->IsUp()) cluster.StartPd(*node);
+    node->scheduler().Resume();
+  }
+  for (auto& node : cluster.stores()) {
+    node->IsUp() ? node->scheduler().Resume() : Start(cluster, *node);
+  }
+  return true;
+}
+
 // The power fails for all of them, and comes back.
 bool PowerLoss(Cluster& cluster, env::Random& random) {
   cluster.Note("power loss");
@@ -148,6 +162,7 @@ void AddProcessFaults(Faults& faults) {
   faults.push_back(std::make_unique<SimpleFault>("restart-store", Restart));
   faults.push_back(std::make_unique<SimpleFault>("cut-and-restart", CutAndRestart));
   faults.push_back(std::make_unique<SimpleFault>("power-loss", PowerLoss));
+  faults.push_back(std::make_unique<SimpleFault>("mend", Mend));
   faults.push_back(std::make_unique<SimpleFault>("wipe", WipeStore));
   faults.push_back(std::make_unique<SimpleFault>("pause", Pause));
   faults.push_back(std::make_unique<SimpleFault>("wall-clock", JumpWallClock));

@@ -10,6 +10,7 @@
 #include "common/pdclient/grpc_pd_client.h"
 #include "store/bootstrap.h"
 #include "store/snapshot/grpc_snapshot.h"
+#include "tests/sim/check/commit_records.h"
 #include "tests/sim/node/starting_pd_client.h"
 #include "tests/sim/node/watched_log_engine.h"
 
@@ -77,6 +78,7 @@ absl::Status StoreNode::Start(env::Random random) {
   CHECK(!IsUp());
   running_ = std::make_unique<Running>(*this, random);
   disk_->engine.SetFailStop(&running_->process);
+  WatchCommitRecords(disk_->engine, place_.transactions);
   absl::Status status;
   try {
     status = Open(*running_, random);

@@ -13,6 +13,7 @@
 #include "common/env/random.h"
 #include "common/pdclient/pd_client.h"
 #include "store/store_core.h"
+#include "tests/check/snapshot_history.h"
 #include "tests/sim/check/raft_log_history.h"
 #include "tests/sim/node/disk.h"
 #include "tests/sim/node/process.h"
@@ -37,6 +38,7 @@ class StoreNode {
     testing::FaultNetwork* network = nullptr;
     testing::RaftPromises* promises = nullptr;
     RaftLogHistory* logs = nullptr;
+    testing::SnapshotHistory* transactions = nullptr;
   };
 
   // What `place` names must outlive the node.
