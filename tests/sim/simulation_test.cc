@@ -173,6 +173,7 @@ TEST(SimulationTest, TransactionsAreAtomicAndIsolated) {
         "txn follower read", "txn stale read", "txn conflict", "txn client crash"}) {
     EXPECT_GT(done[name], seeds) << name;
   }
+  EXPECT_GT(done["txn crash probe"], seeds / 5);
 }
 
 }  // namespace

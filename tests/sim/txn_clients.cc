@@ -17,6 +17,16 @@ env::Duration DrawStrikeDelay(env::Random& random, uint64_t most_doublings = 10)
       random.Uniform(uint64_t{256} << random.Between(1, most_doublings)));
 }
 
+// Changes when a region splits, merges or moves, or gets another leader.
+std::string RegionLayoutOf(Cluster& cluster) {
+  std::string layout;
+  for (const store::RegionViewPtr& view : cluster.Led()) {
+    layout += fmt::format("{} term {}; ", view->region.meta().ShortDebugString(),
+                          view->peer->term.load());
+  }
+  return layout;
+}
+
 }  // namespace
 
 TxnClients::TxnClients(Cluster* cluster, testing::Tallies* tallies)
@@ -133,6 +143,7 @@ std::string TxnClients::WhatIsLocked() {
 }
 
 void TxnClients::BeginCrashProbe() {
+  layout_ = RegionLayoutOf(cluster_);
   victim_ = workload_.DrawWriter(random_);
   // One phase leaves no locks.
   victim_.options.commit_mode =
@@ -164,6 +175,9 @@ void TxnClients::WriteAfterCrash(Seat& seat, std::chrono::milliseconds age) {
                                  [this, &seat, age] { WriteAfterCrash(seat, age); });
     }
     seat.busy = 0;
+    // PD may be merging regions, and requests wait for that too.
+    if (RegionLayoutOf(cluster_) != layout_) return;
+    ++tallies_["txn crash probe"].done;
     // PD's time runs faster than real time while it catches up with a clock that has jumped.
     const std::chrono::milliseconds ttl = victim_.options.lock_ttl;
     const env::Duration blocked = cluster_.world().now() - victim_.began - age;

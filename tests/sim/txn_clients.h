@@ -62,6 +62,8 @@ class TxnClients {
   testing::SnapshotWorkload workload_;
   bool is_finishing_ = false;
   int processes_ = 0;
+  // When the crash probe began.
+  std::string layout_;
   testing::SnapshotWorkload::Writer victim_;
   testing::SnapshotWorkload::Writer successor_;
   std::vector<std::unique_ptr<Seat>> seats_;
