@@ -162,6 +162,14 @@ TEST_F(TxnClusterTest, S54_StaleReadAboveTheSafeTimestampIsRefused) {
   }
 }
 
+TEST_F(TxnClusterTest, S57_ReadAtTheGcSafePointIsServedAndBelowItRefused) {
+  const Timestamp first = Put(left_, "old");
+  const Timestamp second = Put(left_, "new");
+  node(1).core().txns().safe_points().RaiseGc(second);
+  EXPECT_EQ(ValueIn(Do(Get(left_, second))), "new");
+  EXPECT_THAT(Do(Get(left_, first)).error().abort(), ::testing::StartsWith("SnapshotTooOld"));
+}
+
 TEST_F(TxnClusterTest, FollowerThatLagsKeepsItsSafeTimestamp) {
   HoldApply(node(0), true);
   const Timestamp written = Put(left_, "new");
