@@ -89,7 +89,7 @@ class AppendChecker {
     }
   }
 
-  // Null: nobody appended it to this list.
+  // Null if no transaction appended it to this list.
   Write* WriteOf(uint32_t key, uint32_t element) {
     const auto at = writes_.find(element);
     return at == writes_.end() || at->second.key != key ? nullptr : &at->second;
