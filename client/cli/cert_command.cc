@@ -47,29 +47,36 @@ constexpr CertRole kCertRoles[] = {
     {"admin", "flotilla-admin", false, "administrators: change the cluster, read and write keys"},
 };
 
-// Replaces the file atomically; it is never more readable than `mode` allows.
-absl::Status WriteFile(const std::string& path, const std::string& text, mode_t mode) {
-  const std::string next = path + ".new";
-  unlink(next.c_str());
-  const int fd = open(next.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-  if (fd < 0) return absl::ErrnoToStatus(errno, "cannot write " + next);
+// The file is never more readable than `mode` allows.
+absl::Status WriteNewFile(const std::string& path, const std::string& text, mode_t mode) {
+  unlink(path.c_str());
+  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+  if (fd < 0) return absl::ErrnoToStatus(errno, "cannot write " + path);
   // A short write on a full disk does not set errno.
   errno = ENOSPC;
   const bool written =
       write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size()) && fsync(fd) == 0;
-  absl::Status failure = absl::ErrnoToStatus(errno, "cannot write " + next);
+  const absl::Status failure = absl::ErrnoToStatus(errno, "cannot write " + path);
   close(fd);
-  if (written && rename(next.c_str(), path.c_str()) == 0) return absl::OkStatus();
-  if (written) failure = absl::ErrnoToStatus(errno, "cannot write " + path);
-  unlink(next.c_str());
-  return failure;
+  return written ? absl::OkStatus() : failure;
 }
 
-// The key first: a process that reloads the files waits for the matching certificate.
+// Both files are complete before either is replaced: a full disk leaves the old pair, and readers
+// see a mismatch only between two renames.
 absl::Status WritePair(const std::string& directory, const std::string& holder,
                        const tls::KeyPair& pair) {
-  RETURN_IF_ERROR(WriteFile(KeyPath(directory, holder), pair.key, kForOwner));
-  return WriteFile(CertPath(directory, holder), pair.cert, kForAll);
+  const std::string key = KeyPath(directory, holder);
+  const std::string cert = CertPath(directory, holder);
+  absl::Status status = WriteNewFile(key + ".new", pair.key, kForOwner);
+  if (status.ok()) status = WriteNewFile(cert + ".new", pair.cert, kForAll);
+  for (const std::string& path : {key, cert}) {
+    const std::string next = path + ".new";
+    if (status.ok() && rename(next.c_str(), path.c_str()) != 0) {
+      status = absl::ErrnoToStatus(errno, "cannot write " + path);
+    }
+    if (!status.ok()) unlink(next.c_str());
+  }
+  return status;
 }
 
 std::string DateOf(int64_t unix_seconds) { return UtcText(unix_seconds * 1000).substr(0, 10); }

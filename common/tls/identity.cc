@@ -5,6 +5,7 @@
 
 #include <filesystem>
 #include <system_error>
+#include <thread>
 #include <utility>
 
 #include "common/base/bytes.h"
@@ -38,7 +39,7 @@ absl::Status Nonsense(const std::string& path, std::string_view what) {
 
 }  // namespace
 
-Identity::Identity(Files files, metrics::Registry* metrics, Rule rule)
+Identity::Identity(Files files, metrics::Registry* metrics, Rule rule, const Pause& pause)
     : files_(std::move(files)),
       rule_(std::move(rule)),
       expiry_(metrics->AddGauge(
@@ -46,6 +47,13 @@ Identity::Identity(Files files, metrics::Registry* metrics, Rule rule)
           "Expiry time of the TLS certificate in use, in seconds since the Unix epoch")),
       scheduler_(&clock_) {
   Look();
+  // Two files cannot be replaced in one step.
+  constexpr int kRereads = 20;
+  constexpr env::Duration kPause = kInterval / kRereads;
+  for (int i = 0; i < kRereads && status() == Mismatch(); ++i) {
+    pause != nullptr ? pause(kPause) : std::this_thread::sleep_for(kPause);
+    Look();
+  }
   scheduler_.Add(this);
   scheduler_.Start();
 }
@@ -82,6 +90,10 @@ void Identity::Look() {
     current_ = std::make_shared<const Material>(*std::move(found));
   }
   OnProblem(expiry.status());
+}
+
+absl::Status Identity::Mismatch() const {
+  return Nonsense(files_.key, fmt::format("is not the key of {}", files_.cert));
 }
 
 void Identity::OnProblem(const absl::Status& problem) {
@@ -127,7 +139,7 @@ absl::StatusOr<int64_t> Identity::Check(const Material& material) const {
   }
   if (X509_check_private_key(chain.front().get(), key.get()) != 1) {
     TakeError();
-    return Nonsense(files_.key, fmt::format("is not the key of {}", files_.cert));
+    return Mismatch();
   }
   const int64_t now = clock_.WallMillis() / 1000;
   if (ToUnixSeconds(X509_get0_notBefore(chain.front().get())) > now) {

@@ -45,9 +45,13 @@ class Identity final : private env::Stage {
   static constexpr env::Duration kInterval = std::chrono::seconds(1);
   // An additional check of valid files; called on both threads.
   using Rule = std::function<absl::Status(const Material&)>;
+  using Pause = std::function<void(env::Duration)>;
 
-  // Reads the files. `metrics` must outlive the identity. `rule` may be null.
-  Identity(Files files, metrics::Registry* metrics, Rule rule = nullptr);
+  // Reads the files. If key and certificate do not match, as in the middle of a renewal, it reads
+  // them again for up to a second. `metrics` must outlive the identity. `rule` may be null; a null
+  // `pause` sleeps.
+  Identity(Files files, metrics::Registry* metrics, Rule rule = nullptr,
+           const Pause& pause = nullptr);
   ~Identity() override;
 
   // The initial error of the files, with their name; OK once they were valid.
@@ -61,6 +65,7 @@ class Identity final : private env::Stage {
   std::optional<env::Instant> next_deadline() const override { return next_look_; }
 
   void Look();
+  absl::Status Mismatch() const;
   void OnProblem(const absl::Status& problem);
   absl::StatusOr<Material> Read() const;
   // Expiry time in seconds since the epoch. InvalidArgument: the contents are invalid.

@@ -86,6 +86,15 @@ TEST_F(CertCommandTest, OverwritesNothingUnlessItIsTold) {
   EXPECT_THAT(Hosts("store"), Not(Contains("10.0.0.7")));
 }
 
+TEST_F(CertCommandTest, ARenewalThatCannotWriteTheCertificateKeepsTheKey) {
+  ASSERT_EQ(Cert().code, ExitCode::kOk);
+  const std::string key = Read(KeyPath(dir_, "pd"));
+  std::filesystem::create_directory(CertPath(dir_, "pd") + ".new");
+  EXPECT_THAT(Cert({"--renew"}).err, HasSubstr("cannot write"));
+  EXPECT_EQ(Read(KeyPath(dir_, "pd")), key);
+  EXPECT_FALSE(std::filesystem::exists(KeyPath(dir_, "pd") + ".new"));
+}
+
 TEST_F(CertCommandTest, HostsMayBeWrittenAsAddresses) {
   ASSERT_EQ(Cert({"--host", "https://10.0.0.8:2379/,pd-1:2379,*.example.com"}).code, ExitCode::kOk);
   EXPECT_THAT(Hosts("pd"), IsSupersetOf({"10.0.0.8", "pd-1", "*.example.com"}));

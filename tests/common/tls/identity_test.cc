@@ -17,11 +17,12 @@ using ::testing::HasSubstr;
 class IdentityTest : public ::testing::Test {
  protected:
   std::string ProblemOf(const Files& files) {
-    const Identity identity(files, &registry_);
+    const Identity identity(files, &registry_, nullptr, [&](env::Duration d) { paused_ += d; });
     EXPECT_EQ(identity.Current(), nullptr);
     return std::string(identity.status().message());
   }
 
+  env::Duration paused_{};
   LogLines log_;
   const Pki pki_{"identity"};
   metrics::Registry registry_;
@@ -94,6 +95,29 @@ TEST_F(IdentityTest, ARenewalIsTakenOnceItIsWhole) {
   ASSERT_TRUE(AwaitRenewal([&] { return identity.Current()->cert == second.cert; }));
   EXPECT_EQ(identity.Current()->key, second.key);
   EXPECT_EQ(log_.Count("is not the key of"), 1);
+}
+
+TEST_F(IdentityTest, AStartInTheMiddleOfARenewalWaitsForTheOtherFile) {
+  const Files files = pki_.Issue("store");
+  const KeyPair renewed = pki_.Make("a store");
+  pki_.Write("store-key.pem", renewed.key);
+  int pauses = 0;
+  const Identity identity(files, &registry_, nullptr, [&](env::Duration) {
+    if (++pauses == 3) pki_.Write("store.pem", renewed.cert);
+  });
+  ASSERT_TRUE(identity.status().ok()) << identity.status();
+  EXPECT_EQ(identity.Current()->cert, renewed.cert);
+  EXPECT_EQ(pauses, 3);
+}
+
+TEST_F(IdentityTest, OnlyAMismatchDelaysTheErrorAndForASecond) {
+  Files files = pki_.Issue("store");
+  files.key = pki_.Path("none.pem");
+  ProblemOf(files);
+  EXPECT_EQ(paused_, env::Duration::zero());
+  files.key = pki_.Issue("other").key;
+  ProblemOf(files);
+  EXPECT_EQ(paused_, std::chrono::seconds(1));
 }
 
 TEST_F(IdentityTest, FilesThatComeLaterAreTaken) {
