@@ -1,6 +1,5 @@
 #include "common/engine/rocks_kv_engine.h"
 
-#include <rocksdb/compaction_filter.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/file_checksum.h>
@@ -245,10 +244,6 @@ absl::StatusOr<std::unique_ptr<RocksKvEngine>> RocksKvEngine::Open(const std::st
 
   auto engine =
       std::unique_ptr<RocksKvEngine>(new RocksKvEngine(garbage, std::move(listener), options));
-  for (const ColumnFamily cf : kDataColumnFamilies) {
-    families[static_cast<size_t>(cf)].options.compaction_filter =
-        engine->filters_.emplace_back(MakeFilter(options, cf)).get();
-  }
   if (options.keep_free_bytes > 0) {
     engine->env_ = LimitMerges(options.env, options.keep_free_bytes);
     db_options.env = engine->env_.get();

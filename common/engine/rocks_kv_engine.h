@@ -19,7 +19,6 @@
 
 namespace rocksdb {
 class ColumnFamilyHandle;
-class CompactionFilter;
 class DB;
 class Env;
 class Status;
@@ -98,8 +97,7 @@ class RocksKvEngine final : public KvEngine {
   env::FailStop* const fail_stop_;
   const std::function<void(uint64_t bytes)> on_exported_;
   std::atomic<double> blob_expansion_{1};
-  std::unique_ptr<rocksdb::Env> env_;                                // Null: the default one.
-  std::vector<std::unique_ptr<rocksdb::CompactionFilter>> filters_;  // Outlive db_.
+  std::unique_ptr<rocksdb::Env> env_;  // Null: the default one.
   std::unique_ptr<rocksdb::DB> db_;
   std::array<rocksdb::ColumnFamilyHandle*, kColumnFamilyCount> handles_{};
   std::unique_ptr<RocksMetrics> metrics_;

@@ -1,38 +1,12 @@
 #include "common/engine/rocks_options.h"
 
 #include <rocksdb/cache.h>
-#include <rocksdb/compaction_filter.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/table.h>
 
 #include "common/base/check.h"
-#include "common/engine/rocks_status.h"
 
 namespace flotilla::engine {
-namespace {
-
-class KeyFilter final : public rocksdb::CompactionFilter {
- public:
-  using Drops = decltype(RocksKvOptions::compaction_filter);
-  KeyFilter(Drops drops, ColumnFamily cf) : drops_(std::move(drops)), cf_(cf) {}
-  Decision FilterV2(int /*level*/, const rocksdb::Slice& key, ValueType /*type*/,
-                    const rocksdb::Slice& value, std::string*, std::string*) const override {
-    return drops_(cf_, FromSlice(key), FromSlice(value)) ? Decision::kRemove : Decision::kKeep;
-  }
-  const char* Name() const override { return "FlotillaFilter"; }
-
- private:
-  const Drops drops_;
-  const ColumnFamily cf_;
-};
-
-}  // namespace
-
-std::unique_ptr<rocksdb::CompactionFilter> MakeFilter(const RocksKvOptions& options,
-                                                      ColumnFamily cf) {
-  if (options.compaction_filter == nullptr) return nullptr;
-  return std::make_unique<KeyFilter>(options.compaction_filter, cf);
-}
 
 rocksdb::CompressionType CompressionOf(const std::string& name) {
   if (name == "none") return rocksdb::kNoCompression;

@@ -41,10 +41,6 @@ struct RocksKvOptions {
   // A compaction fails and is retried if it would leave less free disk space than this; 0: no
   // limit.
   uint64_t keep_free_bytes = 0;
-  // True drops the key from a data column family when a compaction meets it, also for snapshots.
-  // Runs on compaction threads. Each store compacts at its own time, so replicas differ meanwhile.
-  // Null: all are kept.
-  std::function<bool(ColumnFamily, std::string_view key, std::string_view value)> compaction_filter;
   // Open table files; -1: all stay open.
   int max_open_files = 4096;
   // Null: nothing is counted.
@@ -62,9 +58,6 @@ rocksdb::CompressionType CompressionOf(const std::string& name);
 // Options of the database and, for every column family alike, of its tables.
 rocksdb::DBOptions MakeDbOptions(const RocksKvOptions& options);
 rocksdb::ColumnFamilyOptions MakeColumnFamilyOptions(const RocksKvOptions& options);
-// Null without a filter.
-std::unique_ptr<rocksdb::CompactionFilter> MakeFilter(const RocksKvOptions& options,
-                                                      ColumnFamily cf);
 
 }  // namespace flotilla::engine
 

@@ -212,8 +212,7 @@ Index RegionPeer::FlushedApplied() const {
 
 void RegionPeer::OnRoleChange(const raft::SoftState& state, Term term) {
   const bool led = leads();
-  if (state.role != role_ || term != term_)
-    env_.index->ShowReadyTerm(self_.region_id, *published_, Term());
+  if (state.role != role_ || term != term_) published_->ready_term = 0;
   role_ = state.role;
   term_ = term;
   published_->ShowLeader(state.leader, term, leads());
@@ -225,7 +224,7 @@ void RegionPeer::OnRoleChange(const raft::SoftState& state, Term term) {
 }
 
 void RegionPeer::OnLeaderReady(Term term) {
-  env_.index->ShowReadyTerm(self_.region_id, *published_, term);
+  published_->ready_term = term.value();
   ReportLeadership();
 }
 
@@ -389,7 +388,7 @@ void RegionPeer::OnMembershipQuestion(PeerId peer, StoreId store) {
 
 void RegionPeer::OnStop() {
   published_->leader = 0;
-  env_.index->ShowReadyTerm(self_.region_id, *published_, Term());
+  published_->ready_term = 0;
   // A destroyed peer keeps its range until its data are deleted.
   if (!destroying_) snapshots_.OnStop();
 }

@@ -161,9 +161,4 @@ std::vector<metapb::Region> RegionIndex::WithSiblings(const RegionView& view) co
   return regions;
 }
 
-void RegionIndex::ShowReadyTerm(RegionId region_id, PublishedPeer& peer, Term ready_term) const {
-  if (peer.ready_term.exchange(ready_term.value()) == ready_term.value()) return;
-  for (const LeadershipListener& listener : listeners_) listener(region_id, ready_term);
-}
-
 }  // namespace flotilla::store

@@ -195,19 +195,12 @@ class RegionIndex {
   // knows an older version should learn.
   std::vector<metapb::Region> WithSiblings(const RegionView& view) const;
 
-  // `listener` is notified of each change of a peer's `ready_term`, after it, on the region's raft
-  // worker; it must not block. Add all before the first peer starts.
-  using LeadershipListener = std::function<void(RegionId, Term ready_term)>;
-  void WatchLeadership(LeadershipListener listener) { listeners_.push_back(std::move(listener)); }
-  void ShowReadyTerm(RegionId region_id, PublishedPeer& peer, Term ready_term) const;
-
  private:
   void PutLocked(std::vector<RegionViewPtr> views) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void RemoveLocked(RegionId region_id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   RegionViewPtr ObstacleLocked(RegionId region_id, const KeyRange& range) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  std::vector<LeadershipListener> listeners_;
   mutable Mutex mutex_;
   absl::flat_hash_map<RegionId, RegionViewPtr> by_id_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, RegionViewPtr, std::less<>> by_start_ ABSL_GUARDED_BY(mutex_);

@@ -39,28 +39,6 @@ class RocksKvEngineTest : public ::testing::Test {
   env::PosixFileSystem files_;
 };
 
-TEST_F(RocksKvEngineTest, CompactionsDropWhatTheFilterNamesFromDataAlone) {
-  RocksKvOptions options;
-  options.compaction_filter = [](ColumnFamily cf, std::string_view key, std::string_view value) {
-    return cf != ColumnFamily::kLock && key == "old" && value.starts_with("garbage");
-  };
-  const auto engine = RocksKvEngine::Open(root_ + "/db", options).value();
-  const std::string blob = "garbage" + std::string(options.min_blob_bytes, 'b');
-  for (int i = 0; i < kColumnFamilyCount; ++i) {
-    const auto cf = static_cast<ColumnFamily>(i);
-    const auto batch = engine->NewBatch();
-    batch->Put(cf, "old", cf == ColumnFamily::kDefault ? blob : "garbage");
-    batch->Put(cf, "new", "garbage");
-    CHECK_OK(engine->Write(*batch));
-    CHECK_OK(engine->Flush());
-    ASSERT_TRUE(engine->db().CompactRange({}, engine->handle(cf), nullptr, nullptr).ok());
-    EXPECT_EQ(engine->Get(cf, "old")->has_value(),
-              cf == ColumnFamily::kLock || cf == ColumnFamily::kMeta)
-        << i;
-    EXPECT_TRUE(engine->Get(cf, "new")->has_value()) << i;
-  }
-}
-
 // 64 incompressible values of 64 KiB, in tables of 1 MiB or in blob files. Their space must be
 // freed without further writes.
 class RocksGarbageTest : public RocksKvEngineTest {
