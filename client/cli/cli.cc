@@ -24,8 +24,8 @@ constexpr char kFooter[] =
     "hexadecimal digits. Arguments after -- are not options, even with a leading dash.\n"
     "\n"
     "Exit codes: 0 success, 1 failed, 2 wrong usage, 3 not found, 4 cluster not reached in time,\n"
-    "5 undetermined (a write may or may not have taken effect), 6 not swapped, 7 unhealthy,\n"
-    "8 mismatch, 9 conflict (a transaction had no effect and may be retried).";
+    "5 undetermined (a write may or may not have taken effect), 6 not swapped or key exists,\n"
+    "7 unhealthy, 8 mismatch, 9 conflict (a transaction had no effect and may be retried).";
 
 // Keeps CLI11 from reading more into an argument than the user wrote: it takes [a,b] for a list of
 // two, and ++ for the end of a command.
