@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 #include <openssl/x509.h>
+#include <poll.h>
 
 #include <filesystem>
 #include <system_error>
-#include <thread>
 #include <utility>
 
 #include "common/base/bytes.h"
@@ -51,7 +51,11 @@ Identity::Identity(Files files, metrics::Registry* metrics, Rule rule, const Pau
   constexpr int kRereads = 20;
   constexpr env::Duration kPause = kInterval / kRereads;
   for (int i = 0; i < kRereads && status() == Mismatch(); ++i) {
-    pause != nullptr ? pause(kPause) : std::this_thread::sleep_for(kPause);
+    if (pause != nullptr) {
+      pause(kPause);
+    } else {
+      poll(nullptr, 0, static_cast<int>(env::Millis(kPause)));
+    }
     Look();
   }
   scheduler_.Add(this);
