@@ -1,6 +1,9 @@
 #include "pd/schedule/checker/checker.h"
 
+#include <algorithm>
 #include <utility>
+
+#include "pd/schedule/placement/store_filter.h"
 
 namespace flotilla::pd {
 namespace {
@@ -10,11 +13,19 @@ std::optional<Operator> LookForJointState(const CheckView&, const RegionInfo& re
   return CheckJointState(region);
 }
 
+// That comes before a split: stores refuse one inside a key group for as long as it is asked for.
+bool CanReplaceReplica(const ScheduleView& view, const RegionInfo& region) {
+  const auto is_gone = [&](const metapb::Peer& peer) { return IsGone(view, region, peer); };
+  return std::ranges::any_of(region.meta.peers(), is_gone) &&
+         CheckReplicas(view, region).has_value();
+}
+
 std::optional<Operator> LookForSplit(const CheckView& view, const RegionInfo& region,
                                      std::string*) {
   for (const SplitBoundaries* keys :
        {&view.view.borders, &view.view.directives.rules.borders(), &view.asked_for}) {
-    if (std::optional<Operator> op = CheckSplit(*keys, region)) return op;
+    std::optional<Operator> op = CheckSplit(*keys, region);
+    if (op.has_value()) return CanReplaceReplica(view.view, region) ? std::nullopt : std::move(op);
   }
   return std::nullopt;
 }

@@ -51,6 +51,18 @@ TEST(ScenarioTest, TwoStoresJoinThreeFullOnes) {
   }
 }
 
+TEST(ScenarioTest, ASplitThatStoresRefuseDoesNotKeepALostReplicaFromBeingReplaced) {
+  ScheduleWorld world;
+  for (uint64_t id = 1; id <= 4; ++id) world.AddStore(id);
+  world.AddRegions(1, {1, 2, 3});
+  world.RefuseSplits();
+  world.coordinator().splits().AddBorders(std::vector<std::string>{"m"});
+  world.Kill(3);
+  world.RunFor(world.config().store_down_after + std::chrono::minutes(5));
+  EXPECT_EQ(world.Peers(3), 0);
+  EXPECT_EQ(world.Peers(4), 1);
+}
+
 TEST(ScenarioTest, RegionsOfManySizesBecomeEvenByBytes) {
   ScheduleWorld world;
   for (uint64_t id = 1; id <= 3; ++id) world.AddStore(id);

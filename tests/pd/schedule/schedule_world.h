@@ -64,6 +64,8 @@ class ScheduleWorld {
   // It answers nobody any more; its replicas are down.
   void Kill(uint64_t id) { beating_.erase(id); }
 
+  void RefuseSplits() { refuses_splits_ = true; }
+
   // --- Regions ----------------------------------------------------------------------------------
   // `count` neighbours, in order, each with a voter on each of `stores`; the leaders in turn.
   void AddRegions(int count, const std::vector<uint64_t>& stores, uint64_t bytes = 64 * kMiB) {
@@ -168,7 +170,7 @@ class ScheduleWorld {
     }
     ++instructions_;
     if (instruction.has_split_region()) {
-      Split(*region, instruction.split_region());
+      if (!refuses_splits_) Split(*region, instruction.split_region());
     } else if (instruction.has_merge()) {
       Merge(*region, instruction.merge().target());
     } else {
@@ -229,6 +231,7 @@ class ScheduleWorld {
   std::set<uint64_t> beating_;
   env::Instant next_beat_;
   int instructions_ = 0;
+  bool refuses_splits_ = false;
 };
 
 }  // namespace flotilla::pd
