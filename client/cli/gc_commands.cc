@@ -261,7 +261,7 @@ class BarrierSetCommand final : public ResultCommand {
     const auto ago = static_cast<uint64_t>(ToMillis(ago_seconds_).count())
                      << pdclient::kTimestampLogicalBits;
     pdpb::GCBarrierInfo wanted;
-    wanted.set_barrier_id(id_);
+    ASSIGN_OR_RETURN(*wanted.mutable_barrier_id(), FromText(id_, ByteForm::kEscaped));
     wanted.set_barrier_ts(timestamp_ != 0 ? timestamp_
                                           : status.now() - std::min(ago, status.now()));
     wanted.set_ttl_seconds(forever_ ? kBarrierNeverExpires : ttl_seconds_);
@@ -287,7 +287,8 @@ class BarrierDeleteCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    ASSIGN_OR_RETURN(const pdpb::GCBarrierInfo barrier, admin->gc().DeleteBarrier(id_));
+    ASSIGN_OR_RETURN(const std::string id, FromText(id_, ByteForm::kEscaped));
+    ASSIGN_OR_RETURN(const pdpb::GCBarrierInfo barrier, admin->gc().DeleteBarrier(id));
     return Result{BarrierToJson(barrier), fmt::format("deleted barrier {}, which was at {}\n",
                                                       BarrierName(barrier), barrier.barrier_ts())};
   }

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/cli/table.h"
@@ -166,15 +167,24 @@ class LockListCommand final : public ResultCommand {
   uint64_t limit_ = 100;
 };
 
+// A store returns all versions of a key or none.
+bool HasTooManyVersions(const absl::Status& status) {
+  return absl::StrContains(status.message(), "AnswerTooLarge");
+}
+
 // From the records of the primary key. CheckTxnStatus would roll an expired transaction back.
 absl::Status DescribeLockOwner(client::TxnClient& client, const LockRecord& lock, Timestamp now,
                                Result& result) {
-  ASSIGN_OR_RETURN(const client::KeyHistory primary, client.GetHistory(lock.primary));
   const auto describe = [&](const char* state, const std::string& text) {
     result.json["lock"]["state"] = state;
     result.text += fmt::format("\ntransaction {} {}\n", lock.start_ts, text);
     return absl::OkStatus();
   };
+  absl::StatusOr<client::KeyHistory> history = client.GetHistory(lock.primary);
+  if (HasTooManyVersions(history.status())) {
+    return describe("unknown", "has a primary key with too many versions to look up its state");
+  }
+  ASSIGN_OR_RETURN(const client::KeyHistory primary, std::move(history));
   for (const client::KeyVersion& version : primary.versions) {
     if (version.start_ts != lock.start_ts) continue;
     if (version.kind == WriteKind::kRollback) {
@@ -211,8 +221,15 @@ class LockShowCommand final : public ResultCommand {
     const Console& console = context.console;
     ASSIGN_OR_RETURN(const std::string key, FromText(key_, console.form));
     ASSIGN_OR_RETURN(client::TxnClient* const client, context.session.transactions());
-    ASSIGN_OR_RETURN(const client::KeyHistory history, client->GetHistory(key));
-    if (!history.lock && history.versions.empty()) {
+    absl::StatusOr<client::KeyHistory> found = client->GetHistory(key);
+    const bool has_too_many = HasTooManyVersions(found.status());
+    if (has_too_many) {
+      ASSIGN_OR_RETURN(const auto locks, client->ScanLocks({key, key + '\0'}));
+      found = client::KeyHistory();
+      if (!locks.empty()) found->lock = locks.front();
+    }
+    ASSIGN_OR_RETURN(const client::KeyHistory history, std::move(found));
+    if (!history.lock && history.versions.empty() && !has_too_many) {
       return absl::NotFoundError(
           fmt::format("the transactional key {} has no lock and no versions", ToText(key)));
     }
@@ -228,7 +245,13 @@ class LockShowCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const std::vector<LockWaiter> waiters,
                      FindLockWaiters(context, {key, key + '\0'}, kMostWaiters, result));
     DescribeLockWaiters(console, waiters, result);
-    DescribeVersions(console, history.versions, result);
+    if (has_too_many) {
+      result.json["versions"] = Json::array();
+      result.json["more"] = true;
+      result.text += "\nthe versions are not listed: they exceed storage.max-scan\n";
+    } else {
+      DescribeVersions(console, history.versions, result);
+    }
     return result;
   }
 

@@ -10,6 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_split.h"
+
 namespace flotilla::cli {
 namespace {
 
@@ -19,6 +21,8 @@ constexpr char kWordBreaks[] = " \t\n=";
 // Readline's hooks are plain, process-wide functions, so their state is global. Not null while a
 // TerminalLines exists.
 const TerminalLines::Completer* terminal_completion = nullptr;
+// Of the outermost TerminalLines.
+std::deque<std::string>* pasted_lines = nullptr;
 
 // In the form that readline takes over and frees: what all matches begin with, then each of them.
 char** ToReadline(const std::vector<std::string>& matches) {
@@ -55,6 +59,7 @@ TerminalLines::TerminalLines(std::string prompt, Completer completer)
       completer_(std::move(completer)),
       outer_(std::exchange(terminal_completion, &completer_)) {
   if (outer_ != nullptr) return;
+  pasted_lines = &pasted_;
   rl_attempted_completion_function = CompleteWord;
   rl_completer_word_break_characters = kWordBreaks;
   using_history();
@@ -67,15 +72,24 @@ TerminalLines::TerminalLines(std::string prompt, Completer completer)
 
 TerminalLines::~TerminalLines() {
   terminal_completion = outer_;
-  if (outer_ == nullptr) rl_attempted_completion_function = nullptr;
+  if (outer_ == nullptr) {
+    rl_attempted_completion_function = nullptr;
+    pasted_lines = nullptr;
+  }
   if (!history_file_.empty()) write_history(history_file_.c_str());
 }
 
 bool TerminalLines::Next(std::string& line) {
-  const std::unique_ptr<char, decltype(&std::free)> typed(readline(prompt_.c_str()), &std::free);
-  if (typed == nullptr) return false;
-  line = typed.get();
-  if (!line.empty()) add_history(typed.get());
+  std::deque<std::string>& lines = *pasted_lines;
+  if (lines.empty()) {
+    const std::unique_ptr<char, decltype(&std::free)> typed(readline(prompt_.c_str()), &std::free);
+    if (typed == nullptr) return false;
+    for (const auto one : absl::StrSplit(typed.get(), absl::ByAnyChar("\r\n")))
+      lines.emplace_back(one);
+  }
+  line = std::move(lines.front());
+  lines.pop_front();
+  if (!line.empty()) add_history(line.c_str());
   return true;
 }
 

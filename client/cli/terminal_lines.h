@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_CLIENT_CLI_TERMINAL_LINES_H_
 #define FLOTILLA_CLIENT_CLI_TERMINAL_LINES_H_
 
+#include <deque>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -32,6 +33,8 @@ class TerminalLines {
   const Completer completer_;
   const Completer* const outer_;  // Null: this is the only one.
   std::string history_file_;
+  // Readline returns a paste as one text. Its further lines go to whichever object reads next.
+  std::deque<std::string> pasted_;
 };
 
 }  // namespace flotilla::cli

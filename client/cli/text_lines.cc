@@ -4,6 +4,7 @@
 
 #include "client/cli/json.h"
 #include "common/base/bytes.h"
+#include "common/base/status_macros.h"
 
 namespace flotilla::cli {
 namespace {
@@ -22,8 +23,31 @@ std::string_view QuotedJson(std::string_view line, size_t i) {
   return text.find('\\') != text.npos && IsJson(text) ? text : std::string_view();
 }
 
+bool EndsWord(std::string_view line, size_t i) {
+  return i == line.size() || line[i] == ' ' || line[i] == '\t';
+}
+
+bool EndsStatement(std::string_view line, size_t i, Syntax syntax) {
+  return syntax == Syntax::kScript && i < line.size() && line[i] == ';' && EndsWord(line, i + 1);
+}
+
+// Of two backslashes before a quote, the second escapes it unless the quote can end the word.
+bool IsEscapedBackslash(std::string_view rest, char quote, Syntax syntax) {
+  if (!rest.starts_with("\\\\")) return false;
+  if (rest.substr(0, 3).find_first_of("'\"") != 2) return true;
+  return rest[2] == quote && (EndsWord(rest, 3) || EndsStatement(rest, 3, syntax));
+}
+
+absl::Status CheckOnlyComment(std::string_view rest) {
+  const size_t first = rest.find_first_not_of(" \t");
+  if (first == rest.npos || rest[first] == '#') return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "text after ;: write one statement a line, start a comment with #, and quote a ; that is "
+      "data");
+}
+
 // The JSON object or array that begins at `i` and ends with a word; empty: there is none.
-std::string_view PlainJson(std::string_view line, size_t i) {
+std::string_view PlainJson(std::string_view line, size_t i, Syntax syntax) {
   if (line[i] != '{' && line[i] != '[') return {};
   int depth = 0;
   bool in_string = false;
@@ -36,7 +60,7 @@ std::string_view PlainJson(std::string_view line, size_t i) {
     if (c != '}' && c != ']') continue;
     if (--depth > 0) continue;
     const std::string_view text = line.substr(i, end + 1 - i);
-    const bool ends_word = end + 1 == line.size() || line[end + 1] == ' ' || line[end + 1] == '\t';
+    const bool ends_word = EndsWord(line, end + 1) || EndsStatement(line, end + 1, syntax);
     return ends_word && IsJson(text) ? text : std::string_view();
   }
   return {};
@@ -83,7 +107,7 @@ bool TextLines::Next(std::string& line) {
   }
 }
 
-absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line, Comments comments) {
+absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line, Syntax syntax) {
   std::vector<std::string> words;
   bool in_word = false;
   char quote = '\0';
@@ -93,15 +117,22 @@ absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line, Comme
       in_word = false;
       continue;
     }
+    if (quote == '\0' && EndsStatement(line, i, syntax)) {
+      RETURN_IF_ERROR(CheckOnlyComment(line.substr(i + 1)));
+      break;
+    }
     if (!in_word) {
-      if (c == '#' && comments == Comments::kFromHash) break;
-      words.emplace_back(PlainJson(line, i));
-      i += words.back().size();
-      if (!words.back().empty()) continue;
+      if (c == '#' && syntax == Syntax::kScript) break;
+      if (const size_t json = words.emplace_back(PlainJson(line, i, syntax)).size(); json > 0) {
+        i += json - 1;
+        continue;
+      }
     }
     in_word = true;
     const char next = i + 1 < line.size() ? line[i + 1] : '\0';
-    if (c == '\\' && (next == '"' || next == '\'')) {
+    if (quote != '\0' && IsEscapedBackslash(line.substr(i), quote, syntax)) {
+      words.back() += line.substr(i++, 2);
+    } else if (c == '\\' && (next == '"' || next == '\'')) {
       words.back() += next;
       ++i;
     } else if (quote != '\0' ? c == quote : c == '"' || c == '\'') {

@@ -39,15 +39,16 @@ class TextLines {
   absl::Status status_;
 };
 
-// Whether a word that begins with an unquoted # ends the line, as in sh.
-enum class Comments { kNone, kFromHash };
+// In a script, an unquoted # at the start of a word begins a comment, and an unquoted ; at the end
+// of a word ends the statement.
+enum class Syntax { kCommand, kScript };
 
 // Words are apart by spaces and tabs; '...' and "..." keep them, and may stand within a word. A
 // backslash stays in the word, for the escapes of keys and values, and before a quote keeps the
 // quote from counting. JSON objects and arrays stay as they are, alone or between single quotes.
 // InvalidArgument when a quote has no end.
 absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line,
-                                                    Comments comments = Comments::kNone);
+                                                    Syntax syntax = Syntax::kCommand);
 
 }  // namespace flotilla::cli
 

@@ -77,6 +77,11 @@ class StatementRunner {
     if (txn_) txn_->Rollback().IgnoreError();
     Close();
   }
+  // Rolls back. The statements that follow fail, up to the end of the transaction.
+  void Fail() {
+    Abandon();
+    is_open_ = true;
+  }
   // Of transactions that wrote or locked.
   uint64_t commits() const { return commits_; }
 
@@ -140,7 +145,7 @@ class StatementRunner {
 
   absl::Status Commit() {
     if (!txn_ && !snapshot_)
-      return absl::FailedPreconditionError("begin has failed; nothing was written");
+      return absl::FailedPreconditionError("the transaction has failed; nothing was written");
     client::CommitResult commit;
     if (txn_) {
       ASSIGN_OR_RETURN(commit, txn_->Commit());
@@ -163,7 +168,7 @@ class StatementRunner {
 
   absl::Status RunInTransaction(const Statement& statement) {
     if (snapshot_) return Read(statement, *snapshot_);
-    if (!txn_) return absl::FailedPreconditionError("begin has failed; enter rollback");
+    if (!txn_) return absl::FailedPreconditionError("the transaction has failed; enter rollback");
     const std::vector<std::string>& arguments = statement.arguments;
     switch (statement.kind) {
       case Kind::kPut:
@@ -322,6 +327,11 @@ class TxnCommand final : public Command {
       if (parsed.ok() && (*parsed)->kind == Statement::Kind::kExit) break;
       JsonList results(&console, "results");
       absl::Status status = parsed.ok() ? order.Accept(**parsed) : parsed.status();
+      // The lines that follow may have been pasted with it, and must not commit without it.
+      if (!status.ok() && (order.is_open() || StartsWithBegin(line))) {
+        if (!order.is_open()) order.Accept({.kind = Statement::Kind::kBegin}).IgnoreError();
+        runner.Fail();
+      }
       if (status.ok() && (*parsed)->kind == Statement::Kind::kHelp) {
         console.out << StatementHelp();
       } else {

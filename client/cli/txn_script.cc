@@ -105,6 +105,8 @@ class StatementParser {
         continue;
       }
       if (words[i] == "--") {
+        // Else the words of a comment as in SQL would be keys to delete.
+        if (!plain_.empty()) return Wrong("-- belongs before the first key; comments start with #");
         takes_options = false;
         continue;
       }
@@ -296,7 +298,7 @@ std::vector<std::string> CompleteStatement(std::string_view before) {
 }
 
 absl::StatusOr<std::optional<Statement>> ParseStatement(std::string_view line, ByteForm form) {
-  ASSIGN_OR_RETURN(std::vector<std::string> words, SplitWords(line, Comments::kFromHash));
+  ASSIGN_OR_RETURN(std::vector<std::string> words, SplitWords(line, Syntax::kScript));
   if (words.empty()) return std::optional<Statement>();
   const StatementSyntax* const syntax = FindSyntax(words.front());
   if (syntax == nullptr) {
@@ -306,6 +308,10 @@ absl::StatusOr<std::optional<Statement>> ParseStatement(std::string_view line, B
   }
   ASSIGN_OR_RETURN(Statement statement, StatementParser(syntax, form).Parse(std::move(words)));
   return std::optional<Statement>(std::move(statement));
+}
+
+bool StartsWithBegin(std::string_view line) {
+  return absl::StartsWithIgnoreCase(absl::StripLeadingAsciiWhitespace(ToAbsl(line)), "begin");
 }
 
 absl::Status StatementOrder::Accept(const Statement& statement) {

@@ -61,6 +61,9 @@ std::vector<std::string> CompleteStatement(std::string_view before);
 // None: a blank line or a comment. InvalidArgument says what is wrong.
 absl::StatusOr<std::optional<Statement>> ParseStatement(std::string_view line, ByteForm form);
 
+// Also if the rest cannot be parsed.
+bool StartsWithBegin(std::string_view line);
+
 // Follows a sequence of statements.
 class StatementOrder {
  public:

@@ -98,5 +98,11 @@ TEST_F(GcCommandsTest, BarriersAreListed) {
   EXPECT_EQ(cli_.RunJson({"gc", "barrier", "list"})["barriers"][0]["timestamp"], kNow - 1);
 }
 
+TEST_F(GcCommandsTest, ABarrierIsNamedAsItIsListed) {
+  cli_.Run({"gc", "barrier", "set", R"(CORP\\backup)"});
+  EXPECT_EQ(status_.barriers(0).barrier_id(), R"(CORP\backup)");
+  EXPECT_THAT(cli_.Run({"gc", "barrier", "list"}).out, ::testing::HasSubstr(R"(CORP\\backup)"));
+}
+
 }  // namespace
 }  // namespace flotilla::cli

@@ -1,7 +1,10 @@
 // `flotilla txn`, `lock` and the transactional workloads of `bench`, on the store's own commands.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <unistd.h>
 
+#include <cstdio>
+#include <cstdlib>
 #include <future>
 #include <sstream>
 
@@ -43,6 +46,21 @@ class TxnCliTest : public client::testing::TxnFixture {
     return ParseJson(result.out).value();
   }
 
+  // Readline reads the process's own standard input, and keeps its history in $HOME.
+  testing::CliResult Type(const std::string& keys) {
+    const std::unique_ptr<FILE, int (*)(FILE*)> typed(std::tmpfile(), &std::fclose);
+    std::fputs(keys.c_str(), typed.get());
+    std::rewind(typed.get());
+    const int input = dup(STDIN_FILENO);
+    dup2(fileno(typed.get()), STDIN_FILENO);
+    setenv("HOME", ::testing::TempDir().c_str(), 1);
+    cli_.SitAtTerminal();
+    const testing::CliResult result = Run({"txn"});
+    dup2(input, STDIN_FILENO);
+    close(input);
+    return result;
+  }
+
   client::Transaction Holding(const Words& keys) {
     client::Transaction txn =
         Begin({.mode = client::TxnMode::kPessimistic, .lock_ttl = std::chrono::hours(1)}, &other_);
@@ -69,6 +87,20 @@ TEST_F(TxnCliTest, AScriptWithoutBeginIsOneTransaction) {
               StartsWith("n\ttwo words\nb (not found)\nx\told\nn\ttwo words\na\ncommitted at "));
   EXPECT_THAT(result.err, HasSubstr("more rows than --limit 2"));
   EXPECT_EQ(All(), "a=1 n=two words x=old");
+}
+
+TEST_F(TxnCliTest, APasteIsReadLineByLine) {
+  Type("\x1b[200~begin\rput a 1\rput b 2\rcommit\rput c 3\r\x1b[201~\n");
+  EXPECT_EQ(All(), "a=1 b=2 c=3");
+}
+
+TEST_F(TxnCliTest, OnATerminalAWrongLineFailsItsTransaction) {
+  const testing::CliResult result = Type(
+      "begin\nput a 1\nput b two words\nput c 1\ncommit\n"
+      "begin pesimistic\nput d 1\ncommit\n"
+      "putt e 1\nput f 1\n");
+  EXPECT_THAT(result.err, HasSubstr("the transaction has failed; nothing was written"));
+  EXPECT_EQ(All(), "f=1");
 }
 
 TEST_F(TxnCliTest, NothingRunsIfAnyLineIsWrong) {
@@ -179,6 +211,15 @@ TEST_F(TxnCliTest, AnExpiredLockIsShownUnchangedAndResolvedWithoutForce) {
   EXPECT_EQ(world_.LockCount(), 0u);
   EXPECT_EQ(All(), "x=old");
   EXPECT_EQ(Run({"lock", "show", "never"}).code, ExitCode::kNotFound);
+}
+
+TEST_F(TxnCliTest, ShowPrintsTheLockOfAKeyWithTooManyVersions) {
+  for (int i = 0; i < 3; ++i) Given({"a"}, std::string(400, 'v'));
+  const client::Transaction holder = Holding({"a"});
+  world_.max_answer_bytes = 1000;
+  const Json json = RunJson({"lock", "show", "a"});
+  EXPECT_EQ(json.at("lock").at("state"), "unknown");
+  EXPECT_EQ(json.at("more"), true);
 }
 
 TEST_F(TxnCliTest, ForceKeepsACommittedTransactionWhole) {

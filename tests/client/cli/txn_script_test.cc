@@ -34,6 +34,22 @@ TEST(TxnScriptTest, QuotesEscapesAndComments) {
               ElementsAre("k", std::string("\0\xff", 2)));
 }
 
+TEST(TxnScriptTest, ASemicolonEndsAStatementUnlessItIsQuotedOrInsideAWord) {
+  for (const char* line : {"put a 1;", "put a 1 ;", "put a '1'; # one"}) {
+    EXPECT_THAT(StatementOf(line).arguments, ElementsAre("a", "1")) << line;
+  }
+  EXPECT_THAT(StatementOf(R"(put k {"a":1};)").arguments, ElementsAre("k", R"({"a":1})"));
+  EXPECT_THAT(StatementOf("put a;b 'c;'").arguments, ElementsAre("a;b", "c;"));
+  EXPECT_TRUE(StatementOf("get a FOR UPDATE;").for_update);
+  EXPECT_EQ(ScriptOf("BEGIN;\ndelete a;\nCOMMIT;\n").value().size(), 3u);
+}
+
+TEST(TxnScriptTest, AQuotedWordMayEndInAnEscapedBackslash) {
+  EXPECT_THAT(StatementOf(R"(put 'C:\\my dir\\' "\\";)").arguments,
+              ElementsAre(R"(C:\my dir\)", R"(\)"));
+  EXPECT_THAT(StatementOf(R"(put k 'a\\\' b')").arguments, ElementsAre("k", R"(a\' b)"));
+}
+
 TEST(TxnScriptTest, Options) {
   for (const char* line : {"get k --for-update", "get k FOR UPDATE"}) {
     EXPECT_TRUE(StatementOf(line).for_update);
@@ -72,6 +88,8 @@ TEST(TxnScriptTest, ErrorsNameTheLineAndTheCause) {
       {"get a --at yesterday", "'yesterday' is not a timestamp"},
       {"get a --at 5 --for-update", "exclude each other"},
       {"delete --prefix a", "there is no option '--prefix'"},
+      {"delete a -- keep b", "comments start with #"},
+      {"delete a; delete b", "one statement a line"},
       {"scan --limit", "--limit needs a value"},
       {"scan --limit -1", "not a number of rows"},
       {"scan --start b --end a --reverse", "lower bound"},
