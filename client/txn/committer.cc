@@ -97,9 +97,11 @@ class Committer {
                                count <= services_->core().options().batch_keys;
     options_.tries_async = (mode == CommitMode::kAuto || mode == CommitMode::kAsync) &&
                            count <= kMostAsyncKeys && key_bytes <= kMostAsyncKeyBytes;
-    if (txn_.options.causal_consistency || !(options_.tries_one_phase || options_.tries_async)) {
-      return PrewriteAbove(0);
-    }
+    // A lock taken at another commit's timestamp may be ahead of PD, and a commit above that would
+    // be hidden from the next transaction.
+    const bool is_causal =
+        txn_.options.causal_consistency && options_.for_update_ts <= txn_.start_ts;
+    if (is_causal || !(options_.tries_one_phase || options_.tries_async)) return PrewriteAbove(0);
     // The stores choose commit_ts. This puts it above every commit that is already acknowledged.
     services_->GetTimestamp(budget_, [this](absl::StatusOr<Timestamp> now) {
       if (!now.ok()) return Fail(now.status(), /*may_have_written=*/false);

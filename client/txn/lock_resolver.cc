@@ -120,7 +120,8 @@ class Resolver {
     // Until the lock expires, the prewrite of the primary key may still be in flight.
     request.set_rollback_if_not_exist(HasExpired(start_ts(), lock().lock_ttl(), current_ts()));
     request.set_force_sync_commit(force_sync_commit);
-    request.set_resolving_pessimistic_lock(IsPessimisticLock(lock()));
+    // It leaves no mark on the primary key, and without one a running transaction could commit.
+    request.set_resolving_pessimistic_lock(IsPessimisticLock(lock()) && !options_.force);
     request.set_verify_is_primary(true);
     KeyCall<&StoreConnection::KvCheckTxnStatus>::Run(
         services_, budget_, lock().primary_lock(), std::move(request),
@@ -153,6 +154,9 @@ class Resolver {
         response.action() == kvrpcpb::LockNotExistDoNothing) {
       return Unlock();
     }
+    // A pessimistic lock may name a former primary key, whose mark decides nothing.
+    if (options_.force && IsPessimisticLock(lock()) && response.commit_version() == 0)
+      return Unlock();
     services_->decided().Add(start_ts(), response.commit_version());
     OnDecided(response.commit_version());
   }

@@ -6,6 +6,7 @@
 
 #include "client/txn/failure.h"
 #include "client/txn/lock_resolver.h"
+#include "client/txn/write_buffer.h"
 
 namespace flotilla::client::txn {
 namespace {
@@ -61,8 +62,16 @@ class Locker final : public Fanout<&StoreConnection::KvPessimisticLock> {
 
   void OnResponse(Part& part) override {
     const kvrpcpb::PessimisticLockResponse& response = part.response();
-    if (response.errors().empty()) return part.Done(part.size() == 1 ? TakeOne(part) : Take(part));
+    if (response.errors().empty()) {
+      absl::Status status = part.size() == 1 ? TakeOne(part) : Take(part);
+      status.Update(CountValues(part));
+      return part.Done(std::move(status));
+    }
     const kvrpcpb::KeyError& error = response.errors(0);
+    if (part.size() > 1 && error.abort().starts_with("AnswerTooLarge")) {
+      part.LimitKeys(part.size() / 2);
+      return part.Resend();
+    }
     if (part.size() > 1 && (error.has_locked() || error.has_conflict())) {
       part.LimitKeys(1);
       return part.Resend();
@@ -75,6 +84,15 @@ class Locker final : public Fanout<&StoreConnection::KvPessimisticLock> {
       return;
     }
     part.Done(ToStatus(services().codec(), txn_.start_ts, error, key(part.begin())));
+  }
+
+  // The buffer counts the values only when all have been read.
+  absl::Status CountValues(const Part& part) {
+    for (size_t i = part.begin(); i < part.end(); ++i) {
+      if (taken_[i].value) value_bytes_ += taken_[i].value->size();
+    }
+    const uint64_t limit = txn_.options.max_buffer_bytes;
+    return value_bytes_ <= limit ? absl::OkStatus() : BufferIsFull(value_bytes_, limit);
   }
 
   absl::Status TakeOne(Part& part) {
@@ -157,6 +175,7 @@ class Locker final : public Fanout<&StoreConnection::KvPessimisticLock> {
   const bool is_first_;
   Callback<std::vector<TakenLock>> callback_;
   std::vector<TakenLock> taken_;
+  uint64_t value_bytes_ = 0;
   env::Instant sent_at_;
   // The last key that another transaction was found to hold.
   std::optional<size_t> locked_key_;

@@ -14,13 +14,15 @@ uint64_t ValueBytes(const std::optional<std::string>& value) { return value ? va
 
 }  // namespace
 
+absl::Status BufferIsFull(uint64_t bytes, uint64_t limit) {
+  return absl::ResourceExhaustedError(
+      fmt::format("the transaction would buffer {} bytes, the limit is {}: split it, or raise "
+                  "TxnOptions::max_buffer_bytes",
+                  bytes, limit));
+}
+
 absl::Status WriteBuffer::Charge(uint64_t bytes) {
-  if (bytes > max_bytes_ - bytes_) {
-    return absl::ResourceExhaustedError(
-        fmt::format("the transaction would buffer {} bytes, the limit is {}: split it, or raise "
-                    "TxnOptions::max_buffer_bytes",
-                    bytes_ + bytes, max_bytes_));
-  }
+  if (bytes > max_bytes_ - bytes_) return BufferIsFull(bytes_ + bytes, max_bytes_);
   bytes_ += bytes;
   return absl::OkStatus();
 }
@@ -38,14 +40,13 @@ absl::Status WriteBuffer::Set(std::string key, std::optional<std::string> value,
   Write& write = item->second.write;
   must_not_exist |= write.must_not_exist;
   const uint64_t savepoint = marks_.empty() ? 0 : marks_.back().id;
-  if (write.savepoint < savepoint) {
-    RETURN_IF_ERROR(Charge(sizeof(Undo)));
-    undo_.push_back({item, std::move(write)});
-  } else {
-    bytes_ -= ValueBytes(write.value);
-  }
-  write = {.savepoint = savepoint};
-  RETURN_IF_ERROR(Charge(ValueBytes(value)));
+  const bool is_undoable = write.savepoint < savepoint;
+  const uint64_t freed = is_undoable ? 0 : ValueBytes(write.value);
+  const uint64_t needed = ValueBytes(value) + (is_undoable ? sizeof(Undo) : 0);
+  // First: another thread may commit before a failure has ended the transaction.
+  RETURN_IF_ERROR(Charge(needed - std::min(needed, freed)));
+  bytes_ -= freed - std::min(needed, freed);
+  if (is_undoable) undo_.push_back({item, std::move(write)});
   write = {std::move(value), savepoint, /*is_set=*/true, must_not_exist};
   return absl::OkStatus();
 }

@@ -88,6 +88,9 @@ class WriteBuffer {
   uint64_t last_savepoint_ = 0;
 };
 
+// ResourceExhausted, naming the option.
+absl::Status BufferIsFull(uint64_t bytes, uint64_t limit);
+
 }  // namespace flotilla::client::txn
 
 #endif  // FLOTILLA_CLIENT_TXN_WRITE_BUFFER_H_

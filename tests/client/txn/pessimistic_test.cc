@@ -123,12 +123,10 @@ TEST_F(PessimisticTest, Scenario42ALockThatADelayedRequestTookAgainDoesNotCount)
   Transaction txn = Begin(kPessimistic);
   world_.Inject("PessimisticLock", {Loss::kDelayed});
   ASSERT_EQ(Text(GetForUpdate(txn, "a")), "none");
-  const LockRecord lock = *History("a").lock;
-  ASSERT_TRUE(world_
-                  .Await<absl::StatusOr<LockResolution>>([&](auto done) {
-                    other_.ResolveLockAsync(lock, ResolveWhen::kAlways, {}, done);
-                  })
-                  ->is_resolved);
+  // As after its TTL, which leaves no mark.
+  const auto batch = world_.engine.NewBatch();
+  batch->DeleteRange(engine::ColumnFamily::kLock, {});
+  ASSERT_TRUE(world_.engine.Write(*batch).ok());
   Given({"a"}, "newer");
   world_.DeliverDelayed();
   ASSERT_EQ(world_.LockCount(), 1u);
@@ -155,6 +153,50 @@ TEST_F(PessimisticTest, APrewriteDoesNotWaitWhereItCouldDeadlock) {
   ASSERT_TRUE(IsConflict(status)) << status;
   EXPECT_EQ(TxnErrorOf(status)->other_start_ts, holder.start_ts());
   EXPECT_LT(world_.clock.Now() - start, 50ms);
+}
+
+TEST_F(PessimisticTest, ATransactionWhoseLockWasResolvedByForceCannotCommit) {
+  for (const char* key : {"a", "n"}) {
+    Transaction txn = Begin(kPessimistic);
+    ASSERT_TRUE(Lock(txn, {"a", "n"}).ok());
+    ASSERT_TRUE(txn.Put("a", "1").ok());
+    const LockRecord lock = History(key).lock.value();
+    const auto resolution = world_.Await<absl::StatusOr<LockResolution>>(
+        [&](auto done) { other_.ResolveLockAsync(lock, ResolveWhen::kAlways, {}, done); });
+    ASSERT_TRUE(resolution.value().is_resolved);
+    EXPECT_FALSE(Commit(txn).ok()) << key;
+    Settle();
+    EXPECT_EQ(All(), "");
+  }
+}
+
+TEST_F(PessimisticTest, ALockingReadIsHalvedUntilItsResponseFits) {
+  const Names keys = {"a", "b", "c", "d"};
+  Given(keys, std::string(400, 'v'));
+  world_.max_answer_bytes = 1000;
+  Transaction txn = Begin(kPessimistic);
+  EXPECT_EQ(BatchGetForUpdate(txn, keys).value().size(), 4u);
+  EXPECT_EQ(world_.Sent<kvrpcpb::PessimisticLockRequest>().size(), 3u);
+}
+
+TEST_F(PessimisticTest, ALockingReadStopsAtTheLimitOfTheBuffer) {
+  Given({"a", "n", "x"}, std::string(5000, 'v'));
+  Transaction txn = Begin({.mode = TxnMode::kPessimistic, .max_buffer_bytes = 4000});
+  EXPECT_TRUE(absl::IsResourceExhausted(BatchGetForUpdate(txn, {"a", "n", "x"}).status()));
+  EXPECT_EQ(world_.Sent<kvrpcpb::PessimisticLockRequest>().size(), 1u);
+}
+
+TEST_F(PessimisticTest, ACausalCommitAsksPdIfALockIsAboveItsStart) {
+  TxnOptions options = kPessimistic;
+  options.causal_consistency = true;
+  for (const bool is_overwritten : {false, true}) {
+    Transaction txn = Begin(options);
+    if (is_overwritten) Given({"a"}, "newer");
+    ASSERT_TRUE(GetForUpdate(txn, "a").ok());
+    Settle();
+    ASSERT_TRUE(Commit(txn).ok());
+    EXPECT_EQ(world_.TakeCalls(), is_overwritten ? "Tso Prewrite" : "Prewrite");
+  }
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
 // What the calls of a transaction mean, and which requests they cost, without faults.
+#include "client/txn/write_buffer.h"
 #include "flotilla/client/scan_iterator.h"
 #include "tests/client/txn/txn_fixture.h"
 
@@ -255,6 +256,17 @@ TEST_F(TxnTest, RunRetriesConflictsOnlyAndWithinItsLimits) {
   EXPECT_TRUE(IsConflict(run({.retry_timeout = 100ms}, 1000, absl::OkStatus()).status()));
   EXPECT_EQ(run({.max_attempts = 3}, 2, absl::OkStatus())->attempts, 3u);
   EXPECT_EQ(All(), "a=run");
+}
+
+TEST(WriteBufferTest, AWriteThatDoesNotFitLeavesTheEarlierOne) {
+  for (const bool has_savepoint : {false, true}) {
+    txn::WriteBuffer buffer(1000);
+    ASSERT_TRUE(buffer.Set("k", "earlier", false).ok());
+    if (has_savepoint) buffer.SetSavepoint().value();
+    EXPECT_FALSE(buffer.Set("k", std::string(1000, 'v'), false).ok());
+    ASSERT_NE(buffer.Find("k"), nullptr);
+    EXPECT_EQ(*buffer.Find("k"), "earlier");
+  }
 }
 
 }  // namespace
