@@ -44,6 +44,7 @@ Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, 
            .clock = store.clock,
            .metrics = parts.metrics,
            .safe_points = &safe_points_,
+           .max_entry_bytes = limits.max_entry_bytes,
            .run_latched = std::bind_front(&TxnScheduler::RunInternal, &scheduler_)},
           &safe_points_, std::bind_front(&ResolvedTimestamps::SafeTs, &resolved_)) {}
 

@@ -267,6 +267,10 @@ absl::StatusOr<std::vector<KeyRange>> KeyCodec::TxnRanges(const kvrpcpb::Context
   return allowed;
 }
 
+KeyRange KeyCodec::TxnKeyspacesFrom(std::string_view start) const {
+  return Intersection(RangeOfMode(kTxnMode), EncodeRange(start, ""));
+}
+
 KeyRange KeyCodec::RawPartOf(const KeyRange& engine_range) const {
   if (version_ == ApiVersion::kV1) return engine_range;
   const KeyRange raw = RangeOfMode(kRawMode);

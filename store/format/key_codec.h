@@ -100,6 +100,8 @@ class KeyCodec {
   absl::StatusOr<std::vector<KeyRange>> TxnRanges(const kvrpcpb::Context& context,
                                                   std::string_view start,
                                                   std::string_view end) const;
+  // The engine range of the transactional keys of all keyspaces, from `start` on.
+  KeyRange TxnKeyspacesFrom(std::string_view start) const;
   // The part of an engine range that holds raw keys; it may be empty.
   KeyRange RawPartOf(const KeyRange& engine_range) const;
   // The engine ranges outside the raw keys.

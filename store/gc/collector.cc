@@ -173,7 +173,8 @@ absl::Status GarbageCollector::ReadPiece(env::Instant now) {
   // The two readings share no position: where a search resumes holds for its own safe point only.
   const txn::Timestamp point = sweep_->is_counting ? txn::kMaxTimestamp - 1 : point_;
   ASSIGN_OR_RETURN(txn::Garbage garbage,
-                   txn::FindGarbage(*deps_.engine, sweep_->ranges.front(), point, kPieceRecords));
+                   txn::FindGarbage(*deps_.engine, sweep_->ranges.front(), point, kPieceRecords,
+                                    nullptr, deps_.max_entry_bytes / 2));
   if (!sweep_->is_counting && !garbage.keys.empty()) {
     Propose(std::move(garbage));
     return absl::OkStatus();
@@ -193,9 +194,10 @@ void GarbageCollector::Propose(txn::Garbage candidates) {
   Decide decide = [outcome, keys = candidates.keys, engine = deps_.engine,
                    mean_bytes = MeanDeletedBytes(*deps_.engine, candidates.writes),
                    range = sweep_->ranges.front(), version = sweep_->view->region.version(),
-                   point = point_]() -> absl::StatusOr<std::string> {
+                   point = point_,
+                   max_bytes = deps_.max_entry_bytes / 2]() -> absl::StatusOr<std::string> {
     ASSIGN_OR_RETURN(txn::Garbage garbage,
-                     txn::FindGarbage(*engine, range, point, kPieceRecords, &keys));
+                     txn::FindGarbage(*engine, range, point, kPieceRecords, &keys, max_bytes));
     // New records may have ended this search before the first one.
     if (garbage.resume.has_value() &&
         (!outcome->resume.has_value() || *garbage.resume < *outcome->resume)) {

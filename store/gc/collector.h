@@ -64,6 +64,7 @@ class GarbageCollector final : public env::Stage {
     const env::Clock* clock = nullptr;
     metrics::Registry* metrics = nullptr;
     const SafePoints* safe_points = nullptr;
+    uint64_t max_entry_bytes = UINT64_MAX;
     // As TxnScheduler::RunInternal.
     std::function<void(RegionViewPtr, std::vector<std::string> keys, Decide, Done)> run_latched;
   };

@@ -126,6 +126,8 @@ void TxnApi::KvScan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* 
     read.is_heavy = request.limit() > limits_.max_inline_pairs;
     const std::string& lower = request.reverse() ? request.end_key() : request.start_key();
     const std::string& upper = request.reverse() ? request.start_key() : request.end_key();
+    // Layers above turn conditions such as `a > 2 AND a < 1` into such bounds.
+    if (!upper.empty() && lower > upper) return absl::OkStatus();
     ASSIGN_OR_RETURN(read.ranges, RangesOf(request.context(), *read.view, lower, upper));
     return absl::OkStatus();
   };

@@ -13,7 +13,9 @@ namespace {
 
 // One command of a request without keys takes so many locks.
 constexpr int kSweptKeys = 256;
-constexpr size_t kSweptKeyBytes = 64 << 10;
+
+// A commit writes the encoded key three times, the new record and the previous one.
+size_t MostBytesToResolve(const std::string& key) { return 4 * key.size() + 700; }
 
 const std::string& RequestKeyOf(const std::string& key) { return key; }
 const std::string& RequestKeyOf(const kvrpcpb::Mutation& mutation) { return mutation.key(); }
@@ -169,7 +171,11 @@ void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
   if (reads) command->reads_at = request.start_version();
   if (may_commit) command->min_commit_ts = request.min_commit_ts();
   Run(*std::move(command), response,
-      [this, &request, response](auto max_ts, txn::Writes* writes) -> absl::Status {
+      [this, &request, response, may_commit](auto max_ts, txn::Writes* writes) -> absl::Status {
+        // client-rust sets no max_commit_ts, and would report a fallback as a successful commit.
+        if (may_commit && !max_ts.has_value() && request.max_commit_ts() == 0) {
+          return absl::UnavailableError("the store cannot choose a commit timestamp without PD");
+        }
         RETURN_IF_ERROR(txn::Prewrite(*store_.engine, request, max_ts, response, writes));
         RETURN_IF_ERROR(CheckNotCollected(request.start_version()));
         if (!response->errors().empty()) {
@@ -208,7 +214,8 @@ void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
       command->forces_lock && command->lock_wait == kMaxLockWait && command->keys.size() == 1;
   Run(*std::move(command), response,
       [this, &request, response](auto, txn::Writes* writes) -> absl::Status {
-        RETURN_IF_ERROR(txn::PessimisticLock(*store_.engine, request, response, writes));
+        RETURN_IF_ERROR(txn::PessimisticLock(
+            *store_.engine, request, {.max_bytes = limits_.max_scan_bytes}, response, writes));
         return CheckNotCollected(request.start_version());
       });
 }
@@ -292,6 +299,13 @@ void TxnApi::SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep) {
   TxnRead read;
   const auto prepare = [&]() -> absl::Status {
     ASSIGN_OR_RETURN(read.view, Admit(batch.context()));
+    // client-rust never names its keyspace, and client-go not the default one.
+    if (batch.context().api_version() == kvrpcpb::V2 && !batch.context().has_keyspace_id()) {
+      const KeyRange keyspaces =
+          read.view->region.Clip(store_.codec->TxnKeyspacesFrom(sweep->from));
+      if (!keyspaces.IsEmpty()) read.ranges = {keyspaces};
+      return absl::OkStatus();
+    }
     ASSIGN_OR_RETURN(read.ranges, RangesOf(batch.context(), *read.view, sweep->from, ""));
     return absl::OkStatus();
   };
@@ -304,10 +318,12 @@ void TxnApi::SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep) {
   read.serve = [this, &batch, &transactions = sweep->transactions](const TxnRead& asked,
                                                                    const auto&) -> absl::Status {
     size_t bytes = 0;
-    const auto has_room = [&] { return batch.keys_size() < kSweptKeys && bytes < kSweptKeyBytes; };
+    const auto has_room = [&] {
+      return batch.keys_size() < kSweptKeys && bytes < limits_.max_entry_bytes / 4;
+    };
     const auto visit = [&](kvrpcpb::LockInfo& lock) {
       if (!transactions.contains(lock.lock_version())) return true;
-      bytes += lock.key().size();
+      bytes += MostBytesToResolve(lock.key());
       batch.add_keys(std::move(*lock.mutable_key()));
       return has_room();
     };

@@ -11,6 +11,19 @@ namespace {
 
 constexpr env::Duration kResolveTimeout = std::chrono::seconds(10);
 
+// Moves keys from the back of `keys` into `request` while `belongs`, and while its writes fit into
+// the smallest raft.max-entry.
+template <typename Request, typename Belongs>
+void TakeKeys(std::vector<std::string>& keys, Request& request, Belongs belongs) {
+  constexpr size_t kMostBytes = 16 << 10;
+  constexpr size_t kBytesAround = 16;
+  for (size_t bytes = 0; bytes < kMostBytes && !keys.empty() && belongs(keys.back());
+       keys.pop_back()) {
+    bytes += keys.back().size() + kBytesAround;
+    request.add_keys(std::move(keys.back()));
+  }
+}
+
 }  // namespace
 
 // Its destruction ends the attempt.
@@ -123,10 +136,9 @@ void LockResolver::CheckSecondaries(JobPtr job) {
         kvrpcpb::CheckSecondaryLocksRequest request;
         request.set_start_version(job->lock.lock_version());
         const KeyRange range{route->region.start_key(), route->region.end_key()};
-        for (auto& keys = job->secondaries;
-             !keys.empty() && range.Contains(EncodeMemcomparable(keys.back())); keys.pop_back()) {
-          request.add_keys(std::move(keys.back()));
-        }
+        TakeKeys(job->secondaries, request, [&range](const std::string& key) {
+          return range.Contains(EncodeMemcomparable(key));
+        });
         const int asked = request.keys_size();
         if (asked == 0) return;
         Call<kvrpcpb::CheckSecondaryLocksResponse>(
@@ -166,22 +178,24 @@ void LockResolver::ResolvePrimary(JobPtr job) {
 
 void LockResolver::ResolveRegion(JobPtr job) {
   const StoreCaller::Route route = job->route;
-  const auto end = [](JobPtr, const auto&) {};
   // Without a mark on its primary, the transaction may still commit the keys that it has
   // prewritten.
   if (!job->pessimistic_keys.empty()) {
     kvrpcpb::PessimisticRollbackRequest request;
     request.set_start_version(job->lock.lock_version());
     request.set_for_update_ts(job->lock.lock_for_update_ts());
-    for (std::string& key : job->pessimistic_keys) request.add_keys(std::move(key));
+    TakeKeys(job->pessimistic_keys, request, [](const std::string&) { return true; });
     return Call<kvrpcpb::PessimisticRollbackResponse>(
-        std::move(job), route, "tikvpb.Tikv/KVPessimisticRollback", std::move(request), end);
+        std::move(job), route, "tikvpb.Tikv/KVPessimisticRollback", std::move(request),
+        [this](JobPtr same, const auto&) {
+          if (!same->pessimistic_keys.empty()) ResolveRegion(std::move(same));
+        });
   }
   kvrpcpb::ResolveLockRequest request;
   request.set_start_version(job->lock.lock_version());
   request.set_commit_version(job->commit_ts);
   Call<kvrpcpb::ResolveLockResponse>(std::move(job), route, "tikvpb.Tikv/KvResolveLock",
-                                     std::move(request), end);
+                                     std::move(request), [](JobPtr, const auto&) {});
 }
 
 }  // namespace flotilla::store

@@ -101,7 +101,8 @@ absl::Status ResolveLock(const engine::KvEngine& engine, const kvrpcpb::ResolveL
 // Does not wait. At another transaction's lock, the response's only error is `locked`.
 absl::Status PessimisticLock(const engine::KvEngine& engine,
                              const kvrpcpb::PessimisticLockRequest& request,
-                             kvrpcpb::PessimisticLockResponse* response, Writes* writes);
+                             const ReadLimits& limits, kvrpcpb::PessimisticLockResponse* response,
+                             Writes* writes);
 // Of the request's keys only, as ResolveLock.
 absl::Status PessimisticRollback(const engine::KvEngine& engine,
                                  const kvrpcpb::PessimisticRollbackRequest& request,
@@ -118,12 +119,14 @@ struct Garbage {
 };
 
 // Searches an engine range of transactional keys for what no read at or above `safe_point` needs.
-// Stops after `max_steps` records, also within the versions of one key. Any prefix of the calls
-// leaves those reads unchanged. With `latched` (sorted engine keys), it collects only from these.
+// Stops after `max_steps` records, also within the versions of one key, and once its writes may
+// have reached `max_bytes`. Any prefix of the calls leaves those reads unchanged. With `latched`
+// (sorted engine keys), it collects only from these.
 // `resume` may lie within a key; it is the next call's range.start, unchanged.
 absl::StatusOr<Garbage> FindGarbage(const engine::KvEngine& engine, const KeyRange& range,
                                     Timestamp safe_point, uint64_t max_steps,
-                                    const std::vector<std::string>* latched = nullptr);
+                                    const std::vector<std::string>* latched = nullptr,
+                                    uint64_t max_bytes = UINT64_MAX);
 
 }  // namespace flotilla::store::txn
 

@@ -22,10 +22,11 @@ constexpr char kHiddenSuffix = '!';
 class GarbageSearch {
  public:
   GarbageSearch(const engine::KvEngine& engine, const KeyRange& range, Timestamp safe_point,
-                uint64_t max_steps)
+                uint64_t max_steps, uint64_t max_bytes)
       : range_(range),
         safe_point_(safe_point),
         steps_left_(max_steps == 0 ? UINT64_MAX : max_steps),
+        bytes_left_(max_bytes),
         snapshot_(engine.NewSnapshot()) {
     // Both bounds are widened to whole keys: a partial view could uncover a deleted value.
     engine::ReadOptions options{.snapshot = snapshot_.get(), .bounds = range, .fill_cache = false};
@@ -92,11 +93,13 @@ class GarbageSearch {
   }
 
   bool TakeStep(std::string_view position) {
-    if (steps_left_ == 0) {
+    if (steps_left_ == 0 || bytes_left_ == 0) {
       garbage_.resume = std::string(position);
       return false;
     }
     --steps_left_;
+    // A step writes at most two keys and one record.
+    bytes_left_ -= std::min<uint64_t>(bytes_left_, 2 * position.size() + kMaxShortValueBytes + 80);
     return true;
   }
 
@@ -194,6 +197,7 @@ class GarbageSearch {
   const KeyRange& range_;
   const Timestamp safe_point_;
   uint64_t steps_left_;
+  uint64_t bytes_left_;
   const std::shared_ptr<const engine::Snapshot> snapshot_;
   std::unique_ptr<engine::Iterator> newest_;
   std::unique_ptr<engine::Iterator> tagged_;
@@ -207,9 +211,9 @@ class GarbageSearch {
 
 absl::StatusOr<Garbage> FindGarbage(const engine::KvEngine& engine, const KeyRange& range,
                                     Timestamp safe_point, uint64_t max_steps,
-                                    const std::vector<std::string>* latched) {
+                                    const std::vector<std::string>* latched, uint64_t max_bytes) {
   if (range.IsEmpty()) return Garbage{};
-  return GarbageSearch(engine, range, safe_point, max_steps).Run(latched);
+  return GarbageSearch(engine, range, safe_point, max_steps, max_bytes).Run(latched);
 }
 
 }  // namespace flotilla::store::txn

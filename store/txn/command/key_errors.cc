@@ -38,8 +38,10 @@ absl::Status CheckTimestamp(std::string_view field, Timestamp timestamp) {
 
 absl::Status CheckResponseBytes(uint64_t bytes, const ReadLimits& limits) {
   if (bytes <= limits.max_bytes) return absl::OkStatus();
-  return absl::ResourceExhaustedError(absl::StrCat("the response exceeds the limit of ",
-                                                   limits.max_bytes, " bytes; ask for fewer keys"));
+  // The SDK matches the first word, and asks for less.
+  return absl::ResourceExhaustedError(
+      absl::StrCat("AnswerTooLarge: the response exceeds the limit of ", limits.max_bytes,
+                   " bytes; ask for fewer keys"));
 }
 
 }  // namespace flotilla::store::txn

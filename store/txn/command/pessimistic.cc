@@ -48,11 +48,12 @@ class PessimisticLocker {
         writes_(writes),
         reader_(engine) {}
 
-  absl::Status Run() {
+  absl::Status Run(const ReadLimits& limits) {
     for (const kvrpcpb::Mutation& mutation : request_.mutations()) {
       state_.Reset(mutation.key());
       ASSIGN_OR_RETURN(const bool may_lock, CheckLockAndMark());
       if (may_lock) RETURN_IF_ERROR(LockKey(mutation));
+      RETURN_IF_ERROR(CheckResponseBytes(value_bytes_, limits));
       if (response_->errors_size() == 0) continue;
       response_->clear_values();
       response_->clear_not_founds();
@@ -135,7 +136,9 @@ class PessimisticLocker {
     if (request_.return_values() || request_.check_existence()) response_->add_not_founds(!put);
     if (!request_.return_values()) return absl::OkStatus();
     std::string& value = *response_->add_values();
-    return put ? reader_.ReadValue(state_.engine_key, *put, value) : absl::OkStatus();
+    if (put) RETURN_IF_ERROR(reader_.ReadValue(state_.engine_key, *put, value));
+    value_bytes_ += value.size();
+    return absl::OkStatus();
   }
 
   absl::Status AddResult(const std::optional<CommitRecord>& put, Timestamp for_update_ts) {
@@ -157,15 +160,17 @@ class PessimisticLocker {
   Reader reader_;
   KeyState state_;
   std::set<std::string_view> written_;
+  uint64_t value_bytes_ = 0;
 };
 
 }  // namespace
 
 absl::Status PessimisticLock(const engine::KvEngine& engine,
                              const kvrpcpb::PessimisticLockRequest& request,
-                             kvrpcpb::PessimisticLockResponse* response, Writes* writes) {
+                             const ReadLimits& limits, kvrpcpb::PessimisticLockResponse* response,
+                             Writes* writes) {
   RETURN_IF_ERROR(CheckLockRequest(request));
-  return PessimisticLocker(engine, request, response, writes).Run();
+  return PessimisticLocker(engine, request, response, writes).Run(limits);
 }
 
 absl::Status PessimisticRollback(const engine::KvEngine& engine,

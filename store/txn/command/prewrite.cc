@@ -47,7 +47,8 @@ absl::Status CheckPrewrite(const PrewriteRequest& request) {
   if (request.for_update_ts() != 0) {
     RETURN_IF_ERROR(CheckTimestamp("for_update_ts", request.for_update_ts()));
     const auto& actions = request.pessimistic_actions();
-    if (actions.size() != request.mutations_size() ||
+    // client-rust sends the actions of the whole transaction, all alike, with each part of it.
+    if (actions.size() < request.mutations_size() ||
         !std::all_of(actions.begin(), actions.end(), PrewriteRequest::PessimisticAction_IsValid)) {
       return absl::InvalidArgumentError(
           absl::StrCat("a pessimistic prewrite needs a known pessimistic action for each of its ",

@@ -72,7 +72,7 @@ class WorldStore final : public StoreConnection, public std::enable_shared_from_
   FLOTILLA_SERVE(KvBatchRollback, BatchRollback, commands::Rollback(engine, request, response, w))
   FLOTILLA_SERVE(KvResolveLock, ResolveLock, commands::ResolveLock(engine, request, response, w))
   FLOTILLA_SERVE(KvPessimisticLock, PessimisticLock,
-                 commands::PessimisticLock(engine, request, response, w))
+                 commands::PessimisticLock(engine, request, limits(), response, w))
   FLOTILLA_SERVE(KVPessimisticRollback, PessimisticRollback,
                  commands::PessimisticRollback(engine, request, response, w))
   FLOTILLA_SERVE(KvCheckTxnStatus, CheckTxnStatus,
@@ -207,7 +207,7 @@ class WorldStore final : public StoreConnection, public std::enable_shared_from_
     if (absl::IsResourceExhausted(status)) {
       response.Clear();
       kvrpcpb::KeyError too_large;
-      too_large.set_abort("AnswerTooLarge");
+      too_large.set_abort(std::string(status.message()));
       SetKeyError(too_large, response);
       return response;
     }

@@ -27,7 +27,9 @@ Plan TxnClusterTest::MakePlan() {
 
 void TxnClusterTest::SetUp() {
   CHECK_OK(base::SetLogLevel("error"));
-  cluster_ = std::make_unique<Cluster>(MakePlan());
+  Plan plan = MakePlan();
+  Adjust(plan);
+  cluster_ = std::make_unique<Cluster>(std::move(plan));
   CHECK_OK(cluster_->Start());
   const auto is_ready = [this] {
     return std::ranges::all_of(cluster_->stores(), [this](const auto& store) {

@@ -58,6 +58,7 @@ class TxnClusterTest : public ::testing::Test {
   void SetUp() override;
   void TearDown() override;
   static Plan MakePlan();
+  virtual void Adjust(Plan& /*plan*/) {}
   // Of a V2 client for a key of a keyspace, else of a V1 client.
   void Address(StoreNode& node, const std::string& key, kvrpcpb::Context& context) const;
 

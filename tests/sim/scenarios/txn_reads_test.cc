@@ -92,10 +92,31 @@ TEST_F(TxnClusterTest, S32_NewLeaderWithoutPdFallsBackToTwoPhases) {
   const Txn txn = Begin(left_);
   cluster_->Cut(node(0).host(), cluster_->pd().front()->host());
   MoveLeader(left_, node(0));
-  const kvrpcpb::PrewriteResponse response = Do(txn.OnePhase({left_}));
+  kvrpcpb::PrewriteRequest request = txn.OnePhase({left_});
+  request.set_max_commit_ts(kMaxTimestamp - 1);
+  const kvrpcpb::PrewriteResponse response = Do(request);
   EXPECT_TRUE(IsOk(response));
   EXPECT_EQ(response.one_pc_commit_ts() + response.min_commit_ts(), 0u);
   EXPECT_TRUE(IsOk(Do(txn.Commit({left_}, Now()))));
+}
+
+TEST_F(TxnClusterTest, S32_AClientWithoutMaxCommitTsIsAskedToRetryInsteadOfFallingBack) {
+  const Txn txn = Begin(left_);
+  cluster_->Cut(node(0).host(), cluster_->pd().front()->host());
+  MoveLeader(left_, node(0));
+  EXPECT_TRUE(Ask(node(0), txn.AsyncPrewrite({left_})).has_region_error());
+  EXPECT_EQ(LocksOn(node(0)), 0u);
+  MoveLeader(left_, node(1));
+  EXPECT_GT(Do(txn.AsyncPrewrite({left_})).min_commit_ts(), txn.start_ts);
+}
+
+TEST_F(TxnClusterTest, AScanWhoseEndIsBeforeItsStartIsEmpty) {
+  Put(Key("b"), "value");
+  kvrpcpb::ScanRequest request = Scan(Key("c"), Now());
+  request.set_end_key(Key("a"));
+  const kvrpcpb::ScanResponse response = Do(request, left_);
+  EXPECT_TRUE(IsOk(response));
+  EXPECT_EQ(response.pairs_size(), 0);
 }
 
 TEST_F(TxnClusterTest, S33_ReadOfTheNewestValueSeesAnAnsweredCommit) {

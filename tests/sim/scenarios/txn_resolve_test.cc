@@ -39,15 +39,25 @@ TEST_F(TxnClusterTest, ResolveLockWithoutKeysPassesOverALockThatGoesMeanwhile) {
   EXPECT_EQ(Read(left_), "new");
 }
 
-TEST_F(TxnClusterTest, ResolveLockWithoutKeysOrKeyspaceIdIsOfTheDefaultKeyspace) {
-  const std::string key = Key("a", 0);
-  const Txn txn = Begin(key);
-  ASSERT_TRUE(IsOk(Do(txn.Prewrite({key}))));
-  kvrpcpb::ResolveLockRequest request = txn.Resolve(0);
-  Address(node(0), key, *request.mutable_context());
-  request.mutable_context()->clear_keyspace_id();
-  EXPECT_TRUE(IsOk(Do(request, key)));
-  EXPECT_EQ(Read(key), kAbsent);
+TEST_F(TxnClusterTest, ResolveLockWithoutKeysOrKeyspaceIdFindsTheLocksOfAnyKeyspace) {
+  for (const std::string& key : {Key("a", 0), left_}) {
+    const Txn txn = Begin(key);
+    ASSERT_TRUE(IsOk(Do(txn.Prewrite({key}))));
+    kvrpcpb::ResolveLockRequest request = txn.Resolve(0);
+    Address(Leader(key), key, *request.mutable_context());
+    request.mutable_context()->clear_keyspace_id();
+    EXPECT_TRUE(IsOk(Do(request, key)));
+    EXPECT_EQ(Read(key), kAbsent);
+  }
+}
+
+TEST_F(TxnClusterTest, APessimisticPrewriteMayCarryTheActionsOfTheWholeTransaction) {
+  const Txn txn = Begin(left_);
+  ASSERT_TRUE(IsOk(Do(txn.Lock(left_))));
+  kvrpcpb::PrewriteRequest request = txn.PessimisticPrewrite({left_, right_});
+  request.mutable_mutations()->RemoveLast();
+  EXPECT_TRUE(IsOk(Do(request)));
+  EXPECT_TRUE(IsOk(Do(txn.Commit({left_}, Now()))));
 }
 
 TEST_F(TxnClusterTest, PessimisticRollbackWithoutKeysLeavesPrewrittenLocks) {
@@ -148,6 +158,31 @@ TEST_F(TxnClusterTest, StoresLeaveATransactionWithHeartbeatsAlone) {
   EXPECT_NEAR(Metric(node(2), "flotilla_txn_oldest_lock_age_seconds"), 7.5, 0.7);
   EXPECT_TRUE(IsOk(Do(txn.Commit({left_}, commit_ts)))) << "its min_commit_ts was not raised";
   EXPECT_TRUE(IsOk(Do(async.AsyncPrewrite({Key("s")}))));
+}
+
+class SmallEntriesTest : public TxnClusterTest {
+ protected:
+  void Adjust(Plan& plan) override { plan.store.core.kv.max_entry_bytes = 64 << 10; }
+  static Keys LongKeys() {
+    Keys keys;
+    for (int i = 100; i < 300; ++i) keys.push_back(Key(std::to_string(i) + std::string(400, 'k')));
+    return keys;
+  }
+};
+
+TEST_F(SmallEntriesTest, StoresCommitMoreLocksThanFitIntoOneEntry) {
+  const Txn txn = Begin(right_, 20'000);
+  ASSERT_TRUE(IsOk(Do(txn.Prewrite({right_}))));
+  for (const std::string& key : LongKeys()) ASSERT_TRUE(IsOk(Do(txn.Prewrite({key}))));
+  ASSERT_TRUE(IsOk(Do(txn.Commit({right_}, Now()))));
+  ASSERT_TRUE(HasNoLocks());
+  EXPECT_EQ(Read(LongKeys().back()), "new");
+}
+
+TEST_F(SmallEntriesTest, StoresRemoveMorePessimisticLocksThanFitIntoOneEntry) {
+  const Txn txn = Begin(right_, 20'000);
+  for (const std::string& key : LongKeys()) ASSERT_TRUE(IsOk(Do(txn.Lock(key))));
+  EXPECT_TRUE(HasNoLocks());
 }
 
 }  // namespace

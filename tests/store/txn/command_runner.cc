@@ -218,7 +218,10 @@ kvrpcpb::ResolveLockResponse CommandRunner::Run(const kvrpcpb::ResolveLockReques
 
 kvrpcpb::PessimisticLockResponse CommandRunner::Run(
     const kvrpcpb::PessimisticLockRequest& request) {
-  return RunWrite<kvrpcpb::PessimisticLockResponse>(request, PessimisticLock);
+  return RunWrite<kvrpcpb::PessimisticLockResponse>(
+      request, [](const auto& store, const auto& asked, auto* response, Writes* writes) {
+        return PessimisticLock(store, asked, {}, response, writes);
+      });
 }
 
 kvrpcpb::PessimisticRollbackResponse CommandRunner::Run(

@@ -286,6 +286,27 @@ TEST(TxnGarbageTest, OneKeyWithManyVersionsIsCollectedInBoundedSteps) {
   EXPECT_EQ(db.CountEngineKeys(), 1);
 }
 
+TEST(TxnGarbageTest, AStepWithLongKeysStaysWithinItsBytes) {
+  CommandRunner db;
+  const std::string key(8192, 'k');
+  const std::string value(300, 'v');
+  for (Timestamp start = 10; start < 50; start += 2) {
+    db.Write(start, start + 1, MutationOf(kvrpcpb::Put, key, value));
+  }
+  size_t deleted = 0;
+  for (std::optional<std::string> from = ""; from;) {
+    const Garbage garbage =
+        FindGarbage(db.engine, {*from, ""}, 100, 512, nullptr, 32 << 10).value();
+    size_t bytes = 0;
+    for (const Writes::Operation& operation : garbage.writes.operations)
+      bytes += operation.key.size();
+    ASSERT_LT(bytes, 64u << 10);
+    deleted += garbage.writes.operations.size();
+    from = garbage.resume;
+  }
+  EXPECT_EQ(deleted, 2u * 19) << "the record and the value of each old version";
+}
+
 TEST(TxnGarbageTest, DeleteStaysIfAnEarlierStepWasNotApplied) {
   for (const bool has_newer : {false, true}) {
     CommandRunner db;
