@@ -45,6 +45,8 @@ void SetKeyError(const kvrpcpb::KeyError& error, Response& response) {
     *response.add_errors() = error;
   } else if constexpr (requires { response.error().abort(); }) {
     *response.mutable_error() = error;
+  } else if constexpr (requires { response.set_error(error.abort()); }) {
+    response.set_error(error.abort());
   }
 }
 

@@ -171,7 +171,7 @@ class SmallEntriesTest : public TxnClusterTest {
 };
 
 TEST_F(SmallEntriesTest, StoresCommitMoreLocksThanFitIntoOneEntry) {
-  const Txn txn = Begin(right_, 20'000);
+  const Txn txn = Begin(right_, kShortTtlMs);
   ASSERT_TRUE(IsOk(Do(txn.Prewrite({right_}))));
   for (const std::string& key : LongKeys()) ASSERT_TRUE(IsOk(Do(txn.Prewrite({key}))));
   ASSERT_TRUE(IsOk(Do(txn.Commit({right_}, Now()))));
@@ -180,7 +180,7 @@ TEST_F(SmallEntriesTest, StoresCommitMoreLocksThanFitIntoOneEntry) {
 }
 
 TEST_F(SmallEntriesTest, StoresRemoveMorePessimisticLocksThanFitIntoOneEntry) {
-  const Txn txn = Begin(right_, 20'000);
+  const Txn txn = Begin(right_, kShortTtlMs);
   for (const std::string& key : LongKeys()) ASSERT_TRUE(IsOk(Do(txn.Lock(key))));
   EXPECT_TRUE(HasNoLocks());
 }

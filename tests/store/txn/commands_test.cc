@@ -115,7 +115,8 @@ TEST(TxnCommandsTest, MalformedLockRequestsAreInvalid) {
     fault(request);
     kvrpcpb::PessimisticLockResponse response;
     Writes writes;
-    EXPECT_TRUE(absl::IsInvalidArgument(PessimisticLock(db.engine, request, &response, &writes)))
+    EXPECT_TRUE(
+        absl::IsInvalidArgument(PessimisticLock(db.engine, request, {}, &response, &writes)))
         << request.ShortDebugString();
   }
 }
