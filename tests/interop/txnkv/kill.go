@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -33,10 +34,22 @@ func checkDeadlockWithoutDetector(s *session) {
 	// The session's own PD client sees only its keyspace.
 	pd := must(tikv.NewPDClient(s.pd))
 	defer pd.Close()
-	took := s.deadlock(s.namesOnTwoStores(), func() {
-		leader := must(pd.GetRegion(s.ctx, nil)).Leader
-		s.kill(must(pd.GetStore(s.ctx, leader.GetStoreId())).Address)
+	s.split("")
+	names := s.namesOnTwoStores()
+	// Else the time would include the client's search for a new leader of its keys.
+	var detector string
+	s.await("the detector's store leads neither key", func() bool {
+		others := []string{s.leaderOf(s.key(names[0])), s.leaderOf(s.key(names[1]))}
+		if first := must(pd.GetRegion(s.ctx, nil)); first != nil && first.Leader.GetStoreId() != 0 {
+			detector = must(pd.GetStore(s.ctx, first.Leader.GetStoreId())).Address
+			if !slices.Contains(others, detector) {
+				return true
+			}
+		}
+		s.offerLeadership(pd, nil, others...)
+		return false
 	})
+	took := s.deadlock(names, func() { s.kill(detector) })
 	s.note("reported %d ms after the kill", took.Milliseconds())
 }
 

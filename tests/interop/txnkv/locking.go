@@ -13,9 +13,9 @@ import (
 
 	"github.com/dgryski/go-farm"
 	"github.com/pingcap/kvproto/pkg/deadlock"
-	"github.com/pingcap/kvproto/pkg/metapb"
 	tikverr "github.com/tikv/client-go/v2/error"
 	"github.com/tikv/client-go/v2/kv"
+	pdclient "github.com/tikv/pd/client"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -118,17 +118,29 @@ func (s *session) namesOnTwoStores() [2]string {
 		if s.leaderOf(s.key("a")) != s.leaderOf(s.key("z")) {
 			return true
 		}
-		// A new region may not be ready for the transfer yet; the next round tries again.
-		if region := must(s.client.GetPDClient().GetRegion(s.ctx, s.key("a"))); region != nil {
-			follower := slices.IndexFunc(region.Meta.Peers, func(p *metapb.Peer) bool { return p.Id != region.Leader.GetId() })
-			err := exec.CommandContext(s.ctx, s.flotilla, "--pd", strings.Join(s.pd, ","), "region", "transfer-leader",
-				fmt.Sprint(region.Meta.Id), fmt.Sprint(region.Meta.Peers[follower].StoreId)).Run()
-			var exit *exec.ExitError
-			that(err == nil || errors.As(err, &exit), "%v", err)
-		}
+		s.offerLeadership(s.client.GetPDClient(), s.key("a"), s.leaderOf(s.key("z")))
 		return false
 	})
 	return [2]string{"a", "z"}
+}
+
+// Asks for a leader of the key's region on none of the stores at `avoided`. A new region may not be ready
+// for the transfer yet, so the caller checks the result and tries again.
+func (s *session) offerLeadership(pd pdclient.Client, key []byte, avoided ...string) {
+	region := must(pd.GetRegion(s.ctx, key))
+	if region == nil {
+		return
+	}
+	for _, peer := range region.Meta.Peers {
+		if slices.Contains(avoided, must(pd.GetStore(s.ctx, peer.StoreId)).Address) {
+			continue
+		}
+		err := exec.CommandContext(s.ctx, s.flotilla, "--pd", strings.Join(s.pd, ","), "region", "transfer-leader",
+			fmt.Sprint(region.Meta.Id), fmt.Sprint(peer.StoreId)).Run()
+		var exit *exec.ExitError
+		that(err == nil || errors.As(err, &exit), "%v", err)
+		return
+	}
 }
 
 // Two transactions each hold one key and ask for the other. `meanwhile` runs when the first one waits.
