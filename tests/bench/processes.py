@@ -142,6 +142,8 @@ class Flotilla:
             return command + ["--workload", "bank", "--count", "1", "--keep"]
         if workload == "fill":
             return command + ["--workload", "load"]
+        if workload == "one-phase put":
+            workload, command = "write", command + ["--transactional"]
         return command + ["--workload", workload, "--duration", f"{seconds}s", "--no-load"]
 
 

@@ -49,7 +49,8 @@ def measure_group(loads, cases, options):
              "--concurrency", options.clients, "--value-size", options.value_size]
     rounds = {case: [] for case in cases}
     try:
-        cluster.start()
+        # Only some cases would be split, after ten busy seconds, and be compared with others in one region.
+        cluster.start("--store-flag=--split.hot-requests=0", "--store-flag=--split.hot-bytes=0")
         for load in loads:
             run_client([*bench, "--workload", "load", *load])
         wait_until_quiet(cluster.pids())
@@ -81,12 +82,13 @@ def main():
     parser.add_argument("--value-size", type=int, default=128)
     parser.add_argument("--clients", type=int, default=64, help="operations in flight")
     parser.add_argument("--seconds", type=int, default=3)
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--port-base", type=int, default=27379)
     options = parser.parse_args()
     lines = [f"Machine: {machine()}.", "",
              f"Command: `tests/bench/txn_cost.py{''.join(f' {word}' for word in sys.argv[1:])}`; {options.clients} in"
-             f" flight, {options.value_size} B values, median of {options.rounds} runs of {options.seconds} s.", "",
+             f" flight, one region, {options.value_size} B values, median of {options.rounds} runs of"
+             f" {options.seconds} s.", "",
              "| operation | ops/s | cost by throughput | server CPU us/op | cost by CPU | p50 us |",
              "|---|---|---|---|---|---|"]
     print("\n".join(lines), flush=True)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Where the time and the CPU of a write and of a read go, by stage.
+"""Where the time and the CPU of a write, a read and a transaction go, by stage.
 
 usage: profile.py [--build-dir DIR] [--clients N] [--value-size BYTES] [--seconds S] [--write-docs] ...
 
@@ -158,7 +158,8 @@ def report(profiles, options):
              " an operation; kernel is its part in the kernel."]
     for profile in profiles:
         answer = profile.answer
-        parts += ["", f"### A {profile.workload}, {profile.client}", "",
+        name = "transfer" if profile.workload == "bank" else profile.workload
+        parts += ["", f"### A {name}, {profile.client}", "",
                   f"{answer['per_second']:,.0f} a second, {answer['mean_us']:,.0f} us each at the client."]
         if profile.stages():
             parts += ["", "| stage on the leader | mean us |", "|---|---|"]
@@ -198,6 +199,11 @@ def main():
             for client in system.clients:
                 wait_until_quiet(system.pids())
                 profiles.append(Profile(system, workload, client, options))
+        run_client(system.command("fill-bank", point, 0, options.keys, "batch"))
+        # The puts come last: they overwrite the balances.
+        for workload in ("bank", "one-phase put"):
+            wait_until_quiet(system.pids())
+            profiles.append(Profile(system, workload, "batch", options))
     finally:
         system.stop()
         shutil.rmtree(options.work, ignore_errors=True)
