@@ -59,6 +59,8 @@ def measure_group(loads, cases, options):
             for case, arguments in cases.items():
                 before = usage_of(cluster.pids())
                 answer = run_client([*bench, *arguments, "--no-load", "--duration", f"{seconds}s"])
+                # Compactions count for the case that caused them, not for the next.
+                wait_until_quiet(cluster.pids(), 0.25)
                 cpu = usage_of(cluster.pids()).since(before).cpu_seconds
                 if answer["not_found"]:
                     sys.exit(f"txn_cost: {case}: {answer['not_found']} reads found no key")
