@@ -328,6 +328,7 @@ absl::StatusOr<std::vector<std::string>> RegionAdmin::BordersIn(const KeyRange& 
 absl::StatusOr<std::vector<metapb::Region>> RegionAdmin::Split(
     const std::vector<std::string>& user_keys) {
   std::vector<std::string> keys;
+  keys.reserve(user_keys.size());
   for (const std::string& user_key : user_keys) keys.push_back(codec().ToRequestKey(user_key));
   std::sort(keys.begin(), keys.end());
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());

@@ -86,6 +86,7 @@ template <typename Callback, typename Read = std::identity>
 auto ResultTo(Callback callback, Read read = {}) {
   return [callback = std::move(callback), read](absl::Status status, auto&& result) mutable {
     if (!status.ok()) return std::move(callback)(std::move(status));
+    // NOLINTNEXTLINE(bugprone-move-forwarding-reference): the operation has no more use for it.
     std::move(callback)(read(std::move(result)));
   };
 }

@@ -170,7 +170,8 @@ void PdCopy::Ask(const std::string& address) {
   rpc::CallOptions options;
   options.timeout = kAskTimeout;
   rpc::CallUnary<RefreshCopyResponse>(parts_.loop, parts_.pool->Get(address), kMethod, request,
-                                      options, [weak = weak_from_this(), address](Answer answer) {
+                                      options,
+                                      [weak = weak_from_this(), address](const Answer& answer) {
                                         if (const auto self = weak.lock()) {
                                           self->OnAnswer(address, answer);
                                         }

@@ -166,7 +166,7 @@ class StoreCore {
         : kv(deps, limits),
           data_sets(deps, limits),
           groups(deps, limits, key_groups, version),
-          survivors(std::move(of_survivors)),
+          survivors(of_survivors),
           commands(std::move(metrics)) {}
     KvApi kv;
     DataSetApi data_sets;

@@ -51,6 +51,7 @@ absl::StatusOr<Result> ChangeOptions(client::Admin& admin,
   ASSIGN_OR_RETURN(const std::vector<Option> changed,
                    admin.steering().SetOptions(std::move(request)));
   std::vector<Change> changes;
+  changes.reserve(changed.size());
   for (const Option& option : changed) {
     changes.push_back({option.name(), old_values[option.name()], option.value()});
   }

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 #include <nlohmann/json.hpp>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -73,7 +73,7 @@ absl::Status Console::CheckOutput() const {
   }
   const int error = errno;
   if (out) return absl::OkStatus();
-  const std::string reason = error == 0 ? "" : std::string(": ") + std::strerror(error);
+  const std::string reason = error == 0 ? "" : ": " + std::generic_category().message(error);
   return absl::UnknownError("the output could not be written in full" + reason);
 }
 

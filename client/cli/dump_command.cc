@@ -32,7 +32,7 @@ constexpr int kMostLinks = 40;     // As the system follows them.
 absl::Status Failed(const std::string& path) {
   const int error = errno;
   return absl::FailedPreconditionError(
-      fmt::format("cannot write {}: {}", path, std::strerror(error)));
+      fmt::format("cannot write {}: {}", path, std::generic_category().message(error)));
 }
 
 // Where the file is, behind symbolic links; also where it is not there yet.

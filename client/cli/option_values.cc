@@ -8,9 +8,9 @@
 #include <cerrno>
 #include <charconv>
 #include <cmath>
-#include <cstring>
 #include <optional>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -152,7 +152,7 @@ absl::StatusOr<std::string> ReadValueArgument(const std::string& text, const Con
     value.append(part.data(), static_cast<size_t>(console.in.gcount()));
   } while (console.in);
   if (!console.in.bad()) return value;
-  const std::string reason = errno == 0 ? "" : std::string(": ") + std::strerror(errno);
+  const std::string reason = errno == 0 ? "" : ": " + std::generic_category().message(errno);
   return absl::FailedPreconditionError("standard input cannot be read" + reason);
 }
 

@@ -330,7 +330,7 @@ std::optional<RecordFormat> RecordFormatOf(const std::string& name) {
   return std::nullopt;
 }
 
-std::unique_ptr<RecordReader> OpenRecords(RecordOptions options, std::istream& in) {
+std::unique_ptr<RecordReader> OpenRecords(const RecordOptions& options, std::istream& in) {
   if (options.format == RecordFormat::kDeb822) return std::make_unique<StanzaReader>(options, in);
   if (options.format == RecordFormat::kCsv) return std::make_unique<CsvReader>(options, in);
   return std::make_unique<LineReader>(options, in);

@@ -59,7 +59,7 @@ class RecordReader {
 };
 
 // `in` must outlive the reader.
-std::unique_ptr<RecordReader> OpenRecords(RecordOptions options, std::istream& in);
+std::unique_ptr<RecordReader> OpenRecords(const RecordOptions& options, std::istream& in);
 
 // The line, with its end, that a reader of `format` takes for `pair`. REQUIRES: kTsv or kJsonl.
 // Only kJsonl has a place for the TTL.

@@ -6,6 +6,7 @@
 #include <istream>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -18,7 +19,8 @@ namespace flotilla::cli {
 class TextLines {
  public:
   // `source` must outlive it. `options`: see TextInput.
-  TextLines(std::istream* source, TextInput::Options options) : input_(source, options) {}
+  TextLines(std::istream* source, TextInput::Options options)
+      : input_(source, std::move(options)) {}
 
   // The next line without its end: LF, CRLF, or CR in a text whose first line ends so. False at the
   // end of the text, or where status() says what is wrong.

@@ -38,6 +38,7 @@ std::shared_ptr<const PeerCertificate> PeerCertificate::Read(std::string_view ch
   const std::vector<X509Ptr> certificates = ReadCertificates(chain);
   if (certificates.empty()) return nullptr;
   std::vector<X509*> pointers;
+  pointers.reserve(certificates.size());
   for (const X509Ptr& certificate : certificates) pointers.push_back(certificate.get());
   return std::make_shared<const PeerCertificate>(pointers);
 }

@@ -101,6 +101,7 @@ absl::StatusOr<Copy> MakeCopy(const MetaReader& reader, size_t max_bytes) {
   }
   ASSIGN_OR_RETURN(auto kinds, ReadByKind(reader));
   std::vector<std::pair<size_t, std::string>> by_size;
+  by_size.reserve(kinds.size());
   for (const auto& [kind, pairs] : kinds) by_size.emplace_back(pairs.ByteSizeLong(), kind);
   std::sort(by_size.begin(), by_size.end());
   size_t bytes = 0;

@@ -108,7 +108,7 @@ void TxnScheduler::RunInternal(RegionViewPtr view, std::vector<std::string> engi
   command.keys = std::move(engine_keys);
   command.decide = [decide = std::move(decide)](auto, TxnDecision& decision) mutable {
     absl::StatusOr<std::string> entry = decide();
-    if (entry.ok()) decision.command = *std::move(entry);
+    if (entry.ok()) decision.command.swap(*entry);
     return entry.status();
   };
   command.done = [context = std::move(context), done = std::move(done)](

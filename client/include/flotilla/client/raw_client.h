@@ -147,6 +147,7 @@ class RawClient {
   // Atomic operations on the keys of one group (group.h). They come last and have defaults, so that
   // implementations written for release 0.1.0 stay valid. The first returns a value for each key;
   // the second applies all mutations if all conditions hold, and otherwise none.
+  // NOLINTBEGIN(performance-unnecessary-value-param): overrides move from them.
   virtual void GroupGetAsync(std::vector<std::string>, CallOptions,
                              Callback<std::vector<Value>> callback) {
     std::move(callback)(absl::UnimplementedError("this RawClient has no group operations"));
@@ -155,6 +156,7 @@ class RawClient {
                                         CallOptions, Callback<GroupCasResult> callback) {
     std::move(callback)(absl::UnimplementedError("this RawClient has no group operations"));
   }
+  // NOLINTEND(performance-unnecessary-value-param)
   void GroupWriteAsync(std::vector<GroupMutation> mutations, CallOptions options,
                        StatusCallback callback) {
     auto done = [to = std::move(callback)](const auto& got) mutable {
