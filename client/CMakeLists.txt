@@ -6,5 +6,7 @@ target_include_directories(flotilla_client PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/in
 
 include(FlotillaSdk)
 if(NOT FLOTILLA_SDK_ONLY)
+  add_subdirectory(toolkit)
+  add_subdirectory(web)
   add_subdirectory(cli)
 endif()

@@ -134,6 +134,21 @@ void StartPoint(Core* core, CallKind kind, std::string_view key, OnDone on_done,
   (new PointOp<kMethod, OnDone>(core, kind, std::move(request), std::move(on_done)))->Start();
 }
 
+void StartSwap(Core* core, std::string_view key, kvrpcpb::RawCASRequest request,
+               std::chrono::milliseconds timeout, RawClient::Callback<CasResult> callback) {
+  const auto read = [](kvrpcpb::RawCASResponse&& response) {
+    CasResult result;
+    result.swapped = response.succeed();
+    if (!response.previous_not_exist()) {
+      result.previous = std::move(*response.mutable_previous_value());
+    }
+    return result;
+  };
+  StartPoint<&StoreConnection::RawCompareAndSwap>(
+      core, {Operation::kCompareAndSwap, Effect::kOnceWrite, timeout}, key,
+      ResultTo(std::move(callback), read), std::move(request));
+}
+
 template <typename Spec, typename Whole = Join<typename Spec::Result>>
 void StartBatch(Core* core, CallKind kind, std::vector<typename Spec::Item> items,
                 typename Whole::OnDone on_done) {
@@ -301,17 +316,16 @@ void RawClientImpl::CompareAndSwapAsync(std::string key, Value expected, std::st
   request.set_previous_not_exist(!expected.has_value());
   if (expected) request.set_previous_value(*std::move(expected));
   request.set_ttl(static_cast<uint64_t>(options.ttl.count()));
-  const auto read = [](kvrpcpb::RawCASResponse&& response) {
-    CasResult result;
-    result.swapped = response.succeed();
-    if (!response.previous_not_exist()) {
-      result.previous = std::move(*response.mutable_previous_value());
-    }
-    return result;
-  };
-  StartPoint<&StoreConnection::RawCompareAndSwap>(
-      core_, {Operation::kCompareAndSwap, Effect::kOnceWrite, options.timeout}, key,
-      ResultTo(std::move(callback), read), std::move(request));
+  StartSwap(core_, key, std::move(request), options.timeout, std::move(callback));
+}
+
+void RawClientImpl::CompareAndDeleteAsync(std::string key, std::string expected,
+                                          CallOptions options, Callback<CasResult> callback) {
+  if (!BeginCall(core_, CheckKey(key), callback)) return;
+  kvrpcpb::RawCASRequest request;
+  request.set_previous_value(std::move(expected));
+  request.set_delete_(true);
+  StartSwap(core_, key, std::move(request), options.timeout, std::move(callback));
 }
 
 void RawClientImpl::GetTtlAsync(std::string key, CallOptions options,

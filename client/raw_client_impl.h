@@ -50,6 +50,8 @@ class RawClientImpl final : public RawClient, public DataSetClient {
   void ScanTimedAsync(Range range, ScanOptions options, bool needs_ttls,
                       Callback<TimedPairs> callback) override;
   void BatchPutTimedAsync(TimedPairs pairs, WriteOptions options, StatusCallback callback) override;
+  void CompareAndDeleteAsync(std::string key, std::string expected, CallOptions options,
+                             Callback<CasResult> callback) override;
   void SumAsync(Range range, CallOptions options, Callback<RangeSums> callback) override;
   RangeSums SumOf(std::string_view key, std::string_view value) const override;
 

@@ -16,7 +16,7 @@
 
 #include "client/cli/cert_files.h"
 #include "client/cli/command.h"
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/config/address.h"
@@ -45,6 +45,7 @@ constexpr CertRole kCertRoles[] = {
     {"store", "flotilla-store", true, "stores"},
     {"client", "flotilla-client", false, "clients that read and write keys"},
     {"admin", "flotilla-admin", false, "administrators: change the cluster, read and write keys"},
+    {"web", "flotilla-web", true, "HTTPS of `flotilla web`; no rights in the cluster"},
 };
 
 // The file is never more readable than `mode` allows.

@@ -13,7 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "client/cli/command.h"
-#include "client/cli/text_lines.h"
+#include "client/toolkit/text_lines.h"
 #include "common/base/check.h"
 
 namespace flotilla::cli {

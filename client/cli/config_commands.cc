@@ -11,7 +11,8 @@
 
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
-#include "client/cli/table.h"
+#include "client/toolkit/region_facts.h"
+#include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -117,26 +118,6 @@ class ConfigResetCommand final : public ResultCommand {
 };
 
 constexpr std::string_view kOptions = "schedule.";
-
-std::string PauseText(const Scheduler& scheduler, int64_t now_ms) {
-  // Until it is resumed, whatever pause was requested as well.
-  if (!scheduler.enabled()) return "off";
-  if (scheduler.paused_until_ms() == 0) return "on";
-  // PD's clock may differ from the local one. PD 0.1.0 reports only the end time.
-  const int64_t left_ms = scheduler.pause_left_ms() > 0 ? scheduler.pause_left_ms()
-                                                        : scheduler.paused_until_ms() - now_ms;
-  if (left_ms <= 0) return "on";
-  return "paused for " + HumanSeconds((left_ms + 999) / 1000);
-}
-
-Json SchedulerToJson(const Scheduler& scheduler) {
-  return {{"name", scheduler.name()},
-          {"description", scheduler.description()},
-          {"enabled", scheduler.enabled()},
-          {"paused_until_ms", scheduler.paused_until_ms()},
-          {"operators_made", scheduler.operators_made()},
-          {"diagnosis", scheduler.diagnosis()}};
-}
 
 class SchedulerListCommand final : public ResultCommand {
   absl::StatusOr<Result> Execute(CommandContext& context) override {

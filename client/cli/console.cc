@@ -11,7 +11,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "flotilla/client/raw_client.h"
 #include "flotilla/client/txn_error.h"

@@ -10,8 +10,8 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "client/cli/byte_text.h"
-#include "client/cli/json.h"
+#include "client/toolkit/byte_text.h"
+#include "client/toolkit/json.h"
 #include "common/env/clock.h"
 
 namespace flotilla::cli {

@@ -18,9 +18,9 @@
 
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
-#include "client/cli/range_reader.h"
-#include "client/cli/record_reader.h"
-#include "client/cli/table.h"
+#include "client/toolkit/range_reader.h"
+#include "client/toolkit/record_reader.h"
+#include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {

@@ -10,7 +10,7 @@
 
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
 

@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "client/cli/byte_text.h"
 #include "client/cli/command.h"
 #include "client/cli/region_text.h"
-#include "client/cli/table.h"
 #include "client/partitioning.h"
+#include "client/toolkit/byte_text.h"
+#include "client/toolkit/table.h"
 #include "common/base/key_group.h"
 #include "common/base/status_macros.h"
 

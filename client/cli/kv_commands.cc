@@ -11,7 +11,7 @@
 
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 #include "common/base/mutex.h"
 #include "common/base/status_macros.h"
 #include "flotilla/client/scan_iterator.h"

@@ -18,8 +18,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/cli/json.h"
 #include "client/cli/process_control.h"
+#include "client/toolkit/json.h"
 #include "common/env/clock.h"
 
 namespace flotilla::cli {

@@ -9,7 +9,7 @@
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/cli/region_text.h"
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -24,17 +24,6 @@ absl::StatusOr<GetOperatorsResponse> AskForOperators(CommandContext& context,
                                                      GetOperatorsRequest request) {
   ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
   return admin->steering().Operators(std::move(request));
-}
-
-Json OperatorToJson(const Operator& op) {
-  Json json{
-      {"id", op.id()},       {"region", op.region_id()},      {"name", op.desc()},
-      {"kind", op.kind()},   {"priority", op.priority()},     {"status", StatusText(op.status())},
-      {"steps", op.steps()}, {"steps_done", op.steps_done()}, {"reason", op.reason()}};
-  if (!op.end_reason().empty()) json["end_reason"] = op.end_reason();
-  json["began_at_ms"] = op.began_at_ms();
-  if (op.ended_at_ms() > 0) json["ended_at_ms"] = op.ended_at_ms();
-  return json;
 }
 
 Json OperatorsToJson(const Operators& operators) {

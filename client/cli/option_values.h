@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/cli/byte_text.h"
 #include "client/cli/console.h"
+#include "client/toolkit/byte_text.h"
 #include "flotilla/client/raw_client.h"
 
 namespace CLI {

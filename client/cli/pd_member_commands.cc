@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "absl/algorithm/container.h"
-#include "client/cli/cluster_health.h"
 #include "client/cli/command.h"
-#include "client/cli/table.h"
+#include "client/toolkit/cluster_health.h"
+#include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {

@@ -9,8 +9,8 @@
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/cli/placement_rule_text.h"
-#include "client/cli/table.h"
 #include "client/key_codec.h"
+#include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_input.h"
 

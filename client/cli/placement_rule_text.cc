@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "client/cli/byte_text.h"
+#include "client/toolkit/byte_text.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 

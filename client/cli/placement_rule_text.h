@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/cli/json.h"
+#include "client/toolkit/json.h"
 #include "flotilla/steering.pb.h"
 
 namespace flotilla::cli {

@@ -17,7 +17,7 @@
 #include "client/cli/option_values.h"
 #include "client/cli/recovery_plan.h"
 #include "client/cli/region_text.h"
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 

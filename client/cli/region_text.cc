@@ -6,21 +6,12 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "absl/algorithm/container.h"
-#include "client/cli/byte_text.h"
+#include "client/toolkit/byte_text.h"
 
 namespace flotilla::cli {
 namespace {
 
 constexpr size_t kMaxBoundaryText = 40;
-
-bool HasPeer(const google::protobuf::RepeatedPtrField<metapb::Peer>& peers, uint64_t id) {
-  return absl::c_any_of(peers, [id](const metapb::Peer& peer) { return peer.id() == id; });
-}
-
-bool IsDown(const pdpb::Region& region, uint64_t id) {
-  return absl::c_any_of(region.down_peers(), [id](auto& down) { return down.peer().id() == id; });
-}
 
 bool Differs(const RegionChecks& checks, uint64_t region_id, uint64_t peer_id) {
   const auto it = checks.find(region_id);
@@ -55,21 +46,6 @@ std::string Shorten(std::string text) {
   return text + "...";
 }
 
-std::string_view RoleName(metapb::PeerRole role) {
-  switch (role) {
-    case metapb::PeerRole::Voter:
-      return "voter";
-    case metapb::PeerRole::Learner:
-      return "learner";
-    case metapb::PeerRole::IncomingVoter:
-      return "incoming voter";
-    case metapb::PeerRole::DemotingVoter:
-      return "demoting voter";
-    default:
-      return "unknown role";
-  }
-}
-
 }  // namespace
 
 std::string BoundaryText(const client::KeyCodec& codec, std::string_view region_key,
@@ -88,14 +64,6 @@ std::string BoundaryText(const client::KeyCodec& codec, std::string_view region_
     return place->user_key.empty() ? arc : arc + " " + console.Text(place->user_key);
   }
   return "raw:" + console.Text(region_key);
-}
-
-absl::StatusOr<RegionChecks> LoadChecks(client::Admin& admin) {
-  return ById(admin.Checks(), [](const auto& check) { return check.region_id(); });
-}
-
-absl::StatusOr<RegionFigures> LoadFigures(client::Admin& admin, const KeyRange& range) {
-  return ById(admin.steering().RegionSizes(range), [](const auto& one) { return one.region_id(); });
 }
 
 Json RegionToJson(const client::KeyCodec& codec, const pdpb::Region& region, const Console& console,
@@ -176,29 +144,6 @@ void AddRegionRow(Table& table, const client::KeyCodec& codec, const pdpb::Regio
                 known(has_traffic,
                       RateText(figures.read_keys_per_second(), figures.read_bytes_per_second())),
                 PeersText(region, facts.checks)});
-}
-
-std::string_view StatusText(pdpb::OperatorStatus status) {
-  switch (status) {
-    case pdpb::SUCCESS:
-      return "done";
-    case pdpb::TIMEOUT:
-      return "timed out";
-    case pdpb::CANCEL:
-      return "cancelled";
-    case pdpb::REPLACE:
-      return "replaced";
-    case pdpb::RUNNING:
-      return "running";
-    default:
-      return "unknown";
-  }
-}
-
-std::string ProgressText(const steering::v1::Operator& op) {
-  const int done = static_cast<int>(op.steps_done());
-  if (done >= op.steps_size()) return fmt::format("all {} done", Counted(op.steps_size(), "step"));
-  return fmt::format("step {} of {}: {}", done + 1, op.steps_size(), op.steps(done));
 }
 
 }  // namespace flotilla::cli

@@ -1,4 +1,4 @@
-// Regions, and what PD changes in them, as JSON and as text.
+// Regions as JSON and as text.
 #ifndef FLOTILLA_CLIENT_CLI_REGION_TEXT_H_
 #define FLOTILLA_CLIENT_CLI_REGION_TEXT_H_
 
@@ -10,9 +10,10 @@
 
 #include "client/admin.h"
 #include "client/cli/console.h"
-#include "client/cli/json.h"
-#include "client/cli/table.h"
 #include "client/key_codec.h"
+#include "client/toolkit/json.h"
+#include "client/toolkit/region_facts.h"
+#include "client/toolkit/table.h"
 #include "flotilla/repair.pb.h"
 #include "flotilla/steering.pb.h"
 #include "tikv/pdpb.pb.h"
@@ -24,25 +25,6 @@ namespace flotilla::cli {
 // "" at the ends of the key space; else the bytes with the word "raw:" before.
 std::string BoundaryText(const client::KeyCodec& codec, std::string_view region_key,
                          const Console& console);
-
-// PD's results, by the id that `id_of` reads. Empty if PD is too old for the request.
-template <typename T, typename IdOf>
-absl::StatusOr<std::map<uint64_t, T>> ById(absl::StatusOr<std::vector<T>> list, IdOf id_of) {
-  std::map<uint64_t, T> by_id;
-  if (absl::IsUnimplemented(list.status())) return by_id;
-  if (!list.ok()) return list.status();
-  for (const T& one : *list) by_id[id_of(one)] = one;
-  return by_id;
-}
-
-// What is known of comparisons of replicas, by region.
-using RegionChecks = std::map<uint64_t, repair::v1::RegionCheck>;
-absl::StatusOr<RegionChecks> LoadChecks(client::Admin& admin);
-
-// Size, keys and traffic, by region. Omits regions that have not reported to PD's leader.
-using RegionFigures = std::map<uint64_t, steering::v1::RegionSize>;
-// `range`: of region keys.
-absl::StatusOr<RegionFigures> LoadFigures(client::Admin& admin, const KeyRange& range);
 
 // What is known of regions besides their metadata.
 struct RegionFacts {
@@ -59,11 +41,6 @@ std::string PeersText(const pdpb::Region& region, const RegionChecks& checks = {
 Table MakeRegionTable();
 void AddRegionRow(Table& table, const client::KeyCodec& codec, const pdpb::Region& region,
                   const Console& console, const RegionFacts& facts = {});
-
-// "running", "done", "timed out" ...
-std::string_view StatusText(pdpb::OperatorStatus status);
-// "step 2 of 3: promote the learner on store 4"; "all 3 steps done".
-std::string ProgressText(const steering::v1::Operator& op);
 
 }  // namespace flotilla::cli
 

@@ -12,7 +12,7 @@
 #include "absl/algorithm/container.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 

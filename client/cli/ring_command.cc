@@ -11,7 +11,7 @@
 
 #include "client/cli/command.h"
 #include "client/cli/ring.h"
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "client/cli/ring.h"
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 
 namespace flotilla::cli {
 namespace {

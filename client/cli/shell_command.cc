@@ -10,7 +10,7 @@
 #include "client/cli/command.h"
 #include "client/cli/completion.h"
 #include "client/cli/terminal_lines.h"
-#include "client/cli/text_lines.h"
+#include "client/toolkit/text_lines.h"
 
 namespace flotilla::cli {
 namespace {

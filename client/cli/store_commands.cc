@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "client/cli/cluster_health.h"
+#include "client/cli/cluster_wait.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {

@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "client/cli/command.h"
-#include "client/cli/table.h"
 #include "client/cli/terminal_lines.h"
 #include "client/cli/txn_arguments.h"
 #include "client/cli/txn_script.h"
+#include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_input.h"

@@ -12,7 +12,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "client/cli/option_values.h"
-#include "client/cli/text_lines.h"
+#include "client/toolkit/text_lines.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "flotilla/client/prefix_range.h"

@@ -12,7 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/cli/byte_text.h"
+#include "client/toolkit/byte_text.h"
 #include "flotilla/client/raw_client.h"
 #include "flotilla/client/txn_types.h"
 

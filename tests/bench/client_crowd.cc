@@ -19,7 +19,7 @@
 #include <string>
 #include <vector>
 
-#include "client/cli/json.h"
+#include "client/toolkit/json.h"
 #include "common/rpc/batch_client.h"
 #include "common/rpc/grpc_event_loop.h"
 #include "common/rpc/process.h"

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "client/cli/json.h"
 #include "client/cli/posix_processes.h"
+#include "client/toolkit/json.h"
 #include "flotilla/client/raw_client.h"
 #include "tests/cluster/shell.h"
 #include "tests/support/await.h"

@@ -4,11 +4,11 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
-#include "client/cli/byte_text.h"
-#include "client/cli/json.h"
 #include "client/cli/placement_rule_text.h"
-#include "client/cli/record_reader.h"
-#include "client/cli/text_lines.h"
+#include "client/toolkit/byte_text.h"
+#include "client/toolkit/json.h"
+#include "client/toolkit/record_reader.h"
+#include "client/toolkit/text_lines.h"
 #include "common/base/check.h"
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"

@@ -10,7 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/cli/bench/workload.h"
-#include "client/cli/json.h"
+#include "client/toolkit/json.h"
 #include "flotilla/client/raw_client.h"
 #include "flotilla/client/txn_types.h"
 

@@ -1,4 +1,4 @@
-#include "client/cli/json.h"
+#include "client/toolkit/json.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "client/cli/pd_recovery.h"
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 #include "tests/client/cli/cli_harness.h"
 
 namespace flotilla::cli {

@@ -1,5 +1,5 @@
 // Several scans at a time: the order of what comes out, and how much waits inside.
-#include "client/cli/range_reader.h"
+#include "client/toolkit/range_reader.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -38,6 +38,10 @@ class ScanOnlyClient final : public client::DataSetClient {
   std::string broken_from = "~";
 
   void BatchPutTimedAsync(Pairs, client::WriteOptions, client::RawClient::StatusCallback) override {
+    Refuse();
+  }
+  void CompareAndDeleteAsync(std::string, std::string, client::CallOptions,
+                             client::RawClient::Callback<client::CasResult>) override {
     Refuse();
   }
   void SumAsync(Range, client::CallOptions,

@@ -1,4 +1,4 @@
-#include "client/cli/record_reader.h"
+#include "client/toolkit/record_reader.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "client/cli/text_lines.h"
+#include "client/toolkit/text_lines.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

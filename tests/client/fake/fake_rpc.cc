@@ -124,6 +124,7 @@ class FakeConnection final : public StoreConnection {
                                                 it->second.value == request.previous_value();
                  response->set_succeed(matches);
                  if (matches) data[request.key()] = {request.value(), request.ttl()};
+                 if (matches && request.delete_()) data.erase(request.key());
                });
   }
   void RawChecksum(const kvrpcpb::RawChecksumRequest& request,

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/cli/json.h"
+#include "client/toolkit/json.h"
 #include "tests/cluster/chaos/fault.h"
 
 namespace flotilla::chaos {

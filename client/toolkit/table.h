@@ -1,6 +1,6 @@
 // Rows of text in aligned columns, for people.
-#ifndef FLOTILLA_CLIENT_CLI_TABLE_H_
-#define FLOTILLA_CLIENT_CLI_TABLE_H_
+#ifndef FLOTILLA_CLIENT_TOOLKIT_TABLE_H_
+#define FLOTILLA_CLIENT_TOOLKIT_TABLE_H_
 
 #include <string>
 #include <string_view>
@@ -40,4 +40,4 @@ std::string HumanSeconds(int64_t seconds);
 
 }  // namespace flotilla::cli
 
-#endif  // FLOTILLA_CLIENT_CLI_TABLE_H_
+#endif  // FLOTILLA_CLIENT_TOOLKIT_TABLE_H_

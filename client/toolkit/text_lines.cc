@@ -1,8 +1,8 @@
-#include "client/cli/text_lines.h"
+#include "client/toolkit/text_lines.h"
 
 #include <spdlog/fmt/fmt.h>
 
-#include "client/cli/json.h"
+#include "client/toolkit/json.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 

@@ -1,4 +1,4 @@
-#include "client/cli/record_reader.h"
+#include "client/toolkit/record_reader.h"
 
 #include <spdlog/fmt/fmt.h>
 
@@ -7,9 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
-#include "client/cli/text_lines.h"
+#include "client/toolkit/text_lines.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
@@ -21,8 +20,6 @@ namespace {
 constexpr size_t kMaxRecordBytes = 64 << 20;
 constexpr char kTtl[] = "ttl_seconds";
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-// The longest TTL that stores accept.
-constexpr int64_t kMostRecordTtlSeconds = int64_t{1000} * 366 * 24 * 3600;
 
 absl::StatusOr<client::TimedPair> ParseTsv(std::string_view line, ByteForm form) {
   const size_t tab = line.find('\t');
@@ -36,28 +33,8 @@ absl::StatusOr<client::TimedPair> ParseTsv(std::string_view line, ByteForm form)
   return pair;
 }
 
-// The value of a member as it is spelt in `object`, which is a valid JSON object.
-std::string_view MemberText(std::string_view object, size_t index) {
-  int depth = 0;
-  bool in_string = false;
-  size_t start = 0;
-  for (size_t i = 0; i < object.size(); ++i) {
-    const char c = object[i];
-    if (c == '\\') ++i;
-    if (c == '"') in_string = !in_string;
-    if (in_string) continue;
-    if (depth == 1 && c == ':') start = i + 1;
-    const bool ends = depth == 1 && (c == ',' || c == '}');
-    if (ends && index-- == 0) {
-      return FromAbsl(absl::StripAsciiWhitespace(ToAbsl(object.substr(start, i - start))));
-    }
-    depth += c == '{' || c == '[';
-    depth -= c == '}' || c == ']';
-  }
-  return {};
-}
-
-absl::StatusOr<client::TimedPair> ParseJsonLine(std::string_view line) {
+absl::StatusOr<client::TimedPair> ParseJsonLine(std::string_view line,
+                                                const RecordOptions& options) {
   const absl::StatusOr<Json> parsed = ParseJson(line);
   if (!parsed.ok() && line.substr(line.find_first_not_of(" \t")).starts_with('[')) {
     return absl::InvalidArgumentError(
@@ -65,19 +42,13 @@ absl::StatusOr<client::TimedPair> ParseJsonLine(std::string_view line) {
   }
   RETURN_IF_ERROR(parsed.status());
   const Json& json = *parsed;
-  RETURN_IF_ERROR(CheckObject(json));
+  RETURN_IF_ERROR(options.refuses_other_members
+                      ? CheckObject(json, {"key", "key_hex", "value", "value_hex", kTtl})
+                      : CheckObject(json));
   client::TimedPair pair;
   ASSIGN_OR_RETURN(pair.key, TakeBytes(json, "key"));
-  const auto value = json.find("value");
-  if (value != json.end() && !value->is_string() && !json.contains("value_hex")) {
-    pair.value = MemberText(line, static_cast<size_t>(std::distance(json.begin(), value)));
-  } else {
-    ASSIGN_OR_RETURN(pair.value, TakeBytes(json, "value"));
-  }
-  if (const auto ttl = json.find(kTtl); ttl != json.end()) {
-    ASSIGN_OR_RETURN(const int64_t seconds, IntegerIn(kTtl, *ttl, 0, kMostRecordTtlSeconds));
-    pair.ttl_seconds = static_cast<uint64_t>(seconds);
-  }
+  ASSIGN_OR_RETURN(pair.value, ValueOfRecord(json, line));
+  ASSIGN_OR_RETURN(pair.ttl_seconds, TtlOfRecord(json));
   return pair;
 }
 
@@ -116,9 +87,11 @@ class TextRecords : public RecordReader {
   TextRecords(const RecordOptions& options, std::istream& in)
       : takes_any_bytes_(options.encoding == kAnyBytes),
         is_literal_(options.form == ByteForm::kLiteral),
+        offers_encodings_(options.offers_encodings),
         lines_(&in, {.encoding = takes_any_bytes_ ? "" : options.encoding}) {}
 
   absl::Status Error(std::string_view what) const final { return lines_.Error(what); }
+  uint64_t line_number() const final { return lines_.number(); }
   uint64_t bytes_read() const final { return lines_.source_bytes(); }
 
  protected:
@@ -129,6 +102,7 @@ class TextRecords : public RecordReader {
     }
     if (takes_any_bytes_) return true;
     if (!IsUtf8(line)) {
+      if (!offers_encodings_) return lines_.Error("it is not UTF-8; convert it with iconv");
       return lines_.Error(
           "it is not UTF-8; name its --encoding (older Windows programs write windows-1252), or "
           "pass --encoding bytes to store it as it is");
@@ -137,6 +111,7 @@ class TextRecords : public RecordReader {
     // Where several files were put together, each brings its own.
     if (line.starts_with(kByteOrderMark)) line.erase(0, kByteOrderMark.size());
     if (line.find('\0') == line.npos) return true;
+    if (!offers_encodings_) return lines_.Error("it has a NUL; convert it to UTF-8 with iconv");
     return lines_.Error(
         "it has a NUL, as text in UTF-16 without a byte-order mark does; name its --encoding "
         "(UTF-16LE), or pass --encoding bytes to store it as it is");
@@ -145,6 +120,7 @@ class TextRecords : public RecordReader {
  private:
   const bool takes_any_bytes_;
   const bool is_literal_;
+  const bool offers_encodings_;
   TextLines lines_;
 };
 
@@ -165,7 +141,7 @@ class LineReader final : public TextRecords {
           "belong to the data");
     }
     absl::StatusOr<client::TimedPair> pair =
-        is_tsv ? ParseTsv(line_, options_.form) : ParseJsonLine(line_);
+        is_tsv ? ParseTsv(line_, options_.form) : ParseJsonLine(line_, options_);
     if (!pair.ok()) return Error(FromAbsl(pair.status().message()));
     return std::optional(*std::move(pair));
   }
@@ -336,16 +312,35 @@ std::unique_ptr<RecordReader> OpenRecords(const RecordOptions& options, std::ist
   return std::make_unique<LineReader>(options, in);
 }
 
+absl::StatusOr<std::string> ValueOfRecord(const Json& object, std::string_view text) {
+  const auto value = object.find("value");
+  if (value == object.end() || value->is_string() || object.contains("value_hex")) {
+    return TakeBytes(object, "value");
+  }
+  return std::string(JsonParts(text)[static_cast<size_t>(std::distance(object.begin(), value))]);
+}
+
+absl::StatusOr<uint64_t> TtlOfRecord(const Json& object) {
+  const auto ttl = object.find(kTtl);
+  if (ttl == object.end()) return 0;
+  ASSIGN_OR_RETURN(const int64_t seconds, IntegerIn(kTtl, *ttl, 0, kMostRecordTtlSeconds));
+  return static_cast<uint64_t>(seconds);
+}
+
+Json RecordToJson(const client::TimedPair& pair, ByteForm form) {
+  Json json = Json::object();
+  AddBytes(json, "key", pair.key, form);
+  AddBytes(json, "value", pair.value, form);
+  if (pair.ttl_seconds > 0) json[kTtl] = pair.ttl_seconds;
+  return json;
+}
+
 std::string FormatRecord(RecordFormat format, const client::TimedPair& pair, ByteForm form) {
   if (format == RecordFormat::kTsv) {
     return ToField(pair.key, form) + '\t' + ToField(pair.value, form) + '\n';
   }
   CHECK(format == RecordFormat::kJsonl) << "others are only read";
-  Json json = Json::object();
-  AddBytes(json, "key", pair.key, form);
-  AddBytes(json, "value", pair.value, form);
-  if (pair.ttl_seconds > 0) json[kTtl] = pair.ttl_seconds;
-  return DumpJson(std::move(json)) + '\n';
+  return DumpJson(RecordToJson(pair, form)) + '\n';
 }
 
 }  // namespace flotilla::cli

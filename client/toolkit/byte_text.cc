@@ -1,4 +1,4 @@
-#include "client/cli/byte_text.h"
+#include "client/toolkit/byte_text.h"
 
 #include <spdlog/fmt/fmt.h>
 

@@ -7,14 +7,14 @@
 //   hex       two digits a byte (--hex).
 //   literal   every character stands for itself (--literal).
 //   in JSON   "name": the text, when it is UTF-8; else "name_hex".
-#ifndef FLOTILLA_CLIENT_CLI_BYTE_TEXT_H_
-#define FLOTILLA_CLIENT_CLI_BYTE_TEXT_H_
+#ifndef FLOTILLA_CLIENT_TOOLKIT_BYTE_TEXT_H_
+#define FLOTILLA_CLIENT_TOOLKIT_BYTE_TEXT_H_
 
 #include <string>
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "client/cli/json.h"
+#include "client/toolkit/json.h"
 
 namespace flotilla::cli {
 
@@ -40,4 +40,4 @@ absl::StatusOr<std::string> TakeBytes(const Json& object, std::string_view name)
 
 }  // namespace flotilla::cli
 
-#endif  // FLOTILLA_CLIENT_CLI_BYTE_TEXT_H_
+#endif  // FLOTILLA_CLIENT_TOOLKIT_BYTE_TEXT_H_

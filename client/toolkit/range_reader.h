@@ -3,8 +3,8 @@
 //
 // Memory is bounded: a page is of about a mebibyte, and what lies ahead of the reader pauses while
 // too much waits to be taken.
-#ifndef FLOTILLA_CLIENT_CLI_RANGE_READER_H_
-#define FLOTILLA_CLIENT_CLI_RANGE_READER_H_
+#ifndef FLOTILLA_CLIENT_TOOLKIT_RANGE_READER_H_
+#define FLOTILLA_CLIENT_TOOLKIT_RANGE_READER_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -16,8 +16,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/admin.h"
-#include "client/cli/json.h"
 #include "client/data_set.h"
+#include "client/toolkit/json.h"
 #include "common/base/mutex.h"
 #include "flotilla/client/raw_client.h"
 
@@ -111,4 +111,4 @@ Json SumsToJson(const client::RangeSums& sums);
 
 }  // namespace flotilla::cli
 
-#endif  // FLOTILLA_CLIENT_CLI_RANGE_READER_H_
+#endif  // FLOTILLA_CLIENT_TOOLKIT_RANGE_READER_H_

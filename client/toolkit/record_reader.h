@@ -12,8 +12,8 @@
 //           field is an error.
 //
 // Lines end as on any system (text_lines.h), and files may be UTF-16 (common/base/text_input.h).
-#ifndef FLOTILLA_CLIENT_CLI_RECORD_READER_H_
-#define FLOTILLA_CLIENT_CLI_RECORD_READER_H_
+#ifndef FLOTILLA_CLIENT_TOOLKIT_RECORD_READER_H_
+#define FLOTILLA_CLIENT_TOOLKIT_RECORD_READER_H_
 
 #include <cstdint>
 #include <istream>
@@ -23,8 +23,8 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "client/cli/byte_text.h"
 #include "client/data_set.h"
+#include "client/toolkit/byte_text.h"
 
 namespace flotilla::cli {
 
@@ -32,6 +32,9 @@ enum class RecordFormat { kTsv, kJsonl, kCsv, kDeb822 };
 
 // `RecordOptions::encoding` for text that is stored as it is, whether it is UTF-8 or not.
 inline constexpr char kAnyBytes[] = "bytes";
+
+// The longest TTL that stores accept.
+inline constexpr int64_t kMostRecordTtlSeconds = int64_t{1000} * 366 * 24 * 3600;
 
 struct RecordOptions {
   RecordFormat format = RecordFormat::kTsv;
@@ -42,6 +45,10 @@ struct RecordOptions {
   bool refuses_quotes = false;
   // As iconv names it, or kAnyBytes; empty: UTF-8, or UTF-16 if the text begins so.
   std::string encoding = {};
+  // With kJsonl: a member that a record does not have is an error.
+  bool refuses_other_members = false;
+  // Errors may recommend the option --encoding.
+  bool offers_encodings = true;
 };
 
 // By name; nothing when there is no such format.
@@ -54,6 +61,8 @@ class RecordReader {
   virtual absl::StatusOr<std::optional<client::TimedPair>> Next() = 0;
   // InvalidArgument about the record that came last.
   virtual absl::Status Error(std::string_view what) const = 0;
+  // Of the line that was read last, from 1.
+  virtual uint64_t line_number() const = 0;
   // Of the input, as far as it was read.
   virtual uint64_t bytes_read() const = 0;
 };
@@ -61,10 +70,15 @@ class RecordReader {
 // `in` must outlive the reader.
 std::unique_ptr<RecordReader> OpenRecords(const RecordOptions& options, std::istream& in);
 
+// The value and the TTL of a record of kJsonl. REQUIRES: `object` was parsed from `text`.
+absl::StatusOr<std::string> ValueOfRecord(const Json& object, std::string_view text);
+absl::StatusOr<uint64_t> TtlOfRecord(const Json& object);
+Json RecordToJson(const client::TimedPair& pair, ByteForm form);
+
 // The line, with its end, that a reader of `format` takes for `pair`. REQUIRES: kTsv or kJsonl.
 // Only kJsonl has a place for the TTL.
 std::string FormatRecord(RecordFormat format, const client::TimedPair& pair, ByteForm form);
 
 }  // namespace flotilla::cli
 
-#endif  // FLOTILLA_CLIENT_CLI_RECORD_READER_H_
+#endif  // FLOTILLA_CLIENT_TOOLKIT_RECORD_READER_H_

@@ -1,4 +1,4 @@
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 
 #include <spdlog/fmt/fmt.h>
 

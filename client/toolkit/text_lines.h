@@ -1,6 +1,6 @@
 // Lines of a text, whichever system they were written on, and the words of a shell line.
-#ifndef FLOTILLA_CLIENT_CLI_TEXT_LINES_H_
-#define FLOTILLA_CLIENT_CLI_TEXT_LINES_H_
+#ifndef FLOTILLA_CLIENT_TOOLKIT_TEXT_LINES_H_
+#define FLOTILLA_CLIENT_TOOLKIT_TEXT_LINES_H_
 
 #include <cstdint>
 #include <istream>
@@ -54,4 +54,4 @@ absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line,
 
 }  // namespace flotilla::cli
 
-#endif  // FLOTILLA_CLIENT_CLI_TEXT_LINES_H_
+#endif  // FLOTILLA_CLIENT_TOOLKIT_TEXT_LINES_H_

@@ -1,4 +1,4 @@
-#include "client/cli/json.h"
+#include "client/toolkit/json.h"
 
 #include <spdlog/fmt/fmt.h>
 
@@ -7,6 +7,9 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 #include <utility>
+
+#include "absl/strings/ascii.h"
+#include "common/base/bytes.h"
 
 namespace flotilla::cli {
 namespace {
@@ -32,7 +35,7 @@ class Builder final : public nlohmann::json_sax<Json> {
   bool end_object() override { return Close(); }
   bool end_array() override { return Close(); }
   bool key(std::string& name) override {
-    open_.back().second = std::move(name);
+    open_.back().second.emplace_back(std::move(name), nullptr);
     return true;
   }
   bool parse_error(size_t position, const std::string&,
@@ -56,6 +59,8 @@ class Builder final : public nlohmann::json_sax<Json> {
   Json Take() { return std::move(value_); }
 
  private:
+  using Members = std::vector<std::pair<std::string, Json>>;
+
   bool Fail(const std::string& message) {
     status_ = absl::InvalidArgumentError(message);
     return false;
@@ -64,30 +69,35 @@ class Builder final : public nlohmann::json_sax<Json> {
     if (open_.size() > kMaxDepth) {
       return Fail(fmt::format("JSON that is nested deeper than {}", kMaxDepth));
     }
-    open_.emplace_back(std::move(value), "");
+    open_.emplace_back(std::move(value), Members());
     return true;
   }
   bool Close() {
-    Json value = std::move(open_.back().first);
+    auto [value, members] = std::move(open_.back());
     open_.pop_back();
+    if (value.is_object()) {
+      // As a vector, which takes a name twice. If it grew, it would copy the values.
+      auto& object = value.get_ref<Json::object_t&>();
+      object.reserve(members.size());
+      for (auto& [name, member] : members) object.emplace_back(std::move(name), std::move(member));
+    }
     return Add(std::move(value));
   }
   bool Add(Json value) {
     if (open_.empty()) {
       value_ = std::move(value);
-    } else if (auto& [parent, name] = open_.back(); parent.is_array()) {
+    } else if (auto& [parent, members] = open_.back(); parent.is_array()) {
       parent.push_back(std::move(value));
     } else {
-      // As a vector, which takes a name twice.
-      parent.get_ref<Json::object_t&>().emplace_back(std::move(name), std::move(value));
+      members.back().second = std::move(value);
     }
     return true;
   }
 
   const std::string_view text_;
   Json value_;
-  // Objects and arrays that have not ended, each with the name of its next member.
-  std::vector<std::pair<Json, std::string>> open_;
+  // Objects and arrays that have not ended, the objects with their members so far.
+  std::vector<std::pair<Json, Members>> open_;
   absl::Status status_;
   bool found_overflow_ = false;
 };
@@ -185,6 +195,27 @@ std::string DumpJson(Json value, int indent) {
   return value.dump(indent, ' ', /*ensure_ascii=*/false, Json::error_handler_t::replace);
 }
 
+std::vector<std::string_view> JsonParts(std::string_view text) {
+  std::vector<std::string_view> parts;
+  int depth = 0;
+  bool in_string = false;
+  size_t start = 0;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (c == '\\') ++i;
+    if (c == '"') in_string = !in_string;
+    if (in_string) continue;
+    if (depth == 1 && (c == ',' || c == '}' || c == ']')) {
+      const auto part = absl::StripAsciiWhitespace(ToAbsl(text.substr(start, i - start)));
+      if (!part.empty()) parts.push_back(FromAbsl(part));
+    }
+    if (depth == 0 || (depth == 1 && (c == ':' || c == ','))) start = i + 1;
+    depth += c == '{' || c == '[';
+    depth -= c == '}' || c == ']';
+  }
+  return parts;
+}
+
 absl::Status CheckObject(const Json& json) {
   if (!json.is_object()) {
     return absl::InvalidArgumentError(fmt::format("it is {}, not a JSON object", KindOf(json)));
@@ -195,6 +226,17 @@ absl::Status CheckObject(const Json& json) {
   const auto twice = std::adjacent_find(names.begin(), names.end());
   if (twice == names.end()) return absl::OkStatus();
   return absl::InvalidArgumentError(fmt::format("\"{}\" is given twice", *twice));
+}
+
+absl::Status CheckObject(const Json& json, std::initializer_list<std::string_view> known) {
+  if (!json.is_object()) return CheckObject(json);
+  for (const auto& [name, value] : json.items()) {
+    if (std::find(known.begin(), known.end(), name) != known.end()) continue;
+    constexpr size_t kShown = 64;
+    return absl::InvalidArgumentError(fmt::format("unknown member \"{}\"; the members are: {}",
+                                                  name.substr(0, kShown), fmt::join(known, ", ")));
+  }
+  return CheckObject(json);
 }
 
 absl::StatusOr<std::string> StringIn(std::string_view name, const Json& value) {

@@ -3,10 +3,11 @@
 //
 // Strings are UTF-8; bytes that are not go out through AddBytes (byte_text.h), never into a string
 // here.
-#ifndef FLOTILLA_CLIENT_CLI_JSON_H_
-#define FLOTILLA_CLIENT_CLI_JSON_H_
+#ifndef FLOTILLA_CLIENT_TOOLKIT_JSON_H_
+#define FLOTILLA_CLIENT_TOOLKIT_JSON_H_
 
 #include <cstdint>
+#include <initializer_list>
 #include <nlohmann/json_fwd.hpp>
 #include <string>
 #include <string_view>
@@ -26,12 +27,17 @@ bool IsJson(std::string_view text);
 // One line without spaces, or several with this indentation. Whole numbers have no fraction: 2.0 is
 // written as 2.
 std::string DumpJson(Json value, int indent = -1);
+// The elements of an array, or the values of an object's members, as they are spelt. REQUIRES:
+// ParseJson accepts `text`.
+std::vector<std::string_view> JsonParts(std::string_view text);
 
 // These read JSON that people wrote. A value of another type than expected is an error that names
 // the member: it is never taken for an empty text, zero or an empty list.
 
 // InvalidArgument: `json` is no object, or has a member twice.
 absl::Status CheckObject(const Json& json);
+// The same; or it has a member that is not `known`.
+absl::Status CheckObject(const Json& json, std::initializer_list<std::string_view> known);
 // Of the member `name`; InvalidArgument when `value` is something else.
 absl::StatusOr<std::string> StringIn(std::string_view name, const Json& value);
 absl::StatusOr<bool> BooleanIn(std::string_view name, const Json& value);
@@ -41,4 +47,4 @@ absl::StatusOr<std::vector<std::string>> StringsIn(std::string_view name, const 
 
 }  // namespace flotilla::cli
 
-#endif  // FLOTILLA_CLIENT_CLI_JSON_H_
+#endif  // FLOTILLA_CLIENT_TOOLKIT_JSON_H_

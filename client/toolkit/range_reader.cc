@@ -1,4 +1,4 @@
-#include "client/cli/range_reader.h"
+#include "client/toolkit/range_reader.h"
 
 #include <spdlog/fmt/fmt.h>
 
@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "client/cli/table.h"
+#include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/waiter.h"
 

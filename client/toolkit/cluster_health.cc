@@ -1,0 +1,429 @@
+#include "client/toolkit/cluster_health.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_join.h"
+#include "absl/types/span.h"
+#include "client/toolkit/table.h"
+#include "common/base/bytes.h"
+#include "common/base/status_macros.h"
+#include "common/pdclient/leader_finder.h"
+
+namespace flotilla::cli {
+namespace {
+
+using Kind = Problem::Kind;
+
+// Stores send a heartbeat to PD every few seconds; several missed ones indicate a fault.
+constexpr int64_t kSilenceMs = 20'000;
+constexpr size_t kMostRegionsNamed = 5;
+// Keys with a TTL expire by the clocks of their regions' leaders. Synchronised ones differ by
+// milliseconds; heartbeats have a resolution of seconds, and may be delayed briefly.
+constexpr int64_t kClockToleranceSeconds = 5;
+
+std::string_view LifeText(const StoreState& store) {
+  if (store.store.physically_destroyed()) return "lost";
+  if (store.store.state() == metapb::StoreState::Offline) return "leaving";
+  if (store.store.state() != metapb::StoreState::Up) return "gone";
+  // PD has received no heartbeat for a long time.
+  if (store.detail.state() == "down") return "down";
+  if (store.silent_ms > kSilenceMs) return "disconnected";
+  // The health check of the store fails before PD misses its heartbeats.
+  return store.health.ok() ? "up" : "unreachable";
+}
+
+// Reports one problem of many regions in one sentence.
+class RegionComplaint {
+ public:
+  RegionComplaint(Kind kind, std::string what) : kind_(kind), what_(std::move(what)) {}
+  void Add(uint64_t region_id) { ids_.push_back(region_id); }
+  void AppendTo(std::vector<Problem>& problems) const {
+    if (ids_.empty()) return;
+    std::string text = ids_.size() == 1 ? "region" : fmt::format("{} regions:", ids_.size());
+    const auto named = absl::MakeConstSpan(ids_).subspan(0, kMostRegionsNamed);
+    text += " " + absl::StrJoin(named, ", ");
+    if (ids_.size() > kMostRegionsNamed) text += " and others";
+    problems.push_back({kind_, text + " " + what_, 0, {named.begin(), named.end()}});
+  }
+
+ private:
+  const Kind kind_;
+  const std::string what_;
+  std::vector<uint64_t> ids_;
+};
+
+void FindMemberProblems(const ClusterState& state, std::vector<Problem>& problems) {
+  size_t healthy = 0;
+  bool has_leader = false;
+  for (const MemberState& member : state.members) {
+    has_leader = has_leader || member.is_leader;
+    if (member.health.ok()) {
+      ++healthy;
+    } else {
+      problems.push_back({Kind::kMemberDown, fmt::format("PD member {} at {} does not answer: {}",
+                                                         member.member.name(), member.address,
+                                                         HealthText(member.health))});
+    }
+  }
+  if (!has_leader)
+    problems.push_back(
+        {Kind::kNoPdLeader, "PD has no leader: it serves no routes, ids or timestamps"});
+  if (healthy * 2 <= state.members.size()) {
+    problems.push_back(
+        {Kind::kNoPdMajority, fmt::format("only {} of {} PD members answer: there is no majority",
+                                          healthy, state.members.size())});
+  }
+}
+
+// Stores that may get replicas, now or once they answer again.
+size_t CountLasting(const ClusterState& state) {
+  return static_cast<size_t>(absl::c_count_if(state.stores, [](const StoreState& store) {
+    return store.store.state() == metapb::StoreState::Up && !store.store.physically_destroyed();
+  }));
+}
+
+// Voters that the placement rules require. PD 0.1.0 omits this: then the current number.
+size_t WantedVoters(const ClusterState& state, uint64_t region_id) {
+  const auto it = state.figures.find(region_id);
+  return it == state.figures.end() ? 0 : it->second.wanted_voters();
+}
+
+void FindStoreProblems(const ClusterState& state, std::vector<Problem>& problems) {
+  if (state.stores.empty()) problems.push_back({Kind::kNoStore, "no store has joined the cluster"});
+  std::set<std::string> versions;
+  for (const StoreState& store : state.stores) {
+    const std::string name = fmt::format("store {} at {}", store.store.id(), store.store.address());
+    if (store.store.physically_destroyed()) {
+      problems.push_back(
+          {Kind::kStoreLost,
+           fmt::format("{} was declared lost: {} still to be rebuilt on other stores", name,
+                       Counted(store.peers, "replica")),
+           store.store.id()});
+      continue;
+    }
+    versions.insert(store.store.version());
+    if (!store.health.ok()) {
+      problems.push_back({Kind::kStoreDown,
+                          fmt::format("{} does not answer: {}", name, HealthText(store.health)),
+                          store.store.id()});
+    } else if (store.silent_ms > kSilenceMs) {
+      problems.push_back({Kind::kStoreSilent,
+                          fmt::format("{} has not reported to PD for {}", name,
+                                      HumanSeconds(store.silent_ms / 1000)),
+                          store.store.id()});
+    }
+    if (store.IsFull()) {
+      problems.push_back(
+          {Kind::kDiskFull,
+           fmt::format(
+               "the disk of {} is full: writes that add data to regions that it leads are refused. "
+               "Delete data, add stores or enlarge the disk",
+               name),
+           store.store.id()});
+    }
+    if (store.store.state() == metapb::StoreState::Offline) {
+      problems.push_back(
+          {Kind::kStoreLeaving, fmt::format("{} is leaving the cluster", name), store.store.id()});
+    }
+  }
+  if (versions.size() > 1) {
+    problems.push_back(
+        {Kind::kMixedVersions, "stores run different versions: " + absl::StrJoin(versions, " ")});
+  }
+}
+
+void FindRegionProblems(const ClusterState& state, std::vector<Problem>& problems) {
+  std::set<uint64_t> serving;
+  for (const StoreState& store : state.stores) {
+    if (store.health.ok()) serving.insert(store.store.id());
+  }
+  RegionComplaint leaderless(Kind::kLeaderless, "without a leader known to PD");
+  RegionComplaint dead_leader(Kind::kLeaderDown,
+                              "whose last reported leader is on an unreachable store");
+  RegionComplaint thin(Kind::kTooFewReplicas, "with too few replicas");
+  RegionComplaint no_majority(Kind::kNoMajority, "without a reachable majority of replicas");
+  RegionComplaint catching_up(Kind::kReplicaBehind, "with a replica that is down or catching up");
+  const size_t stores = CountLasting(state);
+  for (const pdpb::Region& region : state.regions) {
+    const uint64_t id = region.region().id();
+    size_t voters = 0;
+    size_t answering = 0;
+    for (const metapb::Peer& peer : region.region().peers()) {
+      if (peer.role() == metapb::PeerRole::Learner) continue;
+      ++voters;
+      if (serving.contains(peer.store_id())) ++answering;
+    }
+    if (region.leader().id() == 0) {
+      leaderless.Add(id);
+    } else if (!serving.contains(region.leader().store_id())) {
+      dead_leader.Add(id);
+    }
+    // A shortage of stores is reported for the cluster, not for each region.
+    if (voters < std::min(WantedVoters(state, id), stores)) thin.Add(id);
+    if (answering * 2 <= voters) no_majority.Add(id);
+    if (region.down_peers_size() + region.pending_peers_size() > 0) catching_up.Add(id);
+  }
+  for (const RegionComplaint* complaint :
+       {&leaderless, &dead_leader, &thin, &no_majority, &catching_up}) {
+    complaint->AppendTo(problems);
+  }
+}
+
+void FindDifferences(const ClusterState& state, std::vector<Problem>& problems) {
+  for (const auto& [id, check] : state.checks) {
+    if (check.differing().empty()) continue;
+    std::string stores;
+    for (const metapb::Peer& peer : check.differing()) {
+      stores += fmt::format("{}{}", stores.empty() ? "" : ", ", peer.store_id());
+    }
+    if (check.has_majority()) {
+      problems.push_back(
+          {Kind::kReplicaDiffers,
+           fmt::format("region {}: the replica on store {} does not hold what the majority holds: "
+                       "`flotilla region repair {} --store {}` rebuilds it",
+                       id, stores, id, check.differing(0).store_id()),
+           check.differing(0).store_id(),
+           {id}});
+    } else {
+      problems.push_back(
+          {Kind::kNoReplicaAgrees,
+           fmt::format("region {}: the replicas on stores {} differ, and no majority agrees", id,
+                       stores),
+           0,
+           {id}});
+    }
+  }
+}
+
+// Regions must cover the key space without a gap.
+void FindGaps(const ClusterState& state, std::vector<Problem>& problems) {
+  if (state.regions.empty()) {
+    problems.push_back({Kind::kGap, "the cluster has no region: it is not bootstrapped yet"});
+    return;
+  }
+  std::string expected_start;
+  for (const pdpb::Region& region : state.regions) {
+    if (region.region().start_key() != expected_start) {
+      problems.push_back({Kind::kGap,
+                          fmt::format("no region known to PD covers the keys before region {}",
+                                      region.region().id()),
+                          0,
+                          {region.region().id()}});
+    }
+    expected_start = region.region().end_key();
+  }
+  if (!expected_start.empty()) {
+    problems.push_back({Kind::kGap, "no region known to PD covers the end of the key space"});
+  }
+}
+
+double DataWeight(const steering::v1::StoreDetail& store) {
+  return store.settings().has_region_weight() ? store.settings().region_weight() : 1;
+}
+
+double LeaderWeight(const steering::v1::StoreDetail& store) {
+  return store.settings().has_leader_weight() ? store.settings().leader_weight() : 1;
+}
+
+}  // namespace
+
+std::string VersionText(std::string_view release, std::string_view protocol) {
+  if (release.empty()) return fmt::format("(protocol {})", protocol);
+  return fmt::format("{} (protocol {})", release, protocol);
+}
+
+std::string ReleaseOf(const metapb::Store& store) { return ReleaseText(store.git_hash()); }
+
+std::string StateText(const StoreState& store) {
+  return fmt::format("{}{}", LifeText(store),
+                     store.detail.settings().cordoned() ? ", cordoned" : "");
+}
+
+std::string HealthText(const absl::Status& health) {
+  return health.ok() ? "serving" : std::string(FromAbsl(health.message()));
+}
+
+absl::StatusOr<ClusterState> LoadServers(client::Admin& admin, int64_t now_wall_ms) {
+  ClusterState state;
+  state.cluster_id = admin.cluster_id();
+  ASSIGN_OR_RETURN(const pdpb::GetMembersResponse members, admin.Members());
+  for (const pdpb::Member& member : members.members()) {
+    MemberState one{member, "", "", member.member_id() == members.leader().member_id(), {}};
+    if (member.client_urls_size() > 0) one.address = pdclient::StripScheme(member.client_urls(0));
+    state.members.push_back(std::move(one));
+  }
+  ASSIGN_OR_RETURN(const std::vector<metapb::Store> stores, admin.Stores());
+  ASSIGN_OR_RETURN(const auto details, ById(admin.steering().Stores(), [](const auto& detail) {
+                     return detail.store().id();
+                   }));
+  for (const metapb::Store& store : stores) {
+    StoreState one;
+    one.store = store;
+    if (const auto it = details.find(store.id()); it != details.end()) {
+      one.detail = it->second;
+      one.silent_ms = one.detail.silent_ms();
+    } else if (store.last_heartbeat() > 0) {
+      // An older PD reports a timestamp of its own clock, in nanoseconds.
+      one.silent_ms = std::max<int64_t>(0, now_wall_ms - store.last_heartbeat() / 1'000'000);
+    }
+    if (one.detail.has_stats()) {
+      one.stats = one.detail.stats();
+    } else {
+      ASSIGN_OR_RETURN(one.stats, admin.StatsOf(StoreId(store.id())));
+    }
+    state.stores.push_back(std::move(one));
+  }
+  LoadReleases(admin, state);
+  return state;
+}
+
+absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_wall_ms) {
+  ASSIGN_OR_RETURN(ClusterState state, LoadServers(admin, now_wall_ms));
+  ASSIGN_OR_RETURN(state.regions, admin.Regions({}));
+  ASSIGN_OR_RETURN(state.checks, LoadChecks(admin));
+  ASSIGN_OR_RETURN(state.figures, LoadFigures(admin, {}));
+  ASSIGN_OR_RETURN(state.hot_keys, LoadHotKeys(admin));
+  std::map<uint64_t, uint64_t> peers;
+  std::map<uint64_t, uint64_t> leaders;
+  for (const pdpb::Region& region : state.regions) {
+    for (const metapb::Peer& peer : region.region().peers()) ++peers[peer.store_id()];
+    ++leaders[region.leader().store_id()];
+  }
+  for (StoreState& store : state.stores) {
+    store.peers = peers[store.store.id()];
+    store.leaders = leaders[store.store.id()];
+  }
+  return state;
+}
+
+absl::StatusOr<ClusterState> CollectClusterState(client::Session& session, int64_t now_wall_ms) {
+  ASSIGN_OR_RETURN(client::Admin* const admin, session.admin());
+  ASSIGN_OR_RETURN(ClusterState state, LoadClusterState(*admin, now_wall_ms));
+  for (MemberState& member : state.members) {
+    member.health = session.probe().CheckHealth(member.address);
+  }
+  for (StoreState& store : state.stores) {
+    store.health = session.probe().CheckHealth(store.store.address());
+  }
+  return state;
+}
+
+std::string FindStoreShortage(const ClusterState& state) {
+  size_t wanted = 0;
+  for (const auto& [id, figures] : state.figures) {
+    wanted = std::max<size_t>(wanted, figures.wanted_voters());
+  }
+  const size_t stores = CountLasting(state);
+  if (stores == 0 || stores >= wanted) return "";
+  return fmt::format(
+      "{} cannot hold the {} replicas that the placement rules ask for: {}. Add {}, or lower "
+      "schedule.max-replicas",
+      Counted(stores, "store"), wanted,
+      stores == 1 ? "if its disk is lost, so are the data"
+                  : "the loss of one more store may stop regions or lose data",
+      Counted(wanted - stores, "store"));
+}
+
+std::vector<std::string> FindNotes(const ClusterState& state) {
+  std::vector<std::string> notes;
+  for (const HotKey& key : state.hot_keys) notes.push_back(Describe(key));
+  for (const StoreState& store : state.stores) {
+    if (store.store.physically_destroyed()) continue;
+    // Both are of the moment of the store's last heartbeat.
+    const auto store_seconds = static_cast<int64_t>(store.stats.interval().end_timestamp());
+    const int64_t pd_seconds = store.store.last_heartbeat() / 1'000'000'000;
+    if (store_seconds == 0 || pd_seconds == 0) continue;
+    const int64_t ahead = store_seconds - pd_seconds;
+    if (std::abs(ahead) <= kClockToleranceSeconds) continue;
+    notes.push_back(
+        fmt::format("the clock of store {} at {} is {} {} PD's: keys with a TTL may expire early "
+                    "or late by that much. Check the time synchronisation of both machines",
+                    store.store.id(), store.store.address(), HumanSeconds(std::abs(ahead)),
+                    ahead > 0 ? "ahead of" : "behind"));
+  }
+  if (std::string upgrade = DescribeUpgrade(state); !upgrade.empty()) {
+    notes.push_back(std::move(upgrade));
+  }
+  return notes;
+}
+
+std::vector<Problem> Diagnose(const ClusterState& state) {
+  std::vector<Problem> problems;
+  FindMemberProblems(state, problems);
+  FindStoreProblems(state, problems);
+  if (std::string shortage = FindStoreShortage(state); !shortage.empty()) {
+    problems.push_back({Kind::kStoreShortage, std::move(shortage)});
+  }
+  FindRegionProblems(state, problems);
+  FindDifferences(state, problems);
+  FindGaps(state, problems);
+  return problems;
+}
+
+std::vector<std::string> FindProblems(const ClusterState& state) {
+  std::vector<std::string> texts;
+  for (Problem& problem : Diagnose(state)) texts.push_back(std::move(problem.text));
+  return texts;
+}
+
+std::map<std::string, std::string> LabelsOf(const steering::v1::StoreDetail& store) {
+  std::map<std::string, std::string> labels;
+  for (const metapb::StoreLabel& label : store.store().labels())
+    labels[label.key()] = label.value();
+  return labels;
+}
+
+std::string StateText(const steering::v1::StoreDetail& store) {
+  return store.settings().cordoned() ? store.state() + ", cordoned" : store.state();
+}
+
+std::string LabelsText(const steering::v1::StoreDetail& store) {
+  return absl::StrJoin(LabelsOf(store), " ", absl::PairFormatter("="));
+}
+
+std::string WeightText(const steering::v1::StoreDetail& store) {
+  const double data = DataWeight(store);
+  const double leaders = LeaderWeight(store);
+  return data == leaders ? fmt::format("{:g}", data)
+                         : fmt::format("{:g}, leaders {:g}", data, leaders);
+}
+
+void AddDetail(Json& json, const steering::v1::StoreDetail& store) {
+  json["cordoned"] = store.settings().cordoned();
+  json["region_weight"] = DataWeight(store);
+  json["leader_weight"] = LeaderWeight(store);
+  json["region_bytes"] = store.region_bytes();
+  json["region_score"] = store.region_score();
+  json["leader_score"] = store.leader_score();
+  json["labels"] = LabelsOf(store);
+}
+
+Json StoresToJson(const ClusterState& state) {
+  Json list = Json::array();
+  for (const StoreState& store : state.stores) {
+    Json one{{"id", store.store.id()},
+             {"address", store.store.address()},
+             {"state", StateText(store)},
+             {"version", store.store.version()},
+             {"release", ReleaseOf(store.store)},
+             {"healthy", store.health.ok()},
+             {"peers", store.peers},
+             {"leaders", store.leaders},
+             {"capacity_bytes", store.stats.capacity()},
+             {"available_bytes", store.stats.available()},
+             {"disk_full", store.IsFull()}};
+    if (store.silent_ms >= 0) one["heartbeat_age_ms"] = store.silent_ms;
+    if (store.detail.has_store()) AddDetail(one, store.detail);
+    list.push_back(std::move(one));
+  }
+  return list;
+}
+
+}  // namespace flotilla::cli

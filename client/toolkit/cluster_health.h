@@ -1,0 +1,164 @@
+// The state of a whole cluster, and what is wrong with it in words.
+#ifndef FLOTILLA_CLIENT_TOOLKIT_CLUSTER_HEALTH_H_
+#define FLOTILLA_CLIENT_TOOLKIT_CLUSTER_HEALTH_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "client/admin.h"
+#include "client/session.h"
+#include "client/toolkit/json.h"
+#include "client/toolkit/region_facts.h"
+#include "flotilla/steering.pb.h"
+#include "tikv/metapb.pb.h"
+#include "tikv/pdpb.pb.h"
+
+namespace flotilla::cli {
+
+// Keys that are hot by themselves, as PD has them from the stores.
+struct HotKey {
+  std::string keyspace;  // Empty: the cluster has none.
+  std::string user_key;
+  uint64_t region_id = 0;
+  double requests_per_second = 0;
+  double bytes_per_second = 0;
+};
+
+// The busiest first. None from a PD that is older than these reports.
+absl::StatusOr<std::vector<HotKey>> LoadHotKeys(client::Admin& admin);
+// A sentence, with the remedy.
+std::string Describe(const HotKey& key);
+Json HotKeysToJson(const std::vector<HotKey>& keys);
+
+struct MemberState {
+  pdpb::Member member;
+  std::string address;  // host:port
+  std::string release;  // Of Flotilla; empty: not known.
+  bool is_leader = false;
+  absl::Status health;
+};
+
+struct StoreState {
+  // Has the leader of PD received a report of its disk and load?
+  bool HasReported() const { return silent_ms >= 0; }
+  // No room for more data: a store does not count its reserve as available.
+  bool IsFull() const { return stats.capacity() > 0 && stats.available() == 0; }
+
+  metapb::Store store;
+  // From its last heartbeat to PD.
+  pdpb::StoreStats stats;
+  absl::Status health;
+  // Since its last heartbeat, by PD's clock; -1: this leader of PD has received none.
+  int64_t silent_ms = -1;
+  uint64_t peers = 0;
+  uint64_t leaders = 0;
+  // Empty if an older PD does not report it.
+  steering::v1::StoreDetail detail;
+};
+
+struct ClusterState {
+  uint64_t cluster_id = 0;
+  // The release whose log entries and formats are in use.
+  std::string version = "0.1.0";
+  // It stays below what all servers run, because an option says so.
+  bool is_version_held = false;
+  std::vector<MemberState> members;
+  std::vector<StoreState> stores;
+  std::vector<pdpb::Region> regions;
+  RegionChecks checks;
+  RegionFigures figures;
+  std::vector<HotKey> hot_keys;
+};
+
+// Asks PD alone: all processes count as healthy.
+absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_wall_ms);
+// The part of LoadClusterState whose cost does not depend on the number of regions.
+absl::StatusOr<ClusterState> LoadServers(client::Admin& admin, int64_t now_wall_ms);
+// Asks PD, and each process whether it serves. An error only when PD cannot be asked at all.
+absl::StatusOr<ClusterState> CollectClusterState(client::Session& session, int64_t now_wall_ms);
+
+struct Problem {
+  enum class Kind {
+    kMemberDown,
+    kNoPdLeader,
+    kNoPdMajority,
+    kNoStore,
+    kStoreLost,
+    kStoreDown,
+    kStoreSilent,
+    kDiskFull,
+    kStoreLeaving,
+    kMixedVersions,
+    kStoreShortage,
+    kLeaderless,
+    kLeaderDown,
+    kTooFewReplicas,
+    kNoMajority,
+    kReplicaBehind,
+    kReplicaDiffers,
+    kNoReplicaAgrees,
+    kGap,
+  };
+
+  Kind kind;
+  // A sentence.
+  std::string text;
+  // That it concerns, if any. Of many regions only the first few.
+  uint64_t store = 0;
+  std::vector<uint64_t> regions = {};
+};
+
+// Empty: healthy. A pure function.
+std::vector<Problem> Diagnose(const ClusterState& state);
+// The sentences of Diagnose.
+std::vector<std::string> FindProblems(const ClusterState& state);
+// The one problem that is no fault of a process and does not resolve by itself: the cluster has
+// fewer stores than the placement rules require replicas. Empty: it has enough.
+std::string FindStoreShortage(const ClusterState& state);
+// What is worth knowing though the cluster is healthy, a sentence each.
+std::vector<std::string> FindNotes(const ClusterState& state);
+
+// "up", "up, cordoned", "unreachable", "disconnected", "down", "leaving" ...
+std::string StateText(const StoreState& store);
+// "0.1.0 (protocol 8.5.0)".
+std::string VersionText(std::string_view release, std::string_view protocol);
+// Of Flotilla, which the store runs.
+std::string ReleaseOf(const metapb::Store& store);
+// "serving", or what is wrong.
+std::string HealthText(const absl::Status& health);
+
+Json StoresToJson(const ClusterState& state);
+
+// Which releases of Flotilla the servers run, and the cluster's version: the release whose log
+// entries and formats are in use (cluster_notes.cc, pd/meta/cluster_version.h).
+
+// Also for a PD member or a store that does not report its release.
+std::string ReleaseText(std::string_view reported);
+
+// Fills in the releases of PD's members and the cluster's version; a PD of release 0.1.0 reports
+// neither. The stores are already filled in.
+void LoadReleases(client::Admin& admin, ClusterState& state);
+
+// Which servers run an older release than others, or why the cluster's version stays below what all
+// run, in one sentence; empty: neither. A pure function.
+std::string DescribeUpgrade(const ClusterState& state);
+
+// "up", "up, cordoned", "removing" ...
+std::string StateText(const steering::v1::StoreDetail& store);
+std::map<std::string, std::string> LabelsOf(const steering::v1::StoreDetail& store);
+// "zone=a rack=3".
+std::string LabelsText(const steering::v1::StoreDetail& store);
+// The share of data first; "2", or "2, leaders 1" where they are not the same.
+std::string WeightText(const steering::v1::StoreDetail& store);
+
+// Adds what an operator sets and what PD counts to the object of a store.
+void AddDetail(Json& json, const steering::v1::StoreDetail& store);
+
+}  // namespace flotilla::cli
+
+#endif  // FLOTILLA_CLIENT_TOOLKIT_CLUSTER_HEALTH_H_

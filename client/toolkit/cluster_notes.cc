@@ -1,0 +1,183 @@
+// What `flotilla status` notes of a cluster that may be healthy: hot keys, and mixed releases.
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <cmath>
+#include <nlohmann/json.hpp>
+#include <utility>
+#include <vector>
+
+#include "client/partitioning.h"
+#include "client/toolkit/byte_text.h"
+#include "client/toolkit/cluster_health.h"
+#include "client/toolkit/table.h"
+#include "common/base/release.h"
+#include "common/base/status_macros.h"
+
+namespace flotilla::cli {
+namespace {
+
+// Fills in the user's key, and the keyspace that has it.
+void FindOwner(const std::vector<keyspacepb::KeyspaceMeta>& keyspaces,
+               const std::string& region_key, HotKey& key) {
+  key.user_key = region_key;
+  for (const keyspacepb::KeyspaceMeta& keyspace : keyspaces) {
+    const auto codec = client::CodecOf(keyspace);
+    if (!codec.ok()) continue;
+    for (const client::KeyCodec& mode : {*codec, client::KeyCodec::TxnV2(codec->keyspace())}) {
+      const auto bounds = mode.ToRequestBounds({region_key, ""});
+      if (!bounds.ok() || !mode.WholeRange().Contains(bounds->start)) continue;
+      const auto user_key = mode.ToUserKey(bounds->start);
+      if (!user_key.ok()) continue;
+      key.keyspace = keyspace.name();
+      key.user_key = std::string(*user_key);
+      return;
+    }
+  }
+  // A transactional key of API V1.
+  const auto bounds = client::KeyCodec::TxnV1().ToRequestBounds({region_key, ""});
+  if (bounds.ok()) key.user_key = bounds->start;
+}
+
+constexpr std::string_view kOption = "schedule.raise-cluster-version";
+constexpr size_t kMostServersNamed = 5;
+
+struct Server {
+  std::string name;
+  Release release;
+};
+
+// Those that may still take part, and name a release if any.
+std::vector<Server> ServersOf(const ClusterState& state) {
+  std::vector<Server> servers;
+  for (const MemberState& member : state.members) {
+    const auto release = Release::Parse(member.release);
+    if (member.release.empty() || !release.has_value()) continue;
+    servers.push_back({fmt::format("PD member {}", member.member.name()), *release});
+  }
+  for (const StoreState& store : state.stores) {
+    const auto release = Release::Parse(store.store.git_hash());
+    const bool is_gone =
+        store.store.physically_destroyed() || store.store.state() == metapb::StoreState::Tombstone;
+    if (is_gone || !release.has_value()) continue;
+    servers.push_back(
+        {fmt::format("store {} at {}", store.store.id(), store.store.address()), *release});
+  }
+  return servers;
+}
+
+// Of what runs; at least the first.
+Release NewestOf(const std::vector<Server>& servers) {
+  Release newest = kRelease0_1;
+  for (const Server& server : servers) newest = std::max(newest, server.release);
+  return newest;
+}
+
+Release VersionOf(const ClusterState& state) {
+  return Release::Parse(state.version).value_or(kRelease0_1);
+}
+
+bool IsHeld(client::Admin& admin) {
+  const auto options = admin.steering().Options();
+  return options.ok() && std::any_of(options->begin(), options->end(), [](const auto& option) {
+           return option.name() == kOption && option.value() == "false";
+         });
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<HotKey>> LoadHotKeys(client::Admin& admin) {
+  std::vector<HotKey> keys;
+  const absl::StatusOr<std::vector<registry::v1::HotKey>> reports = admin.steering().HotKeys();
+  // Keys are data of users, which certificates of stores and PD members may not read.
+  const bool may_not_read = absl::IsPermissionDenied(reports.status());
+  if (may_not_read || absl::IsUnimplemented(reports.status())) return keys;
+  if (!reports.ok()) return reports.status();
+  if (reports->empty()) return keys;
+  ASSIGN_OR_RETURN(const std::vector<keyspacepb::KeyspaceMeta> keyspaces, admin.Keyspaces());
+  for (const registry::v1::HotKey& report : *reports) {
+    HotKey key;
+    FindOwner(keyspaces, report.key(), key);
+    key.region_id = report.region_id();
+    key.requests_per_second = report.requests_per_second();
+    key.bytes_per_second = report.bytes_per_second();
+    keys.push_back(std::move(key));
+  }
+  return keys;
+}
+
+std::string Describe(const HotKey& key) {
+  const auto whole = [](double value) { return static_cast<uint64_t>(std::llround(value)); };
+  return fmt::format(
+      "the key {}{} is hot: about {} requests and {} a second. A split of region {} does not "
+      "spread one key: cache it in the clients, or write it as several keys",
+      ToText(key.user_key), key.keyspace.empty() ? "" : " of keyspace " + key.keyspace,
+      WithCommas(whole(key.requests_per_second)), HumanBytes(whole(key.bytes_per_second)),
+      key.region_id);
+}
+
+Json HotKeysToJson(const std::vector<HotKey>& keys) {
+  Json list = Json::array();
+  for (const HotKey& key : keys) {
+    Json& one = list.emplace_back(Json::object());
+    AddBytes(one, "key", key.user_key);
+    if (!key.keyspace.empty()) one["keyspace"] = key.keyspace;
+    one["region"] = key.region_id;
+    one["requests_per_second"] = key.requests_per_second;
+    one["bytes_per_second"] = key.bytes_per_second;
+  }
+  return list;
+}
+
+std::string ReleaseText(std::string_view reported) {
+  return reported.empty() ? kRelease0_1.ToString() : std::string(reported);
+}
+
+void LoadReleases(client::Admin& admin, ClusterState& state) {
+  const auto details = admin.pd_members().Describe();
+  if (!details.ok()) return;
+  state.version = ReleaseText(details->cluster_version());
+  for (const membership::v1::MemberDetail& one : details->members()) {
+    for (MemberState& member : state.members) {
+      if (member.member.member_id() != one.member().id()) continue;
+      member.release = ReleaseText(one.member().version());
+    }
+  }
+  const bool may_rise = VersionOf(state) < NewestOf(ServersOf(state)).Line();
+  state.is_version_held = may_rise && IsHeld(admin);
+}
+
+std::string DescribeUpgrade(const ClusterState& state) {
+  const std::vector<Server> servers = ServersOf(state);
+  const Release newest = NewestOf(servers);
+  std::string older;
+  size_t count = 0;
+  for (const Server& server : servers) {
+    if (server.release == newest || ++count > kMostServersNamed) continue;
+    older +=
+        fmt::format("{}{} ({})", count > 1 ? ", " : "", server.name, server.release.ToString());
+  }
+  if (count > kMostServersNamed) older += fmt::format(" and {} more", count - kMostServersNamed);
+  const std::string version = VersionOf(state).ToString();
+  const bool may_rise = VersionOf(state) < newest.Line();
+  if (count > 0) {
+    std::string text = fmt::format("servers older than {}: {}", newest.ToString(), older);
+    if (!may_rise) return text;
+    return text + fmt::format("; the cluster's version stays {} until they are upgraded{}", version,
+                              state.is_version_held ? fmt::format(" and {} is true", kOption) : "");
+  }
+  if (!state.is_version_held) {
+    // Else it is about to be raised.
+    const auto down = std::find_if(state.members.begin(), state.members.end(),
+                                   [](const MemberState& member) { return !member.health.ok(); });
+    if (!may_rise || down == state.members.end()) return "";
+    return fmt::format("the cluster's version stays {} until PD member {} runs or is removed",
+                       version, down->member.name());
+  }
+  return fmt::format(
+      "the cluster's version is held at {}: a downgrade is possible, and what needs the log "
+      "entries and formats of {} is off. `flotilla config set {}=true` completes the upgrade",
+      version, newest.Line().ToString(), kOption);
+}
+
+}  // namespace flotilla::cli

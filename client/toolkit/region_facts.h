@@ -1,0 +1,59 @@
+// What PD reports about regions and about the operators and schedulers that change them, and the
+// words for it that the command line and the console share.
+#ifndef FLOTILLA_CLIENT_TOOLKIT_REGION_FACTS_H_
+#define FLOTILLA_CLIENT_TOOLKIT_REGION_FACTS_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "client/admin.h"
+#include "client/toolkit/json.h"
+#include "flotilla/repair.pb.h"
+#include "flotilla/steering.pb.h"
+#include "tikv/pdpb.pb.h"
+
+namespace flotilla::cli {
+
+// PD's results, by the id that `id_of` reads. Empty if PD is too old for the request.
+template <typename T, typename IdOf>
+absl::StatusOr<std::map<uint64_t, T>> ById(absl::StatusOr<std::vector<T>> list, IdOf id_of) {
+  std::map<uint64_t, T> by_id;
+  if (absl::IsUnimplemented(list.status())) return by_id;
+  if (!list.ok()) return list.status();
+  for (const T& one : *list) by_id[id_of(one)] = one;
+  return by_id;
+}
+
+// What is known of comparisons of replicas, by region.
+using RegionChecks = std::map<uint64_t, repair::v1::RegionCheck>;
+absl::StatusOr<RegionChecks> LoadChecks(client::Admin& admin);
+
+// Size, keys and traffic, by region. Omits regions that have not reported to PD's leader.
+using RegionFigures = std::map<uint64_t, steering::v1::RegionSize>;
+// `range`: of region keys.
+absl::StatusOr<RegionFigures> LoadFigures(client::Admin& admin, const KeyRange& range);
+
+// Null: the region has no replica on that store.
+const metapb::Peer* PeerOn(const pdpb::Region& region, uint64_t store);
+bool HasPeer(const google::protobuf::RepeatedPtrField<metapb::Peer>& peers, uint64_t id);
+// `id`: of a peer, which the region's leader reports as down.
+bool IsDown(const pdpb::Region& region, uint64_t id);
+// "voter", "learner" ...
+std::string_view RoleName(metapb::PeerRole role);
+
+// "running", "done", "timed out" ...
+std::string_view StatusText(pdpb::OperatorStatus status);
+// "step 2 of 3: promote the learner on store 4"; "all 3 steps done".
+std::string ProgressText(const steering::v1::Operator& op);
+Json OperatorToJson(const steering::v1::Operator& op);
+
+// "on", "off" or "paused for 5 min".
+std::string PauseText(const steering::v1::Scheduler& scheduler, int64_t now_ms);
+Json SchedulerToJson(const steering::v1::Scheduler& scheduler);
+
+}  // namespace flotilla::cli
+
+#endif  // FLOTILLA_CLIENT_TOOLKIT_REGION_FACTS_H_
