@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "common/rpc/http_router.h"
+#include "common/rpc/http_encoding.h"
 #include "common/rpc/listen_socket.h"
 
 namespace flotilla::rpc {
@@ -37,22 +37,26 @@ Progress ToProgress(ssize_t result, Progress wants, size_t& count) {
 }  // namespace
 
 HttpConnection::HttpConnection(FileDescriptor socket, std::unique_ptr<tls::HttpSession> session,
-                               HttpLimits limits, Gate gate)
+                               HttpLimits limits, Hooks hooks)
     : socket_(std::move(socket)),
       session_(std::move(session)),
       peer_(PeerOf(socket_.get())),
-      gate_(std::move(gate)),
+      hooks_(std::move(hooks)),
       reader_(limits),
       phase_(session_ == nullptr ? Phase::kIdle : Phase::kHandshake) {}
 
-bool HttpConnection::wants_read() const {
-  if (phase_ == Phase::kAsked || phase_ == Phase::kServed || phase_ == Phase::kClosed) return false;
-  return waits_for_ == Progress::kWantsRead;
-}
-
-bool HttpConnection::wants_write() const {
-  if (phase_ == Phase::kAsked || phase_ == Phase::kServed || phase_ == Phase::kClosed) return false;
-  return waits_for_ == Progress::kWantsWrite;
+bool HttpConnection::WaitsFor(Progress readiness) const {
+  switch (phase_) {
+    case Phase::kAsked:
+    case Phase::kClosed:
+      return false;
+    case Phase::kServed:
+    case Phase::kSending:
+      return (wants_body_ && read_waits_for_ == readiness) ||
+             (unsent_bytes() > 0 && write_waits_for_ == readiness);
+    default:
+      return read_waits_for_ == readiness;
+  }
 }
 
 void HttpConnection::Step() {
@@ -62,6 +66,10 @@ void HttpConnection::Step() {
     case Phase::kIdle:
     case Phase::kReading:
       return Read();
+    case Phase::kServed:
+      Write();
+      if (wants_body_ && phase_ == Phase::kServed) Read();
+      return;
     case Phase::kSending:
       return Write();
     case Phase::kLingering:
@@ -71,14 +79,12 @@ void HttpConnection::Step() {
   }
 }
 
-bool HttpConnection::IsDone(Progress progress) {
+bool HttpConnection::IsDone(Progress progress, Progress& waits_for) {
   if (progress == Progress::kDone) return true;
-  waits_for_ = progress;
+  waits_for = progress;
   if (progress == Progress::kEnded) Close();
   return false;
 }
-
-void HttpConnection::Close() { phase_ = Phase::kClosed; }
 
 void HttpConnection::ShakeHands() {
   const Progress progress = session_->Handshake(failure_);
@@ -86,36 +92,45 @@ void HttpConnection::ShakeHands() {
     session_.reset();
     return Refuse({400, "this port requires TLS: use https://"});
   }
-  if (!IsDone(progress)) return;
+  if (!IsDone(progress, read_waits_for_)) return;
   certificate_ = session_->peer();
   phase_ = Phase::kIdle;
-  waits_for_ = Progress::kWantsRead;
+  read_waits_for_ = Progress::kWantsRead;
 }
 
 void HttpConnection::Read() {
   char bytes[kReadBytes];
   size_t count = 0;
-  if (!IsDone(Receive(bytes, sizeof(bytes), count))) return;
-  waits_for_ = Progress::kWantsRead;
+  if (!IsDone(Receive(bytes, sizeof(bytes), count), read_waits_for_)) return;
+  read_waits_for_ = Progress::kWantsRead;
+  transferred_ += count;
+  wants_body_ = false;
   reader_.Append({bytes, count});
-  OnReader();
+  if (phase_ != Phase::kServed) OnReader();
 }
 
 void HttpConnection::OnReader() {
-  const HttpRequestReader::State state = reader_.state();
+  using State = HttpRequestReader::State;
   phase_ = reader_.empty() ? Phase::kIdle : Phase::kReading;
-  if (state == HttpRequestReader::State::kHeaders) return;
-  if (state == HttpRequestReader::State::kBad) return Refuse(reader_.error());
-  if (!let_in_) {
-    if (const std::optional<HttpError> refusal = gate_(*this, reader_.message())) {
-      return Refuse(*refusal);
-    }
+  if (reader_.state() == State::kHeaders) return;
+  if (!let_in_ && reader_.state() != State::kBad) {
+    const Verdict verdict = hooks_.gate(*this, reader_.message());
+    if (verdict.refusal.has_value()) return Refuse(*verdict.refusal);
     let_in_ = true;
-    // A few bytes always fit, because nothing else is being sent.
-    size_t sent = 0;
-    if (reader_.AwaitsContinue()) Transmit("HTTP/1.1 100 Continue\r\n\r\n", sent);
+    streams_body_ = verdict.streams_body;
+    if (verdict.max_body_bytes.has_value()) reader_.LimitBody(*verdict.max_body_bytes);
+    owes_continue_ = reader_.AwaitsContinue();
+    if (!streams_body_) MaybeContinue();
   }
-  if (state == HttpRequestReader::State::kWhole) phase_ = Phase::kAsked;
+  if (reader_.state() == State::kBad) return Refuse(reader_.error());
+  if (reader_.state() == State::kWhole || streams_body_) phase_ = Phase::kAsked;
+}
+
+void HttpConnection::MaybeContinue() {
+  if (!std::exchange(owes_continue_, false)) return;
+  // A few bytes always fit, because nothing else is being sent.
+  size_t sent = 0;
+  Transmit("HTTP/1.1 100 Continue\r\n\r\n", sent);
 }
 
 HttpMessage HttpConnection::Take() {
@@ -123,35 +138,72 @@ HttpMessage HttpConnection::Take() {
   phase_ = Phase::kServed;
   let_in_ = false;
   served_method_ = reader_.method();
-  return reader_.Take();
+  if (!streams_body_) return reader_.Take();
+  HttpMessage head = reader_.message();
+  head.body.clear();
+  // The response may come before the rest of the body, which could not be told from a request.
+  if (reader_.state() != HttpRequestReader::State::kWhole) head.keep_alive = false;
+  return head;
+}
+
+std::optional<absl::StatusOr<std::string>> HttpConnection::TakeBodyPiece() {
+  if (!streams_body_) return std::string();
+  std::string piece = reader_.TakeBody();
+  if (!piece.empty() || reader_.state() == HttpRequestReader::State::kWhole) return piece;
+  if (reader_.state() == HttpRequestReader::State::kBad) {
+    return absl::InvalidArgumentError(reader_.error().message);
+  }
+  MaybeContinue();
+  wants_body_ = true;
+  return std::nullopt;
+}
+
+void HttpConnection::SendPart(std::string bytes) {
+  // It cannot follow the head of the response.
+  MaybeContinue();
+  Queue(std::move(bytes));
 }
 
 void HttpConnection::Send(std::string response, bool keep_alive) {
-  output_ = std::move(response);
-  sent_ = 0;
+  if (std::exchange(streams_body_, false) && keep_alive) reader_.Take();
+  wants_body_ = false;
   keep_alive_ = keep_alive;
   phase_ = Phase::kSending;
+  Queue(std::move(response));
+}
+
+void HttpConnection::Queue(std::string bytes) {
+  if (output_.empty()) {
+    output_ = std::move(bytes);
+  } else {
+    if (sent_ > output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
+    output_ += bytes;
+  }
   Write();
 }
 
 void HttpConnection::Refuse(const HttpError& error) {
+  HttpMessage request;
+  request.method = phase_ == Phase::kServed ? served_method_ : reader_.method();
   // `error` may be the reader's.
-  std::string response =
-      ToResponse(error, phase_ == Phase::kServed ? served_method_ : reader_.method());
+  std::string response = EncodeResponse(hooks_.describe(error), request);
   reader_.Release();
   Send(std::move(response), /*keep_alive=*/false);
 }
 
 void HttpConnection::Write() {
-  size_t count = 0;
-  if (!IsDone(Transmit(std::string_view(output_).substr(sent_), count))) return;
-  sent_ += count;
-  waits_for_ = Progress::kWantsWrite;
-  if (sent_ < output_.size()) return;
+  // TLS takes one record at a time.
+  while (sent_ < output_.size()) {
+    size_t count = 0;
+    if (!IsDone(Transmit(std::string_view(output_).substr(sent_), count), write_waits_for_)) return;
+    sent_ += count;
+    transferred_ += count;
+  }
   // An assignment would keep the memory.
   std::string().swap(output_);
   sent_ = 0;
-  waits_for_ = Progress::kWantsRead;
+  if (phase_ == Phase::kServed) return;
+  read_waits_for_ = Progress::kWantsRead;
   if (keep_alive_) return OnReader();
   // The client sees the end of the connection after the response.
   session_.reset();

@@ -1,68 +1,15 @@
 #include "common/rpc/http_gate.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
-#include <resolv.h>
 
-#include <algorithm>
-
-#include "absl/strings/ascii.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
-#include "common/config/address.h"
 #include "common/tls/access.h"
 
 namespace flotilla::rpc {
-namespace {
-
-// No name can be registered in them (RFC 2606, 6761, 6762, 8375), or Kubernetes makes them.
-constexpr const char* kPrivateDomains[] = {".localhost", ".local", ".internal",  ".test",
-                                           ".lan",       ".svc",   ".home.arpa", ".localdomain"};
-
-std::string InLowerCase(std::string_view name) {
-  std::string lower = absl::AsciiStrToLower(ToAbsl(name));
-  if (lower.ends_with('.')) lower.pop_back();
-  return lower;
-}
-
-// Nothing: it is malformed.
-std::optional<std::string> HostOf(std::string_view address) {
-  const auto parsed = config::ParseAddress(
-      address, {.use = config::AddressUse::kListen, .default_port = config::kPdPort});
-  if (!parsed.ok()) return std::nullopt;
-  return InLowerCase(parsed->host);
-}
-
-bool IsAddress(const std::string& host) {
-  in_addr bytes = {};
-  return host.find(':') != std::string::npos || inet_pton(AF_INET, host.c_str(), &bytes) == 1;
-}
-
-// The domains in which this machine looks up short names: its own organisation's, or those of its
-// Kubernetes cluster.
-std::vector<std::string> SearchDomains() {
-  std::vector<std::string> domains;
-  struct __res_state state = {};
-  if (res_ninit(&state) != 0) return domains;
-  for (int i = 0; i < MAXDNSRCH && state.dnsrch[i] != nullptr; ++i) {
-    const std::string domain = InLowerCase(state.dnsrch[i]);
-    // A whole top-level domain has no single owner.
-    if (domain.find('.') != std::string::npos) domains.push_back("." + domain);
-  }
-  res_nclose(&state);
-  return domains;
-}
-
-}  // namespace
 
 HttpGate::HttpGate(tls::Guard guard, const std::vector<std::string>& host_names)
-    : guard_(std::move(guard)), host_names_(SearchDomains()) {
-  host_names_.insert(host_names_.end(), std::begin(kPrivateDomains), std::end(kPrivateDomains));
-  for (const std::string& name : host_names) {
-    const std::optional<std::string> host = HostOf(name);
-    if (host.has_value() && !host->empty()) host_names_.push_back(*host);
-  }
-}
+    : guard_(std::move(guard)), host_names_(host_names) {}
 
 std::optional<HttpError> HttpGate::Check(const HttpConnection& connection,
                                          const HttpMessage& request) {
@@ -114,14 +61,7 @@ std::optional<HttpError> HttpGate::CheckRole(const HttpConnection& connection,
 std::optional<HttpError> HttpGate::CheckHost(const HttpMessage& request) const {
   const std::string_view header = request.Header("host").value_or("");
   if (header.empty() || tls::AccessPolicy::IsProbe(request.RawPath())) return std::nullopt;
-  const std::optional<std::string> host = HostOf(header);
-  const auto fits = [&](const std::string& name) {
-    return name.front() == '.' ? host->ends_with(name) : *host == name;
-  };
-  if (host.has_value() && (host->find('.') == std::string::npos || IsAddress(*host) ||
-                           std::any_of(host_names_.begin(), host_names_.end(), fits))) {
-    return std::nullopt;
-  }
+  if (host_names_.Allows(header)) return std::nullopt;
   return HttpError{
       403,
       "the Host header does not name this server: use its address, or the name that it advertises"};

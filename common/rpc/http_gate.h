@@ -4,8 +4,7 @@
 // With TLS the certificate must have a role for it. Without TLS every machine on the network may
 // send requests, but a web page must not through its reader's browser:
 // - its domain may stand for our address (DNS rebinding), which the browser then takes for its own
-//   server. So Host must name us by an address, by a name that cannot be publicly registered (no
-//   dot, or in a private domain), or by one that is configured.
+//   server. So Host must name us (host_names.h).
 // - it may send forms to any server. So what changes something must not come from another Origin.
 //
 // Thread: the HTTP loop's.
@@ -19,6 +18,7 @@
 #include "absl/status/status.h"
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
+#include "common/rpc/host_names.h"
 #include "common/rpc/http_connection.h"
 #include "common/tls/guard.h"
 
@@ -39,8 +39,7 @@ class HttpGate {
 
   const tls::Guard guard_;
   const env::SystemClock clock_;
-  // In lower case. One that begins with a dot stands for all names that end so.
-  std::vector<std::string> host_names_;
+  const HostNames host_names_;
   env::LogWindow refusals_;
 };
 

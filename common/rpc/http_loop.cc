@@ -2,10 +2,10 @@
 
 #include <pthread.h>
 #include <sys/epoll.h>
-#include <sys/eventfd.h>
 
 #include <algorithm>
 #include <iterator>
+#include <limits>
 #include <utility>
 
 #include "common/base/check.h"
@@ -17,7 +17,7 @@ namespace {
 
 // Epoll's data for the eventfd; connections have other numbers.
 constexpr uint64_t kWakeId = 0;
-constexpr int kEventsARound = 64;
+constexpr int kEventsARound = 128;
 // Bytes of a response that a client must read per `request_timeout`, unless less is left.
 constexpr size_t kLeastProgressBytes = 1 << 20;
 constexpr env::Duration kLinger = std::chrono::seconds(2);
@@ -38,74 +38,32 @@ bool IsAnswered(HttpConnection::Phase phase) {
   return phase == Phase::kServed || phase == Phase::kSending || phase == Phase::kLingering;
 }
 
+std::unique_ptr<tls::HttpSessions> SessionsFor(const HttpServerOptions& options) {
+  std::shared_ptr<const tls::Identity> identity = options.guard.identity;
+  if (options.service != nullptr) identity = options.identity;
+  return identity == nullptr ? nullptr : std::make_unique<tls::HttpSessions>(identity);
+}
+
+HttpLimits LimitsFor(const HttpServerOptions& options) {
+  HttpLimits limits{.body_bytes = options.max_body_bytes, .target_bytes = options.max_target_bytes};
+  limits.header_bytes = std::max(limits.header_bytes, 2 * limits.target_bytes);
+  // The service sets it for each request.
+  if (options.service != nullptr) limits.body_bytes = std::numeric_limits<size_t>::max();
+  return limits;
+}
+
 }  // namespace
 
-HttpWorkers::HttpWorkers(int threads, size_t max_waiting)
-    : max_waiting_(max_waiting), free_threads_(threads) {
-  CHECK(threads > 0 && max_waiting_ > 0);
-  for (int i = 0; i < threads; ++i) {
-    threads_.emplace_back([this] { Run(); });
-    pthread_setname_np(threads_.back().native_handle(), "http-handler");
-  }
-}
-
-HttpWorkers::~HttpWorkers() { CHECK(threads_.empty()); }
-
-bool HttpWorkers::Add(Task task) {
-  MutexLock lock(mutex_);
-  if (stopped_ || waiting_.size() >= max_waiting_ + free_threads_) return false;
-  waiting_.push_back(std::move(task));
-  changed_.NotifyOne();
-  return true;
-}
-
-void HttpWorkers::Hold(bool held) {
-  MutexLock lock(mutex_);
-  held_ = held;
-  if (!held) changed_.NotifyAll();
-}
-
-void HttpWorkers::Stop() {
-  {
-    MutexLock lock(mutex_);
-    stopped_ = true;
-    waiting_.clear();
-  }
-  changed_.NotifyAll();
-  for (std::thread& thread : threads_) thread.join();
-  threads_.clear();
-}
-
-void HttpWorkers::Run() {
-  while (true) {
-    Task task;
-    {
-      MutexLock lock(mutex_);
-      while (!stopped_ && (held_ || waiting_.empty())) changed_.Wait(mutex_);
-      if (stopped_) return;
-      task = std::move(waiting_.front());
-      waiting_.pop_front();
-      --free_threads_;
-    }
-    task();
-    MutexLock lock(mutex_);
-    ++free_threads_;
-  }
-}
-
-HttpLoop::HttpLoop(const HttpServerOptions& options, HttpConnection::Gate gate, Respond respond,
+HttpLoop::HttpLoop(const HttpServerOptions& options, Gate gate, Respond respond,
                    metrics::Registry* registry)
     : options_(options),
       gate_(std::move(gate)),
       respond_(std::move(respond)),
-      sessions_(options_.guard.identity == nullptr
-                    ? nullptr
-                    : std::make_unique<tls::HttpSessions>(options_.guard.identity)),
+      sessions_(SessionsFor(options_)),
       metrics_(MakeMetrics(options_.name, registry)),
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
-      wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
-      handlers_(options_.threads, options_.max_waiting_requests),
-      probes_(/*threads=*/1, /*max_waiting=*/options_.max_connections) {}
+      pools_(options_.service == nullptr ? std::make_unique<Pools>(options_) : nullptr),
+      mailbox_(std::make_shared<HttpMailbox>()) {}
 
 HttpLoop::~HttpLoop() { Stop(); }
 
@@ -121,9 +79,9 @@ HttpLoop::Metrics HttpLoop::MakeMetrics(const std::string& name, metrics::Regist
 }
 
 absl::Status HttpLoop::Start() {
-  epoll_event event{.events = EPOLLIN, .data = {.u64 = kWakeId}};
-  if (!epoll_.valid() || !wake_.valid() ||
-      epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, wake_.get(), &event) != 0) {
+  epoll_event event{.events = EPOLLIN | EPOLLET, .data = {.u64 = kWakeId}};
+  if (!epoll_.valid() || !mailbox_->wake().valid() ||
+      epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, mailbox_->wake().get(), &event) != 0) {
     return absl::UnavailableError("cannot serve HTTP: the process has no file descriptor left");
   }
   thread_ = std::thread([this] { Run(); });
@@ -132,29 +90,16 @@ absl::Status HttpLoop::Start() {
 }
 
 void HttpLoop::Add(FileDescriptor socket, OnHttp2 on_http2) {
-  MutexLock lock(mailbox_.mutex);
-  if (mailbox_.stopping) return;
-  mailbox_.newcomers.push_back({std::move(socket), std::move(on_http2)});
-  eventfd_write(wake_.get(), 1);
-}
-
-void HttpLoop::Bring(Response response) {
-  MutexLock lock(mailbox_.mutex);
-  mailbox_.responses.push_back(std::move(response));
-  eventfd_write(wake_.get(), 1);
+  mailbox_->Add({std::move(socket), std::move(on_http2)});
 }
 
 void HttpLoop::Stop() {
-  {
-    MutexLock lock(mailbox_.mutex);
-    mailbox_.stopping = true;
-  }
-  if (thread_.joinable()) {
-    eventfd_write(wake_.get(), 1);
-    thread_.join();
-  }
-  handlers_.Stop();
-  probes_.Stop();
+  mailbox_->RequestStop();
+  if (thread_.joinable()) thread_.join();
+  mailbox_->Close();
+  if (pools_ == nullptr) return;
+  pools_->handlers.Stop();
+  pools_->probes.Stop();
 }
 
 void HttpLoop::Run() {
@@ -163,6 +108,7 @@ void HttpLoop::Run() {
     TakeMail();
     if (const env::Instant now = clock_.Now(); now >= next_sweep_) Sweep(now);
     if (bytes_ > options_.max_request_bytes) DropLargest();
+    while (pools_ == nullptr && unsent_bytes_ > options_.max_unsent_bytes) DropSlowestReader();
     if (stops_at_.has_value()) DropIdle();
   }
   while (!clients_.empty()) Remove(clients_.begin());
@@ -175,54 +121,79 @@ void HttpLoop::Wait() {
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(until - clock_.Now());
     timeout_ms = static_cast<int>(std::max<int64_t>(left.count(), 0));
   }
+  if (!mailbox_->BeginWait()) timeout_ms = 0;
   epoll_event events[kEventsARound];
   const int count = epoll_wait(epoll_.get(), events, kEventsARound, timeout_ms);
+  mailbox_->EndWait();
   for (int i = 0; i < count; ++i) {
-    if (events[i].data.u64 == kWakeId) {
-      eventfd_t value = 0;
-      eventfd_read(wake_.get(), &value);
-      continue;
-    }
     const auto at = clients_.find(events[i].data.u64);
-    // One that came before it in this round may have taken its place.
-    if (at == clients_.end()) continue;
-    at->second.connection->Step();
-    Follow(at);
+    // It is the wake-up, or a connection that was closed earlier in this round.
+    if (at != clients_.end()) OnReady(at, events[i].events);
   }
+}
+
+void HttpLoop::OnReady(Clients::iterator at, uint32_t events) {
+  Client& client = at->second;
+  client.woke_early = client.phase == Phase::kServed;
+  const bool hung_up = (client.events & EPOLLRDHUP) != 0 && (events & ~(EPOLLIN | EPOLLOUT)) != 0;
+  if (hung_up) {
+    client.connection->Close();
+  } else {
+    client.connection->Step();
+  }
+  Follow(at);
 }
 
 void HttpLoop::TakeMail() {
-  std::vector<Newcomer> newcomers;
-  std::vector<Response> responses;
-  {
-    MutexLock lock(mailbox_.mutex);
-    newcomers.swap(mailbox_.newcomers);
-    responses.swap(mailbox_.responses);
-    if (mailbox_.stopping && !stops_at_.has_value()) stops_at_ = clock_.Now() + kStopGrace;
-  }
-  for (Response& response : responses) OnResponse(std::move(response));
-  for (Newcomer& newcomer : newcomers) Admit(std::move(newcomer));
+  mailbox_->Take(taken_);
+  if (taken_.stopping && !stops_at_.has_value()) stops_at_ = clock_.Now() + kStopGrace;
+  for (HttpMail& mail : taken_.mail) OnMail(mail);
+  for (HttpMailbox::Newcomer& newcomer : taken_.newcomers) Admit(std::move(newcomer));
+  taken_.mail.clear();
+  taken_.newcomers.clear();
 }
 
-void HttpLoop::Admit(Newcomer newcomer) {
+void HttpLoop::Admit(HttpMailbox::Newcomer newcomer) {
   if (clients_.size() >= options_.max_connections) DropOldest();
   if (clients_.size() >= options_.max_connections) return metrics_.dropped_for_room.Increment();
   std::unique_ptr<tls::HttpSession> session;
   if (sessions_ != nullptr) session = sessions_->Begin(newcomer.socket.get());
+  const Id id = next_id_++;
   Client client;
   client.on_http2 = std::move(newcomer.on_http2);
+  if (options_.service != nullptr) {
+    client.driver = std::make_unique<HttpExchangeDriver>(options_.service, mailbox_, id);
+  }
   client.connection =
       std::make_unique<HttpConnection>(std::move(newcomer.socket), std::move(session),
-                                       HttpLimits{.body_bytes = options_.max_body_bytes}, gate_);
-  Follow(clients_.emplace(next_id_++, std::move(client)).first);
+                                       LimitsFor(options_), HooksFor(client.driver.get()));
+  Follow(clients_.emplace(id, std::move(client)).first);
   metrics_.open.Set(static_cast<double>(clients_.size()));
 }
 
-void HttpLoop::OnResponse(Response response) {
-  const auto at = clients_.find(response.client);
-  if (at == clients_.end()) return;
-  at->second.request_bytes = 0;
-  at->second.connection->Send(std::move(response.text), response.keep_alive);
+HttpConnection::Hooks HttpLoop::HooksFor(HttpExchangeDriver* driver) const {
+  if (driver != nullptr) {
+    return {std::bind_front(&HttpExchangeDriver::Admit, driver),
+            std::bind_front(&HttpService::Describe, options_.service)};
+  }
+  return {[this](const HttpConnection& connection, const HttpMessage& head) {
+            return HttpConnection::Verdict{.refusal = gate_(connection, head)};
+          },
+          [](const HttpError& error) {
+            return HttpResponse{error.status, error.message + "\n", "text/plain"};
+          }};
+}
+
+void HttpLoop::OnMail(HttpMail& mail) {
+  const auto at = clients_.find(mail.connection);
+  if (at == clients_.end()) return mail.Cancel();
+  Client& client = at->second;
+  if (client.driver != nullptr) {
+    client.driver->Apply(mail, *client.connection);
+  } else {
+    client.connection->Send(std::move(mail.bytes), mail.keep_alive);
+  }
+  if (client.connection->phase() != Phase::kServed) client.request_bytes = 0;
   Follow(at);
 }
 
@@ -231,6 +202,7 @@ void HttpLoop::Follow(Clients::iterator at) {
   if (client.on_http2 && client.connection->speaks_http2()) {
     std::exchange(client.on_http2, nullptr)(clock_.Now());
   }
+  if (client.driver != nullptr) client.driver->Notify(*client.connection);
   if (client.connection->phase() == Phase::kAsked) HandOn(id, client);
   if (client.connection->phase() == Phase::kClosed) {
     OnFailedHandshake(*client.connection);
@@ -243,13 +215,19 @@ void HttpLoop::Follow(Clients::iterator at) {
 
 void HttpLoop::HandOn(Id id, Client& client) {
   client.has_asked = true;
-  const auto request = std::make_shared<const HttpMessage>(client.connection->Take());
-  client.request_bytes = request->body.capacity();
-  const bool is_probe = tls::AccessPolicy::IsProbe(request->RawPath());
-  const bool taken =
-      (is_probe ? probes_ : handlers_).Add([=, this, caller = CallerOf(*client.connection)] {
-        Bring({id, respond_(*request, caller), request->keep_alive});
-      });
+  client.woke_early = false;
+  HttpMessage message = client.connection->Take();
+  client.request_bytes = message.body.capacity();
+  if (client.driver != nullptr) return client.driver->Serve(std::move(message));
+  const auto request = std::make_shared<const HttpMessage>(std::move(message));
+  HttpWorkers& pool =
+      tls::AccessPolicy::IsProbe(request->RawPath()) ? pools_->probes : pools_->handlers;
+  const bool taken = pool.Add([=, this, caller = CallerOf(*client.connection)] {
+    mailbox_->Post({.kind = HttpMail::Kind::kLastPart,
+                    .bytes = respond_(*request, caller),
+                    .keep_alive = request->keep_alive,
+                    .connection = id});
+  });
   if (taken) return;
   client.request_bytes = 0;
   client.connection->Refuse({503, "too many requests are waiting: try again later"});
@@ -266,6 +244,7 @@ void HttpLoop::OnFailedHandshake(const HttpConnection& connection) {
 void HttpLoop::SetDeadline(Client& client) {
   const HttpConnection& connection = *client.connection;
   const Phase phase = connection.phase();
+  if (phase == Phase::kServed) return SetStreamDeadline(client);
   const bool progressed = phase == Phase::kSending && client.phase == phase &&
                           connection.unsent_bytes() + kLeastProgressBytes <= client.unsent_at_mark;
   if (phase == client.phase && !progressed) return;
@@ -278,8 +257,22 @@ void HttpLoop::SetDeadline(Client& client) {
   } else if (phase == Phase::kLingering) {
     allowed = kLinger;
   }
-  client.deadline = phase == Phase::kServed ? env::Instant::max() : client.since + allowed;
+  client.deadline = client.since + allowed;
   next_sweep_ = std::min(next_sweep_, client.deadline);
+}
+
+// A handler may take any time, but a client that it waits for must make progress.
+void HttpLoop::SetStreamDeadline(Client& client) {
+  const HttpConnection& connection = *client.connection;
+  const uint64_t transferred = connection.transferred_bytes();
+  const bool progressed = std::exchange(client.transferred_at_mark, transferred) != transferred;
+  const bool is_new = std::exchange(client.phase, Phase::kServed) != Phase::kServed;
+  if (!connection.wants_read() && !connection.wants_write()) {
+    client.deadline = env::Instant::max();
+  } else if (is_new || progressed || client.deadline == env::Instant::max()) {
+    client.deadline = clock_.Now() + options_.request_timeout;
+    next_sweep_ = std::min(next_sweep_, client.deadline);
+  }
 }
 
 void HttpLoop::Count(Client& client) {
@@ -287,14 +280,25 @@ void HttpLoop::Count(Client& client) {
   const size_t unsent_bytes = client.connection->unsent_bytes();
   bytes_ += bytes - std::exchange(client.bytes, bytes);
   unsent_bytes_ += unsent_bytes - std::exchange(client.unsent_bytes, unsent_bytes);
-  handlers_.Hold(unsent_bytes_ > options_.max_unsent_bytes);
+  HoldHandlers();
+}
+
+void HttpLoop::HoldHandlers() {
+  if (pools_ != nullptr) pools_->handlers.Hold(unsent_bytes_ > options_.max_unsent_bytes);
 }
 
 void HttpLoop::Watch(Id id, Client& client) {
   const HttpConnection& connection = *client.connection;
-  const uint32_t events =
+  uint32_t events =
       (connection.wants_read() ? EPOLLIN : 0u) | (connection.wants_write() ? EPOLLOUT : 0u);
+  // Only the client of a stream counts as gone when it stops sending: others may close their half
+  // of the connection after the request, or have sent a body that is still unread.
+  if (client.driver != nullptr && client.driver->is_streaming() && !connection.streams_body()) {
+    events |= EPOLLRDHUP;
+  }
   if (events == client.events) return;
+  // Most clients send nothing until they have the response, so their sockets stay registered.
+  if (events == 0 && client.events == EPOLLIN && !client.woke_early) return;
   // A socket registered without events would still wake the loop repeatedly when it breaks.
   int operation = EPOLL_CTL_MOD;
   if (client.events == 0) operation = EPOLL_CTL_ADD;
@@ -308,7 +312,7 @@ void HttpLoop::Remove(Clients::iterator at) {
   bytes_ -= at->second.bytes;
   unsent_bytes_ -= at->second.unsent_bytes;
   clients_.erase(at);
-  handlers_.Hold(unsent_bytes_ > options_.max_unsent_bytes);
+  HoldHandlers();
   metrics_.open.Set(static_cast<double>(clients_.size()));
 }
 
@@ -333,7 +337,9 @@ void HttpLoop::Sweep(env::Instant now) {
 void HttpLoop::DropIdle() {
   for (auto at = clients_.begin(); at != clients_.end();) {
     const auto client = at++;
-    if (!IsAnswered(client->second.phase)) Remove(client);
+    const auto& driver = client->second.driver;
+    const bool is_streaming = driver != nullptr && driver->is_streaming();
+    if (is_streaming || !IsAnswered(client->second.phase)) Remove(client);
   }
 }
 
@@ -360,6 +366,13 @@ void HttpLoop::DropLargest() {
   metrics_.dropped_for_memory.Increment();
   largest->second.connection->Refuse({503, "requests take too much memory: try again later"});
   Follow(largest);
+}
+
+void HttpLoop::DropSlowestReader() {
+  metrics_.dropped_for_memory.Increment();
+  Remove(std::max_element(clients_.begin(), clients_.end(), [](const auto& a, const auto& b) {
+    return a.second.unsent_bytes < b.second.unsent_bytes;
+  }));
 }
 
 }  // namespace flotilla::rpc

@@ -5,12 +5,14 @@
 // Connections, their time and their memory are bounded. One beyond the limit takes the place of the
 // one that has been inactive longest, and health checks have a thread of their own: they are
 // answered whatever other clients do.
+//
+// With a service, requests go to it on the loop's thread instead (http_exchange.h). A request on an
+// open connection then costs one read and one write; waiting and waking are shared by all.
 #ifndef FLOTILLA_COMMON_RPC_HTTP_LOOP_H_
 #define FLOTILLA_COMMON_RPC_HTTP_LOOP_H_
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -20,48 +22,18 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
 #include "common/metrics/registry.h"
 #include "common/rpc/file_descriptor.h"
 #include "common/rpc/http_connection.h"
+#include "common/rpc/http_exchange_driver.h"
+#include "common/rpc/http_mailbox.h"
 #include "common/rpc/http_server.h"
+#include "common/rpc/http_workers.h"
 #include "common/tls/http_session.h"
 
 namespace flotilla::rpc {
-
-// The threads that run HTTP handlers, and the requests that wait for them: a bounded number.
-//
-// Thread-safe.
-class HttpWorkers {
- public:
-  using Task = std::function<void()>;
-
-  HttpWorkers(int threads, size_t max_waiting);
-  // REQUIRES: Stop was called.
-  ~HttpWorkers();
-
-  // False: too many wait already.
-  [[nodiscard]] bool Add(Task task);
-  // While held, no further task is begun.
-  void Hold(bool held);
-  // Drops what waits, and returns when no task runs any more. Idempotent.
-  void Stop();
-
- private:
-  void Run();
-
-  const size_t max_waiting_;
-  Mutex mutex_;
-  CondVar changed_;
-  std::deque<Task> waiting_ ABSL_GUARDED_BY(mutex_);
-  // That run no task. What they are about to take does not count as waiting.
-  size_t free_threads_ ABSL_GUARDED_BY(mutex_);
-  bool held_ ABSL_GUARDED_BY(mutex_) = false;
-  bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
-  std::vector<std::thread> threads_;
-};
 
 class HttpLoop {
  public:
@@ -69,7 +41,11 @@ class HttpLoop {
   using Respond = std::function<std::string(const HttpMessage&, const std::string& caller)>;
   using OnHttp2 = std::function<void(env::Instant now)>;
 
-  HttpLoop(const HttpServerOptions& options, HttpConnection::Gate gate, Respond respond,
+  // Why a request is refused, or nothing.
+  using Gate = std::function<std::optional<HttpError>(const HttpConnection&, const HttpMessage&)>;
+
+  // `gate` and `respond` are unused if the options have a service.
+  HttpLoop(const HttpServerOptions& options, Gate gate, Respond respond,
            metrics::Registry* registry);
   // REQUIRES: never started, or stopped.
   ~HttpLoop();
@@ -86,12 +62,10 @@ class HttpLoop {
   using Id = uint64_t;
   using Phase = HttpConnection::Phase;
 
-  struct Newcomer {
-    FileDescriptor socket;
-    OnHttp2 on_http2;
-  };
   struct Client {
     std::unique_ptr<HttpConnection> connection;
+    // Null without a service.
+    std::unique_ptr<HttpExchangeDriver> driver;
     OnHttp2 on_http2;
     Phase phase = Phase::kClosed;
     // When the phase began, and when it must be over.
@@ -99,6 +73,8 @@ class HttpLoop {
     env::Instant deadline{};
     // What the socket is watched for.
     uint32_t events = 0;
+    // The socket became ready while the request was served.
+    bool woke_early = false;
     // Memory, as it is counted in `bytes_` and `unsent_bytes_`. The request's: while a handler has
     // it, or it waits for one.
     size_t request_bytes = 0;
@@ -106,21 +82,19 @@ class HttpLoop {
     size_t unsent_bytes = 0;
     // At the last sign of progress.
     size_t unsent_at_mark = 0;
+    uint64_t transferred_at_mark = 0;
     bool has_asked = false;
   };
   using Clients = std::map<Id, Client>;
 
-  struct Response {
-    Id client;
-    std::string text;
-    bool keep_alive;
-  };
-  // What other threads bring.
-  struct Mailbox {
-    Mutex mutex;
-    std::vector<Newcomer> newcomers ABSL_GUARDED_BY(mutex);
-    std::vector<Response> responses ABSL_GUARDED_BY(mutex);
-    bool stopping ABSL_GUARDED_BY(mutex) = false;
+  // The threads of the routes.
+  struct Pools {
+    explicit Pools(const HttpServerOptions& options)
+        : handlers(options.threads, options.max_waiting_requests),
+          probes(/*threads=*/1, /*max_waiting=*/options.max_connections) {}
+
+    HttpWorkers handlers;
+    HttpWorkers probes;
   };
   struct Metrics {
     metrics::Gauge& open;
@@ -133,15 +107,18 @@ class HttpLoop {
   void Run();
   void Wait();
   void TakeMail();
-  void Bring(Response response);
-  void Admit(Newcomer newcomer);
-  void OnResponse(Response response);
+  void OnReady(Clients::iterator at, uint32_t events);
+  void Admit(HttpMailbox::Newcomer newcomer);
+  HttpConnection::Hooks HooksFor(HttpExchangeDriver* driver) const;
+  void OnMail(HttpMail& mail);
   // After each step of a connection: hands on its request, and notes what it waits for.
   void Follow(Clients::iterator at);
   void HandOn(Id id, Client& client);
   void OnFailedHandshake(const HttpConnection& connection);
   void SetDeadline(Client& client);
+  void SetStreamDeadline(Client& client);
   void Count(Client& client);
+  void HoldHandlers();
   void Watch(Id id, Client& client);
   void Remove(Clients::iterator at);
   // Ends the connections whose time is over.
@@ -152,21 +129,23 @@ class HttpLoop {
   void DropOldest();
   // Ends the one with the largest request that is still on its way.
   void DropLargest();
+  // Ends the one with the most unsent bytes. A service cannot be paused as handlers are.
+  void DropSlowestReader();
 
   const HttpServerOptions options_;
-  const HttpConnection::Gate gate_;
+  const Gate gate_;
   const Respond respond_;
   const env::SystemClock clock_;
   const std::unique_ptr<tls::HttpSessions> sessions_;
   const Metrics metrics_;
   const FileDescriptor epoll_;
-  const FileDescriptor wake_;
-  HttpWorkers handlers_;
-  HttpWorkers probes_;
-  Mailbox mailbox_;
+  // Null with a service.
+  const std::unique_ptr<Pools> pools_;
+  const std::shared_ptr<HttpMailbox> mailbox_;
   std::thread thread_;
 
   // The loop's thread only.
+  HttpMailbox::Contents taken_;
   Clients clients_;
   Id next_id_ = 1;
   env::Instant next_sweep_ = env::Instant::max();

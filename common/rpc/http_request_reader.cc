@@ -16,9 +16,6 @@
 namespace flotilla::rpc {
 namespace {
 
-// No key needs a longer target.
-constexpr size_t kMostTargetBytes = 8000;
-
 std::string_view Trim(std::string_view text) { return Trimmed(text, " \t"); }
 
 bool IsToken(std::string_view text) {
@@ -169,11 +166,12 @@ void HttpRequestReader::OnRequestLine(std::string_view line) {
   if (!IsToken(message_.method) || target.empty() || target.find(' ') != std::string_view::npos) {
     return Fail(400, "malformed HTTP request");
   }
-  if (target.size() > kMostTargetBytes) {
-    return Fail(414, fmt::format("the path has more than {} bytes", kMostTargetBytes));
+  if (target.size() > limits_.target_bytes) {
+    return Fail(414, fmt::format("the path has more than {} bytes", limits_.target_bytes));
   }
   message_.target = WithoutAuthority(target);
   message_.keep_alive = version == "HTTP/1.1";
+  message_.takes_chunks = message_.keep_alive;
   phase_ = Phase::kHeader;
 }
 
@@ -229,11 +227,19 @@ void HttpRequestReader::OnChunkSize(std::string_view line) {
 }
 
 void HttpRequestReader::ExpectBytes(size_t size, Phase phase) {
-  if (size > limits_.body_bytes - message_.body.size()) {
-    return Fail(413, fmt::format("the body has more than {} bytes", limits_.body_bytes));
-  }
   missing_ = size;
   phase_ = phase;
+  CheckBodySize();
+}
+
+void HttpRequestReader::LimitBody(size_t bytes) {
+  body_limit_ = bytes;
+  CheckBodySize();
+}
+
+void HttpRequestReader::CheckBodySize() {
+  if (missing_ <= body_limit_ && message_.body.size() <= body_limit_ - missing_) return;
+  Fail(413, fmt::format("the body has more than {} bytes", body_limit_));
 }
 
 void HttpRequestReader::TakeBodyBytes() {
@@ -257,6 +263,7 @@ HttpMessage HttpRequestReader::Take() {
   HttpMessage message = std::exchange(message_, {});
   phase_ = Phase::kRequestLine;
   header_bytes_ = 0;
+  body_limit_ = limits_.body_bytes;
   Advance();
   return message;
 }

@@ -1,5 +1,5 @@
 // Finds whole HTTP/1.1 requests in the bytes of a connection, within limits, so that a slow or
-// hostile client occupies no thread. Internal to common/rpc.
+// hostile client occupies no thread.
 //
 // Not thread-safe.
 #ifndef FLOTILLA_COMMON_RPC_HTTP_REQUEST_READER_H_
@@ -19,6 +19,8 @@ struct HttpLimits {
   size_t header_bytes = 32 << 10;
   size_t headers = 100;
   size_t body_bytes = 1 << 20;
+  // Path and query.
+  size_t target_bytes = 8000;
 };
 
 // A request as it was sent, with its body in one piece.
@@ -31,6 +33,8 @@ struct HttpMessage {
   std::string body;
   // The connection stays open after the response.
   bool keep_alive = false;
+  // HTTP/1.0 has no chunked encoding.
+  bool takes_chunks = true;
 
   // The first header of that name; nothing: there is none.
   std::optional<std::string_view> Header(std::string_view name) const;
@@ -55,7 +59,7 @@ class HttpRequestReader {
     kBad,
   };
 
-  explicit HttpRequestReader(HttpLimits limits) : limits_(limits) {}
+  explicit HttpRequestReader(HttpLimits limits) : limits_(limits), body_limit_(limits.body_bytes) {}
 
   // Takes what the connection brought. Once a request is whole, further bytes wait for Take.
   State Append(std::string_view bytes);
@@ -69,6 +73,10 @@ class HttpRequestReader {
   const std::string& method() const { return message_.method; }
   // True when the client waits for "100 Continue" before it sends the body.
   bool AwaitsContinue() const;
+  // Replaces HttpLimits::body_bytes for this request. REQUIRES: state() is kBody or kWhole.
+  void LimitBody(size_t bytes);
+  // Takes out what has arrived of the body, which then no longer counts against the limit.
+  std::string TakeBody() { return std::exchange(message_.body, {}); }
   // Takes the request out, and reads the next one from the bytes that followed it.
   // REQUIRES: state() is kWhole.
   HttpMessage Take();
@@ -104,10 +112,12 @@ class HttpRequestReader {
   void OnHeadersEnd();
   void OnChunkSize(std::string_view line);
   void ExpectBytes(size_t size, Phase phase);
+  void CheckBodySize();
   void TakeBodyBytes();
   void Fail(int status, std::string message);
 
   const HttpLimits limits_;
+  size_t body_limit_;
   Phase phase_ = Phase::kRequestLine;
   // What was not looked at yet, from `at_` on.
   std::string buffer_;

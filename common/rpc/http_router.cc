@@ -1,4 +1,4 @@
-// cpp-httplib decodes and compresses. Its own server is not used: threads wait there for slow
+// cpp-httplib decodes. Its own server is not used: threads wait there for slow
 // clients, and its parser makes an error of a "?" in a query and loses what follows a second "=".
 
 #include "common/rpc/http_router.h"
@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/rpc/http_encoding.h"
 
 namespace flotilla::rpc {
 namespace {
@@ -48,68 +49,15 @@ HttpRequest ToRequest(const HttpMessage& message, const std::string& caller) {
   return request;
 }
 
-const char* ReasonOf(int status) {
-  constexpr std::pair<int, const char*> kReasons[] = {{200, "OK"},
-                                                      {201, "Created"},
-                                                      {202, "Accepted"},
-                                                      {204, "No Content"},
-                                                      {307, "Temporary Redirect"},
-                                                      {400, "Bad Request"},
-                                                      {401, "Unauthorized"},
-                                                      {403, "Forbidden"},
-                                                      {404, "Not Found"},
-                                                      {405, "Method Not Allowed"},
-                                                      {408, "Request Timeout"},
-                                                      {409, "Conflict"},
-                                                      {410, "Gone"},
-                                                      {412, "Precondition Failed"},
-                                                      {413, "Payload Too Large"},
-                                                      {414, "URI Too Long"},
-                                                      {415, "Unsupported Media Type"},
-                                                      {421, "Misdirected Request"},
-                                                      {429, "Too Many Requests"},
-                                                      {431, "Request Header Fields Too Large"},
-                                                      {500, "Internal Server Error"},
-                                                      {501, "Not Implemented"},
-                                                      {503, "Service Unavailable"},
-                                                      {504, "Gateway Timeout"},
-                                                      {505, "HTTP Version Not Supported"}};
-  const auto* const found = std::find_if(std::begin(kReasons), std::end(kReasons),
-                                         [&](const auto& each) { return each.first == status; });
-  return found == std::end(kReasons) ? "Unknown" : found->second;
-}
-
-bool Compress(std::string& body) {
-  std::string compressed;
-  httplib::detail::gzip_compressor compressor;
-  const bool done = compressor.compress(body.data(), body.size(), /*last=*/true,
-                                        [&](const char* data, size_t size) {
-                                          compressed.append(data, size);
-                                          return true;
-                                        });
-  if (done) body = std::move(compressed);
-  return done;
-}
-
-bool TakesGzip(const HttpMessage& message) {
-  const std::string_view accepted = message.Header("accept-encoding").value_or("");
-  const size_t at = accepted.find("gzip");
-  return at != std::string_view::npos && !accepted.substr(at).starts_with("gzip;q=0");
-}
-
 std::string Serialize(HttpResponse response, const HttpMessage& message) {
-  std::string text = fmt::format("HTTP/1.1 {} {}\r\n", response.status, ReasonOf(response.status));
-  if (!response.content_type.empty()) {
-    text += fmt::format("Content-Type: {}\r\n", response.content_type);
+  if (response.body.size() >= kCompressFromBytes && TakesGzip(message)) {
+    if (std::optional<std::string> compressed = Gzip(response.body)) {
+      response.body = *std::move(compressed);
+      response.headers.insert(response.headers.begin(),
+                              {{"Content-Encoding", "gzip"}, {"Vary", "Accept-Encoding"}});
+    }
   }
-  if (response.body.size() >= kCompressFromBytes && TakesGzip(message) && Compress(response.body)) {
-    text += "Content-Encoding: gzip\r\nVary: Accept-Encoding\r\n";
-  }
-  for (const auto& [name, value] : response.headers) text += fmt::format("{}: {}\r\n", name, value);
-  if (!message.keep_alive) text += "Connection: close\r\n";
-  text += fmt::format("Content-Length: {}\r\n\r\n", response.body.size());
-  if (message.method != "HEAD") text += response.body;
-  return text;
+  return EncodeResponse(response, message);
 }
 
 }  // namespace
@@ -150,14 +98,6 @@ HttpResponse HttpRouter::Run(const std::string& method, HttpRequest& request) co
           .body = fmt::format("the methods of this page are: {}\n", allowed),
           .content_type = "text/plain",
           .headers = {{"Allow", allowed}}};
-}
-
-std::string ToResponse(const HttpError& error, std::string_view method) {
-  HttpMessage message;
-  message.method = method;
-  return Serialize(
-      {.status = error.status, .body = error.message + "\n", .content_type = "text/plain"},
-      message);
 }
 
 }  // namespace flotilla::rpc

@@ -35,9 +35,6 @@ class HttpRouter {
   std::vector<Route> routes_;
 };
 
-// The response to a request of this method that no handler sees. The connection ends with it.
-std::string ToResponse(const HttpError& error, std::string_view method);
-
 }  // namespace flotilla::rpc
 
 #endif  // FLOTILLA_COMMON_RPC_HTTP_ROUTER_H_

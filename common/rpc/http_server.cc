@@ -82,7 +82,7 @@ class HttpServer::Impl {
     RETURN_IF_ERROR(options_.guard.status());
     const bool listens = !options_.listen_address.empty();
     if (listens) RETURN_IF_ERROR(acceptor_.Listen(options_.listen_address));
-    options_.guard.WarnIfOpen(options_.listen_address);
+    if (options_.service == nullptr) options_.guard.WarnIfOpen(options_.listen_address);
     RETURN_IF_ERROR(loop_.Start());
     started_ = true;
     if (listens) acceptor_.Start([this](int socket) { Serve(socket, nullptr); });

@@ -1,4 +1,5 @@
-// A small HTTP server for people and their tools: metrics, status, administration. Not for data.
+// An HTTP server. It serves routes for metrics, status and administration, or else a service with
+// deferred and streamed responses (http_exchange.h).
 //
 // Routes are added before Start. Handlers run on the server's own few threads, may block for a
 // short while, and must be thread-safe. /health, /ready and /ping have a thread of their own.
@@ -23,6 +24,8 @@
 #include "common/tls/guard.h"
 
 namespace flotilla::rpc {
+
+class HttpService;
 
 struct HttpRequest {
   std::string path;
@@ -74,6 +77,13 @@ struct HttpServerOptions {
   // Memory for requests, and for responses that wait for their clients.
   size_t max_request_bytes = 16 << 20;
   size_t max_unsent_bytes = 64 << 20;
+  // Of path and query.
+  size_t max_target_bytes = 8000;
+  // Admits and serves all requests, so that routes, threads, max_body_bytes, guard and host_names
+  // are unused. Must outlive the server.
+  HttpService* service = nullptr;
+  // With a service: the certificate of the listener. Null: plaintext.
+  std::shared_ptr<const tls::Identity> identity = nullptr;
 };
 
 class HttpServer {

@@ -59,7 +59,8 @@ class HttpSessions {
   ~HttpSessions();
 
   // `socket` stays the caller's, and must outlive the session. The session uses the identity as it
-  // is at the handshake. A certificate that is shown must be good; none may be shown.
+  // is at the handshake. A certificate that is shown must be good; none may be shown. An identity
+  // without authorities asks for none.
   std::unique_ptr<HttpSession> Begin(int socket) const;
 
  private:

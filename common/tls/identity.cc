@@ -117,6 +117,7 @@ absl::StatusOr<Material> Identity::Read() const {
   const std::pair<const std::string*, std::string*> parts[] = {
       {&files_.ca, &material.ca}, {&files_.cert, &material.cert}, {&files_.key, &material.key}};
   for (const auto& [path, text] : parts) {
+    if (path == &files_.ca && !files_.has_ca) continue;
     if (path->empty()) {
       return absl::InvalidArgumentError(
           "TLS requires three files: of the authorities, of a certificate, and of its key; one is "
@@ -132,7 +133,7 @@ absl::StatusOr<Material> Identity::Read() const {
 }
 
 absl::StatusOr<int64_t> Identity::Check(const Material& material) const {
-  if (ReadCertificates(material.ca).empty()) {
+  if (files_.has_ca && ReadCertificates(material.ca).empty()) {
     return Nonsense(files_.ca, kNoCertificate);
   }
   const std::vector<X509Ptr> chain = ReadCertificates(material.cert);

@@ -30,6 +30,8 @@ struct Files {
   std::string ca;
   std::string cert;
   std::string key;
+  // False for a listener that asks for no client certificates: `ca` is unused.
+  bool has_ca = true;
 };
 
 // Texts in PEM form that belong together.

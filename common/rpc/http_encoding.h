@@ -1,0 +1,32 @@
+// HTTP/1.1 responses as bytes.
+#ifndef FLOTILLA_COMMON_RPC_HTTP_ENCODING_H_
+#define FLOTILLA_COMMON_RPC_HTTP_ENCODING_H_
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "common/rpc/http_request_reader.h"
+#include "common/rpc/http_server.h"
+
+namespace flotilla::rpc {
+
+// `fixed_headers`: further lines, each with its CRLF. A header with a line break is left out, so
+// that a value cannot add headers of its own.
+std::string EncodeResponse(const HttpResponse& response, const HttpMessage& request,
+                           std::string_view fixed_headers = "");
+
+// A response of unknown length, without its body. For HTTP/1.0 it ends with the connection.
+std::string EncodeStreamHead(const HttpResponse& response, const HttpMessage& request,
+                             std::string_view fixed_headers);
+// Empty for no bytes.
+std::string EncodeStreamPiece(std::string_view bytes, const HttpMessage& request);
+std::string EncodeStreamEnd(const HttpMessage& request);
+
+bool TakesGzip(const HttpMessage& request);
+// Nothing: zlib failed.
+std::optional<std::string> Gzip(std::string_view bytes);
+
+}  // namespace flotilla::rpc
+
+#endif  // FLOTILLA_COMMON_RPC_HTTP_ENCODING_H_

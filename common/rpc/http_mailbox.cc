@@ -1,0 +1,77 @@
+#include "common/rpc/http_mailbox.h"
+
+#include <sys/eventfd.h>
+
+#include <utility>
+
+namespace flotilla::rpc {
+
+void HttpMail::Cancel() {
+  if (on_written) std::move(on_written)(false);
+  if (on_body) {
+    std::move(on_body)(absl::CancelledError("the request ended before its body was read"));
+  }
+  if (on_closed) std::move(on_closed)();
+}
+
+HttpMailbox::HttpMailbox() : wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+
+template <typename Change>
+bool HttpMailbox::Deliver(Change change) {
+  bool wakes = false;
+  {
+    MutexLock lock(mutex_);
+    if (is_closed_) return false;
+    change(contents_);
+    has_news_ = true;
+    wakes = std::exchange(is_waiting_, false);
+  }
+  if (wakes) eventfd_write(wake_.get(), 1);
+  return true;
+}
+
+void HttpMailbox::Add(Newcomer newcomer) {
+  Deliver([&](Contents& contents) {
+    if (!contents.stopping) contents.newcomers.push_back(std::move(newcomer));
+  });
+}
+
+void HttpMailbox::Post(HttpMail mail) {
+  if (!Deliver([&](Contents& contents) { contents.mail.push_back(std::move(mail)); }))
+    mail.Cancel();
+}
+
+void HttpMailbox::RequestStop() {
+  Deliver([](Contents& contents) { contents.stopping = true; });
+}
+
+bool HttpMailbox::BeginWait() {
+  MutexLock lock(mutex_);
+  is_waiting_ = !has_news_;
+  return is_waiting_;
+}
+
+void HttpMailbox::EndWait() {
+  MutexLock lock(mutex_);
+  is_waiting_ = false;
+}
+
+void HttpMailbox::Take(Contents& contents) {
+  MutexLock lock(mutex_);
+  contents.newcomers.swap(contents_.newcomers);
+  contents.mail.swap(contents_.mail);
+  contents.stopping = contents_.stopping;
+  has_news_ = false;
+}
+
+void HttpMailbox::Close() {
+  {
+    MutexLock lock(mutex_);
+    is_closed_ = true;
+  }
+  Contents left;
+  Take(left);
+  for (HttpMail& mail : left.mail) mail.Cancel();
+}
+
+}  // namespace flotilla::rpc
