@@ -56,6 +56,7 @@ class Admin {
   Steering& steering() { return steering_; }
   PdMembers& pd_members() { return pd_members_; }
   GcAdmin& gc() { return gc_; }
+  pdclient::PdClient& pd() { return *pd_; }
 
   uint64_t cluster_id() const { return pd_->cluster_id().value(); }
   absl::StatusOr<pdpb::GetMembersResponse> Members();

@@ -122,6 +122,7 @@ void DeclareAll(CommandTree& tree) {
   DeclareLocalClusterCommands(tree);
   DeclareCertCommand(tree);
   DeclareStatusCommands(tree);
+  DeclareWebCommand(tree);
   DeclareKvCommands(tree);
   DeclareTxnCommand(tree);
   DeclareLockCommands(tree);

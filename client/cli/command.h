@@ -19,6 +19,7 @@
 #include "client/cli/process_control.h"
 #include "client/data_set.h"
 #include "client/server_probe.h"
+#include "client/session.h"
 #include "common/env/clock.h"
 #include "flotilla/client/raw_client.h"
 
@@ -26,34 +27,11 @@ namespace CLI {
 class App;
 }
 
-namespace flotilla::client {
-class TxnClient;
-}
-
 namespace flotilla::cli {
 
-// The cluster connection of one command or one shell: opened when first needed, so that commands
-// which need no cluster work without one.
-//
-// Not thread-safe; what it returns lives as long as the session.
-class Session {
- public:
-  virtual ~Session() = default;
-  // Needs PD alone.
-  virtual absl::StatusOr<client::Admin*> admin() = 0;
-  // Need the keyspace too.
-  virtual absl::StatusOr<client::RawClient*> raw() = 0;
-  virtual absl::StatusOr<client::TxnClient*> transactions() = 0;
-  virtual absl::StatusOr<client::DataSetClient*> data_sets() = 0;
-  virtual absl::StatusOr<client::RegionAdmin*> regions() = 0;
-  // The same for the keyspace's transactional keys.
-  virtual absl::StatusOr<client::RegionAdmin*> txn_regions() = 0;
-  // Needs nothing.
-  virtual client::ServerProbe& probe() = 0;
-};
-
-using SessionFactory =
-    std::function<std::unique_ptr<Session>(const client::ClientOptions& options)>;
+// The cluster connection of one command or one shell.
+using client::Session;
+using client::SessionFactory;
 
 // What a command may use while it runs.
 struct CommandContext {
@@ -208,6 +186,7 @@ void DeclareGcCommands(CommandTree& tree);
 void DeclareStatusCommands(CommandTree& tree);
 void DeclareLocalClusterCommands(CommandTree& tree);
 void DeclareCertCommand(CommandTree& tree);
+void DeclareWebCommand(CommandTree& tree);
 void DeclareBenchCommand(CommandTree& tree);
 void DeclareCompletionCommand(CommandTree& tree);
 

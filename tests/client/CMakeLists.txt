@@ -5,6 +5,7 @@ target_link_libraries(flotilla_client_fakes PUBLIC flotilla::client PRIVATE flot
 flotilla_test(client_test DEPS flotilla_client_fakes LABELS tsan)
 add_subdirectory(cli)
 add_subdirectory(txn)
+add_subdirectory(web)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_custom_target(client_package_test DEPENDS flotilla_sdk flotilla flotilla-pd flotilla-store)

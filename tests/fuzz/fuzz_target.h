@@ -31,6 +31,9 @@ std::unique_ptr<FuzzTarget> MakePdRequestTarget();
 std::unique_ptr<FuzzTarget> MakeConfigTarget();
 std::unique_ptr<FuzzTarget> MakeHttpTarget();
 std::unique_ptr<FuzzTarget> MakeCliTextTarget();
+std::unique_ptr<FuzzTarget> MakePlaygroundTarget();
+std::unique_ptr<FuzzTarget> MakeWebRequestTarget();
+std::unique_ptr<FuzzTarget> MakeDataApiTarget();
 
 struct NamedTarget {
   std::string_view name;
@@ -51,6 +54,9 @@ inline constexpr NamedTarget kTargets[] = {
     {"config", MakeConfigTarget},
     {"http", MakeHttpTarget},
     {"cli_text", MakeCliTextTarget},
+    {"playground", MakePlaygroundTarget},
+    {"web_request", MakeWebRequestTarget},
+    {"data_api", MakeDataApiTarget},
 };
 
 }  // namespace flotilla::fuzz

@@ -1,0 +1,165 @@
+// `flotilla web`: serves the console and the HTTP API, and manages their login tokens.
+#include <spdlog/fmt/fmt.h>
+
+#include <CLI/App.hpp>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "client/cli/command.h"
+#include "client/toolkit/table.h"
+#include "client/web/data/routes.h"
+#include "client/web/tokens.h"
+#include "client/web/web_server.h"
+#include "common/base/log.h"
+#include "common/base/status_macros.h"
+#include "common/rpc/process.h"
+
+namespace flotilla::cli {
+namespace {
+
+// For connections to the cluster, and for files.
+constexpr size_t kWebOtherFiles = 1024;
+
+void AddAllRoutes(web::WebServer& server) {
+  web::AddDataRoutes(server.router(), server.services());
+}
+
+CLI::Option* AddTokenFileOption(CLI::App& app, std::string& path, const std::string& description) {
+  return app.add_option("--tokens", path, description)
+      ->type_name(kFileType)
+      ->envname("FLOTILLA_WEB_TOKENS");
+}
+
+class WebCommand final : public Command {
+ public:
+  void Declare(CLI::App& app) override {
+    options_.listen = fmt::format("127.0.0.1:{}", web::kDefaultPort);
+    app.add_option("--listen", options_.listen,
+                   "Address to listen on; other than loopback, it requires TLS and tokens")
+        ->capture_default_str();
+    // An unset shell variable must not turn the login off.
+    AddTokenFileOption(app, options_.tokens, "Require login with the tokens of this file")
+        ->check([](const std::string& path) { return path.empty() ? "the path is empty" : ""; });
+    app.add_option("--https-cert", options_.https_cert, "PEM file of the listener's certificate")
+        ->type_name(kFileType);
+    app.add_option("--https-key", options_.https_key, "PEM file of the listener's private key")
+        ->type_name(kFileType);
+    app.add_option("--allow-host", options_.allowed_hosts,
+                   "Public name by which browsers reach this server or its proxy; can be repeated")
+        ->delimiter(',');
+    app.add_flag("--insecure", options_.insecure,
+                 "Allow addresses that other machines can reach without TLS or without tokens");
+    app.add_option("--log-level", log_level_, "Lowest level of log lines on standard error")
+        ->check(CLI::IsMember({"trace", "debug", "info", "warning", "error"}))
+        ->capture_default_str();
+    AddExamples(app, {"web", "web token create alice --role admin --tokens tokens.txt",
+                      "web --listen 0.0.0.0:8379 --tokens tokens.txt --https-cert web.pem "
+                      "--https-key web-key.pem"});
+  }
+
+  ExitCode Run(CommandContext& context) override {
+    const Console& console = context.console;
+    // Before any thread starts.
+    context.processes.CatchInterrupts();
+    base::SetLogLevel(log_level_).IgnoreError();
+    options_.client = context.client_options;
+    options_.max_connections = rpc::FitConnections(options_.max_connections, kWebOtherFiles);
+    web::WebServer server(options_, context.open_session);
+    AddAllRoutes(server);
+    if (const absl::Status status = server.Start(); !status.ok()) return console.Fail(status);
+    Print(console, {{{"url", server.url()}},
+                    fmt::format("Serving the console and the HTTP API at {}\n", server.url())});
+    console.out.flush();
+    while (!context.processes.Pause(std::chrono::hours(1))) continue;
+    LOG_INFO("web: stopping");
+    return ExitCode::kOk;
+  }
+
+ private:
+  web::WebOptions options_;
+  std::string log_level_ = "info";
+};
+
+class CreateTokenCommand final : public ResultCommand {
+ public:
+  void Declare(CLI::App& app) override {
+    app.add_option("name", name_, "Name of the user or program, for logs and revocation")
+        ->required();
+    app.add_option("--role", role_,
+                   "read: view all; write: also change keys; admin: also the cluster")
+        ->transform(CLI::IsMember({"read", "write", "admin"}, CLI::ignore_case))
+        ->required();
+    AddTokenFileOption(app, path_, "Token file; created if it does not exist")->required();
+    AddExamples(app, {"web token create alice --role admin --tokens tokens.txt"});
+  }
+
+ private:
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    ASSIGN_OR_RETURN(const std::string token,
+                     web::CreateToken(path_, name_, *web::ParseRole(role_)));
+    if (context.console.err_is_terminal && !context.console.json) {
+      context.console.err << "The file holds only the token's hash, so it cannot be shown again.\n";
+    }
+    return Result{{{"name", name_}, {"role", role_}, {"token", token}}, token + "\n"};
+  }
+
+  std::string name_;
+  std::string role_;
+  std::string path_;
+};
+
+class ListTokensCommand final : public ResultCommand {
+ public:
+  void Declare(CLI::App& app) override {
+    AddTokenFileOption(app, path_, "Token file")->required();
+    AddExamples(app, {"web token list --tokens tokens.txt"});
+  }
+
+ private:
+  absl::StatusOr<Result> Execute(CommandContext&) override {
+    ASSIGN_OR_RETURN(const web::Tokens tokens, web::ReadTokens(path_));
+    Json list = Json::array();
+    Table table({"NAME", "ROLE"});
+    for (const web::Caller& token : tokens) {
+      const std::string role(web::NameOf(token.role));
+      list.push_back({{"name", token.name}, {"role", role}});
+      table.AddRow({token.name, role});
+    }
+    return Result{{{"tokens", std::move(list)}}, tokens.empty() ? "no tokens\n" : table.Take()};
+  }
+
+  std::string path_;
+};
+
+class RevokeTokenCommand final : public ResultCommand {
+ public:
+  void Declare(CLI::App& app) override {
+    app.add_option("name", name_, "Name of the token")->required();
+    AddTokenFileOption(app, path_, "Token file")->required();
+    AddExamples(app, {"web token revoke alice --tokens tokens.txt"});
+  }
+
+ private:
+  absl::StatusOr<Result> Execute(CommandContext&) override {
+    RETURN_IF_ERROR(web::RevokeToken(path_, name_));
+    return Result{{{"revoked", name_}}, fmt::format("token {}: revoked\n", name_)};
+  }
+
+  std::string name_;
+  std::string path_;
+};
+
+}  // namespace
+
+void DeclareWebCommand(CommandTree& tree) {
+  tree.Add<WebCommand>(tree.root(), "web", "Serve the console and the HTTP API");
+  CLI::App& token =
+      tree.AddGroup(*tree.root().get_subcommand("web"), "token", "Manage the login tokens");
+  tree.Add<CreateTokenCommand>(token, "create", "Create a token and print it");
+  tree.Add<ListTokensCommand>(token, "list", "List the names and roles of the tokens");
+  tree.Add<RevokeTokenCommand>(token, "revoke", "Remove a token, which ends its sessions");
+}
+
+}  // namespace flotilla::cli

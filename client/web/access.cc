@@ -1,0 +1,195 @@
+#include "client/web/access.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_split.h"
+#include "common/base/bytes.h"
+#include "common/base/log.h"
+#include "common/base/status_macros.h"
+#include "common/tls/guard.h"
+#include "common/tls/secret.h"
+
+namespace flotilla::web {
+namespace {
+
+constexpr std::string_view kCookiePrefix = "flotilla_token=";
+constexpr size_t kMostLoginBytes = 1024;
+
+metrics::Counter* RefusalCounter(const Services& services, const char* reason) {
+  return &services.metrics->AddCounter("flotilla_web_denied_total",
+                                       "Requests refused by access control, by reason",
+                                       {{"reason", reason}});
+}
+
+// Of an origin or a URL: host and port.
+std::string_view AuthorityOf(std::string_view origin) {
+  const size_t scheme = origin.find("://");
+  return Trimmed(scheme == origin.npos ? origin : origin.substr(scheme + 3), "/");
+}
+
+// Empty: the request has none.
+std::string TokenIn(const rpc::HttpMessage& request) {
+  constexpr std::string_view kBearer = "bearer ";
+  // Other schemes are for a proxy.
+  const std::string_view authorization = request.Header("authorization").value_or("");
+  if (absl::StartsWithIgnoreCase(ToAbsl(authorization), ToAbsl(kBearer))) {
+    return std::string(Trimmed(authorization.substr(kBearer.size()), " "));
+  }
+  for (const auto& [name, value] : request.headers) {
+    if (name != "cookie") continue;
+    for (const absl::string_view part : absl::StrSplit(value, ';')) {
+      const std::string_view cookie = Trimmed(FromAbsl(part), " ");
+      std::string token;
+      if (cookie.starts_with(kCookiePrefix) &&
+          absl::WebSafeBase64Unescape(ToAbsl(cookie.substr(kCookiePrefix.size())), &token)) {
+        return token;
+      }
+    }
+  }
+  return "";
+}
+
+}  // namespace
+
+Access::Access(const TokenWatcher* tokens, const tls::Identity* identity,
+               std::vector<std::string> hosts, const Services& services)
+    : tokens_(tokens),
+      identity_(identity),
+      hosts_(std::move(hosts)),
+      clock_(services.clock),
+      host_names_(hosts_),
+      bad_hosts_{RefusalCounter(services, "host")},
+      bad_origins_{RefusalCounter(services, "origin")},
+      bad_tokens_{RefusalCounter(services, "token")},
+      bad_roles_{RefusalCounter(services, "role")} {}
+
+absl::Status Access::Refuse(Refusals& refusals, const std::string& peer, absl::Status status) {
+  refusals.total->Increment();
+  if (const std::optional<size_t> count = refusals.window.OnEvent(clock_->Now())) {
+    LOG_WARN("web: request from {} refused: {} ({} refused since the last such line)", peer,
+             FromAbsl(status.message()), *count);
+  }
+  return status;
+}
+
+absl::Status Access::CheckHost(const rpc::HttpMessage& request, const std::string& peer) {
+  if (identity_ != nullptr && identity_->Current() != certificate_) {
+    certificate_ = identity_->Current();
+    std::vector<std::string> names = tls::PeerCertificate::Read(certificate_->cert)->names();
+    names.insert(names.end(), hosts_.begin(), hosts_.end());
+    host_names_ = rpc::HostNames(names);
+    last_allowed_host_.clear();
+  }
+  // Browsers always send it.
+  const std::string_view host = request.Header("host").value_or("");
+  if (host.empty() || host == last_allowed_host_) return absl::OkStatus();
+  if (host_names_.Allows(host)) {
+    last_allowed_host_ = host;
+    return absl::OkStatus();
+  }
+  return Refuse(bad_hosts_, peer,
+                absl::PermissionDeniedError(fmt::format(
+                    "the Host header \"{}\" does not name this server: use its address, "
+                    "or start flotilla web with --allow-host",
+                    absl::CHexEscape(ToAbsl(host.substr(0, 100))))));
+}
+
+bool Access::IsCrossOrigin(const rpc::HttpMessage& request) const {
+  // The browser's own verdict also holds behind a proxy that rewrites Host. Browsers send it only
+  // over HTTPS and to loopback.
+  if (const std::optional<std::string_view> site = request.Header("sec-fetch-site")) {
+    return *site != "same-origin" && *site != "none";
+  }
+  const std::optional<std::string_view> origin = request.Header("origin");
+  if (!origin.has_value()) return false;
+  // "null", for instance.
+  if (origin->find("://") == origin->npos || AuthorityOf(*origin).empty()) return true;
+  const auto is_origin = [&](std::string_view host) {
+    return absl::EqualsIgnoreCase(ToAbsl(AuthorityOf(*origin)), ToAbsl(AuthorityOf(host)));
+  };
+  // A page of another origin cannot set X-Forwarded-Host without a preflight, which is refused.
+  return !is_origin(request.Header("host").value_or("")) &&
+         !is_origin(request.Header("x-forwarded-host").value_or("")) &&
+         std::none_of(hosts_.begin(), hosts_.end(), is_origin);
+}
+
+absl::StatusOr<Caller> Access::Authenticate(std::string_view token, const std::string& peer) {
+  if (tokens_ == nullptr) return Caller{"", Role::kAdmin};
+  if (token.empty()) {
+    // Not logged: each visit of the page begins with it.
+    bad_tokens_.total->Increment();
+    return absl::UnauthenticatedError(
+        "this server requires a token: send the header \"Authorization: Bearer TOKEN\"");
+  }
+  const std::shared_ptr<const Tokens> tokens = tokens_->Current();
+  if (const Caller* const caller = FindToken(*tokens, tls::Sha256(token))) return *caller;
+  return Refuse(bad_tokens_, peer, absl::UnauthenticatedError("the token is invalid or revoked"));
+}
+
+absl::StatusOr<Caller> Access::Authorize(const rpc::HttpMessage& request, const std::string& peer,
+                                         Role role) {
+  if (IsCrossOrigin(request)) {
+    return Refuse(
+        bad_origins_, peer,
+        absl::PermissionDeniedError("pages of other origins may not use this API (headers "
+                                    "Sec-Fetch-Site and Origin)"));
+  }
+  if (tokens_ == nullptr) return Caller{"", Role::kAdmin};
+  if (role == Role::kNone) return Caller{};
+  ASSIGN_OR_RETURN(Caller caller, Authenticate(TokenIn(request), peer));
+  if (caller.role >= role) return caller;
+  return Refuse(bad_roles_, peer,
+                absl::PermissionDeniedError(fmt::format(
+                    "this request requires the role {}, but the token {} has the role {}",
+                    NameOf(role), caller.name, NameOf(caller.role))));
+}
+
+std::string Access::DescribeSession(const Caller& caller) const {
+  return fmt::format(R"({{"login":{},"name":{},"role":"{}"}})", tokens_ != nullptr,
+                     QuoteJson(caller.name), NameOf(caller.role));
+}
+
+std::string Access::CookieFor(const rpc::HttpMessage& request, std::string_view token) const {
+  // A proxy may terminate TLS.
+  const bool is_https =
+      identity_ != nullptr || request.Header("origin").value_or("").starts_with("https://");
+  return fmt::format("{}{}; Path=/; HttpOnly; SameSite=Strict{}{}", kCookiePrefix,
+                     absl::WebSafeBase64Escape(ToAbsl(token)), is_https ? "; Secure" : "",
+                     token.empty() ? "; Max-Age=0" : "");
+}
+
+void Access::LogIn(Call& call) {
+  const auto body = nlohmann::json::parse(call.request().body, nullptr, /*allow_exceptions=*/false);
+  if (!body.is_object() || !body.contains("token") || !body["token"].is_string()) {
+    return call.Fail(absl::InvalidArgumentError(R"(the body must be {"token":"TOKEN"})"));
+  }
+  // It is usually pasted.
+  const std::string_view token = Trimmed(body["token"].get_ref<const std::string&>(), " \t\r\n");
+  const absl::StatusOr<Caller> caller = Authenticate(token, call.peer());
+  if (!caller.ok()) return call.Fail(caller.status());
+  rpc::HttpResponse response{.body = DescribeSession(*caller) + "\n"};
+  if (tokens_ != nullptr) response.headers = {{"Set-Cookie", CookieFor(call.request(), token)}};
+  call.Respond(response);
+}
+
+void Access::AddRoutes(Router& router) {
+  const std::string path = "/api/session";
+  router.Add({.method = "GET", .path = path, .role = Role::kRead},
+             [this](const CallPtr& call) { call->RespondJson(DescribeSession(call->caller())); });
+  router.Add(
+      {.method = "POST", .path = path, .role = Role::kNone, .max_body_bytes = kMostLoginBytes},
+      [this](const CallPtr& call) { LogIn(*call); });
+  router.Add(
+      {.method = "DELETE", .path = path, .role = Role::kNone, .max_body_bytes = kMostLoginBytes},
+      [this](const CallPtr& call) {
+        call->Respond({204, "", "", {{"Set-Cookie", CookieFor(call->request(), "")}}});
+      });
+}
+
+}  // namespace flotilla::web

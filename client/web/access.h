@@ -1,0 +1,74 @@
+// Decides by its headers whether a request may be served (docs/web.md), and lets the page log in.
+//
+// A login keeps no state on the server: the browser holds the token in a cookie that scripts cannot
+// read, and each request is checked against the token file.
+//
+// Thread: the HTTP loop's.
+#ifndef FLOTILLA_CLIENT_WEB_ACCESS_H_
+#define FLOTILLA_CLIENT_WEB_ACCESS_H_
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "client/web/call.h"
+#include "client/web/router.h"
+#include "client/web/token_watcher.h"
+#include "common/env/log_window.h"
+#include "common/rpc/host_names.h"
+#include "common/tls/identity.h"
+
+namespace flotilla::web {
+
+class Access {
+ public:
+  // Null `tokens`: every client has the role admin. Null `identity`: plaintext. All must outlive
+  // it. `hosts`: see WebOptions::allowed_hosts.
+  Access(const TokenWatcher* tokens, const tls::Identity* identity, std::vector<std::string> hosts,
+         const Services& services);
+
+  // Against DNS rebinding. PermissionDenied.
+  absl::Status CheckHost(const rpc::HttpMessage& request, const std::string& peer);
+  // Refuses what a browser sends for a page of another origin, and callers without the role.
+  // Unauthenticated or PermissionDenied.
+  absl::StatusOr<Caller> Authorize(const rpc::HttpMessage& request, const std::string& peer,
+                                   Role role);
+
+  // GET, POST and DELETE /api/session.
+  void AddRoutes(Router& router);
+
+ private:
+  // Refusals for one reason.
+  struct Refusals {
+    metrics::Counter* total;
+    env::LogWindow window = {};
+  };
+
+  bool IsCrossOrigin(const rpc::HttpMessage& request) const;
+  absl::StatusOr<Caller> Authenticate(std::string_view token, const std::string& peer);
+  absl::Status Refuse(Refusals& refusals, const std::string& peer, absl::Status status);
+  void LogIn(Call& call);
+  std::string DescribeSession(const Caller& caller) const;
+  std::string CookieFor(const rpc::HttpMessage& request, std::string_view token) const;
+
+  const TokenWatcher* const tokens_;
+  const tls::Identity* const identity_;
+  const std::vector<std::string> hosts_;
+  const env::Clock* const clock_;
+  // With the names of `certificate_`.
+  rpc::HostNames host_names_;
+  std::shared_ptr<const tls::Material> certificate_;
+  // Most requests have the same header.
+  std::string last_allowed_host_;
+  Refusals bad_hosts_;
+  Refusals bad_origins_;
+  Refusals bad_tokens_;
+  Refusals bad_roles_;
+};
+
+}  // namespace flotilla::web
+
+#endif  // FLOTILLA_CLIENT_WEB_ACCESS_H_

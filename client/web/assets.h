@@ -1,0 +1,50 @@
+// The files of the page, which the build embeds in the program (CMakeLists.txt).
+#ifndef FLOTILLA_CLIENT_WEB_ASSETS_H_
+#define FLOTILLA_CLIENT_WEB_ASSETS_H_
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace flotilla::rpc {
+struct HttpMessage;
+struct HttpResponse;
+}  // namespace flotilla::rpc
+
+namespace flotilla::web {
+
+struct EmbeddedFile {
+  // Relative to client/web/assets.
+  std::string_view path;
+  std::string_view content;
+};
+
+// Generated.
+std::vector<EmbeddedFile> EmbeddedFiles();
+
+// Not thread-safe.
+class Assets {
+ public:
+  // The contents must outlive it.
+  explicit Assets(const std::vector<EmbeddedFile>& files);
+
+  // The response to a GET of the request's path; nothing: there is no such file. A folder stands
+  // for its index.html.
+  std::optional<rpc::HttpResponse> Get(const rpc::HttpMessage& request);
+
+ private:
+  // Tag and compressed form are computed when they are first needed.
+  struct File {
+    std::string_view content;
+    std::string etag = {};
+    std::string gzipped = {};
+  };
+
+  std::map<std::string, File, std::less<>> files_;
+};
+
+}  // namespace flotilla::web
+
+#endif  // FLOTILLA_CLIENT_WEB_ASSETS_H_

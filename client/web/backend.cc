@@ -1,0 +1,246 @@
+#include "client/web/backend.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "common/base/bytes.h"
+#include "common/base/log.h"
+#include "common/base/status_macros.h"
+#include "flotilla/client/internal/wait.h"
+
+namespace flotilla::web {
+namespace {
+
+// Between polls while PD is unavailable.
+constexpr env::Duration kPdRetryInterval = std::chrono::milliseconds(250);
+// Keyspaces that wait to be opened, and requests that wait for one.
+constexpr size_t kMostOpening = 256;
+constexpr size_t kMostWaiters = 4096;
+constexpr size_t kMostKeyspaceNameBytes = 255;
+
+absl::Status ServerStops() { return absl::UnavailableError("the web server is stopping"); }
+
+bool IsOutage(const absl::Status& status) {
+  return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status);
+}
+
+}  // namespace
+
+Backend::Backend(client::SessionFactory open_session, client::ClientOptions options,
+                 size_t max_keyspaces, env::Duration poll_interval, metrics::Registry* metrics)
+    : open_session_(std::move(open_session)),
+      options_(std::move(options)),
+      max_keyspaces_(max_keyspaces),
+      poll_interval_(poll_interval),
+      open_keyspaces_(
+          metrics->AddGauge("flotilla_web_keyspace_clients", "Keyspaces with an open client")),
+      pd_reachable_(
+          metrics->AddGauge("flotilla_web_pd_reachable", "1 if PD responded to the latest poll")),
+      admin_session_(open_session_(options_)),
+      probe_(&admin_session_->probe()),
+      readiness_(absl::UnavailableError(
+          fmt::format("connecting to PD at {}", fmt::join(options_.pd_addresses, ", ")))),
+      scheduler_(&clock_),
+      waker_(scheduler_.Add(this)) {}
+
+Backend::~Backend() { Stop(); }
+
+void Backend::Start() { scheduler_.Start(); }
+
+void Backend::StopOpening() {
+  Waiters waiters;
+  {
+    MutexLock lock(mutex_);
+    stopped_ = true;
+    waiters.swap(waiters_);
+  }
+  for (auto& [name, callbacks] : waiters) {
+    for (OnOpened& callback : callbacks) std::move(callback)(ServerStops());
+  }
+  scheduler_.Stop();
+}
+
+void Backend::Stop() {
+  StopOpening();
+  std::map<std::string, Entry, std::less<>> entries;
+  {
+    MutexLock lock(mutex_);
+    admin_ = nullptr;
+    readiness_ = ServerStops();
+    entries.swap(entries_);
+  }
+  entries.clear();
+  retired_.clear();
+  admin_session_.reset();
+}
+
+absl::StatusOr<client::Admin*> Backend::admin() const {
+  MutexLock lock(mutex_);
+  if (admin_ == nullptr) return readiness_;
+  return admin_;
+}
+
+absl::Status Backend::readiness() const {
+  MutexLock lock(mutex_);
+  return readiness_;
+}
+
+std::shared_ptr<const Keyspace> Backend::Find(std::string_view name) {
+  const auto found = entries_.find(name);
+  if (found == entries_.end()) return nullptr;
+  found->second.last_use = ++uses_;
+  return found->second.keyspace;
+}
+
+void Backend::Open(std::string_view name, OnOpened callback) {
+  std::optional<Opened> result;
+  {
+    MutexLock lock(mutex_);
+    if (stopped_) {
+      result = ServerStops();
+    } else if (std::shared_ptr<const Keyspace> keyspace = Find(name)) {
+      result = std::move(keyspace);
+    } else if (waiters_.size() >= kMostOpening ||
+               waiters_[std::string(name)].size() >= kMostWaiters) {
+      result = absl::UnavailableError("too many requests wait for their keyspace: try again later");
+    } else {
+      waiters_.find(name)->second.push_back(std::move(callback));
+      waker_->Wake();
+      return;
+    }
+  }
+  std::move(callback)(*std::move(result));
+}
+
+Backend::Opened Backend::OpenAndWait(std::string_view name) {
+  return client::internal::WaitFor<Opened>([&](auto done) { Open(name, std::move(done)); });
+}
+
+bool Backend::RunOnce() {
+  Waiters waiters;
+  {
+    MutexLock lock(mutex_);
+    waiters.swap(waiters_);
+  }
+  if (clock_.Now() >= next_poll_ || (!waiters.empty() && !readiness().ok())) PollPd();
+  std::erase_if(retired_, [](const Entry& entry) { return entry.keyspace.use_count() == 1; });
+  for (auto& [name, callbacks] : waiters) {
+    const Opened opened = Connect(name);
+    for (OnOpened& callback : callbacks) std::move(callback)(opened);
+  }
+  MutexLock lock(mutex_);
+  open_keyspaces_.Set(static_cast<double>(entries_.size() + retired_.size()));
+  return false;
+}
+
+void Backend::PollPd() {
+  absl::StatusOr<client::Admin*> pd = admin();
+  if (!pd.ok()) pd = admin_session_->admin();
+  if (pd.ok()) {
+    MutexLock lock(mutex_);
+    admin_ = *pd;
+  }
+  // Only a leader answers this call.
+  const absl::Status status = pd.ok() ? (*pd)->Stores().status() : pd.status();
+  next_poll_ = clock_.Now() + poll_interval_;
+  SetReadiness(status);
+  if (status.ok()) RetireDeleted();
+}
+
+void Backend::SetReadiness(const absl::Status& status) {
+  const bool was_reachable = pd_reachable_.Value() > 0;
+  pd_reachable_.Set(status.ok() ? 1 : 0);
+  if (!status.ok()) next_poll_ = std::min(next_poll_, clock_.Now() + kPdRetryInterval);
+  const std::string message =
+      fmt::format("the cluster is unavailable: {}", FromAbsl(status.message()));
+  MutexLock lock(mutex_);
+  if (status.ok() && !was_reachable) LOG_INFO("web: connected to PD");
+  // Once per outage, which includes one at the start.
+  if (!status.ok() && !std::exchange(has_logged_outage_, true)) LOG_WARN("web: {}", message);
+  if (status.ok()) has_logged_outage_ = false;
+  readiness_ = status.ok() ? status : absl::UnavailableError(message);
+}
+
+void Backend::RetireDeleted() {
+  std::vector<std::pair<std::string, uint32_t>> open;
+  {
+    MutexLock lock(mutex_);
+    for (const auto& [name, entry] : entries_) open.emplace_back(name, entry.id);
+  }
+  for (const auto& [name, id] : open) {
+    const absl::StatusOr<uint32_t> current = IdOf(name);
+    if (IsOutage(current.status())) return;
+    if (current.ok() ? *current == id : !absl::IsNotFound(current.status())) continue;
+    LOG_INFO("web: keyspace {} was deleted, closing its client", name);
+    MutexLock lock(mutex_);
+    retired_.push_back(std::move(entries_.extract(name).mapped()));
+  }
+}
+
+absl::StatusOr<uint32_t> Backend::IdOf(const std::string& name) {
+  if (name.empty() || name.size() > kMostKeyspaceNameBytes ||
+      !std::all_of(name.begin(), name.end(), absl::ascii_isprint)) {
+    return absl::InvalidArgumentError(
+        fmt::format("the name of a keyspace must have 1 to {} printable ASCII characters",
+                    kMostKeyspaceNameBytes));
+  }
+  if (options_.api_version == client::ApiVersion::kV1) {
+    if (name == options_.keyspace) return 0u;
+    return absl::NotFoundError(fmt::format("there is no keyspace {} with API version 1", name));
+  }
+  ASSIGN_OR_RETURN(client::Admin* const pd, admin());
+  const absl::StatusOr<keyspacepb::KeyspaceMeta> keyspace = pd->KeyspaceByName(name);
+  if (keyspace.ok()) return keyspace->id();
+  // The other waiting keyspaces then fail at once.
+  if (IsOutage(keyspace.status())) SetReadiness(keyspace.status());
+  return keyspace.status();
+}
+
+Backend::Opened Backend::Connect(const std::string& name) {
+  {
+    MutexLock lock(mutex_);
+    if (stopped_) return ServerStops();
+    if (std::shared_ptr<const Keyspace> keyspace = Find(name)) return keyspace;
+    RETURN_IF_ERROR(readiness_);
+  }
+  // First, so that an unknown name costs no connection and evicts no client.
+  ASSIGN_OR_RETURN(const uint32_t id, IdOf(name));
+  RETURN_IF_ERROR(MakeRoom());
+  client::ClientOptions options = options_;
+  options.keyspace = name;
+  std::unique_ptr<client::Session> session = open_session_(options);
+  ASSIGN_OR_RETURN(client::RawClient* const raw, session->raw());
+  ASSIGN_OR_RETURN(client::DataSetClient* const data_sets, session->data_sets());
+  ASSIGN_OR_RETURN(client::RegionAdmin* const regions, session->regions());
+  auto keyspace = std::make_shared<const Keyspace>(
+      Keyspace{name, raw, data_sets, regions, session->transactions(), session->txn_regions()});
+  MutexLock lock(mutex_);
+  entries_.emplace(name, Entry{std::move(session), keyspace, id, ++uses_});
+  return keyspace;
+}
+
+absl::Status Backend::MakeRoom() {
+  // Closed after the lock is released.
+  Entry evicted;
+  MutexLock lock(mutex_);
+  if (entries_.size() + retired_.size() < max_keyspaces_) return absl::OkStatus();
+  auto oldest = entries_.end();
+  for (auto at = entries_.begin(); at != entries_.end(); ++at) {
+    // New references are taken only under the lock.
+    if (at->second.keyspace.use_count() > 1) continue;
+    if (oldest == entries_.end() || at->second.last_use < oldest->second.last_use) oldest = at;
+  }
+  if (oldest == entries_.end()) {
+    return absl::UnavailableError(fmt::format(
+        "requests for {} other keyspaces are running, which is the limit: try again later",
+        max_keyspaces_));
+  }
+  evicted = std::move(entries_.extract(oldest).mapped());
+  return absl::OkStatus();
+}
+
+}  // namespace flotilla::web

@@ -1,0 +1,123 @@
+// The web server's clients of the cluster: one for the admin API, and a bounded cache of one per
+// keyspace. It connects in the background, so the server starts while the cluster is down.
+//
+// Thread-safe. It has a thread of its own, which opens and closes clients and polls PD.
+#ifndef FLOTILLA_CLIENT_WEB_BACKEND_H_
+#define FLOTILLA_CLIENT_WEB_BACKEND_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/statusor.h"
+#include "client/session.h"
+#include "common/base/mutex.h"
+#include "common/env/clock.h"
+#include "common/env/stage.h"
+#include "common/env/thread_scheduler.h"
+#include "common/metrics/registry.h"
+
+namespace flotilla::web {
+
+// The clients of one keyspace. They stay open while a reference to this object is held.
+struct Keyspace {
+  std::string name;
+  client::RawClient* raw;
+  client::DataSetClient* data_sets;
+  client::RegionAdmin* regions;
+  // FailedPrecondition in a keyspace that is partitioned by hash.
+  absl::StatusOr<client::TxnClient*> transactions;
+  absl::StatusOr<client::RegionAdmin*> txn_regions;
+};
+
+class Backend final : private env::Stage {
+ public:
+  using Opened = absl::StatusOr<std::shared_ptr<const Keyspace>>;
+  using OnOpened = absl::AnyInvocable<void(Opened) &&>;
+
+  // `metrics` must outlive it.
+  Backend(client::SessionFactory open_session, client::ClientOptions options, size_t max_keyspaces,
+          env::Duration poll_interval, metrics::Registry* metrics);
+  ~Backend() override;
+
+  void Start();
+  // Ends the backend's thread; from now on Open fails. Idempotent.
+  void StopOpening();
+  // Also closes all clients, and waits for their callbacks. Idempotent.
+  void Stop();
+
+  // Does not block. Unavailable, with the cause, until PD was reached for the first time; after
+  // that always the same object, whose calls block.
+  absl::StatusOr<client::Admin*> admin() const;
+  // Works without PD.
+  client::ServerProbe& probe() const { return *probe_; }
+  // OK if PD responded to the latest poll.
+  absl::Status readiness() const;
+  // `keyspace` is the default of requests.
+  const client::ClientOptions& options() const { return options_; }
+
+  // Calls back before it returns if the keyspace is open, otherwise on the backend's thread; the
+  // callback must not block. NotFound: there is no such keyspace. Unavailable: PD is unreachable,
+  // or all cached clients are in use.
+  void Open(std::string_view name, OnOpened callback);
+  // Not on the loop thread, nor in a callback.
+  Opened OpenAndWait(std::string_view name);
+
+ private:
+  struct Entry {
+    std::unique_ptr<client::Session> session;
+    std::shared_ptr<const Keyspace> keyspace;
+    uint32_t id = 0;
+    uint64_t last_use = 0;
+  };
+  using Waiters = std::map<std::string, std::vector<OnOpened>, std::less<>>;
+
+  std::string_view name() const override { return "web-backend"; }
+  bool RunOnce() override;
+  std::optional<env::Instant> next_deadline() const override { return next_poll_; }
+
+  void PollPd();
+  void SetReadiness(const absl::Status& status);
+  // Retires the clients of keyspaces that were deleted, or created again under the same name.
+  void RetireDeleted();
+  Opened Connect(const std::string& name);
+  absl::StatusOr<uint32_t> IdOf(const std::string& name);
+  absl::Status MakeRoom();
+  std::shared_ptr<const Keyspace> Find(std::string_view name) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  const client::SessionFactory open_session_;
+  const client::ClientOptions options_;
+  const size_t max_keyspaces_;
+  const env::Duration poll_interval_;
+  const env::SystemClock clock_;
+  metrics::Gauge& open_keyspaces_;
+  metrics::Gauge& pd_reachable_;
+  std::unique_ptr<client::Session> admin_session_;
+  client::ServerProbe* const probe_;
+
+  mutable Mutex mutex_;
+  client::Admin* admin_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  absl::Status readiness_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, Entry, std::less<>> entries_ ABSL_GUARDED_BY(mutex_);
+  Waiters waiters_ ABSL_GUARDED_BY(mutex_);
+  uint64_t uses_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
+
+  // The backend's thread only. Retired clients are closed once no request uses them.
+  std::vector<Entry> retired_;
+  env::Instant next_poll_{};
+  bool has_logged_outage_ = false;
+
+  env::ThreadScheduler scheduler_;
+  env::Waker* const waker_;
+};
+
+}  // namespace flotilla::web
+
+#endif  // FLOTILLA_CLIENT_WEB_BACKEND_H_

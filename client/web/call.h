@@ -1,0 +1,83 @@
+// A request that was routed and authorized, as its handler sees it. The base class has the headers,
+// the body, and the calls that respond and stream.
+//
+// Thread-safe. A call that is dropped without a response gets the status 500.
+#ifndef FLOTILLA_CLIENT_WEB_CALL_H_
+#define FLOTILLA_CLIENT_WEB_CALL_H_
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "client/web/api_error.h"
+#include "client/web/backend.h"
+#include "client/web/router.h"
+#include "client/web/tokens.h"
+#include "common/env/clock.h"
+#include "common/rpc/http_exchange.h"
+
+namespace flotilla::web {
+
+class Call final : public rpc::HttpExchange {
+ public:
+  // What the server found in the request's headers.
+  struct Setup {
+    // Null if no handler runs.
+    const Router::Entry* entry = nullptr;
+    Caller caller;
+    Parameters parameters;
+    Parameters query;
+    // Without an entry: a refusal, or a file of the page.
+    std::optional<rpc::HttpResponse> response;
+  };
+
+  // `clock` must outlive it.
+  Call(Setup setup, std::string_view fixed_headers, const env::Clock* clock);
+  ~Call() override;
+
+  const Caller& caller() const { return setup_.caller; }
+  // The decoded bytes of "{name}" or "{name...}". REQUIRES: the route's path has it.
+  const std::string& Parameter(std::string_view name) const;
+  // The first query parameter of that name, decoded; in a query, + is a space.
+  std::optional<std::string_view> Query(std::string_view name) const;
+  const Parameters& query() const { return setup_.query; }
+  // REQUIRES: the route has opens_keyspace. Its clients stay open as long as the call exists.
+  const Keyspace& keyspace() const;
+
+  void RespondJson(std::string json, int status = 200);
+  // After BeginStream these abort the stream.
+  void Fail(const absl::Status& status) { Fail(ToApiError(status)); }
+  void Fail(const ApiError& error);
+
+  // Begins a stream of server-sent events. The browser reconnects a second after it ends.
+  void BeginEvents();
+  // `data` may have several lines. See Write for `done`.
+  void SendEvent(std::string_view name, std::string_view data, OnWritten done = nullptr);
+
+  // For the server.
+  const Setup& setup() const { return setup_; }
+  void SetKeyspace(std::shared_ptr<const Keyspace> keyspace) { keyspace_ = std::move(keyspace); }
+
+ private:
+  void OnResponse(int status, bool is_stream) override;
+
+  const Setup setup_;
+  const env::Clock* const clock_;
+  const env::Instant start_;
+  std::shared_ptr<const Keyspace> keyspace_;
+};
+
+// What routes may use. All of it outlives their handlers.
+struct Services {
+  Backend* backend;
+  const env::Clock* clock;
+  // Served at /metrics.
+  metrics::Registry* metrics;
+};
+
+}  // namespace flotilla::web
+
+#endif  // FLOTILLA_CLIENT_WEB_CALL_H_

@@ -1,0 +1,79 @@
+// Takes requests from the HTTP server to their handlers: routing, access control, the keyspace, the
+// limit of streams, and the worker pools.
+#ifndef FLOTILLA_CLIENT_WEB_DISPATCHER_H_
+#define FLOTILLA_CLIENT_WEB_DISPATCHER_H_
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "client/web/access.h"
+#include "client/web/assets.h"
+#include "client/web/call.h"
+#include "client/web/router.h"
+#include "client/web/web_server.h"
+#include "common/base/mutex.h"
+#include "common/rpc/http_exchange.h"
+#include "common/rpc/http_workers.h"
+
+namespace flotilla::web {
+
+// The calls that stream a body or a response, and so may outlast their token.
+//
+// Thread-safe.
+class OpenStreams {
+ public:
+  explicit OpenStreams(size_t limit) : limit_(limit) {}
+
+  // Unavailable: the limit is reached.
+  absl::Status Add(const CallPtr& call);
+  // Aborts those whose token is not among `tokens` with a sufficient role.
+  void AbortRevoked(const Tokens& tokens);
+  size_t Count() { return List().size(); }
+
+ private:
+  // Also forgets those that have ended.
+  std::vector<CallPtr> List();
+
+  const size_t limit_;
+  Mutex mutex_;
+  std::vector<std::weak_ptr<Call>> calls_ ABSL_GUARDED_BY(mutex_);
+};
+
+class Dispatcher final : public rpc::HttpService {
+ public:
+  // All must outlive it.
+  Dispatcher(const WebOptions& options, const Services& services, const Router* router,
+             Access* access, OpenStreams* streams);
+  ~Dispatcher() override { Stop(); }
+
+  rpc::HttpAdmission Admit(const rpc::HttpMessage& head, const std::string& peer) override;
+  void Serve(std::shared_ptr<rpc::HttpExchange> exchange) override;
+  rpc::HttpResponse Describe(const rpc::HttpError& error) override;
+
+  // Returns when no handler runs on a worker. Idempotent.
+  void Stop();
+
+ private:
+  absl::StatusOr<Call::Setup> Prepare(const rpc::HttpMessage& head, const std::string& peer,
+                                      Router::Match match);
+  rpc::HttpAdmission AdmitWithoutRoute(const rpc::HttpMessage& head, const std::string& allowed);
+  rpc::HttpAdmission AdmitWithResponse(rpc::HttpResponse response, std::string_view fixed_headers);
+  void Dispatch(const CallPtr& call);
+
+  const Services services_;
+  const Router* const router_;
+  Access* const access_;
+  OpenStreams* const streams_;
+  const std::string api_headers_;
+  const std::string page_headers_;
+  metrics::Counter& busy_;
+  Assets assets_;
+  rpc::HttpWorkers workers_;
+  rpc::HttpWorkers transfer_workers_;
+};
+
+}  // namespace flotilla::web
+
+#endif  // FLOTILLA_CLIENT_WEB_DISPATCHER_H_

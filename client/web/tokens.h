@@ -1,0 +1,62 @@
+// Login tokens and their file, which holds a line for each: name, role and the token's hash.
+//
+//   alice admin sha256:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08
+//
+// A token has 256 random bits, so a fast hash without salt protects it.
+#ifndef FLOTILLA_CLIENT_WEB_TOKENS_H_
+#define FLOTILLA_CLIENT_WEB_TOKENS_H_
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+
+namespace flotilla::web {
+
+// Each role includes those before it. kNone is not logged in.
+enum class Role { kNone, kRead, kWrite, kAdmin };
+
+// "none", "read", "write", "admin".
+std::string_view NameOf(Role role);
+// In any case. Nothing: it is not read, write or admin.
+std::optional<Role> ParseRole(std::string_view text);
+
+// The sender of a request.
+struct Caller {
+  // Of the token; empty without one.
+  std::string name;
+  // kAdmin if the server has no token file.
+  Role role = Role::kNone;
+  // SHA-256 of the token, 32 bytes.
+  std::string digest = {};
+
+  bool operator==(const Caller&) const = default;
+};
+
+// Of a token file.
+inline constexpr size_t kMostTokenFileBytes = 1 << 20;
+
+using Tokens = std::vector<Caller>;
+
+// InvalidArgument names the line and the problem.
+absl::StatusOr<Tokens> ParseTokens(std::string_view text);
+// Errors name the file.
+absl::StatusOr<Tokens> ReadTokens(const std::string& path);
+// Null: there is none. The time does not depend on the contents of the digests.
+const Caller* FindToken(const Tokens& tokens, std::string_view digest);
+
+// These replace the file atomically, and keep its comments, owner and mode. Concurrent changes on
+// one machine are serialized.
+
+// Returns the new token. Creates the file if there is none. AlreadyExists: the name is in use.
+absl::StatusOr<std::string> CreateToken(const std::string& path, std::string_view name, Role role);
+// NotFound: no token has the name.
+absl::Status RevokeToken(const std::string& path, std::string_view name);
+
+}  // namespace flotilla::web
+
+#endif  // FLOTILLA_CLIENT_WEB_TOKENS_H_

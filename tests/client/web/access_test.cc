@@ -1,0 +1,225 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+#include <string>
+
+#include "tests/client/web/test_server.h"
+#include "tests/common/rpc/raw_connection.h"
+#include "tests/common/rpc/tls_client.h"
+#include "tests/common/tls/log_lines.h"
+#include "tests/common/tls/pki.h"
+
+namespace flotilla::web::testing {
+namespace {
+
+using ::testing::EndsWith;
+using ::testing::HasSubstr;
+using ::testing::Not;
+using ::testing::StartsWith;
+
+void AddGuardedRoutes(Router& router, const Services&) {
+  const Handler name = [](const CallPtr& call) { call->Respond({.body = call->caller().name}); };
+  router.Add({.method = "GET", .path = "/thing", .role = Role::kRead}, name);
+  router.Add({.method = "PUT", .path = "/thing", .role = Role::kWrite}, name);
+  // Without a role it requires admin.
+  router.Add({.method = "POST", .path = "/thing"}, name);
+  router.Add({.method = "GET", .path = "/events", .role = Role::kRead, .streams_response = true},
+             [](const CallPtr& call) {
+               call->BeginEvents();
+               call->WhenClosed([call] {});
+             });
+  router.Add({.method = "PUT", .path = "/upload", .role = Role::kWrite, .streams_body = true},
+             [](const CallPtr& call) { call->ReadBody([call](auto) {}); });
+}
+
+bool AwaitStatus(const TestServer& server, const Headers& headers, int status) {
+  return Await(rpc::kTestDeadline,
+               [&] { return server.Send("GET", "/thing", "", headers).status == status; });
+}
+
+Headers LogIn(const TestServer& server, const std::string& token) {
+  const Reply reply = server.Send("POST", "/api/session", R"({"token":" )" + token + R"(\n"})");
+  const std::string cookie = reply.Header("set-cookie");
+  EXPECT_THAT(cookie, EndsWith("; Path=/; HttpOnly; SameSite=Strict"));
+  return {{"Cookie", "other=1; " + cookie.substr(0, cookie.find(';'))}};
+}
+
+TEST(AccessTest, EachRoleIncludesTheLowerOnes) {
+  ASSERT_TRUE(base::SetLogLevel("info").ok());
+  const LogLines log;
+  const TestServer server(&AddGuardedRoutes, {.login = true});
+  const std::pair<const char*, Role> routes[] = {
+      {"GET", Role::kRead}, {"PUT", Role::kWrite}, {"POST", Role::kAdmin}};
+  for (const auto& [method, required] : routes) {
+    for (const Role role : {Role::kRead, Role::kWrite, Role::kAdmin}) {
+      EXPECT_EQ(server.Send(method, "/thing", "", server.As(role)).status,
+                role >= required ? 200 : 403);
+    }
+    EXPECT_EQ(server.Send(method, "/thing").status, 401);
+  }
+  EXPECT_EQ(server.Send("PUT", "/thing", "v", server.As(Role::kRead)).ErrorMessage(),
+            "this request requires the role write, but the token reader has the role read");
+  EXPECT_EQ(log.Count("POST /thing by root from 127.0.0.1:"), 1);
+  EXPECT_EQ(server.Send("GET", "/metrics").status, 401);
+  EXPECT_EQ(server.Send("GET", "/health").status, 200);
+  EXPECT_EQ(server.Send("GET", "/ready").status, 200);
+}
+
+TEST(AccessTest, InvalidTokensAreRefusedCountedAndRarelyLogged) {
+  const LogLines log;
+  const TestServer server(&AddGuardedRoutes, {.login = true});
+  const std::string token = server.token(Role::kAdmin);
+  for (const std::string& header : {"Bearer " + token + "0", "Bearer " + token.substr(0, 60),
+                                    std::string("Bearer"), "Basic " + token, token}) {
+    const Reply reply = server.Send("GET", "/thing", "", {{"Authorization", header}});
+    EXPECT_EQ(reply.ErrorCode(), "UNAUTHENTICATED") << header;
+    EXPECT_THAT(reply.Header("www-authenticate"), StartsWith("Bearer"));
+  }
+  for (int i = 0; i < 20; ++i) server.Send("GET", "/thing", "", {{"Authorization", "Bearer x"}});
+  EXPECT_THAT(log.Count("invalid or revoked"),
+              ::testing::AllOf(::testing::Ge(1), ::testing::Le(5)));
+  EXPECT_EQ(log.Count(token.substr(0, 60)), 0);
+  EXPECT_THAT(server.Send("GET", "/metrics", "", {{"Authorization", "bearer  " + token}}).body,
+              HasSubstr("flotilla_web_denied_total{reason=\"token\"} 25"));
+}
+
+TEST(AccessTest, ALoginWorksAtEveryInstanceUntilItsTokenIsRevoked) {
+  const TestServer first(&AddGuardedRoutes, {.login = true});
+  TestServerOptions options;
+  options.web.tokens = first.token_file();
+  const TestServer second(&AddGuardedRoutes, options);
+  EXPECT_EQ(first.Send("GET", "/api/session").status, 401);
+  EXPECT_EQ(first.Send("POST", "/api/session", R"({"token":"x"})").status, 401);
+  EXPECT_EQ(first.Send("POST", "/api/session", R"({"token":1})").status, 400);
+  const Headers cookie = LogIn(first, first.token(Role::kWrite));
+  EXPECT_EQ(second.Send("GET", "/api/session", "", cookie).body,
+            "{\"login\":true,\"name\":\"writer\",\"role\":\"write\"}\n");
+  EXPECT_THAT(second.Send("DELETE", "/api/session").Header("set-cookie"), HasSubstr("Max-Age=0"));
+  ASSERT_TRUE(RevokeToken(first.token_file(), "writer").ok());
+  EXPECT_TRUE(AwaitStatus(first, cookie, 401));
+  EXPECT_TRUE(AwaitStatus(second, cookie, 401));
+}
+
+TEST(AccessTest, RevocationEndsStreamsOfThatTokenOnly) {
+  const TestServer server(&AddGuardedRoutes, {.login = true});
+  const auto head = [&](const std::string& line, Role role) {
+    return line + " HTTP/1.1\r\nAuthorization: Bearer " + server.token(role) + "\r\n";
+  };
+  rpc::RawConnection revoked(server.port());
+  rpc::RawConnection kept(server.port());
+  rpc::RawConnection upload(server.port());
+  ASSERT_TRUE(revoked.Send(head("GET /events", Role::kWrite) + "\r\n"));
+  ASSERT_TRUE(kept.Send(head("GET /events", Role::kRead) + "\r\n"));
+  ASSERT_TRUE(upload.Send(head("PUT /upload", Role::kWrite) +
+                          "Expect: 100-continue\r\nContent-Length: 5\r\n\r\n"));
+  ASSERT_THAT(revoked.ReceiveUntil("retry"), EndsWith("retry"));
+  ASSERT_THAT(kept.ReceiveUntil("retry"), EndsWith("retry"));
+  ASSERT_THAT(upload.ReceiveUntil("\r\n\r\n"), HasSubstr("100 Continue"));
+  ASSERT_TRUE(RevokeToken(server.token_file(), "writer").ok());
+  EXPECT_TRUE(revoked.AwaitClose());
+  EXPECT_THAT(upload.ReceiveAll(), StartsWith("HTTP/1.1 401"));
+  EXPECT_THAT(server.Send("GET", "/metrics", "", server.As(Role::kRead)).body,
+              HasSubstr("\nflotilla_web_streams 1\n"));
+}
+
+TEST(AccessTest, ABrokenFileKeepsThePreviousTokensAndIsReported) {
+  const LogLines log;
+  const TestServer server(&AddGuardedRoutes, {.login = true});
+  const auto expect_unchanged = [&](const std::string& problem) {
+    EXPECT_TRUE(Await(rpc::kTestDeadline, [&] { return log.Count(problem) > 0; })) << problem;
+    EXPECT_EQ(server.Send("GET", "/thing").status, 401);
+    EXPECT_THAT(server.Send("GET", "/metrics", "", server.As(Role::kRead)).body,
+                HasSubstr("\nflotilla_web_token_file_valid 0\n"));
+  };
+  std::ofstream(server.token_file(), std::ios::app) << "nonsense\n";
+  expect_unchanged("line 5: expected NAME ROLE");
+  std::filesystem::remove(server.token_file());
+  expect_unchanged("No such file");
+  // An empty file is valid, and admits no client.
+  std::ofstream(server.token_file()) << "";
+  EXPECT_TRUE(AwaitStatus(server, server.As(Role::kRead), 401));
+  EXPECT_EQ(server.Send("GET", "/thing").status, 401);
+  EXPECT_EQ(log.Count("no client can log in"), 1);
+  const std::string token = CreateToken(server.token_file(), "new", Role::kRead).value();
+  EXPECT_TRUE(AwaitStatus(server, {{"Authorization", "Bearer " + token}}, 200));
+}
+
+TEST(AccessTest, HostMustNameTheServer) {
+  TestServerOptions options;
+  options.web.allowed_hosts = {"https://Console.example.com/", "*.example.org"};
+  const TestServer server(&AddGuardedRoutes, options);
+  const auto status = [&](const char* path, const char* host) {
+    return server.Send("GET", path, "", {{"Host", host}}).status;
+  };
+  for (const char* host : {"localhost:9000", "[::1]:8379", "10.1.2.3", "web.flotilla.svc:8379",
+                           "console.example.com", "a.example.org:443"}) {
+    EXPECT_EQ(status("/thing", host), 200) << host;
+  }
+  for (const char* host : {"example.com", "console.example.com.example.net", "aexample.org",
+                           "127.0.0.1.example.net:8379"}) {
+    EXPECT_EQ(status("/thing", host), 403) << host;
+    EXPECT_EQ(status("/", host), 403) << host;
+    EXPECT_EQ(status("/health", host), 200) << host;
+  }
+}
+
+TEST(AccessTest, PagesOfOtherOriginsAreRefusedAlsoWithoutTokens) {
+  TestServerOptions options;
+  options.web.allowed_hosts = {"console.example.com"};
+  const TestServer server(&AddGuardedRoutes, options);
+  const std::string own = "http://127.0.0.1:" + std::to_string(server.port());
+  const std::pair<Headers, int> cases[] = {
+      {{}, 200},
+      {{{"Origin", own}}, 200},
+      {{{"Sec-Fetch-Site", "none"}}, 200},
+      // Behind a port forward, and behind proxies that rewrite Host.
+      {{{"Origin", "http://localhost:9000"}, {"Host", "localhost:9000"}}, 200},
+      {{{"Origin", "https://example.com"}, {"Sec-Fetch-Site", "same-origin"}}, 200},
+      {{{"Origin", "http://proxy:81"}, {"X-Forwarded-Host", "proxy:81"}}, 200},
+      {{{"Origin", "http://console.example.com"}}, 200},
+      {{{"Origin", "http://console.example.com:81"}}, 403},
+      {{{"Origin", "http://example.net"}}, 403},
+      {{{"Origin", "http://127.0.0.1:1"}}, 403},
+      {{{"Origin", "null"}}, 403},
+      {{{"Origin", own}, {"Sec-Fetch-Site", "same-site"}}, 403},
+      {{{"Sec-Fetch-Site", "cross-site"}}, 403}};
+  for (const auto& [headers, status] : cases) {
+    for (const char* method : {"GET", "PUT"}) {
+      EXPECT_EQ(server.Send(method, "/thing", "", headers).status, status)
+          << method << ::testing::PrintToString(headers);
+    }
+    EXPECT_EQ(server.Send("POST", "/api/session", R"({"token":""})", headers).status, status);
+  }
+  const Reply preflight = server.Send("OPTIONS", "/thing", "", {{"Origin", "http://example.net"}});
+  EXPECT_EQ(preflight.status, 405);
+  EXPECT_EQ(preflight.Header("access-control-allow-origin"), "");
+  EXPECT_EQ(server.Send("GET", "/api/session").Json()["role"], "admin");
+}
+
+TEST(AccessTest, TheCertificateIsRenewedAndItsNamesAreHosts) {
+  const tls::Pki pki("web");
+  const tls::Files files = pki.Save("web", pki.Make("first", {"one.example.com"}));
+  TestServerOptions options{.login = true};
+  options.web.https_cert = files.cert;
+  options.web.https_key = files.key;
+  TestServer server(&AddGuardedRoutes, options);
+  EXPECT_THAT(server.web().url(), StartsWith("https://127.0.0.1:"));
+  const auto log_in = [&](const std::string& host) {
+    const std::string body = R"({"token":")" + server.token(Role::kRead) + "\"}";
+    return rpc::TlsClient(server.port())
+        .Ask("POST /api/session HTTP/1.0\r\nHost: " + host +
+             "\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body);
+  };
+  EXPECT_THAT(log_in("one.example.com"), HasSubstr("SameSite=Strict; Secure\r\n"));
+  EXPECT_THAT(log_in("two.example.com"), StartsWith("HTTP/1.1 403"));
+  EXPECT_THAT(server.Send("GET", "/health").ErrorMessage(), HasSubstr("use https://"));
+  pki.Save("web", pki.Make("second", {"two.example.com"}));
+  EXPECT_TRUE(
+      tls::AwaitRenewal([&] { return log_in("two.example.com").starts_with("HTTP/1.1 200"); }));
+  EXPECT_THAT(log_in("one.example.com"), Not(StartsWith("HTTP/1.1 200")));
+}
+
+}  // namespace
+}  // namespace flotilla::web::testing

@@ -1,0 +1,71 @@
+// What `flotilla web` parses before a handler runs: the token file, and a request with a streamed
+// body, its path, its query and its credentials.
+#include <cstdint>
+#include <string>
+
+#include "client/web/access.h"
+#include "client/web/router.h"
+#include "client/web/tokens.h"
+#include "common/base/check.h"
+#include "common/rpc/http_request_reader.h"
+#include "tests/fuzz/fuzz_target.h"
+
+namespace flotilla::fuzz {
+namespace {
+
+class WebRequestTarget final : public FuzzTarget {
+ public:
+  WebRequestTarget() {
+    CHECK_OK(tokens_.Start());
+    router_.Add({.method = "PUT", .path = "/a/{id}/{key...}"}, nullptr);
+  }
+
+  void Run(std::string_view input) override {
+    if (const auto tokens = web::ParseTokens(input); tokens.ok()) {
+      for (const web::Caller& token : *tokens)
+        CHECK(web::FindToken(*tokens, token.digest) == &token);
+    }
+    rpc::HttpRequestReader whole({.body_bytes = SIZE_MAX});
+    if (whole.Append(input) != rpc::HttpRequestReader::State::kWhole) return;
+    const rpc::HttpMessage& request = whole.message();
+    CHECK(StreamedBody(input) == request.body);
+    for (const auto& [name, value] : router_.Find(request.method, request.RawPath()).parameters) {
+      CHECK_LE(web::PercentDecode(value, false).value_or("").size(), value.size());
+    }
+    web::ParseQuery(request.target).IgnoreError();
+    access_.CheckHost(request, "fuzzer").IgnoreError();
+    CHECK(!access_.Authorize(request, "fuzzer", web::Role::kRead).ok());
+  }
+
+  std::vector<std::string> Seeds() const override {
+    return {"# note\r\nann read sha256:" + std::string(64, 'a') +
+                "\nbob ADMIN sha256:" + std::string(64, '0'),
+            "PUT /a/1/b%2f%00?q=a+b&r HTTP/1.1\r\nHost: [::1]:1\r\nAuthorization: Bearer x\r\n"
+            "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1\r\nc\r\n0\r\n\r\n",
+            "GET /a/1/ HTTP/1.1\r\nHost: h\r\nOrigin: http://h\r\nCookie: a=b; "
+            "flotilla_token=eA\r\n\r\n"};
+  }
+
+ private:
+  static std::string StreamedBody(std::string_view input) {
+    rpc::HttpRequestReader reader({.body_bytes = SIZE_MAX});
+    std::string body;
+    for (const char& byte : input) {
+      reader.Append({&byte, 1});
+      body += reader.TakeBody();
+    }
+    return body;
+  }
+
+  const env::SystemClock clock_;
+  metrics::Registry metrics_;
+  web::Router router_{&metrics_};
+  web::TokenWatcher tokens_{"/dev/null", &metrics_, [](const web::Tokens&) {}};
+  web::Access access_{&tokens_, nullptr, {"example.com"}, {nullptr, &clock_, &metrics_}};
+};
+
+}  // namespace
+
+std::unique_ptr<FuzzTarget> MakeWebRequestTarget() { return std::make_unique<WebRequestTarget>(); }
+
+}  // namespace flotilla::fuzz
