@@ -1,0 +1,49 @@
+// A thread that parses and formats large JSON, which would delay all other requests on the
+// server's loop or on the thread of the cluster's client.
+//
+// Thread-safe. A request has at most one task waiting, so the limit of connections bounds the
+// queue.
+#ifndef FLOTILLA_CLIENT_WEB_DATA_JSON_THREAD_H_
+#define FLOTILLA_CLIENT_WEB_DATA_JSON_THREAD_H_
+
+#include <cstddef>
+#include <deque>
+#include <string_view>
+
+#include "absl/functional/any_invocable.h"
+#include "common/base/mutex.h"
+#include "common/env/clock.h"
+#include "common/env/stage.h"
+#include "common/env/thread_scheduler.h"
+#include "common/metrics/registry.h"
+
+namespace flotilla::web::data {
+
+class JsonThread final : private env::Stage {
+ public:
+  using Task = absl::AnyInvocable<void() &&>;
+
+  // `clock` and `metrics` must outlive it.
+  JsonThread(const env::Clock* clock, metrics::Registry* metrics);
+  ~JsonThread() override { Stop(); }
+
+  // Runs a task about few `bytes` at once, on the caller's thread.
+  void Run(size_t bytes, Task task);
+  // Drops waiting tasks, and later ones. Idempotent.
+  void Stop();
+
+ private:
+  std::string_view name() const override { return "web-json"; }
+  bool RunOnce() override;
+
+  metrics::Gauge& waiting_;
+  Mutex mutex_;
+  std::deque<Task> tasks_ ABSL_GUARDED_BY(mutex_);
+  bool is_stopped_ ABSL_GUARDED_BY(mutex_) = false;
+  env::ThreadScheduler scheduler_;
+  env::Waker* const waker_;
+};
+
+}  // namespace flotilla::web::data
+
+#endif  // FLOTILLA_CLIENT_WEB_DATA_JSON_THREAD_H_

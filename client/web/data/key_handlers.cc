@@ -1,0 +1,247 @@
+// GET, PUT and DELETE of one key.
+#include <spdlog/fmt/fmt.h>
+
+#include <chrono>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "client/toolkit/record_reader.h"
+#include "client/web/data/batch_run.h"
+#include "client/web/data/etag.h"
+#include "client/web/data/handlers.h"
+#include "common/base/status_macros.h"
+#include "flotilla/client/txn_client.h"
+
+namespace flotilla::web::data {
+namespace {
+
+using Value = client::RawClient::Value;
+
+// Each failed attempt means that another write of the key succeeded.
+constexpr int kMostSwapAttempts = 100;
+
+struct KeyRequest {
+  Arguments arguments;
+  std::string key;
+  Preconditions preconditions;
+};
+
+absl::StatusOr<KeyRequest> ParseKeyRequest(const Request& request,
+                                           std::initializer_list<std::string_view> known) {
+  const Call& call = *request.call;
+  if (call.Parameter("key").empty()) {
+    return absl::InvalidArgumentError("the key is empty; to scan, omit the path's last slash");
+  }
+  KeyRequest parsed;
+  ASSIGN_OR_RETURN(parsed.arguments, ParseArguments(call.query(), known));
+  absl::StatusOr<std::string> key = cli::FromField(call.Parameter("key"), parsed.arguments.form);
+  if (!key.ok()) return InvalidAt("the key", key.status());
+  parsed.key = *std::move(key);
+  RETURN_IF_ERROR(request.keys.CheckKey(parsed.key));
+  ASSIGN_OR_RETURN(parsed.preconditions, PreconditionsOf(call.request()));
+  return parsed;
+}
+
+void AddETag(rpc::HttpResponse& response, std::string_view value) {
+  response.headers.emplace_back("ETag", '"' + ETagOf(value) + '"');
+}
+
+// REQUIRES: the preconditions do not hold for `value`, which is null if the key does not exist.
+void FailPreconditions(Call& call, const Preconditions& preconditions, const std::string* value) {
+  const bool is_if_match = preconditions.Evaluate(value) == Preconditions::Result::kIfMatchFails;
+  const std::string message =
+      fmt::format("{} does not hold: the key {}", is_if_match ? "If-Match" : "If-None-Match",
+                  value == nullptr ? "does not exist" : "exists, with the ETag " + ETagOf(*value));
+  rpc::HttpResponse response = ToApiError(412, message).ToResponse();
+  if (value != nullptr) AddETag(response, *value);
+  call.Respond(response);
+}
+
+void FailMissing(Call& call, const KeyRequest& get) {
+  ApiError error = ToApiError(absl::NotFoundError("the key does not exist"));
+  cli::Json key = cli::Json::object();
+  cli::AddBytes(key, "key", get.key, get.arguments.form);
+  error.details.emplace_back(key.begin().key(), cli::DumpJson(key.front()));
+  call.Fail(error);
+}
+
+void RespondRecord(const Request& request, client::TimedPair pair, cli::ByteForm form) {
+  const size_t bytes = pair.value.size();
+  request.json_thread->Run(bytes, [call = request.call, pair = std::move(pair), form] {
+    cli::Json json = cli::RecordToJson(pair, form);
+    json["etag"] = ETagOf(pair.value);
+    rpc::HttpResponse response{.body = cli::DumpJson(std::move(json)) + '\n'};
+    AddETag(response, pair.value);
+    call->Respond(response);
+  });
+}
+
+void RespondAsJson(const Request& request, const KeyRequest& get, std::string value) {
+  if (request.keys.space == Space::kTxn) {
+    return RespondRecord(request, {get.key, std::move(value)}, get.arguments.form);
+  }
+  auto on_ttl = [request, get, value = std::move(value)](
+                    absl::StatusOr<std::optional<std::chrono::seconds>> ttl) mutable {
+    if (!ttl.ok()) return request.call->Fail(ttl.status());
+    if (!ttl->has_value()) return FailMissing(*request.call, get);
+    RespondRecord(request, {get.key, std::move(value), static_cast<uint64_t>((*ttl)->count())},
+                  get.arguments.form);
+  };
+  request.call->keyspace().raw->GetTtlAsync(get.key, {}, std::move(on_ttl));
+}
+
+void RespondValue(const Request& request, const KeyRequest& get, std::string value) {
+  const Preconditions::Result result = get.preconditions.Evaluate(&value);
+  if (result == Preconditions::Result::kIfMatchFails) {
+    return FailPreconditions(*request.call, get.preconditions, &value);
+  }
+  const bool is_modified = result == Preconditions::Result::kHold;
+  if (is_modified && get.arguments.as_json) return RespondAsJson(request, get, std::move(value));
+  rpc::HttpResponse response{
+      .status = is_modified ? 200 : 304, .body = "", .content_type = "application/octet-stream"};
+  AddETag(response, value);
+  if (is_modified) response.body = std::move(value);
+  request.call->Respond(response);
+}
+
+// The response to `write` if it succeeds.
+rpc::HttpResponse WrittenResponse(const Operation& write) {
+  rpc::HttpResponse response{.status = 204, .body = ""};
+  if (write.kind == Operation::Kind::kPut) AddETag(response, write.pair.value);
+  return response;
+}
+
+client::WriteOptions OptionsOf(const Operation& write) {
+  return {.ttl = std::chrono::seconds(write.pair.ttl_seconds)};
+}
+
+void WriteRawKey(const CallPtr& call, Operation write) {
+  auto done = [call, response = WrittenResponse(write)](const absl::Status& status) {
+    if (!status.ok()) return call->Fail(status);
+    call->Respond(response);
+  };
+  client::RawClient& raw = *call->keyspace().raw;
+  if (write.kind == Operation::Kind::kDelete) {
+    return raw.DeleteAsync(std::move(write.pair.key), {}, std::move(done));
+  }
+  const client::WriteOptions options = OptionsOf(write);
+  raw.PutAsync(std::move(write.pair.key), std::move(write.pair.value), options, std::move(done));
+}
+
+// A conditional write of a raw key. Stores compare values, not tags: it evaluates the preconditions
+// on the current value, and swaps only if the key still has that value.
+class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
+ public:
+  ConditionalWrite(CallPtr call, Preconditions preconditions, Operation write)
+      : call_(std::move(call)),
+        preconditions_(std::move(preconditions)),
+        write_(std::move(write)) {}
+
+  void Start() {
+    // A key that is to be created needs no read: a swap that fails returns the value.
+    if (is_put() && preconditions_.Evaluate(nullptr) == Preconditions::Result::kHold) {
+      return Attempt(std::nullopt);
+    }
+    call_->keyspace().raw->GetAsync(write_.pair.key, {},
+                                    [self = shared_from_this()](absl::StatusOr<Value> value) {
+                                      if (!value.ok()) return self->call_->Fail(value.status());
+                                      self->Attempt(*std::move(value));
+                                    });
+  }
+
+ private:
+  bool is_put() const { return write_.kind == Operation::Kind::kPut; }
+
+  void Attempt(Value current) {
+    const std::string* const value = current ? &*current : nullptr;
+    if (preconditions_.Evaluate(value) != Preconditions::Result::kHold) {
+      return FailPreconditions(*call_, preconditions_, value);
+    }
+    if (!is_put() && !current) return call_->Respond(WrittenResponse(write_));
+    if (++attempts_ > kMostSwapAttempts) {
+      return call_->Fail(absl::AbortedError(fmt::format(
+          "other clients changed the key during each of {} attempts; nothing was written",
+          kMostSwapAttempts)));
+    }
+    auto done = [self = shared_from_this()](absl::StatusOr<client::CasResult> result) {
+      if (!result.ok()) return self->call_->Fail(result.status());
+      if (!result->swapped) return self->Attempt(std::move(result->previous));
+      self->call_->Respond(WrittenResponse(self->write_));
+    };
+    const Keyspace& keyspace = call_->keyspace();
+    if (is_put()) {
+      keyspace.raw->CompareAndSwapAsync(write_.pair.key, std::move(current), write_.pair.value,
+                                        OptionsOf(write_), std::move(done));
+    } else {
+      keyspace.data_sets->CompareAndDeleteAsync(write_.pair.key, *std::move(current), {},
+                                                std::move(done));
+    }
+  }
+
+  const CallPtr call_;
+  const Preconditions preconditions_;
+  const Operation write_;
+  int attempts_ = 0;
+};
+
+void WriteTxnKey(const CallPtr& call, Preconditions preconditions, Operation write) {
+  Batch batch;
+  if (!preconditions.empty())
+    batch.conditions.push_back({write.pair.key, std::move(preconditions)});
+  batch.operations.push_back(std::move(write));
+  RunBatch(call->keyspace(), Space::kTxn, std::move(batch), [call](absl::StatusOr<Outcome> run) {
+    if (!run.ok()) return call->Fail(run.status());
+    if (run->is_applied) return call->Respond(WrittenResponse(run->batch.operations.front()));
+    const Condition& condition = run->batch.conditions.front();
+    FailPreconditions(*call, condition.tags, ValueIn(run->values, condition.key));
+  });
+}
+
+void WriteKey(const Request& request, Preconditions preconditions, Operation write) {
+  if (request.keys.space == Space::kTxn) {
+    return WriteTxnKey(request.call, std::move(preconditions), std::move(write));
+  }
+  if (preconditions.empty()) return WriteRawKey(request.call, std::move(write));
+  std::make_shared<ConditionalWrite>(request.call, std::move(preconditions), std::move(write))
+      ->Start();
+}
+
+}  // namespace
+
+absl::Status GetKey(const Request& request) {
+  ASSIGN_OR_RETURN(KeyRequest get, ParseKeyRequest(request, {"hex", "format"}));
+  std::string key = get.key;
+  auto done = [request, get = std::move(get)](absl::StatusOr<Value> value) {
+    if (!value.ok()) return request.call->Fail(value.status());
+    if (!value->has_value()) return FailMissing(*request.call, get);
+    RespondValue(request, get, **std::move(value));
+  };
+  const Keyspace& keyspace = request.call->keyspace();
+  if (request.keys.space == Space::kRaw) {
+    keyspace.raw->GetAsync(std::move(key), {}, std::move(done));
+  } else {
+    (*keyspace.transactions)->GetAsync(key, {}, std::move(done));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status PutKey(const Request& request) {
+  ASSIGN_OR_RETURN(KeyRequest put, ParseKeyRequest(request, {"hex", "ttl"}));
+  Operation write{Operation::Kind::kPut,
+                  {std::move(put.key), request.call->TakeBody(), put.arguments.ttl_seconds}};
+  RETURN_IF_ERROR(request.keys.CheckPair(write.pair));
+  WriteKey(request, std::move(put.preconditions), std::move(write));
+  return absl::OkStatus();
+}
+
+absl::Status DeleteKey(const Request& request) {
+  ASSIGN_OR_RETURN(KeyRequest parsed, ParseKeyRequest(request, {"hex"}));
+  WriteKey(request, std::move(parsed.preconditions),
+           {Operation::Kind::kDelete, {std::move(parsed.key), ""}});
+  return absl::OkStatus();
+}
+
+}  // namespace flotilla::web::data

@@ -1,0 +1,67 @@
+// Transactions in virtual time, where two of them overlap for certain.
+#include "client/web/data/batch_run.h"
+
+#include <gtest/gtest.h>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "flotilla/client/txn_client.h"
+#include "tests/client/txn/txn_world.h"
+
+namespace flotilla::web::data {
+namespace {
+
+class TransactionRunTest : public ::testing::Test {
+ protected:
+  TransactionRunTest() {
+    world_.cluster.Split("b");
+    keyspace_.transactions = &world_.AddClient();
+  }
+
+  // Starts all at the same instant.
+  std::vector<absl::StatusOr<Outcome>> RunAll(const std::vector<std::string>& requests) {
+    std::vector<absl::StatusOr<Outcome>> outcomes;
+    for (const std::string& request : requests) {
+      RunBatch(keyspace_, Space::kTxn, ParseBatch(request, {Space::kTxn, 100}).value(),
+               [&outcomes](absl::StatusOr<Outcome> run) { outcomes.push_back(std::move(run)); });
+    }
+    world_.RunUntil([&] { return outcomes.size() == requests.size(); });
+    return outcomes;
+  }
+
+  client::testing::TxnWorld world_;
+  Keyspace keyspace_;
+};
+
+TEST_F(TransactionRunTest, ConditionsOnKeysThatAreOnlyReadExcludeWriteSkew) {
+  const auto outcomes = RunAll({R"({"conditions": [{"key": "a", "exists": false}],
+                                    "operations": [{"op": "put", "key": "b", "value": "1"}]})",
+                                R"({"conditions": [{"key": "b", "exists": false}],
+                                    "operations": [{"op": "put", "key": "a", "value": "1"}]})"});
+  EXPECT_NE(outcomes[0].value().is_applied, outcomes[1].value().is_applied);
+}
+
+TEST_F(TransactionRunTest, GetsAreSerializedToo) {
+  const auto outcomes = RunAll(
+      {R"({"operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "b", "value": "1"}]})",
+       R"({"operations": [{"op": "get", "key": "b"}, {"op": "put", "key": "a", "value": "1"}]})"});
+  EXPECT_EQ(outcomes[0].value().values.size() + outcomes[1].value().values.size(), 1u);
+}
+
+TEST_F(TransactionRunTest, ACommitWithoutAResponseIsUndeterminedAndDoesNotRunAgain) {
+  using client::testing::TxnFault;
+  world_.fault = [](const std::string& name) {
+    const bool is_lost = name.ends_with("Prewrite");
+    return TxnFault{.loss = is_lost ? TxnFault::Loss::kAnswer : TxnFault::Loss::kNone};
+  };
+  const auto outcomes = RunAll({R"({"operations": [{"op": "put", "key": "a", "value": "1"}]})"});
+  EXPECT_TRUE(client::IsUndetermined(outcomes[0].status())) << outcomes[0].status();
+  const auto prewrites = world_.Sent<kvrpcpb::PrewriteRequest>();
+  ASSERT_FALSE(prewrites.empty());
+  EXPECT_EQ(prewrites.front().start_version(), prewrites.back().start_version());
+}
+
+}  // namespace
+}  // namespace flotilla::web::data

@@ -1,0 +1,199 @@
+// What a real cluster cannot show on demand: races and failures at chosen moments.
+// tests/web/http_api_test.py has the rest.
+#include "client/web/data/routes.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <set>
+#include <string>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_replace.h"
+#include "client/web/data/etag.h"
+#include "tests/client/web/test_server.h"
+
+namespace flotilla::web::testing {
+namespace {
+
+using client::testing::Script;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+// `count` records of 100 KB, ten to a batch of the import.
+std::string LargeLines(int count) {
+  std::string lines;
+  for (int i = 0; i < count; ++i) {
+    lines += R"({"key":"k)" + std::to_string(1000 + i) + R"(","value":")" +
+             std::string(100'000, 'v') + "\"}\n";
+  }
+  return lines;
+}
+
+class DataRoutesTest : public ::testing::Test {
+ protected:
+  void Put(const std::string& key, const std::string& value) {
+    ASSERT_EQ(server_.Send("PUT", "/raw/" + key, value).status, 204);
+    server_.cluster().ClearRequests();
+  }
+  std::string Get(const std::string& key) { return server_.Send("GET", "/raw/" + key).body; }
+  // For the request to a store that follows `skipped` others.
+  void ScriptAfter(int skipped, Script script) {
+    for (int i = 0; i < skipped; ++i) server_.cluster().AddScript(0, Script());
+    server_.cluster().AddScript(0, std::move(script));
+  }
+  Script Overwrite(const std::string& key, const std::string& value) {
+    Script script;
+    script.before = [this, key, value] { server_.cluster().Spoil(key, value); };
+    return script;
+  }
+  static Script Failure(absl::Status status, bool is_applied = false) {
+    Script script;
+    script.rpc_error = std::move(status);
+    script.apply_first = is_applied;
+    return script;
+  }
+  static Script LostResponse() { return Failure(absl::UnavailableError("connection reset"), true); }
+  static Headers IfMatch(const std::string& value) {
+    return {{"If-Match", '"' + data::ETagOf(value) + '"'}};
+  }
+
+  TestServer server_{&AddDataRoutes};
+};
+
+TEST_F(DataRoutesTest, TheDescriptionHasExactlyTheRoutes) {
+  metrics::Registry registry;
+  Router router(&registry);
+  AddDataRoutes(router, {nullptr, server_.web().services().clock, &registry});
+  std::set<std::string> routes;
+  for (const Router::Entry& entry : router.entries()) {
+    routes.insert(entry.route.method + " " + absl::StrReplaceAll(entry.route.path, {{"...", ""}}));
+  }
+  const nlohmann::json description = server_.Send("GET", "/openapi.json").Json();
+  std::set<std::string> described;
+  for (const auto& [path, methods] : description.at("paths").items()) {
+    for (const auto& [method, operation] : methods.items()) {
+      described.insert(absl::AsciiStrToUpper(method) + " " + path);
+    }
+  }
+  EXPECT_EQ(routes, described);
+}
+
+TEST_F(DataRoutesTest, AWriteBetweenCheckAndSwapFailsThePrecondition) {
+  for (const std::string method : {"PUT", "DELETE"}) {
+    Put("k", "old");
+    ScriptAfter(1, Overwrite("k", "theirs"));
+    const Reply reply =
+        server_.Send(method, "/raw/k", method == "PUT" ? "mine" : "", IfMatch("old"));
+    EXPECT_EQ(reply.status, 412) << method;
+    EXPECT_EQ(reply.Header("etag"), IfMatch("theirs").front().second);
+    EXPECT_EQ(Get("k"), "theirs");
+  }
+}
+
+TEST_F(DataRoutesTest, AWriteBetweenCheckAndSwapIsOverwrittenIfThePreconditionStillHolds) {
+  Put("k", "old");
+  ScriptAfter(1, Overwrite("k", "theirs"));
+  EXPECT_EQ(server_.Send("PUT", "/raw/k", "mine", {{"If-Match", "*"}}).status, 204);
+  EXPECT_EQ(Get("k"), "mine");
+}
+
+TEST_F(DataRoutesTest, SwapAttemptsAreBounded) {
+  Put("k", "old");
+  for (int i = 0; i < 200; ++i) ScriptAfter(0, Overwrite("k", std::to_string(i)));
+  const Reply reply = server_.Send("PUT", "/raw/k", "mine", {{"If-Match", "*"}});
+  EXPECT_EQ(reply.status, 409);
+  EXPECT_THAT(reply.ErrorMessage(), HasSubstr("100 attempts"));
+}
+
+TEST_F(DataRoutesTest, AnUndeterminedWriteIsReportedAndNotRetried) {
+  const auto expect_undetermined = [this](const std::string& method, const std::string& target,
+                                          const std::string& body, const Headers& headers) {
+    SCOPED_TRACE(method + " " + target);
+    Put("k", "old");
+    const int reads = headers.empty() ? 0 : 1;
+    ScriptAfter(reads, LostResponse());
+    const Reply reply = server_.Send(method, target, body, headers);
+    EXPECT_EQ(reply.status, 504);
+    EXPECT_EQ(reply.ErrorCode(), "UNDETERMINED");
+    EXPECT_EQ(server_.cluster().requests().size(), reads + 1u);
+  };
+  expect_undetermined("PUT", "/raw/k", "new", {});
+  expect_undetermined("PUT", "/raw/k", "new", IfMatch("old"));
+  expect_undetermined("DELETE", "/raw/k", "", {});
+  expect_undetermined("DELETE", "/raw/k", "", IfMatch("old"));
+  expect_undetermined("POST", "/raw", R"({"operations":[{"op":"delete","key":"k"}]})", {});
+  expect_undetermined("POST", "/import/raw", R"({"key":"k","value":"new"})", {});
+}
+
+TEST_F(DataRoutesTest, ABatchThatIsPartlyWrittenIsUndetermined) {
+  ScriptAfter(1, Failure(absl::PermissionDeniedError("refused")));
+  const Reply reply = server_.Send(
+      "POST", "/raw",
+      R"({"operations":[{"op":"put","key":"a","value":"1"},{"op":"delete","key":"b"}]})");
+  EXPECT_EQ(reply.status, 504);
+  EXPECT_THAT(reply.ErrorMessage(), HasSubstr("partly written"));
+  EXPECT_EQ(Get("a"), "1");
+}
+
+TEST_F(DataRoutesTest, AFailedImportNamesWhatWasWrittenAndStops) {
+  // Each record is a request to the store.
+  ScriptAfter(25, LostResponse());
+  const nlohmann::json error =
+      server_.Send("POST", "/import/raw", LargeLines(50)).Json().at("error");
+  EXPECT_EQ(error.at("code"), "UNDETERMINED");
+  EXPECT_THAT(error.at("message").get<std::string>(), HasSubstr("lines 21 to 30"));
+  EXPECT_EQ(error.at("written"), 20);
+  EXPECT_EQ(error.at("next_line"), 21);
+  EXPECT_GE(server_.cluster().entries().size(), 21u);
+  EXPECT_LE(server_.cluster().entries().size(), 30u);
+}
+
+TEST_F(DataRoutesTest, AnExportThatFailsHalfwayEndsInAnErrorAndIsNotTerminated) {
+  ASSERT_EQ(server_.Send("POST", "/import/raw", LargeLines(150)).status, 200);
+  // More pages than the export reads ahead.
+  constexpr int kGoodPages = 12;
+  ScriptAfter(kGoodPages, Failure(absl::InvalidArgumentError("broken")));
+  const Reply partial = server_.Stream("/export/raw", [](const std::string&) { return false; });
+  EXPECT_EQ(partial.status, 200);
+  EXPECT_TRUE(partial.body.starts_with(R"({"key":"k1000")"));
+  const std::string last = partial.body.substr(partial.body.rfind('\n', partial.body.size() - 2));
+  EXPECT_THAT(nlohmann::json::parse(last).at("error").dump(), HasSubstr("broken"));
+  EXPECT_EQ(server_.Send("POST", "/import/raw", partial.body).status, 400);
+
+  ScriptAfter(kGoodPages, Failure(absl::InvalidArgumentError("broken")));
+  EXPECT_EQ(server_.Send("GET", "/export/raw").status, 0);
+  ScriptAfter(0, Failure(absl::InvalidArgumentError("broken")));
+  EXPECT_EQ(server_.Send("GET", "/export/raw").status, 400);
+}
+
+TEST_F(DataRoutesTest, ScansHaveTtlsWithStoresOfTheFirstRelease) {
+  server_.cluster().ForgetDataSets();
+  Put("k?ttl=1m", "v");
+  EXPECT_EQ(server_.Send("GET", "/raw").body,
+            "{\"items\":[{\"key\":\"k\",\"value\":\"v\",\"ttl_seconds\":60}]}\n");
+}
+
+TEST(DataRolesTest, ReadersCannotWrite) {
+  TestServer server(&AddDataRoutes, {.login = true});
+  const auto statuses = [&server](const Headers& as) {
+    return std::vector<int>{
+        server.Send("GET", "/raw/none", "", as).status,
+        server.Send("GET", "/raw", "", as).status,
+        server.Send("GET", "/export/raw", "", as).status,
+        server.Send("POST", "/raw", R"({"operations":[{"op":"get","key":"k"}]})", as).status,
+        server.Send("POST", "/raw", R"({"operations":[{"op":"delete","key":"k"}]})", as).status,
+        server.Send("DELETE", "/raw/k", "", as).status,
+        server.Send("PUT", "/raw/k", "v", as).status,
+        server.Send("POST", "/import/raw", R"({"key":"k","value":"v"})", as).status};
+  };
+  EXPECT_THAT(statuses({}), ::testing::Each(401));
+  EXPECT_THAT(statuses(server.As(Role::kRead)),
+              ElementsAre(404, 200, 200, 200, 403, 403, 403, 403));
+  EXPECT_TRUE(server.cluster().entries().empty());
+  EXPECT_THAT(statuses(server.As(Role::kWrite)),
+              ElementsAre(404, 200, 200, 200, 200, 204, 204, 200));
+}
+
+}  // namespace
+}  // namespace flotilla::web::testing

@@ -1,0 +1,69 @@
+// What the HTTP API for data parses: batches, lists of ETags, query parameters and cursors.
+#include <nlohmann/json.hpp>
+
+#include "absl/strings/escaping.h"
+#include "client/web/data/batch.h"
+#include "client/web/data/cursor.h"
+#include "common/base/check.h"
+#include "common/base/checksum.h"
+#include "tests/fuzz/fuzz_input.h"
+#include "tests/fuzz/fuzz_target.h"
+
+namespace flotilla::fuzz {
+namespace {
+
+namespace data = web::data;
+
+void ReadBatch(std::string_view text) {
+  const auto batch = data::ParseBatch(text, {data::Space::kTxn, 100});
+  if (!batch.ok()) return;
+  const cli::Json json = cli::ParseJson(text).value();
+  CHECK_EQ(batch->operations.size(), json.value("operations", cli::Json::array()).size());
+  CHECK_EQ(batch->conditions.size(), json.value("conditions", cli::Json::array()).size());
+  data::Values values;
+  for (const std::string& key : batch->KeysToRead()) values[key] = key;
+  CHECK_EQ(batch->ResultsToJson(values, cli::ByteForm::kLiteral).size(), batch->operations.size());
+  CHECK_EQ(batch->FailedToJson(values, cli::ByteForm::kHex).size(), batch->Failed(values).size());
+}
+
+void ReadScan(std::string_view query) {
+  const auto parameters = web::ParseQuery("/raw?" + std::string(query));
+  if (!parameters.ok()) return;
+  auto arguments = data::ParseArguments(*parameters, {"hex", "ttl", "format", "prefix", "start",
+                                                      "end", "limit", "reverse", "cursor"});
+  if (!arguments.ok()) return;
+  const auto cursor = data::CursorOf(*arguments, data::Space::kRaw, "DEFAULT");
+  if (!cursor.ok()) return;
+  arguments->cursor = cursor->Encode();
+  CHECK(data::CursorOf(*arguments, data::Space::kRaw, "DEFAULT").value().Encode() ==
+        arguments->cursor);
+  CHECK(!data::CursorOf(*arguments, data::Space::kTxn, "DEFAULT").ok());
+}
+
+class DataApiTarget final : public FuzzTarget {
+ public:
+  void Run(std::string_view input) override {
+    FuzzInput in(input);
+    const uint64_t what = in.Below(4);
+    if (what == 0) return ReadBatch(in.Rest());
+    if (what == 1) return ReadScan(in.Rest());
+    // With a valid checksum, which mutations would not find.
+    if (what == 2) return ReadScan("cursor=" + absl::WebSafeBase64Escape(Seal("c1", in.Rest())));
+    const auto list = data::ParseTagList("If-Match", in.Rest());
+    CHECK(!list.ok() || list->is_any == list->tags.empty());
+  }
+  std::vector<std::string> Seeds() const override {
+    return {std::string(1, '\0') +
+                R"({"conditions": [{"key": "a", "value": [1.10, {"b": "]"}]}, {"key_hex": "ff",
+                "exists": true}, {"key": "c", "etag": "1f"}], "operations": [{"op": "get",
+                "key": "a"}, {"op": "put", "key": "a", "value": 5}, {"op": "delete", "key": "c"}]})",
+            "\1hex&prefix=61&start=6162&end=62&limit=5&reverse=true&ttl=1h30m&format=json",
+            "\2" + std::string(16, 'h') + "\5\1\1ab", "\3\"a\", W/\"b\", c"};
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<FuzzTarget> MakeDataApiTarget() { return std::make_unique<DataApiTarget>(); }
+
+}  // namespace flotilla::fuzz

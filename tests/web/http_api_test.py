@@ -1,0 +1,430 @@
+#!/usr/bin/env python3
+"""The HTTP API for data against a real cluster. Every response is validated against the OpenAPI description that the
+server serves, and the examples of docs/http_api.md are run. tests/client/web/data has the races and failures."""
+import base64
+import concurrent.futures
+import ctypes
+import http.client
+import json
+import os
+import pathlib
+import re
+import socket
+import subprocess
+import tempfile
+import time
+import unittest
+import urllib.parse
+
+import jsonschema
+
+import browser
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+FLOTILLA = pathlib.Path(os.environ.get("FLOTILLA_BIN", ROOT / "build" / "bin")).resolve() / "flotilla"
+SPACES = ("raw", "txn")
+
+
+def free_port_base():
+    """For `flotilla up` with one store; below the ports that the system hands out."""
+    first = int(os.environ.get("FLOTILLA_PORT_BASE", 26000))
+    for base in range(first, first + 100, 2):
+        try:
+            for port in (base, base + 101, base + 201, base + 251):
+                with socket.create_server(("127.0.0.1", port)):
+                    pass
+            return base
+        except OSError:
+            continue
+    raise RuntimeError("no free ports")
+
+
+class Cluster:
+    """One PD member, one store and `flotilla web`."""
+
+    def __init__(self, add_cleanup, *options):
+        directory = tempfile.TemporaryDirectory(prefix="flotilla-http-api.")
+        add_cleanup(directory.cleanup)
+        self.directory = pathlib.Path(directory.name)
+        base = free_port_base()
+        self.command = [FLOTILLA, "--pd", f"127.0.0.1:{base}", *options]
+        add_cleanup(subprocess.run, [FLOTILLA, "down", "--data", self.directory / "data"], capture_output=True)
+        subprocess.run([FLOTILLA, *options, "up", "--stores", "1", "--pds", "1", "--data", self.directory / "data",
+                        "--port-base", str(base), "--no-web", "--detach"], check=True, stdout=subprocess.DEVNULL)
+        self.web = subprocess.Popen([*self.command, "--json", "web", "--listen", "127.0.0.1:0", "--log-level", "error"],
+                                    stdout=subprocess.PIPE)
+        add_cleanup(self.web.communicate)
+        add_cleanup(self.web.terminate)
+        self.url = json.loads(self.web.stdout.readline())["url"].rstrip("/")
+        self.description = json.loads(self.exchange("GET", "/openapi.json").body)
+        self.validated = set()
+        deadline = time.monotonic() + 30
+        while self.exchange("GET", "/ready").status != 200:
+            assert time.monotonic() < deadline, "the web server is not ready"
+
+    def cli(self, *words, stdin=None):
+        return subprocess.run([*self.command, *words], input=stdin, check=True, stdout=subprocess.PIPE).stdout
+
+    def connect(self):
+        return http.client.HTTPConnection(urllib.parse.urlsplit(self.url).netloc, timeout=60)
+
+    def exchange(self, method, target, body=None, headers=None):
+        connection = self.connect()
+        try:
+            connection.request(method, target, body, headers or {})
+            response = connection.getresponse()
+            response.body = response.read()
+            return response
+        finally:
+            connection.close()
+
+    def send(self, method, target, body=None, **headers):
+        """The response, with `body` and perhaps `json`, after validating it. A dict as `body` is sent as JSON."""
+        response = self.exchange(method, target, json.dumps(body).encode() if isinstance(body, dict) else body,
+                                 {name.replace("_", "-"): value for name, value in headers.items()})
+        url = urllib.parse.urlsplit(target)
+        operation = self.description["paths"][re.sub(r"^/(raw|txn)/.*", r"/\1/{key}", url.path)][method.lower()]
+        if response.status < 300:
+            known = {self.resolve(parameter)["name"] for parameter in operation["parameters"]}
+            assert {name for name, _ in urllib.parse.parse_qsl(url.query, keep_blank_values=True)} <= known, target
+            if isinstance(body, dict):
+                self.validate(body, operation["requestBody"]["content"]["application/json"]["schema"])
+            self.validated.add(operation["operationId"])
+        responses = operation["responses"]
+        self.validate_response(response, self.resolve(responses.get(str(response.status), responses["default"])))
+        return response
+
+    def validate_response(self, response, described):
+        for name, header in described.get("headers", {}).items():
+            self.validate(response.headers[name], self.resolve(header)["schema"])
+        if "content" not in described:
+            assert response.body == b"", response.body
+            return
+        content_type = response.headers.get_content_type()
+        schema = described["content"][content_type]["schema"]
+        if content_type == "application/json":
+            response.json = json.loads(response.body)
+            self.validate(response.json, schema)
+        elif content_type == "application/jsonl":
+            response.json = [json.loads(line) for line in response.body.splitlines()]
+            self.validate(response.json, {"type": "array", "items": {"$ref": "#/components/schemas/Record"}})
+
+    def resolve(self, node):
+        if "$ref" not in node:
+            return node
+        _, _, kind, name = node["$ref"].split("/")
+        return self.description["components"][kind][name]
+
+    def validate(self, value, schema):
+        jsonschema.Draft4Validator({"allOf": [schema], "components": self.description["components"]}).validate(value)
+
+
+def put(key, value, **more):
+    return {"op": "put", "key": key, "value": value, **more}
+
+
+def get(key):
+    return {"op": "get", "key": key}
+
+
+def lines(records):
+    return "".join(json.dumps(record) + "\n" for record in records).encode()
+
+
+def from_the_future(cursor):
+    """The cursor with the highest byte of its timestamp raised, and a valid checksum."""
+    body = bytearray(base64.urlsafe_b64decode(cursor + "=="))[:-8]
+    body[2 + 16 + 8] += 1
+    xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
+    xxh3.restype = ctypes.c_uint64
+    return base64.urlsafe_b64encode(body + xxh3(bytes(body), ctypes.c_size_t(len(body))).to_bytes(8, "big")).decode()
+
+
+def in_parallel(count, function):
+    with concurrent.futures.ThreadPoolExecutor(count) as pool:
+        return list(pool.map(function, range(count)))
+
+
+class HttpApiTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(cls.addClassCleanup)
+        cls.cluster.cli("keyspace", "create", "ring", "--partitioning", "hash", "--arcs", "4")
+        cls.cluster.cli("keyspace", "create", "copy")
+        cls.cluster.cli("region", "split", "scan/3")
+        cls.cluster.cli("--transactional", "region", "split", "account/2", "scan/3")
+
+    def expect(self, status, method, target, body=None, **headers):
+        response = self.cluster.send(method, target, body, **headers)
+        self.assertEqual(response.status, status, f"{method} {target[:200]}: {response.body[:500]}")
+        return response
+
+    def expect_error(self, status, part, *request, **headers):
+        error = self.expect(status, *request, **headers).json["error"]
+        self.assertIn(part, error["message"])
+        return error
+
+    def scan(self, target):
+        """The pages of a scan."""
+        pages = [self.expect(200, "GET", target).json]
+        while "cursor" in pages[-1]:
+            pages.append(self.expect(200, "GET", f"{target}&cursor={pages[-1]['cursor']}").json)
+        return [page["items"] for page in pages]
+
+    def test_examples_of_the_docs(self):
+        blocks = re.findall(r"```console\n(.*?)```", (ROOT / "docs" / "http_api.md").read_text(), re.DOTALL)
+        examples = re.findall(r"^\$ (.*\n(?: .*\n)*)((?:[^$].*\n)*)", "".join(blocks), re.MULTILINE)
+        self.assertEqual(len(examples), "".join(blocks).count("$ "))
+        self.assertGreater(len(examples), 20)
+        script = "set -e -o pipefail\n" + "".join(command + "printf '\\0'\n" for command, _ in examples)
+        outputs = subprocess.run(["bash", "-c", script], cwd=self.cluster.directory, check=True, stdout=subprocess.PIPE,
+                                 text=True, env={"PATH": os.environ["PATH"], "URL": self.cluster.url}).stdout.split("\0")
+        for (command, expected), output in zip(examples, outputs):
+            # In the docs, ... stands for a number, a tag or a cursor.
+            pattern = r"[\w-]+".join(re.escape(part) for part in expected.strip().split("..."))
+            self.assertRegex(output.strip(), f"^{pattern}$", command)
+
+    def test_every_described_operation_has_a_valid_response(self):
+        self.cluster.validated.clear()
+        for space in SPACES:
+            self.expect(204, "PUT", f"/{space}/all/a", b"\xff")
+            self.expect(200, "GET", f"/{space}/all/a?format=json")
+            self.expect(200, "POST", f"/{space}", {"operations": [get("all/a"), put("all/b", ""), get("all/c")]})
+            self.expect(200, "GET", f"/{space}?prefix=all/&limit=1")
+            self.expect(200, "POST", f"/import/{space}", self.expect(200, "GET", f"/export/{space}?prefix=all/").body)
+            self.expect(204, "DELETE", f"/{space}/all/a")
+        paths = self.cluster.description["paths"].values()
+        described = {operation["operationId"] for path in paths for operation in path.values()}
+        self.assertEqual(self.cluster.validated, described)
+
+    def test_keys_and_values_are_any_bytes(self):
+        value = bytes(range(256))
+        for space in SPACES:
+            for key in (b"odd//a/", b"odd a+b", b"odd/../.", b"odd%41?#&", "odd\u00e9".encode(), b"odd" + value, b"o" * 8188):
+                path = f"/{space}/{urllib.parse.quote(key, safe='/+')}"
+                self.expect(204, "PUT", path, value, Content_Type="multipart/form-data")
+                self.assertEqual(self.expect(200, "GET", path).body, value)
+                record = self.expect(200, "GET", f"/{space}/{key.hex()}?hex=true&format=json").json
+                self.assertEqual((record["key_hex"], record["value_hex"]), (key.hex(), value.hex()))
+                self.expect(204, "PUT", path, b"")
+                self.assertEqual(self.expect(200, "GET", path).body, b"")
+                self.expect(204, "DELETE", path)
+                self.assertEqual(self.expect(404, "GET", f"/{space}/{key.hex()}?hex").json["error"]["key_hex"], key.hex())
+
+    def test_spaces_and_keyspaces_are_separate(self):
+        targets = ("/raw/where", "/txn/where", "/raw/where?keyspace=ring", "/txn/where?keyspace=copy")
+        for target in targets:
+            self.expect(204, "PUT", target, target.encode())
+        self.assertEqual(tuple(self.expect(200, "GET", target).body.decode() for target in targets), targets)
+        self.assertEqual(self.cluster.cli("--keyspace", "ring", "kv", "get", "where").strip(), b"/raw/where?keyspace=ring")
+        self.assertNotIn("key", self.expect_error(404, "nowhere", "GET", "/raw/where?keyspace=nowhere"))
+        self.expect_error(409, "partitioned by hash", "GET", "/txn/where?keyspace=ring")
+
+    def test_preconditions(self):
+        for path in ("/raw/tagged", "/txn/tagged", "/raw/tagged?keyspace=ring"):
+            self.expect(412, "PUT", path, b"1", If_Match="*")
+            self.expect(412, "DELETE", path, If_Match="*")
+            self.expect(204, "DELETE", path, If_None_Match="*")
+            self.expect(404, "GET", path, If_Match="*")
+            tag = self.expect(204, "PUT", path, b"1", If_None_Match="*").headers["ETag"]
+            self.assertEqual(self.expect(412, "PUT", path, b"2", If_None_Match="*").headers["ETag"], tag)
+            self.expect(412, "PUT", path, b"2", If_None_Match=f'"other", {tag}')
+            self.expect(412, "PUT", path, b"2", If_Match=f"W/{tag}")
+            self.expect(412, "PUT", path, b"2", If_Match=tag, If_None_Match=tag)
+            self.expect(304, "GET", path, If_None_Match=f'"other", W/{tag}')
+            self.expect(412, "GET", path, If_Match='"other"', If_None_Match=tag)
+            self.assertEqual(self.expect(200, "GET", path, If_Match=tag, If_None_Match='"other"').body, b"1")
+            second = self.expect(204, "PUT", path, b"2", If_Match=f'"other", {tag}').headers["ETag"]
+            self.expect(412, "DELETE", path, If_Match=tag)
+            self.expect(204, "PUT", path, b"2", If_None_Match=tag)
+            self.expect(204, "DELETE", path, If_Match=second.strip('"'))
+            self.expect(404, "GET", path)
+
+    def test_ttls(self):
+        def ttl():
+            return self.expect(200, "GET", "/raw/lease?format=json").json.get("ttl_seconds")
+        tag = self.expect(204, "PUT", "/raw/lease?ttl=1h", b"1").headers["ETag"]
+        self.expect(412, "PUT", "/raw/lease?ttl=5", b"2", If_None_Match="*")
+        self.assertIn(ttl(), range(3500, 3602))
+        self.expect(204, "PUT", "/raw/lease?ttl=7200", b"1", If_Match=tag)
+        self.assertIn(ttl(), range(7100, 7202))
+        self.expect(204, "PUT", "/raw/lease", b"1", If_Match=tag)
+        self.assertIsNone(ttl())
+        self.expect(204, "PUT", "/raw/lease?ttl=1", b"1")
+        deadline = time.monotonic() + 30
+        while self.cluster.send("GET", "/raw/lease").status == 200:
+            self.assertLess(time.monotonic(), deadline)
+        self.expect(412, "PUT", "/raw/lease", b"2", If_Match=tag)
+        self.expect(204, "PUT", "/raw/lease", b"2", If_None_Match="*")
+
+    def test_operations_see_earlier_ones(self):
+        body = (b'\xef\xbb\xbf{"operations": [{"op": "get", "key": "seq"},'
+                b'{"value": [1.10, {"a": "]"}], "op": "put", "key": "seq"},'
+                b'{"op": "get", "key": "seq"}, {"op": "delete", "key": "seq"}, {"op": "get", "key": "seq"}]}\r\n')
+        for space in SPACES:
+            self.expect(204, "PUT", f"/{space}/seq", b"old")
+            results = self.expect(200, "POST", f"/{space}", body).json["results"]
+            self.assertEqual([result.get("value") for result in results], ["old", None, '[1.10, {"a": "]"}]', None, None])
+            self.expect(404, "GET", f"/{space}/seq")
+
+    def test_the_largest_batch(self):
+        keys = [f"many/{i}" for i in range(1000)]
+        for space in SPACES:
+            self.expect(200, "POST", f"/{space}", json.dumps({"operations": [put(key, key) for key in keys]}))
+            read = self.expect(200, "POST", f"/{space}", json.dumps({"operations": [get(key) for key in keys]}))
+            self.assertEqual([result["value"] for result in read.json["results"]], keys)
+
+    def test_scans(self):
+        keys = [f"scan/{i}" for i in range(6)]
+        for path in ("/raw?", "/txn?", "/raw?keyspace=ring&"):
+            self.expect(200, "POST", path.rstrip("?&"), {"operations": [put(key, "v") for key in keys + ["scan", "scan0"]]})
+            for query, expected in (("limit=3", [keys[:3], keys[3:]]), ("limit=4&reverse", [keys[:1:-1], keys[1::-1]]),
+                                    ("start=scan/2&end=scan/4&limit=1", [[keys[2]], [keys[3]]]), ("start=t", [[]])):
+                pages = self.scan(f"{path}prefix=scan/&{query}")
+                self.assertEqual([[item["key"] for item in page] for page in pages], expected, path + query)
+            self.assertEqual(self.scan(f"{path}hex&prefix={b'scan/0'.hex()}&keys_only"), [[{"key_hex": b"scan/0".hex()}]])
+
+    def test_cursors_are_validated_and_keep_their_snapshot(self):
+        self.expect(200, "POST", "/txn", {"operations": [put("page/a", "1"), put("page/b", "1")]})
+        cursor = self.expect(200, "GET", "/txn?prefix=page/&limit=1").json["cursor"]
+        self.expect(200, "POST", "/txn", {"operations": [put("page/b", "2"), put("page/c", "2")]})
+        self.assertEqual(self.expect(200, "GET", f"/txn?cursor={cursor}").json, {"items": [{"key": "page/b", "value": "1"}]})
+        self.expect_error(400, "cursor is invalid", "GET", f"/txn?cursor={cursor[:-4]}")
+        self.expect_error(400, "another keyspace", "GET", f"/txn?cursor={cursor}&keyspace=copy")
+        self.expect_error(400, "/raw and /txn", "GET", f"/raw?cursor={cursor}")
+        self.expect_error(400, "another scan", "GET", f"/txn?cursor={cursor}&prefix=other")
+        self.expect_error(400, "another scan", "GET", f"/txn?cursor={cursor}&reverse")
+        self.expect_error(400, "in the future", "GET", f"/txn?cursor={from_the_future(cursor)}")
+
+    def test_large_values_are_limited_by_bytes(self):
+        value = "v" * (3 << 20)
+        for space in SPACES:
+            for i in range(3):
+                self.expect(204, "PUT", f"/{space}/large/{i}", value)
+            self.assertEqual([len(page) for page in self.scan(f"/{space}?prefix=large/")], [2, 1])
+            operations = [put("large/new", "")] + [get("large/0")] * 11
+            self.expect_error(400, "33554432", "POST", f"/{space}", {"operations": operations})
+            self.expect(404, "GET", f"/{space}/large/new")
+            self.expect_error(400, "8388608", "PUT", f"/{space}/large/new", value * 3)
+
+    def test_invalid_requests_name_the_problem(self):
+        for part, method, target, body in (
+                ("unknown parameter 'tll'; this request takes: keyspace, hex, ttl", "PUT", "/raw/bad?tll=5", b""),
+                ("ttl is given twice", "PUT", "/raw/bad?ttl=5&ttl=6", b""),
+                ("from 0 (none) to 31622400000", "PUT", f"/raw/bad?ttl={10 ** 30}", b""),
+                ("whole seconds", "PUT", "/raw/bad?ttl=500ms", b""),
+                ("whole seconds", "PUT", "/raw/bad?ttl=-1", b""),
+                ("only raw keys expire", "PUT", "/txn/bad?ttl=5", b""),
+                ("only raw keys expire", "POST", "/txn", {"operations": [put("bad", "", ttl_seconds=5)]}),
+                ("the key is empty", "GET", "/raw/", None),
+                ("8189 bytes, the limit is 8188", "PUT", "/txn/" + "k" * 8189, b""),
+                ("8187 bytes, the limit is 8186", "PUT", "/raw/" + "k" * 8187 + "?keyspace=ring", b""),
+                ("the key: 'zz' are not two hex digits", "GET", "/raw/zz?hex", None),
+                ("start is greater than end", "GET", "/raw?start=b&end=a", None),
+                ("true or false", "GET", "/raw?reverse=maybe", None),
+                ("unknown parameter 'limit'", "GET", "/export/raw?limit=1", None),
+                ("JSON, at byte 0", "POST", "/txn", b""),
+                ("nested deeper than 256", "POST", "/txn", b"[" * 1000000),
+                ("must be an object", "POST", "/txn", b"[]"),
+                ('unknown member "condition"', "POST", "/txn", {"condition": [], "operations": [put("bad", "")]}),
+                ('"operations" is given twice', "POST", "/txn", b'{"operations": [], "operations": []}'),
+                ("takes no conditions", "POST", "/raw", {"conditions": [{"key": "bad", "exists": False}]}),
+                ("conditions[0]: a condition has exactly one", "POST", "/txn", {"conditions": [{"key": "bad"}]}),
+                ('operations[1]: "op" must be', "POST", "/raw", {"operations": [put("bad", ""), {"op": "set"}]}),
+                ('operations[1]: unknown member "ttl"', "POST", "/raw", {"operations": [put("bad", ""), put("b", "", ttl=1)]}),
+                ('"value" is null', "POST", "/raw", {"operations": [put("bad", None)]}),
+                ("0 to 31622400000", "POST", "/raw",
+                 b'{"operations": [{"op": "put", "key": "bad", "value": "", "ttl_seconds": 1e999}]}'),
+                ("1001 operations, the limit is 1000", "POST", "/raw", {"operations": [put("bad", "")] * 1001}),
+                ('line 2: unknown member "ttl"', "POST", "/import/raw", lines([{"key": "bad", "value": ""}, {"ttl": 1}])),
+                ("--data-binary", "POST", "/import/raw", b'{"key": "bad", "value": ""}' * 2)):
+            self.expect_error(400, part, method, target, body)
+        self.expect_error(400, "list of ETags", "PUT", "/raw/bad", b"", If_None_Match="")
+        self.expect_error(400, "conditions", "POST", "/txn", {"operations": [put("bad", "")]}, If_Match="*")
+        self.expect_error(400, "Content-Range", "PUT", "/raw/bad", b"1", Content_Range="bytes 5-5/6")
+        self.expect_error(415, "compressed", "PUT", "/raw/bad", b"", Content_Encoding="gzip")
+        self.expect_error(413, "4194304", "POST", "/raw", None, Content_Length=str(5 << 20))
+        for space in SPACES:
+            self.expect(404, "GET", f"/{space}/bad")
+
+    def test_files_are_those_of_the_command_line(self):
+        records = [{"key": "file/a", "value": "line\nbreak \u00e9"}, {"key_hex": b"file/\xff".hex(), "value_hex": "00ff"}]
+        self.cluster.cli("kv", "load", "-", "--format", "jsonl", stdin=lines(records))
+        exported = self.expect(200, "GET", "/export/raw?prefix=file/")
+        self.assertEqual(exported.json, records)
+        self.cluster.cli("--keyspace", "copy", "kv", "load", "-", "--format", "jsonl", stdin=exported.body)
+        dumped = self.cluster.cli("--keyspace", "copy", "kv", "dump", "--format", "jsonl", "--prefix", "file/")
+        self.assertEqual(dumped, exported.body)
+        for path in ("txn?", "raw?keyspace=ring"):
+            self.assertEqual(self.expect(200, "POST", f"/import/{path}", dumped).json, {"written": 2})
+            self.assertEqual(self.expect(200, "GET", f"/export/{path}&prefix=file/").body, dumped)
+
+    def test_an_import_that_fails_halfway_can_be_resumed(self):
+        records = [{"key": f"resume/{i:03}", "value": "v" * 100000} for i in range(120)]
+        for space in SPACES:
+            body = lines(records[:100]) + b"oops\n" + lines(records[100:])
+            error = self.expect_error(400, "line 101", "POST", f"/import/{space}", body)
+            self.assertEqual((error["line"], error["written"], error["next_line"]), (101, 100, 101))
+            self.assertEqual(len(self.scan(f"/{space}?prefix=resume/&keys_only&limit=1000")[0]), 100)
+            # An iterator is sent in chunks.
+            self.expect(200, "POST", f"/import/{space}", iter(lines(records[100:]).splitlines(keepends=True)))
+            self.assertTrue(self.expect(200, "GET", f"/export/{space}?prefix=resume/").json == records)
+
+    def test_a_transactional_export_is_one_snapshot(self):
+        # The export is larger than the socket's buffers, so its end is read after the put.
+        records = [{"key": f"snapshot/{i:03}", "value": "v" * 100000} for i in range(300)]
+        self.expect(200, "POST", "/import/txn", lines(records))
+        connection = self.cluster.connect()
+        self.addCleanup(connection.close)
+        connection.request("GET", "/export/txn?prefix=snapshot/")
+        response = connection.getresponse()
+        commit = self.expect(200, "POST", "/txn", {"operations": [put("snapshot/299", "new"), put("snapshot/300", "new")]})
+        self.assertLess(int(response.headers["Flotilla-Timestamp"]), int(commit.json["timestamp"]))
+        self.assertTrue([json.loads(line) for line in response] == records)
+
+    def test_concurrent_conditional_puts_lose_no_increment(self):
+        def increment(path):
+            for _ in range(10):
+                status = 412
+                while status == 412:
+                    read = self.expect(200, "GET", path)
+                    status = self.cluster.send("PUT", path, str(int(read.body) + 1), If_Match=read.headers["ETag"]).status
+                self.assertEqual(status, 204)
+        for space in SPACES:
+            self.expect(204, "PUT", f"/{space}/counter", b"0")
+            in_parallel(6, lambda _: increment(f"/{space}/counter"))
+            self.assertEqual(self.expect(200, "GET", f"/{space}/counter").body, b"60")
+
+    def test_concurrent_transfers_keep_the_sum(self):
+        accounts = [f"account/{i}" for i in range(4)]
+
+        def read():
+            results = self.expect(200, "POST", "/txn", {"operations": [get(key) for key in accounts]}).json["results"]
+            self.assertEqual(sum(int(result["value"]) for result in results), 400)
+            return results
+
+        def transfer(worker):
+            status = 412
+            while status == 412:
+                balances = read()
+                source, target = balances[0], balances[1 + worker % 3]
+                conditions = [{"key": source["key"], "etag": source["etag"]}, {"key": target["key"], "value": target["value"]}]
+                operations = [put(source["key"], int(source["value"]) - 1), put(target["key"], int(target["value"]) + 1)]
+                status = self.cluster.send("POST", "/txn", {"conditions": conditions, "operations": operations}).status
+            self.assertEqual(status, 200)
+        self.expect(200, "POST", "/txn", {"operations": [put(key, 100) for key in accounts]})
+        in_parallel(6, lambda worker: [transfer(worker) for _ in range(5)])
+        self.assertEqual([result["value"] for result in read()], ["70", "110", "110", "110"])
+
+    def test_api_v1(self):
+        self.cluster = Cluster(self.addCleanup, "--api-version", "1")
+        tag = self.expect(204, "PUT", "/raw/" + "k" * 8192, b"1").headers["ETag"]
+        self.expect(204, "DELETE", "/raw/" + "k" * 8192, If_Match=tag)
+        self.expect(200, "POST", "/import/raw", lines([{"key": "a", "value": "1"}, {"key": "b", "value": "2"}]))
+        self.assertEqual(sum(self.scan("/raw?limit=1"), []), self.expect(200, "GET", "/export/raw").json)
+        self.assertEqual(self.cluster.cli("kv", "get", "b").strip(), b"2")
+        self.expect_error(409, "--transactional", "PUT", "/txn/a", b"1")
+
+
+if __name__ == "__main__":
+    browser.main()
