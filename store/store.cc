@@ -43,6 +43,7 @@
 #include "store/memory_budget.h"
 #include "store/pd_address_book.h"
 #include "store/pd_copy.h"
+#include "store/service/inspection_api.h"
 #include "store/service/status_routes.h"
 #include "store/snapshot/client_latency.h"
 #include "store/snapshot/grpc_snapshot.h"
@@ -187,6 +188,7 @@ struct Serving {
             core->identity().store_id, core->identity().cluster_id,
             [core](net::Envelope envelope) { core->OnEnvelope(std::move(envelope)); },
             &base.metrics),
+        inspection(&core->index(), &core->host(), &base.metrics, &base.clock),
         server(ServerOptionsOf(config, base.guard, &core->in_flight()), &base.loop, &base.metrics),
         http({.listen_address = config.status_address,
               .guard = base.guard,
@@ -194,6 +196,7 @@ struct Serving {
               .host_names = {config.listen, config.advertise, config.status_address}}) {}
 
   rpc::RaftReceiver raft_receiver;
+  InspectionApi inspection;
   rpc::Server server;
   rpc::HttpServer http;
 };
@@ -375,6 +378,7 @@ absl::Status Store::Impl::OpenCore() {
 
 absl::Status Store::Impl::Serve() {
   core_->Bind(serving_->server);
+  serving_->inspection.Bind(serving_->server);
   serving_->server.AddStream("flotilla.raft.v1.RaftTransport/Exchange",
                              serving_->raft_receiver.acceptor());
   RETURN_IF_ERROR(serving_->server.Start());

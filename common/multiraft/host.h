@@ -6,8 +6,10 @@
 #ifndef FLOTILLA_COMMON_MULTIRAFT_HOST_H_
 #define FLOTILLA_COMMON_MULTIRAFT_HOST_H_
 
+#include <array>
 #include <cstdint>
 #include <memory>
+#include <variant>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -116,11 +118,17 @@ struct HostDependencies {
   env::FailStop* fail_stop = nullptr;
 };
 
+// By the index of the type in raft::MessageBody.
+using MessageCounts = std::array<uint64_t, std::variant_size_v<raft::MessageBody>>;
+
 struct GroupStatus {
   raft::NodeStatus node;
   raft::EntryId log_truncated;
   uint64_t pending_proposals = 0;
   uint64_t pending_reads = 0;
+  bool resting = false;
+  // To other peers, since the peer was started.
+  MessageCounts messages_sent = {};
 };
 
 // Queue lengths: the maximum over the stages of each kind.

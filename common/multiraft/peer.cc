@@ -188,7 +188,9 @@ GroupStatus Peer::Status() const {
   return {.node = node_->Status(),
           .log_truncated = log_->truncated(),
           .pending_proposals = proposer_->appended().size(),
-          .pending_reads = reads_.size()};
+          .pending_reads = reads_.size(),
+          .resting = resting(),
+          .messages_sent = messages_sent_};
 }
 
 void Peer::Touch() {

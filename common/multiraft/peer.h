@@ -158,6 +158,7 @@ class Peer final : public PeerHandle {
     Index owed;
     Index told;  // This commit index was sent to all followers.
   } commit_;
+  MessageCounts messages_sent_ = {};
   bool touched_ = false;
   bool retired_ = false;
 };

@@ -214,6 +214,7 @@ bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
   envelope.message = std::move(message);
   if (delegate_->AddressMessage(envelope)) {
     env_->metrics->messages_sent.Increment();
+    ++messages_sent_[envelope.message.body.index()];
     return true;
   }
   env_->metrics->messages_dropped.Increment();

@@ -16,6 +16,7 @@
 #include "common/config/option_set.h"
 #include "common/metrics/process.h"
 #include "common/rpc/http_server.h"
+#include "store/service/inspection_api.h"
 
 namespace flotilla::store {
 namespace {
@@ -41,32 +42,6 @@ void WriteRegion(const RegionView& view, JsonWriter& json) {
   json.Key("leader_peer_id").Number(peer.leader.load()).Key("term").Number(peer.term.load());
   json.Key("approximate_bytes").Number(peer.approximate_bytes.load());
   json.Key("approximate_keys").Number(peer.approximate_keys.load());
-}
-
-const char* NameOf(raft::Role role) {
-  switch (role) {
-    case raft::Role::kFollower:
-      return "follower";
-    case raft::Role::kPreCandidate:
-      return "pre-candidate";
-    case raft::Role::kCandidate:
-      return "candidate";
-    case raft::Role::kLeader:
-      return "leader";
-  }
-  return "";
-}
-
-const char* NameOf(raft::ProgressState state) {
-  switch (state) {
-    case raft::ProgressState::kProbe:
-      return "probe";
-    case raft::ProgressState::kReplicate:
-      return "replicate";
-    case raft::ProgressState::kSnapshot:
-      return "snapshot";
-  }
-  return "";
 }
 
 void WriteProgress(const std::map<PeerId, raft::PeerProgress>& progress, JsonWriter& json) {

@@ -33,6 +33,8 @@ TEST_F(AccessTest, AtStores) {
   EXPECT_EQ(CallersOf(store_, "tikvpb.Tikv/RawPut"), "client admin");
   EXPECT_EQ(CallersOf(store_, "tikvpb.Tikv/BatchCommands"), "client admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.group.v1.Groups/Write"), "client admin");
+  EXPECT_EQ(CallersOf(store_, "flotilla.inspection.v1.Inspection/GetReplica"),
+            "client store pd admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.raft.v1.RaftTransport/Exchange"), "store");
   EXPECT_EQ(CallersOf(store_, "flotilla.snapshot.v1.SnapshotTransport/Send"), "store");
   EXPECT_EQ(CallersOf(store_, "flotilla.recovery.v1.Survivors/Revive"), "admin");

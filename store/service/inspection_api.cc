@@ -1,0 +1,195 @@
+#include "store/service/inspection_api.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/str_cat.h"
+#include "common/rpc/method_metrics.h"
+#include "common/rpc/store_commands.h"
+
+namespace flotilla::store {
+namespace {
+
+using inspection::v1::GetLoadResponse;
+using inspection::v1::GetReplicaResponse;
+
+constexpr env::Duration kShortestLoadWindow = std::chrono::milliseconds(800);
+// An average over a longer time would not describe the present.
+constexpr env::Duration kLongestLoadWindow = std::chrono::seconds(10);
+
+// In the order of raft::MessageBody.
+constexpr const char* kMessageTypes[] = {"vote",
+                                         "vote response",
+                                         "append",
+                                         "append response",
+                                         "append rejection",
+                                         "heartbeat",
+                                         "heartbeat response",
+                                         "snapshot",
+                                         "timeout now",
+                                         "transfer leader",
+                                         "proposal",
+                                         "read index",
+                                         "read index response"};
+static_assert(std::size(kMessageTypes) == std::variant_size_v<raft::MessageBody>);
+
+void SumBuckets(const std::vector<const metrics::Histogram*>& histograms,
+                google::protobuf::RepeatedField<uint64_t>& counts) {
+  for (const metrics::Histogram* histogram : histograms) {
+    const auto buckets = histogram->Collect().histogram.bucket;
+    counts.Resize(static_cast<int>(buckets.size()), 0);
+    uint64_t below = 0;
+    for (size_t i = 0; i < buckets.size(); ++i) {
+      counts[static_cast<int>(i)] += buckets[i].cumulative_count - below;
+      below = buckets[i].cumulative_count;
+    }
+  }
+}
+
+void FillReplica(const multiraft::GroupStatus& status, GetReplicaResponse& replica) {
+  const raft::NodeStatus& node = status.node;
+  replica.set_peer_id(node.id.value());
+  replica.set_role(NameOf(node.soft_state.role));
+  replica.set_term(node.hard_state.term.value());
+  replica.set_vote(node.hard_state.vote.value());
+  replica.set_leader(node.soft_state.leader.value());
+  replica.set_hibernated(status.resting);
+  replica.set_truncated_index(status.log_truncated.index.value());
+  replica.set_applied_index(node.applied.value());
+  replica.set_commit_index(node.hard_state.commit.value());
+  replica.set_last_index(node.last_index.value());
+  replica.set_pending_proposals(status.pending_proposals);
+  replica.set_pending_reads(status.pending_reads);
+  for (const auto& [id, peer] : node.progress) {
+    GetReplicaResponse::Progress* const progress = replica.add_progress();
+    progress->set_peer_id(id.value());
+    progress->set_state(NameOf(peer.state));
+    progress->set_match_index(peer.match.value());
+    progress->set_inflight_messages(peer.inflight_messages);
+  }
+  for (size_t type = 0; type < status.messages_sent.size(); ++type) {
+    const uint64_t count = status.messages_sent[type];
+    if (count > 0) (*replica.mutable_messages_sent())[std::string(kMessageTypes[type])] = count;
+  }
+}
+
+}  // namespace
+
+const char* NameOf(raft::Role role) {
+  switch (role) {
+    case raft::Role::kFollower:
+      return "follower";
+    case raft::Role::kPreCandidate:
+      return "pre-candidate";
+    case raft::Role::kCandidate:
+      return "candidate";
+    case raft::Role::kLeader:
+      return "leader";
+  }
+  return "";
+}
+
+const char* NameOf(raft::ProgressState state) {
+  switch (state) {
+    case raft::ProgressState::kProbe:
+      return "probe";
+    case raft::ProgressState::kReplicate:
+      return "replicate";
+    case raft::ProgressState::kSnapshot:
+      return "snapshot";
+  }
+  return "";
+}
+
+InspectionApi::InspectionApi(const RegionIndex* index, multiraft::Host* host,
+                             metrics::Registry* metrics, const env::Clock* clock)
+    : index_(index), host_(host), clock_(clock), started_(clock->Now()) {
+  for (const auto& [method, cost] : rpc::kStoreCommands) {
+    if (cost == rpc::CommandCost::kControl) continue;
+    const bool is_read = cost == rpc::CommandCost::kRead || cost == rpc::CommandCost::kScan;
+    const rpc::MethodMetrics of_method(metrics, "store", std::string(method));
+    (is_read ? reads_ : writes_).push_back(&of_method.seconds);
+  }
+  const auto latency_of = [metrics](const char* method) {
+    return &rpc::MethodMetrics(metrics, "store", method).seconds;
+  };
+  reads_.push_back(latency_of("flotilla.dataset.v1.DataSets/Scan"));
+  reads_.push_back(latency_of("flotilla.group.v1.Groups/Get"));
+  writes_.push_back(latency_of("flotilla.group.v1.Groups/Write"));
+}
+
+void InspectionApi::Bind(rpc::MethodBinder& binder) {
+  binder.Bind("flotilla.inspection.v1.Inspection/GetLoad", &InspectionApi::GetLoad, this);
+  binder.Bind("flotilla.inspection.v1.Inspection/GetReplica", &InspectionApi::GetReplica, this);
+}
+
+void InspectionApi::GetLoad(const inspection::v1::GetLoadRequest& request,
+                            GetLoadResponse* response, rpc::Done done) {
+  response->set_uptime_ms(env::Millis(clock_->Now() - started_));
+  for (const double bound : metrics::LatencyBounds()) response->add_bounds(bound);
+  SumBuckets(reads_, *response->mutable_reads());
+  SumBuckets(writes_, *response->mutable_writes());
+  if (request.with_regions()) {
+    MutexLock lock(mutex_);
+    FindBusyRegions();
+    response->mutable_regions()->Assign(busy_.begin(), busy_.end());
+  }
+  std::move(done)(absl::OkStatus());
+}
+
+void InspectionApi::FindBusyRegions() {
+  const env::Instant now = clock_->Now();
+  const env::Duration window = counted_ ? now - *counted_ : env::Duration::max();
+  if (window < kShortestLoadWindow) return;
+  absl::flat_hash_map<uint64_t, KeyCounts> counts;
+  counts.reserve(counts_.size());
+  busy_.clear();
+  for (const RegionViewPtr& view : index_->All()) {
+    const PeerTraffic& traffic = view->peer->traffic;
+    const KeyCounts after{traffic.AllKeysRead(), traffic.keys_written.load()};
+    if (after.read + after.written == 0) continue;
+    const uint64_t id = view->region.id().value();
+    counts[id] = after;
+    if (window > kLongestLoadWindow) continue;
+    const auto known = counts_.find(id);
+    const KeyCounts before = known == counts_.end() ? KeyCounts() : known->second;
+    // A replica that was created again counts from zero.
+    const uint64_t read = after.read - std::min(after.read, before.read);
+    const uint64_t written =
+        view->IsLedHere() ? after.written - std::min(after.written, before.written) : 0;
+    if (read + written == 0) continue;
+    GetLoadResponse::RegionLoad& load = busy_.emplace_back();
+    load.set_region_id(id);
+    load.set_read_keys_per_second(static_cast<double>(read) / env::Seconds(window));
+    load.set_written_keys_per_second(static_cast<double>(written) / env::Seconds(window));
+  }
+  const auto end = busy_.begin() + static_cast<ptrdiff_t>(std::min(busy_.size(), kMostBusyRegions));
+  std::partial_sort(busy_.begin(), end, busy_.end(), [](const auto& a, const auto& b) {
+    return a.read_keys_per_second() + a.written_keys_per_second() >
+           b.read_keys_per_second() + b.written_keys_per_second();
+  });
+  busy_.erase(end, busy_.end());
+  counts_ = std::move(counts);
+  counted_ = now;
+}
+
+void InspectionApi::GetReplica(const inspection::v1::GetReplicaRequest& request,
+                               GetReplicaResponse* response, rpc::Done done) {
+  response->set_uptime_ms(env::Millis(clock_->Now() - started_));
+  const RegionId id(request.region_id());
+  host_->Inspect(id, [id, response, done = std::move(done)](
+                         absl::StatusOr<multiraft::GroupStatus> status) mutable {
+    if (!status.ok()) {
+      return std::move(done)(
+          absl::NotFoundError(absl::StrCat("the store has no replica of region ", id.value())));
+    }
+    FillReplica(*status, *response);
+    std::move(done)(absl::OkStatus());
+  });
+}
+
+}  // namespace flotilla::store
