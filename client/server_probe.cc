@@ -6,6 +6,7 @@
 #include <chrono>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "common/base/bytes.h"
 #include "common/pdclient/waiter.h"
@@ -20,26 +21,54 @@ constexpr env::Duration kHealthTimeout = std::chrono::seconds(1);
 constexpr env::Duration kListWaitersTimeout = std::chrono::seconds(2);
 constexpr env::Duration kPdRecoveryTimeout = std::chrono::seconds(5);
 
+using grpc::health::v1::HealthCheckResponse;
+
+absl::Status HealthIn(const absl::StatusOr<HealthCheckResponse>& response) {
+  if (absl::IsDeadlineExceeded(response.status())) {
+    return absl::UnavailableError("no answer within a second");
+  }
+  if (!response.ok()) {
+    // gRPC's message lists what it tried before the final error.
+    const std::string_view text = FromAbsl(response.status().message());
+    const size_t last = text.rfind(": ");
+    return absl::UnavailableError(
+        fmt::format("not reachable ({})", last == text.npos ? text : text.substr(last + 2)));
+  }
+  if (response->status() == HealthCheckResponse::SERVING) return absl::OkStatus();
+  return absl::UnavailableError("not serving");
+}
+
 class GrpcServerProbe final : public ServerProbe {
  public:
   GrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool) : loop_(loop), pool_(pool) {}
 
   absl::Status CheckHealth(const std::string& address) override {
-    using Response = grpc::health::v1::HealthCheckResponse;
-    const auto response = Ask<Response>(address, "grpc.health.v1.Health/Check",
-                                        grpc::health::v1::HealthCheckRequest(), kHealthTimeout);
-    if (!response.ok()) {
-      if (absl::IsDeadlineExceeded(response.status())) {
-        return absl::UnavailableError("no answer within a second");
-      }
-      // gRPC's message lists what it tried before the final error.
-      const std::string_view text = FromAbsl(response.status().message());
-      const size_t last = text.rfind(": ");
-      return absl::UnavailableError(
-          fmt::format("not reachable ({})", last == text.npos ? text : text.substr(last + 2)));
-    }
-    if (response->status() == Response::SERVING) return absl::OkStatus();
-    return absl::UnavailableError("not serving");
+    pdclient::StatusWaiter waiter;
+    CheckHealthAsync(address, waiter.callback());
+    return waiter.Wait();
+  }
+
+  void CheckHealthAsync(const std::string& address, pdclient::StatusCallback done) override {
+    Start<HealthCheckResponse>(
+        address, "grpc.health.v1.Health/Check", grpc::health::v1::HealthCheckRequest(),
+        kHealthTimeout,
+        [done = std::move(done)](const absl::StatusOr<HealthCheckResponse>& response) mutable {
+          std::move(done)(HealthIn(response));
+        });
+  }
+
+  void GetLoad(const std::string& address, const inspection::v1::GetLoadRequest& request,
+               pdclient::Callback<inspection::v1::GetLoadResponse> done) override {
+    Start(address, "flotilla.inspection.v1.Inspection/GetLoad", request, kHealthTimeout,
+          std::move(done));
+  }
+
+  void GetReplica(const std::string& address, RegionId region,
+                  pdclient::Callback<inspection::v1::GetReplicaResponse> done) override {
+    inspection::v1::GetReplicaRequest request;
+    request.set_region_id(region.value());
+    Start(address, "flotilla.inspection.v1.Inspection/GetReplica", request, kHealthTimeout,
+          std::move(done));
   }
 
   absl::StatusOr<repair::v1::CheckRegionResponse> CompareReplicas(
@@ -92,13 +121,18 @@ class GrpcServerProbe final : public ServerProbe {
 
  private:
   template <typename Response, typename Request>
+  void Start(const std::string& address, const char* method, const Request& request,
+             env::Duration timeout, pdclient::Callback<Response> done) {
+    rpc::CallOptions options;
+    options.timeout = timeout;
+    rpc::CallUnary<Response>(loop_, pool_->Get(address), method, request, options, std::move(done));
+  }
+
+  template <typename Response, typename Request>
   absl::StatusOr<Response> Ask(const std::string& address, const char* method,
                                const Request& request, env::Duration timeout) {
     pdclient::Waiter<Response> waiter;
-    rpc::CallOptions options;
-    options.timeout = timeout;
-    rpc::CallUnary<Response>(loop_, pool_->Get(address), method, request, options,
-                             waiter.callback());
+    Start<Response>(address, method, request, timeout, waiter.callback());
     return waiter.Wait();
   }
 

@@ -8,8 +8,10 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/env/clock.h"
+#include "common/pdclient/pd_client.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
+#include "flotilla/inspection.pb.h"
 #include "flotilla/pd_recovery.pb.h"
 #include "flotilla/recovery.pb.h"
 #include "flotilla/repair.pb.h"
@@ -17,8 +19,8 @@
 
 namespace flotilla::client {
 
-// Every call waits for its answer. Unavailable and DeadlineExceeded: the server does not answer.
-// FailedPrecondition: it refuses, and says why.
+// Calls without a callback wait for their answer. Unavailable and DeadlineExceeded: the server does
+// not answer. FailedPrecondition: it refuses, and says why.
 class ServerProbe {
  public:
   virtual ~ServerProbe() = default;
@@ -26,6 +28,14 @@ class ServerProbe {
   // OK: it serves. Unavailable: it does not, or does not answer; the message says which. Waits at
   // most about a second.
   virtual absl::Status CheckHealth(const std::string& address) = 0;
+
+  // For monitors, which ask many servers at once. Each calls back within about a second, on any
+  // thread; the callback must not block. Unimplemented: the store is of release 0.1.0.
+  virtual void CheckHealthAsync(const std::string& address, pdclient::StatusCallback done) = 0;
+  virtual void GetLoad(const std::string& address, const inspection::v1::GetLoadRequest& request,
+                       pdclient::Callback<inspection::v1::GetLoadResponse> done) = 0;
+  virtual void GetReplica(const std::string& address, RegionId region,
+                          pdclient::Callback<inspection::v1::GetReplicaResponse> done) = 0;
 
   // Has a store compare the replicas of a region that it leads. A region error is in the response.
   virtual absl::StatusOr<repair::v1::CheckRegionResponse> CompareReplicas(

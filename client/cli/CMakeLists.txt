@@ -2,7 +2,7 @@ pkg_check_modules(readline REQUIRED IMPORTED_TARGET readline)
 
 file(GLOB cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc ${CMAKE_CURRENT_SOURCE_DIR}/bench/*.cc)
 list(FILTER cli_sources EXCLUDE REGEX "/main\\.cc$")
-flotilla_library(cli SOURCES ${cli_sources} DEPS flotilla::client flotilla::toolkit flotilla::web flotilla::tls CLI11::CLI11
+flotilla_library(cli SOURCES ${cli_sources} DEPS flotilla::client flotilla::toolkit flotilla::web flotilla::web_cluster flotilla::tls CLI11::CLI11
     flotilla::web_data nlohmann_json::nlohmann_json PkgConfig::readline)
 target_compile_definitions(flotilla_cli PRIVATE FLOTILLA_VERSION="${PROJECT_VERSION}")
 

@@ -26,11 +26,7 @@ Result DescribeOptions(const std::vector<Option>& options) {
   Json list = Json::array();
   Table table({"OPTION", "VALUE", "DEFAULT", "DESCRIPTION"});
   for (const Option& option : options) {
-    list.push_back({{"name", option.name()},
-                    {"value", option.value()},
-                    {"default", option.default_value()},
-                    {"is_set", option.is_set()},
-                    {"description", option.description()}});
+    list.push_back(OptionToJson(option));
     // The default is not printed if it is the current value.
     table.AddRow({option.name(), option.value(),
                   option.value() == option.default_value() ? "" : option.default_value(),

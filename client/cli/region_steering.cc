@@ -21,13 +21,6 @@ using steering::v1::GetOperatorsResponse;
 using steering::v1::Operator;
 using steering::v1::StartOperatorRequest;
 
-const metapb::Peer* PeerOn(const pdpb::Region& region, uint64_t store) {
-  for (const metapb::Peer& peer : region.region().peers()) {
-    if (peer.store_id() == store) return &peer;
-  }
-  return nullptr;
-}
-
 bool HasSettled(const pdpb::Region& region) {
   return absl::c_all_of(region.region().peers(), [](const metapb::Peer& peer) {
     return peer.role() == metapb::Voter || peer.role() == metapb::Learner;

@@ -200,22 +200,13 @@ class AuditCommand final : public ResultCommand {
     Json list = Json::array();
     Table table({"TIME (UTC)", "WHO", "FROM", "WHAT", "CHANGE"});
     for (const audit::v1::Entry& entry : entries) {
-      Json changes = Json::array();
       std::string text;
       for (const audit::v1::Change& change : entry.changes()) {
-        changes.push_back(
-            {{"name", change.name()}, {"before", change.before()}, {"after", change.after()}});
         text += fmt::format("{}{}: {} -> {}", text.empty() ? "" : "; ", change.name(),
                             change.before().empty() ? "nothing" : change.before(),
                             change.after().empty() ? "nothing" : change.after());
       }
-      list.push_back({{"id", entry.id()},
-                      {"at_ms", entry.at_ms()},
-                      {"who", entry.who()},
-                      {"address", entry.address()},
-                      {"action", entry.action()},
-                      {"subject", entry.subject()},
-                      {"changes", std::move(changes)}});
+      list.push_back(AuditEntryToJson(entry));
       table.AddRow({UtcText(entry.at_ms()), entry.who().empty() ? "(no TLS)" : entry.who(),
                     entry.address(), entry.action() + " " + entry.subject(), std::move(text)});
     }

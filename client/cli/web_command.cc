@@ -9,6 +9,7 @@
 
 #include "client/cli/command.h"
 #include "client/toolkit/table.h"
+#include "client/web/cluster/routes.h"
 #include "client/web/data/routes.h"
 #include "client/web/tokens.h"
 #include "client/web/web_server.h"
@@ -24,6 +25,7 @@ constexpr size_t kWebOtherFiles = 1024;
 
 void AddAllRoutes(web::WebServer& server) {
   web::AddDataRoutes(server.router(), server.services());
+  web::AddClusterRoutes(server.router(), server.services());
 }
 
 CLI::Option* AddTokenFileOption(CLI::App& app, std::string& path, const std::string& description) {

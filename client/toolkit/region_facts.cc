@@ -3,6 +3,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "absl/algorithm/container.h"
 #include "client/toolkit/table.h"
@@ -99,6 +100,29 @@ Json SchedulerToJson(const steering::v1::Scheduler& scheduler) {
           {"paused_until_ms", scheduler.paused_until_ms()},
           {"operators_made", scheduler.operators_made()},
           {"diagnosis", scheduler.diagnosis()}};
+}
+
+Json OptionToJson(const steering::v1::Option& option) {
+  return {{"name", option.name()},
+          {"value", option.value()},
+          {"default", option.default_value()},
+          {"is_set", option.is_set()},
+          {"description", option.description()}};
+}
+
+Json AuditEntryToJson(const audit::v1::Entry& entry) {
+  Json changes = Json::array();
+  for (const audit::v1::Change& change : entry.changes()) {
+    changes.push_back(
+        {{"name", change.name()}, {"before", change.before()}, {"after", change.after()}});
+  }
+  return {{"id", entry.id()},
+          {"at_ms", entry.at_ms()},
+          {"who", entry.who()},
+          {"address", entry.address()},
+          {"action", entry.action()},
+          {"subject", entry.subject()},
+          {"changes", std::move(changes)}};
 }
 
 }  // namespace flotilla::cli

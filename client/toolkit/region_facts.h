@@ -1,5 +1,5 @@
-// What PD reports about regions and about the operators and schedulers that change them, and the
-// words for it that the command line and the console share.
+// What PD reports about regions and about what changes them: operators, schedulers, options and
+// administrators. The command line and the console share these words and forms.
 #ifndef FLOTILLA_CLIENT_TOOLKIT_REGION_FACTS_H_
 #define FLOTILLA_CLIENT_TOOLKIT_REGION_FACTS_H_
 
@@ -53,6 +53,8 @@ Json OperatorToJson(const steering::v1::Operator& op);
 // "on", "off" or "paused for 5 min".
 std::string PauseText(const steering::v1::Scheduler& scheduler, int64_t now_ms);
 Json SchedulerToJson(const steering::v1::Scheduler& scheduler);
+Json OptionToJson(const steering::v1::Option& option);
+Json AuditEntryToJson(const audit::v1::Entry& entry);
 
 }  // namespace flotilla::cli
 

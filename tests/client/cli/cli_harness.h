@@ -25,11 +25,22 @@
 namespace flotilla::cli::testing {
 
 // Servers that answer as the test says.
-class FakeProbe final : public client::ServerProbe {
+class FakeProbe : public client::ServerProbe {
  public:
   absl::Status CheckHealth(const std::string& address) override {
     if (dead.contains(address)) return absl::UnavailableError("not reachable");
     return absl::OkStatus();
+  }
+  void CheckHealthAsync(const std::string& address, pdclient::StatusCallback done) override {
+    std::move(done)(CheckHealth(address));
+  }
+  void GetLoad(const std::string&, const inspection::v1::GetLoadRequest&,
+               pdclient::Callback<inspection::v1::GetLoadResponse> done) override {
+    std::move(done)(absl::UnimplementedError("GetLoad"));
+  }
+  void GetReplica(const std::string&, RegionId,
+                  pdclient::Callback<inspection::v1::GetReplicaResponse> done) override {
+    std::move(done)(absl::UnimplementedError("GetReplica"));
   }
   absl::StatusOr<repair::v1::CheckRegionResponse> CompareReplicas(
       const std::string& address, const repair::v1::CheckRegionRequest& request,
@@ -157,6 +168,7 @@ class FakeProcesses final : public ProcessControl {
   std::set<int> taken_ports;
   std::string dies_at_start;  // A process whose command has this word ends at once.
   std::set<std::string> missing_programs;
+  bool web_listens = true;  // `flotilla web` prints its address; for port 0, with port 40000.
   env::ManualClock* clock = nullptr;
   std::function<void()> on_pause;
   int interrupt_after_pauses = -1;

@@ -1,4 +1,4 @@
-#include "client/cli/cluster_health.h"
+#include "client/toolkit/cluster_health.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,0 +1,1 @@
+flotilla_library(web_cluster DEPS flotilla::web flotilla::toolkit)

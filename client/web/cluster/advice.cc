@@ -1,0 +1,267 @@
+#include "client/web/cluster/advice.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "common/base/bytes.h"
+#include "common/base/check.h"
+
+namespace flotilla::web {
+namespace {
+
+using cli::Json;
+using ProblemKind = cli::Problem::Kind;
+
+// {store} and {region} stand for the ids of the problem.
+struct Advice {
+  ProblemKind kind;
+  // Requests fail, or data is at risk.
+  bool is_critical;
+  const char* cause;
+  const char* remedy;
+  const char* command;
+  const char* link_label = nullptr;
+  const char* link = nullptr;
+};
+
+constexpr Advice kAdvice[] = {
+    {ProblemKind::kMemberDown, false, "The process has stopped, hangs, or cannot be reached.",
+     "Restart it. If it is permanently lost, remove the member and let a new one join.",
+     "pd member list"},
+    {ProblemKind::kNoPdLeader, true, "An election is under way, or PD has no majority.",
+     "Elections take seconds. If this lasts, restart the members that are down.", "pd member list"},
+    {ProblemKind::kNoPdMajority, true, "Too many members of PD are down or cannot be reached.",
+     "Restart them. If their disks are lost, recover PD from a surviving member.",
+     "pd recover --help"},
+    {ProblemKind::kNoStore, true, "No store has registered with this PD.",
+     "Start flotilla-store with the address of PD.", "status"},
+    {ProblemKind::kStoreLost, false, "An administrator declared the store permanently lost.",
+     "PD rebuilds its replicas. If that stalls, add a store.", "operator list", "Show scheduling",
+     "#/scheduling"},
+    {ProblemKind::kStoreDown, true, "The process has stopped, hangs, or cannot be reached.",
+     "Restart it. Only if its data is permanently lost, have PD rebuild its replicas now:",
+     "store declare-lost {store}", "Show its regions", "#/ring?store={store}"},
+    {ProblemKind::kStoreSilent, false, "The store runs, but its heartbeats do not reach PD.",
+     "Check the network between the store and PD, and the store's log.", "store show {store}"},
+    {ProblemKind::kDiskFull, true, "Only the store's reserve is left on its disk.",
+     "Free space or add a store. A lower weight moves data to the other stores:",
+     "store weight {store} 0.5", "Show its regions", "#/ring?store={store}"},
+    {ProblemKind::kStoreLeaving, false, "An administrator is removing the store.",
+     "Wait until PD has moved its replicas, or cancel the removal:",
+     "store remove {store} --cancel", "Show scheduling", "#/scheduling"},
+    {ProblemKind::kMixedVersions, false, "An upgrade is under way or was interrupted.",
+     "Upgrade the remaining stores, one at a time.", "store list"},
+    {ProblemKind::kStoreShortage, false, "Each replica of a region needs a store of its own.",
+     "Add stores, or lower the number of replicas.", "placement rule list", "Open the option",
+     "#/settings?filter=schedule.max-replicas"},
+    {ProblemKind::kLeaderless, true,
+     "An election is under way, or the leader has not reported to a new leader of PD yet.",
+     "This resolves in seconds if a majority of the replicas runs.", "region show {region}"},
+    {ProblemKind::kLeaderDown, false, "The store of the leader does not answer.",
+     "The other replicas elect a leader in seconds if they are a majority.",
+     "region show {region}"},
+    {ProblemKind::kTooFewReplicas, false, "A replica was removed, or the rules ask for more.",
+     "PD adds replicas by itself. If it does not, its checker reports why:",
+     "scheduler why replica-checker", "Show scheduling", "#/scheduling"},
+    {ProblemKind::kNoMajority, true,
+     "Too many of their stores are down: these regions serve no reads or writes.",
+     "Restart the stores. If their disks are lost, recover from the surviving replicas.",
+     "recover --help"},
+    {ProblemKind::kReplicaBehind, false, "A store is down, has just restarted, or is slow.",
+     "The replicas catch up when their store runs.", "region show {region}"},
+    {ProblemKind::kReplicaDiffers, true, "A comparison of the replicas found different data.",
+     "Rebuild the replica from the majority, and check the store's disk.",
+     "region repair {region} --store {store}"},
+    {ProblemKind::kNoReplicaAgrees, true, "A comparison of the replicas found different data.",
+     "Compare them again, and check the disks before you rebuild a replica.",
+     "region check {region}"},
+    {ProblemKind::kGap, false, "A region has not reported to PD since a split or a merge.",
+     "This resolves in seconds if the region has a leader.", "region list"},
+};
+
+constexpr size_t kMostPlannedRegionsNamed = 5;
+constexpr std::string_view kReplicaChecker = "replica-checker";
+
+bool NamesStore(const std::string& step, uint64_t store) {
+  const std::string words = absl::StrCat(absl::StrReplaceAll(step, {{",", " "}}), " ");
+  return words.find(absl::StrCat("store ", store, " ")) != words.npos;
+}
+
+std::string BlockerOf(const steering::v1::Operator& op, const cli::ClusterState& state,
+                      uint64_t leader_store) {
+  const int step = static_cast<int>(op.steps_done());
+  for (const cli::StoreState& store : state.stores) {
+    if (store.health.ok()) continue;
+    const uint64_t id = store.store.id();
+    if (id == leader_store) return fmt::format("its leader's store {} does not answer", id);
+    // Removing a replica does not need its store.
+    if (step < op.steps_size() && !op.steps(step).starts_with("remove") &&
+        NamesStore(op.steps(step), id)) {
+      return fmt::format("store {} does not answer", id);
+    }
+  }
+  return "";
+}
+
+// Regions that need the same kind of operator for the same reason.
+struct PlannedWork {
+  std::string why;
+  // Empty: only the checker holds it up.
+  std::string blocker = {};
+  size_t count = 0;
+  std::vector<uint64_t> regions = {};
+};
+
+class WorkPlanner {
+ public:
+  explicit WorkPlanner(const PdReport& report) : report_(report) {
+    for (const cli::StoreState& store : report.state.stores) {
+      const bool is_in_service = store.store.state() == metapb::StoreState::Up &&
+                                 !store.store.physically_destroyed() && store.health.ok() &&
+                                 store.detail.state() != "down";
+      if (!is_in_service) {
+        failing_.emplace(store.store.id(), &store);
+      } else if (!store.IsFull() && !store.detail.settings().cordoned()) {
+        open_.insert(store.store.id());
+      }
+    }
+  }
+
+  void Check(const pdpb::Region& region) {
+    const uint64_t id = region.region().id();
+    size_t voters = 0;
+    size_t on_open_stores = 0;
+    for (const metapb::Peer& peer : region.region().peers()) {
+      voters += peer.role() == metapb::Learner ? 0 : 1;
+      on_open_stores += open_.count(peer.store_id());
+    }
+    const char* const no_target = on_open_stores < open_.size() ? "" : "no other store can take it";
+    for (const metapb::Peer& peer : region.region().peers()) {
+      const auto store = failing_.find(peer.store_id());
+      if (store == failing_.end()) continue;
+      const auto [work, is_new] = work_.try_emplace(
+          {absl::StrCat("Replace the replica on store ", peer.store_id()), no_target});
+      if (is_new) work->second = Replacement(*store->second, no_target);
+      Add(work->second, id);
+    }
+    const auto figures = report_.state.figures.find(id);
+    const size_t wanted =
+        figures == report_.state.figures.end() ? 0 : figures->second.wanted_voters();
+    if (wanted == 0 || voters == wanted) return;
+    const bool adds = voters < wanted;
+    const char* const blocker = adds ? no_target : "";
+    PlannedWork& work = work_[{adds ? "Add a replica" : "Remove a replica", blocker}];
+    work.why = adds ? "the placement rules ask for more" : "the placement rules ask for fewer";
+    work.blocker = blocker;
+    Add(work, id);
+  }
+
+  Json ToJson() const {
+    Json list = Json::array();
+    for (const auto& [key, work] : work_) {
+      list.push_back({{"what", key.first},
+                      {"why", work.why},
+                      {"blocker", work.blocker.empty() ? CheckerText() : work.blocker},
+                      {"count", work.count},
+                      {"regions", work.regions}});
+    }
+    return list;
+  }
+
+ private:
+  static void Add(PlannedWork& work, uint64_t region) {
+    if (work.count++ < kMostPlannedRegionsNamed) work.regions.push_back(region);
+  }
+
+  PlannedWork Replacement(const cli::StoreState& store, const std::string& no_target) const {
+    PlannedWork work{"the store is " + cli::StateText(store), no_target};
+    const bool may_return = store.store.state() == metapb::StoreState::Up &&
+                            !store.store.physically_destroyed() && store.detail.state() != "down";
+    if (!may_return) return work;
+    work.blocker = "PD waits for the store to return";
+    for (const steering::v1::Option& option : report_.options) {
+      if (option.name() != "schedule.max-store-down-time") continue;
+      work.blocker += fmt::format(" for {} ({})", option.value(), option.name());
+    }
+    if (!no_target.empty()) work.blocker += "; " + no_target;
+    return work;
+  }
+
+  std::string CheckerText() const {
+    for (const steering::v1::Scheduler& checker : report_.schedulers) {
+      if (checker.name() != kReplicaChecker) continue;
+      const std::string state = cli::PauseText(checker, report_.operators.now_ms());
+      if (state != "on") return fmt::format("{} is {}", kReplicaChecker, state);
+      return fmt::format("{}: {}", kReplicaChecker, checker.diagnosis());
+    }
+    return "";
+  }
+
+  const PdReport& report_;
+  // Stores that take new replicas, and stores whose replicas are to be replaced.
+  std::set<uint64_t> open_;
+  std::map<uint64_t, const cli::StoreState*> failing_;
+  // By the operator, and by whether a store can take the replica.
+  std::map<std::pair<std::string, std::string>, PlannedWork> work_;
+};
+
+}  // namespace
+
+Json ProblemToJson(const cli::Problem& problem, std::string_view program) {
+  const Advice* const advice =
+      std::find_if(std::begin(kAdvice), std::end(kAdvice),
+                   [&](const Advice& a) { return a.kind == problem.kind; });
+  CHECK(advice != std::end(kAdvice)) << "no advice for: " << problem.text;
+  const auto fill = [&](const char* text) {
+    const uint64_t region = problem.regions.empty() ? 0 : problem.regions.front();
+    return absl::StrReplaceAll(
+        text, {{"{store}", std::to_string(problem.store)}, {"{region}", std::to_string(region)}});
+  };
+  Json json{{"text", problem.text},
+            {"critical", advice->is_critical},
+            {"cause", advice->cause},
+            {"remedy", advice->remedy},
+            {"command", fmt::format("{} {}", program, fill(advice->command))},
+            {"regions", problem.regions}};
+  if (advice->link != nullptr) {
+    json["link"] = {{"label", advice->link_label}, {"href", fill(advice->link)}};
+  }
+  return json;
+}
+
+Json RunningOperatorsToJson(const PdReport& report) {
+  std::map<uint64_t, uint64_t> leaders;
+  for (const auto& op : report.operators.running()) leaders[op.region_id()] = 0;
+  for (const pdpb::Region& region : report.state.regions) {
+    const auto leader = leaders.find(region.region().id());
+    if (leader != leaders.end()) leader->second = region.leader().store_id();
+  }
+  Json list = Json::array();
+  for (const steering::v1::Operator& op : report.operators.running()) {
+    Json& one = list.emplace_back(cli::OperatorToJson(op));
+    const std::string blocker = BlockerOf(op, report.state, leaders[op.region_id()]);
+    if (!blocker.empty()) one["blocker"] = blocker;
+  }
+  return list;
+}
+
+Json PlannedWorkToJson(const PdReport& report) {
+  std::set<uint64_t> changing;
+  for (const auto& op : report.operators.running()) changing.insert(op.region_id());
+  WorkPlanner planner(report);
+  for (const pdpb::Region& region : report.state.regions) {
+    if (!changing.contains(region.region().id())) planner.Check(region);
+  }
+  return planner.ToJson();
+}
+
+}  // namespace flotilla::web

@@ -1,0 +1,177 @@
+#include "client/web/cluster/overview.h"
+
+#include <algorithm>
+#include <cmath>
+#include <nlohmann/json.hpp>
+
+#include "client/web/cluster/advice.h"
+#include "common/base/bytes.h"
+#include "common/base/json_writer.h"
+
+namespace flotilla::web {
+namespace {
+
+cli::Json MembersToJson(const cli::ClusterState& state) {
+  cli::Json list = cli::Json::array();
+  for (const cli::MemberState& member : state.members) {
+    list.push_back({{"name", member.member.name()},
+                    {"address", member.address},
+                    {"leader", member.is_leader},
+                    {"healthy", member.health.ok()},
+                    {"release", member.release}});
+  }
+  return list;
+}
+
+cli::Json SchedulingToJson(const PdReport& report) {
+  cli::Json ended = cli::Json::array();
+  for (const auto& op : report.operators.ended()) ended.push_back(cli::OperatorToJson(op));
+  cli::Json schedulers = cli::Json::array();
+  for (const steering::v1::Scheduler& scheduler : report.schedulers) {
+    schedulers.emplace_back(cli::SchedulerToJson(scheduler))["state"] =
+        cli::PauseText(scheduler, report.operators.now_ms());
+  }
+  return {{"running", RunningOperatorsToJson(report)},
+          {"planned", PlannedWorkToJson(report)},
+          {"ended", std::move(ended)},
+          {"schedulers", std::move(schedulers)}};
+}
+
+}  // namespace
+
+void Overview::OnReport(absl::StatusOr<PdReport> report) {
+  has_changed_ = true;
+  pd_status_ = report.status();
+  if (!report.ok()) return;
+  report_ = *std::move(report);
+  has_new_rows_ = true;
+  ApplyHealth();
+  std::erase_if(meters_, [this](const auto& meter) {
+    return std::none_of(report_.state.stores.begin(), report_.state.stores.end(),
+                        [&](const cli::StoreState& one) { return one.store.id() == meter.first; });
+  });
+}
+
+void Overview::OnHealth(const std::string& address, absl::Status health) {
+  const auto known = failures_.find(address);
+  if (health == (known == failures_.end() ? absl::OkStatus() : known->second)) return;
+  failures_[address] = std::move(health);
+  has_changed_ = true;
+  ApplyHealth();
+}
+
+// Also forgets the addresses that are no longer in use.
+void Overview::ApplyHealth() {
+  std::map<std::string, absl::Status> failures;
+  const auto apply = [&](const std::string& address, absl::Status& health) {
+    const auto known = failures_.find(address);
+    health = known == failures_.end() ? absl::OkStatus() : known->second;
+    if (!health.ok()) failures[address] = health;
+  };
+  for (cli::MemberState& member : report_.state.members) apply(member.address, member.health);
+  for (cli::StoreState& store : report_.state.stores) apply(store.store.address(), store.health);
+  failures_ = std::move(failures);
+}
+
+void Overview::OnLoad(uint64_t store, absl::StatusOr<inspection::v1::GetLoadResponse> load) {
+  meters_[store].OnReport(std::move(load));
+}
+
+void Overview::AddSample(env::Instant now, int64_t wall_ms) {
+  Load load;
+  for (const cli::StoreState& store : report_.state.stores) {
+    load.Add(meters_[store.store.id()].LoadOf(store));
+  }
+  samples_.emplace_back(now, cli::DumpJson(SampleToJson(wall_ms, load)));
+  while (now - samples_.front().first > kHistory) samples_.pop_front();
+  new_samples_ = std::min(new_samples_ + 1, samples_.size());
+  has_changed_ = true;
+}
+
+cli::Json Overview::StatusToJson() const {
+  const cli::ClusterState& state = report_.state;
+  cli::Json problems = cli::Json::array();
+  // Before PD's first report, its absence is the only problem.
+  if (!state.members.empty()) {
+    for (const cli::Problem& problem : cli::Diagnose(state)) {
+      if (problem.kind == cli::Problem::Kind::kGap && !report_.is_complete) continue;
+      problems.push_back(ProblemToJson(problem, program_));
+    }
+  }
+  // As a string: JavaScript's numbers have 53 bits.
+  return {{"cluster_id", std::to_string(state.cluster_id)},
+          {"version", state.version},
+          {"complete", report_.is_complete},
+          {"error", FromAbsl(pd_status_.message())},
+          {"problems", std::move(problems)},
+          {"notes", cli::FindNotes(state)},
+          {"audit_id", report_.audit_id},
+          {"pd_now_ms", report_.operators.now_ms()}};
+}
+
+cli::Json Overview::StoresToJson() const {
+  cli::Json list = cli::StoresToJson(report_.state);
+  for (size_t i = 0; i < list.size(); ++i) {
+    const cli::StoreState& store = report_.state.stores[i];
+    const auto meter = meters_.find(store.store.id());
+    Load load = meter == meters_.end() ? Load() : meter->second.LoadOf(store);
+    list[i]["reads"] = std::round(load.reads.total);
+    list[i]["writes"] = std::round(load.writes.total);
+    load.reads.Add(load.writes);
+    list[i]["p99_ms"] = QuantileToJson(load.reads, 0.99);
+    list[i]["used_bytes"] = store.stats.used_size();
+    list[i].erase("heartbeat_age_ms");
+  }
+  return list;
+}
+
+std::map<std::string, cli::Json> Overview::MakeSections() const {
+  cli::Json options = cli::Json::array();
+  for (const auto& option : report_.options) options.push_back(cli::OptionToJson(option));
+  std::map<std::string, cli::Json> sections;
+  sections["status"] = StatusToJson();
+  sections["members"] = MembersToJson(report_.state);
+  sections["stores"] = StoresToJson();
+  sections["spaces"] = report_.spaces.ToJson();
+  sections["busy"] = BusyRegionsToJson(report_.state, meters_);
+  sections["scheduling"] = SchedulingToJson(report_);
+  sections["options"] = std::move(options);
+  return sections;
+}
+
+std::string Overview::TakeUpdate() {
+  if (!std::exchange(has_changed_, false)) return "";
+  JsonWriter update;
+  update.BeginObject();
+  for (auto& [name, json] : MakeSections()) {
+    std::string text = cli::DumpJson(std::move(json));
+    if (text == sections_[name]) continue;
+    update.Key(name).Json(text);
+    sections_[name] = std::move(text);
+  }
+  if (std::exchange(has_new_rows_, false)) {
+    const std::string regions = DiffRegionRows(rows_, report_.rows);
+    if (!regions.empty()) update.Key("regions").Json(regions);
+    rows_ = std::move(report_.rows);
+  }
+  if (new_samples_ > 0) {
+    update.Key("samples").BeginArray();
+    for (; new_samples_ > 0; --new_samples_) {
+      update.Json(samples_[samples_.size() - new_samples_].second);
+    }
+    update.EndArray();
+  }
+  return update.EndObject().text() == "{}" ? "" : update.text();
+}
+
+std::string Overview::Snapshot() const {
+  JsonWriter json;
+  json.BeginObject();
+  for (const auto& [name, text] : sections_) json.Key(name).Json(text);
+  if (!rows_.empty()) json.Key("regions").Json(DiffRegionRows({}, rows_));
+  json.Key("samples").BeginArray();
+  for (const auto& [at, sample] : samples_) json.Json(sample);
+  return json.EndArray().EndObject().text();
+}
+
+}  // namespace flotilla::web

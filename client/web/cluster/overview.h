@@ -1,0 +1,66 @@
+// The state of the cluster as pages get it: sections of JSON, of which an update holds those that
+// changed, the regions, and the samples of the last minutes.
+//
+// Not thread-safe.
+#ifndef FLOTILLA_CLIENT_WEB_CLUSTER_OVERVIEW_H_
+#define FLOTILLA_CLIENT_WEB_CLUSTER_OVERVIEW_H_
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "client/web/cluster/load_meter.h"
+#include "client/web/cluster/pd_reader.h"
+
+namespace flotilla::web {
+
+class Overview {
+ public:
+  static constexpr env::Duration kHistory = std::chrono::minutes(5);
+
+  // `program`: the beginning of commands for this cluster.
+  explicit Overview(std::string program) : program_(std::move(program)) {}
+
+  // If PD fails, its last report stays.
+  void OnReport(absl::StatusOr<PdReport> report);
+  void OnHealth(const std::string& address, absl::Status health);
+  void OnLoad(uint64_t store, absl::StatusOr<inspection::v1::GetLoadResponse> load);
+  void AddSample(env::Instant now, int64_t wall_ms);
+
+  const PdReport& report() const { return report_; }
+
+  // What changed since the last call, as a JSON object; empty: nothing.
+  std::string TakeUpdate();
+  // The state as of the last TakeUpdate.
+  std::string Snapshot() const;
+
+ private:
+  void ApplyHealth();
+  std::map<std::string, cli::Json> MakeSections() const;
+  cli::Json StatusToJson() const;
+  cli::Json StoresToJson() const;
+
+  const std::string program_;
+  PdReport report_;
+  absl::Status pd_status_;
+  // Of the servers that do not serve, by address.
+  std::map<std::string, absl::Status> failures_;
+  LoadMeters meters_;
+  std::deque<std::pair<env::Instant, std::string>> samples_;
+
+  // Since the last update.
+  bool has_changed_ = true;
+  bool has_new_rows_ = false;
+  size_t new_samples_ = 0;
+  // As of the last update.
+  std::map<std::string, std::string> sections_;
+  RegionRows rows_;
+};
+
+}  // namespace flotilla::web
+
+#endif  // FLOTILLA_CLIENT_WEB_CLUSTER_OVERVIEW_H_

@@ -1,0 +1,78 @@
+#include "client/web/cluster/pd_reader.h"
+
+#include <chrono>
+
+#include "common/base/status_macros.h"
+
+namespace flotilla::web {
+namespace {
+
+constexpr env::Duration kIdlePdInterval = std::chrono::seconds(10);
+constexpr env::Duration kPdInterval = std::chrono::seconds(1);
+// While operators run.
+constexpr env::Duration kBusyPdInterval = std::chrono::milliseconds(400);
+// Keeps the share of PD's time that the polls take the same for any number of regions.
+constexpr env::Duration kPdIntervalPerRegion = std::chrono::microseconds(200);
+constexpr uint32_t kOperatorHistory = 30;
+
+// Empty if PD is too old for the call, or the server's certificate lacks the role.
+template <typename T>
+absl::StatusOr<T> IfOffered(absl::StatusOr<T> answer) {
+  const absl::Status& status = answer.status();
+  if (absl::IsUnimplemented(status) || absl::IsPermissionDenied(status)) return T();
+  return answer;
+}
+
+env::Duration PauseAfter(const absl::StatusOr<PdReport>& report) {
+  if (!report.ok()) return kPdInterval;
+  if (!report->is_complete) return kIdlePdInterval;
+  return (report->operators.running().empty() ? kPdInterval : kBusyPdInterval) +
+         kPdIntervalPerRegion * static_cast<int64_t>(report->rows.size());
+}
+
+}  // namespace
+
+void PdReader::SetWatched(bool is_watched) {
+  if (!is_watched_.exchange(is_watched) && is_watched) Refresh();
+}
+
+void PdReader::Refresh() {
+  is_due_ = true;
+  if (waker_ != nullptr) waker_->Wake();
+}
+
+bool PdReader::RunOnce() {
+  if (!is_due_.exchange(false) && clock_->Now() < next_poll_) return false;
+  absl::StatusOr<PdReport> report = Read(is_watched_);
+  next_poll_ = clock_->Now() + PauseAfter(report);
+  on_report_(std::move(report));
+  return false;
+}
+
+absl::StatusOr<PdReport> PdReader::Read(bool is_watched) const {
+  ASSIGN_OR_RETURN(client::Admin* const admin, admin_());
+  PdReport report;
+  if (!is_watched) {
+    ASSIGN_OR_RETURN(report.state, cli::LoadServers(*admin, clock_->WallMillis()));
+    return report;
+  }
+  report.is_complete = true;
+  ASSIGN_OR_RETURN(report.state, cli::LoadClusterState(*admin, clock_->WallMillis()));
+  if (has_keyspaces_) {
+    ASSIGN_OR_RETURN(const auto keyspaces, admin->Keyspaces());
+    report.spaces = KeySpaces(keyspaces);
+  } else {
+    report.spaces = KeySpaces::OfApiV1(report.state.regions);
+  }
+  report.rows = MakeRegionRows(report.state, report.spaces);
+  steering::v1::GetOperatorsRequest request;
+  request.set_history(kOperatorHistory);
+  ASSIGN_OR_RETURN(report.operators, IfOffered(admin->steering().Operators(request)));
+  ASSIGN_OR_RETURN(report.schedulers, IfOffered(admin->steering().Schedulers()));
+  ASSIGN_OR_RETURN(report.options, IfOffered(admin->steering().Options()));
+  ASSIGN_OR_RETURN(const auto audit, IfOffered(admin->AuditLog(1)));
+  if (!audit.empty()) report.audit_id = audit.front().id();
+  return report;
+}
+
+}  // namespace flotilla::web

@@ -1,0 +1,112 @@
+#include "client/web/cluster/routes.h"
+
+#include <nlohmann/json.hpp>
+#include <string>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "client/toolkit/byte_text.h"
+#include "client/web/cluster/monitor.h"
+#include "common/base/bytes.h"
+#include "common/base/status_macros.h"
+#include "common/env/thread_scheduler.h"
+
+namespace flotilla::web {
+namespace {
+
+struct RunningMonitor {
+  explicit RunningMonitor(const Monitor::Parts& parts) : scheduler(parts.clock), monitor(parts) {
+    monitor.AddStages(scheduler);
+    scheduler.Start();
+  }
+  ~RunningMonitor() { Stop(); }
+
+  void Stop() {
+    scheduler.Stop();
+    monitor.Close();
+  }
+
+  env::ThreadScheduler scheduler;
+  Monitor monitor;
+};
+
+// The beginning of a command that reaches this cluster.
+std::string ProgramFor(const client::ClientOptions& options) {
+  if (options.pd_addresses.empty() ||
+      options.pd_addresses == client::ClientOptions().pd_addresses) {
+    return "flotilla";
+  }
+  const std::string& addresses = options.pd_addresses.front();
+  // Shells expand the brackets of IPv6 addresses.
+  const char* const quote = addresses.find('[') == addresses.npos ? "" : "'";
+  return std::string("flotilla --pd ") + quote + addresses + quote;
+}
+
+Viewer BeginViewing(const CallPtr& call) {
+  call->BeginEvents();
+  return {[call](std::string_view event, std::string_view data, std::function<void()> done) {
+            call->SendEvent(event, data, [done = std::move(done)](bool) { done(); });
+          },
+          [call] { return call->is_closed(); }};
+}
+
+absl::StatusOr<uint64_t> LocateKey(const Call& call) {
+  ASSIGN_OR_RETURN(const std::string key,
+                   cli::FromText(call.Query("key_hex").value_or(""), cli::ByteForm::kHex));
+  if (key.empty()) return absl::InvalidArgumentError("key_hex is missing");
+  ASSIGN_OR_RETURN(client::RegionAdmin* const regions,
+                   RegionsOf(call, call.Query("transactional") == "true"));
+  ASSIGN_OR_RETURN(const pdpb::Region region, regions->RegionOf(key));
+  return region.region().id();
+}
+
+}  // namespace
+
+absl::StatusOr<RegionId> RegionIdOf(const Call& call) {
+  uint64_t id = 0;
+  if (absl::SimpleAtoi(call.Parameter("id"), &id) && id > 0) return RegionId(id);
+  return absl::InvalidArgumentError("the id of a region is a number from 1 on");
+}
+
+absl::StatusOr<client::RegionAdmin*> RegionsOf(const Call& call, bool transactional) {
+  if (transactional) return call.keyspace().txn_regions;
+  return call.keyspace().regions;
+}
+
+void AddClusterRoutes(Router& router, const Services& services) {
+  Backend* const backend = services.backend;
+  const auto running = std::make_shared<RunningMonitor>(
+      Monitor::Parts{.admin = [backend] { return backend->admin(); },
+                     .probe = &backend->probe(),
+                     .clock = services.clock,
+                     .metrics = services.metrics,
+                     .has_keyspaces = backend->options().api_version == client::ApiVersion::kV2,
+                     .program = ProgramFor(backend->options())});
+  router.AtStop([running] { running->Stop(); });
+
+  router.Add(
+      {.method = "GET", .path = "/api/events", .role = Role::kRead, .streams_response = true},
+      [running](const CallPtr& call) { running->monitor.Watch(BeginViewing(call)); });
+  router.Add({.method = "GET",
+              .path = "/api/regions/{id}/events",
+              .role = Role::kRead,
+              .streams_response = true},
+             [running](const CallPtr& call) {
+               const absl::StatusOr<RegionId> id = RegionIdOf(*call);
+               if (!id.ok()) return call->Fail(id.status());
+               running->monitor.WatchRegion(*id, BeginViewing(call));
+             });
+  router.Add({.method = "GET",
+              .path = "/api/locate",
+              .role = Role::kRead,
+              .run_on = RunOn::kWorker,
+              .opens_keyspace = true},
+             [](const CallPtr& call) {
+               const absl::StatusOr<uint64_t> region = LocateKey(*call);
+               if (!region.ok()) return call->Fail(region.status());
+               call->RespondJson(cli::DumpJson({{"region", *region}}));
+             });
+  AddChangeRoutes(router, backend, [running] { running->monitor.Refresh(); });
+}
+
+}  // namespace flotilla::web
