@@ -1,6 +1,7 @@
 #include "common/base/json_writer.h"
 
-#include "absl/strings/str_format.h"
+// Without abseil's formatting, because this file is also compiled to WebAssembly.
+#include <cstdio>
 
 namespace flotilla {
 
@@ -21,7 +22,11 @@ JsonWriter& JsonWriter::Number(uint64_t value) { return Json(std::to_string(valu
 
 JsonWriter& JsonWriter::Signed(int64_t value) { return Json(std::to_string(value)); }
 
-JsonWriter& JsonWriter::Real(double value) { return Json(absl::StrFormat("%g", value)); }
+JsonWriter& JsonWriter::Real(double value) {
+  char digits[32];
+  std::snprintf(digits, sizeof(digits), "%g", value);
+  return Json(digits);
+}
 
 JsonWriter& JsonWriter::Bool(bool value) { return Json(value ? "true" : "false"); }
 
@@ -57,7 +62,8 @@ void JsonWriter::Quote(std::string_view value) {
       text_.push_back('\\');
       text_.push_back(c);
     } else if (static_cast<unsigned char>(c) < 0x20) {
-      absl::StrAppendFormat(&text_, "\\u%04x", static_cast<int>(c));
+      text_ += c < 0x10 ? "\\u000" : "\\u001";
+      text_.push_back("0123456789abcdef"[c & 0xf]);
     } else {
       text_.push_back(c);
     }

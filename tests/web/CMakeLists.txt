@@ -12,3 +12,28 @@ function(flotilla_browser_test name script)
 endfunction()
 
 flotilla_browser_test(web_browser_test browser_test.py)
+flotilla_browser_test(web_console_test console_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
+flotilla_browser_test(web_http_api_test http_api_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
+
+# The playground. Without the WebAssembly toolchain its tests fail, unless FLOTILLA_WASM is off.
+add_executable(playground-session playground_session.cc)
+target_link_libraries(playground-session PRIVATE flotilla::playground flotilla_warnings)
+# Never linked: it lets the warnings and clang-tidy see the file.
+add_library(flotilla_scenario_exports OBJECT scenario_exports.cc)
+target_link_libraries(flotilla_scenario_exports PRIVATE flotilla::raft_scenario flotilla_warnings)
+include(FlotillaWasm)
+add_custom_target(playground_modules ALL)
+if(FLOTILLA_WASM_FOUND)
+  get_target_property(objects raft-playground WASM_OBJECTS)
+  set(module ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/raft-scenario.wasm)
+  flotilla_wasm_object(scenario tests/raft/scenario/*.cc tests/web/scenario_exports.cc)
+  flotilla_wasm_module(${module} OBJECTS ${objects} ${CMAKE_CURRENT_BINARY_DIR}/scenario.o EXPORTS scenario_run)
+  add_custom_target(raft-scenario-wasm DEPENDS ${module})
+  add_dependencies(raft-scenario-wasm raft-playground)
+  add_dependencies(playground_modules raft-scenario-wasm)
+endif()
+if(FLOTILLA_WASM)
+  flotilla_browser_test(web_playground_core_test playground_core_test.py
+    DEPENDS playground_modules playground-session raft-scenario LABELS slow)
+  flotilla_browser_test(web_playground_test playground_test.py DEPENDS playground_modules flotilla LABELS slow)
+endif()

@@ -253,7 +253,7 @@ class Page:
 
     def center(self, selector, text=""):
         """(x, y) of the first match that contains `text`, once it is visible, enabled and not covered."""
-        return tuple(self.wait("""(selector, text) => {
+        script = """(selector, text) => {
             const element = [...document.querySelectorAll(selector)]
                 .find(e => e.textContent.includes(text) && e.getClientRects().length && !e.disabled);
             if (!element) return null;
@@ -263,7 +263,8 @@ class Page:
             if (element.contains(document.elementFromPoint(...point))) return point;
             element.scrollIntoView({block: 'center', behavior: 'instant'});
             return null;
-        }""", selector, text))
+        }"""
+        return tuple(self.until(lambda: self.eval(script, selector, text), f"{selector} {text} to be clickable"))
 
     def mouse(self, kind, x, y, held=False):
         """kind: mouseMoved, mousePressed or mouseReleased."""
