@@ -36,10 +36,9 @@ Backend::Backend(client::SessionFactory open_session, client::ClientOptions opti
       options_(std::move(options)),
       max_keyspaces_(max_keyspaces),
       poll_interval_(poll_interval),
-      open_keyspaces_(
-          metrics->AddGauge("flotilla_web_keyspace_clients", "Keyspaces with an open client")),
-      pd_reachable_(
-          metrics->AddGauge("flotilla_web_pd_reachable", "1 if PD responded to the latest poll")),
+      gauges_{
+          metrics->AddGauge("flotilla_web_keyspace_clients", "Keyspaces with an open client"),
+          metrics->AddGauge("flotilla_web_pd_reachable", "1 if PD responded to the latest poll")},
       admin_session_(open_session_(options_)),
       probe_(&admin_session_->probe()),
       readiness_(absl::UnavailableError(
@@ -133,7 +132,7 @@ bool Backend::RunOnce() {
     for (OnOpened& callback : callbacks) std::move(callback)(opened);
   }
   MutexLock lock(mutex_);
-  open_keyspaces_.Set(static_cast<double>(entries_.size() + retired_.size()));
+  gauges_.open_keyspaces.Set(static_cast<double>(entries_.size() + retired_.size()));
   return false;
 }
 
@@ -152,8 +151,8 @@ void Backend::PollPd() {
 }
 
 void Backend::SetReadiness(const absl::Status& status) {
-  const bool was_reachable = pd_reachable_.Value() > 0;
-  pd_reachable_.Set(status.ok() ? 1 : 0);
+  const bool was_reachable = gauges_.pd_reachable.Value() > 0;
+  gauges_.pd_reachable.Set(status.ok() ? 1 : 0);
   if (!status.ok()) next_poll_ = std::min(next_poll_, clock_.Now() + kPdRetryInterval);
   const std::string message =
       fmt::format("the cluster is unavailable: {}", FromAbsl(status.message()));

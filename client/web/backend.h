@@ -76,6 +76,10 @@ class Backend final : private env::Stage {
     uint32_t id = 0;
     uint64_t last_use = 0;
   };
+  struct Gauges {
+    metrics::Gauge& open_keyspaces;
+    metrics::Gauge& pd_reachable;
+  };
   using Waiters = std::map<std::string, std::vector<OnOpened>, std::less<>>;
 
   std::string_view name() const override { return "web-backend"; }
@@ -96,8 +100,7 @@ class Backend final : private env::Stage {
   const size_t max_keyspaces_;
   const env::Duration poll_interval_;
   const env::SystemClock clock_;
-  metrics::Gauge& open_keyspaces_;
-  metrics::Gauge& pd_reachable_;
+  const Gauges gauges_;
   std::unique_ptr<client::Session> admin_session_;
   client::ServerProbe* const probe_;
 
