@@ -8,8 +8,9 @@
 
 #include "absl/algorithm/container.h"
 #include "client/cli/cert_files.h"
-#include "client/cli/cluster_health.h"
+#include "client/cli/command.h"
 #include "client/cli/local_cluster.h"
+#include "client/toolkit/cluster_health.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 
@@ -87,7 +88,7 @@ absl::Status ClusterStarter::CheckPorts(ProcessControl& control, const LocalClus
   return absl::OkStatus();
 }
 
-absl::Status ClusterStarter::Start(std::optional<int> stores) {
+absl::Status ClusterStarter::Start(std::optional<int> stores, const LocalWeb& web) {
   RETURN_IF_ERROR(cluster_->Save());
   RETURN_IF_ERROR(StartKind(Kind::kPd));
   RETURN_IF_ERROR(AwaitPd());
@@ -95,7 +96,8 @@ absl::Status ClusterStarter::Start(std::optional<int> stores) {
   RETURN_IF_ERROR(NoteRemovedStores());
   RETURN_IF_ERROR(AddStores(stores.value_or(cluster_->plan().stores)));
   RETURN_IF_ERROR(StartKind(Kind::kStore));
-  if (started_.empty()) {
+  if (started_.empty() && !web.is_pending()) {
+    if (web.process().pid != 0) notes_.push_back("Its console is at " + web.url());
     return absl::FailedPreconditionError(
         fmt::format("{} is in use: its cluster is running; `flotilla down --data {}` stops it{}{}",
                     cluster_->plan().directory, cluster_->plan().directory,

@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "client/cli/command.h"
 #include "client/cli/local_cluster.h"
+#include "client/cli/local_web.h"
 #include "flotilla/membership.pb.h"
 
 namespace flotilla::cli {
@@ -23,7 +24,8 @@ class ClusterStarter {
                  env::Duration healthy_within);
 
   // Returns when the cluster is healthy. `stores`: as many as it is to have from now on.
-  absl::Status Start(std::optional<int> stores);
+  // FailedPrecondition: neither the servers nor `web` have anything to start.
+  absl::Status Start(std::optional<int> stores, const LocalWeb& web);
   // After Start: what a healthy cluster lacks, such as stores for the replicas that its rules ask
   // for.
   const std::vector<std::string>& notes() const { return notes_; }

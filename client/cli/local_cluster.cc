@@ -210,6 +210,12 @@ int LocalCluster::CountOf(LocalProcess::Kind kind) const {
       [kind](const LocalProcess& process) { return process.kind == kind && !process.is_removed; }));
 }
 
+bool LocalCluster::UsesPort(int port) const {
+  return std::any_of(processes_.begin(), processes_.end(), [port](const LocalProcess& process) {
+    return process.port == port || process.status_port == port;
+  });
+}
+
 absl::StatusOr<LocalCluster> LocalCluster::Load(const std::string& directory) {
   ASSIGN_OR_RETURN(const std::string text, ReadClusterFile(directory));
   const absl::StatusOr<Json> json = ParseCluster(text);
@@ -367,7 +373,8 @@ absl::Status CheckMayStop(ProcessControl& control, const std::vector<LocalProces
 std::vector<Stopped> StopProcesses(ProcessControl& control, const env::Clock& clock,
                                    std::vector<LocalProcess>& processes, env::Duration kill_after) {
   std::vector<Stopped> stopped;
-  for (const auto kind : {LocalProcess::Kind::kStore, LocalProcess::Kind::kPd}) {
+  for (const auto kind :
+       {LocalProcess::Kind::kWeb, LocalProcess::Kind::kStore, LocalProcess::Kind::kPd}) {
     StopKind(control, clock, processes, kind, kill_after, stopped);
   }
   return stopped;

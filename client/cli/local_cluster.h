@@ -25,7 +25,7 @@
 namespace flotilla::cli {
 
 struct LocalProcess {
-  enum class Kind { kPd, kStore };
+  enum class Kind { kPd, kStore, kWeb };
 
   Kind kind = Kind::kPd;
   std::string name;       // pd-1, store-1
@@ -39,7 +39,10 @@ struct LocalProcess {
   // stays in the others' options.
   bool is_removed = false;
 
-  std::string program() const { return kind == Kind::kPd ? "flotilla-pd" : "flotilla-store"; }
+  std::string program() const {
+    if (kind == Kind::kWeb) return "flotilla";
+    return kind == Kind::kPd ? "flotilla-pd" : "flotilla-store";
+  }
   std::string address() const { return "127.0.0.1:" + std::to_string(port); }
 };
 
@@ -77,6 +80,7 @@ class LocalCluster {
   const std::vector<LocalProcess>& processes() const { return processes_; }
   // Those that were not removed.
   int CountOf(LocalProcess::Kind kind) const;
+  bool UsesPort(int port) const;
   // Of PD members that were not removed, for clients. Never empty.
   std::vector<std::string> pd_addresses() const;
   std::string pd_address() const { return pd_addresses().front(); }

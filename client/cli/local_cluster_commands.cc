@@ -4,6 +4,7 @@
 #include <CLI/App.hpp>
 #include <algorithm>
 #include <filesystem>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "client/cli/cluster_starter.h"
 #include "client/cli/command.h"
 #include "client/cli/local_cluster.h"
+#include "client/cli/local_web.h"
 #include "client/cli/option_values.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -67,10 +69,36 @@ Result DescribeStopped(const std::vector<Stopped>& stopped) {
 // Stops all that runs, and saves that.
 absl::StatusOr<Result> StopAll(CommandContext& context, LocalCluster& cluster,
                                env::Duration kill_after) {
-  const std::vector<Stopped> stopped =
-      StopProcesses(context.processes, context.clock, cluster.processes(), kill_after);
+  // Read anew, because another `up` may have restarted it.
+  LocalWeb web(&cluster, &context.processes, &context.clock);
+  RETURN_IF_ERROR(CheckMayStop(context.processes, {web.process()}));
+  std::vector<Stopped> stopped = web.Stop(kill_after);
+  std::ranges::move(
+      StopProcesses(context.processes, context.clock, cluster.processes(), kill_after),
+      std::back_inserter(stopped));
   RETURN_IF_ERROR(cluster.Save());
   return DescribeStopped(stopped);
+}
+
+// With the stores that are still to get their ids.
+LocalCluster WithAllStores(LocalCluster cluster, int stores) {
+  for (int i = 1; cluster.CountOf(LocalProcess::Kind::kStore) < stores; ++i) cluster.AddStore(i);
+  return cluster;
+}
+
+// Reports processes that exit, until the user interrupts it.
+void WatchProcesses(CommandContext& context, LocalCluster& cluster, LocalWeb& web) {
+  const auto report = [&context](const LocalProcess& dead) {
+    context.console.err << fmt::format("flotilla: {} (pid {}) has exited; its output is in {}\n",
+                                       dead.name, dead.pid, dead.log);
+  };
+  while (!context.processes.Pause(seconds(1))) {
+    if (const LocalProcess* dead = ClusterStarter::FindDead(context.processes, cluster)) {
+      report(*dead);
+      cluster.processes()[dead - cluster.processes().data()].pid = 0;
+    }
+    if (const LocalProcess before = web.process(); web.TakeExit()) report(before);
+  }
 }
 
 class UpCommand final : public ResultCommand {
@@ -99,37 +127,51 @@ class UpCommand final : public ResultCommand {
                             "cluster are stopped, those of an existing one keep running"),
              0.001)
         ->capture_default_str();
+    DeclareWebOptions(app);
+    AddExamples(app, {"up --data /var/tmp/flotilla --detach",
+                      "up --data /var/tmp/flotilla --stores 5 --web-port 8080"});
+  }
+
+  void DeclareWebOptions(CLI::App& app) {
+    web_port_option_ =
+        app.add_option("--web-port", web_port_,
+                       "Port of the console and the HTTP API, also in later runs; 0: any free "
+                       "port; default: 8379, with another --port-base that plus 100")
+            ->check(CLI::Range(0, 65535));
+    CLI::Option* const web =
+        app.add_flag("--web", web_, "Run the console and the HTTP API again after --no-web");
+    app.add_flag("--no-web", no_web_, "Leave out the console and the HTTP API, also in later runs")
+        ->excludes(web)
+        ->excludes(web_port_option_);
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
     if (!detach_) context.processes.CatchInterrupts();
     ASSIGN_OR_RETURN(LocalCluster cluster, Prepare(context));
+    LocalWeb web(&cluster, &context.processes, &context.clock);
+    RETURN_IF_ERROR(PrepareWeb(context, cluster, web));
     ClusterStarter starter(&context, &cluster, is_new_, ToMillis(healthy_seconds_));
     const absl::Status status =
-        starter.Start(stores_option_->count() > 0 ? std::optional(stores_) : std::nullopt);
+        starter.Start(stores_option_->count() > 0 ? std::optional(stores_) : std::nullopt, web);
     if (!status.ok() && !starter.KeepsRunning(status)) {
       starter.StopStarted();
       return status;
     }
+    std::vector<std::string> notes = starter.notes();
+    std::ranges::move(web.Apply(), std::back_inserter(notes));
     if (status.ok()) {
-      Print(console, Describe(cluster, starter.notes()));
+      Print(console, Describe(cluster, web, notes));
     } else {
       console.Fail(absl::Status(
           status.code(),
-          fmt::format("{}\nNo server was stopped; `flotilla status` shows when the cluster is "
+          fmt::format("{}\n{}No server was stopped; `flotilla status` shows when the cluster is "
                       "healthy. {}",
-                      FromAbsl(status.message()), HowToStop(cluster))));
+                      FromAbsl(status.message()), web.ToText(), HowToStop(cluster))));
     }
     if (detach_) return Result{{}, "", status.ok() ? ExitCode::kOk : ExitCode::kUnhealthy};
     console.out.flush();
-    while (!context.processes.Pause(seconds(1))) {
-      if (const LocalProcess* dead = ClusterStarter::FindDead(context.processes, cluster)) {
-        console.err << fmt::format("flotilla: {} (pid {}) has exited; its output is in {}\n",
-                                   dead->name, dead->pid, dead->log);
-        cluster.processes()[dead - cluster.processes().data()].pid = 0;
-      }
-    }
+    WatchProcesses(context, cluster, web);
     if (!console.json) console.out << "stopping\n";
     return StopAll(context, cluster, kDefaultKillAfter);
   }
@@ -171,13 +213,18 @@ class UpCommand final : public ResultCommand {
       RETURN_IF_ERROR(CheckMayStop(context.processes, cluster->processes()));
     }
     RETURN_IF_ERROR(cluster.status());
-    // Those of stores that are still to get their ids, too.
-    LocalCluster expected = *cluster;
-    for (int i = 1; expected.CountOf(LocalProcess::Kind::kStore) < expected.plan().stores; ++i) {
-      expected.AddStore(i);
-    }
-    RETURN_IF_ERROR(ClusterStarter::CheckPorts(context.processes, expected));
+    RETURN_IF_ERROR(ClusterStarter::CheckPorts(context.processes,
+                                               WithAllStores(*cluster, cluster->plan().stores)));
     return cluster;
+  }
+
+  absl::Status PrepareWeb(CommandContext& context, const LocalCluster& cluster,
+                          LocalWeb& web) const {
+    RETURN_IF_ERROR(CheckMayStop(context.processes, {web.process()}));
+    if (web_ || no_web_) web.SetEnabled(web_);
+    if (web_port_option_->count() == 0) return absl::OkStatus();
+    const int stores = stores_option_->count() > 0 ? stores_ : cluster.plan().stores;
+    return web.SetPort(web_port_, WithAllStores(cluster, stores));
   }
 
   // What was asked for must be what is there, but for the number of stores.
@@ -203,7 +250,8 @@ class UpCommand final : public ResultCommand {
     return absl::OkStatus();
   }
 
-  Result Describe(const LocalCluster& cluster, const std::vector<std::string>& notes) const {
+  Result Describe(const LocalCluster& cluster, const LocalWeb& web,
+                  const std::vector<std::string>& notes) const {
     std::string text = fmt::format(
         "healthy: {} PD members and {} stores in {}\nPD is at {}; logs are in {}/logs\n",
         CountRunning(cluster, LocalProcess::Kind::kPd),
@@ -223,13 +271,14 @@ class UpCommand final : public ResultCommand {
     Json json{{"healthy", true}, {"pd", cluster.pd_address()}};
     if (!notes.empty()) json["note"] = fmt::format("{}", fmt::join(notes, "; "));
     json["processes"] = std::move(processes);
+    if (web.process().pid != 0) json["web"] = web.ToJson();
     for (const std::string& note : notes) text += "note: " + note + "\n";
     if (!cluster.plan().certs.empty()) {
       const client::TlsFiles admin = TlsFilesOf(cluster.plan().certs, "admin");
       text += fmt::format("it has TLS: export FLOTILLA_CA={} FLOTILLA_CERT={} FLOTILLA_KEY={}\n",
                           admin.ca, admin.cert, admin.key);
     }
-    return {std::move(json), text + HowToStop(cluster) + "\n"};
+    return {std::move(json), text + web.ToText() + HowToStop(cluster) + "\n"};
   }
 
   std::string HowToStop(const LocalCluster& cluster) const {
@@ -249,6 +298,10 @@ class UpCommand final : public ResultCommand {
   std::vector<std::string> store_flags_;
   std::string certs_;
   double healthy_seconds_ = 60;
+  CLI::Option* web_port_option_ = nullptr;
+  int web_port_ = 0;
+  bool web_ = false;
+  bool no_web_ = false;
 };
 
 class DownCommand final : public ResultCommand {
@@ -274,7 +327,7 @@ class DownCommand final : public ResultCommand {
 }  // namespace
 
 void DeclareLocalClusterCommands(CommandTree& tree) {
-  tree.Add<UpCommand>(tree.root(), "up", "Start a whole cluster on this machine");
+  tree.Add<UpCommand>(tree.root(), "up", "Start a whole cluster and its console on this machine");
   tree.Add<DownCommand>(tree.root(), "down", "Stop the cluster of a directory gracefully");
 }
 

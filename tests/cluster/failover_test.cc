@@ -1,6 +1,7 @@
 // A whole cluster's life with real processes: start, load, the death of a store, restart, stop.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <httplib.h>
 
 #include <chrono>
 #include <fstream>
@@ -123,11 +124,17 @@ TEST_F(FailoverTest, PdAnswersAgainAfterItsLeaderDies) {
 }
 
 TEST_F(FailoverTest, ApiVersionOneKeepsKeysPlain) {
-  ASSERT_EQ(cluster_.Up({"--stores", "3", "--pds", "1", "--api-version", "1"}).code, 0);
+  ASSERT_EQ(cluster_.Up({"--stores", "3", "--pds", "1", "--api-version", "1", "--web"}).code, 0);
   EXPECT_EQ(cluster_.Run({"--api-version", "1", "kv", "put", "k", "v"}).code, 0);
   EXPECT_EQ(cluster_.Run({"--api-version", "1", "kv", "get", "k"}).output, "v\n");
   EXPECT_NE(cluster_.Run({"kv", "get", "k"}).code, 0) << "a client of the other version is refused";
+  httplib::Client web(cluster_.WebUrl());
+  EXPECT_TRUE(Await(std::chrono::seconds(10), [&web] {
+    const httplib::Result value = web.Get("/raw/k");
+    return value && value->body == "v";
+  }));
   EXPECT_EQ(cluster_.Down().code, 0);
+  EXPECT_FALSE(web.Get("/health"));
 }
 
 }  // namespace

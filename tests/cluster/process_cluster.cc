@@ -60,12 +60,21 @@ ProcessCluster::~ProcessCluster() {
       if (is_ours) processes_.Signal(running.pid, SIGKILL);
     }
   }
+  const Json web = JsonFile("web.json");
+  for (const cli::RunningProcess& running : processes_.FindByProgram("flotilla")) {
+    if (web.contains("pid") && web.at("pid") == running.pid) {
+      processes_.Signal(running.pid, SIGKILL);
+    }
+  }
   if (!::testing::Test::HasFailure()) std::filesystem::remove_all(directory_);
 }
 
 CommandResult ProcessCluster::Up(const std::vector<std::string>& arguments) {
   std::vector<std::string> line = {
       "up", "--data", directory_, "--port-base", std::to_string(port_base_), "--detach"};
+  if (JsonFile("web.json").is_null() && std::ranges::count(arguments, "--web") == 0) {
+    line.emplace_back("--no-web");
+  }
   line.insert(line.end(), arguments.begin(), arguments.end());
   return Run(line);
 }
@@ -96,9 +105,16 @@ Json ProcessCluster::RunJson(const std::vector<std::string>& arguments) {
   return json.ok() ? *json : Json();
 }
 
-Json ProcessCluster::ClusterFile() const {
-  const auto json = cli::ParseJson(FileText(directory_ + "/cluster.json"));
+Json ProcessCluster::JsonFile(const std::string& name) const {
+  const auto json = cli::ParseJson(FileText(directory_ + "/" + name));
   return json.ok() ? *json : Json();
+}
+
+std::string ProcessCluster::WebUrl() const {
+  const Json web = JsonFile("web.json");
+  if (!web.contains("url")) return "";
+  const std::string url = web.at("url").get<std::string>();
+  return url.substr(0, url.size() - 1);
 }
 
 std::string ProcessCluster::all_pd_addresses() const {

@@ -28,6 +28,7 @@ class ProcessCluster {
   ProcessCluster& operator=(const ProcessCluster&) = delete;
 
   // `flotilla up --detach` with these further arguments; again, it starts what is not running.
+  // A new cluster runs `flotilla web` only with --web.
   CommandResult Up(const std::vector<std::string>& arguments = {});
   CommandResult Down();
   // `flotilla` with --pd of this cluster.
@@ -53,12 +54,17 @@ class ProcessCluster {
   bool AwaitHealthy(std::chrono::seconds within);
   std::unique_ptr<client::RawClient> Connect(client::ClientOptions options = {});
 
+  // Of `flotilla web`, without the last slash; empty if it was not started.
+  std::string WebUrl() const;
+
   const std::string& directory() const { return directory_; }
   const std::string& pd_address() const { return pd_address_; }
   std::string all_pd_addresses() const;
 
  private:
-  cli::Json ClusterFile() const;
+  cli::Json ClusterFile() const { return JsonFile("cluster.json"); }
+  // Null if the directory has no such file.
+  cli::Json JsonFile(const std::string& name) const;
 
   const std::string directory_;
   cli::PosixProcesses processes_;

@@ -2,6 +2,7 @@
 // each may do what its certificate says.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <httplib.h>
 
 #include <filesystem>
 #include <fstream>
@@ -66,6 +67,20 @@ class TlsClusterTest : public ::testing::Test {
     return As("admin", {"region", "move", std::to_string(region.at("id").get<int64_t>()), "--from",
                         std::to_string(from), "--to", std::to_string(*without.begin())});
   }
+  // It has the administrator's certificate, which other users of the machine cannot read.
+  void ExpectConsoleRequiresLogin() {
+    httplib::Client web(cluster_.WebUrl());
+    const httplib::Result refused = web.Get("/raw/greeting");
+    ASSERT_TRUE(refused);
+    EXPECT_EQ(refused->status, 401);
+    std::string token;
+    std::ifstream(cluster_.directory() + "/web/admin-token") >> token;
+    web.set_bearer_token_auth(token);
+    EXPECT_TRUE(Await(seconds(10), [&web] {
+      const httplib::Result value = web.Get("/raw/greeting");
+      return value && value->body == "hello";
+    }));
+  }
 
   ProcessCluster cluster_{"tls"};
   const std::string root_ = cluster_.directory() + "_certs";
@@ -108,8 +123,9 @@ TEST_F(TlsClusterTest, EachRoleMayDoItsOwnAndRenewedCertificatesAreTaken) {
   EXPECT_TRUE(Await(seconds(10), [&] { return CertificatesTaken() == 2 * before; })) << before;
   cluster_.Kill("store-2");
   cluster_.Kill("pd-1");
-  const CommandResult again = cluster_.Up();
+  const CommandResult again = cluster_.Up({"--web"});
   EXPECT_EQ(again.code, 0) << again.output;
+  ExpectConsoleRequiresLogin();
   EXPECT_THAT(As("client", {"kv", "get", "greeting"}).output, HasSubstr("hello"));
   EXPECT_EQ(cluster_.Down().code, 0);
 }

@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 #include <signal.h>
 
+#include <fstream>
+
 namespace flotilla::cli::testing {
 
 using client::KeyCodec;
@@ -107,13 +109,19 @@ absl::Status FakeProbe::CreateEmpty(const std::string& address,
 }
 
 absl::StatusOr<int> FakeProcesses::Spawn(const std::vector<std::string>& arguments,
-                                         const std::string&) {
+                                         const std::string& log_file) {
   const int pid = next_pid++;
   bool dies = false;
   for (const std::string& argument : arguments) {
     dies = dies || (!dies_at_start.empty() && argument.find(dies_at_start) != argument.npos);
   }
   if (!dies) running[pid] = arguments;
+  if (!dies && web_listens && arguments.at(1) == "web") {
+    const std::string port = arguments.at(2).substr(arguments[2].rfind(':') + 1);
+    std::ofstream(log_file, std::ios::app)
+        << "Serving the console and the HTTP API at http://127.0.0.1:"
+        << (port == "0" ? "40000" : port) << "/\n";
+  }
   return pid;
 }
 

@@ -36,9 +36,10 @@ class LocalClusterTest : public ::testing::Test {
   }
   ~LocalClusterTest() override { std::filesystem::remove_all(directory_); }
 
+  // Only the servers; local_web_test.cc has the rest.
   CliResult Up(const std::vector<std::string>& more = {}) {
-    std::vector<std::string> line = {"up",          "--data", directory_,
-                                     "--port-base", "20000",  "--detach"};
+    std::vector<std::string> line = {"up",    "--data",   directory_, "--port-base",
+                                     "20000", "--detach", "--no-web"};
     line.insert(line.end(), more.begin(), more.end());
     return cli_.Run(line);
   }
@@ -424,7 +425,8 @@ TEST_F(LocalClusterTest, InTheForegroundAnInterruptStopsAll) {
       cli_.Run({"up", "--data", directory_, "--port-base", "20000", "--stores", "3"});
   EXPECT_EQ(result.code, ExitCode::kOk) << result.err;
   EXPECT_TRUE(cli_.processes().catches);
-  EXPECT_THAT(result.out, HasSubstr("Ctrl-C stops it"));
+  EXPECT_THAT(result.out, HasSubstr("HTTP API: http://127.0.0.1:20100/\nCtrl-C stops it"));
+  EXPECT_THAT(result.out, HasSubstr("web (pid 106) stopped"));
   EXPECT_THAT(result.out, HasSubstr("pd-1 (pid 100) stopped"));
   EXPECT_THAT(cli_.processes().running, IsEmpty());
 }
@@ -467,8 +469,10 @@ TEST_F(LocalClusterTest, JsonShapes) {
   const Json up = cli_.RunJson({"up", "--data", directory_, "--detach", "--port-base", "20000"});
   EXPECT_EQ(up.at("pd").get<std::string>(), "127.0.0.1:20000");
   EXPECT_EQ(up.at("processes").size(), 6u);
+  EXPECT_EQ(up.at("web").at("url").get<std::string>(), "http://127.0.0.1:20100/");
+  EXPECT_EQ(up.at("web").at("pid").get<int>(), 106);
   const Json down = cli_.RunJson({"down", "--data", directory_});
-  EXPECT_EQ(down.at("stopped").size(), 6u);
+  EXPECT_EQ(down.at("stopped").size(), 7u);
 }
 
 }  // namespace
