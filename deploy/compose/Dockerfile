@@ -31,7 +31,7 @@ RUN --mount=type=cache,id=flotilla-ccache,target=/ccache \
   && rm -rf build \
   && cmake -S . -B build -G Ninja -DFLOTILLA_BUILD_TESTS=OFF \
   && cmake --build build --target flotilla flotilla-pd flotilla-store \
-  && cd build && cpack
+  && cd build && cpack -D 'CPACK_COMPONENTS_ALL=programs;service'
 
 FROM base AS from-source
 RUN --mount=type=bind,from=build,source=/flotilla/build,target=/build dpkg --install /build/flotilla_*.deb
