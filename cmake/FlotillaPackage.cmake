@@ -2,8 +2,9 @@
 # (docs/deployment.md), `libflotilla-dev` and `libflotilla1` the client library (docs/client.md).
 # In the build folder, once everything is built: cpack
 install(FILES deploy/systemd/flotilla-pd.service deploy/systemd/flotilla-store.service
+  deploy/systemd/flotilla-web.service
   DESTINATION lib/systemd/system COMPONENT service EXCLUDE_FROM_ALL)
-install(FILES deploy/systemd/pd.toml deploy/systemd/store.toml
+install(FILES deploy/systemd/pd.toml deploy/systemd/store.toml deploy/systemd/web.env
   DESTINATION /etc/flotilla COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES LICENSE DESTINATION share/doc/flotilla RENAME copyright COMPONENT service EXCLUDE_FROM_ALL)
 
@@ -26,6 +27,7 @@ set(CPACK_COMPONENT_SERVERS_DESCRIPTION "distributed key-value store that speaks
 set(CPACK_DEBIAN_SERVERS_PACKAGE_CONTROL_EXTRA
   ${PROJECT_SOURCE_DIR}/deploy/debian/conffiles
   ${PROJECT_SOURCE_DIR}/deploy/debian/postinst
+  ${PROJECT_SOURCE_DIR}/deploy/debian/postrm
   ${PROJECT_SOURCE_DIR}/deploy/debian/prerm)
 
 set(CPACK_DEBIAN_SDK_RUNTIME_PACKAGE_NAME libflotilla${FLOTILLA_SDK_ABI})

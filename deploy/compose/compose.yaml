@@ -1,4 +1,4 @@
-# A cluster of 3 PD members and 3 stores in containers of this machine (docs/deployment.md):
+# A cluster of 3 PD members, 3 stores and the console in containers of this machine (docs/deployment.md):
 #
 #   docker compose -f deploy/compose/compose.yaml up -d --build
 #
@@ -12,7 +12,7 @@ x-server: &server
     dockerfile: deploy/compose/Dockerfile
     target: from-${FLOTILLA_FROM}
   # For `docker compose exec pd1 flotilla status`, and for the stores.
-  environment:
+  environment: &environment
     FLOTILLA_PD: pd1:2379,pd2:2379,pd3:2379
     SECURITY: --insecure
   restart: unless-stopped
@@ -60,6 +60,27 @@ services:
     mem_limit: ${FLOTILLA_STORE_MEMORY}
     cpus: ${FLOTILLA_STORE_CPUS}
 
+  # The console and the HTTP API. Other containers can reach it, so it always requires login:
+  #
+  #   docker compose exec web flotilla web token create NAME --role admin
+  web:
+    <<: *server
+    hostname: web
+    environment:
+      <<: *environment
+      FLOTILLA_WEB_TOKENS: /var/lib/flotilla/tokens
+    command:
+      - sh
+      - -ec
+      - |
+        if [ ! -e tokens ]; then flotilla web token create prometheus --role read >prometheus-token; fi
+        exec flotilla web --listen 0.0.0.0:8379 $$SECURITY 2>&1
+    networks: {default: {ipv4_address: "${FLOTILLA_NET}.20"}}
+    volumes: ["web:/var/lib/flotilla"]
+    ports: ["127.0.0.1:${FLOTILLA_WEB_PORT}:8379"]
+    mem_limit: 1g
+    cpus: 1
+
   prometheus:
     profiles: [monitoring]
     image: prom/prometheus:v2.53.4
@@ -69,7 +90,9 @@ services:
       - --web.console.templates=/etc/flotilla/monitoring/consoles
       - --web.console.libraries=/usr/share/prometheus/console_libraries
     networks: {default: {ipv4_address: "${FLOTILLA_NET}.21"}}
-    volumes: ["../monitoring:/etc/flotilla/monitoring:ro", "prometheus:/prometheus"]
+    # The group flotilla, which may read its token for web and, with TLS, the client's key.
+    group_add: ["10001"]
+    volumes: ["../monitoring:/etc/flotilla/monitoring:ro", "prometheus:/prometheus", "web:/web:ro"]
     ports: ["127.0.0.1:${FLOTILLA_PROMETHEUS_PORT}:9090"]
     restart: unless-stopped
     mem_limit: 1g
@@ -91,6 +114,7 @@ volumes:
   pd2:
   pd3:
   stores:
+  web:
   prometheus:
   grafana:
 

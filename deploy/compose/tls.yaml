@@ -38,9 +38,9 @@ services:
       - -ec
       - |
         if [ -e ca.pem ]; then renew=--renew; fi
-        flotilla cert --dir . $$renew --host pd1 --host pd2 --host pd3 \
+        flotilla cert --dir . $$renew --host pd1 --host pd2 --host pd3 --host web \
           $$(seq --format '--host ${FLOTILLA_NET}.%g' 11 127) >/dev/null
-        chown flotilla:flotilla pd* store* client* admin*
+        chown flotilla:flotilla pd* store* client* admin* web*
         chmod g+r client-key.pem
 
   pd1: *pd
@@ -51,10 +51,13 @@ services:
     environment:
       <<: *admin
       SECURITY: --security.ca /certs/ca.pem --security.cert /certs/store.pem --security.key /certs/store-key.pem
+  web:
+    <<: *server
+    environment:
+      <<: *admin
+      SECURITY: --https-cert /certs/web.pem --https-key /certs/web-key.pem
 
   prometheus:
-    # The group flotilla, which may read the client's key.
-    group_add: ["10001"]
     volumes:
       - certs:/certs:ro
       - ../monitoring/prometheus-tls.yml:/etc/flotilla/monitoring/prometheus.yml:ro

@@ -20,6 +20,14 @@ scrape_configs:
         type: A
         port: 2381
 
+  # Its metrics need a token with the role read: flotilla web token create prometheus --role read
+  - job_name: flotilla-web
+    authorization: {credentials_file: /web/prometheus-token}
+    dns_sd_configs:
+      - names: [web]
+        type: A
+        port: 8379
+
   # Some ten series for each replica of a region, which the dashboard "one region" shows; leave it out where
   # there are very many.
   - job_name: flotilla-region

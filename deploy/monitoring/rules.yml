@@ -6,7 +6,7 @@ groups:
     rules:
       # --- Is it there? -----------------------------------------------------------------------------------------------
       - alert: FlotillaProcessDown
-        expr: up{job=~"flotilla-(store|pd)"} == 0
+        expr: up{job=~"flotilla-(store|pd|web)"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -29,6 +29,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Stores that do not report to PD: {{ $value }}"
+      - alert: FlotillaWebWithoutPd
+        expr: flotilla_web_pd_reachable == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The web server {{ $labels.instance }} cannot reach PD"
       - alert: FlotillaCertificateExpires
         expr: min by (instance) (flotilla_tls_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 1h

@@ -8,6 +8,7 @@ import subprocess
 import threading
 import time
 import unittest
+import urllib.error
 import urllib.request
 
 import engine
@@ -16,11 +17,11 @@ from engine import ROOT, await_that, inspect, run
 FOLDER = ROOT / "deploy/compose"
 PROJECT = "flotilla-test"
 NETWORK = f"{PROJECT}_default"
-PD = "127.0.0.1:12479"
-SETTINGS = {"COMPOSE_PROJECT_NAME": PROJECT, "FLOTILLA_NET": "172.30.80", "FLOTILLA_PD_PORT": "12479",
-            "FLOTILLA_PROMETHEUS_PORT": "12490",
+PD = "127.0.0.1:12488"
+SETTINGS = {"COMPOSE_PROJECT_NAME": PROJECT, "FLOTILLA_NET": "172.30.80", "FLOTILLA_PD_PORT": "12488",
+            "FLOTILLA_WEB_PORT": "12489", "FLOTILLA_PROMETHEUS_PORT": "12490",
             "FLOTILLA_IMAGE": f"{PROJECT}:latest", "FLOTILLA_FROM": "package", "FLOTILLA_STORE_MEMORY": "1g"}
-
+JOBS = {"flotilla-store": 3, "flotilla-region": 3, "flotilla-pd": 3, "flotilla-web": 1}
 
 FILES = [FOLDER / "compose.yaml"]
 
@@ -61,6 +62,21 @@ def await_well(when):
 
 def stores():
     return json.loads(flotilla("--json", "store", "list"))["stores"]
+
+
+def create_token(name, role):
+    return re.search(r"flt_\S+", compose("exec", "-T", "web", "flotilla", "web", "token", "create", name, "--role", role))[0]
+
+
+def ask_web(path, token=None, body=None, tls=None):
+    """Status and body of a GET, or of a PUT of `body`."""
+    request = urllib.request.Request(f"{'https' if tls else 'http'}://127.0.0.1:{SETTINGS['FLOTILLA_WEB_PORT']}{path}", body,
+                                     {"Authorization": f"Bearer {token}"} if token else {}, method="PUT" if body else "GET")
+    try:
+        with urllib.request.urlopen(request, timeout=30, context=tls) as response:
+            return response.status, response.read()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read()
 
 
 def ask_prometheus(path):
@@ -142,6 +158,18 @@ class ComposeTest(unittest.TestCase):
         self.assertEqual(flotilla("kv", "get", "from/container"), "hello")
         self.assertIn("all is well", compose("exec", "-T", "pd1", "flotilla", "status"))
 
+    def test_the_console_requires_a_token_and_keeps_it(self):
+        self.assertIn(b"<html", ask_web("/")[1])
+        self.assertEqual(ask_web("/raw/data/10")[0], 401)
+        published = inspect(containers("web")[0])["NetworkSettings"]["Ports"]["8379/tcp"]
+        self.assertEqual([port["HostIp"] for port in published], ["127.0.0.1"])
+        token = create_token("alice", "write")
+        await_that("it accepts the token", lambda: ask_web("/raw/data/10", token) == (200, b"x" * 1000), 10)
+        compose("up", "-d", "--no-deps", "--force-recreate", "web")
+        await_that("it is ready", lambda: are_healthy("web"))
+        self.assertLess(ask_web("/raw/from/web", token, b"hello")[0], 300)
+        self.assertEqual(flotilla("kv", "get", "from/web"), "hello")
+
     def test_a_killed_container_comes_back(self):
         with Load() as load:
             victim = inspect(containers("store")[0])
@@ -187,8 +215,7 @@ class ComposeTest(unittest.TestCase):
     def test_prometheus_finds_the_cluster(self):
         compose("--profile", "monitoring", "up", "-d", "prometheus")
         try:
-            await_that("it hears of all stores, their regions, and all members of PD",
-                       lambda: watched() == {"flotilla-store": 3, "flotilla-region": 3, "flotilla-pd": 3})
+            await_that("it scrapes all servers and regions", lambda: watched() == JOBS)
             alerts = re.findall(r"- alert: (\w+)", (ROOT / "deploy/monitoring/rules.yml").read_text())
             group, = json.loads(ask_prometheus("/api/v1/rules"))["data"]["groups"]
             self.assertEqual([rule["name"] for rule in group["rules"]], alerts)

@@ -1,7 +1,9 @@
 """The Debian package: installed in a container that runs systemd, as on a machine."""
+import re
 import unittest
 
 import engine
+from cycle_test import SUBNET, documented
 from engine import await_that, run
 
 CONTAINER = "flotilla-test-package"
@@ -9,6 +11,15 @@ CONTAINER = "flotilla-test-package"
 
 def inside(*command):
     return run("docker", "exec", CONTAINER, *command)
+
+
+def curl(*arguments):
+    """What it prints, also if it fails."""
+    return inside("sh", "-c", 'curl --silent --show-error "$@" || true', "curl", *arguments)
+
+
+def token_from(script):
+    return re.search(r"flt_\S+", inside("bash", "-ec", script))[0]
 
 
 class PackageTest(unittest.TestCase):
@@ -21,7 +32,7 @@ class PackageTest(unittest.TestCase):
             "debian:bookworm-slim",
             "sh", "-c", "until [ -e /ready ]; do sleep 0.2; done; exec /lib/systemd/systemd")
         run("docker", "cp", package, f"{CONTAINER}:/flotilla.deb")
-        inside("sh", "-c", "apt-get update && apt-get install -y --no-install-recommends systemd /flotilla.deb")
+        inside("sh", "-c", "apt-get update && apt-get install -y --no-install-recommends systemd curl /flotilla.deb")
         inside("touch", "/ready")
         await_that("systemd is up", lambda: inside("sh", "-c", "systemctl is-system-running || true") in ("running", "degraded"))
 
@@ -43,10 +54,41 @@ class PackageTest(unittest.TestCase):
             "systemctl", "show", "--property", "NRestarts", "--value", "flotilla-store") == "1")
         inside("systemctl", "restart", "flotilla-pd")
         await_that("what was written is there", lambda: inside("sh", "-c", "flotilla kv get greeting || true") == "hello")
+        self.serve_the_console()
+        self.serve_the_console_with_tls()
         inside("apt-get", "remove", "-y", "flotilla")
-        self.assertEqual(inside("sh", "-c", "systemctl is-active flotilla-pd flotilla-store; true").split(),
-                         ["inactive", "inactive"])
+        self.assertEqual(inside("sh", "-c", "systemctl is-active flotilla-pd flotilla-store flotilla-web; true").split(),
+                         ["inactive"] * 3)
+        self.assertIn("web-tokens", inside("ls", "/etc/flotilla"))
+        inside("dpkg", "--purge", "flotilla")
+        self.assertNotIn("web-tokens", inside("ls", "/etc/flotilla"))
         self.assertIn("store", inside("ls", "/var/lib/flotilla"))
+
+    def serve_the_console(self):
+        url = "http://127.0.0.1:8379/raw/greeting"
+        token = token_from(documented("deployment.md", "create alice --role admin --tokens /etc"))
+        await_that("it accepts the token", lambda: curl("--oauth2-bearer", token, url) == "hello", 30)
+        self.assertIn("UNAUTHENTICATED", curl(url))
+        # As in an upgrade.
+        inside("dpkg", "--install", "/flotilla.deb")
+        self.assertEqual(inside("systemctl", "is-active", "flotilla-web"), "active")
+        inside("systemctl", "restart", "flotilla-web")
+        await_that("the token is still valid", lambda: curl("--oauth2-bearer", token, url) == "hello", 30)
+
+    def serve_the_console_with_tls(self):
+        """By the example with three machines, all of which are this one."""
+        inside("bash", "-ec", r"""
+            systemctl stop flotilla-web flotilla-store flotilla-pd
+            cd ~root
+            flotilla cert --dir .
+            install -o flotilla -g flotilla -m 0600 {ca,pd,pd-key,store,store-key}.pem /etc/flotilla/
+            sed -i '/^# \[security\]/,$s/^# //' /etc/flotilla/{pd,store}.toml
+            systemctl start flotilla-pd flotilla-store""")
+        script = documented("deployment.md", "cat > /etc/flotilla/web.env").replace(f"{SUBNET}.1", "127.0.0.")
+        token = token_from(script)
+        request = ("--cacert", "/etc/flotilla/ca.pem", "https://127.0.0.1:8379/raw/greeting")
+        await_that("it accepts the token", lambda: curl("--oauth2-bearer", token, *request) == "hello", 60)
+        self.assertIn("UNAUTHENTICATED", curl(*request))
 
 
 class ClientPackageTest(unittest.TestCase):

@@ -8,10 +8,11 @@ import unittest
 
 import compose_test
 import engine
-from compose_test import FOLDER, PD, SETTINGS, are_healthy, compose, containers, flotilla, problems, stores, watched
+from compose_test import (FOLDER, JOBS, PD, SETTINGS, are_healthy, ask_web, compose, containers, create_token, flotilla, problems,
+                          stores, watched)
 from engine import await_that, inspect, run
 
-SERVERS = "pd1", "pd2", "pd3", "store"
+SERVERS = "pd1", "pd2", "pd3", "store", "web"
 VARIABLES = {"FLOTILLA_CA": "ca.pem", "FLOTILLA_CERT": "admin.pem", "FLOTILLA_KEY": "admin-key.pem"}
 HOST, PORT = PD.split(":")
 
@@ -54,8 +55,14 @@ class TlsTest(unittest.TestCase):
         self.assertIn("all is well", compose("exec", "-T", "pd1", "flotilla", "status"))
 
     def test_prometheus_has_a_certificate(self):
-        await_that("it hears of all servers",
-                   lambda: watched() == {"flotilla-store": 3, "flotilla-region": 3, "flotilla-pd": 3})
+        await_that("it scrapes all servers and regions", lambda: watched() == JOBS)
+
+    def test_the_console_has_https_and_requires_a_token(self):
+        tls = ssl.create_default_context(cafile=os.environ["FLOTILLA_CA"])
+        flotilla("kv", "put", "greeting", "hello")
+        self.assertEqual(ask_web("/raw/greeting", tls=tls)[0], 401)
+        token = create_token("alice", "read")
+        await_that("it accepts the token", lambda: ask_web("/raw/greeting", token, tls=tls) == (200, b"hello"), 10)
 
     def test_who_has_no_certificate_is_refused(self):
         self.assertNotEqual(self.connect(with_certificate=True)[1], b"")

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/labels"
@@ -81,7 +82,9 @@ func check(t *testing.T, object runtime.Object) field.ErrorList {
 	case *core.Service:
 		o.Namespace = namespace
 		// What the server does before it looks.
-		o.Spec.ClusterIPs = []string{o.Spec.ClusterIP}
+		if o.Spec.ClusterIP != "" {
+			o.Spec.ClusterIPs = []string{o.Spec.ClusterIP}
+		}
 		return corerules.ValidateServiceCreate(o)
 	case *policy.PodDisruptionBudget:
 		o.Namespace = namespace
@@ -91,6 +94,9 @@ func check(t *testing.T, object runtime.Object) field.ErrorList {
 		options := pod.GetValidationOptionsFromPodTemplate(&o.Spec.Template, nil)
 		problems := appsrules.ValidateStatefulSet(o, options)
 		return append(problems, corerules.ValidatePodTemplateSpec(podsOf(o), field.NewPath("spec", "template"), options)...)
+	case *apps.Deployment:
+		o.Namespace = namespace
+		return appsrules.ValidateDeployment(o, pod.GetValidationOptionsFromPodTemplate(&o.Spec.Template, nil))
 	default:
 		t.Fatalf("there is no rule here for a %T", object)
 		return nil
@@ -98,12 +104,37 @@ func check(t *testing.T, object runtime.Object) field.ErrorList {
 }
 
 func TestAnAPIServerTakesThem(t *testing.T) {
-	for _, name := range []string{"namespace.yaml", "pd.yaml", "store.yaml"} {
+	for _, name := range []string{"namespace.yaml", "pd.yaml", "store.yaml", "web.yaml"} {
 		for _, object := range read(t, name) {
 			for _, problem := range check(t, object) {
 				t.Errorf("%s: %T: %v", name, object, problem)
 			}
 		}
+	}
+}
+
+func TestTheWebServerIsInternalAndRequiresLogin(t *testing.T) {
+	objects := read(t, "web.yaml")
+	service, budget := objects[0].(*core.Service), objects[1].(*policy.PodDisruptionBudget)
+	template := objects[2].(*apps.Deployment).Spec.Template
+	server := template.Spec.Containers[0]
+	for _, selector := range []map[string]string{service.Spec.Selector, budget.Spec.Selector.MatchLabels} {
+		if !labels.SelectorFromSet(selector).Matches(labels.Set(template.Labels)) {
+			t.Errorf("%v selects no pods", selector)
+		}
+	}
+	if service.Spec.Type != core.ServiceTypeClusterIP || service.Spec.Ports[0].Port != server.Ports[0].ContainerPort {
+		t.Errorf("the service has the type %s and the port %d", service.Spec.Type, service.Spec.Ports[0].Port)
+	}
+	for _, probe := range []*core.Probe{server.StartupProbe, server.ReadinessProbe, server.LivenessProbe} {
+		if probe.HTTPGet.Port.String() != server.Ports[0].Name {
+			t.Errorf("a probe uses the port %s", probe.HTTPGet.Port.String())
+		}
+	}
+	// Not in the arguments, which the component tls replaces.
+	hasTokens := slices.Contains(server.Command, "--tokens="+server.VolumeMounts[0].MountPath+"/tokens")
+	if !hasTokens || template.Spec.Volumes[0].Secret.SecretName != "web-tokens" {
+		t.Errorf("%v does not read the secret web-tokens", server.Command)
 	}
 }
 

@@ -23,8 +23,8 @@ func renderWithTLS(t *testing.T) []runtime.Object {
 	if err := files.MkdirAll("/"); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"kustomization.yaml", "namespace.yaml", "pd.yaml", "store.yaml", "tls/kustomization.yaml",
-		"tls/pd.yaml", "tls/store.yaml"} {
+	for _, name := range []string{"kustomization.yaml", "namespace.yaml", "pd.yaml", "store.yaml", "web.yaml",
+		"tls/kustomization.yaml", "tls/pd.yaml", "tls/store.yaml", "tls/web.yaml"} {
 		text, err := os.ReadFile(path.Join("../../deploy/kubernetes", name))
 		if err != nil {
 			t.Fatal(err)
@@ -71,36 +71,41 @@ func secretOf(pod core.PodSpec, file string) string {
 func TestServersHaveTLS(t *testing.T) {
 	servers := 0
 	for _, object := range renderWithTLS(t) {
-		set, isSet := object.(*apps.StatefulSet)
-		if !isSet {
+		var pod core.PodSpec
+		prefix, options := "--security.", 3
+		switch o := object.(type) {
+		case *apps.StatefulSet:
+			pod = o.Spec.Template.Spec
+		case *apps.Deployment:
+			pod, prefix, options = o.Spec.Template.Spec, "--https-", 2
+		default:
 			continue
 		}
 		servers++
-		pod := set.Spec.Template.Spec
 		server := pod.Containers[0]
-		if len(server.Args) != 3 {
-			t.Errorf("%s: has the options %v, and not the three of TLS", set.Name, server.Args)
+		if len(server.Args) != options {
+			t.Errorf("%s: has the options %v, and not the %d of TLS", server.Name, server.Args, options)
 		}
 		for _, option := range server.Args {
 			name, file, _ := strings.Cut(option, "=")
-			if !strings.HasPrefix(name, "--security.") || secretOf(pod, file) != set.Name+"-tls" {
-				t.Errorf("%s: %s names no file of the secret %s-tls", set.Name, option, set.Name)
+			if !strings.HasPrefix(name, prefix) || secretOf(pod, file) != server.Name+"-tls" {
+				t.Errorf("%s: %s names no file of the secret %s-tls", server.Name, option, server.Name)
 			}
 		}
 		for _, variable := range server.Env {
 			if strings.HasPrefix(variable.Name, "FLOTILLA_") && secretOf(pod, variable.Value) != "admin-tls" {
-				t.Errorf("%s: %s is no file of the secret admin-tls", set.Name, variable.Name)
+				t.Errorf("%s: %s is no file of the secret admin-tls", server.Name, variable.Name)
 			}
 		}
 		for _, probe := range []*core.Probe{server.StartupProbe, server.ReadinessProbe, server.LivenessProbe} {
 			// The pages that take no certificate: common/tls/access.cc.
 			isOpen := slices.Contains([]string{"/health", "/ready", "/ping"}, probe.HTTPGet.Path)
 			if probe.HTTPGet.Scheme != core.URISchemeHTTPS || !isOpen {
-				t.Errorf("%s: a probe asks for %s by %s", set.Name, probe.HTTPGet.Path, probe.HTTPGet.Scheme)
+				t.Errorf("%s: a probe asks for %s by %s", server.Name, probe.HTTPGet.Path, probe.HTTPGet.Scheme)
 			}
 		}
 	}
-	if servers != 2 {
+	if servers != 3 {
 		t.Errorf("there are %d sets of servers", servers)
 	}
 }

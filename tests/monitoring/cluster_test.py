@@ -35,7 +35,7 @@ def free_ports():
     for base in range(25_000, 32_000, 300):
         with contextlib.ExitStack() as stack:
             try:
-                for offset in (0, 101, 102, 103, 201, 202, 203, 251, 299):
+                for offset in (0, 100, 101, 102, 103, 201, 202, 203, 251, 299):
                     taken = stack.enter_context(socket.socket())
                     taken.bind(("127.0.0.1", base + offset))
                 return base
@@ -53,7 +53,7 @@ def await_that(condition):
 
 
 class Cluster:
-    """Three stores and a PD member, with TLS, a client that writes and reads, and Prometheus."""
+    """Three stores, a PD member and the web server, with TLS, a client that writes and reads, and Prometheus."""
 
     def __init__(self, programs):
         self.flotilla = str(programs / "flotilla")
@@ -62,6 +62,7 @@ class Cluster:
         self.pd, self.prometheus = f"127.0.0.1:{base}", f"127.0.0.1:{base + 299}"
         self.pd_status = f"127.0.0.1:{base + 251}"
         self.stores = [f"127.0.0.1:{base + 200 + i}" for i in (1, 2, 3)]
+        self.web = f"127.0.0.1:{base + 100}"
         self.port_base = base
         self.certs = self.folder / "certs"
         self.environment = None
@@ -97,13 +98,15 @@ class Cluster:
 
     def watch(self):
         shutil.copy(MONITORING / "rules.yml", self.folder)
-        addresses = {"20180": self.stores, "2381": [self.pd_status]}
+        token = self.run("web", "token", "create", "prometheus", "--role", "read", f"--tokens={self.folder}/data/web/tokens")
+        (self.folder / "prometheus-token").write_text(token)
+        addresses = {"20180": self.stores, "2381": [self.pd_status], "8379": [self.web]}
         files = {"ca_file": "ca.pem", "cert_file": "client.pem", "key_file": "client-key.pem"}
         tls = json.dumps({option: str(self.certs / name) for option, name in files.items()})
         text = re.sub(r"dns_sd_configs:\n +- names: .*\n +type: A\n +port: (\d+)",
                       lambda port: f"static_configs: [{{targets: {json.dumps(addresses[port.group(1)])}}}]\n"
-                                   f"    scheme: https\n    tls_config: {tls}",
-                      (MONITORING / "prometheus.yml").read_text())
+                                   f"    scheme: {'http' if port.group(1) == '8379' else 'https'}\n    tls_config: {tls}",
+                      (MONITORING / "prometheus.yml").read_text().replace(" /web/", f" {self.folder}/"))
         (self.folder / "prometheus.yml").write_text(re.sub(r"interval: \d+s", "interval: 1s", text))
         self.spawn("prometheus", f"--config.file={self.folder}/prometheus.yml",
                    f"--storage.tsdb.path={self.folder}/tsdb", f"--web.listen-address={self.prometheus}",
@@ -121,9 +124,9 @@ class Cluster:
             return error.code, error.read().decode()
 
     def is_watched(self):
-        """Three stores, asked for themselves and for their regions, and PD."""
+        """Three stores, asked for themselves and for their regions, PD and the web server."""
         with contextlib.suppress(OSError):  # Prometheus is about to start; it listens before it answers queries.
-            return self.ask(self.prometheus, "/-/ready")[0] == 200 and len(self.query("up == 1")) == 7
+            return self.ask(self.prometheus, "/-/ready")[0] == 200 and len(self.query("up == 1")) == 8
         return False
 
     def query(self, expression):
@@ -218,6 +221,7 @@ class ClusterTest(unittest.TestCase):
             exported.update(re.findall(r"^(\w+)", self.ask(address, "/metrics")[1], re.MULTILINE))
         for store in self.cluster.stores:
             exported.update(re.findall(r"^(\w+)", self.ask(store, "/metrics/regions")[1], re.MULTILINE))
+        exported.update(name for name in named if self.cluster.query(f'{name}{{job="flotilla-web"}}'))
         self.assertGreater(len(named), 50)
         self.assertEqual(named - exported, set())
 

@@ -2,8 +2,10 @@
 """What deploy/monitoring holds, by itself: Prometheus takes it, alerts fire as they should, and each is explained."""
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
+import tempfile
 import unittest
 
 import yaml
@@ -26,7 +28,12 @@ class FilesTest(unittest.TestCase):
         self.run_well(sys.executable, MONITORING / "make-dashboards", "--check")
 
     def test_prometheus_takes_configuration_and_rules(self):
-        self.run_well("promtool", "check", "config", MONITORING / "prometheus.yml")
+        with tempfile.TemporaryDirectory() as folder:
+            copy = pathlib.Path(shutil.copytree(MONITORING, folder, dirs_exist_ok=True))
+            # In Compose, the service web creates the token.
+            (copy / "prometheus-token").touch()
+            (copy / "prometheus.yml").write_text((MONITORING / "prometheus.yml").read_text().replace(" /web/", " "))
+            self.run_well("promtool", "check", "config", copy / "prometheus.yml")
 
     def test_grafana_finds_what_it_is_told_to_load(self):
         """By the paths in its container, where deploy/compose mounts this folder."""

@@ -10,6 +10,7 @@ tests:
       - {series: 'up{job="flotilla-store",instance="s1"}', values: 1x120}
       - {series: 'flotilla_pd_is_leader{instance="p1"}', values: 1x120}
       - {series: 'flotilla_pd_is_leader{instance="p2"}', values: 0x120}
+      - {series: 'flotilla_web_pd_reachable{instance="w1"}', values: 1x11 0 1x107}
       - {series: 'flotilla_pd_members_silent{instance="p1"}', values: 0x120}
       - {series: 'flotilla_pd_stores{state="up"}', values: 3x120}
       - {series: 'flotilla_tls_certificate_expiry_timestamp_seconds{instance="s1"}', values: 10000000x120}
@@ -38,6 +39,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="flotilla-store",instance="s1"}', values: 0x120}
+      - {series: 'up{job="flotilla-web",instance="w2"}', values: 0x120}
+      - {series: 'flotilla_web_pd_reachable{instance="w1"}', values: 0x120}
       - {series: 'flotilla_pd_is_leader{instance="p1"}', values: 0x120}
       - {series: 'flotilla_pd_members_silent{instance="p1"}', values: 1x120}
       - {series: 'flotilla_pd_stores{state="up"}', values: 2x120}
@@ -76,6 +79,13 @@ tests:
         exp_alerts:
           - exp_labels: {instance: s1, job: flotilla-store, severity: warning}
             exp_annotations: {summary: "s1 (flotilla-store) does not answer"}
+          - exp_labels: {instance: w2, job: flotilla-web, severity: warning}
+            exp_annotations: {summary: "w2 (flotilla-web) does not answer"}
+      - alertname: FlotillaWebWithoutPd
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {instance: w1, severity: warning}
+            exp_annotations: {summary: "The web server w1 cannot reach PD"}
       - alertname: FlotillaPdWithoutLeader
         eval_time: 2h
         exp_alerts:
