@@ -1,0 +1,209 @@
+// The parts that views are made of.
+import { ApiError, hasRole, session } from "./api.js";
+import { byId, h, patch } from "./dom.js";
+import { sentence } from "./format.js";
+import { colourOf, findStore, model } from "./model.js";
+
+/** @typedef {import("./dom.js").Child} Child */
+/**
+ * A view is created when it is opened. `navigate` gets the parameters of the link, also when they
+ * change; `update` follows that and each event of the server.
+ * @typedef {{root: HTMLElement, update: () => void, navigate?: (link: Link) => void,
+ *   leave?: () => void}} View
+ * @typedef {{id: number, query: URLSearchParams}} Link
+ */
+
+const TOAST_MS = 6000;
+
+/**
+ * "#/view?name=value", without empty values.
+ * @param {string} view
+ * @param {object} values
+ */
+export function linkTo(view, values) {
+  const query = new URLSearchParams(Object.entries(values).filter(([, value]) => value));
+  return `#/${view}${String(query) && "?"}${query}`;
+}
+
+/** @param {string} title @param {Child} aside @param {Child[]} content */
+export function card(title, aside, ...content) {
+  return h("section.card", { key: title, "aria-label": title },
+    h("div.card-head", {}, h("h2", {}, title), h("div.row.muted.small", {}, aside)), ...content);
+}
+
+/** @param {string} text */
+export const empty = (text) => h("p.empty", {}, text);
+
+/** @param {string} tone ok, warn, bad, info or "". @param {Child} text */
+export const badge = (tone, text) => h(`span.badge.${tone}`, {}, text);
+
+/**
+ * @param {string[]} titles One that begins with > is over numbers.
+ * @param {[string | number, ...Child[]][]} rows Each begins with its key.
+ * @param {string} ifEmpty
+ */
+export function table(titles, rows, ifEmpty = "") {
+  if (!rows.length) return empty(ifEmpty);
+  const kinds = titles.map((title) => (title.startsWith(">") ? ".num" : ""));
+  const heads = titles.map((title, i) =>
+    h(`th${kinds[i]}`, { scope: "col" }, title.replace(">", "")));
+  const lines = rows.map(([key, ...cells]) =>
+    h("tr", { key }, cells.map((cell, i) => h(`td${kinds[i]}`, {}, cell))));
+  return h(`div.scroll${titles.includes(">Change") ? ".with-buttons" : ""}`, { tabindex: 0 },
+    h("table", {}, h("thead", {}, h("tr", {}, heads)), h("tbody", {}, lines)));
+}
+
+/** @param {[string, Child][]} pairs */
+export function facts(pairs) {
+  return h("dl.facts", {}, pairs.map(([name, value]) =>
+    h("div", { key: name }, h("dt", {}, name), h("dd", {}, value))));
+}
+
+/** @param {string} label @param {Child[]} controls */
+export function field(label, ...controls) {
+  return h("label.field", {}, h("span", {}, label), ...controls);
+}
+
+/**
+ * A store's number in its colour; a star marks the leader.
+ * @param {number} id
+ */
+export function storeChip(id, isLeader = false) {
+  const store = findStore(id);
+  const isDown = store && !store.healthy;
+  const title = `store ${id}${isLeader ? ", leader" : ""}${isDown ? ", down" : ""}`;
+  return h(`span.chip.c${colourOf(id)}${isDown ? ".down" : ""}`,
+    { role: "img", title, "aria-label": title }, isLeader ? `★ ${id}` : id);
+}
+
+/** @param {number} id */
+export const regionLink = (id) => h("a", { href: `#/region/${id}`, key: id }, id);
+
+/** @param {number[]} ids */
+export const regionLinks = (ids) => h("span.links", {}, ids.map(regionLink));
+
+/** @param {import("./model.js").Store} store */
+export function storeState(store) {
+  const tone = !store.healthy || store.disk_full ? "bad" : store.state === "up" ? "ok" : "warn";
+  return badge(tone, store.state + (store.disk_full ? ", disk full" : ""));
+}
+
+/** @param {number} share From 0 to 1. */
+export function meter(share, tone = "") {
+  return h(`span.meter.${tone}`, { "aria-hidden": "true" },
+    h("span", { style: { width: `${Math.round(100 * share)}%` } }));
+}
+
+/** @param {string} text */
+export function toast(text, tone = "") {
+  const element = h(`div.toast.${tone}`, {}, text);
+  byId("toasts").replaceChildren(...[...byId("toasts").children].slice(-2), element);
+  setTimeout(() => element.remove(), TOAST_MS);
+}
+
+/** @param {unknown} error */
+export function errorText(error) {
+  const text = sentence(error instanceof Error ? error.message : String(error));
+  if (!(error instanceof ApiError) || error.code !== "UNDETERMINED") return text;
+  return `Undetermined: check whether it took effect before you repeat it. ${text}`;
+}
+
+/** @param {string} text */
+export const errorNote = (text) => h("p.note.bad", { role: "alert" }, text);
+
+/**
+ * A button that changes something. If it cannot be used, it stays focusable and gives the reason.
+ * @param {string} label
+ * @param {string} role
+ * @param {() => unknown} run May throw.
+ * @param {{about?: string, obstacle?: string}} more `about` names its object for screen readers.
+ */
+export function action(label, role, run, { about, obstacle } = {}) {
+  const reason = obstacleTo(role) || obstacle;
+  const onclick = async () => {
+    try {
+      if (reason) toast(reason);
+      else await run();
+    } catch (error) {
+      toast(errorText(error), "bad");
+    }
+  };
+  return h("button.compact", {
+    type: "button",
+    key: label,
+    title: reason,
+    "aria-label": about && `${label} ${about}`,
+    "aria-disabled": reason && "true",
+    onclick,
+  }, label);
+}
+
+/**
+ * Why a change that needs the role is not possible now.
+ * @param {string} role
+ */
+export function obstacleTo(role) {
+  if (!hasRole(role)) return `This needs the role ${role}; your token has ${session.role}.`;
+  return model.connection === "live" ? undefined : "The server is not reachable.";
+}
+
+/**
+ * A command with a button that copies it.
+ * @param {string} text
+ */
+export function command(text) {
+  /** @param {Event} event */
+  const onclick = async (event) => {
+    const code = /** @type {HTMLElement} */ (event.currentTarget).previousSibling;
+    try {
+      await navigator.clipboard.writeText(text);
+      toast("Copied.");
+    } catch (error) {
+      // Pages without HTTPS have no access to the clipboard.
+      const selection = getSelection();
+      if (selection && code) selection.selectAllChildren(code);
+      toast("The command is selected: copy it with the keyboard.");
+    }
+  };
+  return h("span.command", {}, h("code", {}, text),
+    h("button.compact.quiet", { type: "button", onclick }, "Copy"));
+}
+
+/**
+ * A modal form. It is outside the view, so updates do not touch it. It closes when `submit`
+ * returns, and shows the error if that throws.
+ * @param {string} title
+ * @param {Child[]} content
+ * @param {string} confirm
+ * @param {() => Promise<unknown>} submit
+ */
+export function openDialog(title, content, confirm, submit) {
+  const errors = h("div.errors");
+  const button = /** @type {HTMLButtonElement} */ (h("button.primary", {}, confirm));
+  const cancel = h("button", { type: "button", onclick: () => dialog.close() }, "Cancel");
+  let isBusy = false;
+  /** @param {Event} event */
+  const onsubmit = async (event) => {
+    event.preventDefault();
+    if (isBusy) return;
+    isBusy = true;
+    button.setAttribute("aria-disabled", "true");
+    patch(errors);
+    try {
+      await submit();
+      dialog.close();
+    } catch (error) {
+      if (dialog.open) patch(errors, errorNote(errorText(error)));
+      else toast(errorText(error), "bad");
+    }
+    isBusy = false;
+    button.removeAttribute("aria-disabled");
+  };
+  const dialog = /** @type {HTMLDialogElement} */ (
+    h("dialog", { "aria-label": title, onclose: () => dialog.remove() },
+      h("form.stack", { onsubmit }, h("h1", {}, title), ...content, errors,
+        h("div.row.end", {}, cancel, button))));
+  document.body.append(dialog);
+  dialog.showModal();
+  return button;
+}
