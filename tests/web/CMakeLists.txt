@@ -2,7 +2,7 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 # flotilla_browser_test(NAME SCRIPT [DEPENDS target...] [LABELS label...]) registers a program of this folder. It
-# finds the programs that it depends on in $FLOTILLA_BIN.
+# finds the programs that it depends on in $FLOTILLA_BIN. NAME begins with web_, so that tests/run installs Chromium.
 function(flotilla_browser_test name script)
   cmake_parse_arguments(ARG "" "" "DEPENDS;LABELS" ${ARGN})
   add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${script})
@@ -11,7 +11,7 @@ function(flotilla_browser_test name script)
   add_custom_target(${name} DEPENDS ${ARG_DEPENDS})
 endfunction()
 
-flotilla_browser_test(web_browser_test browser_test.py)
+flotilla_browser_test(web_browser_test browser_test.py LABELS slow)
 flotilla_browser_test(web_console_test console_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_http_api_test http_api_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 
