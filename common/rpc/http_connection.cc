@@ -17,14 +17,17 @@ using tls::Progress;
 
 // A record of TLS is no larger, so that none is left inside OpenSSL where poll does not see it.
 constexpr size_t kReadBytes = 16 << 10;
-// Limits for a client that continues to send a refused request.
-constexpr size_t kMostDiscarded = 4 << 20;
 
 std::string PeerOf(int socket) {
   sockaddr_storage address = {};
   socklen_t length = sizeof(address);
   if (getpeername(socket, reinterpret_cast<sockaddr*>(&address), &length) != 0) return "?";
   return AddressText(address);
+}
+
+void SetResetOnClose(int socket, bool resets) {
+  const linger option = {.l_onoff = resets ? 1 : 0, .l_linger = 0};
+  setsockopt(socket, SOL_SOCKET, SO_LINGER, &option, sizeof(option));
 }
 
 Progress ToProgress(ssize_t result, Progress wants, size_t& count) {
@@ -37,10 +40,11 @@ Progress ToProgress(ssize_t result, Progress wants, size_t& count) {
 }  // namespace
 
 HttpConnection::HttpConnection(FileDescriptor socket, std::unique_ptr<tls::HttpSession> session,
-                               HttpLimits limits, Hooks hooks)
+                               HttpLimits limits, size_t most_discarded, Hooks hooks)
     : socket_(std::move(socket)),
       session_(std::move(session)),
       peer_(PeerOf(socket_.get())),
+      most_discarded_(most_discarded),
       hooks_(std::move(hooks)),
       reader_(limits),
       phase_(session_ == nullptr ? Phase::kIdle : Phase::kHandshake) {}
@@ -172,6 +176,11 @@ void HttpConnection::Send(std::string response, bool keep_alive) {
   Queue(std::move(response));
 }
 
+void HttpConnection::ResetIfIncomplete() {
+  resets_on_close_ = true;
+  SetResetOnClose(socket_.get(), true);
+}
+
 void HttpConnection::Queue(std::string bytes) {
   if (output_.empty()) {
     output_ = std::move(bytes);
@@ -205,6 +214,7 @@ void HttpConnection::Write() {
   if (phase_ == Phase::kServed) return;
   read_waits_for_ = Progress::kWantsRead;
   if (keep_alive_) return OnReader();
+  if (resets_on_close_) SetResetOnClose(socket_.get(), false);
   // The client sees the end of the connection after the response.
   session_.reset();
   shutdown(socket_.get(), SHUT_WR);
@@ -216,7 +226,7 @@ void HttpConnection::Discard() {
   const ssize_t count = recv(socket_.get(), bytes, sizeof(bytes), 0);
   if (count < 0 && (errno == EAGAIN || errno == EINTR)) return;
   discarded_ += static_cast<size_t>(std::max<ssize_t>(count, 0));
-  if (count <= 0 || discarded_ > kMostDiscarded) Close();
+  if (count <= 0 || discarded_ > most_discarded_) Close();
 }
 
 Progress HttpConnection::Receive(char* to, size_t size, size_t& count) {

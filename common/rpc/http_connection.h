@@ -54,9 +54,9 @@ class HttpConnection {
     std::function<HttpResponse(const HttpError&)> describe;
   };
 
-  // `session`: of the same socket; null without TLS.
+  // `session`: of the same socket; null without TLS. `most_discarded`: bytes, see kLingering.
   HttpConnection(FileDescriptor socket, std::unique_ptr<tls::HttpSession> session,
-                 HttpLimits limits, Hooks hooks);
+                 HttpLimits limits, size_t most_discarded, Hooks hooks);
 
   // Resumes I/O; called when the socket is ready for what the connection waits for.
   void Step();
@@ -69,6 +69,9 @@ class HttpConnection {
   void SendPart(std::string bytes);
   // The response, or its last part. REQUIRES: kServed.
   void Send(std::string response, bool keep_alive);
+  // Until the response is complete, closing resets the connection. A response that ends with its
+  // connection would otherwise look complete to the client.
+  void ResetIfIncomplete();
   void Close() { phase_ = Phase::kClosed; }
   // Ends the connection with a response. REQUIRES: a phase before kSending.
   void Refuse(const HttpError& error);
@@ -113,6 +116,7 @@ class HttpConnection {
   // Ends before the socket.
   std::unique_ptr<tls::HttpSession> session_;
   const std::string peer_;
+  const size_t most_discarded_;
   const Hooks hooks_;
   HttpRequestReader reader_;
   // Its headers are checked.
@@ -132,6 +136,7 @@ class HttpConnection {
   std::string output_;
   size_t sent_ = 0;
   bool keep_alive_ = false;
+  bool resets_on_close_ = false;
   size_t discarded_ = 0;
   uint64_t transferred_ = 0;
 };

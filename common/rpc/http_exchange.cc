@@ -66,7 +66,8 @@ void HttpExchange::BeginStream(const HttpResponse& head) {
   if (has_body) bytes += EncodeStreamPiece(head.body, request_);
   Post({.kind = has_body ? HttpMail::Kind::kPart : HttpMail::Kind::kLastPart,
         .bytes = std::move(bytes),
-        .keep_alive = request_.keep_alive});
+        .keep_alive = request_.keep_alive,
+        .ends_with_connection = !request_.takes_chunks});
 }
 
 void HttpExchange::Write(std::string_view bytes, OnWritten done) {

@@ -33,6 +33,7 @@ void HttpExchangeDriver::Apply(HttpMail& mail, HttpConnection& connection) {
   switch (mail.kind) {
     case HttpMail::Kind::kPart:
       is_streaming_ = true;
+      if (mail.ends_with_connection) connection.ResetIfIncomplete();
       if (mail.on_written) on_written_.push_back(std::move(mail.on_written));
       if (connection.unsent_bytes() > HttpExchange::kMostStreamBacklog) return connection.Close();
       return connection.SendPart(std::move(mail.bytes));

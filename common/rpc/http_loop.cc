@@ -21,6 +21,8 @@ constexpr int kEventsARound = 128;
 // Bytes of a response that a client must read per `request_timeout`, unless less is left.
 constexpr size_t kLeastProgressBytes = 1 << 20;
 constexpr env::Duration kLinger = std::chrono::seconds(2);
+// For a client that continues to send a refused request.
+constexpr size_t kMostDiscarded = 4 << 20;
 // Time for requests in progress when the server stops.
 constexpr env::Duration kStopGrace = std::chrono::seconds(1);
 // Requests up to this size are never dropped for their memory.
@@ -164,9 +166,13 @@ void HttpLoop::Admit(HttpMailbox::Newcomer newcomer) {
   if (options_.service != nullptr) {
     client.driver = std::make_unique<HttpExchangeDriver>(options_.service, mailbox_, id);
   }
-  client.connection =
-      std::make_unique<HttpConnection>(std::move(newcomer.socket), std::move(session),
-                                       LimitsFor(options_), HooksFor(client.driver.get()));
+  // A service takes large bodies, and many clients read the response only after they have sent all
+  // of theirs. So only time limits what is discarded (SetDeadline).
+  const size_t most_discarded =
+      options_.service == nullptr ? kMostDiscarded : std::numeric_limits<size_t>::max();
+  client.connection = std::make_unique<HttpConnection>(
+      std::move(newcomer.socket), std::move(session), LimitsFor(options_), most_discarded,
+      HooksFor(client.driver.get()));
   Follow(clients_.emplace(id, std::move(client)).first);
   metrics_.open.Set(static_cast<double>(clients_.size()));
 }
@@ -245,6 +251,11 @@ void HttpLoop::SetDeadline(Client& client) {
   const HttpConnection& connection = *client.connection;
   const Phase phase = connection.phase();
   if (phase == Phase::kServed) return SetStreamDeadline(client);
+  if (phase == Phase::kLingering && client.phase == phase && options_.service != nullptr) {
+    // The client is still sending its body.
+    client.deadline = std::min(clock_.Now() + kLinger, client.since + options_.request_timeout);
+    return;
+  }
   const bool progressed = phase == Phase::kSending && client.phase == phase &&
                           connection.unsent_bytes() + kLeastProgressBytes <= client.unsent_at_mark;
   if (phase == client.phase && !progressed) return;

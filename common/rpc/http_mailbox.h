@@ -26,6 +26,8 @@ struct HttpMail {
   Kind kind;
   std::string bytes = {};
   bool keep_alive = false;
+  // Of the first part: the response has neither a length nor chunks.
+  bool ends_with_connection = false;
   HttpExchange::OnWritten on_written = nullptr;
   HttpExchange::OnBody on_body = nullptr;
   HttpExchange::OnClosed on_closed = nullptr;

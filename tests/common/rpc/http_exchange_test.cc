@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cerrno>
 #include <memory>
 #include <string>
 #include <thread>
@@ -165,6 +166,29 @@ TEST_F(HttpExchangeTest, ADroppedStreamIsVisiblyIncomplete) {
   RawConnection connection(port());
   Ask(connection)->BeginStream({.body = "a"});
   EXPECT_THAT(connection.ReceiveAll(), EndsWith("1\r\na\r\n"));
+}
+
+TEST_F(HttpExchangeTest, WithoutChunksOnlyAnIncompleteStreamEndsWithAReset) {
+  Start();
+  for (const bool is_complete : {false, true}) {
+    RawConnection connection(port());
+    const Exchange stream = Ask(connection, "GET / HTTP/1.0\r\n\r\n");
+    stream->BeginStream({.body = "first"});
+    ASSERT_THAT(connection.ReceiveUntil("first"), EndsWith("first"));
+    is_complete ? stream->End() : stream->Abort();
+    errno = 0;
+    connection.ReceiveAll();
+    EXPECT_EQ(errno == ECONNRESET, !is_complete);
+  }
+}
+
+TEST_F(HttpExchangeTest, AClientThatSendsAllBeforeItReadsGetsTheRefusal) {
+  Start({.request_timeout = std::chrono::hours(1)});
+  const std::string request =
+      fmt::format("POST / HTTP/1.1\r\nContent-Length: {}\r\n\r\n{}", huge_.size(), huge_);
+  RawConnection connection(port());
+  EXPECT_TRUE(connection.Send(request));
+  EXPECT_THAT(connection.ReceiveAll(), EndsWith("refused: the body has more than 10 bytes"));
 }
 
 TEST_F(HttpExchangeTest, AWriteIsDoneOnlyWhenTheClientReads) {
