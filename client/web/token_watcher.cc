@@ -1,15 +1,41 @@
 #include "client/web/token_watcher.h"
 
+#include <algorithm>
 #include <chrono>
+#include <filesystem>
+#include <map>
+#include <system_error>
 #include <utility>
 
+#include "absl/strings/str_split.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
+#include "common/base/text_input.h"
 
 namespace flotilla::web {
 namespace {
 
 constexpr env::Duration kTokenReadInterval = std::chrono::milliseconds(250);
+
+// Those of `tokens` that a valid line of the invalid file `text` has, each with the lowest of its
+// roles. So a typo in one line does not undo a revocation or a demotion in another.
+Tokens StillListed(const Tokens& tokens, const std::string& text) {
+  std::map<std::string, Role> listed;
+  for (const absl::string_view line : absl::StrSplit(text, absl::ByAnyChar("\r\n"))) {
+    for (const Caller& token : ParseTokens(FromAbsl(line)).value_or(Tokens())) {
+      Role& role = listed.try_emplace(token.digest, token.role).first->second;
+      role = std::min(role, token.role);
+    }
+  }
+  Tokens kept;
+  for (const Caller& token : tokens) {
+    const auto found = listed.find(token.digest);
+    if (found == listed.end()) continue;
+    kept.push_back({token.name, std::min(token.role, found->second), token.digest});
+  }
+  return kept;
+}
 
 }  // namespace
 
@@ -17,14 +43,19 @@ TokenWatcher::TokenWatcher(std::string path, metrics::Registry* metrics, OnRead 
     : path_(std::move(path)),
       on_read_(std::move(on_read)),
       count_(metrics->AddGauge("flotilla_web_tokens", "Login tokens in effect")),
-      is_valid_(metrics->AddGauge("flotilla_web_token_file_valid",
-                                  "1 if the token file is valid, 0 if older tokens are in effect")),
+      is_valid_(
+          metrics->AddGauge("flotilla_web_token_file_valid",
+                            "1 if the token file is valid, 0 if it is invalid or unreadable")),
       scheduler_(&clock_) {}
 
 absl::Status TokenWatcher::Start() {
-  last_read_ = ReadTokens(path_);
-  if (!last_read_.ok()) return last_read_.status();
-  Apply(last_read_);
+  // The second read would find it empty, or block.
+  if (std::error_code unused; std::filesystem::is_fifo(path_, unused)) {
+    return absl::InvalidArgumentError(
+        path_ + " is a pipe: the tokens must be in a file, because it is read repeatedly");
+  }
+  last_read_ = ReadTextFile(path_, kMostTokenFileBytes);
+  RETURN_IF_ERROR(Apply(last_read_));
   scheduler_.Add(this);
   scheduler_.Start();
   return absl::OkStatus();
@@ -38,22 +69,28 @@ std::shared_ptr<const Tokens> TokenWatcher::Current() const {
 bool TokenWatcher::RunOnce() {
   if (clock_.Now() < next_read_) return false;
   next_read_ = clock_.Now() + kTokenReadInterval;
-  absl::StatusOr<Tokens> read = ReadTokens(path_);
+  absl::StatusOr<std::string> read = ReadTextFile(path_, kMostTokenFileBytes);
   // An editor that writes in place leaves an empty or partial file for a moment, so a change counts
   // only if two reads in a row agree.
-  if (read == last_read_ && read != applied_) Apply(read);
+  if (read == last_read_ && read != applied_) {
+    if (const absl::Status status = Apply(read); !status.ok()) {
+      if (read.ok()) SetTokens(StillListed(*Current(), *read));
+      LOG_ERROR("web: {} of the previous tokens stay in effect until the file is repaired: {}",
+                Current()->size(), FromAbsl(status.message()));
+    }
+  }
   last_read_ = std::move(read);
   on_read_(*Current());
   return false;
 }
 
-void TokenWatcher::Apply(absl::StatusOr<Tokens> tokens) {
-  applied_ = tokens;
+absl::Status TokenWatcher::Apply(const absl::StatusOr<std::string>& text) {
+  applied_ = text;
+  absl::StatusOr<Tokens> tokens = text.ok() ? ParseTokens(*text) : text.status();
   is_valid_.Set(tokens.ok() ? 1 : 0);
+  if (!text.ok()) return text.status();
   if (!tokens.ok()) {
-    LOG_ERROR("web: the previous tokens stay in effect until the token file is repaired: {}",
-              FromAbsl(tokens.status().message()));
-    return;
+    return absl::InvalidArgumentError(path_ + ": " + std::string(tokens.status().message()));
   }
   if (tokens->empty()) {
     LOG_WARN("web: {} has no tokens, so no client can log in: see flotilla web token create",
@@ -61,9 +98,14 @@ void TokenWatcher::Apply(absl::StatusOr<Tokens> tokens) {
   } else {
     LOG_INFO("web: tokens loaded from {}: {}", path_, tokens->size());
   }
-  count_.Set(static_cast<double>(tokens->size()));
+  SetTokens(*std::move(tokens));
+  return absl::OkStatus();
+}
+
+void TokenWatcher::SetTokens(Tokens tokens) {
+  count_.Set(static_cast<double>(tokens.size()));
   MutexLock lock(mutex_);
-  tokens_ = std::make_shared<const Tokens>(*std::move(tokens));
+  tokens_ = std::make_shared<const Tokens>(std::move(tokens));
 }
 
 }  // namespace flotilla::web

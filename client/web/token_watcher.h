@@ -1,5 +1,5 @@
-// Keeps the contents of the token file up to date. If the file becomes unreadable or invalid, the
-// previous tokens stay in effect, and the log and a metric report it.
+// Keeps the contents of the token file up to date. An invalid file can only reduce rights, and an
+// unreadable one changes nothing; the log and a metric report both.
 //
 // Thread-safe. It has a thread of its own: a disk that hangs must not block requests.
 #ifndef FLOTILLA_CLIENT_WEB_TOKEN_WATCHER_H_
@@ -40,7 +40,9 @@ class TokenWatcher final : private env::Stage {
   bool RunOnce() override;
   std::optional<env::Instant> next_deadline() const override { return next_read_; }
 
-  void Apply(absl::StatusOr<Tokens> tokens);
+  // Returns why `text` is not a valid file.
+  absl::Status Apply(const absl::StatusOr<std::string>& text);
+  void SetTokens(Tokens tokens);
 
   const std::string path_;
   const OnRead on_read_;
@@ -53,8 +55,8 @@ class TokenWatcher final : private env::Stage {
 
   // The thread of Start, then the watcher's.
   env::Instant next_read_{};
-  absl::StatusOr<Tokens> last_read_;
-  absl::StatusOr<Tokens> applied_;
+  absl::StatusOr<std::string> last_read_;
+  absl::StatusOr<std::string> applied_;
 
   env::ThreadScheduler scheduler_;
 };

@@ -122,7 +122,7 @@ absl::Status ReplaceFile(const std::string& path, std::string_view text) {
   return failure;
 }
 
-using TokenEdit = std::function<absl::Status(const Tokens& tokens, std::string& text)>;
+using TokenEdit = std::function<absl::Status(std::string& text)>;
 
 absl::Status EditTokenFile(const std::string& given_path, bool creates, const TokenEdit& edit) {
   std::error_code error;
@@ -137,8 +137,7 @@ absl::Status EditTokenFile(const std::string& given_path, bool creates, const To
   if (!creates || std::filesystem::exists(path, error)) {
     ASSIGN_OR_RETURN(text, ReadTextFile(given_path, kMostTokenFileBytes));
   }
-  ASSIGN_OR_RETURN(const Tokens tokens, ParseTokenFile(given_path, text));
-  RETURN_IF_ERROR(edit(tokens, text));
+  RETURN_IF_ERROR(edit(text));
   if (text.size() > kMostTokenFileBytes) {
     return absl::FailedPreconditionError(fmt::format(
         "{} would have more than {} bytes: revoke unused tokens", given_path, kMostTokenFileBytes));
@@ -200,7 +199,8 @@ absl::StatusOr<std::string> CreateToken(const std::string& path, std::string_vie
   RETURN_IF_ERROR(CheckTokenName(name));
   // Hexadecimal, so that a double click selects all of it.
   const std::string token = kTokenPrefix + absl::BytesToHexString(tls::RandomSecret(kSecretBytes));
-  const TokenEdit add = [&](const Tokens& tokens, std::string& text) {
+  const TokenEdit add = [&](std::string& text) -> absl::Status {
+    ASSIGN_OR_RETURN(const Tokens tokens, ParseTokenFile(path, text));
     if (std::ranges::find(tokens, name, &Caller::name) != tokens.end()) {
       return absl::AlreadyExistsError(fmt::format(
           "{} already has a token named {}: revoke it, or use another name", path, name));
@@ -215,14 +215,26 @@ absl::StatusOr<std::string> CreateToken(const std::string& path, std::string_vie
 }
 
 absl::Status RevokeToken(const std::string& path, std::string_view name) {
-  return EditTokenFile(path, /*creates=*/false, [&](const Tokens&, std::string& text) {
+  // An invalid line must not prevent a revocation. Such a file may also list a token twice.
+  return EditTokenFile(path, /*creates=*/false, [&](std::string& text) {
+    std::set<std::string> digests;
+    for (const std::string_view line : LinesOf(text)) {
+      const absl::StatusOr<Caller> token = ParseTokenLine(FieldsOf(line));
+      if (token.ok() && token->name == name) digests.insert(token->digest);
+    }
+    std::string kept;
     for (const std::string_view line : LinesOf(text)) {
       const std::vector<std::string> fields = FieldsOf(line);
-      if (fields.empty() || fields.front() != name) continue;
-      text.erase(static_cast<size_t>(line.data() - text.data()), line.size());
-      return absl::OkStatus();
+      const absl::StatusOr<Caller> token = ParseTokenLine(fields);
+      const bool is_revoked =
+          token.ok() ? digests.contains(token->digest) : !fields.empty() && fields.front() == name;
+      if (!is_revoked) kept += line;
     }
-    return absl::NotFoundError(fmt::format("{} has no token named {}", path, name));
+    if (kept.size() == text.size()) {
+      return absl::NotFoundError(fmt::format("{} has no token named {}", path, name));
+    }
+    text = std::move(kept);
+    return absl::OkStatus();
   });
 }
 

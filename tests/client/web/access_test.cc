@@ -5,6 +5,8 @@
 #include <fstream>
 #include <string>
 
+#include "absl/strings/escaping.h"
+#include "common/tls/secret.h"
 #include "tests/client/web/test_server.h"
 #include "tests/common/rpc/raw_connection.h"
 #include "tests/common/rpc/tls_client.h"
@@ -144,6 +146,32 @@ TEST(AccessTest, ABrokenFileKeepsThePreviousTokensAndIsReported) {
   EXPECT_EQ(log.Count("no client can log in"), 1);
   const std::string token = CreateToken(server.token_file(), "new", Role::kRead).value();
   EXPECT_TRUE(AwaitStatus(server, {{"Authorization", "Bearer " + token}}, 200));
+}
+
+TEST(AccessTest, ABrokenFileRevokesAndDemotesButGrantsNothing) {
+  const TestServer server(&AddGuardedRoutes, {.login = true});
+  const auto line = [](const std::string& name_and_role, const std::string& token) {
+    return name_and_role + " sha256:" + absl::BytesToHexString(tls::Sha256(token)) + "\n";
+  };
+  const auto role_of = [&](Role token) {
+    return server.Send("GET", "/api/session", "", server.As(token)).Json().value("role", "none");
+  };
+  const auto replace = [&](const std::string& text) {
+    std::ofstream(server.token_file() + ".new") << text;
+    std::filesystem::rename(server.token_file() + ".new", server.token_file());
+  };
+  const Headers added = {{"Authorization", "Bearer added"}};
+  const std::string lines = line("reader admin", server.token(Role::kRead)) +
+                            line("root write", server.token(Role::kAdmin)) +
+                            line("new read", "added");
+  replace("typo\n" + lines);
+  EXPECT_TRUE(AwaitStatus(server, server.As(Role::kWrite), 401));
+  EXPECT_EQ(role_of(Role::kAdmin), "write");
+  EXPECT_EQ(role_of(Role::kRead), "read");
+  EXPECT_EQ(server.Send("GET", "/thing", "", added).status, 401);
+  replace(lines);
+  EXPECT_TRUE(AwaitStatus(server, added, 200));
+  EXPECT_EQ(role_of(Role::kRead), "admin");
 }
 
 TEST(AccessTest, HostMustNameTheServer) {

@@ -105,6 +105,13 @@ TEST_F(TokensTest, ARefusedChangeLeavesTheFile) {
   EXPECT_THAT(ProblemOf(CreateToken(path_, "bob", Role::kRead).status()), HasSubstr("1048576"));
 }
 
+TEST_F(TokensTest, AnInvalidFileDoesNotPreventARevocation) {
+  const std::string others = "typo\nbob read sha256:" + std::string(64, '0') + "\n";
+  folder_.Write("tokens", "ann read " + hash_ + "\n" + others + "copy admin " + hash_ + "\nann x");
+  EXPECT_TRUE(RevokeToken(path_, "ann").ok());
+  EXPECT_EQ(ReadTextFile(path_).value(), others);
+}
+
 TEST_F(TokensTest, ConcurrentChangesAreAllKept) {
   std::vector<std::thread> threads;
   for (int i = 0; i < 8; ++i) {

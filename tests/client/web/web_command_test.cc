@@ -1,5 +1,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/stat.h>
 
 #include <sstream>
 #include <string>
@@ -57,6 +58,7 @@ TEST(WebCommandTest, OtherAddressesThanLoopbackRequireTlsAndTokens) {
   const web::testing::TestServer other([](auto&, auto&) {}, {.login = true});
   const tls::Pki pki("web_command");
   const tls::Files files = pki.Issue("web");
+  ASSERT_EQ(mkfifo(pki.Path("fifo").c_str(), 0600), 0);
   const std::string tokens = "--tokens=" + other.token_file();
   const std::string cert = "--https-cert=" + files.cert;
   const std::string key = "--https-key=" + files.key;
@@ -68,6 +70,7 @@ TEST(WebCommandTest, OtherAddressesThanLoopbackRequireTlsAndTokens) {
       {{tokens, cert, "--https-key", files.cert}, "has no private key"},
       {{"--insecure", "--tokens", pki.Path("missing")}, "missing"},
       {{"--insecure", "--tokens", files.cert}, "line 1: "},
+      {{"--insecure", "--tokens", pki.Path("fifo")}, "is a pipe"},
       {{"--insecure", "--tokens", ""}, "the path is empty"},
       {{"--insecure", "--allow-host", "a b"}, "--allow-host"},
       {{"--insecure", "--tls-cert", files.cert}, "TLS requires three files"},
