@@ -259,7 +259,7 @@ absl::Status StoreCore::Recover() {
 }
 
 void StoreCore::Bind(rpc::MethodBinder& binder) {
-  BindKvService(binder, {&apis_.kv, &txns_.api()}, &in_flight_, apis_.commands);
+  BindKvService(binder, {&apis_.kv, &txns_.api(), &host_.gates()}, &in_flight_, apis_.commands);
   txns_.Bind(binder);
   BindDataSetService(binder, &apis_.data_sets);
   apis_.groups.Bind(binder);

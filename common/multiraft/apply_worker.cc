@@ -250,6 +250,16 @@ void ApplyWorker::MeasureBatch() {
   });
 }
 
+void ApplyWorker::RunCallbacks() {
+  const env::WakeGate::Hold hold(deps_.response_gate);
+  for (auto& [waiter, result] : answers_) {
+    // First: a client that has its response may send the next command for those keys at once.
+    waiter.settled.reset();
+    if (waiter.callback) std::move(waiter.callback)(std::move(result));
+  }
+  answers_.clear();
+}
+
 void ApplyWorker::WriteBatchOut() {
   if (!dirty_.empty()) {
     for (Group* group : dirty_) {
@@ -264,12 +274,7 @@ void ApplyWorker::WriteBatchOut() {
     batch_entries_ = 0;
   }
   CHECK(batch_->empty()) << "a batch without an applied position";
-  for (auto& [waiter, result] : answers_) {
-    // First: a client that has its response may send the next command for those keys at once.
-    waiter.settled.reset();
-    if (waiter.callback) std::move(waiter.callback)(std::move(result));
-  }
-  answers_.clear();
+  if (!answers_.empty()) RunCallbacks();
   for (Group* group : dirty_) {
     group->dirty = false;
     Report(*group, std::nullopt);

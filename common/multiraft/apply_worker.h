@@ -23,6 +23,7 @@
 #include "common/env/inbox.h"
 #include "common/env/log_window.h"
 #include "common/env/stage.h"
+#include "common/env/wake_gate.h"
 #include "common/multiraft/apply_task.h"
 #include "common/multiraft/host_metrics.h"
 #include "common/multiraft/state_machine.h"
@@ -78,6 +79,8 @@ struct ApplyDependencies {
   HostMetrics* metrics = nullptr;
   // Logs slow writes; null: not logged.
   env::SlowLog* slow_log = nullptr;
+  // Held while callbacks run; null: none.
+  env::WakeGate* response_gate = nullptr;
 };
 
 class ApplyWorker final : public env::Stage, private ApplyContext {
@@ -151,6 +154,7 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   void WriteBatchOut();
   // The written batch had waiting callers.
   void MeasureBatch();
+  void RunCallbacks();
   void Report(Group& group, std::optional<raft::ConfState> installed);
   void SendReports();
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -58,13 +59,14 @@ class Host::Impl {
                       .tenant = tenant_};
     install_worker_.SetWaker(scheduler->Add(&install_worker_));
     for (int i = 0; i < config.apply_workers; ++i) {
-      apply_workers_.push_back(
-          std::make_unique<ApplyWorker>(i, ApplyDependencies{.engine = dependencies.kv_engine,
-                                                             .router = &router_,
-                                                             .installer = &install_worker_,
-                                                             .clock = clock_,
-                                                             .metrics = &metrics_,
-                                                             .slow_log = &slow_log_}));
+      const ApplyDependencies apply{.engine = dependencies.kv_engine,
+                                    .router = &router_,
+                                    .installer = &install_worker_,
+                                    .clock = clock_,
+                                    .metrics = &metrics_,
+                                    .slow_log = &slow_log_,
+                                    .response_gate = &gates_.responses};
+      apply_workers_.push_back(std::make_unique<ApplyWorker>(i, apply));
       apply_workers_.back()->SetWaker(scheduler->Add(apply_workers_.back().get()));
       sinks.apply_workers.push_back(apply_workers_.back().get());
     }
@@ -80,7 +82,8 @@ class Host::Impl {
       environment.random = env::Random(dependencies.random.Next());
       raft_workers_.push_back(
           std::make_unique<RaftWorker>(i, &router_.worker(i), sinks, std::move(environment)));
-      router_.worker(i).SetWaker(scheduler->Add(raft_workers_.back().get()));
+      env::Waker* const waker = scheduler->Add(raft_workers_.back().get());
+      router_.worker(i).SetWaker(&gated_wakers_.emplace_back(&gates_.proposals, waker));
     }
     scheduler->Add(&ticker_);
     log_engine_->SetFlushPreparation(
@@ -109,6 +112,7 @@ class Host::Impl {
     }
   }
   const Tenant& tenant() const { return *tenant_; }
+  BatchGates& gates() { return gates_; }
   HostMetrics& metrics() { return metrics_; }
   raftlog::LogWriter& log_writer() { return log_writer_; }
   const env::Clock& clock() const { return *clock_; }
@@ -165,6 +169,8 @@ class Host::Impl {
   HostMetrics metrics_;
   env::SlowLog slow_log_;
   raftlog::LogUsage log_usage_;
+  BatchGates gates_;
+  std::deque<env::GatedWaker> gated_wakers_;
   Router router_;
   LogFlusher flusher_;
   raftlog::LogWriter log_writer_;
@@ -205,6 +211,8 @@ void Host::Propose(RegionId region_id, Proposal proposal) {
   impl_->metrics().requests_busy.Increment();
   std::move(std::get<ProposeRequest>(message).proposal.callback)(impl_->tenant().Busy());
 }
+
+BatchGates& Host::gates() { return impl_->gates(); }
 
 void Host::Read(RegionId region_id, ReadRequest request) {
   PeerMessage message = IndexRead{region_id, std::move(request)};

@@ -18,6 +18,7 @@
 #include "common/env/fail_stop.h"
 #include "common/env/random.h"
 #include "common/env/stage.h"
+#include "common/env/wake_gate.h"
 #include "common/metrics/registry.h"
 #include "common/multiraft/lease.h"
 #include "common/multiraft/peer_delegate.h"
@@ -138,6 +139,14 @@ struct QueueLengths {
   uint64_t apply_bytes = 0;     // For an apply worker.
 };
 
+// They keep a batch of requests together on its way through the host.
+struct BatchGates {
+  // Raft workers are woken through it. A caller holds it while it proposes several commands.
+  env::WakeGate proposals;
+  // Held while the callbacks of an apply round run. They wake their callers through it.
+  env::WakeGate responses;
+};
+
 class Host final : public Replicator {
  public:
   // Adds its stages to the scheduler; nothing runs before Scheduler::Start.
@@ -163,6 +172,7 @@ class Host final : public Replicator {
   void Propose(RegionId region_id, Proposal proposal) override;
   void Read(RegionId region_id, ReadRequest request) override;
   void Step(net::Envelope envelope);
+  BatchGates& gates();
 
   // Offers the leadership to `target`, which takes it unless it has much to apply before it could
   // lead. `done` gets whether it was offered.

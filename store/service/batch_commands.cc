@@ -47,6 +47,8 @@ constexpr size_t kLargeBytes = 1 << 20;
 // What a stream has in flight of a large message. A client has four streams, and a store lets so
 // many writes wait (WriteLimits::max_waiting_bytes).
 constexpr size_t kLargeShare = 24 << 20;
+// Raft workers are woken after so many requests of a message at the latest.
+constexpr int kMostHeldRequests = 128;
 // Interval at which a stream's client gets the store's health.
 constexpr env::Duration kFeedbackInterval = std::chrono::seconds(1);
 
@@ -118,7 +120,7 @@ class BatchCommands final
   // Sends the client the store's health: on request, and at intervals.
   void AttachFeedback(env::Instant now, BatchCommandsResponse* message);
   // Acquires the permit of a write; true if it got none, and was answered.
-  bool Refuse(const std::string& unparsed, Item& item);
+  bool Refuse(BatchCommand write, const std::string& unparsed, Item& item);
   void Gather();
   // Executes the item's request, which is a `command`, or answers it with the `refusal`.
   void Dispatch(BatchCommand command, const absl::Status& refusal, Item& item);
@@ -228,12 +230,17 @@ void BatchCommands::Handle(BatchCommandsFrame* message, int from, int end, size_
   batch->left = count + 1;
   outstanding_.fetch_add(count);
   outstanding_bytes_.fetch_add(bytes);
+  std::unique_ptr<env::WakeGate::Hold> hold;
   for (int i = from; i < end; ++i) {
+    if ((i - from) % kMostHeldRequests == 0) hold.reset();
     Item& item = batch->items[static_cast<size_t>(i - from)];
     item.batch = batch;
     item.id = message->request_ids(i);
     std::string& unparsed = *message->mutable_requests(i);
-    if (Refuse(unparsed, item)) continue;
+    if (const BatchCommand write = WriteIn(unparsed); write != BatchCommand::CMD_NOT_SET) {
+      if (Refuse(write, unparsed, item)) continue;
+      if (hold == nullptr) hold = std::make_unique<env::WakeGate::Hold>(&apis_.gates->proposals);
+    }
     const bool is_parsed = item.request.ParseFromString(unparsed);
     // Not all of a large message should be there twice.
     if (message == large_.get()) std::string().swap(unparsed);
@@ -247,9 +254,7 @@ void BatchCommands::Handle(BatchCommandsFrame* message, int from, int end, size_
   batch->Leave();
 }
 
-bool BatchCommands::Refuse(const std::string& unparsed, Item& item) {
-  const BatchCommand write = WriteIn(unparsed);
-  if (write == BatchCommandsRequest::Request::CMD_NOT_SET) return false;
+bool BatchCommands::Refuse(BatchCommand write, const std::string& unparsed, Item& item) {
   absl::Status refusal = item.batch->refusal;
   if (refusal.ok()) {
     const env::Duration allowed = LocalReader::TimeOf(MaxExecutionMsIn(unparsed));
@@ -305,7 +310,8 @@ void BatchCommands::Push(Answer answer) {
     answers_.push_back(std::move(answer));
     if (was_empty) control = control_;
   }
-  if (control != nullptr) control->Wake();
+  if (control == nullptr) return;
+  apis_.gates->responses.Pass([control = std::move(control)] { control->Wake(); });
 }
 
 void BatchCommands::Close(absl::Status status) {

@@ -10,6 +10,7 @@
 
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
+#include "common/multiraft/host.h"
 #include "common/rpc/in_flight.h"
 #include "common/rpc/method_metrics.h"
 #include "common/rpc/stream.h"
@@ -62,6 +63,7 @@ uint64_t MaxExecutionMsIn(std::string_view request);
 struct CommandApis {
   KvApi* raw = nullptr;
   TxnApi* txn = nullptr;
+  multiraft::BatchGates* gates = nullptr;
 };
 
 // APIs and limit must outlive the server.

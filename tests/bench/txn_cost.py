@@ -25,6 +25,7 @@ def groups(options):
     """{name: (arguments of each load, {case: arguments})}"""
     keys = ["--keys", options.keys]
     read, write = ["--workload", "read", *keys], ["--workload", "write", *keys]
+    insert = ["--workload", "write", "--keys", 10**12, "--keep"]
     one, many = (["--keys", 100, "--key-prefix", prefix, *TXN] for prefix in ("one/", "many/"))
     return {
         "read": ([keys, keys + TXN], {
@@ -32,10 +33,13 @@ def groups(options):
             "get in a transaction of its own": read + TXN,
             "get from an open snapshot": ["--workload", "snapshot", *keys],
             "get of the newest version": read + TXN + ["--latest"]}),
-        "put": ([keys, keys + TXN], {
-            "raw put": write,
-            "1PC put": write + TXN,
-            "1PC put, causal consistency": write + TXN + ["--causal"]}),
+        "insert": ([], {
+            "raw put of a new key": insert,
+            "1PC put of a new key": insert + TXN}),
+        "overwrite": ([keys, keys + TXN], {
+            "raw overwrite": write,
+            "1PC overwrite": write + TXN,
+            "1PC overwrite, causal consistency": write + TXN + ["--causal"]}),
         "versions": ([one, many + ["--versions", options.versions]], {
             "snapshot get, 1 version": ["--workload", "snapshot", *one],
             f"snapshot get, {options.versions:,} versions": ["--workload", "snapshot", *many]}),
@@ -77,7 +81,8 @@ def measure_group(loads, cases, options):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", type=pathlib.Path, default=ROOT / "build", help="where bin/flotilla is")
-    parser.add_argument("--groups", nargs="+", choices=("read", "put", "versions"), default=("read", "put", "versions"))
+    names = ("read", "insert", "overwrite", "versions")
+    parser.add_argument("--groups", nargs="+", choices=names, default=names)
     parser.add_argument("--write-docs", action="store_true", help="puts the table into docs/benchmarks.md")
     parser.add_argument("--keys", type=int, default=20000)
     parser.add_argument("--versions", type=int, default=1000)

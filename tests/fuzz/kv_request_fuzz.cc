@@ -84,8 +84,9 @@ void CallBatch(DirectTxns& store, std::string_view wire, bool as_is) {
   metrics::Registry metrics;
   rpc::InFlight in_flight({}, &metrics);
   const env::ManualClock clock;
+  multiraft::BatchGates gates;
   const auto stream = store::BatchCommandsAcceptor(
-      {region.api.get(), &store.api}, &in_flight,
+      {region.api.get(), &store.api, &gates}, &in_flight,
       std::make_shared<store::CommandMetrics>(&clock, &metrics, env::Duration(0)))(
       std::make_shared<NoStream>());
   stream->OnIncoming(&frame);

@@ -65,6 +65,7 @@ class ApplyWorkerTest : public ::testing::Test {
           {env::Instant::max(), [this, region, key](absl::StatusOr<Applied> result) {
              ASSERT_TRUE(result.ok()) << result.status();
              seen_.push_back(Storage(region).Get(key).value_or("nothing"));
+             gate_.Pass([this] { woken_after_.push_back(seen_.size()); });
            }});
     }
     ApplyEntries task{.region_id = region, .entries = {}, .pending = {}, .bytes = 100};
@@ -113,16 +114,27 @@ class ApplyWorkerTest : public ::testing::Test {
   HostMetrics metrics_{registry_};
   Router router_{1, 100, 1000};
   InstallWorker installer_{&engine_};
+  env::WakeGate gate_;
+  // For each callback: how many had run when its wake-up passed the gate.
+  std::vector<size_t> woken_after_;
   const ApplyDependencies dependencies_{.engine = &engine_,
                                         .router = &router_,
                                         .installer = &installer_,
                                         .clock = &clock_,
-                                        .metrics = &metrics_};
+                                        .metrics = &metrics_,
+                                        .response_gate = &gate_};
   ApplyWorker worker_{0, dependencies_};
   ApplyRound round_;
   std::map<RegionId, uint64_t> last_;
   std::vector<std::string> seen_;
 };
+
+TEST_F(ApplyWorkerTest, CallersAreWokenAfterTheLastCallbackOfTheBatch) {
+  AddEntry(kRegion, {Put("k", "v1"), Put("k", "v2")}, "k");
+  AddEntry(RegionId(2), {Put("k", "w1")}, "k");
+  Run();
+  EXPECT_THAT(woken_after_, ElementsAre(3, 3, 3));
+}
 
 TEST_F(ApplyWorkerTest, AnswersOnceAllWritesOfTheBatchAreVisible) {
   AddEntry(kRegion, {Put("k", "v1"), Put("k", "v2")}, "k");

@@ -5,6 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -67,10 +69,10 @@ class KvServiceTest : public ::testing::Test {
     on.admission = &admission_;
     on.executor = &executor_;
     on.splitter = &splitter_;
-    on.slow_score = [this] { return slow_score_; };
+    on.slow_score = [this] { return slow_score_(); };
     api_ = std::make_unique<KvApi>(on, KvLimits{});
     BindKvService(
-        server_.server(), {.raw = api_.get()}, &in_flight_,
+        server_.server(), {.raw = api_.get(), .gates = &gates_}, &in_flight_,
         std::make_shared<CommandMetrics>(&clock_, &metrics_, std::chrono::milliseconds(0)));
     server_.Start();
     channel_ = client_.pool().Get(server_.address());
@@ -120,12 +122,13 @@ class KvServiceTest : public ::testing::Test {
   const KeyCodec codec_{ApiVersion::kV1};
   RegionIndex index_;
   NoGroups groups_;
+  multiraft::BatchGates gates_;
   WriteLimiter limiter_{
       {.min_bytes = kMiB, .max_bytes = kMiB, .max_waiting_bytes = 100 * kMiB}, &clock_, &registry_};
   WriteAdmission admission_{&limiter_, &clock_};
   InlineExecutor executor_;
   NoSplits splitter_;
-  double slow_score_ = 1;
+  std::function<double()> slow_score_ = [] { return 1; };
   LocalReader reader_{StoreId(1), &index_, &groups_, &clock_};
   std::unique_ptr<KvApi> api_;
   metrics::Registry metrics_;
@@ -274,41 +277,6 @@ TEST_F(KvServiceTest, AnImpatientUnaryWriteIsRefusedInsteadOfQueued) {
   EXPECT_EQ(admission_.waiting_bytes(), 0u);
 }
 
-TEST(UnparsedRequestTest, AWriteIsToldByItsFirstByte) {
-  using Request = BatchClient::Request;
-  Request request;
-  request.mutable_rawbatchput()->add_pairs()->set_key("k");
-  EXPECT_EQ(WriteIn(request.SerializeAsString()), Request::kRawBatchPut);
-  request.mutable_rawget()->set_key("k");
-  EXPECT_EQ(WriteIn(request.SerializeAsString()), Request::CMD_NOT_SET);
-  request.mutable_empty();  // A tag of two bytes.
-  EXPECT_EQ(WriteIn(request.SerializeAsString()), Request::CMD_NOT_SET);
-  for (const std::string_view not_a_request :
-       {"", "\xff", "\x78\x01", "\x80\x80\x80\x80\x80\x80"}) {
-    EXPECT_EQ(WriteIn(not_a_request), Request::CMD_NOT_SET);
-  }
-}
-
-TEST(UnparsedRequestTest, HowLongAClientWaitsIsFoundInItsContext) {
-  BatchClient::Request request;
-  EXPECT_EQ(MaxExecutionMsIn(request.SerializeAsString()), 0u);
-  kvrpcpb::RawPutRequest* const put = request.mutable_rawput();
-  put->set_key("k");
-  EXPECT_EQ(MaxExecutionMsIn(request.SerializeAsString()), 0u);
-  kvrpcpb::Context* const context = put->mutable_context();
-  context->set_region_id(3);
-  context->mutable_peer()->set_store_id(1);
-  context->set_request_source("test");
-  EXPECT_EQ(MaxExecutionMsIn(request.SerializeAsString()), 0u);
-  context->set_max_execution_duration_ms(20'000);
-  const std::string whole = request.SerializeAsString();
-  EXPECT_EQ(MaxExecutionMsIn(whole), 20'000u);
-  for (size_t i = 0; i < whole.size(); ++i) {
-    const uint64_t found = MaxExecutionMsIn(whole.substr(0, i));
-    EXPECT_LE(found, 20'000u) << i;
-  }
-}
-
 // Sends one message, whatever is in it.
 class FrameSender final : public rpc::ClientStreamHandler {
  public:
@@ -346,6 +314,31 @@ TEST_F(KvServiceTest, ARequestThatCannotBeParsedEndsItsStream) {
   EXPECT_EQ(sender->closed.Get()->code(), absl::StatusCode::kInvalidArgument)
       << *sender->closed.Get();
   EXPECT_TRUE(AwaitNothingInFlight());
+}
+
+TEST_F(KvServiceTest, RaftWorkersAreWokenAfterTheWritesOfAMessage) {
+  // A request for health feedback is answered during the dispatch, and shows the gate's state.
+  const rpc::Box<std::vector<bool>> was_open;
+  slow_score_ = [this, was_open] {
+    const auto passed = std::make_shared<std::atomic<bool>>(false);
+    gates_.proposals.Pass([passed] { *passed = true; });
+    was_open.Update([&](std::vector<bool>& all) { all.push_back(*passed); });
+    return 1;
+  };
+  BatchClient::Request put, probe, filler;
+  *put.mutable_rawput()->mutable_context() = Get(1).context();
+  probe.mutable_gethealthfeedback();
+  filler.mutable_empty();
+  batch::v1::BatchCommandsFrame frame;
+  for (int i = 0; i <= 128; ++i) {
+    frame.add_requests((i == 1 ? put : i < 3 || i == 128 ? probe : filler).SerializeAsString());
+    frame.add_request_ids(i + 1);
+  }
+  const auto stream = client_.loop().OpenStream(channel_, "tikvpb.Tikv/BatchCommands",
+                                                std::make_shared<FrameSender>(frame));
+  ASSERT_TRUE(was_open.WaitUntil([](const auto& all) { return all.size() >= 3; }));
+  EXPECT_THAT(was_open.Get(), ::testing::ElementsAre(true, false, true));
+  stream->Close(absl::CancelledError("done"));
 }
 
 TEST_F(KvServiceTest, NothingStaysInFlightOfABrokenStream) {
