@@ -41,6 +41,12 @@ class GcCommandsTest : public ::testing::Test {
         barrier->set_barrier_ts(asked.barrier_ts());
         barrier->set_ttl_seconds(asked.ttl_seconds());
         *static_cast<pdpb::SetGCBarrierResponse*>(response)->mutable_new_barrier_info() = *barrier;
+      } else if (method.ends_with("DeleteGCBarrier")) {
+        const auto& id = static_cast<const pdpb::DeleteGCBarrierRequest&>(request).barrier_id();
+        auto& deleted = *static_cast<pdpb::DeleteGCBarrierResponse*>(response);
+        for (const pdpb::GCBarrierInfo& barrier : status_.barriers()) {
+          if (barrier.barrier_id() == id) *deleted.mutable_deleted_barrier_info() = barrier;
+        }
       }
       return absl::OkStatus();
     };
@@ -102,6 +108,8 @@ TEST_F(GcCommandsTest, ABarrierIsNamedAsItIsListed) {
   cli_.Run({"gc", "barrier", "set", R"(CORP\\backup)"});
   EXPECT_EQ(status_.barriers(0).barrier_id(), R"(CORP\backup)");
   EXPECT_THAT(cli_.Run({"gc", "barrier", "list"}).out, ::testing::HasSubstr(R"(CORP\\backup)"));
+  EXPECT_THAT(cli_.Run({"gc", "barrier", "delete", R"(CORP\\backup)"}).out,
+              ::testing::HasSubstr(R"(deleted barrier CORP\\backup)"));
 }
 
 }  // namespace

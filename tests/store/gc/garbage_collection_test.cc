@@ -18,6 +18,8 @@ namespace {
 // Regions that are led here, whose commands are applied at once.
 class GarbageCollectionTest : public ::testing::Test {
  protected:
+  static constexpr uint64_t kMaxEntryBytes = 256 << 10;
+
   RegionViewPtr AddRegion(uint64_t id, const std::string& start, const std::string& end) {
     metapb::Region meta;
     meta.set_id(id);
@@ -60,6 +62,7 @@ class GarbageCollectionTest : public ::testing::Test {
     proposed_.push_back(view.region.id().value());
     if (!refusal_.ok()) return refusal_;
     const std::string command = decide().value();
+    EXPECT_LE(command.size(), kMaxEntryBytes);
     std::string_view body = command;
     EXPECT_EQ(TakeCommandHeader(body).value().kind, CommandKind::kCollect);
     const auto batch = engine_.NewBatch();
@@ -105,6 +108,7 @@ class GarbageCollectionTest : public ::testing::Test {
        .clock = &clock_,
        .metrics = &metrics_,
        .safe_points = &points_,
+       .max_entry_bytes = kMaxEntryBytes,
        .run_latched = [this](const RegionViewPtr& view, const std::vector<std::string>&,
                              auto decide,
                              auto done) { std::move(done)(Apply(*view, std::move(decide))); }},
@@ -130,6 +134,15 @@ TEST_F(GarbageCollectionTest, RawKeysCostNothingAndAreNotTouched) {
   EXPECT_EQ(engine_.Get(engine::ColumnFamily::kDefault, raw_key).value(), "v");
   EXPECT_EQ(replica_points_.gc(), 99u);
   EXPECT_EQ(gc_.Report().collected_point(), 100u);
+}
+
+TEST_F(GarbageCollectionTest, GarbageOfLongKeysIsDividedIntoEntriesThatFit) {
+  AddRegion(1, "", "");
+  const std::string key(4000, 'k');
+  for (uint64_t commit_ts = 2; commit_ts <= 400; commit_ts += 2) Put(key, commit_ts);
+  CollectAt(1000);
+  EXPECT_EQ(Versions(key), 1);
+  EXPECT_GT(proposed_.size(), 3u);
 }
 
 TEST_F(GarbageCollectionTest, ReportsCoalescedRangesThatAreLedHereAndResolvedOrRaw) {
