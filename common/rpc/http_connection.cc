@@ -44,10 +44,10 @@ HttpConnection::HttpConnection(FileDescriptor socket, std::unique_ptr<tls::HttpS
     : socket_(std::move(socket)),
       session_(std::move(session)),
       peer_(PeerOf(socket_.get())),
-      most_discarded_(most_discarded),
       hooks_(std::move(hooks)),
       reader_(limits),
-      phase_(session_ == nullptr ? Phase::kIdle : Phase::kHandshake) {}
+      phase_(session_ == nullptr ? Phase::kIdle : Phase::kHandshake),
+      discardable_(most_discarded) {}
 
 bool HttpConnection::WaitsFor(Progress readiness) const {
   switch (phase_) {
@@ -176,10 +176,7 @@ void HttpConnection::Send(std::string response, bool keep_alive) {
   Queue(std::move(response));
 }
 
-void HttpConnection::ResetIfIncomplete() {
-  resets_on_close_ = true;
-  SetResetOnClose(socket_.get(), true);
-}
+void HttpConnection::ResetIfIncomplete() { SetResetOnClose(socket_.get(), true); }
 
 void HttpConnection::Queue(std::string bytes) {
   if (output_.empty()) {
@@ -214,7 +211,7 @@ void HttpConnection::Write() {
   if (phase_ == Phase::kServed) return;
   read_waits_for_ = Progress::kWantsRead;
   if (keep_alive_) return OnReader();
-  if (resets_on_close_) SetResetOnClose(socket_.get(), false);
+  SetResetOnClose(socket_.get(), false);
   // The client sees the end of the connection after the response.
   session_.reset();
   shutdown(socket_.get(), SHUT_WR);
@@ -225,8 +222,8 @@ void HttpConnection::Discard() {
   char bytes[kReadBytes];
   const ssize_t count = recv(socket_.get(), bytes, sizeof(bytes), 0);
   if (count < 0 && (errno == EAGAIN || errno == EINTR)) return;
-  discarded_ += static_cast<size_t>(std::max<ssize_t>(count, 0));
-  if (count <= 0 || discarded_ > most_discarded_) Close();
+  if (count <= 0 || static_cast<size_t>(count) > discardable_) return Close();
+  discardable_ -= static_cast<size_t>(count);
 }
 
 Progress HttpConnection::Receive(char* to, size_t size, size_t& count) {

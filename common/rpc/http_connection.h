@@ -116,7 +116,6 @@ class HttpConnection {
   // Ends before the socket.
   std::unique_ptr<tls::HttpSession> session_;
   const std::string peer_;
-  const size_t most_discarded_;
   const Hooks hooks_;
   HttpRequestReader reader_;
   // Its headers are checked.
@@ -136,8 +135,8 @@ class HttpConnection {
   std::string output_;
   size_t sent_ = 0;
   bool keep_alive_ = false;
-  bool resets_on_close_ = false;
-  size_t discarded_ = 0;
+  // Bytes that may still be discarded.
+  size_t discardable_;
   uint64_t transferred_ = 0;
 };
 
