@@ -53,7 +53,7 @@ void Collect(const CLI::App& app, const std::string& path, std::vector<CommandWo
 }
 
 // Of the whole program, and out of place in a session with a cluster.
-constexpr std::string_view kNotInTheShell[] = {"kv", "up", "down", "cert", "completion"};
+constexpr std::string_view kNotInTheShell[] = {"kv", "up", "down", "cert", "web", "completion"};
 
 std::vector<std::string> NamesOf(const std::vector<ArgumentWords>& options) {
   std::vector<std::string> names;

@@ -18,7 +18,7 @@ ShellCompletion MakeCompletion() {
   const ArgumentWords key;
   const ArgumentWords file{"", true, /*is_file=*/true};
   return ShellCompletion({
-      {"", {"up", "status", "kv", "region", "completion"}, {json, pd}, {}},
+      {"", {"up", "web", "status", "kv", "region", "completion"}, {json, pd}, {}},
       {"up", {}, {}, {}},
       {"status", {}, {}, {}},
       {"kv", {"get", "load", "dump", "shell"}, {}, {}},
