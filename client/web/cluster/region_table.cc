@@ -45,6 +45,9 @@ KeySpaces::KeySpaces(const std::vector<keyspacepb::KeyspaceMeta>& keyspaces) {
     if (codec->is_hashed()) continue;
     spaces_.emplace(id + 1, Space{keyspace.name(), true, KeyCodec::TxnV2(codec->keyspace())});
   }
+  for (const auto& [id, space] : spaces_) {
+    starts_[space.codec.ToRegionKey(space.codec.WholeRange().start)] = id;
+  }
 }
 
 KeySpaces KeySpaces::OfApiV1(const std::vector<pdpb::Region>& regions) {
@@ -76,6 +79,16 @@ KeySpaces::Place KeySpaces::PlaceOf(std::string_view boundary) const {
   return {.key = cli::ToText(key)};
 }
 
+KeySpaces::Place KeySpaces::StartOf(const metapb::Region& region) const {
+  Place place = PlaceOf(region.start_key());
+  if (place.space != kNone) return place;
+  const auto next = starts_.upper_bound(region.start_key());
+  if (next != starts_.end() && (region.end_key().empty() || next->first < region.end_key())) {
+    return {next->second, 0, ""};
+  }
+  return place;
+}
+
 cli::Json KeySpaces::ToJson() const {
   cli::Json list = cli::Json::array();
   for (const auto& [id, space] : spaces_) {
@@ -95,7 +108,7 @@ RegionRows MakeRegionRows(const cli::ClusterState& state, const KeySpaces& space
     const uint64_t id = region.region().id();
     // A region that splits while PD is scanned may be on two pages.
     if (rows.contains(id)) continue;
-    const KeySpaces::Place place = spaces.PlaceOf(region.region().start_key());
+    const KeySpaces::Place place = spaces.StartOf(region.region());
     const auto figures = state.figures.find(id);
     const steering::v1::RegionSize& size = figures == state.figures.end()
                                                ? steering::v1::RegionSize::default_instance()

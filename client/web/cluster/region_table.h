@@ -38,6 +38,9 @@ class KeySpaces {
   static KeySpaces OfApiV1(const std::vector<pdpb::Region>& regions);
 
   Place PlaceOf(std::string_view boundary) const;
+  // Of a region's first key. PD does not cut the default keyspace out, so a region that begins
+  // outside of all spaces counts as the start of the first one that it reaches into.
+  Place StartOf(const metapb::Region& region) const;
   // [{"id", "keyspace", "transactional", "arcs"}]
   cli::Json ToJson() const;
 
@@ -50,6 +53,8 @@ class KeySpaces {
 
   // By twice the keyspace's id, plus one for transactional keys.
   std::map<int64_t, Space> spaces_;
+  // Their ids, by the region key at which they begin.
+  std::map<std::string, int64_t> starts_;
 };
 
 // JSON by region id.

@@ -137,7 +137,7 @@ cli::Json RegionWatch::ToJson(const KeySpaces& spaces) const {
   }
   if (!region_.has_value()) return json;
   const metapb::Region& meta = region_->region();
-  json["start"] = PlaceToJson(spaces.PlaceOf(meta.start_key()));
+  json["start"] = PlaceToJson(spaces.StartOf(meta));
   if (!meta.end_key().empty()) json["end"] = PlaceToJson(spaces.PlaceOf(meta.end_key()));
   json["conf_ver"] = meta.region_epoch().conf_ver();
   json["version"] = meta.region_epoch().version();

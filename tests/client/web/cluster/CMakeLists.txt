@@ -1,0 +1,1 @@
+flotilla_test(client_web_cluster_test DEPS flotilla_web_test_server flotilla::web_cluster LABELS tsan)

@@ -1,0 +1,209 @@
+// The pure parts of the console's backend: places of keys, load, advice and previews.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <spdlog/fmt/fmt.h>
+
+#include <nlohmann/json.hpp>
+
+#include "client/web/cluster/advice.h"
+#include "client/web/cluster/load_meter.h"
+#include "client/web/cluster/preview.h"
+#include "client/web/cluster/region_table.h"
+
+namespace flotilla::web {
+namespace {
+
+using client::KeyCodec;
+using ::testing::Contains;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+pdpb::Region RegionOn(uint64_t id, const std::vector<uint64_t>& stores) {
+  pdpb::Region region;
+  region.mutable_region()->set_id(id);
+  for (const uint64_t store : stores) {
+    metapb::Peer* const peer = region.mutable_region()->add_peers();
+    peer->set_id(id * 10 + store);
+    peer->set_store_id(store);
+  }
+  *region.mutable_leader() = region.region().peers(0);
+  return region;
+}
+
+// Region 7 is on stores 1 to 3.
+PdReport ReportOfStores(uint64_t count) {
+  PdReport report;
+  for (uint64_t id = 1; id <= count; ++id) report.state.stores.emplace_back().store.set_id(id);
+  report.state.regions = {RegionOn(7, {1, 2, 3})};
+  report.state.figures[7].set_wanted_voters(3);
+  return report;
+}
+
+inspection::v1::GetLoadResponse ReadsAt(int64_t uptime_ms, const std::vector<uint64_t>& counts) {
+  inspection::v1::GetLoadResponse load;
+  load.set_uptime_ms(uptime_ms);
+  for (const double bound : {0.001, 0.002}) load.add_bounds(bound);
+  load.mutable_reads()->Assign(counts.begin(), counts.end());
+  return load;
+}
+
+TEST(KeySpacesTest, PlacesBoundariesInKeyspacesAndArcs) {
+  std::vector<keyspacepb::KeyspaceMeta> keyspaces(2);
+  keyspaces[1].set_id(5);
+  (*keyspaces[1].mutable_config())["partitioning"] = "hash";
+  const KeySpaces spaces(keyspaces);
+  const auto place = [&](const KeyCodec& codec, const char* key, uint32_t arc = 0) {
+    const auto found =
+        spaces.PlaceOf(codec.ToRegionKey(codec.ToRequestRange({key, ""}, arc).start));
+    return fmt::format("{} {} {}", found.space, found.arc, found.key);
+  };
+  EXPECT_EQ(place(KeyCodec::V2(KeyspaceId(0)), "a\xff"), "0 0 a\\xff");
+  EXPECT_EQ(place(KeyCodec::TxnV2(KeyspaceId(0)), "b"), "1 0 b");
+  EXPECT_EQ(place(KeyCodec::V2(KeyspaceId(5), 64), "c", 9), "10 9 c");
+  EXPECT_EQ(place(KeyCodec::V2(KeyspaceId(6)), ""), "-1 0 r\\0\\0\\x06");
+  EXPECT_EQ(spaces.PlaceOf("").space, KeySpaces::kNone);
+  EXPECT_EQ(spaces.PlaceOf("garbage").key, "garbage");
+
+  metapb::Region first;
+  EXPECT_EQ(spaces.StartOf(first).space, 0);
+  first.set_end_key(KeyCodec::TxnV1().ToRegionKey(KeyCodec::V2(KeyspaceId(0)).WholeRange().start));
+  EXPECT_EQ(spaces.StartOf(first).space, KeySpaces::kNone);
+}
+
+TEST(KeySpacesTest, TheBoundariesOfApiV1ShowWhetherItIsTransactional) {
+  std::vector<pdpb::Region> regions(2);
+  for (const KeyCodec& codec : {KeyCodec::V1(), KeyCodec::TxnV1()}) {
+    regions[1].mutable_region()->set_start_key(codec.ToRegionKey("m"));
+    const KeySpaces spaces = KeySpaces::OfApiV1(regions);
+    EXPECT_EQ(spaces.PlaceOf(regions[1].region().start_key()).key, "m");
+    EXPECT_EQ(spaces.ToJson()[0]["transactional"], codec.encodes_region_keys());
+  }
+}
+
+TEST(LoadMeterTest, RatesAndQuantilesAreOfTheLastInterval) {
+  LoadMeter meter;
+  meter.OnReport(ReadsAt(1000, {500, 0, 500}));
+  EXPECT_EQ(meter.LoadOf({}).reads.total, 0);
+  meter.OnReport(ReadsAt(3000, {680, 20, 500}));
+  const RequestRates reads = meter.LoadOf({}).reads;
+  EXPECT_EQ(reads.total, 100);
+  EXPECT_NEAR(*reads.Quantile(0.45), 0.0005, 1e-9);
+  EXPECT_NEAR(*reads.Quantile(0.99), 0.0019, 1e-9);
+  meter.OnReport(ReadsAt(4000, {900, 0, 0}));
+  EXPECT_EQ(meter.LoadOf({}).reads.total, 0) << "the store has restarted";
+}
+
+TEST(LoadMeterTest, AnOldStoreIsMeasuredByItsHeartbeats) {
+  PdReport report = ReportOfStores(3);
+  cli::StoreState& store = report.state.stores[0];
+  store.stats.set_keys_read(500);
+  store.stats.mutable_interval()->set_end_timestamp(10);
+  report.state.figures[7].set_read_keys_per_second(50);
+  LoadMeters meters;
+  meters[1].OnReport(absl::UnimplementedError(""));
+  EXPECT_EQ(meters[1].LoadOf(store).reads.total, 50);
+  EXPECT_EQ(meters[1].LoadOf(store).reads.Quantile(0.5), std::nullopt);
+  EXPECT_EQ(BusyRegionsToJson(report.state, meters)[0]["reads"], 50);
+}
+
+TEST(LoadMeterTest, ARegionIsHotIfItStandsOut) {
+  cli::ClusterState state;
+  state.regions.resize(4);
+  const auto is_hot = [&](const std::vector<double>& rates) {
+    inspection::v1::GetLoadResponse load;
+    for (const double rate : rates) {
+      auto* const region = load.add_regions();
+      region->set_region_id(load.regions_size());
+      region->set_read_keys_per_second(rate);
+    }
+    LoadMeters meters;
+    meters[1].OnReport(load);
+    return BusyRegionsToJson(state, meters)[0]["hot"] == true;
+  };
+  EXPECT_TRUE(is_hot({10, 900, 10}));
+  EXPECT_FALSE(is_hot({900, 900, 900, 900}));
+  EXPECT_FALSE(is_hot({50}));
+}
+
+TEST(AdviceTest, EveryProblemHasACauseAndARemedy) {
+  for (int kind = 0; kind <= static_cast<int>(cli::Problem::Kind::kGap); ++kind) {
+    cli::Json advice = ProblemToJson({static_cast<cli::Problem::Kind>(kind), "x", 4, {9}}, "cli");
+    EXPECT_NE(advice["cause"], "");
+    EXPECT_NE(advice["remedy"], "");
+    EXPECT_THAT(advice["command"].get<std::string>(), ::testing::MatchesRegex("cli [-a-z0-9. ]+"));
+  }
+}
+
+TEST(AdviceTest, PlannedWorkNamesWhatBlocksIt) {
+  PdReport report = ReportOfStores(4);
+  EXPECT_TRUE(PlannedWorkToJson(report).empty());
+  report.schedulers.emplace_back().set_name("replica-checker");
+  report.state.figures[7].set_wanted_voters(5);
+  EXPECT_EQ(PlannedWorkToJson(report)[0]["what"], "Add a replica");
+  EXPECT_EQ(PlannedWorkToJson(report)[0]["blocker"], "replica-checker is off");
+  report.state.stores[3].detail.mutable_settings()->set_cordoned(true);
+  EXPECT_EQ(PlannedWorkToJson(report)[0]["blocker"], "no other store can take it");
+
+  report = ReportOfStores(4);
+  report.state.stores[1].health = absl::UnavailableError("");
+  EXPECT_EQ(PlannedWorkToJson(report)[0]["blocker"], "PD waits for the store to return");
+  report.operators.add_running()->set_region_id(7);
+  EXPECT_TRUE(PlannedWorkToJson(report).empty()) << "it is no longer planned";
+}
+
+TEST(AdviceTest, AnOperatorIsBlockedByTheStoresThatItNeeds) {
+  PdReport report = ReportOfStores(40);
+  steering::v1::Operator* const op = report.operators.add_running();
+  op->set_region_id(7);
+  op->add_steps("add learner 9 on store 40");
+  const auto blocker_without = [&](size_t store) {
+    report.state.stores[store - 1].health = absl::UnavailableError("");
+    return RunningOperatorsToJson(report)[0].value("blocker", "");
+  };
+  EXPECT_EQ(blocker_without(4), "");
+  EXPECT_EQ(blocker_without(40), "store 40 does not answer");
+  EXPECT_EQ(blocker_without(1), "its leader's store 1 does not answer");
+}
+
+class PreviewTest : public ::testing::Test {
+ protected:
+  PreviewTest() {
+    facts_.region = RegionOn(7, {1, 2, 3});
+    facts_.size.set_approximate_bytes(2048);
+    for (uint64_t id = 1; id <= 4; ++id) {
+      facts_.stores[id].mutable_store()->set_id(id);
+      facts_.stores[id].set_state("up");
+      facts_.stores[id].set_peers(id);
+    }
+  }
+
+  RegionToChange facts_;
+};
+
+TEST_F(PreviewTest, DescribesAMove) {
+  facts_.stores[4].mutable_settings()->set_cordoned(true);
+  const Preview preview = *PreviewMove(facts_, 1, 4);
+  EXPECT_THAT(preview.effects, Contains(HasSubstr("a snapshot of about 2.0 KiB")));
+  EXPECT_THAT(preview.effects, Contains(HasSubstr("Store 4 then has 5 replicas instead of 4")));
+  EXPECT_THAT(preview.effects, Contains(HasSubstr("transfers the leadership")));
+  EXPECT_THAT(preview.warnings, ElementsAre("Store 4 is cordoned."));
+  EXPECT_EQ(PreviewMove(facts_, 2, 4)->effects.size(), preview.effects.size() - 1);
+}
+
+TEST_F(PreviewTest, RefusesWhatCannotBeDone) {
+  const auto refusal = [](const absl::StatusOr<Preview>& p) { return p.status().ToString(); };
+  EXPECT_THAT(refusal(PreviewMove(facts_, 4, 1)), HasSubstr("no replica on store 4"));
+  EXPECT_THAT(refusal(PreviewMove(facts_, 1, 2)), HasSubstr("on store 2 already"));
+  EXPECT_THAT(refusal(PreviewMove(facts_, 1, 9)), HasSubstr("there is no store 9"));
+  facts_.stores[4].mutable_stats()->set_capacity(1 << 20);
+  EXPECT_THAT(refusal(PreviewMove(facts_, 1, 4)), HasSubstr("store 4 has 0 B free"));
+  EXPECT_THAT(refusal(PreviewTransfer(facts_, 4)), HasSubstr("no voter on store 4"));
+  EXPECT_THAT(refusal(PreviewTransfer(facts_, 1)), HasSubstr("leads region 7 already"));
+  facts_.stores[2].set_state("unreachable");
+  EXPECT_THAT(refusal(PreviewTransfer(facts_, 2)), HasSubstr("store 2 is unreachable"));
+  EXPECT_THAT(refusal(PreviewSplit(facts_, "k", "k", 8)), HasSubstr("is in region 8"));
+  EXPECT_THAT(refusal(PreviewSplit(facts_, "", "", 7)), HasSubstr("begins at this key"));
+}
+
+}  // namespace
+}  // namespace flotilla::web

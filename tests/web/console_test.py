@@ -1,0 +1,459 @@
+#!/usr/bin/env python3
+"""The console in Chromium, against real clusters. tests/client/web/cluster tests its backend, and
+tests/bench/console.py measures its speed."""
+import http.server
+import math
+import os
+import signal
+import threading
+import unittest
+import urllib.parse
+import urllib.request
+
+import browser
+from console_cluster import ROOT, Cluster
+
+MARKUP = "<img src=x onerror=alert(1)>"
+# Of a connection that the test breaks.
+NETWORK_ERRORS = r"net::ERR_(CONNECTION_|INCOMPLETE_CHUNKED|EMPTY_RESPONSE)"
+
+
+def model(page, expression):
+    """Waits until an expression over the page's `model` is true, and returns its value."""
+    return page.wait(f"import('./console/model.js').then(({{model}}) => {expression})")
+
+
+def ring_point(page, index, count, radius=0.93):
+    """In the index-th of `count` regions of equal size; by default on the leaders' track."""
+    page.wait("document.querySelector('canvas').getAttribute('aria-busy') === 'false'")
+    box = page.eval("document.querySelector('canvas').getBoundingClientRect().toJSON()")
+    angle, distance = 2 * math.pi * (index + 0.5) / count, radius * (box["width"] / 2 - 52)
+    return box["x"] + box["width"] / 2 + distance * math.sin(angle), box["y"] + box["height"] / 2 - distance * math.cos(angle)
+
+
+def confirm(page):
+    page.click("dialog .primary")
+    page.wait("!document.querySelector('dialog')")
+
+
+class ClusterCase(browser.TestCase):
+    def view(self, name, **options):
+        page = self.open(f"{self.cluster.web.url}#/{name}", **options)
+        model(page, "model.status.complete")
+        return page
+
+
+class ConsoleTest(ClusterCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cluster = Cluster(stores=4)
+        cls.addClassCleanup(cluster.close)
+        for scheduler in ("balance-leader", "balance-region", "hot-region"):
+            cluster.cli("scheduler", "pause", scheduler)
+        cluster.cli("keyspace", "create", "hashed", "--partitioning", "hash", "--arcs", 4)
+        cluster.cli("region", "split", "g", "p")
+        cls.token_file = cluster.directory / "tokens"
+        cls.tokens = {role: cls.create_token(f"{role}-user", role) for role in ("read", "write", "admin")}
+        cls.guarded = cluster.serve("--tokens", str(cls.token_file))
+
+    @classmethod
+    def create_token(cls, name, role):
+        return cls.cluster.cli("web", "token", "create", name, "--role", role, "--tokens", cls.token_file)["token"]
+
+    def region_of(self, key):
+        return self.cluster.cli("region", "key", key)
+
+    def http(self, method, path, body=None):
+        with urllib.request.urlopen(urllib.request.Request(self.cluster.web.url + path, body, method=method)) as response:
+            return response.read()
+
+    def log_in(self, token, view="overview"):
+        page = self.open()
+        page.allow("status of 401")
+        page.goto(f"{self.guarded.url}#/{view}")
+        page.fill("#token", token)
+        page.press("Enter")
+        page.wait_text("#user", "Log out")
+        return page
+
+    def test_every_view_fits_a_desktop_and_a_phone(self):
+        region = self.region_of("a")["id"]
+        page = self.view("overview")
+        expected = {"overview": "4 of 4", "ring": "leaders / replicas", "keys": "Key or prefix", "region": "Busiest first",
+                    f"region/{region}": "Last index", "scheduling": "replica-checker", "settings": "schedule.max-replicas"}
+        for width in (1280, 375):
+            page.resize(width, 800)
+            for name, text in expected.items():
+                page.goto(f"{self.cluster.web.url}#/{name}")
+                page.wait_text("main", text)
+                self.assertEqual(page.text("nav [aria-current=page]").lower(), name.split("/")[0])
+                self.assertLessEqual(page.eval("document.documentElement.scrollWidth"), width, name)
+                unnamed = page.eval("""[...document.querySelectorAll('input, select, button, canvas')].filter(
+                    e => !e.getAttribute('aria-label') && !(e.labels || []).length && !e.matches('button:not(:empty)')).length""")
+                self.assertEqual(unnamed, 0, name)
+        self.assertEqual(page.eval("document.querySelector('nav a:last-child').href"), self.cluster.web.url + "playground/")
+
+    def test_the_theme_follows_the_system_until_one_is_chosen(self):
+        page = self.view("ring", dark=True)
+        is_dark = "document.querySelector('canvas').getContext('2d').getImageData(0, 0, 1, 1).data[0] < 60"
+        page.wait(f"getComputedStyle(document.body).colorScheme === 'dark' && {is_dark}")
+        page.click("#theme")
+        page.wait(f"!({is_dark})")
+        page.reload()
+        page.wait("getComputedStyle(document.body).colorScheme === 'light'")
+
+    def test_load_shows_in_the_charts_on_the_ring_and_in_raft_messages(self):
+        region = self.region_of("load")["id"]
+        self.addCleanup(self.cluster.load("--keys", "200", "--rate", "600", "--key-prefix", "load"))
+        page = self.view("overview")
+        model(page, "model.samples.some(([, reads, writes, , p99]) => reads > 50 && writes > 50 && p99 > 0)")
+        page.wait_text(".legends", " ms")
+        page.goto(f"{self.cluster.web.url}#/ring?region={region}")
+        page.wait_text(".selection", "hot")
+        page.click(".selection a", "Raft state")
+        page.wait_text("[data-key='append response'] strong", "/s")
+        self.assertEqual(sorted(page.texts(".replica .badge")), ["follower", "follower", "leader"])
+        applied = page.text(".replica [data-key=Applied] dd")
+        page.until(lambda: page.text(".replica [data-key=Applied] dd") != applied, "the log to grow")
+
+    def test_a_killed_store_is_shown_with_a_remedy_and_then_its_return(self):
+        region = self.region_of("a")
+        store = next(peer["store"] for peer in region["peers"] if not peer["is_leader"])
+        page = self.view("overview")
+        page.wait_text("#health", "Healthy")
+        os.kill(self.cluster.stores()[store], signal.SIGKILL)
+        try:
+            page.wait_text(f"[aria-label=Stores] tr[data-key='{store}']", "unreachable")
+            page.wait_text(".problem", f"Store {store} at 127.0.0.1")
+            page.wait_text(".problem code", f"flotilla --pd 127.0.0.1:{self.cluster.base} store declare-lost {store}")
+            page.click(".problem a", "Show its regions")
+            page.wait_text(f".node[data-store='{store}'][aria-pressed=true]", "down")
+            page.goto(f"{self.cluster.web.url}#/region/{region['id']}")
+            page.wait_text(".replica", "The store does not answer")
+            page.click("nav a", "Scheduling")
+            page.wait_text("[aria-label='Planned operators']", "PD waits for the store to return for 30m")
+            page.click("nav a", "Overview")
+        finally:
+            self.cluster.up()
+        page.wait_text("#health", "Healthy")
+        self.assertEqual(page.text(f"[aria-label=Stores] tr[data-key='{store}'] .badge"), "up")
+
+    def test_a_region_moved_by_mouse_arrives(self):
+        page = self.view("ring?space=0&size=equal")
+        page.wait_text("#health", "Healthy")
+        regions = model(page, "model.regions.filter((region) => region.space === 0)")
+        region = regions[0]
+        (target,) = set(self.cluster.stores()) - set(region["stores"])
+        page.drag(ring_point(page, 0, len(regions)), page.center(f".node[data-store='{target}']"))
+        page.wait_text("dialog .preview", f"Store {target} receives a snapshot")
+        self.assertEqual(self.cluster.cli("operator", "list")["operators"], [])
+        confirm(page)
+        page.wait_text(".changes", f"Region {region['id']} moved from store {region['leader']} to store {target}")
+        self.assertEqual({peer["store"] for peer in self.cluster.cli("region", "show", region["id"])["peers"]},
+                         set(region["stores"][1:]) | {target})
+        page.click(".selection a", "Raft state")
+        page.wait_text("[aria-label='Operator history']", f"on store {target}")
+        page.click("nav a", "Settings")
+        page.wait_text(".audit", f"begin to change region {region['id']}")
+
+    def test_dropping_a_leader_on_a_follower_offers_a_transfer(self):
+        page = self.view("ring?space=0&size=equal")
+        regions = model(page, "model.regions.filter((region) => region.space === 0)")
+        follower = regions[1]["stores"][2]
+        page.drag(ring_point(page, 1, len(regions)), page.center(f".store-list [data-store='{follower}']"))
+        page.wait_text("dialog .preview", f"Store {follower} takes over")
+
+    def test_while_its_target_hangs_an_operator_is_blocked_and_can_be_cancelled(self):
+        page = self.view("scheduling")
+        page.wait_text("#health", "Healthy")
+        region, pids = self.region_of("q"), self.cluster.stores()
+        (target,) = set(pids) - {peer["store"] for peer in region["peers"]}
+        os.kill(pids[target], signal.SIGSTOP)
+        self.addCleanup(os.kill, pids[target], signal.SIGCONT)
+        self.cluster.cli("region", "move", region["id"], "--from", region["leader_store"], "--to", target, "--no-wait")
+        row = page.wait_text(f"[aria-label='Running operators'] tr:has([href='#/region/{region['id']}'])", "blocked")
+        self.assertRegex(row, f"Asked for.*add learner.*store {target} does not answer")
+        page.click(f"[aria-label$='steered of region {region['id']}']", "Cancel")
+        confirm(page)
+        page.wait_text("[aria-label='Recent operators']", "cancelled by hand")
+
+    def test_leadership_is_transferred_by_keyboard(self):
+        page = self.view("ring?space=0")
+        page.wait_text("#health", "Healthy")
+        region = model(page, "model.regions.filter((region) => region.space === 0)")[1]
+        page.eval("document.querySelector('canvas').focus()")
+        page.press("Home")
+        page.press("ArrowRight")
+        page.wait_text("p[aria-live]", f"Region {region['id']}, DEFAULT, from g")
+        page.press("Enter")
+        page.wait_text("main", "Last index")
+        page.until(lambda: page.press("Tab") or page.eval("document.activeElement.textContent") == "Transfer leader…", "focus")
+        page.press("Enter")
+        page.wait_text("dialog .preview", f"Store {region['stores'][1]} takes over")
+        page.press("Tab")
+        page.press("Tab")
+        page.press("Enter")
+        page.until(lambda: self.region_of("g")["leader_store"] == region["stores"][1], "the new leader")
+
+    def test_splits_and_merges_are_animated_unless_motion_is_reduced(self):
+        region = self.region_of("x")["id"]
+        still = self.view("ring", reduced_motion=True)
+        page = self.view(f"ring?region={region}")
+        for one in (still, page):
+            one.wait("document.querySelector('canvas').getAttribute('aria-busy') === 'false'")
+            one.eval("""window.moved = 0, new MutationObserver(([{target}]) => { moved += target.ariaBusy === 'true'; })
+                .observe(document.querySelector('canvas'), {attributeFilter: ['aria-busy']})""")
+        page.allow("status of 409")
+        page.click("button", "Split…")
+        page.fill("dialog [name=key]", "a")
+        page.wait_text("dialog .preview", f"not in region {region}")
+        self.assertTrue(page.eval("document.querySelector('dialog .primary').disabled"))
+        page.fill("dialog [name=key]", "x")
+        page.wait_text("dialog .preview", 'the keys before "x"')
+        confirm(page)
+        page.wait_text(".changes", "was split off")
+        page.wait("moved > 1")
+        self.cluster.cli("region", "merge", self.region_of("x")["id"], "--into", self.region_of("w")["id"])
+        still.wait_text(".changes", "was merged into its neighbour")
+        self.assertEqual(still.eval("moved"), 0)
+
+    def test_a_hashed_keyspace_shows_its_arcs(self):
+        page = self.view("ring")
+        page.choose("[aria-label=Keyspace]", model(page, "model.spaces.find((space) => space.arcs === 4)")["id"])
+        page.until(lambda: page.texts("[aria-label=Regions] code") == [f"arc {n}" for n in range(4)], "four arcs")
+
+    def test_a_key_is_shown_edited_and_deleted(self):
+        self.http("PUT", "raw/doc/1?ttl=1h", b'{"n":12345678901234567890,"a":[]}')
+        self.http("PUT", "raw/doc/2", b"two")
+        page = self.view("keys?q=doc/")
+        page.allow("status of (404|412)")
+        page.until(lambda: page.texts(".keys a") == ["doc/1", "doc/2"], "the keys")
+        page.click(".keys a", "doc/1")
+        page.wait_text(".value", '{\n  "n": 12345678901234567890,\n  "a": []\n}')
+        self.assertRegex(page.text("[data-key=TTL] dd"), "(59|60) min")
+        page.wait_text("[aria-label=Replicas]", f"of region {self.region_of('doc')['id']}")
+        page.wait_text("[aria-label=Replicas]", "0 entries")
+        page.click(".tabs button", "Hex")
+        page.wait_text(".value", "000000  7b 22 6e 22")
+
+        page.click("button", "Edit…")
+        page.fill("dialog textarea", "mine")
+        self.http("PUT", "raw/doc/1?ttl=1h", b"theirs")
+        page.click("dialog .primary")
+        page.wait_text("dialog [role=alert]", "Another client has changed the key")
+        self.assertEqual(page.eval("document.querySelector('dialog textarea').value"), "mine")
+        page.press("Escape")
+        page.wait_text(".value", "theirs")
+        page.click("button", "Edit…")
+        page.fill("dialog textarea", "mine")
+        confirm(page)
+        self.assertIn(b'"value":"mine","ttl_seconds":3', self.http("GET", "raw/doc/1?format=json"))
+        page.wait_text(".value", "mine")
+        page.click("button", "Delete…")
+        confirm(page)
+        page.until(lambda: page.texts(".keys a") == ["doc/2"], "the key to go")
+
+    def test_keys_are_created_in_any_space(self):
+        page = self.view("keys")
+        page.allow("status of 404")
+        for keyspace, kind, path in (("", "txn", "txn/new?"), ("hashed", "", "raw/new?keyspace=hashed")):
+            page.choose("[name=keyspace]", keyspace)
+            page.choose("[name=kind]", kind)
+            page.fill("[name=key]", "new")
+            page.press("Enter")
+            page.click("button", "Create…")
+            page.fill("dialog textarea", path)
+            confirm(page)
+            self.assertEqual(self.http("GET", path), path.encode())
+            page.wait_text("[aria-label=Replicas]", "leader")
+
+    def test_keys_are_listed_in_pages(self):
+        self.http("POST", "import/raw", "".join(f'{{"key":"page/{i:03}","value":""}}\n' for i in range(130)).encode())
+        page = self.view("keys?q=page/")
+        page.allow("status of 404")
+        page.click("[aria-label^=Keys] button", "Next")
+        page.until(lambda: page.texts(".keys a") == [f"page/{i}" for i in range(100, 130)], "the second page")
+
+    def test_hostile_keys_values_labels_and_names_stay_text(self):
+        keys = {MARKUP.encode(): MARKUP, "a\u202eb\n".encode(): r"a\u{202e}b\n", b"\xff\x00": r"\xff\x00", b"../%2e?#": "../%2e?#"}
+        value = f"</pre><script>alert(1)</script>{MARKUP}\x1b"
+        for key in keys:
+            self.http("PUT", f"raw/{(b'zz' + key).hex()}?hex", value.encode())
+        self.cluster.cli("region", "split", "zz" + MARKUP + "\u202e")
+        self.cluster.cli("store", "label", min(self.cluster.stores()), f"<b>=\u202e{MARKUP}")
+        page = self.view("keys?q=zz")
+        page.allow("status of 404")
+        for shown in keys.values():
+            page.click(".keys a", shown)
+            page.wait_text(".key-name", "zz" + shown)
+            page.wait_text(".value", value[:-1] + r"\x1b")
+        quoted = urllib.parse.quote(MARKUP)
+        page.allow("status of 400")
+        for link, text in {"overview": rf"<b>=\u{{202e}}{MARKUP}", "settings": MARKUP, "ring": rf"zz{MARKUP}\u{{202e}}",
+                           f"region/{self.region_of('zzz')['id']}": MARKUP, f"keys?keyspace={quoted}": MARKUP,
+                           f"ring?space={quoted}&region={quoted}": "No regions", "constructor": "Stores up"}.items():
+            page.goto(f"{self.cluster.web.url}#/{link}")
+            page.wait_text("main", text)
+            self.assertEqual(page.texts("main img, main script, main b"), [], link)
+            self.assertNotIn("\u202e", page.text("main"), link)
+
+    def test_a_scheduler_is_paused_and_resumed(self):
+        page = self.view("scheduling")
+        row = "[aria-label=Schedulers] [data-key=merge-checker]"
+        page.click(f"{row} button", "Pause")
+        confirm(page)
+        page.wait_text(f"{row} .badge", "paused for")
+        self.assertGreater(self.cluster.cli("scheduler", "why", "merge-checker")["paused_until_ms"], 0)
+        self.assertEqual(page.eval("document.activeElement.ariaLabel"), "Resume… merge-checker")
+        page.press("Enter")
+        confirm(page)
+        page.wait_text(f"{row} .badge.ok", "on")
+
+    def test_an_option_is_validated_changed_and_audited_while_updates_arrive(self):
+        name = "schedule.max-merge-operators"
+        page = self.view("settings")
+        page.allow("status of 400")
+        page.fill("[type=search]", name)
+        now = model(page, "model.status.pd_now_ms")
+        model(page, f"model.status.pd_now_ms > {now}")
+        self.assertEqual(page.eval("document.activeElement.value"), name)
+        page.click(f"[data-key='{name}'] button", "Edit")
+        page.fill("dialog [name=value]", "many")
+        page.press("Enter")
+        page.wait_text("dialog [role=alert]", "many")
+        page.fill("dialog [name=value]", " 3 ")
+        confirm(page)
+        self.assertEqual(self.cluster.cli("config", "get", name)["options"][0]["value"], "3")
+        page.wait_text(".audit li", "→ 3")
+        page.click(f"[data-key='{name}'] button", "Reset")
+        confirm(page)
+        page.wait_text(".audit li", f"{name}: 3 →")
+
+    def test_the_page_reports_a_lost_server_and_reconnects(self):
+        page = self.view("settings?filter=max-merge-operators")
+        page.allow(NETWORK_ERRORS)
+        page.click("button", "Edit")
+        self.cluster.web.stop()
+        try:
+            page.wait_text("#banner", "The server is not reachable")
+            page.click("dialog .primary")
+            page.wait_text("dialog [role=alert]", "Undetermined")
+        finally:
+            self.cluster.web.start()
+        page.wait_text("#health", "Healthy")
+        self.assertEqual(page.text("#banner"), "")
+
+    def test_the_page_reports_a_lost_cluster_and_its_return(self):
+        page = self.view("overview")
+        pd = self.cluster.pids[f"127.0.0.1:{self.cluster.base}"]
+        os.kill(pd, signal.SIGSTOP)
+        try:
+            page.wait_text("#banner", "The cluster is not reachable")
+            page.wait_text("[data-key='Stores up']", "4 of 4PD members: 0 of 1")
+        finally:
+            os.kill(pd, signal.SIGCONT)
+        page.wait_text("#health", "Healthy")
+
+    def test_missing_invalid_and_revoked_tokens(self):
+        token = self.create_token("leaver", "read")
+        page = self.open()
+        page.allow(f"status of 401|{NETWORK_ERRORS}")
+        page.goto(f"{self.guarded.url}#/ring")
+        page.fill("#token", "flt_wrong")
+        page.press("Enter")
+        page.wait_text(".login [role=alert]", "token")
+        for path in ("api/events", "api/regions/2/events", "api/locate?key_hex=61", "raw"):
+            self.assertEqual(page.eval("path => fetch(path).then((response) => response.status)", path), 401)
+        page.fill("#token", f" {token} ")
+        page.until(lambda: page.press("Enter") or page.texts("canvas"), "the server to read the new token")
+        self.cluster.cli("web", "token", "revoke", "leaver", "--tokens", self.token_file)
+        page.wait_text(".login", "no longer valid")
+        self.assertEqual(page.texts("canvas, table"), [])
+
+    def test_each_role_gets_its_controls(self):
+        self.http("PUT", "raw/roles", b"v")
+        for role, may_write, may_change in (("read", False, False), ("write", True, False), ("admin", True, True)):
+            page = self.log_in(self.tokens[role], "keys?q=roles")
+            page.allow("status of 403")
+            self.assertIn(f"{role}-user ({role})", page.text("#user"))
+            for view, needed, is_allowed in (("keys?q=roles", "write", may_write), ("settings", "admin", may_change)):
+                page.goto(f"{self.guarded.url}#/{view}")
+                model(page, "model.status.complete")
+                page.click("button", "Edit")
+                page.wait_text(*(("dialog", "Cancel") if is_allowed else (".toast", f"needs the role {needed}")))
+                page.press("Escape")
+            page.wait_text("[aria-label='Audit trail']", "create keyspace" if may_change else "needs the role admin")
+            status = page.eval("fetch('api/schedulers/merge-checker/resume', {method: 'POST'}).then((r) => r.status)")
+            self.assertEqual(status, 200 if may_change else 403)
+        page.click("button", "Log out")
+        page.wait_text(".login", "Log in")
+
+    def test_another_site_can_neither_change_nor_read(self):
+        site = http.server.ThreadingHTTPServer(("127.0.0.1", 0), EmptyPage)
+        threading.Thread(target=site.serve_forever, daemon=True).start()
+        self.addCleanup(site.server_close)
+        self.addCleanup(site.shutdown)
+        admin = self.log_in(self.tokens["admin"])
+        # Another port is the same site, so the browser sends the cookie. The other server has no login.
+        for host, url in (("127.0.0.1", self.guarded.url), ("other.localhost", self.cluster.web.url)):
+            page = self.open(f"http://{host}:{site.server_port}/", beside=admin)
+            page.allow("status of 403|CORS|ERR_FAILED|ERR_BLOCKED|frame-ancestors|X-Frame-Options")
+            outcomes = page.eval("""url => Promise.all([
+                fetch(url + 'api/schedulers/split-checker/pause', {method: 'POST', mode: 'no-cors', credentials: 'include'}),
+                fetch(url + 'api/events', {credentials: 'include'}),
+            ].map((sent) => sent.then((response) => response.type, () => 'failed')))""", url)
+            self.assertEqual(outcomes[1], "failed")
+            page.eval("""action => document.body.appendChild(Object.assign(document.createElement('form'),
+                {action, method: 'POST'})).submit()""", url + "api/schedulers/split-checker/pause")
+            page.wait_text("body", "PERMISSION_DENIED")
+        self.assertTrue(self.cluster.cli("scheduler", "why", "split-checker")["enabled"])
+
+
+class EmptyPage(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.send_header("Content-Type", "text/html")
+        self.end_headers()
+        self.wfile.write(b"<!DOCTYPE html><title>Another site</title><p>Another site")
+
+    def log_message(self, *arguments):
+        pass
+
+
+class ManyRegionsTest(ClusterCase):
+    def test_ten_thousand_regions_are_drawn_zoomed_and_updated(self):
+        self.cluster = Cluster(stores=1)
+        self.addCleanup(self.cluster.close)
+        self.cluster.split(9999)
+        page = self.view("ring?space=0&size=equal")
+        page.wait_text(".count", "10,000 regions")
+        self.assertTrue(model(page, "model.regions.filter((r) => r.space === 0).every((r, i, all) => !i || all[i - 1].key < r.key)"))
+        self.assertLess(page.eval("document.querySelectorAll('*').length"), 1000)
+        page.eval("""window.fills = 0, CanvasRenderingContext2D.prototype.fill = new Proxy(CanvasRenderingContext2D.prototype.fill,
+            {apply: (fill, pen) => { fills += 1; fill.call(pen); }})""")
+        fills = page.eval("""fills = 0, document.querySelector('[aria-label="Zoom out"]').click(),
+            new Promise((done) => requestAnimationFrame(() => done(fills)))""")
+        self.assertTrue(50 < fills < 1000, f"{fills} shapes in a frame")
+
+        page.click_at(*ring_point(page, 2500, 10000))
+        self.assertAlmostEqual(int(page.wait_text(".selection code", "many/")[5:]), 2500, delta=20)
+        for _ in range(8):
+            page.press("+")
+        page.wait_text(".zoom", "256×")
+        key = page.text(".selection code")
+        page.click_at(*ring_point(page, 3100, 10000))
+        page.until(lambda: 0 < int(page.text(".selection code")[5:]) - int(key[5:]) < 4, "a region beside it")
+        self.cluster.cli("region", "split", key + "5")
+        page.wait_text(".count", "10,001 regions")
+
+
+class AssetsTest(unittest.TestCase):
+    def test_all_assets_stay_below_500_kb(self):
+        """The WebAssembly core is generated, and so not among them."""
+        files = [file for file in (ROOT / "client" / "web" / "assets").rglob("*") if file.is_file()]
+        self.assertIn("index.html", [file.name for file in files])
+        self.assertLess(sum(file.stat().st_size for file in files), 500_000)
+
+
+if __name__ == "__main__":
+    browser.main()
