@@ -1,6 +1,7 @@
 #include "client/web/backend.h"
 
 #include <fmt/format.h>
+#include <sched.h>
 
 #include <algorithm>
 #include <chrono>
@@ -23,6 +24,14 @@ constexpr size_t kMostWaiters = 4096;
 constexpr size_t kMostKeyspaceNameBytes = 255;
 
 absl::Status ServerStops() { return absl::UnavailableError("the web server is stopping"); }
+
+// For this thread and the client threads that it starts. A client thread that preempts the HTTP
+// loop as soon as it is woken sends each request in a message of its own; this way it sends those
+// of a whole round. With an idle core nothing changes. Failure only costs throughput.
+void StopPreemptingOnWake() {
+  const sched_param none{};
+  sched_setscheduler(0, SCHED_BATCH, &none);
+}
 
 bool IsOutage(const absl::Status& status) {
   return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status);
@@ -211,6 +220,7 @@ Backend::Opened Backend::Connect(const std::string& name) {
   RETURN_IF_ERROR(MakeRoom());
   client::ClientOptions options = options_;
   options.keyspace = name;
+  StopPreemptingOnWake();
   std::unique_ptr<client::Session> session = open_session_(options);
   ASSIGN_OR_RETURN(client::RawClient* const raw, session->raw());
   ASSIGN_OR_RETURN(client::DataSetClient* const data_sets, session->data_sets());
