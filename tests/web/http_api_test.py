@@ -380,7 +380,7 @@ class HttpApiTest(unittest.TestCase):
         response = connection.getresponse()
         commit = self.expect(200, "POST", "/txn", {"operations": [put("snapshot/299", "new"), put("snapshot/300", "new")]})
         self.assertLess(int(response.headers["Flotilla-Timestamp"]), int(commit.json["timestamp"]))
-        self.assertTrue([json.loads(line) for line in response] == records)
+        self.assertTrue([json.loads(line) for line in response.read().splitlines()] == records)
 
     def test_concurrent_conditional_puts_lose_no_increment(self):
         def increment(path):
