@@ -4,6 +4,7 @@ tests/bench/console.py measures its speed."""
 import http.server
 import math
 import os
+import re
 import signal
 import threading
 import unittest
@@ -125,7 +126,7 @@ class ConsoleTest(ClusterCase):
         try:
             page.wait_text(f"[aria-label=Stores] tr[data-key='{store}']", "unreachable")
             page.wait_text(".problem", f"Store {store} at 127.0.0.1")
-            page.wait_text(".problem code", f"flotilla --pd 127.0.0.1:{self.cluster.base} store declare-lost {store}")
+            page.wait_text(".problem code", f"flotilla --pd 127.0.0.1:{self.cluster.base} store show {store}")
             page.click(".problem a", "Show its regions")
             page.wait_text(f".node[data-store='{store}'][aria-pressed=true]", "down")
             page.goto(f"{self.cluster.web.url}#/region/{region['id']}")
@@ -203,6 +204,8 @@ class ConsoleTest(ClusterCase):
             one.wait("document.querySelector('canvas').getAttribute('aria-busy') === 'false'")
             one.eval("""window.moved = 0, new MutationObserver(([{target}]) => { moved += target.ariaBusy === 'true'; })
                 .observe(document.querySelector('canvas'), {attributeFilter: ['aria-busy']})""")
+        # Its clock stands still, so that an animation lasts however slow the machine is.
+        page.eval("performance.now = ((now) => () => now)(performance.now()), 0")
         page.allow("status of 409")
         page.click("button", "Split…")
         page.fill("dialog [name=key]", "a")
@@ -212,7 +215,7 @@ class ConsoleTest(ClusterCase):
         page.wait_text("dialog .preview", 'the keys before "x"')
         confirm(page)
         page.wait_text(".changes", "was split off")
-        page.wait("moved > 1")
+        page.wait("moved > 0")
         self.cluster.cli("region", "merge", self.region_of("x")["id"], "--into", self.region_of("w")["id"])
         still.wait_text(".changes", "was merged into its neighbour")
         self.assertEqual(still.eval("moved"), 0)
@@ -252,6 +255,35 @@ class ConsoleTest(ClusterCase):
         page.click("button", "Delete…")
         confirm(page)
         page.until(lambda: page.texts(".keys a") == ["doc/2"], "the key to go")
+
+    def test_an_edit_keeps_the_bytes_and_a_ttl_that_was_renewed(self):
+        self.http("PUT", "raw/lease?ttl=1h", b"a\r\n\xff")
+        page = self.view("keys?kind=raw&q=lease")
+        page.click("button", "Edit…")
+        page.wait_text("dialog", "Raw key")
+        self.http("PUT", "raw/lease?ttl=10h", b"a\r\n\xff")
+        confirm(page)
+        self.assertRegex(self.http("GET", "raw/lease?format=json"), rb'"value_hex":"610d0aff","ttl_seconds":3\d{4},')
+
+    def test_a_key_finds_its_region_after_a_failed_lookup(self):
+        self.http("PUT", "raw/found", b"v")
+        page = self.view("overview")
+        page.eval("""window.fetch = ((fetch, failures) => (url, options) =>
+            url.includes('locate') && failures-- > 0 ? Promise.reject(new Error()) : fetch(url, options))(fetch, 1), 0""")
+        page.goto(f"{self.cluster.web.url}#/keys?q=found")
+        page.wait_text("[aria-label=Replicas]", "leader")
+
+    def test_a_merge_is_told_from_a_region_that_pd_drops_during_a_split(self):
+        page = self.view("settings")
+        changes = page.eval("""import('./console/model.js?apart').then(({model, applyEvent}) => {
+            const apply = (links, removed) => applyEvent({regions: {removed,
+                changed: links.map((link) => [...link, 0, 0, '', 0, 0, 1, [1], [], []])}}, false);
+            apply([[1, 0], [2, 1], [3, 2], [4, 3]], []);
+            apply([[3, 1], [5, 3]], [2, 4]);
+            apply([[4, 5]], []);
+            return model.changes.map(({kind, region}) => `${kind} ${region}`).sort();
+        })""")
+        self.assertEqual(changes, ["merge 2", "split 5"])
 
     def test_keys_are_created_in_any_space(self):
         page = self.view("keys")
@@ -293,6 +325,7 @@ class ConsoleTest(ClusterCase):
                            f"region/{self.region_of('zzz')['id']}": MARKUP, f"keys?keyspace={quoted}": MARKUP,
                            f"ring?space={quoted}&region={quoted}": "No regions", "constructor": "Stores up"}.items():
             page.goto(f"{self.cluster.web.url}#/{link}")
+            page.wait_text("nav [aria-current=page]", re.match(r"\w+", link)[0].replace("constructor", "overview").title())
             page.wait_text("main", text)
             self.assertEqual(page.texts("main img, main script, main b"), [], link)
             self.assertNotIn("\u202e", page.text("main"), link)

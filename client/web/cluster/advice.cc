@@ -10,7 +10,9 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
@@ -48,8 +50,8 @@ constexpr Advice kAdvice[] = {
      "PD rebuilds its replicas. If that stalls, add a store.", "operator list", "Show scheduling",
      "#/scheduling"},
     {ProblemKind::kStoreDown, true, "The process has stopped, hangs, or cannot be reached.",
-     "Restart it. Only if its data is permanently lost, have PD rebuild its replicas now:",
-     "store declare-lost {store}", "Show its regions", "#/ring?store={store}"},
+     "Restart it. Only if its data is permanently lost, use flotilla store declare-lost.",
+     "store show {store}", "Show its regions", "#/ring?store={store}"},
     {ProblemKind::kStoreSilent, false, "The store runs, but its heartbeats do not reach PD.",
      "Check the network between the store and PD, and the store's log.", "store show {store}"},
     {ProblemKind::kDiskFull, true, "Only the store's reserve is left on its disk.",
@@ -215,6 +217,16 @@ class WorkPlanner {
 };
 
 }  // namespace
+
+std::string ProgramFor(const std::vector<std::string>& pd_addresses) {
+  if (pd_addresses == client::ClientOptions().pd_addresses) return "flotilla";
+  const std::string list = absl::StrJoin(pd_addresses, ",");
+  const bool is_plain = std::all_of(list.begin(), list.end(), [](char c) {
+    return absl::ascii_isalnum(c) || std::string_view(".:,_-").find(c) != std::string_view::npos;
+  });
+  if (is_plain) return "flotilla --pd " + list;
+  return absl::StrCat("flotilla --pd '", absl::StrReplaceAll(list, {{"'", R"('\'')"}}), "'");
+}
 
 Json ProblemToJson(const cli::Problem& problem, std::string_view program) {
   const Advice* const advice =

@@ -3,13 +3,18 @@
 #ifndef FLOTILLA_CLIENT_WEB_CLUSTER_ADVICE_H_
 #define FLOTILLA_CLIENT_WEB_CLUSTER_ADVICE_H_
 
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "client/toolkit/cluster_health.h"
 #include "client/toolkit/json.h"
 #include "client/web/cluster/pd_reader.h"
 
 namespace flotilla::web {
+
+// The beginning of a command that reaches the cluster through any of these members of PD.
+std::string ProgramFor(const std::vector<std::string>& pd_addresses);
 
 // {"text", "critical", "cause", "remedy", "command"?, "link"?: {"label", "href"}, "regions"}.
 // Commands begin with `program`, and hold no names or keys, so they are safe to paste in a shell.

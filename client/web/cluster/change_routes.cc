@@ -60,7 +60,7 @@ absl::StatusOr<T> OutcomeOf(absl::StatusOr<T> answer) {
   return answer;
 }
 
-absl::StatusOr<uint64_t> StoreIn(const Json& body, const char* name) {
+absl::StatusOr<uint64_t> IdIn(const Json& body, const char* name) {
   ASSIGN_OR_RETURN(const int64_t id, cli::IntegerIn(name, body.value(name, Json()), 1,
                                                     std::numeric_limits<int64_t>::max()));
   return static_cast<uint64_t>(id);
@@ -95,7 +95,11 @@ absl::StatusOr<RegionToChange> LoadRegionToChange(const AdminCall& in, uint64_t 
 }
 
 Json PreviewToJson(const Preview& preview, const RegionToChange& facts) {
-  return {{"effects", preview.effects},
+  Json stores = Json::array();
+  for (const metapb::Peer& peer : facts.region.region().peers()) stores.push_back(peer.store_id());
+  return {{"stores", std::move(stores)},
+          {"leader", facts.region.leader().store_id()},
+          {"effects", preview.effects},
           {"warnings", preview.warnings},
           {"stamp", StampOf(facts.region)}};
 }
@@ -108,8 +112,8 @@ absl::StatusOr<Json> StartOperator(const AdminCall& in, const RegionToChange& fa
 }
 
 absl::StatusOr<Json> MoveReplica(const AdminCall& in) {
-  ASSIGN_OR_RETURN(const uint64_t from, StoreIn(in.body, "from"));
-  ASSIGN_OR_RETURN(const uint64_t to, StoreIn(in.body, "to"));
+  ASSIGN_OR_RETURN(const uint64_t from, IdIn(in.body, "from"));
+  ASSIGN_OR_RETURN(const uint64_t to, IdIn(in.body, "to"));
   ASSIGN_OR_RETURN(const RegionToChange facts, LoadRegionToChange(in, to));
   ASSIGN_OR_RETURN(const Preview preview, PreviewMove(facts, from, to));
   if (in.is_preview) return PreviewToJson(preview, facts);
@@ -120,7 +124,7 @@ absl::StatusOr<Json> MoveReplica(const AdminCall& in) {
 }
 
 absl::StatusOr<Json> TransferLeader(const AdminCall& in) {
-  ASSIGN_OR_RETURN(const uint64_t to, StoreIn(in.body, "to"));
+  ASSIGN_OR_RETURN(const uint64_t to, IdIn(in.body, "to"));
   ASSIGN_OR_RETURN(const RegionToChange facts, LoadRegionToChange(in, to));
   ASSIGN_OR_RETURN(const Preview preview, PreviewTransfer(facts, to));
   if (in.is_preview) return PreviewToJson(preview, facts);
@@ -152,6 +156,14 @@ absl::StatusOr<Json> SplitRegion(const AdminCall& in) {
 
 absl::StatusOr<Json> CancelOperator(const AdminCall& in) {
   ASSIGN_OR_RETURN(const RegionId id, RegionIdOf(in.call));
+  ASSIGN_OR_RETURN(const uint64_t wanted, IdIn(in.body, "operator"));
+  // PD cancels whatever operator the region has, and that may be a repair by now.
+  steering::v1::GetOperatorsRequest request;
+  request.set_region_id(id.value());
+  ASSIGN_OR_RETURN(const auto operators, in.admin.steering().Operators(std::move(request)));
+  if (operators.running().empty() || operators.running(0).id() != wanted) {
+    return absl::AbortedError(fmt::format("operator {} has ended", wanted));
+  }
   ASSIGN_OR_RETURN(const auto op, OutcomeOf(in.admin.steering().Cancel(id)));
   return cli::OperatorToJson(op);
 }
@@ -236,7 +248,7 @@ void AddChangeRoutes(Router& router, Backend* backend, const std::function<void(
        {"key", "key_hex", "transactional", "stamp"},
        true,
        true},
-      {"DELETE", "/api/regions/{id}/operator", &CancelOperator},
+      {"POST", "/api/regions/{id}/cancel-operator", &CancelOperator, {"operator"}},
       {"POST", "/api/schedulers/{name}/pause", &PauseScheduler, {"seconds"}},
       {"POST", "/api/schedulers/{name}/resume", &ResumeScheduler},
       {"PUT", "/api/options/{name}", &ChangeOption, {"value"}},

@@ -1,5 +1,6 @@
 #include "client/web/cluster/feed.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -18,6 +19,7 @@ void Feed::Publish(std::string_view update, absl::FunctionRef<std::string()> sna
   std::optional<std::string> whole;
   for (Follower& follower : followers_) {
     const size_t unsent = follower.unsent_bytes->load();
+    if (unsent == 0) follower.largest_event = 0;
     if (follower.needs_snapshot) {
       if (unsent > 0) continue;
       if (!whole.has_value()) whole = snapshot();
@@ -25,7 +27,7 @@ void Feed::Publish(std::string_view update, absl::FunctionRef<std::string()> sna
       Send(follower, "snapshot", *whole);
     } else if (update.empty()) {
       continue;
-    } else if (unsent > kMostUnsentBytes) {
+    } else if (unsent > kMostUnsentBytes + follower.largest_event) {
       follower.needs_snapshot = true;
       resyncs_->Increment();
     } else {
@@ -34,7 +36,8 @@ void Feed::Publish(std::string_view update, absl::FunctionRef<std::string()> sna
   }
 }
 
-void Feed::Send(const Follower& to, std::string_view event, std::string_view data) {
+void Feed::Send(Follower& to, std::string_view event, std::string_view data) {
+  to.largest_event = std::max(to.largest_event, data.size());
   *to.unsent_bytes += data.size();
   to.viewer.send(event, data, [unsent = to.unsent_bytes, size = data.size()] { *unsent -= size; });
 }

@@ -27,7 +27,8 @@ struct Viewer {
 
 class Feed {
  public:
-  // A viewer with more unsent bytes gets no updates.
+  // A viewer with more unsent bytes, besides its largest event, gets no updates. Otherwise a large
+  // snapshot that is still being sent would cause the next one.
   static constexpr size_t kMostUnsentBytes = 1 << 20;
 
   // `resyncs` counts the viewers that fell behind, and must outlive the feed.
@@ -45,10 +46,12 @@ class Feed {
   struct Follower {
     Viewer viewer;
     std::shared_ptr<std::atomic<size_t>> unsent_bytes;
+    // Since it last had nothing unsent.
+    size_t largest_event = 0;
     bool needs_snapshot = true;
   };
 
-  static void Send(const Follower& to, std::string_view event, std::string_view data);
+  static void Send(Follower& to, std::string_view event, std::string_view data);
 
   metrics::Counter* const resyncs_;
   std::vector<Follower> followers_;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/numbers.h"
 #include "client/toolkit/byte_text.h"
+#include "client/web/cluster/advice.h"
 #include "client/web/cluster/monitor.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -29,18 +30,6 @@ struct RunningMonitor {
   env::ThreadScheduler scheduler;
   Monitor monitor;
 };
-
-// The beginning of a command that reaches this cluster.
-std::string ProgramFor(const client::ClientOptions& options) {
-  if (options.pd_addresses.empty() ||
-      options.pd_addresses == client::ClientOptions().pd_addresses) {
-    return "flotilla";
-  }
-  const std::string& addresses = options.pd_addresses.front();
-  // Shells expand the brackets of IPv6 addresses.
-  const char* const quote = addresses.find('[') == addresses.npos ? "" : "'";
-  return std::string("flotilla --pd ") + quote + addresses + quote;
-}
 
 Viewer BeginViewing(const CallPtr& call) {
   call->BeginEvents();
@@ -81,7 +70,7 @@ void AddClusterRoutes(Router& router, const Services& services) {
                      .clock = services.clock,
                      .metrics = services.metrics,
                      .has_keyspaces = backend->options().api_version == client::ApiVersion::kV2,
-                     .program = ProgramFor(backend->options())});
+                     .program = ProgramFor(backend->options().pd_addresses)});
   router.AtStop([running] { running->Stop(); });
 
   router.Add(

@@ -5,6 +5,9 @@ const ROLES = ["read", "write", "admin"];
 const RECONNECT_MS = 1000;
 // The server sends an event every second.
 const SILENCE_MS = 6000;
+// On a slow link the regions take longer, so the limit doubles until events arrive steadily.
+const LONGEST_SILENCE_MS = 60000;
+const STEADY_EVENTS = 10;
 const REQUEST_TIMEOUT_MS = 40000;
 
 export class ApiError extends Error {
@@ -85,6 +88,8 @@ export function follow(url, onEvent, onLost = () => {}) {
   /** @type {EventSource | null} */
   let source = null;
   let timer = 0;
+  let silenceMs = SILENCE_MS;
+  let events = 0;
   const close = () => {
     clearTimeout(timer);
     if (source) source.close();
@@ -96,11 +101,16 @@ export function follow(url, onEvent, onLost = () => {}) {
   };
   const expectEvent = () => {
     clearTimeout(timer);
-    timer = setTimeout(fail, SILENCE_MS);
+    if (++events > STEADY_EVENTS) silenceMs = SILENCE_MS;
+    timer = setTimeout(() => {
+      silenceMs = Math.min(2 * silenceMs, LONGEST_SILENCE_MS);
+      fail();
+    }, silenceMs);
   };
   function open() {
     close();
     if (document.hidden) return;
+    events = 0;
     source = new EventSource(url);
     source.onerror = fail;
     for (const name of ["snapshot", "update"]) {

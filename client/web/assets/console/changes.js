@@ -8,13 +8,14 @@ import { action, errorText, field, openDialog, storeChip, toast } from "./widget
 
 /** @typedef {import("./model.js").Region} Region */
 /** @typedef {import("./dom.js").Child} Child */
+/** @typedef {{stores: number[], leader: number}} Placement */
 
 const TYPING_PAUSE_MS = 200;
 
 /**
  * @param {{title: string, url: string, query?: string, fields: Child[], confirm: string,
- *   body: () => object | null, picture?: () => Child, done: string}} change `body` is null while
- *   the form is incomplete.
+ *   body: () => object | null, picture?: (now: Placement) => Child, done: string}} change
+ *   `body` is null while the form is incomplete.
  */
 function openChange({ title, url, query = "", fields, confirm, body, picture, done }) {
   const output = h("div.preview", { "aria-live": "polite" });
@@ -26,15 +27,18 @@ function openChange({ title, url, query = "", fields, confirm, body, picture, do
     try {
       const values = body();
       if (!values) return patch(output, h("p.muted", {}, "Enter a key to see the effect."));
-      const { effects, warnings, stamp } = await request("POST", `${url}/preview${query}`, values);
+      const answer = await request("POST", `${url}/preview${query}`, values);
+      const { effects, warnings, stamp } = answer;
       if (serial !== latest) return;
       previewed = { ...values, stamp };
-      patch(output, h("h3", {}, "Preview"), picture && picture(),
+      patch(output, h("h3", {}, "Preview"), picture && picture(answer),
         h("ul", {}, effects.map((/** @type {string} */ text) => h("li", {}, text))),
         warnings.map((/** @type {string} */ text) => h("p.note.warn", {}, text)));
       button.disabled = false;
     } catch (error) {
-      if (serial === latest) patch(output, h("p.note.bad", {}, errorText(error)));
+      if (serial !== latest) return;
+      patch(output, h("p.note.bad", {}, errorText(error)),
+        h("p", {}, h("button.compact", { type: "button", onclick: preview }, "Try again")));
     }
   }
   const oninput = () => {
@@ -68,10 +72,10 @@ function storeSelect(name, ids, chosen) {
   return element;
 }
 
-/** @param {Region} region @param {number[]} stores @param {number} leader 0: not known yet. */
-function beforeAndAfter(region, stores, leader) {
+/** @param {Placement} now @param {number[]} stores @param {number} leader */
+function beforeAndAfter(now, stores, leader) {
   return h("p.row", {},
-    h("span.muted", {}, "Now"), region.stores.map((id) => storeChip(id, id === region.leader)),
+    h("span.muted", {}, "Now"), now.stores.map((id) => storeChip(id, id === now.leader)),
     h("span.muted", {}, "→ then"), stores.map((id) => storeChip(id, id === leader)));
 }
 
@@ -99,9 +103,8 @@ export function openMove(region, fromStore = 0, toStore = 0) {
     fields: [field("From", from), field("To", to)],
     confirm: "Move replica",
     body: () => ({ from: Number(from.value), to: Number(to.value) }),
-    picture: () => beforeAndAfter(region,
-      region.stores.map((id) => (id === Number(from.value) ? Number(to.value) : id)),
-      region.leader),
+    picture: (now) => beforeAndAfter(now,
+      now.stores.map((id) => (id === Number(from.value) ? Number(to.value) : id)), now.leader),
     done: `PD is moving region ${region.id}.`,
   });
 }
@@ -115,7 +118,7 @@ export function openTransfer(region, toStore = 0) {
     fields: [field("New leader", to)],
     confirm: "Transfer leadership",
     body: () => ({ to: Number(to.value) }),
-    picture: () => beforeAndAfter(region, region.stores, Number(to.value)),
+    picture: (now) => beforeAndAfter(now, now.stores, Number(to.value)),
     done: `PD is transferring the leadership of region ${region.id}.`,
   });
 }

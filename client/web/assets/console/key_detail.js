@@ -16,6 +16,7 @@ import {
 // More would make the page slow.
 const MOST_SHOWN = 16384;
 const MOST_EDITED = 1 << 20;
+const RETRY_MS = 1000;
 
 /**
  * Null: it does not exist.
@@ -112,6 +113,7 @@ export function keyDetail(update, onReload) {
   let state = {};
   let form = "";
   let version = 0;
+  let retry = 0;
   // A split or a merge may give the key to another region.
   const follower = regionFollower(() => {
     const now = follower.detail ? follower.detail.version || -1 : 0;
@@ -123,14 +125,19 @@ export function keyDetail(update, onReload) {
   /** @param {Key} wanted */
   async function watchRegionOf(wanted) {
     const id = await locate(wanted).catch(() => 0);
-    if (wanted === key) follower.watch(id);
+    if (wanted !== key) return;
+    clearTimeout(retry);
+    if (id) follower.watch(id);
+    else retry = setTimeout(() => wanted === key && watchRegionOf(wanted), RETRY_MS);
   }
 
   /** @param {Key | null} wanted */
   async function show(wanted) {
-    if (wanted !== key) [state, version] = [{}, 0];
-    key = wanted;
-    if (!wanted) return follower.watch(0);
+    if (wanted !== key) {
+      [key, state, version] = [wanted, {}, 0];
+      follower.watch(0);
+    }
+    if (!wanted) return;
     watchRegionOf(wanted);
     const loaded = await loadEntry(wanted).then(
       (entry) => ({ entry, forms: entry ? formsOf(entry.value) : undefined }),

@@ -38,7 +38,25 @@ function editableText(bytes) {
 }
 
 /** @param {Key} key */
-const keyLine = (key) => h("p", {}, h("code", {}, bytesToNodes(fromHex(key.hex), 200)));
+function keyLine({ keyspace, transactional, hex }) {
+  return h("p", {}, `${transactional ? "Transactional" : "Raw"} key `,
+    h("code", {}, bytesToNodes(fromHex(hex), 200)),
+    ` in ${keyspace ? `the keyspace ${keyspace}` : "the default keyspace"}`);
+}
+
+/**
+ * Empty: none. If-Match does not notice that a key was renewed with the same value.
+ * @param {Key} key
+ */
+async function currentTtl(key) {
+  try {
+    return String((await request("GET", dataUrl(key, { format: "json" }))).ttl_seconds || "");
+  } catch (error) {
+    // The key is gone, and the conditional write reports that.
+    if (error instanceof ApiError && error.details.key_hex) return "";
+    throw error;
+  }
+}
 
 /**
  * @param {string} method
@@ -83,13 +101,16 @@ export function openEditor(key, entry, reload) {
   };
   const ttl = input({ name: "ttl", placeholder: "none" });
   if (entry && entry.ttl) ttl.value = String(Math.max(1, ttlLeft(entry)));
+  const shownTtl = ttl.value;
   openDialog(entry ? "Edit the value" : "Create the key", [
     keyLine(key),
     field("Value", value),
     h("div.row.fields", {}, !key.transactional && field("TTL: seconds, or such as 10m or 7d", ttl),
       h("label.check", {}, isHex, "Hex")),
   ], "Save", async () => {
-    const url = dataUrl(key, ttl.value.trim() ? { ttl: ttl.value.trim() } : {});
+    const keepsTtl = entry && !key.transactional && ttl.value === shownTtl;
+    const wanted = keepsTtl ? await currentTtl(key) : ttl.value.trim();
+    const url = dataUrl(key, wanted ? { ttl: wanted } : {});
     await write("PUT", url, entry, toBytes(value.value, isHex.checked), reload);
     toast("Saved.");
   });

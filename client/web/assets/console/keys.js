@@ -116,7 +116,8 @@ export function keysView() {
     const isNew = always || !search || String(search) !== String(query);
     search = query;
     if (isNew) form.fill(query);
-    const space = { keyspace: query.get("keyspace") || "", transactional: query.has("kind") };
+    const transactional = query.get("kind") === "txn";
+    const space = { keyspace: query.get("keyspace") || "", transactional };
     try {
       const hex = toHex(toBytes(query.get("q") || "", query.has("hex")));
       selected = chosen ? toHex(fromHex(chosen)) : hex;

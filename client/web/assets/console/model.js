@@ -32,6 +32,12 @@
 
 const HISTORY_MS = 5 * 60 * 1000;
 const MOST_CHANGES = 50;
+const MOST_DROPPED = 1000;
+
+/** When a new part of a region reports first, PD drops the region until it has reported again. */
+const dropped = new Set();
+/** @type {Map<number, Space>} */
+let spacesById = new Map();
 
 export const model = {
   /** @type {"connecting" | "live" | "lost"} */
@@ -99,20 +105,33 @@ function toRegion([id, previous, space, arc, key, bytes, keys, leader, voters, l
 function applyRegions({ changed, removed }) {
   const byId = model.regionsById;
   const isFirst = byId.size === 0;
-  let hasSplit = false;
+  const added = new Set();
   for (const region of changed.map(toRegion)) {
     const old = byId.get(region.id);
     byId.set(region.id, region);
-    if (old) recordMoves(old, region);
-    else if (!isFirst) record("split", region.id);
-    hasSplit = hasSplit || !old;
+    if (old) {
+      recordMoves(old, region);
+    } else if (!isFirst && !dropped.delete(region.id)) {
+      added.add(region.id);
+      record("split", region.id);
+    }
   }
-  for (const id of removed) {
-    byId.delete(id);
-    // During a split, PD drops the old region until it has reported again.
-    if (!hasSplit && byId.size) record("merge", id);
+  const gone = new Set(removed);
+  /** The nearest region before each removed one that is still there. */
+  const survivors = new Map();
+  let survivor = 0;
+  for (const { id } of model.regions) {
+    if (gone.has(id)) survivors.set(id, survivor);
+    else survivor = id;
   }
+  for (const id of removed) byId.delete(id);
   const after = new Map([...byId.values()].map((region) => [region.previous, region]));
+  if (dropped.size > MOST_DROPPED) dropped.clear();
+  for (const id of byId.size ? removed : []) {
+    const successor = after.get(survivors.get(id));
+    if (successor && added.has(successor.id)) dropped.add(id);
+    else record("merge", id);
+  }
   model.regions = [];
   for (let region = after.get(0); region; region = after.get(region.id)) model.regions.push(region);
 }
@@ -121,6 +140,7 @@ function applyRegions({ changed, removed }) {
 export function applyEvent({ regions, samples = [], ...sections }, isSnapshot) {
   if (isSnapshot) Object.assign(model, { samples: [], regions: [], regionsById: new Map() });
   Object.assign(model, sections, { connection: "live" });
+  if (sections.spaces) spacesById = new Map(model.spaces.map((space) => [space.id, space]));
   if (regions) applyRegions(regions);
   model.samples.push(...samples);
   const oldest = samples.length ? samples[samples.length - 1][0] - HISTORY_MS : 0;
@@ -131,7 +151,7 @@ export function applyEvent({ regions, samples = [], ...sections }, isSnapshot) {
 export const findStore = (id) => model.stores.find((store) => store.id === id);
 
 /** @param {number} id */
-export const findSpace = (id) => model.spaces.find((space) => space.id === id);
+export const findSpace = (id) => spacesById.get(id);
 
 /**
  * Which of the theme's eight colours a store has, from 1.

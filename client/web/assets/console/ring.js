@@ -132,12 +132,17 @@ export function ringView() {
   const spoken = h("p.visually-hidden", { "aria-live": "polite" });
   const list = regionList();
   const regionsIn = spaceFilter();
+  /** @type {unknown} */
+  let listedSpaces = null;
 
   function update() {
     const regions = regionsIn(state.space);
     const selected = model.regionsById.get(state.region);
-    patch(space, options([["", "All keyspaces"],
-      ...model.spaces.map(({ id }) => /** @type {[number, string]} */ ([id, spaceName(id)]))]));
+    if (listedSpaces !== model.spaces) {
+      listedSpaces = model.spaces;
+      patch(space, options([["", "All keyspaces"]]),
+        options(model.spaces.map(({ id }) => [id, spaceName(id)])));
+    }
     if (document.activeElement !== space) space.value = state.space;
     ring.show({ regions, bySize: !state.size, region: state.region, store: state.store });
     patch(count, model.status.complete ? counted(regions.length, "region") : "Waiting for PD");

@@ -24,10 +24,10 @@ function stepsOf(op) {
 }
 
 /** @param {Operator} op */
-function cancelButton({ region, name }) {
+function cancelButton({ id, region, name }) {
   const cancel = () => openDialog(`Cancel the operator of region ${region}`,
     [h("p", {}, "The steps that are done are not rolled back.")], "Cancel operator",
-    () => request("DELETE", `api/regions/${region}/operator`));
+    () => request("POST", `api/regions/${region}/cancel-operator`, { operator: id }));
   return action("Cancel…", "admin", cancel, { about: `${name} of region ${region}` });
 }
 

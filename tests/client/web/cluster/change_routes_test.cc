@@ -40,6 +40,12 @@ TEST_F(ChangeRoutesTest, AChangeWithoutAnAnswerIsUndetermined) {
   EXPECT_EQ(reply.ErrorCode(), "UNDETERMINED");
 }
 
+TEST_F(ChangeRoutesTest, CancelsOnlyTheOperatorThatWasShown) {
+  server_.cluster().AddStore(4);
+  ASSERT_EQ(Post("1/move", R"({"from":2,"to":4})").Json().at("id"), 1);
+  EXPECT_EQ(Post("1/cancel-operator", R"({"operator":2})").ErrorCode(), "ABORTED");
+}
+
 TEST_F(ChangeRoutesTest, RefusesBadInputAndAFailedTarget) {
   for (const char* body : {"", "[", "[]", R"({"to":"2"})", R"({"to":0})", R"({"to":2,"x":1})"}) {
     EXPECT_EQ(Post("1/transfer-leader", body).status, 400) << body;

@@ -134,6 +134,12 @@ TEST(AdviceTest, EveryProblemHasACauseAndARemedy) {
   }
 }
 
+TEST(AdviceTest, CommandsNameAllMembersOfPd) {
+  EXPECT_EQ(ProgramFor({"127.0.0.1:2379"}), "flotilla");
+  EXPECT_EQ(ProgramFor({"a:1", "b:2"}), "flotilla --pd a:1,b:2");
+  EXPECT_EQ(ProgramFor({"[::1]:1"}), "flotilla --pd '[::1]:1'");
+}
+
 TEST(AdviceTest, PlannedWorkNamesWhatBlocksIt) {
   PdReport report = ReportOfStores(4);
   EXPECT_TRUE(PlannedWorkToJson(report).empty());

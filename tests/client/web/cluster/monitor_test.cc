@@ -158,7 +158,7 @@ TEST_F(MonitorTest, ShowsAFailedStoreAndItsReturnWhileAnotherOneHangs) {
   EXPECT_EQ(page_.state["stores"][1]["state"], "unreachable");
   const json problem = page_.state["status"]["problems"][0];
   EXPECT_THAT(problem["text"].get<std::string>(), HasSubstr("store 2"));
-  EXPECT_EQ(problem["command"], "flotilla store declare-lost 2");
+  EXPECT_EQ(problem["command"], "flotilla store show 2");
   EXPECT_EQ(page_.state["scheduling"]["planned"][0]["what"], "Replace the replica on store 2");
 
   servers_.dead.clear();
@@ -275,13 +275,24 @@ TEST(FeedTest, ASlowViewerGetsASnapshotInsteadOfABacklog) {
   const std::string update(Feed::kMostUnsentBytes / 2, 'u');
   const auto snapshot = [] { return std::string("state"); };
   for (int i = 0; i < 100; ++i) feed.Publish(update, snapshot);
-  EXPECT_THAT(slow, ::testing::ElementsAre("snapshot", "update", "update"));
+  EXPECT_THAT(slow, ::testing::ElementsAre("snapshot", "update", "update", "update"));
   EXPECT_EQ(fast, 100);
   EXPECT_EQ(resyncs.Value(), 1);
   for (const auto& done : std::exchange(unsent, {})) done();
   feed.Publish("", snapshot);
   EXPECT_EQ(slow.back(), "snapshot");
   EXPECT_EQ(fast, 100);
+}
+
+TEST(FeedTest, ALargeSnapshotThatIsStillUnsentDoesNotCauseAnotherOne) {
+  metrics::Counter resyncs;
+  Feed feed(&resyncs);
+  std::vector<std::string> events;
+  feed.Add({[&](std::string_view event, auto, const auto&) { events.emplace_back(event); },
+            [] { return false; }});
+  const auto snapshot = [] { return std::string(3 * Feed::kMostUnsentBytes, 's'); };
+  for (int i = 0; i < 3; ++i) feed.Publish("u", snapshot);
+  EXPECT_THAT(events, ::testing::ElementsAre("snapshot", "update", "update"));
 }
 
 }  // namespace
