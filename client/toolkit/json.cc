@@ -15,13 +15,15 @@ namespace flotilla::cli {
 namespace {
 
 constexpr size_t kMaxDepth = 256;
+constexpr size_t kMostKeptMembers = 100'000;
 // Whole numbers up to this one are exact as a double.
 constexpr double kMostExact = 1LL << 53;
 
 // Makes a value of what nlohmann's parser finds.
 class Builder final : public nlohmann::json_sax<Json> {
  public:
-  explicit Builder(std::string_view text) : text_(text) {}
+  Builder(std::string_view text, JsonDetail detail)
+      : text_(text), keeps_all_(detail == JsonDetail::kAll) {}
 
   bool null() override { return Add(nullptr); }
   bool boolean(bool value) override { return Add(value); }
@@ -35,6 +37,10 @@ class Builder final : public nlohmann::json_sax<Json> {
   bool end_object() override { return Close(); }
   bool end_array() override { return Close(); }
   bool key(std::string& name) override {
+    if (!Keeps()) return true;
+    if (!keeps_all_ && open_.back().second.size() == kMostKeptMembers) {
+      return Fail(fmt::format("a JSON object with more than {} members", kMostKeptMembers));
+    }
     open_.back().second.emplace_back(std::move(name), nullptr);
     return true;
   }
@@ -61,6 +67,8 @@ class Builder final : public nlohmann::json_sax<Json> {
  private:
   using Members = std::vector<std::pair<std::string, Json>>;
 
+  // Is the content of the innermost open value kept?
+  bool Keeps() const { return keeps_all_ || (open_.size() == 1 && open_.back().first.is_object()); }
   bool Fail(const std::string& message) {
     status_ = absl::InvalidArgumentError(message);
     return false;
@@ -86,6 +94,8 @@ class Builder final : public nlohmann::json_sax<Json> {
   bool Add(Json value) {
     if (open_.empty()) {
       value_ = std::move(value);
+    } else if (!Keeps()) {
+      return true;
     } else if (auto& [parent, members] = open_.back(); parent.is_array()) {
       parent.push_back(std::move(value));
     } else {
@@ -95,6 +105,7 @@ class Builder final : public nlohmann::json_sax<Json> {
   }
 
   const std::string_view text_;
+  const bool keeps_all_;
   Json value_;
   // Objects and arrays that have not ended, the objects with their members so far.
   std::vector<std::pair<Json, Members>> open_;
@@ -174,16 +185,16 @@ absl::Status WrongKind(std::string_view name, const Json& value, std::string_vie
 
 }  // namespace
 
-absl::StatusOr<Json> ParseJson(std::string_view text) {
+absl::StatusOr<Json> ParseJson(std::string_view text, JsonDetail detail) {
   // The library would skip a byte-order mark and stop at a NUL.
   if (text.starts_with("\xef\xbb\xbf") || text.find('\0') != text.npos) {
     return absl::InvalidArgumentError("JSON has no byte-order mark and no NUL");
   }
-  Builder builder(text);
+  Builder builder(text, detail);
   if (Json::sax_parse(text, &builder)) return builder.Take();
   if (!builder.found_overflow()) return builder.status();
   const std::string changed = WithoutOverflows(std::string(text));
-  Builder second(changed);
+  Builder second(changed, detail);
   if (Json::sax_parse(changed, &second)) return second.Take();
   return second.status();
 }

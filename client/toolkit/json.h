@@ -20,9 +20,16 @@ namespace flotilla::cli {
 
 using Json = nlohmann::ordered_json;
 
+enum class JsonDetail {
+  kAll,
+  // All is validated, but only the members of the outermost object are kept: arrays and inner
+  // objects are empty. A whole tree takes many times the memory of its text.
+  kMembers,
+};
+
 // InvalidArgument, naming the position, when `text` is not one JSON value. A member that is given
 // twice is there twice: CheckObject refuses it.
-absl::StatusOr<Json> ParseJson(std::string_view text);
+absl::StatusOr<Json> ParseJson(std::string_view text, JsonDetail detail = JsonDetail::kAll);
 bool IsJson(std::string_view text);
 // One line without spaces, or several with this indentation. Whole numbers have no fraction: 2.0 is
 // written as 2.

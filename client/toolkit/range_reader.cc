@@ -83,7 +83,7 @@ absl::StatusOr<RangeReader::Pairs> RangeReader::NextPage() {
     // Not under the lock: an answer may come before ScanAsync returns.
     for (Scan& scan : scans) {
       client_->ScanTimedAsync(
-          scan.range, {.limit = scan.rows}, options_.needs_ttls,
+          scan.range, {.limit = scan.rows, .max_bytes = kPageBytes}, options_.needs_ttls,
           [this, scan](absl::StatusOr<Pairs> pairs) { OnPage(scan, std::move(pairs)); });
     }
   }
@@ -130,11 +130,11 @@ void RangeReader::OnPage(const Scan& scan, absl::StatusOr<Pairs> pairs) {
     status_.Update(pairs.status());
     return;
   }
-  part.is_read = pairs->size() < scan.rows;
-  if (pairs->empty()) return;
-  part.rest.start = pairs->back().key + '\0';
   Page page;
   for (const client::TimedPair& pair : *pairs) page.bytes += pair.key.size() + pair.value.size();
+  part.is_read = pairs->size() < scan.rows && page.bytes < kPageBytes;
+  if (pairs->empty()) return;
+  part.rest.start = pairs->back().key + '\0';
   part.next_rows = RowsOfPage(pairs->size(), page.bytes);
   page.pairs = *std::move(pairs);
   buffered_bytes_ += page.bytes;

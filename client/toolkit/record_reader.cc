@@ -35,7 +35,7 @@ absl::StatusOr<client::TimedPair> ParseTsv(std::string_view line, ByteForm form)
 
 absl::StatusOr<client::TimedPair> ParseJsonLine(std::string_view line,
                                                 const RecordOptions& options) {
-  const absl::StatusOr<Json> parsed = ParseJson(line);
+  const absl::StatusOr<Json> parsed = ParseJson(line, JsonDetail::kMembers);
   if (!parsed.ok() && line.substr(line.find_first_not_of(" \t")).starts_with('[')) {
     return absl::InvalidArgumentError(
         "a JSON array begins here; jsonl has an object on each line, as `jq -c '.[]'` writes them");
@@ -130,11 +130,11 @@ class LineReader final : public TextRecords {
       : TextRecords(options, in), options_(options) {}
 
   absl::StatusOr<std::optional<client::TimedPair>> Next() override {
+    const bool is_tsv = options_.format == RecordFormat::kTsv;
     do {
       ASSIGN_OR_RETURN(const bool has_line, NextLine(line_));
       if (!has_line) return std::nullopt;
-    } while (IsEmptyRow(line_));
-    const bool is_tsv = options_.format == RecordFormat::kTsv;
+    } while (is_tsv ? IsEmptyRow(line_) : IsBlank(line_));
     if (is_tsv && options_.refuses_quotes && HasSpreadsheetQuotes(line_)) {
       return Error(
           "it has quotes as spreadsheets write them: pass --format csv, or --format tsv if they "

@@ -1,7 +1,10 @@
-// What the HTTP API for data parses: batches, lists of ETags, query parameters and cursors.
+// What the HTTP API for data parses: batches, imports, lists of ETags, query parameters and
+// cursors.
 #include <nlohmann/json.hpp>
+#include <sstream>
 
 #include "absl/strings/escaping.h"
+#include "client/toolkit/record_reader.h"
 #include "client/web/data/batch.h"
 #include "client/web/data/cursor.h"
 #include "common/base/check.h"
@@ -40,23 +43,35 @@ void ReadScan(std::string_view query) {
   CHECK(!data::CursorOf(*arguments, data::Space::kTxn, "DEFAULT").ok());
 }
 
+void ReadImport(std::string_view text) {
+  std::istringstream in{std::string(text)};
+  const auto reader = cli::OpenRecords({.format = cli::RecordFormat::kJsonl,
+                                        .refuses_other_members = true,
+                                        .offers_encodings = false},
+                                       in);
+  while (reader->Next().value_or(std::nullopt).has_value()) continue;
+}
+
 class DataApiTarget final : public FuzzTarget {
  public:
   void Run(std::string_view input) override {
     FuzzInput in(input);
-    const uint64_t what = in.Below(4);
+    const uint64_t what = in.Below(5);
     if (what == 0) return ReadBatch(in.Rest());
     if (what == 1) return ReadScan(in.Rest());
     // With a valid checksum, which mutations would not find.
     if (what == 2) return ReadScan("cursor=" + absl::WebSafeBase64Escape(Seal("c1", in.Rest())));
+    if (what == 4) return ReadImport(in.Rest());
     const auto list = data::ParseTagList("If-Match", in.Rest());
     CHECK(!list.ok() || list->is_any == list->tags.empty());
   }
   std::vector<std::string> Seeds() const override {
     return {std::string(1, '\0') +
-                R"({"conditions": [{"key": "a", "value": [1.10, {"b": "]"}]}, {"key_hex": "ff",
-                "exists": true}, {"key": "c", "etag": "1f"}], "operations": [{"op": "get",
-                "key": "a"}, {"op": "put", "key": "a", "value": 5}, {"op": "delete", "key": "c"}]})",
+                R"({"conditions": [{"key": "a", "value": [1.10, {"b": "]"}]},
+                {"key_hex": "ff", "exists": true}, {"key": "c", "etag": "1f"}],
+                "operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "a", "value": 5},
+                {"op": "delete", "key": "c"}]})",
+            "\4{\"key\":\"a\",\"value\":[1,{\"b\":2}],\"ttl_seconds\":5}\n \t\n",
             "\1hex&prefix=61&start=6162&end=62&limit=5&reverse=true&ttl=1h30m&format=json",
             "\2" + std::string(16, 'h') + "\5\1\1ab", "\3\"a\", W/\"b\", c"};
   }

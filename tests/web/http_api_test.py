@@ -273,6 +273,9 @@ class HttpApiTest(unittest.TestCase):
             self.expect(200, "POST", f"/{space}", json.dumps({"operations": [put(key, key) for key in keys]}))
             read = self.expect(200, "POST", f"/{space}", json.dumps({"operations": [get(key) for key in keys]}))
             self.assertEqual([result["value"] for result in read.json["results"]], keys)
+            pages = self.scan(f"/{space}?prefix=many/&limit=400&reverse&keys_only")
+            self.assertEqual([len(page) for page in pages], [400, 400, 200])
+            self.assertEqual([item["key"] for item in sum(pages, [])], sorted(keys, reverse=True))
 
     def test_scans(self):
         keys = [f"scan/{i}" for i in range(6)]
@@ -306,6 +309,7 @@ class HttpApiTest(unittest.TestCase):
             self.expect_error(400, "33554432", "POST", f"/{space}", {"operations": operations})
             self.expect(404, "GET", f"/{space}/large/new")
             self.expect_error(400, "8388608", "PUT", f"/{space}/large/new", value * 3)
+        self.expect_error(400, "old and the new value", "PUT", "/raw/large/0", value * 2, If_Match="*")
 
     def test_invalid_requests_name_the_problem(self):
         for part, method, target, body in (
@@ -356,7 +360,7 @@ class HttpApiTest(unittest.TestCase):
         dumped = self.cluster.cli("--keyspace", "copy", "kv", "dump", "--format", "jsonl", "--prefix", "file/")
         self.assertEqual(dumped, exported.body)
         for path in ("txn?", "raw?keyspace=ring"):
-            self.assertEqual(self.expect(200, "POST", f"/import/{path}", dumped).json, {"written": 2})
+            self.assertEqual(self.expect(200, "POST", f"/import/{path}", dumped + b" \t\n").json, {"written": 2})
             self.assertEqual(self.expect(200, "GET", f"/export/{path}&prefix=file/").body, dumped)
 
     def test_an_import_that_fails_halfway_can_be_resumed(self):

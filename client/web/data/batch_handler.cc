@@ -40,9 +40,13 @@ absl::Status StartBatch(const Request& request, std::string body, cli::ByteForm 
   auto done = [request, form, request_bytes = text->size()](absl::StatusOr<Outcome> outcome) {
     if (!outcome.ok()) return request.call->Fail(outcome.status());
     const size_t bytes = request_bytes + outcome->batch.ResponseBytes(outcome->values);
-    request.json_thread->Run(bytes, [call = request.call, outcome = *std::move(outcome), form] {
+    const bool has_written = outcome->is_applied && !outcome->batch.Writes().empty();
+    auto respond = [call = request.call, outcome = *std::move(outcome), form] {
       RespondOutcome(*call, outcome, form);
-    });
+    };
+    if (has_written) return request.json_thread->Run(bytes, std::move(respond));
+    const absl::Status status = request.json_thread->TryRun(bytes, std::move(respond));
+    if (!status.ok()) request.call->Fail(status);
   };
   RunBatch(request.call->keyspace(), request.keys.space, std::move(batch), std::move(done));
   return absl::OkStatus();
@@ -54,12 +58,11 @@ absl::Status PostBatch(const Request& request) {
   ASSIGN_OR_RETURN(const Arguments arguments, ParseArguments(request.call->query(), {"hex"}));
   std::string body = request.call->TakeBody();
   const size_t bytes = body.size();
-  request.json_thread->Run(bytes,
-                           [request, body = std::move(body), form = arguments.form]() mutable {
-                             const absl::Status status = StartBatch(request, std::move(body), form);
-                             if (!status.ok()) request.call->Fail(status);
-                           });
-  return absl::OkStatus();
+  return request.json_thread->TryRun(
+      bytes, [request, body = std::move(body), form = arguments.form]() mutable {
+        const absl::Status status = StartBatch(request, std::move(body), form);
+        if (!status.ok()) request.call->Fail(status);
+      });
 }
 
 }  // namespace flotilla::web::data

@@ -1,5 +1,7 @@
 #include "client/web/data/json_thread.h"
 
+#include <spdlog/fmt/fmt.h>
+
 #include <utility>
 
 namespace flotilla::web::data {
@@ -7,11 +9,12 @@ namespace {
 
 // Takes a few hundred microseconds.
 constexpr size_t kMostInlineBytes = 32 << 10;
+constexpr size_t kMostWaitingBytes = 256 << 20;
 
 }  // namespace
 
 JsonThread::JsonThread(const env::Clock* clock, metrics::Registry* metrics)
-    : waiting_(metrics->AddGauge("flotilla_web_json_tasks",
+    : waiting_(metrics->AddGauge("flotilla_web_json_waiting_bytes",
                                  "Large requests and responses waiting to be parsed or formatted")),
       scheduler_(clock),
       waker_(scheduler_.Add(this)) {
@@ -23,16 +26,30 @@ void JsonThread::Run(size_t bytes, Task task) {
   {
     MutexLock lock(mutex_);
     if (is_stopped_) return;
-    tasks_.push_back(std::move(task));
-    waiting_.Increment();
+    tasks_.emplace_back(bytes, std::move(task));
+    bytes_ += bytes;
+    waiting_.Set(static_cast<double>(bytes_));
   }
   waker_->Wake();
+}
+
+absl::Status JsonThread::TryRun(size_t bytes, Task task) {
+  if (bytes > kMostInlineBytes) {
+    MutexLock lock(mutex_);
+    if (bytes_ >= kMostWaitingBytes) {
+      return absl::UnavailableError(fmt::format(
+          "{} bytes of large requests and responses are waiting, the limit is {}; try again later",
+          bytes_, kMostWaitingBytes));
+    }
+  }
+  Run(bytes, std::move(task));
+  return absl::OkStatus();
 }
 
 void JsonThread::Stop() {
   scheduler_.Stop();
   // Destroyed after the lock is released: a dropped call responds.
-  std::deque<Task> dropped;
+  std::deque<std::pair<size_t, Task>> dropped;
   MutexLock lock(mutex_);
   is_stopped_ = true;
   dropped.swap(tasks_);
@@ -43,9 +60,10 @@ bool JsonThread::RunOnce() {
   {
     MutexLock lock(mutex_);
     if (tasks_.empty()) return false;
-    task = std::move(tasks_.front());
+    bytes_ -= tasks_.front().first;
+    task = std::move(tasks_.front().second);
     tasks_.pop_front();
-    waiting_.Decrement();
+    waiting_.Set(static_cast<double>(bytes_));
   }
   std::move(task)();
   return true;

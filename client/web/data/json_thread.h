@@ -1,16 +1,17 @@
 // A thread that parses and formats large JSON, which would delay all other requests on the
 // server's loop or on the thread of the cluster's client.
 //
-// Thread-safe. A request has at most one task waiting, so the limit of connections bounds the
-// queue.
+// Thread-safe.
 #ifndef FLOTILLA_CLIENT_WEB_DATA_JSON_THREAD_H_
 #define FLOTILLA_CLIENT_WEB_DATA_JSON_THREAD_H_
 
 #include <cstddef>
 #include <deque>
 #include <string_view>
+#include <utility>
 
 #include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/env/stage.h"
@@ -29,6 +30,9 @@ class JsonThread final : private env::Stage {
 
   // Runs a task about few `bytes` at once, on the caller's thread.
   void Run(size_t bytes, Task task);
+  // For a request that has written nothing. Unavailable, and the task is dropped, if it is large
+  // and too many bytes are waiting.
+  absl::Status TryRun(size_t bytes, Task task);
   // Drops waiting tasks, and later ones. Idempotent.
   void Stop();
 
@@ -38,7 +42,8 @@ class JsonThread final : private env::Stage {
 
   metrics::Gauge& waiting_;
   Mutex mutex_;
-  std::deque<Task> tasks_ ABSL_GUARDED_BY(mutex_);
+  std::deque<std::pair<size_t, Task>> tasks_ ABSL_GUARDED_BY(mutex_);
+  size_t bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   bool is_stopped_ ABSL_GUARDED_BY(mutex_) = false;
   env::ThreadScheduler scheduler_;
   env::Waker* const waker_;

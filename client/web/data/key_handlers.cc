@@ -70,13 +70,15 @@ void FailMissing(Call& call, const KeyRequest& get) {
 
 void RespondRecord(const Request& request, client::TimedPair pair, cli::ByteForm form) {
   const size_t bytes = pair.value.size();
-  request.json_thread->Run(bytes, [call = request.call, pair = std::move(pair), form] {
+  auto respond = [call = request.call, pair = std::move(pair), form] {
     cli::Json json = cli::RecordToJson(pair, form);
     json["etag"] = ETagOf(pair.value);
     rpc::HttpResponse response{.body = cli::DumpJson(std::move(json)) + '\n'};
     AddETag(response, pair.value);
     call->Respond(response);
-  });
+  };
+  const absl::Status status = request.json_thread->TryRun(bytes, std::move(respond));
+  if (!status.ok()) request.call->Fail(status);
 }
 
 void RespondAsJson(const Request& request, const KeyRequest& get, std::string value) {
@@ -155,6 +157,14 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
  private:
   bool is_put() const { return write_.kind == Operation::Kind::kPut; }
 
+  void FailSwap(const absl::Status& status) {
+    ApiError error = ToApiError(status);
+    if (absl::IsInvalidArgument(status) && error.message.find("max-entry") != std::string::npos) {
+      error.message += "; a conditional put of a raw key counts the old and the new value together";
+    }
+    call_->Fail(error);
+  }
+
   void Attempt(Value current) {
     const std::string* const value = current ? &*current : nullptr;
     if (preconditions_.Evaluate(value) != Preconditions::Result::kHold) {
@@ -167,7 +177,7 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
           kMostSwapAttempts)));
     }
     auto done = [self = shared_from_this()](absl::StatusOr<client::CasResult> result) {
-      if (!result.ok()) return self->call_->Fail(result.status());
+      if (!result.ok()) return self->FailSwap(result.status());
       if (!result->swapped) return self->Attempt(std::move(result->previous));
       self->call_->Respond(WrittenResponse(self->write_));
     };

@@ -1,6 +1,8 @@
 // GET /raw and GET /txn: one page of a scan.
+#include <algorithm>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -16,6 +18,10 @@ namespace {
 constexpr size_t kMostPageBytes = 4 << 20;
 // What a record costs to format, besides its bytes.
 constexpr size_t kRecordOverheadBytes = 64;
+// Stores limit a read by rows, not by bytes: so a page starts with a few rows, and their size
+// determines further reads.
+constexpr uint64_t kFirstRows = 16;
+constexpr uint64_t kMostRowGrowth = 8;
 
 // Kept alive by the callback that it waits for.
 class PageScan : public std::enable_shared_from_this<PageScan> {
@@ -26,10 +32,7 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
         cursor_(std::move(cursor)) {}
 
   void Start() {
-    if (request_.keys.space == Space::kRaw) {
-      return request_.call->keyspace().data_sets->ScanTimedAsync(
-          cursor_.rest, options(), /*needs_ttls=*/true, Then(&PageScan::OnPage));
-    }
+    if (request_.keys.space == Space::kRaw) return Read();
     if (cursor_.timestamp == 0) return OpenSnapshot();
     transactions().CurrentTimestampAsync({}, Then(&PageScan::OnPresent));
   }
@@ -46,14 +49,6 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
 
   client::TxnClient& transactions() const { return **request_.call->keyspace().transactions; }
 
-  // One record more than the page, to learn whether another page follows.
-  client::ScanOptions options() const {
-    return {.limit = arguments_.limit + 1,
-            .reverse = cursor_.reverse,
-            .key_only = arguments_.keys_only,
-            .max_bytes = kMostPageBytes};
-  }
-
   // A read in the future would push the commits of all clients beyond the present.
   void OnPresent(client::Timestamp now) {
     if (cursor_.timestamp <= now) return OpenSnapshot();
@@ -67,45 +62,59 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
 
   void OnSnapshot(client::Snapshot opened) {
     cursor_.timestamp = opened.timestamp();
-    // Open until the scan ends, for its protection from garbage collection.
-    const auto snapshot = std::make_shared<client::Snapshot>(std::move(opened));
-    snapshot->ScanAsync(cursor_.rest, options(),
-                        [kept = snapshot, next = Then(&PageScan::OnPairs)](
-                            absl::StatusOr<client::RawClient::Pairs> pairs) mutable {
-                          kept.reset();
-                          std::move(next)(std::move(pairs));
-                        });
+    snapshot_.emplace(std::move(opened));
+    Read();
+  }
+
+  // Up to one record more than the page, to learn whether another page follows.
+  void Read() {
+    const uint64_t fitting = (kMostPageBytes - bytes_) * page_.size() / std::max<size_t>(bytes_, 1);
+    asked_ = page_.empty() ? kFirstRows : std::min(fitting + 1, page_.size() * kMostRowGrowth);
+    asked_ = std::min(asked_, arguments_.limit + 1 - page_.size());
+    const client::ScanOptions options{.limit = asked_,
+                                      .reverse = cursor_.reverse,
+                                      .key_only = arguments_.keys_only,
+                                      .max_bytes = kMostPageBytes - bytes_};
+    if (snapshot_) return snapshot_->ScanAsync(cursor_.rest, options, Then(&PageScan::OnPairs));
+    request_.call->keyspace().data_sets->ScanTimedAsync(cursor_.rest, options, /*needs_ttls=*/true,
+                                                        Then(&PageScan::OnRows));
   }
 
   void OnPairs(client::RawClient::Pairs pairs) {
-    client::TimedPairs page;
-    page.reserve(pairs.size());
-    for (client::KeyValue& pair : pairs)
-      page.push_back({std::move(pair.key), std::move(pair.value)});
-    OnPage(std::move(page));
+    client::TimedPairs rows;
+    rows.reserve(pairs.size());
+    for (auto& [key, value] : pairs) rows.push_back({std::move(key), std::move(value)});
+    OnRows(std::move(rows));
   }
 
-  void OnPage(client::TimedPairs page) {
-    size_t bytes = 0;
-    for (const client::TimedPair& pair : page) bytes += pair.key.size() + pair.value.size();
-    bool has_more = page.size() > arguments_.limit || bytes >= kMostPageBytes;
-    if (page.size() > arguments_.limit) page.resize(arguments_.limit);
-    has_more = has_more && cursor_.Pass(page.back().key);
-    const size_t cost = bytes + page.size() * kRecordOverheadBytes;
-    request_.json_thread->Run(cost, [self = shared_from_this(), page = std::move(page), has_more] {
-      self->Respond(page, has_more);
-    });
+  void OnRows(client::TimedPairs rows) {
+    for (client::TimedPair& row : rows) {
+      if (page_.size() == arguments_.limit) return End(/*has_more=*/true);
+      bytes_ += row.key.size() + row.value.size();
+      if (!cursor_.Pass(page_.emplace_back(std::move(row)).key)) return End(/*has_more=*/false);
+    }
+    if (bytes_ >= kMostPageBytes) return End(/*has_more=*/true);
+    if (rows.size() < asked_) return End(/*has_more=*/false);
+    Read();
   }
 
-  void Respond(const client::TimedPairs& page, bool has_more) const {
+  void End(bool has_more) {
+    snapshot_.reset();
+    const absl::Status status = request_.json_thread->TryRun(
+        bytes_ + page_.size() * kRecordOverheadBytes,
+        [self = shared_from_this(), has_more] { self->Respond(has_more); });
+    if (!status.ok()) request_.call->Fail(status);
+  }
+
+  void Respond(bool has_more) const {
     std::string body = R"({"items":[)";
-    for (const client::TimedPair& pair : page) {
+    for (const client::TimedPair& pair : page_) {
       cli::Json item = cli::RecordToJson(pair, arguments_.form);
       if (arguments_.keys_only) {
         item.erase("value");
         item.erase("value_hex");
       }
-      if (&pair != &page.front()) body += ',';
+      if (&pair != &page_.front()) body += ',';
       body += cli::DumpJson(std::move(item));
     }
     body += has_more ? R"(],"cursor":")" + cursor_.Encode() + "\"}\n" : "]}\n";
@@ -114,7 +123,13 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
 
   const Request request_;
   const Arguments arguments_;
+  // After the records of page_.
   Cursor cursor_;
+  std::optional<client::Snapshot> snapshot_;
+  client::TimedPairs page_;
+  size_t bytes_ = 0;
+  // Rows of the read in flight.
+  uint64_t asked_ = 0;
 };
 
 }  // namespace

@@ -10,7 +10,10 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
+#include "client/toolkit/range_reader.h"
 #include "client/web/data/etag.h"
+#include "client/web/data/json_thread.h"
+#include "common/pdclient/waiter.h"
 #include "tests/client/web/test_server.h"
 
 namespace flotilla::web::testing {
@@ -172,6 +175,49 @@ TEST_F(DataRoutesTest, ScansHaveTtlsWithStoresOfTheFirstRelease) {
   Put("k?ttl=1m", "v");
   EXPECT_EQ(server_.Send("GET", "/raw").body,
             "{\"items\":[{\"key\":\"k\",\"value\":\"v\",\"ttl_seconds\":60}]}\n");
+}
+
+TEST_F(DataRoutesTest, AScanReadsLittleMoreThanItsPage) {
+  ASSERT_EQ(server_.Send("POST", "/import/raw", LargeLines(150)).status, 200);
+  // A larger response would be refused, and be requested again in halves.
+  server_.cluster().LimitAnswers(5 << 20);
+  server_.cluster().ClearRequests();
+  EXPECT_EQ(server_.Send("GET", "/raw?limit=1000").Json().at("items").size(), 42u);
+  EXPECT_EQ(server_.cluster().requests().size(), 2u);
+}
+
+TEST_F(DataRoutesTest, PagesOfAnExportAreLimitedByBytes) {
+  ASSERT_EQ(server_.Send("POST", "/import/raw", LargeLines(30)).status, 200);
+  for (int i = 0; i < 20; ++i) Put("a" + std::to_string(i), "small");
+  const auto keyspace = server_.web().services().backend->OpenAndWait("DEFAULT").value();
+  cli::RangeReader reader(keyspace->data_sets, {client::Range()}, {});
+  std::vector<size_t> sizes;
+  while (const size_t size = reader.NextPage().value().size()) sizes.push_back(size);
+  EXPECT_THAT(sizes, ElementsAre(16, 15, 11, 8));
+}
+
+TEST(JsonThreadTest, RefusesLargeTasksWhileTooManyBytesWait) {
+  const env::SystemClock clock;
+  metrics::Registry registry;
+  data::JsonThread thread(&clock, &registry);
+  pdclient::StatusWaiter gate;
+  pdclient::StatusWaiter drained;
+  thread.Run(1 << 20, [&gate] { gate.Wait().IgnoreError(); });
+  thread.Run(256 << 20, [done = drained.callback()] { done(absl::OkStatus()); });
+  EXPECT_TRUE(absl::IsUnavailable(thread.TryRun(1 << 20, [] { ADD_FAILURE(); })));
+  EXPECT_TRUE(thread.TryRun(100, [] {}).ok());
+  gate.callback()(absl::OkStatus());
+  drained.Wait().IgnoreError();
+  EXPECT_TRUE(thread.TryRun(1 << 20, [] {}).ok());
+}
+
+TEST(RecordJsonTest, OnlyTheMembersOfARecordAreKept) {
+  const auto parse = [](std::string_view text) {
+    return cli::ParseJson(text, cli::JsonDetail::kMembers);
+  };
+  EXPECT_EQ(parse(R"({"a":[[],1],"b":{"c":2},"d":"e"})").value().dump(),
+            R"({"a":[],"b":{},"d":"e"})");
+  EXPECT_FALSE(parse(R"({"a":[1,]})").ok());
 }
 
 TEST(DataRolesTest, ReadersCannotWrite) {
