@@ -307,7 +307,8 @@ class ConsoleTest(ClusterCase):
         page.until(lambda: page.texts(".keys a") == [f"page/{i}" for i in range(100, 130)], "the second page")
 
     def test_hostile_keys_values_labels_and_names_stay_text(self):
-        keys = {MARKUP.encode(): MARKUP, "a\u202eb\n".encode(): r"a\u{202e}b\n", b"\xff\x00": r"\xff\x00", b"../%2e?#": "../%2e?#"}
+        keys = {MARKUP.encode(): MARKUP, "a\u202eb\n".encode(): r"a\u{202e}b\n", b"\xff\x00": r"\xff\x00",
+                b"../%2e?#": "../%2e?#"}
         value = f"</pre><script>alert(1)</script>{MARKUP}\x1b"
         for key in keys:
             self.http("PUT", f"raw/{(b'zz' + key).hex()}?hex", value.encode())
@@ -460,9 +461,11 @@ class ManyRegionsTest(ClusterCase):
         self.cluster.split(9999)
         page = self.view("ring?space=0&size=equal")
         page.wait_text(".count", "10,000 regions")
-        self.assertTrue(model(page, "model.regions.filter((r) => r.space === 0).every((r, i, all) => !i || all[i - 1].key < r.key)"))
+        self.assertTrue(model(
+            page, "model.regions.filter((r) => r.space === 0).every((r, i, all) => !i || all[i - 1].key < r.key)"))
         self.assertLess(page.eval("document.querySelectorAll('*').length"), 1000)
-        page.eval("""window.fills = 0, CanvasRenderingContext2D.prototype.fill = new Proxy(CanvasRenderingContext2D.prototype.fill,
+        page.eval("""window.fills = 0,
+            CanvasRenderingContext2D.prototype.fill = new Proxy(CanvasRenderingContext2D.prototype.fill,
             {apply: (fill, pen) => { fills += 1; fill.call(pen); }})""")
         fills = page.eval("""fills = 0, document.querySelector('[aria-label="Zoom out"]').click(),
             new Promise((done) => requestAnimationFrame(() => done(fills)))""")
