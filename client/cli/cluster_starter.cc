@@ -88,15 +88,19 @@ absl::Status ClusterStarter::CheckPorts(ProcessControl& control, const LocalClus
   return absl::OkStatus();
 }
 
-absl::Status ClusterStarter::Start(std::optional<int> stores, const LocalWeb& web) {
+absl::Status ClusterStarter::Start(std::optional<int> stores, const LocalWeb& web, bool detaches) {
   RETURN_IF_ERROR(cluster_->Save());
+  // So that --no-web holds even if this start fails. LocalWeb::Apply reports a failure to save.
+  if (is_new_) web.Save().IgnoreError();
   RETURN_IF_ERROR(StartKind(Kind::kPd));
   RETURN_IF_ERROR(AwaitPd());
   RETURN_IF_ERROR(NoteRemovedMembers());
   RETURN_IF_ERROR(NoteRemovedStores());
   RETURN_IF_ERROR(AddStores(stores.value_or(cluster_->plan().stores)));
   RETURN_IF_ERROR(StartKind(Kind::kStore));
-  if (started_.empty() && !web.is_pending()) {
+  if (started_.empty() && !(detaches && web.is_pending())) {
+    if (web.is_pending())
+      notes_.push_back("With --detach, `up` starts or changes only the console");
     if (web.process().pid != 0) notes_.push_back("Its console is at " + web.url());
     return absl::FailedPreconditionError(
         fmt::format("{} is in use: its cluster is running; `flotilla down --data {}` stops it{}{}",

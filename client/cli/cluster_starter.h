@@ -24,8 +24,9 @@ class ClusterStarter {
                  env::Duration healthy_within);
 
   // Returns when the cluster is healthy. `stores`: as many as it is to have from now on.
-  // FailedPrecondition: neither the servers nor `web` have anything to start.
-  absl::Status Start(std::optional<int> stores, const LocalWeb& web);
+  // FailedPrecondition: all servers were running, unless the caller detaches and `web` has a change
+  // pending. A caller in the foreground would later stop servers that it has not started.
+  absl::Status Start(std::optional<int> stores, const LocalWeb& web, bool detaches);
   // After Start: what a healthy cluster lacks, such as stores for the replicas that its rules ask
   // for.
   const std::vector<std::string>& notes() const { return notes_; }

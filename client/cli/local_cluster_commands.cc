@@ -49,21 +49,25 @@ auto CountRunning(const LocalCluster& cluster, LocalProcess::Kind kind) {
       [kind](const LocalProcess& process) { return process.kind == kind && process.pid != 0; });
 }
 
-Result DescribeStopped(const std::vector<Stopped>& stopped) {
+// In JSON the web server is apart from the servers, as in the result of `up`.
+Result DescribeStopped(const std::vector<Stopped>& stopped, std::string_view web_name) {
   bool has_killed = false;
-  Json list = Json::array();
+  Json json{{"stopped", Json::array()}};
   std::string text = stopped.empty() ? "nothing was running\n" : "";
   for (const Stopped& one : stopped) {
     has_killed = has_killed || one.was_killed;
-    list.push_back({{"name", one.name}, {"pid", one.pid}, {"killed", one.was_killed}});
+    Json entry{{"name", one.name}, {"pid", one.pid}, {"killed", one.was_killed}};
+    if (one.name == web_name) {
+      json["web"] = std::move(entry);
+    } else {
+      json["stopped"].push_back(std::move(entry));
+    }
     text += fmt::format("{} (pid {}) {}\n", one.name, one.pid,
                         one.is_left      ? "was killed and still has not exited"
                         : one.was_killed ? "did not stop in time and was killed"
                                          : "stopped");
   }
-  return {{{"stopped", std::move(list)}},
-          std::move(text),
-          has_killed ? ExitCode::kFailed : ExitCode::kOk};
+  return {std::move(json), std::move(text), has_killed ? ExitCode::kFailed : ExitCode::kOk};
 }
 
 // Stops all that runs, and saves that.
@@ -77,13 +81,23 @@ absl::StatusOr<Result> StopAll(CommandContext& context, LocalCluster& cluster,
       StopProcesses(context.processes, context.clock, cluster.processes(), kill_after),
       std::back_inserter(stopped));
   RETURN_IF_ERROR(cluster.Save());
-  return DescribeStopped(stopped);
+  return DescribeStopped(stopped, web.process().name);
 }
 
 // With the stores that are still to get their ids.
 LocalCluster WithAllStores(LocalCluster cluster, int stores) {
   for (int i = 1; cluster.CountOf(LocalProcess::Kind::kStore) < stores; ++i) cluster.AddStore(i);
   return cluster;
+}
+
+// Those with which `up` itself connects. The web server would otherwise inherit a certificate from
+// the environment, and serve its rights without login.
+client::TlsFiles WebTlsFiles(const LocalCluster::Plan& plan, client::TlsFiles given) {
+  if (!plan.certs.empty()) return TlsFilesOf(plan.certs, "admin");
+  for (std::string* const file : {&given.ca, &given.cert, &given.key}) {
+    if (!file->empty()) *file = std::filesystem::absolute(*file);
+  }
+  return given;
 }
 
 // Reports processes that exit, until the user interrupts it.
@@ -152,8 +166,8 @@ class UpCommand final : public ResultCommand {
     LocalWeb web(&cluster, &context.processes, &context.clock);
     RETURN_IF_ERROR(PrepareWeb(context, cluster, web));
     ClusterStarter starter(&context, &cluster, is_new_, ToMillis(healthy_seconds_));
-    const absl::Status status =
-        starter.Start(stores_option_->count() > 0 ? std::optional(stores_) : std::nullopt, web);
+    const absl::Status status = starter.Start(
+        stores_option_->count() > 0 ? std::optional(stores_) : std::nullopt, web, detach_);
     if (!status.ok() && !starter.KeepsRunning(status)) {
       starter.StopStarted();
       return status;
@@ -221,6 +235,7 @@ class UpCommand final : public ResultCommand {
   absl::Status PrepareWeb(CommandContext& context, const LocalCluster& cluster,
                           LocalWeb& web) const {
     RETURN_IF_ERROR(CheckMayStop(context.processes, {web.process()}));
+    web.SetTls(WebTlsFiles(cluster.plan(), context.client_options.tls));
     if (web_ || no_web_) web.SetEnabled(web_);
     if (web_port_option_->count() == 0) return absl::OkStatus();
     const int stores = stores_option_->count() > 0 ? stores_ : cluster.plan().stores;

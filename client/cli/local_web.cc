@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "absl/strings/numbers.h"
-#include "client/cli/cert_files.h"
 #include "client/web/tokens.h"
 #include "client/web/web_server.h"
 #include "common/base/bytes.h"
@@ -158,9 +157,8 @@ std::vector<std::string> LocalWeb::CommandOf(const std::string& program, int por
       fmt::format("--api-version={}", plan.api_version)};
   if (plan.transactional) command.emplace_back("--transactional");
   if (has_login()) {
-    const client::TlsFiles admin = TlsFilesOf(plan.certs, "admin");
-    command.insert(command.end(), {"--tls-ca=" + admin.ca, "--tls-cert=" + admin.cert,
-                                   "--tls-key=" + admin.key, "--tokens=" + tokens_file()});
+    command.insert(command.end(), {"--tls-ca=" + tls_.ca, "--tls-cert=" + tls_.cert,
+                                   "--tls-key=" + tls_.key, "--tokens=" + tokens_file()});
   }
   return command;
 }

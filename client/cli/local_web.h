@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -20,6 +21,7 @@
 #include "client/cli/process_control.h"
 #include "client/toolkit/json.h"
 #include "common/env/clock.h"
+#include "flotilla/client/options.h"
 
 namespace flotilla::cli {
 
@@ -28,10 +30,14 @@ class LocalWeb {
   // Reads web.json and finds the process, if it runs. The arguments must outlive the object.
   LocalWeb(const LocalCluster* cluster, ProcessControl* control, const env::Clock* clock);
 
-  // These take effect in Apply, and hold for later runs.
+  // The files with which the process connects to the cluster; with a certificate it requires login.
+  void SetTls(client::TlsFiles tls) { tls_ = std::move(tls); }
+  // These take effect in Apply, and hold for later runs once they are saved.
   void SetEnabled(bool enabled) { enabled_ = enabled; }
   // 0: any free port. FailedPrecondition: the port is taken, or a server of `planned` needs it.
   absl::Status SetPort(int port, const LocalCluster& planned);
+
+  absl::Status Save() const;
 
   // Whether Apply has something to start or stop.
   bool is_pending() const;
@@ -51,7 +57,6 @@ class LocalWeb {
 
  private:
   void Load();
-  absl::Status Save() const;
   int wanted_port() const;
   absl::Status Start(int port);
   std::vector<std::string> CommandOf(const std::string& program, int port) const;
@@ -59,7 +64,7 @@ class LocalWeb {
   // Reads the port from the log after `offset`.
   absl::Status AwaitListening(uint64_t offset);
 
-  bool has_login() const { return !cluster_->plan().certs.empty(); }
+  bool has_login() const { return !tls_.cert.empty(); }
   std::string state_file() const { return cluster_->plan().directory + "/web.json"; }
   std::string tokens_file() const { return process_.data + "/tokens"; }
   std::string admin_token_file() const { return process_.data + "/admin-token"; }
@@ -67,6 +72,7 @@ class LocalWeb {
   const LocalCluster* const cluster_;
   ProcessControl* const control_;
   const env::Clock* const clock_;
+  client::TlsFiles tls_;
   bool enabled_ = true;
   std::optional<int> chosen_port_;
   // SetPort has chosen another port than the process has.

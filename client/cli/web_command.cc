@@ -3,6 +3,7 @@
 
 #include <CLI/App.hpp>
 #include <chrono>
+#include <cstdlib>
 #include <memory>
 #include <string>
 #include <utility>
@@ -22,6 +23,7 @@ namespace {
 
 // For connections to the cluster, and for files.
 constexpr size_t kWebOtherFiles = 1024;
+constexpr char kTokensVariable[] = "FLOTILLA_WEB_TOKENS";
 
 void AddAllRoutes(web::WebServer& server) {
   web::AddDataRoutes(server.router(), server.services());
@@ -31,7 +33,7 @@ void AddAllRoutes(web::WebServer& server) {
 CLI::Option* AddTokenFileOption(CLI::App& app, std::string& path, const std::string& description) {
   return app.add_option("--tokens", path, description)
       ->type_name(kFileType)
-      ->envname("FLOTILLA_WEB_TOKENS");
+      ->envname(kTokensVariable);
 }
 
 class WebCommand final : public Command {
@@ -63,6 +65,11 @@ class WebCommand final : public Command {
 
   ExitCode Run(CommandContext& context) override {
     const Console& console = context.console;
+    // CLI11 ignores an empty variable, which would turn the login off.
+    if (options_.tokens.empty() && std::getenv(kTokensVariable) != nullptr) {
+      return console.Fail(absl::InvalidArgumentError(
+          fmt::format("{} is empty: set it to the token file, or unset it", kTokensVariable)));
+    }
     // Before any thread starts.
     context.processes.CatchInterrupts();
     base::SetLogLevel(log_level_).IgnoreError();

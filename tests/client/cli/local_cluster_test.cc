@@ -472,7 +472,8 @@ TEST_F(LocalClusterTest, JsonShapes) {
   EXPECT_EQ(up.at("web").at("url").get<std::string>(), "http://127.0.0.1:20100/");
   EXPECT_EQ(up.at("web").at("pid").get<int>(), 106);
   const Json down = cli_.RunJson({"down", "--data", directory_});
-  EXPECT_EQ(down.at("stopped").size(), 7u);
+  EXPECT_EQ(down.at("stopped").size(), 6u);
+  EXPECT_EQ(down.at("web").at("pid").get<int>(), 106);
 }
 
 }  // namespace

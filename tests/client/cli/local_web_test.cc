@@ -178,6 +178,32 @@ TEST_F(LocalWebTest, WithTlsItRequiresLogin) {
   EXPECT_THAT(web::ReadTokens(web + "/tokens").value(), SizeIs(0)) << "it stays revoked";
 }
 
+TEST_F(LocalWebTest, WithTheUsersOwnCertificateItRequiresLogin) {
+  const CliResult up = Up({"--tls-ca", "ca.pem", "--tls-cert", "me.pem", "--tls-key", "key.pem"});
+  ASSERT_EQ(up.code, ExitCode::kOk) << up.err;
+  EXPECT_THAT(up.out, HasSubstr("log in with the token in"));
+  EXPECT_THAT(Webs().at(0).arguments, Contains("--tokens=" + directory_ + "/web/tokens"));
+  EXPECT_THAT(Webs().at(0).arguments,
+              Contains("--tls-cert=" + std::filesystem::absolute("me.pem").string()));
+}
+
+TEST_F(LocalWebTest, InTheForegroundUpDoesNotTakeOverARunningCluster) {
+  ASSERT_EQ(Up().code, ExitCode::kOk);
+  cli_.processes().interrupt_after_pauses = 3;
+  const CliResult up = cli_.Run({"up", "--data", directory_, "--web-port", "8080"});
+  EXPECT_EQ(up.code, ExitCode::kFailed);
+  EXPECT_THAT(up.err, HasSubstr("With --detach"));
+  EXPECT_THAT(cli_.processes().running, SizeIs(7));
+}
+
+TEST_F(LocalWebTest, NoWebHoldsAfterAFailedFirstStart) {
+  cli_.processes().dies_at_start = "flotilla-store";
+  ASSERT_NE(Up({"--no-web"}).code, ExitCode::kOk);
+  cli_.processes().dies_at_start = "";
+  ASSERT_EQ(Up().code, ExitCode::kOk);
+  EXPECT_THAT(Webs(), IsEmpty());
+}
+
 TEST_F(LocalWebTest, DownStopsNoOtherProcess) {
   ASSERT_EQ(Up().code, ExitCode::kOk);
   std::filesystem::copy(directory_, root_ + "/copy");

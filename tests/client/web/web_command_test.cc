@@ -53,6 +53,16 @@ TEST(WebCommandTest, ServesUntilItIsInterrupted) {
   EXPECT_FALSE(rpc::RawConnection().Connect(port));
 }
 
+TEST(WebCommandTest, AnEmptyVariableDoesNotTurnTheLoginOff) {
+  CliHarness cli;
+  cli.processes().interrupt_after_pauses = 0;
+  setenv("FLOTILLA_WEB_TOKENS", "", /*overwrite=*/1);
+  const CliResult result = cli.Run({"web", "--listen", "127.0.0.1:0"});
+  unsetenv("FLOTILLA_WEB_TOKENS");
+  EXPECT_NE(result.code, ExitCode::kOk);
+  EXPECT_THAT(result.err, HasSubstr("FLOTILLA_WEB_TOKENS is empty"));
+}
+
 TEST(WebCommandTest, OtherAddressesThanLoopbackRequireTlsAndTokens) {
   // The port is taken, so a command line that passes the checks fails before it listens.
   const web::testing::TestServer other([](auto&, auto&) {}, {.login = true});
