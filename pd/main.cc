@@ -58,6 +58,7 @@ int main(int argc, char** argv) {
     return 1;
   }
   flotilla::env::TakeSignals();
+  LOG_INFO("PD member: starting, data in {}", config.data_dir);
   for (const std::string& note : options.Notes()) LOG_INFO("{}", note);
 
   const bool logs_elsewhere = !config.log.file.empty();
