@@ -106,6 +106,9 @@ void OperatorApi::GetOperators(const steering::v1::GetOperatorsRequest& request,
   for (const OperatorRecord& record : state->operators.Ended(is_wanted, limit)) {
     Fill(record, response->add_ended());
   }
+  if (request.with_plan()) {
+    *response->mutable_plan() = state->coordinator->Plan(RegionId(request.plan_after_region()));
+  }
   response->set_leadership_term(state->term.value());
   state->cluster.WithView(
       [response](const ClusterView& view) { response->set_now_ms(view.wall_ms); });

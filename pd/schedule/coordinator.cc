@@ -4,7 +4,9 @@
 #include <chrono>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "common/base/bytes.h"
 #include "pd/schedule/operator.h"
 #include "pd/schedule/placement/store_filter.h"
 #include "pd/schedule/store_loss.h"
@@ -22,12 +24,80 @@ constexpr size_t kMostEmptyMoves = 16;
 // A decision about leaders ranks all stores; with thousands of them there are fewer in a tick.
 constexpr size_t kMostStoresRanked = 100'000;
 constexpr char kNoRoom[] = "the limit of concurrent operators of its kind is reached";
+// Of the checkers in a plan: entries, and the regions that each one names.
+constexpr int kMostPlannedEntries = 32;
+constexpr int kMostRegionsOfEntry = 5;
 
 bool HasLostReplica(const ScheduleView& view, const RegionInfo& region) {
   const auto& peers = region.meta.peers();
   return std::any_of(peers.begin(), peers.end(), [&](const metapb::Peer& peer) {
     return IsGone(view, region, peer) && !IsDrained(view, region, peer);
   });
+}
+
+// In the order in which a tick tests it. `kind` is that of the scheduler or checker, which is not
+// run without room for it, whatever kind its operator has.
+std::string WhatBlocks(const OperatorController& operators, bool is_on, OperatorKind kind,
+                       const Operator& op) {
+  if (!is_on) return "paused";
+  for (const OperatorKind limited : {kind, IsLimited(op) ? op.kind : kind}) {
+    if (operators.HasRoom(limited)) continue;
+    // It has no option.
+    if (limited == OperatorKind::kSplit) return "the limit of concurrent splits is reached";
+    return absl::StrCat("the limit schedule.max-", ToAbsl(KindName(limited)),
+                        "-operators is reached");
+  }
+  return std::string(operators.CheckStoreLimits(op).message());
+}
+
+steering::v1::PlannedOperator ToPlanned(std::string_view scheduler, const Operator& op,
+                                        std::string blocker) {
+  steering::v1::PlannedOperator planned;
+  planned.set_scheduler(std::string(scheduler));
+  planned.set_desc(op.desc);
+  planned.set_reason(op.reason);
+  planned.set_blocker(std::move(blocker));
+  return planned;
+}
+
+std::string WithoutDigits(std::string text) {
+  std::erase_if(text, [](char c) { return absl::ascii_isdigit(static_cast<unsigned char>(c)); });
+  return text;
+}
+
+// Regions share an entry if their blockers differ only in ids and counts.
+void AddToPlan(steering::v1::PlannedOperator planned, RegionId region,
+               steering::v1::OperatorPlan& plan) {
+  auto& entries = *plan.mutable_operators();
+  const std::string blocker = WithoutDigits(planned.blocker());
+  const auto same = std::find_if(entries.begin(), entries.end(), [&](const auto& entry) {
+    return entry.scheduler() == planned.scheduler() && entry.desc() == planned.desc() &&
+           WithoutDigits(entry.blocker()) == blocker;
+  });
+  const bool is_new = same == entries.end();
+  if (is_new && entries.size() >= kMostPlannedEntries) return;
+  steering::v1::PlannedOperator& entry = is_new ? (*entries.Add() = std::move(planned)) : *same;
+  entry.set_count(entry.count() + 1);
+  if (entry.region_ids_size() < kMostRegionsOfEntry) entry.add_region_ids(region.value());
+}
+
+// The counterpart of Coordinator::CheckRegion that also runs checkers that are paused or at their
+// limit. True: one of them has an operator.
+bool PlanRegion(const OperatorController& operators, const CheckView& check,
+                const RegionInfo& region, steering::v1::OperatorPlan& plan) {
+  if (operators.HasOperator(region.id())) return false;
+  for (const Checker& checker : AllCheckers()) {
+    std::string why;
+    if (const std::optional<Operator> op = checker.check(check, region, &why)) {
+      const bool is_on =
+          check.view.directives.SwitchOf(checker.name, true).IsOn(check.view.cluster.wall_ms);
+      AddToPlan(ToPlanned(checker.name, *op, WhatBlocks(operators, is_on, checker.kind, *op)),
+                region.id(), plan);
+      return true;
+    }
+    if (!why.empty()) AddToPlan(ToPlanned(checker.name, {}, std::move(why)), region.id(), plan);
+  }
+  return false;
 }
 
 }  // namespace
@@ -80,6 +150,61 @@ void Coordinator::Look(absl::FunctionRef<void(const ScheduleView&)> look) const 
       const Influence influence = parts_.operators->Remaining(view);
       const auto is_busy = [&](RegionId id) { return IsLeftAlone(view, *directives, id); };
       look(ScheduleView{view, *directives, influence, borders, is_busy});
+    });
+  });
+}
+
+steering::v1::OperatorPlan Coordinator::Plan(RegionId after) const {
+  steering::v1::OperatorPlan plan;
+  PlanCheckers(after, plan);
+  // One Look for each, so that heartbeats wait no longer than in a tick.
+  for (const Scheduler& scheduler : AllSchedulers()) {
+    Look([&](const ScheduleView& view) {
+      const bool is_on =
+          view.directives.SwitchOf(scheduler.name, scheduler.is_usual).IsOn(view.cluster.wall_ms);
+      // Those for tests always find something to do.
+      if (!is_on && !scheduler.is_usual) return;
+      // With a fixed seed the plan changes only if the cluster does.
+      env::Random random(1);
+      const std::vector<Operator> found = scheduler.schedule(view, random).operators;
+      if (found.empty()) return;
+      steering::v1::PlannedOperator& planned = *plan.add_operators();
+      planned = ToPlanned(scheduler.name, found.front(),
+                          WhatBlocks(*parts_.operators, is_on, scheduler.kind, found.front()));
+      planned.set_count(static_cast<uint32_t>(found.size()));
+      planned.set_is_partial(true);
+      for (const Operator& op : found) {
+        if (planned.region_ids_size() == kMostRegionsOfEntry) break;
+        planned.add_region_ids(op.region_id.value());
+      }
+    });
+  }
+  return plan;
+}
+
+void Coordinator::PlanCheckers(RegionId after, steering::v1::OperatorPlan& plan) const {
+  const std::shared_ptr<const Directives> directives = parts_.directives->Get();
+  const size_t limit = directives->config.patrol_batch;
+  // Not Look: the checkers also need the requested split keys.
+  splits_.WithKeys([&](const SplitBoundaries& borders, const SplitBoundaries& asked_for) {
+    parts_.cluster->WithView([&](const ClusterView& cluster) {
+      const Influence influence = parts_.operators->Remaining(cluster);
+      const auto is_busy = [&](RegionId id) { return IsLeftAlone(cluster, *directives, id); };
+      const ScheduleView view{cluster, *directives, influence, borders, is_busy};
+      // Merges may have left a cursor in a cluster that fits in one batch.
+      const bool is_partial = cluster.regions.size() > limit;
+      const RegionId start = is_partial ? after : RegionId();
+      const std::vector<RegionPtr> batch = cluster.regions.NextById(start, limit);
+      bool has_operator = false;
+      for (const RegionPtr& region : batch) {
+        has_operator |= PlanRegion(*parts_.operators, {view, asked_for}, *region, plan);
+      }
+      for (auto& planned : *plan.mutable_operators()) planned.set_is_partial(is_partial);
+      if (has_operator) {
+        plan.set_next_after_region(start.value());
+      } else if (is_partial && batch.size() == limit) {
+        plan.set_next_after_region(batch.back()->id().value());
+      }
     });
   });
 }

@@ -17,6 +17,7 @@
 #include "absl/status/statusor.h"
 #include "common/base/mutex.h"
 #include "common/env/random.h"
+#include "flotilla/steering.pb.h"
 #include "pd/cluster/cluster.h"
 #include "pd/cluster/heartbeat_streams.h"
 #include "pd/schedule/checker/checker.h"
@@ -100,6 +101,10 @@ class Coordinator {
   // Runs `look` with all that decisions are made by, under the locks: it must be short.
   void Look(absl::FunctionRef<void(const ScheduleView&)> look) const;
 
+  // A dry run of each scheduler, and of the checkers on one batch of the regions after `after`. It
+  // costs about one tick and changes nothing, not even the random numbers of later decisions.
+  steering::v1::OperatorPlan Plan(RegionId after) const;
+
   SplitQueue& splits() { return splits_; }
   const ScheduleLog& log() const { return log_; }
 
@@ -117,6 +122,7 @@ class Coordinator {
   // At most `limit` operators that are limited by kind (IsLimited), and some others, each decided
   // as if those before it were done; `why` there are no more, if that is not the limit.
   std::vector<Operator> Decide(const Scheduler& scheduler, size_t limit, std::string* why);
+  void PlanCheckers(RegionId after, steering::v1::OperatorPlan& plan) const;
   void Remind();
   void BuryStoresIfDue();
   void AcknowledgeReportsIfDue();

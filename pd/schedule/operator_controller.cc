@@ -270,6 +270,11 @@ size_t OperatorController::Room(OperatorKind kind) const {
 
 bool OperatorController::HasRoom(OperatorKind kind) const { return Room(kind) > 0; }
 
+absl::Status OperatorController::CheckStoreLimits(const Operator& op) const {
+  MutexLock lock(mutex_);
+  return stores_.Peek(limits_, op, clock_->Now());
+}
+
 size_t OperatorController::running_count() const {
   MutexLock lock(mutex_);
   return running_.size();

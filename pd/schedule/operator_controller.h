@@ -87,6 +87,8 @@ class OperatorController {
   bool HasRoom(OperatorKind kind) const;
   // How many more of the kind may begin.
   size_t Room(OperatorKind kind) const;
+  // ResourceExhausted: one of the operator's stores has reached its limit. Changes nothing.
+  absl::Status CheckStoreLimits(const Operator& op) const;
   size_t running_count() const;
   // What they will still change on the stores.
   Influence Remaining(const ClusterView& view) const;

@@ -69,6 +69,20 @@ absl::Status StoreLimiter::Check(const OperatorLimits& limits, const Operator& o
   return absl::OkStatus();
 }
 
+absl::Status StoreLimiter::Peek(const OperatorLimits& limits, const Operator& op,
+                                env::Instant now) const {
+  // Only the operator's stores: there may be thousands of others.
+  StoreLimiter copy;
+  const auto add_store = [&](StoreId store) {
+    if (const auto it = stores_.find(store); it != stores_.end()) copy.stores_.insert(*it);
+  };
+  for (const OpStep& step : op.steps) {
+    if (const auto* add = std::get_if<AddLearner>(&step)) add_store(add->store);
+    if (const RemovePeer* remove = CountedRemoval(op, step)) add_store(remove->store);
+  }
+  return copy.Check(limits, op, now);
+}
+
 void StoreLimiter::Take(const OperatorLimits& limits, const Operator& op, env::Instant now) {
   for (const OpStep& step : op.steps) {
     if (const auto* add = std::get_if<AddLearner>(&step)) {

@@ -32,6 +32,8 @@ class StoreLimiter {
  public:
   // ResourceExhausted, naming the store: the operator has to wait.
   absl::Status Check(const OperatorLimits& limits, const Operator& op, env::Instant now);
+  // The result of Check, without refilling the budgets.
+  absl::Status Peek(const OperatorLimits& limits, const Operator& op, env::Instant now) const;
   // The operator begins.
   void Take(const OperatorLimits& limits, const Operator& op, env::Instant now);
 
