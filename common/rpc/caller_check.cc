@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_replace.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
@@ -33,6 +34,9 @@ std::string_view ValueOf(const grpc::AuthContext& caller, const char* property) 
 std::string AddressOf(const std::string& peer) {
   return absl::StrReplaceAll(peer.substr(peer.find(':') + 1), {{"%5B", "["}, {"%5D", "]"}});
 }
+
+// As long as the web server's token names may be.
+constexpr size_t kMostClaimedBytes = 64;
 
 // Far from those that the protocol assigns.
 constexpr int kCallerField = 100'000'000;
@@ -116,6 +120,18 @@ void CallerCheck::Look(Known& known) const {
   }
   known.health = known.certificate->Check(tls::PeerCertificate::End::kClient, material->ca, now);
   known.checked_by = material;
+}
+
+std::string CallerIdOf(std::string_view certificate_name, std::string_view claim) {
+  // Certificates may hold any bytes, messages only text.
+  std::string name = absl::CHexEscape(ToAbsl(certificate_name));
+  if (!claim.starts_with(kTokenClaimPrefix) || claim == kTokenClaimPrefix) return name;
+  claim.remove_prefix(kTokenClaimPrefix.size());
+  // As one word, so that it cannot imitate the rest of a log line.
+  const std::string token = absl::StrReplaceAll(
+      absl::CHexEscape(ToAbsl(claim.substr(0, kMostClaimedBytes))), {{" ", "\\x20"}});
+  return fmt::format("{} for token {}{}", name.empty() ? "(no TLS)" : name, token,
+                     claim.size() > kMostClaimedBytes ? "..." : "");
 }
 
 bool TakesCallerNote(const google::protobuf::Descriptor& type) {

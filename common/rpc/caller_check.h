@@ -1,5 +1,5 @@
 // Authorizes each call before a handler sees it, and open streams periodically. Internal to
-// common/rpc, except for CallerNoteOf.
+// common/rpc, except for CallerNoteOf and kTokenClaimPrefix.
 //
 // gRPC verifies a certificate only when the connection is made. Here it is checked once a second
 // against the current CAs and name lists, so revoking rights also affects open connections.
@@ -92,9 +92,18 @@ class CallerCheck {
 
 // The caller's name and address in a request, where its handler finds them: for audit logs.
 //
-// Requests to PD have a header for it (pdpb.RequestHeader), which the server fills in whatever the
-// caller wrote there. Some of the public protocol have none; they carry it as a field that the
+// Requests to PD have a header for it (pdpb.RequestHeader), which the server overwrites; see
+// CallerIdOf. Some of the public protocol have none; they carry it as a field that the
 // protocol does not know.
+
+// A caller that acts for a user, as the web server does, sets caller_id to this and the name of the
+// user's token.
+inline constexpr std::string_view kTokenClaimPrefix = "token:";
+
+// The caller_id that handlers see: "CERTIFICATE" or "CERTIFICATE for token NAME", in printable
+// ASCII. The token is only a claim, so it never replaces the verified name; other claims are
+// dropped.
+std::string CallerIdOf(std::string_view certificate_name, std::string_view claim);
 
 // Is `type` a request of PD's part of the public protocol that has no such header?
 bool TakesCallerNote(const google::protobuf::Descriptor& type);

@@ -6,7 +6,6 @@
 #include <string>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/rpc/caller_check.h"
@@ -271,8 +270,7 @@ void UnaryMethod::NameCaller(const grpc::ServerContext& context,
         request.GetReflection()->MutableMessage(&request, header_));
   }
   const CallerCheck::Caller caller = core_->caller_check.Identify(context);
-  // Certificates may hold any bytes, messages only text.
-  header->set_caller_id(absl::CHexEscape(caller.name));
+  header->set_caller_id(CallerIdOf(caller.name, header->caller_id()));
   header->set_caller_component(caller.address);
   if (header_ == nullptr) PutCallerNote(note, request);
 }

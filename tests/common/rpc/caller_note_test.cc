@@ -15,6 +15,19 @@ TEST(CallerNoteTest, IsForRequestsToPdWithoutAHeader) {
   EXPECT_FALSE(TakesCallerNote(*kvrpcpb::RawPutRequest::descriptor()));
 }
 
+TEST(CallerNoteTest, KeepsOnlyTheClaimOfATokenAndOnlyAfterTheCertificate) {
+  EXPECT_EQ(CallerIdOf("web", "token:ann"), "web for token ann");
+  EXPECT_EQ(CallerIdOf("", "token:ann"), "(no TLS) for token ann");
+  for (const char* claim : {"", "admin", "token:", "x token:ann"}) {
+    EXPECT_EQ(CallerIdOf("web", claim), "web") << claim;
+    EXPECT_EQ(CallerIdOf("", claim), "") << claim;
+  }
+  EXPECT_EQ(CallerIdOf("w\n", "token:x y\n\xff"), R"(w\n for token x\x20y\n\xff)");
+  const std::string longest(64, 'x');
+  EXPECT_EQ(CallerIdOf("web", "token:" + longest), "web for token " + longest);
+  EXPECT_EQ(CallerIdOf("web", "token:" + longest + "y"), "web for token " + longest + "...");
+}
+
 TEST(CallerNoteTest, ReplacesWhatTheCallerWrote) {
   pdpb::StoreGlobalConfigRequest request;
   EXPECT_EQ(CallerNoteOf(request).caller_id(), "");
