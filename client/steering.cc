@@ -41,8 +41,9 @@ absl::StatusOr<pb::GetOperatorsResponse> Steering::Operators(pb::GetOperatorsReq
   return Ask<pb::GetOperatorsResponse>("GetOperators", std::move(request));
 }
 
-absl::StatusOr<pb::Operator> Steering::Cancel(RegionId region) {
+absl::StatusOr<pb::Operator> Steering::Cancel(RegionId region, pdpb::RequestHeader header) {
   pb::CancelOperatorRequest request;
+  *request.mutable_header() = std::move(header);
   request.set_region_id(region.value());
   ASSIGN_OR_RETURN(auto response,
                    Ask<pb::CancelOperatorResponse>("CancelOperator", std::move(request)));

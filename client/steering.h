@@ -27,7 +27,7 @@ class Steering {
   absl::StatusOr<steering::v1::Operator> Start(steering::v1::StartOperatorRequest request);
   absl::StatusOr<steering::v1::GetOperatorsResponse> Operators(
       steering::v1::GetOperatorsRequest request);
-  absl::StatusOr<steering::v1::Operator> Cancel(RegionId region);
+  absl::StatusOr<steering::v1::Operator> Cancel(RegionId region, pdpb::RequestHeader header = {});
 
   // All but tombstones.
   absl::StatusOr<std::vector<steering::v1::StoreDetail>> Stores();

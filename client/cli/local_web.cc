@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/numbers.h"
+#include "client/toolkit/byte_text.h"
 #include "client/web/tokens.h"
 #include "client/web/web_server.h"
 #include "common/base/bytes.h"
@@ -155,6 +156,8 @@ std::vector<std::string> LocalWeb::CommandOf(const std::string& program, int por
       program, "web", fmt::format("--listen=127.0.0.1:{}", port),
       fmt::format("--pd={}", fmt::join(cluster_->pd_addresses(), ",")),
       fmt::format("--api-version={}", plan.api_version)};
+  // web.json holds only UTF-8, and Load must find the same arguments there as in the process.
+  if (IsUtf8(plan.directory)) command.push_back("--local-cluster=" + plan.directory);
   if (plan.transactional) command.emplace_back("--transactional");
   if (has_login()) {
     command.insert(command.end(), {"--tls-ca=" + tls_.ca, "--tls-cert=" + tls_.cert,

@@ -25,9 +25,9 @@ namespace {
 constexpr size_t kWebOtherFiles = 1024;
 constexpr char kTokensVariable[] = "FLOTILLA_WEB_TOKENS";
 
-void AddAllRoutes(web::WebServer& server) {
+void AddAllRoutes(web::WebServer& server, const std::string& local_cluster) {
   web::AddDataRoutes(server.router(), server.services());
-  web::AddClusterRoutes(server.router(), server.services());
+  web::AddClusterRoutes(server.router(), server.services(), local_cluster);
 }
 
 CLI::Option* AddTokenFileOption(CLI::App& app, std::string& path, const std::string& description) {
@@ -55,6 +55,9 @@ class WebCommand final : public Command {
         ->delimiter(',');
     app.add_flag("--insecure", options_.insecure,
                  "Allow addresses that other machines can reach without TLS or without tokens");
+    app.add_option("--local-cluster", local_cluster_,
+                   "Directory of the `flotilla up` that runs the cluster, for the restart command "
+                   "that the console suggests");
     app.add_option("--log-level", log_level_, "Lowest level of log lines on standard error")
         ->check(CLI::IsMember({"trace", "debug", "info", "warning", "error"}))
         ->capture_default_str();
@@ -76,7 +79,7 @@ class WebCommand final : public Command {
     options_.client = context.client_options;
     options_.max_connections = rpc::FitConnections(options_.max_connections, kWebOtherFiles);
     web::WebServer server(options_, context.open_session);
-    AddAllRoutes(server);
+    AddAllRoutes(server, local_cluster_);
     if (const absl::Status status = server.Start(); !status.ok()) return console.Fail(status);
     Print(console, {{{"url", server.url()}},
                     fmt::format("Serving the console and the HTTP API at {}\n", server.url())});
@@ -88,6 +91,7 @@ class WebCommand final : public Command {
 
  private:
   web::WebOptions options_;
+  std::string local_cluster_;
   std::string log_level_ = "info";
 };
 

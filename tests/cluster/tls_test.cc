@@ -80,6 +80,13 @@ class TlsClusterTest : public ::testing::Test {
       const httplib::Result value = web.Get("/raw/greeting");
       return value && value->body == "hello";
     }));
+    EXPECT_TRUE(Await(seconds(10), [&web] {
+      const httplib::Result paused =
+          web.Post("/api/schedulers/hot-region/pause", "{}", "application/json");
+      return paused && paused->status == 200;
+    }));
+    EXPECT_THAT(As("admin", {"audit", "--limit", "1"}).output,
+                HasSubstr("flotilla-admin for token admin"));
   }
 
   ProcessCluster cluster_{"tls"};

@@ -30,28 +30,32 @@ struct Advice {
   bool is_critical;
   const char* cause;
   const char* remedy;
+  // The arguments of flotilla, or kRestart.
   const char* command;
   const char* link_label = nullptr;
   const char* link = nullptr;
 };
 
+// The command depends on how the servers were started; RestartOf completes the remedy.
+constexpr const char* kRestart = nullptr;
+
 constexpr Advice kAdvice[] = {
     {ProblemKind::kMemberDown, false, "The process has stopped, hangs, or cannot be reached.",
-     "Restart it. If it is permanently lost, remove the member and let a new one join.",
-     "pd member list"},
+     "Restart it. Only if its data is permanently lost, use flotilla pd member remove and let a "
+     "new member join.",
+     kRestart},
     {ProblemKind::kNoPdLeader, true, "An election is under way, or PD has no majority.",
      "Elections take seconds. If this lasts, restart the members that are down.", "pd member list"},
     {ProblemKind::kNoPdMajority, true, "Too many members of PD are down or cannot be reached.",
-     "Restart them. If their disks are lost, recover PD from a surviving member.",
-     "pd recover --help"},
+     "Restart them. Only if their disks are lost, use flotilla pd recover.", kRestart},
     {ProblemKind::kNoStore, true, "No store has registered with this PD.",
      "Start flotilla-store with the address of PD.", "status"},
     {ProblemKind::kStoreLost, false, "An administrator declared the store permanently lost.",
      "PD rebuilds its replicas. If that stalls, add a store.", "operator list", "Show scheduling",
      "#/scheduling"},
     {ProblemKind::kStoreDown, true, "The process has stopped, hangs, or cannot be reached.",
-     "Restart it. Only if its data is permanently lost, use flotilla store declare-lost.",
-     "store show {store}", "Show its regions", "#/ring?store={store}"},
+     "Restart it. Only if its data is permanently lost, use flotilla store declare-lost.", kRestart,
+     "Show its regions", "#/ring?store={store}"},
     {ProblemKind::kStoreSilent, false, "The store runs, but its heartbeats do not reach PD.",
      "Check the network between the store and PD, and the store's log.", "store show {store}"},
     {ProblemKind::kDiskFull, true, "Only the store's reserve is left on its disk.",
@@ -76,8 +80,7 @@ constexpr Advice kAdvice[] = {
      "scheduler why replica-checker", "Show scheduling", "#/scheduling"},
     {ProblemKind::kNoMajority, true,
      "Too many of their stores are down: these regions serve no reads or writes.",
-     "Restart the stores. If their disks are lost, recover from the surviving replicas.",
-     "recover --help"},
+     "Restart the stores. Only if their disks are lost, use flotilla recover.", kRestart},
     {ProblemKind::kReplicaBehind, false, "A store is down, has just restarted, or is slow.",
      "The replicas catch up when their store runs.", "region show {region}"},
     {ProblemKind::kReplicaDiffers, true, "A comparison of the replicas found different data.",
@@ -92,6 +95,60 @@ constexpr Advice kAdvice[] = {
 
 constexpr size_t kMostPlannedRegionsNamed = 5;
 constexpr std::string_view kReplicaChecker = "replica-checker";
+constexpr size_t kMostHostsNamed = 5;
+
+std::string ShellWord(const std::string& text) {
+  const bool is_plain = std::all_of(text.begin(), text.end(), [](char c) {
+    return absl::ascii_isalnum(c) || std::string_view(".:,_-/").find(c) != std::string_view::npos;
+  });
+  if (is_plain) return text;
+  return absl::StrCat("'", absl::StrReplaceAll(text, {{"'", R"('\'')"}}), "'");
+}
+
+bool IsOfPd(const cli::Problem& problem) {
+  return problem.kind == ProblemKind::kMemberDown || problem.kind == ProblemKind::kNoPdMajority;
+}
+
+// The hosts of the servers that the problem is about and that do not answer.
+std::string HostsToRestart(const cli::Problem& problem, const cli::ClusterState& state) {
+  std::set<std::string> hosts;
+  const auto add = [&hosts](const std::string& address) {
+    hosts.insert(address.substr(0, address.rfind(':')));
+  };
+  if (IsOfPd(problem)) {
+    for (const cli::MemberState& member : state.members) {
+      // A problem identifies its member only in its text.
+      const bool is_meant = problem.kind == ProblemKind::kNoPdMajority ||
+                            problem.text.find(" " + member.address + " ") != std::string::npos;
+      if (is_meant && !member.health.ok()) add(member.address);
+    }
+  } else {
+    for (const cli::StoreState& store : state.stores) {
+      const bool is_meant = problem.store == 0 || problem.store == store.store.id();
+      // A store that was declared lost can never return.
+      if (is_meant && !store.health.ok() && !store.store.physically_destroyed()) {
+        add(store.store.address());
+      }
+    }
+  }
+  if (hosts.empty() || hosts.size() > kMostHostsNamed) return "the host of each that is down";
+  return absl::StrJoin(hosts, ", ");
+}
+
+struct Restart {
+  std::string where;
+  std::string command;
+};
+
+Restart RestartOf(const cli::Problem& problem, const cli::ClusterState& state,
+                  const std::string& local_cluster) {
+  if (!local_cluster.empty()) {
+    return {"Run this on the web server's host; kill a process that hangs first:",
+            fmt::format("flotilla up --data {} --detach", ShellWord(local_cluster))};
+  }
+  return {fmt::format("With the Debian package, run this on {}:", HostsToRestart(problem, state)),
+          fmt::format("sudo systemctl restart flotilla-{}", IsOfPd(problem) ? "pd" : "store")};
+}
 
 bool NamesStore(const std::string& step, uint64_t store) {
   const std::string words = absl::StrCat(absl::StrReplaceAll(step, {{",", " "}}), " ");
@@ -179,8 +236,11 @@ class WorkPlanner {
     return list;
   }
 
+  bool HasCounted(uint64_t region) const { return counted_.contains(region); }
+
  private:
-  static void Add(PlannedWork& work, uint64_t region) {
+  void Add(PlannedWork& work, uint64_t region) {
+    counted_.insert(region);
     if (work.count++ < kMostPlannedRegionsNamed) work.regions.push_back(region);
   }
 
@@ -214,21 +274,37 @@ class WorkPlanner {
   std::map<uint64_t, const cli::StoreState*> failing_;
   // By the operator, and by whether a store can take the replica.
   std::map<std::pair<std::string, std::string>, PlannedWork> work_;
+  std::set<uint64_t> counted_;
 };
+
+Json PlannedOperatorToJson(const steering::v1::PlannedOperator& planned, const PdReport& report) {
+  const std::string& name = planned.scheduler();
+  std::string why = planned.reason();
+  // Without an operator there is no reason of its own.
+  for (const steering::v1::Scheduler& scheduler : report.schedulers) {
+    if (why.empty() && scheduler.name() == name) why = scheduler.description();
+  }
+  std::string blocker = planned.blocker();
+  if (blocker == "paused") blocker = name + " is paused";
+  if (blocker.empty()) blocker = fmt::format("not blocked: {} starts it in its next round", name);
+  const auto& regions = planned.region_ids();
+  return {{"what", planned.desc().empty() ? name : planned.desc()},
+          {"why", why},
+          {"blocker", blocker},
+          {"count", planned.count()},
+          {"partial", planned.is_partial()},
+          {"regions", std::vector<uint64_t>(regions.begin(), regions.end())}};
+}
 
 }  // namespace
 
 std::string ProgramFor(const std::vector<std::string>& pd_addresses) {
   if (pd_addresses == client::ClientOptions().pd_addresses) return "flotilla";
-  const std::string list = absl::StrJoin(pd_addresses, ",");
-  const bool is_plain = std::all_of(list.begin(), list.end(), [](char c) {
-    return absl::ascii_isalnum(c) || std::string_view(".:,_-").find(c) != std::string_view::npos;
-  });
-  if (is_plain) return "flotilla --pd " + list;
-  return absl::StrCat("flotilla --pd '", absl::StrReplaceAll(list, {{"'", R"('\'')"}}), "'");
+  return "flotilla --pd " + ShellWord(absl::StrJoin(pd_addresses, ","));
 }
 
-Json ProblemToJson(const cli::Problem& problem, std::string_view program) {
+Json ProblemToJson(const cli::Problem& problem, const cli::ClusterState& state,
+                   const Deployment& deployment) {
   const Advice* const advice =
       std::find_if(std::begin(kAdvice), std::end(kAdvice),
                    [&](const Advice& a) { return a.kind == problem.kind; });
@@ -238,12 +314,18 @@ Json ProblemToJson(const cli::Problem& problem, std::string_view program) {
     return absl::StrReplaceAll(
         text, {{"{store}", std::to_string(problem.store)}, {"{region}", std::to_string(region)}});
   };
-  Json json{{"text", problem.text},
-            {"critical", advice->is_critical},
-            {"cause", advice->cause},
-            {"remedy", advice->remedy},
-            {"command", fmt::format("{} {}", program, fill(advice->command))},
-            {"regions", problem.regions}};
+  std::string remedy = advice->remedy;
+  std::string command;
+  if (advice->command == kRestart) {
+    Restart restart = RestartOf(problem, state, deployment.local_cluster);
+    remedy += " " + restart.where;
+    command = std::move(restart.command);
+  } else {
+    command = fmt::format("{} {}", deployment.program, fill(advice->command));
+  }
+  Json json{{"text", problem.text},   {"critical", advice->is_critical},
+            {"cause", advice->cause}, {"remedy", remedy},
+            {"command", command},     {"regions", problem.regions}};
   if (advice->link != nullptr) {
     json["link"] = {{"label", advice->link_label}, {"href", fill(advice->link)}};
   }
@@ -273,7 +355,16 @@ Json PlannedWorkToJson(const PdReport& report) {
   for (const pdpb::Region& region : report.state.regions) {
     if (!changing.contains(region.region().id())) planner.Check(region);
   }
-  return planner.ToJson();
+  Json list = planner.ToJson();
+  for (const steering::v1::PlannedOperator& planned : report.operators.plan().operators()) {
+    // PD saw one batch of these repairs; the planner has counted them in all regions.
+    const bool is_listed =
+        planned.scheduler() == kReplicaChecker &&
+        std::all_of(planned.region_ids().begin(), planned.region_ids().end(),
+                    [&planner](uint64_t region) { return planner.HasCounted(region); });
+    if (!is_listed) list.push_back(PlannedOperatorToJson(planned, report));
+  }
+  return list;
 }
 
 }  // namespace flotilla::web

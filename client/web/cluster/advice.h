@@ -4,7 +4,6 @@
 #define FLOTILLA_CLIENT_WEB_CLUSTER_ADVICE_H_
 
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "client/toolkit/cluster_health.h"
@@ -16,15 +15,26 @@ namespace flotilla::web {
 // The beginning of a command that reaches the cluster through any of these members of PD.
 std::string ProgramFor(const std::vector<std::string>& pd_addresses);
 
+// What the suggested commands depend on.
+struct Deployment {
+  // The beginning of commands for this cluster, such as "flotilla --pd host:2379".
+  std::string program = "flotilla";
+  // The directory of the `flotilla up` that runs the servers. Empty: systemd is assumed.
+  std::string local_cluster = {};
+};
+
 // {"text", "critical", "cause", "remedy", "command"?, "link"?: {"label", "href"}, "regions"}.
-// Commands begin with `program`, and hold no names or keys, so they are safe to paste in a shell.
-cli::Json ProblemToJson(const cli::Problem& problem, std::string_view program);
+// Commands hold no names or keys from the cluster, so they are safe to paste in a shell.
+cli::Json ProblemToJson(const cli::Problem& problem, const cli::ClusterState& state,
+                        const Deployment& deployment);
 
 // The running operators, each with "blocker" if its step waits for a store that does not answer.
 cli::Json RunningOperatorsToJson(const PdReport& report);
 
-// PD keeps no queue: its replica checker creates an operator when it may start. This is the work
-// that the checker has ahead: [{"what", "why", "blocker", "count", "regions": the first few}].
+// PD keeps no queue: it creates an operator when that may start. This is the work that it has
+// ahead: the repairs of all regions, derived from the report, and then the rest of PD's own plan,
+// if any.
+// [{"what", "why", "blocker", "count", "partial"?: there may be more, "regions": the first few}]
 cli::Json PlannedWorkToJson(const PdReport& report);
 
 }  // namespace flotilla::web

@@ -15,6 +15,7 @@
 #include "client/web/cluster/routes.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/rpc/caller_check.h"
 #include "flotilla/client/internal/undetermined.h"
 
 namespace flotilla::web {
@@ -58,6 +59,14 @@ absl::StatusOr<T> OutcomeOf(absl::StatusOr<T> answer) {
         fmt::format("the change may or may not have been made: {}", FromAbsl(status.message())));
   }
   return answer;
+}
+
+// Names the token in PD's audit log, which otherwise has only this server's certificate.
+pdpb::RequestHeader HeaderFor(const Call& call) {
+  pdpb::RequestHeader header;
+  const std::string& token = call.caller().name;
+  if (!token.empty()) header.set_caller_id(fmt::format("{}{}", rpc::kTokenClaimPrefix, token));
+  return header;
 }
 
 absl::StatusOr<uint64_t> IdIn(const Json& body, const char* name) {
@@ -106,6 +115,7 @@ Json PreviewToJson(const Preview& preview, const RegionToChange& facts) {
 
 absl::StatusOr<Json> StartOperator(const AdminCall& in, const RegionToChange& facts,
                                    steering::v1::StartOperatorRequest request) {
+  *request.mutable_header() = HeaderFor(in.call);
   request.set_region_id(facts.region.region().id());
   ASSIGN_OR_RETURN(const auto op, OutcomeOf(in.admin.steering().Start(std::move(request))));
   return cli::OperatorToJson(op);
@@ -148,6 +158,7 @@ absl::StatusOr<Json> SplitRegion(const AdminCall& in) {
   ASSIGN_OR_RETURN(const Preview preview,
                    PreviewSplit(facts, *key, boundary, holder.region().id()));
   if (in.is_preview) return PreviewToJson(preview, facts);
+  // PD audits this as the store's action, so only this server's log names the token.
   ASSIGN_OR_RETURN(const std::vector<metapb::Region> parts, OutcomeOf(regions->Split({*key})));
   Json ids = Json::array();
   for (const metapb::Region& part : parts) ids.push_back(part.id());
@@ -164,7 +175,7 @@ absl::StatusOr<Json> CancelOperator(const AdminCall& in) {
   if (operators.running().empty() || operators.running(0).id() != wanted) {
     return absl::AbortedError(fmt::format("operator {} has ended", wanted));
   }
-  ASSIGN_OR_RETURN(const auto op, OutcomeOf(in.admin.steering().Cancel(id)));
+  ASSIGN_OR_RETURN(const auto op, OutcomeOf(in.admin.steering().Cancel(id, HeaderFor(in.call))));
   return cli::OperatorToJson(op);
 }
 
@@ -176,6 +187,7 @@ absl::StatusOr<std::string> NameIn(const Call& call) {
 }
 
 absl::StatusOr<Json> SetScheduler(const AdminCall& in, steering::v1::SetSchedulerRequest request) {
+  *request.mutable_header() = HeaderFor(in.call);
   ASSIGN_OR_RETURN(*request.mutable_name(), NameIn(in.call));
   ASSIGN_OR_RETURN(const auto after,
                    OutcomeOf(in.admin.steering().SetScheduler(std::move(request))));
@@ -201,6 +213,7 @@ absl::StatusOr<Json> ResumeScheduler(const AdminCall& in) {
 absl::StatusOr<Json> ChangeOption(const AdminCall& in) {
   ASSIGN_OR_RETURN(const std::string name, NameIn(in.call));
   steering::v1::SetOptionsRequest request;
+  *request.mutable_header() = HeaderFor(in.call);
   if (in.call.request().method == "PUT") {
     ASSIGN_OR_RETURN((*request.mutable_values())[name],
                      cli::StringIn("value", in.body.value("value", Json())));

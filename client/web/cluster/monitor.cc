@@ -80,7 +80,7 @@ Monitor::Monitor(Parts parts)
                   overview_.OnReport(std::move(report));
                 });
               }),
-      overview_(parts_.program),
+      overview_(parts_.deployment),
       feed_(&resyncs_) {}
 
 Monitor::~Monitor() { Close(); }

@@ -35,8 +35,7 @@ class Monitor final : public env::Stage {
     const env::Clock* clock = nullptr;
     metrics::Registry* metrics = nullptr;
     bool has_keyspaces = true;
-    // The beginning of commands for this cluster, such as "flotilla --pd host:2379".
-    std::string program = "flotilla";
+    Deployment deployment = {};
   };
 
   explicit Monitor(Parts parts);

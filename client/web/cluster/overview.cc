@@ -95,7 +95,7 @@ cli::Json Overview::StatusToJson() const {
   if (!state.members.empty()) {
     for (const cli::Problem& problem : cli::Diagnose(state)) {
       if (problem.kind == cli::Problem::Kind::kGap && !report_.is_complete) continue;
-      problems.push_back(ProblemToJson(problem, program_));
+      problems.push_back(ProblemToJson(problem, state, deployment_));
     }
   }
   // As a string: JavaScript's numbers have 53 bits.

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "client/web/cluster/advice.h"
 #include "client/web/cluster/load_meter.h"
 #include "client/web/cluster/pd_reader.h"
 
@@ -22,8 +23,7 @@ class Overview {
  public:
   static constexpr env::Duration kHistory = std::chrono::minutes(5);
 
-  // `program`: the beginning of commands for this cluster.
-  explicit Overview(std::string program) : program_(std::move(program)) {}
+  explicit Overview(Deployment deployment) : deployment_(std::move(deployment)) {}
 
   // If PD fails, its last report stays.
   void OnReport(absl::StatusOr<PdReport> report);
@@ -44,7 +44,7 @@ class Overview {
   cli::Json StatusToJson() const;
   cli::Json StoresToJson() const;
 
-  const std::string program_;
+  const Deployment deployment_;
   PdReport report_;
   absl::Status pd_status_;
   // Of the servers that do not serve, by address.

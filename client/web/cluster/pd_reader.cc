@@ -49,7 +49,7 @@ bool PdReader::RunOnce() {
   return false;
 }
 
-absl::StatusOr<PdReport> PdReader::Read(bool is_watched) const {
+absl::StatusOr<PdReport> PdReader::Read(bool is_watched) {
   ASSIGN_OR_RETURN(client::Admin* const admin, admin_());
   PdReport report;
   if (!is_watched) {
@@ -67,7 +67,10 @@ absl::StatusOr<PdReport> PdReader::Read(bool is_watched) const {
   report.rows = MakeRegionRows(report.state, report.spaces);
   steering::v1::GetOperatorsRequest request;
   request.set_history(kOperatorHistory);
+  request.set_with_plan(true);
+  request.set_plan_after_region(plan_after_region_);
   ASSIGN_OR_RETURN(report.operators, IfOffered(admin->steering().Operators(request)));
+  plan_after_region_ = report.operators.plan().next_after_region();
   ASSIGN_OR_RETURN(report.schedulers, IfOffered(admin->steering().Schedulers()));
   ASSIGN_OR_RETURN(report.options, IfOffered(admin->steering().Options()));
   ASSIGN_OR_RETURN(const auto audit, IfOffered(admin->AuditLog(1)));

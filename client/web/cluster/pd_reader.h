@@ -58,7 +58,7 @@ class PdReader final : public env::Stage {
   std::optional<env::Instant> next_deadline() const override { return next_poll_; }
 
  private:
-  absl::StatusOr<PdReport> Read(bool is_watched) const;
+  absl::StatusOr<PdReport> Read(bool is_watched);
 
   const AdminSource admin_;
   const bool has_keyspaces_;
@@ -68,6 +68,8 @@ class PdReader final : public env::Stage {
   std::atomic<bool> is_watched_{false};
   std::atomic<bool> is_due_{true};
   env::Instant next_poll_{};
+  // PD plans for one batch of regions in each poll, and keeps no cursor for its clients.
+  uint64_t plan_after_region_ = 0;
 };
 
 }  // namespace flotilla::web

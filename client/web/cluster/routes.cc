@@ -62,7 +62,7 @@ absl::StatusOr<client::RegionAdmin*> RegionsOf(const Call& call, bool transactio
   return call.keyspace().regions;
 }
 
-void AddClusterRoutes(Router& router, const Services& services) {
+void AddClusterRoutes(Router& router, const Services& services, const std::string& local_cluster) {
   Backend* const backend = services.backend;
   const auto running = std::make_shared<RunningMonitor>(
       Monitor::Parts{.admin = [backend] { return backend->admin(); },
@@ -70,7 +70,7 @@ void AddClusterRoutes(Router& router, const Services& services) {
                      .clock = services.clock,
                      .metrics = services.metrics,
                      .has_keyspaces = backend->options().api_version == client::ApiVersion::kV2,
-                     .program = ProgramFor(backend->options().pd_addresses)});
+                     .deployment = {ProgramFor(backend->options().pd_addresses), local_cluster}});
   router.AtStop([running] { running->Stop(); });
 
   router.Add(

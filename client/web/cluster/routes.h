@@ -5,14 +5,17 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 
 #include "client/web/call.h"
 #include "client/web/router.h"
 
 namespace flotilla::web {
 
-// All of them. Starts the monitor's threads, which end when the router stops.
-void AddClusterRoutes(Router& router, const Services& services);
+// All of them. Starts the monitor's threads, which end when the router stops. `local_cluster`: the
+// directory of the `flotilla up` that runs the cluster, if any.
+void AddClusterRoutes(Router& router, const Services& services,
+                      const std::string& local_cluster = "");
 
 // Those that need the role admin. They only call the admin API, and run `on_change` after each
 // change. A change without an answer is reported as undetermined.

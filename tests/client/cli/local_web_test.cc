@@ -52,10 +52,10 @@ TEST_F(LocalWebTest, UpStartsItAndDownStopsItFirst) {
   EXPECT_THAT(up.out, PrintsPort(20100));
   EXPECT_THAT(up.out, Not(HasSubstr("token")));
   ASSERT_THAT(Webs(), SizeIs(1));
-  EXPECT_THAT(
-      Webs()[0].arguments,
-      ElementsAre("/bin/flotilla", "web", "--listen=127.0.0.1:20100",
-                  "--pd=127.0.0.1:20000,127.0.0.1:20001,127.0.0.1:20002", "--api-version=2"));
+  EXPECT_THAT(Webs()[0].arguments,
+              ElementsAre("/bin/flotilla", "web", "--listen=127.0.0.1:20100",
+                          "--pd=127.0.0.1:20000,127.0.0.1:20001,127.0.0.1:20002", "--api-version=2",
+                          "--local-cluster=" + std::filesystem::canonical(directory_).string()));
   EXPECT_THAT(Down().out, ::testing::StartsWith("web (pid 106) stopped\n"));
   EXPECT_THAT(cli_.processes().running, IsEmpty());
   EXPECT_EQ(Down().out, "nothing was running\n");

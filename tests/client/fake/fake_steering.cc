@@ -64,12 +64,20 @@ void FakeSteering::LoseOperators() {
 absl::Status FakeSteering::Call(std::string_view method, const Message& request,
                                 Message* response) {
   method.remove_prefix(std::string_view("flotilla.steering.v1.Steering/").size());
+  const auto& header = To<pdpb::RequestHeader>(request.GetReflection()->GetMessage(
+      request, request.GetDescriptor()->FindFieldByName("header")));
+  if (!header.caller_id().empty()) claims.push_back(std::string(method) + " " + header.caller_id());
   if (method == "StartOperator") {
     return Start(To<v1::StartOperatorRequest>(request),
                  To<v1::StartOperatorResponse>(response)->mutable_operator_());
   }
   if (method == "GetOperators") {
-    Look(To<v1::GetOperatorsRequest>(request), To<v1::GetOperatorsResponse>(response));
+    const auto& asked = To<v1::GetOperatorsRequest>(request);
+    Look(asked, To<v1::GetOperatorsResponse>(response));
+    if (asked.with_plan() && plan.has_value()) {
+      plan_after_region = asked.plan_after_region();
+      *To<v1::GetOperatorsResponse>(response)->mutable_plan() = *plan;
+    }
     return absl::OkStatus();
   }
   if (method == "CancelOperator") {

@@ -48,6 +48,11 @@ class FakeSteering {
   std::function<void()> after_success;
   // Requests to begin something, by region.
   std::vector<uint64_t> started;
+  // "METHOD CALLER_ID" of the requests that have one.
+  std::vector<std::string> claims;
+  // Of GetOperators (none: this PD is too old for it), and the cursor of the last request.
+  std::optional<steering::v1::OperatorPlan> plan;
+  uint64_t plan_after_region = 0;
 
   // False: this PD does not know how much lies in regions.
   bool has_sizes = true;

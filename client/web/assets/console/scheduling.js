@@ -88,13 +88,18 @@ function schedulersCard() {
   ]), "PD has not reported its schedulers."));
 }
 
+/** @param {import("./model.js").Plan & {partial?: boolean}} plan */
+function countOf({ count, partial }) {
+  return h("span.nowrap", {}, `${partial ? "≥ " : ""}${whole(count)}`);
+}
+
 function plannedCard() {
   const titles = ["Operator", ">Regions", "Such as", "Reason", "Waits because"];
-  return card("Planned operators", "replicas that PD has yet to add, replace or remove",
+  return card("Planned operators", "what the checkers and schedulers would do next",
     table(titles, model.scheduling.planned.map((plan) => [
       plan.what + plan.blocker,
       h("div.prose", {}, plan.what),
-      whole(plan.count),
+      countOf(plan),
       regionLinks(plan.regions),
       h("div.prose", {}, sentence(plan.why)),
       h("div.prose", {}, plan.blocker),

@@ -46,6 +46,18 @@ TEST_F(ChangeRoutesTest, CancelsOnlyTheOperatorThatWasShown) {
   EXPECT_EQ(Post("1/cancel-operator", R"({"operator":2})").ErrorCode(), "ABORTED");
 }
 
+TEST_F(ChangeRoutesTest, EachChangeNamesItsTokenToPd) {
+  const testing::Headers admin = server_.As(Role::kAdmin);
+  server_.cluster().AddStore(4);
+  Post("1/move", R"({"from":2,"to":4})");
+  Post("1/cancel-operator", R"({"operator":1})");
+  server_.Send("POST", "/api/schedulers/balance-leader/pause", "", admin);
+  server_.Send("DELETE", "/api/options/schedule.max-replicas", "", admin);
+  EXPECT_THAT(server_.steering().claims,
+              ::testing::ElementsAre("StartOperator token:root", "CancelOperator token:root",
+                                     "SetScheduler token:root", "SetOptions token:root"));
+}
+
 TEST_F(ChangeRoutesTest, RefusesBadInputAndAFailedTarget) {
   for (const char* body : {"", "[", "[]", R"({"to":"2"})", R"({"to":0})", R"({"to":2,"x":1})"}) {
     EXPECT_EQ(Post("1/transfer-leader", body).status, 400) << body;

@@ -3,12 +3,15 @@
 #include <gtest/gtest.h>
 #include <spdlog/fmt/fmt.h>
 
+#include <filesystem>
 #include <nlohmann/json.hpp>
 
+#include "absl/strings/str_split.h"
 #include "client/web/cluster/advice.h"
 #include "client/web/cluster/load_meter.h"
 #include "client/web/cluster/preview.h"
 #include "client/web/cluster/region_table.h"
+#include "tests/client/cli/cli_harness.h"
 
 namespace flotilla::web {
 namespace {
@@ -127,11 +130,56 @@ TEST(LoadMeterTest, ARegionIsHotIfItStandsOut) {
 
 TEST(AdviceTest, EveryProblemHasACauseAndARemedy) {
   for (int kind = 0; kind <= static_cast<int>(cli::Problem::Kind::kGap); ++kind) {
-    cli::Json advice = ProblemToJson({static_cast<cli::Problem::Kind>(kind), "x", 4, {9}}, "cli");
+    cli::Json advice = ProblemToJson({static_cast<cli::Problem::Kind>(kind), "x", 4, {9}}, {}, {});
     EXPECT_NE(advice["cause"], "");
     EXPECT_NE(advice["remedy"], "");
-    EXPECT_THAT(advice["command"].get<std::string>(), ::testing::MatchesRegex("cli [-a-z0-9. ]+"));
+    EXPECT_THAT(advice["command"].get<std::string>(), ::testing::MatchesRegex("[-a-z0-9. ]+"));
   }
+}
+
+TEST(AdviceTest, TheCliAcceptsEverySuggestedCommand) {
+  // Each command ends after parsing: `up` at a directory with other files, the others without PD.
+  const std::string directory = ::testing::TempDir() + "advice_commands";
+  std::filesystem::create_directories(directory + "/other");
+  cli::testing::CliHarness harness;
+  harness.probe().down_pds.insert("pd:1");
+  harness.SitAtTerminal();
+  for (int kind = 0; kind <= static_cast<int>(cli::Problem::Kind::kGap); ++kind) {
+    const std::string command = ProblemToJson({static_cast<cli::Problem::Kind>(kind), "x", 4, {9}},
+                                              {}, {ProgramFor({"pd:1"}), directory})["command"];
+    const std::vector<std::string> words = absl::StrSplit(command, ' ');
+    ASSERT_EQ(words.front(), "flotilla");
+    const cli::testing::CliResult result = harness.Run({words.begin() + 1, words.end()});
+    EXPECT_NE(result.code, cli::ExitCode::kUsage) << command << ": " << result.err;
+  }
+  std::filesystem::remove_all(directory);
+}
+
+TEST(AdviceTest, TheCommandForADeadServerRestartsIt) {
+  cli::ClusterState state = ReportOfStores(2).state;
+  state.members.resize(2);
+  for (size_t i = 0; i < 2; ++i) {
+    state.members[i].address = fmt::format("pd{}:2379", i);
+    state.stores[i].store.set_address(fmt::format("store{}:20160", i));
+    state.members[i].health = state.stores[i].health = absl::UnavailableError("");
+  }
+  std::vector<std::string> restarts;
+  for (const cli::Problem& problem : cli::Diagnose(state)) {
+    const cli::Json packaged = ProblemToJson(problem, state, {});
+    const std::string remedy = packaged["remedy"];
+    if (!remedy.starts_with("Restart")) continue;
+    restarts.push_back(remedy.substr(remedy.rfind(" on ") + 4) + " " +
+                       packaged["command"].get<std::string>());
+    EXPECT_EQ(ProblemToJson(problem, state, {.local_cluster = "/ann's $data"})["command"],
+              R"(flotilla up --data '/ann'\''s $data' --detach)");
+  }
+  EXPECT_THAT(restarts, ::testing::UnorderedElementsAre(
+                            "pd0: sudo systemctl restart flotilla-pd",
+                            "pd1: sudo systemctl restart flotilla-pd",
+                            "pd0, pd1: sudo systemctl restart flotilla-pd",
+                            "store0: sudo systemctl restart flotilla-store",
+                            "store1: sudo systemctl restart flotilla-store",
+                            "store0, store1: sudo systemctl restart flotilla-store"));
 }
 
 TEST(AdviceTest, CommandsNameAllMembersOfPd) {
@@ -155,6 +203,28 @@ TEST(AdviceTest, PlannedWorkNamesWhatBlocksIt) {
   EXPECT_EQ(PlannedWorkToJson(report)[0]["blocker"], "PD waits for the store to return");
   report.operators.add_running()->set_region_id(7);
   EXPECT_TRUE(PlannedWorkToJson(report).empty()) << "it is no longer planned";
+}
+
+TEST(AdviceTest, ThePlanOfPdFollowsTheRepairsWithoutRepeatingThem) {
+  PdReport report = ReportOfStores(4);
+  report.state.figures[7].set_wanted_voters(4);
+  const auto plan = [&](const char* scheduler, const char* desc, uint64_t region) {
+    steering::v1::PlannedOperator* const planned = report.operators.mutable_plan()->add_operators();
+    planned->set_scheduler(scheduler);
+    planned->set_desc(desc);
+    planned->add_region_ids(region);
+    return planned;
+  };
+  plan("replica-checker", "make-up-replica", 7);
+  plan("replica-checker", "spread-replicas", 8)->set_blocker("paused");
+  plan("balance-leader", "balance-leader", 7)->set_is_partial(true);
+  const cli::Json list = PlannedWorkToJson(report);
+  ASSERT_EQ(list.size(), 3u);
+  EXPECT_EQ(list[0]["what"], "Add a replica");
+  EXPECT_EQ(list[1]["what"], "spread-replicas");
+  EXPECT_EQ(list[1]["blocker"], "replica-checker is paused");
+  EXPECT_EQ(list[2]["blocker"], "not blocked: balance-leader starts it in its next round");
+  EXPECT_EQ(list[2]["partial"], true);
 }
 
 TEST(AdviceTest, AnOperatorIsBlockedByTheStoresThatItNeeds) {

@@ -148,6 +148,15 @@ class MonitorTest : public ::testing::Test {
   Monitor monitor_{{[this] { return &admin_; }, &servers_, &clock_, &metrics_}};
 };
 
+TEST_F(MonitorTest, ShowsThePlanOfPdAndFollowsItsCursor) {
+  steering_.plan.emplace().add_operators()->set_desc("balance-leader");
+  steering_.plan->set_next_after_region(300);
+  Open(page_);
+  RunFor(seconds(2));
+  EXPECT_EQ(page_.state["scheduling"]["planned"][0]["what"], "balance-leader");
+  EXPECT_EQ(steering_.plan_after_region, 300u);
+}
+
 TEST_F(MonitorTest, ShowsAFailedStoreAndItsReturnWhileAnotherOneHangs) {
   Open(page_);
   servers_.hanging = AddressOf(1);
@@ -158,7 +167,7 @@ TEST_F(MonitorTest, ShowsAFailedStoreAndItsReturnWhileAnotherOneHangs) {
   EXPECT_EQ(page_.state["stores"][1]["state"], "unreachable");
   const json problem = page_.state["status"]["problems"][0];
   EXPECT_THAT(problem["text"].get<std::string>(), HasSubstr("store 2"));
-  EXPECT_EQ(problem["command"], "flotilla store show 2");
+  EXPECT_EQ(problem["command"], "sudo systemctl restart flotilla-store");
   EXPECT_EQ(page_.state["scheduling"]["planned"][0]["what"], "Replace the replica on store 2");
 
   servers_.dead.clear();
