@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
@@ -18,7 +19,6 @@
 namespace flotilla::web {
 namespace {
 
-constexpr std::string_view kCookiePrefix = "flotilla_token=";
 constexpr size_t kMostLoginBytes = 1024;
 
 metrics::Counter* RefusalCounter(const Services& services, const char* reason) {
@@ -33,6 +33,17 @@ std::string_view AuthorityOf(std::string_view origin) {
   return Trimmed(scheme == origin.npos ? origin : origin.substr(scheme + 3), "/");
 }
 
+// "NAME=". Browsers share cookies among the ports of a host, so the name includes the port. It is
+// the port that the browser uses, which is the same for all instances behind a proxy.
+std::string CookiePrefixOf(const rpc::HttpMessage& request) {
+  const std::string_view host =
+      request.Header("x-forwarded-host").value_or(request.Header("host").value_or(""));
+  const size_t colon = host.rfind(':');
+  const std::string_view port = colon == host.npos ? "" : host.substr(colon + 1);
+  const bool has_port = !port.empty() && std::all_of(port.begin(), port.end(), absl::ascii_isdigit);
+  return has_port ? fmt::format("flotilla_token_{}=", port) : "flotilla_token=";
+}
+
 // Empty: the request has none.
 std::string TokenIn(const rpc::HttpMessage& request) {
   constexpr std::string_view kBearer = "bearer ";
@@ -41,13 +52,14 @@ std::string TokenIn(const rpc::HttpMessage& request) {
   if (absl::StartsWithIgnoreCase(ToAbsl(authorization), ToAbsl(kBearer))) {
     return std::string(Trimmed(authorization.substr(kBearer.size()), " "));
   }
+  const std::string prefix = CookiePrefixOf(request);
   for (const auto& [name, value] : request.headers) {
     if (name != "cookie") continue;
     for (const absl::string_view part : absl::StrSplit(value, ';')) {
       const std::string_view cookie = Trimmed(FromAbsl(part), " ");
       std::string token;
-      if (cookie.starts_with(kCookiePrefix) &&
-          absl::WebSafeBase64Unescape(ToAbsl(cookie.substr(kCookiePrefix.size())), &token)) {
+      if (cookie.starts_with(prefix) &&
+          absl::WebSafeBase64Unescape(ToAbsl(cookie.substr(prefix.size())), &token)) {
         return token;
       }
     }
@@ -159,7 +171,7 @@ std::string Access::CookieFor(const rpc::HttpMessage& request, std::string_view 
   // A proxy may terminate TLS.
   const bool is_https =
       identity_ != nullptr || request.Header("origin").value_or("").starts_with("https://");
-  return fmt::format("{}{}; Path=/; HttpOnly; SameSite=Strict{}{}", kCookiePrefix,
+  return fmt::format("{}{}; Path=/; HttpOnly; SameSite=Strict{}{}", CookiePrefixOf(request),
                      absl::WebSafeBase64Escape(ToAbsl(token)), is_https ? "; Secure" : "",
                      token.empty() ? "; Max-Age=0" : "");
 }

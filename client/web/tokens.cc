@@ -73,7 +73,11 @@ std::vector<std::string> FieldsOf(std::string_view line) {
 
 // The errors quote nothing: the line may hold a token that was pasted by mistake.
 absl::StatusOr<Caller> ParseTokenLine(const std::vector<std::string>& fields) {
-  if (fields.size() != 3) return absl::InvalidArgumentError("expected NAME ROLE sha256:HASH");
+  // sha256sum appends the name of its input: "-", or "*-" in binary mode.
+  const bool has_input_name = fields.size() == 4 && (fields[3] == "-" || fields[3] == "*-");
+  if (fields.size() != 3 && !has_input_name) {
+    return absl::InvalidArgumentError("expected NAME ROLE sha256:HASH");
+  }
   RETURN_IF_ERROR(CheckTokenName(fields[0]));
   const std::optional<Role> role = ParseRole(fields[1]);
   if (!role.has_value()) return absl::InvalidArgumentError("the role must be read, write or admin");

@@ -41,11 +41,14 @@ bool AwaitStatus(const TestServer& server, const Headers& headers, int status) {
                [&] { return server.Send("GET", "/thing", "", headers).status == status; });
 }
 
-Headers LogIn(const TestServer& server, const std::string& token) {
-  const Reply reply = server.Send("POST", "/api/session", R"({"token":" )" + token + R"(\n"})");
+// Returns `headers` with the cookie.
+Headers LogIn(const TestServer& server, const std::string& token, Headers headers) {
+  const Reply reply =
+      server.Send("POST", "/api/session", R"({"token":" )" + token + R"(\n"})", headers);
   const std::string cookie = reply.Header("set-cookie");
   EXPECT_THAT(cookie, EndsWith("; Path=/; HttpOnly; SameSite=Strict"));
-  return {{"Cookie", "other=1; " + cookie.substr(0, cookie.find(';'))}};
+  headers.emplace_back("Cookie", "other=1; " + cookie.substr(0, cookie.find(';')));
+  return headers;
 }
 
 TEST(AccessTest, EachRoleIncludesTheLowerOnes) {
@@ -95,13 +98,30 @@ TEST(AccessTest, ALoginWorksAtEveryInstanceUntilItsTokenIsRevoked) {
   EXPECT_EQ(first.Send("GET", "/api/session").status, 401);
   EXPECT_EQ(first.Send("POST", "/api/session", R"({"token":"x"})").status, 401);
   EXPECT_EQ(first.Send("POST", "/api/session", R"({"token":1})").status, 400);
-  const Headers cookie = LogIn(first, first.token(Role::kWrite));
+  // Behind a proxy that rewrites Host to the address of each instance.
+  const Headers cookie = LogIn(first, first.token(Role::kWrite), {{"X-Forwarded-Host", "proxy"}});
   EXPECT_EQ(second.Send("GET", "/api/session", "", cookie).body,
             "{\"login\":true,\"name\":\"writer\",\"role\":\"write\"}\n");
   EXPECT_THAT(second.Send("DELETE", "/api/session").Header("set-cookie"), HasSubstr("Max-Age=0"));
   ASSERT_TRUE(RevokeToken(first.token_file(), "writer").ok());
   EXPECT_TRUE(AwaitStatus(first, cookie, 401));
   EXPECT_TRUE(AwaitStatus(second, cookie, 401));
+}
+
+TEST(AccessTest, EachPortOfAHostHasItsOwnCookie) {
+  const TestServer server(&AddGuardedRoutes, {.login = true});
+  const std::string cookies =
+      LogIn(server, server.token(Role::kRead), {{"Host", "[::1]:1"}}).back().second + "; " +
+      LogIn(server, server.token(Role::kWrite), {{"Host", "[::1]:12"}}).back().second + "; " +
+      LogIn(server, server.token(Role::kAdmin), {{"Host", "[::1]"}}).back().second;
+  const auto send = [&](const char* method, const char* host) {
+    return server.Send(method, "/api/session", "", {{"Host", host}, {"Cookie", cookies}});
+  };
+  EXPECT_EQ(send("GET", "[::1]:1").Json().value("role", ""), "read");
+  EXPECT_EQ(send("GET", "[::1]:12").Json().value("role", ""), "write");
+  EXPECT_EQ(send("GET", "[::1]").Json().value("role", ""), "admin");
+  EXPECT_EQ(send("GET", "[::1]:2").status, 401);
+  EXPECT_THAT(send("DELETE", "[::1]:12").Header("set-cookie"), StartsWith("flotilla_token_12=;"));
 }
 
 TEST(AccessTest, RevocationEndsStreamsOfThatTokenOnly) {

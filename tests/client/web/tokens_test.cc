@@ -37,7 +37,8 @@ class TokensTest : public ::testing::Test {
 TEST_F(TokensTest, ReadsFilesAsPeopleSaveThem) {
   for (const std::string& text :
        {"ann read " + hash_, "\xef\xbb\xbf# note\r\n\r\n ann\tread  " + hash_ + " # hers\r\n",
-        "# note\rann READ " + absl::AsciiStrToUpper(hash_) + "\r", "ann\u00a0read " + hash_}) {
+        "# note\rann READ " + absl::AsciiStrToUpper(hash_) + "\r", "ann\u00a0read " + hash_,
+        "ann read " + hash_ + "  -\n", "ann read " + hash_ + " *-\n"}) {
     folder_.Write("tokens", text);
     const absl::StatusOr<Tokens> tokens = ReadTokens(path_);
     ASSERT_TRUE(tokens.ok()) << tokens.status();
@@ -48,6 +49,7 @@ TEST_F(TokensTest, ReadsFilesAsPeopleSaveThem) {
 TEST_F(TokensTest, AnErrorNamesTheLineAndQuotesNoSecret) {
   const std::pair<std::string, std::string> cases[] = {
       {"flt_secret", "expected NAME ROLE"},
+      {"bob read " + hash_ + " admin", "expected NAME ROLE"},
       {"bob read flt_secret", "64 hexadecimal digits"},
       {"bob read " + hash_.substr(0, 70), "64 hexadecimal digits"},
       {"bob none " + hash_, "read, write or admin"},
