@@ -287,6 +287,13 @@ class Page:
             self.mouse("mouseMoved", *(a + (b - a) * step / steps for a, b in zip(start, end)), held=True)
         self.mouse("mouseReleased", *end)
 
+    def touch(self, *points):
+        """A tap on one point (x, y), or a swipe along several."""
+        self.call("Emulation.setTouchEmulationEnabled", enabled=True)
+        for number, (x, y) in enumerate(points):
+            self.call("Input.dispatchTouchEvent", type="touchMove" if number else "touchStart", touchPoints=[{"x": x, "y": y}])
+        self.call("Input.dispatchTouchEvent", type="touchEnd", touchPoints=[])
+
     def press(self, key, *modifiers):
         """key: a character or a name in KEY_CODES."""
         code = KEY_CODES.get(key) or (ord(key.upper()) if key.isalnum() else 0)

@@ -207,6 +207,72 @@ class PlaygroundTest(browser.TestCase):
         page.click("#share")
         self.assertEqual(page.eval("location.hash"), "#start:42:1:0:1,800")
 
+    def test_only_proposals_go_to_a_selected_stale_leader(self):
+        page = self.open_run("start:1:5:1:0,0:campaign:1,450:partition:1,450:campaign:2,1000")
+        page.wait_text("#summary", "n1 leads term 1, n2 leads term 2")
+        page.click("summary", "Membership")
+        page.choose("#member-5", "Learner")
+        for button in ("#propose", "#change-members", "#transfer"):
+            page.click(button)
+        self.assertEqual(page.eval("playground.then(page => page.run.actions.slice(3).map(action => action.command))"),
+                         ["propose:1:x=1", "members:2:1234:5:0", "transfer:2:1"])
+
+    def test_a_removed_node_is_shown_campaigning(self):
+        page = self.open_run("start:1:3:1:1,0:campaign:1,450:partition:3,450:members:1:12::0,800")
+        self.assertEqual(state_of(page)["nodes"][0]["voters"], [1, 2])
+        self.assertEqual(column(run_for(page, 1000), "role")[2], "PreCandidate")
+        self.assertEqual(page.texts(".node .label")[2], "Pre-candidate")
+
+    def test_the_address_never_names_another_run(self):
+        page = self.open_run(ELECTED, reduced_motion=True)
+        page.click("summary", "New run")
+        for button in ("#stop", "#start", "#log-repair"):
+            page.click("#share")
+            self.assertIn("#start:", page.eval("location.href"))
+            page.click(button)
+            self.assertEqual(page.eval("location.href"), self.url, button)
+
+    def test_a_crash_report_includes_the_action_or_the_time_that_crashed(self):
+        for button, end in (("#restart", "450:restart:1,450"), ("#step", "1450")):
+            page = self.open_run(ELECTED)
+            page.allow("simulated trap")
+            page.eval("playground.then(page => { page.run.core.call = () => { throw new Error('simulated trap'); }; })")
+            page.click(button)
+            self.assertEqual(page.wait_text("#failure", "#").split("#")[1], f"start:1:5:1:1,0:campaign:1,{end}")
+
+    def test_scrolling_the_messages_keeps_the_selection_and_plays_on(self):
+        page = self.open_run("start:1:3:1:1,0:campaign:1,0")
+        # The run plays, but its messages stay in flight.
+        page.eval("performance.now = () => 0, 0")
+        page.click("#messages button", "n1→n2")
+        page.click("#play")
+        x, y = page.center("#messages button", "n1→n3")
+        for gesture in (lambda: page.click_at(x, y + 60), lambda: page.touch((x, y), (x, y + 30), (x, y + 60))):
+            gesture()
+            self.assertEqual((page.text("#play"), page.texts("#messages [aria-pressed=true] span")),
+                             ("Pause", ["n1→n2 PreVoteRequest"]))
+        page.touch(page.center("#messages button", "n1→n3"))
+        page.wait_text("#message-text", "1->3")
+        self.assertEqual(page.text("#play"), "Play")
+
+    def test_a_phone_shows_the_progress_that_log_repair_explains(self):
+        page = self.open_run("log-repair", width=360, reduced_motion=True)
+        for _ in range(4):
+            page.click("#guide-next")
+        page.wait_text("#guide-text", "entry 5 next")
+        self.assertIn("match 0, next 5", page.eval("document.querySelector('#logs-card').innerText"))
+        page.screenshot("playground-log-repair-360", full_page=True)
+
+    def test_space_plays_and_pauses_after_a_click_on_a_node(self):
+        page = self.open_run(ELECTED)
+        select_node(page, 2)
+        for label in ("Pause", "Play"):
+            page.press(" ")
+            self.assertEqual(page.text("#play"), label)
+        page.press("Tab")
+        page.press(" ")
+        self.assertEqual((page.text("#node-title"), page.text("#play")), ("n3 · Follower", "Play"))
+
     def test_keyboard_steps_and_plays(self):
         page = self.open_run("start:1:3:1:1,0")
         page.press(".")
@@ -256,6 +322,7 @@ class PlaygroundTest(browser.TestCase):
                 self.assertEqual((len(page.texts(".node")), page.texts("#notice *")), (5, []))
         page.goto(f"{self.url}#start:1:1:1:1,0:campaign:1,0:propose:1:%ZZ,0:propose:1:%3Cb%3Ex,600000")
         page.wait_text("#clock", "600.000 s")
+        self.assertEqual(page.text("#notice"), "")
         self.assertEqual(page.texts(".entry bdi"), ["∅", "%ZZ", "<b>x"])
         page.click("#play")
         page.wait_text("#notice", "ends after 10 minutes")

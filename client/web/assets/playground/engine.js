@@ -100,6 +100,8 @@ class Run {
     this.applied = 0;
     /** The latest time that this run has reached. */
     this.end = 0;
+    /** The time that the simulation was last asked to reach; after a crash, `state` is older. */
+    this.goal = 0;
     this.execute(this.start);
     /** @type {State} */
     this.state = this.execute('state');
@@ -120,7 +122,7 @@ class Run {
   /** @param {string} start */
   begin(start) {
     this.execute(start);
-    Object.assign(this, {start, actions: [], applied: 0, end: 0});
+    Object.assign(this, {start, actions: [], applied: 0, end: 0, goal: 0});
     this.refresh();
   }
 
@@ -129,6 +131,7 @@ class Run {
    * @param {number} time
    */
   seek(time) {
+    this.goal = time;
     if (time < this.state.now_ms) {
       this.execute(this.start);
       this.applied = 0;
@@ -145,8 +148,8 @@ class Run {
   /** Advances to the next visible change or recorded action. */
   step() {
     const next = this.actions[this.applied];
-    const limit = Math.min(this.state.now_ms + MAX_STEP_MS, next ? next.at : MAX_TIME_MS);
-    this.execute(`step:${limit}`);
+    this.goal = Math.min(this.state.now_ms + MAX_STEP_MS, next ? next.at : MAX_TIME_MS);
+    this.execute(`step:${this.goal}`);
     this.refresh();
     this.seek(this.state.now_ms);
   }
@@ -157,17 +160,24 @@ class Run {
    */
   act(command) {
     const at = this.state.now_ms;
-    this.execute(`${at}:${command}`);
-    this.actions.length = this.applied++;
-    this.actions.push({at, command});
+    const recorded = this.actions;
+    // Recorded first, so that the report of a crash includes the action.
+    this.actions = [...recorded.slice(0, this.applied), {at, command}];
+    try {
+      this.execute(`${at}:${command}`);
+    } catch (error) {
+      if (error instanceof Refusal) this.actions = recorded;
+      throw error;
+    }
+    this.applied++;
     this.end = at;
     this.refresh();
   }
 
-  /** The run and its current time, as the fragment of a link. */
-  toFragment() {
+  /** The run as the fragment of a link that opens at `time`. */
+  toFragment(time = this.state.now_ms) {
     const actions = this.actions.map(({at, command}) => `${at}:${command}`);
-    return [this.start, ...actions, this.state.now_ms].join(',');
+    return [this.start, ...actions, time].join(',');
   }
 
   /**
@@ -187,8 +197,8 @@ class Run {
     for (const action of actions) {
       const parts = /^(\d+):(.+)$/.exec(action);
       if (!parts) throw new Refusal(`"${action.slice(0, 40)}" is not TIME:ACTION`);
-      this.execute(action);
       this.applied = this.actions.push({at: Number(parts[1]), command: parts[2]});
+      this.execute(action);
     }
     this.refresh();
     this.seek(Number(time));

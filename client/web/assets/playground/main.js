@@ -76,7 +76,7 @@ class Playground {
     } catch (error) {
       if (!(error instanceof Refusal)) {
         showFailure(`The simulation failed: ${this.run.core.output || error}. Please report this ` +
-            `run: #${this.run.toFragment()}`);
+            `run: #${this.run.toFragment(this.run.goal)}`);
         throw error;
       }
       this.notify(`Not possible: ${error.message}.`);
@@ -163,6 +163,7 @@ class Playground {
   }
 
   openLocation() {
+    this.notify('');
     const fragment = location.hash.slice(1);
     const guide = GUIDES.find(({id}) => id === fragment);
     if (guide) return this.beginGuide(guide);
@@ -190,17 +191,22 @@ class Playground {
         () => this.notify('Copy the selected link. It opens this run at this moment.'));
   }
 
+  /** The run has changed, so a reload or a copy of the address would open another one. */
+  forgetLink() {
+    byId('link').hidden = true;
+    if (location.hash) history.replaceState(null, '', location.href.split('#')[0]);
+  }
+
   // --- Actions ---
 
   /** @param {string} command */
   act(command) {
     this.run.act(command);
     this.guided = null;
-    byId('link').hidden = true;
+    this.forgetLink();
   }
 
-  leader() {
-    const leader = proposalTarget(this.run.state, this.selected.node);
+  leaderId(leader = leaderOf(this.run.state)) {
     if (!leader) throw new Refusal('there is no leader; wait for an election or start one');
     return leader.id;
   }
@@ -250,7 +256,8 @@ class Playground {
     // The round trip replaces half a surrogate pair, which has no percent-encoding.
     const text = new TextDecoder().decode(new TextEncoder().encode(field.value));
     const value = encodeURIComponent(text.trim() || field.placeholder).replace(/%3D/g, '=');
-    this.act(`propose:${this.leader()}:${value}`);
+    const target = proposalTarget(this.run.state, this.selected.node);
+    this.act(`propose:${this.leaderId(target)}:${value}`);
     field.value = '';
   }
 }
@@ -302,12 +309,12 @@ function connectButtons(page) {
     'restart': () => page.act(`restart:${page.node().id}`),
     'isolate': () => page.toggleIsolation(),
     'campaign': () => page.act(`campaign:${page.node().id}`),
-    'transfer': () => page.act(`transfer:${page.leader()}:${page.node().id}`),
+    'transfer': () => page.act(`transfer:${page.leaderId()}:${page.node().id}`),
     'partition': () => page.cutOffChosen(),
     'heal': () => page.act('heal'),
-    'change-members': () => page.act(['members', page.leader(), chosenMembers('Voter'),
+    'change-members': () => page.act(['members', page.leaderId(), chosenMembers('Voter'),
       chosenMembers('Learner'), flag('stay-joint')].join(':')),
-    'leave': () => page.act(`leave:${page.leader()}`),
+    'leave': () => page.act(`leave:${page.leaderId()}`),
   };
   for (const action of ['drop', 'delay', 'deliver', 'duplicate']) {
     buttons[action] = () => page.act(`${action}:${page.selected.message}`);
@@ -318,7 +325,10 @@ function connectButtons(page) {
   }
   for (const guide of GUIDES) {
     byId('guides').append(html('button', {id: guide.id}, guide.title));
-    buttons[guide.id] = () => page.beginGuide(guide);
+    buttons[guide.id] = () => {
+      page.beginGuide(guide);
+      page.forgetLink();
+    };
   }
   for (const [id, handler] of Object.entries(buttons)) listen(page, id, 'click', handler);
 }
@@ -326,13 +336,17 @@ function connectButtons(page) {
 /** @param {Playground} page */
 function connectInputs(page) {
   const selectMessage = (/** @type {Event} */ event) => {
+    // The list's scrollbar or blank area.
+    if (!targetId(event)) return;
     page.setPlaying(false);
     page.selected.message = targetId(event);
   };
   // A moving message may have left the pointer before a click is complete.
   listen(page, 'packets', 'pointerdown', selectMessage);
-  listen(page, 'messages', 'pointerdown', selectMessage);
-  listen(page, 'messages', 'focusin', () => page.setPlaying(false));
+  // A touch may begin a swipe that scrolls the list, so it selects only with its click.
+  listen(page, 'messages', 'pointerdown', (event) =>
+    /** @type {PointerEvent} */ (event).pointerType === 'mouse' && selectMessage(event));
+  listen(page, 'messages', 'focusin', (event) => targetId(event) && page.setPlaying(false));
   listen(page, 'messages', 'click', selectMessage);
   listen(page, 'nodes', 'click', (event) => (page.selected.node = targetId(event)));
   listen(page, 'timeline', 'input', () => {
@@ -343,13 +357,17 @@ function connectInputs(page) {
   listen(page, 'rates', 'change', () =>
     page.act(['rates', ...FAULTS.map((_, i) => byId(`rate-${i}`).value)].join(':')));
   listen(page, 'propose-form', 'submit', () => page.propose());
-  listen(page, 'new-form', 'submit', () => page.begin(['start', byId('seed').valueAsNumber,
-    byId('count').valueAsNumber, flag('pre-vote'), flag('check-quorum')].join(':')));
+  listen(page, 'new-form', 'submit', () => {
+    page.begin(['start', byId('seed').valueAsNumber, byId('count').valueAsNumber,
+      flag('pre-vote'), flag('check-quorum')].join(':'));
+    page.forgetLink();
+  });
   addEventListener('hashchange', () => page.attempt(() => page.openLocation()));
   addEventListener('keydown', (event) => {
     const target = /** @type {Element} */ (event.target);
     if (event.ctrlKey || event.metaKey || event.altKey || target.matches('input, select')) return;
-    if (target.matches('.node') && [' ', 'Enter'].includes(event.key)) {
+    // A click leaves the focus on the selected node, where Space must still play.
+    if (target.matches('.node[aria-pressed="false"]') && [' ', 'Enter'].includes(event.key)) {
       page.attempt(() => (page.selected.node = targetId(event)));
     } else if (event.key === '.') {
       byId('step').click();

@@ -101,11 +101,10 @@ function logCell(node, index) {
 }
 
 /** @param {RaftNode | undefined} leader @param {RaftNode} node */
-function progressCell(leader, node) {
+function progressText(leader, node) {
   const peer = leader && leader !== node && leader.progress.find(({id}) => id === node.id);
   const probing = peer && peer.state === 'Probe' ? ', probing' : '';
-  return html('td', {class: 'progress'},
-      peer ? `match ${peer.match}, next ${peer.next}${probing}` : '');
+  return peer ? `match ${peer.match}, next ${peer.next}${probing}` : '';
 }
 
 /**
@@ -162,11 +161,16 @@ class Panels {
     const indexes = Array.from({length: last - first + 1}, (_, i) => first + i);
     const scroller = byId('logs-scroller');
     const atEnd = scroller.scrollLeft + scroller.clientWidth >= scroller.scrollWidth - 4;
+    const title = leader ? `Progress at n${leader.id}` : '';
     byId('logs').replaceChildren(
         html('tr', {}, html('th', {}, 'Index'), ...indexes.map((i) => html('th', {}, String(i))),
-            html('th', {class: 'progress'}, leader ? `Progress at n${leader.id}` : '')),
+            html('th', {class: 'progress'}, title)),
         ...state.nodes.map((node) => html('tr', {}, html('th', {scope: 'row'}, `n${node.id}`),
-            ...indexes.map((index) => logCell(node, index)), progressCell(leader, node))));
+            ...indexes.map((index) => logCell(node, index)),
+            html('td', {class: 'progress'}, progressText(leader, node)))));
+    const peers = state.nodes.filter((node) => progressText(leader, node));
+    byId('progress').replaceChildren(...(peers.length ? [title] : []),
+        ...peers.map((node) => html('div', {}, `n${node.id}: ${progressText(leader, node)}`)));
     if (atEnd) scroller.scrollLeft = scroller.scrollWidth;
   }
 

@@ -66,10 +66,11 @@ function termClass(term) {
 function roleOf(state, node) {
   const {voters, outgoing, learners} = membersOf(state);
   if (node.stopped) return 'Stopped';
-  if (node.role === 'Leader') return 'Leader';
+  // A node that has not learned of its removal or demotion still campaigns.
+  if (node.role === 'PreCandidate') return 'Pre-candidate';
+  if (node.role !== 'Follower') return node.role;
   if (learners.includes(node.id)) return 'Learner';
-  if (!voters.includes(node.id) && !outgoing.includes(node.id)) return 'Not a member';
-  return node.role === 'PreCandidate' ? 'Pre-candidate' : node.role;
+  return voters.includes(node.id) || outgoing.includes(node.id) ? 'Follower' : 'Not a member';
 }
 
 /**
