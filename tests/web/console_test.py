@@ -2,46 +2,20 @@
 """The console in Chromium, against real clusters. tests/client/web/cluster tests its backend, and
 tests/bench/console.py measures its speed."""
 import http.server
-import math
 import os
 import re
 import signal
 import threading
-import unittest
 import urllib.parse
 import urllib.request
 
 import browser
-from console_cluster import ROOT, Cluster
+from console_cluster import Cluster
+from console_page import ClusterCase, EmptyPage, confirm, model, ring_point, screenshots, stop_clock, wait_for_dot_on_store
 
 MARKUP = "<img src=x onerror=alert(1)>"
 # Of a connection that the test breaks.
 NETWORK_ERRORS = r"net::ERR_(CONNECTION_|INCOMPLETE_CHUNKED|EMPTY_RESPONSE)"
-
-
-def model(page, expression):
-    """Waits until an expression over the page's `model` is true, and returns its value."""
-    return page.wait(f"import('./console/model.js').then(({{model}}) => {expression})")
-
-
-def ring_point(page, index, count, radius=0.93):
-    """In the index-th of `count` regions of equal size; by default on the leaders' track."""
-    page.wait("document.querySelector('canvas').getAttribute('aria-busy') === 'false'")
-    box = page.eval("document.querySelector('canvas').getBoundingClientRect().toJSON()")
-    angle, distance = 2 * math.pi * (index + 0.5) / count, radius * (box["width"] / 2 - 52)
-    return box["x"] + box["width"] / 2 + distance * math.sin(angle), box["y"] + box["height"] / 2 - distance * math.cos(angle)
-
-
-def confirm(page):
-    page.click("dialog .primary")
-    page.wait("!document.querySelector('dialog')")
-
-
-class ClusterCase(browser.TestCase):
-    def view(self, name, **options):
-        page = self.open(f"{self.cluster.web.url}#/{name}", **options)
-        model(page, "model.status.complete")
-        return page
 
 
 class ConsoleTest(ClusterCase):
@@ -79,19 +53,35 @@ class ConsoleTest(ClusterCase):
 
     def test_every_view_fits_a_desktop_and_a_phone(self):
         region = self.region_of("a")["id"]
+        self.http("PUT", "raw/fits", b'{"name":"Ada","roles":["read","write"]}')
         page = self.view("overview")
-        expected = {"overview": "4 of 4", "ring": "leaders / replicas", "keys": "Key or prefix", "region": "Busiest first",
-                    f"region/{region}": "Last index", "scheduling": "replica-checker", "settings": "schedule.max-replicas"}
+        login = self.open()
+        login.allow("status of 401")
+        login.goto(self.guarded.url)
+        login.wait_text(".login", "Log in")
+        expected = {"overview": "4 of 4", f"ring?region={region}": "leaders / replicas", "keys?q=fits": "0 entries",
+                    "region": "Busiest first", "scheduling": "replica-checker", "settings": "schedule.max-replicas",
+                    f"region/{region}": "Last index"}
         for width in (1280, 375):
             page.resize(width, 800)
             for name, text in expected.items():
                 page.goto(f"{self.cluster.web.url}#/{name}")
                 page.wait_text("main", text)
-                self.assertEqual(page.text("nav [aria-current=page]").lower(), name.split("/")[0])
+                self.assertEqual(page.text("nav [aria-current=page]").lower(), re.match(r"\w+", name)[0])
                 self.assertLessEqual(page.eval("document.documentElement.scrollWidth"), width, name)
                 unnamed = page.eval("""[...document.querySelectorAll('input, select, button, canvas')].filter(
                     e => !e.getAttribute('aria-label') && !(e.labels || []).length && !e.matches('button:not(:empty)')).length""")
                 self.assertEqual(unnamed, 0, name)
+                screenshots(page, name.split("?")[0].replace(f"/{region}", "-detail"))
+            self.assertLessEqual(page.eval("document.querySelector('[aria-label=\"Raft messages\"] table').offsetWidth"), width)
+            page.click("button", "Move…")
+            page.wait_text("dialog .preview", "receives a snapshot")
+            self.assertTrue(page.eval("[...document.querySelectorAll('dialog')].every(e => e.scrollWidth <= e.clientWidth)"))
+            screenshots(page, "dialog")
+            page.press("Escape")
+            login.resize(width, 800)
+            self.assertLessEqual(login.eval("document.documentElement.scrollWidth"), width)
+            screenshots(login, "login")
         self.assertEqual(page.eval("document.querySelector('nav a:last-child').href"), self.cluster.web.url + "playground/")
 
     def test_the_theme_follows_the_system_until_one_is_chosen(self):
@@ -126,7 +116,7 @@ class ConsoleTest(ClusterCase):
         try:
             page.wait_text(f"[aria-label=Stores] tr[data-key='{store}']", "unreachable")
             page.wait_text(".problem", f"Store {store} at 127.0.0.1")
-            page.wait_text(".problem code", f"flotilla --pd 127.0.0.1:{self.cluster.base} store show {store}")
+            page.wait_text(".problem code", "sudo systemctl restart flotilla-store")
             page.click(".problem a", "Show its regions")
             page.wait_text(f".node[data-store='{store}'][aria-pressed=true]", "down")
             page.goto(f"{self.cluster.web.url}#/region/{region['id']}")
@@ -148,14 +138,27 @@ class ConsoleTest(ClusterCase):
         page.drag(ring_point(page, 0, len(regions)), page.center(f".node[data-store='{target}']"))
         page.wait_text("dialog .preview", f"Store {target} receives a snapshot")
         self.assertEqual(self.cluster.cli("operator", "list")["operators"], [])
+        stop_clock(page)
         confirm(page)
         page.wait_text(".changes", f"Region {region['id']} moved from store {region['leader']} to store {target}")
+        wait_for_dot_on_store(page, region["leader"])
+        page.eval("clock += 1399, dots.length = 0")
+        wait_for_dot_on_store(page, target)
         self.assertEqual({peer["store"] for peer in self.cluster.cli("region", "show", region["id"])["peers"]},
                          set(region["stores"][1:]) | {target})
         page.click(".selection a", "Raft state")
         page.wait_text("[aria-label='Operator history']", f"on store {target}")
         page.click("nav a", "Settings")
         page.wait_text(".audit", f"begin to change region {region['id']}")
+
+    def test_a_tap_selects_a_region_and_a_swipe_does_not(self):
+        page = self.view("ring?space=0&size=equal", width=590)
+        regions = model(page, "model.regions.filter((region) => region.space === 0)")
+        page.touch(ring_point(page, 1, len(regions)))
+        page.wait_text(".selection h2", f"Region {regions[1]['id']}")
+        x, y = ring_point(page, 0, len(regions))
+        page.touch((x, y), (x, y - 30), (x, y - 60))
+        self.assertEqual((page.text(".selection h2"), page.texts("dialog")), (f"Region {regions[1]['id']}", []))
 
     def test_dropping_a_leader_on_a_follower_offers_a_transfer(self):
         page = self.view("ring?space=0&size=equal")
@@ -204,8 +207,7 @@ class ConsoleTest(ClusterCase):
             one.wait("document.querySelector('canvas').getAttribute('aria-busy') === 'false'")
             one.eval("""window.moved = 0, new MutationObserver(([{target}]) => { moved += target.ariaBusy === 'true'; })
                 .observe(document.querySelector('canvas'), {attributeFilter: ['aria-busy']})""")
-        # Its clock stands still, so that an animation lasts however slow the machine is.
-        page.eval("performance.now = ((now) => () => now)(performance.now()), 0")
+        stop_clock(page)
         page.allow("status of 409")
         page.click("button", "Split…")
         page.fill("dialog [name=key]", "a")
@@ -215,8 +217,11 @@ class ConsoleTest(ClusterCase):
         page.wait_text("dialog .preview", 'the keys before "x"')
         confirm(page)
         page.wait_text(".changes", "was split off")
-        page.wait("moved > 0")
+        page.wait("moved > 0 && labels.has('split')")
+        page.eval("clock += 2000")
+        page.wait("document.querySelector('canvas').ariaBusy === 'false' && !labels.has('merge')")
         self.cluster.cli("region", "merge", self.region_of("x")["id"], "--into", self.region_of("w")["id"])
+        page.wait("labels.has('merge')")
         still.wait_text(".changes", "was merged into its neighbour")
         self.assertEqual(still.eval("moved"), 0)
 
@@ -272,6 +277,19 @@ class ConsoleTest(ClusterCase):
             url.includes('locate') && failures-- > 0 ? Promise.reject(new Error()) : fetch(url, options))(fetch, 1), 0""")
         page.goto(f"{self.cluster.web.url}#/keys?q=found")
         page.wait_text("[aria-label=Replicas]", "leader")
+
+    def test_keys_can_be_loaded_again_after_an_outage(self):
+        self.http("PUT", "raw/again", b"back")
+        page = self.view("overview")
+        page.eval("""window.down = true, window.fetch = ((fetch) => (url, options) =>
+            down ? Promise.reject(new Error()) : fetch(url, options))(fetch), 0""")
+        page.goto(f"{self.cluster.web.url}#/keys?q=again")
+        page.until(lambda: len(page.texts("main [role=alert]")) == 2, "both errors")
+        page.eval("down = false")
+        page.click("[aria-label^=Keys] button", "Try again")
+        page.wait_text(".keys a", "again")
+        page.click("[aria-label=Key] button", "Try again")
+        page.wait_text(".value", "back")
 
     def test_a_merge_is_told_from_a_region_that_pd_drops_during_a_split(self):
         page = self.view("settings")
@@ -422,6 +440,25 @@ class ConsoleTest(ClusterCase):
         page.click("button", "Log out")
         page.wait_text(".login", "Log in")
 
+    def test_a_changed_role_reaches_an_open_page(self):
+        def change_role(role):
+            changed = self.token_file.with_suffix(".new")
+            changed.write_text(re.sub(r"(?m)^read-user \w+", f"read-user {role}", self.token_file.read_text()))
+            changed.replace(self.token_file)
+            page.wait("role => fetch('api/session').then((r) => r.json()).then((session) => session.role === role)", role)
+        page = self.log_in(self.tokens["read"], "settings?filter=max-merge-operators")
+        page.allow(f"status of 403|{NETWORK_ERRORS}")
+        change_role("admin")
+        try:
+            page.click("button", "Edit")
+            page.wait_text("dialog", "New value")
+            self.assertIn("(admin)", page.text("#user"))
+        finally:
+            change_role("read")
+        page.click("dialog .primary")
+        page.wait_text("dialog [role=alert]", "requires the role admin")
+        self.assertIn("(read)", page.text("#user"))
+
     def test_another_site_can_neither_change_nor_read(self):
         site = http.server.ThreadingHTTPServer(("127.0.0.1", 0), EmptyPage)
         threading.Thread(target=site.serve_forever, daemon=True).start()
@@ -441,54 +478,6 @@ class ConsoleTest(ClusterCase):
                 {action, method: 'POST'})).submit()""", url + "api/schedulers/split-checker/pause")
             page.wait_text("body", "PERMISSION_DENIED")
         self.assertTrue(self.cluster.cli("scheduler", "why", "split-checker")["enabled"])
-
-
-class EmptyPage(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.send_header("Content-Type", "text/html")
-        self.end_headers()
-        self.wfile.write(b"<!DOCTYPE html><title>Another site</title><p>Another site")
-
-    def log_message(self, *arguments):
-        pass
-
-
-class ManyRegionsTest(ClusterCase):
-    def test_ten_thousand_regions_are_drawn_zoomed_and_updated(self):
-        self.cluster = Cluster(stores=1)
-        self.addCleanup(self.cluster.close)
-        self.cluster.split(9999)
-        page = self.view("ring?space=0&size=equal")
-        page.wait_text(".count", "10,000 regions")
-        self.assertTrue(model(
-            page, "model.regions.filter((r) => r.space === 0).every((r, i, all) => !i || all[i - 1].key < r.key)"))
-        self.assertLess(page.eval("document.querySelectorAll('*').length"), 1000)
-        page.eval("""window.fills = 0,
-            CanvasRenderingContext2D.prototype.fill = new Proxy(CanvasRenderingContext2D.prototype.fill,
-            {apply: (fill, pen) => { fills += 1; fill.call(pen); }})""")
-        fills = page.eval("""fills = 0, document.querySelector('[aria-label="Zoom out"]').click(),
-            new Promise((done) => requestAnimationFrame(() => done(fills)))""")
-        self.assertTrue(50 < fills < 1000, f"{fills} shapes in a frame")
-
-        page.click_at(*ring_point(page, 2500, 10000))
-        self.assertAlmostEqual(int(page.wait_text(".selection code", "many/")[5:]), 2500, delta=20)
-        for _ in range(8):
-            page.press("+")
-        page.wait_text(".zoom", "256×")
-        key = page.text(".selection code")
-        page.click_at(*ring_point(page, 3100, 10000))
-        page.until(lambda: 0 < int(page.text(".selection code")[5:]) - int(key[5:]) < 4, "a region beside it")
-        self.cluster.cli("region", "split", key + "5")
-        page.wait_text(".count", "10,001 regions")
-
-
-class AssetsTest(unittest.TestCase):
-    def test_all_assets_stay_below_500_kb(self):
-        """The WebAssembly core is generated, and so not among them."""
-        files = [file for file in (ROOT / "client" / "web" / "assets").rglob("*") if file.is_file()]
-        self.assertIn("index.html", [file.name for file in files])
-        self.assertLess(sum(file.stat().st_size for file in files), 500_000)
 
 
 if __name__ == "__main__":

@@ -31,6 +31,8 @@ export const session = {
   role: "",
   /** The server refused the cookie. */
   onExpired: () => {},
+  /** The token's role has changed while the page was open. */
+  onRoleChanged: () => {},
 };
 
 /** @param {string} role */
@@ -63,6 +65,8 @@ export async function request(method, url, body, headers) {
   }
   if (response.ok) return json;
   if (response.status === 401 && session.role) session.onExpired();
+  // The token may have a lower role by now.
+  if (response.status === 403 && url !== "api/session") await loadSession().catch(() => {});
   throw new ApiError(response.status, { message: response.statusText, ...json.error });
 }
 
@@ -74,7 +78,9 @@ export async function loadSession(token) {
   const answer = token === undefined
     ? await request("GET", "api/session")
     : await request("POST", "api/session", { token });
+  const before = session.role;
   Object.assign(session, answer);
+  if (before && before !== session.role) session.onRoleChanged();
 }
 
 /**

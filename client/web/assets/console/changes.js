@@ -152,7 +152,8 @@ export function regionActions(region) {
     (isPossible ? {} : { obstacle });
   return h("div.row", {},
     action("Move…", "admin", () => openMove(region),
-      unless(spareStores(region).length, "Every store has a replica of this region.")),
+      unless(spareStores(region).length,
+        "Every store has a replica of this region. Add a store to move one.")),
     action("Transfer leader…", "admin", () => openTransfer(region),
       unless(successors(region).length, "The region has no other voter.")),
     action("Split…", "admin", () => space && openSplit(region, space),

@@ -7,7 +7,7 @@ import {
 import { dataUrl, openDeletion, openEditor, ttlLeft } from "./key_editor.js";
 import { lagText, regionFollower, roleBadge } from "./region.js";
 import {
-  action, card, empty, errorNote, errorText, facts, regionLink, storeChip, table,
+  action, card, empty, errorText, errorWithRetry, facts, regionLink, storeChip, table,
 } from "./widgets.js";
 
 /** @typedef {import("./key_editor.js").Key} Key */
@@ -160,7 +160,8 @@ export function keyDetail(update, onReload) {
         ["Region", follower.id ? regionLink(follower.id) : NONE],
       ]), valueTabs(entry, form, choose, forms))
       : card("Key", entry === null && create, name,
-        error ? errorNote(error) : empty(entry === null ? "This key does not exist." : "Loading.")),
+        error ? errorWithRetry(error, reload)
+          : empty(entry === null ? "This key does not exist." : "Loading.")),
     replicasCard(follower)];
   }
 

@@ -5,7 +5,7 @@ import { bytesToNodes, counted, fromHex, toBytes, toHex } from "./format.js";
 import { keyDetail } from "./key_detail.js";
 import { dataUrl } from "./key_editor.js";
 import { model } from "./model.js";
-import { card, empty, errorNote, errorText, field, linkTo } from "./widgets.js";
+import { card, empty, errorNote, errorText, errorWithRetry, field, linkTo } from "./widgets.js";
 
 /** @typedef {import("./key_editor.js").Key} Key */
 
@@ -58,7 +58,8 @@ function keyList(update) {
       h("a.mono", { href: hrefOf(hex), "aria-current": hex === selected && "true" },
         bytesToNodes(fromHex(hex), 200))));
     return card("Keys with this prefix", pager || (keys && counted(keys.length, "key")),
-      error ? errorNote(error)
+      // Without a prefix, the input was invalid.
+      error ? (prefix ? errorWithRetry(error, load) : errorNote(error))
         : items.length ? h("ul.keys", { key: cursors.length }, items)
           : empty(keys ? "No key has this prefix." : "Loading."));
   }

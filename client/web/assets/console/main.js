@@ -178,6 +178,7 @@ function applyTheme(step) {
 }
 
 session.onExpired = () => showLogin("The token is no longer valid.");
+session.onRoleChanged = render;
 byId("theme").onclick = () => applyTheme(1);
 byId("skip").onclick = () => byId("view").focus();
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", render);

@@ -6,7 +6,7 @@ import { changeText, model, placeText, spaceName } from "./model.js";
 import { regionBadges, regionList, replicaChips } from "./region_list.js";
 import { RingCanvas } from "./ring_canvas.js";
 import {
-  card, empty, facts, linkTo, obstacleTo, regionLink, storeChip, storeState, toast,
+  card, currentObstacleTo, empty, facts, linkTo, regionLink, storeChip, storeState, toast,
 } from "./widgets.js";
 
 /** @typedef {import("./model.js").Region} Region */
@@ -14,8 +14,8 @@ import {
 const CHANGES_SHOWN = 6;
 
 /** @param {Region} region @param {number} from @param {number} to */
-function onDrop(region, from, to) {
-  const obstacle = obstacleTo("admin");
+async function onDrop(region, from, to) {
+  const obstacle = await currentObstacleTo("admin");
   if (obstacle) toast(obstacle);
   else if (!region.stores.includes(to)) openMove(region, from, to);
   else if (from === region.leader && !region.learners.includes(to)) openTransfer(region, to);

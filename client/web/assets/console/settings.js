@@ -4,8 +4,8 @@ import { h, input, patch, select } from "./dom.js";
 import { clock } from "./format.js";
 import { model } from "./model.js";
 import {
-  action, badge, card, empty, errorNote, errorText, facts, field, linkTo, obstacleTo, openDialog,
-  table, toast,
+  action, badge, card, empty, errorText, errorWithRetry, facts, field, linkTo, obstacleTo,
+  openDialog, table, toast,
 } from "./widgets.js";
 
 /** @typedef {import("./model.js").Option} Option */
@@ -96,9 +96,7 @@ export function settingsView() {
 
   function auditContent() {
     if (!hasRole("admin")) return empty(obstacleTo("admin") || "");
-    if (error) {
-      return [errorNote(error), h("button.compact", { onclick: loadAudit }, "Try again")];
-    }
+    if (error) return errorWithRetry(error, loadAudit);
     if (!entries || !entries.length) return empty(entries ? "No changes yet." : "Loading.");
     return h("ol.audit", { tabindex: 0 }, entries.map(auditItem));
   }

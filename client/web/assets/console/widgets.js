@@ -1,5 +1,5 @@
 // The parts that views are made of.
-import { ApiError, hasRole, session } from "./api.js";
+import { ApiError, hasRole, loadSession, session } from "./api.js";
 import { byId, h, patch } from "./dom.js";
 import { sentence } from "./format.js";
 import { colourOf, findStore, model } from "./model.js";
@@ -111,6 +111,12 @@ export function errorText(error) {
 /** @param {string} text */
 export const errorNote = (text) => h("p.note.bad", { role: "alert" }, text);
 
+/** @param {string} text @param {() => unknown} retry */
+export function errorWithRetry(text, retry) {
+  return h("div.stack", {}, errorNote(text),
+    h("p", {}, h("button.compact", { type: "button", onclick: retry }, "Try again")));
+}
+
 /**
  * A button that changes something. If it cannot be used, it stays focusable and gives the reason.
  * @param {string} label
@@ -122,7 +128,8 @@ export function action(label, role, run, { about, obstacle } = {}) {
   const reason = obstacleTo(role) || obstacle;
   const onclick = async () => {
     try {
-      if (reason) toast(reason);
+      const refusal = (await currentObstacleTo(role)) || obstacle;
+      if (refusal) toast(refusal);
       else await run();
     } catch (error) {
       toast(errorText(error), "bad");
@@ -145,6 +152,19 @@ export function action(label, role, run, { about, obstacle } = {}) {
 export function obstacleTo(role) {
   if (!hasRole(role)) return `This needs the role ${role}; your token has ${session.role}.`;
   return model.connection === "live" ? undefined : "The server is not reachable.";
+}
+
+/**
+ * Asks the server before it refuses for the role, which may have been raised since the login.
+ * @param {string} role
+ */
+export async function currentObstacleTo(role) {
+  try {
+    if (!hasRole(role)) await loadSession();
+  } catch (error) {
+    return errorText(error);
+  }
+  return obstacleTo(role);
 }
 
 /**
