@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Measures the console in headless Chromium, against a real cluster of one PD member and four stores on this machine.
 
-Prints the table of docs/console.md. With --screenshots it takes that page's pictures instead.
+Prints the table of docs/console.md, and exits with 1 if a target is missed: every killed store shown within 2 s, every first
+paint below 300 ms, and 60 frames a second (rounded) once PD is idle. With --screenshots it takes that page's pictures instead.
 """
 from __future__ import annotations
 
@@ -25,6 +26,10 @@ from processes import usage_of, wait_until_quiet  # noqa: E402
 browser: Any = importlib.import_module("browser")
 Cluster: Any = importlib.import_module("console_cluster").Cluster
 
+DETECTION_MS = 2000
+FIRST_PAINT_MS = 300
+FRAMES_PER_SECOND = 60
+
 # Turns the wheel over the ring in every frame, in to 30 times and out again; returns the times between the frames.
 ZOOM = """seconds => new Promise((done) => {
     const canvas = document.querySelector('canvas'), box = canvas.getBoundingClientRect(), times = [];
@@ -42,10 +47,18 @@ def spread(values: list[float], unit: str) -> str:
     return f"{statistics.median(values):,.0f} {unit}, at most {max(values):,.0f}"
 
 
-def frame_rate(page: Any) -> str:
-    frames = page.eval(ZOOM, 6)
+def frame_rate(frames: list[float]) -> str:
     late = sum(frame > 25 for frame in frames)
     return f"{1000 / statistics.mean(frames):.0f} frames a second; {late} of {len(frames)} late"
+
+
+def missed_targets(kills: list[float], paints: list[float], frames: list[float]) -> list[str]:
+    """All times are in milliseconds."""
+    rate = round(1000 / statistics.mean(frames))
+    return [text for is_met, text in (
+        (max(kills) <= DETECTION_MS, f"a killed store was shown after {max(kills):,.0f} ms, the limit is {DETECTION_MS:,}"),
+        (max(paints) < FIRST_PAINT_MS, f"a first paint took {max(paints):,.0f} ms, and must be below {FIRST_PAINT_MS}"),
+        (rate >= FRAMES_PER_SECOND, f"{rate} frames a second, the minimum is {FRAMES_PER_SECOND}")) if not is_met]
 
 
 def loading(url: str, selector: str, text: str) -> tuple[list[float], list[float]]:
@@ -84,11 +97,13 @@ def cpu_percent(pid: int, seconds: float) -> float:
     return 100 * usage_of([pid]).since(before).cpu_seconds / seconds
 
 
-def measure(cluster: Any, regions: int) -> dict[str, str]:
+def measure(cluster: Any, regions: int) -> tuple[dict[str, str], list[str]]:
+    """The rows of the table, and the missed targets."""
     url = cluster.web.url
     with contextlib.closing(browser.Page()) as page:
         page.goto(url)
-        rows = {"a killed store is shown after": spread(detection(cluster, page, signal.SIGKILL), "ms"),
+        kills = detection(cluster, page, signal.SIGKILL)
+        rows = {"a killed store is shown after": spread(kills, "ms"),
                 "a store that hangs is shown after": spread(detection(cluster, page, signal.SIGSTOP), "ms")}
     paints, contents = loading(url, "[data-key='Stores up']", "4 of 4")
     rows["first contentful paint"] = spread(paints, "ms")
@@ -99,18 +114,19 @@ def measure(cluster: Any, regions: int) -> dict[str, str]:
         page.goto(ring)
         page.wait_text(".count", f"{regions:,} regions")
         page.wait_text(".changes", "store")
-        rows[f"{regions:,} regions: zooming while PD balances them"] = frame_rate(page)
+        rows[f"{regions:,} regions: zooming while PD balances them"] = frame_rate(page.eval(ZOOM, 6))
     for scheduler in ("balance-leader", "balance-region"):
         cluster.cli("scheduler", "pause", scheduler)
     wait_until_quiet(list(cluster.pids.values()), 1)
-    paints, contents = loading(ring, ".count", f"{regions:,} regions")
-    rows[f"{regions:,} regions: first contentful paint"] = spread(paints, "ms")
+    ring_paints, contents = loading(ring, ".count", f"{regions:,} regions")
+    rows[f"{regions:,} regions: first contentful paint"] = spread(ring_paints, "ms")
     rows[f"{regions:,} regions: Ring is filled after"] = spread(contents, "ms")
     with contextlib.closing(browser.Page()) as page:
         page.goto(ring)
         page.wait_text(".count", f"{regions:,} regions")
         page.screenshot("many-regions")
-        rows[f"{regions:,} regions: zooming after that"] = frame_rate(page)
+        frames = page.eval(ZOOM, 6)
+        rows[f"{regions:,} regions: zooming after that"] = frame_rate(frames)
         pd = cluster.pids[f"127.0.0.1:{cluster.base}"]
         before = usage_of([pd])
         web = cpu_percent(cluster.web.process.pid, 5)
@@ -118,7 +134,7 @@ def measure(cluster: Any, regions: int) -> dict[str, str]:
             f"web server {web:.0f}%, PD {20 * usage_of([pd]).since(before).cpu_seconds:.0f}% of a core")
     assets = [file for file in (ROOT / "client" / "web" / "assets").rglob("*") if file.is_file()]
     rows["all assets but the WebAssembly core"] = f"{sum(file.stat().st_size for file in assets) / 1000:.0f} KB"
-    return rows
+    return rows, missed_targets(kills, paints + ring_paints, frames)
 
 
 def take_screenshots(cluster: Any, seconds: float) -> None:
@@ -160,10 +176,12 @@ def main() -> None:
             os.environ["FLOTILLA_SCREENSHOTS"] = options.screenshots
             take_screenshots(cluster, options.seconds)
             return
-        rows = measure(cluster, options.regions)
+        rows, missed = measure(cluster, options.regions)
     print(f"{machine()}\n\n| | |\n|---|---|")
     for name, value in rows.items():
         print(f"| {name} | {value} |")
+    if missed:
+        sys.exit("\n".join(f"missed target: {text}" for text in missed))
 
 
 if __name__ == "__main__":

@@ -3,12 +3,14 @@
 server serves, and the examples of docs/http_api.md are run. tests/client/web/data has the races and failures."""
 import base64
 import concurrent.futures
+import copy
 import ctypes
 import http.client
 import json
 import os
 import pathlib
 import re
+import signal
 import socket
 import subprocess
 import tempfile
@@ -49,10 +51,15 @@ class Cluster:
         base = free_port_base()
         self.command = [FLOTILLA, "--pd", f"127.0.0.1:{base}", *options]
         add_cleanup(subprocess.run, [FLOTILLA, "down", "--data", self.directory / "data"], capture_output=True)
-        subprocess.run([FLOTILLA, *options, "up", "--stores", "1", "--pds", "1", "--data", self.directory / "data",
-                        "--port-base", str(base), "--no-web", "--detach"], check=True, stdout=subprocess.DEVNULL)
-        self.web = subprocess.Popen([*self.command, "--json", "web", "--listen", "127.0.0.1:0", "--log-level", "error"],
-                                    stdout=subprocess.PIPE)
+        started = subprocess.check_output([FLOTILLA, *options, "--json", "up", "--stores", "1", "--pds", "1", "--no-web",
+                                           "--data", self.directory / "data", "--port-base", str(base), "--detach"])
+        (self.store_pid,) = (one["pid"] for one in json.loads(started)["processes"] if one["address"] != f"127.0.0.1:{base}")
+        self.serve(add_cleanup)
+
+    def serve(self, add_cleanup, *options):
+        """Starts the web server that gets all further requests."""
+        self.web = subprocess.Popen([*self.command, "--json", "web", "--listen", "127.0.0.1:0", "--log-level", "error",
+                                     *options], stdout=subprocess.PIPE)
         add_cleanup(self.web.communicate)
         add_cleanup(self.web.terminate)
         self.url = json.loads(self.web.stdout.readline())["url"].rstrip("/")
@@ -131,10 +138,10 @@ def lines(records):
     return "".join(json.dumps(record) + "\n" for record in records).encode()
 
 
-def from_the_future(cursor):
-    """The cursor with the highest byte of its timestamp raised, and a valid checksum."""
+def shifted(cursor, steps):
+    """The cursor with the highest byte of its timestamp changed, by nine years a step, and a valid checksum."""
     body = bytearray(base64.urlsafe_b64decode(cursor + "=="))[:-8]
-    body[2 + 16 + 8] += 1
+    body[2 + 16 + 8] += steps
     xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
     xxh3.restype = ctypes.c_uint64
     return base64.urlsafe_b64encode(body + xxh3(bytes(body), ctypes.c_size_t(len(body))).to_bytes(8, "big")).decode()
@@ -297,7 +304,32 @@ class HttpApiTest(unittest.TestCase):
         self.expect_error(400, "/raw and /txn", "GET", f"/raw?cursor={cursor}")
         self.expect_error(400, "another scan", "GET", f"/txn?cursor={cursor}&prefix=other")
         self.expect_error(400, "another scan", "GET", f"/txn?cursor={cursor}&reverse")
-        self.expect_error(400, "in the future", "GET", f"/txn?cursor={from_the_future(cursor)}")
+        self.expect_error(400, "in the future", "GET", f"/txn?cursor={shifted(cursor, 1)}")
+        self.cluster.cli("gc", "run")
+        error = self.expect_error(410, "below the GC safe point", "GET", f"/txn?cursor={shifted(cursor, -1)}")
+        self.assertEqual(error["code"], "OUT_OF_RANGE")
+
+    def test_refusals_and_outages_match_the_description(self):
+        tokens = self.cluster.directory / "tokens"
+        created = {role: self.cluster.cli("--json", "web", "token", "create", role, "--role", role, "--tokens", tokens)
+                   for role in ("read", "write")}
+        reader, writer = ({"Authorization": "Bearer " + json.loads(output)["token"]} for output in created.values())
+        self.cluster = copy.copy(self.cluster)
+        self.cluster.serve(self.addCleanup, "--tokens", tokens, "--timeout", "500ms")
+        self.expect_error(401, "requires a token", "GET", "/raw/guarded")
+        self.expect_error(403, "requires the role write", "PUT", "/raw/guarded", b"1", **reader)
+        # A write is undetermined only if it was sent, which takes an open connection.
+        deadline = time.monotonic() + 30
+        while self.cluster.send("PUT", "/raw/guarded", b"1", **writer).status != 204:
+            self.assertLess(time.monotonic(), deadline)
+        os.kill(self.cluster.store_pid, signal.SIGSTOP)
+        self.addCleanup(os.kill, self.cluster.store_pid, signal.SIGCONT)
+        # The signal stops the threads one after the other.
+        threads = pathlib.Path(f"/proc/{self.cluster.store_pid}/task")
+        while not all("(stopped)" in status.read_text() for status in threads.glob("*/status")):
+            self.assertLess(time.monotonic(), deadline)
+        self.assertEqual(self.expect(504, "PUT", "/raw/guarded", b"2", **writer).json["error"]["code"], "UNDETERMINED")
+        self.expect(503, "GET", "/raw/guarded", **reader)
 
     def test_large_values_are_limited_by_bytes(self):
         value = "v" * (3 << 20)
@@ -362,6 +394,14 @@ class HttpApiTest(unittest.TestCase):
         for path in ("txn?", "raw?keyspace=ring"):
             self.assertEqual(self.expect(200, "POST", f"/import/{path}", dumped + b" \t\n").json, {"written": 2})
             self.assertEqual(self.expect(200, "GET", f"/export/{path}&prefix=file/").body, dumped)
+
+    def test_an_import_accepts_a_byte_order_mark_and_crlf(self):
+        records = [{"key": "saved/a", "value": "1\r\n"}, {"key": "saved/b", "value": "2"}]
+        body = b"\xef\xbb\xbf" + lines(records).replace(b"\n", b"\r\n") + b"\r\n"
+        # The second time in chunks of one byte, which split the mark and each line break.
+        for space, sent in zip(SPACES, (body, (bytes([byte]) for byte in body))):
+            self.assertEqual(self.expect(200, "POST", f"/import/{space}", sent).json, {"written": 2})
+            self.assertEqual(self.expect(200, "GET", f"/export/{space}?prefix=saved/").json, records)
 
     def test_an_import_that_fails_halfway_can_be_resumed(self):
         records = [{"key": f"resume/{i:03}", "value": "v" * 100000} for i in range(120)]
