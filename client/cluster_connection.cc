@@ -101,7 +101,7 @@ struct ClusterConnection::DataPath {
         cache(&owner->clock_, owner->random_.Fork("region cache"), RegionCache::Options()),
         jitter(owner->random_.Fork("backoff")),
         connector(&owner->loop_, &owner->pool_, owner->options_.transport,
-                  owner->random_.Fork("stores")),
+                  owner->random_.Fork("stores"), owner->gates_),
         locator(std::move(codec), &cache, &owner->pd_, &connector, &metrics),
         core({&owner->clock_, &executor, &locator, &jitter, &metrics,
               owner->pd_.cluster_id().value()},
@@ -123,8 +123,9 @@ struct ClusterConnection::DataPath {
   std::unique_ptr<RegionAdmin> txn_regions;   // Null until it is needed.
 };
 
-ClusterConnection::ClusterConnection(const ClientOptions& options)
+ClusterConnection::ClusterConnection(const ClientOptions& options, rpc::RelayGates* gates)
     : options_(WithParsedAddresses(options, &address_status_)),
+      gates_(gates),
       random_(env::Random::SystemSeed()),
       loop_("client-rpc", &clock_),
       identity_(IdentityOf(options, &registry_)),

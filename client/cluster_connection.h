@@ -14,6 +14,7 @@
 #include "common/pdclient/grpc_pd_client.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/grpc_event_loop.h"
+#include "common/rpc/relay_gates.h"
 #include "common/tls/identity.h"
 
 namespace flotilla::client {
@@ -26,8 +27,8 @@ class Engine;
 // Thread-safe but for opening and destruction.
 class ClusterConnection {
  public:
-  // Starts the threads; connects to no server yet.
-  explicit ClusterConnection(const ClientOptions& options);
+  // Starts the threads; connects to no server yet. `gates` may be null, and must outlive it.
+  explicit ClusterConnection(const ClientOptions& options, rpc::RelayGates* gates = nullptr);
   // Ends operations under way, and waits for their callbacks.
   ~ClusterConnection();
   ClusterConnection(const ClusterConnection&) = delete;
@@ -65,6 +66,7 @@ class ClusterConnection {
   // Of options.pd_addresses.
   absl::Status address_status_;
   const ClientOptions options_;
+  rpc::RelayGates* const gates_;
   const env::SystemClock clock_;
   env::Random random_;
   metrics::Registry registry_;

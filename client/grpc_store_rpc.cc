@@ -8,7 +8,6 @@
 
 #include "common/base/bytes.h"
 #include "common/errors/region_error.h"
-#include "common/rpc/batch_client.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
 #include "common/rpc/store_commands.h"
@@ -204,8 +203,11 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
 };
 
 GrpcStoreConnector::GrpcStoreConnector(rpc::EventLoop* loop, rpc::ChannelPool* pool,
-                                       Transport transport, env::Random random)
-    : loop_(loop), pool_(pool), transport_(transport), random_(random) {}
+                                       Transport transport, env::Random random,
+                                       rpc::RelayGates* gates)
+    : loop_(loop), pool_(pool), transport_(transport), random_(random) {
+  batch_options_.gates = gates;
+}
 
 GrpcStoreConnector::~GrpcStoreConnector() = default;
 
@@ -216,8 +218,8 @@ std::shared_ptr<StoreConnection> GrpcStoreConnector::Connect(const std::string& 
   std::shared_ptr<rpc::Channel> channel = pool_->Get(address);
   std::shared_ptr<rpc::BatchClient> batch;
   if (transport_ == Transport::kBatch && !is_shut_down_) {
-    batch = std::make_shared<rpc::BatchClient>(loop_, channel, rpc::BatchClientOptions(),
-                                               random_.Fork(address));
+    batch =
+        std::make_shared<rpc::BatchClient>(loop_, channel, batch_options_, random_.Fork(address));
   }
   connection = std::make_shared<Connection>(loop_, std::move(channel), std::move(batch));
   if (is_shut_down_) connection->Shutdown();

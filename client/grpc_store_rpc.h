@@ -10,6 +10,7 @@
 #include "client/store_rpc.h"
 #include "common/base/mutex.h"
 #include "common/env/random.h"
+#include "common/rpc/batch_client.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
 #include "flotilla/client/options.h"
@@ -18,9 +19,9 @@ namespace flotilla::client {
 
 class GrpcStoreConnector final : public StoreConnector {
  public:
-  // `loop` and `pool` must outlive it and its connections.
+  // `loop`, `pool` and `gates`, which may be null, must outlive it and its connections.
   GrpcStoreConnector(rpc::EventLoop* loop, rpc::ChannelPool* pool, Transport transport,
-                     env::Random random);
+                     env::Random random, rpc::RelayGates* gates = nullptr);
   ~GrpcStoreConnector() override;
 
   std::shared_ptr<StoreConnection> Connect(const std::string& address) override;
@@ -33,6 +34,7 @@ class GrpcStoreConnector final : public StoreConnector {
   rpc::EventLoop* const loop_;
   rpc::ChannelPool* const pool_;
   const Transport transport_;
+  rpc::BatchClientOptions batch_options_;
   Mutex mutex_;
   bool is_shut_down_ ABSL_GUARDED_BY(mutex_) = false;
   env::Random random_ ABSL_GUARDED_BY(mutex_);

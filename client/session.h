@@ -10,6 +10,7 @@
 #include "client/admin.h"
 #include "client/data_set.h"
 #include "client/server_probe.h"
+#include "common/rpc/relay_gates.h"
 #include "flotilla/client/raw_client.h"
 
 namespace flotilla::client {
@@ -20,6 +21,8 @@ class TxnClient;
 class Session {
  public:
   virtual ~Session() = default;
+  // Call it first. `gates` must outlive the session; one without a network has no use for them.
+  virtual void UseGates(rpc::RelayGates* /*gates*/) {}
   // Needs PD alone.
   virtual absl::StatusOr<Admin*> admin() = 0;
   // Need the keyspace too.

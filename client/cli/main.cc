@@ -23,6 +23,7 @@ class NetworkSession final : public Session {
  public:
   explicit NetworkSession(client::ClientOptions options) : options_(std::move(options)) {}
 
+  void UseGates(rpc::RelayGates* gates) override { gates_ = gates; }
   absl::StatusOr<client::Admin*> admin() override {
     RETURN_IF_ERROR(connection().ReachPd());
     return &connection().admin();
@@ -52,12 +53,13 @@ class NetworkSession final : public Session {
  private:
   client::ClusterConnection& connection() {
     if (connection_ == nullptr) {
-      connection_ = std::make_unique<client::ClusterConnection>(options_);
+      connection_ = std::make_unique<client::ClusterConnection>(options_, gates_);
     }
     return *connection_;
   }
 
   const client::ClientOptions options_;
+  rpc::RelayGates* gates_ = nullptr;
   std::unique_ptr<client::ClusterConnection> connection_;
 };
 

@@ -14,6 +14,7 @@
 #include "common/config/address.h"
 #include "common/metrics/process.h"
 #include "common/rpc/http_server.h"
+#include "common/rpc/relay_gates.h"
 
 namespace flotilla::web {
 namespace {
@@ -30,6 +31,14 @@ constexpr size_t kMostBufferedBytes = 256 << 20;
 client::ClientOptions WithPdTimeout(client::ClientOptions options) {
   options.connect_timeout = std::min(options.connect_timeout, kPdCallTimeout);
   return options;
+}
+
+client::SessionFactory WithGates(client::SessionFactory open_session, rpc::RelayGates* gates) {
+  return [open_session = std::move(open_session), gates](const client::ClientOptions& options) {
+    std::unique_ptr<client::Session> session = open_session(options);
+    session->UseGates(gates);
+    return session;
+  };
 }
 
 absl::Status InOption(std::string_view option, const absl::Status& status) {
@@ -70,8 +79,8 @@ class WebServer::Impl {
  public:
   Impl(WebOptions options, client::SessionFactory open_session)
       : options_(std::move(options)),
-        backend_(std::move(open_session), WithPdTimeout(options_.client), options_.max_keyspaces,
-                 options_.poll_interval, &metrics_),
+        backend_(WithGates(std::move(open_session), &gates_), WithPdTimeout(options_.client),
+                 options_.max_keyspaces, options_.poll_interval, &metrics_),
         services_{&backend_, &clock_, &metrics_},
         router_(&metrics_),
         streams_(options_.max_streams),
@@ -106,7 +115,8 @@ class WebServer::Impl {
                                .max_unsent_bytes = kMostBufferedBytes,
                                .max_target_bytes = kMostUrlBytes,
                                .service = dispatcher_.get(),
-                               .identity = identity_});
+                               .identity = identity_,
+                               .gates = &gates_});
     RETURN_IF_ERROR(http_->Start());
     address_.port = http_->port();
     backend_.Start();
@@ -173,6 +183,7 @@ class WebServer::Impl {
   const WebOptions options_;
   const env::SystemClock clock_;
   metrics::Registry metrics_;
+  rpc::RelayGates gates_;
   Backend backend_;
   const Services services_;
   Router router_;

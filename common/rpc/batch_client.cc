@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <atomic>
 #include <deque>
 #include <utility>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "common/base/mutex.h"
 #include "common/errors/region_error.h"
 #include "common/rpc/channel.h"
+#include "common/rpc/relay_gates.h"
 
 namespace flotilla::rpc {
 namespace {
@@ -242,6 +244,7 @@ void BatchClient::Delegate::OnIncoming(Message* message) {
       if (callback) answers_.emplace_back(std::move(callback), batch->mutable_responses(i));
     }
   }
+  const env::WakeGate::Hold hold(options_.gates == nullptr ? nullptr : &options_.gates->responses);
   for (auto& [callback, response] : answers_) {
     if (response->cmd_case() == Response::CMD_NOT_SET) {
       std::move(callback)(absl::UnimplementedError(
@@ -303,15 +306,47 @@ void BatchClient::Delegate::Sweep(env::Instant at) {
   if (next != env::Instant::max()) ScheduleSweep(next);
 }
 
+// Wakes the stream through a gate, which may defer that until the client and its loop are gone.
+class BatchClient::GatedStream : public std::enable_shared_from_this<GatedStream> {
+ public:
+  GatedStream(env::WakeGate* gate, ReconnectingStream* stream) : gate_(gate), stream_(stream) {}
+
+  void Wake() {
+    if (is_deferred_.exchange(true)) return;
+    gate_->Pass([self = shared_from_this()] {
+      self->is_deferred_.store(false);
+      MutexLock lock(self->mutex_);
+      if (self->stream_ != nullptr) self->stream_->Wake();
+    });
+  }
+
+  void Detach() {
+    MutexLock lock(mutex_);
+    stream_ = nullptr;
+  }
+
+ private:
+  env::WakeGate* const gate_;
+  std::atomic<bool> is_deferred_{false};
+  Mutex mutex_;
+  ReconnectingStream* stream_ ABSL_GUARDED_BY(mutex_);
+};
+
 BatchClient::BatchClient(EventLoop* loop, std::shared_ptr<Channel> channel,
                          const BatchClientOptions& options, env::Random random)
     : delegate_(std::make_shared<Delegate>(loop, std::move(channel), options)),
       stream_(std::make_shared<ReconnectingStream>(loop, "tikvpb.Tikv/BatchCommands",
                                                    options.backoff, random, delegate_)) {
+  if (options.gates != nullptr) {
+    gated_ = std::make_shared<GatedStream>(&options.gates->requests, stream_.get());
+  }
   stream_->Start();
 }
 
-BatchClient::~BatchClient() { stream_->Stop(); }
+BatchClient::~BatchClient() {
+  if (gated_ != nullptr) gated_->Detach();
+  stream_->Stop();
+}
 
 void BatchClient::Send(Request request, env::Duration timeout, Callback done) {
   absl::Status status = delegate_->Enqueue(std::move(request), timeout, done);
@@ -319,6 +354,7 @@ void BatchClient::Send(Request request, env::Duration timeout, Callback done) {
     std::move(done)(std::move(status));
     return;
   }
+  if (gated_ != nullptr) return gated_->Wake();
   stream_->Wake();
 }
 

@@ -27,6 +27,8 @@
 
 namespace flotilla::rpc {
 
+struct RelayGates;
+
 struct BatchClientOptions {
   // Requests that wait for an answer, and the bytes of those that wait to be sent.
   size_t max_pending = 1 << 20;
@@ -35,6 +37,8 @@ struct BatchClientOptions {
   size_t max_batch_requests = 512;
   size_t max_batch_bytes = 2 << 20;
   BackoffOptions backoff;
+  // May be null. Must outlive the client and the callbacks of its requests.
+  RelayGates* gates = nullptr;
 };
 
 class BatchClient {
@@ -62,8 +66,11 @@ class BatchClient {
  private:
   class Pending;
   class Delegate;
+  class GatedStream;
   const std::shared_ptr<Delegate> delegate_;
   const std::shared_ptr<ReconnectingStream> stream_;
+  // Null without gates.
+  std::shared_ptr<GatedStream> gated_;
 };
 
 }  // namespace flotilla::rpc

@@ -1,7 +1,7 @@
 #include "common/rpc/http_loop.h"
 
 #include <pthread.h>
-#include <sys/epoll.h>
+#include <sched.h>
 
 #include <algorithm>
 #include <iterator>
@@ -10,6 +10,7 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/rpc/relay_gates.h"
 #include "common/tls/access.h"
 
 namespace flotilla::rpc {
@@ -18,6 +19,8 @@ namespace {
 // Epoll's data for the eventfd; connections have other numbers.
 constexpr uint64_t kWakeId = 0;
 constexpr int kEventsARound = 128;
+// Further polls of a relay before it sends the requests of a round.
+constexpr int kMostGatheringPolls = 3;
 // Bytes of a response that a client must read per `request_timeout`, unless less is left.
 constexpr size_t kLeastProgressBytes = 1 << 20;
 constexpr env::Duration kLinger = std::chrono::seconds(2);
@@ -65,7 +68,8 @@ HttpLoop::HttpLoop(const HttpServerOptions& options, Gate gate, Respond respond,
       metrics_(MakeMetrics(options_.name, registry)),
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
       pools_(options_.service == nullptr ? std::make_unique<Pools>(options_) : nullptr),
-      mailbox_(std::make_shared<HttpMailbox>()) {}
+      mailbox_(std::make_shared<HttpMailbox>(
+          options_.gates == nullptr ? nullptr : &options_.gates->responses)) {}
 
 HttpLoop::~HttpLoop() { Stop(); }
 
@@ -105,9 +109,9 @@ void HttpLoop::Stop() {
 }
 
 void HttpLoop::Run() {
+  epoll_event events[kEventsARound];
   while (!stops_at_.has_value() || (!clients_.empty() && clock_.Now() < *stops_at_)) {
-    Wait();
-    TakeMail();
+    RunRound(events, Wait(events));
     if (const env::Instant now = clock_.Now(); now >= next_sweep_) Sweep(now);
     if (bytes_ > options_.max_request_bytes) DropLargest();
     while (pools_ == nullptr && unsent_bytes_ > options_.max_unsent_bytes) DropSlowestReader();
@@ -116,7 +120,7 @@ void HttpLoop::Run() {
   while (!clients_.empty()) Remove(clients_.begin());
 }
 
-void HttpLoop::Wait() {
+int HttpLoop::Wait(std::span<epoll_event> events) {
   const env::Instant until = std::min(next_sweep_, stops_at_.value_or(env::Instant::max()));
   int timeout_ms = -1;
   if (until != env::Instant::max()) {
@@ -124,13 +128,36 @@ void HttpLoop::Wait() {
     timeout_ms = static_cast<int>(std::max<int64_t>(left.count(), 0));
   }
   if (!mailbox_->BeginWait()) timeout_ms = 0;
-  epoll_event events[kEventsARound];
-  const int count = epoll_wait(epoll_.get(), events, kEventsARound, timeout_ms);
+  const int count = Poll(events, timeout_ms);
   mailbox_->EndWait();
-  for (int i = 0; i < count; ++i) {
-    const auto at = clients_.find(events[i].data.u64);
+  return count;
+}
+
+int HttpLoop::Poll(std::span<epoll_event> events, int timeout_ms) {
+  const int size = static_cast<int>(events.size());
+  return std::max(epoll_wait(epoll_.get(), events.data(), size, timeout_ms), 0);
+}
+
+void HttpLoop::RunRound(std::span<epoll_event> events, int count) {
+  const env::WakeGate::Hold hold(options_.gates == nullptr ? nullptr : &options_.gates->requests);
+  OnEvents(events.first(count));
+  TakeMail();
+  // A lone request is sent at once.
+  if (options_.gates == nullptr || count < 2) return;
+  for (int i = 0; i < kMostGatheringPolls && count > 0; ++i) {
+    // Returns at once on an idle core. On a busy one the requests would have to wait anyway, and
+    // more of them arrive meanwhile.
+    sched_yield();
+    count = Poll(events, /*timeout_ms=*/0);
+    OnEvents(events.first(count));
+  }
+}
+
+void HttpLoop::OnEvents(std::span<const epoll_event> events) {
+  for (const epoll_event& event : events) {
+    const auto at = clients_.find(event.data.u64);
     // It is the wake-up, or a connection that was closed earlier in this round.
-    if (at != clients_.end()) OnReady(at, events[i].events);
+    if (at != clients_.end()) OnReady(at, event.events);
   }
 }
 

@@ -11,12 +11,15 @@
 #ifndef FLOTILLA_COMMON_RPC_HTTP_LOOP_H_
 #define FLOTILLA_COMMON_RPC_HTTP_LOOP_H_
 
+#include <sys/epoll.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <thread>
 #include <vector>
@@ -105,7 +108,12 @@ class HttpLoop {
 
   static Metrics MakeMetrics(const std::string& name, metrics::Registry* registry);
   void Run();
-  void Wait();
+  // Both return the number of `events` that they have filled.
+  int Wait(std::span<epoll_event> events);
+  int Poll(std::span<epoll_event> events, int timeout_ms);
+  // Handles `count` events and the mail; in a relay also the requests that arrive meanwhile.
+  void RunRound(std::span<epoll_event> events, int count);
+  void OnEvents(std::span<const epoll_event> events);
   void TakeMail();
   void OnReady(Clients::iterator at, uint32_t events);
   void Admit(HttpMailbox::Newcomer newcomer);

@@ -14,7 +14,8 @@ void HttpMail::Cancel() {
   if (on_closed) std::move(on_closed)();
 }
 
-HttpMailbox::HttpMailbox() : wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+HttpMailbox::HttpMailbox(env::WakeGate* gate)
+    : gate_(gate), wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
 template <typename Change>
 bool HttpMailbox::Deliver(Change change) {
@@ -26,7 +27,9 @@ bool HttpMailbox::Deliver(Change change) {
     has_news_ = true;
     wakes = std::exchange(is_waiting_, false);
   }
-  if (wakes) eventfd_write(wake_.get(), 1);
+  if (!wakes) return true;
+  auto wake = [self = shared_from_this()] { eventfd_write(self->wake_.get(), 1); };
+  gate_ == nullptr ? wake() : gate_->Pass(std::move(wake));
   return true;
 }
 

@@ -11,6 +11,7 @@
 
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
+#include "common/env/wake_gate.h"
 #include "common/rpc/file_descriptor.h"
 #include "common/rpc/http_exchange.h"
 
@@ -38,7 +39,7 @@ struct HttpMail {
 // It wakes the loop only if the loop is waiting, so many responses share one wake-up.
 //
 // Thread-safe.
-class HttpMailbox {
+class HttpMailbox : public std::enable_shared_from_this<HttpMailbox> {
  public:
   struct Newcomer {
     FileDescriptor socket;
@@ -50,7 +51,8 @@ class HttpMailbox {
     bool stopping = false;
   };
 
-  HttpMailbox();
+  // The loop is woken through `gate`, which may be null.
+  explicit HttpMailbox(env::WakeGate* gate);
 
   // An eventfd for the loop to watch, edge-triggered. It is never read.
   const FileDescriptor& wake() const { return wake_; }
@@ -74,6 +76,7 @@ class HttpMailbox {
   template <typename Change>
   bool Deliver(Change change);
 
+  env::WakeGate* const gate_;
   const FileDescriptor wake_;
   Mutex mutex_;
   Contents contents_ ABSL_GUARDED_BY(mutex_);

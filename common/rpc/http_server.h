@@ -50,6 +50,8 @@ struct HttpResponse {
 
 using HttpHandler = std::function<HttpResponse(const HttpRequest&)>;
 
+struct RelayGates;
+
 struct HttpServerOptions {
   // host:port; port 0 takes any free one (rpc::Listen says more). Empty: the server has no port of
   // its own, only connections that others bring.
@@ -84,6 +86,8 @@ struct HttpServerOptions {
   HttpService* service = nullptr;
   // With a service: the certificate of the listener. Null: plaintext.
   std::shared_ptr<const tls::Identity> identity = nullptr;
+  // With a service that relays requests to stores. Must outlive the server and its exchanges.
+  RelayGates* gates = nullptr;
 };
 
 class HttpServer {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/errors/region_error.h"
+#include "common/rpc/relay_gates.h"
 #include "common/rpc/stream_queue.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/support/await.h"
@@ -138,6 +139,7 @@ class BatchClientTest : public ::testing::Test {
     return flotilla::Await(kTestDeadline, [this] { return Await(Send(Get("again"))).ok(); });
   }
 
+  RelayGates gates_;
   Box<EchoStream::Counts> counts_;
   Box<std::shared_ptr<EchoStream>> stream_;
   std::unique_ptr<TestServer> server_;
@@ -156,6 +158,54 @@ TEST_F(BatchClientTest, AnswersFindTheirRequests) {
     EXPECT_EQ(response->rawget().value(), std::to_string(i));
   }
   EXPECT_EQ(batch_->pending(), 0u);
+}
+
+TEST_F(BatchClientTest, RequestsOfOneHoldTravelInOneMessage) {
+  StartServer();
+  Connect({.backoff = {}, .gates = &gates_});
+  const auto await_loop = [this] {
+    const Box<bool> has_run;
+    client_.loop().Post([has_run] { has_run.Set(true); });
+    ASSERT_TRUE(has_run.WaitUntil(std::identity()));
+  };
+  await_loop();
+  BatchClient ungated(&client_.loop(), client_.pool().Get(server_->address()), {}, env::Random(2));
+  Results last;
+  {
+    const env::WakeGate::Hold hold(&gates_.requests);
+    Send(Get("first"));
+    // A round trip, in which the first request would be sent without the gate.
+    const Box<bool> is_answered;
+    ungated.Send(Get("other"), kTestDeadline, [is_answered](auto) { is_answered.Set(true); });
+    ASSERT_TRUE(is_answered.WaitUntil(std::identity()));
+    last = Send(Get("last"));
+  }
+  ASSERT_TRUE(Await(last).ok());
+  ASSERT_TRUE(counts_.WaitUntil([](const auto& counts) { return counts.requests == 3; }));
+  EXPECT_EQ(counts_.Get().batches, 2u);
+}
+
+TEST_F(BatchClientTest, CallbacksRunWhileTheGateOfResponsesIsHeld) {
+  StartServer();
+  Connect({.backoff = {}, .gates = &gates_});
+  const Box<std::string> order;
+  batch_->Send(Get("a"), kTestDeadline, [this, order](auto) {
+    gates_.responses.Pass([order] { order.Update([](auto& text) { text += "woken"; }); });
+    order.Update([](auto& text) { text += "called, "; });
+  });
+  ASSERT_TRUE(order.WaitUntil([](const auto& text) { return text.size() == 13; }));
+  EXPECT_EQ(order.Get(), "called, woken");
+}
+
+TEST_F(BatchClientTest, AHoldMayOutliveTheClientAndItsLoop) {
+  StartServer();
+  const env::WakeGate::Hold hold(&gates_.requests);
+  const Box<bool> has_ended;
+  TestClient other;
+  BatchClient(&other.loop(), other.pool().Get(server_->address()),
+              {.backoff = {}, .gates = &gates_}, env::Random(2))
+      .Send(Get("hold"), kTestDeadline, [has_ended](auto) { has_ended.Set(true); });
+  EXPECT_TRUE(has_ended.WaitUntil(std::identity()));
 }
 
 TEST_F(BatchClientTest, HundredThousandInFlight) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/rpc/relay_gates.h"
 #include "tests/common/rpc/raw_connection.h"
 #include "tests/common/rpc/tls_client.h"
 #include "tests/common/tls/pki.h"
@@ -32,6 +33,9 @@ class HttpExchangeTest : public ::testing::Test, public HttpService {
     return {std::make_shared<HttpExchange>("Fixed: yes\r\n"), head.method == "PUT", 10};
   }
   void Serve(Exchange exchange) override {
+    const Box<bool> passed;
+    gates_.requests.Pass([passed] { passed.Set(true); });
+    was_gate_open_.Set(passed.Get());
     served_.Update([&](auto& served) { served.push_back(std::move(exchange)); });
   }
   HttpResponse Describe(const HttpError& error) override {
@@ -73,6 +77,8 @@ class HttpExchangeTest : public ::testing::Test, public HttpService {
 
   // More than the buffers of a connection hold.
   const std::string huge_ = std::string(24 << 20, 'x');
+  RelayGates gates_;
+  Box<bool> was_gate_open_;
   Box<std::vector<Exchange>> served_;
   std::unique_ptr<HttpServer> server_;
 };
@@ -92,6 +98,21 @@ TEST_F(HttpExchangeTest, ResponsesComeLaterAndInAnyOrder) {
   EXPECT_EQ(first.ReceiveUntil("slow"),
             "HTTP/1.1 201 Created\r\nContent-Type: text/plain\r\nA: b\r\nFixed: yes\r\n"
             "Content-Length: 4\r\n\r\nslow");
+}
+
+TEST_F(HttpExchangeTest, ARelayHoldsItsGateOnlyWhileItServesRequests) {
+  Start({.gates = &gates_});
+  RawConnection connection(port());
+  const Exchange exchange = Ask(connection);
+  EXPECT_FALSE(was_gate_open_.Get());
+  const Box<bool> passed;
+  gates_.requests.Pass([passed] { passed.Set(true); });
+  EXPECT_TRUE(Happens(passed));
+  {
+    const env::WakeGate::Hold hold(&gates_.responses);
+    exchange->Respond({.body = "late"});
+  }
+  EXPECT_THAT(connection.ReceiveUntil("late"), EndsWith("late"));
 }
 
 TEST_F(HttpExchangeTest, AnExchangeThatIsOverCannotTouchTheNextOne) {
