@@ -80,7 +80,7 @@ void Call::OnResponse(int status, bool is_stream) {
   CHECK(!is_stream || route.streams_response) << route.path << " lacks streams_response";
   setup_.entry->responses[static_cast<size_t>(std::clamp(status / 100, 2, 5) - 2)]->Increment();
   setup_.entry->seconds->Observe(std::chrono::duration<double>(clock_->Now() - start_).count());
-  // The audit log of PD names only this server's certificate.
+  // For a split, the audit log of PD names the store instead of the token.
   if (route.role == Role::kAdmin && route.method != "GET") {
     LOG_INFO("web: {} {} by {} from {}: status {}", route.method,
              request().target.substr(0, kMostLoggedTargetBytes),
