@@ -48,6 +48,30 @@ inline std::string_view GroupOf(std::string_view user_key, std::string_view sepa
   return at == std::string_view::npos ? user_key : user_key.substr(0, at + separator.size());
 }
 
+// The groups of one keyspace, in request keys: these begin with the mode, the keyspace's id and, if
+// the keyspace is hashed, the number of the arc.
+struct KeyGrouping {
+  static constexpr size_t kModeAndKeyspaceBytes = 4;
+  static constexpr size_t kArcNumberBytes = 2;
+
+  template <typename Config>
+  static KeyGrouping In(const Config& config) {
+    const auto partitioning = config.find("partitioning");
+    return {.separator = GroupSeparatorIn(config),
+            .has_arcs = partitioning != config.end() && partitioning->second != "range"};
+  }
+
+  size_t prefix_bytes() const { return kModeAndKeyspaceBytes + (has_arcs ? kArcNumberBytes : 0); }
+  // The least request key of the group of `request_key`; a prefix of it.
+  std::string_view StartOf(std::string_view request_key) const {
+    const size_t prefix = std::min(prefix_bytes(), request_key.size());
+    return request_key.substr(0, prefix + GroupOf(request_key.substr(prefix), separator).size());
+  }
+
+  std::string separator;  // Empty: it has none.
+  bool has_arcs = false;
+};
+
 }  // namespace flotilla
 
 #endif  // FLOTILLA_COMMON_BASE_KEY_GROUP_H_

@@ -5,8 +5,11 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
+#include "common/base/coding.h"
+#include "common/base/key_group.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
 #include "pd/api/store_options.h"
@@ -105,6 +108,26 @@ absl::StatusOr<OptionTexts> Changed(const LeaderState& state, OptionTexts texts,
   for (const auto& [name, value] : request.values()) texts[name] = value;
   RETURN_IF_ERROR(CheckTexts(state, texts));
   return texts;
+}
+
+// Stores refuse to split inside a key group, and the split that PD would keep asking for holds up
+// other operators of the region.
+absl::Status CheckBorder(const MetaReader& reader, std::string_view border) {
+  std::string key;
+  if (!GetMemcomparable(border, key) || !key.starts_with('r')) return absl::OkStatus();
+  std::string_view rest = key;
+  uint32_t mode_and_id = 0;
+  if (!GetBigEndian32(rest, mode_and_id)) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const auto keyspace, reader.Keyspace(mode_and_id & 0xFFFFFF));
+  if (!keyspace.has_value()) return absl::OkStatus();
+  const KeyGrouping grouping = KeyGrouping::In(keyspace->config());
+  const std::string_view start = grouping.StartOf(key);
+  if (start.size() == key.size()) return absl::OkStatus();
+  constexpr size_t kShown = 64;
+  return absl::InvalidArgumentError(
+      absl::StrCat("a border of the rule lies inside a key group of keyspace ", keyspace->name(),
+                   ", which stays in one region; use the group's start \"",
+                   absl::CHexEscape(ToAbsl(start.substr(grouping.prefix_bytes(), kShown))), "\""));
 }
 
 std::string SwitchText(const SchedulerSwitch& position, int64_t now_ms) {
@@ -262,6 +285,8 @@ void PolicyApi::SetPlacementRule(const steering::v1::SetPlacementRuleRequest& re
   meta::v1::Command command;
   *command.mutable_audit() = DescribeRule(request, request.rule(), *set, &request.rule());
   absl::Status status = CheckRule(request.rule());
+  status.Update(CheckBorder(store_->reader(), request.rule().start_key()));
+  status.Update(CheckBorder(store_->reader(), request.rule().end_key()));
   if (status.ok()) {
     std::erase_if(*set, [&](const PlacementRule& rule) { return HasName(rule, request.rule()); });
     set->push_back(request.rule());

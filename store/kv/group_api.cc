@@ -22,7 +22,7 @@ void GroupApi::Bind(rpc::MethodBinder& binder) {
 }
 
 absl::Status GroupApi::CheckOneGroup(const std::vector<std::string_view>& keys) const {
-  ASSIGN_OR_RETURN(const std::optional<GroupRule> rule, groups_->RuleFor(keys.front()));
+  ASSIGN_OR_RETURN(const std::optional<KeyGrouping> rule, groups_->RuleFor(keys.front()));
   if (!rule.has_value()) return absl::OkStatus();
   if (rule->separator.empty()) {
     return absl::InvalidArgumentError(

@@ -10,7 +10,6 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/coding.h"
-#include "common/base/key_group.h"
 #include "common/base/mutex.h"
 #include "common/errors/region_error.h"
 #include "tikv/keyspacepb.pb.h"
@@ -18,27 +17,15 @@
 namespace flotilla::store {
 namespace {
 
-constexpr size_t kModeAndKeyspaceBytes = 4;
-constexpr size_t kArcNumberBytes = 2;
 constexpr char kInsideGroup[] = "SplitInsideGroup";
 constexpr uint64_t kLookupBackoffMs = 5;
 
-size_t PrefixBytesOf(const GroupRule& rule) {
-  return kModeAndKeyspaceBytes + (rule.has_arcs ? kArcNumberBytes : 0);
-}
-
-GroupRule RuleIn(const keyspacepb::KeyspaceMeta& keyspace) {
-  const auto partitioning = keyspace.config().find("partitioning");
-  return {.separator = GroupSeparatorIn(keyspace.config()),
-          .has_arcs = partitioning != keyspace.config().end() && partitioning->second != "range"};
-}
-
-absl::Status CheckStartsGroup(const GroupRule& rule, std::string_view request_key) {
+absl::Status CheckStartsGroup(const KeyGrouping& rule, std::string_view request_key) {
   const std::string_view start = rule.StartOf(request_key);
   if (start.size() == request_key.size()) return absl::OkStatus();
   const auto text = [&rule](std::string_view key) {
     constexpr size_t kShown = 64;
-    return absl::CHexEscape(ToAbsl(key.substr(PrefixBytesOf(rule), kShown)));
+    return absl::CHexEscape(ToAbsl(key.substr(rule.prefix_bytes(), kShown)));
   };
   return absl::InvalidArgumentError(absl::StrCat(
       kInsideGroup, ": the key \"", text(request_key),
@@ -47,22 +34,17 @@ absl::Status CheckStartsGroup(const GroupRule& rule, std::string_view request_ke
 
 }  // namespace
 
-std::string_view GroupRule::StartOf(std::string_view request_key) const {
-  const size_t prefix = std::min(PrefixBytesOf(*this), request_key.size());
-  return request_key.substr(0, prefix + GroupOf(request_key.substr(prefix), separator).size());
-}
-
 class KeyGroups::Cache {
  public:
   struct Entry {
-    std::optional<GroupRule> rule;
+    std::optional<KeyGrouping> rule;
     // PD had no such keyspace. That is not final: it may be created later.
     bool was_missing = false;
     bool is_loading = false;
     std::optional<env::Instant> first_needed;
   };
 
-  std::optional<GroupRule> Find(uint32_t keyspace) const {
+  std::optional<KeyGrouping> Find(uint32_t keyspace) const {
     MutexLock lock(mutex_);
     const auto it = entries_.find(keyspace);
     return it == entries_.end() ? std::nullopt : it->second.rule;
@@ -88,7 +70,7 @@ struct KeyGroups::Check {
   size_t next = 0;
   // Of the key before; 0: none.
   uint32_t keyspace = 0;
-  GroupRule rule = {};
+  KeyGrouping rule = {};
 };
 
 KeyGroups::KeyGroups(const KeyCodec* codec, pdclient::PdClient* pd, const env::Clock* clock)
@@ -109,7 +91,7 @@ std::optional<uint32_t> KeyGroups::KeyspaceOf(std::string_view key) const {
 std::string KeyGroups::BoundaryBefore(std::string_view record_key) const {
   const std::string_view engine_key = codec_->KeyOfRecord(record_key);
   const std::optional<uint32_t> keyspace = KeyspaceOf(engine_key);
-  const std::optional<GroupRule> rule = keyspace ? cache_->Find(*keyspace) : std::nullopt;
+  const std::optional<KeyGrouping> rule = keyspace ? cache_->Find(*keyspace) : std::nullopt;
   std::string key;
   if (!rule || rule->separator.empty() || !codec_->Decode(engine_key, key).ok()) {
     return std::string(engine_key);
@@ -117,7 +99,7 @@ std::string KeyGroups::BoundaryBefore(std::string_view record_key) const {
   return codec_->Encode(rule->StartOf(key));
 }
 
-void KeyGroups::Load(uint32_t keyspace, pdclient::Callback<GroupRule> done) {
+void KeyGroups::Load(uint32_t keyspace, pdclient::Callback<KeyGrouping> done) {
   keyspacepb::LoadKeyspaceByIDRequest request;
   request.set_id(keyspace);
   pd_->CallMethod<keyspacepb::LoadKeyspaceByIDRequest, keyspacepb::LoadKeyspaceResponse>(
@@ -128,9 +110,9 @@ void KeyGroups::Load(uint32_t keyspace, pdclient::Callback<GroupRule> done) {
         const Cache::Entry now = cache->Update(keyspace, [&](Cache::Entry& entry) {
           entry.is_loading = false;
           entry.was_missing = is_missing;
-          if (answer.ok()) entry.rule = RuleIn(answer->keyspace());
+          if (answer.ok()) entry.rule = KeyGrouping::In(answer->keyspace().config());
         });
-        if (now.rule || is_missing) return std::move(done)(now.rule.value_or(GroupRule()));
+        if (now.rule || is_missing) return std::move(done)(now.rule.value_or(KeyGrouping()));
         std::move(done)(absl::UnavailableError(absl::StrCat(
             "could not load keyspace ", keyspace, " from PD: ", answer.status().ToString())));
       });
@@ -147,12 +129,12 @@ void KeyGroups::Continue(std::unique_ptr<Check> check) {
     CHECK_OK(codec_->Decode(check->keys[check->next], key));
     const std::optional<uint32_t> keyspace = KeyspaceOf(key);
     // The start of a keyspace is inside no group.
-    if (!keyspace || key.size() == kModeAndKeyspaceBytes) continue;
+    if (!keyspace || key.size() == KeyGrouping::kModeAndKeyspaceBytes) continue;
     if (std::exchange(check->keyspace, *keyspace) != *keyspace) {
-      std::optional<GroupRule> known = cache_->Find(*keyspace);
+      std::optional<KeyGrouping> known = cache_->Find(*keyspace);
       if (!known) {
         return Load(*keyspace,
-                    [this, check = std::move(check)](absl::StatusOr<GroupRule> rule) mutable {
+                    [this, check = std::move(check)](absl::StatusOr<KeyGrouping> rule) mutable {
                       if (!rule.ok()) return std::move(check->done)(rule.status());
                       check->rule = *std::move(rule);
                       Continue(std::move(check));
@@ -171,10 +153,10 @@ bool KeyGroups::IsInsideGroup(const absl::Status& refusal) {
   return absl::StartsWith(refusal.message(), kInsideGroup);
 }
 
-absl::StatusOr<std::optional<GroupRule>> KeyGroups::RuleFor(std::string_view request_key) {
+absl::StatusOr<std::optional<KeyGrouping>> KeyGroups::RuleFor(std::string_view request_key) {
   const std::optional<uint32_t> keyspace = KeyspaceOf(request_key);
-  if (!keyspace) return std::optional(GroupRule());
-  if (std::optional<GroupRule> known = cache_->Find(*keyspace)) [[likely]]
+  if (!keyspace) return std::optional(KeyGrouping());
+  if (std::optional<KeyGrouping> known = cache_->Find(*keyspace)) [[likely]]
     return known;
   const env::Instant now = clock_->Now();
   bool loads = false;
@@ -183,11 +165,11 @@ absl::StatusOr<std::optional<GroupRule>> KeyGroups::RuleFor(std::string_view req
     if (!entry.first_needed) entry.first_needed = now;
   });
   if (loads) {
-    Load(*keyspace, [](const absl::StatusOr<GroupRule>&) {});
+    Load(*keyspace, [](const absl::StatusOr<KeyGrouping>&) {});
     state = cache_->Update(*keyspace, [](Cache::Entry&) {});
   }
-  if (state.rule || state.was_missing) return std::optional(state.rule.value_or(GroupRule()));
-  if (now - state.first_needed.value_or(now) >= kPatience) return std::optional<GroupRule>();
+  if (state.rule || state.was_missing) return std::optional(state.rule.value_or(KeyGrouping()));
+  if (now - state.first_needed.value_or(now) >= kPatience) return std::optional<KeyGrouping>();
   return errors::ServerIsBusy(absl::StrCat("loading keyspace ", *keyspace, " from PD"),
                               kLookupBackoffMs);
 }

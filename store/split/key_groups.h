@@ -20,20 +20,12 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/base/key_group.h"
 #include "common/env/clock.h"
 #include "common/pdclient/pd_client.h"
 #include "store/format/key_codec.h"
 
 namespace flotilla::store {
-
-// The groups of one keyspace.
-struct GroupRule {
-  std::string separator;  // Empty: it has none.
-  bool has_arcs = false;
-
-  // The least request key of the group of `request_key`; a prefix of it.
-  std::string_view StartOf(std::string_view request_key) const;
-};
 
 class KeyGroups {
  public:
@@ -59,7 +51,7 @@ class KeyGroups {
 
   // The rule for a raw request key. ServerIsBusy while PD is being asked; nullopt if PD has not
   // answered within kPatience.
-  absl::StatusOr<std::optional<GroupRule>> RuleFor(std::string_view request_key);
+  absl::StatusOr<std::optional<KeyGrouping>> RuleFor(std::string_view request_key);
 
  private:
   // Outlives this for answers of PD that still come.
@@ -68,7 +60,7 @@ class KeyGroups {
 
   // Of a request key or an engine key, which begin alike; nullopt: it is certainly in no group.
   std::optional<uint32_t> KeyspaceOf(std::string_view key) const;
-  void Load(uint32_t keyspace, pdclient::Callback<GroupRule> done);
+  void Load(uint32_t keyspace, pdclient::Callback<KeyGrouping> done);
   void Continue(std::unique_ptr<Check> check);
 
   const KeyCodec* const codec_;
