@@ -1,4 +1,5 @@
 // Locks that their clients have left behind, resolved on request or by the stores themselves.
+#include "store/kv/txn_api.h"
 #include "tests/sim/scenarios/txn_cluster.h"
 
 namespace flotilla::sim {
@@ -158,6 +159,14 @@ TEST_F(TxnClusterTest, StoresLeaveATransactionWithHeartbeatsAlone) {
   EXPECT_NEAR(Metric(node(2), "flotilla_txn_oldest_lock_age_seconds"), 7.5, 0.7);
   EXPECT_TRUE(IsOk(Do(txn.Commit({left_}, commit_ts)))) << "its min_commit_ts was not raised";
   EXPECT_TRUE(IsOk(Do(async.AsyncPrewrite({Key("s")}))));
+}
+
+TEST_F(TxnClusterTest, StoresCheckMoreSecondariesThanFitIntoOneRequest) {
+  Keys keys;
+  for (int i = 0; i <= store::TxnApi::kMaxKeys; ++i) keys.push_back(Key("q" + std::to_string(i)));
+  ASSERT_TRUE(IsOk(Do(Begin(left_, kShortTtlMs).AsyncPrewrite({left_}, keys))));
+  ASSERT_TRUE(HasNoLocks());
+  EXPECT_EQ(Read(left_), kAbsent);
 }
 
 class SmallEntriesTest : public TxnClusterTest {
