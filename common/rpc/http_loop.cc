@@ -20,7 +20,7 @@ namespace {
 constexpr uint64_t kWakeId = 0;
 constexpr int kEventsARound = 128;
 // Further polls of a relay before it sends the requests of a round.
-constexpr int kMostGatheringPolls = 3;
+constexpr int kMostGatheringPolls = 10;
 // Bytes of a response that a client must read per `request_timeout`, unless less is left.
 constexpr size_t kLeastProgressBytes = 1 << 20;
 constexpr env::Duration kLinger = std::chrono::seconds(2);
