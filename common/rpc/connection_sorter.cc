@@ -55,7 +55,9 @@ void ConnectionSorter::Sort() {
   epoll_event events[kMostEvents];
   const int count = epoll_wait(epoll_.get(), events, kMostEvents, /*timeout=*/0);
   for (int i = 0; i < count; ++i) {
-    const auto at = waiting_.find(events[i].data.u64);
+    // A copy: epoll_event is packed, so a reference to its member would be misaligned.
+    const uint64_t id = events[i].data.u64;
+    const auto at = waiting_.find(id);
     if (at != waiting_.end() && IsSorted(at->second.socket)) waiting_.erase(at);
   }
   const env::Instant now = clock_->Now();

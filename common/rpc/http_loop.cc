@@ -155,7 +155,9 @@ void HttpLoop::RunRound(std::span<epoll_event> events, int count) {
 
 void HttpLoop::OnEvents(std::span<const epoll_event> events) {
   for (const epoll_event& event : events) {
-    const auto at = clients_.find(event.data.u64);
+    // A copy: epoll_event is packed, so a reference to its member would be misaligned.
+    const Id id = event.data.u64;
+    const auto at = clients_.find(id);
     // It is the wake-up, or a connection that was closed earlier in this round.
     if (at != clients_.end()) OnReady(at, event.events);
   }
