@@ -234,6 +234,10 @@ absl::StatusOr<pdpb::Region> Admin::RegionById(RegionId id) {
   return WaitForPd<pdpb::Region>(pd_, &PdClient::GetRegionById, id);
 }
 
+absl::StatusOr<pdpb::Region> Admin::RegionBefore(std::string_view region_key) {
+  return WaitForPd<pdpb::Region>(pd_, &PdClient::GetPrevRegion, region_key);
+}
+
 absl::StatusOr<std::vector<repair::v1::RegionCheck>> Admin::Checks() {
   return WaitForPd<std::vector<repair::v1::RegionCheck>>(pd_, &PdClient::GetChecks);
 }

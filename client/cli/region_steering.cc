@@ -21,6 +21,10 @@ using steering::v1::GetOperatorsResponse;
 using steering::v1::Operator;
 using steering::v1::StartOperatorRequest;
 
+// A leader reports within a second that its followers have caught up, and after 5 s those that are
+// down.
+constexpr double kCatchUpSeconds = 6;
+
 bool HasSettled(const pdpb::Region& region) {
   return absl::c_all_of(region.region().peers(), [](const metapb::Peer& peer) {
     return peer.role() == metapb::Voter || peer.role() == metapb::Learner;
@@ -185,8 +189,8 @@ class SteerCommand : public ResultCommand {
   virtual void DeclareRest(CLI::App& app) = 0;
   // Fills in what is asked for. `before` outlives the goal.
   virtual Goal Ask(StartOperatorRequest& request, const pdpb::Region& before) const = 0;
-  // Asks the user where that is due.
-  virtual absl::Status MayBegin(const Console&, const pdpb::Region&) const {
+  // Asks the user, or waits for the region, where that is due.
+  virtual absl::Status MayBegin(const CommandContext&, client::Admin&, const pdpb::Region&) const {
     return absl::OkStatus();
   }
 
@@ -199,7 +203,7 @@ class SteerCommand : public ResultCommand {
     StartOperatorRequest request;
     request.set_region_id(id_);
     const Goal goal = Ask(request, before);
-    RETURN_IF_ERROR(MayBegin(context.console, before));
+    RETURN_IF_ERROR(MayBegin(context, *admin, before));
     RegionChange change(&context, admin, std::move(request), goal.is_granted);
     RETURN_IF_ERROR(change.Begin());
     if (patience_.is_none()) return DescribeBegun(change.op());
@@ -308,8 +312,9 @@ class RemovePeerCommand final : public SteerCommand {
     };
     return {fmt::format("store {} has no replica of region {}", store_, id()), is_granted};
   }
-  absl::Status MayBegin(const Console& console, const pdpb::Region& before) const override {
-    return Confirm(console, yes_,
+  absl::Status MayBegin(const CommandContext& context, client::Admin&,
+                        const pdpb::Region& before) const override {
+    return Confirm(context.console, yes_,
                    fmt::format("Region {} on stores {} will have one replica fewer until PD adds "
                                "one according to the placement rules.",
                                id(), PeersText(before)));
@@ -349,6 +354,32 @@ class MergeCommand final : public SteerCommand {
     request.mutable_merge()->set_into_region(into_);
     const auto is_granted = [](const pdpb::Region* now) { return now == nullptr; };
     return {fmt::format("region {} is a part of its neighbour", id()), is_granted};
+  }
+  // PD refuses to merge a region whose followers are catching up, as they are right after a split.
+  // If they still are after this wait, its refusal names the region.
+  absl::Status MayBegin(const CommandContext& context, client::Admin& admin,
+                        const pdpb::Region& before) const override {
+    const absl::Status waited =
+        Patience(kCatchUpSeconds).Await(context, "replicas have not caught up", [&] {
+          return absl::c_none_of(Involved(admin, before.region()), IsCatchingUp);
+        });
+    return absl::IsCancelled(waited) ? absl::CancelledError("interrupted; nothing was merged")
+                                     : absl::OkStatus();
+  }
+
+  // The region and those that may absorb it, as far as PD knows them.
+  std::vector<pdpb::Region> Involved(client::Admin& admin, const metapb::Region& region) const {
+    std::vector<pdpb::Region> involved =
+        admin.Regions({region.start_key(), ""}, /*limit=*/2).value_or(std::vector<pdpb::Region>());
+    if (auto left = admin.RegionBefore(region.start_key()); left.ok()) involved.push_back(*left);
+    std::erase_if(involved, [&](const pdpb::Region& one) {
+      return into_ != 0 && one.region().id() != into_ && one.region().id() != id();
+    });
+    return involved;
+  }
+
+  static bool IsCatchingUp(const pdpb::Region& region) {
+    return !region.pending_peers().empty() && region.down_peers().empty();
   }
 
   uint64_t into_ = 0;

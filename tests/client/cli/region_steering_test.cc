@@ -57,6 +57,44 @@ TEST_F(RegionSteeringTest, EachChangeIsAskedForAsMeant) {
   EXPECT_EQ(cli_.RunJson({"region", "list"}).at("regions").size(), 1u);
 }
 
+TEST_F(RegionSteeringTest, AMergeWaitsForTheReplicasOfEitherHalfOfASplit) {
+  for (const char* lagging_key : {"a", "z"}) {
+    for (const char* merged_key : {"a", "z"}) {
+      cli_.cluster().Split("m");
+      const uint64_t lagging = cli_.cluster().region_of(lagging_key).id();
+      cli_.cluster().SetCatchingUp(lagging, true);
+      cli_.steering().started.clear();
+      int pauses = 0;
+      cli_.processes().on_pause = [&] {
+        if (cli_.steering().started.empty() && ++pauses == 3) {
+          cli_.cluster().SetCatchingUp(lagging, false);
+        }
+      };
+      const std::string merged = std::to_string(cli_.cluster().region_of(merged_key).id());
+      const CliResult result = cli_.Run({"region", "merge", merged});
+      EXPECT_EQ(result.code, ExitCode::kOk) << result.err;
+      EXPECT_EQ(pauses, 3) << lagging_key << merged_key;
+    }
+  }
+}
+
+TEST_F(RegionSteeringTest, AMergeLeavesAReplicaThatStaysBehindToPdsRefusal) {
+  cli_.cluster().SetCatchingUp(cli_.cluster().Split("m"), true);
+  cli_.steering().refusals = {absl::UnknownError("has replicas that are down or catching up")};
+  const env::Instant start = cli_.clock().Now();
+  const CliResult result = cli_.Run({"region", "merge", "1"});
+  EXPECT_EQ(result.code, ExitCode::kFailed);
+  EXPECT_THAT(result.err, HasSubstr("down or catching up"));
+  EXPECT_LT(cli_.clock().Now() - start, std::chrono::seconds(7));
+}
+
+TEST_F(RegionSteeringTest, AMergeDoesNotWaitForTheOtherNeighbour) {
+  const std::string middle = std::to_string(cli_.cluster().Split("m"));
+  cli_.cluster().SetCatchingUp(cli_.cluster().Split("t"), true);
+  cli_.processes().on_pause = [this] { EXPECT_FALSE(cli_.steering().started.empty()); };
+  EXPECT_EQ(cli_.Run({"region", "merge", middle, "--into", "1"}).code, ExitCode::kOk);
+}
+
 TEST_F(RegionSteeringTest, TheStateAfterwardsHasTheNewReplicaThoughPdRemovesItAgain) {
   cli_.steering().after_success = [this] { cli_.cluster().MovePeer(1, 4, 0); };
   const CliResult result = cli_.Run({"region", "add-peer", "1", "4"});

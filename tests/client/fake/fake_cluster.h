@@ -59,6 +59,8 @@ class FakeCluster {
   void TransferLeader(uint64_t region_id, uint64_t store_id);
   // A peer for this store; `from_store` 0: one more, `to_store` 0: one less. New ones vote.
   void MovePeer(uint64_t region_id, uint64_t from_store, uint64_t to_store);
+  // Whether PD lists the region's last peer as pending.
+  void SetCatchingUp(uint64_t region_id, bool is_catching_up);
   void AddStore(uint64_t store_id);
   // A store that is stopped breaks its connections.
   void StopStore(uint64_t store_id);
@@ -136,6 +138,7 @@ class FakeCluster {
   struct Region {
     metapb::Region meta;  // Boundaries are request keys.
     uint64_t leader_store = 0;
+    bool is_catching_up = false;
   };
   using Regions = std::map<std::string, Region>;  // By start key.
 

@@ -48,7 +48,13 @@ pdpb::Region FakeCluster::PdRegion(const Region& region) const {
   for (const metapb::Peer& peer : region.meta.peers()) {
     if (peer.store_id() == region.leader_store) *out.mutable_leader() = peer;
   }
+  if (region.is_catching_up) *out.add_pending_peers() = *region.meta.peers().rbegin();
   return out;
+}
+
+void FakeCluster::SetCatchingUp(uint64_t region_id, bool is_catching_up) {
+  MutexLock lock(mutex_);
+  Find(region_id)->second.is_catching_up = is_catching_up;
 }
 
 absl::Status FakeCluster::CallPd(std::string_view method, const google::protobuf::Message& request,
@@ -123,6 +129,7 @@ absl::Status FakeCluster::PdGetRegion(std::string_view method,
   auto* out = As<pdpb::GetRegionResponse>(response);
   *out->mutable_region() = region.region();
   *out->mutable_leader() = region.leader();
+  *out->mutable_pending_peers() = region.pending_peers();
   return absl::OkStatus();
 }
 
