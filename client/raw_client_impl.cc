@@ -200,11 +200,14 @@ void CallScan(Core* core, Range range, ScanOptions options,
   const OperationScope scope(core, Operation::kScan);
   const RetryBudget budget = core->RangeBudgetFor(options.timeout);
   const KeyRange keys{std::move(range.start), std::move(range.end)};
-  if (core->codec().is_hashed()) {
+  const bool is_hashed = core->codec().is_hashed();
+  // A range that holds a single key lies on one arc.
+  if (is_hashed && keys.end != keys.start + '\0') {
     auto* scan = new RingScan<Row>(scope, budget, keys, options, std::move(callback));
     return scan->Start();
   }
-  auto* op = new ScanOp<Row>(core, scope, budget, core->codec().ToRequestRange(keys), options,
+  const uint32_t arc = is_hashed ? core->codec().ArcOf(keys.start) : 0;
+  auto* op = new ScanOp<Row>(core, scope, budget, core->codec().ToRequestRange(keys, arc), options,
                              std::move(callback));
   op->Start();
 }

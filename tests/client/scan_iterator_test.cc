@@ -57,6 +57,15 @@ class ScanIteratorTest : public ::testing::TestWithParam<std::string> {
 INSTANTIATE_TEST_SUITE_P(Keyspaces, ScanIteratorTest, ::testing::Values("V1", "V2", "Hashed"),
                          [](const auto& info) { return info.param; });
 
+TEST_P(ScanIteratorTest, ARangeOfOneKeyTakesOneRequest) {
+  FillNumbers(20);
+  for (const KeyValue& row : rows_) {
+    harness_.cluster().ClearRequests();
+    EXPECT_EQ(Read({row.key, row.key + '\0'}), RawClient::Pairs{row});
+    EXPECT_EQ(harness_.cluster().requests().size(), 1u);
+  }
+}
+
 TEST_P(ScanIteratorTest, ReadsWhatOneScanReads) {
   FillNumbers(3000);
   for (const Range& range : {Range{"", ""}, Range{"k10100", "k12000"}, Range{"k12999", ""},
