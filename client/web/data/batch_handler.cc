@@ -48,7 +48,8 @@ absl::Status StartBatch(const Request& request, std::string body, cli::ByteForm 
     const absl::Status status = request.json_thread->TryRun(bytes, std::move(respond));
     if (!status.ok()) request.call->Fail(status);
   };
-  RunBatch(request.call->keyspace(), request.keys.space, std::move(batch), std::move(done));
+  RunBatch(request.call->keyspace(), request.keys.space, *request.values, std::move(batch),
+           std::move(done));
   return absl::OkStatus();
 }
 

@@ -17,8 +17,8 @@ constexpr size_t kMostReadBytes = 32 << 20;
 // The sizes of values are unknown before they are read, so a batch reads a few at a time.
 constexpr size_t kKeysPerRead = 32;
 
-absl::Status CheckReadBytes(size_t bytes) {
-  if (bytes <= kMostReadBytes) return absl::OkStatus();
+absl::Status HoldReadBytes(size_t bytes, ValueBudget::Share& share) {
+  if (bytes <= kMostReadBytes) return share.Resize(bytes);
   return absl::OutOfRangeError(
       fmt::format("the request reads more than {} bytes of values, which is the limit; split it",
                   kMostReadBytes));
@@ -33,9 +33,9 @@ absl::Status PartlyWritten(const absl::Status& cause) {
 // Kept alive by the callback that it waits for.
 class BatchRun : public std::enable_shared_from_this<BatchRun> {
  public:
-  BatchRun(const Keyspace* keyspace, Batch batch, OnOutcome done)
+  BatchRun(const Keyspace* keyspace, ValueBudget& budget, Batch batch, OnOutcome done)
       : keyspace_(keyspace),
-        outcome_{.batch = std::move(batch)},
+        outcome_{.batch = std::move(batch), .share = ValueBudget::Share(budget)},
         keys_(outcome_.batch.KeysToRead()),
         done_(std::move(done)) {}
 
@@ -50,6 +50,7 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
     const auto attempt = [self = shared_from_this()](client::Transaction& txn,
                                                      StatusCallback done) {
       self->outcome_.values.clear();
+      self->outcome_.share.Clear();
       self->Read(&txn, 0, 0, [self, &txn, done = std::move(done)](absl::Status status) mutable {
         if (!status.ok()) return std::move(done)(std::move(status));
         self->WriteTransaction(txn, std::move(done));
@@ -67,7 +68,9 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
   template <typename Source>
   void Read(Source* source, size_t next, size_t bytes, StatusCallback done) {
     if (next == keys_.size()) {
-      return std::move(done)(CheckReadBytes(outcome_.batch.ResponseBytes(outcome_.values)));
+      // The response repeats a value for each operation that gets it.
+      bytes = std::max(bytes, outcome_.batch.ResponseBytes(outcome_.values));
+      return std::move(done)(HoldReadBytes(bytes, outcome_.share));
     }
     const size_t end = std::min(keys_.size(), next + kKeysPerRead);
     auto on_read = [self = shared_from_this(), source, end, bytes, done = std::move(done)](
@@ -77,7 +80,8 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
         bytes += pair.value.size();
         self->outcome_.values.emplace(std::move(pair.key), std::move(pair.value));
       }
-      if (bytes > kMostReadBytes) return std::move(done)(CheckReadBytes(bytes));
+      absl::Status held = HoldReadBytes(bytes, self->outcome_.share);
+      if (!held.ok()) return std::move(done)(std::move(held));
       self->Read(source, end, bytes, std::move(done));
     };
     source->BatchGetAsync(std::vector<std::string>(keys_.data() + next, keys_.data() + end), {},
@@ -136,8 +140,9 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
 
 }  // namespace
 
-void RunBatch(const Keyspace& keyspace, Space space, Batch batch, OnOutcome done) {
-  const auto run = std::make_shared<BatchRun>(&keyspace, std::move(batch), std::move(done));
+void RunBatch(const Keyspace& keyspace, Space space, ValueBudget& budget, Batch batch,
+              OnOutcome done) {
+  const auto run = std::make_shared<BatchRun>(&keyspace, budget, std::move(batch), std::move(done));
   if (space == Space::kRaw) return run->StartRaw();
   run->StartTransaction();
 }

@@ -7,12 +7,15 @@
 #include "absl/status/statusor.h"
 #include "client/web/backend.h"
 #include "client/web/data/batch.h"
+#include "client/web/data/value_budget.h"
 #include "flotilla/client/txn_types.h"
 
 namespace flotilla::web::data {
 
 struct Outcome {
   Batch batch;
+  // For `values`.
+  ValueBudget::Share share;
   // Of batch.KeysToRead(), before the writes.
   Values values = {};
   // False: a condition failed, and nothing was written.
@@ -24,8 +27,10 @@ struct Outcome {
 using OnOutcome = absl::AnyInvocable<void(absl::StatusOr<Outcome>) &&>;
 
 // `keyspace` must stay open until `done` is destroyed. OutOfRange: the values that the batch reads
-// are too large. A raw batch that may be partly written ends as undetermined.
-void RunBatch(const Keyspace& keyspace, Space space, Batch batch, OnOutcome done);
+// are too large. Unavailable: `budget` has no room for them. A raw batch that may be partly written
+// ends as undetermined.
+void RunBatch(const Keyspace& keyspace, Space space, ValueBudget& budget, Batch batch,
+              OnOutcome done);
 
 }  // namespace flotilla::web::data
 

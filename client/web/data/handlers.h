@@ -7,6 +7,7 @@
 #include "client/web/call.h"
 #include "client/web/data/arguments.h"
 #include "client/web/data/json_thread.h"
+#include "client/web/data/value_budget.h"
 
 namespace flotilla::web::data {
 
@@ -15,6 +16,7 @@ struct Request {
   CallPtr call;
   KeyRules keys;
   JsonThread* json_thread;
+  ValueBudget* values;
 };
 
 // These do not block.

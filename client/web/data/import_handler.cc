@@ -130,8 +130,8 @@ class Importer {
       if (!write_status_.ok()) return;
       Chunk& chunk = chunks_.front();
       sent_ = {chunk.batch.operations.size(), chunk.first_line, chunk.last_line};
-      RunBatch(request_->call->keyspace(), request_->keys.space, std::move(chunk.batch),
-               in_flight_.emplace().callback());
+      RunBatch(request_->call->keyspace(), request_->keys.space, *request_->values,
+               std::move(chunk.batch), in_flight_.emplace().callback());
     }
   }
 

@@ -81,32 +81,33 @@ void RespondRecord(const Request& request, client::TimedPair pair, cli::ByteForm
   if (!status.ok()) request.call->Fail(status);
 }
 
-void RespondAsJson(const Request& request, const KeyRequest& get, std::string value) {
-  if (request.keys.space == Space::kTxn) {
-    return RespondRecord(request, {get.key, std::move(value)}, get.arguments.form);
-  }
-  auto on_ttl = [request, get, value = std::move(value)](
-                    absl::StatusOr<std::optional<std::chrono::seconds>> ttl) mutable {
-    if (!ttl.ok()) return request.call->Fail(ttl.status());
-    if (!ttl->has_value()) return FailMissing(*request.call, get);
-    RespondRecord(request, {get.key, std::move(value), static_cast<uint64_t>((*ttl)->count())},
-                  get.arguments.form);
-  };
-  request.call->keyspace().raw->GetTtlAsync(get.key, {}, std::move(on_ttl));
-}
-
-void RespondValue(const Request& request, const KeyRequest& get, std::string value) {
+void RespondValue(const Request& request, const KeyRequest& get, std::string value,
+                  uint64_t ttl_seconds = 0) {
   const Preconditions::Result result = get.preconditions.Evaluate(&value);
   if (result == Preconditions::Result::kIfMatchFails) {
     return FailPreconditions(*request.call, get.preconditions, &value);
   }
   const bool is_modified = result == Preconditions::Result::kHold;
-  if (is_modified && get.arguments.as_json) return RespondAsJson(request, get, std::move(value));
+  if (is_modified && get.arguments.as_json) {
+    return RespondRecord(request, {get.key, std::move(value), ttl_seconds}, get.arguments.form);
+  }
   rpc::HttpResponse response{
       .status = is_modified ? 200 : 304, .body = "", .content_type = "application/octet-stream"};
   AddETag(response, value);
   if (is_modified) response.body = std::move(value);
   request.call->Respond(response);
+}
+
+// Only a scan returns a value together with its TTL.
+void GetRawRecord(const Request& request, KeyRequest get) {
+  client::Range range{get.key, get.key + '\0'};
+  auto done = [request, get = std::move(get)](absl::StatusOr<client::TimedPairs> rows) {
+    if (!rows.ok()) return request.call->Fail(rows.status());
+    if (rows->empty()) return FailMissing(*request.call, get);
+    RespondValue(request, get, std::move(rows->front().value), rows->front().ttl_seconds);
+  };
+  request.call->keyspace().data_sets->ScanTimedAsync(std::move(range), {.limit = 1},
+                                                     /*needs_ttls=*/true, std::move(done));
 }
 
 // The response to `write` if it succeeds.
@@ -197,22 +198,24 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
   int attempts_ = 0;
 };
 
-void WriteTxnKey(const CallPtr& call, Preconditions preconditions, Operation write) {
+void WriteTxnKey(const Request& request, Preconditions preconditions, Operation write) {
   Batch batch;
   if (!preconditions.empty())
     batch.conditions.push_back({write.pair.key, std::move(preconditions)});
   batch.operations.push_back(std::move(write));
-  RunBatch(call->keyspace(), Space::kTxn, std::move(batch), [call](absl::StatusOr<Outcome> run) {
+  auto done = [call = request.call](absl::StatusOr<Outcome> run) {
     if (!run.ok()) return call->Fail(run.status());
     if (run->is_applied) return call->Respond(WrittenResponse(run->batch.operations.front()));
     const Condition& condition = run->batch.conditions.front();
     FailPreconditions(*call, condition.tags, ValueIn(run->values, condition.key));
-  });
+  };
+  RunBatch(request.call->keyspace(), Space::kTxn, *request.values, std::move(batch),
+           std::move(done));
 }
 
 void WriteKey(const Request& request, Preconditions preconditions, Operation write) {
   if (request.keys.space == Space::kTxn) {
-    return WriteTxnKey(request.call, std::move(preconditions), std::move(write));
+    return WriteTxnKey(request, std::move(preconditions), std::move(write));
   }
   if (preconditions.empty()) return WriteRawKey(request.call, std::move(write));
   std::make_shared<ConditionalWrite>(request.call, std::move(preconditions), std::move(write))
@@ -223,6 +226,10 @@ void WriteKey(const Request& request, Preconditions preconditions, Operation wri
 
 absl::Status GetKey(const Request& request) {
   ASSIGN_OR_RETURN(KeyRequest get, ParseKeyRequest(request, {"hex", "format"}));
+  if (request.keys.space == Space::kRaw && get.arguments.as_json) {
+    GetRawRecord(request, std::move(get));
+    return absl::OkStatus();
+  }
   std::string key = get.key;
   auto done = [request, get = std::move(get)](absl::StatusOr<Value> value) {
     if (!value.ok()) return request.call->Fail(value.status());

@@ -17,6 +17,7 @@ using DataHandler = absl::Status (*)(const data::Request&);
 constexpr size_t kMostPutBytes = 16 << 20;
 // Below that limit, so that stores do not refuse one write of a batch after accepting others.
 constexpr size_t kMostBatchBytes = 4 << 20;
+constexpr size_t kMostHeldValueBytes = 256 << 20;
 
 // Headers that change what a write means must not be ignored.
 std::optional<ApiError> RefusalOfHeaders(const rpc::HttpMessage& request) {
@@ -33,8 +34,8 @@ std::optional<ApiError> RefusalOfHeaders(const rpc::HttpMessage& request) {
   return std::nullopt;
 }
 
-void ServeData(const CallPtr& call, Space space, DataHandler handler,
-               data::JsonThread* json_thread) {
+void ServeData(const CallPtr& call, Space space, DataHandler handler, data::JsonThread* json_thread,
+               data::ValueBudget* values) {
   const Keyspace& keyspace = call->keyspace();
   if (const auto refusal = RefusalOfHeaders(call->request())) return call->Fail(*refusal);
   if (space == Space::kTxn && !keyspace.transactions.ok()) {
@@ -42,7 +43,7 @@ void ServeData(const CallPtr& call, Space space, DataHandler handler,
   }
   const size_t prefix_bytes = keyspace.regions->codec().ToRequestKey("").size();
   const absl::Status status =
-      handler({call, {space, client::kMaxKeyBytes - prefix_bytes}, json_thread});
+      handler({call, {space, client::kMaxKeyBytes - prefix_bytes}, json_thread, values});
   if (!status.ok()) call->Fail(status);
 }
 
@@ -50,12 +51,13 @@ void ServeData(const CallPtr& call, Space space, DataHandler handler,
 
 void AddDataRoutes(Router& router, const Services& services) {
   const auto json_thread = std::make_shared<data::JsonThread>(services.clock, services.metrics);
+  const auto values = std::make_shared<data::ValueBudget>(kMostHeldValueBytes, services.metrics);
   router.AtStop([json_thread] { json_thread->Stop(); });
   for (const Space space : {Space::kRaw, Space::kTxn}) {
     const auto add = [&](Route route, DataHandler handler) {
       route.opens_keyspace = true;
-      router.Add(std::move(route), [space, handler, json_thread](const CallPtr& call) {
-        ServeData(call, space, handler, json_thread.get());
+      router.Add(std::move(route), [space, handler, json_thread, values](const CallPtr& call) {
+        ServeData(call, space, handler, json_thread.get(), values.get());
       });
     };
     const std::string keys = space == Space::kRaw ? "/raw" : "/txn";

@@ -1,8 +1,10 @@
 // Transactions in virtual time, where two of them overlap for certain.
 #include "client/web/data/batch_run.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -24,13 +26,15 @@ class TransactionRunTest : public ::testing::Test {
   std::vector<absl::StatusOr<Outcome>> RunAll(const std::vector<std::string>& requests) {
     std::vector<absl::StatusOr<Outcome>> outcomes;
     for (const std::string& request : requests) {
-      RunBatch(keyspace_, Space::kTxn, ParseBatch(request, {Space::kTxn, 100}).value(),
+      RunBatch(keyspace_, Space::kTxn, *budget_, ParseBatch(request, {Space::kTxn, 100}).value(),
                [&outcomes](absl::StatusOr<Outcome> run) { outcomes.push_back(std::move(run)); });
     }
     world_.RunUntil([&] { return outcomes.size() == requests.size(); });
     return outcomes;
   }
 
+  metrics::Registry registry_;
+  std::shared_ptr<ValueBudget> budget_ = std::make_shared<ValueBudget>(250'000, &registry_);
   client::testing::TxnWorld world_;
   Keyspace keyspace_;
 };
@@ -48,6 +52,25 @@ TEST_F(TransactionRunTest, GetsAreSerializedToo) {
       {R"({"operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "b", "value": "1"}]})",
        R"({"operations": [{"op": "get", "key": "b"}, {"op": "put", "key": "a", "value": "1"}]})"});
   EXPECT_EQ(outcomes[0].value().values.size() + outcomes[1].value().values.size(), 1u);
+}
+
+TEST_F(TransactionRunTest, ValuesBeyondTheBudgetAreRefusedBeforeAnyWrite) {
+  RunAll({R"({"operations": [{"op": "put", "key": "large", "value": ")" +
+          std::string(100'000, 'v') + R"("}]})"});
+  const std::string get = R"({"operations": [{"op": "get", "key": "large"}]})";
+  const std::string copy = R"({"operations": [{"op": "get", "key": "large"},
+                                              {"op": "put", "key": "a", "value": "1"}]})";
+  auto held = RunAll({get, get});
+  ASSERT_TRUE(held[0].ok() && held[1].ok());
+  const absl::Status refusal = RunAll({copy})[0].status();
+  EXPECT_TRUE(absl::IsUnavailable(refusal)) << refusal;
+  EXPECT_THAT(std::string(refusal.message()), ::testing::HasSubstr("the limit is 250000"));
+  EXPECT_TRUE(RunAll({R"({"conditions": [{"key": "a", "exists": false}],
+                          "operations": [{"op": "get", "key": "a"}]})"})[0]
+                  .value()
+                  .is_applied);
+  held.pop_back();
+  EXPECT_TRUE(RunAll({copy})[0].value().is_applied);
 }
 
 TEST_F(TransactionRunTest, ACommitWithoutAResponseIsUndeterminedAndDoesNotRunAgain) {

@@ -177,6 +177,16 @@ TEST_F(DataRoutesTest, ScansHaveTtlsWithStoresOfTheFirstRelease) {
             "{\"items\":[{\"key\":\"k\",\"value\":\"v\",\"ttl_seconds\":60}]}\n");
 }
 
+TEST_F(DataRoutesTest, ARecordHasTheValueAndTtlOfOneWrite) {
+  Put("k%00", "next");
+  EXPECT_EQ(server_.Send("GET", "/raw/k?format=json").status, 404);
+  Put("k?ttl=1m", "v");
+  const nlohmann::json record = server_.Send("GET", "/raw/k?format=json").Json();
+  EXPECT_EQ(record.at("value"), "v");
+  EXPECT_EQ(record.at("ttl_seconds"), 60);
+  EXPECT_EQ(server_.cluster().requests().size(), 1u);
+}
+
 TEST_F(DataRoutesTest, AScanReadsLittleMoreThanItsPage) {
   ASSERT_EQ(server_.Send("POST", "/import/raw", LargeLines(150)).status, 200);
   // A larger response would be refused, and be requested again in halves.
