@@ -67,9 +67,11 @@ void FindMemberProblems(const ClusterState& state, std::vector<Problem>& problem
     if (member.health.ok()) {
       ++healthy;
     } else {
-      problems.push_back({Kind::kMemberDown, fmt::format("PD member {} at {} does not answer: {}",
-                                                         member.member.name(), member.address,
-                                                         HealthText(member.health))});
+      problems.push_back(
+          {.kind = Kind::kMemberDown,
+           .text = fmt::format("PD member {} at {} does not answer: {}", member.member.name(),
+                               member.address, HealthText(member.health)),
+           .member_address = member.address});
     }
   }
   if (!has_leader)

@@ -111,6 +111,8 @@ struct Problem {
   // That it concerns, if any. Of many regions only the first few.
   uint64_t store = 0;
   std::vector<uint64_t> regions = {};
+  // Of kMemberDown.
+  std::string member_address = {};
 };
 
 // Empty: healthy. A pure function.

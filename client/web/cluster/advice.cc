@@ -117,9 +117,8 @@ std::string HostsToRestart(const cli::Problem& problem, const cli::ClusterState&
   };
   if (IsOfPd(problem)) {
     for (const cli::MemberState& member : state.members) {
-      // A problem identifies its member only in its text.
-      const bool is_meant = problem.kind == ProblemKind::kNoPdMajority ||
-                            problem.text.find(" " + member.address + " ") != std::string::npos;
+      const bool is_meant =
+          problem.kind == ProblemKind::kNoPdMajority || problem.member_address == member.address;
       if (is_meant && !member.health.ok()) add(member.address);
     }
   } else {
@@ -146,7 +145,9 @@ Restart RestartOf(const cli::Problem& problem, const cli::ClusterState& state,
     return {"Run this on the web server's host; kill a process that hangs first:",
             fmt::format("flotilla up --data {} --detach", ShellWord(local_cluster))};
   }
-  return {fmt::format("With the Debian package, run this on {}:", HostsToRestart(problem, state)),
+  return {fmt::format("With Compose or Kubernetes, restart the container. With the Debian package, "
+                      "run this on {}:",
+                      HostsToRestart(problem, state)),
           fmt::format("sudo systemctl restart flotilla-{}", IsOfPd(problem) ? "pd" : "store")};
 }
 
