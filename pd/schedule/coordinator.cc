@@ -82,7 +82,8 @@ void AddToPlan(steering::v1::PlannedOperator planned, RegionId region,
 }
 
 // The counterpart of Coordinator::CheckRegion that also runs checkers that are paused or at their
-// limit. True: one of them has an operator.
+// limit. True: one of them has an operator. A region whose operator is running is left out,
+// although the repair of a lost replica would replace that operator.
 bool PlanRegion(const OperatorController& operators, const CheckView& check,
                 const RegionInfo& region, steering::v1::OperatorPlan& plan) {
   if (operators.HasOperator(region.id())) return false;

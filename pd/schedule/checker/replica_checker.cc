@@ -127,7 +127,7 @@ std::optional<Operator> RegionRepair::Complete(const RuleFit& fit) {
   WantedPeers wanted = PeersOf(region_);
   wanted[*store] = RoleOf(fit);
   return Make("make-up-replica", OperatorKind::kReplica, wanted,
-              absl::StrCat("it has ", fit.peers.size(), " replicas of ", fit.rule->count()));
+              absl::StrCat("it has ", fit.peers.size(), " of ", fit.rule->count(), " replicas"));
 }
 
 std::optional<Operator> RegionRepair::ReplaceGone(const RuleFit& fit) {
