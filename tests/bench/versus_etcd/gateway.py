@@ -29,6 +29,7 @@ sys.path.insert(0, str(HERE.parent))
 from bench_docs import machine, write_docs  # noqa: E402
 from processes import Etcd, Flotilla, usage_of, wait_until_quiet  # noqa: E402
 
+TARGET_RATIO = 3
 WORKLOADS = ("put", "get")
 # etcd's limit of operations in a transaction.
 FILL_BATCH = 128
@@ -117,8 +118,12 @@ def measure(system: EtcdGateway | FlotillaGateway, workload: str, options: argpa
                     used.disk_bytes / count, result["response_bytes"] / count)
 
 
+def median(rounds: list[Measured]) -> Measured:
+    return sorted(rounds)[len(rounds) // 2]
+
+
 def table_row(workload: str, etcd: list[Measured], flotilla: list[Measured]) -> str:
-    theirs, ours = (sorted(rounds)[len(rounds) // 2] for rounds in (etcd, flotilla))
+    theirs, ours = median(etcd), median(flotilla)
     ratios = [our.rate / their.rate for their, our in zip(etcd, flotilla)]
     pairs = [f"{their:.0f} / {our:.0f}" for their, our in zip(dataclasses.astuple(theirs)[1:], dataclasses.astuple(ours)[1:])]
     cells = [workload, f"{theirs.rate:.0f}", f"{ours.rate:.0f}", f"**{ours.rate / theirs.rate:.2f}**",
@@ -170,6 +175,10 @@ def main() -> None:
     print("\n" + text)
     if options.write_docs:
         write_docs("gateway", text)
+    missed = [workload for workload in WORKLOADS
+              if median(results["flotilla", workload]).rate < TARGET_RATIO * median(results["etcd", workload]).rate]
+    if missed:
+        sys.exit(f"below {TARGET_RATIO} times etcd's rate: {', '.join(missed)}")
 
 
 if __name__ == "__main__":
