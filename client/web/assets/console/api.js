@@ -64,7 +64,9 @@ export async function request(method, url, body, headers) {
     clearTimeout(timer);
   }
   if (response.ok) return json;
-  if (response.status === 401 && session.role) session.onExpired();
+  // The refusal of one login can arrive after the success of the next.
+  const isLogin = method === "POST" && url === "api/session";
+  if (response.status === 401 && session.role && !isLogin) session.onExpired();
   // The token may have a lower role by now.
   if (response.status === 403 && url !== "api/session") await loadSession().catch(() => {});
   throw new ApiError(response.status, { message: response.statusText, ...json.error });
