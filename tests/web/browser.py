@@ -37,6 +37,8 @@ FLAGS = [
     "--disable-domain-reliability", "--no-pings", "--no-proxy-server",
     # The flags above leave some background requests. This rule fails them before any name is looked up.
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.*, EXCLUDE localhost, EXCLUDE *.localhost",
+    # Otherwise Chromium drops input until a new page's first frame.
+    "--allow-pre-commit-input",
 ]
 LOCAL_URL = re.compile(r"(data|blob|file|about):|https?://(127\.0\.0\.\d+|([\w-]+\.)*localhost)(:\d+)?/")
 KEY_CODES = {"Backspace": 8, "Tab": 9, "Enter": 13, "Escape": 27, " ": 32, "PageUp": 33, "PageDown": 34, "End": 35,
@@ -187,6 +189,8 @@ class Page:
 
     def resize(self, width, height):
         self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=width < 600)
+        # The reply can precede the new layout.
+        self.wait("width => matchMedia(`(width: ${width}px)`).matches || location.href === 'about:blank'", width)
 
     def prefer(self, dark=False, reduced_motion=False):
         self.call("Emulation.setEmulatedMedia", features=[
@@ -290,9 +294,14 @@ class Page:
     def touch(self, *points):
         """A tap on one point (x, y), or a swipe along several."""
         self.call("Emulation.setTouchEmulationEnabled", enabled=True)
-        for number, (x, y) in enumerate(points):
-            self.call("Input.dispatchTouchEvent", type="touchMove" if number else "touchStart", touchPoints=[{"x": x, "y": y}])
-        self.call("Input.dispatchTouchEvent", type="touchEnd", touchPoints=[])
+        start, *moves = ([{"x": x, "y": y}] for x, y in points)
+        # Not awaited: a late reply would turn a tap into a long press.
+        self.browser.send("Input.dispatchTouchEvent", self._session, type="touchStart", touchPoints=start)
+        for move in moves:
+            self.call("Input.dispatchTouchEvent", type="touchMove", touchPoints=move)
+        # After a swipe the finger rests before it lifts: a fling would swallow the next tap.
+        rest = {"timestamp": time.time() + 0.2} if moves else {}
+        self.call("Input.dispatchTouchEvent", type="touchEnd", touchPoints=[], **rest)
 
     def press(self, key, *modifiers):
         """key: a character or a name in KEY_CODES."""

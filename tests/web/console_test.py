@@ -23,7 +23,7 @@ class ConsoleTest(ClusterCase):
     def setUpClass(cls):
         cls.cluster = cluster = Cluster(stores=4)
         cls.addClassCleanup(cluster.close)
-        for scheduler in ("balance-leader", "balance-region", "hot-region"):
+        for scheduler in ("balance-leader", "balance-region", "balance-ring", "hot-region"):
             cluster.cli("scheduler", "pause", scheduler)
         cluster.cli("keyspace", "create", "hashed", "--partitioning", "hash", "--arcs", 4)
         cluster.cli("region", "split", "g", "p")
@@ -103,7 +103,7 @@ class ConsoleTest(ClusterCase):
         page.wait_text(".selection", "hot")
         page.click(".selection a", "Raft state")
         page.wait_text("[data-key='append response'] strong", "/s")
-        self.assertEqual(sorted(page.texts(".replica .badge")), ["follower", "follower", "leader"])
+        page.until(lambda: sorted(page.texts(".replica .badge")) == ["follower", "follower", "leader"], "the roles")
         applied = page.text(".replica [data-key=Applied] dd")
         page.until(lambda: page.text(".replica [data-key=Applied] dd") != applied, "the log to grow")
 
@@ -127,7 +127,7 @@ class ConsoleTest(ClusterCase):
         finally:
             self.cluster.up()
         page.wait_text("#health", "Healthy")
-        self.assertEqual(page.text(f"[aria-label=Stores] tr[data-key='{store}'] .badge"), "up")
+        page.until(lambda: page.text(f"[aria-label=Stores] tr[data-key='{store}'] .badge") == "up", "the store to be up")
 
     def test_a_region_moved_by_mouse_arrives(self):
         page = self.view("ring?space=0&size=equal")
@@ -175,7 +175,8 @@ class ConsoleTest(ClusterCase):
         os.kill(pids[target], signal.SIGSTOP)
         self.addCleanup(os.kill, pids[target], signal.SIGCONT)
         self.cluster.cli("region", "move", region["id"], "--from", region["leader_store"], "--to", target, "--no-wait")
-        row = page.wait_text(f"[aria-label='Running operators'] tr:has([href='#/region/{region['id']}'])", "blocked")
+        row = page.wait_text(f"[aria-label='Running operators'] tr:has([href='#/region/{region['id']}'])",
+                             f"blockedstore {target} does not answer")
         self.assertRegex(row, f"Asked for.*add learner.*store {target} does not answer")
         page.click(f"[aria-label$='steered of region {region['id']}']", "Cancel")
         confirm(page)
@@ -218,8 +219,10 @@ class ConsoleTest(ClusterCase):
         confirm(page)
         page.wait_text(".changes", "was split off")
         page.wait("moved > 0 && labels.has('split')")
-        page.eval("clock += 2000")
-        page.wait("document.querySelector('canvas').ariaBusy === 'false' && !labels.has('merge')")
+        for one in (still, page):
+            model(one, "['p', 'x'].every((key) => model.regions.some((region) => region.space === 0 && region.key === key))")
+        # Each update starts another animation.
+        page.wait("clock += 2000, document.querySelector('canvas').ariaBusy === 'false' && !labels.has('merge')")
         self.cluster.cli("region", "merge", self.region_of("x")["id"], "--into", self.region_of("w")["id"])
         page.wait("labels.has('merge')")
         still.wait_text(".changes", "was merged into its neighbour")
@@ -352,7 +355,9 @@ class ConsoleTest(ClusterCase):
     def test_a_scheduler_is_paused_and_resumed(self):
         page = self.view("scheduling")
         row = "[aria-label=Schedulers] [data-key=merge-checker]"
-        page.click(f"{row} button", "Pause")
+        # By keyboard, because the cards above the button change their height.
+        page.wait("s => (document.querySelector(s).focus(), document.activeElement.matches(s))", f"{row} button")
+        page.press("Enter")
         confirm(page)
         page.wait_text(f"{row} .badge", "paused for")
         self.assertGreater(self.cluster.cli("scheduler", "why", "merge-checker")["paused_until_ms"], 0)
@@ -402,8 +407,10 @@ class ConsoleTest(ClusterCase):
         try:
             page.wait_text("#banner", "The cluster is not reachable")
             page.wait_text("[data-key='Stores up']", "4 of 4PD members: 0 of 1")
+            last_report = model(page, "model.status.pd_now_ms")
         finally:
             os.kill(pd, signal.SIGCONT)
+        model(page, f"model.status.pd_now_ms > {last_report}")
         page.wait_text("#health", "Healthy")
 
     def test_missing_invalid_and_revoked_tokens(self):
@@ -422,6 +429,11 @@ class ConsoleTest(ClusterCase):
         page.wait_text(".login", "no longer valid")
         self.assertEqual(page.texts("canvas, table"), [])
 
+    def test_a_refused_login_does_not_end_the_session(self):
+        page = self.log_in(self.tokens["read"])
+        status = page.eval("import('./console/api.js').then((api) => api.loadSession('flt_wrong')).catch((e) => e.status)")
+        self.assertEqual((status, page.texts(".login")), (401, []))
+
     def test_each_role_gets_its_controls(self):
         self.http("PUT", "raw/roles", b"v")
         for role, may_write, may_change in (("read", False, False), ("write", True, False), ("admin", True, True)):
@@ -430,6 +442,7 @@ class ConsoleTest(ClusterCase):
             self.assertIn(f"{role}-user ({role})", page.text("#user"))
             for view, needed, is_allowed in (("keys?q=roles", "write", may_write), ("settings", "admin", may_change)):
                 page.goto(f"{self.guarded.url}#/{view}")
+                page.wait_text("nav [aria-current=page]", view.split("?")[0].title())
                 model(page, "model.status.complete")
                 page.click("button", "Edit")
                 page.wait_text(*(("dialog", "Cancel") if is_allowed else (".toast", f"needs the role {needed}")))

@@ -126,6 +126,13 @@ class Cluster:
         jsonschema.Draft4Validator({"allOf": [schema], "components": self.description["components"]}).validate(value)
 
 
+def is_stopped(pid):
+    try:
+        return all("(stopped)" in status.read_text() for status in pathlib.Path(f"/proc/{pid}/task").glob("*/status"))
+    except (FileNotFoundError, ProcessLookupError):  # A thread has just ended.
+        return False
+
+
 def put(key, value, **more):
     return {"op": "put", "key": key, "value": value, **more}
 
@@ -315,7 +322,7 @@ class HttpApiTest(unittest.TestCase):
                    for role in ("read", "write")}
         reader, writer = ({"Authorization": "Bearer " + json.loads(output)["token"]} for output in created.values())
         self.cluster = copy.copy(self.cluster)
-        self.cluster.serve(self.addCleanup, "--tokens", tokens, "--timeout", "500ms")
+        self.cluster.serve(self.addCleanup, "--tokens", tokens, "--timeout", "2s")
         self.expect_error(401, "requires a token", "GET", "/raw/guarded")
         self.expect_error(403, "requires the role write", "PUT", "/raw/guarded", b"1", **reader)
         # A write is undetermined only if it was sent, which takes an open connection.
@@ -325,8 +332,7 @@ class HttpApiTest(unittest.TestCase):
         os.kill(self.cluster.store_pid, signal.SIGSTOP)
         self.addCleanup(os.kill, self.cluster.store_pid, signal.SIGCONT)
         # The signal stops the threads one after the other.
-        threads = pathlib.Path(f"/proc/{self.cluster.store_pid}/task")
-        while not all("(stopped)" in status.read_text() for status in threads.glob("*/status")):
+        while not is_stopped(self.cluster.store_pid):
             self.assertLess(time.monotonic(), deadline)
         self.assertEqual(self.expect(504, "PUT", "/raw/guarded", b"2", **writer).json["error"]["code"], "UNDETERMINED")
         self.expect(503, "GET", "/raw/guarded", **reader)

@@ -246,6 +246,9 @@ class PlaygroundTest(browser.TestCase):
         page.eval("performance.now = () => 0, 0")
         page.click("#messages button", "n1→n2")
         page.click("#play")
+        # Buttons are larger for fingers.
+        page.call("Emulation.setTouchEmulationEnabled", enabled=True)
+        page.wait("matchMedia('(pointer: coarse)').matches")
         x, y = page.center("#messages button", "n1→n3")
         for gesture in (lambda: page.click_at(x, y + 60), lambda: page.touch((x, y), (x, y + 30), (x, y + 60))):
             gesture()
@@ -312,8 +315,9 @@ class PlaygroundTest(browser.TestCase):
     def test_bad_links_are_refused_and_shown_as_text(self):
         page = self.open_run(ELECTED, reduced_motion=True)
         for fragment, error in (
-                ("start:1:9:1:1,0", "from 1 to 7"), ("start:1:3:1:1,5:stop", "is it complete"), ("state,0", "begins with"),
-                ("start:1:3:1:1,99999999999999999999999", "600000"), ("start:1:3:1:1,state,0", "is not TIME:ACTION"),
+                ("start:1:9:1:1,0", "from 1 to 7"), ("start:1:3:1:1,5:stop", "is it complete"),
+                ("start:1:3:1:1,99999999999999999999999", "600000"), ("state,0", "begins with"),
+                ("start:1:3:1:1,state,0", "is not TIME:ACTION"),
                 ("start:1:3:1:1,9:heal,5:heal,9", "from 9 to"), ("start:1:3:1:1,0:<b>,0", "unknown action"),
                 ("start:1:3:1:1," + "0:heal," * 1001 + "0", "at most 1000 actions"), ("x" * 260001, "260000 characters")):
             with self.subTest(fragment[:40]):

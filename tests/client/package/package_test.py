@@ -30,10 +30,10 @@ def run(*command, fails=False, timeout=120, **options):
 
 
 def free_port_base():
-    """Of a block in which `flotilla up` finds its ports free."""
-    for base in range(int(os.environ.get("PORT_BASE", 21000 + os.getpid() % 40 * 200)), 32000, 200):
+    """Of a block in which `flotilla up` finds its ports free. The tests of tests/web use those from 26000."""
+    for base in range(int(os.environ.get("PORT_BASE", 21000 + os.getpid() % 24 * 200)), 26000, 200):
         try:
-            for port in (base, base + 21, base + 101, base + 151):
+            for port in (base, base + 100, base + 101, base + 201, base + 251):
                 with socket.socket() as listener:
                     listener.bind(("127.0.0.1", port))
             return base
