@@ -64,6 +64,18 @@ TEST_F(DataSetApiTest, AScanTellsHowLongPairsHaveToLive) {
   EXPECT_EQ(Scan(2).kvs(1).value(), "2");
 }
 
+TEST_F(DataSetApiTest, OnlyLongScansQueueBehindOtherLongReads) {
+  for (int i = 0; i < 3000; ++i) Put("c" + std::to_string(10'000 + i), "", 1);
+  Put("d", "last", 60);
+  EXPECT_EQ(Scan(1).kvs_size(), 1);
+  EXPECT_EQ(region_.executor.runs, 0);
+  region_.clock.Advance(std::chrono::seconds(2));
+  EXPECT_THAT(Scan(1).ttls(), ElementsAre(58)) << "it skips many expired values";
+  EXPECT_EQ(region_.executor.runs, 1);
+  Scan(100'000);
+  EXPECT_EQ(region_.executor.runs, 2);
+}
+
 TEST_F(DataSetApiTest, TooLargeAScanIsRefusedAsRawScanDoes) {
   Put("c", std::string(5000, 'x'));
   EXPECT_THAT(Scan(10).kvs(0).error().abort(), HasSubstr("ScanTooLarge"));
