@@ -1,6 +1,7 @@
 // `flotilla region`: how the key space is split into regions.
 #include <CLI/App.hpp>
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,6 +15,8 @@ namespace flotilla::cli {
 namespace {
 
 constexpr size_t kRegionsPerPage = 1000;
+// A new region reports to PD once it has elected a leader.
+constexpr double kSplitReportSeconds = 5;
 
 class ListCommand final : public Command {
  public:
@@ -120,6 +123,8 @@ class SplitCommand final : public ResultCommand {
     }
     ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
     ASSIGN_OR_RETURN(const std::vector<metapb::Region> parts, regions->Split(keys));
+    // For the next command's sake. The split has happened, whatever PD says.
+    if (!parts.empty()) AwaitReports(context, parts).IgnoreError();
     Json list = Json::array();
     Table table = MakeRegionTable();
     for (const metapb::Region& part : parts) {
@@ -131,6 +136,24 @@ class SplitCommand final : public ResultCommand {
     return Result{
         {{"regions", std::move(list)}},
         parts.empty() ? "nothing to split: a region starts at each of these keys\n" : table.Take()};
+  }
+
+  // `parts`: in key order.
+  static absl::Status AwaitReports(CommandContext& context, std::vector<metapb::Region> parts) {
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    const auto look = [&]() -> absl::StatusOr<bool> {
+      ASSIGN_OR_RETURN(const std::vector<pdpb::Region> known,
+                       admin->Regions({parts.front().start_key(), parts.back().end_key()}));
+      std::map<uint64_t, uint64_t> versions;
+      for (const pdpb::Region& one : known) {
+        versions[one.region().id()] = one.region().region_epoch().version();
+      }
+      std::erase_if(parts, [&](const metapb::Region& part) {
+        return versions[part.id()] >= part.region_epoch().version();
+      });
+      return parts.empty();
+    };
+    return Patience(kSplitReportSeconds).Await(context, "PD does not know the parts", look);
   }
 
   std::vector<std::string> keys_;

@@ -159,6 +159,21 @@ TEST(CliTest, RegionsAreSplit) {
   EXPECT_EQ(cli.Run({"region", "split", ""}).code, ExitCode::kFailed);
 }
 
+TEST(CliTest, ASplitWaitsBrieflyUntilPdKnowsItsParts) {
+  CliHarness cli;
+  cli.cluster().FreezePd();
+  int pauses = 0;
+  cli.processes().on_pause = [&] {
+    if (++pauses == 3) cli.cluster().ThawPd();
+  };
+  EXPECT_EQ(cli.Run({"region", "split", "m"}).code, ExitCode::kOk);
+  EXPECT_EQ(pauses, 3);
+  cli.cluster().FreezePd();
+  const env::Instant start = cli.clock().Now();
+  EXPECT_EQ(cli.Run({"region", "split", "t"}).code, ExitCode::kOk) << "PD never hears of it";
+  EXPECT_LT(cli.clock().Now() - start, std::chrono::seconds(6));
+}
+
 TEST(CliTest, AThousandSplitsTakeAFewRequests) {
   CliHarness cli;
   std::vector<std::string> words = {"region", "split"};

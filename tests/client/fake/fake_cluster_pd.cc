@@ -138,7 +138,7 @@ absl::Status FakeCluster::PdScanRegions(const pdpb::ScanRegionsRequest& request,
   const std::string start = DecodeRegionKey(request.start_key());
   const std::string end = DecodeRegionKey(request.end_key());
   const KeyRange range{start, end};
-  for (const auto& [first, region] : regions_) {
+  for (const auto& [first, region] : frozen_.empty() ? regions_ : frozen_) {
     if (request.limit() > 0 && response->regions_size() >= request.limit()) break;
     if (range.Overlaps({region.meta.start_key(), region.meta.end_key()})) {
       *response->add_regions() = PdRegion(region);
