@@ -1,5 +1,5 @@
 // Bounds the memory of the values that all batches together have read, until their responses are
-// formatted.
+// formatted. A read counts once it is complete, because its size is unknown before.
 //
 // Thread-safe; a Share is not.
 #ifndef FLOTILLA_CLIENT_WEB_DATA_VALUE_BUDGET_H_
