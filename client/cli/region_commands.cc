@@ -123,7 +123,7 @@ class SplitCommand final : public ResultCommand {
     }
     ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
     ASSIGN_OR_RETURN(const std::vector<metapb::Region> parts, regions->Split(keys));
-    // For the next command's sake. The split has happened, whatever PD says.
+    // So that the next command finds the parts. The split has succeeded even if this wait fails.
     if (!parts.empty()) AwaitReports(context, parts).IgnoreError();
     Json list = Json::array();
     Table table = MakeRegionTable();

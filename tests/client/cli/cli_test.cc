@@ -170,7 +170,7 @@ TEST(CliTest, ASplitWaitsBrieflyUntilPdKnowsItsParts) {
   EXPECT_EQ(pauses, 3);
   cli.cluster().FreezePd();
   const env::Instant start = cli.clock().Now();
-  EXPECT_EQ(cli.Run({"region", "split", "t"}).code, ExitCode::kOk) << "PD never hears of it";
+  EXPECT_EQ(cli.Run({"region", "split", "t"}).code, ExitCode::kOk) << "PD gets no heartbeat";
   EXPECT_LT(cli.clock().Now() - start, std::chrono::seconds(6));
 }
 
