@@ -4,7 +4,14 @@ if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   include(cmake/FlotillaSubproject.cmake)
   return()
 endif()
-project(Flotilla VERSION 0.2.0 LANGUAGES C CXX)
+# Clang is the default because it builds faster. CXX=g++ or -DCMAKE_CXX_COMPILER=g++ selects GCC.
+if(NOT DEFINED CMAKE_CXX_COMPILER AND NOT DEFINED ENV{CXX} AND NOT DEFINED CMAKE_TOOLCHAIN_FILE)
+  find_program(FLOTILLA_CLANG clang++-14)
+  if(FLOTILLA_CLANG)
+    set(CMAKE_CXX_COMPILER ${FLOTILLA_CLANG} CACHE FILEPATH "C++ compiler")
+  endif()
+endif()
+project(Flotilla VERSION 0.3.0 LANGUAGES C CXX)
 
 # One CMake library per folder: what a folder may include is what its library links (ARCHITECTURE.md,
 # "Floors"). tests/tidy proves it from the #include lines.

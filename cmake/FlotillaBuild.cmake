@@ -1,4 +1,4 @@
-# Compiler settings and the two functions that every folder's CMakeLists.txt uses.
+# Compiler settings, and the function with which a folder's CMakeLists.txt builds its library.
 
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "Release, Debug" FORCE)
@@ -6,6 +6,7 @@ endif()
 option(FLOTILLA_BUILD_TESTS "Build the tests, benchmarks and test tools" ON)
 set(FLOTILLA_SANITIZE "" CACHE STRING "address (with undefined behaviour) or thread")
 option(FLOTILLA_UNITY "Compile the files of a target several at a time: a whole build takes half the time" ON)
+option(FLOTILLA_PRECOMPILE "With clang, precompile the headers that most tests include" ON)
 option(FLOTILLA_FUZZ "Build for flotilla-fuzz, with libFuzzer (needs clang; tests/fuzz/run)" OFF)
 
 option(FLOTILLA_SDK_ONLY "Build the client library for applications and nothing else" OFF)
@@ -16,13 +17,27 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
-set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1")
-set(CMAKE_CXX_FLAGS_DEBUG "-O0 -g1")
+set(CMAKE_CXX_FLAGS_RELEASE -g1)
+set(CMAKE_CXX_FLAGS_DEBUG -g1)
+
+# Sanitized code compiles slowly at -O2, and simulations take a hundred times as long at -O0.
+if(CMAKE_BUILD_TYPE STREQUAL "Debug")
+  set(optimization -O0)
+elseif(FLOTILLA_SANITIZE OR FLOTILLA_FUZZ)
+  set(optimization -O1)
+else()
+  set(optimization -O2)
+endif()
+# Most tests take longer to optimize than to run. Their flags are the same in both build types, which therefore share
+# the objects in the compiler cache.
+add_compile_options($<IF:$<BOOL:$<TARGET_PROPERTY:FLOTILLA_UNOPTIMIZED>>,-O0,${optimization}>)
 
 # Paths are told relative to the checkout, so that all checkouts of a machine share what one has compiled.
+# In the depend mode, ccache takes the included files from the compiler instead of preprocessing a second time.
 find_program(FLOTILLA_CCACHE ccache)
 if(FLOTILLA_CCACHE)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
+    CCACHE_DEPEND=1 CCACHE_PCH_EXTSUM=1 CCACHE_SLOPPINESS=pch_defines,time_macros,locale
     ${FLOTILLA_CCACHE})
 endif()
 find_program(FLOTILLA_MOLD mold)
@@ -38,8 +53,7 @@ elseif(FLOTILLA_SANITIZE)
   message(FATAL_ERROR "FLOTILLA_SANITIZE=${FLOTILLA_SANITIZE}: use address or thread")
 endif()
 if(FLOTILLA_SANITIZE_FLAGS)
-  # Takes up to twice as long to compile; but without it simulations take a hundred times as long.
-  add_compile_options(-O1 ${FLOTILLA_SANITIZE_FLAGS} -fno-omit-frame-pointer)
+  add_compile_options(${FLOTILLA_SANITIZE_FLAGS} -fno-omit-frame-pointer)
   add_link_options(${FLOTILLA_SANITIZE_FLAGS})
 endif()
 
@@ -52,7 +66,7 @@ if(FLOTILLA_FUZZ)
     message(FATAL_ERROR "FLOTILLA_FUZZ brings its own sanitizers, and needs FLOTILLA_BUILD_TESTS")
   endif()
   # vptr needs the type information of libraries that come without it.
-  add_compile_options(-O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize=vptr
+  add_compile_options(-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize=vptr
     -fno-sanitize-recover=undefined -fno-omit-frame-pointer)
   add_link_options(-fsanitize=address,undefined)
 endif()
@@ -154,34 +168,4 @@ function(flotilla_library name)
     target_link_libraries(flotilla_${name} INTERFACE ${ARG_DEPS})
   endif()
   add_library(flotilla::${name} ALIAS flotilla_${name})
-endfunction()
-
-# flotilla_test(NAME [DEPS target...] [LABELS label...]) builds every *_test.cc of the current folder
-# into one GoogleTest binary and registers it with ctest.
-function(flotilla_test name)
-  cmake_parse_arguments(ARG "" "TIMEOUT" "DEPS;LABELS;SOURCES;APART" ${ARGN})
-  if(ARG_SOURCES)
-    set(sources ${ARG_SOURCES})
-  else()
-    file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_test.cc)
-  endif()
-  if(NOT sources)
-    return()
-  endif()
-  flotilla_unity(compiled ${name} SOURCES ${sources} APART ${ARG_APART})
-  add_executable(${name} ${compiled})
-  target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
-  target_link_libraries(${name} PRIVATE ${ARG_DEPS} GTest::gmock GTest::gtest_main flotilla_warnings)
-  add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  if(NOT ARG_TIMEOUT)
-    set(ARG_TIMEOUT 300)
-  endif()
-  if(FLOTILLA_SANITIZE)
-    # Such code takes up to twenty times as long.
-    math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 6")
-  endif()
-  set_tests_properties(${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT})
-  if(ARG_LABELS)
-    set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}")
-  endif()
 endfunction()

@@ -34,6 +34,7 @@ class Release {
 // Releases that brought new log entries or formats.
 inline constexpr Release kRelease0_1{0, 1, 0};
 inline constexpr Release kRelease0_2{0, 2, 0};
+inline constexpr Release kRelease0_3{0, 3, 0};
 
 }  // namespace flotilla
 
