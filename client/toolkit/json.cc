@@ -227,6 +227,11 @@ std::vector<std::string_view> JsonParts(std::string_view text) {
   return parts;
 }
 
+void AddUint64(Json& object, const std::string& name, uint64_t value) {
+  object[name] = value;
+  object[name + "_str"] = std::to_string(value);
+}
+
 absl::Status CheckObject(const Json& json) {
   if (!json.is_object()) {
     return absl::InvalidArgumentError(fmt::format("it is {}, not a JSON object", KindOf(json)));

@@ -38,6 +38,10 @@ std::string DumpJson(Json value, int indent = -1);
 // ParseJson accepts `text`.
 std::vector<std::string_view> JsonParts(std::string_view text);
 
+// Sets the member `name` to `value`, and `name`_str to its decimal digits. For timestamps and ids
+// that can exceed 2^53, which JavaScript and jq round.
+void AddUint64(Json& object, const std::string& name, uint64_t value);
+
 // These read JSON that people wrote. A value of another type than expected is an error that names
 // the member: it is never taken for an empty text, zero or an empty list.
 

@@ -38,6 +38,10 @@ JsonWriter& JsonWriter::Json(std::string_view value) {
   return *this;
 }
 
+JsonWriter& JsonWriter::AddUint64(std::string_view key, uint64_t value) {
+  return Key(key).Number(value).Key(std::string(key) + "_str").String(std::to_string(value));
+}
+
 JsonWriter& JsonWriter::Open(char bracket) {
   Separate();
   text_.push_back(bracket);

@@ -28,6 +28,9 @@ class JsonWriter {
   JsonWriter& Null();
   // A value that is JSON already.
   JsonWriter& Json(std::string_view value);
+  // The member `key` with `value`, and `key`_str with its decimal digits. For timestamps and ids
+  // that can exceed 2^53, which JavaScript and jq round.
+  JsonWriter& AddUint64(std::string_view key, uint64_t value);
 
   const std::string& text() const { return text_; }
 

@@ -74,5 +74,11 @@ TEST(JsonTest, ErrorsSayWhere) {
               ::testing::HasSubstr("at line 3, byte 1:"));
 }
 
+TEST(JsonTest, AddsAStringNextToALargeNumber) {
+  Json json;
+  AddUint64(json, "ts", 9007199254740993);
+  EXPECT_EQ(DumpJson(json), R"({"ts":9007199254740993,"ts_str":"9007199254740993"})");
+}
+
 }  // namespace
 }  // namespace flotilla::cli

@@ -13,5 +13,11 @@ TEST(JsonWriterTest, SeparatesAndQuotes) {
   EXPECT_EQ(json.text(), R"({"a":1,"b":["x\"\\\u000a",true,{}],"c":-2,"d":0.5,"e":null})");
 }
 
+TEST(JsonWriterTest, AddsAStringNextToALargeNumber) {
+  JsonWriter json;
+  json.BeginObject().AddUint64("ts", 9007199254740993).EndObject();
+  EXPECT_EQ(json.text(), R"({"ts":9007199254740993,"ts_str":"9007199254740993"})");
+}
+
 }  // namespace
 }  // namespace flotilla
