@@ -7,7 +7,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND FLOTILLA_PRECOMPILE)
   set_source_files_properties(${header} PROPERTIES LANGUAGE CXX)
   add_library(flotilla_precompiled OBJECT ${header})
   target_link_libraries(flotilla_precompiled PRIVATE flotilla::base flotilla::proto GTest::gmock)
-  target_compile_options(flotilla_precompiled PRIVATE -xc++-header -fpch-instantiate-templates)
+  target_compile_options(flotilla_precompiled PRIVATE -pthread -xc++-header -fpch-instantiate-templates)
   set_target_properties(flotilla_precompiled PROPERTIES FLOTILLA_UNOPTIMIZED ON CXX_COMPILER_LAUNCHER "")
   # Ccache hashes the file .sum in place of the precompiled header. It can be empty, because ccache also hashes the
   # flags and every header that clang names as a dependency, which includes the precompiled ones.
@@ -27,9 +27,9 @@ function(flotilla_compile_quickly target)
   endif()
   add_dependencies(${target} flotilla_pch)
   target_link_libraries(${target} PRIVATE flotilla::base flotilla::proto GTest::gmock)
-  # Clang rejects the header in a program that is compiled with -fPIE instead of -fPIC.
+  # Clang rejects the header unless the flags for position-independent code and for threads are the same.
   set_target_properties(${target} PROPERTIES POSITION_INDEPENDENT_CODE OFF)
-  target_compile_options(${target} PRIVATE -fPIC -include-pch ${FLOTILLA_PCH})
+  target_compile_options(${target} PRIVATE -fPIC -pthread -include-pch ${FLOTILLA_PCH})
   get_target_property(sources ${target} SOURCES)
   set_source_files_properties(${sources} PROPERTIES OBJECT_DEPENDS ${FLOTILLA_PCH})
 endfunction()
@@ -63,7 +63,26 @@ function(flotilla_test name)
     math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 6")
   endif()
   set_tests_properties(${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT})
-  if(ARG_LABELS)
-    set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}")
-  endif()
+  # The label of the folder is for `tests/run --folder`.
+  cmake_path(RELATIVE_PATH CMAKE_CURRENT_SOURCE_DIR BASE_DIRECTORY ${PROJECT_SOURCE_DIR}/tests OUTPUT_VARIABLE folder)
+  set_property(TEST ${name} PROPERTY LABELS ${ARG_LABELS} in:${folder})
+endfunction()
+
+# flotilla_test_part(PROGRAM PART CASES pattern... [ALONE] [LABELS label...]) makes the cases that match a test of their
+# own, PROGRAM.PART, which can run beside the rest. The test PROGRAM keeps all cases that no part names, so none is lost.
+# No other test runs beside a part that is ALONE.
+function(flotilla_test_part program part)
+  cmake_parse_arguments(ARG "ALONE" "" "CASES;LABELS" ${ARGN})
+  set(name ${program}.${part})
+  list(JOIN ARG_CASES ":" filter)
+  add_test(NAME ${name} COMMAND ${program} --gtest_filter=${filter} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+  add_custom_target(${name} DEPENDS ${program})
+  get_test_property(${program} TIMEOUT timeout)
+  get_test_property(${program} LABELS labels)
+  list(APPEND labels ${ARG_LABELS})
+  set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout} LABELS "${labels}" RUN_SERIAL ${ARG_ALONE}
+    FAIL_REGULAR_EXPRESSION "Running 0 tests")
+  set_property(TARGET ${program} APPEND_STRING PROPERTY FLOTILLA_PARTS ${filter}:)
+  get_target_property(parts ${program} FLOTILLA_PARTS)
+  set_tests_properties(${program} PROPERTIES ENVIRONMENT GTEST_FILTER=-${parts})
 endfunction()
