@@ -1,4 +1,5 @@
-# Every library comes from Debian 12 by package; deploy/packages lists the package names.
+# Every library comes from Debian 12 by package; deploy/packages lists the package names. RocksDB is built from
+# its source package.
 find_package(Threads REQUIRED)
 find_package(absl CONFIG REQUIRED)
 find_package(Protobuf REQUIRED)
@@ -13,7 +14,7 @@ pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(tomlplusplus REQUIRED IMPORTED_TARGET tomlplusplus)
 pkg_check_modules(cpphttplib REQUIRED IMPORTED_TARGET cpp-httplib)
 if(NOT FLOTILLA_SDK_ONLY)
-  find_package(RocksDB CONFIG REQUIRED)
+  include(FlotillaRocksDb)
   find_package(mimalloc CONFIG REQUIRED)
   # The public protocol reports deadlocks with this hash of a key.
   find_library(FLOTILLA_FARMHASH libfarmhash.a REQUIRED)

@@ -7,6 +7,9 @@ install(FILES deploy/systemd/flotilla-pd.service deploy/systemd/flotilla-store.s
 install(FILES deploy/systemd/pd.toml deploy/systemd/store.toml deploy/systemd/web.env
   DESTINATION /etc/flotilla COMPONENT service EXCLUDE_FROM_ALL)
 install(FILES LICENSE DESTINATION share/doc/flotilla RENAME copyright COMPONENT service EXCLUDE_FROM_ALL)
+if(FLOTILLA_ROCKSDB_COPYRIGHT)
+  install(FILES ${FLOTILLA_ROCKSDB_COPYRIGHT} DESTINATION share/doc/flotilla/rocksdb COMPONENT programs)
+endif()
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME flotilla)

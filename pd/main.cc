@@ -9,7 +9,9 @@
 #include <string>
 
 #include "common/base/log.h"
+#include "common/config/command_line.h"
 #include "common/config/option_set.h"
+#include "common/engine/engine_version.h"
 #include "common/env/fail_stop.h"
 #include "common/env/process.h"
 #include "common/rpc/process.h"
@@ -48,6 +50,9 @@ int main(int argc, char** argv) {
   flotilla::pd::AddOptions(options, config);
   if (const std::optional<int> exit_code =
           options.HandleCommandLine(argc, argv, std::cout, std::cerr)) {
+    if (flotilla::config::AsksForVersion(options, argc, argv)) {
+      std::cout << "storage engine: " << flotilla::engine::EngineVersion() << "\n";
+    }
     return *exit_code;
   }
   flotilla::base::LogOptions log_options;

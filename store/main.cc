@@ -9,7 +9,9 @@
 
 #include "common/base/log.h"
 #include "common/base/mutex.h"
+#include "common/config/command_line.h"
 #include "common/config/option_set.h"
+#include "common/engine/engine_version.h"
 #include "common/env/fail_stop.h"
 #include "common/env/process.h"
 #include "common/rpc/process.h"
@@ -64,6 +66,9 @@ int Run(int argc, char** argv) {
   config::OptionSet options("flotilla-store", "A store of a Flotilla cluster: it holds regions.");
   AddOptions(options, config);
   if (auto exit_code = options.HandleCommandLine(argc, argv, std::cout, std::cerr)) {
+    if (config::AsksForVersion(options, argc, argv)) {
+      std::cout << "storage engine: " << engine::EngineVersion() << "\n";
+    }
     return *exit_code;
   }
   base::LogOptions log;

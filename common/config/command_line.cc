@@ -62,4 +62,9 @@ absl::StatusOr<CommandLine> ReadCommandLine(const std::vector<Option>& options, 
   return line;
 }
 
+bool AsksForVersion(const OptionSet& options, int argc, const char* const* argv) {
+  const absl::StatusOr<CommandLine> line = ReadCommandLine(options.options(), argc, argv);
+  return line.ok() && line->action == Action::kVersion;
+}
+
 }  // namespace flotilla::config

@@ -27,6 +27,9 @@ bool IsReservedFlag(std::string_view name);
 absl::StatusOr<CommandLine> ReadCommandLine(const std::vector<Option>& options, int argc,
                                             const char* const* argv);
 
+// Whether OptionSet::HandleCommandLine prints the version, to which a program may add lines.
+bool AsksForVersion(const OptionSet& options, int argc, const char* const* argv);
+
 }  // namespace flotilla::config
 
 #endif  // FLOTILLA_COMMON_CONFIG_COMMAND_LINE_H_

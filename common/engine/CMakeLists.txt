@@ -1,1 +1,2 @@
-flotilla_library(engine DEPS flotilla::base flotilla::env flotilla::metrics RocksDB::rocksdb-shared)
+flotilla_library(engine DEPS flotilla::base flotilla::env flotilla::metrics)
+target_link_libraries(flotilla_engine PRIVATE flotilla::rocksdb)

@@ -2,8 +2,6 @@
 #ifndef FLOTILLA_COMMON_ENGINE_ROCKS_OPTIONS_H_
 #define FLOTILLA_COMMON_ENGINE_ROCKS_OPTIONS_H_
 
-#include <rocksdb/options.h>
-
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -12,6 +10,13 @@
 #include "common/engine/kv_engine.h"
 #include "common/env/fail_stop.h"
 #include "common/metrics/registry.h"
+
+namespace rocksdb {
+class Env;
+enum CompressionType : unsigned char;
+struct ColumnFamilyOptions;
+struct DBOptions;
+}  // namespace rocksdb
 
 namespace flotilla::engine {
 

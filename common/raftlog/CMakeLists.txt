@@ -1,2 +1,3 @@
 flotilla_library(raftlog DEPS flotilla::base flotilla::env flotilla::metrics flotilla::raft flotilla::engine
-  flotilla::net RocksDB::rocksdb-shared)
+  flotilla::net)
+target_link_libraries(flotilla_raftlog PRIVATE flotilla::rocksdb)

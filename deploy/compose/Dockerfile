@@ -25,9 +25,9 @@ WORKDIR /flotilla
 COPY deploy/packages deploy/install-packages deploy/
 RUN deploy/install-packages build
 COPY . .
-# What the compiler has done outlives a change of the sources, in a cache outside of the layers.
-RUN --mount=type=cache,id=flotilla-ccache,target=/ccache \
-  export CCACHE_DIR=/ccache \
+# What the compiler has done outlives a change of the sources, in caches outside of the layers. The second one keeps RocksDB.
+RUN --mount=type=cache,id=flotilla-ccache,target=/ccache --mount=type=cache,id=flotilla-rocksdb,target=/cache/flotilla \
+  export CCACHE_DIR=/ccache XDG_CACHE_HOME=/cache \
   && rm -rf build \
   && cmake -S . -B build -G Ninja -DFLOTILLA_BUILD_TESTS=OFF \
   && cmake --build build --target flotilla flotilla-pd flotilla-store \

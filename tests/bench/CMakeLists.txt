@@ -6,6 +6,6 @@ target_link_libraries(rpc_bench PRIVATE flotilla::rpc benchmark::benchmark_main 
 add_executable(client_crowd EXCLUDE_FROM_ALL client_crowd.cc)
 target_link_libraries(client_crowd PRIVATE flotilla::cluster_support CLI11::CLI11 flotilla_warnings)
 add_executable(space_bench EXCLUDE_FROM_ALL space_bench.cc)
-target_link_libraries(space_bench PRIVATE flotilla::engine flotilla_warnings)
+target_link_libraries(space_bench PRIVATE flotilla::engine flotilla::rocksdb flotilla_warnings)
 add_executable(txn_layout_bench EXCLUDE_FROM_ALL txn_layout_bench.cc)
-target_link_libraries(txn_layout_bench PRIVATE flotilla::engine flotilla::store_txn flotilla_warnings)
+target_link_libraries(txn_layout_bench PRIVATE flotilla::engine flotilla::rocksdb flotilla::store_txn flotilla_warnings)

@@ -36,6 +36,14 @@ class PackageTest(unittest.TestCase):
         inside("touch", "/ready")
         await_that("systemd is up", lambda: inside("sh", "-c", "systemctl is-system-running || true") in ("running", "degraded"))
 
+    def test_it_contains_the_patched_engine_and_its_licence(self):
+        for program in ("flotilla-store", "flotilla-pd"):
+            self.assertRegex(inside(program, "--version"), rf"^{program} [0-9.]+\nstorage engine: RocksDB [0-9.]+ \(built in, ")
+        self.assertNotIn("rocksdb", inside("dpkg-query", "--show", "--showformat", "${Depends}", "flotilla"))
+        licence = inside("cat", "/usr/share/doc/flotilla/rocksdb/copyright")
+        for holder in ("Facebook", "The LevelDB Authors", "Yann Collet"):
+            self.assertIn(holder, licence)
+
     def test_it_serves_restarts_and_goes(self):
         inside("systemctl", "enable", "--now", "flotilla-pd", "flotilla-store")
         put = ("flotilla", "kv", "put", "greeting", "hello")
