@@ -10,9 +10,17 @@ MethodMetrics::MethodMetrics(metrics::Registry* registry, const std::string& ser
           registry->AddCounter("flotilla_rpc_errors_total",
                                "RPCs that ended with a status other than OK or with a region error",
                                {{"server", server}, {"method", method}})),
+      key_errors(registry->AddCounter(
+          "flotilla_rpc_key_errors_total",
+          "RPCs whose response holds an error other than a region error, such as a write conflict",
+          {{"server", server}, {"method", method}})),
       seconds(registry->AddHistogram(
           "flotilla_rpc_duration_seconds", "Latency of RPCs, from the request to the response",
-          metrics::LatencyBounds(), {{"server", server}, {"method", method}})) {}
+          metrics::LatencyBounds(), {{"server", server}, {"method", method}})),
+      success_seconds(registry->AddHistogram("flotilla_rpc_success_duration_seconds",
+                                             "Latency of the RPCs that ended without an error",
+                                             metrics::LatencyBounds(),
+                                             {{"server", server}, {"method", method}})) {}
 
 RegionErrorCounters::RegionErrorCounters(metrics::Registry* registry, const std::string& server) {
   for (size_t kind = 0; kind < counters_.size(); ++kind) {

@@ -14,11 +14,29 @@
 namespace flotilla::rpc {
 
 struct MethodMetrics {
+  enum class Outcome {
+    kSuccess,
+    // A status other than OK, or a region error.
+    kError,
+    // The response's field `error` or `errors` is set: a lock, a conflict or a refusal.
+    kKeyError,
+  };
+
   // `method` is "package.Service/Method".
   MethodMetrics(metrics::Registry* registry, const std::string& server, const std::string& method);
+
+  // Counts the end of a call that is not a stream.
+  void OnEnded(Outcome outcome, double after_seconds) const {
+    seconds.Observe(after_seconds);
+    if (outcome == Outcome::kSuccess) return success_seconds.Observe(after_seconds);
+    (outcome == Outcome::kError ? errors : key_errors).Increment();
+  }
+
   metrics::Counter& requests;
   metrics::Counter& errors;
+  metrics::Counter& key_errors;
   metrics::Histogram& seconds;
+  metrics::Histogram& success_seconds;
 };
 
 // Region errors returned to clients, by kind.
@@ -28,6 +46,7 @@ class RegionErrorCounters {
 
   void Count(const errorpb::Error& error) { Count(errors::KindOf(error)); }
   void Count(size_t kind) { counters_[kind]->Increment(); }
+  double CountOf(size_t kind) const { return counters_[kind]->Value(); }
 
  private:
   std::array<metrics::Counter*, errors::kRegionErrorKinds> counters_{};

@@ -15,6 +15,8 @@
 namespace flotilla::rpc {
 namespace {
 
+using Outcome = MethodMetrics::Outcome;
+
 // Calls kept for reuse, a method.
 constexpr size_t kMaxFreeCalls = 256;
 // Messages larger than this are not kept for reuse.
@@ -49,6 +51,16 @@ const google::protobuf::FieldDescriptor* HeaderOf(const google::protobuf::Messag
   const bool is_header = field != nullptr && field->message_type() != nullptr &&
                          field->message_type() == pdpb::RequestHeader::descriptor();
   return is_header ? field : nullptr;
+}
+
+bool HasKeyError(const google::protobuf::Message& response) {
+  const google::protobuf::Descriptor* const type = response.GetDescriptor();
+  const google::protobuf::FieldDescriptor* field = type->FindFieldByName("error");
+  if (field == nullptr) field = type->FindFieldByName("errors");
+  if (field == nullptr) return false;
+  const google::protobuf::Reflection* const fields = response.GetReflection();
+  return field->is_repeated() ? fields->FieldSize(response, field) > 0
+                              : fields->HasField(response, field);
 }
 
 }  // namespace
@@ -158,7 +170,7 @@ bool UnaryCall::Parse() {
 void UnaryCall::Refuse(const absl::Status& error) {
   ServerCore* const core = method_->core();
   core->loop->Gather();
-  method_->metrics().seconds.Observe(env::Seconds(core->loop->clock().Now() - started_));
+  method_->metrics().OnEnded(Outcome::kError, env::Seconds(core->loop->clock().Now() - started_));
   core->unary_calls.fetch_sub(1);
   writer_->Finish(method_->Refusal(error), grpc::Status::OK, HandOver());
 }
@@ -182,11 +194,14 @@ void UnaryCall::AnswerOnLoop(absl::Status status) {
 void UnaryCall::Measure(const absl::Status& status) {
   ServerCore* const core = method_->core();
   const env::Instant now = core->loop->clock().Now();
-  method_->metrics().seconds.Observe(env::Seconds(now - started_));
   const errorpb::Error* const region_error =
       status.ok() ? method_->handler()->RegionErrorIn(*response_) : nullptr;
   if (region_error != nullptr) core->region_errors.Count(*region_error);
-  if (region_error != nullptr || !status.ok()) method_->metrics().errors.Increment();
+  Outcome outcome = Outcome::kError;
+  if (status.ok() && region_error == nullptr) {
+    outcome = HasKeyError(*response_) ? Outcome::kKeyError : Outcome::kSuccess;
+  }
+  method_->metrics().OnEnded(outcome, env::Seconds(now - started_));
   if (core->slow.IsSlow(now - started_)) [[unlikely]] {
     core->slow.Write(now, [&] {
       return fmt::format("{} of {} took {:.3f} s", method_->name(), context_->peer(),
@@ -256,7 +271,6 @@ const grpc::ByteBuffer& UnaryMethod::Refusal(const absl::Status& error) {
     refused_kind_ = errors::KindOf(*handler_->RegionErrorIn(*response));
   }
   core_->region_errors.Count(refused_kind_);
-  metrics_.errors.Increment();
   return refusal_;
 }
 

@@ -41,6 +41,7 @@ class CommandMetrics {
     rpc::MethodMetrics metrics;
     // Null: the answer holds none.
     const errorpb::Error* (*region_error)(const Response& answer);
+    bool (*has_key_error)(const Response& answer);
   };
 
   const env::Clock* const clock_;

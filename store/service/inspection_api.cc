@@ -8,7 +8,6 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "common/rpc/method_metrics.h"
 #include "common/rpc/store_commands.h"
 
 namespace flotilla::store {
@@ -37,10 +36,18 @@ constexpr const char* kMessageTypes[] = {"vote",
                                          "read index response"};
 static_assert(std::size(kMessageTypes) == std::variant_size_v<raft::MessageBody>);
 
-void SumBuckets(const std::vector<const metrics::Histogram*>& histograms,
-                google::protobuf::RepeatedField<uint64_t>& counts) {
-  for (const metrics::Histogram* histogram : histograms) {
-    const auto buckets = histogram->Collect().histogram.bucket;
+uint64_t SumErrors(const std::vector<rpc::MethodMetrics>& methods, bool key_errors_only) {
+  double sum = 0;
+  for (const rpc::MethodMetrics& method : methods) {
+    sum += method.key_errors.Value() + (key_errors_only ? 0 : method.errors.Value());
+  }
+  return static_cast<uint64_t>(sum);
+}
+
+void SumSuccesses(const std::vector<rpc::MethodMetrics>& methods,
+                  google::protobuf::RepeatedField<uint64_t>& counts) {
+  for (const rpc::MethodMetrics& method : methods) {
+    const auto buckets = method.success_seconds.Collect().histogram.bucket;
     counts.Resize(static_cast<int>(buckets.size()), 0);
     uint64_t below = 0;
     for (size_t i = 0; i < buckets.size(); ++i) {
@@ -107,19 +114,19 @@ const char* NameOf(raft::ProgressState state) {
 
 InspectionApi::InspectionApi(const RegionIndex* index, multiraft::Host* host,
                              metrics::Registry* metrics, const env::Clock* clock)
-    : index_(index), host_(host), clock_(clock), started_(clock->Now()) {
+    : index_(index),
+      host_(host),
+      clock_(clock),
+      started_(clock->Now()),
+      region_errors_(metrics, "store") {
   for (const auto& [method, cost] : rpc::kStoreCommands) {
     if (cost == rpc::CommandCost::kControl) continue;
     const bool is_read = cost == rpc::CommandCost::kRead || cost == rpc::CommandCost::kScan;
-    const rpc::MethodMetrics of_method(metrics, "store", std::string(method));
-    (is_read ? reads_ : writes_).push_back(&of_method.seconds);
+    (is_read ? reads_ : writes_).emplace_back(metrics, "store", std::string(method));
   }
-  const auto latency_of = [metrics](const char* method) {
-    return &rpc::MethodMetrics(metrics, "store", method).seconds;
-  };
-  reads_.push_back(latency_of("flotilla.dataset.v1.DataSets/Scan"));
-  reads_.push_back(latency_of("flotilla.group.v1.Groups/Get"));
-  writes_.push_back(latency_of("flotilla.group.v1.Groups/Write"));
+  reads_.emplace_back(metrics, "store", "flotilla.dataset.v1.DataSets/Scan");
+  reads_.emplace_back(metrics, "store", "flotilla.group.v1.Groups/Get");
+  writes_.emplace_back(metrics, "store", "flotilla.group.v1.Groups/Write");
 }
 
 void InspectionApi::Bind(rpc::MethodBinder& binder) {
@@ -131,24 +138,41 @@ void InspectionApi::GetLoad(const inspection::v1::GetLoadRequest& request,
                             GetLoadResponse* response, rpc::Done done) {
   response->set_uptime_ms(env::Millis(clock_->Now() - started_));
   for (const double bound : metrics::LatencyBounds()) response->add_bounds(bound);
-  SumBuckets(reads_, *response->mutable_reads());
-  SumBuckets(writes_, *response->mutable_writes());
+  SumSuccesses(reads_, *response->mutable_reads());
+  SumSuccesses(writes_, *response->mutable_writes());
+  CountErrors(*response->mutable_errors());
   if (request.with_regions()) {
     MutexLock lock(mutex_);
-    FindBusyRegions();
+    SurveyRegions();
+    response->mutable_leaderless()->mutable_ids()->Assign(leaderless_.begin(), leaderless_.end());
     response->mutable_regions()->Assign(busy_.begin(), busy_.end());
   }
   std::move(done)(absl::OkStatus());
 }
 
-void InspectionApi::FindBusyRegions() {
+void InspectionApi::CountErrors(GetLoadResponse::Errors& counts) const {
+  counts.set_reads(SumErrors(reads_, /*key_errors_only=*/false));
+  counts.set_writes(SumErrors(writes_, /*key_errors_only=*/false));
+  const auto add = [&counts](std::string_view kind, uint64_t count) {
+    if (count > 0) (*counts.mutable_kinds())[std::string(kind)] = count;
+  };
+  add("key_error",
+      SumErrors(reads_, /*key_errors_only=*/true) + SumErrors(writes_, /*key_errors_only=*/true));
+  for (size_t kind = 0; kind < errors::kRegionErrorKinds; ++kind) {
+    add(errors::KindName(kind), static_cast<uint64_t>(region_errors_.CountOf(kind)));
+  }
+}
+
+void InspectionApi::SurveyRegions() {
   const env::Instant now = clock_->Now();
   const env::Duration window = counted_ ? now - *counted_ : env::Duration::max();
   if (window < kShortestLoadWindow) return;
   absl::flat_hash_map<uint64_t, KeyCounts> counts;
   counts.reserve(counts_.size());
   busy_.clear();
+  leaderless_.clear();
   for (const RegionViewPtr& view : index_->All()) {
+    if (view->peer->leader.load() == 0) leaderless_.push_back(view->region.id().value());
     const PeerTraffic& traffic = view->peer->traffic;
     const KeyCounts after{traffic.AllKeysRead(), traffic.keys_written.load()};
     if (after.read + after.written == 0) continue;

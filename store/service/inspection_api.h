@@ -16,6 +16,7 @@
 #include "common/multiraft/host.h"
 #include "common/rpc/done.h"
 #include "common/rpc/method_binder.h"
+#include "common/rpc/method_metrics.h"
 #include "flotilla/inspection.pb.h"
 #include "store/region/region_index.h"
 
@@ -45,20 +46,23 @@ class InspectionApi {
     uint64_t written = 0;
   };
 
-  void FindBusyRegions() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void CountErrors(inspection::v1::GetLoadResponse::Errors& counts) const;
+  void SurveyRegions() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const RegionIndex* const index_;
   multiraft::Host* const host_;
   const env::Clock* const clock_;
   const env::Instant started_;
-  std::vector<const metrics::Histogram*> reads_;
-  std::vector<const metrics::Histogram*> writes_;
+  std::vector<rpc::MethodMetrics> reads_;
+  std::vector<rpc::MethodMetrics> writes_;
+  const rpc::RegionErrorCounters region_errors_;
 
   Mutex mutex_;
   // Of the last pass over the replicas, which all callers share.
   std::optional<env::Instant> counted_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_map<uint64_t, KeyCounts> counts_ ABSL_GUARDED_BY(mutex_);
   std::vector<inspection::v1::GetLoadResponse::RegionLoad> busy_ ABSL_GUARDED_BY(mutex_);
+  std::vector<uint64_t> leaderless_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::store

@@ -5,8 +5,10 @@
 #include <numeric>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "common/rpc/method_metrics.h"
+#include "store/service/batch_commands.h"
 #include "store/service/inspection_api.h"
 #include "tests/store/store_cluster.h"
 
@@ -15,6 +17,8 @@ namespace {
 
 using inspection::v1::GetLoadResponse;
 using inspection::v1::GetReplicaResponse;
+
+constexpr auto kSuccess = rpc::MethodMetrics::Outcome::kSuccess;
 
 class InspectionTest : public ::testing::Test {
  protected:
@@ -90,14 +94,48 @@ TEST_F(InspectionTest, DoesNotWakeAHibernatedRegion) {
 TEST_F(InspectionTest, CountsRequestsByKindAndLatency) {
   InspectionApi api = ApiOf(1);
   metrics::Registry* const metrics = &cluster_.store(1).metrics();
-  rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/RawGet").seconds.Observe(1e-6);
-  rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/KvScan").seconds.Observe(1e-6);
-  rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/RawPut").seconds.Observe(1000);
+  rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/RawGet").OnEnded(kSuccess, 1e-6);
+  rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/KvScan").OnEnded(kSuccess, 1e-6);
+  rpc::MethodMetrics(metrics, "store", "tikvpb.Tikv/RawPut").OnEnded(kSuccess, 1000);
   const GetLoadResponse load = Load(api);
   EXPECT_EQ(load.reads(0), 2u);
   EXPECT_EQ(load.reads(1), 0u);
   EXPECT_EQ(load.writes(0), 0u);
   EXPECT_EQ(load.writes(load.bounds_size()), 1u);
+}
+
+TEST_F(InspectionTest, RefusalsAndConflictsAreErrorsAndNotThroughput) {
+  InspectionApi api = ApiOf(1);
+  CommandMetrics commands(&clock_, &cluster_.store(1).metrics(), env::Duration(0));
+  std::vector<CommandMetrics::Response> answers(5);
+  answers[0].mutable_rawput();
+  answers[1].mutable_rawput()->mutable_region_error()->mutable_not_leader();
+  answers[2].mutable_rawput()->set_error("refused");
+  answers[3].mutable_prewrite()->add_errors()->mutable_conflict();
+  answers[4].mutable_get()->mutable_error()->mutable_locked();
+  for (const auto& answer : answers) commands.OnAnswer(answer, clock_.Now(), clock_.Now());
+  const GetLoadResponse load = Load(api);
+  EXPECT_EQ(load.writes(0), 1u);
+  EXPECT_EQ(load.reads(0), 0u);
+  EXPECT_EQ(load.errors().writes(), 3u);
+  EXPECT_EQ(load.errors().reads(), 1u);
+  EXPECT_EQ(load.errors().kinds().at("not_leader"), 1u);
+  EXPECT_EQ(load.errors().kinds().at("key_error"), 3u);
+}
+
+TEST_F(InspectionTest, ARegionIsLeaderlessWithoutAQuorumAndNotWhileItHibernates) {
+  const int follower = leader_ % 3 + 1;
+  cluster_.world().RunFor(std::chrono::seconds(10));
+  ASSERT_TRUE(Replica(follower)->hibernated());
+  InspectionApi api = ApiOf(follower);
+  EXPECT_TRUE(Load(api).has_leaderless());
+  EXPECT_EQ(Load(api).leaderless().ids_size(), 0);
+  for (int store = 1; store <= 3; ++store) {
+    if (store != follower) cluster_.Crash(store);
+  }
+  cluster_.world().RunFor(std::chrono::seconds(5));
+  clock_.Advance(std::chrono::seconds(5));
+  EXPECT_EQ(Load(api).leaderless().ids_size(), 1);
 }
 
 TEST_F(InspectionTest, ReportsTheBusyRegionsSinceARecentPass) {
