@@ -78,6 +78,7 @@ StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
   options.writes = WriteLimitsOf(config, options.host);
   options.snapshot.registry.root = absl::StrCat(config.data_dir, "/snapshot");
   options.snapshot.registry.max_bytes = config.snapshot.max_bytes;
+  options.pings_pd = true;
   options.live = config.live;
   options.snapshot.sender.bytes_per_second = config.live.snapshot_bytes_per_second;
   options.consistency.interval = config.live.consistency_interval;

@@ -63,6 +63,7 @@ struct StoreCoreOptions {
   SnapshotOptions snapshot;
   ConsistencyOptions consistency;
   env::Duration heartbeat_interval = StoreHeartbeatOptions{}.interval;
+  bool pings_pd = false;
   // Between two searches of a region for expired keys, at least.
   env::Duration expiry_interval = ExpirySweeper::kInterval;
   // As configured; PD may change them while the store runs.

@@ -87,6 +87,7 @@ constexpr Rule kRules[] = {
     {"pdpb.PD/Report", Role::kStore},
     {"pdpb.PD/StoreHeartbeat", Role::kStore},
     {"flotilla.registry.v1.StoreRegistry/", Role::kStore},
+    {"flotilla.liveness.v1.Liveness/", Role::kStore},
     {"flotilla.repair.v1.Repair/ReportCheck", Role::kStore},
     {"flotilla.pdrecovery.v1.PdRecovery/RefreshCopy", Role::kStore},
 

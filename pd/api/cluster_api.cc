@@ -202,6 +202,14 @@ void ClusterApi::StoreHeartbeat(const pdpb::StoreHeartbeatRequest& request,
   std::move(done)(absl::OkStatus());
 }
 
+void ClusterApi::Ping(const liveness::v1::PingRequest& request,
+                      liveness::v1::PingResponse* response, rpc::Done done) {
+  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  state->cluster.OnPing(StoreId(request.store_id()));
+  std::move(done)(absl::OkStatus());
+}
+
 void ClusterApi::GetClusterConfig(const pdpb::GetClusterConfigRequest& request,
                                   pdpb::GetClusterConfigResponse* response, rpc::Done done) {
   const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);

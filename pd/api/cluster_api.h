@@ -4,6 +4,7 @@
 #ifndef FLOTILLA_PD_API_CLUSTER_API_H_
 #define FLOTILLA_PD_API_CLUSTER_API_H_
 
+#include "flotilla/liveness.pb.h"
 #include "flotilla/store_registry.pb.h"
 #include "pd/api/request_guard.h"
 #include "pd/meta/meta_store.h"
@@ -41,6 +42,8 @@ class ClusterApi {
   // heartbeat.
   void StoreHeartbeat(const pdpb::StoreHeartbeatRequest& request,
                       pdpb::StoreHeartbeatResponse* response, rpc::Done done);
+  void Ping(const liveness::v1::PingRequest& request, liveness::v1::PingResponse* response,
+            rpc::Done done);
 
   void GetClusterConfig(const pdpb::GetClusterConfigRequest& request,
                         pdpb::GetClusterConfigResponse* response, rpc::Done done);

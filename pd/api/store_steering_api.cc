@@ -45,6 +45,7 @@ void Fill(const ScheduleView& view, const StoreInfo& store, steering::v1::StoreD
   detail->set_region_bytes(regions.bytes);
   detail->set_leader_score(LeaderScore(view, store));
   detail->set_region_score(RegionScore(view, store));
+  if (store.last_ping.has_value()) detail->set_ping_age_ms(env::Millis(store.PingAge(view.now())));
   detail->set_silent_ms(-1);
   if (store.last_heartbeat.has_value()) {
     const auto silent = view.now() - *store.last_heartbeat;

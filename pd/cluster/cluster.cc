@@ -38,6 +38,8 @@ absl::Status Cluster::CheckAddress(const metapb::Store& meta) const {
 void Cluster::PutStore(const metapb::Store& meta) {
   MutexLock lock(mutex_);
   const auto [it, added] = stores_.try_emplace(StoreId(meta.id()));
+  // It has restarted, perhaps with a release that does not ping.
+  if (it->second.meta.start_timestamp() != meta.start_timestamp()) it->second.last_ping.reset();
   it->second.meta = meta;
   it->second.labels = LabelsOf(it->second);
   if (!added) return;
@@ -85,6 +87,12 @@ absl::Status Cluster::OnStoreHeartbeat(const pdpb::StoreStats& stats) {
   it->second.last_heartbeat = clock_->Now();
   it->second.last_heartbeat_wall_ms = clock_->WallMillis();
   return absl::OkStatus();
+}
+
+void Cluster::OnPing(StoreId id) {
+  MutexLock lock(mutex_);
+  const auto it = stores_.find(id);
+  if (it != stores_.end()) it->second.last_ping = clock_->Now();
 }
 
 void Cluster::OnPurged(StoreId id, uint64_t version) {

@@ -51,6 +51,8 @@ class Cluster {
   std::vector<StoreInfo> Stores() const;
   // NotFound: the store is not registered.
   absl::Status OnStoreHeartbeat(const pdpb::StoreStats& stats);
+  // Ignored if the store is not registered.
+  void OnPing(StoreId id);
   // The store holds no keys of the keyspaces that were deleted up to this version.
   void OnPurged(StoreId id, uint64_t version);
 

@@ -20,6 +20,11 @@ namespace flotilla::pd {
 
 // A store without a heartbeat for this long gets no new replicas and no leaders.
 inline constexpr env::Duration kStoreDisconnectedAfter = std::chrono::seconds(20);
+// Stores ping PD twice a second. If a ping is overdue, PD starts no operator of its own toward the
+// store: that is about when the leaders of a failed store are replaced, which makes it look idle.
+inline constexpr env::Duration kPingOverdueAfter = std::chrono::milliseconds(1100);
+// After this time PD also refuses administrators' operators, and cancels transfers of leaders.
+inline constexpr env::Duration kStoreUnreachableAfter = std::chrono::seconds(2);
 // By default, a store without a heartbeat for this long is considered lost: its replicas are
 // recreated elsewhere.
 inline constexpr env::Duration kStoreDownAfter = std::chrono::minutes(30);
@@ -75,6 +80,8 @@ struct StoreInfo {
   // Received in this leadership; none until the store's first heartbeat.
   std::optional<env::Instant> last_heartbeat;
   int64_t last_heartbeat_wall_ms = 0;
+  // None until the store's first ping in this leadership. Stores before release 0.3.0 send none.
+  std::optional<env::Instant> last_ping;
   // When this leadership began to know the store: silence is counted from here at the earliest.
   env::Instant known_since;
   env::Duration down_after = kStoreDownAfter;
@@ -96,6 +103,9 @@ struct StoreInfo {
   // As shown to users: no heartbeat for long. Right after PD's leader changed a store that has not
   // reported yet is as it was before; it gets no replicas and leaders until it does.
   bool IsDisconnected(env::Instant now) const { return SilentFor(now) >= kStoreDisconnectedAfter; }
+  // Zero if it does not ping: then only its heartbeats count.
+  env::Duration PingAge(env::Instant now) const { return now - last_ping.value_or(now); }
+  bool IsUnreachable(env::Instant now) const { return PingAge(now) >= kStoreUnreachableAfter; }
   // Does it still serve its replicas? A draining store does.
   bool IsAlive(env::Instant now) const {
     return last_heartbeat.has_value() && SilentFor(now) < kStoreDisconnectedAfter &&

@@ -111,10 +111,15 @@ Coordinator::Coordinator(Parts parts, env::Random random, AllocateIds allocate_i
       bury_store_(std::move(bury_store)) {}
 
 void Coordinator::Tick() {
-  parts_.cluster->WithView([this](const ClusterView& view) {
+  SilentStores silent;
+  parts_.cluster->WithView([&](const ClusterView& view) {
     now_ = view.now;
     wall_ms_ = view.wall_ms;
+    for (const auto& [id, store] : view.stores) {
+      if (store.PingAge(now_) >= kPingOverdueAfter) silent[id] = store.PingAge(now_);
+    }
   });
+  parts_.operators->SetSilentStores(std::move(silent));
   FollowDirectives();
   parts_.operators->ExpireOverdue();
   ids_wanted_ = false;

@@ -66,6 +66,41 @@ void OperatorController::SetLimits(const OperatorLimits& limits) {
   limits_ = limits;
 }
 
+void OperatorController::SetSilentStores(SilentStores silent) {
+  MutexLock lock(mutex_);
+  silent_ = std::move(silent);
+  if (silent_.empty()) return;
+  GiveUp(pdpb::CANCEL, [this](const Run& run) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    return std::string(CheckNextLeader(run.op.steps[run.step]).message());
+  });
+}
+
+absl::Status OperatorController::CheckPings(StoreId store, env::Duration limit) const {
+  const auto it = silent_.find(store);
+  if (it == silent_.end() || it->second < limit) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("store ", store.value(), " is unreachable: its pings to PD have stopped"));
+}
+
+// A leader refuses writes while it waits for its successor.
+absl::Status OperatorController::CheckNextLeader(const OpStep& step) const {
+  const auto* const transfer = std::get_if<TransferLeader>(&step);
+  return transfer == nullptr ? absl::OkStatus() : CheckPings(transfer->to, kStoreUnreachableAfter);
+}
+
+absl::Status OperatorController::CheckTargets(const Operator& op) const {
+  // PD's own operators are made again in the next round; a late ping must not fail a command.
+  const env::Duration limit =
+      op.priority == Priority::kUrgent ? kStoreUnreachableAfter : kPingOverdueAfter;
+  for (const OpStep& step : op.steps) {
+    for (const StoreId store : TargetsOf(step)) RETURN_IF_ERROR(CheckPings(store, limit));
+    if (const auto* const transfer = std::get_if<TransferLeader>(&step)) {
+      RETURN_IF_ERROR(CheckPings(transfer->to, limit));
+    }
+  }
+  return absl::OkStatus();
+}
+
 absl::Status OperatorController::CheckGivesWay(RegionId region, Priority priority) const {
   const auto it = running_.find(region);
   if (it == running_.end() || it->second.op.priority < priority) return absl::OkStatus();
@@ -74,6 +109,7 @@ absl::Status OperatorController::CheckGivesWay(RegionId region, Priority priorit
 }
 
 absl::Status OperatorController::CheckMayBegin(const Operator& op) {
+  RETURN_IF_ERROR(CheckTargets(op));
   RETURN_IF_ERROR(CheckGivesWay(op.region_id, op.priority));
   if (const MergeInto* merge = MergeOf(op)) {
     RETURN_IF_ERROR(CheckGivesWay(RegionId(merge->target.id()), op.priority));
@@ -162,6 +198,7 @@ bool OperatorController::AdvanceSteps(Runs::iterator it, const RegionInfo& regio
     return false;
   }
   status = CheckInProgress(run.op.steps[run.step], region);
+  status.Update(CheckNextLeader(run.op.steps[run.step]));
   if (!status.ok()) {
     Finish(it, pdpb::CANCEL, std::string(status.message()));
     return false;

@@ -53,6 +53,9 @@ struct OperatorRecord {
 // How many operators ended, by name (Operator::desc) and outcome.
 using EndedOperators = absl::btree_map<std::pair<std::string, pdpb::OperatorStatus>, uint64_t>;
 
+// The stores whose ping is overdue, with the age of their last one.
+using SilentStores = absl::btree_map<StoreId, env::Duration>;
+
 class OperatorController {
  public:
   OperatorController(const env::Clock* clock, const OperatorLimits& limits)
@@ -60,11 +63,15 @@ class OperatorController {
 
   void SetLimits(const OperatorLimits& limits);
 
+  // Also cancels the operators whose current step transfers a leader to an unreachable store.
+  void SetSilentStores(SilentStores silent);
+
   // Takes the operator over and gives it an id. It takes the place of one of lower priority.
   // AlreadyExists: the region has one of the same or a higher one. ResourceExhausted: too many of
   // its kind are under way, or one of its stores has got or lost enough for now; neither holds for
   // urgent ones. An operator that merges keeps others away from the neighbour, too. One without
   // steps has succeeded at once. `record`, unless null, gets the operator as it begins.
+  // FailedPrecondition: it moves a leader or a replica to a silent store.
   absl::Status Add(Operator op, OperatorRecord* record = nullptr);
   // False: there is none.
   bool Cancel(RegionId region, const std::string& reason);
@@ -120,6 +127,10 @@ class OperatorController {
 
   size_t Limit(OperatorKind kind) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status CheckMayBegin(const Operator& op) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status CheckTargets(const Operator& op) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status CheckPings(StoreId store, env::Duration limit) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status CheckNextLeader(const OpStep& step) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status CheckGivesWay(RegionId region, Priority priority) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   const Run& Begin(Operator op, RegionId partner) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -141,6 +152,7 @@ class OperatorController {
   OperatorLimits limits_ ABSL_GUARDED_BY(mutex_);
   StoreLimiter stores_ ABSL_GUARDED_BY(mutex_);
   TransferWindows transfers_ ABSL_GUARDED_BY(mutex_);
+  SilentStores silent_ ABSL_GUARDED_BY(mutex_);
   uint64_t last_id_ ABSL_GUARDED_BY(mutex_) = 0;
   Runs running_ ABSL_GUARDED_BY(mutex_);
   std::array<size_t, kOperatorKinds> running_by_kind_ ABSL_GUARDED_BY(mutex_) = {};

@@ -51,6 +51,7 @@ std::optional<StoreId> PickLeader(const ClusterView& view, const RegionInfo& reg
   for (const metapb::Peer& peer : region.meta.peers()) {
     const StoreId store(peer.store_id());
     if (peer.role() != metapb::Voter || !IsTrusted(view, region, request, peer)) continue;
+    if (view.stores.at(store).IsUnreachable(view.now)) continue;
     if (!best.has_value() || view.regions.LeaderCount(store) < view.regions.LeaderCount(*best)) {
       best = store;
     }

@@ -200,6 +200,7 @@ void PdService::BindOthers(rpc::MethodBinder& binder) {
               &keyspaces_);
   binder.Bind("flotilla.keyspace.v1.KeyspaceAdmin/GetDeletion", &KeyspaceApi::GetDeletion,
               &keyspaces_);
+  binder.Bind("flotilla.liveness.v1.Liveness/Ping", &ClusterApi::Ping, &cluster_);
   binder.Bind("flotilla.registry.v1.StoreRegistry/Sync", &KeyspaceApi::Sync, &keyspaces_);
   binder.Bind("flotilla.audit.v1.AuditLog/GetEntries", &AuditApi::GetEntries, &audit_);
   binder.Bind("flotilla.repair.v1.Repair/DeclareLost", &RepairApi::DeclareLost, &repairs_);

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
+#include "flotilla/liveness.pb.h"
 
 namespace flotilla::store {
 namespace {
@@ -39,10 +40,26 @@ void StoreHeartbeat::SendNow() {
 
 bool StoreHeartbeat::RunOnce() {
   const env::Instant now = clock_->Now();
+  if (options_.pings && now >= next_ping_) {
+    next_ping_ = now + kPingInterval;
+    Ping();
+  }
   if (!is_due_.exchange(false) && now < next_) return false;
   next_ = now + options_.interval;
   Send();
   return false;
+}
+
+void StoreHeartbeat::Ping() {
+  using liveness::v1::PingRequest;
+  using liveness::v1::PingResponse;
+  if (is_pinging_->exchange(true)) return;
+  PingRequest request;
+  request.set_store_id(store_id_.value());
+  // Errors are not logged: an older PD lacks the call, and the heartbeat reports any other cause.
+  pd_->CallMethod<PingRequest, PingResponse>(
+      "flotilla.liveness.v1.Liveness/Ping", std::move(request),
+      [is_pinging = is_pinging_](const absl::StatusOr<PingResponse>&) { *is_pinging = false; });
 }
 
 void StoreHeartbeat::Send() {

@@ -1,10 +1,12 @@
-// This store's periodic reports to PD: its heartbeat, and the position of its log.
+// This store's periodic reports to PD: its heartbeat and pings, and the position of its log.
 #ifndef FLOTILLA_STORE_HEARTBEAT_STORE_HEARTBEAT_H_
 #define FLOTILLA_STORE_HEARTBEAT_STORE_HEARTBEAT_H_
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
 
@@ -26,8 +28,13 @@ using DiskUsage = absl::AnyInvocable<void(pdpb::StoreStats&) const>;
 // Called on a thread of the PD client's, perhaps more than once.
 using OnStoreRemoved = std::function<void()>;
 
+// PD counts on it (pd/cluster/store_info.h).
+inline constexpr env::Duration kPingInterval = std::chrono::milliseconds(500);
+
 struct StoreHeartbeatOptions {
   env::Duration interval = std::chrono::seconds(10);
+  // Whether it also pings PD (proto/flotilla/liveness.proto).
+  bool pings = false;
   // May be empty.
   OnStoreRemoved on_removed = nullptr;
 };
@@ -49,10 +56,13 @@ class StoreHeartbeat final : public env::Stage {
 
   std::string_view name() const override { return "heartbeat"; }
   bool RunOnce() override;
-  std::optional<env::Instant> next_deadline() const override { return next_; }
+  std::optional<env::Instant> next_deadline() const override {
+    return options_.pings ? std::min(next_, next_ping_) : next_;
+  }
 
  private:
   void Send();
+  void Ping();
 
   const StoreId store_id_;
   const RegionIndex* const index_;
@@ -64,6 +74,9 @@ class StoreHeartbeat final : public env::Stage {
   env::Waker* waker_ = nullptr;
   std::atomic<bool> is_due_{false};
   env::Instant next_;
+  env::Instant next_ping_{};
+  // Shared with the callback, which may outlive the stage.
+  const std::shared_ptr<std::atomic<bool>> is_pinging_ = std::make_shared<std::atomic<bool>>(false);
   int64_t sent_seconds_;
   // Totals of all regions as of the last heartbeat.
   pdpb::StoreStats sent_;

@@ -17,6 +17,7 @@ std::string_view WhyNothing(const ScheduleView& view, const StoreInfo& store) {
   if (store.IsRemoving()) return "being removed";
   if (store.IsLost(view.now())) return "lost";
   if (!store.IsServing(view.now())) return "without heartbeats";
+  if (store.IsUnreachable(view.now())) return "unreachable";
   if (store.settings.cordoned) return "cordoned";
   if (store.stats.is_stopping()) return "stopping";
   return "";

@@ -39,7 +39,7 @@ std::optional<Operator> SpreadOne(const ScheduleView& view, const StoreRanking& 
     if (IsLeftForFull(*from.store, *to.store)) continue;
     const StoreId target = to.store->id();
     const metapb::Peer* const there = region.PeerOn(target);
-    const std::string reason = absl::StrCat("the region is hot, and store ", target.value(),
+    const std::string reason = absl::StrCat("the region is busy, and store ", target.value(),
                                             " has less load than store ", from.store->id().value());
     if (there != nullptr && MayLead(view, region, *there)) {
       return MakeOperator("hot-region", OperatorKind::kLeader, region,
@@ -71,13 +71,13 @@ Decision SpreadHotRegions(const ScheduleView& view, env::Random&) {
     // One at a time: what a move does shows in the next reports only.
     const auto changing = view.influence.regions.find(id);
     if (changing != view.influence.regions.end() && changing->second.leader != StoreId()) {
-      return Decision::Nothing("a hot region is being moved");
+      return Decision::Nothing("a busy region is being moved");
     }
     if (region->leader_store() != most.store->id() || !IsWell(view, *region)) continue;
     if (auto op = SpreadOne(view, ranking, most, *region)) return Decision::Of(*std::move(op));
   }
   return Decision::Nothing(
-      absl::StrCat(regions.hot().size(), " regions are hot; store ", most.store->id().value(),
+      absl::StrCat(regions.hot().size(), " regions are busy; store ", most.store->id().value(),
                    " has the most load, and no move would improve the balance"));
 }
 

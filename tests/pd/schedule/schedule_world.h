@@ -64,6 +64,12 @@ class ScheduleWorld {
   // It answers nobody any more; its replicas are down.
   void Kill(uint64_t id) { beating_.erase(id); }
 
+  // From now on the stores that run also ping, as those of release 0.3.0 do.
+  void StartPings() { pings_ = true; }
+  void Revive(uint64_t id) { beating_.insert(id); }
+  // What a failed store's followers do, a second or two after it has failed.
+  void ElectLeaders() { Beat(); }
+
   void RefuseSplits() { refuses_splits_ = true; }
 
   // --- Regions ----------------------------------------------------------------------------------
@@ -109,6 +115,7 @@ class ScheduleWorld {
   // --- What came of it --------------------------------------------------------------------------
   const Cluster& cluster() const { return cluster_; }
   const OperatorController& operators() const { return operators_; }
+  OperatorController& operators() { return operators_; }
   Coordinator& coordinator() { return coordinator_; }
   int Leaders(uint64_t store) const { return cluster_.LeaderCount(StoreId(store)); }
   int Peers(uint64_t store) const { return cluster_.PeerCount(StoreId(store)); }
@@ -136,6 +143,9 @@ class ScheduleWorld {
     // Longer than in life: what a tick does is the same.
     clock_.Advance(std::chrono::milliseconds(500));
     if (clock_.Now() >= next_beat_) Beat();
+    for (const uint64_t store : beating_) {
+      if (pings_) cluster_.OnPing(StoreId(store));
+    }
     coordinator_.Tick();
     for (auto& [store, sink] : sinks_) {
       for (const auto& instruction : std::exchange(sink->sent, {})) {
@@ -232,6 +242,7 @@ class ScheduleWorld {
   env::Instant next_beat_;
   int instructions_ = 0;
   bool refuses_splits_ = false;
+  bool pings_ = false;
 };
 
 }  // namespace flotilla::pd
