@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/errors/region_error.h"
+#include "tikv/errorpb.pb.h"
 
 namespace flotilla::store {
 
@@ -30,10 +32,10 @@ void ReadGuard::RaiseAfterCheck(txn::Timestamp version, pdclient::StatusCallback
           absl::StrCat("cannot check the timestamp without PD: ", now.status().message())));
     }
     if (TryRaise(version)) return std::move(done)(absl::OkStatus());
-    // client-go matches the first words, and gives up.
-    std::move(done)(absl::FailedPreconditionError(absl::StrCat("invalid max_ts update: timestamp ",
-                                                               version, " is ahead of PD's, ", *now,
-                                                               "; use timestamps from PD")));
+    // Some clients give up at the first words; all do at this arm.
+    std::move(done)(errors::FromRegionError(errors::RequestFault(
+        absl::StrCat("invalid max_ts update: timestamp ", version, " is ahead of PD's, ", *now,
+                     "; use timestamps from PD"))));
   });
 }
 

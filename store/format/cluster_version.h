@@ -8,6 +8,7 @@
 #define FLOTILLA_STORE_FORMAT_CLUSTER_VERSION_H_
 
 #include <atomic>
+#include <utility>
 
 #include "common/base/release.h"
 
@@ -22,15 +23,21 @@ class ClusterVersion {
   // Such as AtLeast(kRelease0_2).
   bool AtLeast(Release release) const { return Get() >= release; }
   Release Get() const { return active_.load(std::memory_order_relaxed); }
-  // False: it was so high before. Never lowers it. Called by one thread.
+  // PD has reported this version twice, so it is neither the default of a store that has just
+  // started nor that of a new cluster whose PD is about to raise it.
+  bool IsConfirmed() const { return is_confirmed_.load(); }
+  // With each report of PD. False: it was so high before. Never lowers it. Called by one thread.
   bool Raise(Release release) {
-    if (AtLeast(release)) return false;
-    active_.store(release, std::memory_order_relaxed);
-    return true;
+    const bool is_higher = !AtLeast(release);
+    if (is_higher) active_.store(release, std::memory_order_relaxed);
+    is_confirmed_ = std::exchange(is_reported_, true) && !is_higher;
+    return is_higher;
   }
 
  private:
   std::atomic<Release> active_{kRelease0_1};
+  std::atomic<bool> is_confirmed_{false};
+  bool is_reported_ = false;
 };
 
 }  // namespace flotilla::store

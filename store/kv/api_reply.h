@@ -15,7 +15,8 @@
 
 namespace kvrpcpb {
 class CheckSecondaryLocksResponse;
-}
+class PessimisticRollbackResponse;
+}  // namespace kvrpcpb
 
 namespace flotilla::store {
 
@@ -27,8 +28,9 @@ absl::Status WithoutDataLoss(const absl::Status& status);
 // own, or nothing is wrong.
 bool ToReplyError(const absl::Status& status, errorpb::Error* error);
 
-// Puts a fault of the request itself where clients look for it. Those of the public protocol look
-// at the `error` of every answer but a checksum's and CheckSecondaryLocks', and at no pair's.
+// Puts a fault of the request itself into every place where some client looks for it. client-go
+// reads no pair's error of a raw read, and not the error of the three responses named below.
+// client-rust and client-java read only the pairs of a scan or a batch get.
 template <typename Response>
 void SetFault(const std::string& fault, Response* response) {
   constexpr bool kHasError = requires { response->set_error(std::string()); };
@@ -36,17 +38,19 @@ void SetFault(const std::string& fault, Response* response) {
   constexpr bool kHasKeyErrors = requires { response->errors(0).abort(); };
   if constexpr (!(kHasError || kHasKeyError || kHasKeyErrors) ||
                 std::is_same_v<Response, kvrpcpb::RawChecksumResponse> ||
-                std::is_same_v<Response, kvrpcpb::CheckSecondaryLocksResponse>) {
+                std::is_same_v<Response, kvrpcpb::CheckSecondaryLocksResponse> ||
+                std::is_same_v<Response, kvrpcpb::PessimisticRollbackResponse>) {
     *response->mutable_region_error() = errors::RequestFault(fault);
   }
-  // NOLINTNEXTLINE(bugprone-branch-clone): pairs and kvs are other messages.
   if constexpr (kHasError) {
     response->set_error(fault);
   } else if constexpr (kHasKeyError) {
     response->mutable_error()->set_abort(fault);
   } else if constexpr (kHasKeyErrors) {
     response->add_errors()->set_abort(fault);
-  } else if constexpr (requires { response->add_pairs(); }) {
+  }
+  // NOLINTNEXTLINE(bugprone-branch-clone): pairs and kvs are other messages.
+  if constexpr (requires { response->add_pairs(); }) {
     response->add_pairs()->mutable_error()->set_abort(fault);
   } else if constexpr (requires { response->add_kvs(); }) {
     response->add_kvs()->mutable_error()->set_abort(fault);
@@ -65,6 +69,10 @@ void Reply(const absl::Status& status, Response* response, rpc::Done done) {
   errorpb::Error error;
   response->Clear();
   if (ToReplyError(status, &error)) {
+    // This call goes to a store and not to a region, so client-go reads only its `error`.
+    if constexpr (std::is_same_v<Response, kvrpcpb::UnsafeDestroyRangeResponse>) {
+      response->set_error(std::string(status.message()));
+    }
     *response->mutable_region_error() = std::move(error);
   } else {
     SetFault(std::string(status.message()), response);

@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
+#include "common/base/status_macros.h"
 
 namespace flotilla::store {
 
@@ -27,6 +28,21 @@ absl::Status CheckAnswerSize(uint64_t bytes, uint64_t limit) {
   if (bytes <= limit) return absl::OkStatus();
   return absl::ResourceExhaustedError(absl::StrCat("AnswerTooLarge: the values take more than ",
                                                    limit, " bytes; ask for fewer keys"));
+}
+
+absl::StatusOr<std::vector<KeyRange>> TxnRangesToDelete(const KeyCodec& codec,
+                                                        const kvrpcpb::Context& context,
+                                                        const std::string& start,
+                                                        const std::string& end) {
+  ASSIGN_OR_RETURN(std::vector<KeyRange> ranges, codec.TxnRanges(context, start, end));
+  const KeyRange asked = codec.EncodeRange(start, end);
+  if (context.api_version() != kvrpcpb::V2 || asked.IsEmpty()) return ranges;
+  if (ranges.size() == 1 && ranges[0].start == asked.start && ranges[0].end == asked.end) {
+    return ranges;
+  }
+  return absl::InvalidArgumentError(
+      "InvalidRange: under API V2 a deletion needs a start and an end in the keyspace of the "
+      "request; the end may also be the prefix of the next keyspace");
 }
 
 bool RequestRunner::IsOfCluster(const kvrpcpb::Context& context, rpc::Done& done) const {

@@ -8,8 +8,10 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -36,6 +38,13 @@ absl::Status CheckColumnFamily(std::string_view cf);
 absl::StatusOr<uint64_t> TtlOf(const kvrpcpb::RawBatchPutRequest& request, int i);
 
 absl::Status CheckAnswerSize(uint64_t bytes, uint64_t limit);
+
+// The engine ranges of a deletion of transactional keys in [start, end). Under API V2 both bounds
+// must lie in the request's keyspace: unlike those of a read, they are not clipped to it.
+absl::StatusOr<std::vector<KeyRange>> TxnRangesToDelete(const KeyCodec& codec,
+                                                        const kvrpcpb::Context& context,
+                                                        const std::string& start,
+                                                        const std::string& end);
 
 struct KvLimits {
   // Largest command, framing included.

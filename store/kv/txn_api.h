@@ -92,13 +92,17 @@ class TxnApi {
   template <typename Request, typename Response, typename Keys>
   std::optional<TxnCommand> Begin(const Request& request, const Keys& keys, Response* response,
                                   rpc::Done done, bool may_commit = false);
+  // Runs it with a command of store/txn, and corrects the answer by the GC safe point.
+  template <typename Request, typename Response>
+  void RunChecked(TxnCommand command, const Request& request, Response* response,
+                  absl::Status (*decide)(const engine::KvEngine&, const Request&, Response*,
+                                         txn::Writes*));
   // Runs it with `decide(max_ts, writes)`.
   template <typename Response, typename Decide>
   void Run(TxnCommand command, Response* response, Decide decide);
   // For commands that take new locks: refuses oversized ones, and gets a permit.
   absl::Status AdmitLocks(TxnCommand& command, const std::string& primary, size_t request_bytes,
                           std::unique_ptr<rpc::Permit> permit) const;
-  absl::Status CheckNotCollected(txn::Timestamp start_ts) const;
   // Repeats a request without keys for the matching locks of the region, in batches.
   template <typename Request, typename Response>
   void SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep);

@@ -38,6 +38,11 @@ TxnApi::TxnApi(const KvDependencies& store, const KvLimits& limits, Parts parts)
 
 absl::StatusOr<RegionViewPtr> TxnApi::Admit(const kvrpcpb::Context& context) const {
   RETURN_IF_ERROR(store_.codec->CheckTxnContext(context));
+  if (!kvrpcpb::IsolationLevel_IsValid(context.isolation_level())) [[unlikely]] {
+    return absl::InvalidArgumentError(absl::StrCat("Unsupported: isolation level ",
+                                                   context.isolation_level(),
+                                                   " is not supported; use SI, RC or RCCheckTS"));
+  }
   return store_.reader->Admit(context);
 }
 

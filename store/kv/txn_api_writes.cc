@@ -7,6 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
 #include "store/kv/txn_api.h"
+#include "store/kv/txn_request_checks.h"
+#include "store/txn/collected.h"
 
 namespace flotilla::store {
 namespace {
@@ -81,12 +83,9 @@ std::optional<TxnCommand> TxnApi::Begin(const Request& request, const Keys& keys
   if (!runner_.IsOfCluster(context, done)) return std::nullopt;
   TxnCommand command;
   const auto check = [&]() -> absl::Status {
+    RETURN_IF_ERROR(CheckFields(request));
     ASSIGN_OR_RETURN(command.view, Admit(context));
-    if (!parts_.cluster_version->AtLeast(kRelease0_2)) [[unlikely]] {
-      return absl::UnavailableError(
-          "transactions need cluster version 0.2.0: upgrade all servers, or wait until this store "
-          "has reached PD");
-    }
+    RETURN_IF_ERROR(CheckClusterVersion(*parts_.cluster_version, request));
     for (const auto& key : keys) {
       RETURN_IF_ERROR(AddKey(context, *command.view, RequestKeyOf(key), command.keys));
     }
@@ -112,7 +111,7 @@ template <typename Response, typename Decide>
 void TxnApi::Run(TxnCommand command, Response* response, Decide decide) {
   command.decide = [version = command.view->region.version(), response, decide](
                        std::optional<txn::Timestamp> max_ts,
-                       TxnDecision& decision) -> absl::Status {
+                       TxnDecision& decision) mutable -> absl::Status {
     response->Clear();
     txn::Writes writes;
     RETURN_IF_ERROR(decide(max_ts, &writes));
@@ -125,6 +124,21 @@ void TxnApi::Run(TxnCommand command, Response* response, Decide decide) {
     return absl::OkStatus();
   };
   parts_.scheduler->Run(std::move(command));
+}
+
+template <typename Request, typename Response>
+void TxnApi::RunChecked(TxnCommand command, const Request& request, Response* response,
+                        absl::Status (*decide)(const engine::KvEngine&, const Request&, Response*,
+                                               txn::Writes*)) {
+  Run(std::move(command), response,
+      [this, &request, response, decide](auto, txn::Writes* writes) -> absl::Status {
+        RETURN_IF_ERROR(decide(*store_.engine, request, response, writes));
+        if constexpr (std::is_same_v<Request, kvrpcpb::CheckTxnStatusRequest>) {
+          metrics_.resolved.Increment(static_cast<double>(writes->unlocked.size()));
+        }
+        return txn::CheckCollected(*store_.engine, request, parts_.safe_points->gc(), response,
+                                   writes);
+      });
 }
 
 absl::Status TxnApi::AdmitLocks(TxnCommand& command, const std::string& primary,
@@ -142,15 +156,6 @@ absl::Status TxnApi::AdmitLocks(TxnCommand& command, const std::string& primary,
   ASSIGN_OR_RETURN(command.permit,
                    runner_.AdmitWrite(request_bytes, LocalReader::TimeOf(*command.context)));
   return absl::OkStatus();
-}
-
-absl::Status TxnApi::CheckNotCollected(txn::Timestamp start_ts) const {
-  const txn::Timestamp collected = parts_.safe_points->gc();
-  if (collected == 0 || start_ts > collected) [[likely]]
-    return absl::OkStatus();
-  return absl::OutOfRangeError(absl::StrCat(
-      "SnapshotTooOld: the transaction started at ", start_ts, ", not above the GC safe point ",
-      collected, "; start a new transaction, or protect long ones with a GC barrier"));
 }
 
 void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
@@ -177,7 +182,9 @@ void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
           return absl::UnavailableError("the store cannot choose a commit timestamp without PD");
         }
         RETURN_IF_ERROR(txn::Prewrite(*store_.engine, request, max_ts, response, writes));
-        RETURN_IF_ERROR(CheckNotCollected(request.start_version()));
+        RETURN_IF_ERROR(txn::CheckCollected(*store_.engine, request, parts_.safe_points->gc(),
+                                            response, writes));
+        if (response->has_region_error()) return absl::OkStatus();
         if (!response->errors().empty()) {
           const kvrpcpb::KeyError& error = response->errors(0);
           if (error.has_locked() || error.has_conflict()) metrics_.conflicts.Increment();
@@ -213,10 +220,16 @@ void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
   command->keeps_place =
       command->forces_lock && command->lock_wait == kMaxLockWait && command->keys.size() == 1;
   Run(*std::move(command), response,
-      [this, &request, response](auto, txn::Writes* writes) -> absl::Status {
+      [this, &request, response, awaited = std::optional<kvrpcpb::LockInfo>()](
+          auto, txn::Writes* writes) mutable -> absl::Status {
         RETURN_IF_ERROR(txn::PessimisticLock(
             *store_.engine, request, {.max_bytes = limits_.max_scan_bytes}, response, writes));
-        return CheckNotCollected(request.start_version());
+        if (response->errors().empty() && awaited.has_value()) {
+          RETURN_IF_ERROR(txn::WakeUp(*store_.engine, request, *awaited, response, writes));
+        } else if (!response->errors().empty() && response->errors(0).has_locked()) {
+          awaited = response->errors(0).locked();
+        }
+        return txn::CheckNotCollected(request.start_version(), parts_.safe_points->gc());
       });
 }
 
@@ -224,27 +237,21 @@ void TxnApi::KvCommit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResp
                       rpc::Done done) {
   auto command = Begin(request, request.keys(), response, std::move(done), /*may_commit=*/true);
   if (!command.has_value()) return;
-  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
-    return txn::Commit(*store_.engine, request, response, writes);
-  });
+  RunChecked(*std::move(command), request, response, &txn::Commit);
 }
 
 void TxnApi::KvBatchRollback(const kvrpcpb::BatchRollbackRequest& request,
                              kvrpcpb::BatchRollbackResponse* response, rpc::Done done) {
   auto command = Begin(request, request.keys(), response, std::move(done));
   if (!command.has_value()) return;
-  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
-    return txn::Rollback(*store_.engine, request, response, writes);
-  });
+  RunChecked(*std::move(command), request, response, &txn::Rollback);
 }
 
 void TxnApi::KvCleanup(const kvrpcpb::CleanupRequest& request, kvrpcpb::CleanupResponse* response,
                        rpc::Done done) {
   auto command = Begin(request, OneKey(request.key()), response, std::move(done));
   if (!command.has_value()) return;
-  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
-    return txn::Cleanup(*store_.engine, request, response, writes);
-  });
+  RunChecked(*std::move(command), request, response, &txn::Cleanup);
 }
 
 void TxnApi::KvCheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
@@ -253,11 +260,7 @@ void TxnApi::KvCheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
   if (!command.has_value()) return;
   command->start_ts = request.lock_ts();
   command->reads_at = Latest({request.lock_ts(), request.caller_start_ts(), request.current_ts()});
-  Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
-    absl::Status status = txn::CheckTxnStatus(*store_.engine, request, response, writes);
-    metrics_.resolved.Increment(static_cast<double>(writes->unlocked.size()));
-    return status;
-  });
+  RunChecked(*std::move(command), request, response, &txn::CheckTxnStatus);
 }
 
 void TxnApi::KvCheckSecondaryLocks(const kvrpcpb::CheckSecondaryLocksRequest& request,
@@ -298,6 +301,7 @@ void TxnApi::SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep) {
   if (!runner_.IsOfCluster(batch.context(), sweep->done)) return;
   TxnRead read;
   const auto prepare = [&]() -> absl::Status {
+    RETURN_IF_ERROR(CheckFields(batch));
     ASSIGN_OR_RETURN(read.view, Admit(batch.context()));
     // client-rust never names its keyspace, and client-go not the default one.
     if (batch.context().api_version() == kvrpcpb::V2 && !batch.context().has_keyspace_id()) {
@@ -360,6 +364,8 @@ void TxnApi::KvResolveLock(const kvrpcpb::ResolveLockRequest& request,
       kvrpcpb::TxnInfo& info = *sweep->batch.add_txn_infos();
       info.set_txn(request.start_version());
       info.set_status(request.commit_version());
+      sweep->batch.clear_start_version();
+      sweep->batch.clear_commit_version();
     }
     for (const auto& info : sweep->batch.txn_infos()) sweep->transactions.insert(info.txn());
     return SweepLocks(std::move(sweep));
@@ -400,7 +406,7 @@ void TxnApi::KvDeleteRange(const kvrpcpb::DeleteRangeRequest& request,
   if (!command.has_value()) return;
   const Region& region = command->view->region;
   const auto ranges =
-      store_.codec->TxnRanges(request.context(), request.start_key(), request.end_key());
+      TxnRangesToDelete(*store_.codec, request.context(), request.start_key(), request.end_key());
   if (!ranges.ok() || ranges->empty() || request.notify_only()) {
     return std::move(command->done)(ranges.status());
   }

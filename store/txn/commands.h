@@ -103,6 +103,11 @@ absl::Status PessimisticLock(const engine::KvEngine& engine,
                              const kvrpcpb::PessimisticLockRequest& request,
                              const ReadLimits& limits, kvrpcpb::PessimisticLockResponse* response,
                              Writes* writes);
+// For a PessimisticLock that succeeded after a wait for `awaited`. In the normal wake-up mode it
+// takes no lock and reports a conflict with that transaction, even if that has rolled back.
+absl::Status WakeUp(const engine::KvEngine& engine, const kvrpcpb::PessimisticLockRequest& request,
+                    const kvrpcpb::LockInfo& awaited, kvrpcpb::PessimisticLockResponse* response,
+                    Writes* writes);
 // Of the request's keys only, as ResolveLock.
 absl::Status PessimisticRollback(const engine::KvEngine& engine,
                                  const kvrpcpb::PessimisticRollbackRequest& request,

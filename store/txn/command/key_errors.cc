@@ -36,6 +36,16 @@ absl::Status CheckTimestamp(std::string_view field, Timestamp timestamp) {
       absl::StrCat(ToAbsl(field), " is ", timestamp, "; it must be a timestamp from PD"));
 }
 
+absl::Status CheckSupported(const kvrpcpb::Mutation& mutation) {
+  if (mutation.op() == kvrpcpb::SharedLock || mutation.op() == kvrpcpb::SharedPessimisticLock) {
+    return absl::InvalidArgumentError(
+        "Unsupported: shared locks are not supported; take an exclusive lock");
+  }
+  if (kvrpcpb::Assertion_IsValid(mutation.assertion())) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("Unsupported: assertion ", mutation.assertion(),
+                                                 " is not supported; use None, Exist or NotExist"));
+}
+
 absl::Status CheckResponseBytes(uint64_t bytes, const ReadLimits& limits) {
   if (bytes <= limits.max_bytes) return absl::OkStatus();
   // The SDK matches the first word, and asks for less.

@@ -28,6 +28,8 @@ void SetAbort(std::string_view name, Timestamp start_ts, std::string_view proble
 
 // InvalidArgument for 0 and the maximum, which name no point in time.
 absl::Status CheckTimestamp(std::string_view field, Timestamp timestamp);
+// InvalidArgument for shared locks and unknown assertions.
+absl::Status CheckSupported(const kvrpcpb::Mutation& mutation);
 // ResourceExhausted if a response of `bytes` is too large.
 absl::Status CheckResponseBytes(uint64_t bytes, const ReadLimits& limits);
 

@@ -28,7 +28,13 @@ absl::Status CheckLockRequest(const kvrpcpb::PessimisticLockRequest& request) {
     return absl::InvalidArgumentError(
         absl::StrCat("WakeUpModeForceLock takes one key, not ", request.mutations_size()));
   }
+  if (!kvrpcpb::PessimisticLockWakeUpMode_IsValid(request.wake_up_mode())) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("Unsupported: wake-up mode ", request.wake_up_mode(),
+                     " is not supported; use WakeUpModeNormal or WakeUpModeForceLock"));
+  }
   for (const kvrpcpb::Mutation& mutation : request.mutations()) {
+    RETURN_IF_ERROR(CheckSupported(mutation));
     if (mutation.op() != kvrpcpb::PessimisticLock) {
       return absl::InvalidArgumentError(absl::StrCat("pessimistic lock of key ",
                                                      QuotedKey(mutation.key()), " has op ",
@@ -171,6 +177,22 @@ absl::Status PessimisticLock(const engine::KvEngine& engine,
                              Writes* writes) {
   RETURN_IF_ERROR(CheckLockRequest(request));
   return PessimisticLocker(engine, request, response, writes).Run(limits);
+}
+
+absl::Status WakeUp(const engine::KvEngine& engine, const kvrpcpb::PessimisticLockRequest& request,
+                    const kvrpcpb::LockInfo& awaited, kvrpcpb::PessimisticLockResponse* response,
+                    Writes* writes) {
+  if (request.wake_up_mode() != kvrpcpb::WakeUpModeNormal) return absl::OkStatus();
+  Reader reader(engine);
+  KeyState state(awaited.key());
+  RETURN_IF_ERROR(reader.LoadNewest(state));
+  ASSIGN_OR_RETURN(const Timestamp commit_ts, reader.CommitTsOf(state, awaited.lock_version()));
+  *writes = {};
+  response->Clear();
+  SetConflict({kvrpcpb::WriteConflict::PessimisticRetry, state.key, request.primary_lock(),
+               request.start_version(), awaited.lock_version(), commit_ts},
+              response->add_errors());
+  return absl::OkStatus();
 }
 
 absl::Status PessimisticRollback(const engine::KvEngine& engine,

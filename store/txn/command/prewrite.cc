@@ -17,6 +17,7 @@ using kvrpcpb::PrewriteRequest;
 
 absl::Status CheckMutations(const PrewriteRequest& request) {
   for (const kvrpcpb::Mutation& mutation : request.mutations()) {
+    RETURN_IF_ERROR(CheckSupported(mutation));
     const kvrpcpb::Op op = mutation.op();
     if (op != kvrpcpb::Put && op != kvrpcpb::Del && op != kvrpcpb::Lock && op != kvrpcpb::Insert &&
         op != kvrpcpb::CheckNotExists) {
@@ -43,6 +44,11 @@ absl::Status CheckPrewrite(const PrewriteRequest& request) {
   }
   if (request.primary_lock().empty()) {
     return absl::InvalidArgumentError("prewrite needs a primary_lock");
+  }
+  if (!kvrpcpb::AssertionLevel_IsValid(request.assertion_level())) {
+    return absl::InvalidArgumentError(absl::StrCat("Unsupported: assertion level ",
+                                                   request.assertion_level(),
+                                                   " is not supported; use Off, Fast or Strict"));
   }
   if (request.for_update_ts() != 0) {
     RETURN_IF_ERROR(CheckTimestamp("for_update_ts", request.for_update_ts()));

@@ -150,17 +150,21 @@ absl::Status Cleanup(const engine::KvEngine& engine, const kvrpcpb::CleanupReque
 absl::Status HeartBeat(const engine::KvEngine& engine, const kvrpcpb::TxnHeartBeatRequest& request,
                        kvrpcpb::TxnHeartBeatResponse* response, Writes* writes) {
   RETURN_IF_ERROR(CheckTimestamp("start_version", request.start_version()));
+  if (request.min_commit_ts() != 0) {
+    RETURN_IF_ERROR(CheckTimestamp("min_commit_ts", request.min_commit_ts()));
+  }
   KeyState state(request.primary_lock());
   RETURN_IF_ERROR(Reader(engine).LoadLock(state));
   if (state.LockOf(request.start_version()) == nullptr) {
     SetTxnNotFound(state.key, request.start_version(), response->mutable_error());
     return absl::OkStatus();
   }
-  if (request.advise_lock_ttl() > state.lock->ttl_ms) {
-    state.lock->ttl_ms = request.advise_lock_ttl();
-    PutLock(state, *state.lock, writes);
-  }
-  response->set_lock_ttl(state.lock->ttl_ms);
+  Lock lock = *state.lock;
+  lock.ttl_ms = std::max(lock.ttl_ms, request.advise_lock_ttl());
+  // The locks of an async commit have fixed its commit timestamp already.
+  if (!lock.is_async) lock.min_commit_ts = std::max(lock.min_commit_ts, request.min_commit_ts());
+  if (lock != *state.lock) PutLock(state, lock, writes);
+  response->set_lock_ttl(lock.ttl_ms);
   return absl::OkStatus();
 }
 

@@ -91,7 +91,8 @@ TEST_F(TxnClusterTest, V1TransactionsLiveBesideKeyspacesAndRawKeys) {
   ASSERT_TRUE(IsOk(Do(DeleteRange("a", Key("")))));
   EXPECT_THAT(KeysIn(Do(Scan("a", Now()))), ElementsAre());
   EXPECT_EQ(Read(Key("a", 0)), "v");
-  ASSERT_TRUE(IsOk(Do(DeleteRange(right_, ""))));
+  EXPECT_THAT(Do(DeleteRange(right_, "")).error(), HasSubstr("InvalidRange"));
+  ASSERT_TRUE(IsOk(Do(DeleteRange(right_, Key("", 2)))));
   EXPECT_EQ(Read(right_), kAbsent);
   EXPECT_EQ(Read(Key("a", 2)), "v");
   EXPECT_EQ(Read("z"), "v");
@@ -141,14 +142,26 @@ class TxnUpgradeTest : public TxnClusterTest {
   }
 };
 
+TEST_F(TxnUpgradeTest, TheFirstReportOfAnOldClusterVersionIsNotFinal) {
+  EXPECT_THAT(Ask(Leader(left_), Begin(left_).Prewrite({left_})).region_error().message(),
+              HasSubstr("cluster version 0.2.0"));
+}
+
 TEST_F(TxnUpgradeTest, WritesAreRefusedUntilTheClusterVersionIsRaised) {
   RunFor(seconds(15));
   const Txn txn = Begin(left_);
   StoreNode& leader = Leader(left_);
-  for (const errorpb::Error& error : {Ask(leader, txn.Prewrite({left_})).region_error(),
-                                      Ask(leader, txn.Lock(left_)).region_error(),
-                                      Ask(leader, txn.Rollback({left_})).region_error(),
-                                      Ask(leader, DeleteRange(left_, right_)).region_error()}) {
+  for (const std::string& error : {ErrorOf(Ask(leader, txn.Prewrite({left_}))).abort(),
+                                   ErrorOf(Ask(leader, txn.Lock(left_))).abort(),
+                                   Ask(leader, DeleteRange(left_, right_)).error()}) {
+    EXPECT_THAT(error, HasSubstr("ClusterVersionTooOld: transactions need cluster version 0.2.0"));
+  }
+  // These may belong to a transaction that another store has served, so clients must ask again.
+  kvrpcpb::PrewriteRequest repeated = txn.OnePhase({left_});
+  repeated.mutable_context()->set_is_retry_request(true);
+  for (const errorpb::Error& error : {Ask(leader, repeated).region_error(),
+                                      Ask(leader, txn.Commit({left_}, Now())).region_error(),
+                                      Ask(leader, txn.Rollback({left_})).region_error()}) {
     EXPECT_THAT(error.message(), HasSubstr("cluster version 0.2.0"));
   }
   EXPECT_EQ(Read(left_), kAbsent);

@@ -39,7 +39,8 @@ TEST_F(TxnClusterTest, S47_DeadlockAcrossStoresIsReportedWithItsChain) {
   EXPECT_EQ(older.resource_group_tag(), "statement of a");
   EXPECT_EQ(Metric(node(1), "flotilla_txn_deadlocks_total"), 1);
   ASSERT_TRUE(IsOk(Do(b.Unlock({right_}))));
-  EXPECT_TRUE(IsOk(Await(first))) << "there is one victim";
+  EXPECT_TRUE(ErrorOf(Await(first)).has_conflict()) << "there is one victim";
+  EXPECT_TRUE(IsOk(Do(tagged)));
 }
 
 TEST_F(TxnClusterTest, S47_DeadlockThatANewHolderCausesIsReported) {
@@ -69,7 +70,8 @@ TEST_F(TxnClusterTest, WaitThatIsOverIsNoPartOfADeadlock) {
   const auto waiting = Send(a.Lock(right_));
   RunFor(milliseconds(50));
   ASSERT_TRUE(IsOk(Do(b.Unlock({right_}))));
-  ASSERT_TRUE(IsOk(Await(waiting)));
+  ASSERT_TRUE(ErrorOf(Await(waiting)).has_conflict());
+  ASSERT_TRUE(IsOk(Do(a.Lock(right_))));
   EXPECT_TRUE(ErrorOf(Do(b.Lock(left_, 200))).has_locked());
 }
 
@@ -202,7 +204,8 @@ TEST_F(TxnClusterTest, S50_WaitThatIsRequestedTwiceIsAnsweredOnceEach) {
       RunFor(time);
       for (const auto& call : calls) {
         EXPECT_EQ(call->answers, 1);
-        EXPECT_TRUE(IsOk(call->response));
+        EXPECT_TRUE(forces ? IsOk(call->response) : !IsOk(call->response));
+        EXPECT_EQ(ErrorOf(call->response).has_conflict(), !forces);
       }
     }
     ASSERT_TRUE(IsOk(Do(txn.Unlock({left_}))));

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <utility>
 
 #include "tests/store/kv/direct_region.h"
 
@@ -46,7 +47,9 @@ TEST_F(TxnCallersTest, AV1ClientDestroysNoKeyspace) {
     for (const std::string& key : keys) batch->Put(cf, region_.codec->Encode(key) + "ts", "v");
   }
   ASSERT_TRUE(region_.engine.Write(*batch).ok());
-  const kvrpcpb::UnsafeDestroyRangeRequest everything;
+  kvrpcpb::UnsafeDestroyRangeRequest everything;
+  everything.set_start_key("a");
+  everything.set_end_key("zz");
   kvrpcpb::UnsafeDestroyRangeResponse response;
   region_.api->UnsafeDestroyRange(everything, &response, [](const absl::Status&) {});
   EXPECT_EQ(response.error(), "");
@@ -57,6 +60,67 @@ TEST_F(TxnCallersTest, AV1ClientDestroysNoKeyspace) {
           << key;
     }
   }
+}
+
+TEST_F(TxnCallersTest, UnsafeDestroyRangeNeedsBothBoundsInItsKeyspace) {
+  const auto destroy = [this](kvrpcpb::APIVersion version, uint32_t keyspace,
+                              const std::string& start, const std::string& end) {
+    kvrpcpb::UnsafeDestroyRangeRequest request;
+    request.mutable_context()->set_api_version(version);
+    if (keyspace != 0) request.mutable_context()->set_keyspace_id(keyspace);
+    request.set_start_key(start);
+    request.set_end_key(end);
+    kvrpcpb::UnsafeDestroyRangeResponse response;
+    region_.api->UnsafeDestroyRange(request, &response, [](const absl::Status&) {});
+    return response.error();
+  };
+  constexpr uint32_t kOwn = 0x303031;  // "001"
+  for (const std::string mode : {"r", "x"}) {
+    const std::string stored = region_.codec->Encode(mode + "001k");
+    const auto batch = region_.engine.NewBatch();
+    batch->Put(engine::ColumnFamily::kDefault, stored, "v");
+    ASSERT_TRUE(region_.engine.Write(*batch).ok());
+    const std::pair<std::string, std::string> refused[] = {{"", ""},
+                                                           {"", mode + "001z"},
+                                                           {mode + "001a", ""},
+                                                           {mode + "001z", mode + "001a"},
+                                                           {mode + "001a", mode + "002a"},
+                                                           {mode + "000a", mode + "001z"},
+                                                           {mode, "y"},
+                                                           {"a", "z"}};
+    for (const auto& [start, end] : refused) {
+      EXPECT_NE(destroy(kvrpcpb::V2, 0, start, end), "") << start << " to " << end;
+      EXPECT_NE(destroy(kvrpcpb::V2, kOwn, start, end), "") << start << " to " << end;
+    }
+    EXPECT_NE(destroy(kvrpcpb::V2, 7, mode + "001", mode + "002"), "");
+    EXPECT_NE(destroy(kvrpcpb::V1, 0, mode + "001", mode + "002"), "");
+    EXPECT_TRUE(region_.engine.Get(engine::ColumnFamily::kDefault, stored)->has_value());
+    EXPECT_EQ(destroy(kvrpcpb::V2, kOwn, mode + "001", mode + "002"), "");
+    EXPECT_FALSE(region_.engine.Get(engine::ColumnFamily::kDefault, stored)->has_value());
+  }
+  for (const ApiVersion version :
+       {ApiVersion::kV2, ApiVersion::kV1, ApiVersion::kV1Transactional}) {
+    region_.UseApi(version);
+    EXPECT_THAT(destroy(kvrpcpb::V1, 0, "", "z"), HasSubstr("InvalidRange"));
+    EXPECT_THAT(destroy(kvrpcpb::V1, 0, "a", ""), HasSubstr("InvalidRange"));
+  }
+}
+
+TEST_F(TxnCallersTest, AnUnsafeDestroyRangeThatWasNotExecutedHasAnError) {
+  kvrpcpb::UnsafeDestroyRangeResponse response;
+  Reply(errors::ServerIsBusy("the queue is full", 0), &response, [](const absl::Status&) {});
+  EXPECT_THAT(response.error(), HasSubstr("the queue is full"));
+}
+
+TEST_F(TxnCallersTest, BothFieldsForSplitKeysCount) {
+  kvrpcpb::SplitRegionRequest request;
+  region_.FillContext(request.mutable_context());
+  request.set_split_key("x001a");
+  request.add_split_keys("x001b");
+  kvrpcpb::SplitRegionResponse response;
+  region_.api->SplitRegion(request, &response, [](const absl::Status&) {});
+  EXPECT_THAT(region_.splitter.keys,
+              ElementsAre(region_.codec->Encode("x001a"), region_.codec->Encode("x001b")));
 }
 
 }  // namespace

@@ -1,0 +1,67 @@
+// What a transactional request that may write is checked for besides its keys. Pure functions.
+#ifndef FLOTILLA_STORE_KV_TXN_REQUEST_CHECKS_H_
+#define FLOTILLA_STORE_KV_TXN_REQUEST_CHECKS_H_
+
+#include <algorithm>
+#include <type_traits>
+
+#include "absl/status/status.h"
+#include "store/format/cluster_version.h"
+#include "tikv/kvrpcpb_txn.pb.h"
+
+namespace flotilla::store {
+
+// Refuses the fields that change the meaning of a request in a way that stores do not support.
+template <typename Request>
+absl::Status CheckFields(const Request& request) {
+  bool is_in_file = false;
+  if constexpr (requires { request.is_txn_file(); }) is_in_file = request.is_txn_file();
+  if constexpr (std::is_same_v<Request, kvrpcpb::PrewriteRequest>) {
+    is_in_file = !request.txn_file_chunks().empty();
+    if (request.skip_constraint_check()) {
+      return absl::InvalidArgumentError(
+          "Unsupported: skip_constraint_check is not supported; conflicts are always checked");
+    }
+  } else if constexpr (std::is_same_v<Request, kvrpcpb::PessimisticLockRequest>) {
+    if (request.force()) {
+      return absl::InvalidArgumentError(
+          "Unsupported: force is not supported; use the wake-up mode WakeUpModeForceLock");
+    }
+  } else if constexpr (std::is_same_v<Request, kvrpcpb::ResolveLockRequest>) {
+    is_in_file |= std::ranges::any_of(request.txn_infos(), &kvrpcpb::TxnInfo::is_txn_file);
+    if (!request.txn_infos().empty() &&
+        (request.start_version() != 0 || request.commit_version() != 0)) {
+      return absl::InvalidArgumentError(
+          "ResolveLock takes start_version and commit_version, or txn_infos, but not both");
+    }
+  }
+  if (!is_in_file) [[likely]]
+    return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "Unsupported: transactions in files are not supported; send the mutations in the request");
+}
+
+// Stores of release 0.1.0 cannot apply the writes of transactions.
+template <typename Request>
+absl::Status CheckClusterVersion(const ClusterVersion& version, const Request& request) {
+  if (version.AtLeast(kRelease0_2)) [[likely]]
+    return absl::OkStatus();
+  // Another store may have learned of the new version first, and served the transaction so far.
+  // Only a request that begins something therefore fails for good.
+  const bool begins =
+      std::is_same_v<Request, kvrpcpb::PessimisticLockRequest> ||
+      std::is_same_v<Request, kvrpcpb::DeleteRangeRequest> ||
+      (std::is_same_v<Request, kvrpcpb::PrewriteRequest> && !request.context().is_retry_request());
+  if (begins && version.IsConfirmed()) {
+    return absl::UnimplementedError(
+        "ClusterVersionTooOld: transactions need cluster version 0.2.0; upgrade all servers "
+        "(`flotilla status` shows what holds the version back), and retry 10 s later");
+  }
+  return absl::UnavailableError(
+      "transactions need cluster version 0.2.0: upgrade all servers, or wait until this store has "
+      "reached PD");
+}
+
+}  // namespace flotilla::store
+
+#endif  // FLOTILLA_STORE_KV_TXN_REQUEST_CHECKS_H_
