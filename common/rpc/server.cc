@@ -43,10 +43,11 @@ const google::protobuf::MethodDescriptor& Describe(std::string_view method) {
   std::replace(name.begin(), name.end(), '/', '.');
   const auto* const pool = google::protobuf::DescriptorPool::generated_pool();
   const auto* descriptor = pool->FindMethodByName(name);
-  // What proto/tikv/pd_extra.proto describes apart.
-  if (descriptor == nullptr) {
+  // What pd_extra.proto and tikv_extra.proto in proto/tikv describe apart.
+  for (const char* const package : {"pdextra", "tikvextra"}) {
+    if (descriptor != nullptr) break;
     descriptor =
-        pool->FindMethodByName("pdextra" + name.substr(std::min(name.find('.'), name.size())));
+        pool->FindMethodByName(package + name.substr(std::min(name.find('.'), name.size())));
   }
   CHECK(descriptor != nullptr) << name << " is not a method of any .proto that is linked";
   return *descriptor;

@@ -1,20 +1,94 @@
 #include "store/service/kv_service.h"
 
+#include <functional>
+#include <string>
 #include <utility>
 
 #include "common/rpc/store_commands.h"
 #include "store/service/batch_commands.h"
+#include "store/service/unsupported.h"
+#include "tikv/tikv_extra.pb.h"
 
 namespace flotilla::store {
+namespace {
+
+// A method whose clients read no region error. The server never refuses it as busy, because they
+// would take that for success.
+class UnlimitedMethod final : public rpc::UnaryHandler {
+ public:
+  using Function = std::function<void(Message&, Message*, env::Duration allowed, rpc::Done)>;
+
+  // The messages give the types, and must outlive it.
+  UnlimitedMethod(const Message* request, const Message* response, Function function)
+      : request_(request), response_(response), function_(std::move(function)) {}
+
+  std::unique_ptr<Message> NewRequest() const override {
+    return std::unique_ptr<Message>(request_->New());
+  }
+  std::unique_ptr<Message> NewResponse() const override {
+    return std::unique_ptr<Message>(response_->New());
+  }
+  void Handle(Message& request, Message* response, env::Duration allowed,
+              rpc::Admitted call) override {
+    function_(request, response, allowed, std::move(call.done));
+  }
+  bool HasRegionErrors() const override { return false; }
+  absl::StatusOr<std::unique_ptr<rpc::Permit>> Admit(size_t, env::Duration) const override {
+    return nullptr;
+  }
+  void Refuse(const absl::Status&, Message*) const override {}
+  const errorpb::Error* RegionErrorIn(const Message&) const override { return nullptr; }
+
+ private:
+  const Message* const request_;
+  const Message* const response_;
+  const Function function_;
+};
+
+void BindUnsupported(rpc::MethodBinder& binder) {
+  for (const UnsupportedCommand& command : UnsupportedCommands()) {
+    const std::shared_ptr<const google::protobuf::Message> refusal = command.Response();
+    const auto refuse = [refusal](auto&, auto* response, env::Duration, rpc::Done done) {
+      response->CopyFrom(*refusal);
+      std::move(done)(absl::OkStatus());
+    };
+    binder.AddUnary("tikvpb.Tikv/" + std::string(command.method),
+                    std::make_unique<UnlimitedMethod>(&tikvextra::Request::default_instance(),
+                                                      refusal.get(), refuse));
+  }
+}
+
+template <typename Method>
+void BindRaw(rpc::MethodBinder& binder, std::string_view name, Method method, KvApi* api,
+             const rpc::Gate& gate) {
+  if constexpr (std::is_same_v<Method, decltype(&KvApi::UnsafeDestroyRange)>) {
+    using Request = kvrpcpb::UnsafeDestroyRangeRequest;
+    using Response = kvrpcpb::UnsafeDestroyRangeResponse;
+    // The executor's queue bounds these calls.
+    const auto destroy = [api](auto& message, auto* response, env::Duration allowed,
+                               rpc::Done done) {
+      auto& request = static_cast<Request&>(message);
+      if (allowed != rpc::kNoDeadline) rpc::LimitExecution(*request.mutable_context(), allowed);
+      api->UnsafeDestroyRange(request, static_cast<Response*>(response), std::move(done));
+    };
+    binder.AddUnary(name,
+                    std::make_unique<UnlimitedMethod>(&Request::default_instance(),
+                                                      &Response::default_instance(), destroy));
+  } else {
+    binder.Bind(name, method, api, gate);
+  }
+}
+
+}  // namespace
 
 void BindKvService(rpc::MethodBinder& binder, CommandApis apis, rpc::InFlight* in_flight,
                    std::shared_ptr<CommandMetrics> metrics) {
   const rpc::Gate writes = [api = apis.raw](size_t bytes, env::Duration allowed) {
     return api->AdmitWrite(bytes, allowed);
   };
-#define FLOTILLA_BIND(COST, NAME, ...)                      \
-  binder.Bind("tikvpb.Tikv/" #NAME, &KvApi::NAME, apis.raw, \
-              rpc::IsWrite(rpc::CommandCost::COST) ? writes : nullptr);
+#define FLOTILLA_BIND(COST, NAME, ...)                          \
+  BindRaw(binder, "tikvpb.Tikv/" #NAME, &KvApi::NAME, apis.raw, \
+          rpc::IsWrite(rpc::CommandCost::COST) ? writes : nullptr);
   FLOTILLA_RAW_COMMANDS(FLOTILLA_BIND)
 #undef FLOTILLA_BIND
 #define FLOTILLA_BIND(COST, NAME, ...)                       \
@@ -22,6 +96,7 @@ void BindKvService(rpc::MethodBinder& binder, CommandApis apis, rpc::InFlight* i
               rpc::IsWrite(rpc::CommandCost::COST) ? writes : nullptr);
   FLOTILLA_TXN_COMMANDS(FLOTILLA_BIND)
 #undef FLOTILLA_BIND
+  BindUnsupported(binder);
   binder.AddStream("tikvpb.Tikv/BatchCommands",
                    BatchCommandsAcceptor(apis, in_flight, std::move(metrics)));
 }

@@ -1,0 +1,98 @@
+#include "store/service/unsupported.h"
+
+#include <fmt/format.h>
+#include <google/protobuf/unknown_field_set.h>
+
+#include <algorithm>
+
+#include "common/errors/region_error.h"
+#include "tikv/tikv_extra.pb.h"
+
+namespace flotilla::store {
+namespace {
+
+template <typename Refusal>
+std::unique_ptr<google::protobuf::Message> MakeRefusal(const std::string& error) {
+  auto refusal = std::make_unique<Refusal>();
+  if constexpr (requires { refusal->set_error(error); }) {
+    refusal->set_error(error);
+  } else if constexpr (requires { refusal->error().abort(); }) {
+    refusal->mutable_error()->set_abort(error);
+  } else if constexpr (requires { refusal->other_error(); }) {
+    refusal->set_other_error(error);
+  } else if constexpr (requires { refusal->region_error(); }) {
+    *refusal->mutable_region_error() = errors::RequestFault(error);
+  }
+  return refusal;
+}
+
+constexpr auto kAsText = &MakeRefusal<tikvextra::TextRefusal>;
+constexpr auto kAsKeyError = &MakeRefusal<tikvextra::KeyRefusal>;
+constexpr auto kAsOtherError = &MakeRefusal<tikvextra::CoprocessorRefusal>;
+constexpr auto kAsRegionError = &MakeRefusal<tikvextra::RegionRefusal>;
+constexpr auto kAsStoreError = &MakeRefusal<tikvextra::StoreRefusal>;
+
+constexpr std::string_view kNoPipelining =
+    "pipelined transactions are not supported; use an ordinary transaction";
+constexpr std::string_view kNoFlashback =
+    "flashback is not supported; read at the old timestamp and write the values back";
+constexpr std::string_view kNoCoprocessor = "coprocessor requests are not supported; use scans";
+constexpr std::string_view kNoWaitList =
+    "this list of lock waits is not supported; use `flotilla lock list`";
+constexpr std::string_view kNoPhysicalScan =
+    "physical lock scans and their observers are not supported; use KvScanLock";
+
+constexpr UnsupportedCommand kUnsupported[] = {
+    {"KvImport", 5, kAsText, "imports are not supported; use transactions"},
+    {"KvGC", 11, kAsKeyError,
+     "collecting one region on request is not supported; stores collect up to the GC safe point "
+     "in PD, which UpdateGCSafePoint advances"},
+    {"Coprocessor", 22, kAsOtherError, kNoCoprocessor},
+    {"CoprocessorStream", 0, kAsOtherError, kNoCoprocessor},
+    {"RawCoprocessor", 34, kAsText, kNoCoprocessor},
+    {"KvFlashbackToVersion", 35, kAsText, kNoFlashback},
+    {"KvPrepareFlashbackToVersion", 36, kAsText, kNoFlashback},
+    {"KvFlush", 37, kAsKeyError, kNoPipelining},
+    {"KvBufferBatchGet", 38, kAsKeyError, kNoPipelining},
+    {"BroadcastTxnStatus", 40, &MakeRefusal<tikvextra::Acknowledgement>, ""},
+    {"ReadIndex", 0, kAsRegionError,
+     "read indexes for clients are not supported; use replica_read"},
+    {"GetLockWaitInfo", 0, kAsText, kNoWaitList},
+    {"GetLockWaitHistory", 0, kAsText, kNoWaitList},
+    {"RegisterLockObserver", 0, kAsStoreError, kNoPhysicalScan},
+    {"CheckLockObserver", 0, kAsStoreError, kNoPhysicalScan},
+    {"RemoveLockObserver", 0, kAsStoreError, kNoPhysicalScan},
+    {"PhysicalScanLock", 0, kAsStoreError, kNoPhysicalScan},
+};
+
+std::unique_ptr<google::protobuf::Message> RefusalOfField(int number) {
+  const auto* const known =
+      std::ranges::find(kUnsupported, number, &UnsupportedCommand::batch_field);
+  if (known != std::end(kUnsupported)) return known->Response();
+  // Nearly all responses of the protocol begin with a region error.
+  return kAsRegionError(
+      fmt::format("Unsupported: command {} of the batch stream is not supported", number));
+}
+
+}  // namespace
+
+std::unique_ptr<google::protobuf::Message> UnsupportedCommand::Response() const {
+  return make_response(fmt::format("Unsupported: {}: {}", method, reason));
+}
+
+std::span<const UnsupportedCommand> UnsupportedCommands() { return kUnsupported; }
+
+void RefuseUndeclared(const tikvpb::BatchCommandsRequest::Request& request,
+                      tikvpb::BatchCommandsResponse::Response* response) {
+  const auto& fields = request.GetReflection()->GetUnknownFields(request);
+  // Of several members of a oneof, the last one counts.
+  for (int i = fields.field_count() - 1; i >= 0; --i) {
+    if (fields.field(i).type() != google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED) continue;
+    const int number = fields.field(i).number();
+    response->GetReflection()->MutableUnknownFields(response)->AddLengthDelimited(
+        number, RefusalOfField(number)->SerializeAsString());
+    return;
+  }
+}
+
+}  // namespace flotilla::store
