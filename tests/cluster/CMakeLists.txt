@@ -2,8 +2,7 @@ add_subdirectory(powerloss)
 flotilla_library(cluster_support SOURCES shell.cc process_usage.cc client_crowd.cc DEPS flotilla::cli)
 add_subdirectory(chaos)
 
-# Real processes: the binaries must be built, and one test runs at a time, for there are promises
-# about time in them.
+# Real processes. The parts run side by side, except those that assert times or need the processors to themselves.
 flotilla_test(cluster_test DEPS flotilla::cluster_support LABELS slow TIMEOUT 2400
   SOURCES process_cluster.cc register_writers.cc failover_test.cc durability_test.cc drain_test.cc
   idle_test.cc paused_leader_test.cc catch_up_test.cc refusal_test.cc abuse_test.cc open_loop.cc overload_test.cc
@@ -12,7 +11,15 @@ flotilla_test(cluster_test DEPS flotilla::cluster_support LABELS slow TIMEOUT 24
   client_crowd_test.cc txn_commands_test.cc
   APART old_copy_test.cc pd_recovery_test.cc recover_test.cc growth_test.cc)
 target_compile_definitions(cluster_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
-set_tests_properties(cluster_test PROPERTIES RUN_SERIAL ON)
+flotilla_test_part(cluster_test disks CASES DiskFullTest.*)
+flotilla_test_part(cluster_test repair CASES DamageTest.* OldCopyTest.* EmptiedPdTest.* RecoverTest.* PdRecoveryTest.*)
+flotilla_test_part(cluster_test growth CASES GrowthTest.* PdMembersTest.*)
+flotilla_test_part(cluster_test crashes CASES DurabilityTest.* PausedLeaderTest.* CatchUpTest.*)
+flotilla_test_part(cluster_test failover ALONE CASES FailoverTest.* *DrainTest.* HotRegionTest.* ClientCrowdTest.*)
+flotilla_test_part(cluster_test resources LABELS measures
+  CASES AbuseTest.CallsThatAreTakenBackAtOnce AbuseTest.AStoreWithoutFileDescriptorsWaitsForThem)
+flotilla_test_part(cluster_test idle ALONE LABELS full CASES IdleTest.*)
+flotilla_test_part(cluster_test overload ALONE LABELS full measures CASES *OverloadTest.*)
 foreach(program flotilla flotilla-pd flotilla-store)
   if(TARGET ${program})
     add_dependencies(cluster_test ${program})
@@ -23,9 +30,11 @@ flotilla_test(chaos_test DEPS flotilla::cluster_support LABELS slow TIMEOUT 600 
 target_compile_definitions(chaos_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 set_tests_properties(chaos_test PROPERTIES RUN_SERIAL ON)
 add_dependencies(chaos_test flotilla-chaos)
+flotilla_test_part(chaos_test long ALONE LABELS full
+  CASES ChaosTest.Timestamps* ChaosTest.NodesThatAreSlow* ChaosTest.DisksThatLie*)
 
 # In networks of their own, as under chaos.
-flotilla_test(narrow_link_test DEPS flotilla::chaos LABELS slow TIMEOUT 600 SOURCES narrow_link_test.cc)
+flotilla_test(narrow_link_test DEPS flotilla::chaos LABELS slow full TIMEOUT 600 SOURCES narrow_link_test.cc)
 target_compile_definitions(narrow_link_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 set_tests_properties(narrow_link_test PROPERTIES RUN_SERIAL ON)
 add_dependencies(narrow_link_test flotilla-chaos)

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 #include <signal.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -19,22 +21,16 @@ using cli::Json;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-// The first base of a block of ports that nobody uses, from one that depends on this process, so
-// that tests side by side do not race for the same ones. All lie below those that the kernel gives
-// to outgoing connections: one of them might have a member's port while that member is restarted.
-int FreePortBase(cli::PosixProcesses& processes) {
-  constexpr int kBlock = 300;
-  constexpr int kBlocks = 41;
-  for (int attempt = 0; attempt < kBlocks; ++attempt) {
-    const int base = 20'000 + ((getpid() + attempt * 7) % kBlocks) * kBlock;
-    bool is_free = true;
-    for (const int offset : {0, 1, 2, 101, 102, 103, 104, 105, 201, 202, 203, 251, 252, 253}) {
-      is_free = is_free && processes.IsPortFree(base + offset);
-    }
-    if (is_free) return base;
-  }
-  ADD_FAILURE() << "no free block of ports";
-  return 0;
+// A socket that owns the name, or -1 if another socket does. The kernel frees the name with the
+// process, so a test that crashes leaves nothing behind.
+int TakeName(const std::string& name) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  name.copy(address.sun_path + 1, sizeof(address.sun_path) - 1);
+  const int owner = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (bind(owner, reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0) return owner;
+  close(owner);
+  return -1;
 }
 
 std::string FileText(const std::string& path) {
@@ -47,8 +43,30 @@ std::string FileText(const std::string& path) {
 ProcessCluster::ProcessCluster(const std::string& name)
     : directory_(::testing::TempDir() + "flotilla_" + name + "_" + std::to_string(getpid())) {
   std::filesystem::remove_all(directory_);
-  port_base_ = FreePortBase(processes_);
+  ReservePorts();
   pd_address_ = "127.0.0.1:" + std::to_string(port_base_);
+}
+
+// A block stays reserved while its servers are down, because tests run side by side. No other kind
+// of test uses these ports, and the kernel does not give them to outgoing connections.
+void ProcessCluster::ReservePorts() {
+  constexpr int kBlock = 300;
+  constexpr int kBlocks = 13;
+  for (int attempt = 0; attempt < kBlocks; ++attempt) {
+    const int base = 13'000 + (getpid() + attempt) % kBlocks * kBlock;
+    reservation_ = TakeName("flotilla-test-ports-" + std::to_string(base));
+    if (reservation_ < 0) continue;
+    bool is_free = true;
+    for (const int offset : {0, 1, 2, 101, 102, 103, 104, 105, 201, 202, 203, 251, 252, 253}) {
+      is_free = is_free && processes_.IsPortFree(base + offset);
+    }
+    if (is_free) {
+      port_base_ = base;
+      return;
+    }
+    close(std::exchange(reservation_, -1));
+  }
+  ADD_FAILURE() << "no free block of ports";
 }
 
 ProcessCluster::~ProcessCluster() {
@@ -67,6 +85,7 @@ ProcessCluster::~ProcessCluster() {
     }
   }
   if (!::testing::Test::HasFailure()) std::filesystem::remove_all(directory_);
+  if (reservation_ >= 0) close(reservation_);
 }
 
 CommandResult ProcessCluster::Up(const std::vector<std::string>& arguments) {

@@ -62,6 +62,7 @@ class ProcessCluster {
   std::string all_pd_addresses() const;
 
  private:
+  void ReservePorts();
   cli::Json ClusterFile() const { return JsonFile("cluster.json"); }
   // Null if the directory has no such file.
   cli::Json JsonFile(const std::string& name) const;
@@ -69,6 +70,8 @@ class ProcessCluster {
   const std::string directory_;
   cli::PosixProcesses processes_;
   int port_base_ = 0;
+  // A socket whose name reserves the ports.
+  int reservation_ = -1;
   std::string pd_address_;
 };
 

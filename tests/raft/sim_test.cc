@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <cstdio>
+#include <cstdlib>
 #include <string>
 
 #include "gtest/gtest.h"
@@ -36,11 +37,13 @@ std::string Tail(const std::string& text) {
   return text.size() <= kTail ? text : text.substr(text.size() - kTail);
 }
 
-TEST(SimulationTest, InvariantsHoldOverTwoThousandSeeds) {
-  const Output output = RunSim("--seed 1 --seeds 2000");
+TEST(SimulationTest, InvariantsHoldOverManySeeds) {
+  const char* const wanted = std::getenv("FLOTILLA_SEEDS");
+  const std::string seeds = wanted != nullptr ? wanted : "2000";
+  const Output output = RunSim("--seed 1 --seeds " + seeds);
   EXPECT_EQ(output.exit_code, 0) << Tail(output.text)
                                  << "\nreplay the last seed: raft-sim --seed N --trace";
-  EXPECT_NE(output.text.find("seed 2000 hash "), std::string::npos);
+  EXPECT_NE(output.text.find("seed " + seeds + " hash "), std::string::npos);
 }
 
 TEST(SimulationTest, TheSameSeedIsTheSameRun) {

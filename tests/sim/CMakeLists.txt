@@ -19,5 +19,5 @@ flotilla_test(txn_cluster_test SOURCES ${txn_scenarios} DEPS flotilla::sim LABEL
 # The other half of the 1,000 seeds, so that the two run side by side.
 add_custom_target(sim_more_seeds_test DEPENDS sim_test)
 add_test(NAME sim_more_seeds_test COMMAND sim_test --gtest_filter=*PromisesHold*)
-set_tests_properties(sim_more_seeds_test PROPERTIES TIMEOUT 600 LABELS slow
+set_tests_properties(sim_more_seeds_test PROPERTIES TIMEOUT 600 LABELS "slow;full"
   ENVIRONMENT "FLOTILLA_FIRST_SEED=501")

@@ -153,9 +153,10 @@ class OwnLibrariesTest(unittest.TestCase):
 
 class SubdirectoryTest(unittest.TestCase):
     def check(self, *settings):
-        # Beside the source, so that ccache knows what the main build has compiled.
-        directory = build(HERE / "parent", f"-DFLOTILLA_DIR={ROOT}", f"-DFLOTILLA_SDK_BUILD_DIR={ROOT}/build-sdk",
-                          *settings)
+        # Beside the source and with the same compiler, so that ccache knows what the main build has compiled.
+        compiler = os.environ.get("FLOTILLA_CXX", "c++")
+        directory = build(HERE / "parent", f"-DFLOTILLA_DIR={ROOT}", f"-DCMAKE_CXX_COMPILER={compiler}",
+                          f"-DFLOTILLA_SDK_BUILD_DIR={ROOT}/build-sdk-{pathlib.Path(compiler).name}", *settings)
         self.assertIn("visitor = parent", run(directory / "programs" / "program", Cluster.pd))
         self.assertEqual({path.name for path in (directory / "programs").iterdir()}, {"program", "liblibrary.so"})
         self.assertIn("Total Tests: 1", run("ctest", "--test-dir", directory, "--show-only"))
