@@ -5,6 +5,7 @@
 
 #include "client/txn/failure.h"
 #include "client/txn/release.h"
+#include "client/txn/validator.h"
 
 namespace flotilla::client::txn {
 namespace {
@@ -26,6 +27,7 @@ class PrimaryCommit final : public Fanout<&StoreConnection::KvCommit> {
                 absl::AnyInvocable<void(Outcome) &&> callback)
       : Fanout(services, plan.keys(), {.is_one_request = true, .first = primary}),
         start_ts_(plan.txn->start_ts),
+        is_validated_(!plan.expected.empty()),
         callback_(std::move(callback)) {
     outcome_.commit_ts = commit_ts;
   }
@@ -51,6 +53,12 @@ class PrimaryCommit final : public Fanout<&StoreConnection::KvCommit> {
       return part.Done(ToStatus(services().codec(), start_ts_, error, key(part.begin())));
     }
     // A reader has passed the lock on the condition that the commit is above its version.
+    if (is_validated_) {
+      // The expectations were checked only for this timestamp, at which no copy can commit now.
+      is_rolled_back_ = true;
+      const std::string primary = UserKeyOf(services().codec(), key(part.begin()));
+      return part.Done(ToStatus({TxnError::Kind::kConflict, primary, start_ts_}));
+    }
     if (services().Now() >= part.budget().deadline()) {
       return part.Done(absl::DeadlineExceededError("readers kept raising the commit timestamp"));
     }
@@ -69,6 +77,7 @@ class PrimaryCommit final : public Fanout<&StoreConnection::KvCommit> {
   void Finish(absl::Status) override { std::move(callback_)(std::move(outcome_)); }
 
   const Timestamp start_ts_;
+  const bool is_validated_;
   absl::AnyInvocable<void(Outcome) &&> callback_;
   Outcome outcome_;
   bool is_rolled_back_ = false;
@@ -91,6 +100,10 @@ class Committer {
       key_bytes += item->first.size();
       options_.for_update_ts = std::max(options_.for_update_ts, item->second.for_update_ts);
     }
+    if (plan_.items.empty()) return CommitPrimary(0);
+    // Expectations are checked at the commit timestamp, so the stores must not choose it, and
+    // readers must not raise it.
+    if (!plan_.expected.empty()) return StartPrewrite();
     const CommitMode mode = txn_.options.commit_mode;
     const size_t count = plan_.items.size();
     options_.tries_one_phase = (mode == CommitMode::kAuto || mode == CommitMode::kOnePhase) &&
@@ -112,6 +125,10 @@ class Committer {
  private:
   void PrewriteAbove(Timestamp timestamp) {
     options_.min_commit_ts = std::max({timestamp, txn_.start_ts, options_.for_update_ts}) + 1;
+    StartPrewrite();
+  }
+
+  void StartPrewrite() {
     Prewrite(services_, plan_, options_, budget_, [this](Prewritten result) {
       if (!result.status.ok()) return Fail(std::move(result.status), result.may_have_written);
       if (result.mode == CommitMode::kTwoPhase) return CommitPrimary(result.commit_ts);
@@ -124,18 +141,27 @@ class Committer {
     services_->GetTimestamp(budget_, [this, min_commit_ts](absl::StatusOr<Timestamp> commit_ts) {
       if (!commit_ts.ok()) return Fail(commit_ts.status(), /*may_have_written=*/true);
       // No store has seen a timestamp beyond PD's, so the next one is high enough.
-      if (*commit_ts < min_commit_ts) return CommitPrimary(0);
-      const auto is_before = [](const WriteBuffer::Item* item, const std::string& key) {
-        return item->first < key;
-      };
-      const auto primary = static_cast<size_t>(
-          std::lower_bound(plan_.items.begin(), plan_.items.end(), txn_.primary, is_before) -
-          plan_.items.begin());
-      auto on_done = [this, primary](PrimaryCommit::Outcome outcome) {
-        OnPrimary(primary, std::move(outcome));
-      };
-      (new PrimaryCommit(services_, plan_, primary, *commit_ts, on_done))->Start(budget_);
+      if (*commit_ts < std::max(min_commit_ts, options_.for_update_ts + 1)) return CommitPrimary(0);
+      if (plan_.expected.empty()) return CommitPrimaryAt(*commit_ts);
+      Validate(services_, plan_, *commit_ts, budget_, [this, at = *commit_ts](absl::Status status) {
+        if (!status.ok()) return Fail(std::move(status), /*may_have_written=*/!plan_.items.empty());
+        if (plan_.items.empty()) return End(CommitResult{.start_ts = txn_.start_ts});
+        CommitPrimaryAt(at);
+      });
     });
+  }
+
+  void CommitPrimaryAt(Timestamp commit_ts) {
+    const auto is_before = [](const WriteBuffer::Item* item, const std::string& key) {
+      return item->first < key;
+    };
+    const auto primary = static_cast<size_t>(
+        std::lower_bound(plan_.items.begin(), plan_.items.end(), txn_.primary, is_before) -
+        plan_.items.begin());
+    auto on_done = [this, primary](PrimaryCommit::Outcome outcome) {
+      OnPrimary(primary, std::move(outcome));
+    };
+    (new PrimaryCommit(services_, plan_, primary, commit_ts, on_done))->Start(budget_);
   }
 
   void OnPrimary(size_t primary, PrimaryCommit::Outcome outcome) {

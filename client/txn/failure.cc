@@ -62,16 +62,25 @@ absl::Status WithoutPayload(const TxnError& error) {
                   error.start_ts));
 }
 
+absl::Status WithTxnError(absl::Status status, const TxnError& error) {
+  status.SetPayload(internal::kTxnErrorMark, absl::Cord(internal::EncodeTxnError(error)));
+  return status;
+}
+
 }  // namespace
 
 std::string UserKeyOf(const KeyCodec& codec, std::string_view request_key) {
   return std::string(codec.ToUserKey(request_key).value_or(request_key));
 }
 
-absl::Status ToStatus(const TxnError& error) {
-  absl::Status status = WithoutPayload(error);
-  status.SetPayload(internal::kTxnErrorMark, absl::Cord(internal::EncodeTxnError(error)));
-  return status;
+absl::Status ToStatus(const TxnError& error) { return WithTxnError(WithoutPayload(error), error); }
+
+absl::Status UnexpectedValue(const KeyCodec& codec, Timestamp start_ts, std::string_view key) {
+  const TxnError error{ErrorKind::kConflict, UserKeyOf(codec, key), start_ts};
+  const std::string message =
+      fmt::format("conflict on key {}: it does not have the expected value; retry transaction {}",
+                  QuotedKey(error.key), start_ts);
+  return WithTxnError(absl::AbortedError(message), error);
 }
 
 absl::Status BlockedBy(const KeyCodec& codec, TxnError::Kind kind, Timestamp start_ts,

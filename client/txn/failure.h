@@ -22,6 +22,9 @@ absl::Status ToStatus(const TxnError& error);
 absl::Status ToStatus(const KeyCodec& codec, Timestamp start_ts, const kvrpcpb::KeyError& error,
                       std::string_view key = "");
 
+// A conflict: the key does not have the value that the transaction expects.
+absl::Status UnexpectedValue(const KeyCodec& codec, Timestamp start_ts, std::string_view key);
+
 // `kind`: kConflict or kLockWaitTimeout.
 absl::Status BlockedBy(const KeyCodec& codec, TxnError::Kind kind, Timestamp start_ts,
                        const kvrpcpb::LockInfo& lock);

@@ -23,10 +23,12 @@ struct CommitPlan {
   }
 
   const TxnIdentity* txn = nullptr;
-  // In key order; not empty. In pessimistic mode all are locked.
+  // In key order; empty only if `expected` is not. In pessimistic mode all are locked.
   std::vector<const WriteBuffer::Item*> items;
-  // Of `txn` and `items`.
+  // Of all that the other members point to.
   std::shared_ptr<const void> owner;
+  // In key order.
+  std::vector<const WriteBuffer::Expectation*> expected = {};
 };
 
 struct PrewriteOptions {
@@ -35,6 +37,7 @@ struct PrewriteOptions {
   bool tries_async = false;
   // 0 in optimistic mode.
   Timestamp for_update_ts = 0;
+  // 0: readers cannot push the commit above their version, and wait for it instead.
   Timestamp min_commit_ts = 0;
 };
 

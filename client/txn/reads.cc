@@ -5,36 +5,10 @@
 
 #include "client/txn/failure.h"
 #include "client/txn/fanout.h"
+#include "client/txn/obstacles.h"
 
 namespace flotilla::client::txn {
 namespace {
-
-// The key errors of a response.
-struct Obstacles {
-  template <typename Response>
-  explicit Obstacles(const Response& response) {
-    if (response.has_error()) Add(response.error());
-    if constexpr (requires { response.pairs(); }) {
-      for (const kvrpcpb::KvPair& pair : response.pairs()) {
-        if (pair.has_error()) Add(pair.error());
-      }
-    }
-  }
-  void Add(const kvrpcpb::KeyError& found) {
-    if (found.has_locked()) {
-      locks.push_back(found.locked());
-    } else {
-      error = &found;
-    }
-  }
-  bool is_too_large() const {
-    return error != nullptr && (error->abort().starts_with("AnswerTooLarge") ||
-                                error->abort().starts_with("ScanTooLarge"));
-  }
-
-  Locks locks;
-  const kvrpcpb::KeyError* error = nullptr;
-};
 
 class KeyRead final : public TxnOp<&StoreConnection::KvGet> {
  public:
@@ -44,16 +18,34 @@ class KeyRead final : public TxnOp<&StoreConnection::KvGet> {
         callback_(std::move(callback)) {
     request().set_key(key_);
     request().set_version(view.version);
+    // Otherwise the read passes the lock of every two-phase commit, also of one that has validated
+    // its expectations and so precedes writes that are already acknowledged.
+    if (view.version == kMaxTimestamp) {
+      request().mutable_context()->set_isolation_level(kvrpcpb::RCCheckTS);
+    }
   }
 
  private:
   Locator::Position position() const override { return {key_}; }
   void FitTo(const CachedRegion&) override {}
 
+  void ReadAtPresent() {
+    request().mutable_context()->set_isolation_level(kvrpcpb::SI);
+    services().GetTimestamp(budget(), [this](absl::StatusOr<Timestamp> now) {
+      if (!now.ok()) return Finish(now.status());
+      request().set_version(*now);
+      Start();
+    });
+  }
+
   void Finish(absl::Status status) override {
     const KeyCodec& codec = services().codec();
     RawClient::Pairs pairs;
     if (status.ok()) {
+      // With RCCheckTS, stores report a lock as a conflict.
+      if (request().version() == kMaxTimestamp && response().error().has_conflict()) {
+        return ReadAtPresent();
+      }
       Obstacles obstacles(response());
       if (!obstacles.locks.empty())
         return ReadPast(request().version(), std::move(obstacles.locks));

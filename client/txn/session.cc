@@ -131,6 +131,17 @@ absl::Status Session::WriteLocked(std::string key, std::optional<std::string> va
   return buffer_.Set(std::move(key), std::move(value), is_insert && known == nullptr);
 }
 
+absl::Status Session::Expect(std::string key, std::optional<std::string> value) {
+  absl::Status status;
+  {
+    MutexLock lock(mutex_);
+    status = CheckOpen();
+    if (status.ok()) status = buffer_.Expect(std::move(key), std::move(value));
+  }
+  if (!status.ok()) Abort(status);
+  return status;
+}
+
 absl::StatusOr<Savepoint> Session::SetSavepoint() {
   MutexLock lock(mutex_);
   RETURN_IF_ERROR(CheckOpen());
@@ -279,7 +290,7 @@ void Session::Commit(Timeout timeout, Callback<CommitResult> callback) {
   Items unlocked;
   {
     MutexLock lock(mutex_);
-    if (state_ == State::kOpen && buffer_.items().empty()) {
+    if (state_ == State::kOpen && buffer_.items().empty() && buffer_.expected().empty()) {
       End(CommitResult{.start_ts = txn_.start_ts, .attempts = attempt_.number});
     }
     result = outcome_;
@@ -308,7 +319,8 @@ void Session::CommitLocked(Timeout timeout, Callback<CommitResult> callback) {
     MutexLock lock(mutex_);
     plan.items.reserve(buffer_.items().size());
     for (const WriteBuffer::Item& item : buffer_.items()) plan.items.push_back(&item);
-    ChoosePrimary(plan.items.front()->first);
+    for (const WriteBuffer::Expectation& each : buffer_.expected()) plan.expected.push_back(&each);
+    if (!plan.items.empty()) ChoosePrimary(plan.items.front()->first);
   }
   CommitTransaction(services_, std::move(plan), timeout,
                     [self = shared_from_this(),

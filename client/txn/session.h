@@ -53,6 +53,8 @@ class Session : public std::enable_shared_from_this<Session> {
 
   // `value` none: a delete.
   absl::Status Write(std::string key, std::optional<std::string> value, bool is_insert);
+  // `value` none: the key must not exist.
+  absl::Status Expect(std::string key, std::optional<std::string> value);
   absl::StatusOr<Savepoint> SetSavepoint();
   absl::Status RollbackTo(Savepoint savepoint);
   // Ends it with `cause`, if it is open, and releases its locks in the background. False: it is

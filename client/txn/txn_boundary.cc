@@ -256,6 +256,10 @@ void StartOnSession(Engine& engine, Session& session, const TxnRequest& request,
           session.Write(given.key(), given.value(), request.command == TxnCommand::kInsert));
     case TxnCommand::kDelete:
       return reply(session.Write(given.key(), std::nullopt, /*is_insert=*/false));
+    case TxnCommand::kExpect:
+      return reply(session.Expect(given.key(), given.value()));
+    case TxnCommand::kExpectAbsent:
+      return reply(session.Expect(given.key(), std::nullopt));
     case TxnCommand::kSetSavepoint:
       return reply(session.SetSavepoint());
     case TxnCommand::kRollbackTo:
@@ -307,11 +311,12 @@ void StartOnClient(Engine& engine, const TxnRequest& request, const Reply& reply
   }
 }
 
-// Whether a commit after the failure of this command would lack a write or a lock.
+// Whether a commit after the failure of this command would lack a write, a lock or a check.
 bool IsEssential(TxnCommand command) {
   return command == TxnCommand::kPut || command == TxnCommand::kInsert ||
          command == TxnCommand::kDelete || command == TxnCommand::kGetForUpdate ||
-         command == TxnCommand::kLock;
+         command == TxnCommand::kLock || command == TxnCommand::kExpect ||
+         command == TxnCommand::kExpectAbsent;
 }
 
 void StartCommand(Engine& engine, const TxnRequest& request, Reply reply) {

@@ -20,21 +20,25 @@ constexpr int kMostPassedTxns = 1024;
 void TxnOpBase::ReadPast(Timestamp version, Locks locks) {
   auto on_resolved = [this, version](absl::StatusOr<Resolution> resolution) {
     if (!resolution.ok()) return Finish(resolution.status());
-    kvrpcpb::Context& context = *mutable_context();
-    for (const Timestamp start_ts : resolution->pushed) context.add_resolved_locks(start_ts);
-    for (const auto& [start_ts, commit_ts] : resolution->decided) {
-      if (commit_ts != 0 && commit_ts <= version) {
-        context.add_committed_locks(start_ts);
-      } else {
-        context.add_resolved_locks(start_ts);
-      }
-    }
+    PassLocks(version, *resolution);
     if (!resolution->live) return Start();
     if (ResendAfterLock(env::Duration::max())) return;
     Finish(BlockedBy(services_->codec(), TxnError::Kind::kLockWaitTimeout, version,
                      *resolution->live));
   };
   ResolveLocks(services_, std::move(locks), {.reader = version}, budget(), std::move(on_resolved));
+}
+
+void TxnOpBase::PassLocks(Timestamp version, const Resolution& resolution) {
+  kvrpcpb::Context& context = *mutable_context();
+  for (const Timestamp start_ts : resolution.pushed) context.add_resolved_locks(start_ts);
+  for (const auto& [start_ts, commit_ts] : resolution.decided) {
+    if (commit_ts != 0 && commit_ts <= version) {
+      context.add_committed_locks(start_ts);
+    } else {
+      context.add_resolved_locks(start_ts);
+    }
+  }
 }
 
 env::Duration TxnOpBase::PatienceLeft(env::Duration patience) {

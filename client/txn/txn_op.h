@@ -15,6 +15,8 @@
 
 namespace flotilla::client::txn {
 
+struct Resolution;
+
 class TxnOpBase : public RegionOp {
  public:
   using RegionOp::budget;
@@ -23,6 +25,8 @@ class TxnOpBase : public RegionOp {
   // Of a read at `version` that met `locks`: resolves them or waits, and sends the request again.
   // Ends in Finish.
   void ReadPast(Timestamp version, Locks locks);
+  // From the next attempt on, a read at `version` passes the locks that were resolved or pushed.
+  void PassLocks(Timestamp version, const Resolution& resolution);
   // Sends the request again after a backoff. False, without effect, if that would be after the
   // deadline, or more than `patience` after the first wait.
   bool ResendAfterLock(env::Duration patience);

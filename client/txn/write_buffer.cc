@@ -64,6 +64,16 @@ absl::Status WriteBuffer::SetLockedValue(Item& item, std::optional<std::string> 
   return absl::OkStatus();
 }
 
+absl::Status WriteBuffer::Expect(std::string key, std::optional<std::string> value) {
+  if (const auto earlier = expected_.find(key); earlier != expected_.end()) {
+    if (earlier->second == value) return absl::OkStatus();
+    return absl::InvalidArgumentError("the transaction already expects another value of this key");
+  }
+  RETURN_IF_ERROR(Charge(kEntryBytes + key.size() + ValueBytes(value)));
+  expected_.emplace(std::move(key), std::move(value));
+  return absl::OkStatus();
+}
+
 absl::StatusOr<Savepoint> WriteBuffer::SetSavepoint() {
   RETURN_IF_ERROR(Charge(sizeof(Mark)));
   marks_.push_back({++last_savepoint_, undo_.size()});

@@ -1,5 +1,5 @@
-// A transaction's writes and locks by request key, with savepoints and a limit on its size. Not
-// thread-safe.
+// A transaction's writes, locks and expected values by request key, with savepoints and a limit on
+// its size. Not thread-safe.
 #ifndef FLOTILLA_CLIENT_TXN_WRITE_BUFFER_H_
 #define FLOTILLA_CLIENT_TXN_WRITE_BUFFER_H_
 
@@ -50,6 +50,9 @@ class WriteBuffer {
   using Map = std::map<std::string, Entry, std::less<>>;
   // Stays valid once it has `wants_lock`, and otherwise until RollbackTo.
   using Item = Map::value_type;
+  // No value: the key must not exist.
+  using Expectations = std::map<std::string, std::optional<std::string>>;
+  using Expectation = Expectations::value_type;
 
   explicit WriteBuffer(uint64_t max_bytes) : max_bytes_(max_bytes) {}
 
@@ -57,6 +60,8 @@ class WriteBuffer {
   absl::Status Set(std::string key, std::optional<std::string> value, bool must_not_exist);
   absl::StatusOr<Item*> WantLock(std::string key);
   absl::Status SetLockedValue(Item& item, std::optional<std::string> value);
+  // InvalidArgument: another value is already expected of the key.
+  absl::Status Expect(std::string key, std::optional<std::string> value);
   absl::StatusOr<Savepoint> SetSavepoint();
   // InvalidArgument: there is no such savepoint.
   absl::Status RollbackTo(Savepoint savepoint);
@@ -65,6 +70,7 @@ class WriteBuffer {
   const std::optional<std::string>* Find(std::string_view key) const;
   void Visit(const KeyRange& range, bool reverse, OverlayVisitor visit) const;
   Map& items() { return items_; }
+  const Expectations& expected() const { return expected_; }
 
  private:
   struct Undo {
@@ -82,6 +88,7 @@ class WriteBuffer {
   const uint64_t max_bytes_;
   uint64_t bytes_ = 0;
   Map items_;
+  Expectations expected_;
   // The first overwritten state of each key after each savepoint.
   std::vector<Undo> undo_;
   std::vector<Mark> marks_;

@@ -7,6 +7,7 @@
 #define FLOTILLA_CLIENT_TRANSACTION_H_
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -122,6 +123,16 @@ class Transaction : public Snapshot {
     return Call(Command::kDelete).With(internal::PairOf(key)).Now(internal::StatusIn);
   }
 
+  // The commit is a conflict unless the key has this value at the commit timestamp, apart from the
+  // transaction's own writes. No value: the key must not exist. Like Lock, it excludes write skew.
+  // It takes no lock, so transactions that expect the same key do not conflict with each other,
+  // but the commit then has two phases.
+  absl::Status Expect(std::string_view key, std::optional<std::string_view> value) {
+    return Call(value ? Command::kExpect : Command::kExpectAbsent)
+        .With(internal::PairOf(key, value.value_or("")))
+        .Now(internal::StatusIn);
+  }
+
   absl::StatusOr<Savepoint> SetSavepoint() {
     return Call(Command::kSetSavepoint)
         .Now([](const boundary::TxnAnswer& answer) -> absl::StatusOr<Savepoint> {
@@ -129,7 +140,8 @@ class Transaction : public Snapshot {
           return Savepoint{answer.savepoint};
         });
   }
-  // Undoes the writes since `savepoint`, which stays valid; later savepoints do not. Locks remain.
+  // Undoes the writes since `savepoint`, which stays valid; later savepoints do not. Locks and
+  // expectations remain.
   absl::Status RollbackTo(Savepoint savepoint) {
     internal::TxnCall call = Call(Command::kRollbackTo);
     call.request().savepoint = savepoint.id;

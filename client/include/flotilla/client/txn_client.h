@@ -96,7 +96,8 @@ class TxnClient {
     settings.read_from = static_cast<int32_t>(options.read_from);
     Open(Command::kSnapshot, settings, std::move(callback));
   }
-  // The newest committed value of one key, in one request: no timestamp is fetched from PD.
+  // The newest committed value of one key. Unless the key is locked, that takes one request: no
+  // timestamp is fetched from PD.
   void GetAsync(std::string_view key, CallOptions options, Callback<Value> callback) {
     Call(Command::kGetLatest, options)
         .With(internal::PairOf(key))

@@ -69,6 +69,9 @@ enum class TxnCommand : int32_t {
   kHistory,
   kDeleteRange,
   kMetrics,  // Answered before the call returns.
+  // Of a transaction; answered before the call returns.
+  kExpect,
+  kExpectAbsent,
 };
 
 struct TxnRequest {
