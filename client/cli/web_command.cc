@@ -53,6 +53,10 @@ class WebCommand final : public Command {
     app.add_option("--allow-host", options_.allowed_hosts,
                    "Public name by which browsers reach this server or its proxy; can be repeated")
         ->delimiter(',');
+    app.add_option("--allow-origin", options_.allowed_origins,
+                   "Origin whose pages may use the API (CORS), such as https://app.example.com; "
+                   "can be repeated")
+        ->delimiter(',');
     app.add_flag("--insecure", options_.insecure,
                  "Allow addresses that other machines can reach without TLS or without tokens");
     app.add_option("--local-cluster", local_cluster_,

@@ -2,11 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
@@ -27,31 +25,47 @@ metrics::Counter* RefusalCounter(const Services& services, const char* reason) {
                                        {{"reason", reason}});
 }
 
-// Of an origin or a URL: host and port.
-std::string_view AuthorityOf(std::string_view origin) {
+// For messages.
+std::string Shown(std::string_view header) {
+  return absl::CHexEscape(ToAbsl(header.substr(0, 100)));
+}
+
+absl::Status ForeignOrigin(const rpc::HttpMessage& request) {
+  const std::string origin = Shown(request.Header("origin").value_or(""));
   const size_t scheme = origin.find("://");
-  return Trimmed(scheme == origin.npos ? origin : origin.substr(scheme + 3), "/");
+  if (scheme == origin.npos) {
+    return absl::PermissionDeniedError(
+        "pages of other origins may not use this API (headers Sec-Fetch-Site and Origin)");
+  }
+  std::string message = fmt::format(
+      "pages of other origins may not use this API: to allow this one, start flotilla web with "
+      "--allow-origin {}",
+      origin);
+  if (!request.Header("sec-fetch-site").has_value()) {
+    message += fmt::format(
+        "; if it is a proxy of this server, use --allow-host {} instead, or let the proxy send "
+        "X-Forwarded-Host with the port",
+        origin.substr(scheme + 3));
+  }
+  return absl::PermissionDeniedError(message);
 }
 
 // "NAME=". Browsers share cookies among the ports of a host, so the name includes the port. It is
 // the port that the browser uses, which is the same for all instances behind a proxy.
 std::string CookiePrefixOf(const rpc::HttpMessage& request) {
-  const std::string_view host =
-      request.Header("x-forwarded-host").value_or(request.Header("host").value_or(""));
-  const size_t colon = host.rfind(':');
-  const std::string_view port = colon == host.npos ? "" : host.substr(colon + 1);
-  const bool has_port = !port.empty() && std::all_of(port.begin(), port.end(), absl::ascii_isdigit);
-  return has_port ? fmt::format("flotilla_token_{}=", port) : "flotilla_token=";
+  const std::string port = Site::Requested(request).port;
+  return port.empty() ? "flotilla_token=" : fmt::format("flotilla_token_{}=", port);
 }
 
 // Empty: the request has none.
-std::string TokenIn(const rpc::HttpMessage& request) {
+std::string TokenIn(const rpc::HttpMessage& request, bool takes_cookie) {
   constexpr std::string_view kBearer = "bearer ";
   // Other schemes are for a proxy.
   const std::string_view authorization = request.Header("authorization").value_or("");
   if (absl::StartsWithIgnoreCase(ToAbsl(authorization), ToAbsl(kBearer))) {
     return std::string(Trimmed(authorization.substr(kBearer.size()), " "));
   }
+  if (!takes_cookie) return "";
   const std::string prefix = CookiePrefixOf(request);
   for (const auto& [name, value] : request.headers) {
     if (name != "cookie") continue;
@@ -70,10 +84,12 @@ std::string TokenIn(const rpc::HttpMessage& request) {
 }  // namespace
 
 Access::Access(const TokenWatcher* tokens, const tls::Identity* identity,
-               std::vector<std::string> hosts, const Services& services)
+               std::vector<std::string> hosts, const std::vector<std::string>& origins,
+               const Services& services)
     : tokens_(tokens),
       identity_(identity),
       hosts_(std::move(hosts)),
+      origins_(hosts_, origins),
       clock_(services.clock),
       host_names_(hosts_),
       bad_hosts_{RefusalCounter(services, "host")},
@@ -109,26 +125,7 @@ absl::Status Access::CheckHost(const rpc::HttpMessage& request, const std::strin
                 absl::PermissionDeniedError(fmt::format(
                     "the Host header \"{}\" does not name this server: use its address, "
                     "or start flotilla web with --allow-host",
-                    absl::CHexEscape(ToAbsl(host.substr(0, 100))))));
-}
-
-bool Access::IsCrossOrigin(const rpc::HttpMessage& request) const {
-  // The browser's own verdict also holds behind a proxy that rewrites Host. Browsers send it only
-  // over HTTPS and to loopback.
-  if (const std::optional<std::string_view> site = request.Header("sec-fetch-site")) {
-    return *site != "same-origin" && *site != "none";
-  }
-  const std::optional<std::string_view> origin = request.Header("origin");
-  if (!origin.has_value()) return false;
-  // "null", for instance.
-  if (origin->find("://") == origin->npos || AuthorityOf(*origin).empty()) return true;
-  const auto is_origin = [&](std::string_view host) {
-    return absl::EqualsIgnoreCase(ToAbsl(AuthorityOf(*origin)), ToAbsl(AuthorityOf(host)));
-  };
-  // A page of another origin cannot set X-Forwarded-Host without a preflight, which is refused.
-  return !is_origin(request.Header("host").value_or("")) &&
-         !is_origin(request.Header("x-forwarded-host").value_or("")) &&
-         std::none_of(hosts_.begin(), hosts_.end(), is_origin);
+                    Shown(host))));
 }
 
 absl::StatusOr<Caller> Access::Authenticate(std::string_view token, const std::string& peer) {
@@ -146,15 +143,14 @@ absl::StatusOr<Caller> Access::Authenticate(std::string_view token, const std::s
 
 absl::StatusOr<Caller> Access::Authorize(const rpc::HttpMessage& request, const std::string& peer,
                                          Role role) {
-  if (IsCrossOrigin(request)) {
-    return Refuse(
-        bad_origins_, peer,
-        absl::PermissionDeniedError("pages of other origins may not use this API (headers "
-                                    "Sec-Fetch-Site and Origin)"));
+  const bool is_own = origins_.IsOwn(request);
+  if (!is_own && !origins_.IsListed(request)) {
+    return Refuse(bad_origins_, peer, ForeignOrigin(request));
   }
   if (tokens_ == nullptr) return Caller{"", Role::kAdmin};
   if (role == Role::kNone) return Caller{};
-  ASSIGN_OR_RETURN(Caller caller, Authenticate(TokenIn(request), peer));
+  // A page of another origin must not act with the login of the console's user.
+  ASSIGN_OR_RETURN(Caller caller, Authenticate(TokenIn(request, /*takes_cookie=*/is_own), peer));
   if (caller.role >= role) return caller;
   return Refuse(bad_roles_, peer,
                 absl::PermissionDeniedError(fmt::format(

@@ -15,6 +15,7 @@
 
 #include "absl/status/statusor.h"
 #include "client/web/call.h"
+#include "client/web/origins.h"
 #include "client/web/router.h"
 #include "client/web/token_watcher.h"
 #include "common/env/log_window.h"
@@ -26,16 +27,18 @@ namespace flotilla::web {
 class Access {
  public:
   // Null `tokens`: every client has the role admin. Null `identity`: plaintext. All must outlive
-  // it. `hosts`: see WebOptions::allowed_hosts.
+  // it. `hosts` and `origins`: see allowed_hosts and allowed_origins of WebOptions.
   Access(const TokenWatcher* tokens, const tls::Identity* identity, std::vector<std::string> hosts,
-         const Services& services);
+         const std::vector<std::string>& origins, const Services& services);
 
   // Against DNS rebinding. PermissionDenied.
   absl::Status CheckHost(const rpc::HttpMessage& request, const std::string& peer);
-  // Refuses what a browser sends for a page of another origin, and callers without the role.
-  // Unauthenticated or PermissionDenied.
+  // Refuses what a browser sends for a page of an origin that is not listed, and callers without
+  // the role. Unauthenticated or PermissionDenied.
   absl::StatusOr<Caller> Authorize(const rpc::HttpMessage& request, const std::string& peer,
                                    Role role);
+
+  const Origins& origins() const { return origins_; }
 
   // GET, POST and DELETE /api/session.
   void AddRoutes(Router& router);
@@ -47,7 +50,6 @@ class Access {
     env::LogWindow window = {};
   };
 
-  bool IsCrossOrigin(const rpc::HttpMessage& request) const;
   absl::StatusOr<Caller> Authenticate(std::string_view token, const std::string& peer);
   absl::Status Refuse(Refusals& refusals, const std::string& peer, absl::Status status);
   void LogIn(Call& call);
@@ -57,6 +59,7 @@ class Access {
   const TokenWatcher* const tokens_;
   const tls::Identity* const identity_;
   const std::vector<std::string> hosts_;
+  const Origins origins_;
   const env::Clock* const clock_;
   // With the names of `certificate_`.
   rpc::HostNames host_names_;

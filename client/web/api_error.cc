@@ -88,6 +88,7 @@ rpc::HttpResponse ApiError::ToResponse() const {
   rpc::HttpResponse response{.status = status, .body = ToJson() + "\n"};
   if (status == 401)
     response.headers.emplace_back("WWW-Authenticate", R"(Bearer realm="flotilla")");
+  if (status == 415) response.headers.emplace_back("Accept-Encoding", "gzip, deflate");
   if (status == 429 || status == 503) response.headers.emplace_back("Retry-After", "1");
   return response;
 }

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
-#include "common/rpc/http_encoding.h"
+#include "common/rpc/http_compression.h"
 #include "common/tls/secret.h"
 
 namespace flotilla::web {
@@ -59,8 +59,10 @@ std::optional<rpc::HttpResponse> Assets::Get(const rpc::HttpMessage& request) {
     return response;
   }
   const bool takes_gzip = rpc::TakesGzip(request);
-  if (takes_gzip && file.gzipped.empty()) file.gzipped = rpc::Gzip(file.content).value_or("");
-  if (takes_gzip && !file.gzipped.empty() && file.gzipped.size() < file.content.size()) {
+  if (takes_gzip && file.gzipped.empty()) {
+    file.gzipped = rpc::Deflater(rpc::Deflater::Goal::kSize).Finish(file.content);
+  }
+  if (takes_gzip && file.gzipped.size() < file.content.size()) {
     response.headers.emplace_back("Content-Encoding", "gzip");
     response.body = file.gzipped;
   } else {

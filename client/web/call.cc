@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/rpc/http_compression.h"
 
 namespace flotilla::web {
 namespace {
@@ -20,8 +21,11 @@ const std::string* FindParameter(const Parameters& parameters, std::string_view 
 
 }  // namespace
 
-Call::Call(Setup setup, std::string_view fixed_headers, const env::Clock* clock)
-    : HttpExchange(fixed_headers), setup_(std::move(setup)), clock_(clock), start_(clock->Now()) {}
+Call::Call(Setup setup, std::string fixed_headers, const env::Clock* clock)
+    : HttpExchange(std::move(fixed_headers)),
+      setup_(std::move(setup)),
+      clock_(clock),
+      start_(clock->Now()) {}
 
 Call::~Call() {
   if (!is_closed()) Fail(absl::InternalError("the request was dropped without a response"));
@@ -44,10 +48,15 @@ const Keyspace& Call::keyspace() const {
   return *keyspace_;
 }
 
+void Call::RespondText(rpc::HttpResponse response) {
+  rpc::MaybeCompress(response, request());
+  Respond(response);
+}
+
 void Call::RespondJson(std::string json, int status) {
   // The prompt of a shell then starts on a new line.
   if (!json.ends_with('\n')) json += '\n';
-  Respond({.status = status, .body = std::move(json)});
+  RespondText({.status = status, .body = std::move(json)});
 }
 
 void Call::Fail(const ApiError& error) {

@@ -14,6 +14,7 @@
 #include "absl/status/status.h"
 #include "client/web/api_error.h"
 #include "client/web/backend.h"
+#include "client/web/memory_budget.h"
 #include "client/web/router.h"
 #include "client/web/tokens.h"
 #include "common/env/clock.h"
@@ -35,7 +36,7 @@ class Call final : public rpc::HttpExchange {
   };
 
   // `clock` must outlive it.
-  Call(Setup setup, std::string_view fixed_headers, const env::Clock* clock);
+  Call(Setup setup, std::string fixed_headers, const env::Clock* clock);
   ~Call() override;
 
   const Caller& caller() const { return setup_.caller; }
@@ -47,6 +48,9 @@ class Call final : public rpc::HttpExchange {
   // REQUIRES: the route has opens_keyspace. Its clients stay open as long as the call exists.
   const Keyspace& keyspace() const;
 
+  // These compress a large body if the client asks for it. Responses with an ETag use Respond, so
+  // that the tag stays strong.
+  void RespondText(rpc::HttpResponse response);
   void RespondJson(std::string json, int status = 200);
   // After BeginStream these abort the stream.
   void Fail(const absl::Status& status) { Fail(ToApiError(status)); }
@@ -60,6 +64,8 @@ class Call final : public rpc::HttpExchange {
   // For the server.
   const Setup& setup() const { return setup_; }
   void SetKeyspace(std::shared_ptr<const Keyspace> keyspace) { keyspace_ = std::move(keyspace); }
+  // Keeps the share of the request's body as long as the call exists.
+  void Hold(MemoryBudget::Share share) { body_share_.emplace(std::move(share)); }
 
  private:
   void OnResponse(int status, bool is_stream) override;
@@ -68,6 +74,7 @@ class Call final : public rpc::HttpExchange {
   const env::Clock* const clock_;
   const env::Instant start_;
   std::shared_ptr<const Keyspace> keyspace_;
+  std::optional<MemoryBudget::Share> body_share_;
 };
 
 // What routes may use. All of it outlives their handlers.

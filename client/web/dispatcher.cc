@@ -3,11 +3,13 @@
 #include <fmt/format.h>
 
 #include <exception>
-#include <span>
+#include <functional>
+#include <optional>
 #include <utility>
 
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "common/rpc/http_compression.h"
 
 namespace flotilla::web {
 namespace {
@@ -29,7 +31,8 @@ constexpr FixedHeader kPageHeaders[] = {
      "img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'self'; "
      "frame-ancestors 'none'"}};
 
-std::string JoinHeaders(std::span<const FixedHeader> headers) {
+template <typename Headers>
+std::string JoinHeaders(const Headers& headers) {
   std::string lines;
   for (const auto& [name, value] : headers) lines += fmt::format("{}: {}\r\n", name, value);
   return lines;
@@ -37,6 +40,42 @@ std::string JoinHeaders(std::span<const FixedHeader> headers) {
 
 // Load balancers send them with any Host.
 bool IsHealthCheck(std::string_view path) { return path == "/health" || path == "/ready"; }
+
+bool IsRead(std::string_view method) { return method == "GET" || method == "HEAD"; }
+
+// A header that changes what a request means must not be ignored. Where the whole response is a
+// valid answer to a read, as with Range, it may be.
+std::optional<ApiError> RefusalOfHeaders(const rpc::HttpMessage& head, const Route& route) {
+  const bool is_read = IsRead(head.method);
+  if (rpc::CodingOf(head) == rpc::BodyCoding::kUnsupported) {
+    return ToApiError(415, "a body can be compressed only once, with gzip or deflate");
+  }
+  if (!route.takes_preconditions &&
+      (head.Header("if-match") || (!is_read && head.Header("if-none-match")))) {
+    return ToApiError(400,
+                      "If-Match and If-None-Match apply to one key; a transaction takes "
+                      "\"conditions\"");
+  }
+  if (is_read) return std::nullopt;
+  constexpr std::pair<const char*, const char*> kRefused[] = {
+      {"content-range", "Content-Range is not supported; send the whole body"},
+      {"range", "Range is not supported in a write, which applies to the whole value"},
+      {"if-unmodified-since", "If-Unmodified-Since is not supported; use If-Match with an ETag"},
+      {"if-range", "If-Range is not supported; use If-Match with an ETag"},
+      {"if", "the header If is not supported; use If-Match with an ETag"},
+      {"x-http-method-override", "X-HTTP-Method-Override is not supported; use the method itself"}};
+  for (const auto& [name, message] : kRefused) {
+    if (head.Header(name).has_value()) return ToApiError(400, message);
+  }
+  return std::nullopt;
+}
+
+// Changes of the cluster have their arguments in the path and the body.
+absl::Status CheckQuery(const Parameters& query, const Route& route) {
+  if (route.role != Role::kAdmin || IsRead(route.method) || query.empty()) return absl::OkStatus();
+  if (query.size() == 1 && query.front().first == "keyspace") return absl::OkStatus();
+  return absl::InvalidArgumentError("this request takes no parameter but one keyspace");
+}
 
 void RunHandler(const CallPtr& call) {
   if (call->is_closed()) return;
@@ -97,28 +136,67 @@ Dispatcher::Dispatcher(const WebOptions& options, const Services& services, cons
                                          "Requests refused at the limit of workers or of streams")),
       assets_(EmbeddedFiles()),
       workers_(options.workers, options.max_waiting_for_worker),
-      transfer_workers_(options.transfer_workers, /*max_waiting=*/0) {}
+      transfer_workers_(options.transfer_workers, /*max_waiting=*/0),
+      bodies_(options, services, std::bind_front(&Dispatcher::OpenKeyspace, this)) {}
 
 void Dispatcher::Stop() {
+  bodies_.Stop();
   workers_.Stop();
   transfer_workers_.Stop();
 }
 
 rpc::HttpAdmission Dispatcher::Admit(const rpc::HttpMessage& head, const std::string& peer) {
   const std::string_view path = head.RawPath();
-  absl::Status status = IsHealthCheck(path) ? absl::OkStatus() : access_->CheckHost(head, peer);
-  if (status.ok()) {
-    Router::Match match = router_->Find(head.method, path);
-    if (match.entry == nullptr) return AdmitWithoutRoute(head, match.allowed);
-    const Route& route = match.entry->route;
-    absl::StatusOr<Call::Setup> setup = Prepare(head, peer, std::move(match));
-    if (setup.ok()) {
-      return {std::make_shared<Call>(*std::move(setup), api_headers_, services_.clock),
-              route.streams_body, route.max_body_bytes};
-    }
-    status = setup.status();
+  const auto respond = [&](rpc::HttpResponse response) {
+    return AdmitWithResponse(head, std::move(response), api_headers_);
+  };
+  const bool is_options = head.method == "OPTIONS";
+  const bool is_preflight = is_options && head.Header("access-control-request-method").has_value();
+  if (head.IsServerCheck() && !is_preflight) return respond({200, "", ""});
+  if (!IsHealthCheck(path)) {
+    const absl::Status status = access_->CheckHost(head, peer);
+    if (!status.ok()) return respond(ToApiError(status).ToResponse());
   }
-  return AdmitWithResponse(ToApiError(status).ToResponse(), api_headers_);
+  if (is_preflight) return respond(Preflight(head, peer));
+  // HAProxy's health checks use OPTIONS unless a method is configured.
+  Router::Match match =
+      router_->Find(is_options && IsHealthCheck(path) ? "GET" : head.method, path);
+  if (match.entry == nullptr) return AdmitWithoutRoute(head, match.allowed);
+  const Route& route = match.entry->route;
+  absl::StatusOr<Call::Setup> setup = Prepare(head, peer, std::move(match));
+  if (!setup.ok()) return respond(ToApiError(setup.status()).ToResponse());
+  if (const auto refusal = RefusalOfHeaders(head, route)) return respond(refusal->ToResponse());
+  return {std::make_shared<Call>(*std::move(setup), api_headers_ + JoinHeaders(CorsHeaders(head)),
+                                 services_.clock),
+          route.streams_body, route.max_body_bytes};
+}
+
+std::vector<std::pair<std::string, std::string>> Dispatcher::CorsHeaders(
+    const rpc::HttpMessage& head) const {
+  if (!access_->origins().has_listed()) return {};
+  if (!access_->origins().IsListed(head)) return {{"Vary", "Origin"}};
+  return {
+      {"Vary", "Origin"},
+      {"Access-Control-Allow-Origin", std::string(head.Header("origin").value_or(""))},
+      {"Access-Control-Expose-Headers", "ETag, Flotilla-Timestamp, Retry-After, WWW-Authenticate"}};
+}
+
+// It allows any path, so that the page can read the error of a wrong one.
+rpc::HttpResponse Dispatcher::Preflight(const rpc::HttpMessage& head, const std::string& peer) {
+  const absl::Status status = access_->Authorize(head, peer, Role::kNone).status();
+  if (!status.ok()) return ToApiError(status).ToResponse();
+  rpc::HttpResponse response{204, "", ""};
+  if (!access_->origins().IsListed(head)) return response;
+  response.headers = {{"Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE"},
+                      {"Access-Control-Max-Age", "600"}};
+  if (const auto names = head.Header("access-control-request-headers")) {
+    response.headers.emplace_back("Access-Control-Allow-Headers", *names);
+  }
+  // Chromium asks for it before a public page may reach a private address.
+  if (head.Header("access-control-request-private-network").has_value()) {
+    response.headers.emplace_back("Access-Control-Allow-Private-Network", "true");
+  }
+  return response;
 }
 
 absl::StatusOr<Call::Setup> Dispatcher::Prepare(const rpc::HttpMessage& head,
@@ -127,6 +205,7 @@ absl::StatusOr<Call::Setup> Dispatcher::Prepare(const rpc::HttpMessage& head,
   setup.entry = match.entry;
   ASSIGN_OR_RETURN(setup.caller, access_->Authorize(head, peer, match.entry->route.role));
   ASSIGN_OR_RETURN(setup.query, ParseQuery(head.target));
+  RETURN_IF_ERROR(CheckQuery(setup.query, match.entry->route));
   setup.parameters = std::move(match.parameters);
   for (auto& [name, value] : setup.parameters) {
     ASSIGN_OR_RETURN(value, PercentDecode(value, /*plus_is_space=*/false));
@@ -140,22 +219,25 @@ rpc::HttpAdmission Dispatcher::AdmitWithoutRoute(const rpc::HttpMessage& head,
     rpc::HttpResponse response =
         ToApiError(405, fmt::format("the methods of this path are: {}", allowed)).ToResponse();
     response.headers.emplace_back("Allow", allowed);
-    return AdmitWithResponse(std::move(response), api_headers_);
+    return AdmitWithResponse(head, std::move(response), api_headers_);
   }
   // The files are the same for all, and the login form is among them.
-  if (head.method == "GET" || head.method == "HEAD") {
+  if (IsRead(head.method)) {
     if (std::optional<rpc::HttpResponse> file = assets_.Get(head)) {
-      return AdmitWithResponse(*std::move(file), page_headers_);
+      return AdmitWithResponse(head, *std::move(file), page_headers_);
     }
   }
-  return AdmitWithResponse(ToApiError(404, "the API has no such path").ToResponse(), api_headers_);
+  return AdmitWithResponse(head, ToApiError(404, "the API has no such path").ToResponse(),
+                           api_headers_);
 }
 
-rpc::HttpAdmission Dispatcher::AdmitWithResponse(rpc::HttpResponse response,
-                                                 std::string_view fixed_headers) {
+rpc::HttpAdmission Dispatcher::AdmitWithResponse(const rpc::HttpMessage& head,
+                                                 rpc::HttpResponse response,
+                                                 const std::string& fixed_headers) {
   Call::Setup setup;
   setup.response = std::move(response);
-  return {.exchange = std::make_shared<Call>(std::move(setup), fixed_headers, services_.clock),
+  return {.exchange = std::make_shared<Call>(
+              std::move(setup), fixed_headers + JoinHeaders(CorsHeaders(head)), services_.clock),
           .streams_body = true};
 }
 
@@ -169,7 +251,12 @@ void Dispatcher::Serve(std::shared_ptr<rpc::HttpExchange> exchange) {
       return call->Fail(added);
     }
   }
-  if (!route.opens_keyspace) return Dispatch(call);
+  if (route.streams_body || IsRead(route.method)) return OpenKeyspace(call);
+  bodies_.Add(call);
+}
+
+void Dispatcher::OpenKeyspace(const CallPtr& call) {
+  if (!call->setup().entry->route.opens_keyspace) return Dispatch(call);
   const std::string_view name =
       call->Query("keyspace").value_or(services_.backend->options().keyspace);
   services_.backend->Open(name, [this, call](Backend::Opened keyspace) {
@@ -189,9 +276,10 @@ void Dispatcher::Dispatch(const CallPtr& call) {
       absl::UnavailableError("all workers for requests of this kind are busy: try again later"));
 }
 
-rpc::HttpResponse Dispatcher::Describe(const rpc::HttpError& error) {
+rpc::HttpResponse Dispatcher::Describe(const rpc::HttpError& error, const rpc::HttpMessage& head) {
   rpc::HttpResponse response = ToApiError(error.status, error.message).ToResponse();
   response.headers.insert(response.headers.end(), std::begin(kApiHeaders), std::end(kApiHeaders));
+  for (auto& header : CorsHeaders(head)) response.headers.push_back(std::move(header));
   return response;
 }
 

@@ -1,15 +1,17 @@
-// Takes requests from the HTTP server to their handlers: routing, access control, the keyspace, the
-// limit of streams, and the worker pools.
+// Takes requests from the HTTP server to their handlers: routing, access control, the body, the
+// keyspace, the limit of streams, and the worker pools.
 #ifndef FLOTILLA_CLIENT_WEB_DISPATCHER_H_
 #define FLOTILLA_CLIENT_WEB_DISPATCHER_H_
 
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "client/web/access.h"
 #include "client/web/assets.h"
+#include "client/web/body_stage.h"
 #include "client/web/call.h"
 #include "client/web/router.h"
 #include "client/web/web_server.h"
@@ -50,7 +52,7 @@ class Dispatcher final : public rpc::HttpService {
 
   rpc::HttpAdmission Admit(const rpc::HttpMessage& head, const std::string& peer) override;
   void Serve(std::shared_ptr<rpc::HttpExchange> exchange) override;
-  rpc::HttpResponse Describe(const rpc::HttpError& error) override;
+  rpc::HttpResponse Describe(const rpc::HttpError& error, const rpc::HttpMessage& head) override;
 
   // Returns when no handler runs on a worker. Idempotent.
   void Stop();
@@ -58,8 +60,13 @@ class Dispatcher final : public rpc::HttpService {
  private:
   absl::StatusOr<Call::Setup> Prepare(const rpc::HttpMessage& head, const std::string& peer,
                                       Router::Match match);
+  rpc::HttpResponse Preflight(const rpc::HttpMessage& head, const std::string& peer);
   rpc::HttpAdmission AdmitWithoutRoute(const rpc::HttpMessage& head, const std::string& allowed);
-  rpc::HttpAdmission AdmitWithResponse(rpc::HttpResponse response, std::string_view fixed_headers);
+  rpc::HttpAdmission AdmitWithResponse(const rpc::HttpMessage& head, rpc::HttpResponse response,
+                                       const std::string& fixed_headers);
+  // Headers that let a page of a listed origin read the response.
+  std::vector<std::pair<std::string, std::string>> CorsHeaders(const rpc::HttpMessage& head) const;
+  void OpenKeyspace(const CallPtr& call);
   void Dispatch(const CallPtr& call);
 
   const Services services_;
@@ -72,6 +79,7 @@ class Dispatcher final : public rpc::HttpService {
   Assets assets_;
   rpc::HttpWorkers workers_;
   rpc::HttpWorkers transfer_workers_;
+  BodyStage bodies_;
 };
 
 }  // namespace flotilla::web

@@ -60,7 +60,6 @@ absl::StatusOr<std::string> PercentDecode(std::string_view text, bool plus_is_sp
 
 absl::StatusOr<Parameters> ParseQuery(std::string_view target) {
   Parameters query;
-  target = target.substr(0, target.find('#'));
   const size_t question = target.find('?');
   if (question == target.npos) return query;
   target.remove_prefix(question + 1);

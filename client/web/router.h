@@ -45,12 +45,15 @@ struct Route {
   RunOn run_on = RunOn::kLoop;
   // The keyspace of the query parameter `keyspace`, or the default one, is opened for the handler.
   bool opens_keyspace = false;
+  // Also of a compressed body, once it is inflated.
   size_t max_body_bytes = 1 << 20;
-  // The handler calls ReadBody; max_body_bytes does not apply.
+  // The handler calls ReadBody, and inflates a compressed body; max_body_bytes does not apply.
   bool streams_body = false;
   // The handler may call BeginStream or BeginEvents. Streams in either direction are limited in
   // number, and end when their token is revoked.
   bool streams_response = false;
+  // The handler evaluates If-Match and If-None-Match. Otherwise they are refused.
+  bool takes_preconditions = false;
 };
 
 // Names and decoded values.

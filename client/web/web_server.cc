@@ -59,6 +59,10 @@ absl::Status CheckWebOptions(const WebOptions& options, const config::Address& a
                                              {config::AddressUse::kConnect, kDefaultPort});
     if (!parsed.ok()) return InOption("--allow-host", parsed.status());
   }
+  for (const std::string& origin : options.allowed_origins) {
+    const absl::Status status = CheckOriginPattern(origin);
+    if (!status.ok()) return InOption("--allow-origin", status);
+  }
   std::vector<std::string_view> missing;
   if (!has_tls) missing.push_back("TLS (--https-cert, --https-key)");
   if (options.tokens.empty()) missing.push_back("login (--tokens)");
@@ -101,7 +105,8 @@ class WebServer::Impl {
     RETURN_IF_ERROR(ReadCredentials());
     std::vector<std::string> hosts = options_.allowed_hosts;
     if (!address_.IsWildcard()) hosts.push_back(address_.ToString());
-    access_ = std::make_unique<Access>(tokens_.get(), identity_.get(), std::move(hosts), services_);
+    access_ = std::make_unique<Access>(tokens_.get(), identity_.get(), std::move(hosts),
+                                       options_.allowed_origins, services_);
     access_->AddRoutes(router_);
     dispatcher_ =
         std::make_unique<Dispatcher>(options_, services_, &router_, access_.get(), &streams_);
@@ -176,7 +181,7 @@ class WebServer::Impl {
     });
     router_.Add({.method = "GET", .path = "/metrics", .role = Role::kRead},
                 [this](const CallPtr& call) {
-                  call->Respond({200, metrics_.ToText(), "text/plain; version=0.0.4"});
+                  call->RespondText({200, metrics_.ToText(), "text/plain; version=0.0.4"});
                 });
   }
 

@@ -34,6 +34,8 @@ struct WebOptions {
   // Names by which browsers reach the server, besides addresses, private names and those of the
   // certificate.
   std::vector<std::string> allowed_hosts;
+  // Origins whose pages may use the API (CORS), such as https://app.example.com.
+  std::vector<std::string> allowed_origins;
   // Allows an address other than loopback without TLS or without tokens.
   bool insecure = false;
   client::ClientOptions client;
@@ -41,6 +43,8 @@ struct WebOptions {
   size_t max_connections = 1024;
   size_t max_streams = 256;
   size_t max_keyspaces = 32;
+  // Of large bodies whose requests are being served; at least the largest that a route takes.
+  size_t max_served_body_bytes = 48 << 20;
   int workers = 8;
   size_t max_waiting_for_worker = 64;
   int transfer_workers = 8;

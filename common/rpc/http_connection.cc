@@ -25,11 +25,6 @@ std::string PeerOf(int socket) {
   return AddressText(address);
 }
 
-void SetResetOnClose(int socket, bool resets) {
-  const linger option = {.l_onoff = resets ? 1 : 0, .l_linger = 0};
-  setsockopt(socket, SOL_SOCKET, SO_LINGER, &option, sizeof(option));
-}
-
 Progress ToProgress(ssize_t result, Progress wants, size_t& count) {
   count = static_cast<size_t>(std::max<ssize_t>(result, 0));
   if (result > 0) return Progress::kDone;
@@ -176,7 +171,11 @@ void HttpConnection::Send(std::string response, bool keep_alive) {
   Queue(std::move(response));
 }
 
-void HttpConnection::ResetIfIncomplete() { SetResetOnClose(socket_.get(), true); }
+void HttpConnection::SetResetOnClose(bool resets) {
+  const linger option = {.l_onoff = resets ? 1 : 0, .l_linger = 0};
+  setsockopt(socket_.get(), SOL_SOCKET, SO_LINGER, &option, sizeof(option));
+  if (session_ != nullptr) session_->SetQuietShutdown(resets);
+}
 
 void HttpConnection::Queue(std::string bytes) {
   if (output_.empty()) {
@@ -192,7 +191,7 @@ void HttpConnection::Refuse(const HttpError& error) {
   HttpMessage request;
   request.method = phase_ == Phase::kServed ? served_method_ : reader_.method();
   // `error` may be the reader's.
-  std::string response = EncodeResponse(hooks_.describe(error), request);
+  std::string response = EncodeResponse(hooks_.describe(error, reader_.message()), request);
   reader_.Release();
   Send(std::move(response), /*keep_alive=*/false);
 }
@@ -211,7 +210,7 @@ void HttpConnection::Write() {
   if (phase_ == Phase::kServed) return;
   read_waits_for_ = Progress::kWantsRead;
   if (keep_alive_) return OnReader();
-  SetResetOnClose(socket_.get(), false);
+  SetResetOnClose(false);
   // The client sees the end of the connection after the response.
   session_.reset();
   shutdown(socket_.get(), SHUT_WR);

@@ -50,8 +50,8 @@ class HttpConnection {
   struct Hooks {
     // Called once per request, when its headers have arrived.
     std::function<Verdict(const HttpConnection&, const HttpMessage&)> gate;
-    // The response to a refused request.
-    std::function<HttpResponse(const HttpError&)> describe;
+    // The response to a refused request, of which any part may have arrived.
+    std::function<HttpResponse(const HttpError&, const HttpMessage&)> describe;
   };
 
   // `session`: of the same socket; null without TLS. `most_discarded`: bytes, see kLingering.
@@ -69,9 +69,9 @@ class HttpConnection {
   void SendPart(std::string bytes);
   // The response, or its last part. REQUIRES: kServed.
   void Send(std::string response, bool keep_alive);
-  // Until the response is complete, closing resets the connection. A response that ends with its
-  // connection would otherwise look complete to the client.
-  void ResetIfIncomplete();
+  // Until the response is complete, closing resets the connection, without TLS close_notify. A
+  // response that ends with its connection would otherwise look complete to the client.
+  void ResetIfIncomplete() { SetResetOnClose(true); }
   void Close() { phase_ = Phase::kClosed; }
   // Ends the connection with a response. REQUIRES: a phase before kSending.
   void Refuse(const HttpError& error);
@@ -105,6 +105,7 @@ class HttpConnection {
   void Queue(std::string bytes);
   void Write();
   void Discard();
+  void SetResetOnClose(bool resets);
   bool WaitsFor(tls::Progress readiness) const;
   // With TLS or without.
   tls::Progress Receive(char* to, size_t size, size_t& count);

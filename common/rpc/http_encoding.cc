@@ -1,10 +1,12 @@
 #include "common/rpc/http_encoding.h"
 
 #include <fmt/format.h>
-#include <httplib.h>
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
+
+#include "common/env/clock.h"
 
 namespace flotilla::rpc {
 namespace {
@@ -32,6 +34,7 @@ const char* ReasonOf(int status) {
                                                       {413, "Payload Too Large"},
                                                       {414, "URI Too Long"},
                                                       {415, "Unsupported Media Type"},
+                                                      {417, "Expectation Failed"},
                                                       {421, "Misdirected Request"},
                                                       {422, "Unprocessable Content"},
                                                       {429, "Too Many Requests"},
@@ -57,6 +60,7 @@ void AppendHead(std::string& text, const HttpResponse& response, const HttpMessa
                 std::string_view fixed_headers) {
   text.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
   text.append(ReasonOf(response.status)).append("\r\n");
+  AppendHeader(text, "Date", HttpDate(env::SystemClock().WallMillis()));
   if (!response.content_type.empty()) AppendHeader(text, "Content-Type", response.content_type);
   for (const auto& [name, value] : response.headers) AppendHeader(text, name, value);
   text.append(fixed_headers);
@@ -97,22 +101,20 @@ std::string EncodeStreamEnd(const HttpMessage& request) {
   return request.takes_chunks ? "0\r\n\r\n" : "";
 }
 
-bool TakesGzip(const HttpMessage& request) {
-  const std::string_view accepted = request.Header("accept-encoding").value_or("");
-  const size_t at = accepted.find("gzip");
-  return at != std::string_view::npos && !accepted.substr(at).starts_with("gzip;q=0");
-}
-
-std::optional<std::string> Gzip(std::string_view bytes) {
-  std::string compressed;
-  httplib::detail::gzip_compressor compressor;
-  const bool done = compressor.compress(bytes.data(), bytes.size(), /*last=*/true,
-                                        [&](const char* data, size_t size) {
-                                          compressed.append(data, size);
-                                          return true;
-                                        });
-  if (!done) return std::nullopt;
-  return compressed;
+std::string HttpDate(int64_t unix_ms) {
+  namespace chrono = std::chrono;
+  constexpr std::string_view kDays = "SunMonTueWedThuFriSat";
+  constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
+  const chrono::sys_seconds time(chrono::seconds(unix_ms / 1000));
+  const chrono::sys_days day = chrono::floor<chrono::days>(time);
+  const chrono::year_month_day date(day);
+  const size_t weekday = chrono::weekday(day).c_encoding();
+  const size_t month = static_cast<unsigned>(date.month()) - 1;
+  const int64_t seconds = (time - day).count();
+  return fmt::format("{}, {:02} {} {} {:02}:{:02}:{:02} GMT", kDays.substr(3 * weekday, 3),
+                     static_cast<unsigned>(date.day()), kMonths.substr(3 * month, 3),
+                     static_cast<int>(date.year()), seconds / 3600, seconds / 60 % 60,
+                     seconds % 60);
 }
 
 }  // namespace flotilla::rpc

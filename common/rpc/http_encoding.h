@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_COMMON_RPC_HTTP_ENCODING_H_
 #define FLOTILLA_COMMON_RPC_HTTP_ENCODING_H_
 
-#include <optional>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -23,9 +23,8 @@ std::string EncodeStreamHead(const HttpResponse& response, const HttpMessage& re
 std::string EncodeStreamPiece(std::string_view bytes, const HttpMessage& request);
 std::string EncodeStreamEnd(const HttpMessage& request);
 
-bool TakesGzip(const HttpMessage& request);
-// Nothing: zlib failed.
-std::optional<std::string> Gzip(std::string_view bytes);
+// As the header Date has it: "Sun, 06 Nov 1994 08:49:37 GMT".
+std::string HttpDate(int64_t unix_ms);
 
 }  // namespace flotilla::rpc
 

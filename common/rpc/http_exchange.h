@@ -34,14 +34,16 @@ class HttpExchange {
   using OnBody = absl::AnyInvocable<void(absl::StatusOr<std::string>) &&>;
   using OnClosed = absl::AnyInvocable<void() &&>;
 
-  // `fixed_headers`: lines for the response, each with its CRLF; must outlive the exchange.
-  explicit HttpExchange(std::string_view fixed_headers = "") : fixed_headers_(fixed_headers) {}
+  // `fixed_headers`: lines for the response, each with its CRLF.
+  explicit HttpExchange(std::string fixed_headers = "")
+      : fixed_headers_(std::move(fixed_headers)) {}
   virtual ~HttpExchange();
 
   // Method, raw target and headers; also the body, unless it is streamed.
   const HttpMessage& request() const { return request_; }
-  // Moves the body out of request(). Not thread-safe.
+  // Move the body out of request(), and into it. Not thread-safe.
   std::string TakeBody() { return std::move(request_.body); }
+  void SetBody(std::string body) { request_.body = std::move(body); }
   // Address and port of the client.
   const std::string& peer() const;
 
@@ -86,7 +88,7 @@ class HttpExchange {
   bool Advance(State from, State to) { return state_.compare_exchange_strong(from, to); }
   void Post(HttpMail mail);
 
-  const std::string_view fixed_headers_;
+  const std::string fixed_headers_;
   std::shared_ptr<const HttpLink> link_;
   uint64_t serial_ = 0;
   HttpMessage request_;
@@ -113,8 +115,9 @@ class HttpService {
   virtual HttpAdmission Admit(const HttpMessage& head, const std::string& peer) = 0;
   // `exchange` is the one that Admit returned, now with its request.
   virtual void Serve(std::shared_ptr<HttpExchange> exchange) = 0;
-  // The response to a request that the server refuses: malformed, too large or too slow.
-  virtual HttpResponse Describe(const HttpError& error) = 0;
+  // The response to a request that the server refuses: malformed, too large or too slow. `head` has
+  // what has arrived of it.
+  virtual HttpResponse Describe(const HttpError& error, const HttpMessage& head) = 0;
 };
 
 }  // namespace flotilla::rpc

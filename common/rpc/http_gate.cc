@@ -4,6 +4,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/log.h"
+#include "common/rpc/http_compression.h"
 #include "common/tls/access.h"
 
 namespace flotilla::rpc {
@@ -13,7 +14,12 @@ HttpGate::HttpGate(tls::Guard guard, const std::vector<std::string>& host_names)
 
 std::optional<HttpError> HttpGate::Check(const HttpConnection& connection,
                                          const HttpMessage& request) {
-  const bool changes = request.method != "GET" && request.method != "HEAD";
+  if (request.IsServerCheck()) return std::nullopt;
+  if (CodingOf(request) != BodyCoding::kIdentity) {
+    return HttpError{415, "compressed bodies are not supported"};
+  }
+  const bool changes =
+      request.method != "GET" && request.method != "HEAD" && request.method != "OPTIONS";
   std::optional<HttpError> refusal =
       guard_.access == nullptr ? CheckHost(request) : CheckRole(connection, request, changes);
   const std::optional<std::string_view> origin = request.Header("origin");

@@ -214,7 +214,7 @@ HttpConnection::Hooks HttpLoop::HooksFor(HttpExchangeDriver* driver) const {
   return {[this](const HttpConnection& connection, const HttpMessage& head) {
             return HttpConnection::Verdict{.refusal = gate_(connection, head)};
           },
-          [](const HttpError& error) {
+          [](const HttpError& error, const HttpMessage&) {
             return HttpResponse{error.status, error.message + "\n", "text/plain"};
           }};
 }
@@ -255,8 +255,8 @@ void HttpLoop::HandOn(Id id, Client& client) {
   client.request_bytes = message.body.capacity();
   if (client.driver != nullptr) return client.driver->Serve(std::move(message));
   const auto request = std::make_shared<const HttpMessage>(std::move(message));
-  HttpWorkers& pool =
-      tls::AccessPolicy::IsProbe(request->RawPath()) ? pools_->probes : pools_->handlers;
+  const bool is_probe = request->IsServerCheck() || tls::AccessPolicy::IsProbe(request->RawPath());
+  HttpWorkers& pool = is_probe ? pools_->probes : pools_->handlers;
   const bool taken = pool.Add([=, this, caller = CallerOf(*client.connection)] {
     mailbox_->Post({.kind = HttpMail::Kind::kLastPart,
                     .bytes = respond_(*request, caller),

@@ -1,5 +1,6 @@
 // Where an interpretation could differ from another server's (both lengths of a body, folded
-// headers, a space before a colon) the request is refused, as RFC 9112 asks.
+// headers, a space before a colon, a bare line feed in chunks, two hosts, a fragment) the request
+// is refused, as RFC 9112 asks.
 
 #include "common/rpc/http_request_reader.h"
 
@@ -10,6 +11,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/str_split.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 
@@ -18,12 +20,27 @@ namespace {
 
 std::string_view Trim(std::string_view text) { return Trimmed(text, " \t"); }
 
-bool IsToken(std::string_view text) {
-  constexpr std::string_view kOthers = "!#$%&'*+-.^_`|~";
-  return !text.empty() && std::all_of(text.begin(), text.end(), [&](char c) {
+bool IsAlphanumericOr(std::string_view others, std::string_view text) {
+  return std::all_of(text.begin(), text.end(), [&](char c) {
     return absl::ascii_isalnum(static_cast<unsigned char>(c)) ||
-           kOthers.find(c) != std::string_view::npos;
+           others.find(c) != std::string_view::npos;
   });
+}
+
+bool IsToken(std::string_view text) {
+  return !text.empty() && IsAlphanumericOr("!#$%&'*+-.^_`|~", text);
+}
+
+// A host and an optional port, as in RFC 3986, section 3.2.2. The host may be empty.
+bool IsAuthority(std::string_view text) {
+  const size_t colon = text.rfind(':');
+  if (colon != text.npos && !text.ends_with(']')) {
+    if (text.find_first_not_of("0123456789", colon + 1) != text.npos) return false;
+    text = text.substr(0, colon);
+  }
+  if (!text.starts_with('[')) return IsAlphanumericOr("-._~%!$&'()*+,;=", text);
+  return text.size() > 2 && text.ends_with(']') &&
+         IsAlphanumericOr("-._~%:", text.substr(1, text.size() - 2));
 }
 
 bool IsText(std::string_view text) {
@@ -37,14 +54,9 @@ bool EqualsIgnoreCase(std::string_view a, std::string_view b) {
   return absl::EqualsIgnoreCase(ToAbsl(a), ToAbsl(b));
 }
 
-// One of the comma-separated values.
-bool Lists(std::string_view values, std::string_view value) {
-  while (!values.empty()) {
-    const size_t comma = std::min(values.find(','), values.size());
-    if (EqualsIgnoreCase(Trim(values.substr(0, comma)), value)) return true;
-    values.remove_prefix(std::min(comma + 1, values.size()));
-  }
-  return false;
+bool IsField(std::string_view line) {
+  const size_t colon = line.find(':');
+  return colon != std::string_view::npos && IsToken(line.substr(0, colon)) && IsText(line);
 }
 
 // Digits alone; nothing: others, or too many.
@@ -56,16 +68,6 @@ std::optional<size_t> ToSize(std::string_view text, int base) {
   return size;
 }
 
-// A proxy's form of a target, "http://host/path", means "/path".
-std::string_view WithoutAuthority(std::string_view target) {
-  for (const std::string_view scheme : {"http://", "https://"}) {
-    if (!EqualsIgnoreCase(target.substr(0, scheme.size()), scheme)) continue;
-    const size_t path = target.find('/', scheme.size());
-    return path == std::string_view::npos ? "/" : target.substr(path);
-  }
-  return target;
-}
-
 }  // namespace
 
 std::optional<std::string_view> HttpMessage::Header(std::string_view name) const {
@@ -75,8 +77,19 @@ std::optional<std::string_view> HttpMessage::Header(std::string_view name) const
   return std::nullopt;
 }
 
+std::vector<std::string> HttpMessage::HeaderList(std::string_view name) const {
+  std::vector<std::string> list;
+  for (const auto& [key, value] : headers) {
+    if (key != name) continue;
+    for (const absl::string_view element : absl::StrSplit(value, ',', absl::SkipWhitespace())) {
+      list.push_back(absl::AsciiStrToLower(absl::StripAsciiWhitespace(element)));
+    }
+  }
+  return list;
+}
+
 std::string_view HttpMessage::RawPath() const {
-  return std::string_view(target).substr(0, target.find_first_of("?#"));
+  return std::string_view(target).substr(0, target.find('?'));
 }
 
 HttpRequestReader::State HttpRequestReader::state() const {
@@ -129,8 +142,10 @@ std::optional<std::string_view> HttpRequestReader::NextLine() {
   header_bytes_ += length + 1;
   std::string_view line = std::string_view(buffer_).substr(at_, length);
   at_ = end + 1;
-  if (!line.empty() && line.back() == '\r') line.remove_suffix(1);
-  return line;
+  if (line.ends_with('\r')) return line.substr(0, length - 1);
+  if (state() == State::kHeaders) return line;
+  Fail(400, "a line of the chunked body ends with a bare line feed: end it with CRLF");
+  return std::nullopt;
 }
 
 void HttpRequestReader::OnLine(std::string_view line) {
@@ -148,6 +163,7 @@ void HttpRequestReader::OnLine(std::string_view line) {
     default:
       // Trailers are of no use here.
       if (line.empty()) phase_ = Phase::kWhole;
+      if (!line.empty() && !IsField(line)) Fail(400, "a trailer is malformed");
   }
 }
 
@@ -163,23 +179,43 @@ void HttpRequestReader::OnRequestLine(std::string_view line) {
     return Fail(505, "only HTTP 1.0 and 1.1 are supported");
   }
   const std::string_view target = line.substr(first + 1, last - first - 1);
-  if (!IsToken(message_.method) || target.empty() || target.find(' ') != std::string_view::npos) {
+  if (!IsToken(message_.method) || target.empty() || target.find_first_of(" \t") != target.npos) {
     return Fail(400, "malformed HTTP request");
   }
   if (target.size() > limits_.target_bytes) {
     return Fail(414, fmt::format("the path has more than {} bytes", limits_.target_bytes));
   }
-  message_.target = WithoutAuthority(target);
   message_.keep_alive = version == "HTTP/1.1";
   message_.takes_chunks = message_.keep_alive;
   phase_ = Phase::kHeader;
+  OnTarget(target);
+}
+
+void HttpRequestReader::OnTarget(std::string_view target) {
+  // Without what follows it, the target would name another key.
+  if (target.find('#') != target.npos) {
+    return Fail(400, "a request target cannot have a fragment: write # as %23");
+  }
+  if (target.starts_with('/') || (target == "*" && message_.method == "OPTIONS")) {
+    message_.target = target;
+    return;
+  }
+  for (const std::string_view scheme : {"http://", "https://"}) {
+    if (!EqualsIgnoreCase(target.substr(0, scheme.size()), scheme)) continue;
+    target.remove_prefix(scheme.size());
+    authority_ = target.substr(0, target.find_first_of("/?"));
+    target.remove_prefix(authority_.size());
+    message_.target = fmt::format("{}{}", target.starts_with('/') ? "" : "/", target);
+    break;
+  }
+  if (authority_.empty() || authority_.starts_with(':') || !IsAuthority(authority_)) {
+    Fail(400, "the request target must be a path, or an http URL with a host and without a user");
+  }
 }
 
 void HttpRequestReader::OnHeader(std::string_view line) {
+  if (!IsField(line)) return Fail(400, "a header is malformed");
   const size_t colon = line.find(':');
-  if (colon == std::string_view::npos || !IsToken(line.substr(0, colon)) || !IsText(line)) {
-    return Fail(400, "a header is malformed");
-  }
   if (message_.headers.size() >= limits_.headers) {
     return Fail(431, fmt::format("there are more than {} headers", limits_.headers));
   }
@@ -188,34 +224,60 @@ void HttpRequestReader::OnHeader(std::string_view line) {
 }
 
 void HttpRequestReader::OnHeadersEnd() {
-  std::optional<std::string_view> length;
-  bool is_chunked = false;
-  for (const auto& [name, value] : message_.headers) {
-    if (name == "connection" && Lists(value, "close")) message_.keep_alive = false;
-    if (name == "content-length") {
-      if (length.has_value() && *length != value) return Fail(400, "there are two Content-Lengths");
-      length = value;
-    } else if (name == "transfer-encoding") {
-      if (is_chunked || !EqualsIgnoreCase(value, "chunked")) {
-        return Fail(501, "the only supported Transfer-Encoding is chunked");
-      }
-      is_chunked = true;
-    } else if (name == "content-encoding" && !EqualsIgnoreCase(value, "identity")) {
-      return Fail(415, "compressed bodies are not supported");
-    }
+  CheckHost();
+  if (error_.has_value()) return;
+  for (const std::string& option : message_.HeaderList("connection")) {
+    if (option == "close") message_.keep_alive = false;
   }
-  if (is_chunked) {
-    if (length.has_value()) return Fail(400, "both Content-Length and Transfer-Encoding are set");
-    phase_ = Phase::kChunkSize;
-    return;
+  for (const std::string& expectation : message_.HeaderList("expect")) {
+    if (expectation != "100-continue")
+      return Fail(417, "the only supported Expect is 100-continue");
+  }
+  if (message_.Header("transfer-encoding").has_value()) return ExpectChunks();
+  const std::optional<std::string_view> length = message_.Header("content-length");
+  for (const auto& [name, value] : message_.headers) {
+    if (name == "content-length" && value != length) {
+      return Fail(400, "there are two Content-Lengths");
+    }
   }
   const std::optional<size_t> size = ToSize(length.value_or("0"), 10);
   if (!size.has_value()) return Fail(400, "Content-Length is not a number");
   ExpectBytes(*size, Phase::kBody);
 }
 
+void HttpRequestReader::CheckHost() {
+  std::string* host = nullptr;
+  for (auto& [name, value] : message_.headers) {
+    if (name != "host") continue;
+    if (host != nullptr) return Fail(400, "there are two Host headers");
+    if (!IsAuthority(value))
+      return Fail(400, "the Host header is not a host with an optional port");
+    host = &value;
+  }
+  if (host == nullptr && message_.takes_chunks) return Fail(400, "HTTP/1.1 requires a Host header");
+  if (authority_.empty()) return;
+  if (host == nullptr) host = &message_.headers.emplace_back("host", "").second;
+  *host = std::exchange(authority_, {});
+}
+
+void HttpRequestReader::ExpectChunks() {
+  if (!message_.takes_chunks) return Fail(400, "HTTP/1.0 has no Transfer-Encoding");
+  if (message_.Header("content-length").has_value()) {
+    return Fail(400, "both Content-Length and Transfer-Encoding are set");
+  }
+  const std::vector<std::string> codings = message_.HeaderList("transfer-encoding");
+  const bool is_framed = !codings.empty() && codings.back() == "chunked";
+  if (!is_framed || codings.size() > 1) {
+    return Fail(is_framed ? 501 : 400, "the only supported Transfer-Encoding is chunked");
+  }
+  phase_ = Phase::kChunkSize;
+}
+
 void HttpRequestReader::OnChunkSize(std::string_view line) {
-  const std::optional<size_t> size = ToSize(Trim(line.substr(0, line.find(';'))), 16);
+  if (!IsText(line)) return Fail(400, "the line of a chunk size has a control character");
+  const std::string_view digits = line.substr(0, line.find(';'));
+  const std::optional<size_t> size =
+      ToSize(digits.substr(0, digits.find_last_not_of(" \t") + 1), 16);
   if (!size.has_value()) return Fail(400, "the chunk size is not a number");
   if (*size == 0) {
     phase_ = Phase::kTrailer;
@@ -254,7 +316,8 @@ void HttpRequestReader::Fail(int status, std::string message) {
 }
 
 bool HttpRequestReader::AwaitsContinue() const {
-  return state() == State::kBody && buffer_.empty() && message_.body.empty() &&
+  return state() == State::kBody && message_.takes_chunks && buffer_.empty() &&
+         message_.body.empty() &&
          EqualsIgnoreCase(message_.Header("expect").value_or(""), "100-continue");
 }
 

@@ -26,7 +26,7 @@ struct HttpLimits {
 // A request as it was sent, with its body in one piece.
 struct HttpMessage {
   std::string method;
-  // Path and query.
+  // Path and query, or "*". The authority of an absolute-form target becomes the header Host.
   std::string target;
   // Names in lower case.
   std::vector<std::pair<std::string, std::string>> headers;
@@ -38,8 +38,12 @@ struct HttpMessage {
 
   // The first header of that name; nothing: there is none.
   std::optional<std::string_view> Header(std::string_view name) const;
+  // The comma-separated elements of all headers of that name, in lower case.
+  std::vector<std::string> HeaderList(std::string_view name) const;
   // The path before it is decoded.
   std::string_view RawPath() const;
+  // OPTIONS of the whole server, which is HAProxy's default health check.
+  bool IsServerCheck() const { return method == "OPTIONS" && (target == "/" || target == "*"); }
 };
 
 // Why a request is refused.
@@ -65,7 +69,7 @@ class HttpRequestReader {
   State Append(std::string_view bytes);
   State state() const;
 
-  // REQUIRES: state() is kBody or kWhole. The body may be incomplete.
+  // What has arrived. The headers are complete in the states kBody and kWhole.
   const HttpMessage& message() const { return message_; }
   // REQUIRES: state() is kBad.
   const HttpError& error() const { return *error_; }
@@ -108,8 +112,11 @@ class HttpRequestReader {
   std::optional<std::string_view> NextLine();
   void OnLine(std::string_view line);
   void OnRequestLine(std::string_view line);
+  void OnTarget(std::string_view target);
   void OnHeader(std::string_view line);
   void OnHeadersEnd();
+  void CheckHost();
+  void ExpectChunks();
   void OnChunkSize(std::string_view line);
   void ExpectBytes(size_t size, Phase phase);
   void CheckBodySize();
@@ -129,6 +136,8 @@ class HttpRequestReader {
   // Of the body, or of its chunk, that are still to come.
   size_t missing_ = 0;
   HttpMessage message_;
+  // Of an absolute-form target; otherwise empty.
+  std::string authority_;
   std::optional<HttpError> error_;
 };
 

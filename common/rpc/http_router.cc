@@ -12,13 +12,12 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/rpc/http_compression.h"
 #include "common/rpc/http_encoding.h"
+#include "common/tls/access.h"
 
 namespace flotilla::rpc {
 namespace {
-
-// Smaller ones gain nothing.
-constexpr size_t kCompressFromBytes = 1024;
 
 std::string Decode(std::string_view text, bool plus_is_space) {
   return httplib::detail::decode_url(std::string(text), plus_is_space);
@@ -39,25 +38,13 @@ std::map<std::string, std::string> ParseQuery(std::string_view text) {
 HttpRequest ToRequest(const HttpMessage& message, const std::string& caller) {
   HttpRequest request;
   request.target = message.target;
-  const std::string_view target =
-      std::string_view(message.target).substr(0, message.target.find('#'));
+  const std::string_view target = message.target;
   const size_t question = std::min(target.find('?'), target.size());
   request.path = Decode(target.substr(0, question), false);
   request.query = ParseQuery(target.substr(std::min(question + 1, target.size())));
   request.body = message.body;
   request.caller = caller;
   return request;
-}
-
-std::string Serialize(HttpResponse response, const HttpMessage& message) {
-  if (response.body.size() >= kCompressFromBytes && TakesGzip(message)) {
-    if (std::optional<std::string> compressed = Gzip(response.body)) {
-      response.body = *std::move(compressed);
-      response.headers.insert(response.headers.begin(),
-                              {{"Content-Encoding", "gzip"}, {"Vary", "Accept-Encoding"}});
-    }
-  }
-  return EncodeResponse(response, message);
 }
 
 }  // namespace
@@ -71,12 +58,17 @@ std::string HttpRouter::Respond(const HttpMessage& message, const std::string& c
   // Of the standard library's: a path that its regular expressions cannot take, for instance.
   try {
     HttpRequest request = ToRequest(message, caller);
-    response = Run(message.method == "HEAD" ? "GET" : message.method, request);
+    // HAProxy's health checks use OPTIONS unless a method is configured.
+    if (message.IsServerCheck()) request.path = "/health";
+    const bool is_get = message.method == "HEAD" ||
+                        (message.method == "OPTIONS" && tls::AccessPolicy::IsProbe(request.path));
+    response = Run(is_get ? "GET" : message.method, request);
   } catch (const std::exception& error) {
     LOG_ERROR("HTTP request from {} failed: {}", caller, error.what());
     response = {.status = 500, .body = "internal error\n", .content_type = "text/plain"};
   }
-  return Serialize(std::move(response), message);
+  MaybeCompress(response, message);
+  return EncodeResponse(response, message);
 }
 
 HttpResponse HttpRouter::Run(const std::string& method, HttpRequest& request) const {

@@ -50,6 +50,10 @@ HttpSession::~HttpSession() {
   SSL_free(session_);
 }
 
+void HttpSession::SetQuietShutdown(bool is_quiet) {
+  SSL_set_quiet_shutdown(session_, is_quiet ? 1 : 0);
+}
+
 Progress HttpSession::ToProgress(int result) const {
   switch (SSL_get_error(session_, result)) {
     case SSL_ERROR_WANT_READ:

@@ -43,6 +43,9 @@ class HttpSession {
   Progress Read(char* to, size_t size, size_t& count);
   Progress Write(const char* from, size_t size, size_t& count);
 
+  // While set, the destructor sends no close_notify, so the other end sees a truncation.
+  void SetQuietShutdown(bool is_quiet);
+
   // Of the certificate that the other end has shown; null: none.
   std::shared_ptr<const PeerCertificate> peer() const;
 

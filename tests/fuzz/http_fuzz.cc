@@ -47,16 +47,21 @@ class HttpTarget final : public FuzzTarget {
   }
 
   std::vector<std::string> Seeds() const override {
-    return {"GET /status?a=b&c=%20d&a HTTP/1.1\r\nHost: h\r\n\r\n",
-            "GET /metrics HTTP/1.0\r\nAccept-Encoding: gzip\r\n\r\n",
-            "GET /region/12/a%2fb HTTP/1.1\r\nRange: bytes=0-1,3-\r\n\r\n",
-            "POST /region HTTP/1.1\r\nContent-Length: 4\r\n\r\nbody",
-            "POST /region HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nbody\r\n0\r\n\r\n",
-            "POST /region HTTP/1.1\r\nContent-Type: multipart/form-data; boundary=x\r\n"
-            "Content-Length: 60\r\n\r\n--x\r\nContent-Disposition: form-data; "
-            "name=\"a\"\r\n\r\n1\r\n--x--",
-            "POST /region HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 99999\r\n\r\n",
-            "DELETE /region/1 HTTP/1.1\r\nConnection: close\r\n\r\nGET / HTTP/1.1\r\n\r\n"};
+    return {
+        "GET /status?a=b&c=%20d&a HTTP/1.1\r\nHost: h\r\n\r\n",
+        "OPTIONS * HTTP/1.0\r\n\r\n",
+        "GET http://[::1]:1?a=/status#b HTTP/1.1\r\nHost: h\r\n\r\n",
+        "GET /metrics HTTP/1.0\r\nAccept-Encoding: gzip\r\n\r\n",
+        "GET /region/12/a%2fb HTTP/1.1\r\nHost: h\r\nRange: bytes=0-1,3-\r\n\r\n",
+        "POST /region HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\n\r\nbody",
+        "POST /region HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: "
+        "chunked\r\n\r\n4\r\nbody\r\n0\r\n\r\n",
+        "POST /region HTTP/1.1\r\nHost: h\r\nContent-Type: multipart/form-data; boundary=x\r\n"
+        "Content-Length: 60\r\n\r\n--x\r\nContent-Disposition: form-data; "
+        "name=\"a\"\r\n\r\n1\r\n--x--",
+        "POST /region HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 99999\r\n\r\n",
+        "DELETE /region/1 HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\nGET / HTTP/1.1\r\nHost: "
+        "h\r\n\r\n"};
   }
 
  private:

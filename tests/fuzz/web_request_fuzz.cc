@@ -1,5 +1,5 @@
 // What `flotilla web` parses before a handler runs: the token file, and a request with a streamed
-// body, its path, its query and its credentials.
+// body, its path, its query, its origin, its compression and its credentials.
 #include <cstdint>
 #include <string>
 
@@ -7,6 +7,7 @@
 #include "client/web/router.h"
 #include "client/web/tokens.h"
 #include "common/base/check.h"
+#include "common/rpc/http_compression.h"
 #include "common/rpc/http_request_reader.h"
 #include "tests/fuzz/fuzz_target.h"
 
@@ -29,6 +30,15 @@ class WebRequestTarget final : public FuzzTarget {
     if (whole.Append(input) != rpc::HttpRequestReader::State::kWhole) return;
     const rpc::HttpMessage& request = whole.message();
     CHECK(StreamedBody(input) == request.body);
+    CHECK(request.target.find('#') == std::string::npos);
+    CHECK(request.target.starts_with('/') || request.IsServerCheck());
+    CHECK(request.Header("host").has_value() || !request.takes_chunks);
+    if (rpc::TakesGzip(request)) {
+      CHECK(rpc::Inflate(rpc::Deflater().Finish(input), input.size()).value() == input);
+    }
+    if (rpc::CodingOf(request) == rpc::BodyCoding::kCompressed) {
+      CHECK_LE(rpc::Inflate(request.body, 100).value_or("").size(), 100u);
+    }
     for (const auto& [name, value] : router_.Find(request.method, request.RawPath()).parameters) {
       CHECK_LE(web::PercentDecode(value, false).value_or("").size(), value.size());
     }
@@ -38,12 +48,18 @@ class WebRequestTarget final : public FuzzTarget {
   }
 
   std::vector<std::string> Seeds() const override {
-    return {"# note\r\nann read sha256:" + std::string(64, 'a') +
-                "\nbob ADMIN sha256:" + std::string(64, '0'),
-            "PUT /a/1/b%2f%00?q=a+b&r HTTP/1.1\r\nHost: [::1]:1\r\nAuthorization: Bearer x\r\n"
-            "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1\r\nc\r\n0\r\n\r\n",
-            "GET /a/1/ HTTP/1.1\r\nHost: h\r\nOrigin: http://h\r\nCookie: a=b; "
-            "flotilla_token=eA\r\n\r\n"};
+    const std::string packed = rpc::Deflater().Finish("text, text, text");
+    return {
+        "PUT http://a.example.org/a/1/b HTTP/1.0\r\nOrigin: http://a.example.org:81\r\n"
+        "X-Forwarded-Port: 81\r\nAccept-Encoding: br, gzip;q=0.5\r\nContent-Encoding: gzip\r\n"
+        "Content-Length: " +
+            std::to_string(packed.size()) + "\r\n\r\n" + packed,
+        "# note\r\nann read sha256:" + std::string(64, 'a') +
+            "\nbob ADMIN sha256:" + std::string(64, '0'),
+        "PUT /a/1/b%2f%00?q=a+b&r HTTP/1.1\r\nHost: [::1]:1\r\nAuthorization: Bearer x\r\n"
+        "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1\r\nc\r\n0\r\n\r\n",
+        "GET /a/1/ HTTP/1.1\r\nHost: h\r\nOrigin: http://h\r\nCookie: a=b; "
+        "flotilla_token=eA\r\n\r\n"};
   }
 
  private:
@@ -61,7 +77,11 @@ class WebRequestTarget final : public FuzzTarget {
   metrics::Registry metrics_;
   web::Router router_{&metrics_};
   web::TokenWatcher tokens_{"/dev/null", &metrics_, [](const web::Tokens&) {}};
-  web::Access access_{&tokens_, nullptr, {"example.com"}, {nullptr, &clock_, &metrics_}};
+  web::Access access_{&tokens_,
+                      nullptr,
+                      {"example.com", "*.example.org:81"},
+                      {"https://*.example.net"},
+                      {nullptr, &clock_, &metrics_}};
 };
 
 }  // namespace

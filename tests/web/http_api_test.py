@@ -5,125 +5,22 @@ import base64
 import concurrent.futures
 import copy
 import ctypes
-import http.client
+import gzip
 import json
 import os
 import pathlib
 import re
 import signal
-import socket
 import subprocess
-import tempfile
 import time
 import unittest
 import urllib.parse
-
-import jsonschema
+import zlib
 
 import browser
+from http_api_cluster import ROOT, Cluster
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-FLOTILLA = pathlib.Path(os.environ.get("FLOTILLA_BIN", ROOT / "build" / "bin")).resolve() / "flotilla"
 SPACES = ("raw", "txn")
-
-
-def free_port_base():
-    """For `flotilla up` with one store; below the ports that the system hands out."""
-    first = int(os.environ.get("FLOTILLA_PORT_BASE", 26000))
-    for base in range(first, first + 100, 2):
-        try:
-            for port in (base, base + 101, base + 201, base + 251):
-                with socket.create_server(("127.0.0.1", port)):
-                    pass
-            return base
-        except OSError:
-            continue
-    raise RuntimeError("no free ports")
-
-
-class Cluster:
-    """One PD member, one store and `flotilla web`."""
-
-    def __init__(self, add_cleanup, *options):
-        directory = tempfile.TemporaryDirectory(prefix="flotilla-http-api.")
-        add_cleanup(directory.cleanup)
-        self.directory = pathlib.Path(directory.name)
-        base = free_port_base()
-        self.command = [FLOTILLA, "--pd", f"127.0.0.1:{base}", *options]
-        add_cleanup(subprocess.run, [FLOTILLA, "down", "--data", self.directory / "data"], capture_output=True)
-        started = subprocess.check_output([FLOTILLA, *options, "--json", "up", "--stores", "1", "--pds", "1", "--no-web",
-                                           "--data", self.directory / "data", "--port-base", str(base), "--detach"])
-        (self.store_pid,) = (one["pid"] for one in json.loads(started)["processes"] if one["address"] != f"127.0.0.1:{base}")
-        self.serve(add_cleanup)
-
-    def serve(self, add_cleanup, *options):
-        """Starts the web server that gets all further requests."""
-        self.web = subprocess.Popen([*self.command, "--json", "web", "--listen", "127.0.0.1:0", "--log-level", "error",
-                                     *options], stdout=subprocess.PIPE)
-        add_cleanup(self.web.communicate)
-        add_cleanup(self.web.terminate)
-        self.url = json.loads(self.web.stdout.readline())["url"].rstrip("/")
-        self.description = json.loads(self.exchange("GET", "/openapi.json").body)
-        self.validated = set()
-        deadline = time.monotonic() + 30
-        while self.exchange("GET", "/ready").status != 200:
-            assert time.monotonic() < deadline, "the web server is not ready"
-
-    def cli(self, *words, stdin=None):
-        return subprocess.run([*self.command, *words], input=stdin, check=True, stdout=subprocess.PIPE).stdout
-
-    def connect(self):
-        return http.client.HTTPConnection(urllib.parse.urlsplit(self.url).netloc, timeout=60)
-
-    def exchange(self, method, target, body=None, headers=None):
-        connection = self.connect()
-        try:
-            connection.request(method, target, body, headers or {})
-            response = connection.getresponse()
-            response.body = response.read()
-            return response
-        finally:
-            connection.close()
-
-    def send(self, method, target, body=None, **headers):
-        """The response, with `body` and perhaps `json`, after validating it. A dict as `body` is sent as JSON."""
-        response = self.exchange(method, target, json.dumps(body).encode() if isinstance(body, dict) else body,
-                                 {name.replace("_", "-"): value for name, value in headers.items()})
-        url = urllib.parse.urlsplit(target)
-        operation = self.description["paths"][re.sub(r"^/(raw|txn)/.*", r"/\1/{key}", url.path)][method.lower()]
-        if response.status < 300:
-            known = {self.resolve(parameter)["name"] for parameter in operation["parameters"]}
-            assert {name for name, _ in urllib.parse.parse_qsl(url.query, keep_blank_values=True)} <= known, target
-            if isinstance(body, dict):
-                self.validate(body, operation["requestBody"]["content"]["application/json"]["schema"])
-            self.validated.add(operation["operationId"])
-        responses = operation["responses"]
-        self.validate_response(response, self.resolve(responses.get(str(response.status), responses["default"])))
-        return response
-
-    def validate_response(self, response, described):
-        for name, header in described.get("headers", {}).items():
-            self.validate(response.headers[name], self.resolve(header)["schema"])
-        if "content" not in described:
-            assert response.body == b"", response.body
-            return
-        content_type = response.headers.get_content_type()
-        schema = described["content"][content_type]["schema"]
-        if content_type == "application/json":
-            response.json = json.loads(response.body)
-            self.validate(response.json, schema)
-        elif content_type == "application/jsonl":
-            response.json = [json.loads(line) for line in response.body.splitlines()]
-            self.validate(response.json, {"type": "array", "items": {"$ref": "#/components/schemas/Record"}})
-
-    def resolve(self, node):
-        if "$ref" not in node:
-            return node
-        _, _, kind, name = node["$ref"].split("/")
-        return self.description["components"][kind][name]
-
-    def validate(self, value, schema):
-        jsonschema.Draft4Validator({"allOf": [schema], "components": self.description["components"]}).validate(value)
 
 
 def is_stopped(pid):
@@ -243,7 +140,8 @@ class HttpApiTest(unittest.TestCase):
             tag = self.expect(204, "PUT", path, b"1", If_None_Match="*").headers["ETag"]
             self.assertEqual(self.expect(412, "PUT", path, b"2", If_None_Match="*").headers["ETag"], tag)
             self.expect(412, "PUT", path, b"2", If_None_Match=f'"other", {tag}')
-            self.expect(412, "PUT", path, b"2", If_Match=f"W/{tag}")
+            self.expect_error(412, "if a proxy has added W/", "PUT", path, b"2", If_Match=f"W/{tag}")
+            self.expect(204, "PUT", path, b"1", If_Match=f"W/{tag}", X_Forwarded_For="127.0.0.1")
             self.expect(412, "PUT", path, b"2", If_Match=tag, If_None_Match=tag)
             self.expect(304, "GET", path, If_None_Match=f'"other", W/{tag}')
             self.expect(412, "GET", path, If_Match='"other"', If_None_Match=tag)
@@ -384,10 +282,60 @@ class HttpApiTest(unittest.TestCase):
         self.expect_error(400, "list of ETags", "PUT", "/raw/bad", b"", If_None_Match="")
         self.expect_error(400, "conditions", "POST", "/txn", {"operations": [put("bad", "")]}, If_Match="*")
         self.expect_error(400, "Content-Range", "PUT", "/raw/bad", b"1", Content_Range="bytes 5-5/6")
-        self.expect_error(415, "compressed", "PUT", "/raw/bad", b"", Content_Encoding="gzip")
+        self.expect_error(415, "compressed", "PUT", "/raw/bad", b"", Content_Encoding="br")
         self.expect_error(413, "4194304", "POST", "/raw", None, Content_Length=str(5 << 20))
         for space in SPACES:
             self.expect(404, "GET", f"/{space}/bad")
+
+    def test_a_write_never_reaches_another_key_or_ignores_a_part_of_the_request(self):
+        date = "Sun, 06 Nov 1994 08:49:37 GMT"
+        for space in SPACES:
+            path = f"/{space}/kept"
+            self.expect(204, "PUT", path, b"1")
+            for method in ("PUT", "DELETE"):
+                for rest, part in (("#1", "%23"), ("#", "%23"), ("?#", "%23"), ("?", "%3F"), ("?&", "%3F"), ("?1", "unknown")):
+                    self.expect_error(400, part, method, path + rest)
+                for name, value in (("If-Unmodified-Since", date), ("If-Range", date), ("Range", "bytes=0-0"),
+                                    ("Content-Range", "bytes 0-0/2"), ("X-HTTP-Method-Override", "GET")):
+                    self.expect_error(400, name, method, path, **{name: value})
+            self.expect_error(400, "takes no body", "DELETE", path, b'{"value": "2"}')
+            self.expect_error(400, "takes no body", "GET", f"/{space}", b'{"prefix": "a"}')
+            self.expect_error(400, "one key", "GET", f"/export/{space}", If_Match='"a"')
+            self.expect_error(400, "%23", "GET", f"/{space}?prefix=kept#1")
+            self.expect(204, "DELETE", f"{path}/../kept")
+            self.assertEqual(self.expect(200, "GET", path).body, b"1")
+
+    def test_compressed_requests(self):
+        records = [{"key": f"packed/{i:03}", "value": "v" * 1000} for i in range(200)]
+        for space in SPACES:
+            path = f"/{space}/packed"
+            for value in (b"", b"small", b"large" * 100000):
+                for coding, pack in (("gzip", gzip.compress), ("deflate", zlib.compress)):
+                    self.expect(204, "PUT", path, pack(value), Content_Encoding=coding)
+                    self.assertEqual(self.expect(200, "GET", path).body, value)
+            batch = gzip.compress(json.dumps({"operations": [put("packed", "batch")]}).encode())
+            self.expect(200, "POST", f"/{space}", batch, Content_Encoding="gzip")
+            for body in (b"", b"plain", gzip.compress(b"cut")[:-1]):
+                self.expect_error(400, "compressed", "PUT", path, body, Content_Encoding="gzip")
+            self.expect_error(413, "16777216", "PUT", path, gzip.compress(bytes(17 << 20)), Content_Encoding="gzip")
+            self.assertEqual(self.expect(200, "GET", path).body, b"batch")
+            members = gzip.compress(lines(records[:100])) + gzip.compress(lines(records[100:]))
+            self.expect_error(400, "truncated; nothing was written", "POST", f"/import/{space}", members[:-1],
+                              Content_Encoding="gzip")
+            self.expect_error(400, "Content-Encoding: gzip", "POST", f"/import/{space}", members)
+            self.expect(200, "POST", f"/import/{space}", members, Content_Encoding="gzip")
+            self.assertEqual(self.expect(200, "GET", f"/export/{space}?prefix=packed/").json, records)
+
+    def test_compressed_responses(self):
+        for space in SPACES:
+            tag = self.expect(204, "PUT", f"/{space}/squeezed", b"v" * 5000).headers["ETag"]
+            for target in (f"/{space}?prefix=squeezed", f"/export/{space}?prefix=squeezed"):
+                plain, packed = (self.expect(200, "GET", target, Accept_Encoding=f"gzip;q={q}") for q in (0, 0.5))
+                self.assertEqual(plain.json, packed.json)
+                self.assertEqual([(one.headers["Content-Encoding"], one.headers["Vary"]) for one in (plain, packed)],
+                                 [(None, "Accept-Encoding"), ("gzip", "Accept-Encoding")])
+            tagged = self.expect(200, "GET", f"/{space}/squeezed?format=json", Accept_Encoding="gzip")
+            self.assertEqual((tagged.headers["ETag"], tagged.headers["Content-Encoding"]), (tag, None))
 
     def test_files_are_those_of_the_command_line(self):
         records = [{"key": "file/a", "value": "line\nbreak \u00e9"}, {"key_hex": b"file/\xff".hex(), "value_hex": "00ff"}]

@@ -66,6 +66,7 @@ absl::StatusOr<Condition> ParseCondition(const Json& json, std::string_view text
   } else if (json.contains("etag")) {
     ASSIGN_OR_RETURN(const std::string tag, cli::StringIn("etag", json["etag"]));
     ASSIGN_OR_RETURN(condition.tags.if_match, ParseTagList("\"etag\"", tag));
+    condition.tags.if_match->MakeStrong();
   } else {
     ASSIGN_OR_RETURN(condition.value, ValueMember(json, text));
   }

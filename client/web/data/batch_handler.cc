@@ -25,7 +25,7 @@ void RespondOutcome(Call& call, const Outcome& outcome, cli::ByteForm form) {
   cli::Json json = cli::Json::object();
   json["results"] = batch.ResultsToJson(outcome.values, form);
   if (outcome.timestamp != 0) json["timestamp"] = std::to_string(outcome.timestamp);
-  call.RespondJson(cli::DumpJson(std::move(json)) + '\n');
+  call.RespondJson(cli::DumpJson(std::move(json)));
 }
 
 absl::Status StartBatch(const Request& request, std::string body, cli::ByteForm form) {

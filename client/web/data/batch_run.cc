@@ -3,6 +3,8 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <set>
+#include <string_view>
 #include <utility>
 
 #include "common/base/bytes.h"
@@ -16,8 +18,11 @@ using StatusCallback = client::RawClient::StatusCallback;
 constexpr size_t kMostReadBytes = 32 << 20;
 // The sizes of values are unknown before they are read, so a batch reads a few at a time.
 constexpr size_t kKeysPerRead = 32;
+// Later attempts lock the keys that they only read. That commit is shorter, so it also succeeds
+// between the writes of a key that changes all the time.
+constexpr int kAttemptsWithoutLocks = 3;
 
-absl::Status HoldReadBytes(size_t bytes, ValueBudget::Share& share) {
+absl::Status HoldReadBytes(size_t bytes, MemoryBudget::Share& share) {
   if (bytes <= kMostReadBytes) return share.Resize(bytes);
   return absl::OutOfRangeError(
       fmt::format("the request reads more than {} bytes of values, which is the limit; split it",
@@ -33,9 +38,9 @@ absl::Status PartlyWritten(const absl::Status& cause) {
 // Kept alive by the callback that it waits for.
 class BatchRun : public std::enable_shared_from_this<BatchRun> {
  public:
-  BatchRun(const Keyspace* keyspace, ValueBudget& budget, Batch batch, OnOutcome done)
+  BatchRun(const Keyspace* keyspace, MemoryBudget& budget, Batch batch, OnOutcome done)
       : keyspace_(keyspace),
-        outcome_{.batch = std::move(batch), .share = ValueBudget::Share(budget)},
+        outcome_{.batch = std::move(batch), .share = MemoryBudget::Share(budget)},
         keys_(outcome_.batch.KeysToRead()),
         done_(std::move(done)) {}
 
@@ -49,6 +54,7 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
   void StartTransaction() {
     const auto attempt = [self = shared_from_this()](client::Transaction& txn,
                                                      StatusCallback done) {
+      ++self->attempts_;
       self->outcome_.values.clear();
       self->outcome_.share.Clear();
       self->Read(&txn, 0, 0, [self, &txn, done = std::move(done)](absl::Status status) mutable {
@@ -116,15 +122,25 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
     const std::vector<const Operation*> writes = outcome_.batch.Writes();
     // A transaction that only reads is serialized at its snapshot, and needs no locks.
     if (!outcome_.is_applied || writes.empty()) return std::move(done)(absl::OkStatus());
+    std::set<std::string_view> written;
     for (const Operation* write : writes) {
       const client::TimedPair& pair = write->pair;
+      written.insert(pair.key);
       absl::Status status = write->kind == Operation::Kind::kPut ? txn.Put(pair.key, pair.value)
                                                                  : txn.Delete(pair.key);
       if (!status.ok()) return std::move(done)(std::move(status));
     }
-    if (keys_.empty()) return std::move(done)(absl::OkStatus());
-    // Against write skew: the commit fails if another transaction has written a key that was read.
-    txn.LockAsync(keys_, {}, std::move(done));
+    // Against write skew: the commit fails if another transaction has changed a key that was read.
+    if (attempts_ > kAttemptsWithoutLocks) return txn.LockAsync(keys_, {}, std::move(done));
+    for (const std::string& key : keys_) {
+      // The prewrite checks these.
+      if (written.contains(key)) continue;
+      const std::string* const value = ValueIn(outcome_.values, key);
+      absl::Status status =
+          value == nullptr ? txn.Expect(key, std::nullopt) : txn.Expect(key, *value);
+      if (!status.ok()) return std::move(done)(std::move(status));
+    }
+    std::move(done)(absl::OkStatus());
   }
 
   void End(const absl::Status& status) {
@@ -136,11 +152,12 @@ class BatchRun : public std::enable_shared_from_this<BatchRun> {
   Outcome outcome_;
   const std::vector<std::string> keys_;
   OnOutcome done_;
+  int attempts_ = 0;
 };
 
 }  // namespace
 
-void RunBatch(const Keyspace& keyspace, Space space, ValueBudget& budget, Batch batch,
+void RunBatch(const Keyspace& keyspace, Space space, MemoryBudget& budget, Batch batch,
               OnOutcome done) {
   const auto run = std::make_shared<BatchRun>(&keyspace, budget, std::move(batch), std::move(done));
   if (space == Space::kRaw) return run->StartRaw();

@@ -7,7 +7,7 @@
 #include "absl/status/statusor.h"
 #include "client/web/backend.h"
 #include "client/web/data/batch.h"
-#include "client/web/data/value_budget.h"
+#include "client/web/memory_budget.h"
 #include "flotilla/client/txn_types.h"
 
 namespace flotilla::web::data {
@@ -15,7 +15,7 @@ namespace flotilla::web::data {
 struct Outcome {
   Batch batch;
   // For `values`.
-  ValueBudget::Share share;
+  MemoryBudget::Share share;
   // Of batch.KeysToRead(), before the writes.
   Values values = {};
   // False: a condition failed, and nothing was written.
@@ -29,7 +29,7 @@ using OnOutcome = absl::AnyInvocable<void(absl::StatusOr<Outcome>) &&>;
 // `keyspace` must stay open until `done` is destroyed. OutOfRange: the values that the batch reads
 // are too large. Unavailable: `budget` has no room for them. A raw batch that may be partly written
 // ends as undetermined.
-void RunBatch(const Keyspace& keyspace, Space space, ValueBudget& budget, Batch batch,
+void RunBatch(const Keyspace& keyspace, Space space, MemoryBudget& budget, Batch batch,
               OnOutcome done);
 
 }  // namespace flotilla::web::data

@@ -42,6 +42,14 @@ std::string ETagOf(std::string_view value) {
   return fmt::format("{:016x}{:016x}", Xxh3(value, 1), Xxh3(value, 2));
 }
 
+bool TagList::HasWeakTag() const {
+  return std::any_of(tags.begin(), tags.end(), [](const Tag& tag) { return tag.is_weak; });
+}
+
+void TagList::MakeStrong() {
+  for (Tag& tag : tags) tag.is_weak = false;
+}
+
 absl::StatusOr<TagList> ParseTagList(std::string_view header, std::string_view text) {
   const auto malformed = [header] {
     return absl::InvalidArgumentError(
@@ -80,6 +88,9 @@ absl::StatusOr<Preconditions> PreconditionsOf(const rpc::HttpMessage& request) {
   ASSIGN_OR_RETURN(preconditions.if_match, TagListOf(request, "if-match", "If-Match"));
   ASSIGN_OR_RETURN(preconditions.if_none_match,
                    TagListOf(request, "if-none-match", "If-None-Match"));
+  const bool has_proxy =
+      request.Header("x-forwarded-for") || request.Header("forwarded") || request.Header("via");
+  if (has_proxy && preconditions.if_match) preconditions.if_match->MakeStrong();
   return preconditions;
 }
 

@@ -23,6 +23,11 @@ struct TagList {
     bool is_weak = false;
   };
 
+  bool HasWeakTag() const;
+  // A proxy that compresses a response makes its tag weak. This server issues only strong tags, so
+  // a weak one still stands for exactly one value.
+  void MakeStrong();
+
   // "*".
   bool is_any = false;
   std::vector<Tag> tags = {};

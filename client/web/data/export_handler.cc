@@ -1,4 +1,5 @@
 // GET /export/raw and GET /export/txn: a range of any size as JSON Lines.
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -7,6 +8,7 @@
 #include "client/toolkit/record_reader.h"
 #include "client/web/data/handlers.h"
 #include "common/base/status_macros.h"
+#include "common/rpc/http_compression.h"
 #include "flotilla/client/scan_iterator.h"
 #include "flotilla/client/txn_client.h"
 
@@ -23,24 +25,33 @@ client::TimedPair AsRecord(client::KeyValue pair) {
 
 // Takes the next page only when the socket has taken the previous one.
 template <typename Pager>
-absl::Status StreamPages(Call& call, const rpc::HttpResponse& head, Pager& pager,
-                         cli::ByteForm form) {
+absl::Status StreamPages(Call& call, rpc::HttpResponse& head, Pager& pager, cli::ByteForm form) {
   auto page = pager.NextPage();
   // Until here, an error can still be the status of the response.
   RETURN_IF_ERROR(page.status());
+  std::optional<rpc::Deflater> deflater;
+  head.headers.emplace_back("Vary", "Accept-Encoding");
+  if (rpc::TakesGzip(call.request())) {
+    deflater.emplace();
+    head.headers.emplace_back("Content-Encoding", "gzip");
+  }
+  const auto write = [&](std::string_view text) {
+    return deflater ? call.WriteAndWait(deflater->Add(text)) : call.WriteAndWait(text);
+  };
   call.BeginStream(head);
   for (; page.ok() && !page->empty(); page = pager.NextPage()) {
     std::string lines;
     for (auto& pair : *page) {
       lines += cli::FormatRecord(cli::RecordFormat::kJsonl, AsRecord(std::move(pair)), form);
     }
-    if (!call.WriteAndWait(lines)) return absl::OkStatus();
+    if (!write(lines)) return absl::OkStatus();
   }
   if (page.ok()) {
+    if (deflater) call.Write(deflater->Finish());
     call.End();
   } else {
     // The line makes a saved file unusable; the abort shows the failure to the HTTP client.
-    call.WriteAndWait(ToApiError(page.status()).ToJson() + '\n');
+    write(ToApiError(page.status()).ToJson() + '\n');
     call.Abort();
   }
   return absl::OkStatus();

@@ -7,16 +7,22 @@
 #include "client/web/call.h"
 #include "client/web/data/arguments.h"
 #include "client/web/data/json_thread.h"
-#include "client/web/data/value_budget.h"
+#include "client/web/memory_budget.h"
 
 namespace flotilla::web::data {
+
+// The longest line that the reader of records takes.
+inline constexpr size_t kMostImportLineBytes = 64 << 20;
 
 struct Request {
   // If the space is kTxn, its keyspace has transactions.
   CallPtr call;
   KeyRules keys;
   JsonThread* json_thread;
-  ValueBudget* values;
+  // For the values that batches and scans have read, until their responses are formatted.
+  MemoryBudget* values;
+  // For long lines of imports.
+  MemoryBudget* lines;
 };
 
 // These do not block.

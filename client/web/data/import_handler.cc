@@ -16,6 +16,7 @@
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/waiter.h"
+#include "common/rpc/http_compression.h"
 
 namespace flotilla::web::data {
 namespace {
@@ -25,29 +26,66 @@ namespace {
 constexpr size_t kCheckedHeadBytes = 8 << 20;
 constexpr size_t kChunkBytes = 1 << 20;
 constexpr size_t kChunkRecords = 4096;
+// Parsing and writing a line takes several times its size. So only one import at a time may have a
+// longer line than this, and the others wait with theirs.
+constexpr size_t kLongLineBytes = 2 << 20;
+constexpr size_t kInflatedPieceBytes = 64 << 10;
 
-// The request's body as a stream. The socket is read only on demand, which is the back-pressure.
+// The request's body as a stream, inflated if it is compressed. The socket is read only on demand,
+// which is the back-pressure.
 class BodyBuffer final : public std::streambuf {
  public:
-  explicit BodyBuffer(Call* call) : call_(call) {}
+  BodyBuffer(Call* call, MemoryBudget& lines) : call_(call), share_(lines) {
+    if (rpc::CodingOf(call->request()) == rpc::BodyCoding::kCompressed) inflater_.emplace();
+  }
 
-  // Not OK: the stream ended because the body is incomplete.
+  // Not OK: the stream ended because the body is incomplete or damaged.
   const absl::Status& status() const { return status_; }
+  bool has_long_line() const { return share_.bytes() > 0; }
+  // Called when the record that was read last no longer needs a share.
+  void EndLine() {
+    line_bytes_ = 0;
+    share_.Clear();
+  }
 
  private:
   int_type underflow() override {
     if (is_at_end_) return traits_type::eof();
-    absl::StatusOr<std::string> piece = call_->ReadBodyAndWait();
+    absl::StatusOr<std::string> piece = NextPiece();
     status_ = piece.status();
     is_at_end_ = !piece.ok() || piece->empty();
     if (is_at_end_) return traits_type::eof();
     piece_ = *std::move(piece);
+    line_bytes_ += piece_.size();
     setg(piece_.data(), piece_.data(), piece_.data() + piece_.size());
     return traits_type::to_int_type(piece_.front());
   }
 
+  // Empty at the end.
+  absl::StatusOr<std::string> NextPiece() {
+    if (line_bytes_ > kLongLineBytes && !has_long_line()) {
+      RETURN_IF_ERROR(
+          share_.AwaitSize(kMostImportLineBytes, [this] { return call_->is_closed(); }));
+    }
+    if (!inflater_) return call_->ReadBodyAndWait();
+    while (true) {
+      ASSIGN_OR_RETURN(std::string piece, inflater_->Read(kInflatedPieceBytes));
+      if (!piece.empty()) return piece;
+      ASSIGN_OR_RETURN(compressed_, call_->ReadBodyAndWait());
+      if (compressed_.empty()) break;
+      inflater_->Feed(compressed_);
+    }
+    RETURN_IF_ERROR(inflater_->CheckComplete());
+    return std::string();
+  }
+
   Call* const call_;
+  MemoryBudget::Share share_;
+  std::optional<rpc::Inflater> inflater_;
+  std::string compressed_;
   std::string piece_;
+  // Read since EndLine.
+  size_t line_bytes_ = 0;
   bool is_at_end_ = false;
   absl::Status status_;
 };
@@ -66,7 +104,7 @@ class Importer {
  public:
   explicit Importer(const Request* request)
       : request_(request),
-        body_(request->call.get()),
+        body_(request->call.get(), *request->lines),
         stream_(&body_),
         reader_(cli::OpenRecords({.format = cli::RecordFormat::kJsonl,
                                   .refuses_other_members = true,
@@ -106,7 +144,9 @@ class Importer {
         return reader_->Error(FromAbsl(valid.message()));
       }
       Add(**std::move(record));
-      if (!is_in_head()) WriteChunks(/*keep=*/1);
+      if (!is_in_head()) WriteChunks(/*keep=*/body_.has_long_line() ? 0 : 1);
+      if (body_.has_long_line()) AwaitWrite();
+      if (write_status_.ok()) body_.EndLine();
     }
     return absl::OkStatus();
   }
@@ -148,6 +188,9 @@ class Importer {
     const std::string message(FromAbsl(input.message()));
     const bool is_joined =
         reader_->line_number() == 1 && message.find("expected end of input") != std::string::npos;
+    if (message.find("compressed by gzip") != std::string::npos) {
+      return message + ", or send it with Content-Encoding: gzip";
+    }
     return is_joined ? message + " (curl -d drops line breaks: use --data-binary)" : message;
   }
 

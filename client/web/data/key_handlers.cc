@@ -35,6 +35,14 @@ absl::StatusOr<KeyRequest> ParseKeyRequest(const Request& request,
   if (call.Parameter("key").empty()) {
     return absl::InvalidArgumentError("the key is empty; to scan, omit the path's last slash");
   }
+  const rpc::HttpMessage& message = call.request();
+  const bool writes = message.method == "PUT" || message.method == "DELETE";
+  // The ? may be the end of a key that was not encoded, so the path would name another key.
+  if (writes && call.query().empty() && message.target.find('?') != std::string::npos) {
+    return absl::InvalidArgumentError(
+        "the URL has a ? without parameters: remove it, or write it as %3F if it is part of the "
+        "key");
+  }
   KeyRequest parsed;
   ASSIGN_OR_RETURN(parsed.arguments, ParseArguments(call.query(), known));
   absl::StatusOr<std::string> key = cli::FromField(call.Parameter("key"), parsed.arguments.form);
@@ -52,9 +60,12 @@ void AddETag(rpc::HttpResponse& response, std::string_view value) {
 // REQUIRES: the preconditions do not hold for `value`, which is null if the key does not exist.
 void FailPreconditions(Call& call, const Preconditions& preconditions, const std::string* value) {
   const bool is_if_match = preconditions.Evaluate(value) == Preconditions::Result::kIfMatchFails;
-  const std::string message =
+  std::string message =
       fmt::format("{} does not hold: the key {}", is_if_match ? "If-Match" : "If-None-Match",
                   value == nullptr ? "does not exist" : "exists, with the ETag " + ETagOf(*value));
+  if (is_if_match && value != nullptr && preconditions.if_match->HasWeakTag()) {
+    message += "; weak tags never match: if a proxy has added W/, remove it";
+  }
   rpc::HttpResponse response = ToApiError(412, message).ToResponse();
   if (value != nullptr) AddETag(response, *value);
   call.Respond(response);

@@ -1,7 +1,6 @@
 #include "client/web/data/routes.h"
 
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 
@@ -19,45 +18,56 @@ constexpr size_t kMostPutBytes = 16 << 20;
 constexpr size_t kMostBatchBytes = 4 << 20;
 constexpr size_t kMostHeldValueBytes = 256 << 20;
 
-// Headers that change what a write means must not be ignored.
-std::optional<ApiError> RefusalOfHeaders(const rpc::HttpMessage& request) {
-  const bool is_post = request.method == "POST";
-  if (!is_post && request.method != "PUT") return std::nullopt;
-  if (request.Header("content-range")) {
-    return ToApiError(400, "Content-Range is not supported; send the whole body");
-  }
-  if (is_post && (request.Header("if-match") || request.Header("if-none-match"))) {
-    return ToApiError(400,
-                      "If-Match and If-None-Match apply to one key; a transaction takes "
-                      "\"conditions\"");
-  }
-  return std::nullopt;
-}
+// What all requests for data share.
+struct DataResources {
+  explicit DataResources(const Services& services)
+      : json_thread(services.clock, services.metrics),
+        values(std::make_shared<MemoryBudget>(
+            kMostHeldValueBytes, "values",
+            &services.metrics->AddGauge(
+                "flotilla_web_batch_value_bytes",
+                "Values that batches, transactions and scans have read and still hold"))),
+        lines(std::make_shared<MemoryBudget>(
+            data::kMostImportLineBytes, "long lines",
+            &services.metrics->AddGauge("flotilla_web_import_line_bytes",
+                                        "Bytes reserved for long lines of imports"))) {}
 
-void ServeData(const CallPtr& call, Space space, DataHandler handler, data::JsonThread* json_thread,
-               data::ValueBudget* values) {
+  data::JsonThread json_thread;
+  const std::shared_ptr<MemoryBudget> values;
+  const std::shared_ptr<MemoryBudget> lines;
+};
+
+void ServeData(const CallPtr& call, Space space, DataHandler handler, DataResources& resources) {
   const Keyspace& keyspace = call->keyspace();
-  if (const auto refusal = RefusalOfHeaders(call->request())) return call->Fail(*refusal);
+  const rpc::HttpMessage& request = call->request();
+  // Its author may mean it as a condition, or as a list of keys.
+  if (request.method != "PUT" && request.method != "POST" && !request.body.empty()) {
+    return call->Fail(absl::InvalidArgumentError(
+        request.method + " takes no body; to send keys or conditions, POST a batch"));
+  }
   if (space == Space::kTxn && !keyspace.transactions.ok()) {
     return call->Fail(keyspace.transactions.status());
   }
   const size_t prefix_bytes = keyspace.regions->codec().ToRequestKey("").size();
-  const absl::Status status =
-      handler({call, {space, client::kMaxKeyBytes - prefix_bytes}, json_thread, values});
+  const absl::Status status = handler({call,
+                                       {space, client::kMaxKeyBytes - prefix_bytes},
+                                       &resources.json_thread,
+                                       resources.values.get(),
+                                       resources.lines.get()});
   if (!status.ok()) call->Fail(status);
 }
 
 }  // namespace
 
 void AddDataRoutes(Router& router, const Services& services) {
-  const auto json_thread = std::make_shared<data::JsonThread>(services.clock, services.metrics);
-  const auto values = std::make_shared<data::ValueBudget>(kMostHeldValueBytes, services.metrics);
-  router.AtStop([json_thread] { json_thread->Stop(); });
+  const auto resources = std::make_shared<DataResources>(services);
+  router.AtStop([resources] { resources->json_thread.Stop(); });
   for (const Space space : {Space::kRaw, Space::kTxn}) {
     const auto add = [&](Route route, DataHandler handler) {
       route.opens_keyspace = true;
-      router.Add(std::move(route), [space, handler, json_thread, values](const CallPtr& call) {
-        ServeData(call, space, handler, json_thread.get(), values.get());
+      route.takes_preconditions = route.path.ends_with("{key...}");
+      router.Add(std::move(route), [space, handler, resources](const CallPtr& call) {
+        ServeData(call, space, handler, *resources);
       });
     };
     const std::string keys = space == Space::kRaw ? "/raw" : "/txn";

@@ -29,7 +29,8 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
   PageScan(Request request, Arguments arguments, Cursor cursor)
       : request_(std::move(request)),
         arguments_(std::move(arguments)),
-        cursor_(std::move(cursor)) {}
+        cursor_(std::move(cursor)),
+        share_(*request_.values) {}
 
   void Start() {
     if (request_.keys.space == Space::kRaw) return Read();
@@ -95,14 +96,23 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
     }
     if (bytes_ >= kMostPageBytes) return End(/*has_more=*/true);
     if (rows.size() < asked_) return End(/*has_more=*/false);
-    Read();
+    if (HoldPage()) Read();
+  }
+
+  size_t PageCost() const { return bytes_ + page_.size() * kRecordOverheadBytes; }
+
+  // False: there is no room for it, and the request has failed.
+  bool HoldPage() {
+    const absl::Status status = share_.Resize(PageCost());
+    if (!status.ok()) request_.call->Fail(status);
+    return status.ok();
   }
 
   void End(bool has_more) {
     snapshot_.reset();
+    if (!HoldPage()) return;
     const absl::Status status = request_.json_thread->TryRun(
-        bytes_ + page_.size() * kRecordOverheadBytes,
-        [self = shared_from_this(), has_more] { self->Respond(has_more); });
+        PageCost(), [self = shared_from_this(), has_more] { self->Respond(has_more); });
     if (!status.ok()) request_.call->Fail(status);
   }
 
@@ -126,6 +136,7 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
   // After the records of page_.
   Cursor cursor_;
   std::optional<client::Snapshot> snapshot_;
+  MemoryBudget::Share share_;
   client::TimedPairs page_;
   size_t bytes_ = 0;
   // Rows of the read in flight.

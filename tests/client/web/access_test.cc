@@ -127,7 +127,7 @@ TEST(AccessTest, EachPortOfAHostHasItsOwnCookie) {
 TEST(AccessTest, RevocationEndsStreamsOfThatTokenOnly) {
   const TestServer server(&AddGuardedRoutes, {.login = true});
   const auto head = [&](const std::string& line, Role role) {
-    return line + " HTTP/1.1\r\nAuthorization: Bearer " + server.token(role) + "\r\n";
+    return line + " HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer " + server.token(role) + "\r\n";
   };
   rpc::RawConnection revoked(server.port());
   rpc::RawConnection kept(server.port());
@@ -244,6 +244,75 @@ TEST(AccessTest, PagesOfOtherOriginsAreRefusedAlsoWithoutTokens) {
   EXPECT_EQ(preflight.status, 405);
   EXPECT_EQ(preflight.Header("access-control-allow-origin"), "");
   EXPECT_EQ(server.Send("GET", "/api/session").Json()["role"], "admin");
+}
+
+TEST(AccessTest, BehindAProxyOnlyThePublicNameAndPortAreTheOwnOrigin) {
+  TestServerOptions options;
+  options.web.allowed_hosts = {"kv.example.com", "*.example.org", "*.example.net:8080"};
+  const TestServer server(&AddGuardedRoutes, options);
+  const std::tuple<const char*, Headers, int> cases[] = {
+      // The proxy replaces Host.
+      {"http://a.example.org", {}, 200},
+      {"http://a.example.org", {{"Host", "upstream"}}, 200},
+      {"http://a.example.org:81", {}, 403},
+      {"http://aexample.org", {}, 403},
+      // It passes the name on, without the port.
+      {"http://a.example.net:8080", {{"Host", "a.example.net"}}, 200},
+      {"http://b.example.net:8080", {{"Host", "a.example.net"}}, 403},
+      {"http://b.example.org", {{"Host", "a.example.org"}}, 403},
+      {"http://b.example.org", {{"Host", "kv.example.com"}}, 403},
+      {"http://b.example.org", {{"X-Forwarded-Host", "proxy"}}, 403},
+      {"http://kv.example.com:81", {{"Host", "kv.example.com"}}, 403},
+      {"http://kv.example.com:81", {{"Host", "kv.example.com"}, {"X-Forwarded-Port", "81"}}, 200},
+      {"http://proxy", {{"X-Forwarded-Host", "proxy:80, inner:81"}}, 200},
+      {"https://proxy", {{"X-Forwarded-Host", "proxy:80"}}, 403}};
+  for (auto [origin, headers, status] : cases) {
+    headers.emplace_back("Origin", origin);
+    EXPECT_EQ(server.Send("PUT", "/thing", "", headers).status, status)
+        << ::testing::PrintToString(headers);
+  }
+  EXPECT_THAT(server.Send("PUT", "/thing", "", {{"Origin", "http://proxy:81"}}).ErrorMessage(),
+              HasSubstr("--allow-host proxy:81"));
+}
+
+TEST(AccessTest, PagesOfListedOriginsUseTheApiWithATokenButNotWithTheCookie) {
+  TestServerOptions options{.login = true};
+  options.web.allowed_origins = {"https://App.example.com:443/", "http://*.example.org:5173"};
+  const TestServer server(&AddGuardedRoutes, options);
+  const auto from = [&](const char* origin, const char* method, Headers headers,
+                        const std::string& body = "") {
+    headers.insert(headers.end(), {{"Origin", origin}, {"Sec-Fetch-Site", "same-site"}});
+    return server.Send(method, "/thing", body, headers);
+  };
+  const Headers preflight = {{"Access-Control-Request-Method", "PUT"},
+                             {"Access-Control-Request-Headers", "authorization,if-match"}};
+  const Headers cookie = LogIn(server, server.token(Role::kWrite), {});
+  for (const char* origin : {"https://app.example.com", "http://a.example.org:5173"}) {
+    EXPECT_EQ(from(origin, "OPTIONS", preflight).Header("access-control-allow-headers"),
+              "authorization,if-match");
+    const std::pair<Reply, int> replies[] = {
+        {from(origin, "OPTIONS", preflight), 204},
+        {from(origin, "PUT", server.As(Role::kWrite)), 200},
+        {from(origin, "PUT", server.As(Role::kRead)), 403},
+        {from(origin, "PUT", cookie), 401},
+        {from(origin, "PUT", server.As(Role::kWrite), std::string(2 << 20, 'x')), 413}};
+    for (const auto& [reply, status] : replies) {
+      EXPECT_EQ(reply.status, status);
+      EXPECT_EQ(reply.Header("access-control-allow-origin"), origin);
+      EXPECT_THAT(reply.Header("access-control-expose-headers"), HasSubstr("ETag"));
+      EXPECT_EQ(reply.Header("access-control-allow-credentials"), "");
+      EXPECT_EQ(reply.Header("vary"), "Origin");
+    }
+  }
+  for (const char* origin : {"http://app.example.com", "https://app.example.com:8443", "null",
+                             "https://app.example.com.example.net", "http://example.org:5173"}) {
+    for (const Reply& reply :
+         {from(origin, "OPTIONS", preflight), from(origin, "PUT", server.As(Role::kWrite))}) {
+      EXPECT_EQ(reply.status, 403) << origin;
+      EXPECT_EQ(reply.Header("access-control-allow-origin"), "") << origin;
+    }
+  }
+  EXPECT_EQ(from("https://app.example.com", "GET", {{"Host", "example.net"}}).status, 403);
 }
 
 TEST(AccessTest, TheCertificateIsRenewedAndItsNamesAreHosts) {

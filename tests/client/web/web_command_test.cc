@@ -83,6 +83,9 @@ TEST(WebCommandTest, OtherAddressesThanLoopbackRequireTlsAndTokens) {
       {{"--insecure", "--tokens", pki.Path("fifo")}, "is a pipe"},
       {{"--insecure", "--tokens", ""}, "the path is empty"},
       {{"--insecure", "--allow-host", "a b"}, "--allow-host"},
+      {{"--insecure", "--allow-origin", "*"}, "is not an origin"},
+      {{"--insecure", "--allow-origin", "app.example.com"}, "is not an origin"},
+      {{"--insecure", "--allow-origin", "https://app.example.com/page"}, "is not an origin"},
       {{"--insecure", "--tls-cert", files.cert}, "TLS requires three files"},
       {{tokens, cert, key}, "in use"},
       {{"--insecure"}, "in use"}};

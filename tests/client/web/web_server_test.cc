@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "client/web/assets.h"
-#include "common/rpc/http_encoding.h"
+#include "common/rpc/http_compression.h"
 #include "tests/client/web/test_server.h"
 #include "tests/common/rpc/raw_connection.h"
 #include "tests/support/await.h"
@@ -107,6 +107,56 @@ TEST(WebServerTest, BlockedWorkersDelayNeitherDataNorHealthChecks) {
   EXPECT_THAT(admin.ReceiveAll(), EndsWith("released\n"));
 }
 
+TEST(WebServerTest, LargeBodiesWaitUntilOthersAreServed) {
+  const rpc::Box<std::vector<CallPtr>> held;
+  TestServerOptions options;
+  options.web.max_served_body_bytes = 1 << 20;
+  options.web.client.timeout = std::chrono::hours(1);
+  const TestServer server(
+      [&](Router& router, const Services&) {
+        router.Add({.method = "PUT", .path = "/hold"}, [held](const CallPtr& call) {
+          held.Update([&](auto& calls) { calls.push_back(call); });
+        });
+        router.Add({.method = "PUT", .path = "/echo"},
+                   [](const CallPtr& call) { call->Respond({.body = call->TakeBody()}); });
+      },
+      options);
+  const auto await_one = [&] {
+    return held.WaitUntil([](auto& calls) { return calls.size() == 1; });
+  };
+  const auto put = [](rpc::RawConnection& connection, const std::string& header,
+                      const std::string& body) {
+    return connection.Send("PUT /hold HTTP/1.0\r\n" + header +
+                           "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body);
+  };
+  const std::string large(600'000, 'x');
+  rpc::RawConnection first(server.port());
+  rpc::RawConnection second(server.port());
+  ASSERT_TRUE(put(first, "", large) && await_one());
+  ASSERT_TRUE(put(second, "Content-Encoding: gzip\r\n", rpc::Deflater().Finish(large)));
+  EXPECT_EQ(server.Send("PUT", "/echo", "small").body, "small");
+  EXPECT_THAT(server.Send("GET", "/metrics").body, HasSubstr("\nflotilla_web_body_bytes 600000\n"));
+  for (rpc::RawConnection* connection : {&first, &second}) {
+    ASSERT_TRUE(await_one());
+    held.Update([&](auto& calls) {
+      calls.front()->Respond({.body = calls.front()->TakeBody() == large ? "same" : "other"});
+      calls.clear();
+    });
+    EXPECT_THAT(connection->ReceiveAll(), EndsWith("same"));
+  }
+}
+
+TEST(WebServerTest, AChangeRefusesParametersAndHeadersThatItWouldIgnore) {
+  const TestServer server([](Router& router, const Services&) {
+    router.Add({.method = "POST", .path = "/change"},
+               [](const CallPtr& call) { call->Respond({}); });
+  });
+  EXPECT_EQ(server.Send("POST", "/change?keyspace=a").status, 200);
+  EXPECT_EQ(server.Send("POST", "/change?keyspace=a&keyspace=b").status, 400);
+  EXPECT_EQ(server.Send("POST", "/change?dry_run").status, 400);
+  EXPECT_EQ(server.Send("POST", "/change", "", {{"If-Match", "*"}}).status, 400);
+}
+
 TEST(WebServerTest, EventStreamsAreLimitedAndEndWithTheServer) {
   TestServerOptions options;
   options.web.max_streams = 1;
@@ -134,7 +184,7 @@ TEST(WebServerTest, EventStreamsAreLimitedAndEndWithTheServer) {
            std::string::npos;
   }));
   rpc::RawConnection open(server.port());
-  ASSERT_TRUE(open.Send("GET /events HTTP/1.1\r\n\r\n"));
+  ASSERT_TRUE(open.Send("GET /events HTTP/1.1\r\nHost: h\r\n\r\n"));
   ASSERT_THAT(open.ReceiveUntil("tick"), StartsWith("HTTP/1.1 200"));
   EXPECT_THAT(listen().ErrorMessage(), HasSubstr("1 streams are open"));
   server.web().Stop();
@@ -163,6 +213,8 @@ TEST(WebServerTest, StartsWhileTheClusterIsDownAndConnectsLater) {
                            .awaits_cluster = false});
   EXPECT_EQ(server.Send("GET", "/health").status, 200);
   EXPECT_EQ(server.Send("GET", "/ready").status, 503);
+  EXPECT_EQ(server.Send("OPTIONS", "/ready").status, 503);
+  EXPECT_EQ(server.Send("OPTIONS", "/").status, 200);
   EXPECT_EQ(server.Send("PUT", "/keys/a", "v").ErrorMessage(),
             "the cluster is unavailable: connection refused");
   is_up.Set(true);
@@ -228,7 +280,8 @@ TEST(AssetsTest, FilesHaveTypesTagsAndACompressedForm) {
   const std::string etag = get("/a/b.js").headers.at(0).second;
   EXPECT_EQ(get("/a/b.js", {{"if-none-match", etag}}).status, 304);
   EXPECT_EQ(get("/", {{"if-none-match", etag}}).status, 200);
-  EXPECT_EQ(get("/a/b.js", {{"accept-encoding", "br, gzip"}}).body, rpc::Gzip(script));
+  EXPECT_EQ(rpc::Inflate(get("/a/b.js", {{"accept-encoding", "br, gzip"}}).body, 2000).value(),
+            script);
   EXPECT_EQ(get("/", {{"accept-encoding", "gzip"}}).body, "<p>") << "it would grow";
 }
 

@@ -38,7 +38,7 @@ class HttpExchangeTest : public ::testing::Test, public HttpService {
     was_gate_open_.Set(passed.Get());
     served_.Update([&](auto& served) { served.push_back(std::move(exchange)); });
   }
-  HttpResponse Describe(const HttpError& error) override {
+  HttpResponse Describe(const HttpError& error, const HttpMessage&) override {
     return {error.status, "refused: " + error.message};
   }
 
@@ -58,7 +58,8 @@ class HttpExchangeTest : public ::testing::Test, public HttpService {
     });
     return next;
   }
-  Exchange Ask(RawConnection& connection, const std::string& request = "GET / HTTP/1.1\r\n\r\n") {
+  Exchange Ask(RawConnection& connection,
+               const std::string& request = "GET / HTTP/1.1\r\nHost: h\r\n\r\n") {
     EXPECT_TRUE(connection.Send(request));
     return Next();
   }
@@ -87,7 +88,8 @@ TEST_F(HttpExchangeTest, ResponsesComeLaterAndInAnyOrder) {
   Start();
   RawConnection first(port());
   RawConnection second(port());
-  const Exchange slow = Ask(first, "POST /a%2F?b HTTP/1.1\r\nX: y\r\nContent-Length: 2\r\n\r\nhi");
+  const Exchange slow =
+      Ask(first, "POST /a%2F?b HTTP/1.1\r\nHost: h\r\nX: y\r\nContent-Length: 2\r\n\r\nhi");
   EXPECT_EQ(slow->request().RawPath(), "/a%2F");
   EXPECT_EQ(slow->request().Header("x"), "y");
   EXPECT_EQ(slow->TakeBody(), "hi");
@@ -95,9 +97,10 @@ TEST_F(HttpExchangeTest, ResponsesComeLaterAndInAnyOrder) {
   Ask(second)->Respond({.body = "quick"});
   EXPECT_THAT(second.ReceiveUntil("quick"), EndsWith("quick"));
   slow->Respond({201, "slow", "text/plain", {{"A", "b"}, {"Split", "x\r\nInjected: y"}}});
-  EXPECT_EQ(first.ReceiveUntil("slow"),
-            "HTTP/1.1 201 Created\r\nContent-Type: text/plain\r\nA: b\r\nFixed: yes\r\n"
-            "Content-Length: 4\r\n\r\nslow");
+  EXPECT_THAT(first.ReceiveUntil("slow"),
+              ::testing::MatchesRegex(
+                  "HTTP/1.1 201 Created\r\nDate: [^\r]* GMT\r\nContent-Type: text/plain\r\n"
+                  "A: b\r\nFixed: yes\r\nContent-Length: 4\r\n\r\nslow"));
 }
 
 TEST_F(HttpExchangeTest, ARelayHoldsItsGateOnlyWhileItServesRequests) {
@@ -118,9 +121,10 @@ TEST_F(HttpExchangeTest, ARelayHoldsItsGateOnlyWhileItServesRequests) {
 TEST_F(HttpExchangeTest, AnExchangeThatIsOverCannotTouchTheNextOne) {
   Start();
   RawConnection connection(port());
-  const Exchange first = Ask(connection, "GET /1 HTTP/1.1\r\n\r\nGET /2 HTTP/1.1\r\n\r\n");
+  const Exchange first =
+      Ask(connection, "GET /1 HTTP/1.1\r\nHost: h\r\n\r\nGET /2 HTTP/1.1\r\nHost: h\r\n\r\n");
   // This one arrives while the first is served.
-  ASSERT_TRUE(connection.Send("GET /3 HTTP/1.1\r\nConnection: close\r\n\r\n"));
+  ASSERT_TRUE(connection.Send("GET /3 HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n"));
   first->Respond({.body = "one"});
   const Exchange second = Next();
   EXPECT_TRUE(first->is_closed());
@@ -131,7 +135,8 @@ TEST_F(HttpExchangeTest, AnExchangeThatIsOverCannotTouchTheNextOne) {
   second->Respond({.status = 204, .body = "again"});
   Next()->Respond({.body = "three"});
   const std::string all = connection.ReceiveAll();
-  EXPECT_THAT(all, ::testing::ContainsRegex("oneHTTP/1.1 204[^0-9]*HTTP/1.1 200.*three$"));
+  EXPECT_THAT(all,
+              ::testing::ContainsRegex("oneHTTP/1.1 204[^/]*/json[^0-9]*HTTP/1.1 200.*three$"));
   EXPECT_THAT(all, Not(HasSubstr("again")));
 }
 
@@ -142,14 +147,14 @@ TEST_F(HttpExchangeTest, TheServiceLimitsBodiesAndWordsRefusals) {
     EXPECT_TRUE(connection.Send(request));
     return connection.ReceiveAll();
   };
-  const std::string early =
-      response_to("POST / HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 11\r\n\r\n");
+  const std::string early = response_to(
+      "POST / HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 11\r\n\r\n");
   EXPECT_THAT(early, StartsWith("HTTP/1.1 413"));
   EXPECT_THAT(early, EndsWith("refused: the body has more than 10 bytes"));
-  EXPECT_THAT(response_to("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
+  EXPECT_THAT(response_to("POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
                           "6\r\nabcdef\r\n5\r\nabcde\r\n0\r\n\r\n"),
               StartsWith("HTTP/1.1 413"));
-  EXPECT_THAT(response_to("GET /" + std::string(20, 'a') + " HTTP/1.1\r\n\r\n"),
+  EXPECT_THAT(response_to("GET /" + std::string(20, 'a') + " HTTP/1.1\r\nHost: h\r\n\r\n"),
               EndsWith("refused: the path has more than 20 bytes"));
   EXPECT_TRUE(served_.Get().empty());
 }
@@ -168,7 +173,7 @@ TEST_F(HttpExchangeTest, AStreamIsChunkedAndKeepsTheConnection) {
   EXPECT_EQ(connection.ReceiveUntil("0\r\n\r\n"), "a\r\n0123456789\r\n0\r\n\r\n");
   EXPECT_TRUE(Happens(closed));
 
-  const Exchange head = Ask(connection, "HEAD / HTTP/1.1\r\n\r\n");
+  const Exchange head = Ask(connection, "HEAD / HTTP/1.1\r\nHost: h\r\n\r\n");
   head->BeginStream({.body = "hidden"});
   EXPECT_FALSE(head->WriteAndWait("hidden"));
   EXPECT_THAT(connection.ReceiveUntil("\r\n\r\n"), StartsWith("HTTP/1.1 200"));
@@ -205,8 +210,8 @@ TEST_F(HttpExchangeTest, WithoutChunksOnlyAnIncompleteStreamEndsWithAReset) {
 
 TEST_F(HttpExchangeTest, AClientThatSendsAllBeforeItReadsGetsTheRefusal) {
   Start({.request_timeout = std::chrono::hours(1)});
-  const std::string request =
-      fmt::format("POST / HTTP/1.1\r\nContent-Length: {}\r\n\r\n{}", huge_.size(), huge_);
+  const std::string request = fmt::format(
+      "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: {}\r\n\r\n{}", huge_.size(), huge_);
   RawConnection connection(port());
   EXPECT_TRUE(connection.Send(request));
   EXPECT_THAT(connection.ReceiveAll(), EndsWith("refused: the body has more than 10 bytes"));
@@ -269,7 +274,7 @@ TEST_F(HttpExchangeTest, OnlyAStalledClientTimesOut) {
   const Box<bool> closed = WatchClose(download);
   download->BeginStream({.body = huge_});
   RawConnection writer(port());
-  const Exchange upload = Ask(writer, "PUT / HTTP/1.1\r\nContent-Length: 1\r\n\r\n");
+  const Exchange upload = Ask(writer, "PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\n");
   EXPECT_TRUE(absl::IsCancelled(upload->ReadBodyAndWait().status()));
   EXPECT_TRUE(Happens(closed));
   EXPECT_TRUE(quiet->WriteAndWait("still here"));
@@ -278,10 +283,10 @@ TEST_F(HttpExchangeTest, OnlyAStalledClientTimesOut) {
 TEST_F(HttpExchangeTest, ABodyIsReadOnlyOnDemand) {
   Start({.max_request_bytes = 1 << 20});
   RawConnection connection(port());
-  const Exchange upload =
-      Ask(connection,
-          fmt::format("PUT / HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: {}\r\n\r\n",
-                      huge_.size()));
+  const Exchange upload = Ask(
+      connection,
+      fmt::format("PUT / HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: {}\r\n\r\n",
+                  huge_.size()));
   const Box<bool> sent;
   std::thread sender([&] {
     EXPECT_EQ(connection.ReceiveUntil("\r\n\r\n"), "HTTP/1.1 100 Continue\r\n\r\n");
@@ -304,7 +309,7 @@ TEST_F(HttpExchangeTest, BodyAndResponseStreamAtOnce) {
   Start();
   RawConnection connection(port());
   const Exchange both =
-      Ask(connection, "PUT / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n");
+      Ask(connection, "PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n");
   both->BeginStream({.body = both->ReadBodyAndWait().value()});
   EXPECT_THAT(connection.ReceiveUntil("ab\r\n"), EndsWith("2\r\nab\r\n"));
   ASSERT_TRUE(connection.Send("nonsense\r\n"));
@@ -315,7 +320,8 @@ TEST_F(HttpExchangeTest, BodyAndResponseStreamAtOnce) {
 TEST_F(HttpExchangeTest, ATruncatedBodyIsAnError) {
   Start();
   auto connection = std::make_unique<RawConnection>(port());
-  const Exchange upload = Ask(*connection, "PUT / HTTP/1.1\r\nContent-Length: 3\r\n\r\nab");
+  const Exchange upload =
+      Ask(*connection, "PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\n\r\nab");
   connection.reset();
   EXPECT_EQ(upload->ReadBodyAndWait().value(), "ab");
   EXPECT_TRUE(absl::IsCancelled(upload->ReadBodyAndWait().status()));
@@ -324,10 +330,11 @@ TEST_F(HttpExchangeTest, ATruncatedBodyIsAnError) {
 TEST_F(HttpExchangeTest, AnUnreadBodyIsNeverTakenForARequest) {
   Start();
   RawConnection connection(port());
-  Ask(connection, "PUT / HTTP/1.1\r\nContent-Length: 2\r\n\r\nab")->Respond({.body = "whole"});
+  Ask(connection, "PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\n\r\nab")
+      ->Respond({.body = "whole"});
   EXPECT_THAT(connection.ReceiveUntil("whole"), Not(HasSubstr("Connection: close")));
-  Ask(connection, "PUT / HTTP/1.1\r\nContent-Length: 18\r\n\r\n")->Respond({403, ""});
-  ASSERT_TRUE(connection.Send("GET / HTTP/1.1\r\n\r\n"));
+  Ask(connection, "PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 18\r\n\r\n")->Respond({403, ""});
+  ASSERT_TRUE(connection.Send("GET / HTTP/1.1\r\nHost: h\r\n\r\n"));
   EXPECT_THAT(connection.ReceiveAll(), HasSubstr("Connection: close"));
   EXPECT_TRUE(served_.Get().empty());
 }
@@ -362,6 +369,26 @@ TEST_F(HttpExchangeTest, TlsWithoutAuthoritiesAsksForNoCertificate) {
   client.Show(tls::Pki("stranger").Make("stranger"));
   EXPECT_TRUE(client.Ask("GET / HTTP/1.0\r\n\r\n").ends_with(body + "end"));
   responder.join();
+  server_.reset();
+}
+
+TEST_F(HttpExchangeTest, WithoutChunksOnlyACompleteStreamEndsWithCloseNotify) {
+  const tls::Pki pki("exchange");
+  const tls::Files files = pki.Issue("web");
+  metrics::Registry registry;
+  Start({.identity = std::make_shared<const tls::Identity>(
+             tls::Files{"", files.cert, files.key, /*has_ca=*/false}, &registry)});
+  for (const bool is_complete : {false, true}) {
+    std::thread responder([&] {
+      const Exchange stream = Next();
+      stream->BeginStream({.body = "first"});
+      is_complete ? stream->End() : stream->Abort();
+    });
+    TlsClient client(port());
+    client.Ask("GET / HTTP/1.0\r\n\r\n");
+    responder.join();
+    EXPECT_EQ(client.got_close_notify(), is_complete);
+  }
   server_.reset();
 }
 

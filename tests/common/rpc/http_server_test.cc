@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/rpc/http_encoding.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/common/rpc/raw_connection.h"
 #include "tests/support/await.h"
@@ -59,7 +60,7 @@ class HttpServerTest : public ::testing::Test {
   void OpenSlow(int count) {
     for (int i = 0; i < count; ++i) {
       slow_.push_back(std::make_unique<RawConnection>(server_->port()));
-      ASSERT_TRUE(slow_.back()->Send("GET /page HTTP/1.1\r\nA: "));
+      ASSERT_TRUE(slow_.back()->Send("GET /page HTTP/1.1\r\nHost: h\r\nA: "));
     }
   }
   [[nodiscard]] bool AwaitMetric(const std::string& line) {
@@ -121,10 +122,39 @@ TEST_F(HttpServerTest, LargePagesAreCompressedForClientsThatAskForIt) {
   const auto plain = client_->Get("/large");
   EXPECT_EQ(plain->body, page);
   EXPECT_FALSE(plain->has_header("Content-Encoding"));
+  EXPECT_EQ(plain->get_header_value("Vary"), "Accept-Encoding");
   const auto packed = client_->Get("/large", httplib::Headers{{"Accept-Encoding", "gzip, br"}});
   EXPECT_EQ(packed->get_header_value("Content-Encoding"), "gzip");
   EXPECT_EQ(packed->body, page);
   EXPECT_LT(std::stoi(packed->get_header_value("Content-Length")), 1000);
+}
+
+TEST_F(HttpServerTest, ResponsesAndRefusalsHaveADate) {
+  EXPECT_EQ(HttpDate(784'111'777'999), "Sun, 06 Nov 1994 08:49:37 GMT");
+  EXPECT_EQ(HttpDate(1'709'251'199'000), "Thu, 29 Feb 2024 23:59:59 GMT");
+  Make();
+  Start();
+  for (const auto& [request, status] :
+       {std::pair("GET /page HTTP/1.0\r\n\r\n", "200"),
+        {"GET /page HTTP/1.1\r\n\r\n", "400"},
+        {"POST /echo HTTP/1.0\r\nContent-Encoding: gzip\r\n\r\n", "415"},
+        {"GET http://evil.example/page HTTP/1.1\r\nHost: h\r\n\r\n", "403"}}) {
+    EXPECT_THAT(Converse(request),
+                AllOf(StartsWith(std::string("HTTP/1.1 ") + status), HasSubstr("\r\nDate: ")));
+  }
+}
+
+TEST_F(HttpServerTest, HealthChecksMayUseOptions) {
+  Make().Get("/ready", [](const HttpRequest&) { return HttpResponse{503, "starting"}; });
+  Start();
+  for (const auto& [path, status] : {std::pair("/", "200"),
+                                     {"*", "200"},
+                                     {"/health", "200"},
+                                     {"/ready", "503"},
+                                     {"/page", "405"}}) {
+    EXPECT_THAT(Converse(std::string("OPTIONS ") + path + " HTTP/1.0\r\n\r\n"),
+                StartsWith(std::string("HTTP/1.1 ") + status));
+  }
 }
 
 TEST_F(HttpServerTest, BodyOverTheLimitIsRefused) {
@@ -147,8 +177,9 @@ TEST_F(HttpServerTest, AConnectionServesManyRequests) {
   }
   // Also all at once.
   const std::string all = Converse(
-      "GET /page HTTP/1.1\r\n\r\nPOST /echo HTTP/1.1\r\nContent-Length: 3\r\n\r\nabc"
-      "GET /health HTTP/1.1\r\nConnection: close\r\n\r\n");
+      "GET /page HTTP/1.1\r\nHost: h\r\n\r\nPOST /echo HTTP/1.1\r\nHost: h\r\nContent-Length: "
+      "3\r\n\r\nabc"
+      "GET /health HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n");
   EXPECT_THAT(all, AllOf(HasSubstr("\r\n\r\npageHTTP/1.1 201 Created\r\n"),
                          HasSubstr("\r\n\r\nabcHTTP/1.1 200 OK\r\n"), ::testing::EndsWith("fine")));
 }
@@ -158,12 +189,14 @@ TEST_F(HttpServerTest, HeadChunksAndExpectations) {
   Start();
   const std::string head = Converse("HEAD /page HTTP/1.0\r\n\r\n");
   EXPECT_THAT(head, AllOf(HasSubstr("Content-Length: 4\r\n"), ::testing::EndsWith("\r\n\r\n")));
-  EXPECT_THAT(Converse("POST /echo HTTP/1.1\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n"
-                       "\r\n3\r\nabc\r\n0\r\n\r\n"),
-              ::testing::EndsWith("\r\n\r\nabc"));
+  EXPECT_THAT(
+      Converse(
+          "POST /echo HTTP/1.1\r\nHost: h\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n"
+          "\r\n3\r\nabc\r\n0\r\n\r\n"),
+      ::testing::EndsWith("\r\n\r\nabc"));
   RawConnection curl(server_->port());
-  ASSERT_TRUE(
-      curl.Send("POST /echo HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\n"));
+  ASSERT_TRUE(curl.Send(
+      "POST /echo HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\n"));
   EXPECT_EQ(curl.ReceiveUntil("\r\n\r\n"), "HTTP/1.1 100 Continue\r\n\r\n");
   ASSERT_TRUE(curl.Send("abc"));
   EXPECT_THAT(curl.ReceiveUntil("abc"), StartsWith("HTTP/1.1 201"));
@@ -175,8 +208,8 @@ TEST_F(HttpServerTest, ARefusedHeadHasNoBody) {
   Start();
   for (const auto& [request, status] :
        {std::pair("HEAD /page HTTP/1.1\r\nHost: evil.example\r\n\r\n", "403"),
-        {"HEAD /page HTTP/1.1\r\nContent-Length: 11\r\n\r\n", "413"},
-        {"HEAD /page HTTP/1.1\r\nmalformed\r\n\r\n", "400"},
+        {"HEAD /page HTTP/1.1\r\nHost: h\r\nContent-Length: 11\r\n\r\n", "413"},
+        {"HEAD /page HTTP/1.1\r\nHost: h\r\nmalformed\r\n\r\n", "400"},
         {"HEAD /nowhere HTTP/1.0\r\n\r\n", "404"}}) {
     EXPECT_THAT(Converse(request),
                 AllOf(StartsWith(std::string("HTTP/1.1 ") + status), HasSubstr("Content-Length: "),
@@ -196,7 +229,7 @@ TEST_F(HttpServerTest, ARequestHasOneDeadlineHoweverItsBytesDrip) {
   Make({.request_timeout = milliseconds(300)});
   Start();
   RawConnection slow(server_->port());
-  ASSERT_TRUE(slow.Send("GET /page HTTP/1.1\r\nA: "));
+  ASSERT_TRUE(slow.Send("GET /page HTTP/1.1\r\nHost: h\r\nA: "));
   slow.SetReceiveTimeout(milliseconds(20));
   std::string answer;
   // Each byte comes long before the time is over.
@@ -216,15 +249,15 @@ TEST_F(HttpServerTest, EndlessHeadersEndAtTheLimit) {
   Make();
   Start();
   RawConnection endless(server_->port());
-  ASSERT_TRUE(endless.Send("GET /health HTTP/1.1\r\n"));
+  ASSERT_TRUE(endless.Send("GET /health HTTP/1.1\r\nHost: h\r\n"));
   const std::string header = "A: " + std::string(1000, 'x') + "\r\n";
   // The server throws some away, so that the client reads why, and closes then.
   int sent = 0;
   while (sent < 100'000 && endless.Send(header)) ++sent;
   EXPECT_LT(sent, 20'000);
-  EXPECT_EQ(
-      Converse("GET /health HTTP/1.1\r\n" + header + std::string(32 << 10, 'x')).substr(0, 13),
-      "HTTP/1.1 431 ");
+  EXPECT_EQ(Converse("GET /health HTTP/1.1\r\nHost: h\r\n" + header + std::string(32 << 10, 'x'))
+                .substr(0, 13),
+            "HTTP/1.1 431 ");
 }
 
 TEST_F(HttpServerTest, AtTheLimitTheOldestThatStandsStillMakesRoom) {
@@ -261,7 +294,7 @@ TEST_F(HttpServerTest, HealthIsAnsweredWhileAllHandlersAreBusy) {
   }
   EXPECT_TRUE(refused.WaitUntil([](int count) { return count == 3; }));
   EXPECT_EQ(Ask("/health"), 200);
-  EXPECT_THAT(Converse("HEAD /hold HTTP/1.1\r\n\r\n"),
+  EXPECT_THAT(Converse("HEAD /hold HTTP/1.1\r\nHost: h\r\n\r\n"),
               AllOf(StartsWith("HTTP/1.1 503 "), ::testing::EndsWith("\r\n\r\n")));
   may_go_on.Set(true);
   for (std::thread& visitor : visitors) visitor.join();
@@ -279,7 +312,7 @@ TEST_F(HttpServerTest, ResponsesThatNobodyReadsDoNotFillTheMemory) {
   Start();
   for (int i = 0; i < 20; ++i) {
     slow_.push_back(std::make_unique<RawConnection>(server_->port()));
-    EXPECT_TRUE(slow_.back()->Send("GET /large HTTP/1.1\r\n\r\n"));
+    EXPECT_TRUE(slow_.back()->Send("GET /large HTTP/1.1\r\nHost: h\r\n\r\n"));
   }
   EXPECT_TRUE(made.WaitUntil([](int count) { return count >= 2; }));
   EXPECT_EQ(Ask("/health"), 200);

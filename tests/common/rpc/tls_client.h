@@ -77,6 +77,7 @@ class TlsClient {
     unsigned size = 0;
     SSL_get0_alpn_selected(connection.get(), &protocol, &size);
     protocol_.assign(reinterpret_cast<const char*>(protocol), size);
+    got_close_notify_ = (SSL_get_shutdown(connection.get()) & SSL_RECEIVED_SHUTDOWN) != 0;
     ERR_clear_error();
     close(socket);
     return answer;
@@ -85,6 +86,8 @@ class TlsClient {
   const std::string& protocol() const { return protocol_; }
   // Of the certificate that the server showed last.
   const std::vector<std::string>& server_names() const { return server_names_; }
+  // At the end of the last connection.
+  bool got_close_notify() const { return got_close_notify_; }
 
  private:
   // The preface of HTTP/2 and empty settings.
@@ -97,6 +100,7 @@ class TlsClient {
   const std::unique_ptr<SSL_CTX, tls::Freer<SSL_CTX_free>> context_;
   std::vector<std::string> server_names_;
   std::string protocol_;
+  bool got_close_notify_ = false;
 };
 
 }  // namespace flotilla::rpc

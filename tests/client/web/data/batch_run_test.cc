@@ -34,7 +34,8 @@ class TransactionRunTest : public ::testing::Test {
   }
 
   metrics::Registry registry_;
-  std::shared_ptr<ValueBudget> budget_ = std::make_shared<ValueBudget>(250'000, &registry_);
+  std::shared_ptr<MemoryBudget> budget_ = std::make_shared<MemoryBudget>(
+      250'000, "values", &registry_.AddGauge("flotilla_test_bytes", "Bytes"));
   client::testing::TxnWorld world_;
   Keyspace keyspace_;
 };
@@ -45,6 +46,41 @@ TEST_F(TransactionRunTest, ConditionsOnKeysThatAreOnlyReadExcludeWriteSkew) {
                                 R"({"conditions": [{"key": "b", "exists": false}],
                                     "operations": [{"op": "put", "key": "a", "value": "1"}]})"});
   EXPECT_NE(outcomes[0].value().is_applied, outcomes[1].value().is_applied);
+}
+
+TEST_F(TransactionRunTest, ConditionsOnACommonKeyCauseNoRetry) {
+  std::vector<std::string> requests(20);
+  for (size_t i = 0; i < requests.size(); ++i) {
+    requests[i] = R"({"conditions": [{"key": "a", "exists": false}],
+                      "operations": [{"op": "put", "value": "1", "key": "k)" +
+                  std::to_string(i) + R"("}]})";
+  }
+  for (const auto& outcome : RunAll(requests)) EXPECT_TRUE(outcome.value().is_applied);
+  EXPECT_EQ(world_.Sent<kvrpcpb::PrewriteRequest>().size(), requests.size());
+}
+
+TEST_F(TransactionRunTest, AConditionOnAWrittenKeyCommitsInOnePhase) {
+  RunAll({R"({"conditions": [{"key": "a", "exists": false}],
+              "operations": [{"op": "put", "key": "a", "value": "1"}]})"});
+  EXPECT_THAT(world_.TakeCalls(), ::testing::EndsWith("Get Tso Prewrite"));
+}
+
+TEST_F(TransactionRunTest, AKeyThatChangesDuringEveryCommitIsLockedInTheEnd) {
+  int writes = 0;
+  world_.fault = [&](const std::string& name) {
+    client::testing::TxnFault fault;
+    if (name != "Prewrite") return fault;
+    const auto request = world_.Sent<kvrpcpb::PrewriteRequest>().back();
+    if (request.min_commit_ts() != 0) return fault;
+    fault.after = [&] {
+      RunAll({R"({"operations": [{"op": "put", "key": "a", "value": )" + std::to_string(++writes) +
+              "}]}"});
+    };
+    return fault;
+  };
+  const auto outcomes = RunAll(
+      {R"({"operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "b", "value": "1"}]})"});
+  EXPECT_EQ(outcomes[0].value().values.at("a"), "3");
 }
 
 TEST_F(TransactionRunTest, GetsAreSerializedToo) {

@@ -7,6 +7,7 @@
 
 #include <set>
 #include <string>
+#include <thread>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
@@ -15,6 +16,8 @@
 #include "client/web/data/json_thread.h"
 #include "common/pdclient/waiter.h"
 #include "tests/client/web/test_server.h"
+#include "tests/common/rpc/raw_connection.h"
+#include "tests/support/await.h"
 
 namespace flotilla::web::testing {
 namespace {
@@ -168,6 +171,37 @@ TEST_F(DataRoutesTest, AnExportThatFailsHalfwayEndsInAnErrorAndIsNotTerminated) 
   EXPECT_EQ(server_.Send("GET", "/export/raw").status, 0);
   ScriptAfter(0, Failure(absl::InvalidArgumentError("broken")));
   EXPECT_EQ(server_.Send("GET", "/export/raw").status, 400);
+}
+
+TEST_F(DataRoutesTest, ACompressedExportThatFailsHasItsErrorAndNoEnd) {
+  ASSERT_EQ(server_.Send("POST", "/import/raw", LargeLines(150)).status, 200);
+  ScriptAfter(12, Failure(absl::InvalidArgumentError("broken")));
+  const Reply partial = server_.Stream("/export/raw", [](const std::string&) { return false; },
+                                       {{"Accept-Encoding", "gzip"}});
+  EXPECT_EQ(partial.Header("content-encoding"), "gzip");
+  EXPECT_TRUE(partial.body.ends_with("broken\"}}\n"));
+}
+
+TEST_F(DataRoutesTest, OnlyOneImportAtATimeReadsALongLine) {
+  const std::string line = R"({"key":"k","value":")" + std::string(2'300'000, 'v') + "\"}\n";
+  const std::string head =
+      "POST /import/raw HTTP/1.0\r\nContent-Length: " + std::to_string(line.size()) + "\r\n\r\n";
+  const auto has_metric = [this](const std::string& text) {
+    return server_.Send("GET", "/metrics").body.find(text) != std::string::npos;
+  };
+  rpc::RawConnection first(server_.port());
+  ASSERT_TRUE(first.Send(head + line.substr(0, line.size() - 1)));
+  ASSERT_TRUE(Await(rpc::kTestDeadline, [&] { return !has_metric("import_line_bytes 0\n"); }));
+  rpc::RawConnection second(server_.port());
+  std::thread sender([&] { EXPECT_TRUE(second.Send(head + line)); });
+  EXPECT_TRUE(Await(rpc::kTestDeadline, [&] { return has_metric("flotilla_web_streams 2\n"); }));
+  // Short lines do not wait.
+  EXPECT_EQ(server_.Send("POST", "/import/raw", LargeLines(30)).status, 200);
+  EXPECT_EQ(server_.Send("GET", "/raw/k").status, 404);
+  EXPECT_TRUE(first.Send("\n"));
+  sender.join();
+  EXPECT_THAT(first.ReceiveAll(), HasSubstr(R"({"written":1})"));
+  EXPECT_THAT(second.ReceiveAll(), HasSubstr(R"({"written":1})"));
 }
 
 TEST_F(DataRoutesTest, ScansHaveTtlsWithStoresOfTheFirstRelease) {
