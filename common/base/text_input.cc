@@ -7,10 +7,12 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstdint>
 #include <cstring>
 #include <fstream>
 #include <limits>
 #include <sstream>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -82,7 +84,7 @@ class TextInput::Converter {
   Converter(const Converter&) = delete;
   Converter& operator=(const Converter&) = delete;
 
-  bool is_known() const { return handle_ != reinterpret_cast<iconv_t>(-1); }
+  bool is_known() const { return reinterpret_cast<intptr_t>(handle_) != -1; }
 
   // Takes what can be converted from the front of `in` and appends it to `out`. False: what is left
   // there is not of the encoding.
@@ -125,9 +127,9 @@ bool TextInput::Fill() {
   // Waits for a byte; what came with it is taken too.
   if (source_->peek() == std::istream::traits_type::eof()) {
     if (source_->bad()) {
-      status_ =
-          absl::DataLossError(absl::StrCat("cannot be read to its end", errno == 0 ? "" : ": ",
-                                           errno == 0 ? "" : std::strerror(errno)));
+      status_ = absl::DataLossError(
+          absl::StrCat("cannot be read to its end", errno == 0 ? "" : ": ",
+                       errno == 0 ? "" : std::generic_category().message(errno)));
     }
     return false;
   }
@@ -223,7 +225,7 @@ absl::Status CheckReadable(const std::string& path) {
   }
   if (access(path.c_str(), R_OK) == 0) return absl::OkStatus();
   return absl::FailedPreconditionError(
-      absl::StrCat(path, ": cannot be read: ", std::strerror(errno)));
+      absl::StrCat(path, ": cannot be read: ", std::generic_category().message(errno)));
 }
 
 absl::StatusOr<std::string> ReadTextFile(const std::string& path, size_t max_bytes) {

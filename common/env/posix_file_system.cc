@@ -11,6 +11,7 @@
 #include <system_error>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "common/base/status_macros.h"
 
@@ -155,7 +156,7 @@ absl::Status PosixFileSystem::CloseDirsToOthers(const std::string& dir) {
   using std::filesystem::perms;
   ASSIGN_OR_RETURN(const std::vector<std::string> names, List(dir));
   for (const std::string& name : names) {
-    const std::string path = dir + "/" + name;
+    const std::string path = absl::StrCat(dir, "/", name);
     std::error_code error;
     const std::filesystem::file_status status = std::filesystem::symlink_status(path, error);
     if (error || status.type() != std::filesystem::file_type::directory) continue;

@@ -115,7 +115,8 @@ void SegmentIndex::Place(const StoredChange& change, Group& group) {
   }
   const uint64_t offset = change.first - group.first;
   places.resize(std::max<uint64_t>(places.size(), offset + change.entries.size()));
-  std::copy(change.entries.begin(), change.entries.end(), places.begin() + offset);
+  std::copy(change.entries.begin(), change.entries.end(),
+            places.begin() + static_cast<ptrdiff_t>(offset));
 }
 
 uint64_t SegmentIndex::Truncate(const raft::EntryId& position, Group& group) {

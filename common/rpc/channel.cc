@@ -5,6 +5,8 @@
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/support/channel_arguments.h>
 
+#include <algorithm>
+#include <climits>
 #include <utility>
 
 #include "absl/strings/cord.h"
@@ -37,20 +39,23 @@ std::shared_ptr<grpc::Channel> Connect(const std::string& address, const Channel
   grpc::ChannelArguments arguments;
   // Without the filters that we do not use (compression, size limits, tracing) a call costs less;
   // deadlines are one of them and are asked for.
+  const auto set_millis = [&arguments](const char* name, env::Duration duration) {
+    arguments.SetInt(name, static_cast<int>(std::min<int64_t>(env::Millis(duration), INT_MAX)));
+  };
   arguments.SetInt(GRPC_ARG_MINIMAL_STACK, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_DEADLINE_CHECKS, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
   arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, options.probes_bandwidth ? 1 : 0);
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, env::Millis(options.keepalive_interval));
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, env::Millis(options.keepalive_timeout));
+  set_millis(GRPC_ARG_KEEPALIVE_TIME_MS, options.keepalive_interval);
+  set_millis(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, options.keepalive_timeout);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
-  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, env::Millis(options.reconnect_first));
-  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, env::Millis(options.reconnect_max));
+  set_millis(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, options.reconnect_first);
+  set_millis(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, options.reconnect_max);
   // Despite its name not a backoff, but the timeout of an attempt.
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, env::Millis(attempt));
+  set_millis(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, attempt);
   // A name is looked up again when the connection breaks; no proxy, no service configuration from
   // DNS: what is dialled is what was asked for.
-  arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, env::Millis(kRenewAfter));
+  set_millis(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, kRenewAfter);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
   // Each channel has a connection of its own: one that another channel of the process had to an

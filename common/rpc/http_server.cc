@@ -116,7 +116,7 @@ class HttpServer::Impl {
   bool started_ = false;
 };
 
-HttpServer::HttpServer(HttpServerOptions options) : impl_(std::make_unique<Impl>(options)) {}
+HttpServer::HttpServer(const HttpServerOptions& options) : impl_(std::make_unique<Impl>(options)) {}
 
 HttpServer::~HttpServer() { Stop(); }
 

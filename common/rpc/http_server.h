@@ -92,7 +92,7 @@ struct HttpServerOptions {
 
 class HttpServer {
  public:
-  explicit HttpServer(HttpServerOptions options);
+  explicit HttpServer(const HttpServerOptions& options);
   // Stops first.
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
