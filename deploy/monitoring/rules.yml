@@ -97,7 +97,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Garbage collection is {{ $value | humanizeDuration }} behind its retention"
+          summary: "Garbage collection is {{ $value | humanizeDuration }} behind its retention{{ range query \"flotilla_pd_gc_held_back == 1\" }}, cause: {{ .Labels.cause }}{{ end }}"
       - alert: FlotillaDiskSlow
         expr: max by (instance) (flotilla_raftlog_slow_score) >= 80 or histogram_quantile(0.99, sum by (le, instance) (rate(flotilla_raftlog_write_seconds_bucket[5m]))) > 0.5
         for: 5m

@@ -3,13 +3,16 @@
 #include <algorithm>
 #include <limits>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/base/status_macros.h"
 #include "pd/api/audit.h"
 #include "pd/gc/gc_rules.h"
 #include "pd/meta/gc_driver.h"
+#include "pd/meta/gc_status.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_reader.h"
 
@@ -20,28 +23,48 @@ namespace {
 constexpr uint32_t kNullKeyspace = 0xFFFFFFFF;
 constexpr char kGcWorker[] = "gc_worker";
 
-// NotFound: the scope names a keyspace that does not exist.
-absl::Status CheckScope(const MetaStore& store, const pdpb::KeyspaceScope& scope) {
-  if (scope.keyspace_case() == pdpb::KeyspaceScope::KEYSPACE_NOT_SET ||
-      scope.keyspace_id() == kNullKeyspace) {
+enum class ScopeUse { kRead, kBarrier, kAdvance };
+
+// NotFound: the scope names a keyspace that does not exist. InvalidArgument: the request is meant
+// for one keyspace, but would affect all.
+template <typename Request>
+absl::Status CheckScope(const MetaStore& store, const Request& request, ScopeUse use) {
+  const pdpb::KeyspaceScope& scope = request.keyspace_scope();
+  // An empty scope is keyspace 0: older clients do not send a zero.
+  if (!request.has_keyspace_scope() || scope.keyspace_id() == kNullKeyspace)
+    return absl::OkStatus();
+  if (!scope.GetReflection()->GetUnknownFields(scope).empty()) {
+    return absl::InvalidArgumentError("a keyspace scope is supported only as a keyspace id");
+  }
+  const auto keyspace = MustRead(store.reader().Keyspace(scope.keyspace_id()));
+  if (!keyspace.has_value()) {
+    return absl::NotFoundError(absl::StrCat("keyspace ", scope.keyspace_id(), " does not exist"));
+  }
+  // Release 0.2.0 created keyspaces whose clients expect barriers with names of their own.
+  const bool shares_barriers = CheckSharesSafePoints(keyspace->config()).ok();
+  if (use == ScopeUse::kRead || (use == ScopeUse::kBarrier && shares_barriers)) {
     return absl::OkStatus();
   }
-  if (MustRead(store.reader().Keyspace(scope.keyspace_id())).has_value()) return absl::OkStatus();
-  return absl::NotFoundError(absl::StrCat("keyspace ", scope.keyspace_id(), " does not exist"));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "keyspace-level GC (gc_management_type=keyspace_level) is not supported: keyspace ",
+      keyspace->name(),
+      " shares its safe points and barriers with all others. Send the request without a keyspace "
+      "if it is meant for all of them"));
 }
 
-void Describe(const meta::v1::GcBarrier& barrier, int64_t now_ms, pdpb::GCBarrierInfo* info) {
-  info->set_barrier_id(barrier.barrier_id());
-  info->set_barrier_ts(barrier.barrier_ts());
-  info->set_ttl_seconds(BarrierTtlSeconds(barrier, now_ms));
-}
+template <typename Request>
+constexpr ScopeUse kScopeUseOf = std::is_same_v<Request, pdpb::SetGCBarrierRequest> ||
+                                         std::is_same_v<Request, pdpb::DeleteGCBarrierRequest>
+                                     ? ScopeUse::kBarrier
+                                     : ScopeUse::kAdvance;
 
-void FillBarrier(const std::string& id, uint64_t ts, int64_t expires_at_ms,
-                 meta::v1::Command& command) {
+void FillBarrier(const LeaderState& state, const pdpb::RequestHeader& caller, const std::string& id,
+                 uint64_t ts, int64_t expires_at_ms, meta::v1::Command& command) {
   meta::v1::GcBarrier* barrier = command.mutable_set_gc_barrier()->mutable_barrier();
   barrier->set_barrier_id(id);
   barrier->set_barrier_ts(ts);
   barrier->set_expires_at_ms(expires_at_ms);
+  if (state.version.load() >= kRelease0_3) barrier->set_caller(CallerText(caller));
 }
 
 // The service that holds the transaction safe point where it is: a barrier just there, else GC.
@@ -76,7 +99,49 @@ absl::Status CheckRun(const LeaderState& state, const gc::v1::RunRequest& reques
                                                  least_ms / 1000, " to ", most_ms / 1000, " s"));
 }
 
+struct RunPlan {
+  env::Duration retention{0};
+  uint64_t target = 0;
+  // What keeps the target older than the operator may expect, in words.
+  std::string blocker;
+};
+
+RunPlan PlanRun(const LeaderState& state, const meta::v1::GcState& points,
+                const gc::v1::RunRequest& request) {
+  const GcConfig config = state.directives.Get()->config.gc;
+  const meta::v1::GcApplication& application = points.application();
+  RunPlan plan;
+  plan.retention = config.retention;
+  if (request.resume()) return plan;
+  if (request.retention_ms() != 0) {
+    plan.retention = std::chrono::milliseconds(static_cast<int64_t>(request.retention_ms()));
+  } else if (YieldMillis(state, config, application) != 0) {
+    plan.retention = std::max<env::Duration>(config.retention,
+                                             std::chrono::milliseconds(application.retention_ms()));
+    plan.blocker = absl::StrCat("the retention of ", application.retention_ms() / 1000,
+                                " s of the application at ", application.caller());
+  }
+  if (!ReadersDelay(state, config).has_value()) {
+    plan.blocker = "stores that have not reported their readers to this PD leader; retry in 20 s";
+    return plan;
+  }
+  const GcTarget target = FindGcTarget(state, config, plan.retention);
+  plan.target = target.timestamp;
+  if (target.reader.has_value()) {
+    plan.blocker =
+        absl::StrCat("a reader of timestamp ", target.reader->timestamp(), " on store ",
+                     target.reader->store_id(), target.reader->caller().empty() ? "" : ", from ",
+                     target.reader->caller());
+  }
+  return plan;
+}
+
 }  // namespace
+
+std::string CallerText(const pdpb::RequestHeader& header) {
+  return absl::StrCat(header.caller_id(), header.caller_id().empty() ? "" : " at ",
+                      header.caller_component());
+}
 
 absl::Status CheckSafePoint(const MetaStore& store, const env::Clock& clock, uint64_t timestamp) {
   const int64_t handed_out_ms = MustRead(store.reader().Cluster()).tso_limit_ms();
@@ -87,7 +152,7 @@ void GcApi::GetGCState(const pdpb::GetGCStateRequest& request, pdpb::GetGCStateR
                        rpc::Done done) {
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
-  if (absl::Status status = CheckScope(*store_, request.keyspace_scope()); !status.ok()) {
+  if (absl::Status status = CheckScope(*store_, request, ScopeUse::kRead); !status.ok()) {
     return FinishWithError(status, response->mutable_header(), std::move(done));
   }
   const MetaReader reader = store_->reader();
@@ -100,7 +165,8 @@ void GcApi::GetGCState(const pdpb::GetGCStateRequest& request, pdpb::GetGCStateR
   if (!request.exclude_gc_barriers()) {
     const int64_t now_ms = clock_->WallMillis();
     for (const meta::v1::GcBarrier& barrier : MustRead(reader.Barriers())) {
-      if (!IsBarrierExpired(barrier, now_ms)) Describe(barrier, now_ms, answer->add_gc_barriers());
+      if (!IsBarrierExpired(barrier, now_ms))
+        DescribeBarrier(barrier, now_ms, answer->add_gc_barriers());
     }
   }
   // There are no barriers beyond those of the one shared pair of safe points.
@@ -113,10 +179,10 @@ void GcApi::Change(const Request& request, Response* response, rpc::Done done, F
                    Describe describe) {
   auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
-  absl::Status status = CheckScope(*store_, request.keyspace_scope());
+  absl::Status status = CheckScope(*store_, request, kScopeUseOf<Request>);
   const int64_t now_ms = clock_->WallMillis();
   meta::v1::Command command;
-  if (status.ok()) status = fill(command, now_ms);
+  if (status.ok()) status = fill(*state, command, now_ms);
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   ProposeThen(store_, std::move(state), std::move(command), response->mutable_header(),
               std::move(done), [response, now_ms, describe](const meta::v1::Result& result) {
@@ -128,9 +194,11 @@ void GcApi::AdvanceTxnSafePoint(const pdpb::AdvanceTxnSafePointRequest& request,
                                 pdpb::AdvanceTxnSafePointResponse* response, rpc::Done done) {
   Change(
       request, response, std::move(done),
-      [&](meta::v1::Command& command, int64_t) {
+      [&](const LeaderState& state, meta::v1::Command& command, int64_t) -> absl::Status {
+        RETURN_IF_ERROR(CheckSafePoint(*store_, *clock_, request.target()));
+        NoteGcApplication(*store_, state, *clock_, CallerText(request.header()), request.target());
         command.mutable_advance_txn_safe_point()->set_target(request.target());
-        return CheckSafePoint(*store_, *clock_, request.target());
+        return absl::OkStatus();
       },
       [](const meta::v1::Result& result, int64_t, pdpb::AdvanceTxnSafePointResponse* response) {
         response->set_old_txn_safe_point(result.safe_point().old_value());
@@ -143,7 +211,7 @@ void GcApi::AdvanceGCSafePoint(const pdpb::AdvanceGCSafePointRequest& request,
                                pdpb::AdvanceGCSafePointResponse* response, rpc::Done done) {
   Change(
       request, response, std::move(done),
-      [&](meta::v1::Command& command, int64_t) {
+      [&](const LeaderState&, meta::v1::Command& command, int64_t) {
         command.mutable_advance_gc_safe_point()->set_target(request.target());
         return absl::OkStatus();
       },
@@ -157,17 +225,17 @@ void GcApi::SetGCBarrier(const pdpb::SetGCBarrierRequest& request,
                          pdpb::SetGCBarrierResponse* response, rpc::Done done) {
   Change(
       request, response, std::move(done),
-      [&](meta::v1::Command& command, int64_t now_ms) {
+      [&](const LeaderState& state, meta::v1::Command& command, int64_t now_ms) {
         if (request.ttl_seconds() <= 0) {
           return absl::InvalidArgumentError(
               absl::StrCat("GC barrier with a TTL of ", request.ttl_seconds(), " s"));
         }
-        FillBarrier(request.barrier_id(), request.barrier_ts(),
+        FillBarrier(state, request.header(), request.barrier_id(), request.barrier_ts(),
                     BarrierExpiryMs(request.ttl_seconds(), now_ms), command);
         return CheckSafePoint(*store_, *clock_, request.barrier_ts());
       },
       [](const meta::v1::Result& result, int64_t now_ms, pdpb::SetGCBarrierResponse* response) {
-        Describe(result.barrier(), now_ms, response->mutable_new_barrier_info());
+        DescribeBarrier(result.barrier(), now_ms, response->mutable_new_barrier_info());
       });
 }
 
@@ -175,13 +243,13 @@ void GcApi::DeleteGCBarrier(const pdpb::DeleteGCBarrierRequest& request,
                             pdpb::DeleteGCBarrierResponse* response, rpc::Done done) {
   Change(
       request, response, std::move(done),
-      [&](meta::v1::Command& command, int64_t) {
+      [&](const LeaderState&, meta::v1::Command& command, int64_t) {
         command.mutable_delete_gc_barrier()->set_barrier_id(request.barrier_id());
         return absl::OkStatus();
       },
       [](const meta::v1::Result& result, int64_t now_ms, pdpb::DeleteGCBarrierResponse* response) {
         if (!result.has_barrier()) return;
-        Describe(result.barrier(), now_ms, response->mutable_deleted_barrier_info());
+        DescribeBarrier(result.barrier(), now_ms, response->mutable_deleted_barrier_info());
       });
 }
 
@@ -199,6 +267,7 @@ void GcApi::UpdateGCSafePoint(const pdpb::UpdateGCSafePointRequest& request,
   if (state == nullptr) return;
   const absl::Status status = CheckSafePoint(*store_, *clock_, request.safe_point());
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
+  NoteGcApplication(*store_, *state, *clock_, CallerText(request.header()), request.safe_point());
   meta::v1::Command command;
   command.mutable_advance_gc_safe_point()->set_target(request.safe_point());
   command.mutable_advance_gc_safe_point()->set_with_txn_safe_point(true);
@@ -220,12 +289,13 @@ void GcApi::UpdateServiceGCSafePoint(const pdpb::UpdateServiceGCSafePointRequest
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   if (request.service_id() == kGcWorker) {
+    NoteGcApplication(*store_, *state, *clock_, CallerText(request.header()), request.safe_point());
     command.mutable_advance_txn_safe_point()->set_target(request.safe_point());
   } else if (removes) {
     command.mutable_delete_gc_barrier()->set_barrier_id(request.service_id());
   } else {
-    FillBarrier(request.service_id(), request.safe_point(), BarrierExpiryMs(request.ttl(), now_ms),
-                command);
+    FillBarrier(*state, request.header(), request.service_id(), request.safe_point(),
+                BarrierExpiryMs(request.ttl(), now_ms), command);
   }
   store_->Propose(state->term, std::move(command),
                   [this, state, now_ms, response,
@@ -245,20 +315,7 @@ void GcApi::GetStatus(const gc::v1::GetStatusRequest& request, gc::v1::GetStatus
                       rpc::Done done) {
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
-  const GcConfig config = state->directives.Get()->config.gc;
-  response->set_now(TimestampAgo(*state, *clock_, env::Duration(0)));
-  response->set_automatic(config.automatic);
-  response->set_retention_ms(static_cast<uint64_t>(env::Millis(config.retention)));
-  response->set_supported(state->version.load() >= kRelease0_2);
-  const MetaReader reader = store_->reader();
-  state->gc.Describe(MustRead(reader.Gc()), *response);
-  std::vector<meta::v1::GcBarrier> barriers = AllBarriers(reader);
-  std::stable_sort(barriers.begin(), barriers.end(),
-                   [](const auto& a, const auto& b) { return a.barrier_ts() < b.barrier_ts(); });
-  const int64_t now_ms = clock_->WallMillis();
-  for (const meta::v1::GcBarrier& barrier : barriers) {
-    if (!IsBarrierExpired(barrier, now_ms)) Describe(barrier, now_ms, response->add_barriers());
-  }
+  DescribeGc(*state, store_->reader(), *clock_, *response);
   std::move(done)(absl::OkStatus());
 }
 
@@ -268,28 +325,28 @@ void GcApi::Run(const gc::v1::RunRequest& request, gc::v1::RunResponse* response
   if (const absl::Status status = CheckRun(*state, request); !status.ok()) {
     return FinishWithError(status, response->mutable_header(), std::move(done));
   }
-  const env::Duration retention =
-      request.retention_ms() == 0
-          ? state->directives.Get()->config.gc.retention
-          : std::chrono::milliseconds(static_cast<int64_t>(request.retention_ms()));
-  const uint64_t target = request.resume() ? 0 : TimestampAgo(*state, *clock_, retention);
+  const meta::v1::GcState points = MustRead(store_->reader().Gc());
+  const RunPlan plan = PlanRun(*state, points, request);
+  response->set_blocker(plan.blocker);
   auto answer = [this, state, response,
                  done = std::move(done)](const absl::StatusOr<meta::v1::Result>& result) mutable {
     // FailedPrecondition: the safe point has passed the target meanwhile.
     if (!result.ok() && !absl::IsFailedPrecondition(result.status())) {
       return FinishWithError(result.status(), response->mutable_header(), std::move(done));
     }
-    if (result.ok()) response->set_blocker(result->safe_point().blocker());
+    if (result.ok() && !result->safe_point().blocker().empty()) {
+      response->set_blocker(result->safe_point().blocker());
+    }
     response->set_txn_safe_point(MustRead(store_->reader().Gc()).txn_safe_point());
     state->gc.Request(response->txn_safe_point());
     std::move(done)(absl::OkStatus());
   };
-  if (target <= MustRead(store_->reader().Gc()).txn_safe_point()) return answer(meta::v1::Result());
+  if (plan.target <= points.txn_safe_point()) return answer(meta::v1::Result());
   meta::v1::Command command;
-  command.mutable_advance_txn_safe_point()->set_target(target);
+  command.mutable_advance_txn_safe_point()->set_target(plan.target);
   *command.mutable_audit() =
       AuditNote(request.header(), "run", "garbage collection")
-          .Add("retention", "", absl::StrCat(env::Millis(retention) / 1000, " s"))
+          .Add("retention", "", absl::StrCat(env::Millis(plan.retention) / 1000, " s"))
           .Take();
   ProposeAudited(store_, state->term, std::move(command), std::move(answer));
 }

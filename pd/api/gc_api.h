@@ -5,6 +5,8 @@
 #ifndef FLOTILLA_PD_API_GC_API_H_
 #define FLOTILLA_PD_API_GC_API_H_
 
+#include <string>
+
 #include "common/env/clock.h"
 #include "flotilla/gc.pb.h"
 #include "pd/api/request_guard.h"
@@ -14,6 +16,9 @@ namespace flotilla::pd {
 
 // CheckNotAhead of PD's clock and of the timestamps that it has handed out.
 absl::Status CheckSafePoint(const MetaStore& store, const env::Clock& clock, uint64_t timestamp);
+
+// "10.0.0.5:4711", or "CERTIFICATE at 10.0.0.5:4711".
+std::string CallerText(const pdpb::RequestHeader& header);
 
 class GcApi {
  public:
@@ -50,8 +55,8 @@ class GcApi {
   void Run(const gc::v1::RunRequest& request, gc::v1::RunResponse* response, rpc::Done done);
 
  private:
-  // Checks the scope, proposes the command that `fill`(command, now_ms) writes or refuses, and
-  // `describe`(result, now_ms, response) fills in the response.
+  // Checks the scope, proposes the command that `fill`(state, command, now_ms) writes or refuses,
+  // and `describe`(result, now_ms, response) fills in the response.
   template <typename Request, typename Response, typename Fill, typename Describe>
   void Change(const Request& request, Response* response, rpc::Done done, Fill fill,
               Describe describe);

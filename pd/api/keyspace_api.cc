@@ -11,8 +11,10 @@
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
 #include "pd/api/store_options.h"
+#include "pd/gc/gc_rules.h"
 #include "pd/keyspace/hash_ring.h"
 #include "pd/keyspace/keyspace_rules.h"
+#include "pd/meta/gc_status.h"
 #include "pd/meta/member.h"
 
 namespace flotilla::pd {
@@ -34,6 +36,7 @@ absl::Status CheckConfig(const google::protobuf::Map<std::string, std::string>& 
   for (const auto& [key, value] : config) bytes += key.size() + value.size();
   if (config.size() <= kMaxKeyspaceConfigEntries && bytes <= kMaxKeyspaceConfigBytes) {
     RETURN_IF_ERROR(CheckGroupConfig({config.begin(), config.end()}));
+    RETURN_IF_ERROR(CheckSharesSafePoints(config));
     return LayoutOf({config.begin(), config.end()}).status();
   }
   return absl::InvalidArgumentError(absl::StrCat(
@@ -200,7 +203,12 @@ void KeyspaceApi::Sync(const registry::v1::SyncRequest& request,
   state->hot_keys.OnReport(request);
   if (state->version.load() >= kRelease0_2) {
     state->gc.OnReport(StoreId(request.store_id()), request.gc());
-    *response->mutable_gc() = state->gc.OrdersFor(MustRead(store_->reader().Gc()));
+    const meta::v1::GcState points = MustRead(store_->reader().Gc());
+    state->gc_readers.OnReport(StoreId(request.store_id()), request.gc(), points.txn_safe_point());
+    gc::v1::Orders& orders = *response->mutable_gc() = state->gc.OrdersFor(points);
+    orders.set_now(TimestampAgo(*state, env::Duration(0)));
+    orders.set_lock_grace_ms(
+        static_cast<uint64_t>(env::Millis(state->directives.Get()->config.gc.lock_grace)));
   }
   if (deleted->version() != request.refused_version()) {
     *response->mutable_deleted() = *std::move(deleted);

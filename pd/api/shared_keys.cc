@@ -14,6 +14,7 @@
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
 #include "pd/api/gc_api.h"
+#include "pd/meta/gc_driver.h"
 #include "pd/meta/member.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
@@ -67,6 +68,18 @@ void AddFixed(std::string_view key, std::string value, const KeyRange& range,
   pair.set_create_revision(1);
   pair.set_mod_revision(1);
   pair.set_version(1);
+}
+
+// What the changes write to the key of the safe point.
+std::optional<uint64_t> SafePointIn(const meta::v1::ChangeEtcd& changes) {
+  for (const meta::v1::ChangeEtcd::Change& change : changes.changes()) {
+    uint64_t safe_point = 0;
+    if (!change.deletes() && change.key() == kEtcdSafePointKey &&
+        absl::SimpleAtoi(change.value(), &safe_point)) {
+      return safe_point;
+    }
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -158,12 +171,8 @@ int64_t SharedKeys::NextRevision(int64_t seen) const {
 uint64_t SharedKeys::ClusterId() const { return MustRead(store_->reader().Cluster()).cluster_id(); }
 
 absl::Status SharedKeys::Check(const Changes& changes) const {
-  for (const Changes::Change& change : changes.changes()) {
-    uint64_t safe_point = 0;
-    if (!change.deletes() && change.key() == kEtcdSafePointKey &&
-        absl::SimpleAtoi(change.value(), &safe_point)) {
-      RETURN_IF_ERROR(CheckSafePoint(*store_, *clock_, safe_point));
-    }
+  if (const std::optional<uint64_t> target = SafePointIn(changes)) {
+    RETURN_IF_ERROR(CheckSafePoint(*store_, *clock_, *target));
   }
   return CheckKeyQuota(store_->reader(), changes);
 }
@@ -196,6 +205,9 @@ void SharedKeys::Change(const pdpb::RequestHeader& caller, Changes changes, OnCh
   const std::shared_ptr<LeaderState> state = leadership_->Current();
   if (state == nullptr) return std::move(done)(NotLeaderStatus());
   if (absl::Status status = Check(changes); !status.ok()) return std::move(done)(status);
+  if (const std::optional<uint64_t> target = SafePointIn(changes)) {
+    NoteGcApplication(*store_, *state, *clock_, CallerText(caller), *target);
+  }
   meta::v1::Command command;
   *command.mutable_audit() = Describe(caller, changes);
   if (store_->MayPropose(kChangeEtcdCommandLevel)) {

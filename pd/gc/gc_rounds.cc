@@ -13,21 +13,39 @@ bool Reaches(const std::string& end, const std::string& key) { return end.empty(
 
 }  // namespace
 
-void GcRounds::MaybeOpen(uint64_t txn_safe_point) {
+void GcRounds::MaybeOpen(uint64_t txn_safe_point, env::Duration notice) {
   MutexLock lock(mutex_);
-  if (point_ == 0 && txn_safe_point > resolved_) point_ = txn_safe_point;
+  ResolveNoticed();
+  if (point_ != 0 || txn_safe_point <= (ended_.empty() ? resolved_ : ended_.back().point)) return;
+  point_ = txn_safe_point;
+  opened_at_ = clock_->Now();
+  noticed_at_ = opened_at_ + notice;
+}
+
+void GcRounds::ResolveNoticed() {
+  for (; !ended_.empty() && ended_.front().noticed_at <= clock_->Now(); ended_.pop_front()) {
+    resolved_ = ended_.front().point;
+  }
 }
 
 void GcRounds::OnReport(StoreId store, const gc::v1::Report& report) {
   if (report.has_txn_data()) has_txn_data_ = true;
   MutexLock lock(mutex_);
-  stores_[store] = {clock_->Now(), report.collected_point(), report.regions_waiting()};
+  const env::Instant now = clock_->Now();
+  const auto [known, is_new] = stores_.try_emplace(store);
+  Progress& progress = known->second;
+  const bool has_finished = is_new || now - progress.at > kForgetStoreAfter ||
+                            report.collected_point() > progress.collected_point ||
+                            report.collected_point() >= ordered_;
+  progress = {now, report.collected_point(), report.regions_waiting(),
+              has_finished ? now : progress.finished_at};
   if (point_ == 0 || report.round_point() < point_) return;
   for (const gc::v1::Range& range : report.resolved()) Cover({range.start_key(), range.end_key()});
   const auto first = covered_.find("");
   if (first == covered_.end() || !first->second.empty()) return;
-  resolved_ = std::exchange(point_, 0);
+  ended_.push_back({std::exchange(point_, 0), noticed_at_});
   covered_.clear();
+  ResolveNoticed();
 }
 
 void GcRounds::Cover(KeyRange range) {
@@ -43,11 +61,12 @@ void GcRounds::Cover(KeyRange range) {
   covered_.emplace(std::move(range.start), std::move(range.end));
 }
 
-gc::v1::Orders GcRounds::OrdersFor(const meta::v1::GcState& state) const {
+gc::v1::Orders GcRounds::OrdersFor(const meta::v1::GcState& state) {
   MutexLock lock(mutex_);
   gc::v1::Orders orders;
   orders.set_txn_safe_point(state.txn_safe_point());
-  orders.set_collect_point(std::min(state.gc_safe_point(), resolved_));
+  ordered_ = std::min(state.gc_safe_point(), resolved_);
+  orders.set_collect_point(ordered_);
   orders.set_round_point(point_);
   if (const auto first = covered_.find(""); first != covered_.end()) {
     orders.set_round_key(first->second);
@@ -73,15 +92,23 @@ uint64_t GcRounds::resolved() const {
 void GcRounds::Describe(const meta::v1::GcState& state, gc::v1::GetStatusResponse& status) const {
   status.set_has_txn_data(has_txn_data());
   status.set_lag_ms(static_cast<uint64_t>(lag_ms()));
+  status.set_cause(cause());
   status.set_txn_safe_point(state.txn_safe_point());
   status.set_gc_safe_point(state.gc_safe_point());
   MutexLock lock(mutex_);
   status.set_collect_point(std::min(state.gc_safe_point(), resolved_));
   status.set_round_point(point_);
   status.set_requested_point(requested_);
-  if (point_ != 0) DescribeGaps(status);
-  std::optional<uint64_t> collected;
   const env::Instant now = clock_->Now();
+  const auto millis = [](env::Duration time) {
+    return static_cast<uint64_t>(std::max<int64_t>(0, env::Millis(time)));
+  };
+  if (point_ != 0) {
+    DescribeGaps(status);
+    status.set_round_ms(millis(now - opened_at_));
+  }
+  if (!ended_.empty()) status.set_notice_ms(millis(ended_.back().noticed_at - now));
+  std::optional<uint64_t> collected;
   for (const auto& [id, progress] : stores_) {
     if (now - progress.at > kForgetStoreAfter) continue;
     collected = std::min(collected.value_or(UINT64_MAX), progress.collected_point);
@@ -89,6 +116,7 @@ void GcRounds::Describe(const meta::v1::GcState& state, gc::v1::GetStatusRespons
     gc::v1::GetStatusResponse::Store* const store = status.add_collecting();
     store->set_id(id.value());
     store->set_regions_waiting(progress.regions_waiting);
+    store->set_stalled_ms(millis(now - progress.finished_at));
   }
   status.set_collected_point(collected.value_or(0));
 }

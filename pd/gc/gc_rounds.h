@@ -6,6 +6,9 @@
 // is left may need the commit record of its primary key. A round keeps its point until it ends, so
 // it ends even if the safe point keeps moving. A new leader begins with a round of its own.
 //
+// A point also counts as resolved only once clients have had notice of it. client-go reads the
+// transaction safe point every 10 s, and reports ErrGCTooEarly only for what it has read.
+//
 // Thread-safe.
 #ifndef FLOTILLA_PD_GC_GC_ROUNDS_H_
 #define FLOTILLA_PD_GC_GC_ROUNDS_H_
@@ -13,6 +16,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <string>
 
 #include "absl/container/btree_map.h"
@@ -34,10 +38,11 @@ class GcRounds {
   // `clock` must outlive it.
   explicit GcRounds(const env::Clock* clock) : clock_(clock) {}
 
-  // Opens a round, unless one is open or the point is resolved.
-  void MaybeOpen(uint64_t txn_safe_point);
+  // Opens a round, unless one is open or the point has had one. The point is resolved no earlier
+  // than `notice` from now, by a later call or report.
+  void MaybeOpen(uint64_t txn_safe_point, env::Duration notice = {});
   void OnReport(StoreId store, const gc::v1::Report& report);
-  gc::v1::Orders OrdersFor(const meta::v1::GcState& state) const;
+  gc::v1::Orders OrdersFor(const meta::v1::GcState& state);
   // An operator wants the GC safe point to reach `txn_safe_point`.
   void Request(uint64_t txn_safe_point);
 
@@ -46,7 +51,13 @@ class GcRounds {
   uint64_t requested() const;
   uint64_t resolved() const;
   int64_t lag_ms() const { return lag_ms_.load(); }
-  void set_lag_ms(int64_t lag_ms) { lag_ms_ = lag_ms; }
+  // As in GetStatusResponse.
+  const char* cause() const { return cause_.load(); }
+  // `cause` is a literal.
+  void SetLag(int64_t lag_ms, const char* cause) {
+    lag_ms_ = lag_ms;
+    cause_ = cause;
+  }
 
   // Fills in the safe points and what this class knows.
   void Describe(const meta::v1::GcState& state, gc::v1::GetStatusResponse& status) const;
@@ -56,20 +67,34 @@ class GcRounds {
     env::Instant at;
     uint64_t collected_point = 0;
     uint64_t regions_waiting = 0;
+    // When it last finished a collect point, or had none to finish.
+    env::Instant finished_at;
+  };
+  struct Ended {
+    uint64_t point = 0;
+    env::Instant noticed_at;
   };
 
+  void ResolveNoticed() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Cover(KeyRange range) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void DescribeGaps(gc::v1::GetStatusResponse& status) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const env::Clock* const clock_;
   std::atomic<bool> has_txn_data_{false};
   std::atomic<int64_t> lag_ms_{0};
+  std::atomic<const char*> cause_{""};
 
   mutable Mutex mutex_;
   uint64_t requested_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t resolved_ ABSL_GUARDED_BY(mutex_) = 0;
   // Of the open round; 0: there is none.
   uint64_t point_ ABSL_GUARDED_BY(mutex_) = 0;
+  env::Instant opened_at_ ABSL_GUARDED_BY(mutex_);
+  env::Instant noticed_at_ ABSL_GUARDED_BY(mutex_);
+  // Rounds whose notice is not over: at most one for each tick of the longest notice.
+  std::deque<Ended> ended_ ABSL_GUARDED_BY(mutex_);
+  // The collect point that stores were given last.
+  uint64_t ordered_ ABSL_GUARDED_BY(mutex_) = 0;
   // Ends by starts, of ranges that do not touch: at most one for every other region.
   absl::btree_map<std::string, std::string> covered_ ABSL_GUARDED_BY(mutex_);
   absl::btree_map<StoreId, Progress> stores_ ABSL_GUARDED_BY(mutex_);

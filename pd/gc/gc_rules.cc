@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "pd/tso/timestamp.h"
@@ -20,6 +22,18 @@ absl::Status CheckNotAhead(uint64_t timestamp, int64_t newest_ms) {
   return absl::InvalidArgumentError(absl::StrCat(
       "timestamp ", timestamp, " lies ", (physical_ms - newest_ms) / 1000,
       " s in the future, at most ", kMaxSafePointLeadMs / 1000, " s are accepted for safe points"));
+}
+
+absl::Status CheckSharesSafePoints(const google::protobuf::Map<std::string, std::string>& config) {
+  // The second entry is how the older calls, such as UpdateGCSafePointV2, are switched on.
+  for (const auto& [name, value] :
+       {std::pair{"gc_management_type", "keyspace_level"}, std::pair{"safe_point_version", "v2"}}) {
+    const auto entry = config.find(std::string(name));
+    if (entry == config.end() || !absl::EqualsIgnoreCase(entry->second, value)) continue;
+    return absl::InvalidArgumentError(absl::StrCat(
+        name, "=", value, " is not supported, because all keyspaces share one GC safe point"));
+  }
+  return absl::OkStatus();
 }
 
 bool IsBarrierExpired(const meta::v1::GcBarrier& barrier, int64_t now_ms) {
@@ -51,8 +65,9 @@ absl::StatusOr<meta::v1::SafePointResult> AdvanceTxnSafePoint(
   if (lowest != nullptr && lowest->barrier_ts() < target) {
     // A barrier is never set below the point, but what was set before stays where it is.
     new_value = std::max(old_value, lowest->barrier_ts());
-    result.set_blocker(
-        absl::StrCat("GC barrier \"", lowest->barrier_id(), "\" at ", lowest->barrier_ts()));
+    result.set_blocker(absl::StrCat("GC barrier \"", lowest->barrier_id(), "\" at ",
+                                    lowest->barrier_ts(),
+                                    lowest->caller().empty() ? "" : ", set by ", lowest->caller()));
   }
   state.set_txn_safe_point(new_value);
   result.set_new_value(new_value);
@@ -111,6 +126,13 @@ absl::Status CheckBarrier(const meta::v1::GcState& state, const meta::v1::GcBarr
 int64_t BarrierTtlSeconds(const meta::v1::GcBarrier& barrier, int64_t now_ms) {
   if (barrier.expires_at_ms() == 0) return kNever;
   return std::max<int64_t>(0, (barrier.expires_at_ms() - now_ms + 999) / 1000);
+}
+
+void DescribeBarrier(const meta::v1::GcBarrier& barrier, int64_t now_ms,
+                     pdpb::GCBarrierInfo* info) {
+  info->set_barrier_id(barrier.barrier_id());
+  info->set_barrier_ts(barrier.barrier_ts());
+  info->set_ttl_seconds(BarrierTtlSeconds(barrier, now_ms));
 }
 
 int64_t BarrierExpiryMs(int64_t ttl_seconds, int64_t now_ms) {

@@ -16,6 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "flotilla/pd_meta.pb.h"
+#include "tikv/pdpb.pb.h"
 
 namespace flotilla::pd {
 
@@ -27,6 +28,9 @@ inline constexpr int64_t kMaxSafePointLeadMs = 60'000;
 
 // InvalidArgument: `timestamp` lies more than kMaxSafePointLeadMs beyond `newest_ms`.
 absl::Status CheckNotAhead(uint64_t timestamp, int64_t newest_ms);
+
+// InvalidArgument, with the entry: the configuration of a keyspace asks for safe points of its own.
+absl::Status CheckSharesSafePoints(const google::protobuf::Map<std::string, std::string>& config);
 
 bool IsBarrierExpired(const meta::v1::GcBarrier& barrier, int64_t now_ms);
 // Null: there is no active barrier.
@@ -56,6 +60,7 @@ absl::Status CheckBarrier(const meta::v1::GcState& state, const meta::v1::GcBarr
 // Seconds until the barrier expires, as the protocol counts: rounded up, the largest number for
 // never.
 int64_t BarrierTtlSeconds(const meta::v1::GcBarrier& barrier, int64_t now_ms);
+void DescribeBarrier(const meta::v1::GcBarrier& barrier, int64_t now_ms, pdpb::GCBarrierInfo* info);
 // The time at which a barrier with this TTL expires; 0 for never.
 int64_t BarrierExpiryMs(int64_t ttl_seconds, int64_t now_ms);
 

@@ -133,9 +133,13 @@ void DescribeCluster(const LeaderState& state, metrics::Samples& samples) {
   });
   DescribeRegions(state, samples);
   samples.AddGauge("flotilla_pd_gc_lag_seconds",
-                   "Time beyond gc.retention for which old versions are kept; 0 without automatic "
-                   "GC or transactional data",
+                   "Time beyond the retention for which old versions are kept; without automatic "
+                   "GC, the time for which a round or a store has been stuck",
                    static_cast<double>(state.gc.lag_ms()) / 1000);
+  for (const std::string_view cause : {"barrier", "reader", "application", "locks", "store"}) {
+    samples.AddGauge("flotilla_pd_gc_held_back", "1 for the cause of the lag of garbage collection",
+                     cause == state.gc.cause() ? 1 : 0, {{"cause", std::string(cause)}});
+  }
   DescribeOperators(state.operators, samples);
 }
 

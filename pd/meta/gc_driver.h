@@ -1,7 +1,7 @@
 // What PD's leader does for garbage collection (docs/gc.md): it advances the transaction safe point
 // to the present less the retention, opens a round for it (pd/gc/gc_rounds.h), and advances the GC
 // safe point when the round has ended. It does nothing until a store reports transactional data or
-// an operator asks for it.
+// an operator asks for it, and leaves the safe points to an application that keeps more history.
 //
 // Thread: the leadership stage's. The functions are thread-safe.
 #ifndef FLOTILLA_PD_META_GC_DRIVER_H_
@@ -10,6 +10,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <string>
 
 #include "common/base/ids.h"
 #include "common/env/clock.h"
@@ -18,9 +19,9 @@
 
 namespace flotilla::pd {
 
-// The timestamp of `age` ago, by the earlier one of the wall clock and the timestamp oracle: if
-// either is wrong, more is kept.
-uint64_t TimestampAgo(const LeaderState& state, const env::Clock& clock, env::Duration age);
+// Records that an application wants a safe point at `target`, whether or not PD grants it.
+void NoteGcApplication(MetaStore& store, const LeaderState& state, const env::Clock& clock,
+                       std::string caller, uint64_t target);
 
 class GcDriver {
  public:
@@ -35,8 +36,13 @@ class GcDriver {
   void Tick(const std::shared_ptr<LeaderState>& state);
 
  private:
-  void MaybeAdvance(const LeaderState& state, const GcConfig& config, uint64_t txn_safe_point);
-  int64_t LagMillis(const LeaderState& state, const GcConfig& config, uint64_t gc_safe_point) const;
+  void MaybeAdvance(const LeaderState& state, const GcConfig& config,
+                    const gc::v1::GetStatusResponse& status);
+  // Of the safe points behind the retention that applies; may be negative.
+  int64_t LagMillis(const LeaderState& state, const gc::v1::GetStatusResponse& status) const;
+  // Adds rounds and stores that are stuck, and finds the cause.
+  static void ReportLag(LeaderState& state, const gc::v1::GetStatusResponse& status,
+                        int64_t lag_ms);
 
   const env::Clock* const clock_;
   MetaStore* const store_;
@@ -45,6 +51,7 @@ class GcDriver {
   // In `term_`: since when automatic GC has been at work, and its last advance.
   env::Instant automatic_since_;
   env::Instant advanced_at_;
+  bool yields_ = false;
 };
 
 }  // namespace flotilla::pd

@@ -14,7 +14,9 @@
 #include "pd/cluster/cluster.h"
 #include "pd/cluster/heartbeat_streams.h"
 #include "pd/cluster/store_reports.h"
+#include "pd/gc/gc_readers.h"
 #include "pd/gc/gc_rounds.h"
+#include "pd/gc/timestamp_history.h"
 #include "pd/id/id_allocator.h"
 #include "pd/meta/directive_source.h"
 #include "pd/meta/meta_store.h"
@@ -32,6 +34,8 @@ struct LeaderState {
         cluster(clock, schedule.store_down_after),
         hot_keys(clock),
         gc(clock),
+        gc_readers(clock),
+        timestamps(clock),
         operators(clock, schedule.limits),
         directives(schedule),
         directive_source(schedule, store, clock, &directives) {}
@@ -52,6 +56,8 @@ struct LeaderState {
   Cluster cluster;
   HotKeys hot_keys;
   GcRounds gc;
+  GcReaders gc_readers;
+  TimestampHistory timestamps;
   OperatorController operators;
   DirectiveBoard directives;
   DirectiveSource directive_source;

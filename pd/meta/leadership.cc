@@ -206,6 +206,11 @@ void Leadership::Lead(const meta::v1::ClusterMeta& cluster) {
     state->cluster.LoadRegion(RegionFromMeta(std::move(region)));
   }
   AddCallbacks(state, cluster);
+  // The last leader saved its limit at most one window ahead of its timestamps.
+  const int64_t now_ms = state->tso->PhysicalNow();
+  state->timestamps.Begin(
+      cluster.tso_limit_ms() == 0 ? now_ms : cluster.tso_limit_ms() - options_.tso_window_ms,
+      now_ms);
   // The default keyspace is not cut out: it shares the first regions with whatever has no keyspace.
   for (const keyspacepb::KeyspaceMeta& keyspace : MustRead(reader.Keyspaces(1, 0))) {
     state->coordinator->splits().AddBorders(state->directive_source.AddKeyspace(keyspace));

@@ -245,6 +245,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::AdvanceTxnSafePoint& com
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::AdvanceGcSafePoint& command) {
   meta::v1::GcState state = MustRead(reader_->Gc());
   meta::v1::Result result;
+  if (command.has_application()) *state.mutable_application() = command.application();
   if (command.with_txn_safe_point()) {
     *result.mutable_safe_point() =
         AdvanceBothSafePoints(state, AllBarriers(*reader_), command.target(), now_ms_);

@@ -55,8 +55,28 @@ void AddGcOptions(config::OptionSet& options, GcConfig& gc) {
   options.Add(&gc.retention,
               {"gc.retention",
                "Time for which old versions of transactional keys stay readable, and the maximum "
-               "age of a transaction that has no GC barrier."},
+               "age of a transaction that has no GC barrier and has stopped reading."},
               {GcConfig::kLeastRetention, GcConfig::kMostRetention});
+  options.Add(&gc.reader_limit,
+              {"gc.reader-limit",
+               "Time beyond gc.retention for which a snapshot is kept while a client reads it at "
+               "least once per retention. 0: readers do not hold garbage collection back."},
+              {env::Duration(0), GcConfig::kMostRetention});
+  options.Add(&gc.notice,
+              {"gc.notice",
+               "Time between an advance of the transaction safe point and the deletion of older "
+               "versions. client-go needs more than 10 s to report ErrGCTooEarly."},
+              {env::Duration(0), std::chrono::minutes(10)});
+  options.Add(&gc.application_timeout,
+              {"gc.application-timeout",
+               "Time after the last call of an application that drives garbage collection with a "
+               "longer retention, for which automatic GC yields to it. 0: it never yields."},
+              {env::Duration(0), GcConfig::kMostRetention});
+  options.Add(&gc.lock_grace,
+              {"gc.lock-grace",
+               "Time after the TTL of a lock at which stores roll its transaction back, if no "
+               "request is waiting for the lock."},
+              {std::chrono::seconds(2), std::chrono::minutes(5)});
 }
 
 void AddMergeOptions(config::OptionSet& options, ScheduleConfig& config) {

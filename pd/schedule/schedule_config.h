@@ -81,6 +81,11 @@ struct GcConfig {
 
   bool automatic = true;
   env::Duration retention = std::chrono::minutes(10);
+  env::Duration reader_limit = std::chrono::hours(24);
+  // client-go reads the safe point every 10 s.
+  env::Duration notice = std::chrono::seconds(15);
+  env::Duration application_timeout = std::chrono::hours(24);
+  env::Duration lock_grace = std::chrono::seconds(45);
 };
 
 struct ScheduleConfig {

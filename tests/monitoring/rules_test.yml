@@ -59,6 +59,8 @@ tests:
       - {series: 'flotilla_disk_capacity_bytes{instance="s2"}', values: 107374182400x120}
       - {series: 'flotilla_raftlog_slow_score{instance="s1"}', values: 100x120}
       - {series: 'flotilla_pd_gc_lag_seconds{instance="pd1"}', values: 7200x120}
+      - {series: 'flotilla_pd_gc_held_back{instance="pd1",cause="barrier"}', values: 1x120}
+      - {series: 'flotilla_pd_gc_held_back{instance="pd1",cause="locks"}', values: 0x120}
       - {series: 'flotilla_raftlog_write_seconds_bucket{instance="s2",le="0.8"}', values: 0x120}
       - {series: 'flotilla_raftlog_write_seconds_bucket{instance="s2",le="1.6"}', values: 0+60x120}
       - {series: 'flotilla_raftlog_write_seconds_bucket{instance="s2",le="+Inf"}', values: 0+60x120}
@@ -150,7 +152,7 @@ tests:
         eval_time: 2h
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "Garbage collection is 2h 0m 0s behind its retention"}
+            exp_annotations: {summary: "Garbage collection is 2h 0m 0s behind its retention, cause: barrier"}
       - alertname: FlotillaDiskSlow
         eval_time: 2h
         exp_alerts:

@@ -1,14 +1,17 @@
 #include "pd/api/gc_api.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <iterator>
 #include <limits>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "pd/api/etcd_api.h"
+#include "pd/api/keyspace_api.h"
 #include "pd/api/shared_keys.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/tso/timestamp.h"
@@ -43,6 +46,63 @@ TEST_F(GcApiTest, PointsAdvanceAndSurviveAChangeOfLeader) {
   EXPECT_EQ(Call(api_, &GcApi::GetGCSafePoint, pdpb::GetGCSafePointRequest()).safe_point(), 90u);
   get.mutable_keyspace_scope()->set_keyspace_id(12);
   EXPECT_EQ(Call(api_, &GcApi::GetGCState, get).header().error().type(), pdpb::ENTRY_NOT_FOUND);
+}
+
+TEST_F(GcApiTest, AKeyspaceWithSafePointsOfItsOwnIsRefused) {
+  KeyspaceApi keyspaces(&guard_, &store_);
+  for (const auto& [name, value] :
+       {std::pair{"gc_management_type", "keyspace_level"}, std::pair{"safe_point_version", "v2"}}) {
+    keyspace::v1::CreateKeyspaceRequest create;
+    create.set_name("tenant");
+    (*create.mutable_config())[std::string(name)] = value;
+    EXPECT_THAT(Call(keyspaces, &KeyspaceApi::CreateKeyspace, create).header().error().message(),
+                ::testing::HasSubstr(name));
+  }
+}
+
+TEST_F(GcApiTest, ARequestForOneKeyspaceMovesNoSafePoint) {
+  // As release 0.2.0 created it.
+  meta::v1::Command command;
+  command.mutable_create_keyspace()->set_name("tenant");
+  (*command.mutable_create_keyspace()->mutable_config())["gc_management_type"] = "keyspace_level";
+  pdpb::KeyspaceScope tenant;
+  tenant.set_keyspace_id(store_.Apply(command).value().keyspace().id());
+  pdpb::KeyspaceScope usual;
+  usual.set_keyspace_id(0);
+  pdpb::KeyspaceScope unknown;
+  ASSERT_TRUE(unknown.ParseFromString("\x12\x02\x08\x01"));
+  pdpb::AdvanceTxnSafePointRequest txn;
+  txn.set_target(50);
+  Call(api_, &GcApi::AdvanceTxnSafePoint, txn);
+  const auto refusal = [this](auto method, auto request, const pdpb::KeyspaceScope& scope) {
+    *request.mutable_keyspace_scope() = scope;
+    return Call(api_, method, request).header().error().message();
+  };
+  txn.set_target(100);
+  pdpb::AdvanceGCSafePointRequest gc;
+  gc.set_target(50);
+  for (const pdpb::KeyspaceScope& scope : {tenant, usual, unknown, pdpb::KeyspaceScope()}) {
+    EXPECT_THAT(refusal(&GcApi::AdvanceTxnSafePoint, txn, scope),
+                ::testing::HasSubstr("supported"));
+    EXPECT_THAT(refusal(&GcApi::AdvanceGCSafePoint, gc, scope), ::testing::HasSubstr("supported"));
+  }
+  pdpb::SetGCBarrierRequest set;
+  set.set_barrier_id("backup");
+  set.set_barrier_ts(60);
+  set.set_ttl_seconds(10);
+  EXPECT_EQ(refusal(&GcApi::SetGCBarrier, set, usual), "");
+  EXPECT_THAT(refusal(&GcApi::SetGCBarrier, set, tenant), ::testing::HasSubstr("keyspace tenant"));
+  pdpb::DeleteGCBarrierRequest remove;
+  remove.set_barrier_id("backup");
+  EXPECT_THAT(refusal(&GcApi::DeleteGCBarrier, remove, tenant),
+              ::testing::HasSubstr("keyspace_level"));
+  pdpb::GetGCStateRequest get;
+  *get.mutable_keyspace_scope() = tenant;
+  const pdpb::GCState state = Call(api_, &GcApi::GetGCState, get).gc_state();
+  EXPECT_FALSE(state.is_keyspace_level_gc());
+  EXPECT_EQ(state.txn_safe_point(), 50u);
+  EXPECT_EQ(state.gc_safe_point(), 0u);
+  EXPECT_EQ(state.gc_barriers_size(), 1);
 }
 
 TEST_F(GcApiTest, BarriersBlockUntilTheyExpire) {

@@ -5,11 +5,14 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "pd/api/etcd_api.h"
 #include "pd/api/gc_api.h"
 #include "pd/api/keyspace_api.h"
 #include "pd/api/policy_api.h"
+#include "pd/meta/meta_commands.h"
 #include "tests/pd/leader_fixture.h"
 
 namespace flotilla::pd {
@@ -17,8 +20,14 @@ namespace {
 
 class GcDriverTest : public LeaderFixture {
  protected:
-  explicit GcDriverTest(ScheduleConfig schedule = {}) : LeaderFixture(std::move(schedule)) {
+  explicit GcDriverTest(ScheduleConfig schedule = WithoutNotice())
+      : LeaderFixture(std::move(schedule)) {
     Bootstrap();
+  }
+  static ScheduleConfig WithoutNotice() {
+    ScheduleConfig schedule;
+    schedule.gc.notice = {};
+    return schedule;
   }
 
   void Pass(int seconds) {
@@ -28,6 +37,8 @@ class GcDriverTest : public LeaderFixture {
       request.mutable_gc()->set_has_txn_data(has_data_);
       request.mutable_gc()->set_round_point(orders_.round_point());
       if (resolves_) request.mutable_gc()->add_resolved();
+      if (collects_) request.mutable_gc()->set_collected_point(orders_.collect_point());
+      for (const gc::v1::Reader& reader : readers_) *request.mutable_gc()->add_readers() = reader;
       orders_ = Call(keyspaces_, &KeyspaceApi::Sync, request).gc();
       RunFor(std::chrono::seconds(1));
     }
@@ -45,6 +56,30 @@ class GcDriverTest : public LeaderFixture {
     (*request.mutable_values())[name] = value;
     return Call(policies_, &PolicyApi::SetOptions, request).header();
   }
+  // The store reports that the snapshot has just been read.
+  void KeepReading(uint64_t timestamp) {
+    readers_.emplace_back().set_timestamp(timestamp);
+    readers_.back().set_caller("10.0.0.7:4000");
+  }
+  // As client-go's KVStore.GC.
+  void Drive(uint64_t target) {
+    pdpb::UpdateGCSafePointRequest update;
+    update.mutable_header()->set_caller_component("10.0.0.5:4711");
+    update.set_safe_point(target);
+    Call(api_, &GcApi::UpdateGCSafePoint, update);
+  }
+  uint64_t SecondsAgo(int64_t seconds) {
+    return Timestamp{.physical_ms = clock_.WallMillis() - seconds * 1000}.Packed();
+  }
+  // The next leader finds that timestamps were handed out until now, and has another clock.
+  void RestartWithClockMovedBy(int64_t seconds) {
+    meta::v1::Command command;
+    command.mutable_save_tso_limit()->set_limit_ms(clock_.WallMillis());
+    ASSERT_TRUE(store_.Apply(command).ok());
+    StepDown();
+    clock_.SetWallMillis(clock_.WallMillis() + seconds * 1000);
+    BecomeLeader(Term(9));
+  }
   int64_t AgeSeconds(uint64_t timestamp) {
     return (clock_.WallMillis() - static_cast<int64_t>(timestamp >> kLogicalBits)) / 1000;
   }
@@ -54,6 +89,8 @@ class GcDriverTest : public LeaderFixture {
   PolicyApi policies_{&guard_, &store_, &clock_};
   bool has_data_ = true;
   bool resolves_ = true;
+  bool collects_ = true;
+  std::vector<gc::v1::Reader> readers_;
   gc::v1::Orders orders_;
 };
 
@@ -86,6 +123,7 @@ TEST_F(GcDriverTest, UnresolvedLocksHoldTheGcSafePointAndShowAsLag) {
   EXPECT_EQ(Status().gc_safe_point(), first);
   EXPECT_EQ(Status().unresolved_count(), 1u);
   EXPECT_GT(Status().lag_ms(), 200'000u);
+  EXPECT_EQ(Status().cause(), "locks");
   resolves_ = true;
   Pass(8);
   EXPECT_LT(Status().lag_ms(), 60'000u);
@@ -97,11 +135,15 @@ TEST_F(GcDriverTest, S59_ABarrierStopsTheSafePointUntilItExpires) {
   barrier.set_barrier_id("backup");
   barrier.set_barrier_ts(Status().now());
   barrier.set_ttl_seconds(60);
+  barrier.mutable_header()->set_caller_id("admin");
+  barrier.mutable_header()->set_caller_component("10.0.0.5:4711");
   Call(api_, &GcApi::SetGCBarrier, barrier);
   Pass(55);
   EXPECT_EQ(Status().txn_safe_point(), barrier.barrier_ts());
   EXPECT_EQ(orders_.collect_point(), barrier.barrier_ts());
   EXPECT_THAT(RunGc(0).blocker(), ::testing::HasSubstr("backup"));
+  EXPECT_EQ(Status().cause(), "barrier");
+  EXPECT_EQ(Status().barrier_callers().at("backup"), "admin at 10.0.0.5:4711");
   Pass(15);
   EXPECT_GT(orders_.collect_point(), barrier.barrier_ts());
 }
@@ -167,6 +209,147 @@ TEST_F(GcDriverTest, ALowerTargetOfTheOlderCallIsAnsweredWithTheSafePoint) {
             orders_.collect_point());
 }
 
+constexpr int64_t kYearSeconds = int64_t{365} * 86'400;
+
+TEST_F(GcDriverTest, GoesOnWhileTimestampsAreAheadOfTheClock) {
+  Set("gc.retention", "10s");
+  RestartWithClockMovedBy(-kYearSeconds);
+  Pass(20);
+  const uint64_t written = Status().now();
+  Pass(9);
+  EXPECT_LT(Status().txn_safe_point(), written);
+  Pass(12);
+  EXPECT_GT(orders_.collect_point(), written);
+  EXPECT_LT(Status().lag_ms(), 10'000u);
+  EXPECT_NEAR(static_cast<double>(Status().clock_lead_ms()), kYearSeconds * 1e3, 30'000);
+}
+
+TEST_F(GcDriverTest, AClockThatJumpsAheadDoesNotShortenTheRetention) {
+  Set("gc.retention", "100s");
+  const uint64_t written = SecondsAgo(5);
+  RestartWithClockMovedBy(kYearSeconds);
+  Pass(90);
+  EXPECT_LT(Status().txn_safe_point(), written);
+  const uint64_t later = SecondsAgo(0);
+  clock_.SetWallMillis(clock_.WallMillis() + kYearSeconds * 1000);
+  Pass(95);
+  EXPECT_GT(Status().txn_safe_point(), written);
+  EXPECT_LT(Status().txn_safe_point(), later);
+  EXPECT_LT(Status().clock_lead_ms(), -kYearSeconds * 900);
+}
+
+TEST_F(GcDriverTest, AStoreThatDoesNotCollectShowsAsLag) {
+  Pass(65);
+  collects_ = false;
+  Pass(300);
+  EXPECT_EQ(Status().cause(), "store");
+  EXPECT_GT(Status().lag_ms(), 200'000u);
+  collects_ = true;
+  Pass(3);
+  EXPECT_EQ(Status().cause(), "");
+}
+
+TEST_F(GcDriverTest, AReaderHoldsTheSafePointUpToTheLimit) {
+  Set("gc.retention", "10s");
+  Set("gc.reader-limit", "60s");
+  const uint64_t snapshot = Status().now();
+  KeepReading(snapshot);
+  Pass(65);
+  EXPECT_EQ(Status().txn_safe_point(), snapshot);
+  EXPECT_EQ(Status().cause(), "reader");
+  EXPECT_EQ(Status().reader().caller(), "10.0.0.7:4000");
+  EXPECT_THAT(RunGc(10'000).blocker(), ::testing::HasSubstr("on store 1, from 10.0.0.7:4000"));
+  Pass(15);
+  EXPECT_GT(Status().txn_safe_point(), snapshot);
+  EXPECT_FALSE(Status().has_reader());
+}
+
+TEST_F(GcDriverTest, AReaderOutlastsARestartOfItsStoreButNotARetentionWithoutReads) {
+  const uint64_t snapshot = Status().now();
+  KeepReading(snapshot);
+  Pass(30);
+  readers_.clear();
+  Pass(8);
+  EXPECT_EQ(RunGc(10'000).txn_safe_point(), snapshot);
+  Pass(2);
+  EXPECT_EQ(AgeSeconds(RunGc(10'000).txn_safe_point()), 10);
+}
+
+TEST_F(GcDriverTest, ANewLeaderWaitsForTheReadersOfAllStores) {
+  Set("gc.retention", "10s");
+  const uint64_t snapshot = Status().now();
+  KeepReading(snapshot);
+  Pass(30);
+  AddStore(7);
+  readers_.clear();
+  RestartWithClockMovedBy(0);
+  Pass(18);
+  EXPECT_THAT(RunGc(0).blocker(), ::testing::HasSubstr("have not reported"));
+  EXPECT_EQ(Status().txn_safe_point(), snapshot);
+  Pass(5);
+  EXPECT_GT(Status().txn_safe_point(), snapshot) << "store 7 is down";
+  EXPECT_THAT(Status().silent_stores(), ::testing::Contains(7u));
+}
+
+TEST_F(GcDriverTest, YieldsToAnApplicationWithALongerRetentionUntilItVanishes) {
+  Set("gc.retention", "10s");
+  Set("gc.application-timeout", "100s");
+  Pass(20);
+  Drive(SecondsAgo(3 * 3600));
+  const uint64_t point = Status().txn_safe_point();
+  Pass(30);
+  RestartWithClockMovedBy(0);
+  Pass(60);
+  EXPECT_THAT(RunGc(0).blocker(), ::testing::HasSubstr("application at 10.0.0.5:4711"));
+  const gc::v1::GetStatusResponse status = Status();
+  EXPECT_EQ(status.txn_safe_point(), point);
+  EXPECT_EQ(status.cause(), "application");
+  EXPECT_EQ(status.application().retention_ms(), 3u * 3'600'000);
+  EXPECT_NEAR(static_cast<double>(status.application().yields_for_ms()), 10'000, 4000);
+  Pass(20);
+  EXPECT_LT(AgeSeconds(Status().gc_safe_point()), 20);
+}
+
+TEST_F(GcDriverTest, AnApplicationThatIsSilentForOverAnHourShowsAsLag) {
+  Pass(1);
+  Drive(SecondsAgo(24 * 3600));
+  Pass(5);
+  EXPECT_EQ(Status().lag_ms(), 0u);
+  clock_.Advance(std::chrono::hours(3));
+  Pass(1);
+  EXPECT_NEAR(static_cast<double>(Status().lag_ms()), 2 * 3.6e6, 10'000);
+  EXPECT_EQ(Status().cause(), "application");
+}
+
+TEST_F(GcDriverTest, EveryFormOfDrivingCountsUnlessItsRetentionIsShorter) {
+  Pass(65);
+  const auto yields = [this] { return Status().application().yields_for_ms() != 0; };
+  const auto expect_yield_then_end_it = [&] {
+    EXPECT_TRUE(yields());
+    Drive(SecondsAgo(60));
+    EXPECT_FALSE(yields());
+  };
+  Drive(0);
+  EXPECT_FALSE(Status().has_application());
+  pdpb::AdvanceTxnSafePointRequest advance;
+  advance.set_target(SecondsAgo(3600));
+  EXPECT_TRUE(Call(api_, &GcApi::AdvanceTxnSafePoint, advance).header().has_error());
+  expect_yield_then_end_it();
+  // TiDB's default equals ours.
+  pdpb::UpdateServiceGCSafePointRequest worker;
+  worker.set_service_id("gc_worker");
+  worker.set_safe_point(SecondsAgo(599));
+  Call(api_, &GcApi::UpdateServiceGCSafePoint, worker);
+  expect_yield_then_end_it();
+  const Members members(MemberList({{"a", "h:1", PeerId(1)}}, "a"), &store_.engine());
+  EtcdApi etcd(&members, &shared_keys_);
+  etcdserverpb::PutRequest put;
+  put.set_key(std::string(kEtcdSafePointKey));
+  put.set_value(std::to_string(SecondsAgo(3600)));
+  CallAsIs(etcd, &EtcdApi::Put, put);
+  expect_yield_then_end_it();
+}
+
 class GcBeforeTheUpgradeTest : public GcDriverTest {
  protected:
   GcBeforeTheUpgradeTest() : GcDriverTest(Held()) {}
@@ -181,6 +364,8 @@ TEST_F(GcBeforeTheUpgradeTest, NothingMoves) {
   Pass(70);
   EXPECT_THAT(RunGc(0).header().error().message(), ::testing::HasSubstr("0.2.0"));
   EXPECT_EQ(Status().txn_safe_point(), 0u);
+  Drive(SecondsAgo(3600));
+  EXPECT_FALSE(Status().has_application()) << "older members would not store it";
 }
 
 }  // namespace

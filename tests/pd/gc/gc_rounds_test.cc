@@ -79,6 +79,21 @@ TEST_F(GcRoundsTest, StoresCollectUpToTheLowerOfGcSafePointAndResolvedPoint) {
   }
 }
 
+TEST_F(GcRoundsTest, APointIsResolvedAfterItsNoticeWhileLaterRoundsGoOn) {
+  for (const uint64_t point : {100u, 200u}) {
+    rounds_.MaybeOpen(point, std::chrono::seconds(15));
+    Report(point, {{"", ""}});
+    clock_.Advance(std::chrono::seconds(7));
+  }
+  rounds_.MaybeOpen(200);
+  EXPECT_EQ(rounds_.resolved(), 0u);
+  EXPECT_EQ(Status().round_point(), 0u);
+  EXPECT_EQ(Status().notice_ms(), 8000u);
+  clock_.Advance(std::chrono::seconds(1));
+  rounds_.MaybeOpen(200);
+  EXPECT_EQ(rounds_.resolved(), 100u);
+}
+
 TEST_F(GcRoundsTest, ASilentStoreIsNotWaitedFor) {
   gc::v1::Report report;
   report.set_collected_point(5);
