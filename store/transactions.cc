@@ -4,10 +4,16 @@
 #include <utility>
 
 namespace flotilla::store {
+namespace {
+
+constexpr uint32_t kMostListedWaiters = 10'000;
+
+}  // namespace
 
 Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, const Parts& parts)
     : store_(store),
       runner_(store, limits),
+      readers_(store.clock, &safe_points_),
       guard_(parts.pd, store.clock),
       scheduler_(store, limits, &guard_, parts.metrics),
       caller_(store.cluster_id, parts.pd, parts.loop, parts.pool),
@@ -24,13 +30,16 @@ Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, 
                  .guard = &guard_,
                  .caller = &caller_,
                  .resolver = &resolver_,
-                 .metrics = parts.metrics}),
+                 .metrics = parts.metrics,
+                 .readers = &readers_,
+                 .awaited = std::bind_front(&Transactions::AwaitedTransactions, this)}),
       reader_(store, limits,
               {.guard = &guard_,
                .scheduler = &scheduler_,
                .safe_points = &safe_points_,
                .safe_ts = std::bind_front(&ResolvedTimestamps::SafeTs, &resolved_),
-               .prepare_at_leader = std::bind_front(&Transactions::PrepareAtLeader, this)}),
+               .prepare_at_leader = std::bind_front(&Transactions::PrepareAtLeader, this),
+               .readers = &readers_}),
       api_(store, limits,
            {.reader = &reader_,
             .scheduler = &scheduler_,
@@ -46,7 +55,7 @@ Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, 
            .safe_points = &safe_points_,
            .max_entry_bytes = limits.max_entry_bytes,
            .run_latched = std::bind_front(&TxnScheduler::RunInternal, &scheduler_)},
-          &safe_points_, std::bind_front(&ResolvedTimestamps::SafeTs, &resolved_)) {}
+          &safe_points_, &readers_, std::bind_front(&ResolvedTimestamps::SafeTs, &resolved_)) {}
 
 void Transactions::AddStages(env::Scheduler& stages) {
   scheduler_.SetWaker(stages.Add(&scheduler_));
@@ -129,12 +138,20 @@ void Transactions::PrepareAtLeader(const TxnRead& read, rpc::Done done) {
       });
 }
 
+std::set<txn::Timestamp> Transactions::AwaitedTransactions() const {
+  txnpb::ListWaitersResponse list;
+  scheduler_.ListWaiters({}, kMostListedWaiters, list);
+  std::set<txn::Timestamp> holders;
+  for (const deadlock::WaitForEntry& edge : list.waiters()) holders.insert(edge.wait_for_txn());
+  return holders;
+}
+
 void Transactions::ListWaiters(const txnpb::ListWaitersRequest& request,
                                txnpb::ListWaitersResponse* response, rpc::Done done) {
-  constexpr uint32_t kMostListed = 10'000;
   scheduler_.ListWaiters(
       store_.codec->EncodeRange(request.range().start_key(), request.range().end_key()),
-      request.limit() == 0 ? kMostListed : std::min(request.limit(), kMostListed), *response);
+      request.limit() == 0 ? kMostListedWaiters : std::min(request.limit(), kMostListedWaiters),
+      *response);
   std::move(done)(absl::OkStatus());
 }
 

@@ -5,6 +5,8 @@
 #ifndef FLOTILLA_STORE_TRANSACTIONS_H_
 #define FLOTILLA_STORE_TRANSACTIONS_H_
 
+#include <set>
+
 #include "common/env/stage.h"
 #include "common/rpc/method_binder.h"
 #include "store/gc/garbage_collection.h"
@@ -49,12 +51,14 @@ class Transactions {
                    rpc::Done done);
   void ListWaiters(const txnpb::ListWaitersRequest& request, txnpb::ListWaitersResponse* response,
                    rpc::Done done);
+  std::set<txn::Timestamp> AwaitedTransactions() const;
   // The follower's side of PrepareRead.
   void PrepareAtLeader(const TxnRead& read, rpc::Done done);
 
   const KvDependencies store_;
   const RequestRunner runner_;
   SafePoints safe_points_;
+  SnapshotReaders readers_;
   ReadGuard guard_;
   TxnScheduler scheduler_;
   StoreCaller caller_;

@@ -17,6 +17,10 @@ class SafePoints {
   // go, so a command checks it after it has read.
   uint64_t gc() const { return gc_.load(); }
 
+  // How long after its TTL a lock that blocks no request is rolled back. PD sets it.
+  uint64_t lock_grace_ms() const { return lock_grace_ms_.load(); }
+  void set_lock_grace_ms(uint64_t grace_ms) { lock_grace_ms_ = grace_ms; }
+
   void RaiseTxn(uint64_t timestamp) { Raise(txn_, timestamp); }
   void RaiseGc(uint64_t timestamp) { Raise(gc_, timestamp); }
 
@@ -29,6 +33,7 @@ class SafePoints {
 
   std::atomic<uint64_t> txn_{0};
   std::atomic<uint64_t> gc_{0};
+  std::atomic<uint64_t> lock_grace_ms_{45'000};
 };
 
 }  // namespace flotilla::store

@@ -5,11 +5,13 @@
 namespace flotilla::store {
 
 GarbageCollection::GarbageCollection(const GarbageCollector::Parts& parts, SafePoints* safe_points,
-                                     SafeTs safe_ts)
+                                     SnapshotReaders* readers, SafeTs safe_ts)
     : index_(parts.index),
       engine_(parts.engine),
       codec_(parts.codec),
+      clock_(parts.clock),
       safe_points_(safe_points),
+      readers_(readers),
       safe_ts_(std::move(safe_ts)),
       collector_(parts) {}
 
@@ -21,12 +23,21 @@ gc::v1::Report GarbageCollection::Report() {
   report.set_regions_waiting(collector_.regions_waiting());
   report.set_round_point(orders_.round_point());
   if (orders_.round_point() != 0) AddResolved(report);
+  readers_->EndWindow();
+  for (SnapshotReaders::Reader& reader : readers_->List()) {
+    gc::v1::Reader& reported = *report.add_readers();
+    reported.set_timestamp(reader.version);
+    reported.set_idle_ms(static_cast<uint64_t>(env::Millis(clock_->Now() - reader.read_at)));
+    reported.set_caller(std::move(reader.caller));
+  }
   return report;
 }
 
 bool GarbageCollection::Follow(const gc::v1::Orders& orders) {
   // The collect point follows soon after the end of a round.
   const bool had_round = std::exchange(orders_, orders).round_point() != 0;
+  readers_->SetTime(orders.now());
+  if (orders.lock_grace_ms() != 0) safe_points_->set_lock_grace_ms(orders.lock_grace_ms());
   if (orders.txn_safe_point() != 0) safe_points_->RaiseTxn(orders.txn_safe_point() - 1);
   const bool is_behind = orders.collect_point() > collector_.collected() + 1;
   if (is_behind) {

@@ -1,5 +1,6 @@
 // A store's part in garbage collection (docs/gc.md): it follows PD's safe points, reports the
-// ranges in which no older lock is left (pd/gc/gc_rounds.h), and owns the collector.
+// ranges in which no older lock is left (pd/gc/gc_rounds.h) and the old snapshots that are being
+// read, and owns the collector.
 //
 // A transaction that started exactly at one of PD's points, as at its own barrier, must be able to
 // finish. SafePoints include their own timestamp, so they get PD's less one.
@@ -13,6 +14,7 @@
 #include <functional>
 
 #include "flotilla/gc.pb.h"
+#include "store/concurrency/snapshot_readers.h"
 #include "store/format/safe_points.h"
 #include "store/gc/collector.h"
 #include "store/region/region_index.h"
@@ -29,8 +31,9 @@ class GarbageCollection {
   // there, and no commit at or below it will come. 0: unknown.
   using SafeTs = std::function<uint64_t(const RegionView&)>;
 
-  // `safe_points` is that of `parts`.
-  GarbageCollection(const GarbageCollector::Parts& parts, SafePoints* safe_points, SafeTs safe_ts);
+  // `safe_points` is that of `parts`. `readers` must outlive it.
+  GarbageCollection(const GarbageCollector::Parts& parts, SafePoints* safe_points,
+                    SnapshotReaders* readers, SafeTs safe_ts);
 
   GarbageCollector& collector() { return collector_; }
 
@@ -45,7 +48,9 @@ class GarbageCollection {
   const RegionIndex* const index_;
   const engine::KvEngine* const engine_;
   const KeyCodec* const codec_;
+  const env::Clock* const clock_;
   SafePoints* const safe_points_;
+  SnapshotReaders* const readers_;
   const SafeTs safe_ts_;
   GarbageCollector collector_;
   gc::v1::Orders orders_;

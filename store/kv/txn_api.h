@@ -38,6 +38,9 @@ class TxnApi {
   };
   TxnApi(const KvDependencies& store, const KvLimits& limits, Parts parts);
 
+  // May be null.
+  SnapshotReaders* readers() const { return parts_.reader->readers(); }
+
 #define FLOTILLA_HANDLER(NAME, MESSAGE, CALL) \
   void NAME(const kvrpcpb::MESSAGE##Request& request, kvrpcpb::MESSAGE##Response* response, CALL)
   // txn_api_reads.cc

@@ -26,6 +26,7 @@ absl::Status AboveSafeTimestamp(const TxnRead& read, txn::Timestamp safe_ts) {
 }  // namespace
 
 void TxnReader::Read(TxnRead read) {
+  if (read.reads_versions && parts_.readers != nullptr) parts_.readers->OnRead(read.version);
   const kvrpcpb::Context& context = *read.context;
   if (context.stale_read() || (context.replica_read() && !read.view->IsLedHere())) [[unlikely]] {
     const txn::Timestamp safe_ts = parts_.safe_ts(*read.view);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "store/concurrency/read_guard.h"
+#include "store/concurrency/snapshot_readers.h"
 #include "store/format/safe_points.h"
 #include "store/kv/request_runner.h"
 #include "store/kv/txn_scheduler.h"
@@ -48,11 +49,14 @@ class TxnReader {
     std::function<txn::Timestamp(const RegionView&)> safe_ts;
     // Calls TxnPeers/PrepareRead at the region's leader. The read lives until the answer.
     std::function<void(const TxnRead&, rpc::Done)> prepare_at_leader;
+    // Null: reads do not hold garbage collection back.
+    SnapshotReaders* readers = nullptr;
   };
   TxnReader(const KvDependencies& store, const KvLimits& limits, Parts parts)
       : store_(store), limits_(limits), parts_(std::move(parts)) {}
 
   void Read(TxnRead read);
+  SnapshotReaders* readers() const { return parts_.readers; }
 
  private:
   void ReadAtFollower(TxnRead read);

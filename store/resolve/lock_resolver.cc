@@ -97,7 +97,7 @@ void LockResolver::CheckPrimary(JobPtr job, bool force_sync_commit) {
   request.set_primary_key(job->lock.primary_lock());
   request.set_lock_ts(job->lock.lock_version());
   request.set_current_ts(job->now);
-  request.set_rollback_if_not_exist(true);
+  request.set_rollback_if_not_exist(job->ends_without_primary);
   request.set_force_sync_commit(force_sync_commit);
   request.set_resolving_pessimistic_lock(!job->pessimistic_keys.empty());
   request.set_verify_is_primary(true);
@@ -116,7 +116,8 @@ void LockResolver::OnStatus(JobPtr job, const kvrpcpb::CheckTxnStatusResponse& s
     return ResolveRegion(std::move(job));
   }
   const kvrpcpb::LockInfo& primary = status.lock_info();
-  const uint64_t age_ms = txn::MillisOf(job->now) - txn::MillisOf(primary.lock_version());
+  const uint64_t start_ms = txn::MillisOf(primary.lock_version());
+  const uint64_t age_ms = std::max(txn::MillisOf(job->now), start_ms) - start_ms;
   const bool is_expired = job->now == txn::kMaxTimestamp || age_ms > primary.lock_ttl();
   if (!primary.use_async_commit() || !is_expired) return;
   job->commit_ts = primary.min_commit_ts();

@@ -30,6 +30,8 @@ struct ExpiredLocks {
   std::vector<std::string> pessimistic_keys;
   // The time by which the primary is judged; the maximum timestamp ends a live transaction too.
   txn::Timestamp now = 0;
+  // False: a missing primary may still be prewritten, so the transaction is left alone.
+  bool ends_without_primary = true;
 };
 
 class LockResolver {

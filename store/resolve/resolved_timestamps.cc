@@ -13,7 +13,7 @@ using txnpb::CheckLeadersRequest;
 using txnpb::CheckLeadersResponse;
 
 // Clients resolve most locks themselves: they get so much time beyond the TTL.
-constexpr uint64_t kLockGraceMs = 2000;
+constexpr uint64_t kClientsTurnMs = 2000;
 // Of one round.
 constexpr size_t kMaxExpiredTransactions = 4096;
 constexpr size_t kMaxExpiredKeyBytes = 8 << 20;
@@ -25,6 +25,11 @@ bool IsMajority(const std::vector<PeerId>& voters, const std::set<PeerId>& confi
   const auto count =
       std::ranges::count_if(voters, [&](PeerId id) { return confirmed.contains(id); });
   return voters.empty() || 2 * static_cast<size_t>(count) > voters.size();
+}
+
+bool HasExpiredBy(const kvrpcpb::LockInfo& lock, txn::Timestamp time) {
+  return time > lock.lock_version() &&
+         txn::MillisOf(time) - txn::MillisOf(lock.lock_version()) > lock.lock_ttl();
 }
 
 double SecondsBetween(txn::Timestamp from, txn::Timestamp to) {
@@ -40,8 +45,7 @@ struct ResolvedTimestamps::LockCensus {
     const txn::Timestamp start_ts = lock.lock_version();
     oldest = std::min(oldest, start_ts);
     const bool is_too_old = start_ts <= txn_safe_point;
-    const uint64_t age_ms = start_ts < now ? txn::MillisOf(now) - txn::MillisOf(start_ts) : 0;
-    if (!is_too_old && (age_ms <= kLockGraceMs || age_ms - kLockGraceMs <= lock.lock_ttl())) return;
+    if (!is_too_old && !HasExpiredBy(lock, Before(kClientsTurnMs))) return;
     if (key_bytes > kMaxExpiredKeyBytes) return;
     const bool is_pessimistic = lock.lock_type() == kvrpcpb::PessimisticLock;
     auto group = std::tuple(view.region.id(), start_ts, is_pessimistic, lock.primary_lock());
@@ -51,8 +55,14 @@ struct ResolvedTimestamps::LockCensus {
       at = groups.emplace(std::move(group), expired.size()).first;
       lock.clear_secondaries();
       key_bytes += lock.key().size() + 2 * lock.primary_lock().size();
-      expired.push_back(
-          {{view.region.meta(), view.self}, lock, {}, is_too_old ? txn::kMaxTimestamp : now});
+      const txn::Timestamp judged_at = is_too_old                   ? txn::kMaxTimestamp
+                                       : awaited.contains(start_ts) ? now
+                                                                    : Before(lock_grace_ms);
+      expired.push_back({{view.region.meta(), view.self},
+                         lock,
+                         {},
+                         judged_at,
+                         is_too_old || HasExpiredBy(lock, judged_at)});
     }
     ExpiredLocks& found = expired[at->second];
     if (!is_pessimistic || found.pessimistic_keys.size() >= kMaxPessimisticKeys) return;
@@ -62,8 +72,14 @@ struct ResolvedTimestamps::LockCensus {
         std::max(found.lock.lock_for_update_ts(), lock.lock_for_update_ts()));
   }
 
+  txn::Timestamp Before(uint64_t millis) const {
+    return now - std::min(now, millis << pdclient::kTimestampLogicalBits);
+  }
+
   txn::Timestamp now = 0;
   txn::Timestamp txn_safe_point = 0;
+  uint64_t lock_grace_ms = 0;
+  std::set<txn::Timestamp> awaited = {};
   uint64_t locks = 0;
   txn::Timestamp oldest = txn::kMaxTimestamp;
   std::vector<ExpiredLocks> expired = {};
@@ -150,6 +166,7 @@ bool ResolvedTimestamps::RunOnce() {
   for (auto& event : events) std::move(event)();
   if (deps_.clock->Now() < next_round_) return false;
   next_round_ = deps_.clock->Now() + kInterval;
+  deps_.readers->EndWindow();
   {
     MutexLock lock(mutex_);
     absl::erase_if(replicas_,
@@ -175,7 +192,10 @@ void ResolvedTimestamps::BeginRound(txn::Timestamp now) {
   const env::Instant begun = deps_.clock->Now();
   ++round_;
   candidates_.clear();
-  LockCensus census{.now = now, .txn_safe_point = deps_.safe_points->txn()};
+  LockCensus census{.now = now,
+                    .txn_safe_point = deps_.safe_points->txn(),
+                    .lock_grace_ms = deps_.safe_points->lock_grace_ms(),
+                    .awaited = deps_.awaited()};
   txn::Timestamp least = now;
   for (const RegionViewPtr& view : LedRegions()) {
     std::optional<Candidate> candidate = Examine(view, census);
@@ -189,6 +209,9 @@ void ResolvedTimestamps::BeginRound(txn::Timestamp now) {
   oldest_lock_seconds_.Set(SecondsBetween(census.oldest, now));
   lag_seconds_.Set(SecondsBetween(least, now));
   AskFollowers();
+  // Those that will certainly be ended go first; the others are checked again in every round.
+  std::stable_partition(census.expired.begin(), census.expired.end(),
+                        [](const ExpiredLocks& locks) { return locks.ends_without_primary; });
   deps_.resolver->Resolve(std::move(census.expired));
   next_round_ = std::max(next_round_, begun + (deps_.clock->Now() - begun) * kRoundsShare);
 }

@@ -8,13 +8,16 @@
 //     other leader was elected before R. The call also carries the last round's results.
 //
 // No Raft message is sent, so hibernated groups stay so. Regions of raw keys take no part. Expired
-// locks that step 2 finds go to the LockResolver.
+// locks that step 2 finds go to the LockResolver. It ends a transaction that is still undecided
+// only after the lock grace, unless a request is waiting for it: a client may be slow to commit and
+// send no heartbeats.
 //
 // Thread: its own. SafeTs, SafeTsIn and OnCheck are thread-safe.
 #ifndef FLOTILLA_STORE_RESOLVE_RESOLVED_TIMESTAMPS_H_
 #define FLOTILLA_STORE_RESOLVE_RESOLVED_TIMESTAMPS_H_
 
 #include <chrono>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -29,6 +32,7 @@
 #include "flotilla/txn.pb.h"
 #include "store/concurrency/lock_waits.h"
 #include "store/concurrency/read_guard.h"
+#include "store/concurrency/snapshot_readers.h"
 #include "store/format/cluster_version.h"
 #include "store/format/safe_points.h"
 #include "store/region/region_index.h"
@@ -54,6 +58,10 @@ class ResolvedTimestamps final : public env::Stage {
     StoreCaller* caller = nullptr;
     LockResolver* resolver = nullptr;
     metrics::Registry* metrics = nullptr;
+    // This stage ends their windows.
+    SnapshotReaders* readers = nullptr;
+    // The start timestamps of the transactions for whose locks requests are waiting here.
+    std::function<std::set<txn::Timestamp>()> awaited;
   };
   explicit ResolvedTimestamps(const Parts& parts);
 

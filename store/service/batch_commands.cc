@@ -109,6 +109,8 @@ class BatchCommands final
   // Acquires the permit of a write; true if it got none, and was answered.
   bool Refuse(BatchCommand write, const std::string& unparsed, Item& item);
   void Gather();
+  // Passes on the client's address if it reads a snapshot that holds garbage collection back.
+  void MaybeNameReader(const BatchCommandsRequest::Request& request);
   // Executes the item's request, which is a `command`, or answers it with the `refusal`.
   void Dispatch(BatchCommand command, const absl::Status& refusal, Item& item);
   template <typename Api, typename Request, typename Response, typename Call>
@@ -232,6 +234,7 @@ void BatchCommands::Handle(BatchCommandsFrame* message, int from, int end, size_
     // Not all of a large message should be there twice.
     if (message == large_.get()) std::string().swap(unparsed);
     if (is_parsed) {
+      MaybeNameReader(item.request);
       Dispatch(item.request.cmd_case(), batch->refusal, item);
     } else {
       item.Finish(absl::InvalidArgumentError(absl::StrCat(
@@ -253,6 +256,20 @@ bool BatchCommands::Refuse(BatchCommand write, const std::string& unparsed, Item
   Dispatch(write, refusal, item);
   Gather();
   return true;
+}
+
+void BatchCommands::MaybeNameReader(const BatchCommandsRequest::Request& request) {
+  if (!request.has_get() && !request.has_scan() && !request.has_batchget()) return;
+  const uint64_t version =
+      std::max({request.get().version(), request.scan().version(), request.batchget().version()});
+  SnapshotReaders* const readers = apis_.txn->readers();
+  if (readers == nullptr || !readers->WantsCaller(version)) [[likely]]
+    return;
+  if (const auto control = Control(); control != nullptr) {
+    // Without gRPC's "ipv4:".
+    const std::string peer = control->peer();
+    readers->SetCaller(version, peer.substr(peer.find(':') + 1));
+  }
 }
 
 void BatchCommands::Gather() {

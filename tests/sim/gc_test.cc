@@ -53,7 +53,7 @@ class GcSimTest : public ::testing::Test {
     schedule.replica.max_replicas = 3;
     schedule.store_down_after = std::chrono::minutes(30);
     schedule.balance_leaders = schedule.balance_regions = schedule.merge.enabled = false;
-    schedule.gc = {.automatic = false, .retention = 10 * kSecond};
+    schedule.gc = {.automatic = false, .retention = 10 * kSecond, .notice = 0 * kSecond};
     plan.store.core.split = {};
     plan.store.core.consistency = {};
     return plan;
@@ -239,6 +239,46 @@ TEST_F(GcSimTest, S59_ABarrierProtectsItsTransactionUntilItExpires) {
   EXPECT_EQ(Versions("a"), 1);
   EXPECT_EQ(Read("a", start_ts), "error");
   EXPECT_EQ(Read("a", Now()), "new");
+}
+
+TEST_F(GcSimTest, AReaderKeepsItsSnapshotUntilItStops) {
+  Write({"a"}, "old");
+  const uint64_t version = Now();
+  Write({"a"}, "new");
+  SetOption("gc.automatic", "true");
+  for (int i = 0; i < 6; ++i) {
+    if (i == 3) {
+      cluster_.pd().front()->Kill();
+      cluster_.StartPd(*cluster_.pd().front());
+    }
+    cluster_.world().RunFor(7 * kSecond);
+    ASSERT_EQ(Read("a", version), "old") << i;
+  }
+  cluster_.world().RunFor(6 * kSecond);
+  const gc::v1::GetStatusResponse status = Status();
+  EXPECT_EQ(status.txn_safe_point(), version);
+  EXPECT_EQ(status.reader().timestamp(), version);
+  EXPECT_EQ(status.reader().store_id(), LeaderOf("a")->self.store_id());
+  ASSERT_TRUE(IsCollectedUpTo(Now()));
+  EXPECT_EQ(Read("a", version), "error");
+}
+
+TEST_F(GcSimTest, AReaderBeyondTheLimitSeesTheSafePointBeforeStoresRefuseIt) {
+  Write({"a"}, "old");
+  const uint64_t version = Now();
+  Write({"a"}, "new");
+  SetOption("gc.reader-limit", "10s");
+  SetOption("gc.notice", "15s");
+  SetOption("gc.automatic", "true");
+  const auto age_seconds = [&] { return (Now() - version) / (uint64_t{1000} << 18); };
+  ASSERT_TRUE(Eventually([&] {
+    EXPECT_EQ(Read("a", version), "old");
+    return Status().txn_safe_point() > version;
+  }));
+  const uint64_t passed = age_seconds();
+  EXPECT_GE(passed, 20u);
+  ASSERT_TRUE(Eventually([&] { return Read("a", version) == "error"; }));
+  EXPECT_GT(age_seconds(), passed + 12);
 }
 
 TEST_F(GcSimTest, S60_APrimarysRecordIsKeptUntilItsSecondaryIsResolved) {

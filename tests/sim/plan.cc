@@ -112,6 +112,9 @@ Plan DrawFirstEdition(uint64_t seed, Profile profile) {
   env::Random random = env::Random(seed).Fork("plan");
   Plan plan;
   plan.seed = seed;
+  // Runs are short, and their clients do not cache the safe point.
+  plan.pd.replica.schedule.gc.notice = seconds(0);
+  plan.pd.replica.schedule.gc.lock_grace = seconds(2);
   plan.pd_members = OneOf(random, {1, 3, 3, 3, 5});
   plan.stores = 3 + static_cast<int>(random.Uniform(5));
   plan.clients = 1 + static_cast<int>(random.Uniform(6));
@@ -230,7 +233,10 @@ void DrawTransactions(env::Random& random, Profile profile, Plan& plan) {
               .max_pause = milliseconds(400)};
   if (profile != Profile::kQuiet) plan.txn.strike_chance = OneOf(random, {0.0, 0.03, 0.1});
   // Below the least that operators can set, so that a short run collects garbage.
-  plan.pd.replica.schedule.gc.retention = seconds(OneOf(random, {2, 5, 600}));
+  pd::GcConfig& gc = plan.pd.replica.schedule.gc;
+  gc.retention = seconds(OneOf(random, {2, 5, 600}));
+  // In these runs, garbage collection overtakes readers that have no barrier.
+  if (gc.retention == seconds(2)) gc.reader_limit = seconds(0);
 }
 
 // Few raw keys, so that the faults of regions hit transactional ones.

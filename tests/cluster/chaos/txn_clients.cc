@@ -82,6 +82,9 @@ absl::Status TxnClients::Start() {
   regions_ = std::make_unique<client::RegionAdmin>(&observer_.txn_engine().core(), &pd_);
   steering::v1::SetOptionsRequest retention;
   (*retention.mutable_values())["gc.retention"] = "10s";
+  // So that a short run collects garbage and sees locks vanish.
+  (*retention.mutable_values())["gc.notice"] = "0s";
+  (*retention.mutable_values())["gc.lock-grace"] = "2s";
   RETURN_IF_ERROR(
       Persist([&] { return observer_.admin().steering().SetOptions(retention).status(); }));
   RETURN_IF_ERROR(Persist([this] { return workloads_.OpenBank(observer_.transactions()); }));

@@ -22,6 +22,8 @@ Plan TxnClusterTest::MakePlan() {
   schedule.balance_leaders = false;
   schedule.balance_regions = false;
   schedule.merge.enabled = false;
+  schedule.gc.notice = std::chrono::seconds(0);
+  schedule.gc.lock_grace = std::chrono::seconds(2);
   return plan;
 }
 

@@ -169,6 +169,49 @@ TEST_F(TxnClusterTest, StoresCheckMoreSecondariesThanFitIntoOneRequest) {
   EXPECT_EQ(Read(left_), kAbsent);
 }
 
+class LockGraceTest : public TxnClusterTest {
+ protected:
+  void Adjust(Plan& plan) override { plan.pd.replica.schedule.gc = {}; }
+};
+
+TEST_F(LockGraceTest, ASlowCommitWithoutHeartbeatsSucceedsAndAnAbandonedOneIsRolledBack) {
+  const Txn slow = Begin(left_, kShortTtlMs);
+  const Txn abandoned = Begin(Key("b"), kShortTtlMs);
+  for (const std::string& key : {Key("b"), Key("q")})
+    ASSERT_TRUE(IsOk(Do(abandoned.Prewrite({key}))));
+  ASSERT_TRUE(IsOk(Do(slow.Prewrite({right_}))));
+  RunFor(seconds(20));
+  ASSERT_TRUE(IsOk(Do(slow.Prewrite({left_})))) << "its primary comes late";
+  RunFor(seconds(20));
+  EXPECT_EQ(LocksOn(node(0)), 4u);
+  ASSERT_TRUE(IsOk(Do(slow.Commit({left_}, Now()))));
+  RunFor(seconds(3));
+  EXPECT_EQ(Read(right_), "new") << "a decided transaction gets no grace";
+  ASSERT_TRUE(HasNoLocks());
+  EXPECT_EQ(Read(Key("q")), kAbsent);
+}
+
+TEST_F(LockGraceTest, TheGraceCountsFromTheLastHeartbeat) {
+  const Txn txn = Begin(left_, kShortTtlMs);
+  for (const std::string& key : {left_, right_}) ASSERT_TRUE(IsOk(Do(txn.Prewrite({key}))));
+  ASSERT_TRUE(IsOk(Do(txn.HeartBeat(20'000))));
+  RunFor(seconds(55));
+  EXPECT_TRUE(IsOk(Do(txn.Commit({left_}, Now()))));
+}
+
+TEST_F(LockGraceTest, AnExpiredLockIsRolledBackOnceARequestWaitsForIt) {
+  const Txn holder = Begin(left_, kShortTtlMs);
+  for (const std::string& key : {left_, right_}) ASSERT_TRUE(IsOk(Do(holder.Prewrite({key}))));
+  RunFor(seconds(5));
+  ASSERT_EQ(LocksOn(node(0)), 2u);
+  // Each request waits for a second, and this client resolves no locks.
+  const Txn waiter = Begin(right_);
+  int requests = 1;
+  while (requests < 5 && !IsOk(Do(waiter.Lock(right_)))) ++requests;
+  EXPECT_LT(requests, 5);
+  EXPECT_TRUE(Do(holder.Commit({left_}, Now())).error().has_txn_lock_not_found());
+}
+
 class SmallEntriesTest : public TxnClusterTest {
  protected:
   void Adjust(Plan& plan) override { plan.store.core.kv.max_entry_bytes = 64 << 10; }

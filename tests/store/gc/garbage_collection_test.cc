@@ -101,6 +101,7 @@ class GarbageCollectionTest : public ::testing::Test {
   std::map<uint64_t, uint64_t> safe_ts_;
   std::vector<uint64_t> proposed_;
   absl::Status refusal_;
+  SnapshotReaders readers_{&clock_, &points_};
   GarbageCollection gc_{
       {.index = &index_,
        .engine = &engine_,
@@ -113,6 +114,7 @@ class GarbageCollectionTest : public ::testing::Test {
                              auto decide,
                              auto done) { std::move(done)(Apply(*view, std::move(decide))); }},
       &points_,
+      &readers_,
       [this](const RegionView& view) { return safe_ts_[view.region.id().value()]; }};
 };
 
