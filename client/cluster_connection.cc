@@ -1,9 +1,15 @@
 #include "client/cluster_connection.h"
 
 #include <spdlog/fmt/fmt.h>
+#include <unistd.h>
 
+#include <algorithm>
+#include <cerrno>
+#include <climits>
+#include <string>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "client/grpc_store_rpc.h"
 #include "client/partitioning.h"
 #include "client/txn/engine.h"
@@ -32,6 +38,19 @@ constexpr env::Duration kReconnectMax = std::chrono::seconds(30);
 constexpr char kHowToGiveTls[] =
     "configure one with --tls-ca, --tls-cert and --tls-key, or with ClientOptions::tls in an "
     "application";
+
+// "myapp-pid4711@host", as one word that needs no quoting in a shell.
+std::string ProcessLabel() {
+  char host[HOST_NAME_MAX + 1] = {};
+  const bool has_host = gethostname(host, HOST_NAME_MAX) == 0;
+  std::string label = fmt::format("{:.64}-pid{}@{}", program_invocation_short_name, getpid(),
+                                  has_host ? host : "unknown");
+  const auto is_special = [](char c) {
+    return !absl::ascii_isalnum(static_cast<unsigned char>(c)) && c != '.' && c != '-' && c != '@';
+  };
+  std::replace_if(label.begin(), label.end(), is_special, '_');
+  return label;
+}
 
 pdclient::GrpcPdClientOptions PdOptions(const ClientOptions& options, metrics::Registry* metrics) {
   pdclient::GrpcPdClientOptions pd;
@@ -220,7 +239,8 @@ absl::Status ClusterConnection::OpenTransactions() {
                     options_.keyspace));
   }
   path.transactions = std::make_unique<txn::Engine>(
-      txn::Engine::Parts{&clock_, &path.executor, &pd_, &path.connector, &path.metrics, &registry_},
+      txn::Engine::Parts{&clock_, &path.executor, &pd_, &path.connector, &path.metrics, &registry_,
+                         ProcessLabel()},
       raw_codec.is_v2() ? KeyCodec::TxnV2(raw_codec.keyspace()) : KeyCodec::TxnV1(), options_,
       random_.Fork("transactions"));
   return absl::OkStatus();

@@ -10,6 +10,7 @@
 
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
+#include "client/toolkit/gc_notes.h"
 #include "client/toolkit/table.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
@@ -21,26 +22,10 @@ using GcStatus = gc::v1::GetStatusResponse;
 
 constexpr int64_t kBarrierNeverExpires = std::numeric_limits<int64_t>::max();
 
-int64_t GcMillis(uint64_t timestamp) {
-  return static_cast<int64_t>(timestamp >> pdclient::kTimestampLogicalBits);
-}
-
-// "2026-03-04 09:12:45 UTC, 10 min ago".
-std::string GcTimeText(uint64_t timestamp, uint64_t now) {
-  if (GcMillis(timestamp) == 0) return "-";
-  const int64_t age_ms = std::max<int64_t>(0, GcMillis(now) - GcMillis(timestamp));
-  return fmt::format("{} UTC, {} ago", UtcText(GcMillis(timestamp)), HumanSeconds(age_ms / 1000));
-}
-
-std::string BarrierExpiryText(const pdpb::GCBarrierInfo& barrier) {
-  if (barrier.ttl_seconds() == kBarrierNeverExpires) return "never";
-  return "in " + HumanSeconds(barrier.ttl_seconds());
-}
-
 Json BarrierToJson(const pdpb::GCBarrierInfo& barrier) {
   Json json = Json::object();
   AddBytes(json, "id", barrier.barrier_id(), ByteForm::kEscaped);
-  json["timestamp"] = barrier.barrier_ts();
+  AddUint64(json, "timestamp", barrier.barrier_ts());
   json["ttl_seconds"] =
       barrier.ttl_seconds() == kBarrierNeverExpires ? Json() : Json(barrier.ttl_seconds());
   return json;
@@ -50,14 +35,28 @@ std::string BarrierName(const pdpb::GCBarrierInfo& barrier) {
   return ToText(barrier.barrier_id(), ByteForm::kEscaped);
 }
 
-// Null: none is at the transaction safe point, or older than the retention.
-const pdpb::GCBarrierInfo* BlockingBarrier(const GcStatus& status) {
-  if (status.barriers().empty()) return nullptr;
-  const pdpb::GCBarrierInfo& lowest = status.barriers(0);
-  const int64_t age_ms = GcMillis(status.now()) - GcMillis(lowest.barrier_ts());
-  const bool blocks = lowest.barrier_ts() <= status.txn_safe_point() ||
-                      age_ms > static_cast<int64_t>(status.retention_ms());
-  return blocks ? &lowest : nullptr;
+Json BarrierToJson(const GcStatus& status, const pdpb::GCBarrierInfo& barrier) {
+  Json json = BarrierToJson(barrier);
+  json["caller"] = BarrierCaller(status, barrier);
+  return json;
+}
+
+Json ReaderToJson(const GcStatus& status) {
+  if (!status.has_reader()) return nullptr;
+  const gc::v1::Reader& reader = status.reader();
+  Json json{
+      {"store", reader.store_id()}, {"caller", reader.caller()}, {"idle_ms", reader.idle_ms()}};
+  AddUint64(json, "timestamp", reader.timestamp());
+  return json;
+}
+
+Json ApplicationToJson(const GcStatus& status) {
+  if (!status.has_application()) return nullptr;
+  const GcStatus::Application& application = status.application();
+  return {{"caller", application.caller()},
+          {"retention_ms", application.retention_ms()},
+          {"silent_ms", application.silent_ms()},
+          {"yields_for_ms", application.yields_for_ms()}};
 }
 
 // As clients send it, with the prefix of its keyspace.
@@ -97,6 +96,10 @@ std::string GcModeText(const GcStatus& status) {
     return fmt::format("automatic GC is idle, no store reports transactional data; retention {}\n",
                        retention);
   }
+  if (status.application().yields_for_ms() != 0) {
+    return fmt::format("automatic GC yields to an application; lag {}\n",
+                       HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
+  }
   return fmt::format("automatic GC is on; retention {}, lag {}\n", retention,
                      HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
 }
@@ -105,13 +108,14 @@ std::string GcModeText(const GcStatus& status) {
 void DescribeGcObstacles(client::Admin& admin, const Console& console, const GcStatus& status,
                          Result& result) {
   std::string text;
-  result.json["blocking_barrier"] = nullptr;
-  if (const pdpb::GCBarrierInfo* const barrier = BlockingBarrier(status)) {
-    result.json["blocking_barrier"] = BarrierToJson(*barrier);
-    text +=
-        fmt::format("held back by barrier {} at {} ({}), which expires {}\n", BarrierName(*barrier),
-                    barrier->barrier_ts(), GcTimeText(barrier->barrier_ts(), status.now()),
-                    BarrierExpiryText(*barrier));
+  const pdpb::GCBarrierInfo* const barrier = BlockingBarrier(status);
+  result.json["blocking_barrier"] = barrier == nullptr ? Json() : BarrierToJson(status, *barrier);
+  result.json["blocking_reader"] = ReaderToJson(status);
+  result.json["application"] = ApplicationToJson(status);
+  result.json["notes"] = Json::array();
+  for (const GcNote& note : FindGcNotes(status)) {
+    result.json["notes"].push_back({{"cause", note.cause}, {"text", note.text}});
+    text += note.text + "\n";
   }
   if (status.round_point() != 0) {
     text += fmt::format("waiting for locks before {} to be resolved in {}:\n", status.round_point(),
@@ -125,7 +129,9 @@ void DescribeGcObstacles(client::Admin& admin, const Console& console, const GcS
   result.json["unresolved_count"] = status.unresolved_count();
   Json stores = Json::array();
   for (const GcStatus::Store& store : status.collecting()) {
-    stores.push_back({{"store", store.id()}, {"regions_waiting", store.regions_waiting()}});
+    stores.push_back({{"store", store.id()},
+                      {"regions_waiting", store.regions_waiting()},
+                      {"stalled_ms", store.stalled_ms()}});
     text += fmt::format("store {} is collecting, {} waiting\n", store.id(),
                         Counted(store.regions_waiting(), "region"));
   }
@@ -149,12 +155,14 @@ class GcStatusCommand final : public ResultCommand {
                    {"has_txn_data", status.has_txn_data()},
                    {"retention_ms", status.retention_ms()},
                    {"lag_ms", status.lag_ms()},
-                   {"now", status.now()},
-                   {"txn_safe_point", status.txn_safe_point()},
-                   {"gc_safe_point", status.gc_safe_point()},
-                   {"collected_point", collected},
+                   {"cause", status.cause()},
+                   {"clock_lead_ms", status.clock_lead_ms()},
                    {"barriers", status.barriers_size()}},
                   GcModeText(status) + "\n" + table.Take() + "\n"};
+    AddUint64(result.json, "now", status.now());
+    AddUint64(result.json, "txn_safe_point", status.txn_safe_point());
+    AddUint64(result.json, "gc_safe_point", status.gc_safe_point());
+    AddUint64(result.json, "collected_point", collected);
     DescribeGcObstacles(*admin, context.console, status, result);
     return result;
   }
@@ -164,7 +172,8 @@ class GcRunCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     TakeTime(app.add_option("--retention", retention_seconds_,
                             "Keep the versions of this time, such as 30s or 1h; older transactions "
-                            "without a barrier fail. Default: the option gc.retention"),
+                            "fail unless they have a barrier or have read within it. Default: the "
+                            "option gc.retention"),
              10, 3e8);
     patience_.Declare(app);
     AddExamples(app, {"gc run", "gc run --retention 30s"});
@@ -177,10 +186,11 @@ class GcRunCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const gc::v1::RunResponse run, admin->gc().Run(std::move(request)));
     const uint64_t point = run.txn_safe_point();
     if (!patience_.is_none()) RETURN_IF_ERROR(Await(context, admin->gc(), point));
-    Result result{{{"safe_point", point}, {"done", !patience_.is_none()}},
+    Result result{{{"done", !patience_.is_none()}},
                   fmt::format("{} up to {} ({} UTC)\n",
                               patience_.is_none() ? "collecting garbage" : "collected garbage",
                               point, UtcText(GcMillis(point)))};
+    AddUint64(result.json, "safe_point", point);
     if (!run.blocker().empty()) {
       result.json["blocker"] = run.blocker();
       result.text += fmt::format("held back by {}\n", run.blocker());
@@ -207,6 +217,10 @@ class GcRunCommand final : public ResultCommand {
   }
 
   static std::string Progress(const GcStatus& status, uint64_t point) {
+    if (status.collect_point() < point && status.round_point() == 0 && status.notice_ms() != 0) {
+      return fmt::format("waiting for clients to read the new safe point: {} left (gc.notice)",
+                         HumanSeconds(static_cast<int64_t>(status.notice_ms() / 1000)));
+    }
     if (status.collect_point() < point) {
       return fmt::format("resolving locks: {} left",
                          Counted(status.unresolved_count(), "key range"));
@@ -226,11 +240,12 @@ class BarrierListCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const GcStatus status, admin->gc().Status());
     Json list = Json::array();
-    Table table({"BARRIER", ">TIMESTAMP", "TIME", "EXPIRES"});
+    Table table({"BARRIER", ">TIMESTAMP", "TIME", "EXPIRES", "SET BY"});
     for (const pdpb::GCBarrierInfo& barrier : status.barriers()) {
-      list.push_back(BarrierToJson(barrier));
+      list.push_back(BarrierToJson(status, barrier));
       table.AddRow({BarrierName(barrier), std::to_string(barrier.barrier_ts()),
-                    GcTimeText(barrier.barrier_ts(), status.now()), BarrierExpiryText(barrier)});
+                    GcTimeText(barrier.barrier_ts(), status.now()), BarrierExpiryText(barrier),
+                    BarrierCaller(status, barrier)});
     }
     return Result{{{"barriers", std::move(list)}},
                   status.barriers().empty() ? "there are no GC barriers\n" : table.Take()};

@@ -11,6 +11,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_join.h"
 #include "absl/types/span.h"
+#include "client/toolkit/gc_notes.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -292,6 +293,7 @@ absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_
   ASSIGN_OR_RETURN(state.checks, LoadChecks(admin));
   ASSIGN_OR_RETURN(state.figures, LoadFigures(admin, {}));
   ASSIGN_OR_RETURN(state.hot_keys, LoadHotKeys(admin));
+  state.gc_notes = LoadGcNotes(admin);
   std::map<uint64_t, uint64_t> peers;
   std::map<uint64_t, uint64_t> leaders;
   for (const pdpb::Region& region : state.regions) {
@@ -350,6 +352,7 @@ std::vector<std::string> FindNotes(const ClusterState& state) {
                     store.store.id(), store.store.address(), HumanSeconds(std::abs(ahead)),
                     ahead > 0 ? "ahead of" : "behind"));
   }
+  notes.insert(notes.end(), state.gc_notes.begin(), state.gc_notes.end());
   if (std::string upgrade = DescribeUpgrade(state); !upgrade.empty()) {
     notes.push_back(std::move(upgrade));
   }

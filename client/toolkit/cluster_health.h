@@ -67,6 +67,8 @@ struct ClusterState {
   std::string version = "0.1.0";
   // It stays below what all servers run, because an option says so.
   bool is_version_held = false;
+  // What holds garbage collection back for longer than usual.
+  std::vector<std::string> gc_notes;
   std::vector<MemberState> members;
   std::vector<StoreState> stores;
   std::vector<pdpb::Region> regions;

@@ -28,7 +28,8 @@ Engine::Engine(const Parts& parts, KeyCodec codec, const ClientOptions& options,
             options),
       services_(&core_, parts.pd, parts.registry),
       keeper_(std::make_shared<Keeper>(
-          &services_, fmt::format("client-{:016x}", random.Fork("barrier").Next()))),
+          &services_, fmt::format("client-{:016x}{}{}", random.Fork("barrier").Next(),
+                                  parts.process.empty() ? "" : "-", parts.process))),
       client_(this) {}
 
 void Engine::Drain(env::Duration timeout) {

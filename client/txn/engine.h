@@ -38,6 +38,8 @@ class Engine : public boundary::TxnEngine {
     StoreConnector* connector;
     ClientMetrics* metrics;
     metrics::Registry* registry;
+    // Ends the id of the GC barrier, so that operators can find the process that holds it.
+    std::string process = "";
   };
   using SessionRef = std::shared_ptr<Session>;
 

@@ -1,6 +1,7 @@
 // `flotilla txn`, `lock` and `bench --workload bank` against real servers.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <fstream>
 #include <future>
@@ -39,6 +40,12 @@ TEST(TxnCommandsTest, AScriptWaitsForALockUntilItIsResolvedByForce) {
   EXPECT_EQ(cluster.Run({"lock", "resolve", "k", "--force", "--yes"}).code, 0);
   EXPECT_THAT(waiting.get().output, ::testing::HasSubstr("committed at"));
   EXPECT_EQ(client->Get("k").value(), "v");
+
+  // Its GC barrier names this process, and PD adds the address.
+  const auto snapshot = client->OpenSnapshot({.timestamp = holder.start_ts()});
+  ASSERT_TRUE(snapshot.ok());
+  EXPECT_THAT(cluster.Run({"gc", "barrier", "list"}).output,
+              ::testing::ContainsRegex("-pid" + std::to_string(getpid()) + "@.* 127.0.0.1:"));
 
   cli::Json bank = cluster.RunJson(
       {"bench", "--workload", "bank", "--keys", "50", "--count", "200", "--concurrency", "8"});

@@ -72,6 +72,51 @@ TEST_F(GcCommandsTest, StatusNamesTheBarrierAndTheRangesThatHoldGcBack) {
   EXPECT_EQ(json["unresolved"][0]["start"], "orders");
 }
 
+TEST_F(GcCommandsTest, StatusNamesTheCallersThatHoldGcBack) {
+  cli_.Run({"gc", "barrier", "set", "backup", "--ago", "1h"});
+  (*status_.mutable_barrier_callers())["backup"] = "admin at 10.0.0.5:4711";
+  status_.mutable_reader()->set_timestamp(kPoint);
+  status_.mutable_reader()->set_store_id(4);
+  status_.mutable_reader()->set_caller("10.0.0.6:4712");
+  status_.mutable_application()->set_caller("10.0.0.7:4713");
+  status_.mutable_application()->set_retention_ms(10'800'000);
+  status_.mutable_application()->set_yields_for_ms(7'200'000);
+  const std::string text = cli_.Run({"gc", "status"}).out;
+  for (const char* part :
+       {"set by admin at 10.0.0.5:4711", "the client at 10.0.0.6:4712", "on store 4",
+        "yields to the application at 10.0.0.7:4713", "retention of 3 h", "resumes in 2 h"}) {
+    EXPECT_THAT(text, ::testing::HasSubstr(part));
+  }
+  const Json json = cli_.RunJson({"gc", "status"});
+  EXPECT_EQ(json["blocking_barrier"]["caller"], "admin at 10.0.0.5:4711");
+  EXPECT_EQ(json["blocking_reader"]["timestamp_str"], std::to_string(kPoint));
+  EXPECT_EQ(json["txn_safe_point_str"], std::to_string(kPoint));
+  EXPECT_EQ(json["application"]["caller"], "10.0.0.7:4713");
+}
+
+TEST_F(GcCommandsTest, StatusExplainsStuckRoundsAndStoresAndWrongClocks) {
+  status_.set_round_point(kPoint);
+  status_.set_round_ms(300'000);
+  status_.add_silent_stores(5);
+  status_.add_collecting()->set_id(6);
+  status_.mutable_collecting(0)->set_stalled_ms(7'200'000);
+  status_.set_clock_lead_ms(int64_t{365} * 86'400'000);
+  status_.set_automatic(false);
+  const std::string text = cli_.Run({"gc", "status"}).out;
+  for (const char* part : {"unresolved for 5 min", "do not report: 5", "store 6 has not finished",
+                           "timestamps are 365 d ahead", "gc.automatic is false"}) {
+    EXPECT_THAT(text, ::testing::HasSubstr(part));
+  }
+}
+
+TEST_F(GcCommandsTest, TheClustersStatusNotesWhatHoldsGcBackForLong) {
+  cli_.Run({"gc", "barrier", "set", "backup", "--ago", "11m"});
+  EXPECT_THAT(cli_.Run({"status"}).out, ::testing::Not(::testing::HasSubstr("garbage")));
+  status_.set_now(kNow + 300 * kSecond);
+  EXPECT_THAT(cli_.Run({"status"}).out,
+              ::testing::HasSubstr("note: garbage collection: held back by barrier backup"));
+}
+
 TEST_F(GcCommandsTest, RunWaitsForTheStoresAndRepeatsItsRequestToANewLeader) {
   int pauses = 0;
   cli_.processes().on_pause = [&] {

@@ -1,0 +1,43 @@
+// What holds garbage collection back, in sentences for `status`, `gc status` and the console.
+#ifndef FLOTILLA_CLIENT_TOOLKIT_GC_NOTES_H_
+#define FLOTILLA_CLIENT_TOOLKIT_GC_NOTES_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "client/admin.h"
+#include "flotilla/gc.pb.h"
+
+namespace flotilla::cli {
+
+struct GcNote {
+  // A cause as in GetStatusResponse, or "clock" or "off".
+  std::string cause;
+  // Starts in lower case and has no final full stop.
+  std::string text;
+  // False: ordinary work, which only `gc status` shows.
+  bool needs_attention = true;
+};
+
+// A pure function.
+std::vector<GcNote> FindGcNotes(const gc::v1::GetStatusResponse& status);
+// Those that need attention, as notes of `status`. None from a PD that has no garbage collection.
+std::vector<std::string> LoadGcNotes(client::Admin& admin);
+
+// Null: none is at the transaction safe point, or older than the retention.
+const pdpb::GCBarrierInfo* BlockingBarrier(const gc::v1::GetStatusResponse& status);
+// The certificate and address from which it was set; empty: unknown.
+std::string BarrierCaller(const gc::v1::GetStatusResponse& status,
+                          const pdpb::GCBarrierInfo& barrier);
+// "never", "in 2 h".
+std::string BarrierExpiryText(const pdpb::GCBarrierInfo& barrier);
+
+// The physical part of a timestamp.
+int64_t GcMillis(uint64_t timestamp);
+// "2026-03-04 09:12:45 UTC, 10 min ago".
+std::string GcTimeText(uint64_t timestamp, uint64_t now);
+
+}  // namespace flotilla::cli
+
+#endif  // FLOTILLA_CLIENT_TOOLKIT_GC_NOTES_H_
