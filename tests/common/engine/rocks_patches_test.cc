@@ -1,0 +1,212 @@
+// The faults of RocksDB 7.8.3 that cmake/rocksdb/patches correct. Each test of them fails with
+// Debian's library (docs/storage_engine.md).
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <rocksdb/db.h>
+#include <rocksdb/env.h>
+#include <rocksdb/version.h>
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstdarg>
+#include <fstream>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <vector>
+
+#include "absl/strings/str_format.h"
+#include "common/base/check.h"
+#include "common/engine/engine_version.h"
+#include "common/engine/rocks_kv_engine.h"
+#include "common/engine/rocks_options.h"
+#include "common/env/posix_file_system.h"
+#include "tests/common/engine/held_merges.h"
+#include "tests/support/await.h"
+
+namespace flotilla::engine {
+namespace {
+
+// Notices when a manual flush waits for a write stall to end. Only RocksDB's info log shows that.
+class StallWatchingEnv final : public rocksdb::EnvWrapper {
+ public:
+  StallWatchingEnv() : EnvWrapper(rocksdb::Env::Default()) {}
+  bool flush_waits() const { return flush_waits_; }
+
+  rocksdb::Status NewLogger(const std::string& /*path*/,
+                            std::shared_ptr<rocksdb::Logger>* result) override {
+    *result = std::make_shared<Watcher>(&flush_waits_);
+    return rocksdb::Status::OK();
+  }
+
+ private:
+  class Watcher final : public rocksdb::Logger {
+   public:
+    explicit Watcher(std::atomic<bool>* seen) : seen_(seen) {}
+    size_t GetLogFileSize() const override { return 0; }
+    using Logger::Logv;
+    void Logv(const char* format, va_list /*arguments*/) override {
+      if (std::string_view(format).find("waiting on stall conditions") != std::string_view::npos) {
+        *seen_ = true;
+      }
+    }
+
+   private:
+    std::atomic<bool>* const seen_;
+  };
+
+  std::atomic<bool> flush_waits_{false};
+};
+
+class RocksPatchesTest : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    CHECK_OK(files_.RemoveAll(root_));
+    CHECK_OK(files_.CreateDir(root_));
+    Open();
+  }
+  void TearDown() override {
+    engine_.reset();
+    CHECK_OK(files_.RemoveAll(root_));
+  }
+
+  // Closes the engine first. That flushes nothing, like a crash.
+  void Open(rocksdb::Env* env = nullptr) {
+    engine_.reset();
+    RocksKvOptions options;
+    options.env = env;
+    options.compression = "none";
+    options.bottommost_compression = "none";
+    engine_ = RocksKvEngine::Open(root_ + "/db", options).value();
+  }
+
+  static std::string KeyOf(int i) { return absl::StrFormat("%04d", i); }
+  void PutKeys(int first, int end) {
+    const auto batch = engine_->NewBatch();
+    for (int i = first; i < end; ++i) {
+      batch->Put(ColumnFamily::kDefault, KeyOf(i), std::string(100, 'v'));
+    }
+    CHECK_OK(engine_->Write(*batch));
+  }
+  void DeleteKeys(int first, int end) {
+    const auto batch = engine_->NewBatch();
+    batch->DeleteRange(ColumnFamily::kDefault, {KeyOf(first), KeyOf(end)});
+    CHECK_OK(engine_->Write(*batch));
+  }
+  // Returns the path of the new table.
+  std::string FlushTable() {
+    CHECK_OK(engine_->Flush());
+    std::vector<rocksdb::LiveFileMetaData> tables;
+    engine_->db().GetLiveFilesMetaData(&tables);
+    const auto newest = std::max_element(
+        tables.begin(), tables.end(),
+        [](const auto& a, const auto& b) { return a.file_number < b.file_number; });
+    return newest->db_path + newest->name;
+  }
+  // Tables that overlap no others are moved to the last level, and keep their files.
+  void Compact(const rocksdb::CompactRangeOptions& options = {}) {
+    const rocksdb::Status status = engine_->db().CompactRange(options, nullptr, nullptr);
+    CHECK(status.ok()) << status.ToString();
+  }
+
+  void ExpectScansToReportDamageAt(const std::string& table, int offset) {
+    engine_.reset();
+    std::fstream file(table, std::ios::in | std::ios::out | std::ios::binary);
+    file.seekp(offset) << "damage";
+    file.close();
+    ASSERT_TRUE(file.good()) << table;
+    Open();
+    const auto forward = engine_->NewIterator(ColumnFamily::kDefault);
+    for (forward->SeekToFirst(); forward->Valid();) forward->Next();
+    EXPECT_EQ(forward->status().code(), absl::StatusCode::kDataLoss);
+    const auto backward = engine_->NewIterator(ColumnFamily::kDefault);
+    for (backward->SeekToLast(); backward->Valid();) backward->Prev();
+    EXPECT_EQ(backward->status().code(), absl::StatusCode::kDataLoss);
+  }
+
+  const std::string root_ = ::testing::TempDir() + "rocks_patches_test";
+  env::PosixFileSystem files_;
+  std::unique_ptr<RocksKvEngine> engine_;
+};
+
+// About the middle of a table of 1,000 keys.
+constexpr int kMiddleOfTable = 55'000;
+
+TEST_F(RocksPatchesTest, AScanReportsDamageWhereItEntersATable) {
+  std::vector<std::string> tables;
+  for (int first : {0, 10, 20}) {
+    PutKeys(first, first + 10);
+    tables.push_back(FlushTable());
+    Compact();
+  }
+  ExpectScansToReportDamageAt(tables[1], 100);
+}
+
+TEST_F(RocksPatchesTest, AScanReportsDamageUnderADeletedRange) {
+  PutKeys(0, 1000);
+  // It keeps the deleted keys in the table.
+  auto snapshot = engine_->NewSnapshot();
+  DeleteKeys(100, 900);
+  const std::string table = FlushTable();
+  snapshot.reset();
+  ExpectScansToReportDamageAt(table, kMiddleOfTable);
+}
+
+TEST_F(RocksPatchesTest, TheFlushOfAManualCompactionSplitsNoBatch) {
+  StallWatchingEnv watched;
+  Open(&watched);
+  const auto apply = [&](const std::string& index, bool commits) {
+    const auto batch = engine_->NewBatch();
+    batch->Put(ColumnFamily::kMeta, "applied", index);
+    if (commits) batch->Put(ColumnFamily::kWrite, "invoice", "paid");
+    CHECK_OK(engine_->Write(*batch));
+  };
+  HeldMerges merges;
+  // One more table would slow writes down, so the compaction's flush waits.
+  for (int i = 1; i < rocksdb::ColumnFamilyOptions().level0_slowdown_writes_trigger; ++i) {
+    apply("flushed", false);
+    CHECK_OK(engine_->Flush());
+  }
+  apply("before the commit", false);
+  std::thread compaction([&] {
+    const rocksdb::Status status =
+        engine_->db().CompactRange({}, engine_->handle(ColumnFamily::kMeta), nullptr, nullptr);
+    EXPECT_TRUE(status.ok()) << status.ToString();
+  });
+  EXPECT_TRUE(Await(std::chrono::minutes(1), [&] { return watched.flush_waits(); }));
+  apply("with the commit", true);
+  merges.Release();
+  compaction.join();
+
+  Open();
+  EXPECT_EQ(engine_->Get(ColumnFamily::kMeta, "applied").value(), "with the commit");
+  EXPECT_EQ(engine_->Get(ColumnFamily::kWrite, "invoice").value(), "paid");
+}
+
+TEST_F(RocksPatchesTest, ACompactionKeepsWhatWasIngestedBeforeTheFirstWrite) {
+  PutKeys(0, 2);
+  const TableFile file =
+      engine_->ExportRange(*engine_->NewSnapshot(), ColumnFamily::kDefault, {}, root_ + "/export")
+          .value();
+  // The writes were not flushed, so the database is empty again.
+  Open();
+  CHECK_OK(engine_->IngestFiles({file}));
+  const auto snapshot = engine_->NewSnapshot();
+  ASSERT_EQ(engine_->db().GetLatestSequenceNumber(), 0);
+  rocksdb::CompactRangeOptions rewrite;
+  rewrite.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+  Compact(rewrite);
+  EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, KeyOf(1)).value(), std::string(100, 'v'));
+}
+
+TEST(EngineVersionTest, NamesTheReleaseAndWhereTheLibraryIsFrom) {
+  EXPECT_THAT(EngineVersion(),
+              testing::MatchesRegex(absl::StrFormat(
+                  R"(RocksDB %d\.%d\.%d \((built in, [0-9]+ patches|system library)\))",
+                  ROCKSDB_MAJOR, ROCKSDB_MINOR, ROCKSDB_PATCH)));
+}
+
+}  // namespace
+}  // namespace flotilla::engine
