@@ -15,6 +15,7 @@
 #include "common/rpc/store_commands.h"
 #include "flotilla/batch_frame.pb.h"
 #include "store/kv/api_reply.h"
+#include "store/service/unsupported.h"
 #include "tikv/tikvpb.pb.h"
 
 namespace flotilla::store {
@@ -294,9 +295,10 @@ void BatchCommands::Item::Finish(const absl::Status& status) {
   Batch* const owner = batch;
   const std::shared_ptr<BatchCommands> stream = owner->stream;
   if (!status.ok()) {
-    // Such as another cluster's client: nothing on this stream will ever be right.
-    response.clear_cmd();
+    // Such as another cluster's client: nothing on this stream will ever be right. The stream's
+    // status is the answer, because clients misread an empty response.
     stream->Close(status);
+    return owner->Leave();
   }
   Answer answer{id, response.ByteSizeLong(), owner->came, std::move(response)};
   stream->outstanding_bytes_.fetch_add(answer.bytes);
@@ -379,7 +381,7 @@ void BatchCommands::Dispatch(BatchCommand command, const absl::Status& refusal, 
       response.mutable_empty()->set_test_id(request.empty().test_id());
       return item.Finish(absl::OkStatus());
     case Request::CMD_NOT_SET:
-      // A command that we do not know: its id comes back with nothing.
+      RefuseUndeclared(request, &response);
       return item.Finish(absl::OkStatus());
   }
 }
