@@ -27,6 +27,17 @@ void CountScan(const TxnRead& read, const kvrpcpb::ScanResponse& response) {
       {.key = EncodeMemcomparable(first), .last_key = EncodeMemcomparable(last), .bytes = bytes});
 }
 
+// Bounds are clipped to the keyspace, but a scan of only other keyspaces must not look empty.
+absl::Status CheckScanKeyspace(const KeyCodec& codec, const kvrpcpb::Context& context,
+                               std::string_view lower, std::string_view upper) {
+  // A scan that has reached the end of its keyspace goes on at the prefix of the next one.
+  constexpr size_t kPrefixBytes = 4;
+  if (context.api_version() != kvrpcpb::V2 || lower.size() <= kPrefixBytes) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const std::vector<KeyRange> own, codec.TxnRanges(context, lower, upper));
+  return own.empty() ? codec.CheckTxnKey(context, lower.substr(0, kPrefixBytes + 1))
+                     : absl::OkStatus();
+}
+
 }  // namespace
 
 TxnApi::TxnApi(const KvDependencies& store, const KvLimits& limits, Parts parts)
@@ -134,7 +145,8 @@ void TxnApi::KvScan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* 
     // Layers above turn conditions such as `a > 2 AND a < 1` into such bounds.
     if (!upper.empty() && lower > upper) return absl::OkStatus();
     ASSIGN_OR_RETURN(read.ranges, RangesOf(request.context(), *read.view, lower, upper));
-    return absl::OkStatus();
+    return read.ranges.empty() ? CheckScanKeyspace(*store_.codec, request.context(), lower, upper)
+                               : absl::OkStatus();
   };
   const auto serve = [this, &request, response](const TxnRead& read,
                                                 const txn::ReadLimits& limits) -> absl::Status {

@@ -157,6 +157,17 @@ TEST_F(TxnApiTest, RefusedReadsHaveTheErrorInTheirFirstPairToo) {
   expect(Ask(&TxnApi::KvBatchGet, get), "KeyTooLarge");
 }
 
+TEST_F(TxnApiTest, AScanOfAnotherKeyspaceIsNotEmpty) {
+  kvrpcpb::ScanRequest scan;
+  scan.set_limit(10);
+  scan.set_version(Now());
+  scan.mutable_context()->set_keyspace_id(0);
+  scan.set_start_key(std::string("x\0\0\1", 4));
+  EXPECT_EQ(Ask(&TxnApi::KvScan, scan).ShortDebugString(), "") << "the end of its own keyspace";
+  scan.mutable_start_key()->append("k");
+  EXPECT_THAT(Ask(&TxnApi::KvScan, scan).error().abort(), StartsWith("KeyspaceMismatch"));
+}
+
 TEST_F(TxnApiTest, RefusalsThatClientsWouldMissOrRetryAreFinalRegionErrors) {
   kvrpcpb::PessimisticRollbackRequest unlock;
   unlock.add_keys("raw key");
