@@ -15,8 +15,8 @@ absl::Status CheckRange(const etcdserverpb::RangeRequest& request) {
       request.min_create_revision() > 0 || request.max_create_revision() > 0) {
     return absl::InvalidArgumentError("reads by revision are not supported");
   }
-  if (request.sort_order() != etcdserverpb::RangeRequest::NONE &&
-      request.sort_target() != etcdserverpb::RangeRequest::KEY) {
+  // Without an order, etcd sorts by the target in ascending order.
+  if (request.sort_target() != etcdserverpb::RangeRequest::KEY) {
     return absl::InvalidArgumentError("ranges are sorted by key only");
   }
   return absl::OkStatus();

@@ -1,5 +1,7 @@
 #include "pd/api/keyspace_api.h"
 
+#include <google/protobuf/unknown_field_set.h>
+
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -31,6 +33,23 @@ void Answer(absl::StatusOr<std::optional<keyspacepb::KeyspaceMeta>> found, std::
   std::move(done)(absl::OkStatus());
 }
 
+// API V3 names keyspaces by namespace, in fields that keyspacepb.proto does not declare. Without
+// them the request would seem to be for the default keyspace. True: it was answered.
+bool RefuseNamespace(const google::protobuf::Message& request, pdpb::ResponseHeader* header,
+                     rpc::Done& done) {
+  constexpr int kLastNamespaceField = 5;
+  const auto& fields = request.GetReflection()->GetUnknownFields(request);
+  for (int i = 0; i < fields.field_count(); ++i) {
+    if (fields.field(i).number() > kLastNamespaceField) continue;
+    FinishWithError(
+        absl::InvalidArgumentError("namespaces of keyspaces (API V3) are not supported; "
+                                   "use the keyspace's name or id"),
+        header, std::move(done));
+    return true;
+  }
+  return false;
+}
+
 absl::Status CheckConfig(const google::protobuf::Map<std::string, std::string>& config) {
   size_t bytes = 0;
   for (const auto& [key, value] : config) bytes += key.size() + value.size();
@@ -49,7 +68,7 @@ absl::Status CheckConfig(const google::protobuf::Map<std::string, std::string>& 
 void KeyspaceApi::LoadKeyspace(const keyspacepb::LoadKeyspaceRequest& request,
                                keyspacepb::LoadKeyspaceResponse* response, rpc::Done done) {
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
-  if (state == nullptr) return;
+  if (state == nullptr || RefuseNamespace(request, response->mutable_header(), done)) return;
   // No name is the default keyspace's.
   const std::string name =
       request.name().empty() ? std::string(kDefaultKeyspaceName) : request.name();
@@ -60,7 +79,7 @@ void KeyspaceApi::LoadKeyspace(const keyspacepb::LoadKeyspaceRequest& request,
 void KeyspaceApi::LoadKeyspaceByID(const keyspacepb::LoadKeyspaceByIDRequest& request,
                                    keyspacepb::LoadKeyspaceResponse* response, rpc::Done done) {
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
-  if (state == nullptr) return;
+  if (state == nullptr || RefuseNamespace(request, response->mutable_header(), done)) return;
   Answer(store_->reader().Keyspace(request.id()), absl::StrCat(request.id()), response,
          std::move(done));
 }
@@ -68,7 +87,7 @@ void KeyspaceApi::LoadKeyspaceByID(const keyspacepb::LoadKeyspaceByIDRequest& re
 void KeyspaceApi::GetAllKeyspaces(const keyspacepb::GetAllKeyspacesRequest& request,
                                   keyspacepb::GetAllKeyspacesResponse* response, rpc::Done done) {
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
-  if (state == nullptr) return;
+  if (state == nullptr || RefuseNamespace(request, response->mutable_header(), done)) return;
   const size_t limit = request.limit() == 0
                            ? kMaxKeyspacesPerPage
                            : std::min<size_t>(request.limit(), kMaxKeyspacesPerPage);
@@ -84,7 +103,7 @@ void KeyspaceApi::UpdateKeyspaceState(const keyspacepb::UpdateKeyspaceStateReque
                                       keyspacepb::UpdateKeyspaceStateResponse* response,
                                       rpc::Done done) {
   auto state = guard_->Enter(request.header(), response->mutable_header(), done);
-  if (state == nullptr) return;
+  if (state == nullptr || RefuseNamespace(request, response->mutable_header(), done)) return;
   meta::v1::Command command;
   command.mutable_update_keyspace_state()->set_id(request.id());
   command.mutable_update_keyspace_state()->set_state(request.state());

@@ -125,7 +125,12 @@ void MetaStorageApi::Delete(const meta_storagepb::DeleteRequest& request,
                             meta_storagepb::DeleteResponse* response, rpc::Done done) {
   absl::Status status = Check(request.header());
   if (!status.ok()) return std::move(done)(std::move(status));
-  if (status = CheckKey(request.key()); !status.ok()) {
+  status = CheckKey(request.key());
+  const std::string end = EtcdRangeEnd(request.key(), request.range_end());
+  if (status.ok() && !end.empty() && end < request.key()) {
+    status = absl::InvalidArgumentError("range_end lies before key; nothing was deleted");
+  }
+  if (!status.ok()) {
     FillHeader(response->mutable_header());
     return Finish(status, response->mutable_header(), std::move(done));
   }

@@ -69,6 +69,18 @@ TEST_F(KeyspaceDeletionTest, ItsNameIsFreeAndItsIdIsNeverUsedAgain) {
             pdpb::ENTRY_NOT_FOUND);
 }
 
+TEST_F(KeyspaceDeletionTest, AKeyspaceOfANamespaceIsNotTakenForTheDefaultOne) {
+  const auto expect_refusal = [this](auto method, auto request, int field) {
+    request.GetReflection()->MutableUnknownFields(&request)->AddLengthDelimited(field, "\x10\x07");
+    EXPECT_THAT(Call(keyspaces_, method, request).header().error().message(), HasSubstr("API V3"))
+        << request.GetTypeName();
+  };
+  expect_refusal(&KeyspaceApi::LoadKeyspace, keyspacepb::LoadKeyspaceRequest(), 3);
+  expect_refusal(&KeyspaceApi::LoadKeyspaceByID, keyspacepb::LoadKeyspaceByIDRequest(), 3);
+  expect_refusal(&KeyspaceApi::UpdateKeyspaceState, keyspacepb::UpdateKeyspaceStateRequest(), 4);
+  expect_refusal(&KeyspaceApi::GetAllKeyspaces, keyspacepb::GetAllKeyspacesRequest(), 5);
+}
+
 TEST_F(KeyspaceDeletionTest, TheDefaultKeyspaceStays) {
   EXPECT_THAT(Delete("DEFAULT").header().error().message(), HasSubstr("cannot be deleted"));
 }
