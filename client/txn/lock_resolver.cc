@@ -134,6 +134,8 @@ class Resolver {
 
   void OnPrimaryError(const kvrpcpb::KeyError& error) {
     if (error.has_txn_not_found()) return OnLive();
+    // Garbage collection has passed the transaction: the lock is gone, or the stores remove it.
+    if (error.abort().starts_with("OutcomeUnknown")) return OnLive();
     // The transaction has chosen another primary key since, and left this lock behind.
     if (error.has_primary_mismatch() && IsPessimisticLock(lock())) return Unlock();
     End(ToStatus(services_->codec(), start_ts(), error, lock().primary_lock()));

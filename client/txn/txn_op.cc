@@ -86,6 +86,12 @@ Reaction TxnOpBase::ReactTo(const errorpb::Error& error) const {
   Reaction reaction = ReactToRegionError(error);
   if (error.has_stale_command()) {
     reaction.maybe_applied = true;
+  } else if (error.message().starts_with("OutcomeUnknown")) {
+    // No retry can tell more. The outcome is unknown only if an earlier attempt may have applied.
+    reaction.error = absl::OutOfRangeError(error.message());
+    reaction.error.SetPayload(
+        internal::kTxnErrorMark,
+        absl::Cord(internal::EncodeTxnError({.kind = TxnError::Kind::kSnapshotTooOld})));
   } else if (error.has_undetermined_result()) {
     reaction.retry = true;
     reaction.backoff = BackoffKind::kRegionMiss;

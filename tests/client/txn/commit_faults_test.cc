@@ -151,6 +151,27 @@ TEST_F(CommitFaultTest, Scenario36OnlyAnInvalidTimestampIsFinal) {
   EXPECT_TRUE(absl::IsInvalidArgument(Get(Begin(), "a").status()));
 }
 
+TEST_F(CommitFaultTest, AReaderReadsAgainIfGarbageCollectionHasPassedTheLockItMet) {
+  world_.Inject("Commit", Crashing(Loss::kNone));
+  ASSERT_TRUE(Write({"a", "n"}, "1", kTwoPhase).ok());
+  kvrpcpb::KeyError error;
+  error.set_abort("OutcomeUnknown: transaction 1 may or may not have committed");
+  world_.Inject("CheckTxnStatus", {.key_error = error});
+  EXPECT_EQ(Text(Get(Open().value(), "n")), "1");
+}
+
+TEST_F(CommitFaultTest, ACollectedCommitIsUndeterminedOnlyAfterALostAnswer) {
+  errorpb::Error error;
+  error.set_message("OutcomeUnknown: transaction 1 may or may not have committed");
+  error.mutable_undetermined_result();
+  error.mutable_raft_entry_too_large();
+  world_.Inject("Prewrite", {Loss::kRequest, error});
+  EXPECT_TRUE(IsSnapshotTooOld(Write({"a"}, "1").status()));
+  world_.Inject("Prewrite", {Loss::kAnswer});
+  world_.Inject("Prewrite", {Loss::kRequest, error});
+  EXPECT_TRUE(IsUndetermined(Write({"a"}, "2").status()));
+}
+
 TEST_F(CommitFaultTest, Scenario13AReaderCommitsTheSecondariesOfACrashedClient) {
   world_.Inject("Commit", Crashing(Loss::kNone));
   ASSERT_TRUE(Write({"a", "n", "u"}, "1", kTwoPhase).ok());
