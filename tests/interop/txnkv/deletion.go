@@ -69,6 +69,7 @@ func checkGarbageCollection(s *session) {
 	for version := range 3 {
 		s.put("kept", fmt.Sprint(long, version), "deleted", long)
 	}
+	repeatCommits := s.commitForRepetition()
 	oldTS := s.put("deleted", "")
 	committed := s.begin(twoPC).set("a", "v", "z", "v").committer(longTTL)
 	ok(committed.PrewriteAllMutations(s.ctx))
@@ -93,8 +94,9 @@ func checkGarbageCollection(s *session) {
 	if s.version == 1 {
 		s.await("old versions are collected", func() bool { return versions("kept") == 2 && versions("deleted") == 0 })
 	}
-	m := model{"kept": fmt.Sprint(long, 2), "deleted": "", "a": "v", "z": "v", "b": "", "y": ""}
+	m := model{"kept": fmt.Sprint(long, 2), "deleted": "", "a": "v", "z": "v", "b": "", "y": "", "once": "v", "twice": "newer"}
 	s.compare(s.client.GetSnapshot(safePoint), m, "", lastName)
 	s.expect("kept", "newer")
+	repeatCommits()
 	that(tooOld.set("deleted", "again").Commit(s.ctx) != nil, "a transaction from before the safe point committed")
 }
