@@ -9,7 +9,9 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <iterator>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <system_error>
@@ -17,6 +19,8 @@
 #include <vector>
 
 #include "client/cli/command.h"
+#include "client/cli/kv_keys.h"
+#include "client/cli/left_out.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/range_reader.h"
 #include "client/toolkit/record_reader.h"
@@ -158,54 +162,77 @@ class DumpCommand final : public ResultCommand {
     app.add_option("--concurrency", scans_, "Number of regions read concurrently")
         ->check(CLI::Range(1, 1024))
         ->capture_default_str();
-    app.add_option("--format", format_, "Format: tsv or jsonl; only jsonl keeps the time to live")
-        ->check(CLI::IsMember({"tsv", "jsonl"}))
-        ->capture_default_str();
-    app.add_option("--output", output_,
-                   "Output file, replaced once the dump is complete; default: standard output")
-        ->type_name(kFileType);
+    format_option_ = app.add_option("--format", format_,
+                                    "Format: tsv or jsonl; only jsonl keeps the time to live")
+                         ->check(CLI::IsMember({"tsv", "jsonl"}))
+                         ->capture_default_str();
+    auto* output =
+        app.add_option("--output", output_,
+                       "Output file, replaced once the dump is complete; default: standard output");
+    RefuseEmptyValue(output->type_name(kFileType), "name a file, or - for standard output");
+    DeclareAtOption(app, at_);
+    hint_.Declare(app);
+    AddExamples(app, {"kv dump --transactional --format jsonl --output backup.jsonl"});
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
+    const Console& console = context.console;
+    if (at_ != 0 && !context.transactional) return Misuse(kAtNeedsTxn);
     if (output_ == "-" || output_ == "/dev/stdout") output_.clear();
-    RETURN_IF_ERROR(Dump(context));
+    if (console.json && output_.empty()) {
+      if (!format_option_->empty() && format() != RecordFormat::kJsonl) {
+        return Misuse(
+            "--json prints the records as jsonl; for --format tsv, name an --output file");
+      }
+      format_ = "jsonl";
+    }
+    ASSIGN_OR_RETURN(const client::Range range, range_.Read(console.form));
+    ASSIGN_OR_RETURN(const KeyView view, KeyView::Open(context, {.at = at_}));
+    RETURN_IF_ERROR(Dump(context, view, range));
+    Json json{{"records", records_}, {"file", output_}};
+    view.ReportTimestamp(console, json);
+    hint_.Report(context, {.heading = "not dumped", .range = range}, json);
+    if (format_option_->empty() && RecordFormatOfFile(output_).value_or(format()) != format()) {
+      console.err << "flotilla: the dump is tsv despite its name; --format selects the format\n";
+    }
     Result result;
     if (!output_.empty()) {
-      result.json = {{"records", records_}, {"file", output_}};
+      result.json = std::move(json);
       result.text = fmt::format("dumped {} records to {}\n", WithCommas(records_), output_);
     }
     if (expiring_ > 0 && format() != RecordFormat::kJsonl) {
       result.complaint = Counted(expiring_, "key") +
                          " with a time to live, which is lost in tsv; --format jsonl keeps it";
+      if (!output_.empty()) result.json["lost_ttls"] = expiring_;
     }
     return result;
   }
 
   RecordFormat format() const { return *RecordFormatOf(format_); }
 
-  absl::Status Dump(CommandContext& context) {
+  absl::Status Dump(CommandContext& context, const KeyView& view, const client::Range& range) {
     const Console& console = context.console;
-    ASSIGN_OR_RETURN(const client::Range range, range_.Read(console.form));
-    // With --json the lines themselves are JSON.
-    if (console.json && output_.empty()) format_ = "jsonl";
-    ASSIGN_OR_RETURN(client::DataSetClient* const client, context.session.data_sets());
-    ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.session.regions());
     uint64_t total = 0;
-    if (console.shows_progress()) {
+    if (console.shows_progress() && !view.is_transactional()) {
       // The stores do the counting, but it is a full scan: only if the progress bar is shown.
-      ASSIGN_OR_RETURN(const client::RangeSums sums, SumRange(*client, *regions, range));
+      ASSIGN_OR_RETURN(const client::RangeSums sums, view.Sum(range));
       total = sums.checksum.keys;
     }
-    ASSIGN_OR_RETURN(std::vector<client::Range> parts, CutByRegions(*regions, range));
-    RangeReader reader(client, std::move(parts), {.scans = scans_, .needs_ttls = true});
+    ASSIGN_OR_RETURN(const std::unique_ptr<RangeReader> reader,
+                     view.Read(range, {.scans = scans_, .needs_ttls = true}));
     ProgressBar progress(console, context.clock, "dumped", total);
     std::unique_ptr<OutputFile> file;
     if (!output_.empty()) {
       ASSIGN_OR_RETURN(file, OutputFile::Open(output_));
     }
     while (true) {
-      ASSIGN_OR_RETURN(const client::TimedPairs pairs, reader.NextPage());
+      ASSIGN_OR_RETURN(client::TimedPairs pairs, reader->NextPage());
       if (pairs.empty()) break;
+      if (records_ == 0 && pairs.size() == 1) {
+        // How the first record is written depends on whether it is the only one.
+        ASSIGN_OR_RETURN(client::TimedPairs next, reader->NextPage());
+        std::move(next.begin(), next.end(), std::back_inserter(pairs));
+      }
       RETURN_IF_ERROR(Write(console, pairs, file.get()));
       progress.Update(records_, records_);
     }
@@ -230,7 +257,8 @@ class DumpCommand final : public ResultCommand {
             "the pair of key {} has a tab or a line end, which tsv cannot hold with --literal",
             ToField(pair.key, ByteForm::kEscaped)));
       }
-      text += FormatRecord(format(), pair, console.form);
+      const bool is_first = records_ == 0 && text.empty() && pairs.size() > 1;
+      text += (is_first ? FormatFirstRecord : FormatRecord)(format(), pair, console.form);
       if (pair.ttl_seconds > 0) ++expiring_;
     }
     records_ += pairs.size();
@@ -242,7 +270,10 @@ class DumpCommand final : public ResultCommand {
   RangeArguments range_;
   size_t scans_ = 8;
   std::string format_ = "tsv";
+  const CLI::Option* format_option_ = nullptr;
   std::string output_;
+  client::Timestamp at_ = 0;
+  LeftOutHint hint_;
   uint64_t records_ = 0;
   uint64_t expiring_ = 0;
 };
@@ -250,25 +281,38 @@ class DumpCommand final : public ResultCommand {
 class ChecksumCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     range_.Declare(app);
-    app.add_option("--concurrency", scans_, "With --read: number of regions read concurrently")
-        ->check(CLI::Range(1, 1024))
-        ->capture_default_str();
+    scans_option_ =
+        app.add_option("--concurrency", scans_,
+                       "With --read or --transactional: number of regions read concurrently")
+            ->check(CLI::Range(1, 1024))
+            ->capture_default_str();
     app.add_flag("--read", read_,
-                 "Read all pairs and compute the checksum locally instead of in the stores");
+                 "Read all pairs and compute the checksum locally instead of in the stores, as is "
+                 "always done for transactional keys");
+    DeclareAtOption(app, at_);
+    hint_.Declare(app);
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
+    if (at_ != 0 && !context.transactional) return Misuse(kAtNeedsTxn);
+    const bool reads = read_ || context.transactional;
+    if (!reads && !scans_option_->empty())
+      return Misuse("--concurrency needs --read or --transactional");
     ASSIGN_OR_RETURN(const client::Range range, range_.Read(context.console.form));
-    ASSIGN_OR_RETURN(client::DataSetClient* const client, context.session.data_sets());
-    ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.session.regions());
+    ASSIGN_OR_RETURN(const KeyView view, KeyView::Open(context, {.at = at_}));
     ASSIGN_OR_RETURN(const client::RangeSums sums,
-                     read_ ? SumByReading(*client, *regions, range, scans_)
-                           : SumRange(*client, *regions, range));
-    return Result{SumsToJson(sums), SumsText(sums) + "\n"};
+                     reads ? view.ReadAndSum(range, scans_) : view.Sum(range));
+    Json json = SumsToJson(sums);
+    view.ReportTimestamp(context.console, json);
+    hint_.Report(context, {.heading = "not counted", .range = range}, json);
+    return Result{std::move(json), SumsText(sums) + "\n"};
   }
 
   RangeArguments range_;
   size_t scans_ = 8;
+  const CLI::Option* scans_option_ = nullptr;
+  client::Timestamp at_ = 0;
+  LeftOutHint hint_;
   bool read_ = false;
 };
 

@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "client/cli/command.h"
+#include "client/cli/kv_keys.h"
+#include "client/cli/left_out.h"
 #include "client/cli/option_values.h"
 #include "common/base/status_macros.h"
 
@@ -35,26 +37,37 @@ Json GroupValueToJson(const Console& console, const std::string& key,
 
 class GroupGetCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
-    app.add_option("keys", keys_, "Keys of one group")->required();
+    app.add_option("keys", keys_, "Keys of one group; with --transactional, any keys")->required();
+    DeclareAtOption(app, at_);
+    hint_.Declare(app);
     AddExamples(app, {"kv group-get cart7:items cart7:total --keyspace carts"});
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
+    if (at_ != 0 && !context.transactional) return Misuse(kAtNeedsTxn);
     ASSIGN_OR_RETURN(const std::vector<std::string> keys, GroupArguments(keys_, console.form));
-    ASSIGN_OR_RETURN(client::RawClient* const raw, context.session.raw());
-    ASSIGN_OR_RETURN(const std::vector<client::RawClient::Value> values, raw->GroupGet(keys));
+    ASSIGN_OR_RETURN(const KeyView view,
+                     KeyView::Open(context, {.at = at_, .is_long_lived = false}));
+    ASSIGN_OR_RETURN(const std::vector<client::RawClient::Value> values, view.GetAll(keys));
+    LeftOutHint::Query missing{.heading = "missing keys exist among other keys", .is_quick = true};
     Json list = Json::array();
     std::string text;
     for (size_t i = 0; i < keys.size(); ++i) {
       const client::RawClient::Value& value = values[i];
       list.push_back(GroupValueToJson(console, keys[i], value));
       if (value) text += fmt::format("{}\t{}\n", console.Text(keys[i]), console.Text(*value));
+      if (!value) missing.keys.push_back(keys[i]);
     }
-    return Result{{{"values", std::move(list)}}, std::move(text)};
+    Json json{{"values", std::move(list)}};
+    view.AddTimestamp(json);
+    if (!missing.keys.empty()) hint_.Report(context, missing, json);
+    return Result{std::move(json), std::move(text)};
   }
 
   std::vector<std::string> keys_;
+  client::Timestamp at_ = 0;
+  LeftOutHint hint_;
 };
 
 class GroupWriteCommand final : public ResultCommand {
@@ -71,7 +84,7 @@ class GroupWriteCommand final : public ResultCommand {
     add("--expect", expected_, 2, "Write only if the key has this value; may be repeated");
     add("--absent", absent_, 1, "Write only if the key does not exist; may be repeated");
     TakeTime(app.add_option("--ttl", ttl_seconds_,
-                            "Time until the written keys expire, such as 90s or 5m; 0: never"),
+                            "Time until the written raw keys expire, such as 90s or 5m; 0: never"),
              0, kMostTtlSeconds, Seconds::kWhole);
     AddExamples(
         app, {"kv group-write --expect cart7:total 3 --put cart7:total 5 --delete cart7:coupon"});
@@ -82,13 +95,19 @@ class GroupWriteCommand final : public ResultCommand {
     if (puts_.empty() && deletes_.empty()) return Misuse("kv group-write needs --put or --delete");
     if (puts_.size() % 2 != 0 || expected_.size() % 2 != 0)
       return Misuse("--put and --expect take a key and a value");
+    if (ttl_seconds_ != 0 && context.transactional)
+      return Misuse(fmt::format("--ttl: {}", kNoTxnTtl));
+    if (ttl_seconds_ != 0 && puts_.empty()) return Misuse("--ttl applies only to keys of --put");
     ASSIGN_OR_RETURN(const std::vector<client::GroupCondition> conditions,
                      Conditions(console.form));
     ASSIGN_OR_RETURN(std::vector<client::GroupMutation> mutations, Mutations(console.form));
     ASSIGN_OR_RETURN(client::RawClient* const raw, context.session.raw());
+    Json written{{"written", true}};
     ASSIGN_OR_RETURN(const client::GroupCasResult result,
-                     raw->GroupCompareAndSwap(conditions, std::move(mutations)));
-    if (result.swapped) return Result{{{"written", true}}, ""};
+                     context.transactional
+                         ? WriteInTransaction(context, conditions, mutations, written)
+                         : raw->GroupCompareAndSwap(conditions, std::move(mutations)));
+    if (result.swapped) return Result{std::move(written), ""};
     Json list = Json::array();
     std::string text;
     for (size_t i = 0; i < conditions.size(); ++i) {
@@ -119,6 +138,13 @@ class GroupWriteCommand final : public ResultCommand {
       if (std::find(keys.begin(), keys.end(), pairs[i]) != keys.end()) {
         return absl::InvalidArgumentError(
             fmt::format("the key {} is both written and deleted", ToText(pairs[i], form)));
+      }
+      const auto conflicts = [&](const client::GroupMutation& earlier) {
+        return earlier.key == pairs[i] && earlier.value != pairs[i + 1];
+      };
+      if (std::any_of(mutations.begin(), mutations.end(), conflicts)) {
+        return absl::InvalidArgumentError(
+            fmt::format("the key {} is written with two values", ToText(pairs[i], form)));
       }
       mutations.push_back({pairs[i], pairs[i + 1], std::chrono::seconds(ttl_seconds_)});
     }

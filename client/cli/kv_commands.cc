@@ -10,8 +10,9 @@
 #include <vector>
 
 #include "client/cli/command.h"
+#include "client/cli/kv_keys.h"
+#include "client/cli/left_out.h"
 #include "client/cli/option_values.h"
-#include "client/toolkit/table.h"
 #include "common/base/mutex.h"
 #include "common/base/status_macros.h"
 #include "flotilla/client/scan_iterator.h"
@@ -53,23 +54,27 @@ class ScanCommand final : public Command {
  public:
   void Declare(CLI::App& app) override {
     range_.Declare(app);
-    app.add_option("--limit", limit_, "Maximum number of pairs; 0: all")->capture_default_str();
+    TakeNumberFrom(app.add_option("--limit", limit_, "Maximum number of pairs; 0: all"), 0)
+        ->capture_default_str();
     app.add_flag("--reverse", reverse_, "Scan in reverse order, from the end of the range");
     app.add_flag("--keys-only", keys_only_, "Print only the keys");
+    DeclareAtOption(app, at_);
+    hint_.Declare(app);
   }
 
   ExitCode Run(CommandContext& context) override {
     const Console& console = context.console;
+    if (at_ != 0 && !context.transactional) return cli::Print(console, Misuse(kAtNeedsTxn));
     const auto range = range_.Read(console.form);
     if (!range.ok()) return console.Fail(range.status());
     // Then the JSON is ended properly.
     if (console.json) context.processes.CatchInterrupts();
-    const auto client = context.session.raw();
-    if (!client.ok()) return console.Fail(client.status());
+    const auto view = KeyView::Open(context, {.at = at_});
+    if (!view.ok()) return console.Fail(view.status());
     // One extra row is read to detect whether there are more.
     const uint64_t asked = limit_ == 0 ? 0 : limit_ + 1;
-    ScanPager pager(**client, *range,
-                    {.limit = asked, .reverse = reverse_, .key_only = keys_only_});
+    ScanPager pager =
+        view->Scan(*range, {.limit = asked, .reverse = reverse_, .key_only = keys_only_});
     JsonList list(&console, "rows");
     uint64_t rows = 0;
     while (true) {
@@ -84,10 +89,14 @@ class ScanCommand final : public Command {
       if (!console.CheckOutput().ok()) return ExitCode::kFailed;
     }
     const bool has_more = limit_ > 0 && rows > limit_;
-    if (console.json) list.End(has_more ? Json{{"more", true}} : Json::object());
+    Json rest = has_more ? Json{{"more", true}} : Json::object();
+    view->ReportTimestamp(console, rest);
     if (has_more) {
       console.err << fmt::format("flotilla: there are more rows than --limit {}\n", limit_);
+    } else {
+      hint_.Report(context, {.heading = "not scanned", .range = *range, .is_quick = true}, rest);
     }
+    if (console.json) list.End(std::move(rest));
     return ExitCode::kOk;
   }
 
@@ -108,6 +117,8 @@ class ScanCommand final : public Command {
   uint64_t limit_ = 100;
   bool reverse_ = false;
   bool keys_only_ = false;
+  client::Timestamp at_ = 0;
+  LeftOutHint hint_;
 };
 
 using client::RawClient;
@@ -123,16 +134,20 @@ class OneKeyCommand : public ResultCommand {
  protected:
   virtual void DeclareRest(CLI::App&) {}
   // What is wrong with the arguments; empty: nothing.
-  virtual std::string FindMisuse() const { return ""; }
-  virtual absl::StatusOr<Result> RunWith(const Console& console, RawClient& client,
-                                         const std::string& key) = 0;
+  virtual std::string FindMisuse(const CommandContext&) const { return ""; }
+  virtual absl::StatusOr<Result> RunWith(const CommandContext& context, const std::string& key) = 0;
 
   static Json KeyToJson(const Console& console, const std::string& key) {
     Json json = Json::object();
     AddBytes(json, "key", key, console.form);
     return json;
   }
-  static Result NoSuchKey(const Console& console, const std::string& key, Json json) {
+  static Result NoSuchKey(const CommandContext& context, const LeftOutHint& hint,
+                          const std::string& key, Json json) {
+    const Console& console = context.console;
+    hint.Report(context,
+                {.heading = "the key exists among other keys", .keys = {key}, .is_quick = true},
+                json);
     // With --json the answer on standard output says so.
     return {std::move(json), "", ExitCode::kNotFound,
             console.json ? "" : "there is no key " + console.Text(key)};
@@ -140,10 +155,9 @@ class OneKeyCommand : public ResultCommand {
 
  private:
   absl::StatusOr<Result> Execute(CommandContext& context) final {
-    if (std::string misuse = FindMisuse(); !misuse.empty()) return Misuse(std::move(misuse));
+    if (std::string misuse = FindMisuse(context); !misuse.empty()) return Misuse(std::move(misuse));
     ASSIGN_OR_RETURN(const std::string key, FromText(key_, context.console.form));
-    ASSIGN_OR_RETURN(RawClient* const client, context.session.raw());
-    return RunWith(context.console, *client, key);
+    return RunWith(context, key);
   }
 
   std::string key_;
@@ -152,92 +166,57 @@ class OneKeyCommand : public ResultCommand {
 class GetCommand final : public OneKeyCommand {
   void DeclareRest(CLI::App& app) override {
     app.add_flag("--raw", raw_, "Print the raw bytes of the value, without a line end");
+    DeclareAtOption(app, at_);
+    hint_.Declare(app);
   }
-  absl::StatusOr<Result> RunWith(const Console& console, RawClient& client,
-                                 const std::string& key) override {
-    ASSIGN_OR_RETURN(const RawClient::Value value, client.Get(key));
+  std::string FindMisuse(const CommandContext& context) const override {
+    if (raw_ && context.console.json) return "--raw and --json exclude each other";
+    return at_ != 0 && !context.transactional ? kAtNeedsTxn : "";
+  }
+  absl::StatusOr<Result> RunWith(const CommandContext& context, const std::string& key) override {
+    const Console& console = context.console;
+    ASSIGN_OR_RETURN(const KeyView view,
+                     KeyView::Open(context, {.at = at_, .is_long_lived = false}));
+    ASSIGN_OR_RETURN(const RawClient::Value value, view.Get(key));
     Json json = KeyToJson(console, key);
     json["found"] = value.has_value();
-    if (!value) return NoSuchKey(console, key, std::move(json));
-    AddBytes(json, "value", *value, console.form);
+    if (value) AddBytes(json, "value", *value, console.form);
+    view.AddTimestamp(json);
+    if (!value) return NoSuchKey(context, hint_, key, std::move(json));
     return Result{std::move(json), raw_ ? *value : console.Text(*value) + "\n"};
   }
 
   bool raw_ = false;
+  client::Timestamp at_ = 0;
+  LeftOutHint hint_;
 };
 
 class PutCommand final : public OneKeyCommand {
   void DeclareRest(CLI::App& app) override {
     app.add_option("value", value_, "Value; - reads the bytes of standard input")->required();
     TakeTime(app.add_option("--ttl", ttl_seconds_,
-                            "Time until the key expires, such as 90s or 5m; 0: never"),
+                            "Time until the raw key expires, such as 90s or 5m; 0: never"),
              0, kMostTtlSeconds, Seconds::kWhole);
   }
-  absl::StatusOr<Result> RunWith(const Console& console, RawClient& client,
-                                 const std::string& key) override {
-    ASSIGN_OR_RETURN(std::string value, ReadValueArgument(value_, console));
-    RETURN_IF_ERROR(client.Put(key, std::move(value), {.ttl = std::chrono::seconds(ttl_seconds_)}));
-    Json json = KeyToJson(console, key);
+  std::string FindMisuse(const CommandContext& context) const override {
+    return ttl_seconds_ != 0 && context.transactional ? fmt::format("--ttl: {}", kNoTxnTtl) : "";
+  }
+  absl::StatusOr<Result> RunWith(const CommandContext& context, const std::string& key) override {
+    ASSIGN_OR_RETURN(std::string value, ReadValueArgument(value_, context.console));
+    Json json = KeyToJson(context.console, key);
     json["written"] = true;
+    if (context.transactional) {
+      RETURN_IF_ERROR(WriteInTransaction(context, {}, {{key, std::move(value)}}, json).status());
+    } else {
+      ASSIGN_OR_RETURN(RawClient* const client, context.session.raw());
+      RETURN_IF_ERROR(
+          client->Put(key, std::move(value), {.ttl = std::chrono::seconds(ttl_seconds_)}));
+    }
     return Result{std::move(json), ""};
   }
 
   std::string value_;
   int64_t ttl_seconds_ = 0;
-};
-
-class DeleteCommand final : public ResultCommand {
-  void Declare(CLI::App& app) override {
-    app.add_option("keys", keys_, "Keys");
-    range_.Declare(app);
-    app.add_flag("--all", all_,
-                 "Delete all keys of the keyspace; asks for confirmation on a terminal");
-    app.add_flag("--yes", yes_, "Do not ask");
-  }
-
-  absl::StatusOr<Result> Execute(CommandContext& context) override {
-    if (keys_.empty() + !range_.is_given() + !all_ != 2) {
-      return Misuse("kv delete needs keys, or a range, or --all, and only one of them");
-    }
-    RETURN_IF_ERROR(keys_.empty() ? DeleteRange(context) : DeleteKeys(context));
-    Result result{{{"deleted", true}}, ""};
-    if (count_) {
-      result.json["keys"] = *count_;
-      result.text = fmt::format("deleted {}\n", Counted(*count_, "key"));
-    }
-    return result;
-  }
-
-  absl::Status DeleteKeys(CommandContext& context) const {
-    std::vector<std::string> keys;
-    for (const std::string& text : keys_) {
-      ASSIGN_OR_RETURN(keys.emplace_back(), FromText(text, context.console.form));
-    }
-    ASSIGN_OR_RETURN(RawClient* const client, context.session.raw());
-    return client->BatchDelete(std::move(keys));
-  }
-
-  absl::Status DeleteRange(CommandContext& context) {
-    ASSIGN_OR_RETURN(const client::Range range, range_.Read(context.console.form));
-    ASSIGN_OR_RETURN(RawClient* const client, context.session.raw());
-    // Counting reads the whole range. If that takes too long, the range is still deleted.
-    const auto checksum = client->ComputeChecksum(range, {context.client_options.timeout});
-    if (checksum.ok()) count_ = checksum->keys;
-    if (all_ && context.console.in_is_terminal) {
-      const std::string what =
-          count_ ? "all " + Counted(*count_, "key") : "all keys, too many to count,";
-      RETURN_IF_ERROR(Confirm(context.console, yes_,
-                              fmt::format("This deletes {} of the keyspace {}.", what,
-                                          context.client_options.keyspace)));
-    }
-    return client->DeleteRange(range);
-  }
-
-  std::vector<std::string> keys_;
-  RangeArguments range_;
-  bool all_ = false;
-  bool yes_ = false;
-  std::optional<uint64_t> count_;
 };
 
 class CasCommand final : public OneKeyCommand {
@@ -249,23 +228,33 @@ class CasCommand final : public OneKeyCommand {
     // Hidden: catches the mistake of passing both the old and the new value.
     app.add_option("surplus", surplus_)->group("");
   }
-  std::string FindMisuse() const override {
+  std::string FindMisuse(const CommandContext&) const override {
     if (!surplus_.empty()) {
       return "kv cas takes only the new value; pass the old one with --expect, as in `flotilla kv "
              "cas KEY NEW --expect OLD`";
     }
     return expected_ || absent_ ? "" : "kv cas needs --expect OLD or --absent";
   }
-  absl::StatusOr<Result> RunWith(const Console& console, RawClient& client,
-                                 const std::string& key) override {
+  absl::StatusOr<Result> RunWith(const CommandContext& context, const std::string& key) override {
+    const Console& console = context.console;
     ASSIGN_OR_RETURN(std::string value, ReadValueArgument(value_, console));
     RawClient::Value expected;
     if (expected_) {
       ASSIGN_OR_RETURN(expected, FromText(*expected_, console.form));
     }
-    ASSIGN_OR_RETURN(const client::CasResult result,
-                     client.CompareAndSwap(key, expected, std::move(value)));
-    Json json{{"swapped", result.swapped}, {"found", result.previous.has_value()}};
+    Json json = Json::object();
+    client::CasResult result;
+    if (context.transactional) {
+      ASSIGN_OR_RETURN(
+          client::GroupCasResult outcome,
+          WriteInTransaction(context, {{key, expected}}, {{key, std::move(value)}}, json));
+      result = {outcome.swapped, std::move(outcome.current.front())};
+    } else {
+      ASSIGN_OR_RETURN(RawClient* const client, context.session.raw());
+      ASSIGN_OR_RETURN(result, client->CompareAndSwap(key, expected, std::move(value)));
+    }
+    json["swapped"] = result.swapped;
+    json["found"] = result.previous.has_value();
     if (result.previous) AddBytes(json, "previous", *result.previous, console.form);
     if (result.swapped) return Result{std::move(json), "swapped\n"};
     const std::string why = result.previous ? "the key holds " + console.Text(*result.previous)
@@ -280,30 +269,56 @@ class CasCommand final : public OneKeyCommand {
 };
 
 class TtlCommand final : public OneKeyCommand {
-  absl::StatusOr<Result> RunWith(const Console& console, RawClient& client,
-                                 const std::string& key) override {
-    ASSIGN_OR_RETURN(const auto ttl, client.GetTtl(key));
-    if (!ttl) return NoSuchKey(console, key, {{"found", false}});
+  void DeclareRest(CLI::App& app) override { hint_.Declare(app); }
+  std::string FindMisuse(const CommandContext& context) const override {
+    return context.transactional ? kNoTxnTtl : "";
+  }
+  absl::StatusOr<Result> RunWith(const CommandContext& context, const std::string& key) override {
+    ASSIGN_OR_RETURN(RawClient* const client, context.session.raw());
+    ASSIGN_OR_RETURN(const auto ttl, client->GetTtl(key));
+    if (!ttl) return NoSuchKey(context, hint_, key, {{"found", false}});
     const int64_t seconds = ttl->count();
     return Result{{{"found", true}, {"ttl_seconds", seconds}},
                   seconds == 0 ? "no end\n" : fmt::format("{} s\n", seconds)};
   }
+
+  LeftOutHint hint_;
 };
+
+// In `--prefix $UNSET --transactional` the parser takes the flag for the prefix, and the command
+// would work on other keys than the user meant.
+void RefuseOptionsAsValues(CLI::App& command) {
+  const auto check = [&command](const std::string& text) -> std::string {
+    if (!text.starts_with("--")) return "";
+    for (const CLI::App* app = &command; app != nullptr; app = app->get_parent()) {
+      if (app->get_option_no_throw(text.substr(0, text.find('='))) == nullptr) continue;
+      return fmt::format(
+          "its value is missing before {}; if that is a key, write \\x2d for its first dash", text);
+    }
+    return "";
+  };
+  for (const char* name : {"--start", "--end", "--prefix", "--output", "--expect"}) {
+    CLI::Option* const option = command.get_option_no_throw(name);
+    if (option != nullptr) option->check(CLI::Validator(check, ""));
+  }
+}
 
 }  // namespace
 
 void DeclareKvCommands(CommandTree& tree) {
-  CLI::App& kv = tree.AddGroup(tree.root(), "kv", "Keys and values");
+  CLI::App& kv = tree.AddGroup(tree.root(), "kv",
+                               "Raw keys and values, or transactional ones with --transactional");
   tree.Add<GetCommand>(kv, "get", "Print a key's value");
   tree.Add<PutCommand>(kv, "put", "Write a key");
-  tree.Add<DeleteCommand>(kv, "delete", "Delete keys or a range");
+  DeclareDeleteCommand(tree, kv);
   tree.Add<ScanCommand>(kv, "scan", "Print the pairs of a range");
   tree.Add<CasCommand>(kv, "cas", "Write a key if it has the expected value (compare and swap)");
-  tree.Add<TtlCommand>(kv, "ttl", "Print the remaining time to live of a key");
+  tree.Add<TtlCommand>(kv, "ttl", "Print the remaining time to live of a raw key");
   DeclareGroupCommands(tree, kv);
   DeclareLoadCommand(tree, kv);
   DeclareDumpCommands(tree, kv);
   DeclareShellCommand(tree, kv);
+  for (CLI::App* const command : kv.get_subcommands(nullptr)) RefuseOptionsAsValues(*command);
 }
 
 }  // namespace flotilla::cli

@@ -11,6 +11,7 @@
 #include "client/toolkit/table.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/waiter.h"
+#include "flotilla/client/transaction.h"
 
 namespace flotilla::cli {
 namespace {
@@ -24,6 +25,19 @@ constexpr uint64_t kMaxGrowth = 8;
 uint64_t RowsOfPage(uint64_t rows, uint64_t bytes) {
   const uint64_t fitting = kPageBytes * rows / std::max<uint64_t>(bytes, 1);
   return std::clamp<uint64_t>(std::min(fitting, rows * kMaxGrowth), 1, kMaxPageRows);
+}
+
+void ScanSnapshot(const client::Snapshot* snapshot, const client::Range& range,
+                  const client::ScanOptions& options,
+                  client::RawClient::Callback<client::TimedPairs> done) {
+  auto on_page = [done = std::move(done)](absl::StatusOr<client::Snapshot::Pairs> page) mutable {
+    if (!page.ok()) return std::move(done)(page.status());
+    client::TimedPairs pairs;
+    pairs.reserve(page->size());
+    for (auto& [key, value] : *page) pairs.push_back({std::move(key), std::move(value)});
+    std::move(done)(std::move(pairs));
+  };
+  snapshot->ScanAsync(range, options, std::move(on_page));
 }
 
 }  // namespace
@@ -43,7 +57,19 @@ absl::StatusOr<std::vector<client::Range>> CutByRegions(client::RegionAdmin& reg
 
 RangeReader::RangeReader(client::DataSetClient* client, std::vector<client::Range> parts,
                          Options options)
-    : client_(client), options_(options) {
+    : RangeReader(
+          [client, options](const client::Range& range, const client::ScanOptions& page,
+                            client::RawClient::Callback<Pairs> done) {
+            client->ScanTimedAsync(range, page, options.needs_ttls, std::move(done));
+          },
+          std::move(parts), options) {}
+
+RangeReader::RangeReader(const client::Snapshot* snapshot, std::vector<client::Range> parts,
+                         Options options)
+    : RangeReader(std::bind_front(ScanSnapshot, snapshot), std::move(parts), options) {}
+
+RangeReader::RangeReader(ScanCall scan, std::vector<client::Range> parts, Options options)
+    : scan_(std::move(scan)), options_(options) {
   MutexLock lock(mutex_);
   for (client::Range& range : parts) parts_.emplace_back().rest = std::move(range);
 }
@@ -82,9 +108,8 @@ absl::StatusOr<RangeReader::Pairs> RangeReader::NextPage() {
     }
     // Not under the lock: an answer may come before ScanAsync returns.
     for (Scan& scan : scans) {
-      client_->ScanTimedAsync(
-          scan.range, {.limit = scan.rows, .max_bytes = kPageBytes}, options_.needs_ttls,
-          [this, scan](absl::StatusOr<Pairs> pairs) { OnPage(scan, std::move(pairs)); });
+      scan_(scan.range, {.limit = scan.rows, .max_bytes = kPageBytes},
+            [this, scan](absl::StatusOr<Pairs> pairs) { OnPage(scan, std::move(pairs)); });
     }
   }
 }
@@ -149,15 +174,13 @@ absl::StatusOr<client::RangeSums> SumRange(client::DataSetClient& client,
   client.SumAsync(range, {}, sums.callback());
   absl::StatusOr<client::RangeSums> answer = sums.Wait();
   if (!absl::IsUnimplemented(answer.status())) return answer;
-  return SumByReading(client, regions, range, RangeReader::Options().scans);
+  ASSIGN_OR_RETURN(std::vector<client::Range> parts, CutByRegions(regions, range));
+  RangeReader reader(&client, std::move(parts), {.order = RangeReader::Order::kAny});
+  return SumByReading(reader, client);
 }
 
-absl::StatusOr<client::RangeSums> SumByReading(client::DataSetClient& client,
-                                               client::RegionAdmin& regions,
-                                               const client::Range& range, size_t scans) {
-  ASSIGN_OR_RETURN(std::vector<client::Range> parts, CutByRegions(regions, range));
-  RangeReader reader(&client, std::move(parts),
-                     {.order = RangeReader::Order::kAny, .scans = scans});
+absl::StatusOr<client::RangeSums> SumByReading(RangeReader& reader,
+                                               const client::DataSetClient& client) {
   client::RangeSums sums;
   while (true) {
     ASSIGN_OR_RETURN(const client::TimedPairs pairs, reader.NextPage());

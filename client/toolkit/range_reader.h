@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <list>
 #include <string>
 #include <vector>
@@ -20,6 +21,10 @@
 #include "client/toolkit/json.h"
 #include "common/base/mutex.h"
 #include "flotilla/client/raw_client.h"
+
+namespace flotilla::client {
+class Snapshot;
+}
 
 namespace flotilla::cli {
 
@@ -45,6 +50,8 @@ class RangeReader {
 
   // `parts` are in order and do not overlap. `client` must outlive the reader.
   RangeReader(client::DataSetClient* client, std::vector<client::Range> parts, Options options);
+  // Reads transactional keys. `snapshot` must outlive the reader.
+  RangeReader(const client::Snapshot* snapshot, std::vector<client::Range> parts, Options options);
   // Waits for the scans under way.
   ~RangeReader();
   RangeReader(const RangeReader&) = delete;
@@ -57,6 +64,8 @@ class RangeReader {
   size_t peak_bytes() const;
 
  private:
+  using ScanCall = std::function<void(const client::Range&, const client::ScanOptions&,
+                                      client::RawClient::Callback<Pairs>)>;
   struct Page {
     Pairs pairs;
     size_t bytes = 0;
@@ -76,13 +85,15 @@ class RangeReader {
     uint64_t rows;
   };
 
+  RangeReader(ScanCall scan, std::vector<client::Range> parts, Options options);
+
   std::vector<Scan> TakeScans() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void DropFinished() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Null when none waits that may be taken now.
   Part* PartToTake() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void OnPage(const Scan& scan, absl::StatusOr<Pairs> pairs);
 
-  client::DataSetClient* const client_;
+  const ScanCall scan_;
   const Options options_;
 
   mutable Mutex mutex_;
@@ -100,10 +111,9 @@ class RangeReader {
 absl::StatusOr<client::RangeSums> SumRange(client::DataSetClient& client,
                                            client::RegionAdmin& regions,
                                            const client::Range& range);
-// Reads every pair of `range`, `scans` regions at a time.
-absl::StatusOr<client::RangeSums> SumByReading(client::DataSetClient& client,
-                                               client::RegionAdmin& regions,
-                                               const client::Range& range, size_t scans);
+// Of all pairs that `reader` has left, computed as `client` does.
+absl::StatusOr<client::RangeSums> SumByReading(RangeReader& reader,
+                                               const client::DataSetClient& client);
 
 // "3 keys, 10 B, checksum 0123456789abcdef".
 std::string SumsText(const client::RangeSums& sums);

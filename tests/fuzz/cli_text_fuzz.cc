@@ -1,7 +1,9 @@
 // What the command line tool reads: JSON, escaped and hexadecimal bytes, shell lines, and the
 // records of `kv load` in each format.
 #include <cmath>
+#include <map>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <sstream>
 
 #include "client/cli/placement_rule_text.h"
@@ -55,28 +57,34 @@ void ReadBytes(std::string_view text) {
   cli::SplitWords(text).status().IgnoreError();
 }
 
-void ReadRecords(cli::RecordFormat format, cli::ByteForm form, std::string_view text) {
+// `format` none: it is inferred.
+void ReadRecords(std::optional<cli::RecordFormat> format, cli::ByteForm form,
+                 std::string_view text) {
   std::istringstream in{std::string(text)};
-  const cli::RecordOptions options{.format = format, .form = form};
-  const auto reader = cli::OpenRecords(options, in);
-  std::string written;
-  size_t count = 0;
+  const auto reader = format ? cli::OpenRecords({.format = *format, .form = form}, in)
+                             : cli::OpenRecordsOfAnyFormat({.form = form}, in, "");
+  std::map<std::string, client::TimedPair> pairs;
   while (true) {
     const auto record = reader->Next();
     if (!record.ok()) return;
     if (!record->has_value()) break;
-    ++count;
-    if (format != cli::RecordFormat::kDeb822) written += cli::FormatRecord(format, **record, form);
+    if (!(*record)->key.empty()) pairs[(*record)->key] = {(*record)->key, (*record)->value};
   }
   CHECK_LE(reader->bytes_read(), text.size());
-  if (format == cli::RecordFormat::kDeb822) return;
-  // What is written is read again.
-  std::istringstream again{written};
-  const auto second = cli::OpenRecords(options, again);
-  for (; count > 0; --count) {
-    const auto record = second->Next();
-    CHECK_OK(record.status()) << written;
-    CHECK(record->has_value()) << written;
+  // A dump of the pairs is recognized, and read as the same pairs.
+  for (const auto dumped : {cli::RecordFormat::kTsv, cli::RecordFormat::kJsonl}) {
+    std::string written;
+    for (const auto& [key, pair] : pairs) {
+      const bool is_first = written.empty() && pairs.size() > 1;
+      written += (is_first ? cli::FormatFirstRecord : cli::FormatRecord)(dumped, pair, form);
+    }
+    std::istringstream again{written};
+    const auto second = cli::OpenRecordsOfAnyFormat({.form = form}, again, "");
+    for (const auto& [key, pair] : pairs) {
+      const auto record = second->Next();
+      CHECK_OK(record.status()) << written;
+      CHECK(*record == pair) << written;
+    }
   }
 }
 
@@ -84,12 +92,13 @@ class CliTextTarget final : public FuzzTarget {
  public:
   void Run(std::string_view input) override {
     FuzzInput in(input);
-    const uint64_t what = in.Below(5);
+    const uint64_t what = in.Below(7);
     if (what == 0) return ReadJson(in.Rest());
     if (what == 1) return ReadBytes(in.Rest());
     const auto form = in.Bool() ? cli::ByteForm::kHex : cli::ByteForm::kEscaped;
-    const cli::RecordFormat formats[] = {cli::RecordFormat::kTsv, cli::RecordFormat::kJsonl,
-                                         cli::RecordFormat::kDeb822};
+    const std::optional<cli::RecordFormat> formats[] = {
+        cli::RecordFormat::kTsv, cli::RecordFormat::kJsonl, cli::RecordFormat::kDeb822,
+        cli::RecordFormat::kCsv, std::nullopt};
     ReadRecords(formats[what - 2], form, in.Rest());
   }
   std::vector<std::string> Seeds() const override {
@@ -102,7 +111,9 @@ class CliTextTarget final : public FuzzTarget {
             "\2\1"
             "6b\t76\n",
             "\3" + zero + "{\"key\":\"k\",\"value_hex\":\"00ff\"}\n",
-            "\4" + zero + "Package: a\nVersion: 1\n more\n\nPackage: b\n"};
+            "\4" + zero + "Package: a\nVersion: 1\n more\n\nPackage: b\n",
+            "\5" + zero + "value;key;ttl_seconds\r\n\"a\"\"\nb\";k;60\r\n",
+            "\6" + zero + "key\tvalue\t\nkey\tvalue\nz\t\"x\"\n"};
   }
 };
 

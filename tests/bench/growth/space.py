@@ -29,9 +29,9 @@ def deleted(cluster: Cluster, keys: int) -> Row:
 
 def ranges(cluster: Cluster, count: int) -> Row:
     cluster.run("kv", "put", "zz", "lives")
-    cluster.run("kv", "shell", input="".join(f"delete --prefix key{i:09}\n" for i in range(count)))
+    cluster.run("kv", "shell", input="".join(f"delete --no-hints --prefix key{i:09}\n" for i in range(count)))
     with cost_of(cluster) as cost:
-        cluster.run("kv", "shell", stderr=subprocess.DEVNULL, input=SHORT_SCANS * "scan --limit 1\n")
+        cluster.run("kv", "shell", stderr=subprocess.DEVNULL, input=SHORT_SCANS * "scan --no-hints --limit 1\n")
     return {"ranges": count, "server_cpu_ms_a_scan": round(1000 * cost.cpu_s / SHORT_SCANS, 2)}
 
 
@@ -50,7 +50,7 @@ def scan_ms(cluster: Cluster) -> float:
     wait_until_quiet(cluster.pids())
     with cost_of(cluster) as cost:
         found = cluster.run("kv", "shell", stderr=subprocess.DEVNULL,
-                            input=SCANS * f"scan --start a --end d --limit {2 * KEPT}\n")
+                            input=SCANS * f"scan --no-hints --start a --end d --limit {2 * KEPT}\n")
     if found.count("\n") < SCANS * KEPT:
         sys.exit(f"growth: {SCANS} scans found {found.count(chr(10))} keys")
     return round(1000 * cost.cpu_s / SCANS, 2)

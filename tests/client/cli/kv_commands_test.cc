@@ -206,6 +206,50 @@ TEST_F(KvCommandsTest, DeletingAllAsksAtATerminal) {
   EXPECT_TRUE(cli_.cluster().entries().empty());
 }
 
+TEST_F(KvCommandsTest, AnUnsetVariableDoesNotWidenADeletion) {
+  for (const char* key : {"a", "z"}) Put(key, "v");
+  for (std::vector<std::string> words :
+       std::vector<std::vector<std::string>>{{"--prefix", ""},
+                                             {"--start", "", "--end", "m"},
+                                             {"--start", "m", "--end", ""},
+                                             {"--all", "--prefix", ""},
+                                             {"a", "--prefix", ""},
+                                             {"--end", "m", "--start", "--yes"},
+                                             {"--prefix", "--transactional"},
+                                             {"--prefix", "a", "--end", "m"}}) {
+    words.insert(words.begin(), {"kv", "delete"});
+    EXPECT_EQ(cli_.Run(words).code, ExitCode::kUsage) << ::testing::PrintToString(words);
+  }
+  EXPECT_THAT(cli_.Run({"kv", "delete", "--start", "z", "--end", "a"}).err,
+              HasSubstr("nothing was deleted"));
+  EXPECT_EQ(cli_.cluster().entries().size(), 2u);
+}
+
+TEST_F(KvCommandsTest, DeletingAnOpenRangeAsksAtATerminal) {
+  for (const char* key : {"a", "n", "z"}) Put(key, "v");
+  EXPECT_EQ(cli_.Run({"kv", "delete", "--start", "x"}).out, "deleted 1 key\n");
+  cli_.SitAtTerminal();
+  EXPECT_THAT(cli_.Run({"kv", "delete", "--end", "x"}, "no\n").err,
+              HasSubstr("all 2 keys of the keyspace DEFAULT before x."));
+  EXPECT_EQ(cli_.Run({"kv", "delete", "--start", "m", "--end", "x"}).out, "deleted 1 key\n");
+}
+
+TEST_F(KvCommandsTest, OptionsWithoutAnEffectAreRefused) {
+  for (const auto& words : std::vector<std::vector<std::string>>{
+           {"kv", "get", "k", "--raw", "--json"},
+           {"kv", "scan", "--limit", "-5"},
+           {"kv", "dump", "--json", "--format", "tsv"},
+           {"kv", "dump", "--output", ""},
+           {"kv", "dump", "--output", "--transactional"},
+           {"kv", "load", "-", "--prefix", "--verify"},
+           {"kv", "checksum", "--concurrency", "2"},
+           {"kv", "group-write", "--delete", "k", "--ttl", "5"}}) {
+    EXPECT_EQ(cli_.Run(words).code, ExitCode::kUsage) << ::testing::PrintToString(words);
+  }
+  EXPECT_THAT(cli_.Run({"kv", "group-write", "--put", "k", "1", "--put", "k", "2"}).err,
+              HasSubstr("written with two values"));
+}
+
 TEST_F(KvCommandsTest, CasSaysWhereTheOldValueGoes) {
   const CliResult result = cli_.Run({"kv", "cas", "n", "5", "6"});
   EXPECT_EQ(result.code, ExitCode::kUsage);

@@ -37,7 +37,24 @@ class LoadDumpTest : public ::testing::Test {
     return std::string(std::istreambuf_iterator<char>(file), {});
   }
 
+  // Loads a file into an empty cluster. Returns its pairs as "a=1 b=2", else what was wrong.
+  std::string Load(const std::string& name, const std::string& text,
+                   std::vector<std::string> words = {}) {
+    CliHarness cli;
+    words.insert(words.begin(), {"kv", "load", Write(name, text)});
+    const CliResult result = cli.Run(words);
+    messages_ = result.err;
+    std::string pairs;
+    for (const auto& [key, entry] : cli.cluster().entries()) {
+      pairs += fmt::format("{}{}={}", pairs.empty() ? "" : " ", key.substr(4), entry.value);
+      if (entry.ttl_seconds > 0) pairs += fmt::format("/{}s", entry.ttl_seconds);
+    }
+    EXPECT_TRUE(result.code == ExitCode::kOk || pairs.empty()) << text;
+    return result.code == ExitCode::kOk ? pairs : result.err;
+  }
+
   const std::string directory_;
+  std::string messages_;  // Of the latest Load.
   CliHarness cli_;
 };
 
@@ -76,6 +93,95 @@ TEST_F(LoadDumpTest, AWindowsFileLoadsLikeACleanOne) {
   const std::string path = Write("d.tsv", "\xef\xbb\xbfuser:1\tAnna\r\nuser:2\tBert\r\n");
   EXPECT_EQ(cli_.Run({"kv", "load", path, "--verify"}).code, ExitCode::kOk);
   EXPECT_EQ(cli_.Run({"kv", "dump"}).out, "user:1\tAnna\nuser:2\tBert\n");
+}
+
+TEST_F(LoadDumpTest, TheFormatIsInferred) {
+  for (const char* text : {"a\t1\nb\t2\n", "b\t2\r\na\t1\r\n",
+                           "{\"key\":\"a\",\"value\":1}\n{\"key\":\"b\",\"value\":2}\n"}) {
+    for (const char* name : {"data", "data.txt", "data.tsv", "data.CSV", "data.json"}) {
+      EXPECT_EQ(Load(name, text), "a=1 b=2") << name << text;
+    }
+  }
+  for (const char* text : {"a,1\nb,2\n", "\nvalue;key\n1;a\n2;b\n", "sep=|\na|1\nb|2\n"}) {
+    for (const char* name : {"data", "data.csv"}) EXPECT_EQ(Load(name, text), "a=1 b=2") << text;
+  }
+  EXPECT_EQ(Load("Packages", "Package: a\nDepends: b, c\n"), "a=Package: a\nDepends: b, c\n");
+  EXPECT_EQ(Load("sheet.txt", "key\tvalue\r\na\t\"x \"\"y\"\"\"\r\n"), "a=x \"y\"");
+  EXPECT_EQ(Load("data.csv", "b,x\ty\na,1\n"), "a=1 b=x\ty");
+  EXPECT_EQ(Load("data.tsv", "key;value\na;1\n"), "a=1");
+  EXPECT_THAT(Load("d", "key\tvalue\na\t\"x\ny\tz\"\n"), HasSubstr("pass --format csv"));
+  EXPECT_THAT(Load("names.tsv", "Smith, John\n"), HasSubstr("there is no tab"));
+  EXPECT_THAT(Load("list", "[{\"key\":\"a\",\n"), HasSubstr("a JSON array begins here"));
+  EXPECT_EQ(Load("data.jsonl", "a,x\ty\n", {"--format", "csv"}), "a=x\ty");
+  EXPECT_EQ(cli_.RunJson({"kv", "load", "-"}, ExitCode::kOk, "a;1\n").at("format"), "csv");
+}
+
+TEST_F(LoadDumpTest, ColumnsAreReadByTheirHeader) {
+  for (const char* text :
+       {"key\tvalue\na\t1\n", "Value\tKey\n1\ta\n", "a\t1\t\t\n", "\tkey\t\tvalue\n\ta\t\t1\n",
+        "key\tvalue\tnote\na\t1\t\n", "key\tvalue\na\t0\nkey\tvalue\na\t1\n"}) {
+    EXPECT_EQ(Load("d", text), "a=1") << text;
+    EXPECT_EQ(Load("d", text, {"--format", "tsv"}), "a=1") << text;
+    EXPECT_EQ(Load("d", text, {"--format", "csv"}), "a=1") << text;
+  }
+  EXPECT_EQ(Load("d", "ttl_seconds,key,value\n60,a,1\n,b,2\n"), "a=1/60s b=2");
+  EXPECT_EQ(Load("d", "value,sku\n1,a\n", {"--header"}), "a=1");
+  EXPECT_EQ(Load("d", "key,value\na,1\n", {"--no-header"}), "a=1 key=value");
+  EXPECT_EQ(Load("d", "id,key,value\n7,a,1\n", {"--ignore-extra"}), "a=1");
+}
+
+TEST_F(LoadDumpTest, ExtraColumnsAndMembersAreDroppedOnlyOnDemand) {
+  for (const char* text : {"a\t1\tchecked\n", "a,1,checked\n", "key\tvalue\tnote\na\t1\tx\n",
+                           R"({"key":"a","value":"1","ttl":60})"}) {
+    EXPECT_THAT(Load("d", text), HasSubstr("--ignore-extra"));
+    EXPECT_EQ(Load("d", text, {"--ignore-extra"}), "a=1");
+  }
+  EXPECT_THAT(Load("d", "a\t\t1\n"), HasSubstr("field 3 is neither the key nor the value"));
+  EXPECT_THAT(Load("d", "key,value,ttl_seconds\na,1,soon\n"), HasSubstr("must be a whole number"));
+}
+
+TEST_F(LoadDumpTest, AnUncertainHeaderIsRefusedOrNoted) {
+  // A dump of these two pairs has the same bytes.
+  const std::string sorted = "key\tvalue\nuser\tAnn\n";
+  EXPECT_THAT(Load("d", sorted), HasSubstr("line 1: it may be a header or a record"));
+  EXPECT_EQ(Load("d", sorted, {"--header"}), "user=Ann");
+  EXPECT_EQ(Load("d", sorted, {"--no-header"}), "key=value user=Ann");
+  EXPECT_THAT(Load("d", "id,name\n1,Ann\n"), HasSubstr("pass --header"));
+  EXPECT_THAT(Load("d", "May\t2024\nvalue\tkey\n1\ta\n"),
+              HasSubstr("line 2: this line is the header"));
+  EXPECT_THAT(Load("d", "Report,\nid,name\n1,Ann\n"), HasSubstr("line 2: this line is the header"));
+  EXPECT_EQ(Load("d", "sku,price\na,1\nb,2\n"), "a=1 b=2 sku=price");
+  EXPECT_THAT(messages_, HasSubstr("line 1: it was read as a record; pass --header"));
+  EXPECT_EQ(Load("d", "a,1;2\n"), "a=1;2");
+  EXPECT_THAT(messages_, HasSubstr("sep=; selects the other"));
+}
+
+TEST_F(LoadDumpTest, DumpsOfEarlierReleasesLoadUnderAnyName) {
+  for (const char* name : {"d", "d.csv", "d.jsonl"}) {
+    EXPECT_EQ(Load(name, "key\tvalue\n"), "key=value");
+    EXPECT_EQ(Load(name, "a\t\nkey\tvalue\n"), "a= key=value");
+    EXPECT_EQ(Load(name, "id\tname\nz\t\"a,b\"\n"), "id=name z=\"a,b\"");
+    EXPECT_EQ(Load(name, "a,b\tc\\td\n"), "a,b=c\td");
+    EXPECT_EQ(Load(name, "{\"key\":\"a\",\"value\":1}\t\n"), "{\"key\":\"a\",\"value\":1}=");
+    EXPECT_EQ(Load(name, "Package: a\t1\n"), "Package: a=1");
+    EXPECT_EQ(Load(name, "a\t1\t2\t\n", {"--literal"}), "a=1\t2\t");
+  }
+}
+
+TEST_F(LoadDumpTest, ADumpIsNeverTakenForASheet) {
+  cli_.Run({"kv", "put", "key", "value"});
+  EXPECT_EQ(cli_.Run({"kv", "dump"}).out, "key\tvalue\n");
+  cli_.Run({"kv", "put", "user", "\"a\"\"b\""});
+  cli_.cluster().Split("l");
+  EXPECT_EQ(Load("d", cli_.Run({"kv", "dump"}).out), "key=value user=\"a\"\"b\"");
+}
+
+TEST_F(LoadDumpTest, OptionsOfOtherFormatsAreRefused) {
+  EXPECT_THAT(Load("d", "a\t1\n", {"--key", "Id"}), HasSubstr("--key does not apply to tsv"));
+  EXPECT_THAT(Load("d", R"({"key":"a","value":1})", {"--header"}), HasSubstr("not apply to jsonl"));
+  for (const char* option : {"--hex", "--no-header", "--ignore-extra"}) {
+    EXPECT_THAT(Load("d", "Package: a\n", {option}), HasSubstr("does not apply to deb822"));
+  }
 }
 
 TEST_F(LoadDumpTest, TheTimeToLiveGoesThroughJsonLines) {

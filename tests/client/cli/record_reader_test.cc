@@ -42,7 +42,7 @@ ReadAll Read(RecordFormat format, const std::string& text) {
 }
 
 TEST(RecordReaderTest, ReadsTsv) {
-  const ReadAll all = Read(RecordFormat::kTsv, "a\t1\nb\\tc\t2\\n\n\nempty\t\r\nlast\tx\ty");
+  const ReadAll all = Read(RecordFormat::kTsv, "a\t1\nb\\tc\t2\\n\n\nempty\t\r\nlast\tx\\ty");
   ASSERT_TRUE(all.status.ok()) << all.status;
   EXPECT_THAT(all.pairs, ElementsAre(TimedPair{"a", "1"}, TimedPair{"b\tc", "2\n"},
                                      TimedPair{"empty", ""}, TimedPair{"last", "x\ty"}));
@@ -186,6 +186,22 @@ TEST(RecordReaderTest, AHeaderNamesTheColumns) {
   EXPECT_THAT(Read(RecordFormat::kCsv, "Report of May,\n,\nkey,value\na,1\n").status.ToString(),
               HasSubstr("line 3: this line is the header"));
   EXPECT_EQ(Read(RecordFormat::kCsv, "a,1\nkey,value\n").pairs.back(), (TimedPair{"key", "value"}));
+}
+
+TEST(RecordReaderTest, QuotesAndSeparatorsOfCsvAreNotMisread) {
+  EXPECT_EQ(Read(RecordFormat::kCsv, "Smith, John;1\nAnn;2\n").pairs,
+            (std::vector<TimedPair>{{"Smith, John", "1"}, {"Ann", "2"}}));
+  EXPECT_EQ(Read(RecordFormat::kCsv, "a;5\" disk\n\"b\" ;\"\"\n").pairs,
+            (std::vector<TimedPair>{{"a", "5\" disk"}, {"b", ""}}));
+  EXPECT_THAT(Read(RecordFormat::kCsv, "a,\"Hi\" he said\n").status.ToString(),
+              HasSubstr("text follows a closing quote"));
+  EXPECT_THAT(Read(RecordFormat::kCsv, "a" + std::string(20'000, ',')).status.ToString(),
+              HasSubstr("more than 16384 fields"));
+}
+
+TEST(RecordReaderTest, StanzasWithoutAnEmptyLineAreNotMerged) {
+  EXPECT_THAT(Read(RecordFormat::kDeb822, "Package: a\nPackage: b\n").status.ToString(),
+              HasSubstr("line 2: the stanza has a second field"));
 }
 
 TEST(RecordReaderTest, HexadecimalDigitsAreSoInEveryFormat) {

@@ -1,0 +1,404 @@
+#include "client/toolkit/column_reader.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "common/base/bytes.h"
+#include "common/base/status_macros.h"
+
+namespace flotilla::cli {
+namespace {
+
+using Fields = std::vector<std::string>;
+
+// The widest sheet of Excel. It bounds the memory of a line that consists of separators.
+constexpr int kMostColumns = 16'384;
+constexpr uint64_t kMostTitleRows = 10;
+constexpr size_t kNoColumn = std::string::npos;
+constexpr std::string_view kUsualColumnNames[] = {
+    "key",  "keys", "id",    "name",    "value",   "values",  "val",
+    "data", "text", "field", "content", "payload", "column1", "column2"};
+constexpr char kHeaderAdvice[] =
+    "pass --header if it names the columns, or --no-header if it is a record";
+
+bool IsQuoted(std::string_view field) {
+  return field.size() >= 2 && field.starts_with('"') && field.ends_with('"');
+}
+
+// Excel also quotes a cell with a comma or a line break. In other files such quotes are data.
+bool MayBeQuotedCell(std::string_view field) {
+  if (!field.starts_with('"')) return false;
+  const bool is_open = std::count(field.begin(), field.end(), '"') % 2 != 0;
+  return is_open || (IsQuoted(field) && field.find(',') != field.npos);
+}
+
+bool HasName(std::string_view field, std::string_view name) {
+  field = TrimBlanks(field);
+  if (field.starts_with('#')) field = TrimBlanks(field.substr(1));
+  if (IsQuoted(field)) field = field.substr(1, field.size() - 2);
+  return absl::EqualsIgnoreCase(ToAbsl(field), ToAbsl(name));
+}
+
+size_t FindColumn(const Fields& fields, std::string_view name) {
+  const auto it = std::find_if(fields.begin(), fields.end(),
+                               [name](const std::string& field) { return HasName(field, name); });
+  return it == fields.end() ? kNoColumn : static_cast<size_t>(it - fields.begin());
+}
+
+bool NamesKeyAndValue(const Fields& fields) {
+  return FindColumn(fields, "key") != kNoColumn && FindColumn(fields, "value") != kNoColumn;
+}
+
+// Such as "id" and "name".
+bool HasUsualNames(const Fields& fields) {
+  return std::count_if(std::begin(kUsualColumnNames), std::end(kUsualColumnNames),
+                       [&fields](std::string_view name) {
+                         return FindColumn(fields, name) != kNoColumn;
+                       }) >= 2;
+}
+
+// Such as "sku" and "price" above rows with numbers.
+bool OnlyFirstLacksDigits(const std::vector<std::string>& lines) {
+  const auto has_digit = [](const std::string& line) {
+    return line.find_first_of("0123456789") != line.npos;
+  };
+  return lines.size() > 2 && !has_digit(lines.front()) &&
+         std::all_of(lines.begin() + 1, lines.end(),
+                     [&](const std::string& line) { return has_digit(line) || IsBlankLine(line); });
+}
+
+Fields SplitAtTabs(std::string_view line) {
+  return absl::StrSplit(ToAbsl(line), absl::MaxSplits('\t', kMostColumns));
+}
+
+// Spaces alone, or the empty columns that a spreadsheet leaves behind its last row. A key may
+// consist of spaces.
+bool IsEmptyTsvRow(std::string_view line) {
+  return IsBlankLine(line) && (line.find('\t') == line.npos || line.front() == '\t');
+}
+
+bool IsEmptyCsvRow(std::string_view line) { return line.find_first_not_of(" \t,;") == line.npos; }
+
+// Excel's way to name the separator.
+bool IsSeparatorLine(std::string_view line) {
+  return line.size() == 5 && absl::StartsWithIgnoreCase(ToAbsl(line), "sep=");
+}
+
+// Adds the possible separators outside of quotes to `found`, in the order of their first use.
+// `is_quoted` carries over from line to line.
+void AddSeparators(std::string_view line, bool& is_quoted, std::string& found) {
+  for (const char c : line) {
+    if (c == '"') is_quoted = !is_quoted;
+    const bool is_separator = c == '\t' || c == ';' || c == ',';
+    if (is_separator && !is_quoted && found.find(c) == found.npos) found += c;
+  }
+}
+
+// The separators that every row has, the likeliest first; if there is none, one of the first row.
+std::string CommonSeparators(const std::vector<std::string>& lines) {
+  std::optional<std::string> common;
+  std::string row;
+  bool is_quoted = false;
+  for (const std::string& line : lines) {
+    if (!is_quoted && IsEmptyCsvRow(line)) continue;
+    if (!common && IsSeparatorLine(line)) return line.substr(4);
+    AddSeparators(line, is_quoted, row);
+    if (is_quoted) continue;
+    if (!common) common = row;
+    const auto is_missing = [&row](char c) { return row.find(c) == row.npos; };
+    // The reader reports a row without any of them.
+    if (!std::all_of(common->begin(), common->end(), is_missing)) {
+      std::erase_if(*common, is_missing);
+    }
+    row.clear();
+  }
+  // A quote inside a field may have left the first row open.
+  if (!common) common = row;
+  return common->empty() ? "," : *common;
+}
+
+// Splits the lines of csv into fields.
+class CsvRows {
+ public:
+  CsvRows(RecordLines* lines, char separator) : lines_(lines), separator_(separator) {}
+
+  // Spaces behind separators are no part of the fields that follow.
+  void SkipSpaces() { skips_spaces_ = true; }
+
+  // Of the next line that is not empty, and of those on which its quoted fields continue. None at
+  // the end.
+  absl::StatusOr<Fields> Next() {
+    do {
+      ASSIGN_OR_RETURN(const bool has_line, lines_->Next(line_));
+      if (!has_line) return Fields();
+    } while (IsEmptyCsvRow(line_) || (std::exchange(is_first_, false) && IsSeparatorLine(line_)));
+    Fields fields;
+    for (at_ = 0; at_ <= line_.size(); ++at_) {
+      if (fields.size() > kMostColumns) {
+        return lines_->Error(fmt::format("there are more than {} fields", kMostColumns));
+      }
+      if (skips_spaces_) SkipToText();
+      if (at_ < line_.size() && line_[at_] == '"') {
+        ASSIGN_OR_RETURN(fields.emplace_back(), TakeQuoted());
+        continue;
+      }
+      const size_t end = std::min(line_.find(separator_, at_), line_.size());
+      fields.push_back(line_.substr(at_, end - at_));
+      at_ = end;
+    }
+    return fields;
+  }
+
+ private:
+  void SkipToText() {
+    if (separator_ != ' ') at_ = std::min(line_.find_first_not_of(' ', at_), line_.size());
+  }
+
+  // From the opening quote up to the separator or the end of the line.
+  absl::StatusOr<std::string> TakeQuoted() {
+    std::string field;
+    const uint64_t first_line = lines_->number();
+    for (++at_;;) {
+      const size_t quote = line_.find('"', at_);
+      field += std::string_view(line_).substr(at_, quote - at_);
+      if (quote == line_.npos) {
+        field += '\n';
+        at_ = 0;
+        ASSIGN_OR_RETURN(const bool has_line, lines_->Next(line_));
+        if (has_line && field.size() <= kMaxRecordBytes) continue;
+        return lines_->Error(fmt::format("unterminated quote, opened in line {}", first_line));
+      }
+      at_ = quote + 1;
+      if (at_ == line_.size() || line_[at_] != '"') break;
+      field += line_[at_++];
+    }
+    SkipToText();
+    if (at_ == line_.size() || line_[at_] == separator_) return field;
+    return lines_->Error(
+        "text follows a closing quote; put the whole field in quotes, and double those inside");
+  }
+
+  RecordLines* const lines_;
+  const char separator_;
+  std::string line_;
+  size_t at_ = 0;  // In line_.
+  bool is_first_ = true;
+  bool skips_spaces_ = false;
+};
+
+class ColumnReader final : public RecordReader {
+ public:
+  ColumnReader(const RecordOptions& options, std::unique_ptr<RecordLines> lines)
+      : RecordReader(options.format, std::move(lines)),
+        options_(options),
+        sample_(this->lines().Sample()),
+        may_be_dump_(options.format == RecordFormat::kTsv && sample_.may_be_dump) {
+    if (options.format == RecordFormat::kTsv) return;
+    separators_ = CommonSeparators(sample_.lines);
+    csv_.emplace(&this->lines(), separators_.front());
+  }
+
+  absl::StatusOr<std::optional<client::TimedPair>> Next() override {
+    while (true) {
+      ASSIGN_OR_RETURN(Fields fields, csv_ ? csv_->Next() : NextTsvRow());
+      if (fields.empty()) return std::nullopt;
+      ASSIGN_OR_RETURN(const bool is_header,
+                       ++rows_ == 1 ? TakeFirstRow(fields) : IsLaterHeader(fields));
+      if (is_header) continue;
+      absl::StatusOr<client::TimedPair> pair = ToPair(std::move(fields));
+      if (!pair.ok()) return Error(FromAbsl(pair.status().message()));
+      has_values_ = has_values_ || !pair->value.empty();
+      return std::optional(*std::move(pair));
+    }
+  }
+
+ private:
+  absl::StatusOr<Fields> NextTsvRow() {
+    std::string line;
+    do {
+      ASSIGN_OR_RETURN(const bool has_line, lines().Next(line));
+      if (!has_line) return Fields();
+    } while (IsEmptyTsvRow(line));
+    Fields fields = SplitAtTabs(line);
+    if (fields.size() == 1) {
+      return Error(
+          "there is no tab between a key and a value; --format reads jsonl, csv and deb822");
+    }
+    const bool may_be_sheet = !header_.empty() || !sample_.is_unix_text;
+    if (options_.refuses_quotes &&
+        (HasSpreadsheetQuotes(line) ||
+         (may_be_sheet && std::any_of(fields.begin(), fields.end(), MayBeQuotedCell)))) {
+      return Error(
+          "it has quotes as spreadsheets write them: pass --format csv, or --format tsv if they "
+          "belong to the data");
+    }
+    return fields;
+  }
+
+  // True: it is the header. A dump never has one, so a row that it may have written is not skipped.
+  absl::StatusOr<bool> TakeFirstRow(const Fields& fields) {
+    if (separators_.size() > 1) {
+      AddNote(
+          fmt::format("every row has '{}' and '{}', and the first is taken as the separator; "
+                      "a first line sep={} selects the other",
+                      separators_[0], separators_[1], separators_[1]));
+    }
+    if (options_.header == HeaderRow::kAbsent) return false;
+    if (options_.header == HeaderRow::kInferred) {
+      const bool names_columns = NamesKeyAndValue(fields);
+      if (!csv_ && sample_.lines.size() == 1) {
+        if (names_columns) NoteHeaderAsRecord();
+        return false;
+      }
+      if (names_columns ? may_be_dump_ : !may_be_dump_ && HasUsualNames(fields)) {
+        return Error(fmt::format("it may be a header or a record: {}", kHeaderAdvice));
+      }
+      if (!names_columns) {
+        if (HasUsualNames(fields) || OnlyFirstLacksDigits(sample_.lines)) NoteHeaderAsRecord();
+        return false;
+      }
+      if (!csv_) AddNote("it was read as the header; pass --no-header if it is a record");
+    }
+    RETURN_IF_ERROR(TakeHeader(fields));
+    return true;
+  }
+
+  absl::StatusOr<bool> IsLaterHeader(const Fields& fields) {
+    if (options_.header == HeaderRow::kAbsent) return false;
+    if (rows_ > 2 && fields == header_) {
+      AddNote("it repeats the header and was skipped");
+      return true;
+    }
+    const bool follows_title = !has_values_ && !NamesKeyAndValue(header_);
+    const bool is_near_top = rows_ <= kMostTitleRows;
+    if (!NamesKeyAndValue(fields) && !(follows_title && is_near_top && HasUsualNames(fields))) {
+      return false;
+    }
+    if (may_be_dump_ && header_.empty()) {
+      if (!has_values_) NoteHeaderAsRecord();
+      return false;
+    }
+    if (follows_title || fields != Fields{"key", "value"}) {
+      return Error(
+          "this line is the header: delete the lines above it, or pass --no-header if all lines "
+          "are records");
+    }
+    if (fields != header_) NoteHeaderAsRecord();
+    return false;
+  }
+
+  void NoteHeaderAsRecord() {
+    AddNote(rows_ == 1 ? fmt::format("it was read as a record; {}", kHeaderAdvice)
+                       : "it looks like a header, but was read as a record");
+  }
+
+  // Where it does not name the key or the value, they are the first of its other columns.
+  absl::Status TakeHeader(const Fields& fields) {
+    header_ = fields;
+    key_ = FindColumn(fields, "key");
+    value_ = FindColumn(fields, "value");
+    ttl_ = FindColumn(fields, kTtlField);
+    for (size_t i = 0; i < fields.size(); ++i) {
+      if (IsUsed(i) || IsBlankLine(fields[i])) continue;
+      if (key_ == kNoColumn) {
+        key_ = i;
+      } else if (value_ == kNoColumn) {
+        value_ = i;
+      }
+    }
+    if (key_ == kNoColumn || value_ == kNoColumn) {
+      return Error("the header does not name two columns, for the key and the value");
+    }
+    if (csv_ && fields[std::max(key_, value_)].starts_with(' ')) csv_->SkipSpaces();
+    return absl::OkStatus();
+  }
+
+  bool IsUsed(size_t column) const { return column == key_ || column == value_ || column == ttl_; }
+
+  absl::Status CheckColumns(const Fields& fields) const {
+    if (fields.size() <= std::max(key_, value_)) {
+      return absl::InvalidArgumentError(
+          fmt::format("there are {} fields, not a key and a value", fields.size()));
+    }
+    for (size_t i = 0; i < fields.size() && !options_.ignores_other_columns; ++i) {
+      if (IsUsed(i) || IsBlankLine(fields[i])) continue;
+      return absl::InvalidArgumentError(fmt::format(
+          "there are {} fields, and field {} is neither the key nor the value; {}, or pass "
+          "--ignore-extra to drop such fields",
+          fields.size(), i + 1,
+          csv_ ? "quote a value that contains the separator" : "write a tab in a value as \\t"));
+    }
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<client::TimedPair> ToPair(Fields fields) {
+    // `kv dump --literal` writes the tabs of a value as they are.
+    if (fields.size() > 2 && may_be_dump_ && options_.form == ByteForm::kLiteral &&
+        header_.empty() && !options_.ignores_other_columns) {
+      AddNote("with --literal its further tabs are a part of the value; --ignore-extra drops them");
+      fields[1] = absl::StrJoin(fields.begin() + 1, fields.end(), "\t");
+      fields.resize(2);
+    }
+    RETURN_IF_ERROR(CheckColumns(fields));
+    const ByteForm form =
+        csv_ && options_.form == ByteForm::kEscaped ? ByteForm::kLiteral : options_.form;
+    client::TimedPair pair;
+    ASSIGN_OR_RETURN(pair.key, FromField(fields[key_], form));
+    ASSIGN_OR_RETURN(pair.value, FromField(fields[value_], form));
+    if (ttl_ >= fields.size() || IsBlankLine(fields[ttl_])) return pair;
+    if (absl::SimpleAtoi(fields[ttl_], &pair.ttl_seconds) &&
+        pair.ttl_seconds <= static_cast<uint64_t>(kMostRecordTtlSeconds)) {
+      return pair;
+    }
+    return absl::InvalidArgumentError(
+        fmt::format("{} must be a whole number from 0 to {}", kTtlField, kMostRecordTtlSeconds));
+  }
+
+  const RecordOptions options_;
+  const LineSample& sample_;
+  const bool may_be_dump_;
+  std::string separators_;      // Of csv.
+  std::optional<CsvRows> csv_;  // None: tsv.
+  uint64_t rows_ = 0;
+  Fields header_;  // Empty: there is none.
+  size_t key_ = 0;
+  size_t value_ = 1;
+  size_t ttl_ = kNoColumn;
+  bool has_values_ = false;  // False as long as the rows may be titles.
+};
+
+}  // namespace
+
+std::unique_ptr<RecordReader> OpenColumns(const RecordOptions& options,
+                                          std::unique_ptr<RecordLines> lines) {
+  return std::make_unique<ColumnReader>(options, std::move(lines));
+}
+
+bool IsTsvHeader(std::string_view line) { return NamesKeyAndValue(SplitAtTabs(line)); }
+
+bool HasSpreadsheetQuotes(std::string_view line) {
+  const size_t tab = line.find('\t');
+  if (tab == line.npos) return false;
+  if (IsQuoted(line.substr(0, tab))) return true;
+  std::string_view value = line.substr(tab + 1);
+  value = value.substr(0, value.find_last_not_of('\t') + 1);
+  if (!IsQuoted(value)) return false;
+  value = value.substr(1, value.size() - 2);
+  bool has_inner = value.find('\t') != value.npos;
+  for (size_t quote = value.find('"'); quote != value.npos; quote = value.find('"', quote + 2)) {
+    if (value.substr(quote, 2) != "\"\"") return false;
+    has_inner = true;
+  }
+  return has_inner;
+}
+
+}  // namespace flotilla::cli
