@@ -5,6 +5,7 @@
 #include <CLI/App.hpp>
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -14,15 +15,21 @@
 #include "client/cli/cluster_wait.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
+#include "client/toolkit/availability.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/pdclient/waiter.h"
 
 namespace flotilla::cli {
 namespace {
 
 // While it watches a cluster that does not answer, Ctrl-C waits for the present question.
 constexpr std::chrono::seconds kLongestQuestion{3};
+
+// Between the looks that tell an outage from an election or a network fault of this host.
+constexpr std::chrono::milliseconds kSettlePause{500};
+constexpr std::chrono::seconds kLongestSettling{4};
 
 constexpr std::string_view kHome = "\x1b[H";
 constexpr std::string_view kEraseLine = "\x1b[K";
@@ -112,23 +119,74 @@ std::string StoresText(const ClusterState& state) {
   return table.Take();
 }
 
-Result DescribeCluster(const ClusterState& state) {
+// Adds the stores' own view of their regions. PD was asked for `state` at `asked_at`.
+void ObserveStores(const CommandContext& context, Session& session, OutageWatch& watch,
+                   ClusterState& state, env::Instant asked_at) {
+  inspection::v1::GetLoadRequest request;
+  request.set_with_regions(true);
+  std::map<uint64_t, pdclient::Waiter<inspection::v1::GetLoadResponse>> loads;
+  for (const StoreState& store : state.stores) {
+    const uint64_t id = store.store.id();
+    if (store.health.ok()) {
+      session.probe().GetLoad(store.store.address(), request, loads[id].callback());
+    } else {
+      watch.OnLoad(id, store.health);
+    }
+  }
+  for (auto& [id, load] : loads) watch.OnLoad(id, load.Wait());
+  watch.Observe(state, asked_at, context.clock.Now());
+}
+
+Outage OutageOf(const CommandContext& context, Session& session, const ClusterState& state) {
+  Outage outage = FindOutage(state, {});
+  const absl::StatusOr<client::Admin*> admin = session.admin();
+  if (outage.regions() == 0 || !admin.ok()) return outage;
+  const bool has_keyspaces = context.client_options.api_version == client::ApiVersion::kV2;
+  const absl::StatusOr<KeySpaces> spaces = LoadKeySpaces(**admin, has_keyspaces, state.regions);
+  if (spaces.ok()) return FindOutage(state, *spaces);
+  outage.has_more_ranges = true;
+  return outage;
+}
+
+std::string OutageText(const Outage& outage, size_t all_regions) {
+  if (outage.regions() == 0) return "";
+  std::string text = fmt::format("Unavailable: no reads or writes in {} of {}\n", outage.regions(),
+                                 Counted(all_regions, "region"));
+  for (const KeySpaces::Range& range : outage.ranges) text += "  " + range.ToText() + "\n";
+  if (outage.has_more_ranges) text += "  and more: `flotilla region list --all` has all ranges\n";
+  if (!outage.no_quorum.empty()) {
+    text +=
+        fmt::format("Restart store{} {}. Only if their disks are lost, use `flotilla recover`.\n",
+                    outage.stores.size() == 1 ? "" : "s", fmt::join(outage.stores, ", "));
+  }
+  if (!outage.no_leader.empty()) {
+    text += fmt::format(
+        "Check the network between the stores of region {}, and their logs and disks.\n",
+        outage.no_leader.front());
+  }
+  return text + "\n";
+}
+
+Result DescribeCluster(const ClusterState& state, const Outage& outage) {
   const std::vector<std::string> problems = FindProblems(state);
   const std::vector<std::string> notes = FindNotes(state);
   auto [members, members_text, code, complaint] = DescribeMembers(state);
   Json json{{"cluster_id", state.cluster_id},
             {"healthy", problems.empty()},
+            {"available", outage.regions() == 0},
             {"cluster_version", state.version},
             {"members", std::move(members)},
             {"stores", StoresToJson(state)},
             {"regions", state.regions.size()},
             {"hot_keys", HotKeysToJson(state.hot_keys)},
+            {"unavailable", OutageToJson(outage)},
             {"problems", problems},
             {"notes", notes}};
   std::string text = fmt::format(
       "cluster {}: {}, {}, {}, version {}\n\n{}\n{}\n", state.cluster_id,
       Counted(state.members.size(), "PD member"), Counted(state.stores.size(), "store"),
       Counted(state.regions.size(), "region"), state.version, members_text, StoresText(state));
+  text += OutageText(outage, state.regions.size());
   if (problems.empty()) text += "all is well\n";
   for (const std::string& problem : problems) text += "! " + problem + "\n";
   for (const std::string& note : notes) text += "note: " + note + "\n";
@@ -148,8 +206,17 @@ class StatusCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     if (watch_) return Watch(context);
-    ASSIGN_OR_RETURN(const ClusterState state, AwaitClusterState(context));
-    return DescribeCluster(state);
+    ASSIGN_OR_RETURN(ClusterState state, AwaitClusterState(context));
+    const env::Instant begun = context.clock.Now();
+    OutageWatch watch;
+    ObserveStores(context, context.session, watch, state, begun);
+    while (!watch.is_settled() && context.clock.Now() - begun < kLongestSettling &&
+           !context.processes.Pause(kSettlePause)) {
+      const env::Instant asked_at = context.clock.Now();
+      ASSIGN_OR_RETURN(state, CollectClusterState(context.session, context.clock.WallMillis()));
+      ObserveStores(context, context.session, watch, state, asked_at);
+    }
+    return DescribeCluster(state, OutageOf(context, context.session, state));
   }
 
   // Errors are shown like any other state, because they may be transient.
@@ -161,17 +228,20 @@ class StatusCommand final : public ResultCommand {
     const std::unique_ptr<Session> session = context.open_session(options);
     LiveView view(&context.console, &context.processes);
     const std::chrono::milliseconds pause = ToMillis(interval_seconds_);
-    while (view.Show(Look(context, *session))) {
+    OutageWatch watch;
+    while (view.Show(Look(context, *session, watch))) {
       if (context.processes.Pause(pause)) return {};
     }
     return {{}, "", ExitCode::kFailed};
   }
 
-  std::string Look(const CommandContext& context, Session& session) const {
+  std::string Look(const CommandContext& context, Session& session, OutageWatch& watch) const {
+    const env::Instant asked_at = context.clock.Now();
     const int64_t now_ms = context.clock.WallMillis();
-    const auto state = CollectClusterState(session, now_ms);
+    auto state = CollectClusterState(session, now_ms);
+    if (state.ok()) ObserveStores(context, session, watch, *state, asked_at);
     const std::string error(FromAbsl(state.status().message()));
-    Result look = state.ok() ? DescribeCluster(*state)
+    Result look = state.ok() ? DescribeCluster(*state, OutageOf(context, session, *state))
                              : Result{{{"healthy", false}, {"error", error}}, "! " + error + "\n"};
     look.json["at_ms"] = now_ms;
     if (context.console.json) return DumpJson(std::move(look.json)) + "\n";

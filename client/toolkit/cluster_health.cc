@@ -24,6 +24,11 @@ using Kind = Problem::Kind;
 
 // Stores send a heartbeat to PD every few seconds; several missed ones indicate a fault.
 constexpr int64_t kSilenceMs = 20'000;
+// Stores ping PD twice a second; those before release 0.3.0 only send a heartbeat every 10 s.
+constexpr int64_t kLongestPingAgeMs = 2'000;
+constexpr int64_t kLongestHeartbeatAgeMs = 12'000;
+// A message that was sent just before a store failed may reach PD after a check has failed.
+constexpr int64_t kLongestTransitMs = 500;
 constexpr size_t kMostRegionsNamed = 5;
 // Keys with a TTL expire by the clocks of their regions' leaders. Synchronised ones differ by
 // milliseconds; heartbeats have a resolution of seconds, and may be delayed briefly.
@@ -112,7 +117,12 @@ void FindStoreProblems(const ClusterState& state, std::vector<Problem>& problems
       continue;
     }
     versions.insert(store.store.version());
-    if (!store.health.ok()) {
+    if (store.IsReachedOnlyByPd()) {
+      problems.push_back({Kind::kStoreCutOff,
+                          fmt::format("{} does not answer this host, but still reports to PD: {}",
+                                      name, HealthText(store.health)),
+                          store.store.id()});
+    } else if (!store.health.ok()) {
       problems.push_back({Kind::kStoreDown,
                           fmt::format("{} does not answer: {}", name, HealthText(store.health)),
                           store.store.id()});
@@ -143,38 +153,36 @@ void FindStoreProblems(const ClusterState& state, std::vector<Problem>& problems
 }
 
 void FindRegionProblems(const ClusterState& state, std::vector<Problem>& problems) {
-  std::set<uint64_t> serving;
-  for (const StoreState& store : state.stores) {
-    if (store.health.ok()) serving.insert(store.store.id());
-  }
+  const std::set<uint64_t> serving = RunningStores(state);
   RegionComplaint leaderless(Kind::kLeaderless, "without a leader known to PD");
   RegionComplaint dead_leader(Kind::kLeaderDown,
                               "whose last reported leader is on an unreachable store");
   RegionComplaint thin(Kind::kTooFewReplicas, "with too few replicas");
   RegionComplaint no_majority(Kind::kNoMajority, "without a reachable majority of replicas");
+  RegionComplaint none_elected(Kind::kNoLeaderElected, "whose replicas cannot elect a leader");
   RegionComplaint catching_up(Kind::kReplicaBehind, "with a replica that is down or catching up");
   const size_t stores = CountLasting(state);
   for (const pdpb::Region& region : state.regions) {
     const uint64_t id = region.region().id();
     size_t voters = 0;
-    size_t answering = 0;
     for (const metapb::Peer& peer : region.region().peers()) {
-      if (peer.role() == metapb::PeerRole::Learner) continue;
-      ++voters;
-      if (serving.contains(peer.store_id())) ++answering;
+      if (peer.role() != metapb::PeerRole::Learner) ++voters;
     }
-    if (region.leader().id() == 0) {
+    if (!HasQuorum(region.region(), serving)) {
+      no_majority.Add(id);
+    } else if (state.leaderless.contains(id)) {
+      none_elected.Add(id);
+    } else if (region.leader().id() == 0) {
       leaderless.Add(id);
     } else if (!serving.contains(region.leader().store_id())) {
       dead_leader.Add(id);
     }
     // A shortage of stores is reported for the cluster, not for each region.
     if (voters < std::min(WantedVoters(state, id), stores)) thin.Add(id);
-    if (answering * 2 <= voters) no_majority.Add(id);
     if (region.down_peers_size() + region.pending_peers_size() > 0) catching_up.Add(id);
   }
   for (const RegionComplaint* complaint :
-       {&leaderless, &dead_leader, &thin, &no_majority, &catching_up}) {
+       {&leaderless, &dead_leader, &thin, &no_majority, &none_elected, &catching_up}) {
     complaint->AppendTo(problems);
   }
 }
@@ -236,6 +244,37 @@ double LeaderWeight(const steering::v1::StoreDetail& store) {
 }
 
 }  // namespace
+
+bool StoreState::IsReachedOnlyByPd() const {
+  const bool pings = detail.has_ping_age_ms();
+  const int64_t heard_ms = pings ? detail.ping_age_ms() : silent_ms;
+  return !health.ok() && heard_ms >= 0 && heard_ms + kLongestTransitMs <= failing_ms &&
+         heard_ms < (pings ? kLongestPingAgeMs : kLongestHeartbeatAgeMs);
+}
+
+bool StoreState::IsDown() const {
+  return SeemsDown() && (!detail.has_ping_age_ms() || detail.ping_age_ms() >= kLongestPingAgeMs);
+}
+
+std::set<uint64_t> RunningStores(const ClusterState& state) {
+  std::set<uint64_t> running;
+  for (const StoreState& store : state.stores) {
+    if (!store.IsDown()) running.insert(store.store.id());
+  }
+  return running;
+}
+
+bool HasQuorum(const metapb::Region& region, const std::set<uint64_t>& stores) {
+  const auto has_majority_without = [&](metapb::PeerRole left_out) {
+    int margin = 0;
+    for (const metapb::Peer& peer : region.peers()) {
+      if (peer.role() == metapb::Learner || peer.role() == left_out) continue;
+      margin += stores.contains(peer.store_id()) ? 1 : -1;
+    }
+    return margin > 0;
+  };
+  return has_majority_without(metapb::IncomingVoter) && has_majority_without(metapb::DemotingVoter);
+}
 
 std::string VersionText(std::string_view release, std::string_view protocol) {
   if (release.empty()) return fmt::format("(protocol {})", protocol);

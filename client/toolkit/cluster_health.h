@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -48,6 +49,13 @@ struct StoreState {
   bool HasReported() const { return silent_ms >= 0; }
   // No room for more data: a store does not count its reserve as available.
   bool IsFull() const { return stats.capacity() > 0 && stats.available() == 0; }
+  // Its health check fails, but PD has heard from it since: only the network to here is at fault.
+  bool IsReachedOnlyByPd() const;
+  // Its health check fails, and PD does not hear from it either. For two seconds after a failure,
+  // neither this nor IsReachedOnlyByPd may hold.
+  bool IsDown() const;
+  // It is down, or probably so.
+  bool SeemsDown() const { return !health.ok() && !IsReachedOnlyByPd(); }
 
   metapb::Store store;
   // From its last heartbeat to PD.
@@ -55,6 +63,8 @@ struct StoreState {
   absl::Status health;
   // Since its last heartbeat, by PD's clock; -1: this leader of PD has received none.
   int64_t silent_ms = -1;
+  // How long its health checks had failed when PD was asked (availability.h).
+  int64_t failing_ms = 0;
   uint64_t peers = 0;
   uint64_t leaders = 0;
   // Empty if an older PD does not report it.
@@ -75,7 +85,15 @@ struct ClusterState {
   RegionChecks checks;
   RegionFigures figures;
   std::vector<HotKey> hot_keys;
+  // Regions that have had no leader for longer than an election takes (availability.h).
+  std::set<uint64_t> leaderless;
 };
+
+// The ids of those that are not down.
+std::set<uint64_t> RunningStores(const ClusterState& state);
+// Do these stores hold a majority of the voters? During a change of members: of the old and the
+// new.
+bool HasQuorum(const metapb::Region& region, const std::set<uint64_t>& stores);
 
 // Asks PD alone: all processes count as healthy.
 absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_wall_ms);
@@ -92,6 +110,7 @@ struct Problem {
     kNoStore,
     kStoreLost,
     kStoreDown,
+    kStoreCutOff,
     kStoreSilent,
     kDiskFull,
     kStoreLeaving,
@@ -101,6 +120,7 @@ struct Problem {
     kLeaderDown,
     kTooFewReplicas,
     kNoMajority,
+    kNoLeaderElected,
     kReplicaBehind,
     kReplicaDiffers,
     kNoReplicaAgrees,

@@ -5,6 +5,7 @@ import http.server
 import os
 import re
 import signal
+import subprocess
 import threading
 import urllib.parse
 import urllib.request
@@ -61,6 +62,7 @@ class ConsoleTest(ClusterCase):
         login.wait_text(".login", "Log in")
         expected = {"overview": "4 of 4", f"ring?region={region}": "leaders / replicas", "keys?q=fits": "0 entries",
                     "region": "Busiest first", "scheduling": "replica-checker", "settings": "schedule.max-replicas",
+                    f"store/{min(self.cluster.stores())}": "Errors by kind", "transactions": "Retention",
                     f"region/{region}": "Last index"}
         for width in (1280, 375):
             page.resize(width, 800)
@@ -72,7 +74,7 @@ class ConsoleTest(ClusterCase):
                 unnamed = page.eval("""[...document.querySelectorAll('input, select, button, canvas')].filter(
                     e => !e.getAttribute('aria-label') && !(e.labels || []).length && !e.matches('button:not(:empty)')).length""")
                 self.assertEqual(unnamed, 0, name)
-                screenshots(page, name.split("?")[0].replace(f"/{region}", "-detail"))
+                screenshots(page, re.sub(r"/\d+", "-detail", name.split("?")[0]))
             self.assertLessEqual(page.eval("document.querySelector('[aria-label=\"Raft messages\"] table').offsetWidth"), width)
             page.click("button", "Move…")
             page.wait_text("dialog .preview", "receives a snapshot")
@@ -172,9 +174,19 @@ class ConsoleTest(ClusterCase):
         page.wait_text("#health", "Healthy")
         region, pids = self.region_of("q"), self.cluster.stores()
         (target,) = set(pids) - {peer["store"] for peer in region["peers"]}
-        os.kill(pids[target], signal.SIGSTOP)
         self.addCleanup(os.kill, pids[target], signal.SIGCONT)
-        self.cluster.cli("region", "move", region["id"], "--from", region["leader_store"], "--to", target, "--no-wait")
+
+        def start_move():
+            """PD refuses it once it misses the store's pings."""
+            os.kill(pids[target], signal.SIGSTOP)
+            try:
+                return self.cluster.cli("region", "move", region["id"], "--from", region["leader_store"], "--to", target,
+                                        "--no-wait")
+            except subprocess.CalledProcessError:
+                os.kill(pids[target], signal.SIGCONT)
+                page.wait_text("#health", "Healthy")
+                return None
+        page.until(start_move, "PD to start the move")
         row = page.wait_text(f"[aria-label='Running operators'] tr:has([href='#/region/{region['id']}'])",
                              f"blockedstore {target} does not answer")
         self.assertRegex(row, f"Asked for.*add learner.*store {target} does not answer")

@@ -56,6 +56,10 @@ constexpr Advice kAdvice[] = {
     {ProblemKind::kStoreDown, true, "The process has stopped, hangs, or cannot be reached.",
      "Restart it. Only if its data is permanently lost, use flotilla store declare-lost.", kRestart,
      "Show its regions", "#/ring?store={store}"},
+    {ProblemKind::kStoreCutOff, false,
+     "The store runs, but the web server cannot reach it, and so does not show its load.",
+     "Check the network from the web server to the store's address. Clients may be affected too.",
+     "store show {store}"},
     {ProblemKind::kStoreSilent, false, "The store runs, but its heartbeats do not reach PD.",
      "Check the network between the store and PD, and the store's log.", "store show {store}"},
     {ProblemKind::kDiskFull, true, "Only the store's reserve is left on its disk.",
@@ -69,7 +73,7 @@ constexpr Advice kAdvice[] = {
     {ProblemKind::kStoreShortage, false, "Each replica of a region needs a store of its own.",
      "Add stores, or lower the number of replicas.", "placement rule list", "Open the option",
      "#/settings?filter=schedule.max-replicas"},
-    {ProblemKind::kLeaderless, true,
+    {ProblemKind::kLeaderless, false,
      "An election is under way, or the leader has not reported to a new leader of PD yet.",
      "This resolves in seconds if a majority of the replicas runs.", "region show {region}"},
     {ProblemKind::kLeaderDown, false, "The store of the leader does not answer.",
@@ -81,6 +85,10 @@ constexpr Advice kAdvice[] = {
     {ProblemKind::kNoMajority, true,
      "Too many of their stores are down: these regions serve no reads or writes.",
      "Restart the stores. Only if their disks are lost, use flotilla recover.", kRestart},
+    {ProblemKind::kNoLeaderElected, true,
+     "Enough of their stores run, but they have elected no leader: these regions serve no reads or "
+     "writes.",
+     "Check the network between the stores, and their logs and disks.", "region show {region}"},
     {ProblemKind::kReplicaBehind, false, "A store is down, has just restarted, or is slow.",
      "The replicas catch up when their store runs.", "region show {region}"},
     {ProblemKind::kReplicaDiffers, true, "A comparison of the replicas found different data.",
@@ -125,7 +133,7 @@ std::string HostsToRestart(const cli::Problem& problem, const cli::ClusterState&
     for (const cli::StoreState& store : state.stores) {
       const bool is_meant = problem.store == 0 || problem.store == store.store.id();
       // A store that was declared lost can never return.
-      if (is_meant && !store.health.ok() && !store.store.physically_destroyed()) {
+      if (is_meant && store.SeemsDown() && !store.store.physically_destroyed()) {
         add(store.store.address());
       }
     }
@@ -160,7 +168,7 @@ std::string BlockerOf(const steering::v1::Operator& op, const cli::ClusterState&
                       uint64_t leader_store) {
   const int step = static_cast<int>(op.steps_done());
   for (const cli::StoreState& store : state.stores) {
-    if (store.health.ok()) continue;
+    if (!store.SeemsDown()) continue;
     const uint64_t id = store.store.id();
     if (id == leader_store) return fmt::format("its leader's store {} does not answer", id);
     // Removing a replica does not need its store.
@@ -186,7 +194,7 @@ class WorkPlanner {
   explicit WorkPlanner(const PdReport& report) : report_(report) {
     for (const cli::StoreState& store : report.state.stores) {
       const bool is_in_service = store.store.state() == metapb::StoreState::Up &&
-                                 !store.store.physically_destroyed() && store.health.ok() &&
+                                 !store.store.physically_destroyed() && !store.SeemsDown() &&
                                  store.detail.state() != "down";
       if (!is_in_service) {
         failing_.emplace(store.store.id(), &store);
@@ -327,6 +335,9 @@ Json ProblemToJson(const cli::Problem& problem, const cli::ClusterState& state,
   Json json{{"text", problem.text},   {"critical", advice->is_critical},
             {"cause", advice->cause}, {"remedy", remedy},
             {"command", command},     {"regions", problem.regions}};
+  json["unavailable"] =
+      problem.kind == ProblemKind::kNoMajority || problem.kind == ProblemKind::kNoLeaderElected;
+  json["store"] = problem.store;
   if (advice->link != nullptr) {
     json["link"] = {{"label", advice->link_label}, {"href", fill(advice->link)}};
   }

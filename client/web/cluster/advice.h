@@ -23,7 +23,8 @@ struct Deployment {
   std::string local_cluster = {};
 };
 
-// {"text", "critical", "cause", "remedy", "command"?, "link"?: {"label", "href"}, "regions"}.
+// {"text", "critical", "cause", "remedy", "command"?, "link"?: {"label", "href"}, "regions",
+// "unavailable": it is the cause of an outage, "store"}.
 // Commands hold no names or keys from the cluster, so they are safe to paste in a shell.
 cli::Json ProblemToJson(const cli::Problem& problem, const cli::ClusterState& state,
                         const Deployment& deployment);

@@ -12,7 +12,8 @@ using inspection::v1::GetLoadResponse;
 using BucketCounts = google::protobuf::RepeatedField<uint64_t>;
 
 constexpr double kLeastHotKeysPerSecond = 100;
-constexpr double kHotFactor = 2;
+// Under an even load, a region that is about to split has twice the load of one that just did.
+constexpr double kHotFactor = 3;
 
 // None if a count fell: the store has restarted.
 RequestRates RatesBetween(const BucketCounts& before, const BucketCounts& after,
@@ -62,6 +63,59 @@ std::map<uint64_t, KeyRates> RatesOfRegions(const cli::ClusterState& state,
   return rates;
 }
 
+// Decides which regions stand out. Each is compared with the mean of the others, weighted by their
+// load, so that idle regions do not lower it.
+class HotRegions {
+ public:
+  // All must outlive it.
+  HotRegions(const cli::ClusterState* state, const cli::KeySpaces* spaces,
+             const std::map<uint64_t, KeyRates>* rates)
+      : state_(state), spaces_(spaces), busy_(rates->size()) {
+    for (const auto& [id, of_region] : *rates) {
+      const double rate = of_region.sum();
+      sum_ += rate;
+      weighted_rates_ += rate * rate;
+      weighted_keys_ += rate * KeysOf(id);
+    }
+  }
+
+  bool IsHot(uint64_t id, double rate) const {
+    if (rate < kLeastHotKeysPerSecond) return false;
+    const double others = sum_ - rate;
+    if (busy_ == 1 || others <= 0) return SharesItsSpace(id);
+    const double usual_rate = (weighted_rates_ - rate * rate) / others;
+    const double usual_keys = (weighted_keys_ - rate * KeysOf(id)) / others;
+    // An even load over the keys gives a larger region more of it.
+    const double size_factor = usual_keys >= 1 ? std::max(1.0, KeysOf(id) / usual_keys) : 1;
+    return rate >= kHotFactor * size_factor * usual_rate;
+  }
+
+ private:
+  double KeysOf(uint64_t id) const {
+    const auto found = state_->figures.find(id);
+    return found == state_->figures.end() ? 0
+                                          : static_cast<double>(found->second.approximate_keys());
+  }
+
+  bool SharesItsSpace(uint64_t id) const {
+    const std::vector<pdpb::Region>& regions = state_->regions;
+    for (size_t i = 1; i < regions.size(); ++i) {
+      const metapb::Region& left = regions[i - 1].region();
+      const metapb::Region& right = regions[i].region();
+      if (left.id() != id && right.id() != id) continue;
+      if (spaces_->StartOf(left).space == spaces_->StartOf(right).space) return true;
+    }
+    return false;
+  }
+
+  const cli::ClusterState* const state_;
+  const cli::KeySpaces* const spaces_;
+  const size_t busy_;
+  double sum_ = 0;
+  double weighted_rates_ = 0;
+  double weighted_keys_ = 0;
+};
+
 double ToTenths(double value) { return std::round(value * 10) / 10; }
 
 }  // namespace
@@ -86,17 +140,30 @@ std::optional<double> RequestRates::Quantile(double share) const {
 void Load::Add(const Load& other) {
   reads.Add(other.reads);
   writes.Add(other.writes);
+  read_errors += other.read_errors;
+  write_errors += other.write_errors;
 }
 
 void LoadMeter::OnReport(absl::StatusOr<GetLoadResponse> report) {
   is_unsupported_ = absl::IsUnimplemented(report.status());
   load_ = {};
+  errors_.clear();
   const GetLoadResponse before =
       std::exchange(last_, std::move(report).value_or(GetLoadResponse()));
   const double seconds = static_cast<double>(last_.uptime_ms() - before.uptime_ms()) / 1000;
   if (seconds <= 0) return;
   load_.reads = RatesBetween(before.reads(), last_.reads(), last_.bounds(), seconds);
   load_.writes = RatesBetween(before.writes(), last_.writes(), last_.bounds(), seconds);
+  if (!before.has_errors()) return;
+  const auto rate = [seconds](uint64_t earlier, uint64_t later) {
+    return static_cast<double>(later - std::min(earlier, later)) / seconds;
+  };
+  load_.read_errors = rate(before.errors().reads(), last_.errors().reads());
+  load_.write_errors = rate(before.errors().writes(), last_.errors().writes());
+  for (const auto& [kind, count] : last_.errors().kinds()) {
+    const auto earlier = before.errors().kinds().find(kind);
+    errors_[kind] = rate(earlier == before.errors().kinds().end() ? 0 : earlier->second, count);
+  }
 }
 
 Load LoadMeter::LoadOf(const cli::StoreState& store) const {
@@ -118,32 +185,24 @@ cli::Json QuantileToJson(const RequestRates& rates, double share) {
 cli::Json SampleToJson(int64_t wall_ms, const Load& load) {
   return cli::Json::array({wall_ms, ToTenths(load.reads.total), ToTenths(load.writes.total),
                            QuantileToJson(load.reads, 0.5), QuantileToJson(load.reads, 0.99),
-                           QuantileToJson(load.writes, 0.5), QuantileToJson(load.writes, 0.99)});
+                           QuantileToJson(load.writes, 0.5), QuantileToJson(load.writes, 0.99),
+                           ToTenths(load.read_errors), ToTenths(load.write_errors)});
 }
 
-cli::Json BusyRegionsToJson(const cli::ClusterState& state, const LoadMeters& meters) {
+cli::Json BusyRegionsToJson(const cli::ClusterState& state, const LoadMeters& meters,
+                            const cli::KeySpaces& spaces) {
   const std::map<uint64_t, KeyRates> by_id = RatesOfRegions(state, meters);
   std::vector<std::pair<uint64_t, KeyRates>> busy(by_id.begin(), by_id.end());
   std::stable_sort(busy.begin(), busy.end(),
                    [](const auto& a, const auto& b) { return a.second.sum() > b.second.sum(); });
-  // Stores report their busiest regions only, so both sums are lower bounds of all keys.
-  double keys = 0;
-  for (const auto& [id, rates] : busy) keys += rates.sum();
-  Load requests;
-  for (const cli::StoreState& store : state.stores) {
-    const auto meter = meters.find(store.store.id());
-    if (meter != meters.end()) requests.Add(meter->second.LoadOf(store));
-  }
-  const double average = std::max(keys, requests.reads.total + requests.writes.total) /
-                         static_cast<double>(std::max<size_t>(1, state.regions.size()));
-  const double hot = std::max(kLeastHotKeysPerSecond, kHotFactor * average);
+  const HotRegions hot(&state, &spaces, &by_id);
   busy.resize(std::min(busy.size(), kMostBusyRegionsShown));
   cli::Json list = cli::Json::array();
   for (const auto& [id, rates] : busy) {
     list.push_back({{"id", id},
                     {"reads", ToTenths(rates.reads)},
                     {"writes", ToTenths(rates.writes)},
-                    {"hot", rates.sum() >= hot}});
+                    {"hot", hot.IsHot(id, rates.sum())}});
   }
   return list;
 }

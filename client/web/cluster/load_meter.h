@@ -1,4 +1,4 @@
-// Throughput and latency of client requests, from the counters that the stores report.
+// Throughput, latency and errors of client requests, from the counters that the stores report.
 #ifndef FLOTILLA_CLIENT_WEB_CLUSTER_LOAD_METER_H_
 #define FLOTILLA_CLIENT_WEB_CLUSTER_LOAD_METER_H_
 
@@ -6,15 +6,17 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "client/toolkit/cluster_health.h"
 #include "client/toolkit/json.h"
+#include "client/toolkit/key_spaces.h"
 #include "flotilla/inspection.pb.h"
 
 namespace flotilla::web {
 
-// Requests a second, by their latency.
+// Successful requests a second, by their latency.
 struct RequestRates {
   void Add(const RequestRates& other);
   // Seconds, interpolated within a bucket. None without requests, or if their latency is unknown.
@@ -30,6 +32,9 @@ struct Load {
 
   RequestRates reads;
   RequestRates writes;
+  // Requests a second that were refused or failed.
+  double read_errors = 0;
+  double write_errors = 0;
 };
 
 // One store's load between its last two reports.
@@ -39,6 +44,10 @@ class LoadMeter {
 
   // The store is of release 0.1.0, and does not report its load.
   bool is_unsupported() const { return is_unsupported_; }
+  // The store is of release 0.2.0, and counts the requests that it refuses as successful.
+  bool hides_errors() const { return last_.bounds_size() > 0 && !last_.has_errors(); }
+  // A second, by their kind.
+  const std::map<std::string, double>& errors() const { return errors_; }
   // If it is unsupported: keys a second, by the store's last heartbeat to PD, without latency.
   Load LoadOf(const cli::StoreState& store) const;
   const auto& regions() const { return last_.regions(); }
@@ -46,21 +55,25 @@ class LoadMeter {
  private:
   inspection::v1::GetLoadResponse last_;
   Load load_;
+  std::map<std::string, double> errors_;
   bool is_unsupported_ = false;
 };
 
 // By store id.
 using LoadMeters = std::map<uint64_t, LoadMeter>;
 
-// [time, reads, writes, read p50, read p99, write p50, write p99]: a second, and in milliseconds.
+// [time, reads, writes, read p50, read p99, write p50, write p99, read errors, write errors]: a
+// second, and in milliseconds.
 cli::Json SampleToJson(int64_t wall_ms, const Load& load);
 // In milliseconds, or null.
 cli::Json QuantileToJson(const RequestRates& rates, double share);
 
 inline constexpr size_t kMostBusyRegionsShown = 64;
 // [{"id", "reads", "writes", "hot"}] in keys a second, the busiest first. A region is hot with at
-// least 100 keys a second and twice the average.
-cli::Json BusyRegionsToJson(const cli::ClusterState& state, const LoadMeters& meters);
+// least 100 keys a second and three times the load of the other busy regions. If it alone is busy,
+// it is hot unless it is the only region of its space.
+cli::Json BusyRegionsToJson(const cli::ClusterState& state, const LoadMeters& meters,
+                            const cli::KeySpaces& spaces = {});
 
 }  // namespace flotilla::web
 

@@ -21,7 +21,7 @@ constexpr uint32_t kRegionOperatorHistory = 20;
 
 }  // namespace
 
-// Holds one task for each call in flight and for each new stream, and both are bounded. Callbacks
+// Holds one task for each call in flight and for each new request, and both are bounded. Callbacks
 // share it, because they may outlive the monitor.
 class Monitor::Inbox {
  public:
@@ -114,6 +114,12 @@ void Monitor::WatchRegion(RegionId id, Viewer viewer) {
   });
 }
 
+void Monitor::GetSamples(uint64_t store, pdclient::Callback<std::string> done) {
+  inbox_->Push([this, store, done = std::move(done)]() mutable {
+    std::move(done)(overview_.SamplesOf(store));
+  });
+}
+
 bool Monitor::IsWatched(env::Instant now) {
   std::erase_if(regions_, [](const auto& region) { return region.second->feed.Prune() == 0; });
   const size_t viewers = feed_.Prune();
@@ -133,6 +139,7 @@ bool Monitor::RunOnce() {
     next_check_ = now + kHealthInterval;
     for (const cli::MemberState& member : state.members) CheckHealth(member.address);
     for (const cli::StoreState& store : state.stores) CheckHealth(store.store.address());
+    if (overview_.awaits_pd()) reader_.Refresh();
   }
   const bool is_sample_due = now >= next_sample_;
   if (is_sample_due) {
@@ -141,7 +148,7 @@ bool Monitor::RunOnce() {
     for (const cli::StoreState& store : state.stores) AskForLoad(store.store, is_watched_);
   }
   if (is_watched_ || was_watched) {
-    feed_.Publish(overview_.TakeUpdate(), [this] { return overview_.Snapshot(); });
+    feed_.Publish(overview_.TakeUpdate(now), [this] { return overview_.Snapshot(); });
   }
   for (const auto& [id, region] : regions_) {
     // A store that hangs holds the others' news back until the next round at most.

@@ -48,6 +48,8 @@ class Monitor final : public env::Stage {
 
   void Watch(Viewer viewer);
   void WatchRegion(RegionId region, Viewer viewer);
+  // Calls back on the monitor's thread with the result of Overview::SamplesOf.
+  void GetSamples(uint64_t store, pdclient::Callback<std::string> done);
   // After a change, so that pages show it at once.
   void Refresh() { reader_.Refresh(); }
 

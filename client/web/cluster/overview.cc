@@ -4,6 +4,7 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "absl/strings/str_cat.h"
 #include "client/web/cluster/advice.h"
 #include "common/base/bytes.h"
 #include "common/base/json_writer.h"
@@ -46,10 +47,32 @@ void Overview::OnReport(absl::StatusOr<PdReport> report) {
   report_ = *std::move(report);
   has_new_rows_ = true;
   ApplyHealth();
-  std::erase_if(meters_, [this](const auto& meter) {
+  const auto is_gone = [this](const auto& entry) {
     return std::none_of(report_.state.stores.begin(), report_.state.stores.end(),
-                        [&](const cli::StoreState& one) { return one.store.id() == meter.first; });
-  });
+                        [&](const cli::StoreState& one) { return one.store.id() == entry.first; });
+  };
+  std::erase_if(meters_, is_gone);
+  std::erase_if(store_samples_, is_gone);
+}
+
+bool Overview::awaits_pd() const {
+  return std::any_of(report_.state.stores.begin(), report_.state.stores.end(),
+                     [](const cli::StoreState& one) { return one.SeemsDown() && !one.IsDown(); });
+}
+
+void Overview::JudgeAvailability(env::Instant now) {
+  cli::ClusterState& state = report_.state;
+  const bool has_lost_pd =
+      !pd_status_.ok() ||
+      std::any_of(state.members.begin(), state.members.end(),
+                  [](const cli::MemberState& one) { return one.is_leader && !one.health.ok(); });
+  if (has_lost_pd) {
+    // Its last report no longer proves that a store runs.
+    for (cli::StoreState& store : state.stores) {
+      if (store.SeemsDown()) store.detail.clear_ping_age_ms();
+    }
+  }
+  outages_.Observe(state, report_.asked_at, now);
 }
 
 void Overview::OnHealth(const std::string& address, absl::Status health) {
@@ -74,18 +97,35 @@ void Overview::ApplyHealth() {
 }
 
 void Overview::OnLoad(uint64_t store, absl::StatusOr<inspection::v1::GetLoadResponse> load) {
+  outages_.OnLoad(store, load);
   meters_[store].OnReport(std::move(load));
 }
 
 void Overview::AddSample(env::Instant now, int64_t wall_ms) {
-  Load load;
+  const auto add = [&](Samples& samples, const Load& load) {
+    samples.emplace_back(now, cli::DumpJson(SampleToJson(wall_ms, load)));
+    while (now - samples.front().first > kHistory) samples.pop_front();
+  };
+  Load all;
   for (const cli::StoreState& store : report_.state.stores) {
-    load.Add(meters_[store.store.id()].LoadOf(store));
+    const Load load = meters_[store.store.id()].LoadOf(store);
+    add(store_samples_[store.store.id()], load);
+    all.Add(load);
   }
-  samples_.emplace_back(now, cli::DumpJson(SampleToJson(wall_ms, load)));
-  while (now - samples_.front().first > kHistory) samples_.pop_front();
+  add(samples_, all);
   new_samples_ = std::min(new_samples_ + 1, samples_.size());
   has_changed_ = true;
+}
+
+absl::StatusOr<std::string> Overview::SamplesOf(uint64_t store) const {
+  const auto found = store_samples_.find(store);
+  if (found == store_samples_.end()) {
+    return absl::NotFoundError(absl::StrCat("there is no store ", store));
+  }
+  JsonWriter json;
+  json.BeginArray();
+  for (const auto& [at, sample] : found->second) json.Json(sample);
+  return json.EndArray().text();
 }
 
 cli::Json Overview::StatusToJson() const {
@@ -120,6 +160,18 @@ cli::Json Overview::StoresToJson() const {
     load.reads.Add(load.writes);
     list[i]["p99_ms"] = QuantileToJson(load.reads, 0.99);
     list[i]["used_bytes"] = store.stats.used_size();
+    list[i]["down"] = store.SeemsDown();
+    list[i]["started_at_ms"] = int64_t{store.stats.start_time()} * 1000;
+    list[i]["slow_score"] = store.stats.slow_score();
+    list[i]["errors"] = std::round(load.read_errors + load.write_errors);
+    list[i]["error_kinds"] = cli::Json::object();
+    if (meter != meters_.end()) {
+      if (meter->second.hides_errors() || meter->second.is_unsupported())
+        list[i]["errors"] = nullptr;
+      for (const auto& [kind, rate] : meter->second.errors()) {
+        list[i]["error_kinds"][kind] = std::round(rate * 10) / 10;
+      }
+    }
     list[i].erase("heartbeat_age_ms");
   }
   return list;
@@ -133,14 +185,16 @@ std::map<std::string, cli::Json> Overview::MakeSections() const {
   sections["members"] = MembersToJson(report_.state);
   sections["stores"] = StoresToJson();
   sections["spaces"] = report_.spaces.ToJson();
-  sections["busy"] = BusyRegionsToJson(report_.state, meters_);
+  sections["busy"] = BusyRegionsToJson(report_.state, meters_, report_.spaces);
+  sections["outage"] = cli::OutageToJson(cli::FindOutage(report_.state, report_.spaces));
   sections["scheduling"] = SchedulingToJson(report_);
   sections["options"] = std::move(options);
   return sections;
 }
 
-std::string Overview::TakeUpdate() {
+std::string Overview::TakeUpdate(env::Instant now) {
   if (!std::exchange(has_changed_, false)) return "";
+  JudgeAvailability(now);
   JsonWriter update;
   update.BeginObject();
   for (auto& [name, json] : MakeSections()) {

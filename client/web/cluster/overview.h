@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "client/toolkit/availability.h"
 #include "client/web/cluster/advice.h"
 #include "client/web/cluster/load_meter.h"
 #include "client/web/cluster/pd_reader.h"
@@ -32,14 +33,21 @@ class Overview {
   void AddSample(env::Instant now, int64_t wall_ms);
 
   const PdReport& report() const { return report_; }
+  // A store's check fails, and only a newer report of PD can tell whether the store is down.
+  bool awaits_pd() const;
+  // A JSON array. NotFound: there is no such store.
+  absl::StatusOr<std::string> SamplesOf(uint64_t store) const;
 
   // What changed since the last call, as a JSON object; empty: nothing.
-  std::string TakeUpdate();
+  std::string TakeUpdate(env::Instant now);
   // The state as of the last TakeUpdate.
   std::string Snapshot() const;
 
  private:
+  using Samples = std::deque<std::pair<env::Instant, std::string>>;
+
   void ApplyHealth();
+  void JudgeAvailability(env::Instant now);
   std::map<std::string, cli::Json> MakeSections() const;
   cli::Json StatusToJson() const;
   cli::Json StoresToJson() const;
@@ -50,7 +58,9 @@ class Overview {
   // Of the servers that do not serve, by address.
   std::map<std::string, absl::Status> failures_;
   LoadMeters meters_;
-  std::deque<std::pair<env::Instant, std::string>> samples_;
+  cli::OutageWatch outages_;
+  Samples samples_;
+  std::map<uint64_t, Samples> store_samples_;
 
   // Since the last update.
   bool has_changed_ = true;

@@ -52,18 +52,14 @@ bool PdReader::RunOnce() {
 absl::StatusOr<PdReport> PdReader::Read(bool is_watched) {
   ASSIGN_OR_RETURN(client::Admin* const admin, admin_());
   PdReport report;
+  report.asked_at = clock_->Now();
   if (!is_watched) {
     ASSIGN_OR_RETURN(report.state, cli::LoadServers(*admin, clock_->WallMillis()));
     return report;
   }
   report.is_complete = true;
   ASSIGN_OR_RETURN(report.state, cli::LoadClusterState(*admin, clock_->WallMillis()));
-  if (has_keyspaces_) {
-    ASSIGN_OR_RETURN(const auto keyspaces, admin->Keyspaces());
-    report.spaces = KeySpaces(keyspaces);
-  } else {
-    report.spaces = KeySpaces::OfApiV1(report.state.regions);
-  }
+  ASSIGN_OR_RETURN(report.spaces, cli::LoadKeySpaces(*admin, has_keyspaces_, report.state.regions));
   report.rows = MakeRegionRows(report.state, report.spaces);
   steering::v1::GetOperatorsRequest request;
   request.set_history(kOperatorHistory);

@@ -23,6 +23,7 @@ namespace flotilla::web {
 struct PdReport {
   // False: only the members and stores of `state` are filled in.
   bool is_complete = false;
+  env::Instant asked_at{};
   cli::ClusterState state;
   KeySpaces spaces;
   RegionRows rows;

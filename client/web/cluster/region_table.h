@@ -7,55 +7,16 @@
 #define FLOTILLA_CLIENT_WEB_CLUSTER_REGION_TABLE_H_
 
 #include <cstdint>
-#include <map>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "absl/container/flat_hash_map.h"
-#include "client/key_codec.h"
 #include "client/toolkit/cluster_health.h"
 #include "client/toolkit/json.h"
-#include "tikv/keyspacepb.pb.h"
+#include "client/toolkit/key_spaces.h"
 
 namespace flotilla::web {
 
-// The spaces of keys: of each keyspace the raw keys and the transactional ones.
-class KeySpaces {
- public:
-  static constexpr int64_t kNone = -1;
-
-  struct Place {
-    int64_t space = kNone;
-    uint32_t arc = 0;
-    // In the escaped form of the command line. Outside of all spaces: the whole boundary.
-    std::string key;
-  };
-
-  KeySpaces() = default;
-  explicit KeySpaces(const std::vector<keyspacepb::KeyspaceMeta>& keyspaces);
-  // One space without a name. The boundaries show whether its keys are transactional.
-  static KeySpaces OfApiV1(const std::vector<pdpb::Region>& regions);
-
-  Place PlaceOf(std::string_view boundary) const;
-  // Of a region's first key. PD does not cut the default keyspace out, so a region that begins
-  // outside of all spaces counts as the start of the first one that it reaches into.
-  Place StartOf(const metapb::Region& region) const;
-  // [{"id", "keyspace", "transactional", "arcs"}]
-  cli::Json ToJson() const;
-
- private:
-  struct Space {
-    std::string keyspace;
-    bool is_transactional;
-    client::KeyCodec codec;
-  };
-
-  // By twice the keyspace's id, plus one for transactional keys.
-  std::map<int64_t, Space> spaces_;
-  // Their ids, by the region key at which they begin.
-  std::map<std::string, int64_t> starts_;
-};
+using cli::KeySpaces;
 
 // JSON by region id.
 using RegionRows = absl::flat_hash_map<uint64_t, std::string>;

@@ -1,5 +1,6 @@
 #include "client/web/cluster/routes.h"
 
+#include <chrono>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <utility>
@@ -8,9 +9,11 @@
 #include "client/toolkit/byte_text.h"
 #include "client/web/cluster/advice.h"
 #include "client/web/cluster/monitor.h"
+#include "client/web/cluster/transactions.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/env/thread_scheduler.h"
+#include "flotilla/client/txn_client.h"
 
 namespace flotilla::web {
 namespace {
@@ -47,6 +50,48 @@ absl::StatusOr<uint64_t> LocateKey(const Call& call) {
                    RegionsOf(call, call.Query("transactional") == "true"));
   ASSIGN_OR_RETURN(const pdpb::Region region, regions->RegionOf(key));
   return region.region().id();
+}
+
+absl::StatusOr<cli::Json> ListLocks(const Call& call, const env::Clock& clock) {
+  static constexpr client::CallOptions kOptions{.timeout = std::chrono::seconds(2)};
+  ASSIGN_OR_RETURN(client::TxnClient* const client, call.keyspace().transactions);
+  ASSIGN_OR_RETURN(client::RegionAdmin* const regions, call.keyspace().txn_regions);
+  ASSIGN_OR_RETURN(const std::vector<std::string> borders, regions->BordersIn({}));
+  const auto scan = [client](const KeyRange& keys, size_t limit, auto done) {
+    client->ScanLocksAsync({keys.start, keys.end}, limit, kOptions, std::move(done));
+  };
+  const LockSurvey survey = SurveyLocks(borders, scan, clock);
+  ASSIGN_OR_RETURN(const client::Timestamp now, client->CurrentTimestamp(kOptions));
+  cli::Json json = LocksToJson(survey, now);
+  json["keyspace"] = call.keyspace().name;
+  return json;
+}
+
+absl::StatusOr<cli::Json> DescribeGc(Backend& backend) {
+  ASSIGN_OR_RETURN(client::Admin* const admin, backend.admin());
+  ASSIGN_OR_RETURN(const gc::v1::GetStatusResponse status, admin->gc().Status());
+  if (status.unresolved().empty()) return GcToJson(status, {});
+  const bool has_keyspaces = backend.options().api_version == client::ApiVersion::kV2;
+  // A few boundaries show how a cluster without keyspaces encodes them.
+  ASSIGN_OR_RETURN(const auto regions, admin->Regions({}, /*limit=*/8));
+  ASSIGN_OR_RETURN(const KeySpaces spaces, cli::LoadKeySpaces(*admin, has_keyspaces, regions));
+  return GcToJson(status, spaces);
+}
+
+void Respond(Call& call, absl::StatusOr<cli::Json> json) {
+  if (!json.ok()) return call.Fail(json.status());
+  call.RespondJson(cli::DumpJson(*std::move(json)));
+}
+
+void SendSamples(Monitor& monitor, const CallPtr& call) {
+  uint64_t store = 0;
+  if (!absl::SimpleAtoi(call->Parameter("id"), &store)) {
+    return call->Fail(absl::InvalidArgumentError("the id of a store is a number"));
+  }
+  monitor.GetSamples(store, [call](absl::StatusOr<std::string> samples) {
+    if (!samples.ok()) return call->Fail(samples.status());
+    call->RespondJson(*std::move(samples));
+  });
 }
 
 }  // namespace
@@ -95,6 +140,17 @@ void AddClusterRoutes(Router& router, const Services& services, const std::strin
                if (!region.ok()) return call->Fail(region.status());
                call->RespondJson(cli::DumpJson({{"region", *region}}));
              });
+  router.Add({.method = "GET", .path = "/api/stores/{id}/samples", .role = Role::kRead},
+             [running](const CallPtr& call) { SendSamples(running->monitor, call); });
+  router.Add(
+      {.method = "GET",
+       .path = "/api/locks",
+       .role = Role::kRead,
+       .run_on = RunOn::kWorker,
+       .opens_keyspace = true},
+      [clock = services.clock](const CallPtr& call) { Respond(*call, ListLocks(*call, *clock)); });
+  router.Add({.method = "GET", .path = "/api/gc", .role = Role::kRead, .run_on = RunOn::kWorker},
+             [backend](const CallPtr& call) { Respond(*call, DescribeGc(*backend)); });
   AddChangeRoutes(router, backend, [running] { running->monitor.Refresh(); });
 }
 

@@ -7,7 +7,7 @@
 
 const INVISIBLE = /([\p{Cc}\p{Cf}\p{Zl}\p{Zp}])/u;
 const SVG_TAGS = new Set(["svg", "path", "line"]);
-const HANDLERS = ["onclick", "onpointermove", "onpointerleave"];
+const HANDLERS = ["onclick", "onpointermove", "onpointerleave", "onkeydown", "onblur"];
 
 /** @param {string} character */
 function escapeOf(character) {

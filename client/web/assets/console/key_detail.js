@@ -5,6 +5,7 @@ import {
   NONE, bytesToNodes, duration, fromHex, hexDump, indentJson, size, toText, whole,
 } from "./format.js";
 import { dataUrl, openDeletion, openEditor, ttlLeft } from "./key_editor.js";
+import { outageNote } from "./outage.js";
 import { lagText, regionFollower, roleBadge } from "./region.js";
 import {
   action, card, empty, errorText, errorWithRetry, facts, regionLink, storeChip, table,
@@ -153,7 +154,7 @@ export function keyDetail(update, onReload) {
     const choose = (/** @type {string} */ name) => [(form = name), update()];
     const name = h("p.key-name.mono", {}, bytesToNodes(fromHex(shown.hex), 4096));
     const create = action("Create…", "write", () => openEditor(shown, null, reload));
-    return [entry
+    return [outageNote(follower.id), entry
       ? card("Key", entryActions(shown, entry, reload), name, facts([
         ["Size", size(entry.value.length)],
         ["TTL", shown.transactional ? "none (transactional)" : ttlText(entry)],

@@ -3,12 +3,15 @@ import { ApiError, follow, loadSession, request, session } from "./api.js";
 import { byId, h, input, patch } from "./dom.js";
 import { clock, counted } from "./format.js";
 import { keysView } from "./keys.js";
-import { applyEvent, model } from "./model.js";
+import { applyEvent, model, unavailable } from "./model.js";
+import { outageBanner } from "./outage.js";
 import { overviewView } from "./overview.js";
 import { regionView } from "./region.js";
 import { ringView } from "./ring.js";
 import { schedulingView } from "./scheduling.js";
 import { settingsView } from "./settings.js";
+import { storeView } from "./store.js";
+import { transactionsView } from "./transactions.js";
 import { badge, errorNote, errorText, field, toast } from "./widgets.js";
 
 /** @typedef {import("./widgets.js").View} View */
@@ -19,6 +22,8 @@ const VIEWS = new Map(Object.entries({
   ring: ringView,
   keys: keysView,
   region: regionView,
+  store: storeView,
+  transactions: transactionsView,
   scheduling: schedulingView,
   settings: settingsView,
 }));
@@ -53,6 +58,7 @@ function healthBadge() {
   const { problems, complete } = model.status;
   if (model.connection === "lost") return badge("bad", "Offline");
   if (!session.role) return null;
+  if (unavailable.size) return h("a", { href: "#/overview" }, badge("bad", "Unavailable"));
   if (clusterOutage()) return badge("bad", "No cluster");
   if (!complete) return badge("", "Connecting");
   if (!problems.length) return badge("ok", "Healthy");
@@ -62,6 +68,7 @@ function healthBadge() {
 
 function render() {
   patch(byId("banner"), bannerContent());
+  patch(byId("outage"), session.role && model.connection === "live" && outageBanner());
   patch(byId("health"), healthBadge());
   patch(byId("user"), session.login && session.role && [
     h("span.muted.small.name", {}, `${session.name} (${session.role})`),

@@ -3,11 +3,15 @@
 
 /**
  * @typedef {{text: string, critical: boolean, cause: string, remedy: string, command: string,
- *   link?: {label: string, href: string}, regions: number[]}} Problem
+ *   link?: {label: string, href: string}, regions: number[], unavailable: boolean,
+ *   store: number}} Problem
  * @typedef {{id: number, address: string, state: string, healthy: boolean, release: string,
  *   peers: number, leaders: number, capacity_bytes: number, available_bytes: number,
  *   used_bytes: number, disk_full: boolean, labels?: Record<string, string>, reads: number,
- *   writes: number, p99_ms: number | null}} Store
+ *   writes: number, p99_ms: number | null, errors: number | null, down: boolean,
+ *   error_kinds: Record<string, number>, started_at_ms: number, slow_score: number,
+ *   region_weight?: number, leader_weight?: number}} Store A store that is neither `healthy` nor
+ *   `down` reports to PD, but the web server cannot reach it.
  * @typedef {{name: string, address: string, leader: boolean, healthy: boolean,
  *   release: string}} Member
  * @typedef {{id: number, keyspace: string, transactional: boolean, arcs: number}} Space
@@ -20,8 +24,8 @@
  *   diagnosis: string}} Scheduler
  * @typedef {{name: string, value: string, default: string, is_set: boolean,
  *   description: string}} Option
- * @typedef {[number, number, number, ...(number | null)[]]} Sample Time, reads, writes, and p50
- *   and p99 of both.
+ * @typedef {[number, number, number, ...(number | null)[]]} Sample Time, reads, writes, p50
+ *   and p99 of both, and errors of both.
  * @typedef {{space: number, arc: number, key: string}} Place
  * @typedef {Place & {id: number, previous: number, bytes: number, keys: number, leader: number,
  *   stores: number[], learners: number[], behind: number[], arrived: number}} Region `stores` has
@@ -38,6 +42,9 @@ const MOST_DROPPED = 1000;
 const dropped = new Set();
 /** @type {Map<number, Space>} */
 let spacesById = new Map();
+
+/** @type {Map<number, string>} What each unavailable region has: "no quorum" or "no leader". */
+export const unavailable = new Map();
 
 export const model = {
   /** @type {"connecting" | "live" | "lost"} */
@@ -56,6 +63,13 @@ export const model = {
   stores: /** @type {Store[]} */ ([]),
   spaces: /** @type {Space[]} */ ([]),
   busy: /** @type {Busy[]} */ ([]),
+  outage: {
+    no_quorum: /** @type {number[]} */ ([]),
+    no_leader: /** @type {number[]} */ ([]),
+    stores: /** @type {number[]} */ ([]),
+    ranges: /** @type {{text: string}[]} */ ([]),
+    more_ranges: false,
+  },
   scheduling: {
     running: /** @type {Operator[]} */ ([]),
     planned: /** @type {Plan[]} */ ([]),
@@ -141,6 +155,11 @@ export function applyEvent({ regions, samples = [], ...sections }, isSnapshot) {
   if (isSnapshot) Object.assign(model, { samples: [], regions: [], regionsById: new Map() });
   Object.assign(model, sections, { connection: "live" });
   if (sections.spaces) spacesById = new Map(model.spaces.map((space) => [space.id, space]));
+  if (sections.outage) {
+    unavailable.clear();
+    for (const id of model.outage.no_quorum) unavailable.set(id, "no quorum");
+    for (const id of model.outage.no_leader) unavailable.set(id, "no leader");
+  }
   if (regions) applyRegions(regions);
   model.samples.push(...samples);
   const oldest = samples.length ? samples[samples.length - 1][0] - HISTORY_MS : 0;

@@ -1,11 +1,11 @@
 // The view Overview: problems with their remedies, load, and the servers.
-import { chart } from "./chart.js";
+import { loadCharts } from "./chart.js";
 import { h, patch } from "./dom.js";
-import { NONE, compact, counted, latency, sentence, size, whole } from "./format.js";
-import { model } from "./model.js";
-import {
-  badge, card, command, meter, regionLinks, storeChip, storeState, table,
-} from "./widgets.js";
+import { NONE, compact, counted, sentence, size, whole } from "./format.js";
+import { model, unavailable } from "./model.js";
+import { outageCard } from "./outage.js";
+import { loadNote, storesCard } from "./store.js";
+import { badge, card, problemItem, table } from "./widgets.js";
 
 /** @param {string} name @param {string} value @param {string} detail @param {string} tone */
 function tile(name, value, detail, tone = "") {
@@ -15,6 +15,10 @@ function tile(name, value, detail, tone = "") {
 
 function healthTile() {
   const { problems, complete, error, version } = model.status;
+  if (unavailable.size && model.connection === "live") {
+    return tile("Health", "Unavailable", `${counted(unavailable.size, "region")} out of service`,
+      "bad");
+  }
   if (error || !complete || model.connection === "lost") {
     return tile("Health", "Unknown", "no current report");
   }
@@ -26,67 +30,30 @@ function healthTile() {
 
 function tiles() {
   const { stores, members, regions, samples } = model;
-  const healthy = (/** @type {{healthy: boolean}[]} */ servers) =>
-    `${servers.filter((server) => server.healthy).length} of ${servers.length}`;
   const last = samples[samples.length - 1] || [0, 0, 0];
+  const errors = (last[7] || 0) + (last[8] || 0);
+  const errorShare = errors && errors / (errors + last[1] + last[2]);
   const sum = (/** @type {"bytes" | "keys"} */ name) =>
     regions.reduce((total, region) => total + region[name], 0);
   return h("div.tiles", {},
     healthTile(),
-    tile("Stores up", healthy(stores), `PD members: ${healthy(members)}`),
+    tile("Stores up", `${stores.filter((store) => !store.down).length} of ${stores.length}`,
+      `PD members: ${members.filter((member) => member.healthy).length} of ${members.length}`),
     tile("Regions", whole(regions.length), counted(model.scheduling.running.length, "operator")),
     tile("Data", size(sum("bytes")), `about ${counted(sum("keys"), "key")}`),
-    tile("Requests/s", whole(last[1] + last[2]), `${compact(last[2])} of them writes`));
-}
-
-/** @param {import("./model.js").Problem} problem */
-function problemItem({ text, critical, cause, remedy, link, regions, ...problem }) {
-  return h("li.problem", { key: cause + problem.command.replace(/region show.*/, "") },
-    badge(critical ? "bad" : "warn", critical ? "Critical" : "Warning"),
-    h("div", {},
-      h("h3", {}, sentence(text)),
-      h("p", {}, h("span.muted", {}, "Cause: "), cause, h("span.muted", {}, " Remedy: "), remedy),
-      h("div.row", {},
-        command(problem.command),
-        link && h("a.button", { href: link.href }, link.label),
-        regions.length > 0 && h("span.small.muted", {}, "Open region ", regionLinks(regions)))));
+    tile("Requests/s", whole(last[1] + last[2]), `successful; ${compact(last[2])} of them writes`),
+    tile("Errors/s", compact(errors), `${compact(100 * errorShare)}% of the requests`,
+      errorShare >= 0.5 ? "bad" : errorShare >= 0.05 ? "warn" : ""));
 }
 
 function problemsCard() {
   const { problems, notes } = model.status;
   if (!problems.length && !notes.length) return null;
-  const urgentFirst = [...problems].sort((a, b) => Number(b.critical) - Number(a.critical));
+  const urgentFirst = [...problems].sort((a, b) =>
+    Number(b.unavailable) - Number(a.unavailable) || Number(b.critical) - Number(a.critical));
   return card(problems.length ? "Problems" : "Notes", null, h("ul.problems", {},
     urgentFirst.map(problemItem),
     notes.map((note) => h("li.problem", {}, badge("info", "Note"), h("p", {}, sentence(note))))));
-}
-
-/** @param {import("./model.js").Store} store */
-function diskCell({ capacity_bytes: capacity, available_bytes: available }) {
-  if (!capacity) return NONE;
-  const share = 1 - available / capacity;
-  return h("span.nowrap", {}, meter(share, share > 0.9 ? "bad" : share > 0.8 ? "warn" : ""),
-    ` ${Math.round(100 * share)}%`, h("span.muted", {}, ` · ${size(available)} free`));
-}
-
-function storesCard() {
-  const titles = ["Store", "State", ">Leaders", ">Replicas", ">Reads/s", ">Writes/s", ">p99",
-    ">Data", "Disk", "Labels", "Release"];
-  return card("Stores", null, table(titles, model.stores.map((store) => [
-    store.id,
-    h("a.nowrap", { href: `#/ring?store=${store.id}` }, storeChip(store.id), " ", store.address),
-    storeState(store),
-    whole(store.leaders),
-    whole(store.peers),
-    store.healthy ? whole(store.reads) : NONE,
-    store.healthy ? whole(store.writes) : NONE,
-    latency(store.p99_ms),
-    size(store.used_bytes),
-    diskCell(store),
-    h("span.labels", {}, Object.entries(store.labels || {}).map(([name, value]) =>
-      badge("", `${name}=${value}`))),
-    store.release,
-  ]), "No store has joined the cluster."));
 }
 
 function membersCard() {
@@ -105,19 +72,10 @@ function membersCard() {
 /** @returns {import("./widgets.js").View} */
 export function overviewView() {
   const root = h("div.stack");
-  const throughput = chart("Throughput", [
-    { name: "Reads", column: 1, style: "reads" },
-    { name: "Writes", column: 2, style: "writes" },
-  ], (rate) => `${compact(rate)}/s`, update);
-  const latencies = chart("Latency at the stores", [
-    { name: "Read p50", column: 3, style: "reads.thin" },
-    { name: "p99", column: 4, style: "reads" },
-    { name: "Write p50", column: 5, style: "writes.thin" },
-    { name: "p99", column: 6, style: "writes" },
-  ], latency, update);
+  const charts = loadCharts(update);
   function update() {
-    patch(root, h("h1.visually-hidden", {}, "Overview"), tiles(), problemsCard(),
-      h("div.halves", {}, throughput(), latencies()), storesCard(), membersCard());
+    patch(root, h("h1.visually-hidden", {}, "Overview"), tiles(), outageCard(), problemsCard(),
+      loadNote(model.stores), charts(model.samples), storesCard(), membersCard());
   }
   return { root, update };
 }

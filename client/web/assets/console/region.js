@@ -4,6 +4,7 @@ import { regionActions } from "./changes.js";
 import { h, input, patch } from "./dom.js";
 import { NONE, compact, counted, sentence, size, whole } from "./format.js";
 import { findStore, model, placeText, spaceName } from "./model.js";
+import { outageNote } from "./outage.js";
 import { regionList } from "./region_list.js";
 import { operatorTable } from "./scheduling.js";
 import { badge, card, empty, facts, field, storeChip, table } from "./widgets.js";
@@ -157,7 +158,7 @@ function regionContent(id, detail) {
         h("a", { href: "#/region" }, "Choose another one.")), history];
   }
   const { replicas } = detail;
-  return [summaryCard(id, detail),
+  return [outageNote(id), summaryCard(id, detail),
     h("div.replicas", {}, replicas.map((replica) => replicaCard(replica, replicas))),
     messagesCard(replicas), history];
 }

@@ -1,7 +1,7 @@
 // Regions as a table in pages: what the ring shows, for keyboards and screen readers too.
 import { h, patch, select } from "./dom.js";
 import { NONE, compact, size, whole } from "./format.js";
-import { model, placeText, spaceName } from "./model.js";
+import { model, placeText, spaceName, unavailable } from "./model.js";
 import { badge, regionLink, storeChip, table } from "./widgets.js";
 
 /** @typedef {import("./model.js").Region} Region */
@@ -12,7 +12,8 @@ const TITLES = ["Region", "Keyspace", "From", ">Size", ">Keys", ">Reads/s", ">Wr
 
 /** @param {Region} region */
 export function replicaChips(region) {
-  return h("span.chips", {}, region.stores.map((id) => storeChip(id, id === region.leader)));
+  return h("span.chips", {}, region.stores.map((id) =>
+    storeChip(id, id === region.leader && !unavailable.has(region.id))));
 }
 
 /** @param {Region} region */
@@ -20,7 +21,8 @@ export function regionBadges(region) {
   const { id, leader, behind, learners } = region;
   return h("span.labels", {},
     model.busy.some((busy) => busy.id === id && busy.hot) && badge("bad", "hot"),
-    !leader && badge("bad", "no leader"),
+    unavailable.has(id) ? badge("bad", unavailable.get(id))
+      : !leader && badge("warn", "leader unknown"),
     behind.length > 0 && badge("warn", `behind on ${behind.join(", ")}`),
     learners.length > 0 && badge("", `learner on ${learners.join(", ")}`),
     model.scheduling.running.some((op) => op.region === id) && badge("info", "changing"));
@@ -35,7 +37,8 @@ export function regionList() {
     show(regions);
   };
   const order = select({ "aria-label": "Order of the regions", onchange: () => turn(0) },
-    [["key", "By key"], ["load", "Busiest first"], ["size", "Largest first"]]);
+    [["key", "By key"], ["load", "Busiest first"], ["size", "Largest first"],
+      ["state", "Unavailable first"]]);
   const pager = h("span.row");
   const body = h("div");
 
@@ -44,6 +47,7 @@ export function regionList() {
     regions = all;
     const busy = new Map(model.busy.map((one) => [one.id, one]));
     const weight = (/** @type {Region} */ region) => {
+      if (order.value === "state") return Number(unavailable.has(region.id));
       const load = busy.get(region.id);
       return order.value === "size" ? region.bytes : load ? load.reads + load.writes : 0;
     };

@@ -2,7 +2,7 @@
 import { openMove, openTransfer, regionActions } from "./changes.js";
 import { h, options, patch, select } from "./dom.js";
 import { clock, compact, counted, size, whole } from "./format.js";
-import { changeText, model, placeText, spaceName } from "./model.js";
+import { changeText, model, placeText, spaceName, unavailable } from "./model.js";
 import { regionBadges, regionList, replicaChips } from "./region_list.js";
 import { RingCanvas } from "./ring_canvas.js";
 import {
@@ -71,7 +71,7 @@ function ringKey() {
     h("span.nowrap", {}, h(`span.swatch.${kind}`), text);
   return h("div.row.ring-key.muted.small", {}, item("leader", "Leader (outer track)"),
     item("follower", "Follower"), item("learner", "Learner or behind"), item("load", "Load"),
-    item("hot", "Hot"));
+    item("hot", "Hot"), item("stopped", "Unavailable"));
 }
 
 /** @param {RingCanvas} ring */
@@ -97,7 +97,8 @@ function zoomButtons(ring) {
  */
 function spokenText(region) {
   return region && `Region ${region.id}, ${spaceName(region.space)}, from ${placeText(region)}, ` +
-    `on stores ${region.stores.join(", ")}, led by ${region.leader || "none"}`;
+    `on stores ${region.stores.join(", ")}, ` +
+    (unavailable.get(region.id) || `led by ${region.leader || "none"}`);
 }
 
 /** Filters the regions again only when they or the filter changed. */

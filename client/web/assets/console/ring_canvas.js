@@ -2,7 +2,7 @@
 // input by mouse, touch and keyboard. It draws only while something changes.
 import { h, patch } from "./dom.js";
 import { counted, size } from "./format.js";
-import { colourOf, model, placeText, spaceName } from "./model.js";
+import { colourOf, model, placeText, spaceName, unavailable } from "./model.js";
 import { RingLayout } from "./ring_layout.js";
 import { RingPainter, polar } from "./ring_painter.js";
 
@@ -82,10 +82,10 @@ export class RingCanvas {
     const radius = stores.length < 2 ? 0 : this.painter.inner * (stores.length > 6 ? 0.64 : 0.5);
     this.places = new Map(stores.map(({ id }, i) =>
       [id, polar((2 * Math.PI * i) / stores.length - Math.PI / 2, radius)]));
-    patch(this.nodes, stores.map(({ id, healthy, state }) => {
+    patch(this.nodes, stores.map(({ id, down, state }) => {
       const { x, y } = this.places.get(id) || { x: 0, y: 0 };
       const leads = !!region && region.leader === id;
-      const marks = `${healthy ? "" : ".down"}${region && !holds(id) ? ".idle" : ""}`;
+      const marks = `${down ? ".down" : ""}${region && !holds(id) ? ".idle" : ""}`;
       return h(`button.node.c${colourOf(id)}${marks}`, {
         key: id,
         type: "button",
@@ -94,7 +94,7 @@ export class RingCanvas {
         "aria-pressed": String(id === this.shown.store),
         style: { translate: `${Math.round(x)}px ${Math.round(y)}px` },
         onclick: () => this.listeners.onStore(id),
-      }, h("span", {}, healthy ? (leads ? "leader" : "store") : "down"), h("strong", {}, id));
+      }, h("span", {}, down ? "down" : leads ? "leader" : "store"), h("strong", {}, id));
     }));
   }
 
@@ -198,6 +198,7 @@ export class RingCanvas {
     this.showTip(point, found && [
       h("strong", {}, `Region ${found.region.id}`),
       ` · ${found.store === found.region.leader ? "leader" : "replica"} on store ${found.store}`,
+      unavailable.has(found.region.id) ? ` · ${unavailable.get(found.region.id)}` : "",
       h("div.clip", {}, `${spaceName(found.region.space)}: ${placeText(found.region)}`),
       `${size(found.region.bytes)}, ${counted(found.region.keys, "key")}`]);
     const hovered = found ? found.region.id : 0;

@@ -2,7 +2,7 @@
 // store's colour. Regions too narrow to see are drawn in groups, as the stores' shares of them, so
 // the work of a frame depends on the size of the canvas far more than on the number of regions.
 import { visible } from "./dom.js";
-import { colourOf, findSpace, model, spaceName } from "./model.js";
+import { colourOf, findSpace, model, spaceName, unavailable } from "./model.js";
 
 /** @typedef {import("./model.js").Region} Region */
 /** @typedef {{x: number, y: number}} Point From the centre. */
@@ -11,6 +11,7 @@ import { colourOf, findSpace, model, spaceName } from "./model.js";
 const LEAST_REGION_WIDTH = 4;
 const GROUP_WIDTH = 18;
 const LEAST_NUMBERED_WIDTH = 17;
+const THEME = ["surface", "surface-2", "border-strong", "text", "muted", "hot", "bad", "font"];
 const TAU = 2 * Math.PI;
 
 /** @param {number} angle @param {number} radius @returns {Point} */
@@ -39,12 +40,12 @@ export class RingPainter {
    */
   prepare(onlyStore) {
     const style = getComputedStyle(this.canvas);
-    for (const name of ["surface", "surface-2", "border-strong", "text", "muted", "hot", "font"]) {
+    for (const name of THEME) {
       this.theme[name] = style.getPropertyValue(`--${name}`);
     }
-    this.stores = new Map(model.stores.map(({ id, healthy }, index) => [id, {
-      colour: style.getPropertyValue(healthy ? `--c${colourOf(id)}` : "--border-strong"),
-      alpha: onlyStore && id !== onlyStore ? 0.15 : healthy ? 1 : 0.5,
+    this.stores = new Map(model.stores.map(({ id, down }, index) => [id, {
+      colour: style.getPropertyValue(down ? "--border-strong" : `--c${colourOf(id)}`),
+      alpha: onlyStore && id !== onlyStore ? 0.15 : down ? 0.5 : 1,
       index,
     }]));
     this.size = this.canvas.clientWidth;
@@ -183,6 +184,34 @@ export class RingPainter {
     }
     this.paintSpaces(first, last);
     this.paintLoad();
+    if (unavailable.size) this.paintOutage(first, last);
+  }
+
+  /**
+   * A tint over each run of unavailable regions, and a band outside of it.
+   * @param {number} first
+   * @param {number} last
+   */
+  paintOutage(first, last) {
+    const { regions, starts } = this.layout;
+    const least = LEAST_REGION_WIDTH / this.outer;
+    let painted = -Infinity;
+    for (let begin = first, end = first; begin <= last; begin = end) {
+      const fault = unavailable.get(regions[begin].id);
+      while (end <= last && unavailable.get(regions[end].id) === fault) end += 1;
+      const from = Math.max(painted, this.layout.angleOf(starts[begin]));
+      if (!fault || this.layout.angleOf(starts[end]) <= painted) continue;
+      painted = Math.max(from + least, this.layout.angleOf(starts[end]));
+      this.sector(from, painted, [this.inner, this.outer]);
+      this.use("bad", 0.25);
+      this.pen.fill();
+      this.sector(from, painted, [this.outer + 2, this.outer + 16]);
+      this.use("bad");
+      this.pen.fill();
+      if ((painted - from) * this.outer < 64) continue;
+      this.use("surface");
+      this.ringLabel(fault, (from + painted) / 2, this.outer + 9, "600 10px");
+    }
   }
 
   /** @param {Region} region @param {number} from @param {number} to */
@@ -190,7 +219,7 @@ export class RingPainter {
     const width = (to - from) * this.outer;
     region.stores.forEach((store, n) => {
       const radii = this.trackOf(region, n);
-      const leads = store === region.leader;
+      const leads = store === region.leader && !unavailable.has(region.id);
       const isHollow = region.learners.includes(store) || region.behind.includes(store);
       this.sector(from, to, radii);
       this.useStore(store, leads ? 1 : isHollow ? 0.12 : 0.5);

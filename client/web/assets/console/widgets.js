@@ -2,7 +2,7 @@
 import { ApiError, hasRole, loadSession, session } from "./api.js";
 import { byId, h, patch } from "./dom.js";
 import { sentence } from "./format.js";
-import { colourOf, findStore, model } from "./model.js";
+import { colourOf, findStore, model, unavailable } from "./model.js";
 
 /** @typedef {import("./dom.js").Child} Child */
 /**
@@ -70,21 +70,27 @@ export function field(label, ...controls) {
  */
 export function storeChip(id, isLeader = false) {
   const store = findStore(id);
-  const isDown = store && !store.healthy;
+  const isDown = store && store.down;
   const title = `store ${id}${isLeader ? ", leader" : ""}${isDown ? ", down" : ""}`;
   return h(`span.chip.c${colourOf(id)}${isDown ? ".down" : ""}`,
     { role: "img", title, "aria-label": title }, isLeader ? `★ ${id}` : id);
 }
 
 /** @param {number} id */
-export const regionLink = (id) => h("a", { href: `#/region/${id}`, key: id }, id);
+export function regionLink(id) {
+  const fault = unavailable.get(id);
+  const name = fault && `region ${id}: ${fault}`;
+  return h(fault ? "a.unavailable" : "a",
+    { href: `#/region/${id}`, key: id, title: name, "aria-label": name }, id);
+}
 
 /** @param {number[]} ids */
 export const regionLinks = (ids) => h("span.links", {}, ids.map(regionLink));
 
 /** @param {import("./model.js").Store} store */
 export function storeState(store) {
-  const tone = !store.healthy || store.disk_full ? "bad" : store.state === "up" ? "ok" : "warn";
+  if (!store.healthy && !store.down) return badge("warn", "reached only by PD");
+  const tone = store.down || store.disk_full ? "bad" : store.state === "up" ? "ok" : "warn";
   return badge(tone, store.state + (store.disk_full ? ", disk full" : ""));
 }
 
@@ -187,6 +193,19 @@ export function command(text) {
   };
   return h("span.command", {}, h("code", {}, text),
     h("button.compact.quiet", { type: "button", onclick }, "Copy"));
+}
+
+/** @param {import("./model.js").Problem} problem */
+export function problemItem({ text, critical, cause, remedy, link, regions, ...problem }) {
+  return h("li.problem", { key: cause + problem.command.replace(/region show.*/, "") },
+    badge(critical ? "bad" : "warn", critical ? "Critical" : "Warning"),
+    h("div", {},
+      h("h3", {}, sentence(text)),
+      h("p", {}, h("span.muted", {}, "Cause: "), cause, h("span.muted", {}, " Remedy: "), remedy),
+      h("div.row", {},
+        command(problem.command),
+        link && h("a.button", { href: link.href }, link.label),
+        regions.length > 0 && h("span.small.muted", {}, "Open region ", regionLinks(regions)))));
 }
 
 /**

@@ -126,6 +126,45 @@ TEST(LoadMeterTest, ARegionIsHotIfItStandsOut) {
   EXPECT_TRUE(is_hot({10, 900, 10}));
   EXPECT_FALSE(is_hot({900, 900, 900, 900}));
   EXPECT_FALSE(is_hot({50}));
+  state.regions.resize(100);
+  EXPECT_FALSE(is_hot({900, 900, 900, 900})) << "the other regions are idle";
+  EXPECT_FALSE(is_hot({900, 450, 450, 1, 1, 1, 1, 1})) << "the first is about to split";
+  EXPECT_TRUE(is_hot({900, 200, 200}));
+  for (const uint64_t id : {1, 2, 3}) state.figures[id].set_approximate_keys(id == 1 ? 4500 : 1000);
+  EXPECT_FALSE(is_hot({900, 200, 200})) << "each key has the same load";
+}
+
+TEST(LoadMeterTest, TheOnlyRegionOfASpaceIsNotHot) {
+  const KeySpaces spaces(std::vector<keyspacepb::KeyspaceMeta>(1));
+  inspection::v1::GetLoadResponse load;
+  load.add_regions()->set_region_id(7);
+  load.mutable_regions(0)->set_read_keys_per_second(900);
+  LoadMeters meters;
+  meters[1].OnReport(load);
+  cli::ClusterState state;
+  state.regions = {RegionOn(7, {1}), RegionOn(8, {1})};
+  for (const KeyCodec& next : {KeyCodec::TxnV2(KeyspaceId(0)), KeyCodec::V2(KeyspaceId(0))}) {
+    const std::string border = next.ToRegionKey(next.ToRequestKey("m"));
+    state.regions[0].mutable_region()->set_end_key(border);
+    state.regions[1].mutable_region()->set_start_key(border);
+    EXPECT_EQ(BusyRegionsToJson(state, meters, spaces)[0]["hot"], border[0] == 'r');
+  }
+}
+
+TEST(LoadMeterTest, ErrorsFollowTheReleasedColumnsOfASample) {
+  LoadMeter meter;
+  inspection::v1::GetLoadResponse load = ReadsAt(1000, {0, 0, 0});
+  meter.OnReport(load);
+  EXPECT_TRUE(meter.hides_errors());
+  load.mutable_errors()->set_writes(10);
+  meter.OnReport(load);
+  load.set_uptime_ms(3000);
+  load.mutable_errors()->set_writes(410);
+  (*load.mutable_errors()->mutable_kinds())["not_leader"] = 400;
+  meter.OnReport(load);
+  EXPECT_FALSE(meter.hides_errors());
+  EXPECT_EQ(cli::DumpJson(SampleToJson(5, meter.LoadOf({}))), "[5,0,0,null,null,null,null,0,200]");
+  EXPECT_EQ(meter.errors().at("not_leader"), 200);
 }
 
 TEST(AdviceTest, EveryProblemHasACauseAndARemedy) {

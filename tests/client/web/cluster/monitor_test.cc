@@ -176,6 +176,32 @@ TEST_F(MonitorTest, ShowsAFailedStoreAndItsReturnWhileAnotherOneHangs) {
   EXPECT_EQ(servers_.hung.size(), 1u) << "calls to a store that hangs do not pile up";
 }
 
+TEST_F(MonitorTest, ShowsAnOutageAndItsEnd) {
+  steering_.silent_ms = {{2, 15'000}, {3, 15'000}};
+  Open(page_);
+  servers_.dead = {AddressOf(2), AddressOf(3)};
+  RunFor(milliseconds(500));
+  EXPECT_EQ(page_.state["outage"]["no_quorum"], json::array({1}));
+  EXPECT_EQ(page_.state["outage"]["ranges"][0]["text"], "all raw keys of keyspace DEFAULT");
+  servers_.dead.erase(AddressOf(2));
+  RunFor(milliseconds(500));
+  EXPECT_EQ(page_.state["outage"]["no_quorum"], json::array());
+}
+
+TEST_F(MonitorTest, KeepsTheSamplesOfEachStore) {
+  RunFor(seconds(600));
+  std::vector<absl::StatusOr<std::string>> answers;
+  for (const uint64_t store : {2, 9}) {
+    monitor_.GetSamples(store, [&](auto samples) { answers.push_back(std::move(samples)); });
+  }
+  RunFor(milliseconds(50));
+  ASSERT_EQ(answers.size(), 2u);
+  const json samples = json::parse(answers[0].value());
+  EXPECT_EQ(samples.size(), 61u);
+  EXPECT_EQ(samples[0][1], 100);
+  EXPECT_TRUE(absl::IsNotFound(answers[1].status()));
+}
+
 TEST_F(MonitorTest, ViewersDoNotAddToTheLoadAndWithoutThemItIsSmall) {
   const auto calls_in_a_minute = [this] {
     const int before = Calls();

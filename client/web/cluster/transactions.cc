@@ -1,0 +1,172 @@
+#include "client/web/cluster/transactions.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <iterator>
+#include <limits>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "client/toolkit/byte_text.h"
+#include "client/toolkit/gc_notes.h"
+#include "common/base/bytes.h"
+#include "common/pdclient/waiter.h"
+
+namespace flotilla::web {
+namespace {
+
+using client::LockRecord;
+using client::Timestamp;
+
+constexpr size_t kConcurrentScans = 8;
+constexpr env::Duration kLongestSurvey = std::chrono::seconds(3);
+constexpr size_t kMostFailures = 50;
+constexpr int kMostBarriers = 100;
+
+int64_t AgeMs(Timestamp timestamp, Timestamp now) {
+  return std::max<int64_t>(0, (client::UnixTimeOf(now) - client::UnixTimeOf(timestamp)).count());
+}
+
+std::string ShownKey(const std::string& key) { return cli::ShortenKey(cli::ToText(key)); }
+
+const char* KindText(client::WriteKind kind) {
+  constexpr const char* kNames[] = {"put", "delete", "lock", "rollback", "pessimistic"};
+  static_assert(std::size(kNames) == static_cast<size_t>(client::WriteKind::kPessimisticLock) + 1);
+  return kNames[static_cast<size_t>(kind)];
+}
+
+cli::Json TransactionToJson(const std::vector<const LockRecord*>& locks, Timestamp now) {
+  const LockRecord& first = *locks.front();
+  cli::Json json{{"start_ts", std::to_string(first.start_ts)},
+                 {"age_ms", AgeMs(first.start_ts, now)},
+                 {"locks", locks.size()},
+                 {"primary", ShownKey(first.primary)}};
+  // Only the TTL of the primary key is renewed.
+  for (const LockRecord* lock : locks) {
+    if (lock->key != lock->primary) continue;
+    json["expires_in_ms"] = lock->ttl.count() - AgeMs(lock->start_ts, now);
+  }
+  return json;
+}
+
+// Null if it is not set.
+cli::Json PointToJson(Timestamp point, Timestamp now) {
+  if (client::UnixTimeOf(point).count() == 0) return {};
+  return {{"ts", std::to_string(point)}, {"age_ms", AgeMs(point, now)}};
+}
+
+cli::Json BarriersToJson(const gc::v1::GetStatusResponse& status) {
+  cli::Json list = cli::Json::array();
+  for (int i = 0; i < std::min(status.barriers_size(), kMostBarriers); ++i) {
+    const pdpb::GCBarrierInfo& barrier = status.barriers(i);
+    cli::Json json{{"id", ShownKey(barrier.barrier_id())},
+                   {"caller", cli::BarrierCaller(status, barrier)},
+                   {"ts", std::to_string(barrier.barrier_ts())},
+                   {"age_ms", AgeMs(barrier.barrier_ts(), status.now())}};
+    if (barrier.ttl_seconds() != std::numeric_limits<int64_t>::max()) {
+      json["ttl_seconds"] = barrier.ttl_seconds();
+    }
+    list.push_back(std::move(json));
+  }
+  return list;
+}
+
+}  // namespace
+
+LockSurvey SurveyLocks(const std::vector<std::string>& borders, const LockScanner& scan,
+                       const env::Clock& clock) {
+  const auto keys_of = [&borders](size_t region) {
+    return KeyRange{region == 0 ? "" : borders[region - 1],
+                    region == borders.size() ? "" : borders[region]};
+  };
+  const env::Instant end = clock.Now() + kLongestSurvey;
+  LockSurvey survey;
+  // Scans that are still running when the survey is cut end by themselves.
+  std::deque<pdclient::Waiter<std::vector<LockRecord>>> scans;
+  for (size_t region = 0; region <= borders.size(); ++region) {
+    const bool is_late = clock.Now() >= end;
+    if ((is_late && scans.empty()) || survey.failures.size() == kMostFailures) {
+      survey.cut_at = keys_of(region).start;
+      break;
+    }
+    while (!is_late && scans.size() < kConcurrentScans && region + scans.size() <= borders.size()) {
+      const KeyRange keys = keys_of(region + scans.size());
+      scan(keys, LockSurvey::kMostLocks + 1 - survey.locks.size(), scans.emplace_back().callback());
+    }
+    absl::StatusOr<std::vector<LockRecord>> locks = scans.front().Wait();
+    scans.pop_front();
+    if (!locks.ok()) {
+      survey.failures.push_back({keys_of(region), std::string(FromAbsl(locks.status().message()))});
+      continue;
+    }
+    std::move(locks->begin(), locks->end(), std::back_inserter(survey.locks));
+    if (survey.locks.size() > LockSurvey::kMostLocks) {
+      survey.cut_at = survey.locks[LockSurvey::kMostLocks].key;
+      survey.locks.resize(LockSurvey::kMostLocks);
+      break;
+    }
+  }
+  return survey;
+}
+
+cli::Json LocksToJson(const LockSurvey& survey, Timestamp now) {
+  cli::Json json{{"now_ms", client::UnixTimeOf(now).count()},
+                 {"locks", cli::Json::array()},
+                 {"transactions", cli::Json::array()},
+                 {"failures", cli::Json::array()}};
+  std::map<Timestamp, std::vector<const LockRecord*>> by_transaction;
+  for (const LockRecord& lock : survey.locks) {
+    by_transaction[lock.start_ts].push_back(&lock);
+    json["locks"].push_back({{"key", ShownKey(lock.key)},
+                             {"start_ts", std::to_string(lock.start_ts)},
+                             {"age_ms", AgeMs(lock.start_ts, now)},
+                             {"kind", KindText(lock.kind)},
+                             {"primary", ShownKey(lock.primary)}});
+  }
+  for (const auto& [start_ts, locks] : by_transaction) {
+    json["transactions"].push_back(TransactionToJson(locks, now));
+  }
+  for (const auto& [keys, error] : survey.failures) {
+    json["failures"].push_back(
+        {{"from", ShownKey(keys.start)}, {"to", ShownKey(keys.end)}, {"error", error}});
+  }
+  if (survey.cut_at.has_value()) json["cut_at"] = ShownKey(*survey.cut_at);
+  return json;
+}
+
+cli::Json GcToJson(const gc::v1::GetStatusResponse& status, const cli::KeySpaces& spaces) {
+  cli::Json unresolved = cli::Json::array();
+  for (const gc::v1::Range& keys : status.unresolved()) {
+    for (const auto& range : spaces.RangesIn({keys.start_key(), keys.end_key()}, kMostFailures)) {
+      if (range.is_transactional) unresolved.push_back(range.ToText());
+    }
+  }
+  cli::Json collecting = cli::Json::array();
+  for (const gc::v1::GetStatusResponse::Store& store : status.collecting()) {
+    collecting.push_back({{"store", store.id()}, {"regions", store.regions_waiting()}});
+  }
+  cli::Json notes = cli::Json::array();
+  for (const cli::GcNote& note : cli::FindGcNotes(status)) {
+    notes.push_back({{"text", note.text}, {"needs_attention", note.needs_attention}});
+  }
+  return {{"supported", status.supported()},
+          {"automatic", status.automatic()},
+          {"yields", status.application().yields_for_ms() != 0},
+          {"notes", std::move(notes)},
+          {"has_txn_data", status.has_txn_data()},
+          {"retention_ms", status.retention_ms()},
+          {"lag_ms", status.lag_ms()},
+          {"txn_safe_point", PointToJson(status.txn_safe_point(), status.now())},
+          {"gc_safe_point", PointToJson(status.gc_safe_point(), status.now())},
+          {"collected_point", PointToJson(status.collected_point(), status.now())},
+          {"barriers", BarriersToJson(status)},
+          {"barrier_count", status.barriers_size()},
+          {"unresolved", std::move(unresolved)},
+          {"unresolved_count", status.unresolved_count()},
+          {"collecting", std::move(collecting)}};
+}
+
+}  // namespace flotilla::web

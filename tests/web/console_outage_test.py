@@ -1,0 +1,120 @@
+#!/usr/bin/env python3
+"""The console while two of three stores are down, and its charts and pages for stores and transactions."""
+import json
+import os
+import signal
+import subprocess
+import urllib.error
+import urllib.request
+
+import browser
+from console_cluster import Cluster
+from console_page import ClusterCase, model, screenshots
+
+MARKUP = "<img/src=x>"
+
+
+class OutageTest(ClusterCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(stores=3)
+        cls.addClassCleanup(cls.cluster.close)
+        cls.cluster.cli("region", "split", "g", "p")
+        cls.addClassCleanup(cls.cluster.load("--keys", "50", "--rate", "100", "--key-prefix", "load"))
+
+    def run_cli(self, *words):
+        return subprocess.run([*self.cluster.command, *map(str, words)], capture_output=True, text=True, check=False)
+
+    def test_charts_show_values_under_the_pointer_and_by_keyboard(self):
+        page = self.view("overview")
+        model(page, "model.samples.length > 2 && model.samples.some(([, reads]) => reads > 10)")
+        chart = "[aria-label=Throughput]"
+        self.assertEqual([len(page.texts(f"{chart} .{axis}-axis span")) for axis in "xy"], [5, 5])
+        page.mouse("mouseMoved", *page.center(f"{chart} .plot"))
+        self.assertRegex(page.wait_text(f"{chart} .tip", "Reads"), r"^\d\d:\d\d:\d\dReads [\d.]+/sWrites [\d.]+/s$")
+        page.mouse("mouseMoved", 0, 0)
+        page.until(lambda: not page.texts(".tip"), "the tip to go")
+        times = model(page, "model.samples.map(([time]) => new Date(time).toTimeString().slice(0, 8))")
+        page.eval("chart => document.querySelector(`${chart} .plot`).focus()", chart)
+        for key, time in (("Home", times[0]), ("ArrowRight", times[1])):
+            page.press(key)
+            page.wait_text(f"{chart} .tip", time)
+        screenshots(page, "chart")
+
+    def test_a_store_has_its_own_page(self):
+        store = self.cluster.cli("region", "key", "load")["leader_store"]
+        page = self.view("overview")
+        page.click(f"[aria-label=Stores] tr[data-key='{store}'] a")
+        page.wait_text("h1", f"Store {store}")
+        page.wait_text("[aria-label=Regions]", "DEFAULT")
+        page.wait_text("[aria-label='Latency at the stores'] .legends", " ms")
+        screenshots(page, "store")
+        page.goto(f"{self.cluster.web.url}#/store/999999")
+        page.wait_text("main", "There is no such store")
+
+    def test_locks_their_transaction_and_gc_are_shown_to_readers_only(self):
+        barrier = self.cluster.cli("gc", "barrier", "set", MARKUP)
+        txn = subprocess.Popen([*self.cluster.command, "txn"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True)
+        self.addCleanup(txn.communicate, "rollback\n")
+        print(f"begin pessimistic\nget '{MARKUP}' other --for-update", file=txn.stdin, flush=True)
+        page = self.view("overview")
+        locks = page.until(lambda: (found := self.cluster.cli("lock", "list")["locks"])[1:] and found, "two locks")
+        page.click("nav a", "Transactions")
+        page.wait_text("[aria-label='Transactions with locks']", str(locks[0]["transaction"]))
+        page.wait_text("[aria-label='Transactions with locks']", "running")
+        page.wait_text("[aria-label=Locks]", f"{MARKUP}pessimistic")
+        self.assertRegex(page.wait_text("[aria-label='GC barriers']", MARKUP), rf"127\.0\.0\.1.*{barrier['timestamp']}")
+        self.assertEqual(page.texts("main img"), [])
+        screenshots(page, "transactions")
+
+        tokens = self.cluster.directory / "tokens"
+        token = self.cluster.cli("web", "token", "create", "reader", "--role", "read", "--tokens", tokens)["token"]
+        guarded = self.cluster.serve("--tokens", str(tokens))
+        for path in ("api/locks", "api/gc", "api/stores/1/samples"):
+            with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
+                urllib.request.urlopen(guarded.url + path)
+        request = urllib.request.Request(guarded.url + "api/locks", headers={"Authorization": f"Bearer {token}"})
+        with urllib.request.urlopen(request) as response:
+            self.assertEqual(json.load(response)["locks"][0]["key"], MARKUP)
+
+    def test_without_a_quorum_every_view_says_which_data_is_unavailable(self):
+        page = self.view("overview")
+        page.allow("status of (503|504)")
+        page.wait_text("#health", "Healthy")
+        region, pids = self.cluster.cli("region", "key", "load"), self.cluster.stores()
+        survivor = region["leader_store"]
+        first, second = sorted(set(pids) - {survivor})
+        try:
+            os.kill(pids[first], signal.SIGKILL)
+            page.wait_text(".problem", "down or catching up")
+            self.assertEqual((page.text("[data-key=Health] strong"), page.text("#outage")), ("Degraded", ""))
+            self.assertIn("is unreachable", self.run_cli("region", "transfer-leader", region["id"], "--to", first).stderr)
+
+            os.kill(pids[second], signal.SIGKILL)
+            page.wait_text("[data-key=Health]", "Unavailable")
+            model(page, "model.samples.slice(-1).some((s) => s[1] + s[2] === 0 && s[5] === null && s[7] + s[8] > 0)")
+            status = json.loads(self.run_cli("status").stdout)
+            self.assertEqual((status["available"], status["unavailable"]["stores"]), (False, [first, second]))
+            for name, (selector, text) in {
+                "overview": ("[aria-label='Unavailable data']", "All transactional keys of keyspace DEFAULT"),
+                "ring": ("[aria-label=Regions] .badge.bad", "no quorum"),
+                "keys?q=load": (".outage", f"Region {region['id']} has no quorum"),
+                f"region/{region['id']}": (".outage", "neither read nor written"),
+                f"store/{survivor}": ("[data-key=Replicas]", "unavailable"),
+                "transactions": (".gaps", "did not answer"),
+                "scheduling": ("a.unavailable", str(region["id"])),
+                "settings": ("#health", "Unavailable"),
+            }.items():
+                page.goto(f"{self.cluster.web.url}#/{name}")
+                page.wait_text(selector, text)
+                self.assertRegex(page.text("#outage"), f"without a quorum. Down: store {first} .*store {second} .*"
+                                 "all raw keys of keyspace DEFAULT.*Restart the stores.*systemctl restart flotilla-store")
+                page.screenshot("outage-" + name.split("?")[0].split("/")[0])
+        finally:
+            self.cluster.up()
+        page.wait_text("#health", "Healthy")
+        self.assertEqual(page.text("#outage"), "")
+
+
+if __name__ == "__main__":
+    browser.main()
