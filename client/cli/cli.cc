@@ -8,9 +8,8 @@
 #include <memory>
 #include <sstream>
 
-#include "absl/strings/str_split.h"
 #include "client/cli/command.h"
-#include "client/cli/option_values.h"
+#include "client/cli/global_options.h"
 #include "common/base/bytes.h"
 
 namespace flotilla::cli {
@@ -50,73 +49,6 @@ void TakeGuardedArguments(CLI::App& app) {
   }
   for (CLI::App* const command : app.get_subcommands(nullptr)) TakeGuardedArguments(*command);
 }
-
-// The options of the whole program.
-struct GlobalOptions {
-  std::string pd;
-  std::string ca;
-  std::string cert;
-  std::string key;
-  std::string keyspace = "DEFAULT";
-  int api_version = 2;
-  bool transactional = false;
-  bool unary = false;
-  double timeout_seconds = 20;
-  bool json = false;
-  bool hex = false;
-  bool literal = false;
-  bool progress = false;
-
-  void Declare(CLI::App& app) {
-    app.add_option("--pd", pd,
-                   "Addresses of PD members, host:port[,host:port]; default: FLOTILLA_PD, else "
-                   "127.0.0.1:2379");
-    app.add_option(
-        "--tls-ca", ca,
-        "For TLS: PEM file of the authority of the servers' certificates; default: FLOTILLA_CA");
-    app.add_option("--tls-cert", cert,
-                   "For TLS: PEM file of your certificate; default: FLOTILLA_CERT");
-    app.add_option("--tls-key", key,
-                   "For TLS: PEM file of your certificate's private key; default: FLOTILLA_KEY");
-    app.add_option("--keyspace", keyspace, "Keyspace")->capture_default_str();
-    app.add_option("--api-version", api_version,
-                   "API version of the cluster: 1 for plain keys, 2 for keyspaces")
-        ->check(CLI::IsMember({1, 2}))
-        ->capture_default_str();
-    app.add_flag("--transactional", transactional,
-                 "Keys are transactional, not raw: those of region commands and placement rules, "
-                 "and with --api-version 1 those of a new cluster");
-    app.add_flag("--unary", unary, "Send one RPC per request instead of using batch streams");
-    TakeTime(app.add_option("--timeout", timeout_seconds,
-                            "Timeout of an operation; for scan, checksum and dump, of each region"),
-             0.001)
-        ->capture_default_str();
-    app.add_flag("--json", json, "Print JSON instead of text");
-    auto* digits = app.add_flag("--hex", hex, "Read and print keys and values in hexadecimal");
-    app.add_flag("--literal", literal, "Read and print keys and values literally, without escapes")
-        ->excludes(digits);
-    app.add_flag("--progress", progress, "Show progress even if standard error is not a terminal");
-  }
-
-  client::ClientOptions ToClientOptions(const CliEnvironment& environment) const {
-    const auto given = [&environment](const std::string& flag, const char* variable) {
-      return flag.empty() ? environment.get_variable(variable).value_or("") : flag;
-    };
-    client::ClientOptions options;
-    options.tls = {given(ca, "FLOTILLA_CA"), given(cert, "FLOTILLA_CERT"),
-                   given(key, "FLOTILLA_KEY")};
-    const std::string addresses = given(pd, "FLOTILLA_PD");
-    if (!addresses.empty()) {
-      options.pd_addresses = absl::StrSplit(addresses, ',', absl::SkipEmpty());
-    }
-    options.keyspace = keyspace;
-    options.api_version = api_version == 1 ? client::ApiVersion::kV1 : client::ApiVersion::kV2;
-    options.transport = unary ? client::Transport::kUnary : client::Transport::kBatch;
-    options.timeout = ToMillis(timeout_seconds);
-    options.connect_timeout = std::min(options.timeout, options.connect_timeout);
-    return options;
-  }
-};
 
 void DeclareAll(CommandTree& tree) {
   DeclareLocalClusterCommands(tree);
@@ -199,6 +131,8 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
     return OnParseError(app, error, console);
   }
   console.json = global.json;
+  // A line of a shell overrides the shell's own option.
+  if (app.count("--hex") > 0) global.literal = false;
   if (global.hex) console.form = ByteForm::kHex;
   if (global.literal) console.form = ByteForm::kLiteral;
   console.force_progress = global.progress;
@@ -210,16 +144,23 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
     console.err << app.help();
     return ExitCode::kUsage;
   }
+  if (const absl::Status status = global.Check(app); !status.ok()) {
+    return Print(console, Misuse(std::string(FromAbsl(status.message()))));
+  }
   const client::ClientOptions client_options = global.ToClientOptions(environment);
-  if (session == nullptr) session = environment.open_session(client_options);
+  // A line of a shell that names another keyspace or cluster cannot use the shell's session.
+  std::unique_ptr<Session> own_session;
+  std::unique_ptr<Session>& used =
+      session != nullptr && HasSessionOptions(app) ? own_session : session;
+  if (used == nullptr) used = environment.open_session(client_options);
   CommandContext context{console,
-                         *session,
+                         *used,
                          environment.clock,
                          client_options,
                          environment.open_session,
                          environment.processes,
                          [&](const std::vector<std::string>& line) {
-                           return RunCheckedLine(line, environment, global, session);
+                           return RunCheckedLine(line, environment, global, used);
                          },
                          global.transactional};
   return command->Run(context);

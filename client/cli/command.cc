@@ -23,6 +23,11 @@ constexpr env::Duration kAcquaintance = std::chrono::seconds(30);
 
 Result Misuse(std::string what) { return {{}, "", ExitCode::kUsage, std::move(what)}; }
 
+void NoteLimit(Result& result, uint64_t limit) {
+  result.json["more"] = true;
+  result.text += fmt::format("there are more than --limit {}\n", limit);
+}
+
 Result DescribeChanges(Json json, const std::string& subject, const std::vector<Change>& changes) {
   const auto or_nothing = [](const std::string& text) { return text.empty() ? "nothing" : text; };
   Json list = Json::array();

@@ -44,7 +44,7 @@ struct CommandContext {
   ProcessControl& processes;
   // Runs another command line in the same session; for the shell.
   std::function<ExitCode(const std::vector<std::string>&)> run;
-  // --transactional: the cluster, or the keys of region commands.
+  // --transactional. global_options.cc lists the global options that each command honours.
   bool transactional = false;
 
   absl::StatusOr<client::RegionAdmin*> regions() const {
@@ -74,6 +74,9 @@ ExitCode Print(const Console& console, const Result& result);
 
 // The command line is wrong, as `what` says.
 Result Misuse(std::string what);
+
+// Adds to `result` that --limit has cut its list.
+void NoteLimit(Result& result, uint64_t limit);
 
 struct Change {
   std::string name;

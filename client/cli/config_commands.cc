@@ -256,7 +256,9 @@ class SchedulerSetCommand final : public OneSchedulerCommand {
         return absl::NotFoundError(
             fmt::format("{} has no option {}; it has {}", scheduler.name(), name, known));
       }
-      full[it->second] = value;
+      if (!full.emplace(it->second, value).second) {
+        return absl::InvalidArgumentError(fmt::format("{} is given twice", it->second));
+      }
     }
     return full;
   }

@@ -43,10 +43,11 @@ Json TxnErrorToJson(const client::TxnError& error) {
                                     "lock_wait_timeout", "key_exists", "snapshot_too_old"};
   static_assert(std::size(kKinds) ==
                 static_cast<size_t>(client::TxnError::Kind::kSnapshotTooOld) + 1);
-  Json json{{"kind", kKinds[static_cast<size_t>(error.kind)]}, {"start_ts", error.start_ts}};
+  Json json{{"kind", kKinds[static_cast<size_t>(error.kind)]}};
+  AddUint64(json, "start_ts", error.start_ts);
   if (!error.key.empty()) AddBytes(json, "key", error.key);
-  if (error.other_start_ts != 0) json["other_start_ts"] = error.other_start_ts;
-  if (error.other_commit_ts != 0) json["other_commit_ts"] = error.other_commit_ts;
+  if (error.other_start_ts != 0) AddUint64(json, "other_start_ts", error.other_start_ts);
+  if (error.other_commit_ts != 0) AddUint64(json, "other_commit_ts", error.other_commit_ts);
   return json;
 }
 

@@ -2,6 +2,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <optional>
@@ -15,8 +16,11 @@
 #include "client/partitioning.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/table.h"
+#include "common/base/bytes.h"
 #include "common/base/key_group.h"
 #include "common/base/status_macros.h"
+#include "flotilla/client/scan_iterator.h"
+#include "flotilla/client/txn_client.h"
 
 namespace flotilla::cli {
 namespace {
@@ -27,6 +31,9 @@ constexpr char kRange[] = "range";
 constexpr char kHash[] = "hash";
 constexpr char kArcs[] = "arcs";
 constexpr char kReplicas[] = "replicas";
+
+// Transactional keys are counted by a scan, which must not delay the confirmation for long.
+constexpr uint64_t kMaxCountedTxnKeys = 100'000;
 
 std::string StateName(keyspacepb::KeyspaceState state) {
   if (!keyspacepb::KeyspaceState_IsValid(state)) return "unknown";
@@ -150,28 +157,30 @@ class KeyspaceDeleteCommand final : public ResultCommand {
       return absl::InvalidArgumentError(
           fmt::format("{} is the default keyspace and cannot be deleted", name_));
     }
-    ASSIGN_OR_RETURN(const uint64_t keys, CountKeys(context, *admin, keyspace));
-    ASSIGN_OR_RETURN(const uint64_t versions, EstimateVersions(*admin, keyspace));
-    std::string what = fmt::format("{} with {}", name_, Counted(keys, "key"));
-    if (versions > 0)
-      what += fmt::format(" and about {}", Counted(versions, "transactional version"));
+    client::ClientOptions options = context.client_options;
+    options.keyspace = name_;
+    // With --api-version 1 the session would count plain keys instead.
+    options.api_version = client::ApiVersion::kV2;
+    const std::unique_ptr<Session> session = context.open_session(options);
+    ASSIGN_OR_RETURN(const uint64_t keys, CountKeys(*session, *admin, keyspace));
+    Json json{{"name", name_}, {"id", keyspace.id()}, {"keys", keys}};
+    ASSIGN_OR_RETURN(const std::string txn_keys,
+                     DescribeTxnKeys(context.console, *session, *admin, keyspace, json));
+    const std::string what = fmt::format("{} with {}{}", name_, Counted(keys, "key"), txn_keys);
     RETURN_IF_ERROR(Confirm(context.console, yes_,
                             fmt::format("Keyspace {} will be deleted permanently.", what)));
     ASSIGN_OR_RETURN(const auto deleted, admin->DeleteKeyspace(name_));
     const bool waits = !patience_.is_none();
     if (waits) RETURN_IF_ERROR(AwaitPurge(context, *admin, deleted.version()));
-    return Result{
-        {{"name", name_}, {"id", keyspace.id()}, {"keys", keys}, {"done", waits}},
-        fmt::format("deleted keyspace {}{}\n", what, waits ? "" : "; stores are removing them")};
+    json["done"] = waits;
+    return Result{std::move(json), fmt::format("deleted keyspace {}{}\n", what,
+                                               waits ? "" : "; stores are removing them")};
   }
 
   // Counted by the stores, so that the user notices if this is the wrong keyspace.
-  absl::StatusOr<uint64_t> CountKeys(const CommandContext& context, client::Admin& admin,
-                                     const keyspacepb::KeyspaceMeta& keyspace) const {
-    client::ClientOptions options = context.client_options;
-    options.keyspace = name_;
-    const std::unique_ptr<Session> session = context.open_session(options);
-    const absl::StatusOr<client::RegionAdmin*> regions = session->regions();
+  static absl::StatusOr<uint64_t> CountKeys(Session& session, client::Admin& admin,
+                                            const keyspacepb::KeyspaceMeta& keyspace) {
+    const absl::StatusOr<client::RegionAdmin*> regions = session.regions();
     uint64_t keys = 0;
     if (absl::IsFailedPrecondition(regions.status())) {
       // The keyspace is not enabled, so no client can count its keys. PD has an estimate.
@@ -186,6 +195,39 @@ class KeyspaceDeleteCommand final : public ResultCommand {
                      (*regions)->Count({(*regions)->codec().WholeRange()}));
     for (const client::Checksum& count : counts) keys += count.keys;
     return keys;
+  }
+
+  // " and 3 transactional keys"; empty if there are none. Also adds them to `json`.
+  static absl::StatusOr<std::string> DescribeTxnKeys(const Console& console, Session& session,
+                                                     client::Admin& admin,
+                                                     const keyspacepb::KeyspaceMeta& keyspace,
+                                                     Json& json) {
+    const absl::StatusOr<client::KeyCodec> codec = client::CodecOf(keyspace);
+    if (codec.ok() && codec->is_hashed()) return "";
+    const absl::StatusOr<uint64_t> keys = CountTxnKeys(session);
+    if (keys.ok() && *keys <= kMaxCountedTxnKeys) {
+      json["transactional_keys"] = *keys;
+      return *keys == 0 ? "" : " and " + Counted(*keys, "transactional key");
+    }
+    ASSIGN_OR_RETURN(uint64_t versions, EstimateVersions(admin, keyspace));
+    versions = std::max(versions, keys.value_or(0));
+    json["approximate_transactional_versions"] = versions;
+    if (!keys.ok()) {
+      console.err << "flotilla: the transactional keys could not be counted: "
+                  << FromAbsl(keys.status().message()) << '\n';
+    }
+    return versions == 0 ? "" : " and about " + Counted(versions, "transactional version");
+  }
+
+  // Stops after kMaxCountedTxnKeys + 1. PD's estimate alone would miss recent writes.
+  static absl::StatusOr<uint64_t> CountTxnKeys(Session& session) {
+    ASSIGN_OR_RETURN(client::TxnClient* const client, session.transactions());
+    ASSIGN_OR_RETURN(const client::Snapshot snapshot, client->OpenSnapshot());
+    client::ScanIterator rows(snapshot, {}, {.limit = kMaxCountedTxnKeys + 1, .key_only = true});
+    uint64_t count = 0;
+    while (rows.Next()) ++count;
+    RETURN_IF_ERROR(rows.status());
+    return count;
   }
 
   // Of its transactional keys, as their regions last reported to PD.

@@ -17,6 +17,7 @@
 #include "client/cli/option_values.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/config/address.h"
 
 namespace flotilla::cli {
 namespace {
@@ -41,6 +42,35 @@ void DeclareData(CLI::App& app, std::string& data, const std::string& descriptio
     return text.empty() ? "it names no directory" : "";
   };
   app.add_option("--data", data, description)->required()->check(CLI::Validator(check, ""));
+}
+
+// --pd does not select the cluster, so it must not name another one than the directory holds.
+absl::Status CheckPdOption(const CLI::App& command, const CommandContext& context,
+                           const LocalCluster& cluster) {
+  if (command.get_parent()->count("--pd") == 0) return absl::OkStatus();
+  for (const std::string& text : context.client_options.pd_addresses) {
+    const auto address =
+        config::ParseAddress(text, {config::AddressUse::kConnect, config::kPdPort});
+    if (address.ok() && address->IsLoopback() && cluster.UsesPort(address->port))
+      return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(
+      fmt::format("--pd names another cluster than that of {}, whose PD is at {}; --data selects "
+                  "the cluster, and --port-base the ports of a new one",
+                  cluster.plan().directory, cluster.pd_address()));
+}
+
+// Servers keep the flags with which their cluster was created.
+absl::Status CheckKeptFlags(const char* option, const std::vector<std::string>& asked,
+                            const std::vector<std::string>& kept, const std::string& directory) {
+  for (const std::string& flag : asked) {
+    if (std::ranges::count(kept, flag) > 0) continue;
+    return absl::FailedPreconditionError(
+        fmt::format("{0} holds a cluster without {1}={2}; {1} is for a new one. Use `flotilla "
+                    "config set`, or edit the flags in {0}/cluster.json",
+                    directory, option, flag));
+  }
+  return absl::OkStatus();
 }
 
 auto CountRunning(const LocalCluster& cluster, LocalProcess::Kind kind) {
@@ -117,6 +147,7 @@ void WatchProcesses(CommandContext& context, LocalCluster& cluster, LocalWeb& we
 
 class UpCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
+    app_ = &app;
     stores_option_ = app.add_option("--stores", stores_,
                                     "Number of stores; if an existing cluster has fewer, stores "
                                     "are added, also while it is running")
@@ -135,7 +166,8 @@ class UpCommand final : public ResultCommand {
                    "Flag to pass to every flotilla-pd, such as --pd-flag=--x=1");
     app.add_option("--store-flag", store_flags_, "Flag to pass to every flotilla-store");
     app.add_option("--certs", certs_,
-                   "Directory of certificates made by `flotilla cert`; enables TLS");
+                   "Directory of certificates made by `flotilla cert`; enables TLS")
+        ->check(NotEmpty());
     TakeTime(app.add_option("--healthy-within", healthy_seconds_,
                             "Maximum time to wait for a healthy cluster; then the servers of a new "
                             "cluster are stopped, those of an existing one keep running"),
@@ -227,6 +259,7 @@ class UpCommand final : public ResultCommand {
       RETURN_IF_ERROR(CheckMayStop(context.processes, cluster->processes()));
     }
     RETURN_IF_ERROR(cluster.status());
+    RETURN_IF_ERROR(CheckPdOption(*app_, context, *cluster));
     RETURN_IF_ERROR(ClusterStarter::CheckPorts(context.processes,
                                                WithAllStores(*cluster, cluster->plan().stores)));
     return cluster;
@@ -262,7 +295,18 @@ class UpCommand final : public ResultCommand {
           "{} holds a cluster {}; --certs is for a new one", has.directory,
           has.certs.empty() ? "without TLS" : "whose certificates are in " + has.certs));
     }
-    return absl::OkStatus();
+    if (app_->count("--port-base") > 0 && asked.port_base != has.port_base) {
+      return absl::FailedPreconditionError(
+          fmt::format("{} holds a cluster with --port-base {}, not {}; its ports cannot be changed",
+                      has.directory, has.port_base, asked.port_base));
+    }
+    if (app_->get_parent()->count("--api-version") > 0 && asked.api_version != has.api_version) {
+      return absl::FailedPreconditionError(fmt::format(
+          "{} holds a cluster of API version {}, not {}; --api-version is for a new one",
+          has.directory, has.api_version, asked.api_version));
+    }
+    RETURN_IF_ERROR(CheckKeptFlags("--pd-flag", asked.pd_flags, has.pd_flags, has.directory));
+    return CheckKeptFlags("--store-flag", asked.store_flags, has.store_flags, has.directory);
   }
 
   Result Describe(const LocalCluster& cluster, const LocalWeb& web,
@@ -302,6 +346,7 @@ class UpCommand final : public ResultCommand {
   }
 
   bool is_new_ = false;  // The cluster.
+  const CLI::App* app_ = nullptr;
   CLI::Option* stores_option_ = nullptr;
   CLI::Option* pds_option_ = nullptr;
   int stores_ = 3;
@@ -321,6 +366,7 @@ class UpCommand final : public ResultCommand {
 
 class DownCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
+    app_ = &app;
     DeclareData(app, data_, "Directory of the cluster");
     TakeTime(app.add_option("--kill-after", kill_after_seconds_,
                             "Time after which processes that have not stopped are killed"),
@@ -330,11 +376,13 @@ class DownCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(LocalCluster cluster, LocalCluster::Load(Absolute(data_)));
+    RETURN_IF_ERROR(CheckPdOption(*app_, context, cluster));
     cluster.FindRunning(context.processes);
     RETURN_IF_ERROR(CheckMayStop(context.processes, cluster.processes()));
     return StopAll(context, cluster, ToMillis(kill_after_seconds_));
   }
 
+  const CLI::App* app_ = nullptr;
   std::string data_;
   double kill_after_seconds_ = 30;
 };

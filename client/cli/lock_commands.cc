@@ -46,7 +46,7 @@ std::string LockTimeText(int64_t ms) {
 Json LockToJson(const Console& console, const LockRecord& lock, Timestamp now) {
   Json json = Json::object();
   AddBytes(json, "key", lock.key, console.form);
-  json["transaction"] = lock.start_ts;
+  AddUint64(json, "transaction", lock.start_ts);
   json["age_ms"] = LockAgeMs(lock, now);
   json["ttl_ms"] = lock.ttl.count();
   json["kind"] = WriteKindName(lock.kind);
@@ -98,6 +98,12 @@ absl::StatusOr<std::vector<LockWaiter>> FindLockWaiters(CommandContext& context,
       silent.push_back(store.id());
       continue;
     }
+    if (static_cast<uint64_t>(response->waiters_size()) >= kMostWaiters) {
+      result.json["more"] = true;
+      context.console.err << fmt::format(
+          "flotilla: only the first {} waiters of store {} are listed\n", WithCommas(kMostWaiters),
+          store.id());
+    }
     for (const deadlock::WaitForEntry& entry : response->waiters()) {
       waiters.push_back({std::string(codec.ToUserKey(entry.key()).value_or(entry.key())),
                          entry.txn(), entry.wait_for_txn(), entry.wait_time(), store.id()});
@@ -118,10 +124,11 @@ void DescribeLockWaiters(const Console& console, const std::vector<LockWaiter>& 
   Json list = Json::array();
   Table table({"KEY", ">WAITER", ">HOLDER", ">WAITED", ">STORE"});
   for (const LockWaiter& one : waiters) {
-    Json json{{"transaction", one.waiter},
-              {"holder", one.holder},
-              {"waited_ms", one.waited_ms},
-              {"store", one.store}};
+    Json json = Json::object();
+    AddUint64(json, "transaction", one.waiter);
+    AddUint64(json, "holder", one.holder);
+    json["waited_ms"] = one.waited_ms;
+    json["store"] = one.store;
     AddBytes(json, "key", one.key, console.form);
     list.push_back(std::move(json));
     table.AddRow({console.Text(one.key), std::to_string(one.waiter), std::to_string(one.holder),
@@ -129,6 +136,18 @@ void DescribeLockWaiters(const Console& console, const std::vector<LockWaiter>& 
   }
   result.json["waiters"] = std::move(list);
   if (!waiters.empty()) result.text += "\n" + table.Take();
+}
+
+// Without it, a result about the default keyspace looks like one about the cluster.
+void NoteLockScope(const CommandContext& context, Result& result) {
+  const client::ClientOptions& options = context.client_options;
+  if (options.api_version == client::ApiVersion::kV1) return;
+  result.json["keyspace"] = options.keyspace;
+  if (context.console.json || options.keyspace != client::ClientOptions().keyspace) return;
+  context.console.err << fmt::format(
+      "flotilla: this covers keyspace {} only; --keyspace selects another, --api-version 1 plain "
+      "keys\n",
+      options.keyspace);
 }
 
 class LockListCommand final : public ResultCommand {
@@ -156,10 +175,8 @@ class LockListCommand final : public ResultCommand {
       result.json["locks"].push_back(LockToJson(console, lock, now));
     result.text = locks.empty() ? "there are no locks\n" : LockTable(console, locks, now);
     DescribeLockWaiters(console, waiters, result);
-    if (has_more) {
-      result.json["more"] = true;
-      result.text += fmt::format("there are more than --limit {}\n", limit_);
-    }
+    if (has_more) NoteLimit(result, limit_);
+    NoteLockScope(context, result);
     return result;
   }
 
@@ -190,7 +207,7 @@ absl::Status DescribeLockOwner(client::TxnClient& client, const LockRecord& lock
     if (version.kind == WriteKind::kRollback) {
       return describe("rolled_back", "was rolled back; resolving removes this lock");
     }
-    result.json["lock"]["commit_ts"] = version.commit_ts;
+    AddUint64(result.json["lock"], "commit_ts", version.commit_ts);
     return describe("committed", fmt::format("committed at {}; this lock is not resolved yet",
                                              version.commit_ts));
   }
@@ -265,8 +282,9 @@ class LockShowCommand final : public ResultCommand {
       const client::KeyVersion& version = versions[i];
       const std::string& value = version.value;
       const bool is_commit = version.kind != WriteKind::kRollback;
-      Json json{{"kind", WriteKindName(version.kind)}, {"transaction", version.start_ts}};
-      if (is_commit) json["commit_ts"] = version.commit_ts;
+      Json json{{"kind", WriteKindName(version.kind)}};
+      AddUint64(json, "transaction", version.start_ts);
+      if (is_commit) AddUint64(json, "commit_ts", version.commit_ts);
       if (version.kind == WriteKind::kPut) AddBytes(json, "value", value, console.form);
       list.push_back(std::move(json));
       table.AddRow(
@@ -290,8 +308,11 @@ class LockShowCommand final : public ResultCommand {
 
 class LockResolveCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
-    app.add_option("keys", keys_, "Keys whose locks are resolved");
+    app.add_option("keys", keys_, "Keys whose locks are resolved")->check(NotEmpty());
     range_.Declare(app);
+    // An empty bound would silently widen the range.
+    for (const char* bound : {"--start", "--end", "--prefix"})
+      app.get_option(bound)->check(NotEmpty());
     app.add_flag("--all", all_, "Resolve the locks of the whole keyspace");
     TakeNumberFrom(app.add_option("--transaction", transaction_,
                                   "Only the locks of this transaction, as in `flotilla lock list`"),
@@ -364,9 +385,10 @@ class LockResolveCommand final : public ResultCommand {
                                   : is_committed          ? "committed"
                                                           : "removed";
       running += resolution.is_resolved ? 0 : 1;
-      Json json{{"transaction", lock.start_ts}, {"outcome", outcome}};
+      Json json{{"outcome", outcome}};
+      AddUint64(json, "transaction", lock.start_ts);
       AddBytes(json, "key", lock.key, console.form);
-      if (is_committed) json["commit_ts"] = resolution.commit_ts;
+      if (is_committed) AddUint64(json, "commit_ts", resolution.commit_ts);
       list.push_back(std::move(json));
       table.AddRow({console.Text(lock.key), std::to_string(lock.start_ts), outcome});
       progress.Update(list.size(), list.size());
@@ -378,11 +400,14 @@ class LockResolveCommand final : public ResultCommand {
       result.code = ExitCode::kConflict;
       result.complaint = fmt::format("left {} of running transactions; --force rolls them back",
                                      Counted(running, "lock"));
-    } else if (locks.size() >= kMostLocks) {
-      result.code = ExitCode::kUnavailable;
-      result.complaint = fmt::format("stopped after {} locks; run it again for the rest",
-                                     WithCommas(locks.size()));
     }
+    if (locks.size() >= kMostLocks) {
+      result.json["more"] = true;
+      if (running == 0) result.code = ExitCode::kUnavailable;
+      result.complaint += fmt::format("{}stopped after {} locks; run it again for the rest",
+                                      running == 0 ? "" : "; ", WithCommas(locks.size()));
+    }
+    if (keys_.empty()) NoteLockScope(context, result);
     return result;
   }
 

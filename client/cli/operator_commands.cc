@@ -42,9 +42,14 @@ std::string AgeText(int64_t since_ms, int64_t now_ms) {
   return HumanSeconds(std::max<int64_t>(0, now_ms - since_ms) / 1000);
 }
 
+// 0: all regions.
+std::string OfRegion(uint64_t region) {
+  return region == 0 ? "" : fmt::format(" of region {}", region);
+}
+
 class OperatorListCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
-    app.add_option("--region", region_, "Only operators of this region");
+    TakeNumberFrom(app.add_option("--region", region_, "Only operators of this region"), 1);
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
@@ -58,10 +63,12 @@ class OperatorListCommand final : public ResultCommand {
                     op.priority(), AgeText(op.began_at_ms(), PdNow(context, found)),
                     ProgressText(op)});
     }
-    return Result{OperatorsToJson(found.running()),
-                  found.running().empty()
-                      ? "no operators are running; `flotilla scheduler why NAME` prints why\n"
-                      : table.Take()};
+    return Result{
+        OperatorsToJson(found.running()),
+        found.running().empty()
+            ? fmt::format("no operators{} are running; `flotilla scheduler why NAME` prints why\n",
+                          OfRegion(region_))
+            : table.Take()};
   }
 
   uint64_t region_ = 0;
@@ -69,7 +76,7 @@ class OperatorListCommand final : public ResultCommand {
 
 class OperatorHistoryCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
-    app.add_option("--region", region_, "Only operators of this region");
+    TakeNumberFrom(app.add_option("--region", region_, "Only operators of this region"), 1);
     TakeNumberFrom(app.add_option("--limit", limit_, "Maximum number of operators"), 1)
         ->capture_default_str();
   }
@@ -77,9 +84,11 @@ class OperatorHistoryCommand final : public ResultCommand {
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     GetOperatorsRequest request;
     request.set_region_id(region_);
-    request.set_history(limit_);
-    ASSIGN_OR_RETURN(const GetOperatorsResponse found,
-                     AskForOperators(context, std::move(request)));
+    // One extra operator shows whether there are more.
+    request.set_history(std::max(limit_, limit_ + 1));
+    ASSIGN_OR_RETURN(GetOperatorsResponse found, AskForOperators(context, std::move(request)));
+    const bool has_more = static_cast<uint32_t>(found.ended_size()) > limit_;
+    if (has_more) found.mutable_ended()->RemoveLast();
     Table table({">ID", ">REGION", "WHAT", ">ENDED", ">TOOK", "OUTCOME"});
     for (const Operator& op : found.ended()) {
       std::string outcome(StatusText(op.status()));
@@ -88,9 +97,13 @@ class OperatorHistoryCommand final : public ResultCommand {
                     AgeText(op.ended_at_ms(), PdNow(context, found)) + " ago",
                     AgeText(op.began_at_ms(), op.ended_at_ms()), std::move(outcome)});
     }
-    return Result{
-        OperatorsToJson(found.ended()),
-        found.ended().empty() ? "no operators have finished under this PD leader\n" : table.Take()};
+    Result result{OperatorsToJson(found.ended()), table.Take()};
+    if (found.ended().empty()) {
+      result.text =
+          fmt::format("no operators{} have finished under this PD leader\n", OfRegion(region_));
+    }
+    if (has_more) NoteLimit(result, limit_);
+    return result;
   }
 
   uint64_t region_ = 0;

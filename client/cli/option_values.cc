@@ -121,6 +121,13 @@ CLI::Option* TakeNumberFrom(CLI::Option* option, int least) {
   return option->check(CLI::Validator(check, ""));
 }
 
+CLI::Validator NotEmpty() {
+  const auto check = [](const std::string& text) -> std::string {
+    return text.empty() ? "the value is empty" : "";
+  };
+  return CLI::Validator(check, "");
+}
+
 void RangeArguments::Declare(CLI::App& app) {
   auto* start = app.add_option("--start", start_,
                                "First key of the range; default: the first key of the keyspace");

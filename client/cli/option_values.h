@@ -18,6 +18,7 @@
 namespace CLI {
 class App;
 class Option;
+class Validator;
 }  // namespace CLI
 
 namespace flotilla::cli {
@@ -48,6 +49,8 @@ CLI::Option* TakeTime(CLI::Option* option, double least, double most = 1e10,
 CLI::Option* TakeSize(CLI::Option* option, int64_t most);
 // The option takes a number from `least` on.
 CLI::Option* TakeNumberFrom(CLI::Option* option, int least);
+// Refuses an empty value. An unset shell variable yields one, and must not select the default.
+CLI::Validator NotEmpty();
 
 // Keys, ranges and values on the command line.
 //

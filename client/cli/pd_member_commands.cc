@@ -33,6 +33,13 @@ std::string RoleText(const MemberDetail& member) {
   }
 }
 
+Json MemberChangeToJson(const MemberDetail& detail, bool is_done) {
+  Json json{{"member", detail.member().name()}};
+  AddUint64(json, "id", detail.member().id());
+  json["done"] = is_done;
+  return json;
+}
+
 class PdMemberListCommand final : public ResultCommand {
   void Declare(CLI::App& app) override { app.footer(kHowToAdd); }
 
@@ -46,7 +53,6 @@ class PdMemberListCommand final : public ResultCommand {
       const auto& member = detail.member();
       const absl::Status health = context.session.probe().CheckHealth(member.address());
       list.push_back({{"name", member.name()},
-                      {"id", member.id()},
                       {"address", member.address()},
                       {"role", RoleText(detail)},
                       {"is_leader", detail.is_leader()},
@@ -54,6 +60,7 @@ class PdMemberListCommand final : public ResultCommand {
                       {"healthy", health.ok()},
                       {"answers_leader", detail.answers()},
                       {"lag_entries", detail.lag_entries()}});
+      AddUint64(list.back(), "id", member.id());
       const bool is_unheard = health.ok() && !detail.answers();
       table.AddRow({member.name(), std::to_string(member.id()), member.address(), RoleText(detail),
                     is_unheard ? "unreachable from the leader" : HealthText(health),
@@ -92,7 +99,7 @@ class PdMemberRemoveCommand final : public ResultCommand {
     RETURN_IF_ERROR(members.Remove(id));
     const bool waits = !patience_.is_none();
     if (waits) RETURN_IF_ERROR(AwaitGone(context, members, id, name));
-    return Result{{{"member", name}, {"id", id}, {"done", waits}},
+    return Result{MemberChangeToJson(detail, waits),
                   fmt::format("{} {} PD\n", name, waits ? "has left" : "is leaving")};
   }
 
@@ -127,7 +134,7 @@ class PdTransferLeaderCommand final : public ResultCommand {
     RETURN_IF_ERROR(members.TransferLeader(id));
     const bool waits = !patience_.is_none();
     if (waits) RETURN_IF_ERROR(AwaitLeader(context, members, id));
-    return Result{{{"member", detail.member().name()}, {"id", id}, {"done", waits}},
+    return Result{MemberChangeToJson(detail, waits),
                   fmt::format("{} {} PD\n", detail.member().name(), waits ? "leads" : "will lead")};
   }
 

@@ -229,11 +229,11 @@ Result Describe(const PdRecovery& recovery, bool is_applied) {
   for (const auto& keyspace : plan.keyspaces()) keyspaces.push_back(keyspace.name());
   Json json{{"member", plan.member().name()},
             {"address", recovery.best().address},
-            {"cluster_id", plan.cluster_id()},
             {"source", plan.source() == PlanResponse::DISK    ? "disk"
                        : plan.source() == PlanResponse::STORE ? "store"
                                                               : "arguments"},
             {"may_apply", plan.refusal().empty()}};
+  AddUint64(json, "cluster_id", plan.cluster_id());
   if (!plan.refusal().empty()) json["refusal"] = plan.refusal();
   json.update({{"given_up", std::move(given_up)},
                {"stores", std::move(stores)},
@@ -273,7 +273,13 @@ class PdRecoverCommand final : public ResultCommand {
     PdRecovery recovery(context, context.client_options.pd_addresses, request);
     RETURN_IF_ERROR(recovery.Look(patience));
     Result plan = Describe(recovery, /*is_applied=*/false);
-    const std::string& refusal = recovery.best().plan.refusal();
+    std::string refusal = recovery.best().plan.refusal();
+    const PlanResponse::Source source = recovery.best().plan.source();
+    if (refusal.empty() && !keyspaces_.empty() &&
+        (source == PlanResponse::DISK || source == PlanResponse::STORE)) {
+      refusal = "--keyspace does not apply: a copy of PD's metadata is left, and has the keyspaces";
+      plan.json.update({{"may_apply", false}, {"refusal", refusal}});
+    }
     if (!apply_) {
       plan.text += refusal.empty() ? "nothing was changed; --apply does it\n"
                                    : "--apply would be refused now: " + refusal + "\n";

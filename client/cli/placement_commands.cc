@@ -11,6 +11,7 @@
 #include "client/cli/placement_rule_text.h"
 #include "client/key_codec.h"
 #include "client/toolkit/table.h"
+#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_input.h"
 
@@ -73,12 +74,15 @@ class RuleListCommand final : public ResultCommand {
 
 class RuleSetCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
+    root_ = &app;
+    while (root_->get_parent() != nullptr) root_ = root_->get_parent();
     auto* id = app.add_option("id", id_, "Name of the rule within its group");
     app.add_option("--group", group_, "Group of the rule")->capture_default_str();
     app.add_option("--index", index_, "Position of the rule in its group");
     app.add_flag("--override", override_,
                  "Override the rules of the same group with a lower index");
-    app.add_option("--for", keyspace_, "Keyspace to which the rule applies; default: all keys");
+    app.add_option("--for", keyspace_, "Keyspace to which the rule applies; default: all keys")
+        ->check(NotEmpty());
     TakeNumberFrom(app.add_option("--count", count_, "Replicas"), 1)->capture_default_str();
     app.add_option("--role", role_, "Role of the replicas")
         ->check(CLI::IsMember({"voter", "leader", "follower", "learner"}))
@@ -90,27 +94,47 @@ class RuleSetCommand final : public ResultCommand {
         ->delimiter(',');
     app.add_option("--isolate", isolate_,
                    "The one of these labels whose value no two replicas may share");
-    app.add_option("--file", file_,
-                   "File of rules in JSON, as listed by `--json`; -: standard input")
-        ->type_name(kFileType)
-        ->excludes(id);
+    auto* file = app.add_option("--file", file_,
+                                "File of rules in JSON, as listed by `--json`; -: standard input")
+                     ->type_name(kFileType)
+                     ->check(NotEmpty())
+                     ->excludes(id);
+    // The file describes each rule completely.
+    file->excludes("--group", "--index", "--override", "--for", "--count", "--role", "--on",
+                   "--spread-over", "--isolate");
     AddExamples(app, {"placement rule set default --group pd --count 5 --spread-over zone host",
                       "placement rule set reports --for orders --role learner --on zone=east",
                       "placement rule set --file rules.json"});
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
+    const bool has_keyspaces = context.client_options.api_version == client::ApiVersion::kV2;
+    if (root_->count("--transactional") > 0 && has_keyspaces && keyspace_.empty()) {
+      return Misuse("--transactional needs --for: it selects the transactional keys of a keyspace");
+    }
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const std::vector<PlacementRule> rules, Rules(context, *admin));
     ASSIGN_OR_RETURN(const std::vector<PlacementRule> before, admin->steering().PlacementRules());
     Json list = Json::array();
     for (const PlacementRule& rule : rules) {
-      RETURN_IF_ERROR(admin->steering().SetPlacementRule(rule));
+      if (const absl::Status status = admin->steering().SetPlacementRule(rule); !status.ok()) {
+        if (list.empty()) return status;
+        return absl::Status(
+            status.code(), fmt::format("rule {}: {}; the command had set {} before", RuleName(rule),
+                                       FromAbsl(status.message()), Counted(list.size(), "rule")));
+      }
       list.push_back(RuleToJson(rule));
       // At once: the next one may fail.
       if (!context.console.json) context.console.out << Describe(rule, before);
     }
-    return Result{{{"rules", std::move(list)}}, ""};
+    Result result{{{"rules", std::move(list)}}, ""};
+    if (!keyspace_.empty() && !context.transactional && !context.console.json) {
+      result.complaint = fmt::format(
+          "the rule covers only the raw keys of {}; transactional keys need a rule with "
+          "--transactional",
+          keyspace_);
+    }
+    return result;
   }
 
   absl::StatusOr<std::vector<PlacementRule>> Rules(const CommandContext& context,
@@ -151,6 +175,7 @@ class RuleSetCommand final : public ResultCommand {
     return fmt::format("rule {} is new: {}\n", RuleName(rule), RuleText(rule));
   }
 
+  const CLI::App* root_ = nullptr;
   std::string id_;
   std::string group_ = kOwnGroup;
   int32_t index_ = 0;

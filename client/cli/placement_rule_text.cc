@@ -5,6 +5,7 @@
 #include <array>
 #include <limits>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <sstream>
 #include <utility>
 
@@ -172,11 +173,16 @@ absl::StatusOr<std::vector<PlacementRule>> ParseRules(std::string_view text) {
   }
   if (!json.is_array()) json = Json::array({std::move(json)});
   std::vector<PlacementRule> rules;
+  std::set<std::pair<std::string, std::string>> names;
   for (const Json& one : json) {
     absl::StatusOr<PlacementRule> rule = RuleFromJson(one);
     if (!rule.ok()) {
       return absl::InvalidArgumentError(
           fmt::format("rule {}: {}", rules.size() + 1, FromAbsl(rule.status().message())));
+    }
+    if (!names.emplace(rule->group(), rule->id()).second) {
+      return absl::InvalidArgumentError(fmt::format("rule {}: {}/{} is given twice",
+                                                    rules.size() + 1, rule->group(), rule->id()));
     }
     rules.push_back(*std::move(rule));
   }

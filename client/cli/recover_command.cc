@@ -304,12 +304,15 @@ class RecoverCommand final : public ResultCommand {
         ->delimiter(',')
         ->required();
     auto* plan = app.add_flag("--plan", plan_, "Only print the plan; the default");
-    app.add_flag("--apply", apply_,
-                 "Execute the plan: the stores are declared lost, and the regions continue on the "
-                 "remaining replicas")
-        ->excludes(plan);
+    auto* apply =
+        app.add_flag(
+               "--apply", apply_,
+               "Execute the plan: the stores are declared lost, and the regions continue on the "
+               "remaining replicas")
+            ->excludes(plan);
     app.add_flag("--create-empty", create_empty_,
-                 "With --apply: create empty regions where no replica is left");
+                 "With --apply: create empty regions where no replica is left")
+        ->needs(apply);
     app.add_flag("--yes", yes_, "Do not ask");
     TakeTime(app.add_option("--wait", wait_seconds_,
                             "Maximum duration; to continue after it, run the command again"),

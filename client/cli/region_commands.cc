@@ -1,4 +1,6 @@
 // `flotilla region`: how the key space is split into regions.
+#include <spdlog/fmt/fmt.h>
+
 #include <CLI/App.hpp>
 #include <algorithm>
 #include <map>
@@ -28,13 +30,26 @@ class ListCommand final : public Command {
     JsonList list(&context.console, "regions");
     const absl::Status status = List(context, list);
     if (!status.ok()) return list.Fail(status);
-    if (context.console.json) list.End(Json::object());
+    const Console& console = context.console;
+    if (console.json) {
+      Json rest = Json::object();
+      if (is_cut_) rest["more"] = true;
+      if (has_others_) rest["other_regions"] = true;
+      list.End(std::move(rest));
+      return ExitCode::kOk;
+    }
+    if (is_cut_) console.err << "flotilla: there are more regions than --limit " << limit_ << '\n';
+    if (has_others_) {
+      console.err << fmt::format(
+          "flotilla: only regions with {} keys of keyspace {} are listed; --all lists all\n",
+          context.transactional ? "transactional" : "raw", context.client_options.keyspace);
+    }
     return ExitCode::kOk;
   }
 
  private:
   // A page at a time, so that memory does not grow with the cluster.
-  absl::Status List(CommandContext& context, JsonList& list) const {
+  absl::Status List(CommandContext& context, JsonList& list) {
     const Console& console = context.console;
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
@@ -59,15 +74,23 @@ class ListCommand final : public Command {
       }
       if (!console.json) console.out << table.Take();
       RETURN_IF_ERROR(console.CheckOutput());
+      if (count == 0 && !page.empty()) has_others_ = !page.front().region().start_key().empty();
       count += page.size();
       rest.start = end;
-      has_more = page.size() == most && count != limit_ && !end.empty() && !rest.IsEmpty();
+      const bool is_at_end = end.empty() || rest.IsEmpty();
+      if (is_at_end && !end.empty()) has_others_ = true;
+      is_cut_ = limit_ != 0 && count == limit_ && !is_at_end;
+      has_more = page.size() == most && count != limit_ && !is_at_end;
     }
+    if (all_ || !codec.is_v2()) has_others_ = false;
     return absl::OkStatus();
   }
 
   bool all_ = false;
   size_t limit_ = 0;
+  // What List left out: regions beyond the limit, and regions outside of the keyspace.
+  bool is_cut_ = false;
+  bool has_others_ = false;
 };
 
 // The one region that a command found.

@@ -11,6 +11,7 @@
 
 #include "absl/algorithm/container.h"
 #include "client/cli/command.h"
+#include "client/cli/option_values.h"
 #include "client/cli/region_text.h"
 #include "common/base/status_macros.h"
 
@@ -347,7 +348,8 @@ class MoveCommand final : public SteerCommand {
 
 class MergeCommand final : public SteerCommand {
   void DeclareRest(CLI::App& app) override {
-    app.add_option("--into", into_, "Neighbour to merge into; default: the smaller one");
+    TakeNumberFrom(
+        app.add_option("--into", into_, "Neighbour to merge into; default: the smaller one"), 1);
     AddExamples(app, {"region merge 7", "region merge 7 --into 8"});
   }
   Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -168,6 +169,20 @@ class CheckCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const std::vector<uint64_t> ids, RegionIds(context));
     std::vector<CheckedRegion> regions;
     ProgressBar progress(context.console, context.clock, "regions", ids.size());
+    RETURN_IF_ERROR(CheckEach(context, ids, progress, regions));
+    if (all_) {
+      // A split since the listing has moved keys into a region that was not on it.
+      ASSIGN_OR_RETURN(std::vector<uint64_t> added, RegionIds(context));
+      const std::set<uint64_t> listed(ids.begin(), ids.end());
+      std::erase_if(added, [&listed](uint64_t id) { return listed.contains(id); });
+      RETURN_IF_ERROR(CheckEach(context, added, progress, regions));
+    }
+    progress.Finish(regions.size());
+    return Describe(regions);
+  }
+
+  absl::Status CheckEach(CommandContext& context, const std::vector<uint64_t>& ids,
+                         ProgressBar& progress, std::vector<CheckedRegion>& regions) const {
     for (const uint64_t id : ids) {
       const auto limit = ToMillis(wait_seconds_);
       CheckedRegion region{id, CheckRegion(context, RegionId(id), limit)};
@@ -180,8 +195,7 @@ class CheckCommand final : public ResultCommand {
       regions.push_back(std::move(region));
       progress.Update(regions.size(), regions.size());
     }
-    progress.Finish(regions.size());
-    return Describe(regions);
+    return absl::OkStatus();
   }
 
   absl::StatusOr<std::vector<uint64_t>> RegionIds(CommandContext& context) const {

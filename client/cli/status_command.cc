@@ -48,8 +48,8 @@ std::string_view Clip(std::string_view line, int columns) {
 // A text that is shown again and again: in place on a terminal, one below the other elsewhere.
 //
 // On a terminal each line is overwritten and its rest erased, so that nothing blinks as it would if
-// the screen were cleared. Rows that do not fit are left out: a terminal that scrolls could not be
-// overwritten.
+// the screen were cleared. Rows that do not fit are replaced by a notice: a terminal that scrolls
+// could not be overwritten.
 class LiveView {
  public:
   // Both must outlive the view.
@@ -69,6 +69,9 @@ class LiveView {
       frame += kHome;
       // The last row stays free: the cursor rests there.
       for (int row = 1; row < size.rows && !text.empty(); ++row) {
+        const size_t line_end = text.find('\n');
+        const bool is_last_line = line_end == text.npos || line_end + 1 == text.size();
+        if (row + 1 == size.rows && !is_last_line) text = "(more lines do not fit)";
         // A line that is too long wraps to the next row.
         const std::string_view part = Clip(text.substr(0, text.find('\n')), size.columns);
         text.remove_prefix(part.size());
@@ -95,11 +98,11 @@ Result DescribeMembers(const ClusterState& state) {
   Table table({"MEMBER", "ADDRESS", "ROLE", "HEALTH", "VERSION"});
   for (const auto& [member, address, release, is_leader, health] : state.members) {
     list.push_back({{"name", member.name()},
-                    {"id", member.member_id()},
                     {"address", address},
                     {"is_leader", is_leader},
                     {"version", member.binary_version()},
                     {"healthy", health.ok()}});
+    AddUint64(list.back(), "id", member.member_id());
     if (!release.empty()) list.back()["release"] = release;
     table.AddRow({member.name(), address, is_leader ? "leader" : "follower", HealthText(health),
                   VersionText(release, member.binary_version())});
@@ -171,8 +174,7 @@ Result DescribeCluster(const ClusterState& state, const Outage& outage) {
   const std::vector<std::string> problems = FindProblems(state);
   const std::vector<std::string> notes = FindNotes(state);
   auto [members, members_text, code, complaint] = DescribeMembers(state);
-  Json json{{"cluster_id", state.cluster_id},
-            {"healthy", problems.empty()},
+  Json json{{"healthy", problems.empty()},
             {"available", outage.regions() == 0},
             {"cluster_version", state.version},
             {"members", std::move(members)},
@@ -182,6 +184,7 @@ Result DescribeCluster(const ClusterState& state, const Outage& outage) {
             {"unavailable", OutageToJson(outage)},
             {"problems", problems},
             {"notes", notes}};
+  AddUint64(json, "cluster_id", state.cluster_id);
   std::string text = fmt::format(
       "cluster {}: {}, {}, {}, version {}\n\n{}\n{}\n", state.cluster_id,
       Counted(state.members.size(), "PD member"), Counted(state.stores.size(), "store"),
@@ -266,7 +269,11 @@ class AuditCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    ASSIGN_OR_RETURN(const std::vector<audit::v1::Entry> entries, admin->AuditLog(limit_));
+    // One extra entry shows whether there are more.
+    ASSIGN_OR_RETURN(std::vector<audit::v1::Entry> entries,
+                     admin->AuditLog(limit_ == 0 ? 0 : limit_ + 1));
+    const bool has_more = limit_ != 0 && entries.size() > limit_;
+    if (has_more) entries.resize(limit_);
     Json list = Json::array();
     Table table({"TIME (UTC)", "WHO", "FROM", "WHAT", "CHANGE"});
     for (const audit::v1::Entry& entry : entries) {
@@ -280,7 +287,9 @@ class AuditCommand final : public ResultCommand {
       table.AddRow({UtcText(entry.at_ms()), entry.who().empty() ? "(no TLS)" : entry.who(),
                     entry.address(), entry.action() + " " + entry.subject(), std::move(text)});
     }
-    return Result{{{"entries", std::move(list)}}, table.Take()};
+    Result result{{{"entries", std::move(list)}}, table.Take()};
+    if (has_more) NoteLimit(result, limit_);
+    return result;
   }
 
   size_t limit_ = 50;

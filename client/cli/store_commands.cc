@@ -159,6 +159,9 @@ class StoreWeightCommand final : public StoreUpdateCommand {
     if (!both_ && !data_ && !leaders_) {
       return absl::InvalidArgumentError("a weight is missing, such as `flotilla store weight 4 2`");
     }
+    if (both_ && data_ && leaders_) {
+      return absl::InvalidArgumentError("--data and --leaders override the weight: leave one out");
+    }
     if (both_ || data_) request.set_region_weight(data_ ? *data_ : *both_);
     if (both_ || leaders_) request.set_leader_weight(leaders_ ? *leaders_ : *both_);
     return absl::OkStatus();
@@ -189,6 +192,9 @@ class StoreLabelCommand final : public StoreUpdateCommand {
         return absl::InvalidArgumentError(
             fmt::format("--reset takes names; '{}' must come before it", name));
       }
+      if (labels.contains(name)) {
+        return absl::InvalidArgumentError(fmt::format("the label {} is both set and reset", name));
+      }
       request.add_reset_labels(name);
     }
     return absl::OkStatus();
@@ -216,6 +222,7 @@ class StoreRemoveCommand final : public OneStoreCommand {
     auto* cancel = app.add_flag("--cancel", cancel_, "Cancel the removal of a store");
     app.add_flag("--yes", yes_, "Do not ask")->excludes(cancel);
     patience_.Declare(app);
+    cancel->excludes("--wait", "--no-wait");
     AddExamples(app,
                 {"store remove 4", "store remove 4 --yes --no-wait", "store remove 4 --cancel"});
   }

@@ -36,6 +36,12 @@ void TxnArguments::Declare(CLI::App& app) {
       ->capture_default_str();
 }
 
+absl::Status TxnArguments::Check() const {
+  if (!causal_ || commit_mode_ != "2pc") return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "--causal does not apply to --commit-mode 2pc, which always gets its timestamp from PD");
+}
+
 client::TxnOptions TxnArguments::Read() const {
   client::TxnOptions options;
   if (pessimistic_) options.mode = client::TxnMode::kPessimistic;

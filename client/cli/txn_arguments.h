@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/status/status.h"
 #include "flotilla/client/txn_types.h"
 
 namespace CLI {
@@ -19,7 +20,11 @@ std::string_view CommitModeName(client::CommitMode mode);
 class TxnArguments {
  public:
   void Declare(CLI::App& app);
+  // InvalidArgument: one option cancels the effect of another.
+  absl::Status Check() const;
   client::TxnOptions Read() const;
+  // Whether an option is set that only affects transactions that write.
+  bool has_write_options() const { return pessimistic_ || causal_ || commit_mode_ != "auto"; }
 
   bool operator==(const TxnArguments&) const = default;
 

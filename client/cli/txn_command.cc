@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "client/cli/command.h"
+#include "client/cli/option_values.h"
 #include "client/cli/terminal_lines.h"
 #include "client/cli/txn_arguments.h"
 #include "client/cli/txn_script.h"
@@ -153,14 +154,14 @@ class StatementRunner {
       commit.start_ts = snapshot_->timestamp();
     }
     Json item = Item("commit");
-    item["start_ts"] = commit.start_ts;
+    AddUint64(item, "start_ts", commit.start_ts);
     if (commit.commit_ts == 0) {
       Emit(std::move(item), fmt::format("read at {}, nothing to commit\n", commit.start_ts));
       return absl::OkStatus();
     }
     ++commits_;
     const std::string mode(CommitModeName(commit.mode));
-    item["commit_ts"] = commit.commit_ts;
+    AddUint64(item, "commit_ts", commit.commit_ts);
     item["mode"] = mode;
     Emit(std::move(item), fmt::format("committed at {} ({})\n", commit.commit_ts, mode));
     return absl::OkStatus();
@@ -248,7 +249,8 @@ class TxnCommand final : public Command {
  public:
   void Declare(CLI::App& app) override {
     app.add_option("file", file_, "Script; - or none: standard input, interactive on a terminal")
-        ->type_name(kFileType);
+        ->type_name(kFileType)
+        ->check(NotEmpty());
     arguments_.Declare(app);
     app.add_flag("--check", check_, "Only check the script; needs no cluster");
     app.footer("Statements, one a line; a script without begin is one transaction:\n" +
@@ -259,6 +261,9 @@ class TxnCommand final : public Command {
 
   ExitCode Run(CommandContext& context) override {
     const Console& console = context.console;
+    if (const absl::Status status = arguments_.Check(); !status.ok()) {
+      return Print(console, Misuse(std::string(FromAbsl(status.message()))));
+    }
     if (file_.empty() && console.in_is_terminal && !check_) return Interact(context);
     const absl::StatusOr<std::vector<Statement>> script = ReadScript(console);
     if (!script.ok()) return console.Fail(script.status());

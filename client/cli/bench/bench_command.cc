@@ -14,7 +14,6 @@
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/env/thread_scheduler.h"
-#include "flotilla/client/prefix_range.h"
 
 namespace flotilla::cli {
 namespace {
@@ -51,6 +50,7 @@ constexpr env::Duration kLeastInterval = std::chrono::milliseconds(10);
 
 class BenchCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
+    app_ = &app;
     std::vector<std::string> names = WorkloadNames();
     for (const char* name : {"a", "b", "c", "d", "e", "f"}) names.push_back(name);
     app.add_option("--workload", workload_,
@@ -72,8 +72,10 @@ class BenchCommand final : public ResultCommand {
         ->check(CLI::Range(1, 65536))
         ->capture_default_str();
     app.add_option("--duration", duration_, "Duration of the measurement")->capture_default_str();
-    app.add_option("--count", options_.operations,
-                   "Number of operations to measure, instead of --duration");
+    TakeNumberFrom(app.add_option("--count", options_.operations,
+                                  "Number of operations to measure, instead of --duration"),
+                   1)
+        ->excludes("--duration");
     app.add_option("--warm-up", warm_up_, "Duration of the warm-up before the measurement")
         ->capture_default_str();
     app.add_option("--interval", interval_,
@@ -112,12 +114,19 @@ class BenchCommand final : public ResultCommand {
     const std::unique_ptr<Session> session = context.open_session(client_options);
     ASSIGN_OR_RETURN(const std::unique_ptr<BenchClient> client, OpenClient(*session));
     client->SetLoading(options_.workload.is_load);
-    const bool is_deleted = !keep_ && !options_.workload.is_load && HasNoKeys(*client);
+    const bool cleans_up = !keep_ && !options_.workload.is_load;
+    const bool is_deleted = cleans_up && HasNoKeys(*client);
     uint64_t written_keys = options_.keys;
     const absl::StatusOr<ExitCode> code = Measure(context, client_options, *client, written_keys);
-    if (is_deleted) DeleteKeys(console, *client, written_keys);
+    const bool is_clean = !is_deleted || DeleteKeys(console, *client, written_keys);
     if (!code.ok()) return code.status();
-    return Result{{}, "", *code};
+    if (cleans_up && !is_deleted && !console.json) {
+      console.err << fmt::format(
+          "flotilla: the keys that begin with {} were kept: their range was not known to be empty "
+          "before the run\n",
+          options_.key_prefix);
+    }
+    return Result{{}, "", is_clean || *code != ExitCode::kOk ? *code : ExitCode::kFailed};
   }
 
   absl::StatusOr<std::unique_ptr<BenchClient>> OpenClient(Session& session) {
@@ -148,6 +157,7 @@ class BenchCommand final : public ResultCommand {
     const BenchResult result = runner.Run();
     written_keys = result.keys;
     Result report = Describe(client_options, result);
+    if (result.not_found > 0) report.text += Counted(result.not_found, "read") + " found no key\n";
     if (is_transactional_) DescribeCommits(result, report);
     const absl::Status verified = client.Verify(report.json, report.text);
     Print(console, report);
@@ -168,6 +178,7 @@ class BenchCommand final : public ResultCommand {
     options_.workload = *workload;
     is_transactional_ = transactional || workload->NeedsTransactions();
     RETURN_IF_ERROR(txn_.Check(options_, is_transactional_));
+    RETURN_IF_ERROR(CheckOptionsApply());
     if (distribution_ == "uniform") options_.workload.distribution = KeyDistribution::kUniform;
     if (distribution_ == "zipfian") options_.workload.distribution = KeyDistribution::kZipfian;
     if (distribution_ == "latest") options_.workload.distribution = KeyDistribution::kLatest;
@@ -181,26 +192,50 @@ class BenchCommand final : public ResultCommand {
     return absl::OkStatus();
   }
 
+  absl::Status CheckOptionsApply() const {
+    const Workload& workload = options_.workload;
+    for (const char* option : {"--duration", "--warm-up", "--distribution", "--no-load"}) {
+      if (!workload.is_load || app_->count(option) == 0) continue;
+      return absl::InvalidArgumentError(fmt::format(
+          "{} does not apply to the workload load, which writes each key in order and ends",
+          option));
+    }
+    if (options_.versions != 1 && !workload.is_load && (no_load_ || !workload.NeedsKeys())) {
+      return absl::InvalidArgumentError(
+          "--versions applies to the load of the keys, and this run loads none");
+    }
+    if (transport_ == "batch" && app_->get_parent()->count("--unary") > 0) {
+      return absl::InvalidArgumentError("--unary contradicts --transport batch");
+    }
+    return absl::OkStatus();
+  }
+
   // False if the scan fails, so that keys that may belong to the user are not deleted.
   bool HasNoKeys(BenchClient& client) const {
-    return client.IsEmpty(KeysUpTo(options_.keys)).value_or(false);
+    // Inserts go beyond --keys.
+    const uint64_t keys = options_.workload.insert > 0 ? UINT64_MAX : options_.keys;
+    return client.IsEmpty(KeysUpTo(keys)).value_or(false);
   }
-  void DeleteKeys(const Console& console, BenchClient& client, uint64_t keys) const {
+  bool DeleteKeys(const Console& console, BenchClient& client, uint64_t keys) const {
     const absl::Status deleted = client.DeleteRange(KeysUpTo(keys));
-    if (deleted.ok()) return;
+    if (deleted.ok()) return true;
     console.err << fmt::format("flotilla: keys that begin with {} were not deleted: {}\n",
                                options_.key_prefix, FromAbsl(deleted.message()));
+    return false;
   }
   // From the first one on.
   client::Range KeysUpTo(uint64_t keys) const {
-    return {BenchKey(options_.key_prefix, 0), BenchKey(options_.key_prefix, keys)};
+    const std::string& prefix = options_.key_prefix;
+    // Longer numbers do not sort by value. The colon follows the digits.
+    constexpr uint64_t kPaddedNumbers = 1'000'000'000'000;
+    return {BenchKey(prefix, 0), keys < kPaddedNumbers ? BenchKey(prefix, keys) : prefix + ":"};
   }
 
   // Reads of keys that are not there would measure something else.
   absl::Status LoadIfNeeded(CommandContext& context, BenchClient& client,
                             client::Executor& executor, const env::Random& random) {
     if (!options_.workload.NeedsKeys() || no_load_) return absl::OkStatus();
-    ASSIGN_OR_RETURN(const uint64_t there, client.Count(client::PrefixRange(options_.key_prefix)));
+    ASSIGN_OR_RETURN(const uint64_t there, client.Count(KeysUpTo(options_.keys)));
     if (there >= options_.keys && options_.versions == 1) return absl::OkStatus();
     BenchOptions load = options_;
     load.workload = *FindWorkload("load");
@@ -215,7 +250,8 @@ class BenchCommand final : public ResultCommand {
     client.SetLoading(false);
     if (!context.console.json) {
       context.console.out << fmt::format("wrote {} keys first, in {:.1f} s\n",
-                                         WithCommas(options_.keys), result.seconds);
+                                         WithCommas(result.Sum().latency.count() / load.versions),
+                                         result.seconds);
     }
     return result.first_error;
   }
@@ -292,6 +328,7 @@ class BenchCommand final : public ResultCommand {
     return seconds <= 0 ? 0 : static_cast<uint64_t>(static_cast<double>(count) / seconds);
   }
 
+  const CLI::App* app_ = nullptr;
   BenchOptions options_;
   TxnBenchArguments txn_;
   bool is_transactional_ = false;

@@ -69,7 +69,6 @@ class BenchRunner::Slot final : public BenchCall {
     if (runner_.options_.rate > 0 && wait > env::Duration::zero()) {
       runner_.executor_->PostAfter(wait, [this] { Begin(); });
     } else {
-      if (runner_.options_.rate <= 0) begin_ = runner_.clock_->Now();
       Begin();
     }
     return true;
@@ -185,14 +184,18 @@ bool BenchRunner::TakeTurn(env::Instant& due) {
   if (is_stopped_.load()) return false;
   const uint64_t turn = turns_.fetch_add(1);
   if (options_.workload.is_load && turn / options_.versions >= options_.keys) return false;
-  if (options_.operations > 0 && turn >= options_.operations) return false;
   const bool is_timed = options_.operations == 0 && !options_.workload.is_load;
-  due = start_;
+  const env::Instant now = clock_->Now();
+  due = now;
   if (options_.rate > 0) {
-    due += env::Duration(static_cast<int64_t>(static_cast<double>(turn) / options_.rate * 1e9));
+    due = start_ +
+          env::Duration(static_cast<int64_t>(static_cast<double>(turn) / options_.rate * 1e9));
+  }
+  if (options_.operations > 0) {
+    return due < measure_from_ || measured_turns_.fetch_add(1) < options_.operations;
   }
   const env::Instant end = measure_from_ + options_.duration;
-  return !is_timed || (clock_->Now() < end && due < end);
+  return !is_timed || (now < end && due < end);
 }
 
 std::string_view BenchRunner::NextValue(Slot& slot) {
@@ -204,7 +207,8 @@ void BenchRunner::Record(BenchOperation operation, env::Instant begin, const abs
                          const BenchCall::Counts& counts) {
   const env::Instant now = clock_->Now();
   MutexLock lock(mutex_);
-  if (now < measure_from_) return;
+  // A counted run measures exactly the operations that TakeTurn has counted.
+  if ((options_.operations > 0 ? begin : now) < measure_from_) return;
   last_answer_ = std::max(last_answer_, now);
   for (BenchResult::PerOperation* part :
        {&result_.operations[static_cast<size_t>(operation)], &interval_}) {

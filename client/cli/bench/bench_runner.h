@@ -113,6 +113,8 @@ class BenchRunner {
   env::Instant start_;
   env::Instant measure_from_;
   std::atomic<uint64_t> turns_{0};
+  // Those after the warm-up.
+  std::atomic<uint64_t> measured_turns_{0};
   std::atomic<uint64_t> existing_keys_{0};
   std::atomic<bool> is_stopped_{false};
 

@@ -232,10 +232,18 @@ absl::Status TxnBenchArguments::Check(const BenchOptions& bench, bool is_transac
   if (latest_ && bench.workload.NeedsTransactions()) {
     return absl::InvalidArgumentError("--latest does not apply to the workloads bank and snapshot");
   }
+  const Workload& workload = bench.workload;
+  if (latest_ && workload.read == 0) {
+    return absl::InvalidArgumentError("--latest needs a workload that reads single keys");
+  }
+  if (txn_.has_write_options() && workload.read + workload.scan == 100) {
+    return absl::InvalidArgumentError(
+        "--pessimistic, --commit-mode and --causal need a workload that writes");
+  }
   if (bench.workload.transfer > 0 && bench.keys < 2) {
     return absl::InvalidArgumentError("the workload bank needs --keys 2 or more");
   }
-  return absl::OkStatus();
+  return txn_.Check();
 }
 
 TxnBenchOptions TxnBenchArguments::Read(const BenchOptions& bench) const {

@@ -3,7 +3,10 @@
 #include <gtest/gtest.h>
 #include <signal.h>
 
+#include <algorithm>
 #include <fstream>
+
+#include "tests/support/large_numbers.h"
 
 namespace flotilla::cli::testing {
 
@@ -180,6 +183,10 @@ CliResult CliHarness::Run(const std::vector<std::string>& arguments, const std::
                                      return it->second;
                                    }};
   const ExitCode code = RunCli(arguments, environment);
+  // Every test of a command thereby checks that its JSON survives JavaScript and jq.
+  if (std::ranges::count(arguments, "--json") > 0) {
+    EXPECT_EQ(test::NumbersWithoutStrings(out.str()), std::vector<std::string>()) << out.str();
+  }
   return {code, out.str(), err.str()};
 }
 

@@ -5,6 +5,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "tests/support/large_numbers.h"
+
 namespace flotilla::cli {
 namespace {
 
@@ -78,6 +80,13 @@ TEST(JsonTest, AddsAStringNextToALargeNumber) {
   Json json;
   AddUint64(json, "ts", 9007199254740993);
   EXPECT_EQ(DumpJson(json), R"({"ts":9007199254740993,"ts_str":"9007199254740993"})");
+}
+
+TEST(JsonTest, TheHarnessFindsLargeNumbersWithoutStrings) {
+  EXPECT_THAT(test::NumbersWithoutStrings(
+                  R"({"a":9007199254740993,"b":9007199254740993,"b_str":"9007199254740993",)"
+                  R"("read_ts":7,"n":7,"text":"\"c\":9007199254740993"})"),
+              ::testing::ElementsAre("a", "read_ts"));
 }
 
 }  // namespace

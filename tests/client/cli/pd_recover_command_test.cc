@@ -127,6 +127,13 @@ TEST_F(PdRecoverCommandTest, WithoutAMemberItSaysWhatToStart) {
   EXPECT_THAT(result.err, HasSubstr("start one with an empty data directory"));
 }
 
+TEST_F(PdRecoverCommandTest, KeyspacesAreRefusedIfTheMetadataAreLeft) {
+  Add("pd-1", 7);
+  EXPECT_THAT(Run({"--keyspace", "4=users", "--apply", "--yes"}).err,
+              HasSubstr("--keyspace does not apply"));
+  EXPECT_TRUE(cli_.probe().pd_applied.empty());
+}
+
 TEST_F(PdRecoverCommandTest, WhatPeopleSayOfAPdWithoutACopy) {
   Add("pd-1", 0);
   // The test's clock begins in 1970.

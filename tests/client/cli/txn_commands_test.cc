@@ -197,6 +197,26 @@ TEST_F(TxnCliTest, LockListShowsHoldersAndWaiters) {
   EXPECT_THAT(result.err, HasSubstr("no answer from store 2"));
 }
 
+TEST_F(TxnCliTest, TimestampsAreAlsoStrings) {
+  const Json commit = RunJson({"txn"}, ExitCode::kOk, "put a 1").at("results").at(0);
+  EXPECT_EQ(commit.value("commit_ts_str", ""), commit.at("commit_ts").dump());
+  const client::Transaction holder = Holding({"a"});
+  const Json lock = RunJson({"lock", "list"}).at("locks").at(0);
+  EXPECT_EQ(lock.value("transaction_str", ""), std::to_string(holder.start_ts()));
+}
+
+TEST_F(TxnCliTest, LockCommandsNameTheKeyspaceThatTheyCover) {
+  EXPECT_THAT(Run({"lock", "list"}).err, HasSubstr("covers keyspace DEFAULT only"));
+  EXPECT_EQ(RunJson({"lock", "resolve", "--all"}).value("keyspace", ""), "DEFAULT");
+}
+
+TEST_F(TxnCliTest, KeyspaceDeleteCountsTransactionalKeys) {
+  Given({"a", "x"}, "v");
+  Run({"keyspace", "create", "mine"});
+  EXPECT_THAT(Run({"keyspace", "delete", "mine"}).err,
+              HasSubstr("with 0 keys and 2 transactional keys"));
+}
+
 TEST_F(TxnCliTest, AnExpiredLockIsShownUnchangedAndResolvedWithoutForce) {
   Given({"x"}, "old");
   CrashInCommit(Loss::kRequest);

@@ -1,0 +1,212 @@
+#include "client/cli/global_options.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <CLI/App.hpp>
+#include <algorithm>
+#include <string_view>
+
+#include "absl/strings/str_split.h"
+#include "client/cli/option_values.h"
+
+namespace flotilla::cli {
+namespace {
+
+// Kinds of global options, as bits.
+constexpr unsigned kAddress = 1;
+constexpr unsigned kProtocol = 2;
+constexpr unsigned kKeyspace = 4;
+constexpr unsigned kTxnKeys = 8;
+constexpr unsigned kBytes = 16;
+constexpr unsigned kProgress = 32;
+constexpr unsigned kJson = 64;
+
+// Commands that reach no cluster still take its address and certificate, because aliases and
+// scripts put those before every command, as FLOTILLA_PD and FLOTILLA_CA do.
+constexpr unsigned kLocal = kAddress | kJson;
+constexpr unsigned kCluster = kLocal | kProtocol;
+constexpr unsigned kKeys = kCluster | kKeyspace | kTxnKeys | kBytes;
+
+struct OptionKind {
+  const char* name;
+  unsigned kind;
+  // Of a command that does not honour it.
+  const char* reason;
+};
+
+constexpr char kNoRequests[] = "it sends no requests to a cluster";
+constexpr char kNoKeys[] = "it does not convert keys or values";
+
+constexpr OptionKind kOptionKinds[] = {
+    {"--pd", kAddress, kNoRequests},
+    {"--tls-ca", kAddress, kNoRequests},
+    {"--tls-cert", kAddress, kNoRequests},
+    {"--tls-key", kAddress, kNoRequests},
+    {"--api-version", kProtocol, kNoRequests},
+    {"--unary", kProtocol, kNoRequests},
+    {"--timeout", kProtocol, kNoRequests},
+    {"--keyspace", kKeyspace, "it is not limited to one keyspace"},
+    {"--transactional", kTxnKeys, "it does not choose between raw and transactional keys"},
+    {"--hex", kBytes, kNoKeys},
+    {"--literal", kBytes, kNoKeys},
+    {"--progress", kProgress, "it shows no progress"},
+    {"--json", kJson, "it has no JSON output"},
+};
+
+struct CommandScope {
+  // A command or a group of them. The longest match counts; without one, all options are refused.
+  std::string_view path;
+  unsigned honours;
+  // Replaces the usual reason to refuse --keyspace.
+  const char* keyspace_reason = nullptr;
+};
+
+constexpr char kNamedKeyspace[] = "its argument names the keyspace";
+
+constexpr CommandScope kCommandScopes[] = {
+    {"audit", kCluster},
+    {"bench", kCluster | kKeyspace | kTxnKeys},
+    {"cert", kLocal},
+    {"completion", kAddress},
+    {"config", kCluster},
+    {"down", kLocal},
+    {"gc", kCluster | kTxnKeys},
+    {"gc run", kCluster | kTxnKeys | kBytes | kProgress},
+    {"gc status", kCluster | kTxnKeys | kBytes},
+    {"keyspace", kCluster},
+    {"keyspace create", kCluster | kBytes, kNamedKeyspace},
+    {"keyspace delete", kCluster | kProgress, kNamedKeyspace},
+    {"kv", kKeys},
+    {"kv dump", kKeys | kProgress},
+    {"kv load", kKeys | kProgress},
+    {"kv shell", kKeys | kProgress},
+    {"lock", kKeys},
+    {"lock resolve", kKeys | kProgress},
+    {"operator", kCluster},
+    {"pd", kCluster},
+    {"pd member remove", kCluster | kProgress},
+    {"pd recover", kCluster | kProgress, "its own --keyspace ID=NAME belongs after `recover`"},
+    {"placement", kCluster},
+    {"placement rule set", kCluster | kTxnKeys, "--for names the keyspace of a rule"},
+    {"recover", kCluster | kBytes | kProgress},
+    {"region", kCluster | kProgress},
+    {"region key", kKeys},
+    {"region list", kKeys},
+    {"region repair", kCluster},
+    {"region show", kKeys},
+    {"region split", kKeys},
+    {"ring", kCluster, kNamedKeyspace},
+    {"scheduler", kCluster},
+    {"status", kCluster},
+    {"store", kCluster},
+    {"store remove", kCluster | kProgress},
+    {"txn", kKeys},
+    {"up", kCluster | kTxnKeys},
+    {"web", kCluster | kKeyspace},
+    {"web token", kLocal},
+};
+
+CommandScope ScopeOf(const std::string& path) {
+  CommandScope found{"", 0};
+  for (const CommandScope& scope : kCommandScopes) {
+    const bool matches = (path + " ").starts_with(std::string(scope.path) + " ");
+    if (matches && scope.path.size() > found.path.size()) found = scope;
+  }
+  return found;
+}
+
+absl::Status NotApplicable(std::string_view option, std::string_view path, std::string_view why) {
+  return absl::InvalidArgumentError(
+      fmt::format("{} does not apply to `{}`: {}. Nothing was done", option, path, why));
+}
+
+}  // namespace
+
+void GlobalOptions::Declare(CLI::App& root) {
+  root.add_option("--pd", pd,
+                  "Addresses of PD members, host:port[,host:port]; default: FLOTILLA_PD, else "
+                  "127.0.0.1:2379")
+      ->check(NotEmpty());
+  root.add_option(
+      "--tls-ca", ca,
+      "For TLS: PEM file of the authority of the servers' certificates; default: FLOTILLA_CA");
+  root.add_option("--tls-cert", cert,
+                  "For TLS: PEM file of your certificate; default: FLOTILLA_CERT");
+  root.add_option("--tls-key", key,
+                  "For TLS: PEM file of your certificate's private key; default: FLOTILLA_KEY");
+  root.add_option("--keyspace", keyspace, "Keyspace of commands that work on keys")
+      ->capture_default_str();
+  root.add_option("--api-version", api_version,
+                  "API version of the cluster: 1 for plain keys, 2 for keyspaces")
+      ->check(CLI::IsMember({1, 2}))
+      ->capture_default_str();
+  root.add_flag("--transactional", transactional,
+                "Select transactional keys instead of raw keys; with --api-version 1: the cluster "
+                "holds transactional keys");
+  root.add_flag("--unary", unary, "Send one RPC per request instead of using batch streams");
+  TakeTime(root.add_option("--timeout", timeout_seconds,
+                           "Timeout of an operation; for scan, checksum and dump, of each region"),
+           0.001)
+      ->capture_default_str();
+  root.add_flag("--json", json, "Print JSON instead of text");
+  auto* digits = root.add_flag("--hex", hex, "Read and print keys and values in hexadecimal");
+  root.add_flag("--literal", literal, "Read and print keys and values literally, without escapes")
+      ->excludes(digits);
+  root.add_flag("--progress", progress, "Show progress even if standard error is not a terminal");
+}
+
+client::ClientOptions GlobalOptions::ToClientOptions(const CliEnvironment& environment) const {
+  const auto given = [&environment](const std::string& flag, const char* variable) {
+    return flag.empty() ? environment.get_variable(variable).value_or("") : flag;
+  };
+  client::ClientOptions options;
+  options.tls = {given(ca, "FLOTILLA_CA"), given(cert, "FLOTILLA_CERT"),
+                 given(key, "FLOTILLA_KEY")};
+  const std::string addresses = given(pd, "FLOTILLA_PD");
+  if (!addresses.empty()) {
+    options.pd_addresses = absl::StrSplit(addresses, ',', absl::SkipEmpty());
+  }
+  options.keyspace = keyspace;
+  options.api_version = api_version == 1 ? client::ApiVersion::kV1 : client::ApiVersion::kV2;
+  options.transport = unary ? client::Transport::kUnary : client::Transport::kBatch;
+  options.timeout = ToMillis(timeout_seconds);
+  options.connect_timeout = std::min(options.timeout, options.connect_timeout);
+  return options;
+}
+
+absl::Status GlobalOptions::Check(const CLI::App& root) const {
+  std::string path;
+  const CLI::App* command = &root;
+  while (!command->get_subcommands().empty()) {
+    const CLI::App* const parent = command;
+    command = parent->get_subcommands().front();
+    const std::string above = path;
+    path += (path.empty() ? "" : " ") + command->get_name();
+    // `web` is a command with options, and also the group of `web token`.
+    if (parent != &root && !parent->parse_order().empty()) {
+      return NotApplicable(parent->parse_order().front()->get_name(), path,
+                           fmt::format("in this position it is an option of `{}`", above));
+    }
+  }
+  CommandScope scope = ScopeOf(path);
+  // Together the two options describe the cluster, and do not select keys.
+  if (api_version == 1 && (scope.honours & kProtocol) != 0) scope.honours |= kTxnKeys;
+  for (const OptionKind& option : kOptionKinds) {
+    if (root.count(option.name) == 0 || (scope.honours & option.kind) != 0) continue;
+    const bool has_own_reason = option.kind == kKeyspace && scope.keyspace_reason != nullptr;
+    return NotApplicable(option.name, path, has_own_reason ? scope.keyspace_reason : option.reason);
+  }
+  if (api_version == 1 && root.count("--keyspace") > 0) {
+    return absl::InvalidArgumentError(
+        "--keyspace needs --api-version 2: plain keys of API version 1 belong to no keyspace");
+  }
+  return absl::OkStatus();
+}
+
+bool HasSessionOptions(const CLI::App& root) {
+  return std::ranges::any_of(kOptionKinds, [&root](const OptionKind& option) {
+    return (option.kind & (kAddress | kProtocol | kKeyspace)) != 0 && root.count(option.name) > 0;
+  });
+}
+
+}  // namespace flotilla::cli
