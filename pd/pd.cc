@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/mutex.h"
@@ -406,6 +407,13 @@ void Pd::Impl::MakeHttp(std::string config_json) {
   parts.metrics = &metrics_;
   parts.has_tls = config_.security.has_tls();
   parts.data_dir = config_.data_dir;
+  parts.options = {.tick = config_.raft.tick,
+                   .election_timeout = config_.raft.tick * config_.raft.election_ticks,
+                   .join = absl::StrJoin(config_.join, ","),
+                   .log_file = config_.log.file,
+                   .ca = config_.security.ca,
+                   .cert = config_.security.cert,
+                   .key = config_.security.key};
   parts.config_json = std::move(config_json);
   http_api_ = std::make_unique<HttpApi>(std::move(parts));
   http_api_->Bind(*http_);

@@ -187,7 +187,8 @@ PdSync::Parts StoreCore::PartsOfSync() {
           .on_options = [this](const auto& texts) { reports_.live.Apply(texts); },
           .hot_keys = [this] { return splits_.load.HotKeys(); },
           .gc_report = [this] { return txns_.gc().Report(); },
-          .on_gc_orders = [this](const auto& orders) { return txns_.gc().Follow(orders); }};
+          .on_gc_orders = [this](const auto& orders) { return txns_.gc().Follow(orders); },
+          .safe_ts = [this](const RegionView& view) { return txns_.SafeTs(view); }};
 }
 
 void StoreCore::Change(const config::LiveStoreOptions& before,

@@ -219,6 +219,7 @@ void KeyspaceApi::Sync(const registry::v1::SyncRequest& request,
   if (!deleted.ok()) return std::move(done)(deleted.status());
   response->set_cluster_version(state->version.load().ToString());
   state->cluster.OnPurged(StoreId(request.store_id()), request.purged_version());
+  state->cluster.OnSafeTs(StoreId(request.store_id()), request.safe_ts());
   state->hot_keys.OnReport(request);
   if (state->version.load() >= kRelease0_2) {
     state->gc.OnReport(StoreId(request.store_id()), request.gc());

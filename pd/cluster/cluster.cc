@@ -101,6 +101,12 @@ void Cluster::OnPurged(StoreId id, uint64_t version) {
   if (it != stores_.end()) it->second.purged_version = version;
 }
 
+void Cluster::OnSafeTs(StoreId id, uint64_t safe_ts) {
+  MutexLock lock(mutex_);
+  const auto it = stores_.find(id);
+  if (it != stores_.end() && safe_ts != 0) it->second.safe_ts = safe_ts;
+}
+
 absl::StatusOr<Cluster::RegionUpdate> Cluster::PutRegion(RegionPtr region) {
   const RegionId id = region->id();
   MutexLock lock(mutex_);

@@ -55,6 +55,8 @@ class Cluster {
   void OnPing(StoreId id);
   // The store holds no keys of the keyspaces that were deleted up to this version.
   void OnPurged(StoreId id, uint64_t version);
+  // 0 changes nothing: the store does not know it for a moment after a split or merge.
+  void OnSafeTs(StoreId id, uint64_t safe_ts);
 
   // --- Regions ----------------------------------------------------------------------------------
   struct RegionUpdate {

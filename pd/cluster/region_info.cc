@@ -61,6 +61,9 @@ RegionPtr RegionFromHeartbeat(const pdpb::RegionHeartbeatRequest& request) {
   region->bytes_read = request.bytes_read();
   region->keys_written = request.keys_written();
   region->keys_read = request.keys_read();
+  const pdpb::QueryStats& queries = request.query_stats();
+  region->read_queries = queries.get() + queries.scan();
+  region->write_queries = queries.put();
   region->cpu_percent = request.cpu_usage();
   const pdpb::TimeInterval& interval = request.interval();
   if (interval.end_timestamp() > interval.start_timestamp()) {

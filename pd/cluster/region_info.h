@@ -29,9 +29,11 @@ struct RegionInfo {
   uint64_t bytes_read = 0;
   uint64_t keys_written = 0;
   uint64_t keys_read = 0;
+  uint64_t read_queries = 0;
+  uint64_t write_queries = 0;
   // Of a core.
   uint64_t cpu_percent = 0;
-  // Of the five figures above; 0: not known.
+  // Of the seven figures above; 0: not known.
   uint64_t interval_seconds = 0;
 
   RegionId id() const { return RegionId(meta.id()); }

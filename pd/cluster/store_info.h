@@ -87,6 +87,8 @@ struct StoreInfo {
   env::Duration down_after = kStoreDownAfter;
   // Of keyspace::v1::DeletedKeyspaces: it holds no keys of these.
   uint64_t purged_version = 0;
+  // The last one that it reported (store_registry.proto); 0: none yet.
+  uint64_t safe_ts = 0;
   // Too slow to lead, by this and former heartbeats.
   bool is_slow = false;
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "common/base/status_macros.h"
@@ -24,7 +25,7 @@ using rpc::HttpResponse;
 
 Page ClusterInfo(const PageCall& call) {
   JsonWriter json;
-  json.BeginObject().Key("id").Number(call.state->cluster_id.value());
+  json.BeginObject().AddUint64("id", call.state->cluster_id.value());
   json.Key("max_peer_count").Number(call.state->directives.Get()->config.replica.max_replicas);
   json.EndObject();
   return Answer(json);
@@ -39,17 +40,17 @@ Page ClusterStatus(const PageCall& call) {
   return Answer(json);
 }
 
-// Of the stores' leaders and replicas, with sizes in MiB.
+// Of the stores' leaders and replicas, with sizes in bytes.
 struct RegionFigures {
   uint64_t leaders = 0, leader_size = 0, leader_keys = 0;
   uint64_t peers = 0, peer_size = 0, peer_keys = 0;
 };
 
 void WriteByStore(const char* name, const std::map<uint64_t, RegionFigures>& stores,
-                  uint64_t RegionFigures::*figure, JsonWriter& json) {
+                  uint64_t RegionFigures::*figure, JsonWriter& json, uint64_t unit = 1) {
   json.Key(name).BeginObject();
   for (const auto& [store, figures] : stores) {
-    json.Key(absl::StrCat(store)).Number(figures.*figure);
+    json.Key(absl::StrCat(store)).Number(figures.*figure / unit);
   }
   json.EndObject();
 }
@@ -61,7 +62,7 @@ Page RegionStats(const PageCall& call) {
   std::map<uint64_t, RegionFigures> stores;
   uint64_t size = 0, keys = 0, empty = 0;
   for (const RegionPtr& region : regions) {
-    const uint64_t region_size = region->approximate_bytes / kMiB;
+    const uint64_t region_size = region->approximate_bytes;
     size += region_size;
     keys += region->approximate_keys;
     empty += region->approximate_bytes <= kMiB;
@@ -76,42 +77,71 @@ Page RegionStats(const PageCall& call) {
       on_store.leader_keys += region->approximate_keys;
     }
   }
-  if (call.request.query.contains("count")) stores.clear();
+  ASSIGN_OR_RETURN(const bool only_count, SwitchIn(call.request, "count"));
+  if (only_count) stores.clear();
   JsonWriter json;
   json.BeginObject().Key("count").Number(regions.size()).Key("empty_count").Number(empty);
-  json.Key("storage_size").Number(size).Key("user_storage_size").Number(size);
+  json.Key("storage_size").Number(size / kMiB).Key("user_storage_size").Number(size / kMiB);
   json.Key("storage_keys").Number(keys);
   WriteByStore("store_leader_count", stores, &RegionFigures::leaders, json);
   WriteByStore("store_peer_count", stores, &RegionFigures::peers, json);
-  WriteByStore("store_leader_size", stores, &RegionFigures::leader_size, json);
+  WriteByStore("store_leader_size", stores, &RegionFigures::leader_size, json, kMiB);
   WriteByStore("store_leader_keys", stores, &RegionFigures::leader_keys, json);
-  WriteByStore("store_peer_size", stores, &RegionFigures::peer_size, json);
+  WriteByStore("store_peer_size", stores, &RegionFigures::peer_size, json, kMiB);
   WriteByStore("store_peer_keys", stores, &RegionFigures::peer_keys, json);
   json.EndObject();
   return Answer(json);
 }
 
-// Resolved timestamps are not collected: 0, as before the first report.
+// Stores report it if they have no replica of transactional keys. Clients take it for "none".
+constexpr uint64_t kNoSafeTs = std::numeric_limits<uint64_t>::max();
+
+// By store id. Every region has a leader, so the stores that lead cover the cluster.
+std::map<uint64_t, uint64_t> SafeTimestamps(const PageCall& call, bool leaders_only) {
+  std::map<uint64_t, uint64_t> timestamps;
+  call.state->cluster.WithView([&](const ClusterView& view) {
+    size_t led = 0;
+    for (const auto& [id, store] : view.stores) led += view.regions.On(id).led.size();
+    // A new PD leader does not know the leaders of the regions yet.
+    const bool skips_followers = leaders_only && led == view.regions.size();
+    for (const auto& [id, store] : view.stores) {
+      if (store.IsTombstone() || (skips_followers && view.regions.On(id).led.size() == 0)) continue;
+      timestamps[id.value()] = store.safe_ts;
+    }
+  });
+  return timestamps;
+}
+
+// ?scope=cluster, or ids of stores separated by commas. 0: a store has not reported yet.
 Page MinResolvedTs(const PageCall& call) {
   const std::string scope = Parameter(call.request, "scope");
-  JsonWriter json;
-  json.BeginObject().Key("is_real_time").Bool(true).Key("min_resolved_ts").Number(0);
-  json.Key("persist_interval").String("1s").Key("stores_min_resolved_ts");
-  if (scope.empty()) {
-    json.Null();
-  } else {
-    const std::vector<std::string> wanted = absl::StrSplit(scope, ',');
-    json.BeginObject();
-    for (const StoreInfo& store : call.state->cluster.Stores()) {
-      const std::string id = absl::StrCat(store.meta.id());
-      const bool is_wanted =
-          scope == "cluster" || std::find(wanted.begin(), wanted.end(), id) != wanted.end();
-      if (is_wanted && !store.IsTombstone()) json.Key(id).Number(0);
+  std::map<uint64_t, uint64_t> stores = SafeTimestamps(call, /*leaders_only=*/false);
+  const bool names_stores = !scope.empty() && scope != "cluster";
+  if (names_stores) {
+    std::map<uint64_t, uint64_t> named;
+    for (const auto text : absl::StrSplit(scope, ',')) {
+      uint64_t id = 0;
+      if (!absl::SimpleAtoi(text, &id))
+        return Say(400, "scope should be cluster, or store ids separated by commas");
+      named[id] = stores.contains(id) ? stores[id] : kNoSafeTs;
     }
-    json.EndObject();
+    stores = std::move(named);
   }
-  json.EndObject();
-  return Answer(json);
+  uint64_t least = kNoSafeTs;
+  for (const auto& [id, safe_ts] :
+       names_stores ? stores : SafeTimestamps(call, /*leaders_only=*/true)) {
+    least = std::min(least, safe_ts);
+  }
+  JsonWriter json;
+  json.BeginObject().Key("is_real_time").Bool(true);
+  json.AddUint64("min_resolved_ts", least == kNoSafeTs ? 0 : least);
+  json.Key("persist_interval").String("5s").Key("stores_min_resolved_ts");
+  if (scope.empty()) return Answer(json.Null().EndObject());
+  json.BeginObject();
+  for (const auto& [id, safe_ts] : stores) json.Key(absl::StrCat(id)).Number(safe_ts);
+  json.EndObject().Key("stores_min_resolved_ts_str").BeginObject();
+  for (const auto& [id, safe_ts] : stores) json.Key(absl::StrCat(id)).String(absl::StrCat(safe_ts));
+  return Answer(json.EndObject().EndObject());
 }
 
 // ---- Garbage collection ------------------------------------------------------------------------
@@ -124,15 +154,17 @@ Page SafePoints(const PageCall& call) {
   for (const meta::v1::GcBarrier& barrier : barriers) {
     if (IsBarrierExpired(barrier, now_ms)) continue;
     const bool never = barrier.expires_at_ms() == 0;
-    json.BeginObject().Key("service_id").String(barrier.barrier_id()).Key("expired_at");
-    json.Signed(never ? std::numeric_limits<int64_t>::max() : barrier.expires_at_ms() / 1000);
-    json.Key("safe_point").Number(barrier.barrier_ts()).EndObject();
+    json.BeginObject().Key("service_id").String(barrier.barrier_id());
+    const int64_t expires =
+        never ? std::numeric_limits<int64_t>::max() : barrier.expires_at_ms() / 1000;
+    json.AddUint64("expired_at", static_cast<uint64_t>(expires));
+    json.AddUint64("safe_point", barrier.barrier_ts()).EndObject();
   }
   json.EndArray();
   if (const meta::v1::GcBarrier* lowest = LowestBarrier(barriers, now_ms)) {
-    json.Key("min_service_gc_safe_point").Number(lowest->barrier_ts());
+    json.AddUint64("min_service_gc_safe_point", lowest->barrier_ts());
   }
-  json.Key("gc_safe_point").Number(MustRead(call.admin.reader().Gc()).gc_safe_point());
+  json.AddUint64("gc_safe_point", MustRead(call.admin.reader().Gc()).gc_safe_point());
   json.EndObject();
   return Answer(json);
 }
@@ -146,10 +178,47 @@ Page DeleteSafePoint(const PageCall& call) {
 
 // ---- Hot regions -------------------------------------------------------------------------------
 
-struct HotRegion {
-  RegionPtr region;
+// Per second.
+struct Rates {
   double bytes = 0;
   double keys = 0;
+  double queries = 0;
+
+  void Add(const Rates& other) {
+    bytes += other.bytes;
+    keys += other.keys;
+    queries += other.queries;
+  }
+};
+
+enum class Direction { kRead, kWrite };
+
+Rates RatesOf(const RegionInfo& region, Direction direction) {
+  const double seconds = std::max<double>(1, static_cast<double>(region.interval_seconds));
+  const auto rate = [&](uint64_t read, uint64_t written) {
+    return static_cast<double>(direction == Direction::kRead ? read : written) / seconds;
+  };
+  return {rate(region.bytes_read, region.bytes_written),
+          rate(region.keys_read, region.keys_written),
+          rate(region.read_queries, region.write_queries)};
+}
+
+// Of the regions that each store leads, or of all that have a peer on it.
+std::map<uint64_t, Rates> RatesByStore(const PageCall& call, Direction direction,
+                                       bool leaders_only) {
+  std::map<uint64_t, Rates> stores;
+  for (const RegionPtr& region : call.state->cluster.ScanRegions({"", ""}, 0)) {
+    for (const metapb::Peer& peer : region->meta.peers()) {
+      if (leaders_only && peer.id() != region->leader.id()) continue;
+      stores[peer.store_id()].Add(RatesOf(*region, direction));
+    }
+  }
+  return stores;
+}
+
+struct HotRegion {
+  RegionPtr region;
+  Rates rates;
   int degree = 0;
 };
 
@@ -159,60 +228,72 @@ void WriteHotRegion(const HotRegion& hot, const metapb::Peer& peer, JsonWriter& 
   json.EndArray().Key("is_leader").Bool(peer.id() == hot.region->leader.id());
   json.Key("is_learner").Bool(peer.role() == metapb::Learner);
   json.Key("region_id").Number(hot.region->meta.id()).Key("hot_degree").Signed(hot.degree);
-  json.Key("flow_bytes").Real(hot.bytes).Key("flow_keys").Real(hot.keys);
-  json.Key("flow_query").Number(0).Key("anti_count").Number(0).EndObject();
+  json.Key("flow_bytes").Real(hot.rates.bytes).Key("flow_keys").Real(hot.rates.keys);
+  json.Key("flow_query").Real(hot.rates.queries);
+  // Quiet reports until it is not hot any more.
+  json.Key("anti_count").Signed(hot.degree - kHotReports + 1).EndObject();
 }
 
-// For each store the hot regions that have a peer there, or their leader.
+// For each store its whole load, and the hot regions that have a peer there, or their leader.
 void WriteHotStores(const std::vector<StoreId>& stores, const std::vector<HotRegion>& regions,
-                    bool leaders_only, JsonWriter& json) {
+                    std::map<uint64_t, Rates> loads, bool leaders_only, JsonWriter& json) {
   json.BeginObject();
   for (const StoreId store : stores) {
     JsonWriter list;
-    double bytes = 0, keys = 0;
+    Rates sum;
     uint64_t count = 0;
     list.BeginArray();
     for (const HotRegion& hot : regions) {
       const metapb::Peer* const peer = hot.region->PeerOn(store);
       if (peer == nullptr || (leaders_only && peer->id() != hot.region->leader.id())) continue;
       WriteHotRegion(hot, *peer, list);
-      bytes += hot.bytes;
-      keys += hot.keys;
+      sum.Add(hot.rates);
       ++count;
     }
     list.EndArray();
+    const Rates& load = loads[store.value()];
     json.Key(absl::StrCat(store.value())).BeginObject();
-    json.Key("store_bytes").Real(bytes).Key("store_keys").Real(keys).Key("store_query").Number(0);
-    json.Key("total_flow_bytes").Real(bytes).Key("total_flow_keys").Real(keys);
-    json.Key("total_flow_query").Number(0).Key("regions_count").Number(count);
+    json.Key("store_bytes").Real(load.bytes).Key("store_keys").Real(load.keys);
+    json.Key("store_query").Real(load.queries);
+    json.Key("total_flow_bytes").Real(sum.bytes).Key("total_flow_keys").Real(sum.keys);
+    json.Key("total_flow_query").Real(sum.queries).Key("regions_count").Number(count);
     json.Key("statistics").Json(list.text()).EndObject();
   }
   json.EndObject();
 }
 
-template <uint64_t RegionInfo::*bytes, uint64_t RegionInfo::*keys>
+// ?store_id=, also several.
+template <Direction direction>
 Page HotRegions(const PageCall& call) {
   std::vector<StoreId> stores;
+  for (const std::string& text : Parameters(call.request, "store_id")) {
+    uint64_t id = 0;
+    if (!absl::SimpleAtoi(text, &id)) return Say(400, "store_id is not a number");
+    if (!call.state->cluster.GetStore(StoreId(id)))
+      return Say(404, absl::StrCat("store ", id, " not found"));
+    if (std::ranges::count(stores, StoreId(id)) == 0) stores.emplace_back(id);
+  }
+  const bool wants_all = stores.empty();
   std::vector<HotRegion> regions;
   call.state->cluster.WithView([&](const ClusterView& view) {
     for (const auto& [id, store] : view.stores) {
-      if (!store.IsTombstone()) stores.push_back(id);
+      if (wants_all && !store.IsTombstone()) stores.push_back(id);
     }
     for (const RegionId id : view.regions.hot()) {
-      HotRegion hot{.region = view.regions.Find(id)};
-      const double seconds = std::max<double>(1, static_cast<double>(hot.region->interval_seconds));
-      hot.bytes = static_cast<double>((*hot.region).*bytes) / seconds;
-      hot.keys = static_cast<double>((*hot.region).*keys) / seconds;
-      hot.degree = view.regions.PastOf(id)->busy_reports;
-      // It may be busy in the other way.
-      if (hot.bytes >= kBusy.bytes || hot.keys >= kBusy.keys) regions.push_back(std::move(hot));
+      const RegionPtr region = view.regions.Find(id);
+      const Rates rates = RatesOf(*region, direction);
+      // It may be busy in the other direction.
+      if (rates.bytes < kBusy.bytes && rates.keys < kBusy.keys) continue;
+      regions.push_back({region, rates, view.regions.PastOf(id)->busy_reports});
     }
   });
+  // All peers apply a write, but the reads that a leader reports are its own.
+  const bool is_read = direction == Direction::kRead;
   JsonWriter json;
   json.BeginObject().Key("as_peer");
-  WriteHotStores(stores, regions, false, json);
+  WriteHotStores(stores, regions, RatesByStore(call, direction, is_read), is_read, json);
   json.Key("as_leader");
-  WriteHotStores(stores, regions, true, json);
+  WriteHotStores(stores, regions, RatesByStore(call, direction, true), true, json);
   json.EndObject();
   return Answer(json);
 }
@@ -224,7 +305,7 @@ void WriteRates(const char* name, const std::vector<StoreInfo>& stores,
     if (store.IsTombstone()) continue;
     const pdpb::TimeInterval& interval = store.stats.interval();
     const uint64_t seconds = interval.end_timestamp() - interval.start_timestamp();
-    const uint64_t total = count == nullptr ? 0 : (store.stats.*count)();
+    const uint64_t total = (store.stats.*count)();
     json.Key(absl::StrCat(store.meta.id()));
     json.Real(static_cast<double>(total) / static_cast<double>(std::max<uint64_t>(seconds, 1)));
   }
@@ -239,8 +320,15 @@ Page HotStores(const PageCall& call) {
   WriteRates("bytes-read-rate", stores, &pdpb::StoreStats::bytes_read, json);
   WriteRates("keys-write-rate", stores, &pdpb::StoreStats::keys_written, json);
   WriteRates("keys-read-rate", stores, &pdpb::StoreStats::keys_read, json);
-  WriteRates("query-write-rate", stores, nullptr, json);
-  WriteRates("query-read-rate", stores, nullptr, json);
+  for (const Direction direction : {Direction::kWrite, Direction::kRead}) {
+    std::map<uint64_t, Rates> loads = RatesByStore(call, direction, /*leaders_only=*/true);
+    json.Key(direction == Direction::kRead ? "query-read-rate" : "query-write-rate").BeginObject();
+    for (const StoreInfo& store : stores) {
+      if (store.IsTombstone()) continue;
+      json.Key(absl::StrCat(store.meta.id())).Real(loads[store.meta.id()].queries);
+    }
+    json.EndObject();
+  }
   json.EndObject();
   return Answer(json);
 }
@@ -292,13 +380,12 @@ Page ResignLeader(const PageCall& call) {
 constexpr LeaderRoute kClusterRoutes[] = {
     {"GET", "/cluster", &ClusterInfo},
     {"GET", "/cluster/status", &ClusterStatus},
-    {"GET", "/stats/region", &RegionStats},
-    {"GET", "/min-resolved-ts", &MinResolvedTs},
+    {"GET", "/stats/region", &RegionStats, "start_key end_key count"},
+    {"GET", "/min-resolved-ts", &MinResolvedTs, "scope"},
     {"GET", "/gc/safepoint", &SafePoints},
     {"DELETE", "/gc/safepoint/([^/]+)", &DeleteSafePoint},
-    {"GET", "/hotspot/regions/write",
-     &HotRegions<&RegionInfo::bytes_written, &RegionInfo::keys_written>},
-    {"GET", "/hotspot/regions/read", &HotRegions<&RegionInfo::bytes_read, &RegionInfo::keys_read>},
+    {"GET", "/hotspot/regions/write", &HotRegions<Direction::kWrite>, "store_id..."},
+    {"GET", "/hotspot/regions/read", &HotRegions<Direction::kRead>, "store_id..."},
     {"GET", "/hotspot/regions/history", &HotHistory},
     {"GET", "/hotspot/stores", &HotStores},
     {"DELETE", "/members/name/([^/]+)", &RemoveMember},

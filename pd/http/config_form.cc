@@ -10,9 +10,11 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/base/bytes.h"
+#include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
 #include "common/config/option_set.h"
@@ -23,7 +25,7 @@ namespace flotilla::pd {
 
 const std::string_view kPdServerConfig = R"({"use-region-storage":"true",
 "max-gap-reset-ts":"24h0m0s","key-type":"table","runtime-services":"","metric-storage":"",
-"dashboard-address":"none","flow-round-by-digit":3,"min-resolved-ts-persistence-interval":"1s",
+"dashboard-address":"none","flow-round-by-digit":3,"min-resolved-ts-persistence-interval":"5s",
 "server-memory-limit":0,"server-memory-limit-gc-trigger":0.7,"enable-gogc-tuner":"false",
 "gc-tuner-threshold":0.6,"block-safe-point-v1":"false"})";
 
@@ -58,23 +60,40 @@ constexpr std::string_view kFixedSchedule = R"("max-snapshot-count":64,
 
 constexpr std::string_view kFixedServer = R"("force-new-cluster":false,
 "enable-grpc-gateway":false,"initial-cluster-state":"new","initial-cluster-token":"pd-cluster",
-"join":"","lease":3,"log":{"level":"info","format":"text","disable-timestamp":false,
-"file":{"filename":"","max-size":0,"max-days":0,"max-backups":0},"development":false,
-"disable-caller":false,"disable-stacktrace":false,"disable-error-verbose":true,"sampling":null,
-"error-output-path":""},"max-concurrent-tso-proxy-streamings":5000,
+"lease":3,"max-concurrent-tso-proxy-streamings":5000,
 "tso-proxy-recv-from-client-timeout":"1h0m0s","tso-save-interval":"3s",
 "tso-update-physical-interval":"50ms","enable-local-tso":false,"labels":{},
 "quota-backend-bytes":"8GiB","auto-compaction-mode":"periodic",
-"auto-compaction-retention-v2":"1h","tick-interval":"500ms","election-interval":"3s",
-"enable-prevote":true,"max-request-bytes":157286400,"security":{"cacert-path":"","cert-path":"",
-"key-path":"","cert-allowed-cn":null,"SSLCABytes":null,"SSLCertBytes":null,"SSLKEYBytes":null,
-"redact-info-log":false,"encryption":{"data-encryption-method":"plaintext",
-"data-key-rotation-period":"168h0m0s","master-key":{"type":"plaintext","key-id":"","region":"",
-"endpoint":"","path":""}}},"label-property":{},"dashboard":{"tidb-cacert-path":"",
+"auto-compaction-retention-v2":"1h","enable-prevote":true,"max-request-bytes":157286400,
+"label-property":{},"dashboard":{"tidb-cacert-path":"",
 "tidb-cert-path":"","tidb-key-path":"","public-path-prefix":"","internal-proxy":false,
 "enable-telemetry":false,"enable-experimental":false,"disable-custom-prom-addr":false},
 "keyspace":{"pre-alloc":null,"wait-region-split":true,"wait-region-split-timeout":"30s",
 "check-region-split-interval":"50ms"},"micro-service":{"enable-scheduling-fallback":"true"})";
+
+constexpr std::string_view kFixedLog = R"("format":"text","disable-timestamp":false,
+"development":false,"disable-caller":false,"disable-stacktrace":false,
+"disable-error-verbose":true,"sampling":null,"error-output-path":"")";
+
+constexpr std::string_view kFixedSecurity = R"("cert-allowed-cn":null,"SSLCABytes":null,
+"SSLCertBytes":null,"SSLKEYBytes":null,"redact-info-log":false,
+"encryption":{"data-encryption-method":"plaintext","data-key-rotation-period":"168h0m0s",
+"master-key":{"type":"plaintext","key-id":"","region":"","endpoint":"","path":""}})";
+
+void WriteMemberOptions(const MemberOptions& options, JsonWriter& json) {
+  json.Key("join").String(options.join);
+  json.Key("tick-interval").String(config::FormatDuration(options.tick));
+  json.Key("election-interval").String(config::FormatDuration(options.election_timeout));
+  const auto level = spdlog::level::to_string_view(base::Logger()->level());
+  json.Key("log").BeginObject().Key("level").String({level.data(), level.size()});
+  const base::LogOptions log;
+  json.Key("file").BeginObject().Key("filename").String(options.log_file);
+  json.Key("max-size").Number(log.max_file_bytes / kMiB).Key("max-days").Number(0);
+  json.Key("max-backups").Number(log.max_files).EndObject().Json(kFixedLog).EndObject();
+  json.Key("security").BeginObject().Key("cacert-path").String(options.ca);
+  json.Key("cert-path").String(options.cert).Key("key-path").String(options.key);
+  json.Json(kFixedSecurity).EndObject();
+}
 
 // Under the reference PD's names. A limit of 0 turns the scheduling off.
 void WriteReferenceSchedule(const PageCall& call, const ScheduleConfig& config, JsonWriter& json) {
@@ -96,9 +115,16 @@ void WriteReferenceSchedule(const PageCall& call, const ScheduleConfig& config, 
     WriteStoreLimit(limits, store.id(), json);
   }
   json.EndObject().Key("schedulers-v2").BeginArray();
-  for (const char* type : {"balance-region", "balance-leader", "hot-region", "evict-slow-store"}) {
+  const std::shared_ptr<const Directives> directives = call.state->directives.Get();
+  for (const std::string_view type :
+       {"balance-region", "balance-leader", "hot-region", "evict-slow-store"}) {
+    const std::string_view ours = type == "evict-slow-store" ? "evict-leader" : type;
     json.BeginObject().Key("type").String(type).Key("args").Null();
-    json.Key("disable").Bool(false).Key("args-payload").String("").EndObject();
+    json.Key("disable")
+        .Bool(!directives->SwitchOf(ours, true).enabled)
+        .Key("args-payload")
+        .String("")
+        .EndObject();
   }
   json.EndArray();
 }
@@ -228,6 +254,7 @@ void WriteConfig(const PageCall& call, const ScheduleConfig& schedule, JsonWrite
   json.Key("initial-cluster").String(founders);
   json.Key("metric").BeginObject().Key("job").String(self.name).Key("address").String("");
   json.Key("interval").String("15s").EndObject();
+  WriteMemberOptions(call.admin.on.options, json);
   json.Json(kFixedServer).Key("schedule");
   WriteScheduleConfig(call, schedule, json);
   json.Key("replication");
@@ -236,6 +263,16 @@ void WriteConfig(const PageCall& call, const ScheduleConfig& schedule, JsonWrite
   json.Key("replication-mode").Json(kReplicationModeConfig);
   json.Key("controller").Json(kControllerConfig);
   json.Key("cluster-version").String(kProtocolVersion).EndObject();
+}
+
+absl::StatusOr<std::optional<uint64_t>> TtlOf(const PageCall& call) {
+  const std::string text = Parameter(call.request, "ttlSecond");
+  if (text.empty()) return std::nullopt;
+  int64_t seconds = 0;
+  if (!absl::SimpleAtoi(text, &seconds)) {
+    return absl::InvalidArgumentError(absl::StrCat("ttlSecond \"", text, "\" is not a number"));
+  }
+  return static_cast<uint64_t>(std::max<int64_t>(seconds, 0));
 }
 
 absl::StatusOr<steering::v1::SetOptionsRequest> ToOptions(const PageCall& call,
@@ -270,6 +307,8 @@ absl::Status SetStoreLimit(const PageCall& call, uint64_t store, double rate,
   const std::shared_ptr<const Directives> directives = call.state->directives.Get();
   const OperatorLimits& limits = directives->config.limits;
   steering::v1::SetOptionsRequest request;
+  ASSIGN_OR_RETURN(const std::optional<uint64_t> ttl_seconds, TtlOf(call));
+  if (ttl_seconds.has_value()) request.set_ttl_seconds(*ttl_seconds);
   const auto set = [&](const char* usual, const char* own, const std::vector<std::string>& owns) {
     if (store != 0) {
       (*request.mutable_values())[own] = WithOwnLimit(owns, store, limit);

@@ -29,6 +29,9 @@ extern const std::string_view kControllerConfig;
 // {"add-peer":15,"remove-peer":15}
 void WriteStoreLimit(const OperatorLimits& limits, StoreId store, JsonWriter& json);
 
+// ?ttlSecond=: for how long options are set. None: permanently.
+absl::StatusOr<std::optional<uint64_t>> TtlOf(const PageCall& call);
+
 // Options to set, by the reference PD's names or ours, with or without the section before them.
 // NotFound: there is no such option. InvalidArgument: it exists there, but has one value here;
 // `ttl_seconds` makes no error of that. Backups set such options, and set them back.

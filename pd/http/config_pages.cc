@@ -1,10 +1,8 @@
 // Options, as the reference PD names them.
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
@@ -47,23 +45,14 @@ Page Fixed(const PageCall&) {
   return HttpResponse{.body = std::string(text)};
 }
 
-absl::StatusOr<std::optional<uint64_t>> TtlOf(const PageCall& call) {
-  const std::string text = Parameter(call.request, "ttlSecond");
-  if (text.empty()) return std::nullopt;
-  int64_t seconds = 0;
-  if (!absl::SimpleAtoi(text, &seconds)) {
-    return absl::InvalidArgumentError(absl::StrCat("ttlSecond \"", text, "\" is not a number"));
-  }
-  return static_cast<uint64_t>(std::max<int64_t>(seconds, 0));
-}
-
 absl::Status SetOptions(const PageCall& call) {
   ASSIGN_OR_RETURN(const std::optional<uint64_t> ttl_seconds, TtlOf(call));
   ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
   // "log.level" is this member's own.
   if (const absl::StatusOr<std::string> level = body.String("log.level"); level.ok()) {
-    if (body.fields().size() > 1) {
-      return absl::InvalidArgumentError("log.level must be set in a separate request");
+    if (body.fields().size() > 1 || ttl_seconds.has_value()) {
+      return absl::InvalidArgumentError(
+          "log.level must be set in a separate request, without ttlSecond");
     }
     return base::SetLogLevel(*level);
   }
@@ -80,7 +69,7 @@ Page ClusterVersion(const PageCall&) { return Say(200, kProtocolVersion); }
 
 // {"cluster-version": "8.5.0"}
 Page SetClusterVersion(const PageCall& call) {
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "cluster-version"));
   ASSIGN_OR_RETURN(const auto version, body.String("cluster-version"));
   if (version == kProtocolVersion) return Say(200, "The cluster version is updated.");
   return Say(400, absl::StrCat("the cluster version is always ", kProtocolVersion));
@@ -95,12 +84,12 @@ Page ReplicationStatus(const PageCall&) {
 
 constexpr LeaderRoute kConfigRoutes[] = {
     {"GET", "/config", &Config},
-    {"POST", "/config", &ChangeOptions},
+    {"POST", "/config", &ChangeOptions, "ttlSecond"},
     {"GET", "/config/default", &DefaultConfig},
     {"GET", "/config/schedule", &ScheduleOptions},
-    {"POST", "/config/schedule", &ChangeOptions},
+    {"POST", "/config/schedule", &ChangeOptions, "ttlSecond"},
     {"GET", "/config/replicate", &ReplicationOptions},
-    {"POST", "/config/replicate", &ChangeOptions},
+    {"POST", "/config/replicate", &ChangeOptions, "ttlSecond"},
     {"GET", "/config/pd-server", &Fixed<kPdServerConfig>},
     {"GET", "/config/replication-mode", &Fixed<kReplicationModeConfig>},
     {"GET", "/config/cluster-version", &ClusterVersion},

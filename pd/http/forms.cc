@@ -61,7 +61,7 @@ void WriteStoreMeta(const StoreInfo& store, env::Instant now, JsonWriter& json) 
   json.Key("git_hash").String(store.meta.git_hash());
   json.Key("start_timestamp").Signed(store.meta.start_timestamp());
   json.Key("deploy_path").String(store.meta.deploy_path());
-  json.Key("last_heartbeat").Signed(store.last_heartbeat_wall_ms * 1'000'000);
+  json.AddUint64("last_heartbeat", static_cast<uint64_t>(store.last_heartbeat_wall_ms) * 1'000'000);
   json.Key("node_state").Number(store.meta.node_state());
   json.Key("state_name").String(StateName(store, now)).EndObject();
 }
@@ -98,8 +98,7 @@ void WriteRegion(const RegionInfo& region, JsonWriter& json) {
   json.EndArray().Key("pending_peers").BeginArray();
   for (const metapb::Peer& peer : region.pending_peers) WritePeer(peer, json);
   json.EndArray();
-  // Stores do not report it.
-  json.Key("cpu_usage").Number(0);
+  json.Key("cpu_usage").Number(region.cpu_percent);
   json.Key("written_bytes").Number(region.bytes_written);
   json.Key("read_bytes").Number(region.bytes_read);
   json.Key("written_keys").Number(region.keys_written);

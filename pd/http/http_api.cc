@@ -3,6 +3,7 @@
 #include <string_view>
 #include <utility>
 
+#include "common/config/option_set.h"
 #include "common/metrics/process.h"
 #include "common/rpc/http_server.h"
 #include "pd/http/cluster_metrics.h"
@@ -12,6 +13,14 @@ namespace flotilla::pd {
 namespace {
 
 constexpr char kApi[] = "/pd/api/v1";
+
+absl::Status CheckRequest(const LeaderRoute& route, const rpc::HttpRequest& request) {
+  const bool has_body = !request.body.empty() && request.body != "{}" && request.body != "null";
+  if (has_body && std::string_view(route.method) == "DELETE" && !route.reads_body) {
+    return absl::InvalidArgumentError("this route takes no body: its path names what is deleted");
+  }
+  return CheckQuery(request, route.parameters);
+}
 
 }  // namespace
 
@@ -23,13 +32,19 @@ HttpApi::HttpApi(Parts parts)
               .leadership = deps_.leadership,
               .store = deps_.store,
               .scheme = deps_.has_tls ? "https" : "http",
-              .data_dir = deps_.data_dir}),
+              .data_dir = deps_.data_dir,
+              .options = deps_.options}),
       started_ms_(deps_.clock->WallMillis()),
       figures_(deps_.metrics, [this](metrics::Samples& samples) { Describe(samples); }) {}
 
 void HttpApi::Get(rpc::HttpServer& server, const std::string& path,
                   Response (HttpApi::*page)() const) {
-  server.Get(path, [this, page](const Request&) { return (this->*page)(); });
+  // Probes of load balancers may add parameters to the pages outside of the API.
+  const bool is_api = path.starts_with(kApi);
+  server.Get(path, [this, page, is_api](const Request& request) {
+    const absl::Status status = is_api ? CheckQuery(request, "") : absl::OkStatus();
+    return status.ok() ? (this->*page)() : Outcome(status, "");
+  });
 }
 
 void HttpApi::Bind(rpc::HttpServer& server) {
@@ -77,10 +92,12 @@ void HttpApi::BindLeader(rpc::HttpServer& server, const std::string& prefix,
   for (const LeaderRoute& route : routes) {
     for (const auto& [name, add] : kMethods) {
       if (name != route.method) continue;
-      (server.*add)(prefix + route.path, [this, page = route.page](const Request& request) {
+      (server.*add)(prefix + route.path, [this, route](const Request& request) {
+        if (const absl::Status status = CheckRequest(route, request); !status.ok())
+          return Outcome(status, "");
         const State state = deps_.leadership->Current();
         if (state == nullptr) return NotLeader(request);
-        Page answer = page({request, state, admin_});
+        Page answer = route.page({request, state, admin_});
         return answer.ok() ? *std::move(answer) : Outcome(answer.status(), "");
       });
     }
@@ -106,14 +123,17 @@ std::string HttpApi::UrlOf(const Member& member) const {
   return (deps_.has_tls ? "https://" : "http://") + member.address;
 }
 
-// Of the others the program is not known.
+// As for stores, git_hash is the release and deploy_path the data directory. Those of other members
+// are not known here.
 void HttpApi::Write(const Member& member, JsonWriter& json) const {
   json.BeginObject();
-  json.Key("name").String(member.name).Key("member_id").Number(member.id.value());
+  json.Key("name").String(member.name).AddUint64("member_id", member.id.value());
   json.Key("client_urls").BeginArray().String(UrlOf(member)).EndArray();
   json.Key("peer_urls").BeginArray().String(UrlOf(member)).EndArray();
-  json.Key("deploy_path").String("").Key("binary_version").String(kProtocolVersion);
-  json.Key("git_hash").String("").EndObject();
+  const bool is_self = member.id == deps_.members->self().id;
+  json.Key("deploy_path").String(is_self ? deps_.data_dir : "");
+  json.Key("binary_version").String(kProtocolVersion);
+  json.Key("git_hash").String(is_self ? config::ProductVersion() : "").EndObject();
 }
 
 uint64_t HttpApi::ClusterIdOrZero() const {
@@ -124,7 +144,7 @@ uint64_t HttpApi::ClusterIdOrZero() const {
 rpc::HttpResponse HttpApi::Members() const {
   JsonWriter json;
   json.BeginObject();
-  json.Key("header").BeginObject().Key("cluster_id").Number(ClusterIdOrZero()).EndObject();
+  json.Key("header").BeginObject().AddUint64("cluster_id", ClusterIdOrZero()).EndObject();
   json.Key("members").BeginArray();
   for (const Member& member : deps_.members->Voters()) Write(member, json);
   json.EndArray();
@@ -158,7 +178,7 @@ rpc::HttpResponse HttpApi::Health() const {
     if (!leads && !is_self && member.id != deps_.leadership->leader()) continue;
     const bool healthy = is_self ? KnowsLeader() : !deps_.members->IsSilent(member.id, now);
     json.BeginObject().Key("name").String(member.name);
-    json.Key("member_id").Number(member.id.value());
+    json.AddUint64("member_id", member.id.value());
     json.Key("client_urls").BeginArray().String(UrlOf(member)).EndArray();
     json.Key("health").Bool(healthy).EndObject();
   }
@@ -178,13 +198,19 @@ rpc::HttpResponse HttpApi::Ready() const {
 rpc::HttpResponse HttpApi::Version() const {
   JsonWriter json;
   json.BeginObject().Key("version").String(std::string("v") + kProtocolVersion);
-  json.Key("build_time").String("").Key("hash").String("").Key("branch").String("").EndObject();
+  json.Key("build_time")
+      .String("")
+      .Key("hash")
+      .String(config::ProductVersion())
+      .Key("branch")
+      .String("")
+      .EndObject();
   return Answer(json);
 }
 
 rpc::HttpResponse HttpApi::ProgramStatus() const {
   JsonWriter json;
-  json.BeginObject().Key("build_ts").String("").Key("git_hash").String("");
+  json.BeginObject().Key("build_ts").String("").Key("git_hash").String(config::ProductVersion());
   json.Key("version").String(std::string("v") + kProtocolVersion);
   json.Key("start_timestamp").Signed(started_ms_ / 1000).EndObject();
   return Answer(json);
@@ -195,7 +221,7 @@ rpc::HttpResponse HttpApi::Status() const {
   const auto leader = deps_.members->Find(deps_.leadership->leader());
   JsonWriter json;
   json.BeginObject().Key("name").String(deps_.members->self().name);
-  json.Key("cluster_id").Number(ClusterIdOrZero());
+  json.AddUint64("cluster_id", ClusterIdOrZero());
   json.Key("leader").String(leader.has_value() ? leader->name : "");
   json.Key("is_leader").Bool(state != nullptr);
   if (state != nullptr) {

@@ -37,6 +37,7 @@ class HttpApi {
     // This member's effective configuration.
     std::string config_json = {};
     std::string data_dir = {};
+    MemberOptions options = {};
   };
   explicit HttpApi(Parts parts);
 

@@ -2,9 +2,11 @@
 
 #include <google/protobuf/util/json_util.h>
 
+#include <algorithm>
 #include <cmath>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 
@@ -62,6 +64,27 @@ absl::StatusOr<JsonBody> JsonBody::From(const JsonValue& value) {
   JsonBody body;
   body.object_ = value.struct_value();
   return body;
+}
+
+absl::StatusOr<JsonBody> JsonBody::Parse(const std::string& text, std::string_view known) {
+  ASSIGN_OR_RETURN(const JsonValue value, ParseJson(text));
+  return From(value, known);
+}
+
+absl::StatusOr<JsonBody> JsonBody::From(const JsonValue& value, std::string_view known) {
+  ASSIGN_OR_RETURN(JsonBody body, From(value));
+  RETURN_IF_ERROR(body.CheckFields(known));
+  return body;
+}
+
+absl::Status JsonBody::CheckFields(std::string_view known) const {
+  const std::vector<std::string> names = absl::StrSplit(ToAbsl(known), ' ', absl::SkipEmpty());
+  for (const auto& [name, value] : fields()) {
+    if (value.kind_case() == JsonValue::kNullValue || std::ranges::count(names, name) > 0) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat("unsupported field \"", name, "\"; the fields are: ", ToAbsl(known)));
+  }
+  return absl::OkStatus();
 }
 
 const JsonValue* JsonBody::Find(const std::string& name) const {

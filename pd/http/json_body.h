@@ -27,6 +27,11 @@ class JsonBody {
   // InvalidArgument: `text` is not a JSON object.
   static absl::StatusOr<JsonBody> Parse(const std::string& text);
   static absl::StatusOr<JsonBody> From(const JsonValue& value);
+  // Also InvalidArgument if it has a field that is not in `known`, names separated by spaces. The
+  // forms above are for objects whose names are data, such as labels.
+  static absl::StatusOr<JsonBody> Parse(const std::string& text, std::string_view known);
+  static absl::StatusOr<JsonBody> From(const JsonValue& value, std::string_view known);
+  absl::Status CheckFields(std::string_view known) const;
 
   // InvalidArgument, naming the field, when it is missing or of another type. A field that is null
   // counts as missing.

@@ -92,6 +92,8 @@ Page AllLabelRules(const PageCall& call) { return AnswerAll(RulesInForce(call), 
 // The body is a list of ids.
 Page SomeLabelRules(const PageCall& call) {
   ASSIGN_OR_RETURN(const JsonValue ids, ParseJson(call.request.body));
+  if (!ids.has_list_value() && ids.kind_case() != JsonValue::kNullValue)
+    return Say(400, "the body should be a list of ids");
   const std::vector<RegionLabelRule> rules = RulesInForce(call);
   JsonWriter json;
   json.BeginArray();
@@ -151,7 +153,7 @@ Page ValueOfRegionLabel(const PageCall& call) {
 // ---- Changes -----------------------------------------------------------------------------------
 
 absl::StatusOr<RegionLabel> ParseLabel(const JsonValue& value, int64_t now_ms) {
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::From(value));
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::From(value, "key value ttl start_at"));
   RegionLabel label;
   ASSIGN_OR_RETURN(*label.mutable_key(), body.String("key"));
   ASSIGN_OR_RETURN(*label.mutable_value(), body.String("value"));
@@ -176,7 +178,7 @@ absl::StatusOr<RegionLabel> ParseLabel(const JsonValue& value, int64_t now_ms) {
 }
 
 absl::StatusOr<RegionLabelRule> ParseLabelRule(const JsonValue& value, int64_t now_ms) {
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::From(value));
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::From(value, "id index labels rule_type data"));
   RegionLabelRule rule;
   ASSIGN_OR_RETURN(*rule.mutable_id(), body.String("id"));
   if (rule.id().empty() || rule.id().size() > 1000 || absl::StartsWith(rule.id(), kKeyspaceRules)) {
@@ -195,7 +197,7 @@ absl::StatusOr<RegionLabelRule> ParseLabelRule(const JsonValue& value, int64_t n
   }
   ASSIGN_OR_RETURN(const std::vector<JsonValue> data, body.List("data"));
   for (const JsonValue& one : data) {
-    ASSIGN_OR_RETURN(const JsonBody ends, JsonBody::From(one));
+    ASSIGN_OR_RETURN(const JsonBody ends, JsonBody::From(one, "start_key end_key"));
     ASSIGN_OR_RETURN(const std::string start, ends.String("start_key"));
     ASSIGN_OR_RETURN(const std::string end, ends.String("end_key"));
     ASSIGN_OR_RETURN(const KeyRange range, ParseHexRange(start, end));
@@ -227,7 +229,7 @@ Page SetLabelRule(const PageCall& call) {
 
 // {"sets": [RULE ...], "deletes": [ID ...]}
 Page PatchLabelRules(const PageCall& call) {
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "sets deletes"));
   ASSIGN_OR_RETURN(const std::vector<JsonValue> rules, body.List("sets"));
   ASSIGN_OR_RETURN(const std::vector<std::string> deleted, body.Strings("deletes"));
   return Outcome(ChangeLabels(call, rules, deleted), "Update region label rules successfully.");

@@ -50,6 +50,7 @@ Page Keyspaces(const PageCall& call) {
     return Say(400, absl::StrCat("page_token and limit should be numbers, limit at most ",
                                  kMostKeyspaces));
   }
+  if (limit == 0) limit = kMostKeyspaces;
   // One more shows whether there is another page.
   const std::vector<KeyspaceMeta> keyspaces =
       MustRead(call.admin.reader().Keyspaces(first, limit + 1));
@@ -73,16 +74,15 @@ Page KeyspaceByName(const PageCall& call) {
 }
 
 Page KeyspaceById(const PageCall& call) {
-  const uint64_t id = IdIn(call.request);
-  const auto found = id > UINT32_MAX
-                         ? std::nullopt
-                         : MustRead(call.admin.reader().Keyspace(static_cast<uint32_t>(id)));
+  uint32_t id = 0;
+  const bool is_id = absl::SimpleAtoi(call.request.captures.at(0), &id);
+  const auto found = is_id ? MustRead(call.admin.reader().Keyspace(id)) : std::nullopt;
   if (found.has_value()) return Keyspace(*found);
   return Say(404, absl::StrCat("keyspace ", call.request.captures.at(0), " does not exist"));
 }
 
 Page CreateKeyspace(const PageCall& call) {
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "name config"));
   keyspace::v1::CreateKeyspaceRequest request;
   ASSIGN_OR_RETURN(*request.mutable_name(), body.String("name"));
   if (const auto config = body.fields().find("config"); config != body.fields().end()) {
@@ -99,7 +99,7 @@ Page CreateKeyspace(const PageCall& call) {
 // {"state": "DISABLED"}
 Page SetKeyspaceState(const PageCall& call) {
   ASSIGN_OR_RETURN(const KeyspaceMeta keyspace, KeyspaceNamed(call, call.request.captures.at(0)));
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "state"));
   ASSIGN_OR_RETURN(const std::string word, body.String("state"));
   keyspacepb::KeyspaceState state = keyspacepb::ENABLED;
   if (!keyspacepb::KeyspaceState_Parse(word, &state)) {
@@ -136,10 +136,11 @@ Page ResourceGroup(const PageCall& call) {
 Page Controller(const PageCall&) { return HttpResponse{.body = std::string(kControllerConfig)}; }
 
 constexpr LeaderRoute kOtherRoutes[] = {
-    {"GET", "/pd/api/v2/keyspaces", &Keyspaces},
+    {"GET", "/pd/api/v2/keyspaces", &Keyspaces, "page_token limit"},
     {"POST", "/pd/api/v2/keyspaces", &CreateKeyspace},
     {"GET", "/pd/api/v2/keyspaces/id/([0-9]+)", &KeyspaceById},
-    {"GET", "/pd/api/v2/keyspaces/([^/]+)", &KeyspaceByName},
+    // Nothing is cached, so every answer is as fresh as the parameter asks for.
+    {"GET", "/pd/api/v2/keyspaces/([^/]+)", &KeyspaceByName, "force_refresh_group_id"},
     {"PUT", "/pd/api/v2/keyspaces/([^/]+)/state", &SetKeyspaceState},
     {"GET", "/pd/api/v2/tso/keyspace-groups", &KeyspaceGroups},
     {"GET", "/resource-manager/api/v1/config/groups", &ResourceGroups},

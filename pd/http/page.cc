@@ -1,6 +1,10 @@
 #include "pd/http/page.h"
 
+#include <algorithm>
+
+#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "common/base/bytes.h"
 #include "pd/meta/meta_reader.h"
@@ -78,6 +82,31 @@ rpc::HttpResponse NotFoundPage() {
 std::string Parameter(const rpc::HttpRequest& request, const std::string& name) {
   const auto it = request.query.find(name);
   return it == request.query.end() ? "" : it->second;
+}
+
+absl::StatusOr<bool> SwitchIn(const rpc::HttpRequest& request, const std::string& name) {
+  const auto it = request.query.find(name);
+  if (it == request.query.end()) return false;
+  bool is_on = true;
+  if (it->second.empty() || absl::SimpleAtob(it->second, &is_on)) return is_on;
+  return absl::InvalidArgumentError(absl::StrCat(name, " should be true or false"));
+}
+
+absl::Status CheckQuery(const rpc::HttpRequest& request, std::string_view known) {
+  const std::vector<std::string> names = absl::StrSplit(ToAbsl(known), ' ', absl::SkipEmpty());
+  for (const auto& [name, value] : request.query) {
+    if (std::ranges::count(names, name + "...") > 0) continue;
+    if (name.ends_with("...") || std::ranges::count(names, name) == 0) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("unsupported query parameter \"", absl::CHexEscape(name),
+                       "\"; this route takes ", known.empty() ? "none" : ToAbsl(known)));
+    }
+    if (Parameters(request, name).size() > 1) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("query parameter \"", name, "\" is given twice"));
+    }
+  }
+  return absl::OkStatus();
 }
 
 // The values that are repeated are plain words and numbers, which need no decoding.

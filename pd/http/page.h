@@ -37,6 +37,17 @@ namespace flotilla::pd {
 // The error in a response's header; OK: there is none.
 absl::Status HeaderStatus(const pdpb::ResponseHeader& header);
 
+// Options of this member that the reference PD's configuration has as well.
+struct MemberOptions {
+  env::Duration tick{};
+  env::Duration election_timeout{};
+  std::string join = {};
+  std::string log_file = {};
+  std::string ca = {};
+  std::string cert = {};
+  std::string key = {};
+};
+
 struct Admin {
   // All must outlive it.
   struct Parts {
@@ -48,6 +59,7 @@ struct Admin {
     // http or https.
     std::string scheme = "http";
     std::string data_dir = {};
+    MemberOptions options = {};
   };
   explicit Admin(const Parts& parts);
 
@@ -105,6 +117,10 @@ struct LeaderRoute {
   const char* method;
   const char* path;
   Page (*page)(const PageCall& call);
+  // As CheckQuery takes them.
+  std::string_view parameters = {};
+  // Of DELETE, which otherwise refuses a body: the client may expect it to narrow the request.
+  bool reads_body = false;
 };
 
 std::span<const LeaderRoute> RegionRoutes();
@@ -134,6 +150,12 @@ rpc::HttpResponse NotFoundPage();
 
 // Empty: there is none of that name. If it is repeated, the first one.
 std::string Parameter(const rpc::HttpRequest& request, const std::string& name);
+// Whether a switch is on: ?name, ?name=true or ?name=1. InvalidArgument: it is neither true nor
+// false.
+absl::StatusOr<bool> SwitchIn(const rpc::HttpRequest& request, const std::string& name);
+// InvalidArgument: the query has a parameter that is not in `known`, or has one twice. `known` has
+// names separated by spaces; one that ends in "..." may be repeated.
+absl::Status CheckQuery(const rpc::HttpRequest& request, std::string_view known);
 // All of that name.
 std::vector<std::string> Parameters(const rpc::HttpRequest& request, std::string_view name);
 // The group `index` of the route's pattern, which lets only digits through. 0: no id is so large.

@@ -68,6 +68,14 @@ absl::StatusOr<size_t> LimitIn(const HttpRequest& request) {
   return asked <= 0 ? 0 : std::min<size_t>(static_cast<size_t>(asked), kMostRegions);
 }
 
+// ?format=hex: `text` is in hexadecimal.
+absl::StatusOr<std::string> KeyInFormat(const HttpRequest& request, const std::string& text) {
+  const std::string format = Parameter(request, "format");
+  if (format == "hex") return ParseHexKey(text);
+  if (format.empty() || format == "raw") return text;
+  return absl::InvalidArgumentError("format should be hex or raw");
+}
+
 Page AllRegions(const PageCall& call) {
   return Regions(call.state->cluster.ScanRegions({"", ""}, 0));
 }
@@ -81,7 +89,9 @@ Page RegionCount(const PageCall& call) {
 
 Page RegionsFromKey(const PageCall& call) {
   ASSIGN_OR_RETURN(const size_t limit, LimitIn(call.request));
-  const KeyRange range{Parameter(call.request, "key"), Parameter(call.request, "end_key")};
+  KeyRange range;
+  ASSIGN_OR_RETURN(range.start, KeyInFormat(call.request, Parameter(call.request, "key")));
+  ASSIGN_OR_RETURN(range.end, KeyInFormat(call.request, Parameter(call.request, "end_key")));
   return Regions(call.state->cluster.ScanRegions(range, limit));
 }
 
@@ -104,10 +114,8 @@ Page RegionOfKey(const PageCall& call) {
   constexpr std::string_view kBefore = "/region/key/";
   std::string_view sent = call.request.target;
   sent = sent.substr(std::min(sent.size(), sent.find(kBefore) + kBefore.size()));
-  std::string key = Decode(sent.substr(0, sent.find('?')));
-  if (Parameter(call.request, "format") == "hex") {
-    ASSIGN_OR_RETURN(key, ParseHexKey(key));
-  }
+  ASSIGN_OR_RETURN(const std::string key,
+                   KeyInFormat(call.request, Decode(sent.substr(0, sent.find('?')))));
   return RegionOrNull(call.state->cluster.GetRegionByKey(key));
 }
 
@@ -147,8 +155,9 @@ uint64_t ConfVer(const RegionInfo& region) { return region.conf_ver(); }
 uint64_t Version(const RegionInfo& region) { return region.version(); }
 uint64_t Size(const RegionInfo& region) { return region.approximate_bytes; }
 uint64_t Keys(const RegionInfo& region) { return region.approximate_keys; }
-// Stores report neither queries nor processor time: all regions are alike.
-uint64_t NotMeasured(const RegionInfo&) { return 0; }
+uint64_t WriteQueries(const RegionInfo& region) { return region.write_queries; }
+uint64_t ReadQueries(const RegionInfo& region) { return region.read_queries; }
+uint64_t CpuPercent(const RegionInfo& region) { return region.cpu_percent; }
 
 Page RegionsWithProblem(const PageCall& call) {
   const auto regions = FindRegions(*call.state, call.request.captures.at(0));
@@ -208,14 +217,15 @@ absl::StatusOr<KeyRange> RangeIn(const JsonBody& body) {
 
 // The checkers look at every region all the time, and need no hint.
 Page Accelerate(const PageCall& call) {
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "start_key end_key"));
   ASSIGN_OR_RETURN(const KeyRange range, RangeIn(body));
   return Say(200, absl::StrCat("Accelerate regions scheduling in a given range [",
                                HexKey(range.start), ",", HexKey(range.end), ")"));
 }
 
 absl::StatusOr<pdpb::ScatterRegionRequest> ScatterRequest(const PageCall& call) {
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const JsonBody body,
+                   JsonBody::Parse(call.request.body, "regions_id start_key end_key"));
   pdpb::ScatterRegionRequest request;
   ASSIGN_OR_RETURN(const std::vector<JsonValue> ids, body.List("regions_id"));
   for (const JsonValue& id : ids) {
@@ -224,10 +234,19 @@ absl::StatusOr<pdpb::ScatterRegionRequest> ScatterRequest(const PageCall& call) 
     }
     request.add_regions_id(static_cast<uint64_t>(id.number_value()));
   }
-  if (!ids.empty()) return request;
+  const bool has_range = body.fields().contains("start_key") || body.fields().contains("end_key");
+  if (has_range == !ids.empty()) {
+    return absl::InvalidArgumentError(
+        "set either \"regions_id\", or \"start_key\" and \"end_key\"");
+  }
+  if (!has_range) return request;
   ASSIGN_OR_RETURN(const KeyRange range, RangeIn(body));
-  for (const RegionPtr& region : call.state->cluster.ScanRegions(range, kMostRegions)) {
+  for (const RegionPtr& region : call.state->cluster.ScanRegions(range, kMostRegions + 1)) {
     request.add_regions_id(region->id().value());
+  }
+  if (static_cast<size_t>(request.regions_id_size()) > kMostRegions) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the range has more than ", kMostRegions, " regions; scatter it in parts"));
   }
   if (request.regions_id().empty()) return absl::NotFoundError("no region lies in that range");
   return request;
@@ -245,7 +264,7 @@ Page Scatter(const PageCall& call) {
 
 Page Split(const PageCall& call) {
   pdpb::SplitRegionsRequest request;
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "split_keys"));
   ASSIGN_OR_RETURN(const auto keys, body.Strings("split_keys"));
   for (const std::string& text : keys) {
     ASSIGN_OR_RETURN(*request.add_split_keys(), ParseHexKey(text));
@@ -263,29 +282,29 @@ Page Split(const PageCall& call) {
 constexpr LeaderRoute kRegionRoutes[] = {
     {"GET", "/regions", &AllRegions},
     {"GET", "/regions/count", &RegionCount},
-    {"GET", "/regions/key", &RegionsFromKey},
+    {"GET", "/regions/key", &RegionsFromKey, "key end_key limit format"},
     {"GET", "/regions/store/([0-9]+)", &RegionsOfStore},
     {"GET", "/regions/sibling/([0-9]+)", &Siblings},
-    {"GET", "/regions/writeflow", &Top<&BytesWritten>},
-    {"GET", "/regions/writequery", &Top<&NotMeasured>},
-    {"GET", "/regions/readflow", &Top<&BytesRead>},
-    {"GET", "/regions/readquery", &Top<&NotMeasured>},
-    {"GET", "/regions/confver", &Top<&ConfVer>},
-    {"GET", "/regions/version", &Top<&Version>},
-    {"GET", "/regions/size", &Top<&Size>},
-    {"GET", "/regions/keys", &Top<&Keys>},
-    {"GET", "/regions/cpu", &Top<&NotMeasured>},
-    {"GET", "/regions/check/hist-size", &SizeHistogram},
-    {"GET", "/regions/check/hist-keys", &KeyHistogram},
+    {"GET", "/regions/writeflow", &Top<&BytesWritten>, "limit"},
+    {"GET", "/regions/writequery", &Top<&WriteQueries>, "limit"},
+    {"GET", "/regions/readflow", &Top<&BytesRead>, "limit"},
+    {"GET", "/regions/readquery", &Top<&ReadQueries>, "limit"},
+    {"GET", "/regions/confver", &Top<&ConfVer>, "limit"},
+    {"GET", "/regions/version", &Top<&Version>, "limit"},
+    {"GET", "/regions/size", &Top<&Size>, "limit"},
+    {"GET", "/regions/keys", &Top<&Keys>, "limit"},
+    {"GET", "/regions/cpu", &Top<&CpuPercent>, "limit"},
+    {"GET", "/regions/check/hist-size", &SizeHistogram, "bound"},
+    {"GET", "/regions/check/hist-keys", &KeyHistogram, "bound"},
     {"GET", "/regions/check/([a-z-]+)", &RegionsWithProblem},
     {"GET", "/regions/range-holes", &RangeHoles},
-    {"GET", "/regions/replicated", &Replicated},
+    {"GET", "/regions/replicated", &Replicated, "startKey endKey"},
     {"POST", "/regions/accelerate-schedule", &Accelerate},
     {"POST", "/regions/scatter", &Scatter},
     {"POST", "/regions/split", &Split},
     {"GET", "/region/id/([0-9]+)", &RegionById},
     // Keys are any bytes, once they are decoded.
-    {"GET", R"(/region/key/[\s\S]*)", &RegionOfKey},
+    {"GET", R"(/region/key/[\s\S]*)", &RegionOfKey, "format"},
 };
 
 }  // namespace

@@ -28,6 +28,11 @@ using steering::v1::LabelConstraint;
 constexpr std::string_view kRoles[] = {"voter", "leader", "follower", "learner"};
 constexpr std::string_view kOps[] = {"in", "notIn", "exists", "notExists"};
 
+// The reference PD sets version and create_timestamp itself, whatever a client writes back.
+constexpr char kRuleFields[] =
+    "group_id id index override start_key end_key role is_witness count label_constraints "
+    "location_labels isolation_level version create_timestamp";
+
 // Both enumerations count from 0 in the order of their names.
 template <typename Enum, size_t count>
 absl::StatusOr<Enum> ParseWord(const std::string_view (&words)[count], const std::string& field,
@@ -50,7 +55,7 @@ void WriteStrings(const char* name, const google::protobuf::RepeatedPtrField<std
 absl::Status ParseConstraints(const JsonBody& body, PlacementRule& rule) {
   ASSIGN_OR_RETURN(const std::vector<JsonValue> constraints, body.List("label_constraints"));
   for (const JsonValue& value : constraints) {
-    ASSIGN_OR_RETURN(const JsonBody constraint, JsonBody::From(value));
+    ASSIGN_OR_RETURN(const JsonBody constraint, JsonBody::From(value, "key op values"));
     LabelConstraint* const parsed = rule.add_constraints();
     ASSIGN_OR_RETURN(*parsed->mutable_key(), constraint.String("key"));
     ASSIGN_OR_RETURN(const std::string op, constraint.String("op"));
@@ -101,8 +106,7 @@ void WriteRule(const PlacementRule& rule, JsonWriter& json) {
 
 // InvalidArgument, naming the field: it is missing, of another type, or has a value that Flotilla
 // does not support. Whether the rule makes sense is not checked.
-absl::StatusOr<PlacementRule> ParseRule(const JsonValue& value) {
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::From(value));
+absl::StatusOr<PlacementRule> ParseRule(const JsonBody& body) {
   PlacementRule rule;
   ASSIGN_OR_RETURN(*rule.mutable_group(), body.String("group_id"));
   ASSIGN_OR_RETURN(*rule.mutable_id(), body.String("id"));
@@ -206,9 +210,9 @@ Page OneBundle(const PageCall& call) {
 
 // ---- Changes -----------------------------------------------------------------------------------
 
-absl::Status Set(const PageCall& call, const JsonValue& value) {
+absl::Status Set(const PageCall& call, const PlacementRule& rule) {
   steering::v1::SetPlacementRuleRequest request;
-  ASSIGN_OR_RETURN(*request.mutable_rule(), ParseRule(value));
+  *request.mutable_rule() = rule;
   return call.Ask(call.admin.policies, &PolicyApi::SetPlacementRule, std::move(request)).status();
 }
 
@@ -221,8 +225,9 @@ absl::Status Delete(const PageCall& call, const std::string& group, const std::s
 }
 
 Page SetRule(const PageCall& call) {
-  const absl::StatusOr<JsonValue> rule = ParseJson(call.request.body);
-  return Outcome(rule.ok() ? Set(call, *rule) : rule.status(), "Update rule successfully.");
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, kRuleFields));
+  ASSIGN_OR_RETURN(const PlacementRule rule, ParseRule(body));
+  return Outcome(Set(call, rule), "Update rule successfully.");
 }
 
 Page DeleteRule(const PageCall& call) {
@@ -236,28 +241,32 @@ Page ChangeRules(const PageCall& call) {
   if (list.kind_case() != JsonValue::kListValue) {
     return absl::InvalidArgumentError("the body should be a list of rules");
   }
-  std::vector<JsonValue> added;
-  std::vector<std::pair<std::string, std::string>> deleted;
-  // All are read before the first is changed.
+  std::vector<PlacementRule> added;
+  absl::btree_set<std::pair<std::string, std::string>> deleted;
+  const std::string fields = absl::StrCat(kRuleFields, " action delete_by_id_prefix");
+  // All are read before the first is changed. Of two actions on one rule, the later one counts.
   for (const JsonValue& value : list.list_value().values()) {
-    ASSIGN_OR_RETURN(const JsonBody body, JsonBody::From(value));
+    ASSIGN_OR_RETURN(const JsonBody body, JsonBody::From(value, fields));
     ASSIGN_OR_RETURN(const std::string action, body.String("action", "add"));
     ASSIGN_OR_RETURN(const bool by_prefix, body.Bool("delete_by_id_prefix", false));
     if (action == "add") {
-      RETURN_IF_ERROR(ParseRule(value).status());
-      added.push_back(value);
+      ASSIGN_OR_RETURN(PlacementRule rule, ParseRule(body));
+      deleted.erase(std::pair(rule.group(), rule.id()));
+      added.push_back(std::move(rule));
       continue;
     }
     if (action != "del") return absl::InvalidArgumentError("action should be add or del");
     ASSIGN_OR_RETURN(const std::string group, body.String("group_id"));
     ASSIGN_OR_RETURN(const std::string id, body.String("id"));
-    for (const PlacementRule& rule : RulesOfGroup(call, group)) {
-      if (by_prefix ? rule.id().starts_with(id) : rule.id() == id) {
-        deleted.emplace_back(group, rule.id());
-      }
+    const auto is_meant = [&](const PlacementRule& rule) {
+      return rule.group() == group && (by_prefix ? rule.id().starts_with(id) : rule.id() == id);
+    };
+    std::erase_if(added, is_meant);
+    for (const PlacementRule& rule : AllRules(call)) {
+      if (is_meant(rule)) deleted.emplace(group, rule.id());
     }
   }
-  for (const JsonValue& rule : added) RETURN_IF_ERROR(Set(call, rule));
+  for (const PlacementRule& rule : added) RETURN_IF_ERROR(Set(call, rule));
   for (const auto& [group, id] : deleted) RETURN_IF_ERROR(Delete(call, group, id));
   return Say(200, "Batch operations successfully.");
 }

@@ -7,7 +7,9 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "common/base/status_macros.h"
 #include "pd/http/forms.h"
 #include "pd/http/json_body.h"
@@ -33,8 +35,15 @@ bool IsOfKind(const OperatorRecord& record, const std::vector<std::string>& kind
 }
 
 Page RunningOperators(const PageCall& call) {
-  const bool as_objects = call.request.query.contains("object");
+  constexpr std::string_view kKinds[] = {"admin", "leader", "region", "replica",
+                                         "split", "merge",  "waiting"};
+  ASSIGN_OR_RETURN(const bool as_objects, SwitchIn(call.request, "object"));
   const std::vector<std::string> kinds = Parameters(call.request, "kind");
+  for (const std::string& kind : kinds) {
+    if (std::ranges::count(kKinds, kind) > 0) continue;
+    return Say(400, absl::StrCat("unknown kind, should be one of ",
+                                 absl::StrJoin(kKinds, ", ", absl::StreamFormatter())));
+  }
   JsonWriter json;
   json.BeginArray();
   for (const OperatorRecord& record : call.state->operators.Running()) {
@@ -49,9 +58,15 @@ Page RunningOperators(const PageCall& call) {
   return Answer(json);
 }
 
+// ?from=: those that ended at or after this Unix time, in seconds.
 Page EndedOperators(const PageCall& call) {
-  const auto all = [](const OperatorRecord&) { return true; };
-  return AnswerAll(call.state->operators.Ended(all, kMostRecords), WriteOperator);
+  const std::string text = Parameter(call.request, "from");
+  int64_t from = 0;
+  if (!text.empty() && !absl::SimpleAtoi(text, &from)) return Say(400, "from is not a number");
+  const auto is_wanted = [from](const OperatorRecord& one) {
+    return one.ended_at_ms / 1000 >= from;
+  };
+  return AnswerAll(call.state->operators.Ended(is_wanted, kMostRecords), WriteOperator);
 }
 
 Page OperatorOfRegion(const PageCall& call) {
@@ -110,26 +125,29 @@ absl::Status FillScatter(const JsonBody&, Request& request) {
 struct Form {
   std::string_view name;
   const char* region_field;
+  const char* other_fields;
   absl::Status (*fill)(const JsonBody& body, Request& request);
 };
 
 constexpr Form kForms[] = {
-    {"transfer-leader", "region_id", &FillTransferLeader},
-    {"transfer-peer", "region_id", &FillTransferPeer},
-    {"add-peer", "region_id", &FillAddPeer},
-    {"add-learner", "region_id", &FillAddLearner},
-    {"remove-peer", "region_id", &FillRemovePeer},
-    {"merge-region", "source_region_id", &FillMerge},
-    {"scatter-region", "region_id", &FillScatter},
+    {"transfer-leader", "region_id", "to_store_id", &FillTransferLeader},
+    {"transfer-peer", "region_id", "from_store_id to_store_id", &FillTransferPeer},
+    {"add-peer", "region_id", "store_id", &FillAddPeer},
+    {"add-learner", "region_id", "store_id", &FillAddLearner},
+    {"remove-peer", "region_id", "store_id", &FillRemovePeer},
+    {"merge-region", "source_region_id", "target_region_id", &FillMerge},
+    {"scatter-region", "region_id", "", &FillScatter},
 };
 
 // Keys in hexadecimal, as region boundaries.
 absl::Status SplitAtKeys(const PageCall& call, const JsonBody& body) {
+  RETURN_IF_ERROR(body.CheckFields("name region_id policy keys"));
+  ASSIGN_OR_RETURN(const std::string policy, body.String("policy", "usekey"));
   ASSIGN_OR_RETURN(const uint64_t id, body.Id("region_id"));
   ASSIGN_OR_RETURN(const std::vector<std::string> texts, body.Strings("keys"));
   const RegionPtr region = call.state->cluster.GetRegion(RegionId(id));
   if (region == nullptr) return absl::NotFoundError(absl::StrCat("region ", id, " not found"));
-  if (texts.empty()) {
+  if (texts.empty() || !absl::EqualsIgnoreCase(policy, "usekey")) {
     return absl::UnimplementedError(
         "PD splits regions at given keys only: set \"policy\" to \"usekey\" and \"keys\"");
   }
@@ -158,6 +176,8 @@ absl::Status StartOperators(const PageCall& call, const JsonBody& body) {
   if (form == std::end(kForms)) {
     return absl::InvalidArgumentError(absl::StrCat("unknown operator ", name));
   }
+  RETURN_IF_ERROR(
+      body.CheckFields(absl::StrCat("name ", form->region_field, " ", form->other_fields)));
   Request request;
   ASSIGN_OR_RETURN(const uint64_t region, body.Id(form->region_field));
   request.set_region_id(region);
@@ -194,6 +214,9 @@ Page CancelAll(const PageCall& call) {
 // The enabled schedulers; ?status=paused: the paused ones; ?status=disabled: the disabled ones.
 Page ListSchedulers(const PageCall& call) {
   const std::string status = Parameter(call.request, "status");
+  if (!status.empty() && status != "normal" && status != "paused" && status != "disabled") {
+    return Say(400, "status should be normal, paused or disabled");
+  }
   JsonWriter json;
   json.BeginArray();
   for (const SchedulerState& scheduler : SchedulersOf(call)) {
@@ -221,6 +244,7 @@ Page Diagnosis(const PageCall& call) {
 absl::Status AddScheduler(const PageCall& call) {
   ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
   ASSIGN_OR_RETURN(const std::string name, body.String("name"));
+  RETURN_IF_ERROR(body.CheckFields(name == kEvictLeaderScheduler ? "name store_id" : "name"));
   if (name != kEvictLeaderScheduler) return SwitchScheduler(call, OurName(name), std::nullopt);
   ASSIGN_OR_RETURN(const uint64_t store, body.Id("store_id"));
   return EvictLeadersOf(call, StoreId(store));
@@ -240,7 +264,7 @@ Page DeleteScheduler(const PageCall& call) {
 }
 
 absl::Status PauseOrResume(const PageCall& call, const std::string& name) {
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "delay"));
   ASSIGN_OR_RETURN(const uint64_t seconds, body.Id("delay"));
   if (seconds == 0) return SwitchScheduler(call, name, std::nullopt);
   return SwitchScheduler(call, name, seconds);
@@ -272,13 +296,13 @@ Page PauseChecker(const PageCall& call) {
 }
 
 constexpr LeaderRoute kScheduleRoutes[] = {
-    {"GET", "/operators", &RunningOperators},
+    {"GET", "/operators", &RunningOperators, "kind... object"},
     {"POST", "/operators", &StartOperator},
     {"DELETE", "/operators", &CancelAll},
-    {"GET", "/operators/records", &EndedOperators},
+    {"GET", "/operators/records", &EndedOperators, "from"},
     {"GET", "/operators/([0-9]+)", &OperatorOfRegion},
     {"DELETE", "/operators/([0-9]+)", &CancelOperator},
-    {"GET", "/schedulers", &ListSchedulers},
+    {"GET", "/schedulers", &ListSchedulers, "status"},
     {"POST", "/schedulers", &CreateScheduler},
     {"GET", "/schedulers/diagnostic/([a-z0-9-]+)", &Diagnosis},
     {"POST", "/schedulers/([a-z0-9-]+)", &PauseScheduler},

@@ -9,6 +9,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "pd/http/config_form.h"
@@ -50,13 +51,25 @@ Page AllStores(const PageCall& call) {
   });
 }
 
-// ?state=up: what stores are called, or what they do (Serving, Removing ...).
+// ?state=up, also several: what stores are called, or what they do (Serving, Removing ...).
 Page StoresInState(const PageCall& call) {
-  const std::string state = Parameter(call.request, "state");
-  return Stores(call, [&state](const StoreInfo& store, env::Instant now) {
-    return absl::EqualsIgnoreCase(state, StateName(store, now)) ||
-           absl::EqualsIgnoreCase(state, metapb::StoreState_Name(store.meta.state())) ||
-           absl::EqualsIgnoreCase(state, metapb::NodeState_Name(store.meta.node_state()));
+  constexpr std::string_view kStates[] = {"up",       "disconnected", "down",      "offline",
+                                          "lost",     "tombstone",    "preparing", "serving",
+                                          "removing", "removed"};
+  std::vector<std::string> states = Parameters(call.request, "state");
+  for (std::string& state : states) {
+    absl::AsciiStrToLower(&state);
+    if (std::ranges::count(kStates, state) > 0) continue;
+    return Say(400, absl::StrCat("unknown state, should be one of ",
+                                 absl::StrJoin(kStates, ", ", absl::StreamFormatter())));
+  }
+  return Stores(call, [&states](const StoreInfo& store, env::Instant now) {
+    if (states.empty()) return !store.IsTombstone();
+    return std::ranges::any_of(states, [&](const std::string& state) {
+      return absl::EqualsIgnoreCase(state, StateName(store, now)) ||
+             absl::EqualsIgnoreCase(state, metapb::StoreState_Name(store.meta.state())) ||
+             absl::EqualsIgnoreCase(state, metapb::NodeState_Name(store.meta.node_state()));
+    });
   });
 }
 
@@ -96,11 +109,12 @@ Page StoresWithLabel(const PageCall& call) {
 }
 
 Page Limits(const PageCall& call) {
+  ASSIGN_OR_RETURN(const bool with_tombstones, SwitchIn(call.request, "include_tombstone"));
   const std::shared_ptr<const Directives> directives = call.state->directives.Get();
   JsonWriter json;
   json.BeginObject();
   for (const StoreInfo& store : call.state->cluster.Stores()) {
-    if (store.IsTombstone()) continue;
+    if (store.IsTombstone() && !with_tombstones) continue;
     json.Key(absl::StrCat(store.meta.id()));
     WriteStoreLimit(directives->config.limits, store.id(), json);
   }
@@ -124,9 +138,9 @@ Page SetLabels(const PageCall& call) {
   for (const auto& [name, value] : body.fields()) {
     ASSIGN_OR_RETURN((*request.mutable_labels())[name], body.String(name));
   }
-  const std::string force = Parameter(call.request, "force");
+  ASSIGN_OR_RETURN(const bool force, SwitchIn(call.request, "force"));
   const auto store = call.state->cluster.GetStore(StoreId(IdIn(call.request)));
-  if (call.request.query.contains("force") && force != "false" && store.has_value()) {
+  if (force && store.has_value()) {
     for (const auto& [name, value] : store->settings.labels) {
       if (!request.labels().contains(name)) request.add_reset_labels(name);
     }
@@ -149,7 +163,7 @@ Page DeleteLabel(const PageCall& call) {
 
 Page SetWeight(const PageCall& call) {
   steering::v1::UpdateStoreRequest request;
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "leader region"));
   ASSIGN_OR_RETURN(const double leader, body.Number("leader"));
   ASSIGN_OR_RETURN(const double region, body.Number("region"));
   request.set_leader_weight(leader);
@@ -166,7 +180,8 @@ absl::Status Remove(const PageCall& call, bool cancel) {
 
 // With ?force the store is declared lost, and its replicas are rebuilt from the others.
 Page DeleteStore(const PageCall& call) {
-  if (!call.request.query.contains("force")) {
+  ASSIGN_OR_RETURN(const bool force, SwitchIn(call.request, "force"));
+  if (!force) {
     return Outcome(Remove(call, false), "The store is set as Offline.");
   }
   repair::v1::DeclareLostRequest request;
@@ -198,7 +213,7 @@ Page RemoveTombstones(const PageCall& call) {
 
 // {"rate": 30, "type": "add-peer" or "remove-peer"}; without a type both. `store`: 0 for all.
 absl::Status SetLimit(const PageCall& call, uint64_t store) {
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "rate type"));
   ASSIGN_OR_RETURN(const double rate, body.Number("rate"));
   ASSIGN_OR_RETURN(const std::string type, body.String("type", ""));
   if (!type.empty() && type != "add-peer" && type != "remove-peer") {
@@ -212,6 +227,9 @@ absl::Status SetLimit(const PageCall& call, uint64_t store) {
 }
 
 Page SetLimitOfOne(const PageCall& call) {
+  // SetLimit would take 0 for all stores.
+  if (IdIn(call.request) == 0)
+    return Say(404, absl::StrCat("store ", call.request.captures.at(0), " not found"));
   return Outcome(SetLimit(call, IdIn(call.request)), "The store's limit is updated.");
 }
 
@@ -220,20 +238,20 @@ Page SetLimitOfAll(const PageCall& call) {
 }
 
 constexpr LeaderRoute kStoreRoutes[] = {
-    {"GET", "/stores", &AllStores},
-    {"GET", "/stores/check", &StoresInState},
-    {"GET", "/stores/limit", &Limits},
-    {"POST", "/stores/limit", &SetLimitOfAll},
+    {"GET", "/stores", &AllStores, "state..."},
+    {"GET", "/stores/check", &StoresInState, "state..."},
+    {"GET", "/stores/limit", &Limits, "include_tombstone"},
+    {"POST", "/stores/limit", &SetLimitOfAll, "ttlSecond"},
     {"DELETE", "/stores/remove-tombstone", &RemoveTombstones},
     {"GET", "/store/([0-9]+)", &OneStore},
-    {"DELETE", "/store/([0-9]+)", &DeleteStore},
-    {"POST", "/store/([0-9]+)/state", &SetState},
-    {"POST", "/store/([0-9]+)/label", &SetLabels},
-    {"DELETE", "/store/([0-9]+)/label", &DeleteLabel},
+    {"DELETE", "/store/([0-9]+)", &DeleteStore, "force"},
+    {"POST", "/store/([0-9]+)/state", &SetState, "state"},
+    {"POST", "/store/([0-9]+)/label", &SetLabels, "force"},
+    {"DELETE", "/store/([0-9]+)/label", &DeleteLabel, "", /*reads_body=*/true},
     {"POST", "/store/([0-9]+)/weight", &SetWeight},
-    {"POST", "/store/([0-9]+)/limit", &SetLimitOfOne},
+    {"POST", "/store/([0-9]+)/limit", &SetLimitOfOne, "ttlSecond"},
     {"GET", "/labels", &LabelsInUse},
-    {"GET", "/labels/stores", &StoresWithLabel},
+    {"GET", "/labels/stores", &StoresWithLabel, "name value"},
 };
 
 }  // namespace

@@ -90,6 +90,14 @@ void PdSync::Ask(uint64_t refused_version) {
   if (deps_.hot_keys) {
     for (registry::v1::HotKey& key : deps_.hot_keys()) *request.add_hot_keys() = std::move(key);
   }
+  if (deps_.safe_ts) {
+    uint64_t least = UINT64_MAX;
+    for (const RegionViewPtr& view : deps_.index->All()) {
+      if (!deps_.codec->MayHoldTxnKeys(view->region.range())) continue;
+      least = std::min(least, deps_.safe_ts(*view));
+    }
+    request.set_safe_ts(least);
+  }
   if (deps_.gc_report) *request.mutable_gc() = deps_.gc_report();
   {
     MutexLock lock(mailbox_->mutex);

@@ -58,6 +58,8 @@ class PdSync final : public env::Stage {
     // Both or neither. If the second returns true, the next report is sent sooner.
     std::function<gc::v1::Report()> gc_report = nullptr;
     std::function<bool(const gc::v1::Orders&)> on_gc_orders = nullptr;
+    // May be empty. Of one replica; 0: not known now.
+    std::function<uint64_t(const RegionView&)> safe_ts = nullptr;
   };
   explicit PdSync(const Parts& parts) : deps_(parts), next_(parts.clock->Now()) {}
 

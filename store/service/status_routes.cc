@@ -147,7 +147,7 @@ class StatusPages {
     JsonWriter json;
     json.BeginObject().Key("version").String("8.5.0");
     json.Key("release").String(std::string(config::ProductVersion()));
-    json.Key("cluster_id").Number(sources_.cluster_id.value());
+    json.AddUint64("cluster_id", sources_.cluster_id.value());
     json.Key("store_id").Number(sources_.store_id.value());
     json.Key("regions").Number(census.regions).Key("leaders").Number(census.led);
     json.Key("serving").Bool(sources_.serving()).EndObject();

@@ -289,5 +289,48 @@ TEST_F(ChangesTest, NamesOfSchedulersGoBothWays) {
   }
 }
 
+TEST_F(ChangesTest, FieldsThatWouldBeIgnoredAreRefused) {
+  constexpr std::pair<const char*, const char*> kRequests[] = {
+      {"/stores/limit", R"({"rate":1,"labels":{"zone":"a"}})"},
+      {"/store/1/weight", R"({"leader":1,"region":1,"read":2})"},
+      {"/regions/scatter", R"({"region_ids":[2]})"},
+      {"/regions/split", R"({"keys":["61"]})"},
+      {"/operators", R"({"name":"add-peer","region_id":2,"store_id":4,"role":"learner"})"},
+      {"/schedulers", R"({"name":"balance-leader-scheduler","store_id":1})"},
+      {"/checker/merge", R"({"delay":1,"unit":"h"})"},
+      {"/config/rule", R"({"group_id":"pd","id":"x","role":"voter","count":1,"startKey":"61"})"},
+      {"/config/rules/batch", R"([{"action":"del","group_id":"pd","id":"x","dry_run":true}])"},
+      {"/config/region-label/rule", R"({"id":"x","ttl":"1m"})"},
+  };
+  for (const auto& [path, body] : kRequests) {
+    EXPECT_THAT(Post(path, body), HasSubstr("400 \"unsupported field")) << path;
+  }
+}
+
+TEST_F(ChangesTest, NoChangeGoesFurtherThanItWasAskedTo) {
+  EXPECT_THAT(Delete("/store/3?force=false"), HasSubstr("200 "));
+  EXPECT_TRUE(Store(3).IsRemoving()) << "and not declared lost";
+  const uint32_t adds = Config().limits.store_adds;
+  EXPECT_THAT(Post("/store/0/limit", R"({"rate":1})"), HasSubstr("404 "));
+  EXPECT_EQ(Config().limits.store_adds, adds);
+  EXPECT_THAT(Post("/stores/limit?ttlSecond=60", R"({"rate":1})"), HasSubstr("200 "));
+  EXPECT_EQ(Config().limits.store_adds, 1u);
+  RunFor(std::chrono::seconds(70));
+  EXPECT_EQ(Config().limits.store_adds, adds);
+  EXPECT_THAT(Post("/regions/scatter", "{}"), HasSubstr("400 "));
+  EXPECT_THAT(Delete("/operators?region_id=2"), HasSubstr("400 "));
+  EXPECT_THAT(Delete("/operators", R"({"region_id":2})"), HasSubstr("400 "));
+}
+
+TEST_F(ChangesTest, TheLaterActionOfABatchCounts) {
+  const std::string rule = R"({"group_id":"g","id":"a1","role":"learner","count":1})";
+  const std::string del = R"({"action":"del","group_id":"g","id":"a","delete_by_id_prefix":true})";
+  EXPECT_THAT(Post("/config/rule", rule), HasSubstr("200 "));
+  EXPECT_THAT(Post("/config/rules/batch", "[" + del + "," + rule + "]"), HasSubstr("200 "));
+  EXPECT_THAT(GetText("/pd/api/v1/config/rule/g/a1"), HasSubstr("200 "));
+  EXPECT_THAT(Post("/config/rules/batch", "[" + rule + "," + del + "]"), HasSubstr("200 "));
+  EXPECT_EQ(GetText("/pd/api/v1/config/rule/g/a1"), "404 null");
+}
+
 }  // namespace
 }  // namespace flotilla::pd

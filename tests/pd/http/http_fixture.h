@@ -12,6 +12,7 @@
 #include "pd/http/http_api.h"
 #include "pd/http/json_body.h"
 #include "tests/pd/leader_fixture.h"
+#include "tests/support/large_numbers.h"
 
 namespace flotilla::pd {
 
@@ -25,7 +26,14 @@ class HttpFixture : public LeaderFixture {
     client_ = std::make_unique<httplib::Client>("127.0.0.1", server_.port());
   }
 
-  httplib::Result Get(const std::string& path) { return client_->Get(path); }
+  httplib::Result Get(const std::string& path) {
+    httplib::Result result = client_->Get(path);
+    if (result) {
+      EXPECT_EQ(flotilla::test::NumbersWithoutStrings(result->body), std::vector<std::string>())
+          << path;
+    }
+    return result;
+  }
   // "200 body"
   std::string Text(const httplib::Result& result) {
     return result ? std::to_string(result->status) + " " + result->body : "no response";
@@ -48,7 +56,8 @@ class HttpFixture : public LeaderFixture {
                 .members = &members_,
                 .leadership = &leadership_,
                 .store = &store_,
-                .metrics = &metrics_}};
+                .metrics = &metrics_,
+                .options = {.tick = std::chrono::milliseconds(70), .ca = "/etc/ca.pem"}}};
   rpc::HttpServer server_{{}};
   std::unique_ptr<httplib::Client> client_;
 };

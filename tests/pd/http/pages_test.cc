@@ -144,5 +144,77 @@ TEST_F(LeaderPagesTest, OptionsHaveOurNamesBesideTheReferences) {
   EXPECT_THAT(GetText("/pd/api/v1/schedulers"), Not(HasSubstr("shuffle-leader")));
 }
 
+TEST_F(LeaderPagesTest, QueriesAndCpuAreThoseThatLeadersReport) {
+  pdpb::RegionHeartbeatRequest report;
+  const auto right = MakeRegion(3, "m", "", {1, 2, 3}, 2);
+  *report.mutable_region() = right->meta;
+  *report.mutable_leader() = right->leader;
+  report.set_term(right->term);
+  report.mutable_query_stats()->set_get(60);
+  report.mutable_query_stats()->set_scan(10);
+  report.mutable_query_stats()->set_put(30);
+  report.set_cpu_usage(12);
+  report.mutable_interval()->set_end_timestamp(10);
+  ASSERT_TRUE(leadership_.Current()->cluster.PutRegion(RegionFromHeartbeat(report)).ok());
+  EXPECT_THAT(GetText("/pd/api/v1/region/id/3"), HasSubstr(R"("cpu_usage":12,)"));
+  for (const std::string top : {"/cpu", "/readquery", "/writequery"}) {
+    EXPECT_THAT(GetRegions(top + "?limit=1"), HasSubstr(R"("regions":[{"id":3,)")) << top;
+  }
+  EXPECT_THAT(
+      GetText("/pd/api/v1/hotspot/stores"),
+      HasSubstr(R"("query-write-rate":{"1":3,"2":0,"3":0},"query-read-rate":{"1":7,"2":0,)"));
+  EXPECT_THAT(GetText("/pd/api/v1/hotspot/regions/write?store_id=2"),
+              HasSubstr(R"({"as_peer":{"2":{"store_bytes":0,"store_keys":0,"store_query":3,)"));
+}
+
+TEST_F(LeaderPagesTest, TheResolvedTimestampIsTheLowestOfTheStoresThatLead) {
+  const std::string path = "/pd/api/v1/min-resolved-ts";
+  EXPECT_THAT(GetText(path), HasSubstr(R"("min_resolved_ts":0,)"));
+  KeyspaceApi api(&guard_, &store_);
+  const auto sync = [&](uint64_t store, uint64_t safe_ts) {
+    registry::v1::SyncRequest request;
+    request.set_store_id(store);
+    request.set_safe_ts(safe_ts);
+    Call(api, &KeyspaceApi::Sync, request);
+  };
+  sync(1, 471352118345138179);
+  sync(2, 471352118345138171);
+  sync(1, 0);
+  EXPECT_THAT(GetText(path), HasSubstr(R"("min_resolved_ts_str":"471352118345138179")"));
+  EXPECT_THAT(GetText(path + "?scope=1,2"), HasSubstr(R"("min_resolved_ts":471352118345138171,)"));
+  EXPECT_THAT(GetText(path + "?scope=cluster"),
+              HasSubstr(R"({"1":471352118345138179,"2":471352118345138171,"3":0})"));
+  EXPECT_THAT(GetText(path + "?scope=all"), HasSubstr("400 "));
+}
+
+TEST_F(LeaderPagesTest, SizesAreAddedBeforeTheyAreRounded) {
+  const auto left = MakeRegion(2, "", "m", {1, 2, 3}, 2);
+  const auto right = MakeRegion(3, "m", "", {1, 2, 3}, 2);
+  left->approximate_bytes = right->approximate_bytes = 600 << 10;
+  ReportAll({left, right});
+  EXPECT_THAT(GetText("/pd/api/v1/stats/region"), HasSubstr(R"("storage_size":1,)"));
+}
+
+TEST_F(LeaderPagesTest, TheConfigurationIsThatOfThisMember) {
+  EXPECT_THAT(Delete("/schedulers/balance-region-scheduler"), HasSubstr("200 "));
+  const std::string config = GetText("/pd/api/v1/config");
+  EXPECT_THAT(config, HasSubstr(R"("tick-interval":"70ms")"));
+  EXPECT_THAT(config, HasSubstr(R"("cacert-path":"/etc/ca.pem")"));
+  EXPECT_THAT(config, HasSubstr(R"({"type":"balance-region","args":null,"disable":true,)"));
+}
+
+TEST_F(LeaderPagesTest, ParametersHaveTheirEffectOrAreRefused) {
+  for (const std::string path :
+       {"/regions?limit=1", "/members?name=a", "/regions/size?limit=1&limit=2",
+        "/region/key/a?format=base64", "/stores/check?state=well", "/operators?kind=all",
+        "/schedulers?status=on", "/stats/region?count=perhaps", "/operators/records?from=today"}) {
+    EXPECT_THAT(GetText("/pd/api/v1" + path), testing::StartsWith("400 ")) << path;
+  }
+  EXPECT_THAT(GetRegions("/key?key=6e&format=hex"), HasSubstr(R"({"count":1,"regions":[{"id":3,)"));
+  EXPECT_THAT(GetText("/pd/api/v1/stores/check?state=down&state=up"), HasSubstr(R"("count":3)"));
+  EXPECT_THAT(GetText("/pd/api/v2/keyspaces?limit=0"), HasSubstr("DEFAULT"));
+  EXPECT_THAT(GetText("/pd/api/v2/keyspaces/id/99999999999999999999"), HasSubstr("404 "));
+}
+
 }  // namespace
 }  // namespace flotilla::pd

@@ -53,14 +53,23 @@ class PdSyncTest : public ::testing::Test {
                                 .replicator = &region_.replicator,
                                 .pd = &pd_,
                                 .clock = &region_.clock,
-                                .cluster_version = &version_});
+                                .cluster_version = &version_,
+                                .safe_ts = [this](const RegionView&) { return safe_ts_; }});
   }
 
   DirectRegion region_{ApiVersion::kV2};
   FakePd pd_;
   ClusterVersion version_;
+  uint64_t safe_ts_ = 0;
   std::optional<PdSync> sync_;
 };
+
+TEST_F(PdSyncTest, ReportsTheSafeTimestampOfItsReplicas) {
+  safe_ts_ = 77;
+  Start();
+  RunFor(PdSync::kInterval);
+  EXPECT_EQ(pd_.keyspace_sync.safe_ts(), 77u);
+}
 
 TEST_F(PdSyncTest, KeysOfADeletedKeyspaceGoAndRequestsForThemAreRefused) {
   for (const uint32_t keyspace : {6, 7, 8}) {
