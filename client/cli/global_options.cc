@@ -77,6 +77,7 @@ constexpr CommandScope kCommandScopes[] = {
     {"keyspace create", kCluster | kBytes, kNamedKeyspace},
     {"keyspace delete", kCluster | kProgress, kNamedKeyspace},
     {"kv", kKeys},
+    {"kv delete", kKeys | kProgress},
     {"kv dump", kKeys | kProgress},
     {"kv load", kKeys | kProgress},
     {"kv shell", kKeys | kProgress},

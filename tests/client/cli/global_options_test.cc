@@ -53,7 +53,7 @@ constexpr CommandRow kCommandRows[] = {
     {"keyspace list", "", "cj"},
     {"kv cas", "00 00", "cjktb"},
     {"kv checksum", "", "cjktb"},
-    {"kv delete", "00", "cjktb"},
+    {"kv delete", "00", "cjktbp"},
     {"kv dump", "", "cjktbp"},
     {"kv get", "00", "cjktb"},
     {"kv group-get", "00", "cjktb"},
