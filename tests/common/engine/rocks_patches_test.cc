@@ -90,10 +90,13 @@ class RocksPatchesTest : public ::testing::Test {
     }
     CHECK_OK(engine_->Write(*batch));
   }
+  // The engine's own DeleteRange would delete a few keys one by one.
   void DeleteKeys(int first, int end) {
-    const auto batch = engine_->NewBatch();
-    batch->DeleteRange(ColumnFamily::kDefault, {KeyOf(first), KeyOf(end)});
-    CHECK_OK(engine_->Write(*batch));
+    rocksdb::WriteOptions unlogged;
+    unlogged.disableWAL = true;
+    const rocksdb::Status status = engine_->db().DeleteRange(
+        unlogged, engine_->handle(ColumnFamily::kDefault), KeyOf(first), KeyOf(end));
+    CHECK(status.ok()) << status.ToString();
   }
   // Returns the path of the new table.
   std::string FlushTable() {
@@ -152,6 +155,18 @@ TEST_F(RocksPatchesTest, AScanReportsDamageUnderADeletedRange) {
   const std::string table = FlushTable();
   snapshot.reset();
   ExpectScansToReportDamageAt(table, kMiddleOfTable);
+}
+
+TEST_F(RocksPatchesTest, AScanKeepsAnErrorWhileItSeeksPastADeletedRange) {
+  // From either side, a scan reaches this deleted key right after it fails to read the middle
+  // block.
+  PutKeys(500, 501);
+  FlushTable();
+  Compact();
+  DeleteKeys(0, 1000);
+  FlushTable();
+  PutKeys(0, 1000);
+  ExpectScansToReportDamageAt(FlushTable(), kMiddleOfTable);
 }
 
 TEST_F(RocksPatchesTest, TheFlushOfAManualCompactionSplitsNoBatch) {
