@@ -130,6 +130,7 @@ Dispatcher::Dispatcher(const WebOptions& options, const Services& services, cons
       router_(router),
       access_(access),
       streams_(streams),
+      has_tls_(!options.https_cert.empty()),
       api_headers_(JoinHeaders(kApiHeaders)),
       page_headers_(JoinHeaders(kPageHeaders)),
       busy_(services.metrics->AddCounter("flotilla_web_busy_total",
@@ -166,6 +167,15 @@ rpc::HttpAdmission Dispatcher::Admit(const rpc::HttpMessage& head, const std::st
   absl::StatusOr<Call::Setup> setup = Prepare(head, peer, std::move(match));
   if (!setup.ok()) return respond(ToApiError(setup.status()).ToResponse());
   if (const auto refusal = RefusalOfHeaders(head, route)) return respond(refusal->ToResponse());
+  // Without chunks, only a reset shows that a download has failed. Over TLS, nginx takes a reset
+  // for the regular end.
+  if (has_tls_ && !head.takes_chunks && route.streams_response &&
+      route.run_on == RunOn::kTransferWorker) {
+    return respond(ToApiError(505,
+                              "with HTTP/1.0 over TLS, an export that fails could look complete: "
+                              "use HTTP/1.1 (nginx: proxy_http_version 1.1)")
+                       .ToResponse());
+  }
   return {std::make_shared<Call>(*std::move(setup), api_headers_ + JoinHeaders(CorsHeaders(head)),
                                  services_.clock),
           route.streams_body, route.max_body_bytes};

@@ -73,6 +73,7 @@ class Dispatcher final : public rpc::HttpService {
   const Router* const router_;
   Access* const access_;
   OpenStreams* const streams_;
+  const bool has_tls_;
   const std::string api_headers_;
   const std::string page_headers_;
   metrics::Counter& busy_;

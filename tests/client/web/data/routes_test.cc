@@ -17,6 +17,8 @@
 #include "common/pdclient/waiter.h"
 #include "tests/client/web/test_server.h"
 #include "tests/common/rpc/raw_connection.h"
+#include "tests/common/rpc/tls_client.h"
+#include "tests/common/tls/pki.h"
 #include "tests/support/await.h"
 
 namespace flotilla::web::testing {
@@ -238,6 +240,22 @@ TEST_F(DataRoutesTest, PagesOfAnExportAreLimitedByBytes) {
   std::vector<size_t> sizes;
   while (const size_t size = reader.NextPage().value().size()) sizes.push_back(size);
   EXPECT_THAT(sizes, ElementsAre(16, 15, 11, 8));
+}
+
+TEST(DataTlsTest, AnExportRequiresChunks) {
+  const tls::Pki pki("export");
+  const tls::Files files = pki.Issue("web");
+  TestServerOptions options;
+  options.web.https_cert = files.cert;
+  options.web.https_key = files.key;
+  const TestServer server(&AddDataRoutes, options);
+  const auto get = [&](const std::string& target_and_version) {
+    return rpc::TlsClient(server.port())
+        .Ask("GET " + target_and_version + "\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+  };
+  EXPECT_THAT(get("/export/raw HTTP/1.0"), HasSubstr("proxy_http_version 1.1"));
+  EXPECT_THAT(get("/export/raw HTTP/1.1"), ::testing::EndsWith("\r\n\r\n0\r\n\r\n"));
+  EXPECT_THAT(get("/raw HTTP/1.0"), ::testing::StartsWith("HTTP/1.1 200"));
 }
 
 TEST(JsonThreadTest, RefusesLargeTasksWhileTooManyBytesWait) {
