@@ -43,6 +43,12 @@ func ask[Response any](s *session, command tikvrpc.CmdType, request any) *Respon
 	return send[Response](s, s.key("k"), command, request)
 }
 
+// For the commands that go to a store and not to a region.
+func askStore[Response any](s *session, command tikvrpc.CmdType, request any) *Response {
+	store := s.leaderOf(s.key("k"))
+	return must(s.client.GetTiKVClient().SendRequest(s.ctx, store, tikvrpc.NewRequest(command, request), time.Minute)).Resp.(*Response)
+}
+
 func checkUnsupportedCommands(s *session) {
 	s.refuses(func(r *refusals) {
 		r.expect("pipelined transactions are not supported", func() error {
@@ -71,12 +77,10 @@ func checkUnsupportedCommands(s *session) {
 			return errors.New(ask[kvrpcpb.GCResponse](s, tikvrpc.CmdGC, &kvrpcpb.GCRequest{SafePoint: 1}).GetError().GetAbort())
 		})
 		r.expect("flotilla lock list", func() error {
-			return errors.New(ask[kvrpcpb.GetLockWaitInfoResponse](s, tikvrpc.CmdLockWaitInfo, &kvrpcpb.GetLockWaitInfoRequest{}).Error)
+			return errors.New(askStore[kvrpcpb.GetLockWaitInfoResponse](s, tikvrpc.CmdLockWaitInfo, &kvrpcpb.GetLockWaitInfoRequest{}).Error)
 		})
 		r.expect("use KvScanLock", func() error {
-			return errors.New(must(s.client.GetTiKVClient().SendRequest(s.ctx, s.leaderOf(s.key("k")),
-				tikvrpc.NewRequest(tikvrpc.CmdPhysicalScanLock, &kvrpcpb.PhysicalScanLockRequest{}), time.Minute)).
-				Resp.(*kvrpcpb.PhysicalScanLockResponse).Error)
+			return errors.New(askStore[kvrpcpb.PhysicalScanLockResponse](s, tikvrpc.CmdPhysicalScanLock, &kvrpcpb.PhysicalScanLockRequest{}).Error)
 		})
 	})
 	s.expect("k", "")
