@@ -23,6 +23,7 @@
 #include "common/engine/rocks_options.h"
 #include "common/engine/rocks_sizes.h"
 #include "common/engine/rocks_status.h"
+#include "common/engine/rocks_verify.h"
 
 namespace flotilla::engine {
 namespace {
@@ -227,6 +228,7 @@ class RocksKvEngine::RocksIterator final : public Iterator {
 absl::StatusOr<std::unique_ptr<RocksKvEngine>> RocksKvEngine::Open(const std::string& path,
                                                                    const RocksKvOptions& options) {
   RETURN_IF_ERROR(MakeDirectoryOutlive(options.env, path));
+  RETURN_IF_ERROR(VerifyRecordFiles(options.env, path));
   const auto garbage =
       std::make_shared<RocksGarbage>(options.garbage_bytes, options.garbage_bytes / 16);
   auto listener = std::make_shared<Listener>(garbage, options);

@@ -15,7 +15,10 @@ absl::Status FromRocks(std::string_view what, const rocksdb::Status& status) {
   if (status.IsNotFound()) return absl::NotFoundError(message);
   if (status.IsNoSpace()) return absl::ResourceExhaustedError(message);
   if (status.IsInvalidArgument()) return absl::InvalidArgumentError(message);
-  if (status.IsIOError() && message.find("lock") != std::string::npos) {
+  // RocksDB has no code for a held lock. The word alone would also match "block" and many paths.
+  const std::string_view state = status.getState() == nullptr ? "" : status.getState();
+  if (status.IsIOError() &&
+      (state.starts_with("While lock file") || state.starts_with("lock hold by"))) {
     return absl::UnavailableError(message);
   }
   return absl::InternalError(message);

@@ -16,6 +16,7 @@
 #include "common/engine/rocks_metrics.h"
 #include "common/engine/rocks_options.h"
 #include "common/engine/rocks_status.h"
+#include "common/engine/rocks_verify.h"
 #include "common/raftlog/flush_gate.h"
 #include "common/raftlog/log_format.h"
 #include "common/raftlog/truncation_filter.h"
@@ -149,6 +150,7 @@ absl::StatusOr<std::unique_ptr<RocksLogEngine>> RocksLogEngine::Open(
   auto starts = std::make_shared<LogStarts>();
   auto gate = std::make_shared<FlushGate>();
   RETURN_IF_ERROR(engine::MakeDirectoryOutlive(options.env, path));
+  RETURN_IF_ERROR(engine::VerifyRecordFiles(options.env, path));
   rocksdb::Options rocks = MakeOptions(options);
   rocks.compaction_filter_factory = std::make_shared<TruncationFilterFactory>(starts);
   rocks.listeners.push_back(std::make_shared<Listener>(gate, options));

@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/coding.h"
+#include "common/engine/rocks_verify.h"
 #include "common/multiraft/command_frame.h"
 #include "common/raft/conf_change.h"
 #include "common/raft/membership.h"
@@ -112,6 +113,8 @@ void ReadCoding(std::string_view data) {
 class LogRecordTarget final : public FuzzTarget {
  public:
   void Run(std::string_view input) override {
+    // As a block of RocksDB's write-ahead file. Any verdict is legal.
+    engine::AreRecordsIntact(input.substr(0, engine::kRecordBlockBytes));
     FuzzInput in(input);
     switch (in.Below(7)) {
       case 0: {
