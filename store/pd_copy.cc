@@ -70,27 +70,29 @@ std::optional<uint32_t> KeyspaceAt(const engine::Iterator& it, const KeyCodec& c
 }
 
 // Adds the first kMaxKeyspaces that have keys of this mode, and the last one.
-void CollectKeyspaces(engine::Iterator& it, const KeyCodec& codec, char mode,
-                      std::set<uint32_t>& found) {
+absl::Status CollectKeyspaces(engine::Iterator& it, const KeyCodec& codec, char mode,
+                              std::set<uint32_t>& found) {
   it.Seek(codec.Encode(PrefixOf(mode, 0)));
   for (size_t count = 0; count < kMaxKeyspaces; ++count) {
     const std::optional<uint32_t> keyspace = KeyspaceAt(it, codec, mode);
-    if (!keyspace) return;
+    if (!keyspace) return it.status();
     found.insert(*keyspace);
-    if (*keyspace >= 0xFFFFFF) return;
+    if (*keyspace >= 0xFFFFFF) return absl::OkStatus();
     it.Seek(codec.Encode(PrefixOf(mode, *keyspace + 1)));
   }
   // Not encoded: the next letter alone may be a key of a V1 transaction.
   it.SeekForPrev(std::string(1, static_cast<char>(mode + 1)));
   if (const auto last = KeyspaceAt(it, codec, mode)) found.insert(*last);
+  return it.status();
 }
 
-void FindKeyspaces(const engine::KvEngine& engine, const KeyCodec& codec,
-                   pdrecovery::v1::Findings& findings) {
+absl::Status FindKeyspaces(const engine::KvEngine& engine, const KeyCodec& codec,
+                           pdrecovery::v1::Findings& findings) {
   std::set<uint32_t> found;
-  CollectKeyspaces(*engine.NewIterator(engine::ColumnFamily::kDefault), codec, 'r', found);
+  RETURN_IF_ERROR(
+      CollectKeyspaces(*engine.NewIterator(engine::ColumnFamily::kDefault), codec, 'r', found));
   for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
-    CollectKeyspaces(*engine.NewIterator(cf), codec, 'x', found);
+    RETURN_IF_ERROR(CollectKeyspaces(*engine.NewIterator(cf), codec, 'x', found));
   }
   for (const uint32_t keyspace : found) {
     // New ids must begin beyond the highest one, so it is never left out.
@@ -99,6 +101,7 @@ void FindKeyspaces(const engine::KvEngine& engine, const KeyCodec& codec,
       findings.add_keyspaces(keyspace);
     }
   }
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -153,7 +156,13 @@ void PdCopy::Tick() {
 }
 
 void PdCopy::Ask(const std::string& address) {
-  if (!waiting_.insert(address).second) return;
+  if (waiting_.contains(address)) return;
+  // A PD that is recovered from an incomplete report would allocate ids that are in use.
+  if (const absl::Status status = RefreshFindings(); !status.ok()) {
+    LOG_WARN("could not read the ids for the report to PD, retrying: {}", status.ToString());
+    return;
+  }
+  waiting_.insert(address);
   RefreshCopyRequest request;
   *request.mutable_store() = parts_.self;
   if (eager_.contains(address)) {
@@ -166,7 +175,7 @@ void PdCopy::Ask(const std::string& address) {
   }
   const auto silent = [&] { return parts_.loop->clock().Now() - *led_; };
   request.set_leader_silent_ms(led_.has_value() ? env::Millis(silent()) : -1);
-  if (copy_.checksum() == 0) *request.mutable_findings() = Findings();
+  if (copy_.checksum() == 0) *request.mutable_findings() = *findings_;
   rpc::CallOptions options;
   options.timeout = kAskTimeout;
   rpc::CallUnary<RefreshCopyResponse>(parts_.loop, parts_.pool->Get(address), kMethod, request,
@@ -178,15 +187,16 @@ void PdCopy::Ask(const std::string& address) {
                                       });
 }
 
-const pdrecovery::v1::Findings& PdCopy::Findings() {
+absl::Status PdCopy::RefreshFindings() {
+  if (copy_.checksum() != 0) return absl::OkStatus();
   const env::Instant now = parts_.loop->clock().Now();
   // PD of 0.1.0 does not read them, and cannot be recovered.
   const bool are_needed = !unknown_.has_value() || now - *unknown_ >= 2 * kInterval;
   if (!findings_.has_value() || (are_needed && now - found_ >= kFindingsAge)) {
-    findings_ = parts_.find();
+    ASSIGN_OR_RETURN(findings_, parts_.find());
     found_ = now;
   }
-  return *findings_;
+  return absl::OkStatus();
 }
 
 void PdCopy::OnAnswer(const std::string& address, const Answer& answer) {
@@ -232,17 +242,14 @@ bool PdCopy::IsWritten() const {
          limits.SerializeAsString() == written_limits_.SerializeAsString();
 }
 
-pdrecovery::v1::Findings FindIds(const engine::KvEngine& engine, const KeyCodec& codec) {
+absl::StatusOr<pdrecovery::v1::Findings> FindIds(const engine::KvEngine& engine,
+                                                 const KeyCodec& codec) {
   pdrecovery::v1::Findings findings;
-  const auto regions = LoadRegions(engine);
-  if (!regions.ok())
-    LOG_WARN("could not read the regions for the report to PD: {}", regions.status().ToString());
-  if (regions.ok()) {
-    for (const PersistedRegion& region : *regions) {
-      findings.set_max_id(std::max(findings.max_id(), HighestId(region.state)));
-    }
+  ASSIGN_OR_RETURN(const auto regions, LoadRegions(engine));
+  for (const PersistedRegion& region : regions) {
+    findings.set_max_id(std::max(findings.max_id(), HighestId(region.state)));
   }
-  if (codec.version() == ApiVersion::kV2) FindKeyspaces(engine, codec, findings);
+  if (codec.version() == ApiVersion::kV2) RETURN_IF_ERROR(FindKeyspaces(engine, codec, findings));
   return findings;
 }
 

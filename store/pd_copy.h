@@ -50,7 +50,7 @@ class PdCopy : public std::enable_shared_from_this<PdCopy> {
     metapb::Store self;
     uint64_t cluster_id = 0;
     // Called when there is no copy, and again after kFindingsAge.
-    std::function<pdrecovery::v1::Findings()> find;
+    std::function<absl::StatusOr<pdrecovery::v1::Findings>()> find;
   };
 
   // nullopt: none was written. DataLoss: it does not match its checksum.
@@ -71,8 +71,8 @@ class PdCopy : public std::enable_shared_from_this<PdCopy> {
   void Tick();
   void Ask(const std::string& address);
   void OnAnswer(const std::string& address, const Answer& answer);
-  // At most kFindingsAge old, if PD can be recovered.
-  const pdrecovery::v1::Findings& Findings();
+  // Afterwards `findings_` is at most kFindingsAge old, if PD can be recovered.
+  absl::Status RefreshFindings();
   // Applies the leader's changes, and has them persisted.
   void Update(const pdrecovery::v1::Copy& changes);
   // Ignores timestamps, which are persisted only periodically.
@@ -98,8 +98,9 @@ class PdCopy : public std::enable_shared_from_this<PdCopy> {
 };
 
 // The ids from PD that the store's data use, for a PD that has lost everything. Reads the states of
-// all regions, and one key of each keyspace. What cannot be read is left out.
-pdrecovery::v1::Findings FindIds(const engine::KvEngine& engine, const KeyCodec& codec);
+// all regions, and one key of each keyspace.
+absl::StatusOr<pdrecovery::v1::Findings> FindIds(const engine::KvEngine& engine,
+                                                 const KeyCodec& codec);
 
 }  // namespace flotilla::store
 

@@ -97,6 +97,7 @@ absl::StatusOr<Recovery> RecoveryApi::MakePlan(const PlanRequest& request) {
     ASSIGN_OR_RETURN(view.disk, MakeCopy(parts_.store->reader()));
     // What is in the log counts, applied or not.
     const absl::StatusOr<raftlog::GroupState> log = parts_.log->Load(kMetaGroup);
+    if (!absl::IsNotFound(log.status())) RETURN_IF_ERROR(log.status());
     if (log.ok() && log->last.index.value() > view.disk.position().index()) {
       view.disk.mutable_position()->set_term(log->last.term.value());
       view.disk.mutable_position()->set_index(log->last.index.value());

@@ -51,7 +51,8 @@ bool GarbageCollection::HasTxnData() const {
   for (const auto cf : {engine::ColumnFamily::kWrite, engine::ColumnFamily::kLock}) {
     const auto it = engine_->NewIterator(cf);
     it->SeekToFirst();
-    if (it->Valid()) return true;
+    // A needless round of garbage collection does no harm, unlike one that never starts.
+    if (it->Valid() || !it->status().ok()) return true;
   }
   return false;
 }

@@ -78,7 +78,8 @@ bool PdSync::HoldsKeys(const KeyRange& range) const {
   return std::ranges::any_of(engine::kDataColumnFamilies, [&](engine::ColumnFamily cf) {
     const auto it = deps_.engine->NewIterator(cf, options);
     it->SeekToFirst();
-    return it->Valid();
+    // A range that cannot be read must not be reported to PD as purged.
+    return it->Valid() || !it->status().ok();
   });
 }
 

@@ -79,7 +79,8 @@ class PdCopyTest : public ::testing::Test {
     parts.addresses = [] { return std::vector<std::string>{"a:1", "b:1", "a:1"}; };
     parts.self.set_id(4);
     parts.cluster_id = 7;
-    parts.find = [this] {
+    parts.find = [this]() -> absl::StatusOr<pdrecovery::v1::Findings> {
+      if (!read_error_.ok()) return read_error_;
       pdrecovery::v1::Findings findings;
       findings.set_max_id(max_id_);
       return findings;
@@ -107,6 +108,7 @@ class PdCopyTest : public ::testing::Test {
   FileWriter writer_{&files_, &loop_.clock()};
   Copy state_;
   uint64_t max_id_ = 12;  // In the store's data.
+  absl::Status read_error_;
   std::shared_ptr<PdCopy> copy_;
 };
 
@@ -194,6 +196,18 @@ TEST_F(PdCopyTest, WithoutACopyItReportsWhatItsDataHoldToday) {
   EXPECT_EQ(loop_.requests["a:1"].back().findings().max_id(), 30u);
 }
 
+TEST_F(PdCopyTest, ReportsNothingWhileItCannotReadItsData) {
+  loop_.answers["a:1"] = [](const auto&) { return RefreshCopyResponse(); };
+  read_error_ = absl::InternalError("Input/output error");
+  Start();
+  loop_.Run(seconds(5));
+  EXPECT_TRUE(loop_.requests["a:1"].empty());
+  read_error_ = absl::OkStatus();
+  loop_.Run(seconds(5));
+  ASSERT_FALSE(loop_.requests["a:1"].empty());
+  EXPECT_EQ(loop_.requests["a:1"].front().findings().max_id(), 12u);
+}
+
 TEST_F(PdCopyTest, DamageIsNoticed) {
   loop_.answers["a:1"] = [this](const auto& request) { return Lead(request); };
   Start();
@@ -231,7 +245,7 @@ TEST(IdFindingsTest, FindsTheHighestIdAndTheKeyspacesInUse) {
   batch->Put(engine::ColumnFamily::kWrite, txn_key(9) + "suffix", "commit");
   batch->Put(engine::ColumnFamily::kWrite, codec.Encode("yours"), "of a V1 client");
   ASSERT_TRUE(engine.Write(*batch).ok());
-  const pdrecovery::v1::Findings findings = FindIds(engine, codec);
+  const pdrecovery::v1::Findings findings = FindIds(engine, codec).value();
   EXPECT_EQ(findings.max_id(), 44u);
   EXPECT_THAT(findings.keyspaces(), ElementsAre(0, 2, 3, 5, 9, 256));
 }

@@ -256,6 +256,19 @@ TEST(PdRecoveryTest, TheAgeOfAReportIsNoSilenceOfTheLeader) {
   }
 }
 
+// A plan that ignored the log could prefer an older copy to this member's disk.
+TEST(PdRecoveryTest, NoPlanIsMadeIfTheLogCannotBeRead) {
+  Recoverable pd(5);
+  pd.Bootstrap();
+  pd.cluster().Crash(1);
+  pd.cluster().Crash(2);
+  pd.cluster().world().RunFor(seconds(20));
+  auto& log = pd.cluster().log_engine(0);
+  log.Corrupt(kMetaGroup, log.Load(kMetaGroup)->last.index);
+  const auto answer = pd.cluster().Call(*pd.ApiOf(0), &RecoveryApi::Plan, {}, seconds(5));
+  EXPECT_TRUE(absl::IsDataLoss(answer.status())) << answer.status();
+}
+
 // Their disks were only away: together they are a majority of the PD that there was.
 TEST(PdRecoveryTest, MembersThatComeBackAreRefused) {
   Recoverable pd(3);

@@ -216,6 +216,14 @@ TEST_F(GarbageCollectionTest, AFailedSweepIsRetriedAndNotReportedAsDone) {
   EXPECT_EQ(gc_.Report().collected_point(), 100u);
 }
 
+TEST_F(GarbageCollectionTest, AReadErrorDoesNotHideTransactionalData) {
+  AddRegion(1, "", "");
+  Put("a", 10);
+  CHECK_OK(engine_.Flush());
+  engine_.Damage(engine::ColumnFamily::kWrite, codec_.Encode("a"), 0);
+  EXPECT_TRUE(gc_.Report().has_txn_data());
+}
+
 TEST_F(GarbageCollectionTest, TheStoredPointSurvivesBatchesInAnyOrder) {
   const auto low = engine_.NewBatch();
   const auto high = engine_.NewBatch();

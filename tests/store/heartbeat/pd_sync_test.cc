@@ -120,6 +120,18 @@ TEST_F(PdSyncTest, PdHearsThatKeysAreGoneOnlyOnceTheyAre) {
   EXPECT_FALSE(IsStored(Key(7, "k")));
 }
 
+TEST_F(PdSyncTest, KeysThatCannotBeReadAreNotReportedAsPurged) {
+  EXPECT_EQ(Put(Key(7, "k")).error(), "");
+  ASSERT_TRUE(region_.engine.Flush().ok());
+  region_.engine.Damage(engine::ColumnFamily::kDefault, region_.codec->Encode(Key(7, "k")), 0);
+  Start();
+  region_.replicator.error = absl::UnavailableError("no quorum");
+  Delete(7, 7);
+  RunFor(3 * PdSync::kInterval);
+  EXPECT_EQ(pd_.keyspace_sync.refused_version(), 1u);
+  EXPECT_EQ(pd_.keyspace_sync.purged_version(), 0u);
+}
+
 TEST_F(PdSyncTest, NewLogEntriesAreAllowedOnceTheClustersVersionIsRaised) {
   pd_.cluster_version = "";
   Start();
