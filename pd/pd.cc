@@ -15,7 +15,7 @@
 #include "common/disk/database_mark.h"
 #include "common/disk/disk_reserve.h"
 #include "common/engine/rocks_kv_engine.h"
-#include "common/engine/rocks_options.h"
+#include "common/engine/scrubber.h"
 #include "common/env/fail_stop.h"
 #include "common/env/posix_file_system.h"
 #include "common/env/thread_scheduler.h"
@@ -29,6 +29,7 @@
 #include "common/rpc/raft_receiver.h"
 #include "common/rpc/server.h"
 #include "common/tls/guard.h"
+#include "pd/core_options.h"
 #include "pd/data_dir.h"
 #include "pd/founding/enrolment.h"
 #include "pd/founding/founding.h"
@@ -60,40 +61,13 @@ constexpr char kLostData[] =
 // its keys. With more than that it could never catch up.
 constexpr size_t kMostMetadataBytes = 512 * kMiB;
 
-// The metadata of a large cluster are some megabytes.
-engine::RocksKvOptions MetaEngineOptions() {
-  engine::RocksKvOptions options;
-  options.block_cache_bytes = 32 * kMiB;
-  options.memtable_bytes = 8 * kMiB;
-  options.total_memtable_bytes = 16 * kMiB;
-  return options;
-}
-
-raftlog::RocksLogOptions LogEngineOptions() {
-  raftlog::RocksLogOptions options;
-  options.memtable_bytes = 8 * kMiB;
-  options.block_cache_bytes = 8 * kMiB;
-  return options;
-}
-
-ReplicaOptions MakeReplicaOptions(const PdConfig& config) {
-  ReplicaOptions options;
-  options.host.tick_interval = config.raft.tick;
-  options.host.election_timeout_ticks = config.raft.election_ticks;
-  options.host.heartbeat_ticks = config.raft.heartbeat_ticks;
-  options.host.max_log_entries = config.raft.max_log_entries;
-  options.host.slow_after = config.log.slow_requests;
-  options.host.entry_cache_bytes = 16 * kMiB;
-  options.schedule = config.schedule;
-  return options;
-}
-
 // The data directory.
 struct Storage {
   std::unique_ptr<DataDir> dir;
   std::unique_ptr<disk::DiskReserve> disk;
   std::unique_ptr<raftlog::RocksLogEngine> log_engine;
   std::unique_ptr<engine::RocksKvEngine> meta_engine;
+  std::unique_ptr<engine::Scrubber> scrubber;
 };
 
 // A member that joined later uses the id of its data directory.
@@ -266,8 +240,7 @@ void Pd::Impl::BidFarewell() {
 }
 
 uint64_t Pd::Impl::ClusterIdOrZero() const {
-  const auto cluster = replica_->store().reader().Cluster();
-  return cluster.ok() ? cluster->cluster_id() : 0;
+  return MustRead(replica_->store().reader().Cluster()).cluster_id();
 }
 
 // Before the engines: a directory with a Raft log and no record predates founding records.
@@ -280,8 +253,7 @@ absl::Status Pd::Impl::OpenFounding() {
   parts.pool = &channels_;
   parts.cluster_id = [this] { return ClusterIdOrZero(); };
   parts.is_recovered = [this] {
-    const auto cluster = replica_->store().reader().Cluster();
-    return cluster.ok() && cluster->recovered_at_ms() != 0;
+    return MustRead(replica_->store().reader().Cluster()).recovered_at_ms() != 0;
   };
   const bool holds_data = files_.Exists(storage_.dir->log_path());
   ASSIGN_OR_RETURN(entry_.founding, Founding::Open(std::move(parts), holds_data,
@@ -301,6 +273,9 @@ absl::Status Pd::Impl::OpenEngines() {
   meta.fail_stop = &fail_stop_;
   ASSIGN_OR_RETURN(storage_.meta_engine,
                    engine::RocksKvEngine::Open(storage_.dir->meta_path(), meta));
+  storage_.scrubber = std::make_unique<engine::Scrubber>(engine::Scrubber::Parts{
+      storage_.meta_engine.get(), &files_, &clock_, &metrics_, &fail_stop_, kScrubInterval});
+  scheduler_.Add(storage_.scrubber.get());
   return absl::OkStatus();
 }
 
@@ -448,6 +423,7 @@ Pd::Impl::~Impl() {
   if (server_ != nullptr) server_->Shutdown(env::Duration(0));
   if (http_ != nullptr) http_->Stop();
   if (transport_ != nullptr) transport_->Stop();
+  if (storage_.scrubber != nullptr) storage_.scrubber->Stop();
   scheduler_.Stop();
   loop_.Stop();
   // Requests still pending in the replica are answered, without effect, while the loop's memory

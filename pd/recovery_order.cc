@@ -13,6 +13,7 @@
 #include "common/engine/rocks_kv_engine.h"
 #include "common/env/random.h"
 #include "common/raftlog/rocks_log_engine.h"
+#include "pd/core_options.h"
 #include "pd/data_dir.h"
 #include "pd/founding/founding_record.h"
 #include "pd/meta/last_state.h"
@@ -45,7 +46,7 @@ absl::StatusOr<Message> Read(const env::FileSystem& files, const std::string& pa
 }
 
 absl::StatusOr<std::unique_ptr<engine::RocksKvEngine>> OpenMetadata(const std::string& dir) {
-  return engine::RocksKvEngine::Open(dir + "/meta", engine::RocksKvOptions());
+  return engine::RocksKvEngine::Open(dir + "/meta", MetaEngineOptions());
 }
 
 // The new state, from all that the disk has of the old one.

@@ -41,6 +41,7 @@
 #include "store/core_options.h"
 #include "store/file_writer.h"
 #include "store/memory_budget.h"
+#include "store/paced_scrub.h"
 #include "store/pd_address_book.h"
 #include "store/pd_copy.h"
 #include "store/service/inspection_api.h"
@@ -163,6 +164,7 @@ struct Storage {
   std::unique_ptr<WorkPace> check_pace;
   std::unique_ptr<engine::RocksKvEngine> engine;
   std::unique_ptr<engine::SpaceReclaimer> reclaimer;
+  std::optional<PacedScrub> scrub;
   std::unique_ptr<raftlog::MigratingLogEngine> log_engine;
 };
 
@@ -326,6 +328,9 @@ absl::Status Store::Impl::OpenEngines() {
   storage_.reclaimer = std::make_unique<engine::SpaceReclaimer>(
       storage_.engine.get(), &base_.clock, data.garbage_bytes,
       [disk = storage_.disk.get()] { return disk->room_to_leave(); });
+  storage_.scrub.emplace(config_,
+                         engine::Scrubber::Parts{storage_.engine.get(), &base_.files, &base_.clock,
+                                                 &base_.metrics, &base_.fail_stop});
   raftlog::MigratingLogOptions log = LogOptionsOf(config_);
   log.rocks.metrics = &base_.metrics;
   log.rocks.fail_stop = log.segments.fail_stop = &base_.fail_stop;
@@ -370,6 +375,7 @@ absl::Status Store::Impl::OpenCore() {
                         return engine->DiskBytes() + log_engine->ApproximateBytes();
                       }));
   exchange_->scheduler.Add(storage_.reclaimer.get());
+  exchange_->scheduler.Add(storage_.scrub->stage());
   exchange_->scheduler.Add(storage_.log_engine.get());
   exchange_->scheduler.Add(storage_.client_latency.get());
   serving_ = std::make_unique<Serving>(config_, base_, core_.get());
@@ -446,6 +452,7 @@ void Store::Impl::StopStages() {
   storage_.export_pace->Stop();
   storage_.check_pace->Stop();
   storage_.reclaimer->Stop();
+  storage_.scrub->Stop();
   exchange_->scheduler.Stop();
 }
 

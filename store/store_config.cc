@@ -261,6 +261,19 @@ void AddConsistency(config::OptionSet& options, StoreConfig& config) {
       {milliseconds(1000), milliseconds(3'600'000)});
 }
 
+void AddScrub(config::OptionSet& options, StoreConfig& config) {
+  options.Add(&config.scrub.interval,
+              {"scrub.interval",
+               "How often all tables and blob files are read to verify their checksums. Damage "
+               "stops the store. 0: never."},
+              {milliseconds(0), milliseconds(std::chrono::days(365))});
+  options.AddSize(&config.scrub.bytes_per_second,
+                  {"scrub.bytes-per-second",
+                   "Rate at which the scrub reads. It must suffice to read the store's data within "
+                   "scrub.interval."},
+                  {64 * kKiB, 16 * kGiB});
+}
+
 // "zone = east" is the label zone, not another one.
 absl::Status TidyLabels(std::vector<std::string>& labels) {
   for (std::string& label : labels) {
@@ -291,6 +304,7 @@ void AddOptions(config::OptionSet& options, StoreConfig& config) {
   AddRaft(options, config);
   AddRegion(options, config);
   AddConsistency(options, config);
+  AddScrub(options, config);
   AddMemory(options, config);
   config::AddLiveStoreOptions(options, config.live);
   options.Add(&config.log.file, {"log.file", "File to log to. Empty: standard error."});

@@ -90,6 +90,11 @@ struct StoreConfig {
     std::chrono::milliseconds timeout{300'000};
   } consistency;
 
+  struct {
+    std::chrono::milliseconds interval = std::chrono::days(7);
+    uint64_t bytes_per_second = 16ull << 20;
+  } scrub;
+
   // PD may change them while the store runs.
   config::LiveStoreOptions live;
 

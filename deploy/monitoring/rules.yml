@@ -104,6 +104,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} syncs the log slowly"
+      - alert: FlotillaScrubOverdue
+        expr: max by (instance) (flotilla_scrub_age_seconds > 2 * (flotilla_scrub_interval_seconds > 0))
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not verified its files for {{ $value | humanizeDuration }}"
       - alert: FlotillaCompactionsBehind
         expr: rate(flotilla_engine_stall_seconds_total[5m]) > 0.1
         for: 5m

@@ -37,7 +37,7 @@ class DamageTest : public ::testing::Test {
  protected:
   // A cluster with data, in tables and in logs; the victim is killed.
   void SetUp() override {
-    const CommandResult up = cluster_.Up({"--stores", "3"});
+    const CommandResult up = cluster_.Up(flags_);
     ASSERT_EQ(up.code, 0) << up.output;
     ASSERT_TRUE(Await(seconds(30), [&] { return std::filesystem::exists(Dir("log/segments")); }));
     Write(0, kKeys / 2);
@@ -139,8 +139,25 @@ class DamageTest : public ::testing::Test {
     loop.Stop();
   }
 
+  std::vector<std::string> flags_ = {"--stores", "3"};
   ProcessCluster cluster_{"damage"};
 };
+
+class ScrubTest : public DamageTest {
+ protected:
+  ScrubTest() { flags_.emplace_back("--store-flag=--scrub.interval=1s"); }
+};
+
+TEST_F(ScrubTest, FindsDamageThatNoReadWouldFind) {
+  ASSERT_EQ(cluster_.Up().code, 0);
+  // A store reads the end of a table only when it opens the table.
+  const std::string path = LargestIn("data", ".sst");
+  std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
+  ASSERT_TRUE(file.seekp(-1, std::ios::end).put('\0').flush().good());
+  EXPECT_TRUE(StopsSaying("scrub: " + path + " is damaged")) << LogText();
+  EXPECT_THAT(LogText(), HasSubstr("docs/repair.md, \"Damaged data\""));
+  ExpectAllDataFromTheOthers();
+}
 
 TEST_F(DamageTest, ALogThatIsDamagedInTheMiddle) {
   const std::string path = LargestIn("log/segments", ".log");

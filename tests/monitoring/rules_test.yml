@@ -27,6 +27,10 @@ tests:
       - {series: 'flotilla_disk_available_bytes{instance="s1"}', values: 50x120}
       - {series: 'flotilla_disk_capacity_bytes{instance="s1"}', values: 100x120}
       - {series: 'flotilla_raftlog_slow_score{instance="s1"}', values: 1x120}
+      - {series: 'flotilla_scrub_age_seconds{instance="s1"}', values: 1000000x120}
+      - {series: 'flotilla_scrub_interval_seconds{instance="s1"}', values: 604800x120}
+      - {series: 'flotilla_scrub_age_seconds{instance="s2"}', values: 1296000x120}
+      - {series: 'flotilla_scrub_interval_seconds{instance="s2"}', values: 0x120}
       - {series: 'flotilla_pd_gc_lag_seconds{instance="pd1"}', values: 60x50 7200x4 60x65}
       - {series: 'flotilla_store_writes_refused_total{instance="s1"}', values: 0x10 3000x110}
     promql_expr_test:
@@ -58,6 +62,8 @@ tests:
       - {series: 'flotilla_disk_available_bytes{instance="s2"}', values: 5368709120x120}
       - {series: 'flotilla_disk_capacity_bytes{instance="s2"}', values: 107374182400x120}
       - {series: 'flotilla_raftlog_slow_score{instance="s1"}', values: 100x120}
+      - {series: 'flotilla_scrub_age_seconds{instance="s1"}', values: 1296000x120}
+      - {series: 'flotilla_scrub_interval_seconds{instance="s1"}', values: 604800x120}
       - {series: 'flotilla_pd_gc_lag_seconds{instance="pd1"}', values: 7200x120}
       - {series: 'flotilla_pd_gc_held_back{instance="pd1",cause="barrier"}', values: 1x120}
       - {series: 'flotilla_pd_gc_held_back{instance="pd1",cause="locks"}', values: 0x120}
@@ -160,6 +166,11 @@ tests:
             exp_annotations: {summary: "The disk of s1 syncs the log slowly"}
           - exp_labels: {instance: s2, severity: warning}
             exp_annotations: {summary: "The disk of s2 syncs the log slowly"}
+      - alertname: FlotillaScrubOverdue
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {instance: s1, severity: warning}
+            exp_annotations: {summary: "s1 has not verified its files for 15d 0h 0m 0s"}
       - alertname: FlotillaCompactionsBehind
         eval_time: 2h
         exp_alerts:
