@@ -1,0 +1,3 @@
+file(GLOB damage_test_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
+flotilla_test(damage_test OPTIMIZED SOURCES ${damage_test_sources} DEPS flotilla::store_core flotilla::pd_meta flotilla::rocksdb
+  LABELS slow)
