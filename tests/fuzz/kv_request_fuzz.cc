@@ -59,8 +59,10 @@ struct Unary<method> {
 class NoStream final : public rpc::StreamControl {
  public:
   void Wake() override {}
-  void Close(absl::Status) override {}
+  void Close(absl::Status) override { ++closes; }
   std::string peer() const override { return "fuzz"; }
+
+  int closes = 0;
 };
 
 // A message of the stream; its commands bring their own contexts.
@@ -80,15 +82,15 @@ void CallBatch(DirectTxns& store, std::string_view wire, bool as_is) {
     CHECK(frame.ParseFromString(request.SerializeAsString()));
   }
   const bool fits = frame.requests_size() == frame.request_ids_size();
-  const int sent = fits ? frame.requests_size() : 0;
+  const int sent = fits ? frame.requests_size() : 1;
   metrics::Registry metrics;
   rpc::InFlight in_flight({}, &metrics);
   const env::ManualClock clock;
   multiraft::BatchGates gates;
+  const auto control = std::make_shared<NoStream>();
   const auto stream = store::BatchCommandsAcceptor(
       {region.api.get(), &store.api, &gates}, &in_flight,
-      std::make_shared<store::CommandMetrics>(&clock, &metrics, env::Duration(0)))(
-      std::make_shared<NoStream>());
+      std::make_shared<store::CommandMetrics>(&clock, &metrics, env::Duration(0)))(control);
   stream->OnIncoming(&frame);
   store.Drain();
   int answered = 0;
@@ -96,8 +98,9 @@ void CallBatch(DirectTxns& store, std::string_view wire, bool as_is) {
     CHECK_EQ(response.responses_size(), response.request_ids_size());
     answered += response.responses_size();
   }
-  CHECK(!stream->HasOutstanding());
-  CHECK_EQ(answered, sent);
+  // Each request, or a malformed message as a whole, gets a response or ends the stream.
+  CHECK(control->closes > 0 || !stream->HasOutstanding());
+  CHECK_EQ(answered + control->closes, sent);
   stream->OnClosed(absl::OkStatus());
 }
 
