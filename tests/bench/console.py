@@ -162,6 +162,11 @@ def take_screenshots(cluster: Any, seconds: float) -> None:
         os.kill(cluster.stores()[cluster.cli("region", "key", "orders/")["leader_store"]], signal.SIGKILL)
         page.wait_text(".problem", "down or catching up")
         page.screenshot("console-failed-store")
+        page.prefer(dark=False)
+        page.goto(f"{cluster.web.url}#/ring?size=equal")
+        os.kill(cluster.stores()[cluster.cli("region", "key", "orders/")["leader_store"]], signal.SIGKILL)
+        page.wait_text("#outage", "without a quorum")
+        page.screenshot("console-outage")
 
 
 def main() -> None:

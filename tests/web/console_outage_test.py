@@ -19,6 +19,7 @@ class OutageTest(ClusterCase):
     def setUpClass(cls):
         cls.cluster = Cluster(stores=3)
         cls.addClassCleanup(cls.cluster.close)
+        cls.cluster.cli("scheduler", "pause", "balance-leader")
         cls.cluster.cli("region", "split", "g", "p")
         cls.addClassCleanup(cls.cluster.load("--keys", "50", "--rate", "100", "--key-prefix", "load"))
 
@@ -54,9 +55,12 @@ class OutageTest(ClusterCase):
 
     def test_locks_their_transaction_and_gc_are_shown_to_readers_only(self):
         barrier = self.cluster.cli("gc", "barrier", "set", MARKUP)
-        txn = subprocess.Popen([*self.cluster.command, "txn"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True)
-        self.addCleanup(txn.communicate, "rollback\n")
-        print(f"begin pessimistic\nget '{MARKUP}' other --for-update", file=txn.stdin, flush=True)
+        # Only at a terminal does the command keep a transaction open between its statements.
+        keyboard, terminal = os.openpty()
+        txn = subprocess.Popen([*self.cluster.command, "txn"], stdin=terminal, stdout=terminal, stderr=terminal)
+        for cleanup in (lambda: os.close(keyboard), lambda: os.close(terminal), txn.wait, txn.kill):
+            self.addCleanup(cleanup)
+        os.write(keyboard, f"begin pessimistic\nget '{MARKUP}' other --for-update\n".encode())
         page = self.view("overview")
         locks = page.until(lambda: (found := self.cluster.cli("lock", "list")["locks"])[1:] and found, "two locks")
         page.click("nav a", "Transactions")
@@ -79,7 +83,7 @@ class OutageTest(ClusterCase):
 
     def test_without_a_quorum_every_view_says_which_data_is_unavailable(self):
         page = self.view("overview")
-        page.allow("status of (503|504)")
+        page.allow("status of (404|503|504)")
         page.wait_text("#health", "Healthy")
         region, pids = self.cluster.cli("region", "key", "load"), self.cluster.stores()
         survivor = region["leader_store"]

@@ -41,7 +41,7 @@ function tiles() {
       `PD members: ${members.filter((member) => member.healthy).length} of ${members.length}`),
     tile("Regions", whole(regions.length), counted(model.scheduling.running.length, "operator")),
     tile("Data", size(sum("bytes")), `about ${counted(sum("keys"), "key")}`),
-    tile("Requests/s", whole(last[1] + last[2]), `successful; ${compact(last[2])} of them writes`),
+    tile("Successes/s", whole(last[1] + last[2]), `${compact(last[2])} of them writes`),
     tile("Errors/s", compact(errors), `${compact(100 * errorShare)}% of the requests`,
       errorShare >= 0.5 ? "bad" : errorShare >= 0.05 ? "warn" : ""));
 }

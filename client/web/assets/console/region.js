@@ -3,7 +3,7 @@ import { follow } from "./api.js";
 import { regionActions } from "./changes.js";
 import { h, input, patch } from "./dom.js";
 import { NONE, compact, counted, sentence, size, whole } from "./format.js";
-import { findStore, model, placeText, spaceName } from "./model.js";
+import { findStore, model, placeText, spaceName, unavailable } from "./model.js";
 import { outageNote } from "./outage.js";
 import { regionList } from "./region_list.js";
 import { operatorTable } from "./scheduling.js";
@@ -35,6 +35,12 @@ export function regionFollower(onChange) {
       stop();
       Object.assign(follower, { id, detail: null });
       stop = !id ? () => {} : follow(`api/regions/${id}/events`, (detail) => {
+        // If no replica reports that it leads, the server names the last leader that PD knew.
+        for (const replica of detail.replicas) {
+          if (replica.raft ? replica.raft.role !== "leader" : unavailable.has(id)) {
+            replica.leader = false;
+          }
+        }
         follower.detail = detail;
         onChange();
       });

@@ -5,7 +5,7 @@ import { h, options, patch, select } from "./dom.js";
 import { NONE, clock, counted, duration, sentence, whole } from "./format.js";
 import { model } from "./model.js";
 import {
-  badge, card, command, empty, errorNote, errorText, facts, field, linkTo, storeChip, table,
+  badge, card, empty, errorNote, errorText, facts, field, linkTo, storeChip, table,
 } from "./widgets.js";
 
 /**
@@ -110,8 +110,7 @@ function gcCards(gc) {
         h("ul.ranges", {}, gc.unresolved.map((text) => h("li", {}, sentence(text))))),
       gc.collecting.length > 0 && h("p.row.small", {}, "Collecting:",
         gc.collecting.map(({ store, regions }) =>
-          h("span", {}, storeChip(store), ` ${counted(regions, "region")} left`))),
-      h("p", {}, command("flotilla gc status")))),
+          h("span", {}, storeChip(store), ` ${counted(regions, "region")} left`))))),
     card("GC barriers",
       cutText(gc.barriers.length, gc.barrier_count, "oldest") || "the oldest first",
       table(["Barrier", "Set by", "Timestamp", ">Age", ">Expires"], gc.barriers.map((one, i) => [i,
