@@ -284,10 +284,14 @@ TEST(CliTest, StatusOfAHealthyCluster) {
 TEST(CliTest, StatusSaysWhatIsWrong) {
   CliHarness cli;
   cli.probe().dead.insert("store-1");
+  cli.steering().silent_ms[1] = 15'000;
+  // Ctrl-C ends the wait for an election.
+  cli.processes().interrupt_after_pauses = 0;
   const CliResult result = cli.Run({"status"});
   EXPECT_EQ(result.code, ExitCode::kUnhealthy);
   EXPECT_THAT(result.out, HasSubstr("! store 1 at store-1 does not answer"));
   EXPECT_THAT(result.out, HasSubstr("! region 1 whose last reported leader is on an unreachable"));
+  EXPECT_THAT(cli.Run({"status"}).out, HasSubstr("! region 1 whose replicas cannot elect"));
   cli.cluster().AddPdError(absl::UnavailableError("no PD leader"));
   EXPECT_EQ(cli.Run({"status"}).code, ExitCode::kUnavailable);
 }
