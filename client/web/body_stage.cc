@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/bytes.h"
+#include "common/base/status_macros.h"
 #include "common/rpc/http_compression.h"
 
 namespace flotilla::web {
@@ -14,9 +15,9 @@ size_t BodyLimitOf(const Call& call) { return call.setup().entry->route.max_body
 
 // OutOfRange, and the body is unchanged: it inflates to more than `most` bytes.
 absl::Status InflateBody(Call& call, size_t most) {
-  absl::StatusOr<std::string> body = rpc::Inflate(call.request().body, most);
-  if (body.ok()) call.SetBody(*std::move(body));
-  return body.status();
+  ASSIGN_OR_RETURN(std::string body, rpc::Inflate(call.request().body, most));
+  call.SetBody(std::move(body));
+  return absl::OkStatus();
 }
 
 void FailBody(Call& call, const absl::Status& status) {

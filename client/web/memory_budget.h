@@ -26,7 +26,7 @@ class MemoryBudget : public std::enable_shared_from_this<MemoryBudget> {
    public:
     explicit Share(MemoryBudget& budget) : budget_(budget.shared_from_this()) {}
     Share(Share&& other) noexcept
-        : budget_(other.budget_), bytes_(std::exchange(other.bytes_, 0)) {}
+        : budget_(std::move(other.budget_)), bytes_(std::exchange(other.bytes_, 0)) {}
     Share& operator=(Share&& other) noexcept;
     ~Share() { Clear(); }
 

@@ -84,7 +84,9 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
   void OnPairs(client::RawClient::Pairs pairs) {
     client::TimedPairs rows;
     rows.reserve(pairs.size());
-    for (auto& [key, value] : pairs) rows.push_back({std::move(key), std::move(value)});
+    for (client::KeyValue& pair : pairs) {
+      rows.push_back({std::move(pair.key), std::move(pair.value)});
+    }
     OnRows(std::move(rows));
   }
 
