@@ -65,6 +65,10 @@ class JsonLineReader final : public RecordReader {
     } while (IsBlankLine(line_));
     absl::StatusOr<client::TimedPair> pair = ParseJsonLine(line_, options_);
     if (!pair.ok()) return Error(FromAbsl(pair.status().message()));
+    if (options_.form == ByteForm::kHex && !absl::StrContains(line_, "\"key_hex\"")) {
+      AddNote(
+          "\"key\" was read as text despite --hex; \"key_hex\" and \"value_hex\" take hex digits");
+    }
     return std::optional(*std::move(pair));
   }
 

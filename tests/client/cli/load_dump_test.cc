@@ -179,6 +179,8 @@ TEST_F(LoadDumpTest, ADumpIsNeverTakenForASheet) {
 TEST_F(LoadDumpTest, OptionsOfOtherFormatsAreRefused) {
   EXPECT_THAT(Load("d", "a\t1\n", {"--key", "Id"}), HasSubstr("--key does not apply to tsv"));
   EXPECT_THAT(Load("d", R"({"key":"a","value":1})", {"--header"}), HasSubstr("not apply to jsonl"));
+  EXPECT_EQ(Load("d", R"({"key":"6b","value":"76"})", {"--hex"}), "6b=76");
+  EXPECT_THAT(messages_, HasSubstr("read as text despite --hex"));
   for (const char* option : {"--hex", "--no-header", "--ignore-extra"}) {
     EXPECT_THAT(Load("d", "Package: a\n", {option}), HasSubstr("does not apply to deb822"));
   }
