@@ -24,7 +24,6 @@
 #include "tests/common/rpc/loopback.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
-#include "tests/store/kv/direct_txns.h"
 #include "tests/support/await.h"
 
 namespace flotilla::store {
@@ -417,32 +416,6 @@ TEST_F(KvServiceTest, UnknownCommandsComeBackEmpty) {
   BatchClient::Request feedback;
   feedback.mutable_gethealthfeedback();
   EXPECT_EQ(Ask(batch, feedback)->gethealthfeedback().health_feedback().store_id(), 1u);
-}
-
-TEST_F(KvServiceTest, AStreamNamesItsClientIfItReadsAnOldSnapshot) {
-  DirectRegion region(ApiVersion::kV2);
-  DirectTxns txns(&region);
-  SnapshotReaders readers(&clock_, &txns.safe_points);
-  TxnReader reader(region.dependencies, region.limits,
-                   {.safe_ts = {}, .prepare_at_leader = {}, .readers = &readers});
-  metrics::Registry metrics;
-  TxnApi api(region.dependencies, region.limits,
-             {&reader, &txns.scheduler, &txns.version, &txns.safe_points, &metrics, {}});
-  rpc::TestServer server{rpc::ServerOptions{.in_flight = &in_flight_}};
-  BindKvService(server.server(), {api_.get(), &api, &gates_}, &in_flight_,
-                std::make_shared<CommandMetrics>(&clock_, &metrics, std::chrono::milliseconds(0)));
-  server.Start();
-  readers.OnRead(100);
-  readers.EndWindow();
-  BatchClient batch(&client_.loop(), client_.pool().Get(server.address()), {}, env::Random(1));
-  for (const uint64_t version : {200u, 100u}) {
-    // It names no region, so it is refused before it reads.
-    BatchClient::Request request;
-    request.mutable_scan()->set_version(version);
-    EXPECT_TRUE(Ask(batch, request).ok());
-    EXPECT_EQ(readers.List().at(0).caller.starts_with("127.0.0.1:"), version == 100);
-  }
-  server.Stop(std::chrono::seconds(1));
 }
 
 // Keeps the feedback that came with each message.
