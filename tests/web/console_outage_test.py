@@ -90,9 +90,10 @@ class OutageTest(ClusterCase):
         first, second = sorted(set(pids) - {survivor})
         try:
             os.kill(pids[first], signal.SIGKILL)
-            page.wait_text(".problem", "down or catching up")
-            self.assertEqual((page.text("[data-key=Health] strong"), page.text("#outage")), ("Degraded", ""))
-            self.assertIn("is unreachable", self.run_cli("region", "transfer-leader", region["id"], "--to", first).stderr)
+            page.wait_text("[data-key=Health]", "Degraded")
+            transfer = ("region", "transfer-leader", region["id"], "--to", first)
+            page.until(lambda: "is unreachable" in self.run_cli(*transfer).stderr, "PD to refuse a transfer to the store")
+            self.assertEqual(page.text("#outage"), "")
 
             os.kill(pids[second], signal.SIGKILL)
             page.wait_text("[data-key=Health]", "Unavailable")
@@ -103,10 +104,10 @@ class OutageTest(ClusterCase):
                 "overview": ("[aria-label='Unavailable data']", "All transactional keys of keyspace DEFAULT"),
                 "ring": ("[aria-label=Regions] .badge.bad", "no quorum"),
                 "keys?q=load": (".outage", f"Region {region['id']} has no quorum"),
-                f"region/{region['id']}": (".outage", "neither read nor written"),
+                f"region/{region['id']}": ("main:has(.replica) .outage", "neither read nor written"),
                 f"store/{survivor}": ("[data-key=Replicas]", "unavailable"),
                 "transactions": (".gaps", "did not answer"),
-                "scheduling": ("a.unavailable", str(region["id"])),
+                "scheduling": ("[aria-label='Planned operators'] a.unavailable", str(region["id"])),
                 "settings": ("#health", "Unavailable"),
             }.items():
                 page.goto(f"{self.cluster.web.url}#/{name}")

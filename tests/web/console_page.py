@@ -2,6 +2,8 @@
 import http.server
 import math
 import os
+import signal
+import subprocess
 
 import browser
 
@@ -57,6 +59,17 @@ class ClusterCase(browser.TestCase):
         page = self.open(f"{self.cluster.web.url}#/{name}", **options)
         model(page, "model.status.complete")
         return page
+
+    def hang_and_move(self, page, region, target):
+        """Stops the store and moves a replica to it. None, and the store runs again, if PD missed its pings first."""
+        pid = self.cluster.stores()[target]
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            return self.cluster.cli("region", "move", region["id"], "--from", region["leader_store"], "--to", target, "--no-wait")
+        except subprocess.CalledProcessError:
+            os.kill(pid, signal.SIGCONT)
+            page.wait_text("#health", "Healthy")
+            return None
 
 
 class EmptyPage(http.server.BaseHTTPRequestHandler):

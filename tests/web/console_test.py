@@ -5,7 +5,6 @@ import http.server
 import os
 import re
 import signal
-import subprocess
 import threading
 import urllib.parse
 import urllib.request
@@ -175,18 +174,7 @@ class ConsoleTest(ClusterCase):
         region, pids = self.region_of("q"), self.cluster.stores()
         (target,) = set(pids) - {peer["store"] for peer in region["peers"]}
         self.addCleanup(os.kill, pids[target], signal.SIGCONT)
-
-        def start_move():
-            """PD refuses it once it misses the store's pings."""
-            os.kill(pids[target], signal.SIGSTOP)
-            try:
-                return self.cluster.cli("region", "move", region["id"], "--from", region["leader_store"], "--to", target,
-                                        "--no-wait")
-            except subprocess.CalledProcessError:
-                os.kill(pids[target], signal.SIGCONT)
-                page.wait_text("#health", "Healthy")
-                return None
-        page.until(start_move, "PD to start the move")
+        page.until(lambda: self.hang_and_move(page, region, target), "PD to start the move")
         row = page.wait_text(f"[aria-label='Running operators'] tr:has([href='#/region/{region['id']}'])",
                              f"blockedstore {target} does not answer")
         self.assertRegex(row, f"Asked for.*add learner.*store {target} does not answer")

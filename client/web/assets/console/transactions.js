@@ -114,7 +114,7 @@ function gcCards(gc) {
     card("GC barriers",
       cutText(gc.barriers.length, gc.barrier_count, "oldest") || "the oldest first",
       table(["Barrier", "Set by", "Timestamp", ">Age", ">Expires"], gc.barriers.map((one, i) => [i,
-        key(one.id), one.caller || NONE, timestamp(one.ts), ago(one.age_ms),
+        h("code", {}, one.id), one.caller || NONE, timestamp(one.ts), ago(one.age_ms),
         one.ttl_seconds === undefined ? "never" : `in ${duration(1000 * one.ttl_seconds)}`,
       ]), "None.")),
   ];
