@@ -12,7 +12,7 @@ flotilla_test(cluster_test DEPS flotilla::cluster_support LABELS slow TIMEOUT 24
   APART old_copy_test.cc pd_recovery_test.cc recover_test.cc growth_test.cc)
 target_compile_definitions(cluster_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 flotilla_test_part(cluster_test disks CASES DiskFullTest.*)
-flotilla_test_part(cluster_test repair CASES DamageTest.* OldCopyTest.* EmptiedPdTest.* RecoverTest.* PdRecoveryTest.*)
+flotilla_test_part(cluster_test repair CASES DamageTest.* ScrubTest.* OldCopyTest.* EmptiedPdTest.* RecoverTest.* PdRecoveryTest.*)
 flotilla_test_part(cluster_test growth CASES GrowthTest.* PdMembersTest.*)
 flotilla_test_part(cluster_test crashes CASES DurabilityTest.* PausedLeaderTest.* CatchUpTest.*)
 flotilla_test_part(cluster_test failover ALONE CASES FailoverTest.* *DrainTest.* HotRegionTest.* ClientCrowdTest.*)
