@@ -17,10 +17,15 @@ void GcReaders::OnReport(StoreId store, const gc::v1::Report& report, uint64_t t
     return entry.reader.timestamp() >= first || entry.reader.timestamp() < txn_safe_point;
   });
   for (const gc::v1::Reader& reader : report.readers()) {
-    if (known.entries.size() == kMostOfAStore) break;
     known.entries.push_back({reader, now});
     known.entries.back().reader.set_store_id(store.value());
   }
+  if (known.entries.size() <= kMostOfAStore) return;
+  // The oldest entries become one, which protects at least as much as they did.
+  const auto last = known.entries.end() - static_cast<ptrdiff_t>(kMostOfAStore);
+  known.entries.front().reader.set_idle_ms(last->reader.idle_ms());
+  known.entries.front().reported_at = last->reported_at;
+  known.entries.erase(known.entries.begin() + 1, last + 1);
 }
 
 std::optional<env::Duration> GcReaders::Delay(const std::vector<StoreId>& stores) const {

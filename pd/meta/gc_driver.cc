@@ -50,7 +50,11 @@ void NoteGcApplication(MetaStore& store, const LeaderState& state, const env::Cl
   // Some applications compute the target from their own clocks. If timestamps are far ahead of
   // those, the difference must show as lag and not pass for the retention that they want.
   const int64_t wall_ms = clock.WallMillis();
-  if (target_ms <= wall_ms && now_ms - wall_ms > kUsualApplicationPauseMs) now_ms = wall_ms;
+  if (target_ms <= wall_ms && now_ms - wall_ms > kUsualApplicationPauseMs) {
+    // The target may come from a timestamp after all, so automatic GC must go on yielding.
+    const int64_t retention_ms = env::Millis(state.directives.Get()->config.gc.retention);
+    now_ms = std::min(now_ms, std::max(wall_ms, target_ms + retention_ms));
+  }
   // A target such as 0 only asks where the safe point is.
   if (now_ms - target_ms > env::Millis(GcConfig::kMostRetention)) return;
   meta::v1::Command command;
@@ -67,7 +71,7 @@ void GcDriver::Tick(const std::shared_ptr<LeaderState>& state) {
   const env::Instant now = clock_->Now();
   if (std::exchange(term_, state->term) != state->term) {
     // The first advance waits too: barriers may have expired only because PD was unavailable.
-    automatic_since_ = advanced_at_ = now;
+    term_begun_ = automatic_since_ = advanced_at_ = now;
   }
   if (now < next_tick_) return;
   next_tick_ = now + kTickInterval;
@@ -105,9 +109,15 @@ void GcDriver::MaybeAdvance(const LeaderState& state, const GcConfig& config,
   if (now < advanced_at_ + std::min(kLongestInterval, config.retention / 2)) return;
   const std::optional<env::Duration> delay = ReadersDelay(state, config);
   if (!delay.has_value()) return;
-  advanced_at_ = now;
-  const uint64_t target = FindGcTarget(state, config, config.retention + *delay).timestamp;
+  const int64_t step_ms = env::Millis(now - std::exchange(advanced_at_, now));
+  uint64_t target = FindGcTarget(state, config, config.retention + *delay).timestamp;
   const uint64_t point = status.txn_safe_point();
+  // Timestamps may have jumped in earlier terms, so until this term covers the retention, the safe
+  // point moves only a little faster than time.
+  if (point != 0 && now - term_begun_ < config.retention) {
+    const auto max_step_ms = static_cast<uint64_t>(step_ms + step_ms / 10);
+    target = std::min(target, point + (max_step_ms << kLogicalBits));
+  }
   if (target <= point || (!status.barriers().empty() && status.barriers(0).barrier_ts() <= point)) {
     return;
   }

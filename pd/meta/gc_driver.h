@@ -48,6 +48,7 @@ class GcDriver {
   MetaStore* const store_;
   env::Instant next_tick_;
   Term term_;
+  env::Instant term_begun_;
   // In `term_`: since when automatic GC has been at work, and its last advance.
   env::Instant automatic_since_;
   env::Instant advanced_at_;

@@ -12,6 +12,7 @@
 #include "pd/api/gc_api.h"
 #include "pd/api/keyspace_api.h"
 #include "pd/api/policy_api.h"
+#include "pd/gc/gc_readers.h"
 #include "pd/meta/meta_commands.h"
 #include "tests/pd/leader_fixture.h"
 
@@ -78,7 +79,7 @@ class GcDriverTest : public LeaderFixture {
     ASSERT_TRUE(store_.Apply(command).ok());
     StepDown();
     clock_.SetWallMillis(clock_.WallMillis() + seconds * 1000);
-    BecomeLeader(Term(9));
+    BecomeLeader(Term(next_term_++));
   }
   int64_t AgeSeconds(uint64_t timestamp) {
     return (clock_.WallMillis() - static_cast<int64_t>(timestamp >> kLogicalBits)) / 1000;
@@ -87,6 +88,7 @@ class GcDriverTest : public LeaderFixture {
   GcApi api_{&guard_, &store_, &clock_};
   KeyspaceApi keyspaces_{&guard_, &store_};
   PolicyApi policies_{&guard_, &store_, &clock_};
+  uint64_t next_term_ = 9;
   bool has_data_ = true;
   bool resolves_ = true;
   bool collects_ = true;
@@ -236,6 +238,46 @@ TEST_F(GcDriverTest, AClockThatJumpsAheadDoesNotShortenTheRetention) {
   EXPECT_GT(Status().txn_safe_point(), written);
   EXPECT_LT(Status().txn_safe_point(), later);
   EXPECT_LT(Status().clock_lead_ms(), -kYearSeconds * 900);
+}
+
+TEST_F(GcDriverTest, ASecondLeaderAfterAJumpKeepsTheRetention) {
+  Set("gc.retention", "100s");
+  Pass(110);
+  const uint64_t written = Status().now();
+  RestartWithClockMovedBy(kYearSeconds);
+  Pass(2);
+  RestartWithClockMovedBy(0);
+  Pass(55);
+  EXPECT_LT(Status().txn_safe_point(), written);
+  Pass(110);
+  EXPECT_GT(Status().txn_safe_point(), written);
+}
+
+TEST_F(GcDriverTest, YieldsWhileTimestampsAreAheadByTheRetentionOfTheApplication) {
+  RestartWithClockMovedBy(-3 * 3600);
+  Pass(2);
+  Drive(Status().now() - (uint64_t{3 * 3600 + 120} * 1000 << kLogicalBits));
+  EXPECT_NE(Status().application().yields_for_ms(), 0u);
+}
+
+TEST(GcReadersTest, IdleReadersFromBeforeRestartsDoNotDisplaceALiveOne) {
+  env::ManualClock clock;
+  GcReaders readers(&clock);
+  for (const uint64_t first : {1, 101}) {
+    gc::v1::Report report;
+    for (uint64_t i = 0; i < 64; ++i) {
+      gc::v1::Reader& reader = *report.add_readers();
+      reader.set_timestamp(first + i);
+      reader.set_idle_ms(3'600'000);
+    }
+    readers.OnReport(StoreId(1), report, 0);
+  }
+  gc::v1::Report live;
+  live.add_readers()->set_timestamp(200);
+  readers.OnReport(StoreId(1), live, 0);
+  const auto oldest = readers.Oldest(std::chrono::minutes(10));
+  ASSERT_TRUE(oldest.has_value());
+  EXPECT_EQ(oldest->timestamp(), 200u);
 }
 
 TEST_F(GcDriverTest, AStoreThatDoesNotCollectShowsAsLag) {
