@@ -38,8 +38,9 @@ absl::Status Cluster::CheckAddress(const metapb::Store& meta) const {
 void Cluster::PutStore(const metapb::Store& meta) {
   MutexLock lock(mutex_);
   const auto [it, added] = stores_.try_emplace(StoreId(meta.id()));
-  // It has restarted, perhaps with a release that does not ping.
-  if (it->second.meta.start_timestamp() != meta.start_timestamp()) it->second.last_ping.reset();
+  // Another release may not ping. After a mere restart the store is unreachable until it pings,
+  // because it registers before it listens.
+  if (it->second.meta.git_hash() != meta.git_hash()) it->second.last_ping.reset();
   it->second.meta = meta;
   it->second.labels = LabelsOf(it->second);
   if (!added) return;

@@ -83,7 +83,7 @@ TEST_F(UnreachableStoreTest, ATransferIsCancelledAndThenRefused) {
   }
 }
 
-TEST(StorePingTest, OnlyAStoreThatHasPingedSinceItsStartIsExpectedTo) {
+TEST(StorePingTest, OnlyAStoreThatHasPingedWithItsReleaseIsExpectedTo) {
   ClusterBuilder builder(2);
   const auto why_not = [&builder](uint64_t store) {
     std::string why;
@@ -95,9 +95,12 @@ TEST(StorePingTest, OnlyAStoreThatHasPingedSinceItsStartIsExpectedTo) {
   builder.clock.Advance(kStoreUnreachableAfter);
   EXPECT_EQ(why_not(1), "unreachable");
   EXPECT_EQ(why_not(2), "");
-  metapb::Store downgraded = MakeStore(1);
-  downgraded.set_start_timestamp(99);
-  builder.cluster.PutStore(downgraded);
+  metapb::Store restarted = MakeStore(1);
+  restarted.set_start_timestamp(99);
+  builder.cluster.PutStore(restarted);
+  EXPECT_EQ(why_not(1), "unreachable");
+  restarted.set_git_hash("0.2.0");
+  builder.cluster.PutStore(restarted);
   EXPECT_EQ(why_not(1), "");
 }
 
