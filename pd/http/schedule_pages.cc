@@ -244,7 +244,10 @@ Page Diagnosis(const PageCall& call) {
 absl::Status AddScheduler(const PageCall& call) {
   ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body));
   ASSIGN_OR_RETURN(const std::string name, body.String("name"));
-  RETURN_IF_ERROR(body.CheckFields(name == kEvictLeaderScheduler ? "name store_id" : "name"));
+  // PD's Go client always sends a store_id, which is 0 if the scheduler takes none.
+  ASSIGN_OR_RETURN(const uint64_t named_store, body.Id("store_id", 0));
+  const bool may_name_store = name == kEvictLeaderScheduler || named_store == 0;
+  RETURN_IF_ERROR(body.CheckFields(may_name_store ? "name store_id" : "name"));
   if (name != kEvictLeaderScheduler) return SwitchScheduler(call, OurName(name), std::nullopt);
   ASSIGN_OR_RETURN(const uint64_t store, body.Id("store_id"));
   return EvictLeadersOf(call, StoreId(store));

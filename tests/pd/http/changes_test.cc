@@ -195,6 +195,8 @@ TEST_F(ChangesTest, SchedulersArePausedRemovedAndCreated) {
   EXPECT_THAT(GetText("/pd/api/v1/schedulers"), Not(HasSubstr("balance-region-scheduler")));
   EXPECT_THAT(Post("/schedulers", R"({"name":"balance-region-scheduler"})"), HasSubstr("200 "));
   EXPECT_THAT(GetText("/pd/api/v1/schedulers"), HasSubstr("balance-region-scheduler"));
+  EXPECT_THAT(Post("/schedulers", R"({"name":"balance-region-scheduler","store_id":0})"),
+              HasSubstr("200 "));
   EXPECT_THAT(Post("/schedulers", R"({"name":"no-scheduler"})"), HasSubstr("404 "));
 }
 
