@@ -89,7 +89,7 @@ constexpr CommandScope kCommandScopes[] = {
     {"pd recover", kCluster | kProgress, "its own --keyspace ID=NAME belongs after `recover`"},
     {"placement", kCluster},
     {"placement rule set", kCluster | kTxnKeys, "--for names the keyspace of a rule"},
-    {"recover", kCluster | kBytes | kProgress},
+    {"recover", kKeys | kProgress},
     {"region", kCluster | kProgress},
     {"region key", kKeys},
     {"region list", kKeys},

@@ -118,7 +118,8 @@ class BenchCommand final : public ResultCommand {
     const bool is_deleted = cleans_up && HasNoKeys(*client);
     uint64_t written_keys = options_.keys;
     const absl::StatusOr<ExitCode> code = Measure(context, client_options, *client, written_keys);
-    const bool is_clean = !is_deleted || DeleteKeys(console, *client, written_keys);
+    const ExitCode cleaned =
+        is_deleted ? DeleteKeys(console, *client, written_keys) : ExitCode::kOk;
     if (!code.ok()) return code.status();
     if (cleans_up && !is_deleted && !console.json) {
       console.err << fmt::format(
@@ -126,7 +127,7 @@ class BenchCommand final : public ResultCommand {
           "before the run\n",
           options_.key_prefix);
     }
-    return Result{{}, "", is_clean || *code != ExitCode::kOk ? *code : ExitCode::kFailed};
+    return Result{{}, "", *code != ExitCode::kOk ? *code : cleaned};
   }
 
   absl::StatusOr<std::unique_ptr<BenchClient>> OpenClient(Session& session) {
@@ -216,12 +217,12 @@ class BenchCommand final : public ResultCommand {
     const uint64_t keys = options_.workload.insert > 0 ? UINT64_MAX : options_.keys;
     return client.IsEmpty(KeysUpTo(keys)).value_or(false);
   }
-  bool DeleteKeys(const Console& console, BenchClient& client, uint64_t keys) const {
+  ExitCode DeleteKeys(const Console& console, BenchClient& client, uint64_t keys) const {
     const absl::Status deleted = client.DeleteRange(KeysUpTo(keys));
-    if (deleted.ok()) return true;
+    if (deleted.ok()) return ExitCode::kOk;
     console.err << fmt::format("flotilla: keys that begin with {} were not deleted: {}\n",
                                options_.key_prefix, FromAbsl(deleted.message()));
-    return false;
+    return client::IsUndetermined(deleted) ? ExitCode::kUndetermined : ExitCode::kFailed;
   }
   // From the first one on.
   client::Range KeysUpTo(uint64_t keys) const {
