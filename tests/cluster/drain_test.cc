@@ -56,7 +56,7 @@ class DrainTest : public ::testing::TestWithParam<client::Transport> {
     EXPECT_EQ(writers_->undetermined() + writers_->refused(), 0) << writers_->last_error();
   }
 
-  const env::SystemClock clock_;
+  env::SystemClock clock_;
   ProcessCluster cluster_{"drain"};
   std::unique_ptr<client::RawClient> client_;
   std::unique_ptr<RegisterWriters> writers_;
