@@ -258,10 +258,15 @@ void HttpLoop::HandOn(Id id, Client& client) {
   const bool is_probe = request->IsServerCheck() || tls::AccessPolicy::IsProbe(request->RawPath());
   HttpWorkers& pool = is_probe ? pools_->probes : pools_->handlers;
   const bool taken = pool.Add([=, this, caller = CallerOf(*client.connection)] {
+    std::promise<void> handled;
+    const std::future<void> counted = handled.get_future();
     mailbox_->Post({.kind = HttpMail::Kind::kLastPart,
                     .bytes = respond_(*request, caller),
                     .keep_alive = request->keep_alive,
-                    .connection = id});
+                    .connection = id,
+                    .handled = std::move(handled)});
+    // Until the loop has counted the response as unsent, it cannot hold back the next handler.
+    counted.wait();
   });
   if (taken) return;
   client.request_bytes = 0;

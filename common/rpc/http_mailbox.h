@@ -5,7 +5,9 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +36,8 @@ struct HttpMail {
   HttpExchange::OnClosed on_closed = nullptr;
   uint64_t connection = 0;
   uint64_t serial = 0;
+  // Its future is ready once the mail is destroyed, after the loop has handled or dropped it.
+  std::optional<std::promise<void>> handled = std::nullopt;
 };
 
 // It wakes the loop only if the loop is waiting, so many responses share one wake-up.
