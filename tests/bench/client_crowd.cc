@@ -65,7 +65,7 @@ class Printer {
   }
 
  private:
-  const env::SystemClock clock_;
+  env::SystemClock clock_;
   const env::Instant begin_ = clock_.Now();
 };
 

@@ -3,6 +3,7 @@ add_library(flotilla_client_fakes STATIC fake/fake_cluster.cc fake/fake_cluster_
 target_link_libraries(flotilla_client_fakes PUBLIC flotilla::client PRIVATE flotilla_warnings)
 
 flotilla_test(client_test DEPS flotilla_client_fakes LABELS tsan)
+flotilla_uses_coroutines(client_test)
 add_subdirectory(cli)
 add_subdirectory(txn)
 add_subdirectory(web)
