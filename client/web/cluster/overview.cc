@@ -53,6 +53,8 @@ void Overview::OnReport(absl::StatusOr<PdReport> report) {
   };
   std::erase_if(meters_, is_gone);
   std::erase_if(store_samples_, is_gone);
+  // A page may ask for a store before its first sample.
+  for (const cli::StoreState& one : report_.state.stores) store_samples_[one.store.id()];
 }
 
 bool Overview::awaits_pd() const {

@@ -3,4 +3,3 @@ target_link_libraries(flotilla_client_txn_fakes PUBLIC flotilla_client_fakes flo
   PRIVATE flotilla_warnings)
 
 flotilla_test(client_txn_test DEPS flotilla_client_txn_fakes LABELS asan tsan)
-flotilla_uses_coroutines(client_txn_test)
