@@ -1,3 +1,3 @@
 if(NOT FLOTILLA_SANITIZE)
-  flotilla_test(common_allocator_test DEPS flotilla_allocator flotilla::env LABELS quick)
+  flotilla_test(common_allocator_test DEPS flotilla_allocator flotilla::env)
 endif()

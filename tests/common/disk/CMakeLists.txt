@@ -1,1 +1,1 @@
-flotilla_test(common_disk_test DEPS flotilla::disk flotilla::memory LABELS quick tsan)
+flotilla_test(common_disk_test DEPS flotilla::disk flotilla::memory LABELS tsan)

@@ -1,1 +1,1 @@
-flotilla_test(common_tls_test DEPS flotilla::tls LABELS quick tsan)
+flotilla_test(common_tls_test DEPS flotilla::tls LABELS tsan)

@@ -1,1 +1,1 @@
-flotilla_test(pd_api_test DEPS flotilla::pd_api flotilla::memory LABELS quick)
+flotilla_test(pd_api_test DEPS flotilla::pd_api flotilla::memory)

@@ -1,1 +1,1 @@
-flotilla_test(pd_cluster_test DEPS flotilla::pd_cluster LABELS quick)
+flotilla_test(pd_cluster_test DEPS flotilla::pd_cluster)

@@ -1,1 +1,1 @@
-flotilla_test(pd_founding_test DEPS flotilla::pd_founding LABELS quick)
+flotilla_test(pd_founding_test DEPS flotilla::pd_founding)

@@ -1,1 +1,1 @@
-flotilla_test(pd_gc_test DEPS flotilla::pd_gc LABELS quick)
+flotilla_test(pd_gc_test DEPS flotilla::pd_gc)

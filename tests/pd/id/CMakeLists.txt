@@ -1,1 +1,1 @@
-flotilla_test(pd_id_test DEPS flotilla::pd_id LABELS quick)
+flotilla_test(pd_id_test DEPS flotilla::pd_id)

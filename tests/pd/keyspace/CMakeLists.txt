@@ -1,1 +1,1 @@
-flotilla_test(pd_keyspace_test DEPS flotilla::pd_keyspace LABELS quick)
+flotilla_test(pd_keyspace_test DEPS flotilla::pd_keyspace)

@@ -1,1 +1,1 @@
-flotilla_test(pd_meta_test DEPS flotilla::pd_meta flotilla::memory LABELS quick)
+flotilla_test(pd_meta_test DEPS flotilla::pd_meta flotilla::memory)

@@ -1,1 +1,1 @@
-flotilla_test(pd_service_test DEPS flotilla::pd_service flotilla::memory LABELS quick)
+flotilla_test(pd_service_test DEPS flotilla::pd_service flotilla::memory)

@@ -1,1 +1,1 @@
-flotilla_test(pd_sim_test DEPS flotilla::pd_api flotilla::pd_meta flotilla::pd_recovery flotilla::support flotilla::raftlog LABELS quick)
+flotilla_test(pd_sim_test DEPS flotilla::pd_api flotilla::pd_meta flotilla::pd_recovery flotilla::support flotilla::raftlog)

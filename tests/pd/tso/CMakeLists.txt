@@ -1,1 +1,1 @@
-flotilla_test(pd_tso_test DEPS flotilla::pd_tso LABELS quick)
+flotilla_test(pd_tso_test DEPS flotilla::pd_tso)
