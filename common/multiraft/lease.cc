@@ -7,7 +7,7 @@
 namespace flotilla::multiraft {
 
 LeaseKeeper::LeaseKeeper(std::shared_ptr<LeaderLease> lease, env::Duration length)
-    : lease_(std::move(lease)), length_(length) {
+    : lease_(std::move(lease)), length_(length), granted_(length) {
   CHECK(lease_ != nullptr);
 }
 
@@ -15,6 +15,7 @@ void LeaseKeeper::OnLeader(Term term) {
   if (term == term_) return;
   OnNotLeader();
   term_ = term;
+  granted_ = length_;
 }
 
 void LeaseKeeper::OnNotLeader() {
@@ -42,7 +43,7 @@ void LeaseKeeper::OnTransferBegun() {
 void LeaseKeeper::OnQuorum(uint64_t round) {
   if (transferring_ || term_ == Term()) return;
   while (!rounds_.empty() && rounds_.front().number <= round) {
-    const env::Instant expiry = rounds_.front().before + length_;
+    const env::Instant expiry = rounds_.front().before + granted_;
     rounds_.pop_front();
     if (expiry <= expiry_) continue;
     expiry_ = expiry;

@@ -8,6 +8,7 @@
 #ifndef FLOTILLA_COMMON_MULTIRAFT_LEASE_H_
 #define FLOTILLA_COMMON_MULTIRAFT_LEASE_H_
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <deque>
@@ -87,12 +88,18 @@ class LeaseKeeper {
   // In a later term the delayed TimeoutNow is of an old term and ignored.
   void OnTransferBegun();
 
+  // A follower allows only so long a lease, because its election timeout may be shorter than ours.
+  // It counts for the rest of the term. Call before the follower's answer reaches OnQuorum.
+  void OnFollowerLimit(env::Duration length) { granted_ = std::min(granted_, length); }
+
   // A quorum has answered `round` (RawNode::QuorumHeartbeatRound) and this leader has applied an
   // entry of its own term, so that everything that was ever acknowledged is applied.
   void OnQuorum(uint64_t round);
 
   bool ValidAt(env::Instant now) const { return lease_->ValidAt(now); }
   bool TakeUsed() { return lease_->TakeUsed(); }
+  // What this peer's own election timeout allows.
+  env::Duration length() const { return length_; }
   // Rounds begun and not answered yet.
   size_t pending_rounds() const { return rounds_.size(); }
 
@@ -106,6 +113,7 @@ class LeaseKeeper {
 
   const std::shared_ptr<LeaderLease> lease_;
   const env::Duration length_;
+  env::Duration granted_;
   Term term_;  // 0: not leader.
   bool transferring_ = false;
   uint64_t newest_round_ = 0;

@@ -251,6 +251,7 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
   const bool from_leader = IsFromLeader(message.body) && message.term >= node_->term();
   if (hibernation_->Disturbs(envelope)) Wake(/*notify_leader=*/!from_leader);
   const Hibernation::Notice notice = Hibernation::NoticeOf(envelope);
+  if (envelope.lease_ms > 0) lease_.OnFollowerLimit(std::chrono::milliseconds(envelope.lease_ms));
   if (!node_->Step(std::move(message)).ok()) env_->metrics->messages_dropped.Increment();
   if (from_leader) ticks_since_leader_ = 0;
   if (wants_transfer && node_->lead_transferee() != PeerId()) lease_.OnTransferBegun();

@@ -208,6 +208,8 @@ bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
     if (response->commit.index > applied_.index) response->commit = applied_;
   } else if (const auto* read = std::get_if<raft::ReadIndexResponse>(&message.body)) {
     commit_.owed = std::max(commit_.owed, read->index);
+  } else if (std::holds_alternative<raft::HeartbeatResponse>(message.body)) {
+    envelope.lease_ms = static_cast<uint32_t>(env::Millis(lease_.length()));
   }
   envelope.region_id = region_id_;
   envelope.from_store = env_->config->store_id;

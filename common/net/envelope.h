@@ -37,6 +37,9 @@ struct Envelope {
   Bytes context;
   // The sender's disk has no room for more data.
   bool disk_full = false;
+  // On a heartbeat response: the longest lease that the sender's election timeout allows. 0:
+  // unknown.
+  uint32_t lease_ms = 0;
   RestNote rest;
   raft::Message message;
 };

@@ -291,6 +291,7 @@ void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out) {
     out->set_context(context.data(), context.size());
   }
   out->set_disk_full(envelope.disk_full);
+  out->set_lease_ms(envelope.lease_ms);
   if (envelope.rest.worker != 0) {
     out->mutable_rest()->set_worker(envelope.rest.worker);
     out->mutable_rest()->set_at(envelope.rest.at.value());
@@ -324,6 +325,7 @@ absl::StatusOr<net::Envelope> DecodeEnvelope(raft::v1::Envelope* in, StoreId fro
   envelope.epoch = {in->conf_ver(), in->version()};
   envelope.context = Bytes(std::move(*in->mutable_context()));
   envelope.disk_full = in->disk_full();
+  envelope.lease_ms = in->lease_ms();
   envelope.rest = {in->rest().worker(), Index(in->rest().at())};
   envelope.message.from = PeerId(message->from());
   envelope.message.to = PeerId(message->to());

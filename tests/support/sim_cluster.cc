@@ -56,6 +56,9 @@ void SimCluster::Start(int store) {
   KvStoreOptions options;
   options.host = options_.host;
   options.host.store_id = StoreId(store);
+  if (options_.election_ticks.contains(store)) {
+    options.host.election_timeout_ticks = options_.election_ticks.at(store);
+  }
   options.clock = node.process.get();
   options.random = env::Random(random_.Next());
   options.scheduler = node.process.get();

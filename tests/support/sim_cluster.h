@@ -4,6 +4,7 @@
 #define FLOTILLA_TESTS_SUPPORT_SIM_CLUSTER_H_
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -29,6 +30,8 @@ struct SimClusterOptions {
   // Stores [1, voters] are the first voters of each region.
   int voters = 3;
   multiraft::HostConfig host = {};
+  // By store, the election timeouts that differ from that of `host`.
+  std::map<int, int> election_ticks = {};
   // Clocks of the stores run fast or slow by up to so much.
   int64_t max_drift_ppm = 0;
   uint64_t flush_at_bytes = 64 << 20;

@@ -62,6 +62,25 @@ TEST(HostReadTest, APausedLeaderHasNoLeaseWhenItWakes) {
   EXPECT_FALSE(cluster.store(leader).Lease(RegionId(1))->ValidAt(cluster.process(leader).Now()));
 }
 
+// As while an operator raises raft.election-ticks on one store after the other.
+TEST(HostReadTest, ALeaseEndsBeforeFollowersWithAShorterTimeoutElectAnotherLeader) {
+  SimCluster cluster({.seed = 14, .election_ticks = {{1, 100}}});
+  ASSERT_TRUE(cluster.Put(1, "k", "v1"));
+  const auto leads = [&](int store) { return cluster.store(store).IsReadyLeader(RegionId(1)); };
+  cluster.store(cluster.WaitForLeader(1))
+      .host()
+      .TransferLeadership(RegionId(1), PeerOf(RegionId(1), StoreId(1)), [](const absl::Status&) {});
+  ASSERT_TRUE(cluster.world().RunUntil([&] { return leads(1); }, seconds(10)));
+  cluster.world().RunFor(milliseconds(500));
+  const auto has_lease = [&] {
+    return cluster.store(1).Lease(RegionId(1))->ValidAt(cluster.process(1).Now());
+  };
+  EXPECT_TRUE(has_lease());
+  cluster.process(1).Pause();
+  ASSERT_TRUE(cluster.world().RunUntil([&] { return leads(2) || leads(3); }, seconds(5)));
+  EXPECT_FALSE(has_lease());
+}
+
 // Otherwise a read by the leader's lease could return less than a follower's read before it.
 TEST(HostReadTest, NoReplicaAppliesBeforeItsLeaderHas) {
   SimCluster cluster({.seed = 24});
