@@ -22,8 +22,6 @@ double Capacity(uint64_t fill_rate, int64_t burst_limit) {
 
 namespace wire = pdextra;
 
-// Groups that belong to no keyspace.
-constexpr uint32_t kNoKeyspace = 0xFFFFFFFF;
 constexpr size_t kMaxNameBytes = 32;
 constexpr uint32_t kMaxPriority = 16;
 // Of one message. A client asks once for each group that it uses.
@@ -33,11 +31,11 @@ constexpr char kDone[] = "Success!";
 
 template <typename Message>
 uint32_t KeyspaceOf(const Message& message) {
-  return message.has_keyspace_id() ? message.keyspace_id().value() : kNoKeyspace;
+  return message.has_keyspace_id() ? message.keyspace_id().value() : ResourceGroupApi::kNoKeyspace;
 }
 
 std::string PathOf(uint32_t keyspace) {
-  if (keyspace == kNoKeyspace) return std::string(kGroupSettingsPath);
+  if (keyspace == ResourceGroupApi::kNoKeyspace) return std::string(kGroupSettingsPath);
   return absl::StrCat("resource_group/keyspace/settings/", keyspace, "/");
 }
 

@@ -75,6 +75,9 @@ class GroupTokens {
 
 class ResourceGroupApi {
  public:
+  // In place of an id, for the groups that belong to no keyspace.
+  static constexpr uint32_t kNoKeyspace = 0xFFFFFFFF;
+
   // All must outlive the API.
   ResourceGroupApi(const Leadership* leadership, SharedKeys* keys, const env::Clock* clock)
       : leadership_(leadership), keys_(keys), tokens_(clock) {}
@@ -95,11 +98,11 @@ class ResourceGroupApi {
 
   // Of the keyspace, by their names; the default one among them.
   std::vector<pdextra::ResourceGroup> Groups(uint32_t keyspace) const;
+  std::optional<pdextra::ResourceGroup> Find(uint32_t keyspace, const std::string& name) const;
 
  private:
   using Group = pdextra::ResourceGroup;
 
-  std::optional<Group> Find(uint32_t keyspace, const std::string& name) const;
   void Save(const google::protobuf::Message& request, const Group& group,
             pdextra::PutResourceGroupResponse* response, rpc::Done done);
 

@@ -118,19 +118,53 @@ Page KeyspaceGroups(const PageCall&) {
   return Say(500, "keyspace group manager is not initialized");
 }
 
-// ---- Resource groups: nothing limits what clients use ------------------------------------------
+void WriteRunaway(const pdextra::RunawaySettings& runaway, JsonWriter& json) {
+  const pdextra::RunawayRule& rule = runaway.rule();
+  json.BeginObject().Key("rule").BeginObject();
+  json.Key("exec_elapsed_time_ms").Number(rule.exec_elapsed_time_ms());
+  json.Key("processed_keys").Signed(rule.processed_keys());
+  json.Key("request_unit").Signed(rule.request_unit()).EndObject();
+  json.Key("action").Signed(runaway.action());
+  json.Key("switch_group_name").String(runaway.switch_group_name());
+  if (runaway.has_watch()) {
+    json.Key("watch").BeginObject().Key("type").Signed(runaway.watch().type());
+    json.Key("lasting_duration_ms").Signed(runaway.watch().lasting_duration_ms()).EndObject();
+  }
+  json.EndObject();
+}
 
-constexpr char kDefaultGroup[] =
-    R"({"name":"default","mode":1,"r_u_settings":{"r_u":{"settings":{"fill_rate":2147483647,)"
-    R"("burst_limit":-1},"state":{"initialized":false}}},"priority":8})";
+void WriteResourceGroup(const pdextra::ResourceGroup& group, JsonWriter& json) {
+  const pdextra::TokenLimitSettings& limit = group.r_u_settings().r_u().settings();
+  json.BeginObject().Key("name").String(group.name()).Key("mode").Signed(group.mode());
+  json.Key("r_u_settings").BeginObject().Key("r_u").BeginObject().Key("settings").BeginObject();
+  json.Key("fill_rate").Number(limit.fill_rate()).Key("burst_limit").Signed(limit.burst_limit());
+  // Buckets belong to one leadership, so no state of theirs is stored with the group.
+  json.EndObject().Key("state").Json(R"({"initialized":false})").EndObject().EndObject();
+  json.Key("priority").Number(group.priority());
+  if (group.has_runaway_settings()) {
+    WriteRunaway(group.runaway_settings(), json.Key("runaway_settings"));
+  }
+  if (group.has_background_settings()) {
+    const pdextra::BackgroundSettings& background = group.background_settings();
+    json.Key("background_settings").BeginObject().Key("job_types").BeginArray();
+    for (const std::string& type : background.job_types()) json.String(type);
+    json.EndArray().Key("utilization_limit").Number(background.utilization_limit()).EndObject();
+  }
+  json.EndObject();
+}
 
-Page ResourceGroups(const PageCall&) {
-  return HttpResponse{.body = absl::StrCat("[", kDefaultGroup, "]")};
+Page ResourceGroups(const PageCall& call) {
+  return AnswerAll(call.admin.resource_groups.Groups(ResourceGroupApi::kNoKeyspace),
+                   WriteResourceGroup);
 }
 
 Page ResourceGroup(const PageCall& call) {
-  if (call.request.captures.at(0) == "default") return HttpResponse{.body = kDefaultGroup};
-  return Say(404, absl::StrCat("resource group ", call.request.captures.at(0), " not found"));
+  const std::string& name = call.request.captures.at(0);
+  const auto group = call.admin.resource_groups.Find(ResourceGroupApi::kNoKeyspace, name);
+  if (!group.has_value()) return Say(404, absl::StrCat("resource group ", name, " not found"));
+  JsonWriter json;
+  WriteResourceGroup(*group, json);
+  return Answer(json);
 }
 
 Page Controller(const PageCall&) { return HttpResponse{.body = std::string(kControllerConfig)}; }

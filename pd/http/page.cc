@@ -59,7 +59,9 @@ Admin::Admin(const Parts& parts)
       keyspaces(&guard, parts.store),
       repairs(&guard, parts.store, parts.clock),
       membership(&guard, parts.leadership, parts.store, parts.members, parts.membership,
-                 parts.clock) {}
+                 parts.clock),
+      shared_keys(parts.leadership, parts.store, parts.clock),
+      resource_groups(parts.leadership, &shared_keys, parts.clock) {}
 
 uint64_t Admin::ClusterId() const { return MustRead(on.store->reader().Cluster()).cluster_id(); }
 

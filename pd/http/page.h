@@ -23,6 +23,7 @@
 #include "pd/api/policy_api.h"
 #include "pd/api/repair_api.h"
 #include "pd/api/request_guard.h"
+#include "pd/api/resource_group_api.h"
 #include "pd/api/split_api.h"
 #include "pd/api/store_steering_api.h"
 #include "pd/meta/leader_state.h"
@@ -91,6 +92,8 @@ struct Admin {
   KeyspaceApi keyspaces;
   RepairApi repairs;
   MembershipApi membership;
+  SharedKeys shared_keys;
+  ResourceGroupApi resource_groups;
 };
 
 struct PageCall {

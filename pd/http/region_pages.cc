@@ -223,9 +223,18 @@ Page Accelerate(const PageCall& call) {
                                HexKey(range.start), ",", HexKey(range.end), ")"));
 }
 
+// PD retries nothing here, which satisfies every retry limit, and spreads leaders over all stores
+// whatever their group is.
+absl::Status CheckHints(const JsonBody& body) {
+  RETURN_IF_ERROR(body.Id("retry_limit", 0).status());
+  return body.String("group", "").status();
+}
+
 absl::StatusOr<pdpb::ScatterRegionRequest> ScatterRequest(const PageCall& call) {
-  ASSIGN_OR_RETURN(const JsonBody body,
-                   JsonBody::Parse(call.request.body, "regions_id start_key end_key"));
+  ASSIGN_OR_RETURN(
+      const JsonBody body,
+      JsonBody::Parse(call.request.body, "regions_id start_key end_key group retry_limit"));
+  RETURN_IF_ERROR(CheckHints(body));
   pdpb::ScatterRegionRequest request;
   ASSIGN_OR_RETURN(const std::vector<JsonValue> ids, body.List("regions_id"));
   for (const JsonValue& id : ids) {
@@ -264,7 +273,9 @@ Page Scatter(const PageCall& call) {
 
 Page Split(const PageCall& call) {
   pdpb::SplitRegionsRequest request;
-  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "split_keys"));
+  ASSIGN_OR_RETURN(const JsonBody body,
+                   JsonBody::Parse(call.request.body, "split_keys retry_limit"));
+  RETURN_IF_ERROR(CheckHints(body));
   ASSIGN_OR_RETURN(const auto keys, body.Strings("split_keys"));
   for (const std::string& text : keys) {
     ASSIGN_OR_RETURN(*request.add_split_keys(), ParseHexKey(text));

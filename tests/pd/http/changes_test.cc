@@ -309,6 +309,15 @@ TEST_F(ChangesTest, FieldsThatWouldBeIgnoredAreRefused) {
   }
 }
 
+TEST_F(ChangesTest, ScatterAndSplitTakeTheHintsThatToolsSend) {
+  EXPECT_THAT(Post("/regions/scatter", R"({"regions_id":[2],"group":"t1","retry_limit":5})"),
+              HasSubstr("200 "));
+  EXPECT_THAT(Post("/regions/scatter", R"({"regions_id":[2],"retry_limit":"often"})"),
+              HasSubstr("400 "));
+  EXPECT_THAT(Post("/regions/split", R"({"split_keys":[],"retry_limit":5})"),
+              HasSubstr("0 split keys"));
+}
+
 TEST_F(ChangesTest, NoChangeGoesFurtherThanItWasAskedTo) {
   EXPECT_THAT(Delete("/store/3?force=false"), HasSubstr("200 "));
   EXPECT_TRUE(Store(3).IsRemoving()) << "and not declared lost";

@@ -46,6 +46,28 @@ TEST_F(LeaderPagesTest, RegionsHaveTheFormsOfTheProtocolsTools) {
   EXPECT_EQ(GetText("/pd/api/v1/region/id/99999999999999999999999"), "200 null");
 }
 
+TEST_F(LeaderPagesTest, ResourceGroupsAreThoseThatClientsHaveAdded) {
+  SharedKeys keys(&leadership_, &store_, &clock_);
+  ResourceGroupApi groups(&leadership_, &keys, &clock_);
+  pdextra::PutResourceGroupRequest request;
+  pdextra::ResourceGroup& group = *request.mutable_group();
+  group = DefaultGroup();
+  group.set_name("batch");
+  group.mutable_r_u_settings()->mutable_r_u()->mutable_settings()->set_fill_rate(500);
+  group.mutable_runaway_settings()->mutable_rule()->set_exec_elapsed_time_ms(3000);
+  group.mutable_background_settings()->add_job_types("br");
+  ASSERT_FALSE(CallAsIs(groups, &ResourceGroupApi::AddResourceGroup, request).body().empty());
+
+  const std::string config = "/resource-manager/api/v1/config/";
+  const std::string one = GetText(config + "group/batch");
+  EXPECT_THAT(one, HasSubstr(R"("settings":{"fill_rate":500,"burst_limit":-1})"));
+  EXPECT_THAT(one, HasSubstr(R"("rule":{"exec_elapsed_time_ms":3000,)"));
+  EXPECT_THAT(one, HasSubstr(R"("job_types":["br"])"));
+  EXPECT_THAT(GetText(config + "groups"),
+              testing::ContainsRegex(R"("name":"batch".*"name":"default")"));
+  EXPECT_THAT(GetText(config + "group/other"), HasSubstr("404 "));
+}
+
 TEST_F(LeaderPagesTest, ARegionIsFoundByItsKeyHoweverThatIsSpelt) {
   EXPECT_THAT(GetRegionOf("a"), HasSubstr(R"("id":2,)"));
   EXPECT_THAT(GetRegionOf("%6D%00"), HasSubstr(R"("id":3,)"));
