@@ -65,6 +65,7 @@ int main(int argc, char** argv) {
   flotilla::env::TakeSignals();
   LOG_INFO("PD member: starting, data in {}", config.data_dir);
   for (const std::string& note : options.Notes()) LOG_INFO("{}", note);
+  for (const std::string& warning : options.Warnings()) LOG_WARN("{}", warning);
 
   const bool logs_elsewhere = !config.log.file.empty();
   auto pd = Pd::Start(config, options.ToJson(), [logs_elsewhere, argv](const absl::Status& why) {

@@ -80,6 +80,7 @@ int Run(int argc, char** argv) {
   }
   env::TakeSignals();
   for (const std::string& note : options.Notes()) LOG_INFO("{}", note);
+  for (const std::string& warning : options.Warnings()) LOG_WARN("{}", warning);
 
   // Until the store serves, stopping it abruptly is safe: the next start resumes every step.
   std::atomic<bool> serves{false};

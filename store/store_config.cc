@@ -85,9 +85,8 @@ void AddStorage(config::OptionSet& options, StoreConfig& config) {
                "Key format: 2 supports keyspaces, 1 is for clients that support only plain raw "
                "keys. It must be the same on all stores and cannot be changed later."},
               {1, 2});
-  options.Add(&config.storage.api_version,
-              {"storage.api-version", "Alias of api-version, read by the tests of TiKV's clients."},
-              {1, 2});
+  options.AddAlias("api-version", {"storage.api-version",
+                                   "Alias of api-version, read by the tests of TiKV's clients."});
   options.Add(&config.storage.transactional,
               {"transactional",
                "With api-version 1: the cluster holds transactional keys instead of raw keys. It "
@@ -153,7 +152,8 @@ void AddAdmission(config::OptionSet& options, StoreConfig& config) {
   options.AddSize(&config.admission.min_write_bytes,
                   {"admission.min-writes",
                    "Lower bound of the adaptive limit on writes in progress: what one sync of a "
-                   "slow disk should cover. Each write counts its keys and values plus 512 bytes."},
+                   "slow disk should cover. Each write counts its keys and values plus 512 bytes. "
+                   "It takes precedence over the upper bounds."},
                   {64 * kKiB, kGiB});
   options.AddSize(&config.admission.max_write_bytes,
                   {"admission.max-writes",
@@ -297,7 +297,8 @@ void AddOptions(config::OptionSet& options, StoreConfig& config) {
                       {{"listen", &config.listen}, {"status-address", &config.status_address}});
   AddShare(options, &config.transport.max_bytes, "server.max-transport",
            "Maximum memory for the buffers of all connections. Close to the limit reads wait and "
-           "new connections are refused.",
+           "new connections are refused. At least 256 MiB or half of memory.budget are allowed, so "
+           "that large messages fit.",
            kMiB, 256 * kGiB);
   AddStorage(options, config);
   AddAdmission(options, config);

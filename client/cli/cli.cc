@@ -27,12 +27,13 @@ constexpr char kFooter[] =
     "7 unhealthy, 8 mismatch, 9 conflict (a transaction had no effect and may be retried).";
 
 // Keeps CLI11 from reading more into an argument than the user wrote: it takes [a,b] for a list of
-// two, and ++ for the end of a command.
+// two, ++ for the end of a command, and the next argument for the value of an empty --name=.
 //
 // A guarded argument ends in a NUL, which no argument of a process can hold, so that it looks like
-// neither; the NUL is gone when the argument's option gets it.
+// none of them; the NUL is gone when the argument's option gets it.
 std::string GuardArgument(std::string argument) {
-  if (argument.ends_with(']') || argument == "++") argument += '\0';
+  const bool is_empty_option = argument.starts_with("--") && argument.ends_with('=');
+  if (argument.ends_with(']') || argument == "++" || is_empty_option) argument += '\0';
   return argument;
 }
 

@@ -22,6 +22,22 @@ void Declare(CLI::App& app, const std::vector<Option>& options,
   }
 }
 
+// CLI11 takes the next argument for the value of an empty --name=, and an empty value of a switch
+// for none. It is given a NUL in place of an empty value, which no argument of a process can hold.
+std::vector<std::string> GuardedInReverse(int argc, const char* const* argv) {
+  std::vector<std::string> arguments;
+  for (int i = argc - 1; i > 0; --i) {
+    std::string& text = arguments.emplace_back(argv[i]);
+    if (text.empty() || (text.starts_with("--") && text.ends_with('='))) text += '\0';
+  }
+  return arguments;
+}
+
+std::string Unguarded(std::string text) {
+  std::erase(text, '\0');
+  return text;
+}
+
 }  // namespace
 
 bool IsReservedFlag(std::string_view name) {
@@ -42,10 +58,11 @@ absl::StatusOr<CommandLine> ReadCommandLine(const std::vector<Option>& options, 
   std::map<std::string, std::string> given;
   Declare(app, options, given);
   try {
-    app.parse(argc, argv);
+    app.parse(GuardedInReverse(argc, argv));
   } catch (const CLI::ParseError& error) {
     return absl::InvalidArgumentError(error.what());
   }
+  line.config_file = Unguarded(line.config_file);
   if (app.count("--config") > 0 && line.config_file.empty()) {
     return absl::InvalidArgumentError("--config: the name of a file is missing");
   }
@@ -53,7 +70,12 @@ absl::StatusOr<CommandLine> ReadCommandLine(const std::vector<Option>& options, 
     const CLI::Option* flag = app.get_option("--" + option.name);
     if (flag->count() == 0) continue;
     const bool bare = option.kind == Kind::kBool && given[option.name].empty();
-    line.flags.emplace_back(option.name, bare ? "true" : given[option.name]);
+    line.flags.emplace_back(option.name, bare ? "true" : Unguarded(given[option.name]));
+    if (option.kind == Kind::kStringList && flag->count() > 1) {
+      line.warnings.push_back("--" + option.name +
+                              " is repeated, and only the last one counts: separate the items of "
+                              "a list with commas");
+    }
   }
   if (print) line.action = Action::kPrintConfig;
   if (check) line.action = Action::kCheckConfig;

@@ -18,6 +18,7 @@ struct CommandLine {
   std::string config_file;
   // Names without dashes and texts as given; the last one of a repeated flag.
   std::vector<std::pair<std::string, std::string>> flags;
+  std::vector<std::string> warnings;
 };
 
 // True for the flags that every program has: config, help, ...

@@ -156,6 +156,8 @@ std::string RenderToml(const std::vector<Option>& options) {
     if (members.empty()) continue;
     if (!table.empty()) out += fmt::format("{}[{}]\n", out.empty() ? "" : "\n", table);
     for (const Option* option : members) {
+      // It would override a change that a user makes to the other name.
+      if (!option->alias_of.empty()) continue;
       out += Wrap(option->description, "# ");
       out += Wrap(fmt::format("({})", Facts(*option)), "# ");
       out += fmt::format("{} = {}\n", Split(option->name).key, ToJson(option->kind, option->get()));

@@ -18,6 +18,8 @@ struct Option {
   // --raft.election-timeout.
   std::string name;
   std::string description;
+  // The option of which this is a second name; empty: none.
+  std::string alias_of;
   // What the number counts ("regions", "percent"); empty when the value carries its own unit.
   std::string unit;
   Kind kind = Kind::kString;

@@ -23,6 +23,14 @@ absl::Status At(std::string_view where, const absl::Status& status) {
   return absl::Status(status.code(), fmt::format("{}: {}", where, std::string(status.message())));
 }
 
+std::vector<std::string> AddTexts(const std::vector<std::function<std::string()>>& sources,
+                                  std::vector<std::string> texts) {
+  for (const auto& source : sources) {
+    if (std::string text = source(); !text.empty()) texts.push_back(std::move(text));
+  }
+  return texts;
+}
+
 Option OfKind(Kind kind) {
   Option option;
   option.kind = kind;
@@ -180,18 +188,37 @@ void OptionSet::AddSize(uint64_t* value, Doc doc, Range<uint64_t> range) {
       [value] { return static_cast<int64_t>(*value); });
 }
 
+void OptionSet::AddAlias(std::string_view name, Doc doc) {
+  CHECK(Find(name) != nullptr) << name;
+  Option alias = *Find(name);
+  alias.alias_of = name;
+  AddOption(std::move(alias), std::move(doc));
+}
+
 void OptionSet::AddCheck(std::function<absl::Status()> check) {
   checks_.push_back(std::move(check));
 }
 
 void OptionSet::AddNote(std::function<std::string()> note) { notes_.push_back(std::move(note)); }
 
-std::vector<std::string> OptionSet::Notes() const {
-  std::vector<std::string> notes;
-  for (const auto& note : notes_) {
-    if (std::string text = note(); !text.empty()) notes.push_back(std::move(text));
+std::vector<std::string> OptionSet::Notes() const { return AddTexts(notes_, {}); }
+
+void OptionSet::AddWarning(std::function<std::string()> warning) {
+  warnings_.push_back(std::move(warning));
+}
+
+std::vector<std::string> OptionSet::Warnings() const { return AddTexts(warnings_, overridden_); }
+
+absl::Status OptionSet::Set(const Option& option, const Value& value,
+                            std::map<std::string, Value>& given) {
+  RETURN_IF_ERROR(option.CheckValue(value));
+  const std::string& name = option.alias_of.empty() ? option.name : option.alias_of;
+  if (const Value& earlier = given.emplace(name, value).first->second; earlier != value) {
+    overridden_.push_back(fmt::format("{} {} overrides {}, given under the option's other name",
+                                      option.name, FormatValue(option.kind, value),
+                                      FormatValue(option.kind, earlier)));
   }
-  return notes;
+  return option.set(value);
 }
 
 absl::Status OptionSet::ParseToml(std::string_view text, std::string_view file_name) {
@@ -199,6 +226,7 @@ absl::Status OptionSet::ParseToml(std::string_view text, std::string_view file_n
   // TOML has no lines that end as on old Macs.
   if (text.find('\n') == text.npos) std::replace(lines.begin(), lines.end(), '\r', '\n');
   ASSIGN_OR_RETURN(const std::vector<TomlEntry> entries, ReadToml(lines, file_name));
+  std::map<std::string, Value> given;
   for (const TomlEntry& entry : entries) {
     const std::string where = fmt::format("{}:{}: {}", file_name, entry.line, entry.key);
     const Option* option = Find(entry.key);
@@ -208,20 +236,19 @@ absl::Status OptionSet::ParseToml(std::string_view text, std::string_view file_n
     }
     absl::StatusOr<Value> value = entry.As(option->kind);
     if (!value.ok()) return At(where, value.status());
-    if (auto status = option->CheckValue(*value); !status.ok()) return At(where, status);
-    if (auto status = option->set(*value); !status.ok()) return At(where, status);
+    if (auto status = Set(*option, *value, given); !status.ok()) return At(where, status);
   }
   return absl::OkStatus();
 }
 
 absl::Status OptionSet::ApplyFlags(const std::vector<std::pair<std::string, std::string>>& flags) {
+  std::map<std::string, Value> given;
   for (const auto& [name, text] : flags) {
     const Option* option = Find(name);
     CHECK(option != nullptr) << name;
     absl::StatusOr<Value> value = ParseValue(option->kind, text);
     if (!value.ok()) return At("--" + name, value.status());
-    if (auto status = option->CheckValue(*value); !status.ok()) return At("--" + name, status);
-    if (auto status = option->set(*value); !status.ok()) return At("--" + name, status);
+    if (auto status = Set(*option, *value, given); !status.ok()) return At("--" + name, status);
   }
   return absl::OkStatus();
 }
@@ -240,6 +267,7 @@ absl::Status OptionSet::Check() const {
 absl::StatusOr<Action> OptionSet::Parse(int argc, const char* const* argv) {
   ASSIGN_OR_RETURN(const CommandLine line, ReadCommandLine(options_, argc, argv));
   if (line.action == Action::kHelp || line.action == Action::kVersion) return line.action;
+  overridden_ = line.warnings;
   if (!line.config_file.empty()) {
     ASSIGN_OR_RETURN(const std::string text, ReadTextFile(line.config_file));
     RETURN_IF_ERROR(ParseToml(text, line.config_file));
@@ -287,6 +315,7 @@ std::optional<int> OptionSet::HandleCommandLine(int argc, const char* const* arg
       return 0;
     case Action::kCheckConfig:
       for (const std::string& note : Notes()) err << program_ << ": " << note << "\n";
+      for (const std::string& text : Warnings()) err << program_ << ": warning: " << text << "\n";
       out << "OK\n";
       return 0;
     case Action::kPrintConfig:

@@ -96,6 +96,9 @@ class OptionSet {
   template <Integer T>
   void Add(T* value, Doc doc, std::type_identity_t<Range<T>> range = AllOf<T>());
 
+  // A second name of the option `name`, which was added before. ToToml leaves it out.
+  void AddAlias(std::string_view name, Doc doc);
+
   // A check of several values together; runs after all were set. Its status is the error.
   void AddCheck(std::function<absl::Status()> check);
 
@@ -103,6 +106,10 @@ class OptionSet {
   // start, such as a value that follows from others; empty: nothing.
   void AddNote(std::function<std::string()> note);
   std::vector<std::string> Notes() const;
+  // Like a note, but about a value that has no effect. It is not refused, so that the
+  // configurations of earlier releases still start.
+  void AddWarning(std::function<std::string()> warning);
+  std::vector<std::string> Warnings() const;
 
   // Sets the variables from the file that --config names, then from the flags, and checks them.
   // With kHelp and kVersion nothing was checked. `argv[0]` is skipped.
@@ -139,6 +146,8 @@ class OptionSet {
   void AddNumber(Kind kind, Doc doc, Range<int64_t> range, std::function<absl::Status(int64_t)> set,
                  std::function<int64_t()> get);
   const Option* Find(std::string_view name) const;
+  // `given`: what the same file or command line has set so far, by name.
+  absl::Status Set(const Option& option, const Value& value, std::map<std::string, Value>& given);
   absl::Status ApplyFlags(const std::vector<std::pair<std::string, std::string>>& flags);
 
   const std::string program_;
@@ -146,6 +155,9 @@ class OptionSet {
   std::vector<Option> options_;
   std::vector<std::function<absl::Status()>> checks_;
   std::vector<std::function<std::string()>> notes_;
+  std::vector<std::function<std::string()>> warnings_;
+  // Of the last Parse.
+  std::vector<std::string> overridden_;
   std::map<std::string, std::string> https_addresses_;
 };
 

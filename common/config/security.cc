@@ -9,8 +9,8 @@
 namespace flotilla::config {
 namespace {
 
-void AddNames(OptionSet& options, std::vector<std::string>& names, const std::string& role,
-              const std::string& rights) {
+void AddNames(OptionSet& options, const Security& security, std::vector<std::string>& names,
+              const std::string& role, const std::string& rights) {
   const std::string name = "security." + role + "-names";
   options.Add(&names, {name, fmt::format("Names of the certificates {}. \"*.example.com\" matches "
                                          "all names with that ending, \"*\" every certificate.",
@@ -23,6 +23,10 @@ void AddNames(OptionSet& options, std::vector<std::string>& names, const std::st
                       name, pattern));
     }
     return absl::OkStatus();
+  });
+  options.AddWarning([&security, &names, name, usual = names]() -> std::string {
+    if (security.has_tls() || names == usual) return "";
+    return name + " has no effect without TLS: every client has all rights";
   });
 }
 
@@ -94,10 +98,11 @@ void AddSecurity(OptionSet& options, Security& security, std::vector<ListenOptio
   options.Add(&security.insecure, {"insecure",
                                    "Allow plaintext on addresses that other machines can reach: "
                                    "any client can then read and write everything."});
-  AddNames(options, security.client_names, "client", "that may read and write keys");
-  AddNames(options, security.store_names, "store", "of stores");
-  AddNames(options, security.pd_names, "pd", "of members of PD");
-  AddNames(options, security.admin_names, "admin", "that may change the cluster and access keys");
+  AddNames(options, security, security.client_names, "client", "that may read and write keys");
+  AddNames(options, security, security.store_names, "store", "of stores");
+  AddNames(options, security, security.pd_names, "pd", "of members of PD");
+  AddNames(options, security, security.admin_names, "admin",
+           "that may change the cluster and access keys");
   options.AddCheck([&options, &security, addresses = std::move(addresses)]() -> absl::Status {
     if (absl::Status status = CheckFiles(security); !status.ok()) return status;
     if (absl::Status status = CheckHttps(security, options); !status.ok()) return status;

@@ -146,6 +146,9 @@ TEST(GlobalOptionsTest, OptionsThatWouldHaveNoEffectAreRefused) {
   constexpr std::pair<const char*, const char*> kLines[] = {
       {"--api-version 1 --keyspace DEFAULT kv get k", "belong to no keyspace"},
       {"--pd '' kv delete --all", "--pd: the value is empty"},
+      {"--pd= --json kv delete --all", "--pd: the value is empty"},
+      {"lock resolve --end= --start=a", "--end: the value is empty"},
+      {"kv scan --json=", "--json"},
       {"web --tokens a token list --tokens b", "it is an option of `web`"},
       {"web token list --tokens b --insecure", "it is an option of `web`"},
       {"txn --causal --commit-mode 2pc", "--causal does not apply"},

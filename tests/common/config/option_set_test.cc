@@ -293,6 +293,33 @@ TEST_F(OptionSetTest, ThePrintedConfigurationReadsBackAsTheSame) {
   EXPECT_EQ(options_.ToToml(), printed);
 }
 
+TEST_F(OptionSetTest, AnEmptyValueTakesNeitherTheNextFlagNorTheMeaningOfTrue) {
+  ASSERT_EQ(ParseError({"--listen=", "--raft.workers=3"}), "no error");
+  EXPECT_EQ(config_.listen, "");
+  EXPECT_EQ(config_.workers, 3u);
+  EXPECT_THAT(ParseError({"--raft.sync="}), StartsWith("--raft.sync: "));
+  EXPECT_THAT(ParseError({"--raft.sync", ""}), StartsWith("--raft.sync: "));
+  EXPECT_THAT(ParseError({"--config=", "--raft.sync"}), HasSubstr("name of a file is missing"));
+}
+
+TEST_F(OptionSetTest, ARepeatedListGetsAWarning) {
+  ASSERT_EQ(ParseError({"--pd=a:1", "--pd=b:1"}), "no error");
+  EXPECT_THAT(options_.Warnings(), testing::ElementsAre(HasSubstr("--pd is repeated")));
+  ASSERT_EQ(ParseError({"--pd=a:1,b:1", "--offset=1", "--offset=2"}), "no error");
+  EXPECT_THAT(options_.Warnings(), testing::IsEmpty());
+}
+
+TEST_F(OptionSetTest, AnAliasIsNotPrintedAndDoesNotOverrideInSilence) {
+  options_.AddAlias("offset", {"raft.shift", "Another name."});
+  EXPECT_THAT(options_.ToToml(), testing::Not(HasSubstr("shift")));
+  EXPECT_THAT(options_.ToJson(), HasSubstr("shift"));
+  ASSERT_EQ(ParseError({"--raft.shift=4", "--offset=4"}), "no error");
+  EXPECT_THAT(options_.Warnings(), testing::IsEmpty());
+  ASSERT_EQ(TomlError("offset = 1\n[raft]\nshift = 2"), "no error");
+  EXPECT_EQ(config_.offset, 2);
+  EXPECT_THAT(options_.Warnings(), testing::ElementsAre(HasSubstr("raft.shift 2 overrides 1")));
+}
+
 TEST_F(OptionSetTest, JsonNestsByTable) {
   EXPECT_EQ(options_.ToJson(),
             "{\"listen\": \"127.0.0.1:20160\", \"pd\": [\"127.0.0.1:2379\"], \"offset\": -5, "

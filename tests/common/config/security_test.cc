@@ -39,6 +39,18 @@ TEST_F(SecurityTest, WhatOthersCanReachTakesTlsOrAWord) {
   EXPECT_EQ(ProblemOf("listen = '0.0.0.0:1'\n[security]\nca = 'a'\ncert = 'b'\nkey = 'c'"), "");
 }
 
+TEST_F(SecurityTest, NamesWithoutTlsGetAWarning) {
+  Security security;
+  OptionSet options("program", "A program.");
+  AddSecurity(options, security, {});
+  EXPECT_THAT(options.Warnings(), ::testing::IsEmpty());
+  security.admin_names = {"ops"};
+  EXPECT_THAT(options.Warnings(),
+              ::testing::ElementsAre(HasSubstr("security.admin-names has no effect without TLS")));
+  security.cert = "cert.pem";
+  EXPECT_THAT(options.Warnings(), ::testing::IsEmpty());
+}
+
 TEST_F(SecurityTest, HttpsTakesTls) {
   EXPECT_THAT(
       ProblemOf("listen = 'https://127.0.0.1:1'"),
