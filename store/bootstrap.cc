@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <string_view>
 #include <type_traits>
@@ -18,6 +19,7 @@
 #include "common/config/option_set.h"
 #include "common/env/clock.h"
 #include "common/pdclient/waiter.h"
+#include "flotilla/inspection.pb.h"
 #include "store/region/region_storage.h"
 
 namespace flotilla::store {
@@ -296,6 +298,39 @@ absl::StatusOr<std::optional<StoreIdentity>> ReadIdentity(const env::FileSystem&
   ASSIGN_OR_RETURN(const std::string data, env::ReadFile(files, path, kMaxIdentityBytes));
   ASSIGN_OR_RETURN(const StoreIdentity identity, DecodeIdentity(data));
   return std::optional<StoreIdentity>(identity);
+}
+
+absl::Status CheckKeyFormat(pdclient::PdClient& pd, rpc::EventLoop& loop, rpc::ChannelPool& pool,
+                            ApiVersion api_version) {
+  using inspection::v1::GetLoadResponse;
+  constexpr size_t kMostStoresAsked = 5;
+  ASSIGN_OR_RETURN(const bool is_bootstrapped, IsBootstrapped(pd));
+  if (!is_bootstrapped) return absl::OkStatus();
+  ASSIGN_OR_RETURN(std::vector<metapb::Store> stores,
+                   AskUntilAnswered<absl::StatusOr<std::vector<metapb::Store>>>(
+                       "the other stores", [&pd](auto done) {
+                         pd.GetAllStores(/*exclude_tombstones=*/true, std::move(done));
+                       }));
+  // Those with the latest heartbeats are the most likely to answer.
+  std::ranges::stable_sort(stores, std::greater(), &metapb::Store::last_heartbeat);
+  stores.resize(std::min(stores.size(), kMostStoresAsked));
+  rpc::CallOptions options;
+  options.timeout = std::chrono::seconds(1);
+  for (const metapb::Store& other : stores) {
+    pdclient::Waiter<GetLoadResponse> waiter;
+    rpc::CallUnary<GetLoadResponse>(&loop, pool.Get(other.address()),
+                                    "flotilla.inspection.v1.Inspection/GetLoad",
+                                    inspection::v1::GetLoadRequest(), options, waiter.callback());
+    const absl::StatusOr<GetLoadResponse> load = waiter.Wait();
+    if (!load.ok() || load->key_format() == 0) continue;
+    const auto theirs = static_cast<ApiVersion>(load->key_format());
+    if (theirs == api_version) break;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "store ", other.id(), " at ", other.address(), " runs with ", OptionsOf(theirs),
+        ", the configuration says ", OptionsOf(api_version),
+        "; all stores of a cluster need the same key format, so start this one like the others"));
+  }
+  return absl::OkStatus();
 }
 
 absl::StatusOr<StoreIdentity> EnsureIdentity(env::FileSystem& files, const std::string& dir,

@@ -5,8 +5,7 @@
 //  1. The directory is locked, and is empty or has an identity.
 //  2. PD gives a store id; it is made durable as the identity. A crash before: the id is lost.
 //  3. If the cluster is new: the first region is written and flushed, with a mark; it is reported
-//  to
-//     PD; the mark is removed. A store that finds the mark asks PD whether the region is the
+//     to PD; the mark is removed. A store that finds the mark asks PD whether the region is the
 //     cluster's first one, and deletes it if another store was faster.
 // Blocks; called by main before any stage runs.
 #ifndef FLOTILLA_STORE_BOOTSTRAP_H_
@@ -25,6 +24,8 @@
 #include "common/env/file_system.h"
 #include "common/env/random.h"
 #include "common/pdclient/pd_client.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/event_loop.h"
 #include "store/format/key_codec.h"
 #include "store/store_config.h"
 
@@ -46,6 +47,11 @@ absl::StatusOr<std::unique_ptr<env::FileLock>> LockDataDir(env::FileSystem& file
 // As it is written in `dir`; nullopt: it has none yet.
 absl::StatusOr<std::optional<StoreIdentity>> ReadIdentity(const env::FileSystem& files,
                                                           const std::string& dir);
+
+// For a store that has no identity yet. FailedPrecondition: a running store of the cluster has
+// another key format, in which this one would misread the replicas that it gets.
+absl::Status CheckKeyFormat(pdclient::PdClient& pd, rpc::EventLoop& loop, rpc::ChannelPool& pool,
+                            ApiVersion api_version);
 
 // The identity of the data in `dir`, made if the directory is empty. FailedPrecondition when it is
 // another cluster's, of another API version, or not a store's at all; or of another store than

@@ -190,7 +190,7 @@ struct Serving {
             core->identity().store_id, core->identity().cluster_id,
             [core](net::Envelope envelope) { core->OnEnvelope(std::move(envelope)); },
             &base.metrics),
-        inspection(&core->index(), &core->host(), &base.metrics, &base.clock),
+        inspection(&core->index(), &core->host(), &base.metrics, &base.clock, ApiVersionOf(config)),
         server(ServerOptionsOf(config, base.guard, &core->in_flight()), &base.loop, &base.metrics),
         http({.listen_address = config.status_address,
               .guard = base.guard,
@@ -257,6 +257,8 @@ absl::Status Store::Impl::Start() {
   if (known.has_value()) {
     RETURN_IF_ERROR(OpenDatabases());
     KeepCopyOfPd(*known);
+  } else {
+    RETURN_IF_ERROR(CheckKeyFormat(base_.pd, base_.loop, base_.pool, codec_.version()));
   }
   const auto identity = EnsureIdentity(base_.files, config_.data_dir, base_.pd,
                                        ApiVersionOf(config_), StoreId(config_.store_id));

@@ -113,11 +113,13 @@ const char* NameOf(raft::ProgressState state) {
 }
 
 InspectionApi::InspectionApi(const RegionIndex* index, multiraft::Host* host,
-                             metrics::Registry* metrics, const env::Clock* clock)
+                             metrics::Registry* metrics, const env::Clock* clock,
+                             ApiVersion api_version)
     : index_(index),
       host_(host),
       clock_(clock),
       started_(clock->Now()),
+      api_version_(api_version),
       region_errors_(metrics, "store") {
   for (const auto& [method, cost] : rpc::kStoreCommands) {
     if (cost == rpc::CommandCost::kControl) continue;
@@ -137,6 +139,7 @@ void InspectionApi::Bind(rpc::MethodBinder& binder) {
 void InspectionApi::GetLoad(const inspection::v1::GetLoadRequest& request,
                             GetLoadResponse* response, rpc::Done done) {
   response->set_uptime_ms(env::Millis(clock_->Now() - started_));
+  response->set_key_format(static_cast<uint32_t>(api_version_));
   for (const double bound : metrics::LatencyBounds()) response->add_bounds(bound);
   SumSuccesses(reads_, *response->mutable_reads());
   SumSuccesses(writes_, *response->mutable_writes());

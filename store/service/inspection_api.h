@@ -18,6 +18,7 @@
 #include "common/rpc/method_binder.h"
 #include "common/rpc/method_metrics.h"
 #include "flotilla/inspection.pb.h"
+#include "store/format/key_codec.h"
 #include "store/region/region_index.h"
 
 namespace flotilla::store {
@@ -31,7 +32,7 @@ class InspectionApi {
 
   // All must outlive the API. `metrics` is the registry of the store's RPC server.
   InspectionApi(const RegionIndex* index, multiraft::Host* host, metrics::Registry* metrics,
-                const env::Clock* clock);
+                const env::Clock* clock, ApiVersion api_version);
 
   void Bind(rpc::MethodBinder& binder);
 
@@ -53,6 +54,7 @@ class InspectionApi {
   multiraft::Host* const host_;
   const env::Clock* const clock_;
   const env::Instant started_;
+  const ApiVersion api_version_;
   std::vector<rpc::MethodMetrics> reads_;
   std::vector<rpc::MethodMetrics> writes_;
   const rpc::RegionErrorCounters region_errors_;

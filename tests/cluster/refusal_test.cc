@@ -54,6 +54,20 @@ TEST(RefusalTest, ADataDirectoryOfAnotherCluster) {
   EXPECT_EQ(first.Down().code, 0);
 }
 
+TEST(RefusalTest, ANewStoreWithAnotherKeyFormat) {
+  ProcessCluster cluster("refusal_format");
+  ASSERT_EQ(cluster.Up({"--stores", "1", "--pds", "1", "--api-version", "1"}).code, 0);
+  const std::string directory = cluster.directory() + "/other";
+  const CommandResult other =
+      RunProgram("flotilla-store", {"--pd", cluster.pd_address(), "--listen", "127.0.0.1:0",
+                                    "--status-address", "127.0.0.1:0", "--data-dir", directory});
+  EXPECT_NE(other.code, 0);
+  EXPECT_THAT(other.output,
+              HasSubstr("runs with --api-version 1, the configuration says --api-version 2"));
+  EXPECT_FALSE(std::filesystem::exists(directory + "/IDENTITY"));
+  EXPECT_EQ(cluster.Down().code, 0);
+}
+
 // The stores' addresses, as PD knows them.
 std::vector<std::string> StoreAddresses(ProcessCluster& cluster) {
   std::vector<std::string> addresses;

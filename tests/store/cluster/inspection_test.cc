@@ -33,7 +33,7 @@ class InspectionTest : public ::testing::Test {
   }
   InspectionApi ApiOf(int id) {
     SimStore& store = cluster_.store(id);
-    return {&store.index(), &store.host(), &store.metrics(), &clock_};
+    return {&store.index(), &store.host(), &store.metrics(), &clock_, ApiVersion::kV2};
   }
   absl::StatusOr<GetReplicaResponse> Replica(int store, uint64_t region = 1) {
     inspection::v1::GetReplicaRequest request;
