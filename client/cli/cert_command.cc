@@ -139,6 +139,13 @@ class CertCommand final : public ResultCommand {
     AddHosts(HostsOfThisMachine());
     ASSIGN_OR_RETURN(const tls::CertificateAuthority authority,
                      renew_ ? LoadAuthority() : NewAuthority());
+    if (authority.Expiry() <= now_) {
+      return absl::FailedPreconditionError(
+          fmt::format("the authority {} expired on {}: --replace creates a new one",
+                      CertPath(directory_, "ca"), DateOf(authority.Expiry())));
+    }
+    ends_with_authority_ = authority.Expiry() < GoodFor(days_).until;
+    expiry_ = std::min(authority.Expiry(), GoodFor(days_).until);
     // All are generated before any is written, so an invalid host changes no file.
     std::vector<tls::KeyPair> pairs;
     for (const CertRole& role : kCertRoles) {
@@ -199,13 +206,13 @@ class CertCommand final : public ResultCommand {
           {{"role", role.name}, {"name", role.common_name}, {"cert", cert}, {"key", key}});
       table.AddRow({cert, key, role.common_name, role.rights});
     }
-    const std::string expires = DateOf(GoodFor(days_).until);
+    const std::string expires = DateOf(expiry_);
     const client::TlsFiles admin = TlsFilesOf(directory_, "admin");
     const std::string server = fmt::format(
         "--security.ca {0} --security.cert {1}/ROLE.pem --security.key {1}/ROLE-key.pem", admin.ca,
         directory_);
     const std::string usage = fmt::format(
-        "\nThey are valid until {}, and for servers at {}.\n"
+        "\nThey are valid until {}{}, and for servers at {}.\n"
         "All servers and clients need {}. Only this command needs {}: keep it safe.\n"
         "\n"
         "Servers, ROLE being pd or store:\n"
@@ -214,8 +221,9 @@ class CertCommand final : public ResultCommand {
         "  export FLOTILLA_CA={} FLOTILLA_CERT={} FLOTILLA_KEY={}\n"
         "All on this machine:\n"
         "  flotilla up --certs {} --data DIR\n",
-        expires, fmt::join(hosts_, ", "), admin.ca, KeyPath(directory_, "ca"), server, admin.ca,
-        admin.cert, admin.key, directory_);
+        expires, ends_with_authority_ ? ", when their authority expires" : "",
+        fmt::join(hosts_, ", "), admin.ca, KeyPath(directory_, "ca"), server, admin.ca, admin.cert,
+        admin.key, directory_);
     return {{{"ca", admin.ca},
              {"expires", expires},
              {"hosts", hosts_},
@@ -229,6 +237,8 @@ class CertCommand final : public ResultCommand {
   bool renew_ = false;
   bool replace_ = false;
   int64_t now_ = 0;
+  int64_t expiry_ = 0;
+  bool ends_with_authority_ = false;
 };
 
 }  // namespace

@@ -150,6 +150,10 @@ absl::StatusOr<CertificateAuthority> CertificateAuthority::Load(KeyPair pair) {
   return CertificateAuthority(std::move(pair));
 }
 
+int64_t CertificateAuthority::Expiry() const {
+  return ToUnixSeconds(X509_get0_notAfter(ReadCertificates(pair_.cert).front().get()));
+}
+
 absl::StatusOr<KeyPair> CertificateAuthority::Issue(const std::string& common_name,
                                                     const std::vector<std::string>& hosts,
                                                     const Validity& validity) const {

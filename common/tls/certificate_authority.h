@@ -42,6 +42,8 @@ class CertificateAuthority {
                                 const std::vector<std::string>& hosts,
                                 const Validity& validity) const;
 
+  // When the authority expires, and with it all that it has issued. Seconds since the Unix epoch.
+  int64_t Expiry() const;
   const KeyPair& pair() const { return pair_; }
 
  private:

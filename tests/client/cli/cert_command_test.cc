@@ -96,6 +96,17 @@ TEST_F(CertCommandTest, ARenewalThatCannotWriteTheCertificateKeepsTheKey) {
   EXPECT_FALSE(std::filesystem::exists(KeyPath(dir_, "pd") + ".new"));
 }
 
+TEST_F(CertCommandTest, RenewedCertificatesEndWithTheirAuthority) {
+  cli_.clock().SetWallMillis(1'800'000'000'000);
+  ASSERT_EQ(Cert().code, ExitCode::kOk);
+  EXPECT_THAT(Cert({"--renew", "--days", "7300"}).out,
+              ::testing::ContainsRegex("valid until 2037-.*, when their authority expires"));
+  const std::string last = Read(CertPath(dir_, "pd"));
+  cli_.clock().Advance(std::chrono::days(4000));
+  EXPECT_THAT(Cert({"--renew"}).err, HasSubstr("expired on 2037-"));
+  EXPECT_EQ(Read(CertPath(dir_, "pd")), last);
+}
+
 TEST_F(CertCommandTest, HostsMayBeWrittenAsAddresses) {
   ASSERT_EQ(Cert({"--host", "https://10.0.0.8:2379/,pd-1:2379,*.example.com"}).code, ExitCode::kOk);
   EXPECT_THAT(Hosts("pd"), IsSupersetOf({"10.0.0.8", "pd-1", "*.example.com"}));
