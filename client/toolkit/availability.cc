@@ -76,12 +76,20 @@ Outage FindOutage(const ClusterState& state, const KeySpaces& spaces) {
     }
     runs.back().end = region.end_key();
   }
+  const auto add = [&outage](KeySpaces::Range range) {
+    outage.has_more_ranges = outage.ranges.size() == Outage::kMostRanges;
+    if (!outage.has_more_ranges) outage.ranges.push_back(std::move(range));
+    return !outage.has_more_ranges;
+  };
   for (const KeyRange& run : runs) {
     for (KeySpaces::Range& range : spaces.RangesIn(run, Outage::kMostRanges + 1)) {
-      outage.has_more_ranges = outage.ranges.size() == Outage::kMostRanges;
-      if (outage.has_more_ranges) return outage;
-      outage.ranges.push_back(std::move(range));
+      if (!add(std::move(range))) return outage;
     }
+  }
+  // These come last, because most clusters have none.
+  for (const KeyRange& run : runs) {
+    std::optional<KeySpaces::Range> plain = spaces.PlainKeysIn(run);
+    if (plain.has_value() && !add(*std::move(plain))) break;
   }
   return outage;
 }

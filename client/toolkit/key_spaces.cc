@@ -115,9 +115,26 @@ std::vector<KeySpaces::Range> KeySpaces::RangesIn(const KeyRange& region_keys, s
   return ranges;
 }
 
+std::optional<KeySpaces::Range> KeySpaces::PlainKeysIn(const KeyRange& region_keys) const {
+  if (spaces_.empty() || !spaces_.begin()->second.codec.is_v2()) return std::nullopt;
+  KeyRange keys = KeyCodec::TxnV1().ToRequestBounds(region_keys).value_or(region_keys);
+  // Bounds among the keys of keyspaces would mean nothing to users of API V1.
+  for (const KeyRange& reserved : {KeyRange{"r", "s"}, KeyRange{"x", "y"}}) {
+    if (reserved.Contains(keys.start)) keys.start = reserved.end;
+    if (reserved.Contains(keys.end)) keys.end = reserved.start;
+  }
+  if (keys.IsEmpty()) return std::nullopt;
+  const auto text_of = [](const std::string& key) {
+    return key.empty() ? "" : fmt::format("\"{}\"", ShortenKey(cli::ToText(key)));
+  };
+  return Range{"", true, text_of(keys.start), text_of(keys.end), true};
+}
+
 std::string KeySpaces::Range::ToText() const {
   std::string text = from.empty() && to.empty() ? "all " : "";
-  if (keyspace.empty()) {
+  if (is_beside_keyspaces) {
+    text += "plain transactional keys (API V1)";
+  } else if (keyspace.empty()) {
     text += "keys";
   } else {
     text +=

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,12 +34,14 @@ class KeySpaces {
     // Such as `raw keys of keyspace DEFAULT from "a" up to "b"`.
     std::string ToText() const;
 
-    // Empty: the cluster has no keyspaces.
+    // Empty: keys without a keyspace.
     std::string keyspace;
     bool is_transactional = false;
     // A shortened key in quotes, after its arc if the keyspace is hashed. Empty: not bounded.
     std::string from = {};
     std::string to = {};
+    // Of PlainKeysIn.
+    bool is_beside_keyspaces = false;
   };
 
   KeySpaces() = default;
@@ -52,6 +55,9 @@ class KeySpaces {
   Place StartOf(const metapb::Region& region) const;
   // The parts of the first `limit` spaces that lie in a range of region keys.
   std::vector<Range> RangesIn(const KeyRange& region_keys, size_t limit) const;
+  // A cluster with keyspaces also holds the transactional keys of API V1, all that begin with
+  // neither r nor x. None if the range of region keys cannot contain any.
+  std::optional<Range> PlainKeysIn(const KeyRange& region_keys) const;
   // [{"id", "keyspace", "transactional", "arcs"}]
   cli::Json ToJson() const;
 

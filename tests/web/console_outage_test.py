@@ -69,6 +69,7 @@ class OutageTest(ClusterCase):
         page.wait_text("[aria-label=Locks]", f"{MARKUP}pessimistic")
         self.assertRegex(page.wait_text("[aria-label='GC barriers']", MARKUP), rf"127\.0\.0\.1.*{barrier['timestamp']}")
         self.assertEqual(page.texts("main img"), [])
+        page.wait_text(".plain", "flotilla --api-version 1 lock list")
         screenshots(page, "transactions")
 
         tokens = self.cluster.directory / "tokens"

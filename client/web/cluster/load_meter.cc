@@ -80,9 +80,9 @@ class HotRegions {
   }
 
   bool IsHot(uint64_t id, double rate) const {
-    if (rate < kLeastHotKeysPerSecond) return false;
+    if (rate < kLeastHotKeysPerSecond || !SharesItsSpace(id)) return false;
     const double others = sum_ - rate;
-    if (busy_ == 1 || others <= 0) return SharesItsSpace(id);
+    if (busy_ == 1 || others <= 0) return true;
     const double usual_rate = (weighted_rates_ - rate * rate) / others;
     const double usual_keys = (weighted_keys_ - rate * KeysOf(id)) / others;
     // An even load over the keys gives a larger region more of it.
@@ -148,6 +148,12 @@ void LoadMeter::OnReport(absl::StatusOr<GetLoadResponse> report) {
   is_unsupported_ = absl::IsUnimplemented(report.status());
   load_ = {};
   errors_.clear();
+  has_failed_ = !report.ok() && !is_unsupported_;
+  if (has_failed_) {
+    // Its counts stay, so that the next report gives rates again.
+    last_.clear_regions();
+    return;
+  }
   const GetLoadResponse before =
       std::exchange(last_, std::move(report).value_or(GetLoadResponse()));
   const double seconds = static_cast<double>(last_.uptime_ms() - before.uptime_ms()) / 1000;

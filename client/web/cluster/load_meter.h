@@ -44,6 +44,8 @@ class LoadMeter {
 
   // The store is of release 0.1.0, and does not report its load.
   bool is_unsupported() const { return is_unsupported_; }
+  // The last report did not arrive, so the load is unknown.
+  bool has_failed() const { return has_failed_; }
   // The store is of release 0.2.0, and counts the requests that it refuses as successful.
   bool hides_errors() const { return last_.bounds_size() > 0 && !last_.has_errors(); }
   // A second, by their kind.
@@ -57,6 +59,7 @@ class LoadMeter {
   Load load_;
   std::map<std::string, double> errors_;
   bool is_unsupported_ = false;
+  bool has_failed_ = false;
 };
 
 // By store id.
@@ -70,8 +73,8 @@ cli::Json QuantileToJson(const RequestRates& rates, double share);
 
 inline constexpr size_t kMostBusyRegionsShown = 64;
 // [{"id", "reads", "writes", "hot"}] in keys a second, the busiest first. A region is hot with at
-// least 100 keys a second and three times the load of the other busy regions. If it alone is busy,
-// it is hot unless it is the only region of its space.
+// least 100 keys a second and three times the load of the other busy regions, if there are any.
+// The only region of a space is never hot.
 cli::Json BusyRegionsToJson(const cli::ClusterState& state, const LoadMeters& meters,
                             const cli::KeySpaces& spaces = {});
 

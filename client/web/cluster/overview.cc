@@ -64,8 +64,11 @@ bool Overview::awaits_pd() const {
 
 void Overview::JudgeAvailability(env::Instant now) {
   cli::ClusterState& state = report_.state;
+  // A leader that has lost its majority still passes its check, and lets calls run into timeouts.
+  const auto failed = std::ranges::count_if(
+      state.members, [](const cli::MemberState& one) { return !one.health.ok(); });
   const bool has_lost_pd =
-      !pd_status_.ok() ||
+      !pd_status_.ok() || 2 * failed >= std::ssize(state.members) ||
       std::any_of(state.members.begin(), state.members.end(),
                   [](const cli::MemberState& one) { return one.is_leader && !one.health.ok(); });
   if (has_lost_pd) {
@@ -167,6 +170,7 @@ cli::Json Overview::StoresToJson() const {
     list[i]["slow_score"] = store.stats.slow_score();
     list[i]["errors"] = std::round(load.read_errors + load.write_errors);
     list[i]["error_kinds"] = cli::Json::object();
+    list[i]["reports_load"] = meter == meters_.end() || !meter->second.has_failed();
     if (meter != meters_.end()) {
       if (meter->second.hides_errors() || meter->second.is_unsupported())
         list[i]["errors"] = nullptr;

@@ -60,9 +60,9 @@ absl::StatusOr<cli::Json> ListLocks(const Call& call, const env::Clock& clock) {
   const auto scan = [client](const KeyRange& keys, size_t limit, auto done) {
     client->ScanLocksAsync({keys.start, keys.end}, limit, kOptions, std::move(done));
   };
-  const LockSurvey survey = SurveyLocks(borders, scan, clock);
+  // A survey may wait seconds for some regions, after which healthy locks would look expired.
   ASSIGN_OR_RETURN(const client::Timestamp now, client->CurrentTimestamp(kOptions));
-  cli::Json json = LocksToJson(survey, now);
+  cli::Json json = LocksToJson(SurveyLocks(borders, scan, clock), now);
   json["keyspace"] = call.keyspace().name;
   return json;
 }

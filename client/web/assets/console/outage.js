@@ -26,7 +26,10 @@ export function outageBanner() {
   const { ranges, more_ranges: isCut } = model.outage;
   const texts = ranges.slice(0, RANGES_IN_BANNER).map((range) => range.text);
   const more = ranges.length - texts.length;
+  const reachesNothing = ![...model.members, ...model.stores].some((server) => server.healthy);
   return [
+    reachesNothing && h("p", {}, h("strong", {}, "No server answers. "),
+      "If only this web server has lost its network, the cluster may still serve others."),
     h("p", {}, h("strong", {}, `Unavailable: no reads or writes in ${whole(unavailable.size)} of ` +
       `${counted(model.regions.length, "region")}.`), ` ${causeText()}`),
     h("p", {}, h("strong", {}, "Data: "),

@@ -11,6 +11,8 @@ import {
 
 /** @typedef {import("./model.js").Store} Store */
 
+const hasLoad = (/** @type {Store} */ store) => store.healthy && store.reports_load;
+
 /** @param {Store} store */
 function diskCell({ capacity_bytes: capacity, available_bytes: available }) {
   if (!capacity) return NONE;
@@ -31,7 +33,7 @@ function labelsOf({ labels }) {
  */
 export function loadNote(stores) {
   const old = stores.filter((store) => store.healthy && store.errors === null);
-  const hidden = stores.filter((store) => !store.healthy && !store.down);
+  const hidden = stores.filter((store) => !hasLoad(store) && !store.down);
   const ids = (/** @type {Store[]} */ some) => some.map((store) => store.id).join(", ");
   return old.length + hidden.length > 0 && h("p.note.warn", { key: "load" },
     old.length > 0 && `Stores before release 0.3.0 (${ids(old)}) report no errors, and their ` +
@@ -48,9 +50,9 @@ export function storesCard() {
     storeState(store),
     whole(store.leaders),
     whole(store.peers),
-    store.healthy ? whole(store.reads) : NONE,
-    store.healthy ? whole(store.writes) : NONE,
-    store.healthy && store.errors !== null ? whole(store.errors) : NONE,
+    hasLoad(store) ? whole(store.reads) : NONE,
+    hasLoad(store) ? whole(store.writes) : NONE,
+    hasLoad(store) && store.errors !== null ? whole(store.errors) : NONE,
     latency(store.p99_ms),
     size(store.used_bytes),
     diskCell(store),
@@ -62,7 +64,8 @@ export function storesCard() {
 /** @param {Store} store @param {import("./model.js").Region[]} regions */
 function summaryCard(store, regions) {
   const stopped = regions.filter((region) => unavailable.has(region.id)).length;
-  const age = model.status.pd_now_ms - store.started_at_ms;
+  const { pd_now_ms: now } = model.status;
+  const hasAge = now && store.started_at_ms && !store.down;
   return h("section.card", { key: "summary" },
     h("div.card-head", {},
       h("div.row", {}, h("h1", {}, `Store ${store.id}`), storeState(store),
@@ -70,7 +73,7 @@ function summaryCard(store, regions) {
     facts([
       ["Address", store.address],
       ["Release", store.release],
-      ["Started", store.started_at_ms && !store.down ? `${duration(age)} ago` : NONE],
+      ["Started", hasAge ? `${duration(now - store.started_at_ms)} ago` : NONE],
       ["Leaders", whole(store.leaders)],
       ["Replicas", [whole(store.peers), " ",
         stopped > 0 && badge("bad", `${whole(stopped)} unavailable`)]],
@@ -84,8 +87,9 @@ function summaryCard(store, regions) {
 }
 
 /** @param {Store} store */
-function errorsCard({ healthy, errors, error_kinds: kinds }) {
-  const ifEmpty = !healthy ? "The store does not answer."
+function errorsCard(store) {
+  const { errors, error_kinds: kinds } = store;
+  const ifEmpty = !hasLoad(store) ? "The store does not answer."
     : errors === null ? "The store's release does not report errors." : "None since it started.";
   return card("Errors by kind", "some follow every split and change of a leader",
     table(["Kind", ">Per second"], Object.entries(kinds).map(([kind, rate]) =>

@@ -170,6 +170,9 @@ export function transactionsView() {
       `Locks${keyspaceField.hidden ? "" : ` of keyspace ${locks.value.keyspace}`} ` +
       `as of ${clock(locks.value.now_ms)}`);
     patch(content, locks.error && errorNote(locks.error), locks.value && lockCards(locks.value),
+      locks.value && !keyspaceField.hidden && h("p.small.muted.plain", { key: "plain" },
+        "Locks of plain keys, which clients of API V1 write, are not listed here: use ",
+        h("code", {}, "flotilla --api-version 1 lock list"), "."),
       gc.value ? gcCards(gc.value)
         : card("Garbage collection", null, gc.error ? errorNote(gc.error) : empty("Loading.")));
   }

@@ -101,10 +101,23 @@ TEST_F(AvailabilityTest, ARegionIsNamedInEveryKeyspaceThatItReaches) {
   AddRegion(BoundaryAt(KeyCodec::TxnV2(KeyspaceId(0)), ""), {1, 2, 3});
   AddRegion("", {1, 4, 5});
   for (const uint64_t store : {4, 5}) FailChecks(store, 5000);
-  EXPECT_THAT(TextsOf(LookAfterMs(0)), ElementsAre(R"(raw keys of keyspace DEFAULT up to "g")",
-                                                   R"(raw keys of keyspace DEFAULT from "p")",
-                                                   "raw keys of keyspace events up to arc 9",
-                                                   "all transactional keys of keyspace DEFAULT"));
+  EXPECT_THAT(TextsOf(LookAfterMs(0)),
+              ElementsAre(R"(raw keys of keyspace DEFAULT up to "g")",
+                          R"(raw keys of keyspace DEFAULT from "p")",
+                          "raw keys of keyspace events up to arc 9",
+                          "all transactional keys of keyspace DEFAULT",
+                          R"x(plain transactional keys (API V1) up to "r")x",
+                          R"x(plain transactional keys (API V1) from "y")x"));
+}
+
+TEST_F(AvailabilityTest, PlainKeysBesideTheKeyspacesAreNamed) {
+  state_.regions.clear();
+  AddRegion(KeyCodec::TxnV1().ToRegionKey("a"), {1});
+  AddRegion(KeyCodec::TxnV1().ToRegionKey("m"), {2});
+  AddRegion("", {1});
+  FailChecks(2, 5000);
+  EXPECT_THAT(TextsOf(LookAfterMs(0)),
+              ElementsAre(R"(plain transactional keys (API V1) from "a" up to "m")"));
 }
 
 TEST_F(AvailabilityTest, TheListOfRangesSaysThatItIsCut) {

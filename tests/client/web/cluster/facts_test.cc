@@ -9,6 +9,7 @@
 #include "absl/strings/str_split.h"
 #include "client/web/cluster/advice.h"
 #include "client/web/cluster/load_meter.h"
+#include "client/web/cluster/overview.h"
 #include "client/web/cluster/preview.h"
 #include "client/web/cluster/region_table.h"
 #include "tests/client/cli/cli_harness.h"
@@ -96,6 +97,16 @@ TEST(LoadMeterTest, RatesAndQuantilesAreOfTheLastInterval) {
   EXPECT_EQ(meter.LoadOf({}).reads.total, 0) << "the store has restarted";
 }
 
+TEST(LoadMeterTest, AMissedReportLeavesTheLoadUnknownUntilTheNextOne) {
+  LoadMeter meter;
+  meter.OnReport(ReadsAt(1000, {0, 0, 0}));
+  meter.OnReport(absl::DeadlineExceededError(""));
+  EXPECT_TRUE(meter.has_failed());
+  meter.OnReport(ReadsAt(3000, {200, 0, 0}));
+  EXPECT_FALSE(meter.has_failed());
+  EXPECT_EQ(meter.LoadOf({}).reads.total, 100);
+}
+
 TEST(LoadMeterTest, AnOldStoreIsMeasuredByItsHeartbeats) {
   PdReport report = ReportOfStores(3);
   cli::StoreState& store = report.state.stores[0];
@@ -111,7 +122,7 @@ TEST(LoadMeterTest, AnOldStoreIsMeasuredByItsHeartbeats) {
 
 TEST(LoadMeterTest, ARegionIsHotIfItStandsOut) {
   cli::ClusterState state;
-  state.regions.resize(4);
+  for (uint64_t id = 1; id <= 4; ++id) state.regions.push_back(RegionOn(id, {1}));
   const auto is_hot = [&](const std::vector<double>& rates) {
     inspection::v1::GetLoadResponse load;
     for (const double rate : rates) {
@@ -140,6 +151,8 @@ TEST(LoadMeterTest, TheOnlyRegionOfASpaceIsNotHot) {
   load.add_regions()->set_region_id(7);
   load.mutable_regions(0)->set_read_keys_per_second(900);
   LoadMeters meters;
+  load.add_regions()->set_region_id(8);
+  load.mutable_regions(1)->set_read_keys_per_second(1);
   meters[1].OnReport(load);
   cli::ClusterState state;
   state.regions = {RegionOn(7, {1}), RegionOn(8, {1})};
@@ -165,6 +178,28 @@ TEST(LoadMeterTest, ErrorsFollowTheReleasedColumnsOfASample) {
   EXPECT_FALSE(meter.hides_errors());
   EXPECT_EQ(cli::DumpJson(SampleToJson(5, meter.LoadOf({}))), "[5,0,0,null,null,null,null,0,200]");
   EXPECT_EQ(meter.errors().at("not_leader"), 200);
+}
+
+TEST(OverviewTest, AStoreIsKnownBeforeItsFirstSample) {
+  Overview overview({});
+  overview.OnReport(ReportOfStores(3));
+  EXPECT_EQ(overview.SamplesOf(3).value_or("unknown"), "[]");
+}
+
+TEST(OverviewTest, AnOutageIsSeenAtOnceIfPdLosesItsMajorityTogetherWithTheStores) {
+  PdReport report = ReportOfStores(3);
+  for (cli::StoreState& store : report.state.stores) {
+    store.store.set_address(fmt::format("store:{}", store.store.id()));
+    store.detail.set_ping_age_ms(100);
+    report.state.members.emplace_back().address = fmt::format("pd:{}", store.store.id());
+  }
+  report.state.members[0].is_leader = true;
+  Overview overview({});
+  overview.OnReport(report);
+  for (const char* address : {"store:2", "store:3", "pd:2", "pd:3"}) {
+    overview.OnHealth(address, absl::UnavailableError("not reachable"));
+  }
+  EXPECT_THAT(overview.TakeUpdate({}), HasSubstr(R"("no_quorum":[7])"));
 }
 
 TEST(AdviceTest, EveryProblemHasACauseAndARemedy) {
