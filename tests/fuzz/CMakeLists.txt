@@ -5,7 +5,7 @@ target_include_directories(flotilla_fuzz_targets PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(flotilla_fuzz_targets
   PUBLIC flotilla::base flotilla::env
   PRIVATE flotilla::raft flotilla::raft_scenario flotilla::raftlog flotilla::multiraft flotilla::rpc flotilla::config
-    flotilla::engine flotilla::memory flotilla::store_core flotilla::store_txn flotilla::store_snapshot flotilla::store_snapshot_grpc flotilla::pd_core flotilla::client flotilla::cli flotilla::proto GTest::gtest
+    flotilla::engine flotilla::rocksdb flotilla::memory flotilla::store_core flotilla::store_txn flotilla::store_snapshot flotilla::store_snapshot_grpc flotilla::pd_core flotilla::client flotilla::cli flotilla::proto GTest::gtest
     flotilla::playground nlohmann_json::nlohmann_json flotilla_warnings)
 
 # In every build, so that it is seen to compile.

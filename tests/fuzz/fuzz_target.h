@@ -22,6 +22,7 @@ class FuzzTarget {
 std::unique_ptr<FuzzTarget> MakeRaftMessageTarget();
 std::unique_ptr<FuzzTarget> MakeRaftNodeTarget();
 std::unique_ptr<FuzzTarget> MakeLogRecordTarget();
+std::unique_ptr<FuzzTarget> MakeEngineFileTarget();
 std::unique_ptr<FuzzTarget> MakeStoreRecordTarget();
 std::unique_ptr<FuzzTarget> MakeTxnRecordTarget();
 std::unique_ptr<FuzzTarget> MakeKeyCodecTarget();
@@ -45,6 +46,7 @@ inline constexpr NamedTarget kTargets[] = {
     {"raft_message", MakeRaftMessageTarget},
     {"raft_node", MakeRaftNodeTarget},
     {"log_record", MakeLogRecordTarget},
+    {"engine_file", MakeEngineFileTarget},
     {"store_record", MakeStoreRecordTarget},
     {"txn_record", MakeTxnRecordTarget},
     {"key_codec", MakeKeyCodecTarget},

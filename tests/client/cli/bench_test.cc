@@ -193,6 +193,18 @@ TEST(BenchCommandTest, UndeterminedWritesAreCountedApart) {
   EXPECT_THAT(table.err, HasSubstr("reset"));
 }
 
+TEST(BenchCommandTest, KeysThatMayBeLeftBehindAreReported) {
+  CliHarness cli;
+  client::testing::Script broken;
+  broken.rpc_error = absl::UnavailableError("reset");
+  // The scan for existing keys and the write succeed.
+  for (int i = 0; i < 2; ++i) cli.cluster().AddScript(0, client::testing::Script());
+  cli.cluster().AddScript(0, broken);
+  const CliResult result = cli.Run({"bench", "--workload", "write", "--count", "1"});
+  EXPECT_EQ(result.code, ExitCode::kUndetermined);
+  EXPECT_THAT(result.err, HasSubstr("were not deleted"));
+}
+
 TEST(BenchCommandTest, ALoadIsSentAgain) {
   CliHarness cli;
   client::testing::Script broken;
