@@ -12,6 +12,8 @@ Command = list[str]
 # Takes the changed files, and returns nothing if the step need not run for them.
 Selector = Callable[[list[str]], Command | None]
 
+SANITIZE = ["tests/run", "--sanitize", "address", "--debug", "--quick"]
+
 
 @dataclasses.dataclass(frozen=True)
 class Step:
@@ -50,9 +52,7 @@ def analyze_changed(paths: list[str]) -> Command | None:
 
 def sanitize_changed(paths: list[str]) -> Command | None:
     folders = test_folders(ROOT, sources(paths))
-    if not folders:
-        return None
-    return ["tests/run", "--sanitize", "address", "--debug", "--quick", *(f"--folder={folder}" for folder in folders)]
+    return [*SANITIZE, *(f"--folder={folder}" for folder in folders)] if folders else None
 
 
 def step(name: str, summary: str, command: str, *, when: str | None = None, needs_build: bool = False,
@@ -89,8 +89,8 @@ STEPS = [
     Step("clang-tidy", "static analysis; in the gate, of the changed files", ["tests/analyze/run"], analyze_changed,
          warm_up=[]),
     Step("asan", "AddressSanitizer and UBSan; in the gate, on the fast tests of the changed folders",
-         ["tests/run", "--sanitize", "address", "--quick"], sanitize_changed, warm_up=["--build-only"]),
-    step("asan-faults", "AddressSanitizer and UBSan on simulations, crashes and hostile input",
+         SANITIZE, sanitize_changed, warm_up=["--build-only"]),
+    step("asan-faults", "AddressSanitizer and UBSan with optimization, on simulations, crashes and hostile input",
          "tests/run --sanitize address --chosen"),
     step("tsan", "ThreadSanitizer on the tests with threads", "tests/run --sanitize thread --chosen"),
     step("gcc", "the build and the fast tests with GCC", "env CXX=g++ tests/run --quick --build-dir build-gcc"),
