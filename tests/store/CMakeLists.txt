@@ -5,6 +5,7 @@ file(GLOB store_test_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_tes
 list(FILTER store_test_sources EXCLUDE REGEX "/(snapshot|cluster|txn)/")
 flotilla_test(store_test SOURCES ${store_test_sources} fake_pd.cc DEPS flotilla::store_core flotilla::pd_meta flotilla::memory
   APART operation/forced_change_test.cc peer/region_peer_test.cc quorum_loss/revival_test.cc)
+flotilla_test_part(store_test large CASES ExpirySweeperTest.RemovesAMillionRowsWithinTwoMinutes LABELS slow asan)
 # Whole stores under virtual time, with what changes and checks them.
 flotilla_library(store_cluster SOURCES fake_pd.cc kv_workload_history.cc region_changer.cc region_history.cc
     snapshot_links.cc store_client.cc store_cluster.cc
