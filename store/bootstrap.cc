@@ -125,6 +125,31 @@ absl::Status CheckIdentity(const StoreIdentity& identity, const std::string& dir
   return absl::OkStatus();
 }
 
+// None: the stores do not answer in time, or are of a release that does not report it.
+std::optional<ApiVersion> AskForKeyFormat(std::vector<metapb::Store> stores, rpc::EventLoop& loop,
+                                          rpc::ChannelPool& pool) {
+  using inspection::v1::GetLoadResponse;
+  if (stores.empty()) return std::nullopt;
+  // Those with the latest heartbeats are the most likely to answer.
+  std::ranges::stable_sort(stores, std::greater(), &metapb::Store::last_heartbeat);
+  rpc::CallOptions options;
+  options.timeout = std::chrono::seconds(1);
+  // The store that has just bootstrapped the cluster does not listen yet.
+  const env::Instant end = loop.clock().Now() + std::chrono::seconds(3);
+  for (size_t i = 0; loop.clock().Now() < end; ++i) {
+    if (i > 0 && i % stores.size() == 0) PauseBetweenQuestions();
+    pdclient::Waiter<GetLoadResponse> waiter;
+    rpc::CallUnary<GetLoadResponse>(&loop, pool.Get(stores[i % stores.size()].address()),
+                                    "flotilla.inspection.v1.Inspection/GetLoad",
+                                    inspection::v1::GetLoadRequest(), options, waiter.callback());
+    const absl::StatusOr<GetLoadResponse> load = waiter.Wait();
+    if (load.ok() && load->key_format() != 0) return static_cast<ApiVersion>(load->key_format());
+    if (load.ok() || absl::IsUnimplemented(load.status())) break;
+  }
+  LOG_WARN("no other store reports its key format, so api-version is not compared with theirs");
+  return std::nullopt;
+}
+
 absl::StatusOr<uint64_t> AllocId(pdclient::PdClient& pd) {
   return AskUntilAnswered<absl::StatusOr<uint64_t>>(
       "allocating an id", [&pd](auto done) { pd.AllocIds(1, std::move(done)); });
@@ -300,37 +325,30 @@ absl::StatusOr<std::optional<StoreIdentity>> ReadIdentity(const env::FileSystem&
   return std::optional<StoreIdentity>(identity);
 }
 
-absl::Status CheckKeyFormat(pdclient::PdClient& pd, rpc::EventLoop& loop, rpc::ChannelPool& pool,
+absl::Status CheckKeyFormat(const env::FileSystem& files, const std::string& dir,
+                            pdclient::PdClient& pd, rpc::EventLoop& loop, rpc::ChannelPool& pool,
                             ApiVersion api_version) {
-  using inspection::v1::GetLoadResponse;
-  constexpr size_t kMostStoresAsked = 5;
+  ASSIGN_OR_RETURN(const std::optional<StoreIdentity> known, ReadIdentity(files, dir));
+  if (!known.has_value()) RETURN_IF_ERROR(CheckEmpty(files, dir));
+  ASSIGN_OR_RETURN(const Generation generation, ReadGeneration(files, dir));
+  if (generation.number > 0) return absl::OkStatus();
   ASSIGN_OR_RETURN(const bool is_bootstrapped, IsBootstrapped(pd));
   if (!is_bootstrapped) return absl::OkStatus();
-  ASSIGN_OR_RETURN(std::vector<metapb::Store> stores,
+  ASSIGN_OR_RETURN(std::vector<metapb::Store> others,
                    AskUntilAnswered<absl::StatusOr<std::vector<metapb::Store>>>(
                        "the other stores", [&pd](auto done) {
                          pd.GetAllStores(/*exclude_tombstones=*/true, std::move(done));
                        }));
-  // Those with the latest heartbeats are the most likely to answer.
-  std::ranges::stable_sort(stores, std::greater(), &metapb::Store::last_heartbeat);
-  stores.resize(std::min(stores.size(), kMostStoresAsked));
-  rpc::CallOptions options;
-  options.timeout = std::chrono::seconds(1);
-  for (const metapb::Store& other : stores) {
-    pdclient::Waiter<GetLoadResponse> waiter;
-    rpc::CallUnary<GetLoadResponse>(&loop, pool.Get(other.address()),
-                                    "flotilla.inspection.v1.Inspection/GetLoad",
-                                    inspection::v1::GetLoadRequest(), options, waiter.callback());
-    const absl::StatusOr<GetLoadResponse> load = waiter.Wait();
-    if (!load.ok() || load->key_format() == 0) continue;
-    const auto theirs = static_cast<ApiVersion>(load->key_format());
-    if (theirs == api_version) break;
-    return absl::FailedPreconditionError(absl::StrCat(
-        "store ", other.id(), " at ", other.address(), " runs with ", OptionsOf(theirs),
-        ", the configuration says ", OptionsOf(api_version),
-        "; all stores of a cluster need the same key format, so start this one like the others"));
-  }
-  return absl::OkStatus();
+  std::erase_if(others, [&known](const metapb::Store& store) {
+    return known.has_value() && store.id() == known->store_id.value();
+  });
+  const std::optional<ApiVersion> theirs = AskForKeyFormat(std::move(others), loop, pool);
+  if (theirs.value_or(api_version) == api_version) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the cluster runs with ", OptionsOf(*theirs), ", the configuration says ",
+      OptionsOf(api_version), "; all stores need the same key format, so ",
+      known.has_value() ? absl::StrCat("empty ", dir, ", which holds no data yet, and ") : "",
+      "start this one like the others"));
 }
 
 absl::StatusOr<StoreIdentity> EnsureIdentity(env::FileSystem& files, const std::string& dir,

@@ -48,9 +48,11 @@ absl::StatusOr<std::unique_ptr<env::FileLock>> LockDataDir(env::FileSystem& file
 absl::StatusOr<std::optional<StoreIdentity>> ReadIdentity(const env::FileSystem& files,
                                                           const std::string& dir);
 
-// For a store that has no identity yet. FailedPrecondition: a running store of the cluster has
-// another key format, in which this one would misread the replicas that it gets.
-absl::Status CheckKeyFormat(pdclient::PdClient& pd, rpc::EventLoop& loop, rpc::ChannelPool& pool,
+// FailedPrecondition: the store of `dir` has never registered, and a running store has another key
+// format, so that this one would misread the replicas that it gets. Call it before the identity is
+// written, and again once the cluster is bootstrapped, for stores that start together.
+absl::Status CheckKeyFormat(const env::FileSystem& files, const std::string& dir,
+                            pdclient::PdClient& pd, rpc::EventLoop& loop, rpc::ChannelPool& pool,
                             ApiVersion api_version);
 
 // The identity of the data in `dir`, made if the directory is empty. FailedPrecondition when it is

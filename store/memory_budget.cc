@@ -92,4 +92,10 @@ void ReportShares(const StoreConfig& config, metrics::Registry& metrics) {
   for (const MemoryShare& share : MemorySharesOf(config)) report(share.option, share.bytes);
 }
 
+uint64_t TransportBytesOf(const StoreConfig& config) {
+  constexpr uint64_t kLargeMessage = 256 * kMiB;
+  return std::max(config.transport.max_bytes,
+                  std::min(kLargeMessage, config.memory.budget_bytes / 2));
+}
+
 }  // namespace flotilla::store

@@ -29,6 +29,10 @@ absl::Status FitMemory(StoreConfig& config, uint64_t limit_bytes);
 // flotilla_memory_budget_bytes{share}.
 void ReportShares(const StoreConfig& config, metrics::Registry& metrics);
 
+// gRPC keeps a message until all of it is there. When its buffers are full it ends streams, those
+// of Raft as well, so that on a small store, too, there must be room for what clients send at once.
+uint64_t TransportBytesOf(const StoreConfig& config);
+
 }  // namespace flotilla::store
 
 #endif  // FLOTILLA_STORE_MEMORY_BUDGET_H_

@@ -67,14 +67,6 @@ void Pause(env::Duration time) {
   never.WaitFor(mutex, time);
 }
 
-// gRPC keeps a message until all of it is there. When its buffers are full it ends streams, those
-// of Raft as well, so that on a small store, too, there must be room for what clients send at once.
-uint64_t TransportBytesOf(const StoreConfig& config) {
-  constexpr uint64_t kLargeMessage = 256 * kMiB;
-  return std::max(config.transport.max_bytes,
-                  std::min(kLargeMessage, config.memory.budget_bytes / 2));
-}
-
 rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& guard,
                                    rpc::InFlight* in_flight) {
   // The log engine, snapshots, our own connections.
@@ -220,6 +212,10 @@ class Store::Impl {
   }
 
  private:
+  absl::Status CheckFormat() {
+    return CheckKeyFormat(base_.files, config_.data_dir, base_.pd, base_.loop, base_.pool,
+                          codec_.version());
+  }
   absl::Status OpenDatabases();
   void KeepCopyOfPd(const StoreIdentity& identity);
   absl::Status OpenEngines();
@@ -258,7 +254,7 @@ absl::Status Store::Impl::Start() {
     RETURN_IF_ERROR(OpenDatabases());
     KeepCopyOfPd(*known);
   } else {
-    RETURN_IF_ERROR(CheckKeyFormat(base_.pd, base_.loop, base_.pool, codec_.version()));
+    RETURN_IF_ERROR(CheckFormat());
   }
   const auto identity = EnsureIdentity(base_.files, config_.data_dir, base_.pd,
                                        ApiVersionOf(config_), StoreId(config_.store_id));
@@ -274,6 +270,7 @@ absl::Status Store::Impl::Start() {
   }
   const metapb::Store self = DescribeSelf(config_, storage_.identity.store_id, base_.clock);
   RETURN_IF_ERROR(EnsureClusterBootstrapped(*storage_.engine, base_.pd, self));
+  RETURN_IF_ERROR(CheckFormat());
   const StartingData data{&base_.files, config_.data_dir, storage_.log_engine->DurablePosition()};
   ASSIGN_OR_RETURN(storage_.generation,
                    RegisterStore(data, base_.pd, self, base_.random.Fork("generation")));

@@ -54,20 +54,6 @@ TEST(RefusalTest, ADataDirectoryOfAnotherCluster) {
   EXPECT_EQ(first.Down().code, 0);
 }
 
-TEST(RefusalTest, ANewStoreWithAnotherKeyFormat) {
-  ProcessCluster cluster("refusal_format");
-  ASSERT_EQ(cluster.Up({"--stores", "1", "--pds", "1", "--api-version", "1"}).code, 0);
-  const std::string directory = cluster.directory() + "/other";
-  const CommandResult other =
-      RunProgram("flotilla-store", {"--pd", cluster.pd_address(), "--listen", "127.0.0.1:0",
-                                    "--status-address", "127.0.0.1:0", "--data-dir", directory});
-  EXPECT_NE(other.code, 0);
-  EXPECT_THAT(other.output,
-              HasSubstr("runs with --api-version 1, the configuration says --api-version 2"));
-  EXPECT_FALSE(std::filesystem::exists(directory + "/IDENTITY"));
-  EXPECT_EQ(cluster.Down().code, 0);
-}
-
 // The stores' addresses, as PD knows them.
 std::vector<std::string> StoreAddresses(ProcessCluster& cluster) {
   std::vector<std::string> addresses;
@@ -106,6 +92,28 @@ TEST(RefusalTest, AStoreAtTheAddressOfAnotherOne) {
   ASSERT_EQ(cluster.Up().code, 0);
   EXPECT_EQ(cluster.Run({"kv", "put", "k", "v"}).code, 0) << "the first one goes on";
   EXPECT_EQ(StoreAddresses(cluster), addresses);
+  EXPECT_EQ(cluster.Down().code, 0);
+}
+
+TEST(RefusalTest, ANewStoreWithAnotherKeyFormat) {
+  ProcessCluster cluster("refusal_format");
+  ASSERT_EQ(cluster.Up({"--stores", "1", "--pds", "1", "--api-version", "1"}).code, 0);
+  const std::string directory = cluster.directory() + "/other";
+  // With the address of the first store it never runs on, even if its format is not refused.
+  const std::vector<std::string> arguments = {
+      "--pd",        cluster.pd_address(),          "--listen",   FreeAddress(),
+      "--advertise", StoreAddresses(cluster).at(0), "--data-dir", directory};
+  const CommandResult other = RunProgram("flotilla-store", arguments);
+  EXPECT_NE(other.code, 0);
+  EXPECT_THAT(other.output,
+              HasSubstr("runs with --api-version 1, the configuration says --api-version 2"));
+  EXPECT_FALSE(std::filesystem::exists(directory + "/IDENTITY"));
+
+  // It gets an identity before it can ask, like a store that starts together with the first one.
+  cluster.Kill("store-1");
+  EXPECT_THAT(RunProgram("flotilla-store", arguments).output, HasSubstr("is not compared"));
+  ASSERT_EQ(cluster.Up().code, 0);
+  EXPECT_THAT(RunProgram("flotilla-store", arguments).output, HasSubstr("so empty " + directory));
   EXPECT_EQ(cluster.Down().code, 0);
 }
 
