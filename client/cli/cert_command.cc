@@ -139,20 +139,22 @@ class CertCommand final : public ResultCommand {
     AddHosts(HostsOfThisMachine());
     ASSIGN_OR_RETURN(const tls::CertificateAuthority authority,
                      renew_ ? LoadAuthority() : NewAuthority());
-    if (authority.Expiry() <= now_) {
+    const int64_t authority_expiry = tls::ExpiryOf(authority.pair().cert);
+    if (authority_expiry <= now_) {
       return absl::FailedPreconditionError(
           fmt::format("the authority {} expired on {}: --replace creates a new one",
-                      CertPath(directory_, "ca"), DateOf(authority.Expiry())));
+                      CertPath(directory_, "ca"), DateOf(authority_expiry)));
     }
-    ends_with_authority_ = authority.Expiry() < GoodFor(days_).until;
-    expiry_ = std::min(authority.Expiry(), GoodFor(days_).until);
+    // Servers warn only of the expiry of their own certificate, so that must not be later.
+    ends_with_authority_ = authority_expiry < GoodFor(days_).until;
+    expiry_ = std::min(authority_expiry, GoodFor(days_).until);
     // All are generated before any is written, so an invalid host changes no file.
     std::vector<tls::KeyPair> pairs;
     for (const CertRole& role : kCertRoles) {
       ASSIGN_OR_RETURN(
           tls::KeyPair pair,
           authority.Issue(role.common_name, role.is_server ? hosts_ : std::vector<std::string>(),
-                          GoodFor(days_)));
+                          {GoodFor(days_).from, expiry_}));
       pairs.push_back(std::move(pair));
     }
     if (!renew_) RETURN_IF_ERROR(WritePair(directory_, "ca", authority.pair()));

@@ -115,6 +115,11 @@ absl::StatusOr<std::string> ToAlternativeNames(const std::vector<std::string>& h
 
 }  // namespace
 
+int64_t ExpiryOf(const std::string& cert) {
+  const std::vector<X509Ptr> certificates = ReadCertificates(cert);
+  return certificates.empty() ? 0 : ToUnixSeconds(X509_get0_notAfter(certificates.front().get()));
+}
+
 std::vector<std::string> HostsOf(const std::string& cert) {
   const std::vector<X509Ptr> certificates = ReadCertificates(cert);
   if (certificates.empty()) return {};
@@ -148,10 +153,6 @@ absl::StatusOr<CertificateAuthority> CertificateAuthority::Load(KeyPair pair) {
     return absl::InvalidArgumentError("no certificate of an authority with its key");
   }
   return CertificateAuthority(std::move(pair));
-}
-
-int64_t CertificateAuthority::Expiry() const {
-  return ToUnixSeconds(X509_get0_notAfter(ReadCertificates(pair_.cert).front().get()));
 }
 
 absl::StatusOr<KeyPair> CertificateAuthority::Issue(const std::string& common_name,

@@ -27,6 +27,8 @@ struct Validity {
 
 // The names and addresses that a certificate was issued for.
 std::vector<std::string> HostsOf(const std::string& cert);
+// Seconds since the Unix epoch; 0 if the text holds no certificate.
+int64_t ExpiryOf(const std::string& cert);
 
 class CertificateAuthority {
  public:
@@ -42,8 +44,6 @@ class CertificateAuthority {
                                 const std::vector<std::string>& hosts,
                                 const Validity& validity) const;
 
-  // When the authority expires, and with it all that it has issued. Seconds since the Unix epoch.
-  int64_t Expiry() const;
   const KeyPair& pair() const { return pair_; }
 
  private:

@@ -102,6 +102,7 @@ TEST_F(CertCommandTest, RenewedCertificatesEndWithTheirAuthority) {
   EXPECT_THAT(Cert({"--renew", "--days", "7300"}).out,
               ::testing::ContainsRegex("valid until 2037-.*, when their authority expires"));
   const std::string last = Read(CertPath(dir_, "pd"));
+  EXPECT_EQ(tls::ExpiryOf(last), tls::ExpiryOf(Read(CertPath(dir_, "ca"))));
   cli_.clock().Advance(std::chrono::days(4000));
   EXPECT_THAT(Cert({"--renew"}).err, HasSubstr("expired on 2037-"));
   EXPECT_EQ(Read(CertPath(dir_, "pd")), last);
