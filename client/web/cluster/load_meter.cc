@@ -80,8 +80,9 @@ class HotRegions {
   }
 
   bool IsHot(uint64_t id, double rate) const {
-    if (rate < kLeastHotKeysPerSecond || !SharesItsSpace(id)) return false;
+    if (rate < kLeastHotKeysPerSecond) return false;
     const double others = sum_ - rate;
+    if (others < kLeastHotKeysPerSecond && !SharesItsSpace(id)) return false;
     if (busy_ == 1 || others <= 0) return true;
     const double usual_rate = (weighted_rates_ - rate * rate) / others;
     const double usual_keys = (weighted_keys_ - rate * KeysOf(id)) / others;

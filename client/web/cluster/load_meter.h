@@ -74,7 +74,7 @@ cli::Json QuantileToJson(const RequestRates& rates, double share);
 inline constexpr size_t kMostBusyRegionsShown = 64;
 // [{"id", "reads", "writes", "hot"}] in keys a second, the busiest first. A region is hot with at
 // least 100 keys a second and three times the load of the other busy regions, if there are any.
-// The only region of a space is never hot.
+// The only region of a space is not hot while the others have less than 100 keys a second.
 cli::Json BusyRegionsToJson(const cli::ClusterState& state, const LoadMeters& meters,
                             const cli::KeySpaces& spaces = {});
 

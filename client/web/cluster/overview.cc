@@ -67,8 +67,9 @@ void Overview::JudgeAvailability(env::Instant now) {
   // A leader that has lost its majority still passes its check, and lets calls run into timeouts.
   const auto failed = std::ranges::count_if(
       state.members, [](const cli::MemberState& one) { return !one.health.ok(); });
+  const bool is_silent = now - report_.asked_at >= std::chrono::seconds(2);
   const bool has_lost_pd =
-      !pd_status_.ok() || 2 * failed >= std::ssize(state.members) ||
+      !pd_status_.ok() || (is_silent && 2 * failed >= std::ssize(state.members)) ||
       std::any_of(state.members.begin(), state.members.end(),
                   [](const cli::MemberState& one) { return one.is_leader && !one.health.ok(); });
   if (has_lost_pd) {

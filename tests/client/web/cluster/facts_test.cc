@@ -186,7 +186,7 @@ TEST(OverviewTest, AStoreIsKnownBeforeItsFirstSample) {
   EXPECT_EQ(overview.SamplesOf(3).value_or("unknown"), "[]");
 }
 
-TEST(OverviewTest, AnOutageIsSeenAtOnceIfPdLosesItsMajorityTogetherWithTheStores) {
+TEST(OverviewTest, AnOutageIsSeenSoonIfPdLosesItsMajorityTogetherWithTheStores) {
   PdReport report = ReportOfStores(3);
   for (cli::StoreState& store : report.state.stores) {
     store.store.set_address(fmt::format("store:{}", store.store.id()));
@@ -199,7 +199,11 @@ TEST(OverviewTest, AnOutageIsSeenAtOnceIfPdLosesItsMajorityTogetherWithTheStores
   for (const char* address : {"store:2", "store:3", "pd:2", "pd:3"}) {
     overview.OnHealth(address, absl::UnavailableError("not reachable"));
   }
-  EXPECT_THAT(overview.TakeUpdate({}), HasSubstr(R"("no_quorum":[7])"));
+  EXPECT_THAT(overview.TakeUpdate(report.asked_at), HasSubstr(R"("no_quorum":[])"))
+      << "while PD answers, only this web server may be cut off";
+  const env::Instant later = report.asked_at + std::chrono::seconds(2);
+  overview.AddSample(later, 0);
+  EXPECT_THAT(overview.TakeUpdate(later), HasSubstr(R"("no_quorum":[7])"));
 }
 
 TEST(AdviceTest, EveryProblemHasACauseAndARemedy) {
