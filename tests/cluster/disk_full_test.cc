@@ -106,7 +106,9 @@ class DiskFullTest : public ::testing::Test {
                           status = client->Put(KeyOf(i), ValueOf(i, value_bytes));
                           return status.ok();
                         }))
-          << i - next << ": " << status;
+          << i - next << ": " << status << "\n"
+          << cluster_.Run({"store", "list"}).output << cluster_.Run({"region", "list"}).output
+          << cluster_.Run({"scheduler", "list"}).output;
       if (HasFailure()) return;
     }
     for (int i = first; i < end; ++i) {
