@@ -88,9 +88,13 @@ absl::Status OpenLoop::Connect() {
     kvrpcpb::RawBatchPutRequest& put = puts_.emplace_back();
     *put.mutable_context() = context;
     for (int pair = 0; pair < options_.pairs; ++pair) {
-      kvrpcpb::KvPair* added = put.add_pairs();
-      added->set_key(KeyOf(batch, pair));
-      added->set_value(std::string(options_.value_bytes, 'v'));
+      kvrpcpb::KvPair added;
+      added.set_key(KeyOf(batch, pair));
+      added.set_value(std::string(options_.value_bytes, 'v'));
+      // Encoded pairs are cheaper to copy and to send. The load must not be limited by its own
+      // core.
+      put.GetReflection()->MutableUnknownFields(&put)->AddLengthDelimited(
+          kvrpcpb::RawBatchPutRequest::kPairsFieldNumber, added.SerializeAsString());
     }
   }
   *get_.mutable_context() = context;
