@@ -7,7 +7,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND FLOTILLA_PRECOMPILE)
   set_source_files_properties(${header} PROPERTIES LANGUAGE CXX)
   add_library(flotilla_precompiled OBJECT ${header})
   target_link_libraries(flotilla_precompiled PRIVATE flotilla::base flotilla::proto GTest::gmock)
-  target_compile_options(flotilla_precompiled PRIVATE -pthread -xc++-header -fpch-instantiate-templates)
+  # An upgraded package dates its headers before this build, so ninja sees no change; clang must not see one either.
+  target_compile_options(flotilla_precompiled PRIVATE -pthread -xc++-header -fpch-instantiate-templates
+    "SHELL:-Xclang -fno-pch-timestamp")
   set_target_properties(flotilla_precompiled PROPERTIES FLOTILLA_UNOPTIMIZED ON CXX_COMPILER_LAUNCHER "")
   # Ccache hashes the file .sum in place of the precompiled header. It can be empty, because ccache also hashes the
   # flags and every header that clang names as a dependency, which includes the precompiled ones.
