@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/checksum.h"
 #include "common/base/status_macros.h"
 #include "common/env/random.h"
 #include "common/errors/region_error.h"
@@ -17,15 +18,17 @@ namespace {
 using std::chrono::milliseconds;
 
 // Different batches that are sent in turns.
-constexpr int kBatches = 64;
+constexpr int kBatches = 1024;
 constexpr double kReadsPerSecond = 50;
 // Mode and number of the default keyspace, before every key.
 constexpr std::string_view kKeyspace("r\0\0\0", 4);
 
 double Millis(env::Duration duration) { return env::Seconds(duration) * 1e3; }
 
+// Scattered, as users' keys are. A few runs of adjacent keys are so cheap to write that ten times
+// as many take 300 MB a second, which the servers' core can hardly receive.
 std::string KeyOf(int batch, int pair) {
-  return fmt::format("{}load-{:02}-{:04}", kKeyspace, batch, pair);
+  return fmt::format("{}{:012x}", kKeyspace, Xxh3(fmt::format("{}-{}", batch, pair)) >> 16);
 }
 
 }  // namespace
