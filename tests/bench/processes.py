@@ -2,10 +2,12 @@
 from __future__ import annotations
 
 import dataclasses
+import json
 import os
 import pathlib
 import signal
 import subprocess
+import sys
 import time
 from typing import Any, Iterable
 
@@ -55,6 +57,16 @@ def pids_of(program: str, data: pathlib.Path) -> list[int]:
     return sorted(found)
 
 
+def run_client(command: Iterable[object]) -> Any:
+    """The client's line of JSON."""
+    words = [str(word) for word in command]
+    made = subprocess.run(words, capture_output=True, text=True, check=False)
+    lines = [line for line in made.stdout.splitlines() if line.startswith("{")]
+    if made.returncode != 0 or not lines:
+        sys.exit(f"{' '.join(words)[:500]} ended with {made.returncode}:\n{made.stdout}{made.stderr}")
+    return json.loads(lines[-1])
+
+
 class Etcd:
     """Three members of etcd on this machine; every write is synced, as by default."""
     name = "etcd"
@@ -70,6 +82,15 @@ class Etcd:
     @property
     def endpoints(self) -> str:
         return ",".join(f"127.0.0.1:{port}" for port in self.ports)
+
+    def build(self) -> None:
+        """The server and the load generator, from Go's module proxy."""
+        subprocess.run(["go", "build", "-o", f"{self.server.parent}/", "./..."],
+                       cwd=pathlib.Path(__file__).with_name("versus_etcd"), check=True)
+
+    def version(self) -> str:
+        made = subprocess.run([self.server, "--version"], capture_output=True, text=True, check=True)
+        return made.stdout.splitlines()[0].replace("etcd Version:", "etcd")
 
     def start(self) -> None:
         self.data.mkdir(parents=True, exist_ok=True)
@@ -133,8 +154,12 @@ class Flotilla:
     def pids(self) -> list[int]:
         return pids_of("flotilla-pd", self.data) + pids_of("flotilla-store", self.data)
 
+    @property
+    def cli(self) -> list[str]:
+        return [str(self.program), "--pd", f"127.0.0.1:{self.port}", "--json"]
+
     def command(self, workload: str, point: Any, seconds: float, keys: int, client: str) -> list[str]:
-        command = [str(self.program), "--pd", f"127.0.0.1:{self.port}", "--json"]
+        command = self.cli
         command += ["--unary"] if client == "unary" else []
         command += ["bench", "--concurrency", str(point.clients), "--value-size", str(point.value_size),
                     "--keys", str(keys)]

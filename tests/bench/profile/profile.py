@@ -10,7 +10,6 @@ the store that leads the region counts in its own metrics; CPU is that of each t
 import argparse
 import collections
 import dataclasses
-import json
 import pathlib
 import re
 import shutil
@@ -21,7 +20,7 @@ import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 from bench_docs import machine, write_docs  # noqa: E402
-from processes import TICKS_A_SECOND, Flotilla, pids_of, wait_until_quiet  # noqa: E402
+from processes import TICKS_A_SECOND, Flotilla, pids_of, run_client, wait_until_quiet  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 STAGES = (
@@ -126,14 +125,6 @@ class Profile:
 def status_port_of(pid):
     words = pathlib.Path("/proc", str(pid), "cmdline").read_bytes().decode().split("\0")
     return int(words[words.index("--status-address") + 1].rsplit(":", 1)[1])
-
-
-def run_client(command):
-    made = subprocess.run(command, capture_output=True, text=True, check=False)
-    lines = [line for line in made.stdout.splitlines() if line.startswith("{")]
-    if made.returncode != 0 or not lines:
-        sys.exit(f"profile: {' '.join(command)} ended with {made.returncode}:\n{made.stdout}{made.stderr}")
-    return json.loads(lines[-1])
 
 
 def cpu_by_library(pids, command):

@@ -132,9 +132,8 @@ def table_row(workload: str, etcd: list[Measured], flotilla: list[Measured]) -> 
 
 
 def report(results: dict[tuple[str, str], list[Measured]], options: argparse.Namespace) -> str:
-    version = subprocess.run([options.work / "etcd_server", "--version"], stdout=subprocess.PIPE, text=True, check=True)
     return "\n".join([
-        f"Machine: {machine()}; {version.stdout.splitlines()[0].replace('etcd Version:', 'etcd')}.", "",
+        f"Machine: {machine()}; {Etcd(options).version()}.", "",
         f"{options.connections} connections, {options.keys} keys, values of {options.value_size} B; the median of"
         f" {options.rounds} rounds of {options.seconds} s, each after {options.warm_up} s of warm-up. Pairs are etcd /"
         " Flotilla; CPU and disk are the sums of all server processes, the web server included.", "",
@@ -164,7 +163,7 @@ def main() -> None:
     results: dict[tuple[str, str], list[Measured]] = {}
     with tempfile.TemporaryDirectory(prefix="versus-etcd.", dir="/var/tmp") as scratch:
         options.work = options.work or pathlib.Path(scratch)
-        subprocess.run(["go", "build", "-o", f"{options.work}/", "./..."], cwd=HERE, check=True)
+        Etcd(options).build()
         systems: list[EtcdGateway | FlotillaGateway] = [EtcdGateway(options), FlotillaGateway(options)]
         for workload in WORKLOADS * options.rounds:
             for system in systems:

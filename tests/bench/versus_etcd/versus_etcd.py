@@ -18,16 +18,14 @@ a Txn that reads both keys and a Txn that compares their revisions. Both clients
 import argparse
 import dataclasses
 import itertools
-import json
 import pathlib
 import shutil
-import subprocess
 import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 from bench_docs import machine, write_docs  # noqa: E402
-from processes import Etcd, Flotilla, Usage, usage_of, wait_until_quiet  # noqa: E402
+from processes import Etcd, Flotilla, Usage, run_client, usage_of, wait_until_quiet  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 WORKLOADS = ("write", "read", "mixed")
@@ -63,16 +61,6 @@ class Measured:
     @property
     def disk_bytes(self):
         return self.usage.disk_bytes / self.operations
-
-
-def run_client(command):
-    """The client's line of JSON."""
-    made = subprocess.run([str(word) for word in command], capture_output=True, text=True, check=False)
-    lines = [line for line in made.stdout.splitlines() if line.startswith("{")]
-    if made.returncode != 0 or not lines:
-        sys.exit(f"versus_etcd: {' '.join(map(str, command))} ended with {made.returncode}:\n"
-                 f"{made.stdout}{made.stderr}")
-    return json.loads(lines[-1])
 
 
 def measure(system, point, client, options):
@@ -149,13 +137,8 @@ def transfer_notes(etcd, flotilla):
     return "\n".join(lines)
 
 
-def etcd_version(options):
-    made = subprocess.run([options.work / "etcd_server", "--version"], capture_output=True, text=True, check=True)
-    return made.stdout.splitlines()[0].replace("etcd Version:", "etcd")
-
-
 def report(etcd, flotilla, options):
-    parts = [f"Machine: {machine()}; {etcd_version(options)}.", "",
+    parts = [f"Machine: {machine()}; {Etcd(options).version()}.", "",
              f"Command: `tests/bench/versus_etcd/run{''.join(f' {word}' for word in sys.argv[1:])}`;"
              f" {options.keys} keys, {options.warm_up} s of warm-up and {options.seconds} s a cell. Pairs are"
              " etcd / Flotilla with Flotilla's part of etcd's in brackets; CPU, disk and memory are the sums"
@@ -165,11 +148,6 @@ def report(etcd, flotilla, options):
     for client, title in (("batch", "Flotilla's client over batch streams"), ("unary", "Unary RPCs on both sides")):
         parts += ["", f"### {title}", "", table(client, etcd, flotilla)]
     return "\n".join(parts)
-
-
-def build_etcd(work):
-    """The server and the load generator, from Go's module proxy."""
-    subprocess.run(["go", "build", "-o", f"{work}/", "./..."], cwd=pathlib.Path(__file__).parent, check=True)
 
 
 def parse_options():
@@ -200,7 +178,7 @@ def main():
     options = parse_options()
     own_work = options.work is None
     options.work = options.work or pathlib.Path(tempfile.mkdtemp(prefix="versus-etcd.", dir="/var/tmp"))
-    build_etcd(options.work)
+    Etcd(options).build()
     systems = [s for s in (Etcd(options), Flotilla(options)) if options.only in (None, s.name)]
     results = {system.name: {} for system in systems}
     try:

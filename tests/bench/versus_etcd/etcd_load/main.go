@@ -140,17 +140,12 @@ func keyOf(number int) string { return fmt.Sprintf("key-%012d", number) }
 func (l *load) work(worker int, until time.Time) {
 	client := l.clients[worker%len(l.clients)]
 	random := rand.New(rand.NewSource(int64(worker) + 1))
-	for {
+	if l.workload == "fill" {
+		l.fill(client, worker)
+		return
+	}
+	for time.Now().Before(until) {
 		key, isWrite := keyOf(random.Intn(l.keys)), l.workload == "write"
-		if l.workload == "fill" {
-			next := l.nextFill.Add(1) - 1
-			if next >= int64(l.keys) {
-				return
-			}
-			key, isWrite = keyOf(int(next)), true
-		} else if time.Now().After(until) {
-			return
-		}
 		if l.workload == "bank" {
 			l.oneTransfer(client, worker, random)
 			continue
@@ -159,6 +154,30 @@ func (l *load) work(worker int, until time.Time) {
 			isWrite = random.Intn(2) == 0
 		}
 		l.one(client, worker, key, isWrite)
+	}
+}
+
+// Writes all keys, in transactions of etcd's largest size.
+func (l *load) fill(client *clientv3.Client, worker int) {
+	const batch = 128
+	for {
+		end := int(l.nextFill.Add(batch))
+		var puts []clientv3.Op
+		for number := end - batch; number < min(end, l.keys); number++ {
+			puts = append(puts, clientv3.OpPut(keyOf(number), l.value))
+		}
+		if len(puts) == 0 {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+		started := time.Now()
+		_, err := client.Txn(ctx).Then(puts...).Commit()
+		cancel()
+		if err != nil {
+			l.errors.Add(1)
+			return
+		}
+		l.latencies[worker] = append(l.latencies[worker], time.Since(started))
 	}
 }
 
