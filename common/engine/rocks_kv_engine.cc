@@ -22,6 +22,7 @@
 #include "common/engine/rocks_metrics.h"
 #include "common/engine/rocks_options.h"
 #include "common/engine/rocks_sizes.h"
+#include "common/engine/rocks_sorted_batch.h"
 #include "common/engine/rocks_status.h"
 #include "common/engine/rocks_verify.h"
 
@@ -289,7 +290,9 @@ std::unique_ptr<WriteBatch> RocksKvEngine::NewBatch() { return std::make_unique<
 
 absl::Status RocksKvEngine::Write(WriteBatch& batch) {
   auto& own = static_cast<Batch&>(batch);
-  RETURN_IF_ERROR(FromRocks("data engine: write", db_->Write(UnloggedWrite(), &own.rocks())));
+  std::optional<rocksdb::WriteBatch> sorted = SortedBatch(own.rocks(), handles_);
+  RETURN_IF_ERROR(FromRocks("data engine: write",
+                            db_->Write(UnloggedWrite(), sorted ? &*sorted : &own.rocks())));
   const bool flush = garbage_->Add(own.garbage_bytes(), own.deleted_ranges());
   return flush ? StartFlush() : absl::OkStatus();
 }
@@ -393,10 +396,6 @@ absl::StatusOr<TableFile> RocksKvEngine::ExportRange(const Snapshot& snapshot, C
     return table;
   }
   rocksdb::Options options(rocksdb::DBOptions(), db_->GetOptions(handle(cf)));
-  // Clients wait meanwhile: zstd's fastest level takes half of the time and a few percent more
-  // space.
-  options.bottommost_compression_opts.enabled = true;
-  options.bottommost_compression_opts.level = 1;
   const auto digest = std::make_shared<FileDigest>();
   options.file_checksum_gen_factory = digest;
   options.table_properties_collector_factories.clear();

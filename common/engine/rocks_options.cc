@@ -59,7 +59,14 @@ rocksdb::ColumnFamilyOptions MakeColumnFamilyOptions(const RocksKvOptions& optio
   family.memtable_whole_key_filtering = true;
   family.compression = CompressionOf(options.compression);
   family.bottommost_compression = CompressionOf(options.bottommost_compression);
+  // zstd's fastest level takes half of the time and a few percent more space.
+  family.bottommost_compression_opts.enabled = true;
+  family.bottommost_compression_opts.level = 1;
   family.level_compaction_dynamic_level_bytes = true;
+  // Flushes are as small as a segment of the Raft log. With RocksDB's defaults, every four of them
+  // would be merged with a level of up to 256 MiB.
+  family.level0_file_num_compaction_trigger = 8;
+  family.max_bytes_for_level_base = 64 * kMiB;
   family.target_file_size_base = options.table_file_bytes;
   family.force_consistency_checks = true;
   // RocksDB's own garbage collection rewrites a share of all blob files with each compaction,

@@ -109,7 +109,8 @@ TEST_F(RocksKvFaultTest, MergesLeaveTheLastOfTheDisk) {
   const metrics::Counter& without_space = MergesWithoutSpace(metrics);
   const auto engine = Open(disk.env(), &metrics, /*keep_free=*/1);
   disk.Fail(FileOperation::kCreate, "no file", FileFault::kNoSpace);  // Nothing is free.
-  for (int i = 0; i < rocksdb::ColumnFamilyOptions().level0_file_num_compaction_trigger; ++i) {
+  const int tables = MakeColumnFamilyOptions({}).level0_file_num_compaction_trigger;
+  for (int i = 1; i <= tables; ++i) {
     WriteAll(*engine, std::to_string(i));
     CHECK_OK(engine->Flush());
   }
@@ -117,7 +118,7 @@ TEST_F(RocksKvFaultTest, MergesLeaveTheLastOfTheDisk) {
   EXPECT_EQ(merged.Value(), 0);
   disk.Heal();
   EXPECT_TRUE(Await(std::chrono::minutes(1), [&] { return merged.Value() > 0; }));
-  for (int i = 0; i < kKeys; ++i) ASSERT_EQ(ValueOf(*engine, i), "3");
+  for (int i = 0; i < kKeys; ++i) ASSERT_EQ(ValueOf(*engine, i), std::to_string(tables));
 }
 
 // Nothing was lost: the tables that were to be merged are there. Flushes, reads and writes go on
@@ -130,8 +131,9 @@ TEST_F(RocksKvFaultTest, AMergeWithoutSpaceIsTriedAgain) {
   const auto engine = Open(disk.env(), &metrics);
   disk.Fail(FileOperation::kMerge, ".sst", FileFault::kNoSpace);
   // Few flushes: with too many tables that are not merged RocksDB stops writes.
-  const int tables = rocksdb::ColumnFamilyOptions().level0_file_num_compaction_trigger;
   for (int tried = 0; tried < 3; ++tried) {
+    const int tables =
+        tried == 0 ? MakeColumnFamilyOptions({}).level0_file_num_compaction_trigger : 4;
     for (int i = 0; i < tables; ++i) {
       const std::string value = absl::StrFormat("%d of %d", i, tried);
       WriteAll(*engine, value);
