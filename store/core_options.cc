@@ -19,6 +19,7 @@ multiraft::HostConfig HostConfigOf(const StoreConfig& config) {
   host.rest_after_ticks = static_cast<uint32_t>(
       (config.raft.rest_after + config.raft.tick - std::chrono::milliseconds(1)) /
       config.raft.tick);
+  host.max_gather_time = config.raft.max_gather;
   host.slow_after = config.log.slow_requests;
   host.max_entry_bytes = config.raft.max_entry_bytes;
   host.max_log_bytes = config.raft.max_log_bytes;

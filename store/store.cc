@@ -181,7 +181,7 @@ struct Serving {
       : raft_receiver(
             core->identity().store_id, core->identity().cluster_id,
             [core](net::Envelope envelope) { core->OnEnvelope(std::move(envelope)); },
-            &base.metrics),
+            &base.metrics, &core->host().gates().proposals),
         inspection(&core->index(), &core->host(), &base.metrics, &base.clock, ApiVersionOf(config)),
         server(ServerOptionsOf(config, base.guard, &core->in_flight()), &base.loop, &base.metrics),
         http({.listen_address = config.status_address,
@@ -361,6 +361,7 @@ absl::Status Store::Impl::OpenCore() {
   dependencies.fail_stop = &base_.fail_stop;
   dependencies.disk = storage_.disk.get();
   dependencies.thread_cpu = &env::ThreadCpuTime;
+  dependencies.cpu_times = [] { return env::ReadCpuTimes(); };
   // As if the process manager had asked for it: leaders are transferred, and nothing else is to do.
   dependencies.on_removed = [] { kill(getpid(), SIGTERM); };
   StoreCoreOptions options = CoreOptionsOf(config_);

@@ -189,6 +189,11 @@ void AddRaft(config::OptionSet& options, StoreConfig& config) {
                "hibernates: its replicas exchange no messages until it is used again or one of "
                "their stores is lost. 0: never."},
               {milliseconds(0), milliseconds(24 * 3'600'000)});
+  options.Add(&config.raft.max_gather,
+              {"raft.max-gather",
+               "Longest time that writes to several busy regions wait for each other, to share "
+               "messages and syncs. Under light load none waits. 0: none ever does."},
+              {milliseconds(0), milliseconds(100)});
   options.AddSize(&config.raft.max_entry_bytes,
                   {"raft.max-entry", "Maximum size of a Raft log entry, and so of a write."},
                   {64 * kKiB, 256 * kMiB});

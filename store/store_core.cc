@@ -31,7 +31,8 @@ multiraft::Host MakeHost(multiraft::HostConfig config, StoreId store_id,
 LoadLimits LoadLimitsOf(const config::LiveStoreOptions& live) {
   return {.requests = static_cast<double>(live.hot_requests),
           .bytes = static_cast<double>(live.hot_bytes),
-          .scan_cpu = live.hot_cpu_percent / 100.0};
+          .scan_cpu = live.hot_cpu_percent / 100.0,
+          .busy_cpu = live.busy_cpu_percent / 100.0};
 }
 
 DiskUsage DescribeDisk(multiraft::Host* host, disk::DiskReserve* disk,
@@ -54,7 +55,8 @@ StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* 
       for_load(deps.pd, replicator, &groups, deps.clock, pdpb::LOAD),
       checker(deps.engine, &groups, &splitter, options.split),
       expiry(of_expiry),
-      load(&for_load, &groups, deps.clock, LoadLimitsOf(options.live), deps.metrics) {}
+      load(&for_load, &groups, deps.clock, LoadLimitsOf(options.live), deps.metrics,
+           deps.cpu_times) {}
 
 StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& identity,
                      const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes)
@@ -176,19 +178,22 @@ ExpirySweeper::Parts StoreCore::PartsOfExpiry(env::Duration interval) {
 }
 
 PdSync::Parts StoreCore::PartsOfSync() {
-  return {.store_id = identity_.store_id,
-          .index = &index_,
-          .engine = deps_.engine,
-          .codec = deps_.codec,
-          .replicator = &host_,
-          .pd = deps_.pd,
-          .clock = deps_.clock,
-          .cluster_version = &reports_.cluster_version,
-          .on_options = [this](const auto& texts) { reports_.live.Apply(texts); },
-          .hot_keys = [this] { return splits_.load.HotKeys(); },
-          .gc_report = [this] { return txns_.gc().Report(); },
-          .on_gc_orders = [this](const auto& orders) { return txns_.gc().Follow(orders); },
-          .safe_ts = [this](const RegionView& view) { return txns_.SafeTs(view); }};
+  return {
+      .store_id = identity_.store_id,
+      .index = &index_,
+      .engine = deps_.engine,
+      .codec = deps_.codec,
+      .replicator = &host_,
+      .pd = deps_.pd,
+      .clock = deps_.clock,
+      .cluster_version = &reports_.cluster_version,
+      .on_options = [this](const auto& texts) { reports_.live.Apply(texts); },
+      .hot_keys = [this] { return splits_.load.HotKeys(); },
+      .lacks_cpu = [this] { return splits_.load.cpu().LacksCpu(splits_.load.limits().busy_cpu); },
+      .on_others_lack_cpu = [this](bool lack) { splits_.load.cpu().OnOthers(lack); },
+      .gc_report = [this] { return txns_.gc().Report(); },
+      .on_gc_orders = [this](const auto& orders) { return txns_.gc().Follow(orders); },
+      .safe_ts = [this](const RegionView& view) { return txns_.SafeTs(view); }};
 }
 
 void StoreCore::Change(const config::LiveStoreOptions& before,

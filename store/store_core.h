@@ -93,6 +93,8 @@ struct StoreDependencies {
   OnStoreRemoved on_removed;
   // Null: the CPU time of regions is not measured.
   env::ThreadCpuClock thread_cpu = nullptr;
+  // May be empty; see CpuWatch.
+  CpuProbe cpu_times;
 };
 
 class StoreCore {

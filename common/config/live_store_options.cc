@@ -32,6 +32,12 @@ void AddLoadSplit(OptionSet& options, LiveStoreOptions& live) {
                "divides best, if it lasts for ten seconds. 0: no limit; else at least 10.",
                "percent"},
               {0, 100'000});
+  options.Add(&live.busy_cpu_percent,
+              {"split.busy-cpu",
+               "Share of a CPU core that a store's busiest thread must need before hot regions are "
+               "split; another store must also have a spare core. 0: they are split in any case.",
+               "percent"},
+              {0, 100});
   options.AddCheck([&live]() -> absl::Status {
     const auto check = [](const char* name, uint64_t value, uint64_t least) {
       if (value == 0 || value >= least) return absl::OkStatus();

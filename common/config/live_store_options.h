@@ -21,6 +21,8 @@ struct LiveStoreOptions {
   uint64_t hot_requests = 5000;
   uint64_t hot_bytes = 32ull << 20;
   uint32_t hot_cpu_percent = 25;
+  // Hot regions are split only if a thread of their store needs this much of a core; 0: always.
+  uint32_t busy_cpu_percent = 70;
 
   bool operator==(const LiveStoreOptions&) const = default;
 };

@@ -1,15 +1,18 @@
 #include "common/env/process.h"
 
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 #include <fstream>
 #include <limits>
 #include <optional>
+#include <sstream>
 #include <string_view>
 #include <vector>
 
@@ -97,6 +100,39 @@ uint64_t GroupBytes(const std::string& root) {
   return limit;
 }
 
+// Version 2 has "QUOTA PERIOD" or "max PERIOD" in one file, version 1 has two files and -1.
+std::optional<double> GroupCores(const std::string& root) {
+  std::optional<double> least;
+  for (const std::string& group : ControlGroupDirectories(root, "cpu")) {
+    double quota = 0;
+    double period = 0;
+    if (!(std::ifstream(group + "/cpu.max") >> quota >> period)) {
+      std::ifstream(group + "/cpu.cfs_quota_us") >> quota;
+      std::ifstream(group + "/cpu.cfs_period_us") >> period;
+    }
+    if (quota > 0 && period > 0) least = std::min(least.value_or(quota / period), quota / period);
+  }
+  return least;
+}
+
+// proc_stat(5): "cpuN user nice system idle iowait ...", in clock ticks.
+std::optional<Duration> IdleTime(const std::string& root) {
+  cpu_set_t allowed;
+  if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0) return std::nullopt;
+  std::optional<Duration> total;
+  std::ifstream file(root + "proc/stat");
+  for (std::string line; std::getline(file, line) && line.starts_with("cpu");) {
+    std::istringstream words(line.substr(3));
+    int core = 0;
+    int64_t busy = 0, idle = 0, waiting = 0;
+    if (line[3] == ' ' || !(words >> core >> busy >> busy >> busy >> idle >> waiting)) continue;
+    if (!CPU_ISSET(core, &allowed)) continue;
+    const Duration tick = Duration(std::chrono::seconds(1)) / sysconf(_SC_CLK_TCK);
+    total = total.value_or(Duration()) + (idle + waiting) * tick;
+  }
+  return total;
+}
+
 }  // namespace
 
 void TakeSignals() {
@@ -126,6 +162,25 @@ int ThreadNice() { return getpriority(PRIO_PROCESS, static_cast<id_t>(gettid()))
 uint64_t MemoryLimitBytes(const std::string& root) {
   const uint64_t limit = std::min(MachineBytes(root), GroupBytes(root));
   return limit == kNone ? 0 : limit;
+}
+
+std::optional<CpuTimes> ReadCpuTimes(const std::string& root) {
+  const std::optional<Duration> idle = IdleTime(root);
+  if (!idle) return std::nullopt;
+  CpuTimes times{.needed = {}, .idle = *idle, .quota = GroupCores(root)};
+  std::error_code error;
+  for (std::filesystem::directory_iterator task(root + "proc/self/task", error), end;
+       !error && task != end; task.increment(error)) {
+    std::string name;
+    int64_t ran_ns = 0, waited_ns = 0;
+    // The thread may have ended meanwhile.
+    if (!std::getline(std::ifstream(task->path() / "comm"), name)) continue;
+    if (!(std::ifstream(task->path() / "schedstat") >> ran_ns >> waited_ns)) continue;
+    times.needed[name] += std::chrono::nanoseconds(ran_ns + waited_ns);
+    times.used += std::chrono::nanoseconds(ran_ns);
+  }
+  if (times.used == Duration()) return std::nullopt;
+  return times;
 }
 
 }  // namespace flotilla::env

@@ -1,11 +1,15 @@
 // What a server's process arranges with the operating system: signals, the priorities of its
-// threads, and how much memory it may use.
+// threads, and how much memory and CPU it may use.
 #ifndef FLOTILLA_COMMON_ENV_PROCESS_H_
 #define FLOTILLA_COMMON_ENV_PROCESS_H_
 
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <optional>
 #include <string>
+
+#include "common/env/clock.h"
 
 namespace flotilla::env {
 
@@ -32,6 +36,22 @@ int ThreadNice();
 // process is in (proc/self/cgroup, both versions). 0 when none can be read. `root` is "/" but in
 // tests.
 uint64_t MemoryLimitBytes(const std::string& root = "/");
+
+// Totals since some moment in the past; only differences have a meaning.
+struct CpuTimes {
+  // By name: how long each thread of the process ran or waited for a core. Threads of the same name
+  // are added up.
+  std::map<std::string, Duration> needed;
+  // What all threads ran.
+  Duration used{};
+  // Of the cores on which the process may run.
+  Duration idle{};
+  // The least quota of its control groups, in cores.
+  std::optional<double> quota;
+};
+
+// nullopt if the kernel does not tell. `root` is "/" but in tests.
+std::optional<CpuTimes> ReadCpuTimes(const std::string& root = "/");
 
 }  // namespace flotilla::env
 

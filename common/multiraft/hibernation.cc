@@ -6,6 +6,14 @@
 #include "common/raft/membership.h"
 
 namespace flotilla::multiraft {
+namespace {
+
+// With more entries in a heartbeat interval, heartbeats add little to their cost.
+constexpr uint64_t kMostRestingEntries = 8;
+// The next write would tell the commit index for free. It is awaited for so many intervals.
+constexpr uint32_t kIntervalsUntilCommitIsTold = 3;
+
+}  // namespace
 
 Hibernation::Notice Hibernation::NoticeOf(const net::Envelope& envelope) {
   const raft::Message& message = envelope.message;
@@ -19,12 +27,24 @@ Hibernation::Notice Hibernation::NoticeOf(const net::Envelope& envelope) {
   return notice;
 }
 
-bool Hibernation::Disturbs(const net::Envelope& envelope) const {
+bool Hibernation::RestsThrough(const net::Envelope& envelope) {
   const raft::Message& message = envelope.message;
-  const auto* answer = std::get_if<raft::HeartbeatResponse>(&message.body);
-  if (answer == nullptr || answer->round == 0) return true;
-  if (!leads() || message.term != peer_.node->term()) return true;
-  return resting() && envelope.rest.at != peer_.node->last_index();
+  if (message.term != peer_.node->term()) return false;
+  if (const auto* answer = std::get_if<raft::HeartbeatResponse>(&message.body)) {
+    if (answer->round == 0 || !leads()) return false;
+    return !resting() || envelope.rest.at == peer_.node->last_index();
+  }
+  if (!resting() || !envelope.stays_resting) return false;
+  if (leads()) return std::holds_alternative<raft::AppendResponse>(message.body);
+  if (!std::holds_alternative<raft::AppendRequest>(message.body)) return false;
+  writes_ = Writes{};
+  return peer_.delegate->MayRest();
+}
+
+bool Hibernation::RestsThrough(const Proposal& proposal) {
+  if (!resting() || !leads() || proposal.conf_change) return false;
+  if (!writes_) writes_ = Writes{.checked = peer_.node->last_index()};
+  return peer_.delegate->MayRest();
 }
 
 void Hibernation::OnNotice(const Notice& notice) {
@@ -42,6 +62,11 @@ void Hibernation::OnNotice(const Notice& notice) {
 }
 
 void Hibernation::AddNotice(const raft::Message& message, net::Envelope& envelope) const {
+  if (std::holds_alternative<raft::AppendRequest>(message.body) ||
+      std::holds_alternative<raft::AppendResponse>(message.body)) {
+    envelope.stays_resting = resting();
+    return;
+  }
   const Index last = peer_.node->last_index();
   if ((std::holds_alternative<raft::Heartbeat>(message.body) && rest_.Offers(last)) ||
       (std::holds_alternative<raft::HeartbeatResponse>(message.body) && resting())) {
@@ -59,7 +84,7 @@ void Hibernation::TickLeader(bool was_read, bool is_ready) {
   const HostConfig& config = *peer_.env->config;
   if (config.rest_after_ticks == 0) return;
   const raft::RawNode& node = *peer_.node;
-  if (was_read) OnUse();
+  if (was_read) OnRead();
   if (was_read || !is_ready || node.lead_transferee() != PeerId() ||
       raft::IsJoint(node.conf_state()) || !is_idle_()) {
     return rest_.OnBusy();
@@ -68,12 +93,8 @@ void Hibernation::TickLeader(bool was_read, bool is_ready) {
   if (!rest_.OnQuietTick(needed)) return;
   const Index last = node.last_index();
   if (!rest_.Offers(last)) {
-    const raft::NodeStatus status = node.Status();
-    const bool all_hold_all =
-        std::all_of(status.progress.begin(), status.progress.end(),
-                    [last](const auto& progress) { return progress.second.match == last; });
     // A member is down or slow: there is time to check again.
-    if (!all_hold_all) return rest_.OnBusy();
+    if (node.LeastMatch() != last) return rest_.OnBusy();
     rest_.Offer(last, node.HeartbeatRound());
   }
   // The responding members decide it, unless there are none.
@@ -84,15 +105,45 @@ std::optional<Hibernation::Awakening> Hibernation::TickResting() {
   if (rest_.Silence() >= peer_.env->config->election_timeout_ticks) {
     return Wake(/*notify_leader=*/false);
   }
+  if (writes_ && !(leads() ? CheckWritesAsLeader() : CheckWritesAsFollower())) {
+    return Wake(/*notify_leader=*/true);
+  }
   if (!rest_.IsOver()) return std::nullopt;
   const Awakening awakening = End(/*notify_leader=*/true);
-  // The group is as idle as before, so these heartbeats offer hibernation again.
-  if (leads()) rest_.Offer(peer_.node->last_index(), peer_.node->HeartbeatRound() - 1);
+  // These heartbeats offer hibernation again, if the group is as idle as before.
+  if (leads() && is_idle_())
+    rest_.Offer(peer_.node->last_index(), peer_.node->HeartbeatRound() - 1);
   return awakening;
+}
+
+// Only heartbeats make up for lost messages, so a member that lags for an interval wakes the group.
+bool Hibernation::CheckWritesAsLeader() {
+  const uint32_t interval = peer_.env->config->heartbeat_ticks;
+  if (++writes_->ticks % interval != 0) return true;
+  const Index last = peer_.node->last_index();
+  if (std::min(peer_.node->LeastMatch(), peer_.applied->index) < writes_->checked) return false;
+  if (last > writes_->checked + kMostRestingEntries) return false;
+  if (last != writes_->checked) {
+    writes_ = Writes{.checked = last};
+  } else if (writes_->ticks >= kIntervalsUntilCommitIsTold * interval) {
+    writes_.reset();
+    tell_commit_();
+  }
+  return true;
+}
+
+// The leader tells the commit index once. If that is lost, the follower has to ask.
+bool Hibernation::CheckWritesAsFollower() {
+  const uint32_t patience =
+      2 * (kIntervalsUntilCommitIsTold + 1) * peer_.env->config->heartbeat_ticks;
+  if (++writes_->ticks < patience) return true;
+  writes_.reset();
+  return is_idle_();
 }
 
 void Hibernation::Stop() {
   if (!resting()) return;
+  writes_.reset();
   rest_.End();
   peer_.env->metrics->groups_resting.Decrement();
 }

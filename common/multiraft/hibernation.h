@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "common/multiraft/peer_context.h"
+#include "common/multiraft/proposal.h"
 #include "common/multiraft/rest_keeper.h"
 #include "common/net/envelope.h"
 
@@ -34,14 +35,21 @@ class Hibernation {
   };
 
   // `is_idle`: the whole log is durable, committed and applied, and no request is pending.
-  Hibernation(const PeerContext& peer, std::function<bool()> is_idle)
-      : peer_(peer), is_idle_(std::move(is_idle)), rest_(&peer.env->pulses) {}
+  // `tell_commit` sends the commit index to the followers.
+  Hibernation(const PeerContext& peer, std::function<bool()> is_idle,
+              std::function<void()> tell_commit)
+      : peer_(peer),
+        is_idle_(std::move(is_idle)),
+        tell_commit_(std::move(tell_commit)),
+        rest_(&peer.env->pulses) {}
 
   bool resting() const { return rest_.resting(); }
 
   static Notice NoticeOf(const net::Envelope& envelope);
-  // Is the message more than a response that a hibernated group, or one about to be, expects?
-  bool Disturbs(const net::Envelope& envelope) const;
+  // Before the node steps the message. False: the group has to wake for it.
+  bool RestsThrough(const net::Envelope& envelope);
+  // The same for a proposal.
+  bool RestsThrough(const Proposal& proposal);
   // After the node has stepped the notice's message.
   void OnNotice(const Notice& notice);
   // Adds the offer or the agreement, if there is one, to an outgoing message.
@@ -49,8 +57,8 @@ class Hibernation {
 
   // The group is needed. nullopt: it was awake.
   std::optional<Awakening> Wake(bool notify_leader);
-  // A client proposed or read.
-  void OnUse() { rest_.OnUse(peer_.env->config->rest_after_ticks); }
+  // A client read, and so needs the lease, which only heartbeats renew.
+  void OnRead() { rest_.OnUse(peer_.env->config->rest_after_ticks); }
   // Before each tick of a leader that is awake. `was_read`: by its lease, since the last tick.
   // `is_ready`: it has applied an entry of its term.
   void TickLeader(bool was_read, bool is_ready);
@@ -60,12 +68,23 @@ class Hibernation {
   void Stop();
 
  private:
+  // Writes that are not known to be applied everywhere.
+  struct Writes {
+    Index checked;       // The last index as of the previous check.
+    uint32_t ticks = 0;  // Since the log was last seen to grow.
+  };
+
   bool leads() const { return peer_.node->role() == raft::Role::kLeader; }
+  // Once a tick while there are `writes_`. False: they need the group awake.
+  bool CheckWritesAsLeader();
+  bool CheckWritesAsFollower();
   void BeginAsLeader();
   Awakening End(bool notify_leader);
 
   const PeerContext peer_;
   const std::function<bool()> is_idle_;
+  const std::function<void()> tell_commit_;
+  std::optional<Writes> writes_;  // Only while hibernated.
   RestKeeper rest_;
 };
 

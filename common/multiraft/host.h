@@ -48,6 +48,13 @@ struct HostConfig {
   // Largest entry; proposals are merged up to `max_merged_bytes`.
   uint64_t max_entry_bytes = 8 << 20;
   uint64_t max_merged_bytes = 256 << 10;
+  // After a round of so many proposals, the next ones may wait so long (proposal_gatherer.h).
+  size_t gather_from = 16;
+  env::Duration max_gather_time = std::chrono::milliseconds(5);
+  // Followers learn that entries are committed with the next heartbeat, and then apply many at
+  // once. They learn it with the next append if a group has more bytes of them than this, or all
+  // groups of a worker four times as many from one tick.
+  uint64_t max_withheld_bytes = 256 << 10;
   // Requests that may wait for one raft worker; beyond it they are refused with ServerIsBusy.
   size_t inbox_capacity = 40'960;
   // Recent entries of all groups, kept for followers and the applier.

@@ -11,9 +11,9 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
-#include <deque>
 #include <memory>
 
+#include "common/base/fifo.h"
 #include "common/base/ids.h"
 #include "common/env/clock.h"
 
@@ -117,7 +117,7 @@ class LeaseKeeper {
   Term term_;  // 0: not leader.
   bool transferring_ = false;
   uint64_t newest_round_ = 0;
-  std::deque<Round> rounds_;
+  Fifo<Round> rounds_;
   env::Instant expiry_ = env::Instant::min();
 };
 

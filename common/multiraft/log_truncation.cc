@@ -140,12 +140,9 @@ void LogTruncator::TrimCache() {
   raftlog::EntryCache& cache = *peer_.env->entry_cache;
   // This entry is kept: the next append needs its term.
   Index kept = peer_.applied->index;
-  if (cache.FirstIndex(peer_.region_id).value_or(kept) >= kept) return;
-  if (peer_.node->role() == raft::Role::kLeader) {
-    for (const auto& [peer, progress] : peer_.node->Status().progress) {
-      kept = std::min(kept, progress.match);
-    }
-  }
+  if (kept == trimmed_to_) return;
+  if (peer_.node->role() == raft::Role::kLeader) kept = std::min(kept, peer_.node->LeastMatch());
+  if (std::exchange(trimmed_to_, kept) == kept) return;
   if (kept > Index(0)) cache.TruncateTo(peer_.region_id, kept - 1);
 }
 

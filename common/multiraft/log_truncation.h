@@ -148,6 +148,7 @@ class LogTruncator {
   env::Instant next_check_;
   AppliedHistory history_;
   SnapshotsUnderWay snapshots_;
+  Index trimmed_to_;  // The cache has no earlier entries.
   Index last_effect_;
   bool installing_ = false;
 };

@@ -149,7 +149,12 @@ void Peer::StartNode(const GroupSpec& spec) {
                             .applied = &applied_};
   proposer_.emplace(context);
   truncator_.emplace(context, first_truncation);
-  hibernation_.emplace(context, [this] { return IsIdle(); });
+  hibernation_.emplace(
+      context, [this] { return IsIdle(); },
+      [this] {
+        node_->TellCommit();
+        Touch();
+      });
   term_ = node_->term();
   writes_.term = stored.hard_state.term;
   writes_.vote = stored.hard_state.vote;
@@ -203,8 +208,7 @@ void Peer::Propose(Proposal proposal) {
   if (!proposal.callback) proposal.callback = [](const absl::StatusOr<Applied>&) {};
   if (proposal.came == env::Instant()) proposal.came = env_->round.now;
   if (retired_) return std::move(proposal.callback)(env_->tenant->GroupNotFound(region_id_));
-  Wake();
-  hibernation_->OnUse();
+  if (!hibernation_->RestsThrough(proposal)) Wake();
   proposer_->Add(std::move(proposal));
   Touch();
 }
@@ -215,7 +219,7 @@ void Peer::AddRead(ReadRequest read) {
     return;
   }
   Wake();
-  hibernation_->OnUse();
+  hibernation_->OnRead();
   if (lease_.ValidAt(env_->round.now)) {
     env_->metrics->reads_by_lease.Increment();
     std::move(read.callback)(absl::OkStatus());
@@ -249,7 +253,7 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
     }
   }
   const bool from_leader = IsFromLeader(message.body) && message.term >= node_->term();
-  if (hibernation_->Disturbs(envelope)) Wake(/*notify_leader=*/!from_leader);
+  if (!hibernation_->RestsThrough(envelope)) Wake(/*notify_leader=*/!from_leader);
   const Hibernation::Notice notice = Hibernation::NoticeOf(envelope);
   if (envelope.lease_ms > 0) lease_.OnFollowerLimit(std::chrono::milliseconds(envelope.lease_ms));
   if (!node_->Step(std::move(message)).ok()) env_->metrics->messages_dropped.Increment();
@@ -331,6 +335,7 @@ void Peer::OnApplied(GroupApplied applied) {
   // heartbeat. Sent before the members change, so that removed members learn it too, and all others
   // from a leader that removes itself and steps down.
   if (!applied.events.empty() && node_->role() == raft::Role::kLeader) {
+    Wake();
     node_->TellCommit();
     commit_.told = std::max(commit_.told, applied.at.index);
   }
@@ -369,7 +374,7 @@ void Peer::ReportSnapshot(PeerId to, bool succeeded) {
 }
 
 void Peer::ReportUnreachable(StoreId store_id) {
-  // No messages were in flight to a hibernated group.
+  // A hibernated group finds out by itself whether one of its writes was lost.
   if (node_->role() != raft::Role::kLeader || resting()) return;
   // Only the tenant maps peers to stores: it addresses an empty message to each peer.
   for (const auto& [peer, progress] : node_->Status().progress) {

@@ -110,6 +110,8 @@ class Peer final : public PeerHandle {
   void HandleCommitted(std::vector<raft::Entry> entries);
   void Send(raft::Message message);
   bool Outgoing(raft::Message& message, net::Envelope& envelope);
+  void WithholdCommit(Index index, uint64_t bytes);
+  Index CommitToSendWith(const raft::AppendRequest& append) const;
   void TellOwedCommit();
   void MaybeLeaderReady();
 
@@ -157,6 +159,8 @@ class Peer final : public PeerHandle {
     // for it there, or it holds more than data.
     Index owed;
     Index told;  // This commit index was sent to all followers.
+    Index due;   // Appends carry the commit index up to here; heartbeats tell the rest.
+    uint64_t withheld_bytes = 0;  // Of the entries that wait for a heartbeat.
   } commit_;
   MessageCounts messages_sent_ = {};
   bool touched_ = false;

@@ -32,6 +32,8 @@ struct Round {
   // answered in this round began later, and no heartbeat that is sent in it began earlier.
   env::Instant now;
 
+  std::vector<net::Envelope> messages;
+
   // One log write.
   std::vector<raftlog::LogChange> changes;
   std::vector<net::Envelope> after_durable;  // Votes and append responses.
@@ -75,7 +77,6 @@ class LogFlusher {
 struct PeerEnvironment {
   const HostConfig* config = nullptr;
   const env::Clock* clock = nullptr;
-  net::Transport* transport = nullptr;
   const Tenant* tenant = nullptr;
   const raftlog::LogEngine* log_engine = nullptr;
   LogFlusher* flusher = nullptr;
@@ -90,6 +91,10 @@ struct PeerEnvironment {
   PulseBook pulses;
   // Hibernated peers do their periodic work once per this many ticks.
   uint32_t duty_ticks = 1;
+  // Of entries that were committed since the last tick, and of which followers learn late.
+  uint64_t withheld_bytes = 0;
+  // From proposal to commit, of the last entry.
+  env::Duration commit_time{};
   // Peers that have something to Advance, filled by Peer::Touch; null where one left meanwhile.
   std::vector<class Peer*> touched;
   Round round;

@@ -74,7 +74,8 @@ void Peer::UpdateLease() {
   lease_.OnLeader(node_->term());
   if (node_->lead_transferee() != PeerId()) lease_.OnTransferBegun();
   lease_.OnRoundBegun(node_->HeartbeatRound(), env_->round.now);
-  if (ready_term_ == node_->term()) lease_.OnQuorum(node_->QuorumHeartbeatRound());
+  if (ready_term_ != node_->term() || lease_.pending_rounds() == 0) return;
+  lease_.OnQuorum(node_->QuorumHeartbeatRound());
 }
 
 void Peer::MaybeLeaderReady() {
@@ -185,11 +186,13 @@ void Peer::HandleCommitted(std::vector<raft::Entry> entries) {
   for (const raft::Entry& entry : task.entries) {
     task.bytes += entry.data.size() + sizeof(raft::Entry);
     if (auto pending = proposer_->appended().TakeCommitted({entry.term, entry.index})) {
-      env_->metrics->commit_seconds.Observe(env::Seconds(env_->round.now - pending->since));
+      env_->commit_time = env_->round.now - pending->since;
+      env_->metrics->commit_seconds.Observe(env::Seconds(env_->commit_time));
       pending->proposed = std::exchange(pending->since, env_->round.now);
       task.pending.push_back(*std::move(pending));
     }
   }
+  if (node_->role() == raft::Role::kLeader) WithholdCommit(task.entries.back().index, task.bytes);
   ApplyRound& round = ApplyRoundOf();
   round.bytes += task.bytes;
   round.tasks.push_back(std::move(task));
@@ -199,9 +202,11 @@ bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
   hibernation_->AddNotice(message, envelope);
   // No commit index beyond the applied one is sent: see the head of peer.h.
   if (auto* append = std::get_if<raft::AppendRequest>(&message.body)) {
-    append->commit = std::min(append->commit, applied_.index);
+    append->commit = std::min(append->commit, CommitToSendWith(*append));
   } else if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body)) {
     heartbeat->commit = std::min(heartbeat->commit, applied_.index);
+    commit_.due = std::max(commit_.due, applied_.index);
+    commit_.withheld_bytes = 0;
   } else if (auto* request = std::get_if<raft::VoteRequest>(&message.body)) {
     if (request->commit.index > applied_.index) request->commit = applied_;
   } else if (auto* response = std::get_if<raft::VoteResponse>(&message.body)) {
@@ -236,13 +241,33 @@ void Peer::Send(raft::Message message) {
     return;
   }
   if (carries_snapshot && delegate_->SendSnapshot(envelope)) return;
-  env_->transport->Send(std::move(envelope));
+  env_->round.messages.push_back(std::move(envelope));
   // An inline snapshot that is lost is found out by the probe that follows it.
   if (carries_snapshot) truncator_->OnSnapshotSent(to, true);
 }
 
-// The commit index, up to what is applied here, is sent with the next append or heartbeat. A
-// follower whose read waits for it gets it as soon as it is applied.
+// No client waits until a follower has applied a write. If it applies many at once, they share an
+// applied position and a sorted write to the engine. The limits keep that from delaying the groups
+// which the follower's store leads.
+void Peer::WithholdCommit(Index index, uint64_t bytes) {
+  const uint64_t most = env_->config->max_withheld_bytes;
+  if (commit_.withheld_bytes + bytes <= most && env_->withheld_bytes + bytes <= 4 * most) {
+    commit_.withheld_bytes += bytes;
+    env_->withheld_bytes += bytes;
+    return;
+  }
+  commit_.due = index;
+  commit_.withheld_bytes = 0;
+}
+
+// An append without entries is sent to tell the commit index. One with a change of members must
+// tell that the previous change is committed (DeferCommit). A hibernated group has no heartbeats.
+Index Peer::CommitToSendWith(const raft::AppendRequest& append) const {
+  if (resting() || append.entries.empty() || HoldsConfChange(append.entries)) return applied_.index;
+  return std::min(applied_.index, std::max({commit_.due, commit_.told, commit_.owed}));
+}
+
+// A follower whose read waits for a commit index gets it as soon as it is applied here.
 void Peer::TellOwedCommit() {
   if (commit_.owed <= commit_.told || applied_.index < commit_.owed) return;
   commit_.told = commit_.owed;

@@ -47,7 +47,7 @@ void ProposalQueue::OnSnapshot(Index index) {
     if (!is_covered(entry)) continue;
     entry.Answer(errors::Undetermined("a snapshot replaced the log that held the proposal"));
   }
-  std::erase_if(entries_, is_covered);
+  entries_.EraseIf(is_covered);
 }
 
 size_t ProposalQueue::Expire(env::Instant now) {

@@ -9,11 +9,11 @@
 #ifndef FLOTILLA_COMMON_MULTIRAFT_PROPOSAL_QUEUE_H_
 #define FLOTILLA_COMMON_MULTIRAFT_PROPOSAL_QUEUE_H_
 
-#include <deque>
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "common/base/fifo.h"
 #include "common/env/clock.h"
 #include "common/multiraft/proposal.h"
 #include "common/raft/ready.h"
@@ -69,7 +69,7 @@ class ProposalQueue {
   bool empty() const { return entries_.empty(); }
 
  private:
-  std::deque<PendingEntry> entries_;  // By term, then by index.
+  Fifo<PendingEntry> entries_;  // By term, then by index.
 };
 
 }  // namespace flotilla::multiraft

@@ -17,8 +17,8 @@ RaftWorker::RaftWorker(int number, WorkerInbox* inbox, WorkerSinks sinks,
       sinks_(std::move(sinks)),
       entry_cache_(environment.config->entry_cache_bytes / environment.config->raft_workers),
       read_budget_(environment.config->max_round_read_bytes),
-      env_(std::move(environment)) {
-  env_.transport = sinks_.transport;
+      env_(std::move(environment)),
+      gatherer_(env_.config->gather_from, env_.config->max_gather_time) {
   env_.tenant = sinks_.tenant;
   env_.entry_cache = &entry_cache_;
   env_.read_budget = &read_budget_;
@@ -36,14 +36,12 @@ bool RaftWorker::RunOnce() {
   inbox_->TakeAll(taken_);
   read_budget_.BeginRound();
   env_.round.now = env_.clock->Now();
-  if (!taken_.empty()) {
-    env_.metrics->rounds.Increment();
-    ObserveWait();
-  }
+  if (!taken_.empty()) env_.metrics->rounds.Increment();
   for (PeerMessage& message : taken_) {
     std::visit([this](auto& m) { Handle(m); }, message);
   }
   taken_.clear();
+  ProposeGathered();
   ReportUnreachableStores();
   ServePostponed();
   // Advancing a peer may touch it again: what it asks of itself is done in the same round.
@@ -61,18 +59,20 @@ void RaftWorker::ServePostponed() {
   }
 }
 
-void RaftWorker::ObserveWait() {
-  for (const PeerMessage& message : taken_) {
-    if (const auto* first = std::get_if<ProposeRequest>(&message)) {
-      env_.metrics->propose_seconds.Observe(env::Seconds(env_.round.now - first->proposal.came));
-      return;
+void RaftWorker::ProposeGathered() {
+  bool is_first = true;
+  gatherer_.MaybeRelease(env_.round.now, env_.commit_time, [&](ProposeRequest& request) {
+    if (std::exchange(is_first, false)) {
+      env_.metrics->propose_seconds.Observe(env::Seconds(env_.round.now - request.proposal.came));
     }
-  }
+    Propose(request);
+  });
 }
 
 // The log writer first: what an entry makes when it is applied, in the log of another group, shall
 // not be durable before this group knows that the entry is committed (Peer::DeferCommit).
 void RaftWorker::Flush() {
+  if (!env_.round.messages.empty()) sinks_.transport->SendAll(env_.round.messages);
   if (env_.round.HasLogWrite()) SubmitLogWrite();
   for (size_t i = 0; i < env_.round.apply.size(); ++i) {
     ApplyRound& round = env_.round.apply[i];
@@ -88,7 +88,7 @@ void RaftWorker::SubmitLogWrite() {
                       appends = std::exchange(round.appends, {}),
                       callbacks = std::exchange(round.durable_callbacks, {}),
                       transport = sinks_.transport, inbox = inbox_]() mutable {
-    for (net::Envelope& envelope : envelopes) transport->Send(std::move(envelope));
+    if (!envelopes.empty()) transport->SendAll(envelopes);
     if (!appends.empty()) inbox->Push(Persisted{std::move(appends)});
     for (DurableCallback& callback : callbacks) std::move(callback)();
   };
@@ -112,7 +112,7 @@ bool RaftWorker::IsBehind(RegionId region_id, uint64_t times) const {
          sinks_.log_writer->queued_bytes() > times * env_.config->max_log_queue_bytes;
 }
 
-void RaftWorker::Handle(ProposeRequest& message) {
+void RaftWorker::Propose(ProposeRequest& message) {
   Peer* peer = Find(message.region_id);
   if (peer == nullptr) {
     std::move(message.proposal.callback)(sinks_.tenant->GroupNotFound(message.region_id));
@@ -260,6 +260,7 @@ void RaftWorker::Handle(PeerWork& message) {
 void RaftWorker::Handle(TickAll&) {
   env_.metrics->log_bytes.Set(static_cast<double>(env_.log_usage->bytes()));
   env_.pulses.Tick();
+  env_.withheld_bytes = 0;
   TickInTurn();
   // The gauge is the sum over all workers.
   const auto cached = static_cast<double>(entry_cache_.bytes());
@@ -271,7 +272,7 @@ void RaftWorker::Handle(TickAll&) {
 void RaftWorker::SendPulses() {
   for (const StoreId store : env_.pulses.Due()) {
     env_.metrics->pulses_sent.Increment();
-    sinks_.transport->Send(net::MakePulse(env_.config->store_id, store, env_.pulses.self()));
+    env_.round.messages.push_back(net::MakePulse(env_.config->store_id, store, env_.pulses.self()));
   }
 }
 

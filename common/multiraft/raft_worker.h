@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
@@ -19,6 +20,7 @@
 #include "common/multiraft/apply_worker.h"
 #include "common/multiraft/peer.h"
 #include "common/multiraft/peer_message.h"
+#include "common/multiraft/proposal_gatherer.h"
 #include "common/multiraft/worker_inbox.h"
 #include "common/raftlog/log_writer.h"
 
@@ -42,6 +44,7 @@ class RaftWorker final : public env::Stage {
 
   std::string_view name() const override { return name_; }
   bool RunOnce() override;
+  std::optional<env::Instant> next_deadline() const override { return gatherer_.deadline(); }
 
  private:
   struct StopRequest {
@@ -52,7 +55,7 @@ class RaftWorker final : public env::Stage {
     std::unique_ptr<Peer> peer;
   };
 
-  void Handle(ProposeRequest& message);
+  void Handle(ProposeRequest& message) { gatherer_.Add(std::move(message)); }
   void Handle(IndexRead& message);
   void Handle(Received& message);
   void Handle(Pulse& message);
@@ -77,13 +80,14 @@ class RaftWorker final : public env::Stage {
   Peer* Find(RegionId region_id, Incarnation incarnation) const;
   // True if the apply queue or the log write queue exceeds `times` its limit.
   bool IsBehind(RegionId region_id, uint64_t times) const;
+  void ProposeGathered();
+  void Propose(ProposeRequest& message);
   void ServePostponed();
   void FinishStop(RegionId region_id, StopRequest request);
   void TickInTurn();
   void SendPulses();
   void TruncateAllInTime();
   void ReportUnreachableStores();
-  void ObserveWait();
   void Flush();
   void SubmitLogWrite();
 
@@ -95,6 +99,7 @@ class RaftWorker final : public env::Stage {
   raftlog::ReadBudget read_budget_;
   PeerEnvironment env_;
   std::vector<PeerMessage> taken_;
+  ProposalGatherer gatherer_;
   absl::flat_hash_map<RegionId, std::unique_ptr<Peer>> peers_;
   // In the order in which they came: what is done for all is done in the same order in every run.
   std::vector<Peer*> in_order_;

@@ -9,7 +9,6 @@
 #define FLOTILLA_COMMON_MULTIRAFT_READ_QUEUE_H_
 
 #include <cstdint>
-#include <deque>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -72,8 +71,8 @@ class ReadQueue {
   std::vector<ReadRequest> waiting_;
   // Some of waiting_ were in a round that was lost: it is the second round for all that it takes.
   bool waiting_retried_ = false;
-  std::deque<Round> asked_;
-  std::deque<Indexed> indexed_;
+  std::vector<Round> asked_;
+  std::vector<Indexed> indexed_;
 };
 
 }  // namespace flotilla::multiraft

@@ -11,9 +11,14 @@
 // process. Like group heartbeats, pulses are sent only while the worker makes progress, not while
 // only a network thread is alive.
 //
+// A write needs no heartbeats either. With thousands of groups that are each written now and then,
+// they would cost more than the writes, so the group stays hibernated. Appends and their responses
+// say so, and a peer that gets one without that wakes.
+//
 // What wakes a peer (Peer::Wake):
-//  - whatever needs the group: proposals, reads, transfers, and any message but an answer that
-//    confirms the hibernation;
+//  - whatever needs the group: reads, transfers, changes of members, entries with effects, and any
+//    message but those of a write and an answer that confirms the hibernation;
+//  - many writes, or one that some member has not taken in time;
 //  - an election timeout without a pulse from a worker that it relies on: for a follower the
 //    leader's, for a leader each of its followers';
 //  - HostConfig::max_rest_ticks.
@@ -105,7 +110,7 @@ class RestKeeper {
   RestKeeper& operator=(const RestKeeper&) = delete;
 
   // --- On a leader that is awake ----------------------------------------------------------------
-  // Called for each proposal or read. After `forget_after` idle ticks a new period of use starts.
+  // Called for each read. After `forget_after` idle ticks a new period of use starts.
   void OnUse(uint32_t forget_after);
   // Idle ticks required before the group hibernates: as many as it was in use, within these bounds.
   // A group that is used rarely, or was elected and never used, then costs little more than that
@@ -148,7 +153,7 @@ class RestKeeper {
   uint64_t since_ = 0;
   uint64_t ends_at_ = 0;
   std::vector<Other> others_;
-  // The first and the last tick with proposals or reads.
+  // The first and the last tick with reads.
   struct Use {
     uint64_t first = 0;
     uint64_t last = 0;

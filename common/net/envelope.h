@@ -41,6 +41,8 @@ struct Envelope {
   // unknown.
   uint32_t lease_ms = 0;
   RestNote rest;
+  // On an append or its response: the sender stays hibernated.
+  bool stays_resting = false;
   raft::Message message;
 };
 

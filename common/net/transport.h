@@ -2,6 +2,9 @@
 #ifndef FLOTILLA_COMMON_NET_TRANSPORT_H_
 #define FLOTILLA_COMMON_NET_TRANSPORT_H_
 
+#include <utility>
+#include <vector>
+
 #include "absl/functional/any_invocable.h"
 #include "common/net/envelope.h"
 
@@ -13,6 +16,11 @@ class Transport {
   virtual ~Transport() = default;
   // Never blocks. What does not fit the queue to that store is dropped and reported.
   virtual void Send(Envelope envelope) = 0;
+  // Sends them in order, and empties the vector. Those to one store should travel together.
+  virtual void SendAll(std::vector<Envelope>& envelopes) {
+    for (Envelope& envelope : envelopes) Send(std::move(envelope));
+    envelopes.clear();
+  }
 };
 
 // Where a transport delivers what comes in. Thread-safe, never blocks; may drop.

@@ -3,8 +3,8 @@
 #define FLOTILLA_COMMON_RAFT_INFLIGHTS_H_
 
 #include <cstdint>
-#include <deque>
 
+#include "common/base/fifo.h"
 #include "common/base/ids.h"
 
 namespace flotilla::raft {
@@ -33,7 +33,7 @@ class Inflights {
   uint32_t max_messages_;
   uint64_t max_bytes_;
   uint64_t bytes_ = 0;
-  std::deque<Sent> messages_;
+  Fifo<Sent, 2> messages_;
 };
 
 }  // namespace flotilla::raft

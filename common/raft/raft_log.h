@@ -6,10 +6,10 @@
 #define FLOTILLA_COMMON_RAFT_RAFT_LOG_H_
 
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <vector>
 
+#include "common/base/fifo.h"
 #include "common/raft/log_reader.h"
 #include "common/raft/types.h"
 #include "common/raft/unstable_log.h"
@@ -94,7 +94,7 @@ class RaftLog {
   Index committed_;
   Index applying_;
   Index applied_;
-  std::deque<Batch> batches_;  // Handed out and not applied.
+  Fifo<Batch> batches_;  // Handed out and not applied.
   uint64_t unapplied_bytes_ = 0;
   bool apply_paused_ = false;
 };

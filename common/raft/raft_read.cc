@@ -99,7 +99,7 @@ void Raft::ExpireForwardedReads() {
   while (!follower->reads.empty() &&
          follower->reads.front().asked_at_tick + config_.election_timeout_ticks <= ticks_) {
     outbox_.dropped_reads.push_back(follower->reads.front().read_id);
-    follower->reads.pop_front();
+    follower->reads.erase(follower->reads.begin());
   }
 }
 

@@ -240,4 +240,14 @@ uint64_t RawNode::HeartbeatRound() const {
 
 uint64_t RawNode::QuorumHeartbeatRound() const { return raft_->QuorumHeartbeatRound(); }
 
+Index RawNode::LeastMatch() const {
+  const LeaderRole* leader = raft_->leader_role();
+  if (leader == nullptr) return Index();
+  Index least = last_index();
+  for (const auto& [peer, progress] : leader->tracker.all()) {
+    least = std::min(least, progress.match());
+  }
+  return least;
+}
+
 }  // namespace flotilla::raft

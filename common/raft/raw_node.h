@@ -225,6 +225,8 @@ class RawNode {
   // transfer was aborted: that message may still arrive. Expire a lease when starting one.
   uint64_t HeartbeatRound() const;
   uint64_t QuorumHeartbeatRound() const;
+  // On a leader: the last index that all members, learners included, have acknowledged. Else 0.
+  Index LeastMatch() const;
 
   // Replaces the randomized election timeout until it is redrawn (with the next change of role
   // or term). For scenario scripts.

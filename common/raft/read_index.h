@@ -4,9 +4,9 @@
 #define FLOTILLA_COMMON_RAFT_READ_INDEX_H_
 
 #include <cstdint>
-#include <deque>
 #include <vector>
 
+#include "common/base/fifo.h"
 #include "common/raft/types.h"
 
 namespace flotilla::raft {
@@ -40,7 +40,7 @@ class ReadIndexQueue {
 
  private:
   std::vector<PendingRead> postponed_;
-  std::deque<PendingRead> waiting_;
+  Fifo<PendingRead> waiting_;
 };
 
 }  // namespace flotilla::raft

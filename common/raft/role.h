@@ -4,10 +4,10 @@
 #define FLOTILLA_COMMON_RAFT_ROLE_H_
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "common/raft/read_index.h"
 #include "common/raft/tracker.h"
@@ -23,7 +23,7 @@ struct ForwardedRead {
 
 struct FollowerRole {
   PeerId leader;  // 0: unknown.
-  std::deque<ForwardedRead> reads;
+  std::vector<ForwardedRead> reads;
 };
 
 // Thesis 9.6: asks whether it could win. Its term and vote are those that it had before.

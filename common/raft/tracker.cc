@@ -28,7 +28,7 @@ Tracker::Tracker(const Config& config, const ConfState& conf, Index last_index)
   for (const std::vector<PeerId>* list : {&conf.voters, &conf.voters_outgoing, &conf.learners}) {
     for (PeerId peer : *list) {
       const Index match = peer == self_ ? last_index : Index(0);
-      progress_.try_emplace(peer, match, last_index + 1, Window());
+      Put(peer, match, last_index + 1);
     }
   }
   if (Progress* self = Self(); self != nullptr) {
@@ -38,27 +38,39 @@ Tracker::Tracker(const Config& config, const ConfState& conf, Index last_index)
 }
 
 void Tracker::ChangeTo(const MembershipChange& change, Index last_index) {
-  std::erase_if(progress_, [&change](const ProgressMap::value_type& item) {
+  std::erase_if(progress_, [&change](const Members::value_type& item) {
     return !IsMember(change.conf_state, item.first);
   });
   for (PeerId peer : change.added) {
-    progress_.erase(peer);
     // Start from the end of the log: one probe finds out where it really ends.
     const Index next = std::max(last_index, Index(1));
-    Progress& progress = progress_.try_emplace(peer, Index(0), next, Window()).first->second;
+    Progress& progress = Put(peer, Index(0), next);
     // A new member had no chance to respond yet: it must not count against the quorum.
     progress.MarkActive();
   }
 }
 
+Progress& Tracker::Put(PeerId peer, Index match, Index next) {
+  std::erase_if(progress_, [peer](const Members::value_type& item) { return item.first == peer; });
+  const auto after =
+      std::find_if(progress_.begin(), progress_.end(),
+                   [peer](const Members::value_type& item) { return item.first > peer; });
+  const Inflights window(max_inflight_messages_, max_inflight_bytes_);
+  return progress_.emplace(after, peer, Progress(match, next, window))->second;
+}
+
 Progress* Tracker::Find(PeerId peer) {
-  auto it = progress_.find(peer);
-  return it == progress_.end() ? nullptr : &it->second;
+  for (auto& [member, progress] : progress_) {
+    if (member == peer) return &progress;
+  }
+  return nullptr;
 }
 
 const Progress* Tracker::Find(PeerId peer) const {
-  auto it = progress_.find(peer);
-  return it == progress_.end() ? nullptr : &it->second;
+  for (const auto& [member, progress] : progress_) {
+    if (member == peer) return &progress;
+  }
+  return nullptr;
 }
 
 Index Tracker::QuorumMatch(const ConfState& conf) const {

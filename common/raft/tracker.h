@@ -3,7 +3,7 @@
 #define FLOTILLA_COMMON_RAFT_TRACKER_H_
 
 #include <cstdint>
-#include <map>
+#include <utility>
 #include <vector>
 
 #include "common/raft/membership.h"
@@ -14,7 +14,8 @@ namespace flotilla::raft {
 
 class Tracker {
  public:
-  using ProgressMap = std::map<PeerId, Progress>;  // Ordered: messages leave in order of ids.
+  // Ordered by id, as the messages leave.
+  using Members = std::vector<std::pair<PeerId, Progress>>;
 
   // A new leader's view: nothing is known of others; its own log is matched and replicating.
   Tracker(const Config& config, const ConfState& conf, Index last_index);
@@ -25,8 +26,8 @@ class Tracker {
   Progress* Find(PeerId peer);
   const Progress* Find(PeerId peer) const;
   Progress* Self() { return Find(self_); }
-  ProgressMap& all() { return progress_; }
-  const ProgressMap& all() const { return progress_; }
+  Members& all() { return progress_; }
+  const Members& all() const { return progress_; }
 
   // The largest index that a quorum has acknowledged.
   Index QuorumMatch(const ConfState& conf) const;
@@ -41,12 +42,13 @@ class Tracker {
   void MarkInactive();
 
  private:
-  Inflights Window() const { return {max_inflight_messages_, max_inflight_bytes_}; }
+  // Replaces what is known of the peer.
+  Progress& Put(PeerId peer, Index match, Index next);
 
   PeerId self_;
   uint32_t max_inflight_messages_;
   uint64_t max_inflight_bytes_;
-  ProgressMap progress_;
+  Members progress_;
 };
 
 }  // namespace flotilla::raft

@@ -1,7 +1,6 @@
 #include "common/raft/unstable_log.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "common/base/check.h"
@@ -39,11 +38,10 @@ void UnstableLog::Append(std::vector<Entry> entries) {
   } else {
     // A write under way may still make the dropped entries durable; the one that carries the new
     // entries comes after it and replaces them.
-    entries_.resize(from - offset_);
+    entries_.Truncate(from - offset_);
     in_progress_ = std::min(in_progress_, from);
   }
-  entries_.insert(entries_.end(), std::make_move_iterator(entries.begin()),
-                  std::make_move_iterator(entries.end()));
+  for (Entry& entry : entries) entries_.push_back(std::move(entry));
 }
 
 void UnstableLog::Restore(const Snapshot& snapshot) {
@@ -69,8 +67,7 @@ void UnstableLog::StableTo(EntryId id) {
   // Entries that were replaced since, or are known to be durable already, are irrelevant.
   if (id.index < offset_ || id.index >= end()) return;
   if (entries_[id.index - offset_].term != id.term) return;
-  const auto count = static_cast<ptrdiff_t>(id.index + 1 - offset_);
-  entries_.erase(entries_.begin(), entries_.begin() + count);
+  entries_.pop_front(id.index + 1 - offset_);
   offset_ = id.index + 1;
   in_progress_ = std::max(in_progress_, offset_);
 }

@@ -10,10 +10,10 @@
 #define FLOTILLA_COMMON_RAFT_UNSTABLE_LOG_H_
 
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <vector>
 
+#include "common/base/fifo.h"
 #include "common/raft/types.h"
 
 namespace flotilla::raft {
@@ -56,7 +56,7 @@ class UnstableLog {
 
   std::optional<Snapshot> snapshot_;
   bool snapshot_in_progress_ = false;
-  std::deque<Entry> entries_;  // entries_[i] stands at offset_ + i.
+  Fifo<Entry> entries_;  // entries_[i] stands at offset_ + i.
   Index offset_;
   // Invariant: offset_ <= in_progress_ <= end().
   Index in_progress_;

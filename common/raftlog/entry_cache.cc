@@ -18,20 +18,19 @@ void EntryCache::Append(RegionId region_id, const std::vector<raft::Entry>& entr
   if (entries.empty()) return;
   Group& group = groups_[region_id];
   std::optional<uint64_t> old_age;
-  if (!group.ages.empty()) old_age = group.ages.front();
+  if (!group.empty()) old_age = group.front().age;
 
   const Index first = entries.front().index;
-  while (!group.entries.empty() && group.entries.back().index >= first) PopBack(group);
-  if (!group.entries.empty() && group.entries.back().index + 1 != first) {
-    while (!group.entries.empty()) PopBack(group);
+  while (!group.empty() && group.back().entry.index >= first) PopBack(group);
+  if (!group.empty() && group.back().entry.index + 1 != first) {
+    while (!group.empty()) PopBack(group);
   }
   const uint64_t age = next_age_++;
   for (const raft::Entry& entry : entries) {
-    group.entries.push_back(entry);
-    group.ages.push_back(age);
+    group.push_back({entry, age});
     bytes_ += CostOf(entry);
   }
-  Reorder(region_id, old_age);
+  if (old_age != group.front().age) Reorder(region_id, old_age);
   while (bytes_ > capacity_bytes_) EvictOldest();
 }
 
@@ -39,8 +38,8 @@ void EntryCache::TruncateTo(RegionId region_id, Index index) {
   const auto it = groups_.find(region_id);
   if (it == groups_.end()) return;
   Group& group = it->second;
-  const uint64_t old_age = group.ages.front();
-  while (!group.entries.empty() && group.entries.front().index <= index) PopFront(group);
+  const uint64_t old_age = group.front().age;
+  while (!group.empty() && group.front().entry.index <= index) PopFront(group);
   Reorder(region_id, old_age);
 }
 
@@ -48,8 +47,8 @@ void EntryCache::Drop(RegionId region_id) {
   const auto it = groups_.find(region_id);
   if (it == groups_.end()) return;
   Group& group = it->second;
-  const uint64_t old_age = group.ages.front();
-  while (!group.entries.empty()) PopBack(group);
+  const uint64_t old_age = group.front().age;
+  while (!group.empty()) PopBack(group);
   Reorder(region_id, old_age);
 }
 
@@ -58,14 +57,14 @@ std::vector<raft::Entry> EntryCache::Entries(RegionId region_id, Index low, Inde
   std::vector<raft::Entry> found;
   const auto it = groups_.find(region_id);
   if (it == groups_.end()) return found;
-  const std::deque<raft::Entry>& entries = it->second.entries;
-  if (low < entries.front().index || low > entries.back().index) return found;
+  const Group& group = it->second;
+  if (low < group.front().entry.index || low > group.back().entry.index) return found;
 
   uint64_t bytes = 0;
-  const Index end = std::min(high, entries.back().index + 1);
+  const Index end = std::min(high, group.back().entry.index + 1);
   found.reserve(std::min<uint64_t>(end - low, 1024));
-  for (size_t i = low - entries.front().index; i < entries.size(); ++i) {
-    const raft::Entry& entry = entries[i];
+  for (size_t i = low - group.front().entry.index; i < group.size(); ++i) {
+    const raft::Entry& entry = group[i].entry;
     if (entry.index >= end) break;
     bytes += entry.data.size();
     if (!found.empty() && bytes > max_bytes) break;
@@ -83,39 +82,37 @@ std::optional<Term> EntryCache::TermAt(RegionId region_id, Index index) const {
 std::optional<Index> EntryCache::FirstIndex(RegionId region_id) const {
   const auto it = groups_.find(region_id);
   if (it == groups_.end()) return std::nullopt;
-  return it->second.entries.front().index;
+  return it->second.front().entry.index;
 }
 
 const raft::Entry* EntryCache::Find(RegionId region_id, Index index) const {
   const auto it = groups_.find(region_id);
   if (it == groups_.end()) return nullptr;
-  const std::deque<raft::Entry>& entries = it->second.entries;
-  if (index < entries.front().index || index > entries.back().index) return nullptr;
-  return &entries[index - entries.front().index];
+  const Group& group = it->second;
+  if (index < group.front().entry.index || index > group.back().entry.index) return nullptr;
+  return &group[index - group.front().entry.index].entry;
 }
 
 void EntryCache::PopFront(Group& group) {
-  bytes_ -= CostOf(group.entries.front());
-  group.entries.pop_front();
-  group.ages.pop_front();
+  bytes_ -= CostOf(group.front().entry);
+  group.pop_front();
 }
 
 void EntryCache::PopBack(Group& group) {
-  bytes_ -= CostOf(group.entries.back());
-  group.entries.pop_back();
-  group.ages.pop_back();
+  bytes_ -= CostOf(group.back().entry);
+  group.Truncate(group.size() - 1);
 }
 
 void EntryCache::Reorder(RegionId region_id, std::optional<uint64_t> old_age) {
   const auto it = groups_.find(region_id);
   CHECK(it != groups_.end()) << "region " << region_id;
-  const bool is_empty = it->second.entries.empty();
-  if (!is_empty && old_age == it->second.ages.front()) return;
+  const bool is_empty = it->second.empty();
+  if (!is_empty && old_age == it->second.front().age) return;
   if (old_age) by_age_.erase(*old_age);
   if (is_empty) {
     groups_.erase(it);
   } else {
-    by_age_.emplace(it->second.ages.front(), region_id);
+    by_age_.emplace(it->second.front().age, region_id);
   }
 }
 
@@ -123,7 +120,7 @@ void EntryCache::EvictOldest() {
   CHECK(!by_age_.empty()) << bytes_ << " bytes without an entry";
   const auto [age, region_id] = *by_age_.begin();
   Group& group = groups_.at(region_id);
-  while (!group.entries.empty() && group.ages.front() == age && bytes_ > capacity_bytes_) {
+  while (!group.empty() && group.front().age == age && bytes_ > capacity_bytes_) {
     PopFront(group);
   }
   Reorder(region_id, age);

@@ -6,12 +6,12 @@
 #define FLOTILLA_COMMON_RAFTLOG_ENTRY_CACHE_H_
 
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/container/flat_hash_map.h"
+#include "common/base/fifo.h"
 #include "common/raft/types.h"
 
 namespace flotilla::raftlog {
@@ -39,11 +39,11 @@ class EntryCache {
   uint64_t capacity_bytes() const { return capacity_bytes_; }
 
  private:
-  struct Group {
-    std::deque<raft::Entry> entries;
-    // Age of each entry: the number of the append that brought it. Parallel to `entries`.
-    std::deque<uint64_t> ages;
+  struct Cached {
+    raft::Entry entry;
+    uint64_t age = 0;  // The number of the append that brought it.
   };
+  using Group = Fifo<Cached>;
   using Groups = absl::flat_hash_map<RegionId, Group>;
 
   const raft::Entry* Find(RegionId region_id, Index index) const;

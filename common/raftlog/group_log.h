@@ -17,6 +17,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "common/base/fifo.h"
 #include "common/base/ids.h"
 #include "common/raft/log_reader.h"
 #include "common/raft/ready.h"
@@ -144,8 +145,8 @@ class GroupLog final : public raft::LogReader {
   raft::EntryId truncated_;
   raft::EntryId last_;
   uint64_t bytes_ = 0;
-  uint64_t accounted_ = 0;       // The footprint that usage_ knows.
-  std::deque<Pending> pending_;  // In the order of submission.
+  uint64_t accounted_ = 0;  // The footprint that usage_ knows.
+  Fifo<Pending> pending_;   // In the order of submission.
 };
 
 }  // namespace flotilla::raftlog

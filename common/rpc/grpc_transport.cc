@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/container/flat_hash_map.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/rpc/raft_codec.h"
+#include "common/rpc/raft_packing.h"
 #include "common/rpc/reconnecting_stream.h"
 #include "common/rpc/stream_queue.h"
 #include "flotilla/raft.pb.h"
@@ -65,16 +67,14 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
     stream_->Stop();
   }
 
-  void Send(net::Envelope envelope) {
+  void Push(net::Envelope&& envelope) {
     const size_t bytes = EnvelopeBytes(envelope);
-    if (!queue_.TryPush(std::move(envelope), bytes)) {
-      shared_->dropped.Increment();
-      // Once until the stream moves again: the reports must not become a flood of their own.
-      if (!full_reported_.exchange(true)) shared_->unreachable(to_);
-      return;
-    }
-    stream_->Wake();
+    if (queue_.TryPush(std::move(envelope), bytes)) return;
+    shared_->dropped.Increment();
+    // Once until the stream moves again: the reports must not become a flood of their own.
+    if (!full_reported_.exchange(true)) shared_->unreachable(to_);
   }
+  void Wake() { stream_->Wake(); }
 
   void Connect(ConnectDone done) override {
     shared_->resolver(to_, [self = shared_from_this(),
@@ -94,14 +94,20 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
     return std::make_unique<raft::v1::CheckedBatch>();
   }
   bool WantsStream() override { return queue_.size() > 0; }
-  void OnIncoming(Message* /*message*/) override { watch_.OnAcknowledged(Now()); }
+  void OnIncoming(Message* message) override {
+    reads_packed_ = static_cast<raft::v1::ExchangeResponse*>(message)->reads_packed();
+    watch_.OnAcknowledged(Now());
+  }
 
   bool FillNext(Message* message) override {
     raft::v1::EnvelopeBatch batch;
     const GrpcTransportOptions& options = shared_->options;
-    const size_t taken =
-        queue_.TakeUpTo(options.max_batch_messages, options.max_batch_bytes,
-                        [&batch](const net::Envelope& envelope) { AddToBatch(envelope, &batch); });
+    const auto add = [this, &batch](const net::Envelope& envelope) {
+      // The receiver takes the packed ones first, so none may follow one that is not.
+      const bool may_pack = reads_packed_ && batch.envelopes().empty();
+      if (!may_pack || !TryPack(envelope, batch.mutable_packed())) AddToBatch(envelope, &batch);
+    };
+    const size_t taken = queue_.TakeUpTo(options.max_batch_messages, options.max_batch_bytes, add);
     const env::Instant now = Now();
     if (taken == 0 && !watch_.ShouldAsk(now)) return false;
     full_reported_.store(false);
@@ -127,6 +133,8 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
       LOG_WARN("raft stream to store {} for {} broke: {}", to_, Name(lane_), status.ToString());
     }
     watch_.OnDown();
+    // The store may come back with an older release.
+    reads_packed_ = false;
     // What broke a stream may have spoiled its connection for the next one, such as the table that
     // headers are compressed with. One that could not connect waits before it tries again, and the
     // stream does so itself: both together would fail, and lose what is queued, when the store is
@@ -182,6 +190,7 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
   // them.
   std::shared_ptr<Channel> channel_;
   StallWatch watch_;
+  bool reads_packed_ = false;
   bool looking_ = false;
   bool closed_ = false;
 };
@@ -201,7 +210,28 @@ void GrpcTransport::Send(net::Envelope envelope) {
     shared_->dropped.Increment();
     return;
   }
-  link->Send(std::move(envelope));
+  link->Push(std::move(envelope));
+  link->Wake();
+}
+
+// A stream that is woken for the first message would send it alone.
+void GrpcTransport::SendAll(std::vector<net::Envelope>& envelopes) {
+  absl::flat_hash_map<std::pair<StoreId, Lane>, std::shared_ptr<Link>> used;
+  for (net::Envelope& envelope : envelopes) {
+    CHECK(envelope.to_store != shared_->options.store_id);
+    const Lane lane = LaneOf(envelope.message.body);
+    std::shared_ptr<Link>& link = used[{envelope.to_store, lane}];
+    if (link == nullptr) link = LinkTo(envelope.to_store, lane);
+    if (link == nullptr) {
+      shared_->dropped.Increment();
+    } else {
+      link->Push(std::move(envelope));
+    }
+  }
+  envelopes.clear();
+  for (const auto& [to, link] : used) {
+    if (link != nullptr) link->Wake();
+  }
 }
 
 // An append that overtakes the one before it is rejected, and so is what answers out of order

@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -58,6 +59,7 @@ class GrpcTransport final : public net::Transport {
 
   // A message to this store itself is a programmer error of the host.
   void Send(net::Envelope envelope) override;
+  void SendAll(std::vector<net::Envelope>& envelopes) override;
 
   // Closes the streams to all stores; later messages are dropped.
   void Stop();

@@ -163,6 +163,10 @@ absl::StatusOr<raft::AppendRequest> DecodeAppend(wire::AppendRequest* in) {
   append.prev = DecodeId(in->prev());
   append.commit = Index(in->commit());
   ASSIGN_OR_RETURN(append.entries, DecodeEntries(in->mutable_entries()));
+  return append;
+}
+
+absl::Status CheckEntries(const raft::AppendRequest& append) {
   raft::EntryId before = append.prev;
   for (const raft::Entry& entry : append.entries) {
     ++before.index;
@@ -177,7 +181,7 @@ absl::StatusOr<raft::AppendRequest> DecodeAppend(wire::AppendRequest* in) {
     }
     before.term = entry.term;
   }
-  return append;
+  return absl::OkStatus();
 }
 
 absl::StatusOr<raft::MessageBody> DecodeBody(wire::Message* in) {
@@ -268,6 +272,7 @@ absl::Status CheckMessage(const raft::Message& message) {
   }
   Term newest;
   if (const auto* append = std::get_if<raft::AppendRequest>(&message.body)) {
+    RETURN_IF_ERROR(CheckEntries(*append));
     newest = append->entries.empty() ? append->prev.term : append->entries.back().term;
   } else if (const auto* install = std::get_if<raft::InstallSnapshot>(&message.body)) {
     newest = install->snapshot.meta.term;
@@ -292,6 +297,7 @@ void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out) {
   }
   out->set_disk_full(envelope.disk_full);
   out->set_lease_ms(envelope.lease_ms);
+  out->set_stays_resting(envelope.stays_resting);
   if (envelope.rest.worker != 0) {
     out->mutable_rest()->set_worker(envelope.rest.worker);
     out->mutable_rest()->set_at(envelope.rest.at.value());
@@ -311,27 +317,33 @@ void AddToBatch(const net::Envelope& envelope, raft::v1::EnvelopeBatch* out) {
   }
 }
 
-absl::StatusOr<net::Envelope> DecodeEnvelope(raft::v1::Envelope* in, StoreId from, StoreId to) {
-  wire::Message* message = in->mutable_message();
-  if (in->region_id() == 0 || message->from() == 0 || message->to() == 0) {
+absl::Status CheckEnvelope(const net::Envelope& envelope) {
+  const raft::Message& message = envelope.message;
+  if (envelope.region_id == RegionId() || message.from == PeerId() || message.to == PeerId()) {
     return absl::InvalidArgumentError(
         fmt::format("envelope for region {} from peer {} to peer {}: none may be 0",
-                    in->region_id(), message->from(), message->to()));
+                    envelope.region_id, message.from, message.to));
   }
+  return CheckMessage(message);
+}
+
+absl::StatusOr<net::Envelope> DecodeEnvelope(raft::v1::Envelope* in, StoreId from, StoreId to) {
+  wire::Message* message = in->mutable_message();
   net::Envelope envelope;
   envelope.region_id = RegionId(in->region_id());
   envelope.from_store = from;
   envelope.to_store = to;
   envelope.epoch = {in->conf_ver(), in->version()};
-  envelope.context = Bytes(std::move(*in->mutable_context()));
+  if (!in->context().empty()) envelope.context = Bytes(std::move(*in->mutable_context()));
   envelope.disk_full = in->disk_full();
   envelope.lease_ms = in->lease_ms();
+  envelope.stays_resting = in->stays_resting();
   envelope.rest = {in->rest().worker(), Index(in->rest().at())};
   envelope.message.from = PeerId(message->from());
   envelope.message.to = PeerId(message->to());
   envelope.message.term = Term(message->term());
   ASSIGN_OR_RETURN(envelope.message.body, DecodeBody(message));
-  RETURN_IF_ERROR(CheckMessage(envelope.message));
+  RETURN_IF_ERROR(CheckEnvelope(envelope));
   return envelope;
 }
 

@@ -31,6 +31,8 @@ void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out);
 // A pulse or any other envelope, as a part of `out`.
 void AddToBatch(const net::Envelope& envelope, raft::v1::EnvelopeBatch* out);
 
+// InvalidArgument if no peer can have sent it.
+absl::Status CheckEnvelope(const net::Envelope& envelope);
 // InvalidArgument when malformed. Moves payloads out of `in`.
 absl::StatusOr<net::Envelope> DecodeEnvelope(raft::v1::Envelope* in, StoreId from, StoreId to);
 

@@ -7,6 +7,7 @@
 #include "common/base/bytes.h"
 #include "common/base/log.h"
 #include "common/rpc/raft_codec.h"
+#include "common/rpc/raft_packing.h"
 #include "flotilla/raft.pb.h"
 
 namespace flotilla::rpc {
@@ -33,7 +34,8 @@ class Exchange final
     LOG_WARN("raft stream from {} is refused: {}", control_->peer(), status.ToString());
     control_->Close(status);
   }
-  bool Fill(raft::v1::ExchangeResponse* /*response*/) override {
+  bool Fill(raft::v1::ExchangeResponse* response) override {
+    response->set_reads_packed(owes_answer_);
     return std::exchange(owes_answer_, false);
   }
 
@@ -46,10 +48,11 @@ class Exchange final
 }  // namespace
 
 RaftReceiver::RaftReceiver(StoreId store_id, ClusterId cluster_id, net::MessageHandler handler,
-                           metrics::Registry* registry)
+                           metrics::Registry* registry, env::WakeGate* gate)
     : store_id_(store_id),
       cluster_id_(cluster_id),
       handler_(std::move(handler)),
+      gate_(gate),
       received_(
           registry->AddCounter("flotilla_raft_messages_received_total", "Raft messages received")),
       malformed_(registry->AddCounter("flotilla_raft_messages_malformed_total",
@@ -83,20 +86,30 @@ absl::Status RaftReceiver::Deliver(const raft::v1::CheckedBatch& sealed) const {
     return absl::FailedPreconditionError(ToAbsl(fmt::format(
         "the batch is from cluster {}, this is cluster {}", batch.cluster_id(), cluster_id_)));
   }
+  DeliverMessages(batch);
+  return absl::OkStatus();
+}
+
+void RaftReceiver::DeliverMessages(raft::v1::EnvelopeBatch& batch) const {
   const StoreId from(batch.from_store());
-  received_.Increment(batch.envelopes_size() + batch.pulses_size());
+  const auto drop = [&](const absl::Status& malformed) {
+    malformed_.Increment();
+    LOG_WARN("raft message from store {} is dropped: {}", from, malformed.ToString());
+  };
+  int count = batch.envelopes_size() + batch.pulses_size();
+  const env::WakeGate::Hold hold(gate_);
   for (const uint64_t worker : batch.pulses()) handler_(net::MakePulse(from, store_id_, worker));
+  const absl::Status unpacked =
+      Unpack(batch.packed(), from, store_id_, [&](net::Envelope&& envelope) {
+        ++count;
+        handler_(std::move(envelope));
+      });
+  if (!unpacked.ok()) drop(unpacked);
   for (raft::v1::Envelope& wire : *batch.mutable_envelopes()) {
     absl::StatusOr<net::Envelope> envelope = DecodeEnvelope(&wire, from, store_id_);
-    if (!envelope.ok()) {
-      malformed_.Increment();
-      LOG_WARN("raft message from store {} is dropped: {}", batch.from_store(),
-               envelope.status().ToString());
-      continue;
-    }
-    handler_(*std::move(envelope));
+    envelope.ok() ? handler_(*std::move(envelope)) : drop(envelope.status());
   }
-  return absl::OkStatus();
+  received_.Increment(count);
 }
 
 }  // namespace flotilla::rpc

@@ -6,13 +6,15 @@
 #define FLOTILLA_COMMON_RPC_RAFT_RECEIVER_H_
 
 #include "absl/status/status.h"
+#include "common/env/wake_gate.h"
 #include "common/metrics/registry.h"
 #include "common/net/transport.h"
 #include "common/rpc/stream.h"
 
 namespace flotilla::raft::v1 {
 class CheckedBatch;
-}
+class EnvelopeBatch;
+}  // namespace flotilla::raft::v1
 
 namespace flotilla::rpc {
 
@@ -20,9 +22,10 @@ class RaftReceiver {
  public:
   // A batch for another store than `store_id`, or from another cluster (unless either side does not
   // know its cluster's id yet, 0), ends its stream with FailedPrecondition and is not delivered;
-  // one that was damaged on its way ends it with DataLoss.
+  // one that was damaged on its way ends it with DataLoss. `gate`, if any, is held while a batch is
+  // delivered.
   RaftReceiver(StoreId store_id, ClusterId cluster_id, net::MessageHandler handler,
-               metrics::Registry* registry);
+               metrics::Registry* registry, env::WakeGate* gate = nullptr);
 
   // The receiver must outlive the server.
   StreamAcceptor acceptor();
@@ -31,9 +34,12 @@ class RaftReceiver {
   absl::Status Deliver(const raft::v1::CheckedBatch& sealed) const;
 
  private:
+  void DeliverMessages(raft::v1::EnvelopeBatch& batch) const;
+
   const StoreId store_id_;
   const ClusterId cluster_id_;
   const net::MessageHandler handler_;
+  env::WakeGate* const gate_;
   metrics::Counter& received_;
   metrics::Counter& malformed_;
   metrics::Counter& damaged_;

@@ -63,6 +63,7 @@ void ServerStream::OnRead(bool ok) {
     handler_->OnIncoming(incoming_.get());
     incoming_->Clear();
     if (!progress_.broken) {
+      if (handler_->HasFullMessage()) MaybeWrite();
       MaybeRead();
       PumpBeforeWaiting();
       return;

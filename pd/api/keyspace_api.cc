@@ -221,6 +221,8 @@ void KeyspaceApi::Sync(const registry::v1::SyncRequest& request,
   state->cluster.OnPurged(StoreId(request.store_id()), request.purged_version());
   state->cluster.OnSafeTs(StoreId(request.store_id()), request.safe_ts());
   state->hot_keys.OnReport(request);
+  state->spare_cpu.OnReport(StoreId(request.store_id()), !request.lacks_cpu());
+  response->set_others_lack_cpu(!state->spare_cpu.AnyBesides(StoreId(request.store_id())));
   if (state->version.load() >= kRelease0_2) {
     state->gc.OnReport(StoreId(request.store_id()), request.gc());
     const meta::v1::GcState points = MustRead(store_->reader().Gc());

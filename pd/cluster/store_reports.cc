@@ -38,4 +38,21 @@ std::vector<registry::v1::HotKey> HotKeys::Get() const {
   return keys;
 }
 
+void SpareCpu::OnReport(StoreId store, bool has_spare) {
+  MutexLock lock(mutex_);
+  if (has_spare) {
+    reports_[store] = clock_->Now();
+  } else {
+    reports_.erase(store);
+  }
+}
+
+bool SpareCpu::AnyBesides(StoreId store) const {
+  const env::Instant now = clock_->Now();
+  MutexLock lock(mutex_);
+  return std::any_of(reports_.begin(), reports_.end(), [&](const auto& report) {
+    return report.first != store && now - report.second < kForgetAfter;
+  });
+}
+
 }  // namespace flotilla::pd

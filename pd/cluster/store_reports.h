@@ -44,6 +44,24 @@ class HotKeys {
   absl::btree_map<StoreId, Report> reports_ ABSL_GUARDED_BY(mutex_);  // Those with keys.
 };
 
+// Which stores could take over load from others.
+class SpareCpu {
+ public:
+  // Two intervals between reports.
+  static constexpr env::Duration kForgetAfter = std::chrono::seconds(10);
+
+  explicit SpareCpu(const env::Clock* clock) : clock_(clock) {}
+
+  void OnReport(StoreId store, bool has_spare);
+  bool AnyBesides(StoreId store) const;
+
+ private:
+  const env::Clock* const clock_;
+  mutable Mutex mutex_;
+  // The stores that have some, and when they last said so.
+  absl::btree_map<StoreId, env::Instant> reports_ ABSL_GUARDED_BY(mutex_);
+};
+
 // When the replicas of each region were last compared, and the result, as reported to this
 // leadership. That replicas differ is in the replicated state as well.
 class CheckLog {

@@ -33,6 +33,7 @@ struct LeaderState {
       : term(its_term),
         cluster(clock, schedule.store_down_after),
         hot_keys(clock),
+        spare_cpu(clock),
         gc(clock),
         gc_readers(clock),
         timestamps(clock),
@@ -55,6 +56,7 @@ struct LeaderState {
   std::atomic<Release> version{kRelease0_1};
   Cluster cluster;
   HotKeys hot_keys;
+  SpareCpu spare_cpu;
   GcRounds gc;
   GcReaders gc_readers;
   TimestampHistory timestamps;

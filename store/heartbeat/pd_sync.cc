@@ -91,6 +91,7 @@ void PdSync::Ask(uint64_t refused_version) {
   if (deps_.hot_keys) {
     for (registry::v1::HotKey& key : deps_.hot_keys()) *request.add_hot_keys() = std::move(key);
   }
+  if (deps_.lacks_cpu) request.set_lacks_cpu(deps_.lacks_cpu());
   if (deps_.safe_ts) {
     uint64_t least = UINT64_MAX;
     for (const RegionViewPtr& view : deps_.index->All()) {
@@ -139,6 +140,7 @@ bool PdSync::TakeAnswer() {
   if (deps_.on_gc_orders && deps_.on_gc_orders(answer->gc())) {
     next_question_ = std::min(next_question_, deps_.clock->Now() + kBusyInterval);
   }
+  if (deps_.on_others_lack_cpu) deps_.on_others_lack_cpu(answer->others_lack_cpu());
   if (deps_.on_options) deps_.on_options({answer->options().begin(), answer->options().end()});
   return true;
 }

@@ -55,6 +55,9 @@ class PdSync final : public env::Stage {
     OnOptions on_options = nullptr;
     // May be empty.
     std::function<std::vector<registry::v1::HotKey>()> hot_keys = nullptr;
+    // Both or neither; see CpuWatch.
+    std::function<bool()> lacks_cpu = nullptr;
+    std::function<void(bool)> on_others_lack_cpu = nullptr;
     // Both or neither. If the second returns true, the next report is sent sooner.
     std::function<gc::v1::Report()> gc_report = nullptr;
     std::function<bool(const gc::v1::Orders&)> on_gc_orders = nullptr;

@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
+#include <memory>
 
 #include "absl/strings/str_cat.h"
 #include "common/errors/region_error.h"
@@ -95,6 +97,26 @@ absl::StatusOr<ReadPermit> LocalReader::PermitNow(const kvrpcpb::Context& contex
     return RegionChanged(**view);
   }
   return ReadPermit{*std::move(view), generation};
+}
+
+void LocalReader::CatchUp(const std::vector<KeyRange>& ranges, env::Instant deadline,
+                          absl::AnyInvocable<void() &&> done) {
+  struct Join {
+    std::atomic<size_t> left{1};
+    absl::AnyInvocable<void() &&> done;
+  };
+  const auto join = std::make_shared<Join>();
+  join->done = std::move(done);
+  const auto finish_one = [join](const absl::Status&) {
+    if (--join->left == 0) std::move(join->done)();
+  };
+  for (const KeyRange& range : ranges) {
+    for (const RegionViewPtr& view : index_->Overlapping(range)) {
+      ++join->left;
+      replicator_->Read(view->region.id(), {deadline, view->region.version(), finish_one});
+    }
+  }
+  finish_one(absl::OkStatus());
 }
 
 void LocalReader::AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, ServeLater serve) {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -73,6 +74,10 @@ class LocalReader {
   }
   // For the data as they are, however old.
   absl::StatusOr<ReadPermit> PermitNow(const kvrpcpb::Context& context) const;
+  // Calls `done` once the replicas here that overlap `ranges` have applied all acknowledged writes,
+  // or have found that they cannot, or `deadline` has passed. It must not block.
+  void CatchUp(const std::vector<KeyRange>& ranges, env::Instant deadline,
+               absl::AnyInvocable<void() &&> done);
 
  private:
   using ServeLater = absl::AnyInvocable<void(absl::StatusOr<ReadPermit>) &&>;

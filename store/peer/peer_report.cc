@@ -31,7 +31,7 @@ bool FollowerWatch::Update(const raft::NodeStatus& status, env::Instant now) {
       pending.insert(peer);
     }
   }
-  std::erase_if(heard_, [&](const auto& entry) { return !status.progress.contains(entry.first); });
+  absl::erase_if(heard_, [&](const auto& entry) { return !status.progress.contains(entry.first); });
   const bool changed = pending != pending_ || down != down_;
   pending_ = std::move(pending);
   down_ = std::move(down);

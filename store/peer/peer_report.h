@@ -2,9 +2,9 @@
 #ifndef FLOTILLA_STORE_PEER_PEER_REPORT_H_
 #define FLOTILLA_STORE_PEER_PEER_REPORT_H_
 
-#include <map>
 #include <set>
 
+#include "absl/container/btree_map.h"
 #include "common/env/clock.h"
 #include "common/raft/raw_node.h"
 #include "store/region/region_index.h"
@@ -40,11 +40,11 @@ class FollowerWatch {
 
   const std::set<PeerId>& pending() const { return pending_; }
   // When each follower last responded, or was first checked.
-  const std::map<PeerId, env::Instant>& heard() const { return heard_; }
+  const absl::btree_map<PeerId, env::Instant>& heard() const { return heard_; }
   bool IsDown(PeerId peer, env::Instant now) const;
 
  private:
-  std::map<PeerId, env::Instant> heard_;
+  absl::btree_map<PeerId, env::Instant> heard_;
   std::set<PeerId> pending_;
   std::set<PeerId> down_;
 };

@@ -131,7 +131,7 @@ bool RegionPeer::AcceptMessage(const net::Envelope& envelope) {
     }
     return false;
   }
-  if (view_ != nullptr && view_->region.FindPeer(message.from) == nullptr) {
+  if (view_ != nullptr && view_->region.StoreOf(message.from) == StoreId()) {
     if (envelope.epoch.conf_ver < conf_ver()) {
       // A peer that was removed without notice.
       TellRemoved(envelope.from_store, message.from);
@@ -151,13 +151,11 @@ bool RegionPeer::AcceptMessage(const net::Envelope& envelope) {
 
 bool RegionPeer::AddressMessage(net::Envelope& envelope) {
   const PeerId to = envelope.message.to;
-  const metapb::Peer* peer = view_ == nullptr ? nullptr : view_->region.FindPeer(to);
-  if (peer != nullptr) {
-    envelope.to_store = StoreId(peer->store_id());
-  } else if (const auto it = learnt_stores_.find(to); it != learnt_stores_.end()) {
-    envelope.to_store = it->second;
-  } else {
-    return false;
+  envelope.to_store = view_ == nullptr ? StoreId() : view_->region.StoreOf(to);
+  if (envelope.to_store == StoreId()) {
+    const auto learnt = learnt_stores_.find(to);
+    if (learnt == learnt_stores_.end()) return false;
+    envelope.to_store = learnt->second;
   }
   envelope.disk_full = env_.room->IsFull();
   envelope.epoch.conf_ver = told_conf_ver_;
@@ -248,7 +246,7 @@ void RegionPeer::OnApplied(std::unique_ptr<multiraft::AppliedEffect> effect) {
     snapshots_.RaiseFloor(handle_->node().commit());
     env_.manager->OnSplitApplied(*split, *before, leads());
     if (leads()) {
-      // Followers learn of a commit with the next entry: the children wait for them.
+      // The children wait until the followers know of the commit. This entry tells them again.
       multiraft::Proposal nothing;
       nothing.command = WriteCommand(view_->region.version(), 0).Take();
       nothing.epoch_version = view_->region.version();

@@ -9,9 +9,13 @@
 namespace flotilla::store {
 
 Region::Region(metapb::Region meta, MergeState merge)
-    : meta_(std::move(meta)),
+    : id_(meta.id()),
+      epoch_(EpochOf(meta)),
+      meta_(std::move(meta)),
       merge_(std::move(merge)),
-      range_{meta_.start_key(), meta_.end_key()} {}
+      range_{meta_.start_key(), meta_.end_key()} {
+  for (const auto& peer : meta_.peers()) stores_.emplace_back(peer.id(), peer.store_id());
+}
 
 uint64_t Region::served_version() const { return merge_.IsSource() ? kNoVersion : version(); }
 
@@ -20,6 +24,13 @@ const metapb::Peer* Region::FindPeer(PeerId peer) const {
     if (candidate.id() == peer.value()) return &candidate;
   }
   return nullptr;
+}
+
+StoreId Region::StoreOf(PeerId peer) const {
+  for (const auto& [member, store] : stores_) {
+    if (member == peer) return store;
+  }
+  return StoreId();
 }
 
 const metapb::Peer* Region::FindPeerOn(StoreId store) const {
@@ -66,7 +77,7 @@ raft::ConfState Region::conf_state() const {
 }
 
 absl::Status Region::CheckVersion(uint64_t version) const {
-  if (version == meta_.region_epoch().version()) [[likely]]
+  if (version == epoch_.version) [[likely]]
     return absl::OkStatus();
   return errors::EpochNotMatch(
       absl::StrCat("region ", meta_.id(), " is at version ", meta_.region_epoch().version(),

@@ -7,6 +7,7 @@
 
 #include <string_view>
 
+#include "absl/container/inlined_vector.h"
 #include "absl/status/status.h"
 #include "common/base/ids.h"
 #include "common/base/key_range.h"
@@ -55,12 +56,12 @@ class Region {
 
   explicit Region(metapb::Region meta, MergeState merge = {});
 
-  RegionId id() const { return RegionId(meta_.id()); }
+  RegionId id() const { return id_; }
   const metapb::Region& meta() const { return meta_; }
   // Of engine keys (format/key_codec.h): the data's range in every column family.
   const KeyRange& range() const { return range_; }
-  net::Epoch epoch() const { return EpochOf(meta_); }
-  uint64_t version() const { return meta_.region_epoch().version(); }
+  net::Epoch epoch() const { return epoch_; }
+  uint64_t version() const { return epoch_.version; }
   const MergeState& merge() const { return merge_; }
   bool MergesInto(RegionId target) const {
     return merge_.IsSource() && merge_.other_id() == target;
@@ -76,6 +77,8 @@ class Region {
 
   // Null when there is none.
   const metapb::Peer* FindPeer(PeerId peer) const;
+  // 0: the peer is no member.
+  StoreId StoreOf(PeerId peer) const;
   const metapb::Peer* FindPeerOn(StoreId store) const;
   // In a joint configuration: a change of several members is under way.
   bool InJointState() const;
@@ -105,6 +108,10 @@ class Region {
  private:
   absl::Status KeyOutside(std::string_view engine_key) const;
 
+  // Copies of what each message needs from meta_, whose parts lie apart in memory.
+  RegionId id_;
+  net::Epoch epoch_;
+  absl::InlinedVector<std::pair<PeerId, StoreId>, 3> stores_;
   metapb::Region meta_;
   MergeState merge_;
   KeyRange range_;

@@ -28,6 +28,8 @@ using tikvpb::BatchCommandsResponse;
 // What goes into one message.
 constexpr size_t kMaxAnswers = 1024;
 constexpr size_t kMaxAnswerBytes = 1 << 20;
+// So many answers are worth a message of their own.
+constexpr size_t kEnoughAnswers = 64;
 // Clients pack whatever they have into one message, and to send a large one again costs more than
 // to keep it: it is handled in pieces of this size, as there is room for them, instead of being
 // refused.
@@ -55,6 +57,10 @@ class BatchCommands final
 
   void OnMessage(BatchCommandsFrame* message) override;
   bool Fill(BatchCommandsResponse* message) override;
+  bool HasFullMessage() override {
+    MutexLock lock(mutex_);
+    return answers_.size() >= kEnoughAnswers;
+  }
   bool ReadyToRead() override {
     return large_ == nullptr && outstanding_.load() < in_flight_->of_a_stream().requests &&
            outstanding_bytes_.load() < in_flight_->of_a_stream().bytes;

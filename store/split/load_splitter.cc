@@ -120,12 +120,17 @@ bool LoadLimits::IsHot(const RegionLoad& load) const {
 
 LoadSplitter::LoadSplitter(RegionSplitter* splitter, const KeyGroups* groups,
                            const env::Clock* clock, const LoadLimits& limits,
-                           metrics::Registry* metrics)
+                           metrics::Registry* metrics, CpuProbe probe)
     : splitter_(splitter),
       groups_(groups),
       clock_(clock),
+      cpu_(std::move(probe), clock),
       splits_(
           metrics->AddCounter("flotilla_store_load_splits_total", "Region splits caused by load")),
+      useless_splits_(metrics->AddCounter(
+          "flotilla_store_load_splits_skipped_total",
+          "Times that a hot region was not split, because this store had enough CPU or no other "
+          "store had any to spare")),
       hot_key_count_(metrics->AddGauge("flotilla_store_hot_keys",
                                        "Hot keys: single keys with most of the load of a hot "
                                        "region led by this store, which no split can relieve")),
@@ -165,6 +170,7 @@ void LoadSplitter::OnHot(const RegionViewPtr& view, const RegionLoad& load,
     hot_key_count_.Set(static_cast<double>(hot_keys_.size()));
   }
   if (found.split_key.empty()) return;
+  if (limits().busy_cpu > 0 && !cpu_.SplitHelps()) return useless_splits_.Increment();
   LOG_INFO(
       "region {}: hot, splitting it by load: {:.0f} requests and {:.0f} bytes per second, scans "
       "use {:.0f} % of a core",

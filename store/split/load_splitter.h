@@ -19,6 +19,7 @@
 #include "flotilla/store_registry.pb.h"
 #include "store/region/load_samples.h"
 #include "store/region/region_index.h"
+#include "store/split/cpu_watch.h"
 #include "store/split/key_groups.h"
 #include "store/split/region_splitter.h"
 
@@ -68,6 +69,8 @@ struct LoadLimits {
   double requests = 0;
   double bytes = 0;
   double scan_cpu = 0;
+  // See CpuWatch::LacksCpu. 0: hot regions are split whether or not that helps.
+  double busy_cpu = 0;
 
   bool IsHot(const RegionLoad& load) const;
 };
@@ -81,10 +84,11 @@ class LoadSplitter {
 
   // All must outlive the splitter.
   LoadSplitter(RegionSplitter* splitter, const KeyGroups* groups, const env::Clock* clock,
-               const LoadLimits& limits, metrics::Registry* metrics);
+               const LoadLimits& limits, metrics::Registry* metrics, CpuProbe probe = nullptr);
 
   void SetLimits(const LoadLimits& limits);
   LoadLimits limits() const;
+  CpuWatch& cpu() { return cpu_; }
 
   // The region has been hot all the time while the samples were taken.
   void OnHot(const RegionViewPtr& view, const RegionLoad& load, std::vector<LoadSample> samples);
@@ -100,7 +104,9 @@ class LoadSplitter {
   RegionSplitter* const splitter_;
   const KeyGroups* const groups_;
   const env::Clock* const clock_;
+  CpuWatch cpu_;
   metrics::Counter& splits_;
+  metrics::Counter& useless_splits_;
   metrics::Gauge& hot_key_count_;
   mutable Mutex mutex_;
   LoadLimits limits_ ABSL_GUARDED_BY(mutex_);

@@ -18,8 +18,16 @@ TEST(HotRegionTest, TheLoadOfAHotRegionIsSpread) {
   ASSERT_TRUE(cluster.AwaitHealthy(seconds(60)));
   // Large values at a third of what such a machine can do, and a limit far below.
   cluster.RunJson({"config", "set", "store.split.hot-bytes=2MiB"});
-  cluster.RunJson({"bench", "--workload", "read", "--keys", "100", "--value-size", "64KiB",
-                   "--rate", "200", "--duration", "20s"});
+  const auto read = [&cluster](const std::string& duration) {
+    cluster.RunJson({"bench", "--workload", "read", "--keys", "100", "--value-size", "64KiB",
+                     "--rate", "200", "--duration", duration});
+  };
+  // No thread needs a whole core for that, so a split would gain nothing.
+  cluster.RunJson({"config", "set", "store.split.busy-cpu=100"});
+  read("17s");
+  EXPECT_EQ(cluster.RunJson({"region", "list"}).at("regions").size(), 1u);
+  cluster.RunJson({"config", "set", "store.split.busy-cpu=0"});
+  read("20s");
   const auto leaders = [&cluster] {
     std::set<int64_t> stores;
     const cli::Json list = cluster.RunJson({"region", "list"});

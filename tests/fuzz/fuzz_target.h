@@ -20,6 +20,7 @@ class FuzzTarget {
 };
 
 std::unique_ptr<FuzzTarget> MakeRaftMessageTarget();
+std::unique_ptr<FuzzTarget> MakeRaftPackingTarget();
 std::unique_ptr<FuzzTarget> MakeRaftNodeTarget();
 std::unique_ptr<FuzzTarget> MakeLogRecordTarget();
 std::unique_ptr<FuzzTarget> MakeEngineFileTarget();
@@ -44,6 +45,7 @@ struct NamedTarget {
 // The name is that of the corpus' directory and of the source, NAME_fuzz.cc.
 inline constexpr NamedTarget kTargets[] = {
     {"raft_message", MakeRaftMessageTarget},
+    {"raft_packing", MakeRaftPackingTarget},
     {"raft_node", MakeRaftNodeTarget},
     {"log_record", MakeLogRecordTarget},
     {"engine_file", MakeEngineFileTarget},

@@ -266,6 +266,11 @@ void DrawNinthEdition(env::Random random, Profile profile, Plan& plan) {
   if (profile == Profile::kTransactions) ConcentrateOnTransactions(random, plan);
 }
 
+void DrawTenthEdition(env::Random random, multiraft::HostConfig& host) {
+  host.gather_from = OneOf<size_t>(random, {16, 2});
+  host.max_withheld_bytes = OneOf<uint64_t>(random, {256 << 10, 300, 0});
+}
+
 }  // namespace
 
 absl::StatusOr<Profile> ProfileOf(std::string_view name) {
@@ -290,6 +295,7 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   // Of its own: regions of moments are small, and were joined and split for ever.
   if (edition >= 8) FitMergesToSplits(plan);
   if (edition >= 9) DrawNinthEdition(env::Random(seed).Fork("plan 9"), profile, plan);
+  if (edition >= 10) DrawTenthEdition(env::Random(seed).Fork("plan 10"), plan.store.core.host);
   return plan;
 }
 
@@ -323,12 +329,13 @@ std::string Plan::Describe() const {
   text += fmt::format(
       "raft: {} + {} workers, tick {} ms, appends {} x {} bytes, merged {}, logs of {} entries "
       "less "
-      "{} every {} ms, cache {}, reads {}, log queue {}, received {}; rest after {} ticks for {}\n",
+      "{} every {} ms, cache {}, reads {}, log queue {}, received {}; rest after {} ticks for {}; "
+      "gathered from {}, withheld {}\n",
       host.raft_workers, host.apply_workers, ms(host.tick_interval), host.max_inflight_messages,
       host.max_append_bytes, host.max_merged_bytes, host.max_log_entries,
       host.min_truncated_entries, ms(host.truncate_interval), host.entry_cache_bytes,
       host.max_round_read_bytes, host.max_log_queue_bytes, host.max_received_bytes,
-      host.rest_after_ticks, host.max_rest_ticks);
+      host.rest_after_ticks, host.max_rest_ticks, host.gather_from, host.max_withheld_bytes);
   text += fmt::format(
       "clients: {}, {} ms a request, {} ms in all, batches of {}, pages of {}, {:.2f} of reads to "
       "any replica\n",

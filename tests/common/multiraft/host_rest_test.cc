@@ -3,7 +3,9 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 
 #include "common/multiraft/host.h"
@@ -66,6 +68,9 @@ class HostRestTest : public ::testing::Test {
     EXPECT_TRUE(cluster_->Put(region, KeyOf(region), ValueOf(region, 2)));
     return cluster_->world().now() - start;
   }
+  std::optional<std::string> ValueOn(int store) {
+    return cluster_->store(store).Storage(RegionId(1)).Get(KeyOf(1));
+  }
   bool HasLease(int store, int region) {
     return cluster_->store(store).Lease(RegionId(region))->ValidAt(cluster_->process(store).Now());
   }
@@ -102,6 +107,71 @@ TEST_F(HostRestTest, TheFirstWriteAndTheFirstReadDoNotWait) {
   EXPECT_LT(cluster_->world().now() - start, milliseconds(20));
   EXPECT_TRUE(AwaitRest()) << "they come to rest again";
   EXPECT_THAT(cluster_->history().violations(), IsEmpty());
+}
+
+TEST_F(HostRestTest, RareWritesCostNoHeartbeatsAndReachAllMembers) {
+  Start(10);
+  int messages = 0;
+  cluster_->network().SetFilter([&](const net::Envelope& envelope) {
+    if (!net::IsPulse(envelope)) ++messages;
+    return true;
+  });
+  for (int version = 2; version <= 21; ++version) {
+    ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, version)));
+    cluster_->world().RunFor(milliseconds(500));
+    ASSERT_TRUE(Rests(1) && Rests(2) && Rests(3)) << version;
+  }
+  cluster_->world().RunFor(seconds(1));
+  for (int store = 1; store <= 3; ++store) EXPECT_EQ(ValueOn(store), ValueOf(1, 21));
+  cluster_->world().RunFor(seconds(10));
+  cluster_->network().SetFilter(nullptr);
+  EXPECT_EQ(messages, (20 + 1) * 4) << "two appends and two responses each, and for the commit";
+}
+
+TEST_F(HostRestTest, ManyWritesWakeAGroup) {
+  Start(11);
+  for (int version = 2; version <= 50; ++version) {
+    ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, version)));
+    if (version % 10 == 0) cluster_->world().RunFor(milliseconds(100));
+  }
+  EXPECT_FALSE(Rests(1) || Rests(2) || Rests(3));
+}
+
+// The messages to a follower are the entry and, later, the commit index.
+TEST_F(HostRestTest, WhatIsLostOfAWriteAtRestIsMadeUpFor) {
+  for (const int lost : {1, 2}) {
+    Start(12);
+    const int follower = cluster_->LeaderOf(1) % 3 + 1;
+    int sent = 0;
+    cluster_->network().SetFilter([&](const net::Envelope& envelope) {
+      return net::IsPulse(envelope) || envelope.to_store != StoreId(follower) || ++sent != lost;
+    });
+    ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, 2)));
+    cluster_->world().RunFor(seconds(lost == 1 ? 1 : 3));
+    EXPECT_EQ(ValueOn(follower), ValueOf(1, 2)) << lost;
+    cluster_->network().SetFilter(nullptr);
+    EXPECT_TRUE(AwaitRest());
+  }
+}
+
+// As followers of releases before 0.3.0 do: without heartbeats they would elect another leader.
+TEST_F(HostRestTest, AFollowerThatWakesForAWriteWakesItsLeader) {
+  Start(13);
+  const int leader = cluster_->LeaderOf(1);
+  const StoreId follower(leader % 3 + 1);
+  std::optional<net::Envelope> append;
+  cluster_->network().SetFilter([&](const net::Envelope& envelope) {
+    if (!envelope.stays_resting || envelope.to_store != follower) return true;
+    append = envelope;
+    return false;
+  });
+  ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, 2)));
+  cluster_->network().SetFilter(nullptr);
+  ASSERT_TRUE(append.has_value() && Rests(leader));
+  append->stays_resting = false;
+  cluster_->store(static_cast<int>(follower.value())).host().Step(*std::move(append));
+  cluster_->world().RunFor(milliseconds(50));
+  EXPECT_TRUE(HasLease(leader, 1));
 }
 
 TEST_F(HostRestTest, PulsesRenewNoLease) {

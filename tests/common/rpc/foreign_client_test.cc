@@ -93,6 +93,28 @@ class HoldingStream final
   tikvpb::BatchCommandsRequest held_;
 };
 
+// Has a full message of answers after each batch. It takes the first batch only when `may_go`.
+class PromptStream final
+    : public TypedStreamHandler<tikvpb::BatchCommandsRequest, tikvpb::BatchCommandsResponse> {
+ public:
+  explicit PromptStream(Box<bool> may_go) : may_go_(std::move(may_go)) {}
+  bool HasFullMessage() override { return true; }
+  void OnClosed(const absl::Status& /*status*/) override {}
+
+ private:
+  void OnMessage(tikvpb::BatchCommandsRequest* batch) override {
+    EXPECT_TRUE(may_go_.WaitUntil([](bool may_go) { return may_go; }));
+    answers_.add_request_ids(batch->request_ids(0));
+  }
+  bool Fill(tikvpb::BatchCommandsResponse* batch) override {
+    batch->Swap(&answers_);
+    return batch->request_ids_size() > 0;
+  }
+
+  const Box<bool> may_go_;
+  tikvpb::BatchCommandsResponse answers_;
+};
+
 class ForeignClientTest : public ::testing::Test {
  protected:
   void SetUp() override {
@@ -277,6 +299,26 @@ TEST_F(ForeignClientTest, MalformedMessageEndsItsStream) {
   }
   grpc::ClientContext context;
   EXPECT_TRUE(Put(channel, &context, "k", "still served").ok());
+}
+
+TEST_F(ForeignClientTest, AFullMessageOfAnswersDoesNotWaitForBatchesThatHaveArrived) {
+  const Box<bool> may_go;
+  TestServer server;
+  server.server().AddStream("tikvpb.Tikv/BatchCommands",
+                            [&](std::shared_ptr<StreamControl> control) {
+                              holding_.Set(std::make_shared<HoldingStream>(std::move(control)));
+                              return std::make_shared<PromptStream>(may_go);
+                            });
+  server.Start();
+  const auto channel = grpc::CreateChannel(server.address(), grpc::InsecureChannelCredentials());
+  grpc::ClientContext context;
+  const auto stream = OpenBatchStream(channel, &context);
+  ASSERT_TRUE(stream->Write(Batch(1)) && stream->Write(Batch(2)));
+  may_go.Set(true);
+  tikvpb::BatchCommandsResponse response;
+  ASSERT_TRUE(stream->Read(&response));
+  EXPECT_THAT(response.request_ids(), ::testing::ElementsAre(1));
+  context.TryCancel();
 }
 
 TEST_F(ForeignClientTest, HalfClosedStreamStillGetsItsAnswers) {

@@ -25,6 +25,7 @@ net::Envelope Wrap(raft::MessageBody body) {
   envelope.epoch = {3, 4};
   envelope.context = Bytes("hint");
   envelope.lease_ms = 810;
+  envelope.stays_resting = true;
   envelope.rest = {0xfedcba9876543210, Index(42)};
   envelope.message = {PeerId(11), PeerId(12), Term(7), std::move(body)};
   return envelope;
@@ -82,6 +83,7 @@ TEST(RaftCodecTest, EveryKindSurvives) {
     EXPECT_EQ(got->region_id, sent.region_id);
     EXPECT_EQ(got->rest, sent.rest);
     EXPECT_EQ(got->lease_ms, sent.lease_ms);
+    EXPECT_EQ(got->stays_resting, sent.stays_resting);
     EXPECT_EQ(got->from_store, sent.from_store);
     EXPECT_EQ(got->to_store, sent.to_store);
     EXPECT_EQ(got->epoch, sent.epoch);

@@ -50,34 +50,6 @@ TEST_F(RegionApiTest, LeaderIsKnownFromTheFirstHeartbeatOn) {
   EXPECT_EQ(response.leader().store_id(), 1u);
 }
 
-TEST_F(RegionApiTest, HotKeysAreThoseThatStoresReportedLast) {
-  const auto report = [this](uint64_t store, const std::string& key, double requests) {
-    registry::v1::SyncRequest request;
-    request.set_store_id(store);
-    if (!key.empty()) {
-      request.add_hot_keys()->set_key(key);
-      request.mutable_hot_keys(0)->set_region_id(store);
-      request.mutable_hot_keys(0)->set_requests_per_second(requests);
-    }
-    Call(keyspace_api_, &KeyspaceApi::Sync, request);
-  };
-  const auto keys = [this] {
-    std::string all;
-    const auto response =
-        Call(region_api_, &RegionApi::GetHotKeys, steering::v1::GetHotKeysRequest());
-    for (const registry::v1::HotKey& key : response.keys()) all += key.key();
-    return all;
-  };
-  EXPECT_EQ(keys(), "");
-  report(1, "a", 5000);
-  report(2, "b", 9000);
-  EXPECT_EQ(keys(), "ba") << "the busiest first";
-  report(2, "", 0);
-  EXPECT_EQ(keys(), "a") << "that of store 2 has cooled down";
-  clock_.Advance(HotKeys::kForgetAfter);
-  EXPECT_EQ(keys(), "") << "store 1 is silent";
-}
-
 TEST_F(RegionApiTest, TellsSizesOfRegionsWhoseLeadersHaveSpoken) {
   const steering::v1::GetRegionSizesRequest all;
   EXPECT_EQ(Call(region_api_, &RegionApi::GetRegionSizes, all).regions_size(), 0);

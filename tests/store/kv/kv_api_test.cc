@@ -415,6 +415,25 @@ TEST_F(KvApiTest, UnsafeDestroyRangePassesTheLogBy) {
   EXPECT_NE(Call(request, &KvApi::UnsafeDestroyRange).error(), "");
 }
 
+TEST_F(KvApiTest, UnsafeDestroyRangeFirstAppliesWhatWasAcknowledged) {
+  auto request = Make<kvrpcpb::UnsafeDestroyRangeRequest>();
+  request.set_start_key("c");
+  request.set_end_key("e");
+  int late_writes = 0;
+  region_.replicator.during_read = [&] {
+    if (late_writes++ == 0) Put("d", "applied late");
+  };
+  EXPECT_EQ(Call(request, &KvApi::UnsafeDestroyRange).error(), "");
+  EXPECT_EQ(late_writes, 1);
+  EXPECT_EQ(Keys(Call(ScanRequest("", "", 10), &KvApi::RawScan)), "");
+
+  Put("d", "v");
+  region_.replicator.error = absl::DeadlineExceededError("no quorum");
+  EXPECT_EQ(Call(request, &KvApi::UnsafeDestroyRange).error(), "");
+  region_.replicator.error = absl::OkStatus();
+  EXPECT_EQ(Keys(Call(ScanRequest("", "", 10), &KvApi::RawScan)), "");
+}
+
 TEST_F(KvApiTest, SplitKeysAreEncodedAndErrorsOfPdAreRegionErrors) {
   UseApi(ApiVersion::kV2);
   auto request = Make<kvrpcpb::SplitRegionRequest>();

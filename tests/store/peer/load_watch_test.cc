@@ -116,6 +116,21 @@ TEST_F(LoadWatchTest, LimitsMayChangeWhileItRuns) {
   EXPECT_EQ(splitter_.split_keys.size(), 1u) << "by bytes";
 }
 
+TEST_F(LoadWatchTest, AHotRegionOfAStoreWithEnoughCpuIsLeftWhole) {
+  LoadSplitter load(&splitter_, &groups_, &clock_, {.requests = 3000, .busy_cpu = 0.7}, &metrics_,
+                    [] { return env::CpuTimes(); });
+  load.cpu().LacksCpu(0.7);
+  std::vector<LoadSample> samples(200);
+  for (LoadSample& sample : samples) sample.key = "k" + std::to_string(AnyKey());
+  load.OnHot(view_, {.requests = 6000}, samples);
+  EXPECT_TRUE(splitter_.split_keys.empty());
+  EXPECT_NE(metrics_.ToText().find("flotilla_store_load_splits_skipped_total 1"),
+            std::string::npos);
+  load.SetLimits({.requests = 3000, .busy_cpu = 0});
+  load.OnHot(view_, {.requests = 6000}, samples);
+  EXPECT_EQ(splitter_.split_keys.size(), 1u);
+}
+
 TEST(LoadSamplesTest, ClientsThatReadInALoopAreSampledEvenly) {
   LoadSamples samples;
   samples.SetRate(64);
