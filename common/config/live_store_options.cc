@@ -17,19 +17,19 @@ constexpr uint32_t kLeastHotCpuPercent = 10;
 void AddLoadSplit(OptionSet& options, LiveStoreOptions& live) {
   options.Add(&live.hot_requests,
               {"split.hot-requests",
-               "Requests per second above which a region is split where its load divides best, if "
-               "they last for ten seconds. 0: no limit; else at least 2000.",
+               "Requests per second above which a region is hot. After ten seconds it is split, if "
+               "that helps (split.busy-cpu). 0: no limit; else at least 2000.",
                "requests"},
               {0, 1'000'000'000});
   options.AddSize(&live.hot_bytes,
                   {"split.hot-bytes",
-                   "Bytes read and written per second above which a region is split where its load "
-                   "divides best, if they last for ten seconds. 0: no limit; else at least 2MiB."},
+                   "Bytes read and written per second above which a region is hot, as with "
+                   "split.hot-requests. 0: no limit; else at least 2MiB."},
                   {0, 1024 * kGiB});
   options.Add(&live.hot_cpu_percent,
               {"split.hot-cpu",
-               "Share of a CPU core used by scans above which a region is split where its load "
-               "divides best, if it lasts for ten seconds. 0: no limit; else at least 10.",
+               "Share of a CPU core used by scans above which a region is hot, as with "
+               "split.hot-requests. 0: no limit; else at least 10.",
                "percent"},
               {0, 100'000});
   options.Add(&live.busy_cpu_percent,

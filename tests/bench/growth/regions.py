@@ -17,6 +17,8 @@ LONGEST_WAIT_S = 600
 
 def hot(cluster: Cluster, rate: int) -> Row:
     """One region serves so many reads a second: whether and when its parts are led by two stores."""
+    # The stores share their cores, so by default they would find that a split gains nothing.
+    cluster.run("config", "set", "store.split.busy-cpu=0")
     keys = ("--keys", 10_000)
     cluster.start_bench("load", *keys).communicate()
     load = cluster.start_bench("read", *keys, "--no-load", "--keep", "--rate", rate, "--concurrency", 256,
