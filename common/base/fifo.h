@@ -12,6 +12,13 @@
 
 #include "absl/container/inlined_vector.h"
 
+// InlinedVector moves an empty vector by copying its unused bytes, of which GCC warns.
+#pragma GCC diagnostic push
+#ifndef __clang__
+#pragma GCC diagnostic ignored "-Wmaybe-uninitialized"
+#pragma GCC diagnostic ignored "-Wuninitialized"
+#endif
+
 namespace flotilla {
 
 template <typename T, size_t kInline = 1>
@@ -20,10 +27,13 @@ class Fifo {
   Fifo() = default;
   Fifo(const Fifo&) = default;
   Fifo& operator=(const Fifo&) = default;
-  Fifo(Fifo&& other) noexcept { *this = std::move(other); }
+  Fifo(Fifo&& other) noexcept : items_(std::move(other.items_)), popped_(other.popped_) {
+    other.clear();
+  }
   Fifo& operator=(Fifo&& other) noexcept {
-    items_ = std::exchange(other.items_, {});
-    popped_ = std::exchange(other.popped_, 0);
+    items_ = std::move(other.items_);
+    popped_ = other.popped_;
+    other.clear();
     return *this;
   }
 
@@ -74,5 +84,7 @@ class Fifo {
 };
 
 }  // namespace flotilla
+
+#pragma GCC diagnostic pop
 
 #endif  // FLOTILLA_COMMON_BASE_FIFO_H_
