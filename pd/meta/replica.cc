@@ -37,6 +37,8 @@ Replica::Replica(const ReplicaOptions& options, ReplicaDependencies dependencies
     : dependencies_(std::move(dependencies)), members_(configured, dependencies_.kv_engine) {
   multiraft::HostConfig host_config = options.host;
   host_config.store_id = StoreId(members_.self().id.value());
+  // A follower's state is what `pd recover` looks at first, and PD writes too little for batches.
+  host_config.max_withheld_bytes = 0;
   multiraft::HostDependencies host_dependencies;
   host_dependencies.clock = dependencies_.clock;
   host_dependencies.random = dependencies_.random.Fork("host");
