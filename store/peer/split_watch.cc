@@ -19,7 +19,13 @@ constexpr size_t kMostSamples = 640;
 constexpr uint64_t kStepsOfOversized = 24;
 constexpr uint64_t kOversizedShare = 4;
 
-uint64_t GrowthStep(uint64_t limit, uint64_t size) {
+// A region whose keys are mostly replaced is measured after more steps, as long as it cannot reach
+// the twelve at which it is split meanwhile.
+constexpr uint64_t kStepsOfReplaced = 4;
+constexpr uint64_t kStepsOfFull = 8;
+
+uint64_t GrowthStep(uint64_t limit, uint64_t size, bool is_replaced) {
+  if (is_replaced && size / kStepsOfFull < limit) return kStepsOfReplaced * limit;
   return size / kStepsOfOversized > limit ? size / kOversizedShare : limit;
 }
 
@@ -36,13 +42,16 @@ bool GrowthWatch::ShouldMeasure(PublishedPeer& peer) {
   // A few keys may be most of a large region: measuring it for each of their updates would be
   // expensive.
   grown_for_ = has_grown ? grown_for_ + 1 : 0;
-  const bool made_step = bytes >= GrowthStep(limits_.bytes, peer.approximate_bytes.load()) ||
-                         keys >= GrowthStep(limits_.keys, known_keys);
+  const uint64_t known_bytes = peer.approximate_bytes.load();
+  const bool is_replaced = known_bytes > 0 && known_bytes < grown_at_;
+  const bool made_step = bytes >= GrowthStep(limits_.bytes, known_bytes, is_replaced) ||
+                         keys >= GrowthStep(limits_.keys, known_keys, is_replaced);
   if (!peer.traffic.range_deleted.exchange(false) && !made_step && !(is_off && is_quiet) &&
       grown_for_ < kLongestWait) {
     return false;
   }
   measured_ = written;
+  grown_at_ = known_bytes + bytes / 8;
   grown_for_ = 0;
   is_rough_ = false;
   return true;

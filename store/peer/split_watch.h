@@ -20,8 +20,9 @@ namespace flotilla::store {
 // Thread: that of the region's peer.
 class GrowthWatch {
  public:
-  // A region that is written all the time is measured each time that it got so much; one that is
-  // far too large and cannot be split, each time that it grew by a quarter.
+  // A region that is written all the time is measured each time that it got so much, or four times
+  // as much if it did not grow; one that is far too large and cannot be split, each time that it
+  // grew by a quarter.
   struct Limits {
     uint64_t bytes = 0;
     uint64_t keys = 0;
@@ -54,6 +55,8 @@ class GrowthWatch {
   Written measured_;      // When the region was measured.
   bool is_rough_ = true;  // A new region has its share of the one that was split.
   int grown_for_ = 0;     // Intervals, until now.
+  // If the last measurement finds less than this size, the writes before it replaced keys.
+  uint64_t grown_at_ = 0;
   uint64_t reported_ = 0;
 };
 

@@ -58,6 +58,25 @@ TEST_F(GrowthWatchTest, ARegionThatIsWrittenAllTheTimeIsMeasuredByWhatWasWritten
   EXPECT_EQ(measured, 10);
 }
 
+TEST_F(GrowthWatchTest, ARegionWhoseKeysAreReplacedIsMeasuredLessOftenUnlessItIsNearlyFull) {
+  Settle();
+  const auto measurements_at = [this](uint64_t size, uint64_t growth) {
+    Measure(size, 100);
+    int measured = 0;
+    for (int i = 0; i < 48; ++i) {
+      Write(kMiB);
+      size += growth;
+      if (!ShouldMeasure()) continue;
+      Measure(size, 100);
+      ++measured;
+    }
+    return measured;
+  };
+  EXPECT_EQ(measurements_at(20 * kMiB, 0), 2);
+  EXPECT_GE(measurements_at(20 * kMiB, kMiB / 2), 5) << "it grows again";
+  EXPECT_GE(measurements_at(50 * kMiB, 0), 7) << "four steps could take it beyond the split";
+}
+
 // Else PD would balance by the size of before, for ever.
 TEST_F(GrowthWatchTest, ARegionThatIsWrittenALittleAllTheTimeIsMeasuredNowAndThen) {
   Settle();
