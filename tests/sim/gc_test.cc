@@ -364,10 +364,12 @@ TEST_F(GcSimTest, S62_ReplicasGetTheGuardFromLogAndSnapshotAndKeepItOverARestart
   HoldStages("pd-sync", true);
   cluster_.pd().front()->Kill();
   cluster_.StartPd(*cluster_.pd().front());
+  ASSERT_TRUE(Until([&] { return cluster_.PdLeader() != nullptr; }));
   for (const auto& node : cluster_.stores()) {
     CHECK_OK(node->disk().engine.Flush());
     node->Kill(testing::CrashMoment::kBetweenSteps);
-    ASSERT_TRUE(cluster_.StartStore(*node).ok());
+    const absl::Status started = cluster_.StartStore(*node);
+    ASSERT_TRUE(started.ok()) << started;
     node->scheduler().HoldStage("pd-sync", true);
   }
   EXPECT_EQ(Status().collect_point(), 0u);

@@ -10,7 +10,7 @@ using Step = raft::ConfChangeStep;
 constexpr PeerId kLeader(1);
 constexpr PeerId kSecond(2);
 constexpr PeerId kThird(3);
-constexpr PeerId kLearner(4);
+constexpr PeerId kLearnerPeer(4);
 
 raft::PeerProgress Progress(uint64_t match) {
   raft::PeerProgress progress;
@@ -23,12 +23,12 @@ raft::NodeStatus Leader() {
   raft::NodeStatus status;
   status.id = kLeader;
   status.conf_state.voters = {kLeader, kSecond, kThird};
-  status.conf_state.learners = {kLearner};
+  status.conf_state.learners = {kLearnerPeer};
   status.progress[kLeader] = Progress(20);
   status.progress[kSecond] = Progress(10);
   status.progress[kThird] = Progress(15);
-  status.progress[kLearner] = Progress(20);
-  status.progress[kLearner].is_learner = true;
+  status.progress[kLearnerPeer] = Progress(20);
+  status.progress[kLearnerPeer].is_learner = true;
   return status;
 }
 
@@ -55,7 +55,7 @@ TEST(TransfereeTest, WhoDoesNotAnswerIsNotChosen) {
 
 TEST(TransfereeTest, ALeaderThatStaysNeedsNoSuccessor) {
   EXPECT_EQ(SuccessorFor(Change({{Step::Type::kRemove, kThird}}), Leader()), std::nullopt);
-  EXPECT_EQ(SuccessorFor(Change({{Step::Type::kAddVoter, kLearner}}), Leader()), std::nullopt);
+  EXPECT_EQ(SuccessorFor(Change({{Step::Type::kAddVoter, kLearnerPeer}}), Leader()), std::nullopt);
 }
 
 TEST(TransfereeTest, WhoIsRemovedOrDemotedWithTheLeaderDoesNotSucceedIt) {
@@ -84,7 +84,7 @@ TEST(TransfereeTest, ANewVoterIsNotKnownYet) {
             std::nullopt);
   // It is a learner still.
   EXPECT_EQ(
-      SuccessorFor(Change({{Step::Type::kRemove, kLeader}, {Step::Type::kAddVoter, kLearner}}),
+      SuccessorFor(Change({{Step::Type::kRemove, kLeader}, {Step::Type::kAddVoter, kLearnerPeer}}),
                    leader),
       std::nullopt);
 }

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/pdclient/pd_client.h"
 #include "tests/support/sim_world.h"
@@ -40,7 +41,10 @@ class StartingPdClient final : public pdclient::PdClient {
     const bool answered = answer->status.has_value() && !absl::IsUnavailable(*answer->status) &&
                           !absl::IsDeadlineExceeded(*answer->status);
     if (!answered) {
-      std::move(done)(absl::CancelledError("PD did not answer in time"), nullptr);
+      std::move(done)(absl::CancelledError(absl::StrCat(
+                          "PD did not answer in time: ", std::string(method), ": ",
+                          answer->status.has_value() ? answer->status->ToString() : "no response")),
+                      nullptr);
     } else {
       std::move(done)(*answer->status, std::move(answer->message));
     }
