@@ -23,8 +23,9 @@ from typing import Iterator, Union
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
+import breakdown  # noqa: E402
 from bench_docs import DOCS, machine, write_docs  # noqa: E402
-from processes import Etcd, Flotilla, run_client, usage_of, wait_until_quiet  # noqa: E402
+from processes import Etcd, Flotilla, pids_of, run_client, usage_of, wait_until_quiet  # noqa: E402
 
 System = Union[Etcd, Flotilla]
 # One line of a plot for each name: its points.
@@ -59,6 +60,7 @@ CASES = {
     "regions-10000": ("writes, 10,000 regions", Case(regions=10_000)),
     "large": ("writes, 5,000,000 keys", Case(keys=5_000_000)),
     "transfers": ("transfers, 100,000 accounts, 64 in flight", Case("bank", keys=100_000, clients=64)),
+    "transfers-1000": ("transfers, 1,000 regions", Case("bank", keys=100_000, clients=64, regions=1000)),
     "reads": ("reads", Case("read")),
     "unary-writes": ("unary writes", Case(transport="unary")),
     "unary-reads": ("unary reads", Case("read", transport="unary")),
@@ -74,6 +76,9 @@ class Figures:
     cpu_us: float
     disk_bytes: float
     resident_mib: float
+    operations: int
+    # What the stores did for each operation.
+    parts: breakdown.Totals = dataclasses.field(default_factory=dict)
 
     def __str__(self) -> str:
         return (f"{self.rate:8.0f}/s  p99 {self.p99_ms:6.1f} ms  cpu {self.cpu_us:6.1f} us  disk {self.disk_bytes:6.0f} B"
@@ -121,15 +126,18 @@ def load(system: System, case: Case, seconds: int) -> Figures:
         sys.exit(f"steady: {system.name} {case}: {failed} operations failed")
     count = answer["operations"]
     return Figures(count / answer["seconds"], answer["p99_us"] / 1000, 1e6 * used.cpu_seconds / count,
-                   used.disk_bytes / count, used.resident_bytes / 2**20)
+                   used.disk_bytes / count, used.resident_bytes / 2**20, count)
 
 
 def measure(system: System, name: str, case: Case) -> Figures:
     with filled_cluster(system, case):
         load(system, case, case.warm_up)
+        stores = pids_of("flotilla-store", system.data)
+        before = breakdown.totals_of(stores)
         figures = load(system, case, case.seconds)
+        parts = breakdown.per_operation(before, breakdown.totals_of(stores), figures.operations)
     print(f"{system.name:9} {name:14} {figures}", flush=True)
-    return figures
+    return dataclasses.replace(figures, parts=parts)
 
 
 def table(rows: dict[str, tuple[Figures, Figures]]) -> str:
@@ -164,7 +172,8 @@ def compare(etcd: Etcd, flotilla: Flotilla, options: argparse.Namespace) -> None
         if case.for_etcd() not in of_etcd:
             of_etcd[case.for_etcd()] = measure(etcd, name, case.for_etcd())
         rows[name] = (of_etcd[case.for_etcd()], measure(flotilla, name, case))
-    print("\n" + table(rows))
+    profile = breakdown.tables({CASES[name][0]: ours.parts for name, (_, ours) in rows.items()})
+    print(f"\n{table(rows)}\n\n{profile}")
     if not options.write_docs:
         return
     by_regions = [(CASES[name][1].regions, pair) for name, pair in rows.items() if CASES[name][1].for_etcd() == Case()
@@ -173,6 +182,7 @@ def compare(etcd: Etcd, flotilla: Flotilla, options: argparse.Namespace) -> None
               for side, system in enumerate(("etcd", "Flotilla"))}
     picture = plot("writes-by-regions", "regions", curves, "set logscale x")
     write_docs("steady", f"Machine: {machine()}; {etcd.version()}.\n\n{table(rows)}\n\n{picture}")
+    write_docs("profile", profile)
 
 
 def endure(etcd: Etcd, flotilla: Flotilla, options: argparse.Namespace) -> None:
@@ -215,9 +225,11 @@ def main() -> None:
         etcd, flotilla = Etcd(options), Flotilla(options)
         if options.only != flotilla.name:
             etcd.build()
-        if options.only:
+        if options.only == etcd.name:
             for name in options.cases:
-                measure(etcd if options.only == etcd.name else flotilla, name, CASES[name][1])
+                measure(etcd, name, CASES[name][1])
+        elif options.only:
+            print(breakdown.tables({name: measure(flotilla, name, CASES[name][1]).parts for name in options.cases}))
         elif options.minutes:
             endure(etcd, flotilla, options)
         else:
