@@ -88,7 +88,8 @@ class Figures:
 def split(system: Flotilla, case: Case) -> None:
     """Divides the keys evenly, and waits until each store leads about a third of the regions."""
     keys = [f"bench/{case.keys * i // case.regions:012}" for i in range(1, case.regions)]
-    run_client([*system.cli, "--timeout", "60s", "region", "split", *keys])
+    kind = ["--transactional"] if case.workload == "bank" else []
+    run_client([*system.cli, *kind, "--timeout", "60s", "region", "split", *keys])
     deadline = time.monotonic() + BALANCE_SECONDS
     while time.monotonic() < deadline:
         regions = run_client([*system.cli, "region", "list"])["regions"]

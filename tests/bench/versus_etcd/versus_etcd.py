@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Flotilla beside the newest etcd on one machine, in turns, and a table of ratios.
 
-usage: versus_etcd.py [--build-dir DIR] [--quick] [--only etcd|flotilla] [--write-docs] ...
+usage: versus_etcd.py [--build-dir DIR] [--quick] [--only etcd|flotilla] ...
 
 Three members of etcd against one PD member and three stores of Flotilla; both sync every write. Each
 system is driven by one client process with the same number of operations in flight: etcd by its Go
@@ -24,7 +24,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from bench_docs import machine, write_docs  # noqa: E402
+from bench_docs import machine  # noqa: E402
 from processes import Etcd, Flotilla, Usage, run_client, usage_of, wait_until_quiet  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
@@ -155,7 +155,6 @@ def parse_options():
     parser.add_argument("--build-dir", type=pathlib.Path, default=ROOT / "build", help="where bin/flotilla is")
     parser.add_argument("--quick", action="store_true", help="128 B, 64 operations in flight, short")
     parser.add_argument("--only", choices=("etcd", "flotilla"), help="measures one side, makes no table")
-    parser.add_argument("--write-docs", action="store_true", help="puts the table into docs/benchmarks.md")
     parser.add_argument("--keys", type=int, default=20000)
     parser.add_argument("--seconds", type=int, default=5)
     parser.add_argument("--warm-up", type=int, default=1)
@@ -187,10 +186,7 @@ def main():
                 for system in systems:
                     results[system.name].update(measure_system(system, workload, value_size, options))
         if options.only is None:
-            text = report(results["etcd"], results["flotilla"], options)
-            print("\n" + text)
-            if options.write_docs:
-                write_docs("transfers" if options.is_bank else "versus_etcd", text)
+            print("\n" + report(results["etcd"], results["flotilla"], options))
     finally:
         if own_work:
             shutil.rmtree(options.work, ignore_errors=True)
