@@ -15,8 +15,10 @@ flotilla_browser_test(web_browser_test browser_test.py LABELS slow)
 flotilla_browser_test(web_console_test console_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_console_size_test console_size_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_console_outage_test console_outage_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
+flotilla_browser_test(web_tutorial_test tutorial_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 # They look for free ports in the same range.
-set_tests_properties(web_console_test web_console_size_test web_console_outage_test PROPERTIES RESOURCE_LOCK console_ports)
+set_tests_properties(web_console_test web_console_size_test web_console_outage_test web_tutorial_test
+  PROPERTIES RESOURCE_LOCK console_ports)
 flotilla_browser_test(web_http_api_test http_api_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 
 # The playground. Without the WebAssembly toolchain its tests fail, unless FLOTILLA_WASM is off.

@@ -13,10 +13,10 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 FLOTILLA = pathlib.Path(os.environ.get("FLOTILLA_BIN", ROOT / "build" / "bin")).resolve() / "flotilla"
 
 
-def free_port_base(stores: int) -> int:
+def free_port_base(stores: int, pds: int = 1) -> int:
     """For `flotilla up` and the web server; below the ports that the system hands out."""
     first = int(os.environ.get("FLOTILLA_PORT_BASE", 27000))
-    offsets = [0, 251, *range(100, 101 + stores), *range(201, 201 + stores)]
+    offsets = [*range(pds), *range(251, 251 + pds), *range(100, 101 + stores), *range(201, 201 + stores)]
     for base in range(first, first + 700, 7):
         try:
             for offset in offsets:

@@ -9,16 +9,15 @@ import gzip
 import json
 import os
 import pathlib
-import re
 import signal
-import subprocess
 import time
 import unittest
 import urllib.parse
 import zlib
 
 import browser
-from http_api_cluster import ROOT, Cluster
+import transcript
+from http_api_cluster import Cluster
 
 SPACES = ("raw", "txn")
 
@@ -83,17 +82,8 @@ class HttpApiTest(unittest.TestCase):
         return [page["items"] for page in pages]
 
     def test_examples_of_the_docs(self):
-        blocks = re.findall(r"```console\n(.*?)```", (ROOT / "docs" / "http_api.md").read_text(), re.DOTALL)
-        examples = re.findall(r"^\$ (.*\n(?: .*\n)*)((?:[^$].*\n)*)", "".join(blocks), re.MULTILINE)
-        self.assertEqual(len(examples), "".join(blocks).count("$ "))
-        self.assertGreater(len(examples), 20)
-        script = "set -e -o pipefail\n" + "".join(command + "printf '\\0'\n" for command, _ in examples)
-        outputs = subprocess.run(["bash", "-c", script], cwd=self.cluster.directory, check=True, stdout=subprocess.PIPE,
-                                 text=True, env={"PATH": os.environ["PATH"], "URL": self.cluster.url}).stdout.split("\0")
-        for (command, expected), output in zip(examples, outputs):
-            # In the docs, ... stands for a number, a tag or a cursor.
-            pattern = r"[\w-]+".join(re.escape(part) for part in expected.strip().split("..."))
-            self.assertRegex(output.strip(), f"^{pattern}$", command)
+        page = (transcript.DOCS / "http_api.md").read_text()
+        self.assertGreater(transcript.check(self, page, self.cluster.directory, URL=self.cluster.url), 20)
 
     def test_every_described_operation_has_a_valid_response(self):
         self.cluster.validated.clear()
