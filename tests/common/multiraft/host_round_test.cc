@@ -111,7 +111,7 @@ class WithheldCommitTest : public ::testing::Test {
     return static_cast<size_t>(std::unique(values.begin(), values.end()) - values.begin());
   }
 
-  SimCluster cluster_{{.seed = 1, .host = {.max_withheld_bytes = 16 << 10}}};
+  SimCluster cluster_{{.seed = 1, .host = {.store_id = {}, .max_withheld_bytes = 16 << 10}}};
 };
 
 TEST_F(WithheldCommitTest, FollowersApplySmallWritesTogetherWithinAHeartbeat) {
