@@ -114,7 +114,7 @@ class BatchCommands final
   // Sends the client the store's health: on request, and at intervals.
   void AttachFeedback(env::Instant now, BatchCommandsResponse* message);
   // Acquires the permit of a write; true if it got none, and was answered.
-  bool Refuse(BatchCommand write, const std::string& unparsed, Item& item);
+  bool Refuse(BatchCommand write, std::string& unparsed, Item& item);
   void Gather();
   // Passes on the client's address if it reads a snapshot that holds garbage collection back.
   void MaybeNameReader(const BatchCommandsRequest::Request& request);
@@ -251,7 +251,7 @@ void BatchCommands::Handle(BatchCommandsFrame* message, int from, int end, size_
   batch->Leave();
 }
 
-bool BatchCommands::Refuse(BatchCommand write, const std::string& unparsed, Item& item) {
+bool BatchCommands::Refuse(BatchCommand write, std::string& unparsed, Item& item) {
   absl::Status refusal = item.batch->refusal;
   if (refusal.ok()) {
     const env::Duration allowed = LocalReader::TimeOf(MaxExecutionMsIn(unparsed));
@@ -260,6 +260,11 @@ bool BatchCommands::Refuse(BatchCommand write, const std::string& unparsed, Item
     if (permit.ok()) item.permit = *std::move(permit);
   }
   if (refusal.ok()) return false;
+  // The request is not kept. If it counted until the rest of its message is done, a flood of
+  // refused writes would use up the room for which large messages wait, and starve their streams.
+  item.batch->bytes -= unparsed.size();
+  Shrink(0, unparsed.size());
+  if (large_ != nullptr) std::string().swap(unparsed);
   Dispatch(write, refusal, item);
   Gather();
   return true;

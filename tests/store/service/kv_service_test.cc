@@ -341,6 +341,31 @@ TEST_F(KvServiceTest, RaftWorkersAreWokenAfterTheWritesOfAMessage) {
   stream->Close(absl::CancelledError("done"));
 }
 
+TEST_F(KvServiceTest, ARefusedWriteTakesNoRoomWhileTheRestOfItsMessageIsInFlight) {
+  // A request for health feedback is answered during the dispatch of its message.
+  const rpc::Box<std::vector<uint64_t>> bytes;
+  slow_score_ = [this, bytes] {
+    bytes.Update([&](std::vector<uint64_t>& all) { all.push_back(in_flight_.bytes()); });
+    return 1;
+  };
+  const auto all_room = admission_.AcquireUrgent(kMiB);
+  BatchClient::Request put, probe;
+  put.mutable_rawput()->mutable_context()->set_max_execution_duration_ms(1000);
+  put.mutable_rawput()->set_value(std::string(500 * kKiB, 'v'));
+  probe.mutable_gethealthfeedback();
+  batch::v1::BatchCommandsFrame frame;
+  for (const BatchClient::Request& request : {put, probe}) {
+    frame.add_requests(request.SerializeAsString());
+    frame.add_request_ids(frame.requests_size());
+  }
+  const auto stream = client_.loop().OpenStream(channel_, "tikvpb.Tikv/BatchCommands",
+                                                std::make_shared<FrameSender>(frame));
+  ASSERT_TRUE(bytes.WaitUntil([](const auto& all) { return !all.empty(); }));
+  EXPECT_LT(bytes.Get().front(), kKiB);
+  stream->Close(absl::CancelledError("done"));
+  EXPECT_TRUE(AwaitNothingInFlight());
+}
+
 TEST_F(KvServiceTest, NothingStaysInFlightOfABrokenStream) {
   {
     BatchClient batch(&client_.loop(), channel_, {}, env::Random(1));
