@@ -24,6 +24,7 @@
 #include "tests/common/rpc/loopback.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
+#include "tests/store/service/frame_sender.h"
 #include "tests/support/await.h"
 
 namespace flotilla::store {
@@ -276,32 +277,6 @@ TEST_F(KvServiceTest, AnImpatientUnaryWriteIsRefusedInsteadOfQueued) {
   EXPECT_TRUE(answer->region_error().has_server_is_busy()) << answer->DebugString();
   EXPECT_EQ(admission_.waiting_bytes(), 0u);
 }
-
-// Sends one message, whatever is in it.
-class FrameSender final : public rpc::ClientStreamHandler {
- public:
-  explicit FrameSender(batch::v1::BatchCommandsFrame frame) : frame_(std::move(frame)) {}
-
-  std::unique_ptr<Message> NewIncoming() const override {
-    return std::make_unique<tikvpb::BatchCommandsResponse>();
-  }
-  std::unique_ptr<Message> NewOutgoing() const override {
-    return std::make_unique<batch::v1::BatchCommandsFrame>();
-  }
-  void OnIncoming(Message*) override {}
-  bool FillNext(Message* message) override {
-    if (std::exchange(sent_, true)) return false;
-    message->CopyFrom(frame_);
-    return true;
-  }
-  void OnClosed(const absl::Status& status) override { closed.Set(status); }
-
-  rpc::Box<std::optional<absl::Status>> closed;
-
- private:
-  const batch::v1::BatchCommandsFrame frame_;
-  bool sent_ = false;
-};
 
 TEST_F(KvServiceTest, ARequestThatCannotBeParsedEndsItsStream) {
   batch::v1::BatchCommandsFrame frame;
