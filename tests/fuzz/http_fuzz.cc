@@ -74,7 +74,12 @@ class HttpTarget final : public FuzzTarget {
     address.sin_family = AF_INET;
     address.sin_port = htons(static_cast<uint16_t>(server_.port()));
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    CHECK_EQ(connect(socket, reinterpret_cast<sockaddr*>(&address), sizeof(address)), 0);
+    // The fuzzer's alarm clock may interrupt it.
+    while (connect(socket, reinterpret_cast<sockaddr*>(&address), sizeof(address)) != 0) {
+      const int error = errno;
+      if (error == EISCONN) break;
+      CHECK_EQ(error, EINTR);
+    }
     // The server may close early; then the rest does not matter.
     while (!bytes.empty()) {
       const ssize_t sent = send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL);
