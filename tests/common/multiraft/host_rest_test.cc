@@ -157,6 +157,7 @@ TEST_F(HostRestTest, WhatIsLostOfAWriteAtRestIsMadeUpFor) {
 // As followers of releases before 0.3.0 do: without heartbeats they would elect another leader.
 TEST_F(HostRestTest, AFollowerThatWakesForAWriteWakesItsLeader) {
   Start(13);
+  cluster_->world().RunFor(seconds(2));
   const int leader = cluster_->LeaderOf(1);
   const StoreId follower(leader % 3 + 1);
   std::optional<net::Envelope> append;
@@ -166,11 +167,17 @@ TEST_F(HostRestTest, AFollowerThatWakesForAWriteWakesItsLeader) {
     return false;
   });
   ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, 2)));
-  cluster_->network().SetFilter(nullptr);
+  // The follower's own notice is lost, so its response has to wake the leader.
+  cluster_->network().SetFilter([&](const net::Envelope& envelope) {
+    return envelope.from_store != follower ||
+           std::holds_alternative<raft::AppendResponse>(envelope.message.body);
+  });
   ASSERT_TRUE(append.has_value() && Rests(leader));
+  ASSERT_FALSE(HasLease(leader, 1));
   append->stays_resting = false;
   cluster_->store(static_cast<int>(follower.value())).host().Step(*std::move(append));
   cluster_->world().RunFor(milliseconds(50));
+  cluster_->network().SetFilter(nullptr);
   EXPECT_TRUE(HasLease(leader, 1));
 }
 

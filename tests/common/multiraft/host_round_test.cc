@@ -132,5 +132,24 @@ TEST_F(WithheldCommitTest, AReadOnAFollowerDoesNotWaitForTheHeartbeat) {
   }
 }
 
+// The heartbeat that confirms the read cannot carry a commit index that the leader has not applied.
+TEST_F(WithheldCommitTest, AReadOnAFollowerGetsACommitAsSoonAsTheLeaderHasAppliedIt) {
+  const int leader = cluster_.WaitForLeader(1);
+  for (int i = 0; i < 10; ++i) {
+    cluster_.process(leader).HoldStage("apply-0", true);
+    cluster_.process(leader).HoldStage("apply-1", true);
+    ASSERT_FALSE(cluster_.Put(1, "k", std::to_string(i), milliseconds(30)));
+    const auto is_served = std::make_shared<bool>(false);
+    multiraft::ReadRequest read;
+    read.callback = [is_served](const absl::Status& status) { *is_served = status.ok(); };
+    cluster_.store(leader % 3 + 1).host().Read(RegionId(1), std::move(read));
+    cluster_.world().RunFor(milliseconds(30));
+    ASSERT_FALSE(*is_served);
+    cluster_.process(leader).HoldStage("apply-0", false);
+    cluster_.process(leader).HoldStage("apply-1", false);
+    ASSERT_TRUE(cluster_.world().RunUntil([&] { return *is_served; }, milliseconds(30))) << i;
+  }
+}
+
 }  // namespace
 }  // namespace flotilla::testing
