@@ -24,7 +24,7 @@
 #include "tests/common/rpc/loopback.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
-#include "tests/store/service/frame_sender.h"
+#include "tests/store/service/stream_clients.h"
 #include "tests/support/await.h"
 
 namespace flotilla::store {
@@ -417,34 +417,6 @@ TEST_F(KvServiceTest, UnknownCommandsComeBackEmpty) {
   feedback.mutable_gethealthfeedback();
   EXPECT_EQ(Ask(batch, feedback)->gethealthfeedback().health_feedback().store_id(), 1u);
 }
-
-// Keeps the feedback that came with each message.
-class FeedbackReader final : public rpc::ClientStreamHandler {
- public:
-  std::unique_ptr<Message> NewIncoming() const override {
-    return std::make_unique<tikvpb::BatchCommandsResponse>();
-  }
-  std::unique_ptr<Message> NewOutgoing() const override {
-    return std::make_unique<tikvpb::BatchCommandsRequest>();
-  }
-  void OnIncoming(Message* message) override {
-    answers.Update(
-        [&](auto& all) { all.push_back(*static_cast<tikvpb::BatchCommandsResponse*>(message)); });
-  }
-  bool FillNext(Message* message) override {
-    std::optional<BatchClient::Request> taken;
-    next.Update([&taken](auto& waiting) { taken = std::exchange(waiting, std::nullopt); });
-    if (!taken.has_value()) return false;
-    auto* const request = static_cast<tikvpb::BatchCommandsRequest*>(message);
-    *request->add_requests() = *std::move(taken);
-    request->add_request_ids(1);
-    return true;
-  }
-  void OnClosed(const absl::Status&) override {}
-
-  rpc::Box<std::vector<tikvpb::BatchCommandsResponse>> answers;
-  rpc::Box<std::optional<BatchClient::Request>> next;
-};
 
 TEST_F(KvServiceTest, FeedbackComesWithTheFirstAnswerAndWhenAskedFor) {
   const auto reader = std::make_shared<FeedbackReader>();
