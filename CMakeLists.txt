@@ -13,8 +13,8 @@ if(NOT DEFINED CMAKE_CXX_COMPILER AND NOT DEFINED ENV{CXX} AND NOT DEFINED CMAKE
 endif()
 project(Flotilla VERSION 0.3.0 LANGUAGES C CXX)
 
-# One CMake library per folder: what a folder may include is what its library links (ARCHITECTURE.md,
-# "Floors"). tests/tidy proves it from the #include lines.
+# The folders are added from the lowest floor up (ARCHITECTURE.md, "Floors"). tests/tidy checks the floors against the
+# #include lines.
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)
 include(FlotillaBuild)
 include(FlotillaDependencies)

@@ -80,7 +80,9 @@ absl::Status WritePair(const std::string& directory, const std::string& holder,
   return status;
 }
 
-std::string DateOf(int64_t unix_seconds) { return UtcText(unix_seconds * 1000).substr(0, 10); }
+std::string DateOf(int64_t unix_seconds) {
+  return toolkit::UtcText(unix_seconds * 1000).substr(0, 10);
+}
 
 std::vector<std::string> HostsOfThisMachine() {
   std::vector<std::string> hosts = {"localhost", "127.0.0.1", "::1"};
@@ -200,7 +202,7 @@ class CertCommand final : public ResultCommand {
 
   Result Describe() const {
     Json certificates = Json::array();
-    Table table({"CERTIFICATE", "KEY", "NAME", "FOR"});
+    toolkit::Table table({"CERTIFICATE", "KEY", "NAME", "FOR"});
     for (const CertRole& role : kCertRoles) {
       const std::string cert = CertPath(directory_, role.name);
       const std::string key = KeyPath(directory_, role.name);

@@ -134,8 +134,8 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
   console.json = global.json;
   // A line of a shell overrides the shell's own option.
   if (app.count("--hex") > 0) global.literal = false;
-  if (global.hex) console.form = ByteForm::kHex;
-  if (global.literal) console.form = ByteForm::kLiteral;
+  if (global.hex) console.form = toolkit::ByteForm::kHex;
+  if (global.literal) console.form = toolkit::ByteForm::kLiteral;
   console.force_progress = global.progress;
   // no-color.org
   console.has_colour =

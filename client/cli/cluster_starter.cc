@@ -287,15 +287,15 @@ absl::Status ClusterStarter::AwaitHealthy() {
 }
 
 std::string ClusterStarter::WhatIsMissing() {
-  const auto state = CollectClusterState(*session_, context_->clock.WallMillis());
+  const auto state = toolkit::CollectClusterState(*session_, context_->clock.WallMillis());
   if (!state.ok()) return std::string(FromAbsl(state.status().message()));
   const auto stores = static_cast<size_t>(cluster_->CountOf(Kind::kStore));
   if (state->stores.size() < stores) {
     return fmt::format("{} of {} stores have joined", state->stores.size(), stores);
   }
-  std::vector<std::string> problems = FindProblems(*state);
+  std::vector<std::string> problems = toolkit::FindProblems(*state);
   // A cluster of one store is fine for a developer, who should know what it cannot do.
-  const std::string shortage = FindStoreShortage(*state);
+  const std::string shortage = toolkit::FindStoreShortage(*state);
   std::erase(problems, shortage);
   if (!problems.empty()) return problems.front();
   if (!shortage.empty()) notes_.push_back(shortage);

@@ -47,7 +47,7 @@ ExitCode Print(const Console& console, const Result& result) {
   if (!console.json) {
     console.out << result.text;
   } else if (!result.json.is_null()) {
-    console.out << DumpJson(result.json) << '\n';
+    console.out << toolkit::DumpJson(result.json) << '\n';
   }
   if (!result.complaint.empty()) console.err << "flotilla: " << result.complaint << '\n';
   return result.code;

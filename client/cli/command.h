@@ -14,12 +14,12 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/admin.h"
 #include "client/cli/console.h"
 #include "client/cli/process_control.h"
-#include "client/data_set.h"
-#include "client/server_probe.h"
-#include "client/session.h"
+#include "client/sdk/admin.h"
+#include "client/sdk/data_set.h"
+#include "client/sdk/server_probe.h"
+#include "client/sdk/session.h"
 #include "common/env/clock.h"
 #include "flotilla/client/raw_client.h"
 

@@ -274,7 +274,7 @@ ShellCompletion::Candidates ShellCompletion::Complete(std::string_view before,
   std::string text(before);
   // An option's value behind = is what it is behind a space.
   if (!text.empty() && text.back() == '=') text.back() = ' ';
-  const auto words = SplitWords(text);
+  const auto words = toolkit::SplitWords(text);
   // No completion inside an open quote.
   if (!words.ok()) return {};
   const Place place = PlaceAfter(*words);

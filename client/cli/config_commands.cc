@@ -24,9 +24,9 @@ using steering::v1::SetSchedulerRequest;
 
 Result DescribeOptions(const std::vector<Option>& options) {
   Json list = Json::array();
-  Table table({"OPTION", "VALUE", "DEFAULT", "DESCRIPTION"});
+  toolkit::Table table({"OPTION", "VALUE", "DEFAULT", "DESCRIPTION"});
   for (const Option& option : options) {
-    list.push_back(OptionToJson(option));
+    list.push_back(toolkit::OptionToJson(option));
     // The default is not printed if it is the current value.
     table.AddRow({option.name(), option.value(),
                   option.value() == option.default_value() ? "" : option.default_value(),
@@ -120,11 +120,11 @@ class SchedulerListCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const std::vector<Scheduler> schedulers, admin->steering().Schedulers());
     Json list = Json::array();
-    Table table({"SCHEDULER", "STATE", ">MADE", "DESCRIPTION"});
+    toolkit::Table table({"SCHEDULER", "STATE", ">MADE", "DESCRIPTION"});
     for (const Scheduler& scheduler : schedulers) {
-      list.push_back(SchedulerToJson(scheduler));
-      table.AddRow({scheduler.name(), PauseText(scheduler, context.clock.WallMillis()),
-                    WithCommas(scheduler.operators_made()), scheduler.description()});
+      list.push_back(toolkit::SchedulerToJson(scheduler));
+      table.AddRow({scheduler.name(), toolkit::PauseText(scheduler, context.clock.WallMillis()),
+                    toolkit::WithCommas(scheduler.operators_made()), scheduler.description()});
     }
     return Result{{{"schedulers", std::move(list)}}, table.Take()};
   }
@@ -149,9 +149,9 @@ class OneSchedulerCommand : public ResultCommand {
     request.set_name(before.name());
     ASSIGN_OR_RETURN(const Scheduler after, admin.steering().SetScheduler(std::move(request)));
     const int64_t now_ms = context.clock.WallMillis();
-    return Result{SchedulerToJson(after),
-                  fmt::format("{} was {}, is {}\n", after.name(), PauseText(before, now_ms),
-                              PauseText(after, now_ms))};
+    return Result{toolkit::SchedulerToJson(after), fmt::format("{} was {}, is {}\n", after.name(),
+                                                               toolkit::PauseText(before, now_ms),
+                                                               toolkit::PauseText(after, now_ms))};
   }
 
  private:
@@ -202,10 +202,10 @@ class SchedulerWhyCommand final : public OneSchedulerCommand {
                                  const Scheduler& scheduler) override {
     std::string text =
         fmt::format("{} is {}, and has created {} since the PD leader was elected\n",
-                    scheduler.name(), PauseText(scheduler, context.clock.WallMillis()),
-                    Counted(scheduler.operators_made(), "operator"));
+                    scheduler.name(), toolkit::PauseText(scheduler, context.clock.WallMillis()),
+                    toolkit::Counted(scheduler.operators_made(), "operator"));
     if (!scheduler.diagnosis().empty()) text += scheduler.diagnosis() + "\n";
-    return Result{SchedulerToJson(scheduler), std::move(text)};
+    return Result{toolkit::SchedulerToJson(scheduler), std::move(text)};
   }
 };
 

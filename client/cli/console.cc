@@ -44,10 +44,11 @@ Json TxnErrorToJson(const client::TxnError& error) {
   static_assert(std::size(kKinds) ==
                 static_cast<size_t>(client::TxnError::Kind::kSnapshotTooOld) + 1);
   Json json{{"kind", kKinds[static_cast<size_t>(error.kind)]}};
-  AddUint64(json, "start_ts", error.start_ts);
-  if (!error.key.empty()) AddBytes(json, "key", error.key);
-  if (error.other_start_ts != 0) AddUint64(json, "other_start_ts", error.other_start_ts);
-  if (error.other_commit_ts != 0) AddUint64(json, "other_commit_ts", error.other_commit_ts);
+  toolkit::AddUint64(json, "start_ts", error.start_ts);
+  if (!error.key.empty()) toolkit::AddBytes(json, "key", error.key);
+  if (error.other_start_ts != 0) toolkit::AddUint64(json, "other_start_ts", error.other_start_ts);
+  if (error.other_commit_ts != 0)
+    toolkit::AddUint64(json, "other_commit_ts", error.other_commit_ts);
   return json;
 }
 
@@ -56,7 +57,8 @@ Json ErrorToJson(const absl::Status& status) {
   const std::string code =
       client::IsUndetermined(status) ? "UNDETERMINED" : absl::StatusCodeToString(status.code());
   const std::string message(FromAbsl(status.message()));
-  Json error{{"code", code}, {"message", IsUtf8(message) ? message : ToText(message)}};
+  Json error{{"code", code},
+             {"message", toolkit::IsUtf8(message) ? message : toolkit::ToText(message)}};
   if (const auto details = client::TxnErrorOf(status)) error["txn"] = TxnErrorToJson(*details);
   return {{"error", std::move(error)}};
 }
@@ -79,7 +81,7 @@ absl::Status Console::CheckOutput() const {
 }
 
 ExitCode Console::Fail(const absl::Status& status) const {
-  if (json) out << DumpJson(ErrorToJson(status)) << '\n';
+  if (json) out << toolkit::DumpJson(ErrorToJson(status)) << '\n';
   return Explain(status);
 }
 
@@ -112,13 +114,14 @@ void JsonList::Begin() {
 void JsonList::Append(Json item) {
   if (has_begun_) console_->out << ',';
   Begin();
-  console_->out << DumpJson(std::move(item));
+  console_->out << toolkit::DumpJson(std::move(item));
 }
 
 void JsonList::End(Json rest) {
   Begin();
   const bool has_more = !rest.empty();
-  console_->out << ']' << (has_more ? "," : "") << DumpJson(std::move(rest)).substr(1) << '\n';
+  console_->out << ']' << (has_more ? "," : "") << toolkit::DumpJson(std::move(rest)).substr(1)
+                << '\n';
 }
 
 ExitCode JsonList::Fail(const absl::Status& status) {
@@ -168,8 +171,9 @@ void ProgressBar::Draw(uint64_t done, uint64_t records) {
     line += fmt::format("[{}{}] {:3.0f} %  ", std::string(filled, '#'),
                         std::string(kBarColumns - filled, '.'), part * 100);
   }
-  line += fmt::format("{} {}, {}/s", WithCommas(records), what_,
-                      WithCommas(static_cast<uint64_t>(static_cast<double>(records) / seconds)));
+  line += fmt::format(
+      "{} {}, {}/s", toolkit::WithCommas(records), what_,
+      toolkit::WithCommas(static_cast<uint64_t>(static_cast<double>(records) / seconds)));
   line_.Show(line);
 }
 

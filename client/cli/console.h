@@ -16,6 +16,8 @@
 
 namespace flotilla::cli {
 
+using toolkit::Json;
+
 // Scripts rely on it: the numbers do not change.
 enum class ExitCode {
   kOk = 0,
@@ -39,13 +41,13 @@ struct Console {
   bool out_is_terminal = false;
   // --json, --hex, --progress
   bool json = false;
-  ByteForm form = ByteForm::kEscaped;
+  toolkit::ByteForm form = toolkit::ByteForm::kEscaped;
   bool force_progress = false;
   // What is written may be coloured.
   bool has_colour = false;
 
   bool shows_progress() const { return err_is_terminal || force_progress; }
-  std::string Text(std::string_view bytes) const { return ToText(bytes, form); }
+  std::string Text(std::string_view bytes) const { return toolkit::ToText(bytes, form); }
   // What was written so far has arrived. Otherwise Unknown, with the reason.
   absl::Status CheckOutput() const;
   // Prints the error, as text and with --json also as an object, and returns the exit code.

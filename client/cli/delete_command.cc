@@ -74,13 +74,13 @@ class TxnRangeDeleter {
     const Console& console = context_.console;
     std::vector<std::string> parts;
     if (deleted_ > 0) {
-      parts.push_back(fmt::format("{}, up to and including {}", Counted(deleted_, "key"),
+      parts.push_back(fmt::format("{}, up to and including {}", toolkit::Counted(deleted_, "key"),
                                   console.Text(rest_.start.substr(0, rest_.start.size() - 1))));
     }
     if (client::IsUndetermined(failure) && !batch_.empty()) {
-      parts.push_back(fmt::format("all or none of the {} from {} to {}",
-                                  Counted(batch_.size(), "key"), console.Text(batch_.front().key),
-                                  console.Text(batch_.back().key)));
+      parts.push_back(
+          fmt::format("all or none of the {} from {} to {}", toolkit::Counted(batch_.size(), "key"),
+                      console.Text(batch_.front().key), console.Text(batch_.back().key)));
     }
     if (parts.empty()) return "no key was deleted";
     return fmt::format("deleted {}; run the command again to delete the rest",
@@ -123,7 +123,7 @@ class DeleteCommand final : public ResultCommand {
   absl::Status DeleteKeys(CommandContext& context, Result& result) const {
     std::vector<std::string> keys;
     for (const std::string& text : keys_) {
-      ASSIGN_OR_RETURN(keys.emplace_back(), FromText(text, context.console.form));
+      ASSIGN_OR_RETURN(keys.emplace_back(), toolkit::FromText(text, context.console.form));
     }
     if (context.transactional) {
       std::vector<client::GroupMutation> deletions;
@@ -163,7 +163,7 @@ class DeleteCommand final : public ResultCommand {
       RETURN_IF_ERROR(MaybePartial(client->DeleteRange(range)));
     }
     if (count) result.json["keys"] = *count;
-    result.text = count ? fmt::format("deleted {}\n", Counted(*count, "key"))
+    result.text = count ? fmt::format("deleted {}\n", toolkit::Counted(*count, "key"))
                         : "deleted the range; its keys could not be counted within --timeout\n";
     hint_.Report(context, {.heading = "not deleted", .range = range}, result.json);
     return absl::OkStatus();
@@ -175,7 +175,7 @@ class DeleteCommand final : public ResultCommand {
     std::string what = "transactional keys";
     if (!context.transactional) {
       const std::optional<uint64_t> count = CountRaw(context, *client, range);
-      what = count ? Counted(*count, "key") : "keys, too many to count,";
+      what = count ? toolkit::Counted(*count, "key") : "keys, too many to count,";
     }
     const client::ClientOptions& options = context.client_options;
     what += options.api_version == client::ApiVersion::kV1 ? " of API V1"

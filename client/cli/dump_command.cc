@@ -180,7 +180,7 @@ class DumpCommand final : public ResultCommand {
     if (at_ != 0 && !context.transactional) return Misuse(kAtNeedsTxn);
     if (output_ == "-" || output_ == "/dev/stdout") output_.clear();
     if (console.json && output_.empty()) {
-      if (!format_option_->empty() && format() != RecordFormat::kJsonl) {
+      if (!format_option_->empty() && format() != toolkit::RecordFormat::kJsonl) {
         return Misuse(
             "--json prints the records as jsonl; for --format tsv, name an --output file");
       }
@@ -192,23 +192,25 @@ class DumpCommand final : public ResultCommand {
     Json json{{"records", records_}, {"file", output_}};
     view.ReportTimestamp(console, json);
     hint_.Report(context, {.heading = "not dumped", .range = range}, json);
-    if (format_option_->empty() && RecordFormatOfFile(output_).value_or(format()) != format()) {
+    if (format_option_->empty() &&
+        toolkit::RecordFormatOfFile(output_).value_or(format()) != format()) {
       console.err << "flotilla: the dump is tsv despite its name; --format selects the format\n";
     }
     Result result;
     if (!output_.empty()) {
       result.json = std::move(json);
-      result.text = fmt::format("dumped {} records to {}\n", WithCommas(records_), output_);
+      result.text =
+          fmt::format("dumped {} records to {}\n", toolkit::WithCommas(records_), output_);
     }
-    if (expiring_ > 0 && format() != RecordFormat::kJsonl) {
-      result.complaint = Counted(expiring_, "key") +
+    if (expiring_ > 0 && format() != toolkit::RecordFormat::kJsonl) {
+      result.complaint = toolkit::Counted(expiring_, "key") +
                          " with a time to live, which is lost in tsv; --format jsonl keeps it";
       if (!output_.empty()) result.json["lost_ttls"] = expiring_;
     }
     return result;
   }
 
-  RecordFormat format() const { return *RecordFormatOf(format_); }
+  toolkit::RecordFormat format() const { return *toolkit::RecordFormatOf(format_); }
 
   absl::Status Dump(CommandContext& context, const KeyView& view, const client::Range& range) {
     const Console& console = context.console;
@@ -218,7 +220,7 @@ class DumpCommand final : public ResultCommand {
       ASSIGN_OR_RETURN(const client::RangeSums sums, view.Sum(range));
       total = sums.checksum.keys;
     }
-    ASSIGN_OR_RETURN(const std::unique_ptr<RangeReader> reader,
+    ASSIGN_OR_RETURN(const std::unique_ptr<toolkit::RangeReader> reader,
                      view.Read(range, {.scans = scans_, .needs_ttls = true}));
     ProgressBar progress(console, context.clock, "dumped", total);
     std::unique_ptr<OutputFile> file;
@@ -243,7 +245,8 @@ class DumpCommand final : public ResultCommand {
 
   // Without escapes, a field of tsv ends at a tab or with the line.
   bool CanWrite(const Console& console, const client::TimedPair& pair) const {
-    if (console.form != ByteForm::kLiteral || format() != RecordFormat::kTsv) return true;
+    if (console.form != toolkit::ByteForm::kLiteral || format() != toolkit::RecordFormat::kTsv)
+      return true;
     return pair.key.find_first_of("\t\r\n") == pair.key.npos &&
            pair.value.find_first_of("\r\n") == pair.value.npos;
   }
@@ -255,10 +258,11 @@ class DumpCommand final : public ResultCommand {
       if (!CanWrite(console, pair)) {
         return absl::InvalidArgumentError(fmt::format(
             "the pair of key {} has a tab or a line end, which tsv cannot hold with --literal",
-            ToField(pair.key, ByteForm::kEscaped)));
+            toolkit::ToField(pair.key, toolkit::ByteForm::kEscaped)));
       }
       const bool is_first = records_ == 0 && text.empty() && pairs.size() > 1;
-      text += (is_first ? FormatFirstRecord : FormatRecord)(format(), pair, console.form);
+      text += (is_first ? toolkit::FormatFirstRecord : toolkit::FormatRecord)(format(), pair,
+                                                                              console.form);
       if (pair.ttl_seconds > 0) ++expiring_;
     }
     records_ += pairs.size();
@@ -302,10 +306,10 @@ class ChecksumCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const KeyView view, KeyView::Open(context, {.at = at_}));
     ASSIGN_OR_RETURN(const client::RangeSums sums,
                      reads ? view.ReadAndSum(range, scans_) : view.Sum(range));
-    Json json = SumsToJson(sums);
+    Json json = toolkit::SumsToJson(sums);
     view.ReportTimestamp(context.console, json);
     hint_.Report(context, {.heading = "not counted", .range = range}, json);
-    return Result{std::move(json), SumsText(sums) + "\n"};
+    return Result{std::move(json), toolkit::SumsText(sums) + "\n"};
   }
 
   RangeArguments range_;

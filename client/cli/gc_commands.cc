@@ -24,20 +24,20 @@ constexpr int64_t kBarrierNeverExpires = std::numeric_limits<int64_t>::max();
 
 Json BarrierToJson(const pdpb::GCBarrierInfo& barrier) {
   Json json = Json::object();
-  AddBytes(json, "id", barrier.barrier_id(), ByteForm::kEscaped);
-  AddUint64(json, "timestamp", barrier.barrier_ts());
+  toolkit::AddBytes(json, "id", barrier.barrier_id(), toolkit::ByteForm::kEscaped);
+  toolkit::AddUint64(json, "timestamp", barrier.barrier_ts());
   json["ttl_seconds"] =
       barrier.ttl_seconds() == kBarrierNeverExpires ? Json() : Json(barrier.ttl_seconds());
   return json;
 }
 
 std::string BarrierName(const pdpb::GCBarrierInfo& barrier) {
-  return ToText(barrier.barrier_id(), ByteForm::kEscaped);
+  return toolkit::ToText(barrier.barrier_id(), toolkit::ByteForm::kEscaped);
 }
 
 Json BarrierToJson(const GcStatus& status, const pdpb::GCBarrierInfo& barrier) {
   Json json = BarrierToJson(barrier);
-  json["caller"] = BarrierCaller(status, barrier);
+  json["caller"] = toolkit::BarrierCaller(status, barrier);
   return json;
 }
 
@@ -46,7 +46,7 @@ Json ReaderToJson(const GcStatus& status) {
   const gc::v1::Reader& reader = status.reader();
   Json json{
       {"store", reader.store_id()}, {"caller", reader.caller()}, {"idle_ms", reader.idle_ms()}};
-  AddUint64(json, "timestamp", reader.timestamp());
+  toolkit::AddUint64(json, "timestamp", reader.timestamp());
   return json;
 }
 
@@ -72,8 +72,8 @@ Json DescribeUnresolved(client::Admin& admin, const Console& console, const gc::
   const std::string start = RequestKeyOf(range.start_key());
   const std::string end = RequestKeyOf(range.end_key());
   Json json = Json::object();
-  AddBytes(json, "start", start, console.form);
-  AddBytes(json, "end", end, console.form);
+  toolkit::AddBytes(json, "start", start, console.form);
+  toolkit::AddBytes(json, "end", end, console.form);
   text += fmt::format("  [{}, {})", start.empty() ? "start" : console.Text(start),
                       end.empty() ? "end" : console.Text(end));
   const auto regions = admin.Regions({range.start_key(), range.end_key()}, 1);
@@ -91,35 +91,36 @@ Json DescribeUnresolved(client::Admin& admin, const Console& console, const gc::
 std::string GcModeText(const GcStatus& status) {
   if (!status.supported()) return "garbage collection needs the cluster version 0.2.0\n";
   if (!status.automatic()) return "automatic GC is off (gc.automatic)\n";
-  const std::string retention = HumanSeconds(static_cast<int64_t>(status.retention_ms() / 1000));
+  const std::string retention =
+      toolkit::HumanSeconds(static_cast<int64_t>(status.retention_ms() / 1000));
   if (!status.has_txn_data()) {
     return fmt::format("automatic GC is idle, no store reports transactional data; retention {}\n",
                        retention);
   }
   if (status.application().yields_for_ms() != 0) {
     return fmt::format("automatic GC yields to an application; lag {}\n",
-                       HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
+                       toolkit::HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
   }
   return fmt::format("automatic GC is on; retention {}, lag {}\n", retention,
-                     HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
+                     toolkit::HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
 }
 
 // Appends to `result` what keeps old versions for longer than the retention.
 void DescribeGcObstacles(client::Admin& admin, const Console& console, const GcStatus& status,
                          Result& result) {
   std::string text;
-  const pdpb::GCBarrierInfo* const barrier = BlockingBarrier(status);
+  const pdpb::GCBarrierInfo* const barrier = toolkit::BlockingBarrier(status);
   result.json["blocking_barrier"] = barrier == nullptr ? Json() : BarrierToJson(status, *barrier);
   result.json["blocking_reader"] = ReaderToJson(status);
   result.json["application"] = ApplicationToJson(status);
   result.json["notes"] = Json::array();
-  for (const GcNote& note : FindGcNotes(status)) {
+  for (const toolkit::GcNote& note : toolkit::FindGcNotes(status)) {
     result.json["notes"].push_back({{"cause", note.cause}, {"text", note.text}});
     text += note.text + "\n";
   }
   if (status.round_point() != 0) {
     text += fmt::format("waiting for locks before {} to be resolved in {}:\n", status.round_point(),
-                        Counted(status.unresolved_count(), "key range"));
+                        toolkit::Counted(status.unresolved_count(), "key range"));
   }
   Json ranges = Json::array();
   for (const gc::v1::Range& range : status.unresolved()) {
@@ -133,7 +134,7 @@ void DescribeGcObstacles(client::Admin& admin, const Console& console, const GcS
                       {"regions_waiting", store.regions_waiting()},
                       {"stalled_ms", store.stalled_ms()}});
     text += fmt::format("store {} is collecting, {} waiting\n", store.id(),
-                        Counted(store.regions_waiting(), "region"));
+                        toolkit::Counted(store.regions_waiting(), "region"));
   }
   result.json["collecting"] = std::move(stores);
   result.text += text.empty() ? "nothing holds garbage collection back\n" : text;
@@ -144,11 +145,11 @@ class GcStatusCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const GcStatus status, admin->gc().Status());
     const uint64_t collected = std::min(status.collected_point(), status.gc_safe_point());
-    Table table({"POINT", ">TIMESTAMP", "TIME"});
+    toolkit::Table table({"POINT", ">TIMESTAMP", "TIME"});
     for (const auto& [name, point] : {std::pair{"transaction safe point", status.txn_safe_point()},
                                       std::pair{"GC safe point", status.gc_safe_point()},
                                       std::pair{"collected by all stores", collected}}) {
-      table.AddRow({name, std::to_string(point), GcTimeText(point, status.now())});
+      table.AddRow({name, std::to_string(point), toolkit::GcTimeText(point, status.now())});
     }
     Result result{{{"automatic", status.automatic()},
                    {"supported", status.supported()},
@@ -159,10 +160,10 @@ class GcStatusCommand final : public ResultCommand {
                    {"clock_lead_ms", status.clock_lead_ms()},
                    {"barriers", status.barriers_size()}},
                   GcModeText(status) + "\n" + table.Take() + "\n"};
-    AddUint64(result.json, "now", status.now());
-    AddUint64(result.json, "txn_safe_point", status.txn_safe_point());
-    AddUint64(result.json, "gc_safe_point", status.gc_safe_point());
-    AddUint64(result.json, "collected_point", collected);
+    toolkit::AddUint64(result.json, "now", status.now());
+    toolkit::AddUint64(result.json, "txn_safe_point", status.txn_safe_point());
+    toolkit::AddUint64(result.json, "gc_safe_point", status.gc_safe_point());
+    toolkit::AddUint64(result.json, "collected_point", collected);
     DescribeGcObstacles(*admin, context.console, status, result);
     return result;
   }
@@ -189,8 +190,8 @@ class GcRunCommand final : public ResultCommand {
     Result result{{{"done", !patience_.is_none()}},
                   fmt::format("{} up to {} ({} UTC)\n",
                               patience_.is_none() ? "collecting garbage" : "collected garbage",
-                              point, UtcText(GcMillis(point)))};
-    AddUint64(result.json, "safe_point", point);
+                              point, toolkit::UtcText(toolkit::GcMillis(point)))};
+    toolkit::AddUint64(result.json, "safe_point", point);
     if (!run.blocker().empty()) {
       result.json["blocker"] = run.blocker();
       result.text += fmt::format("held back by {}\n", run.blocker());
@@ -219,16 +220,16 @@ class GcRunCommand final : public ResultCommand {
   static std::string Progress(const GcStatus& status, uint64_t point) {
     if (status.collect_point() < point && status.round_point() == 0 && status.notice_ms() != 0) {
       return fmt::format("waiting for clients to read the new safe point: {} left (gc.notice)",
-                         HumanSeconds(static_cast<int64_t>(status.notice_ms() / 1000)));
+                         toolkit::HumanSeconds(static_cast<int64_t>(status.notice_ms() / 1000)));
     }
     if (status.collect_point() < point) {
       return fmt::format("resolving locks: {} left",
-                         Counted(status.unresolved_count(), "key range"));
+                         toolkit::Counted(status.unresolved_count(), "key range"));
     }
     uint64_t regions = 0;
     for (const GcStatus::Store& store : status.collecting()) regions += store.regions_waiting();
-    return fmt::format("collecting: {} left on {}", Counted(regions, "region"),
-                       Counted(static_cast<size_t>(status.collecting_size()), "store"));
+    return fmt::format("collecting: {} left on {}", toolkit::Counted(regions, "region"),
+                       toolkit::Counted(static_cast<size_t>(status.collecting_size()), "store"));
   }
 
   double retention_seconds_ = 0;
@@ -240,12 +241,12 @@ class BarrierListCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const GcStatus status, admin->gc().Status());
     Json list = Json::array();
-    Table table({"BARRIER", ">TIMESTAMP", "TIME", "EXPIRES", "SET BY"});
+    toolkit::Table table({"BARRIER", ">TIMESTAMP", "TIME", "EXPIRES", "SET BY"});
     for (const pdpb::GCBarrierInfo& barrier : status.barriers()) {
       list.push_back(BarrierToJson(status, barrier));
       table.AddRow({BarrierName(barrier), std::to_string(barrier.barrier_ts()),
-                    GcTimeText(barrier.barrier_ts(), status.now()), BarrierExpiryText(barrier),
-                    BarrierCaller(status, barrier)});
+                    toolkit::GcTimeText(barrier.barrier_ts(), status.now()),
+                    toolkit::BarrierExpiryText(barrier), toolkit::BarrierCaller(status, barrier)});
     }
     return Result{{{"barriers", std::move(list)}},
                   status.barriers().empty() ? "there are no GC barriers\n" : table.Take()};
@@ -276,15 +277,17 @@ class BarrierSetCommand final : public ResultCommand {
     const auto ago = static_cast<uint64_t>(ToMillis(ago_seconds_).count())
                      << pdclient::kTimestampLogicalBits;
     pdpb::GCBarrierInfo wanted;
-    ASSIGN_OR_RETURN(*wanted.mutable_barrier_id(), FromText(id_, ByteForm::kEscaped));
+    ASSIGN_OR_RETURN(*wanted.mutable_barrier_id(),
+                     toolkit::FromText(id_, toolkit::ByteForm::kEscaped));
     wanted.set_barrier_ts(timestamp_ != 0 ? timestamp_
                                           : status.now() - std::min(ago, status.now()));
     wanted.set_ttl_seconds(forever_ ? kBarrierNeverExpires : ttl_seconds_);
     ASSIGN_OR_RETURN(const pdpb::GCBarrierInfo barrier, admin->gc().SetBarrier(wanted));
-    return Result{BarrierToJson(barrier),
-                  fmt::format("barrier {} is at {} ({}) and expires {}\n", BarrierName(barrier),
-                              barrier.barrier_ts(), GcTimeText(barrier.barrier_ts(), status.now()),
-                              BarrierExpiryText(barrier))};
+    return Result{
+        BarrierToJson(barrier),
+        fmt::format("barrier {} is at {} ({}) and expires {}\n", BarrierName(barrier),
+                    barrier.barrier_ts(), toolkit::GcTimeText(barrier.barrier_ts(), status.now()),
+                    toolkit::BarrierExpiryText(barrier))};
   }
 
   std::string id_;
@@ -302,7 +305,7 @@ class BarrierDeleteCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    ASSIGN_OR_RETURN(const std::string id, FromText(id_, ByteForm::kEscaped));
+    ASSIGN_OR_RETURN(const std::string id, toolkit::FromText(id_, toolkit::ByteForm::kEscaped));
     ASSIGN_OR_RETURN(const pdpb::GCBarrierInfo barrier, admin->gc().DeleteBarrier(id));
     return Result{BarrierToJson(barrier), fmt::format("deleted barrier {}, which was at {}\n",
                                                       BarrierName(barrier), barrier.barrier_ts())};

@@ -18,10 +18,10 @@ namespace flotilla::cli {
 namespace {
 
 absl::StatusOr<std::vector<std::string>> GroupArguments(const std::vector<std::string>& texts,
-                                                        ByteForm form) {
+                                                        toolkit::ByteForm form) {
   std::vector<std::string> bytes;
   for (const std::string& text : texts) {
-    ASSIGN_OR_RETURN(bytes.emplace_back(), FromText(text, form));
+    ASSIGN_OR_RETURN(bytes.emplace_back(), toolkit::FromText(text, form));
   }
   return bytes;
 }
@@ -29,9 +29,9 @@ absl::StatusOr<std::vector<std::string>> GroupArguments(const std::vector<std::s
 Json GroupValueToJson(const Console& console, const std::string& key,
                       const client::RawClient::Value& value) {
   Json json = Json::object();
-  AddBytes(json, "key", key, console.form);
+  toolkit::AddBytes(json, "key", key, console.form);
   json["found"] = value.has_value();
-  if (value) AddBytes(json, "value", *value, console.form);
+  if (value) toolkit::AddBytes(json, "value", *value, console.form);
   return json;
 }
 
@@ -121,7 +121,7 @@ class GroupWriteCommand final : public ResultCommand {
         {{"written", false}, {"current", std::move(list)}}, std::move(text), ExitCode::kNotSwapped};
   }
 
-  absl::StatusOr<std::vector<client::GroupCondition>> Conditions(ByteForm form) const {
+  absl::StatusOr<std::vector<client::GroupCondition>> Conditions(toolkit::ByteForm form) const {
     ASSIGN_OR_RETURN(const std::vector<std::string> pairs, GroupArguments(expected_, form));
     ASSIGN_OR_RETURN(const std::vector<std::string> keys, GroupArguments(absent_, form));
     std::vector<client::GroupCondition> conditions;
@@ -130,21 +130,21 @@ class GroupWriteCommand final : public ResultCommand {
     return conditions;
   }
 
-  absl::StatusOr<std::vector<client::GroupMutation>> Mutations(ByteForm form) const {
+  absl::StatusOr<std::vector<client::GroupMutation>> Mutations(toolkit::ByteForm form) const {
     ASSIGN_OR_RETURN(const std::vector<std::string> pairs, GroupArguments(puts_, form));
     ASSIGN_OR_RETURN(const std::vector<std::string> keys, GroupArguments(deletes_, form));
     std::vector<client::GroupMutation> mutations;
     for (size_t i = 0; i < pairs.size(); i += 2) {
       if (std::find(keys.begin(), keys.end(), pairs[i]) != keys.end()) {
         return absl::InvalidArgumentError(
-            fmt::format("the key {} is both written and deleted", ToText(pairs[i], form)));
+            fmt::format("the key {} is both written and deleted", toolkit::ToText(pairs[i], form)));
       }
       const auto conflicts = [&](const client::GroupMutation& earlier) {
         return earlier.key == pairs[i] && earlier.value != pairs[i + 1];
       };
       if (std::any_of(mutations.begin(), mutations.end(), conflicts)) {
         return absl::InvalidArgumentError(
-            fmt::format("the key {} is written with two values", ToText(pairs[i], form)));
+            fmt::format("the key {} is written with two values", toolkit::ToText(pairs[i], form)));
       }
       mutations.push_back({pairs[i], pairs[i + 1], std::chrono::seconds(ttl_seconds_)});
     }

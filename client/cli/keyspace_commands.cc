@@ -13,7 +13,7 @@
 #include "absl/strings/ascii.h"
 #include "client/cli/command.h"
 #include "client/cli/region_text.h"
-#include "client/partitioning.h"
+#include "client/sdk/partitioning.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
@@ -44,9 +44,10 @@ std::string StateName(keyspacepb::KeyspaceState state) {
 std::string PartitioningText(const keyspacepb::KeyspaceMeta& keyspace) {
   const auto codec = client::CodecOf(keyspace);
   if (!codec.ok()) return "not known here";
-  std::string text = codec->is_hashed() ? "hash, " + Counted(codec->arcs(), "arc") : kRange;
+  std::string text =
+      codec->is_hashed() ? "hash, " + toolkit::Counted(codec->arcs(), "arc") : kRange;
   if (codec->group_separator().empty()) return text;
-  return fmt::format("{}, groups up to \"{}\"", text, ToText(codec->group_separator()));
+  return fmt::format("{}, groups up to \"{}\"", text, toolkit::ToText(codec->group_separator()));
 }
 
 // "" where the cluster's rules say how many.
@@ -74,7 +75,7 @@ class KeyspaceListCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const std::vector<keyspacepb::KeyspaceMeta> keyspaces, admin->Keyspaces());
     Json list = Json::array();
-    Table table({">ID", "NAME", "STATE", "PARTITIONED BY", ">REPLICAS"});
+    toolkit::Table table({">ID", "NAME", "STATE", "PARTITIONED BY", ">REPLICAS"});
     for (const auto& keyspace : keyspaces) {
       list.push_back(KeyspaceToJson(keyspace));
       table.AddRow({std::to_string(keyspace.id()), keyspace.name(), StateName(keyspace.state()),
@@ -112,7 +113,7 @@ class KeyspaceCreateCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     if (arcs_ && partitioning_ != kHash) return Misuse("--arcs requires --partitioning hash");
     ASSIGN_OR_RETURN(const std::string separator,
-                     FromText(separator_.value_or(""), context.console.form));
+                     toolkit::FromText(separator_.value_or(""), context.console.form));
     if (separator_ && !IsGroupSeparator(separator)) {
       return Misuse(
           fmt::format("--group-separator takes 1 to {} ASCII characters", kMaxGroupSeparatorBytes));
@@ -166,7 +167,8 @@ class KeyspaceDeleteCommand final : public ResultCommand {
     Json json{{"name", name_}, {"id", keyspace.id()}, {"keys", keys}};
     ASSIGN_OR_RETURN(const std::string txn_keys,
                      DescribeTxnKeys(context.console, *session, *admin, keyspace, json));
-    const std::string what = fmt::format("{} with {}{}", name_, Counted(keys, "key"), txn_keys);
+    const std::string what =
+        fmt::format("{} with {}{}", name_, toolkit::Counted(keys, "key"), txn_keys);
     RETURN_IF_ERROR(Confirm(context.console, yes_,
                             fmt::format("Keyspace {} will be deleted permanently.", what)));
     ASSIGN_OR_RETURN(const auto deleted, admin->DeleteKeyspace(name_));
@@ -207,7 +209,7 @@ class KeyspaceDeleteCommand final : public ResultCommand {
     const absl::StatusOr<uint64_t> keys = CountTxnKeys(session);
     if (keys.ok() && *keys <= kMaxCountedTxnKeys) {
       json["transactional_keys"] = *keys;
-      return *keys == 0 ? "" : " and " + Counted(*keys, "transactional key");
+      return *keys == 0 ? "" : " and " + toolkit::Counted(*keys, "transactional key");
     }
     ASSIGN_OR_RETURN(uint64_t versions, EstimateVersions(admin, keyspace));
     versions = std::max(versions, keys.value_or(0));
@@ -216,7 +218,7 @@ class KeyspaceDeleteCommand final : public ResultCommand {
       console.err << "flotilla: the transactional keys could not be counted: "
                   << FromAbsl(keys.status().message()) << '\n';
     }
-    return versions == 0 ? "" : " and about " + Counted(versions, "transactional version");
+    return versions == 0 ? "" : " and about " + toolkit::Counted(versions, "transactional version");
   }
 
   // Stops after kMaxCountedTxnKeys + 1. PD's estimate alone would miss recent writes.
@@ -236,7 +238,7 @@ class KeyspaceDeleteCommand final : public ResultCommand {
     const client::KeyCodec codec = client::KeyCodec::TxnV2(KeyspaceId(keyspace.id()));
     const KeyRange range = codec.ToRegionRange(codec.WholeRange());
     ASSIGN_OR_RETURN(const std::vector<pdpb::Region> regions, admin.Regions(range));
-    ASSIGN_OR_RETURN(RegionFigures figures, LoadFigures(admin, range));
+    ASSIGN_OR_RETURN(toolkit::RegionFigures figures, toolkit::LoadFigures(admin, range));
     uint64_t versions = 0;
     for (const pdpb::Region& region : regions) {
       const metapb::Region& meta = region.region();
@@ -249,14 +251,15 @@ class KeyspaceDeleteCommand final : public ResultCommand {
   absl::Status AwaitPurge(const CommandContext& context, client::Admin& admin,
                           uint64_t version) const {
     StatusLine line(context.console);
-    return patience_.Await(
-        context, fmt::format("the keys of {} are not removed from all stores", name_),
-        [&]() -> absl::StatusOr<bool> {
-          ASSIGN_OR_RETURN(const std::vector<StoreId> waiting,
-                           admin.StoresWithDeletedKeys(version));
-          line.Show(fmt::format("{} still to remove its keys", Counted(waiting.size(), "store")));
-          return waiting.empty();
-        });
+    return patience_.Await(context,
+                           fmt::format("the keys of {} are not removed from all stores", name_),
+                           [&]() -> absl::StatusOr<bool> {
+                             ASSIGN_OR_RETURN(const std::vector<StoreId> waiting,
+                                              admin.StoresWithDeletedKeys(version));
+                             line.Show(fmt::format("{} still to remove its keys",
+                                                   toolkit::Counted(waiting.size(), "store")));
+                             return waiting.empty();
+                           });
   }
 
   std::string name_;

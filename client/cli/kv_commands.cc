@@ -104,8 +104,8 @@ class ScanCommand final : public Command {
   void Print(const Console& console, const KeyValue& pair, JsonList& list) const {
     if (console.json) {
       Json row = Json::object();
-      AddBytes(row, "key", pair.key, console.form);
-      if (!keys_only_) AddBytes(row, "value", pair.value, console.form);
+      toolkit::AddBytes(row, "key", pair.key, console.form);
+      if (!keys_only_) toolkit::AddBytes(row, "value", pair.value, console.form);
       return list.Append(std::move(row));
     }
     console.out << console.Text(pair.key);
@@ -139,7 +139,7 @@ class OneKeyCommand : public ResultCommand {
 
   static Json KeyToJson(const Console& console, const std::string& key) {
     Json json = Json::object();
-    AddBytes(json, "key", key, console.form);
+    toolkit::AddBytes(json, "key", key, console.form);
     return json;
   }
   static Result NoSuchKey(const CommandContext& context, const LeftOutHint& hint,
@@ -156,7 +156,7 @@ class OneKeyCommand : public ResultCommand {
  private:
   absl::StatusOr<Result> Execute(CommandContext& context) final {
     if (std::string misuse = FindMisuse(context); !misuse.empty()) return Misuse(std::move(misuse));
-    ASSIGN_OR_RETURN(const std::string key, FromText(key_, context.console.form));
+    ASSIGN_OR_RETURN(const std::string key, toolkit::FromText(key_, context.console.form));
     return RunWith(context, key);
   }
 
@@ -180,7 +180,7 @@ class GetCommand final : public OneKeyCommand {
     ASSIGN_OR_RETURN(const RawClient::Value value, view.Get(key));
     Json json = KeyToJson(console, key);
     json["found"] = value.has_value();
-    if (value) AddBytes(json, "value", *value, console.form);
+    if (value) toolkit::AddBytes(json, "value", *value, console.form);
     view.AddTimestamp(json);
     if (!value) return NoSuchKey(context, hint_, key, std::move(json));
     return Result{std::move(json), raw_ ? *value : console.Text(*value) + "\n"};
@@ -240,7 +240,7 @@ class CasCommand final : public OneKeyCommand {
     ASSIGN_OR_RETURN(std::string value, ReadValueArgument(value_, console));
     RawClient::Value expected;
     if (expected_) {
-      ASSIGN_OR_RETURN(expected, FromText(*expected_, console.form));
+      ASSIGN_OR_RETURN(expected, toolkit::FromText(*expected_, console.form));
     }
     Json json = Json::object();
     client::CasResult result;
@@ -255,7 +255,7 @@ class CasCommand final : public OneKeyCommand {
     }
     json["swapped"] = result.swapped;
     json["found"] = result.previous.has_value();
-    if (result.previous) AddBytes(json, "previous", *result.previous, console.form);
+    if (result.previous) toolkit::AddBytes(json, "previous", *result.previous, console.form);
     if (result.swapped) return Result{std::move(json), "swapped\n"};
     const std::string why = result.previous ? "the key holds " + console.Text(*result.previous)
                                             : "there is no such key";

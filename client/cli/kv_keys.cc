@@ -89,27 +89,28 @@ client::ScanPager KeyView::Scan(const client::Range& range,
                    : client::ScanPager(*raw_, range, options);
 }
 
-absl::StatusOr<std::unique_ptr<RangeReader>> KeyView::Read(const client::Range& range,
-                                                           RangeReader::Options options) const {
-  ASSIGN_OR_RETURN(std::vector<client::Range> parts, CutByRegions(*regions_, range));
-  if (snapshot_) return std::make_unique<RangeReader>(snapshot_.get(), std::move(parts), options);
-  return std::make_unique<RangeReader>(data_sets_, std::move(parts), options);
+absl::StatusOr<std::unique_ptr<toolkit::RangeReader>> KeyView::Read(
+    const client::Range& range, toolkit::RangeReader::Options options) const {
+  ASSIGN_OR_RETURN(std::vector<client::Range> parts, toolkit::CutByRegions(*regions_, range));
+  if (snapshot_)
+    return std::make_unique<toolkit::RangeReader>(snapshot_.get(), std::move(parts), options);
+  return std::make_unique<toolkit::RangeReader>(data_sets_, std::move(parts), options);
 }
 
 absl::StatusOr<client::RangeSums> KeyView::Sum(const client::Range& range) const {
-  if (snapshot_) return ReadAndSum(range, RangeReader::Options().scans);
-  return SumRange(*data_sets_, *regions_, range);
+  if (snapshot_) return ReadAndSum(range, toolkit::RangeReader::Options().scans);
+  return toolkit::SumRange(*data_sets_, *regions_, range);
 }
 
 absl::StatusOr<client::RangeSums> KeyView::ReadAndSum(const client::Range& range,
                                                       size_t scans) const {
-  ASSIGN_OR_RETURN(const std::unique_ptr<RangeReader> reader,
-                   Read(range, {.order = RangeReader::Order::kAny, .scans = scans}));
-  return SumByReading(*reader, *data_sets_);
+  ASSIGN_OR_RETURN(const std::unique_ptr<toolkit::RangeReader> reader,
+                   Read(range, {.order = toolkit::RangeReader::Order::kAny, .scans = scans}));
+  return toolkit::SumByReading(*reader, *data_sets_);
 }
 
 void KeyView::AddTimestamp(Json& json) const {
-  if (snapshot_) AddUint64(json, "timestamp", snapshot_->timestamp());
+  if (snapshot_) toolkit::AddUint64(json, "timestamp", snapshot_->timestamp());
 }
 
 void KeyView::ReportTimestamp(const Console& console, Json& json) const {
@@ -138,7 +139,7 @@ absl::StatusOr<client::GroupCasResult> WriteInTransaction(
   };
   client::CommitResult commit;
   RETURN_IF_ERROR(client->Run(attempt, {}, &commit));
-  if (result.swapped) AddUint64(json, "commit_ts", commit.commit_ts);
+  if (result.swapped) toolkit::AddUint64(json, "commit_ts", commit.commit_ts);
   return result;
 }
 

@@ -51,8 +51,8 @@ class KeyView {
   absl::StatusOr<std::vector<client::RawClient::Value>> GetAll(
       const std::vector<std::string>& keys) const;
   client::ScanPager Scan(const client::Range& range, const client::ScanOptions& options) const;
-  absl::StatusOr<std::unique_ptr<RangeReader>> Read(const client::Range& range,
-                                                    RangeReader::Options options) const;
+  absl::StatusOr<std::unique_ptr<toolkit::RangeReader>> Read(
+      const client::Range& range, toolkit::RangeReader::Options options) const;
 
   // By the stores if they can, which is never for transactional keys.
   absl::StatusOr<client::RangeSums> Sum(const client::Range& range) const;

@@ -100,7 +100,7 @@ class LeftOutSearch {
     });
     for (size_t i = 0; i < keyspaces.size() && has_keyspaces_; ++i) {
       if (i == kMostSearchedKeyspaces || context_.clock.Now() >= deadline_) {
-        unchecked_.push_back(Counted(keyspaces.size() - i, "further keyspace") +
+        unchecked_.push_back(toolkit::Counted(keyspaces.size() - i, "further keyspace") +
                              " (see `flotilla keyspace list`)");
         break;
       }

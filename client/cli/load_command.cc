@@ -18,7 +18,7 @@
 #include "client/cli/kv_keys.h"
 #include "client/cli/loader.h"
 #include "client/cli/option_values.h"
-#include "client/data_set.h"
+#include "client/sdk/data_set.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/range_reader.h"
 #include "client/toolkit/record_reader.h"
@@ -76,8 +76,8 @@ class LoadVerifier {
   absl::StatusOr<client::RangeSums> VerifyByReading(const KeyView& view) const {
     client::RangeSums found;
     size_t expiring_found = 0;
-    ASSIGN_OR_RETURN(const std::unique_ptr<RangeReader> reader,
-                     view.Read(range_, {.order = RangeReader::Order::kAny}));
+    ASSIGN_OR_RETURN(const std::unique_ptr<toolkit::RangeReader> reader,
+                     view.Read(range_, {.order = toolkit::RangeReader::Order::kAny}));
     while (true) {
       ASSIGN_OR_RETURN(const client::TimedPairs pairs, reader->NextPage());
       if (pairs.empty()) break;
@@ -87,8 +87,9 @@ class LoadVerifier {
         found += view.SumOf(pair);
         if (expiring_.contains(it->first)) ++expiring_found;
         if (PairHash(pair.key, pair.value) != it->second) {
-          return absl::DataLossError(fmt::format(
-              "verification failed: key {} does not hold the loaded value", ToText(pair.key)));
+          return absl::DataLossError(
+              fmt::format("verification failed: key {} does not hold the loaded value",
+                          toolkit::ToText(pair.key)));
         }
       }
     }
@@ -123,8 +124,8 @@ double SecondsSince(const env::Clock& clock, env::Instant start) {
 // error here, before it is written.
 class Source {
  public:
-  Source(const CommandContext* context, std::unique_ptr<RecordReader> reader, std::string prefix,
-         size_t max_key_bytes)
+  Source(const CommandContext* context, std::unique_ptr<toolkit::RecordReader> reader,
+         std::string prefix, size_t max_key_bytes)
       : context_(*context),
         reader_(std::move(reader)),
         prefix_(std::move(prefix)),
@@ -149,12 +150,13 @@ class Source {
       if (!record) return absl::OkStatus();
     }
   }
-  const RecordReader& reader() const { return *reader_; }
+  const toolkit::RecordReader& reader() const { return *reader_; }
 
  private:
   absl::Status CheckTransactional(const client::TimedPair& pair) {
     if (pair.ttl_seconds > 0) {
-      return reader_->Error(fmt::format("the record has {}, but {}", kTtlField, kNoTxnTtl));
+      return reader_->Error(
+          fmt::format("the record has {}, but {}", toolkit::kTtlField, kNoTxnTtl));
     }
     // Only a store knows whether its cluster reserves plain keys that begin with these letters.
     const bool may_be_reserved = context_.client_options.api_version == client::ApiVersion::kV1 &&
@@ -166,7 +168,7 @@ class Source {
   }
 
   const CommandContext& context_;
-  const std::unique_ptr<RecordReader> reader_;
+  const std::unique_ptr<toolkit::RecordReader> reader_;
   const std::string prefix_;
   const size_t max_key_bytes_;
   bool has_asked_store_ = false;
@@ -185,10 +187,10 @@ class LoadCommand final : public ResultCommand {
         app.add_option("--key", records_.key_field, "With deb822: the field to use as the key")
             ->capture_default_str();
     auto* header = app.add_flag_callback(
-        "--header", [this] { records_.header = HeaderRow::kPresent; },
+        "--header", [this] { records_.header = toolkit::HeaderRow::kPresent; },
         "With tsv and csv: the first row names the columns");
     app.add_flag_callback(
-           "--no-header", [this] { records_.header = HeaderRow::kAbsent; },
+           "--no-header", [this] { records_.header = toolkit::HeaderRow::kAbsent; },
            "With tsv and csv: every row is a record")
         ->excludes(header);
     app.add_flag("--ignore-extra", records_.ignores_other_columns,
@@ -209,7 +211,7 @@ class LoadCommand final : public ResultCommand {
     uint64_t records = 0;
     uint64_t bytes = 0;
     double seconds = 0;
-    RecordFormat format = RecordFormat::kTsv;
+    toolkit::RecordFormat format = toolkit::RecordFormat::kTsv;
     std::vector<std::string> notes;
     client::RangeSums verified;
     // If not empty, nothing was loaded.
@@ -217,7 +219,7 @@ class LoadCommand final : public ResultCommand {
   };
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
-    if (!format_.empty()) records_.format = *RecordFormatOf(format_);
+    if (!format_.empty()) records_.format = *toolkit::RecordFormatOf(format_);
     records_.form = context.console.form;
     records_.refuses_other_members = !records_.ignores_other_columns;
     Outcome outcome;
@@ -227,49 +229,50 @@ class LoadCommand final : public ResultCommand {
       context.console.err << "flotilla: " << Origin() << note << '\n';
     RETURN_IF_ERROR(status);
     const double rate = static_cast<double>(outcome.records) / outcome.seconds;
-    Result result{{{"records", outcome.records},
-                   {"bytes", outcome.bytes},
-                   {"seconds", outcome.seconds},
-                   {"records_per_second", rate},
-                   {"format", RecordFormatName(outcome.format)}},
-                  fmt::format("loaded {} records, {}, in {:.1f} s ({}/s)\n",
-                              WithCommas(outcome.records), HumanBytes(outcome.bytes),
-                              outcome.seconds, WithCommas(static_cast<uint64_t>(rate)))};
+    Result result{
+        {{"records", outcome.records},
+         {"bytes", outcome.bytes},
+         {"seconds", outcome.seconds},
+         {"records_per_second", rate},
+         {"format", toolkit::RecordFormatName(outcome.format)}},
+        fmt::format("loaded {} records, {}, in {:.1f} s ({}/s)\n",
+                    toolkit::WithCommas(outcome.records), toolkit::HumanBytes(outcome.bytes),
+                    outcome.seconds, toolkit::WithCommas(static_cast<uint64_t>(rate)))};
     if (!outcome.notes.empty()) result.json["notes"] = outcome.notes;
     if (verify_) {
-      result.json["verified"] = SumsToJson(outcome.verified);
-      result.text += fmt::format("verified: {}\n", SumsText(outcome.verified));
+      result.json["verified"] = toolkit::SumsToJson(outcome.verified);
+      result.text += fmt::format("verified: {}\n", toolkit::SumsText(outcome.verified));
     }
     return result;
   }
 
   // Names an option that has no effect on this format; empty: there is none.
-  std::string FindMisuse(RecordFormat format) const {
-    const bool is_stanzas = format == RecordFormat::kDeb822;
+  std::string FindMisuse(toolkit::RecordFormat format) const {
+    const bool is_stanzas = format == toolkit::RecordFormat::kDeb822;
     const char* option = nullptr;
     if (!is_stanzas && !key_option_->empty()) option = "--key";
-    if (is_stanzas || format == RecordFormat::kJsonl) {
-      if (records_.header == HeaderRow::kPresent) option = "--header";
-      if (records_.header == HeaderRow::kAbsent) option = "--no-header";
+    if (is_stanzas || format == toolkit::RecordFormat::kJsonl) {
+      if (records_.header == toolkit::HeaderRow::kPresent) option = "--header";
+      if (records_.header == toolkit::HeaderRow::kAbsent) option = "--no-header";
     }
     if (is_stanzas && records_.ignores_other_columns) option = "--ignore-extra";
-    if (is_stanzas && records_.form == ByteForm::kHex && prefix_.empty()) option = "--hex";
+    if (is_stanzas && records_.form == toolkit::ByteForm::kHex && prefix_.empty()) option = "--hex";
     if (option == nullptr) return "";
     return fmt::format(
-        "{} does not apply to {}{}", option, RecordFormatName(format),
+        "{} does not apply to {}{}", option, toolkit::RecordFormatName(format),
         format_.empty() ? ", the format that was inferred; --format selects another" : "");
   }
 
   absl::Status Load(CommandContext& context, Outcome& outcome) {
     if (file_ != "-") RETURN_IF_ERROR(CheckReadable(file_));
-    ASSIGN_OR_RETURN(const std::string prefix, FromText(prefix_, context.console.form));
+    ASSIGN_OR_RETURN(const std::string prefix, toolkit::FromText(prefix_, context.console.form));
     ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
     const size_t max_key_bytes = client::kMaxKeyBytes - regions->codec().ToRequestKey("").size();
     const auto open = [&](std::istream& in) {
-      return Source(
-          &context,
-          format_.empty() ? OpenRecordsOfAnyFormat(records_, in, file_) : OpenRecords(records_, in),
-          prefix, max_key_bytes);
+      return Source(&context,
+                    format_.empty() ? toolkit::OpenRecordsOfAnyFormat(records_, in, file_)
+                                    : toolkit::OpenRecords(records_, in),
+                    prefix, max_key_bytes);
     };
     const env::Instant start = context.clock.Now();
     std::ifstream file;
@@ -287,10 +290,11 @@ class LoadCommand final : public ResultCommand {
     const absl::Status copied = Copy(context, source, verifier, outcome);
     outcome.seconds = SecondsSince(context.clock, start);
     outcome.notes = source.reader().notes();
-    if (format_.empty() && RecordFormatOfFile(file_).value_or(outcome.format) != outcome.format) {
+    if (format_.empty() &&
+        toolkit::RecordFormatOfFile(file_).value_or(outcome.format) != outcome.format) {
       outcome.notes.push_back(
           fmt::format("it was read as {} despite its name; --format selects another format",
-                      RecordFormatName(outcome.format)));
+                      toolkit::RecordFormatName(outcome.format)));
     }
     RETURN_IF_ERROR(copied);
     if (verify_) {
@@ -333,7 +337,7 @@ class LoadCommand final : public ResultCommand {
     RETURN_IF_ERROR(loader->Finish());
     if (!next.ok()) {
       return WithProgress(Name(next.status()),
-                          Counted(outcome.records, "record") + " written before");
+                          toolkit::Counted(outcome.records, "record") + " written before");
     }
     progress.Finish(outcome.records);
     return absl::OkStatus();
@@ -342,7 +346,7 @@ class LoadCommand final : public ResultCommand {
   std::string file_;
   std::string format_;  // Empty: it is inferred.
   const CLI::Option* key_option_ = nullptr;
-  RecordOptions records_;
+  toolkit::RecordOptions records_;
   std::string prefix_;
   size_t batches_ = 16;
   bool verify_ = false;

@@ -129,7 +129,7 @@ std::string Loader::DescribeProgress() const {
     extend_to(failure.last_line, failure.may_be_written ? "possibly written" : "not written");
   }
   extend_to(last_sent_line_, "written");
-  std::string text = Counted(records_written_, "record") + " written before:";
+  std::string text = toolkit::Counted(records_written_, "record") + " written before:";
   for (const Lines& span : spans) {
     text += fmt::format(" lines {} to {} {},", span.first, span.last, span.outcome);
   }

@@ -117,16 +117,16 @@ bool IsSameDirectory(const std::string& a, const std::string& b) {
 
 // Members of another type than Save writes are refused by name. Others are those of newer versions.
 absl::Status CheckMembers(const Json& json) {
-  RETURN_IF_ERROR(CheckObject(json));
+  RETURN_IF_ERROR(toolkit::CheckObject(json));
   for (const auto& [name, value] : json.items()) {
     absl::Status status;
     if (name == "format" || name == "stores" || name == "pds" || name == "port_base" ||
         name == "api_version") {
-      status = IntegerIn(name, value, 0, 65535).status();
+      status = toolkit::IntegerIn(name, value, 0, 65535).status();
     } else if (name == "pd_flags" || name == "store_flags") {
-      status = StringsIn(name, value).status();
+      status = toolkit::StringsIn(name, value).status();
     } else if (name == "certs") {
-      status = StringIn(name, value).status();
+      status = toolkit::StringIn(name, value).status();
     } else if (name == "transactional" && !value.is_boolean()) {
       status = absl::InvalidArgumentError("transactional must be true or false");
     }
@@ -137,7 +137,7 @@ absl::Status CheckMembers(const Json& json) {
 
 absl::StatusOr<Json> ParseCluster(std::string file) {
   ASSIGN_OR_RETURN(const std::string text, DecodeText(std::move(file)));
-  ASSIGN_OR_RETURN(Json json, ParseJson(text));
+  ASSIGN_OR_RETURN(Json json, toolkit::ParseJson(text));
   RETURN_IF_ERROR(CheckMembers(json));
   return json;
 }
@@ -289,7 +289,7 @@ absl::Status LocalCluster::Save() const {
   const std::string next = path + ".new";
   {
     std::ofstream file(next, std::ios::binary | std::ios::trunc);
-    file << DumpJson(ToJson(), /*indent=*/2) << '\n';
+    file << toolkit::DumpJson(ToJson(), /*indent=*/2) << '\n';
     file.flush();
     if (!file) return absl::UnknownError(fmt::format("cannot write {}", next));
   }

@@ -24,6 +24,8 @@
 
 namespace flotilla::cli {
 
+using toolkit::Json;
+
 struct LocalProcess {
   enum class Kind { kPd, kStore, kWeb };
 

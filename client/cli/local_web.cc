@@ -58,24 +58,24 @@ LocalWeb::LocalWeb(const LocalCluster* cluster, ProcessControl* control, const e
 // stopping.
 void LocalWeb::Load() {
   const auto text = env::ReadFile(env::PosixFileSystem(), state_file(), kMostWebStateBytes);
-  absl::StatusOr<Json> parsed = ParseJson(text.value_or(""));
+  absl::StatusOr<Json> parsed = toolkit::ParseJson(text.value_or(""));
   if (!parsed.ok() || !parsed->is_object()) return;
   Json& json = *parsed;
   const auto integer = [&json](const char* name) {
     return static_cast<int>(
-        IntegerIn(name, json[name], 0, std::numeric_limits<int>::max()).value_or(0));
+        toolkit::IntegerIn(name, json[name], 0, std::numeric_limits<int>::max()).value_or(0));
   };
-  enabled_ = BooleanIn("enabled", json["enabled"]).value_or(true);
+  enabled_ = toolkit::BooleanIn("enabled", json["enabled"]).value_or(true);
   if (json.contains("chosen_port")) chosen_port_ = integer("chosen_port");
 
   // The process is that of a moved directory, but not that of a copy.
-  const std::string directory = StringIn("directory", json["directory"]).value_or("");
+  const std::string directory = toolkit::StringIn("directory", json["directory"]).value_or("");
   std::error_code error;
   if (std::filesystem::exists(directory, error) &&
       !std::filesystem::equivalent(directory, cluster_->plan().directory, error)) {
     return;
   }
-  command_ = StringsIn("command", json["command"]).value_or(std::vector<std::string>());
+  command_ = toolkit::StringsIn("command", json["command"]).value_or(std::vector<std::string>());
   for (const RunningProcess& running : control_->FindByProgram(process_.program())) {
     if (running.pid != integer("pid") || running.arguments != command_) continue;
     process_.pid = running.pid;
@@ -95,7 +95,7 @@ absl::Status LocalWeb::Save() const {
   }
   env::PosixFileSystem files;
   return env::WriteFileAtomically(files, state_file(),
-                                  DumpJson(std::move(json), /*indent=*/2) + "\n");
+                                  toolkit::DumpJson(std::move(json), /*indent=*/2) + "\n");
 }
 
 absl::Status LocalWeb::SetPort(int port, const LocalCluster& planned) {
@@ -157,7 +157,7 @@ std::vector<std::string> LocalWeb::CommandOf(const std::string& program, int por
       fmt::format("--pd={}", fmt::join(cluster_->pd_addresses(), ",")),
       fmt::format("--api-version={}", plan.api_version)};
   // web.json holds only UTF-8, and Load must find the same arguments there as in the process.
-  if (IsUtf8(plan.directory)) command.push_back("--local-cluster=" + plan.directory);
+  if (toolkit::IsUtf8(plan.directory)) command.push_back("--local-cluster=" + plan.directory);
   if (plan.transactional) command.emplace_back("--transactional");
   if (has_login()) {
     command.insert(command.end(), {"--tls-ca=" + tls_.ca, "--tls-cert=" + tls_.cert,

@@ -25,6 +25,8 @@
 
 namespace flotilla::cli {
 
+using toolkit::Json;
+
 class LocalWeb {
  public:
   // Reads web.json and finds the process, if it runs. The arguments must outlive the object.

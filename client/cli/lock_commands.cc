@@ -40,23 +40,23 @@ int64_t LockAgeMs(const LockRecord& lock, Timestamp now) {
 
 std::string LockTimeText(int64_t ms) {
   return ms < 60'000 ? fmt::format("{:.1f} s", static_cast<double>(ms) / 1000)
-                     : HumanSeconds(ms / 1000);
+                     : toolkit::HumanSeconds(ms / 1000);
 }
 
 Json LockToJson(const Console& console, const LockRecord& lock, Timestamp now) {
   Json json = Json::object();
-  AddBytes(json, "key", lock.key, console.form);
-  AddUint64(json, "transaction", lock.start_ts);
+  toolkit::AddBytes(json, "key", lock.key, console.form);
+  toolkit::AddUint64(json, "transaction", lock.start_ts);
   json["age_ms"] = LockAgeMs(lock, now);
   json["ttl_ms"] = lock.ttl.count();
   json["kind"] = WriteKindName(lock.kind);
   json["async_commit"] = lock.is_async_commit;
-  AddBytes(json, "primary", lock.primary, console.form);
+  toolkit::AddBytes(json, "primary", lock.primary, console.form);
   return json;
 }
 
 std::string LockTable(const Console& console, const std::vector<LockRecord>& locks, Timestamp now) {
-  Table table({"KEY", ">TRANSACTION", ">AGE", ">TTL", "KIND", "PRIMARY"});
+  toolkit::Table table({"KEY", ">TRANSACTION", ">AGE", ">TTL", "KIND", "PRIMARY"});
   for (const LockRecord& lock : locks) {
     table.AddRow({console.Text(lock.key), std::to_string(lock.start_ts),
                   LockTimeText(LockAgeMs(lock, now)), LockTimeText(lock.ttl.count()),
@@ -101,8 +101,8 @@ absl::StatusOr<std::vector<LockWaiter>> FindLockWaiters(CommandContext& context,
     if (static_cast<uint64_t>(response->waiters_size()) >= kMostWaiters) {
       result.json["more"] = true;
       context.console.err << fmt::format(
-          "flotilla: only the first {} waiters of store {} are listed\n", WithCommas(kMostWaiters),
-          store.id());
+          "flotilla: only the first {} waiters of store {} are listed\n",
+          toolkit::WithCommas(kMostWaiters), store.id());
     }
     for (const deadlock::WaitForEntry& entry : response->waiters()) {
       waiters.push_back({std::string(codec.ToUserKey(entry.key()).value_or(entry.key())),
@@ -122,14 +122,14 @@ absl::StatusOr<std::vector<LockWaiter>> FindLockWaiters(CommandContext& context,
 void DescribeLockWaiters(const Console& console, const std::vector<LockWaiter>& waiters,
                          Result& result) {
   Json list = Json::array();
-  Table table({"KEY", ">WAITER", ">HOLDER", ">WAITED", ">STORE"});
+  toolkit::Table table({"KEY", ">WAITER", ">HOLDER", ">WAITED", ">STORE"});
   for (const LockWaiter& one : waiters) {
     Json json = Json::object();
-    AddUint64(json, "transaction", one.waiter);
-    AddUint64(json, "holder", one.holder);
+    toolkit::AddUint64(json, "transaction", one.waiter);
+    toolkit::AddUint64(json, "holder", one.holder);
     json["waited_ms"] = one.waited_ms;
     json["store"] = one.store;
-    AddBytes(json, "key", one.key, console.form);
+    toolkit::AddBytes(json, "key", one.key, console.form);
     list.push_back(std::move(json));
     table.AddRow({console.Text(one.key), std::to_string(one.waiter), std::to_string(one.holder),
                   LockTimeText(static_cast<int64_t>(one.waited_ms)), std::to_string(one.store)});
@@ -207,7 +207,7 @@ absl::Status DescribeLockOwner(client::TxnClient& client, const LockRecord& lock
     if (version.kind == WriteKind::kRollback) {
       return describe("rolled_back", "was rolled back; resolving removes this lock");
     }
-    AddUint64(result.json["lock"], "commit_ts", version.commit_ts);
+    toolkit::AddUint64(result.json["lock"], "commit_ts", version.commit_ts);
     return describe("committed", fmt::format("committed at {}; this lock is not resolved yet",
                                              version.commit_ts));
   }
@@ -236,7 +236,7 @@ class LockShowCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const Console& console = context.console;
-    ASSIGN_OR_RETURN(const std::string key, FromText(key_, console.form));
+    ASSIGN_OR_RETURN(const std::string key, toolkit::FromText(key_, console.form));
     ASSIGN_OR_RETURN(client::TxnClient* const client, context.session.transactions());
     absl::StatusOr<client::KeyHistory> found = client->GetHistory(key);
     const bool has_too_many = HasTooManyVersions(found.status());
@@ -247,11 +247,11 @@ class LockShowCommand final : public ResultCommand {
     }
     ASSIGN_OR_RETURN(const client::KeyHistory history, std::move(found));
     if (!history.lock && history.versions.empty() && !has_too_many) {
-      return absl::NotFoundError(
-          fmt::format("the transactional key {} has no lock and no versions", ToText(key)));
+      return absl::NotFoundError(fmt::format("the transactional key {} has no lock and no versions",
+                                             toolkit::ToText(key)));
     }
     Result result{Json::object(), "the key is not locked\n"};
-    AddBytes(result.json, "key", key, console.form);
+    toolkit::AddBytes(result.json, "key", key, console.form);
     result.json["lock"] = nullptr;
     if (history.lock) {
       ASSIGN_OR_RETURN(const Timestamp now, client->CurrentTimestamp());
@@ -277,29 +277,32 @@ class LockShowCommand final : public ResultCommand {
     constexpr size_t kShownBytes = 60;
     const size_t count = limit_ == 0 ? versions.size() : std::min<size_t>(limit_, versions.size());
     Json list = Json::array();
-    Table table({">COMMITTED AT", "TIME (UTC)", ">TRANSACTION", "KIND", "VALUE"});
+    toolkit::Table table({">COMMITTED AT", "TIME (UTC)", ">TRANSACTION", "KIND", "VALUE"});
     for (size_t i = 0; i < count; ++i) {
       const client::KeyVersion& version = versions[i];
       const std::string& value = version.value;
       const bool is_commit = version.kind != WriteKind::kRollback;
       Json json{{"kind", WriteKindName(version.kind)}};
-      AddUint64(json, "transaction", version.start_ts);
-      if (is_commit) AddUint64(json, "commit_ts", version.commit_ts);
-      if (version.kind == WriteKind::kPut) AddBytes(json, "value", value, console.form);
+      toolkit::AddUint64(json, "transaction", version.start_ts);
+      if (is_commit) toolkit::AddUint64(json, "commit_ts", version.commit_ts);
+      if (version.kind == WriteKind::kPut) toolkit::AddBytes(json, "value", value, console.form);
       list.push_back(std::move(json));
       table.AddRow(
           {is_commit ? std::to_string(version.commit_ts) : "-",
-           UtcText(client::UnixTimeOf(is_commit ? version.commit_ts : version.start_ts).count()),
+           toolkit::UtcText(
+               client::UnixTimeOf(is_commit ? version.commit_ts : version.start_ts).count()),
            std::to_string(version.start_ts), WriteKindName(version.kind),
            console.Text(value.substr(0, kShownBytes)) +
-               (value.size() > kShownBytes ? fmt::format("... ({})", HumanBytes(value.size()))
-                                           : "")});
+               (value.size() > kShownBytes
+                    ? fmt::format("... ({})", toolkit::HumanBytes(value.size()))
+                    : "")});
     }
     result.json["versions"] = std::move(list);
     result.text += versions.empty() ? "\nthe key has no versions\n" : "\n" + table.Take();
     if (count == versions.size()) return;
     result.json["more"] = true;
-    result.text += fmt::format("and {}\n", Counted(versions.size() - count, "older version"));
+    result.text +=
+        fmt::format("and {}\n", toolkit::Counted(versions.size() - count, "older version"));
   }
 
   std::string key_;
@@ -337,7 +340,8 @@ class LockResolveCommand final : public ResultCommand {
       RETURN_IF_ERROR(Confirm(
           console, yes_,
           fmt::format("This resolves {} of {}; those that are still running are rolled back.",
-                      Counted(locks.size(), "lock"), Counted(owners.size(), "transaction"))));
+                      toolkit::Counted(locks.size(), "lock"),
+                      toolkit::Counted(owners.size(), "transaction"))));
     }
     return Resolve(context, *client, locks);
   }
@@ -348,7 +352,7 @@ class LockResolveCommand final : public ResultCommand {
     constexpr uint64_t kPage = 1000;
     std::vector<client::Range> ranges;
     for (const std::string& text : std::set<std::string>(keys_.begin(), keys_.end())) {
-      ASSIGN_OR_RETURN(const std::string key, FromText(text, console.form));
+      ASSIGN_OR_RETURN(const std::string key, toolkit::FromText(text, console.form));
       ranges.push_back({key, key + '\0'});
     }
     if (ranges.empty()) {
@@ -373,7 +377,7 @@ class LockResolveCommand final : public ResultCommand {
     const Console& console = context.console;
     const auto when = force_ ? client::ResolveWhen::kAlways : client::ResolveWhen::kExpired;
     ProgressBar progress(console, context.clock, "locks", locks.size());
-    Table table({"KEY", ">TRANSACTION", "OUTCOME"});
+    toolkit::Table table({"KEY", ">TRANSACTION", "OUTCOME"});
     Json list = Json::array();
     size_t running = 0;
     for (const LockRecord& lock : locks) {
@@ -386,9 +390,9 @@ class LockResolveCommand final : public ResultCommand {
                                                           : "removed";
       running += resolution.is_resolved ? 0 : 1;
       Json json{{"outcome", outcome}};
-      AddUint64(json, "transaction", lock.start_ts);
-      AddBytes(json, "key", lock.key, console.form);
-      if (is_committed) AddUint64(json, "commit_ts", resolution.commit_ts);
+      toolkit::AddUint64(json, "transaction", lock.start_ts);
+      toolkit::AddBytes(json, "key", lock.key, console.form);
+      if (is_committed) toolkit::AddUint64(json, "commit_ts", resolution.commit_ts);
       list.push_back(std::move(json));
       table.AddRow({console.Text(lock.key), std::to_string(lock.start_ts), outcome});
       progress.Update(list.size(), list.size());
@@ -399,13 +403,13 @@ class LockResolveCommand final : public ResultCommand {
     if (running > 0) {
       result.code = ExitCode::kConflict;
       result.complaint = fmt::format("left {} of running transactions; --force rolls them back",
-                                     Counted(running, "lock"));
+                                     toolkit::Counted(running, "lock"));
     }
     if (locks.size() >= kMostLocks) {
       result.json["more"] = true;
       if (running == 0) result.code = ExitCode::kUnavailable;
       result.complaint += fmt::format("{}stopped after {} locks; run it again for the rest",
-                                      running == 0 ? "" : "; ", WithCommas(locks.size()));
+                                      running == 0 ? "" : "; ", toolkit::WithCommas(locks.size()));
     }
     if (keys_.empty()) NoteLockScope(context, result);
     return result;

@@ -9,7 +9,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/posix_processes.h"
-#include "client/cluster_connection.h"
+#include "client/sdk/cluster_connection.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/env/clock.h"

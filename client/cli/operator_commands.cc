@@ -28,7 +28,7 @@ absl::StatusOr<GetOperatorsResponse> AskForOperators(CommandContext& context,
 
 Json OperatorsToJson(const Operators& operators) {
   Json list = Json::array();
-  for (const Operator& op : operators) list.push_back(OperatorToJson(op));
+  for (const Operator& op : operators) list.push_back(toolkit::OperatorToJson(op));
   return {{"operators", std::move(list)}};
 }
 
@@ -39,7 +39,7 @@ int64_t PdNow(const CommandContext& context, const GetOperatorsResponse& respons
 }
 
 std::string AgeText(int64_t since_ms, int64_t now_ms) {
-  return HumanSeconds(std::max<int64_t>(0, now_ms - since_ms) / 1000);
+  return toolkit::HumanSeconds(std::max<int64_t>(0, now_ms - since_ms) / 1000);
 }
 
 // 0: all regions.
@@ -57,11 +57,11 @@ class OperatorListCommand final : public ResultCommand {
     request.set_region_id(region_);
     ASSIGN_OR_RETURN(const GetOperatorsResponse found,
                      AskForOperators(context, std::move(request)));
-    Table table({">ID", ">REGION", "WHAT", "PRIORITY", ">SINCE", "PROGRESS"});
+    toolkit::Table table({">ID", ">REGION", "WHAT", "PRIORITY", ">SINCE", "PROGRESS"});
     for (const Operator& op : found.running()) {
       table.AddRow({std::to_string(op.id()), std::to_string(op.region_id()), op.desc(),
                     op.priority(), AgeText(op.began_at_ms(), PdNow(context, found)),
-                    ProgressText(op)});
+                    toolkit::ProgressText(op)});
     }
     return Result{
         OperatorsToJson(found.running()),
@@ -89,9 +89,9 @@ class OperatorHistoryCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(GetOperatorsResponse found, AskForOperators(context, std::move(request)));
     const bool has_more = static_cast<uint32_t>(found.ended_size()) > limit_;
     if (has_more) found.mutable_ended()->RemoveLast();
-    Table table({">ID", ">REGION", "WHAT", ">ENDED", ">TOOK", "OUTCOME"});
+    toolkit::Table table({">ID", ">REGION", "WHAT", ">ENDED", ">TOOK", "OUTCOME"});
     for (const Operator& op : found.ended()) {
-      std::string outcome(StatusText(op.status()));
+      std::string outcome(toolkit::StatusText(op.status()));
       if (!op.end_reason().empty()) outcome += ": " + op.end_reason();
       table.AddRow({std::to_string(op.id()), std::to_string(op.region_id()), op.desc(),
                     AgeText(op.ended_at_ms(), PdNow(context, found)) + " ago",
@@ -132,15 +132,15 @@ class OperatorShowCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(const Operator op, FindOperator(context, id_));
-    std::string text =
-        fmt::format("operator {}: {} of region {}, {}{}\n", op.id(), op.desc(), op.region_id(),
-                    StatusText(op.status()), op.end_reason().empty() ? "" : ": " + op.end_reason());
+    std::string text = fmt::format("operator {}: {} of region {}, {}{}\n", op.id(), op.desc(),
+                                   op.region_id(), toolkit::StatusText(op.status()),
+                                   op.end_reason().empty() ? "" : ": " + op.end_reason());
     if (!op.reason().empty()) text += fmt::format("because {}\n", op.reason());
     for (int i = 0; i < op.steps_size(); ++i) {
       const bool is_done = i < static_cast<int>(op.steps_done());
       text += fmt::format("{}{}\n", is_done ? "  done  " : "        ", op.steps(i));
     }
-    return Result{OperatorToJson(op), std::move(text)};
+    return Result{toolkit::OperatorToJson(op), std::move(text)};
   }
 
   uint64_t id_ = 0;
@@ -162,16 +162,16 @@ class OperatorCancelCommand final : public ResultCommand {
       ASSIGN_OR_RETURN(const Operator op, FindOperator(context, id_));
       if (op.status() != pdpb::RUNNING) {
         return absl::FailedPreconditionError(
-            fmt::format("operator {} has ended: {}", id_, StatusText(op.status())));
+            fmt::format("operator {} has ended: {}", id_, toolkit::StatusText(op.status())));
       }
       region = op.region_id();
     }
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const Operator op, admin->steering().Cancel(RegionId(region)));
     return Result{
-        OperatorToJson(op),
+        toolkit::OperatorToJson(op),
         fmt::format("cancelled {} of region {}; {} of {} completed, not rolled back\n", op.desc(),
-                    op.region_id(), op.steps_done(), Counted(op.steps_size(), "step"))};
+                    op.region_id(), op.steps_done(), toolkit::Counted(op.steps_size(), "step"))};
   }
 
   uint64_t id_ = 0;

@@ -137,19 +137,19 @@ void RangeArguments::Declare(CLI::App& app) {
       ->excludes(end);
 }
 
-absl::StatusOr<client::Range> RangeArguments::Read(ByteForm form) const {
+absl::StatusOr<client::Range> RangeArguments::Read(toolkit::ByteForm form) const {
   if (!prefix_.empty()) {
-    ASSIGN_OR_RETURN(const std::string prefix, FromText(prefix_, form));
+    ASSIGN_OR_RETURN(const std::string prefix, toolkit::FromText(prefix_, form));
     return client::PrefixRange(prefix);
   }
   client::Range range;
-  ASSIGN_OR_RETURN(range.start, FromText(start_, form));
-  ASSIGN_OR_RETURN(range.end, FromText(end_, form));
+  ASSIGN_OR_RETURN(range.start, toolkit::FromText(start_, form));
+  ASSIGN_OR_RETURN(range.end, toolkit::FromText(end_, form));
   return range;
 }
 
 absl::StatusOr<std::string> ReadValueArgument(const std::string& text, const Console& console) {
-  if (text != "-") return FromText(text, console.form);
+  if (text != "-") return toolkit::FromText(text, console.form);
   std::string value;
   std::array<char, 64 * 1024> part;
   errno = 0;

@@ -60,7 +60,7 @@ class RangeArguments {
   void Declare(CLI::App& app);
   bool is_given() const { return !start_.empty() || !end_.empty() || !prefix_.empty(); }
   // InvalidArgument when a text is not of the form.
-  absl::StatusOr<client::Range> Read(ByteForm form) const;
+  absl::StatusOr<client::Range> Read(toolkit::ByteForm form) const;
 
  private:
   std::string start_;

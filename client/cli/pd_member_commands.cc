@@ -35,7 +35,7 @@ std::string RoleText(const MemberDetail& member) {
 
 Json MemberChangeToJson(const MemberDetail& detail, bool is_done) {
   Json json{{"member", detail.member().name()}};
-  AddUint64(json, "id", detail.member().id());
+  toolkit::AddUint64(json, "id", detail.member().id());
   json["done"] = is_done;
   return json;
 }
@@ -47,7 +47,7 @@ class PdMemberListCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const std::vector<MemberDetail> members, admin->pd_members().List());
     Json list = Json::array();
-    Table table({"MEMBER", ">ID", "ADDRESS", "ROLE", "HEALTH", ">LAG"});
+    toolkit::Table table({"MEMBER", ">ID", "ADDRESS", "ROLE", "HEALTH", ">LAG"});
     bool one_waits = false;
     for (const MemberDetail& detail : members) {
       const auto& member = detail.member();
@@ -60,11 +60,11 @@ class PdMemberListCommand final : public ResultCommand {
                       {"healthy", health.ok()},
                       {"answers_leader", detail.answers()},
                       {"lag_entries", detail.lag_entries()}});
-      AddUint64(list.back(), "id", member.id());
+      toolkit::AddUint64(list.back(), "id", member.id());
       const bool is_unheard = health.ok() && !detail.answers();
       table.AddRow({member.name(), std::to_string(member.id()), member.address(), RoleText(detail),
-                    is_unheard ? "unreachable from the leader" : HealthText(health),
-                    WithCommas(detail.lag_entries())});
+                    is_unheard ? "unreachable from the leader" : toolkit::HealthText(health),
+                    toolkit::WithCommas(detail.lag_entries())});
       one_waits = one_waits || detail.is_ready();
     }
     std::string text = table.Take();

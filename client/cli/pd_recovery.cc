@@ -18,7 +18,7 @@
 #include "absl/time/time.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
-#include "client/partitioning.h"
+#include "client/sdk/partitioning.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -206,15 +206,16 @@ Result Describe(const PdRecovery& recovery, bool is_applied) {
                                  plan.member().name(), recovery.best().address, plan.cluster_id());
   text += fmt::format("  metadata:    from {}\n", SourceText(plan));
   if (plan.keyspaces_size() > 0) text += fmt::format("  keyspaces:   {}\n", KeyspacesText(plan));
-  text += fmt::format("  new ids:     start at {}\n", WithCommas(plan.limits().next_id()));
-  text += fmt::format("  timestamps:  start at {} UTC\n", UtcText(plan.limits().timestamp_ms()));
+  text += fmt::format("  new ids:     start at {}\n", toolkit::WithCommas(plan.limits().next_id()));
+  text += fmt::format("  timestamps:  start at {} UTC\n",
+                      toolkit::UtcText(plan.limits().timestamp_ms()));
   Json given_up = Json::array();
   for (const auto& member : plan.given_up()) {
     given_up.push_back({{"name", member.name()}, {"address", member.address()}});
     text += fmt::format("  to remove:   {} at {}\n", member.name(), member.address());
   }
   Json stores = Json::array();
-  Table table({">STORE", "ADDRESS", "HAS REPORTED"});
+  toolkit::Table table({">STORE", "ADDRESS", "HAS REPORTED"});
   for (const auto& store : plan.stores()) {
     stores.push_back(
         {{"id", store.id()}, {"address", store.address()}, {"has_reported", store.has_reported()}});
@@ -233,7 +234,7 @@ Result Describe(const PdRecovery& recovery, bool is_applied) {
                        : plan.source() == PlanResponse::STORE ? "store"
                                                               : "arguments"},
             {"may_apply", plan.refusal().empty()}};
-  AddUint64(json, "cluster_id", plan.cluster_id());
+  toolkit::AddUint64(json, "cluster_id", plan.cluster_id());
   if (!plan.refusal().empty()) json["refusal"] = plan.refusal();
   json.update({{"given_up", std::move(given_up)},
                {"stores", std::move(stores)},
@@ -375,7 +376,7 @@ absl::StatusOr<int64_t> ParseTimestampFloor(const std::string& text, int64_t now
   if (ms > 0 && ms <= now_ms + kFarthestMs) return ms;
   return absl::InvalidArgumentError(fmt::format(
       "--timestamps-above: \"{}\" is {} UTC, should be between 1970 and a year from now", text,
-      UtcText(ms)));
+      toolkit::UtcText(ms)));
 }
 
 void DeclarePdRecoverCommand(CommandTree& tree, CLI::App& pd) {

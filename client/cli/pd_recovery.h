@@ -5,7 +5,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "client/partitioning.h"
+#include "client/sdk/partitioning.h"
 
 namespace flotilla::cli {
 

@@ -9,7 +9,7 @@
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/cli/placement_rule_text.h"
-#include "client/key_codec.h"
+#include "client/sdk/key_codec.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -32,7 +32,7 @@ std::string RuleName(const PlacementRule& rule) { return rule.group() + "/" + ru
 
 // "3 voters on disk=ssd, spread over zone, host".
 std::string RuleText(const PlacementRule& rule) {
-  std::string text = Counted(rule.count(), NameOf(rule.role()));
+  std::string text = toolkit::Counted(rule.count(), NameOf(rule.role()));
   for (int i = 0; i < rule.constraints_size(); ++i) {
     text += (i == 0 ? " on " : " and ") + ConstraintText(rule.constraints(i));
   }
@@ -49,7 +49,7 @@ class RuleListCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(const std::vector<PlacementRule> rules, admin->steering().PlacementRules());
     ASSIGN_OR_RETURN(const std::vector<keyspacepb::KeyspaceMeta> keyspaces, admin->Keyspaces());
     Json list = Json::array();
-    Table table({"RULE", ">INDEX", "APPLIES TO", "WHAT"});
+    toolkit::Table table({"RULE", ">INDEX", "APPLIES TO", "WHAT"});
     for (const PlacementRule& rule : rules) {
       list.push_back(RuleToJson(rule));
       table.AddRow({RuleName(rule), fmt::format("{}{}", rule.index(), rule.override() ? "!" : ""),
@@ -119,9 +119,9 @@ class RuleSetCommand final : public ResultCommand {
     for (const PlacementRule& rule : rules) {
       if (const absl::Status status = admin->steering().SetPlacementRule(rule); !status.ok()) {
         if (list.empty()) return status;
-        return absl::Status(
-            status.code(), fmt::format("rule {}: {}; the command had set {} before", RuleName(rule),
-                                       FromAbsl(status.message()), Counted(list.size(), "rule")));
+        return absl::Status(status.code(), fmt::format("rule {}: {}; the command had set {} before",
+                                                       RuleName(rule), FromAbsl(status.message()),
+                                                       toolkit::Counted(list.size(), "rule")));
       }
       list.push_back(RuleToJson(rule));
       // At once: the next one may fail.

@@ -36,38 +36,39 @@ std::string_view Bare(std::string_view text) {
 absl::Status ReadMember(const std::string& name, const Json& value, PlacementRule& rule) {
   using Limits = std::numeric_limits<int32_t>;
   if (name == "group") {
-    ASSIGN_OR_RETURN(*rule.mutable_group(), StringIn(name, value));
+    ASSIGN_OR_RETURN(*rule.mutable_group(), toolkit::StringIn(name, value));
   } else if (name == "id") {
-    ASSIGN_OR_RETURN(*rule.mutable_id(), StringIn(name, value));
+    ASSIGN_OR_RETURN(*rule.mutable_id(), toolkit::StringIn(name, value));
   } else if (name == "index") {
-    ASSIGN_OR_RETURN(const int64_t index, IntegerIn(name, value, Limits::min(), Limits::max()));
+    ASSIGN_OR_RETURN(const int64_t index,
+                     toolkit::IntegerIn(name, value, Limits::min(), Limits::max()));
     rule.set_index(static_cast<int32_t>(index));
   } else if (name == "override") {
-    ASSIGN_OR_RETURN(const bool hides, BooleanIn(name, value));
+    ASSIGN_OR_RETURN(const bool hides, toolkit::BooleanIn(name, value));
     rule.set_override(hides);
   } else if (name == "start_region_key_hex" || name == "end_region_key_hex") {
-    ASSIGN_OR_RETURN(const std::string digits, StringIn(name, value));
+    ASSIGN_OR_RETURN(const std::string digits, toolkit::StringIn(name, value));
     std::string* const key =
         name.starts_with("start") ? rule.mutable_start_key() : rule.mutable_end_key();
-    ASSIGN_OR_RETURN(*key, FromText(digits, ByteForm::kHex));
+    ASSIGN_OR_RETURN(*key, toolkit::FromText(digits, toolkit::ByteForm::kHex));
   } else if (name == "role") {
-    ASSIGN_OR_RETURN(const std::string text, StringIn(name, value));
+    ASSIGN_OR_RETURN(const std::string text, toolkit::StringIn(name, value));
     ASSIGN_OR_RETURN(const PlacementRule::Role role, RoleOf(text));
     rule.set_role(role);
   } else if (name == "count") {
     ASSIGN_OR_RETURN(const int64_t count,
-                     IntegerIn(name, value, 1, std::numeric_limits<uint32_t>::max()));
+                     toolkit::IntegerIn(name, value, 1, std::numeric_limits<uint32_t>::max()));
     rule.set_count(static_cast<uint32_t>(count));
   } else if (name == "constraints") {
-    ASSIGN_OR_RETURN(const std::vector<std::string> texts, StringsIn(name, value));
+    ASSIGN_OR_RETURN(const std::vector<std::string> texts, toolkit::StringsIn(name, value));
     for (const std::string& text : texts) {
       ASSIGN_OR_RETURN(*rule.add_constraints(), ParseConstraint(text));
     }
   } else if (name == "location_labels") {
-    ASSIGN_OR_RETURN(const std::vector<std::string> labels, StringsIn(name, value));
+    ASSIGN_OR_RETURN(const std::vector<std::string> labels, toolkit::StringsIn(name, value));
     for (const std::string& label : labels) rule.add_location_labels(label);
   } else if (name == "isolation_level") {
-    ASSIGN_OR_RETURN(*rule.mutable_isolation_level(), StringIn(name, value));
+    ASSIGN_OR_RETURN(*rule.mutable_isolation_level(), toolkit::StringIn(name, value));
   } else {
     return absl::InvalidArgumentError(fmt::format("a placement rule has no member \"{}\"", name));
   }
@@ -142,8 +143,8 @@ Json RuleToJson(const PlacementRule& rule) {
           {"id", rule.id()},
           {"index", rule.index()},
           {"override", rule.override()},
-          {"start_region_key_hex", ToText(rule.start_key(), ByteForm::kHex)},
-          {"end_region_key_hex", ToText(rule.end_key(), ByteForm::kHex)},
+          {"start_region_key_hex", toolkit::ToText(rule.start_key(), toolkit::ByteForm::kHex)},
+          {"end_region_key_hex", toolkit::ToText(rule.end_key(), toolkit::ByteForm::kHex)},
           {"role", NameOf(rule.role())},
           {"count", rule.count()},
           {"constraints", std::move(constraints)},
@@ -152,7 +153,7 @@ Json RuleToJson(const PlacementRule& rule) {
 }
 
 absl::StatusOr<PlacementRule> RuleFromJson(const Json& json) {
-  RETURN_IF_ERROR(CheckObject(json));
+  RETURN_IF_ERROR(toolkit::CheckObject(json));
   PlacementRule rule;
   rule.set_group(kOwnGroup);
   rule.set_count(1);
@@ -162,9 +163,9 @@ absl::StatusOr<PlacementRule> RuleFromJson(const Json& json) {
 }
 
 absl::StatusOr<std::vector<PlacementRule>> ParseRules(std::string_view text) {
-  ASSIGN_OR_RETURN(Json json, ParseJson(text));
+  ASSIGN_OR_RETURN(Json json, toolkit::ParseJson(text));
   if (json.contains("rules")) {
-    RETURN_IF_ERROR(CheckObject(json));
+    RETURN_IF_ERROR(toolkit::CheckObject(json));
     if (json.size() > 1 || !json["rules"].is_array()) {
       return absl::InvalidArgumentError(
           "\"rules\" must be a list of placement rules, and the only JSON member");

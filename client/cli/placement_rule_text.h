@@ -12,6 +12,8 @@
 
 namespace flotilla::cli {
 
+using toolkit::Json;
+
 // Of rules that are given no group.
 inline constexpr char kOwnGroup[] = "user";
 

@@ -285,8 +285,8 @@ Json RegionToJson(const client::KeyCodec& codec, const RegionPlan& region, const
 Result Describe(const client::KeyCodec& codec, const std::vector<RegionPlan>& regions,
                 const Console& console) {
   Json list = Json::array();
-  Table table({">REGION", "FROM", "TO", "LOST ON", "LEFT: TERM/LAST (COMMITTED)", "ACTION",
-               "POSSIBLE LOSS"});
+  toolkit::Table table({">REGION", "FROM", "TO", "LOST ON", "LEFT: TERM/LAST (COMMITTED)", "ACTION",
+                        "POSSIBLE LOSS"});
   for (const RegionPlan& region : regions) {
     list.push_back(RegionToJson(codec, region, console));
     table.AddRow({region.region_id == 0 ? "-" : std::to_string(region.region_id),
@@ -358,9 +358,9 @@ class RecoverCommand final : public ResultCommand {
     std::string question =
         fmt::format("Permanently declared lost: {} {}, with any data of {} held only there.",
                     lost_.size() == 1 ? "store" : "stores", fmt::join(lost_, ", "),
-                    Counted(plan.regions.size(), "region"));
+                    toolkit::Counted(plan.regions.size(), "region"));
     if (create_empty_ && gone > 0) {
-      question += fmt::format(" Recreated empty: {}.", Counted(gone, "region"));
+      question += fmt::format(" Recreated empty: {}.", toolkit::Counted(gone, "region"));
     }
     return question;
   }
@@ -369,7 +369,8 @@ class RecoverCommand final : public ResultCommand {
                          const absl::Status& may_be_lost) {
     std::string text = plan.regions.empty() ? "" : std::move(planned.text);
     text += fmt::format("{} without a majority of replicas, {} unchanged\n",
-                        Counted(plan.regions.size(), "region"), Counted(plan.sound, "region"));
+                        toolkit::Counted(plan.regions.size(), "region"),
+                        toolkit::Counted(plan.sound, "region"));
     if (plan.regions.empty()) {
       text += "nothing to recover; `flotilla store declare-lost` declares a store lost\n";
     } else if (may_be_lost.ok()) {
@@ -434,7 +435,7 @@ class RecoverCommand final : public ResultCommand {
   static absl::Status Unfinished(bool is_interrupted, const std::vector<RegionPlan>& left,
                                  const Recovery& recovery) {
     std::string what = fmt::format("not recovered yet: {}; run the same command again to resume",
-                                   Counted(left.size(), "region"));
+                                   toolkit::Counted(left.size(), "region"));
     for (const RegionPlan& region : left) {
       const auto refusal = recovery.refusals().find(region.region_id);
       const std::string why =
@@ -454,12 +455,12 @@ class RecoverCommand final : public ResultCommand {
     text += fmt::format(
         "{} recovered; PD rebuilds the missing replicas if stores have space, and `flotilla "
         "status` shows when that is done\n",
-        Counted(done.size(), "region"));
+        toolkit::Counted(done.size(), "region"));
     if (!left.empty()) {
       text += fmt::format(
           "{} without any replica, whose keys are unavailable; --create-empty recreates them "
           "without data\n",
-          Counted(left.size(), "region"));
+          toolkit::Counted(left.size(), "region"));
     }
     return {{{"applied", true},
              {"regions", std::move(recovered.json)},

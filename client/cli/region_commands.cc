@@ -56,15 +56,15 @@ class ListCommand final : public Command {
     const client::KeyCodec& codec = regions->codec();
     KeyRange rest = all_ ? KeyRange() : codec.ToRegionRange(codec.WholeRange());
     RegionFacts facts;
-    ASSIGN_OR_RETURN(facts.checks, LoadChecks(*admin));
-    Table table = MakeRegionTable();
+    ASSIGN_OR_RETURN(facts.checks, toolkit::LoadChecks(*admin));
+    toolkit::Table table = MakeRegionTable();
     size_t count = 0;
     bool has_more = true;
     while (has_more) {
       const size_t most = limit_ == 0 ? kRegionsPerPage : std::min(kRegionsPerPage, limit_ - count);
       ASSIGN_OR_RETURN(const std::vector<pdpb::Region> page, admin->Regions(rest, most));
       const std::string end = page.empty() ? "" : page.back().region().end_key();
-      ASSIGN_OR_RETURN(facts.figures, LoadFigures(*admin, {rest.start, end}));
+      ASSIGN_OR_RETURN(facts.figures, toolkit::LoadFigures(*admin, {rest.start, end}));
       for (const pdpb::Region& region : page) {
         if (console.json) {
           list.Append(RegionToJson(codec, region, console, facts));
@@ -99,9 +99,9 @@ absl::StatusOr<Result> Describe(CommandContext& context, const pdpb::Region& reg
   ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
   const KeyRange range{region.region().start_key(), region.region().end_key()};
   RegionFacts facts;
-  ASSIGN_OR_RETURN(facts.checks, LoadChecks(*admin));
-  ASSIGN_OR_RETURN(facts.figures, LoadFigures(*admin, range));
-  Table table = MakeRegionTable();
+  ASSIGN_OR_RETURN(facts.checks, toolkit::LoadChecks(*admin));
+  ASSIGN_OR_RETURN(facts.figures, toolkit::LoadFigures(*admin, range));
+  toolkit::Table table = MakeRegionTable();
   AddRegionRow(table, regions->codec(), region, context.console, facts);
   return Result{RegionToJson(regions->codec(), region, context.console, facts), table.Take()};
 }
@@ -122,7 +122,7 @@ class KeyCommand final : public ResultCommand {
   void Declare(CLI::App& app) override { app.add_option("key", key_, "Key")->required(); }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
-    ASSIGN_OR_RETURN(const std::string key, FromText(key_, context.console.form));
+    ASSIGN_OR_RETURN(const std::string key, toolkit::FromText(key_, context.console.form));
     ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
     ASSIGN_OR_RETURN(const pdpb::Region region, regions->RegionOf(key));
     return Describe(context, region);
@@ -141,7 +141,7 @@ class SplitCommand final : public ResultCommand {
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     std::vector<std::string> keys;
     for (const std::string& text : keys_) {
-      ASSIGN_OR_RETURN(keys.emplace_back(), FromText(text, context.console.form));
+      ASSIGN_OR_RETURN(keys.emplace_back(), toolkit::FromText(text, context.console.form));
       if (keys.back().empty()) return absl::InvalidArgumentError("a split key is empty");
     }
     ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context.regions());
@@ -149,7 +149,7 @@ class SplitCommand final : public ResultCommand {
     // So that the next command finds the parts. The split has succeeded even if this wait fails.
     if (!parts.empty()) AwaitReports(context, parts).IgnoreError();
     Json list = Json::array();
-    Table table = MakeRegionTable();
+    toolkit::Table table = MakeRegionTable();
     for (const metapb::Region& part : parts) {
       pdpb::Region region;
       *region.mutable_region() = part;

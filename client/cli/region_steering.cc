@@ -43,8 +43,8 @@ Json MembersToJson(const pdpb::Region& region) {
 // What PD will undo by itself, in a sentence; empty: nothing.
 absl::StatusOr<std::string> FindSurplus(const pdpb::Region& region, client::Admin& admin) {
   const metapb::Region& meta = region.region();
-  ASSIGN_OR_RETURN(const RegionFigures figures,
-                   LoadFigures(admin, {meta.start_key(), meta.end_key()}));
+  ASSIGN_OR_RETURN(const toolkit::RegionFigures figures,
+                   toolkit::LoadFigures(admin, {meta.start_key(), meta.end_key()}));
   const auto it = figures.find(meta.id());
   const auto wanted = it == figures.end() ? 0 : static_cast<int64_t>(it->second.wanted_voters());
   const int64_t voters = absl::c_count_if(
@@ -53,7 +53,8 @@ absl::StatusOr<std::string> FindSurplus(const pdpb::Region& region, client::Admi
   return fmt::format(
       "the placement rules ask for {}, so PD removes {} again; a rule or schedule.max-replicas "
       "keeps it",
-      Counted(wanted, "replica"), voters == wanted + 1 ? "one" : std::to_string(voters - wanted));
+      toolkit::Counted(wanted, "replica"),
+      voters == wanted + 1 ? "one" : std::to_string(voters - wanted));
 }
 
 // One change of a region: asked of PD, and followed until the region is as it was wanted.
@@ -118,8 +119,8 @@ class RegionChange {
       if (op.id() != operator_.id()) continue;
       const auto waited =
           std::chrono::duration_cast<std::chrono::seconds>(context_->clock.Now() - begun_);
-      line.Show(fmt::format("region {}: {} ({})", op.region_id(), ProgressText(op),
-                            HumanSeconds(waited.count())));
+      line.Show(fmt::format("region {}: {} ({})", op.region_id(), toolkit::ProgressText(op),
+                            toolkit::HumanSeconds(waited.count())));
       return false;
     }
     for (const Operator& op : known.ended()) {
@@ -129,8 +130,8 @@ class RegionChange {
         return true;
       }
       return absl::UnknownError(fmt::format("region {}: {} after {} of {}{}", op.region_id(),
-                                            StatusText(op.status()), op.steps_done(),
-                                            Counted(op.steps_size(), "step"),
+                                            toolkit::StatusText(op.status()), op.steps_done(),
+                                            toolkit::Counted(op.steps_size(), "step"),
                                             op.end_reason().empty() ? "" : ": " + op.end_reason()));
     }
     return LookAtRegion();
@@ -251,7 +252,7 @@ class SteerCommand : public ResultCommand {
               {"after", MembersToJson(after)}};
     if (!note.empty()) json["note"] = note;
     if (seconds < 0) return {std::move(json), "nothing to do: " + outcome + " already\n"};
-    std::string text = fmt::format("{}, after {}\n", outcome, HumanSeconds(seconds));
+    std::string text = fmt::format("{}, after {}\n", outcome, toolkit::HumanSeconds(seconds));
     for (const auto& [when, region] : {std::pair("before", &before), std::pair("after", &after)}) {
       text += fmt::format("  {:<6}  region {} on stores {}\n", when, region->region().id(),
                           PeersText(*region));
@@ -290,7 +291,7 @@ class AddPeerCommand final : public SteerCommand {
     request.mutable_add_peer()->set_store(store_);
     request.mutable_add_peer()->set_learner(learner_);
     const auto is_granted = [this](const pdpb::Region* now) {
-      const metapb::Peer* const peer = now == nullptr ? nullptr : PeerOn(*now, store_);
+      const metapb::Peer* const peer = now == nullptr ? nullptr : toolkit::PeerOn(*now, store_);
       return peer != nullptr && peer->role() == (learner_ ? metapb::Learner : metapb::Voter);
     };
     return {fmt::format("store {} has a replica of region {}", store_, id()), is_granted};
@@ -309,7 +310,7 @@ class RemovePeerCommand final : public SteerCommand {
   Goal Ask(StartOperatorRequest& request, const pdpb::Region&) const override {
     request.mutable_remove_peer()->set_store(store_);
     const auto is_granted = [this](const pdpb::Region* now) {
-      return now != nullptr && PeerOn(*now, store_) == nullptr && HasSettled(*now);
+      return now != nullptr && toolkit::PeerOn(*now, store_) == nullptr && HasSettled(*now);
     };
     return {fmt::format("store {} has no replica of region {}", store_, id()), is_granted};
   }
@@ -335,8 +336,8 @@ class MoveCommand final : public SteerCommand {
     request.mutable_move_peer()->set_from_store(from_);
     request.mutable_move_peer()->set_to_store(to_);
     const auto is_granted = [this](const pdpb::Region* now) {
-      return now != nullptr && PeerOn(*now, from_) == nullptr && PeerOn(*now, to_) != nullptr &&
-             HasSettled(*now);
+      return now != nullptr && toolkit::PeerOn(*now, from_) == nullptr &&
+             toolkit::PeerOn(*now, to_) != nullptr && HasSettled(*now);
     };
     return {fmt::format("region {} is on store {} instead of store {}", id(), to_, from_),
             is_granted};

@@ -13,9 +13,9 @@ namespace {
 
 constexpr size_t kMaxBoundaryText = 40;
 
-bool Differs(const RegionChecks& checks, uint64_t region_id, uint64_t peer_id) {
+bool Differs(const toolkit::RegionChecks& checks, uint64_t region_id, uint64_t peer_id) {
   const auto it = checks.find(region_id);
-  return it != checks.end() && HasPeer(it->second.differing(), peer_id);
+  return it != checks.end() && toolkit::HasPeer(it->second.differing(), peer_id);
 }
 
 std::string_view CheckText(repair::v1::Comparison::Agreement agreement) {
@@ -35,9 +35,11 @@ bool HasTraffic(const steering::v1::RegionSize& figures) { return figures.wanted
 // "350 (1.5 KiB)".
 std::string RateText(double keys, double bytes) {
   if (keys == 0 && bytes == 0) return "0";
-  const std::string number = keys < 10 ? fmt::format("{:.1f}", keys)
-                                       : WithCommas(static_cast<uint64_t>(std::llround(keys)));
-  return fmt::format("{} ({})", number, HumanBytes(static_cast<uint64_t>(std::llround(bytes))));
+  const std::string number = keys < 10
+                                 ? fmt::format("{:.1f}", keys)
+                                 : toolkit::WithCommas(static_cast<uint64_t>(std::llround(keys)));
+  return fmt::format("{} ({})", number,
+                     toolkit::HumanBytes(static_cast<uint64_t>(std::llround(bytes))));
 }
 
 std::string Shorten(std::string text) {
@@ -72,8 +74,8 @@ Json RegionToJson(const client::KeyCodec& codec, const pdpb::Region& region, con
   Json json{{"id", meta.id()},
             {"start_key", BoundaryText(codec, meta.start_key(), console)},
             {"end_key", BoundaryText(codec, meta.end_key(), console)},
-            {"start_region_key_hex", ToText(meta.start_key(), ByteForm::kHex)},
-            {"end_region_key_hex", ToText(meta.end_key(), ByteForm::kHex)},
+            {"start_region_key_hex", toolkit::ToText(meta.start_key(), toolkit::ByteForm::kHex)},
+            {"end_region_key_hex", toolkit::ToText(meta.end_key(), toolkit::ByteForm::kHex)},
             {"conf_ver", meta.region_epoch().conf_ver()},
             {"version", meta.region_epoch().version()},
             {"leader_store", region.leader().store_id()}};
@@ -96,35 +98,36 @@ Json RegionToJson(const client::KeyCodec& codec, const pdpb::Region& region, con
   for (const metapb::Peer& peer : meta.peers()) {
     peers.push_back({{"id", peer.id()},
                      {"store", peer.store_id()},
-                     {"role", RoleName(peer.role())},
+                     {"role", toolkit::RoleName(peer.role())},
                      {"is_leader", peer.id() == region.leader().id()},
-                     {"is_down", IsDown(region, peer.id())},
-                     {"is_pending", HasPeer(region.pending_peers(), peer.id())},
+                     {"is_down", toolkit::IsDown(region, peer.id())},
+                     {"is_pending", toolkit::HasPeer(region.pending_peers(), peer.id())},
                      {"differs", Differs(facts.checks, meta.id(), peer.id())}});
   }
   return json;
 }
 
-std::string PeersText(const pdpb::Region& region, const RegionChecks& checks) {
+std::string PeersText(const pdpb::Region& region, const toolkit::RegionChecks& checks) {
   std::string text;
   for (const metapb::Peer& peer : region.region().peers()) {
     if (!text.empty()) text += ' ';
     text += std::to_string(peer.store_id());
     if (peer.id() == region.leader().id()) text += '*';
-    if (peer.role() != metapb::PeerRole::Voter) text += fmt::format("({})", RoleName(peer.role()));
-    if (IsDown(region, peer.id())) text += "(down)";
+    if (peer.role() != metapb::PeerRole::Voter)
+      text += fmt::format("({})", toolkit::RoleName(peer.role()));
+    if (toolkit::IsDown(region, peer.id())) text += "(down)";
     if (Differs(checks, region.region().id(), peer.id())) text += "(differs)";
-    if (HasPeer(region.pending_peers(), peer.id())) text += "(pending)";
+    if (toolkit::HasPeer(region.pending_peers(), peer.id())) text += "(pending)";
   }
   return text;
 }
 
-Table MakeRegionTable() {
-  return Table({">REGION", "START", "END", ">EPOCH", ">SIZE", ">KEYS", ">WRITES/S (BYTES)",
-                ">READS/S (BYTES)", "STORES (* LEADS)"});
+toolkit::Table MakeRegionTable() {
+  return toolkit::Table({">REGION", "START", "END", ">EPOCH", ">SIZE", ">KEYS", ">WRITES/S (BYTES)",
+                         ">READS/S (BYTES)", "STORES (* LEADS)"});
 }
 
-void AddRegionRow(Table& table, const client::KeyCodec& codec, const pdpb::Region& region,
+void AddRegionRow(toolkit::Table& table, const client::KeyCodec& codec, const pdpb::Region& region,
                   const Console& console, const RegionFacts& facts) {
   const metapb::Region& meta = region.region();
   const auto it = facts.figures.find(meta.id());
@@ -137,8 +140,8 @@ void AddRegionRow(Table& table, const client::KeyCodec& codec, const pdpb::Regio
   table.AddRow({std::to_string(meta.id()), Shorten(BoundaryText(codec, meta.start_key(), console)),
                 Shorten(BoundaryText(codec, meta.end_key(), console)),
                 fmt::format("{}.{}", meta.region_epoch().conf_ver(), meta.region_epoch().version()),
-                known(is_known, HumanBytes(figures.approximate_bytes())),
-                known(is_known, WithCommas(figures.approximate_keys())),
+                known(is_known, toolkit::HumanBytes(figures.approximate_bytes())),
+                known(is_known, toolkit::WithCommas(figures.approximate_keys())),
                 known(has_traffic, RateText(figures.written_keys_per_second(),
                                             figures.written_bytes_per_second())),
                 known(has_traffic,

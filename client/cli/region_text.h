@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "client/admin.h"
 #include "client/cli/console.h"
-#include "client/key_codec.h"
+#include "client/sdk/admin.h"
+#include "client/sdk/key_codec.h"
 #include "client/toolkit/json.h"
 #include "client/toolkit/region_facts.h"
 #include "client/toolkit/table.h"
@@ -20,6 +20,8 @@
 
 namespace flotilla::cli {
 
+using toolkit::Json;
+
 // A region's boundary as people read it: the user key where it is one of this keyspace, on a ring
 // with "arc N" before; with "txn:" before for its transactional keys if the codec is for raw ones;
 // "" at the ends of the key space; else the bytes with the word "raw:" before.
@@ -28,18 +30,18 @@ std::string BoundaryText(const client::KeyCodec& codec, std::string_view region_
 
 // What is known of regions besides their metadata.
 struct RegionFacts {
-  RegionChecks checks;
-  RegionFigures figures;
+  toolkit::RegionChecks checks;
+  toolkit::RegionFigures figures;
 };
 
 Json RegionToJson(const client::KeyCodec& codec, const pdpb::Region& region, const Console& console,
                   const RegionFacts& facts = {});
 
 // The stores that hold the region; a star behind the leader's: "1 2* 3(learner)".
-std::string PeersText(const pdpb::Region& region, const RegionChecks& checks = {});
+std::string PeersText(const pdpb::Region& region, const toolkit::RegionChecks& checks = {});
 
-Table MakeRegionTable();
-void AddRegionRow(Table& table, const client::KeyCodec& codec, const pdpb::Region& region,
+toolkit::Table MakeRegionTable();
+void AddRegionRow(toolkit::Table& table, const client::KeyCodec& codec, const pdpb::Region& region,
                   const Console& console, const RegionFacts& facts = {});
 
 }  // namespace flotilla::cli

@@ -210,8 +210,8 @@ class CheckCommand final : public ResultCommand {
 
   static Result Describe(const std::vector<CheckedRegion>& regions) {
     Json list = Json::array();
-    Table table({">REGION", "RESULT", ">ENTRY", ">KEYS", "STORES THAT AGREE", "THAT DIFFER",
-                 "NOT COMPARED"});
+    toolkit::Table table({">REGION", "RESULT", ">ENTRY", ">KEYS", "STORES THAT AGREE",
+                          "THAT DIFFER", "NOT COMPARED"});
     uint64_t equal = 0;
     uint64_t differ = 0;
     for (const CheckedRegion& region : regions) {
@@ -226,7 +226,7 @@ class CheckCommand final : public ResultCommand {
              {"differ", differ},
              {"not_compared", rest}},
             fmt::format("{}{}: {} equal, {} differ, {} not fully compared\n", table.Take(),
-                        Counted(regions.size(), "region"), equal, differ, rest),
+                        toolkit::Counted(regions.size(), "region"), equal, differ, rest),
             differ > 0 ? ExitCode::kFailed
             : rest > 0 ? ExitCode::kUnavailable
                        : ExitCode::kOk};
@@ -278,7 +278,7 @@ class RepairCommand final : public ResultCommand {
     return Voters(now) >= Voters(before) && now.pending_peers().empty();
   }
 
-  static bool HasPeer(const pdpb::Region& region, uint64_t id) {
+  static bool toolkit::HasPeer(const pdpb::Region& region, uint64_t id) {
     return std::any_of(region.region().peers().begin(), region.region().peers().end(),
                        [id](const metapb::Peer& peer) { return peer.id() == id; });
   }
@@ -293,7 +293,7 @@ class RepairCommand final : public ResultCommand {
       // PD may be electing a leader.
       if (!now.ok()) return false;
       if (IsDone(*now, before, old_peer)) return true;
-      if (!HasPeer(*now, old_peer)) return false;
+      if (!toolkit::HasPeer(*now, old_peer)) return false;
       // A new PD leader, or one that gave up, has no record of the request.
       const absl::Status again = admin.Rebuild(RegionId(id_), StoreId(store_)).status();
       if (absl::IsAlreadyExists(again) || absl::IsNotFound(again)) return false;

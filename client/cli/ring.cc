@@ -6,7 +6,7 @@
 #include <map>
 #include <utility>
 
-#include "client/partitioning.h"
+#include "client/sdk/partitioning.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/admin.h"
-#include "client/key_codec.h"
+#include "client/sdk/admin.h"
+#include "client/sdk/key_codec.h"
 #include "flotilla/steering.pb.h"
 
 namespace flotilla::cli {

@@ -58,7 +58,7 @@ Json RingToJson(const Ring& ring) {
 }
 
 std::string ListArcs(const Ring& ring) {
-  Table table({">ARC", ">REGION", "STORES (* LEADS)", ">KEYS", ">SIZE"});
+  toolkit::Table table({">ARC", ">REGION", "STORES (* LEADS)", ">KEYS", ">SIZE"});
   for (const RingPart& part : ring.parts) {
     std::string stores;
     for (const uint64_t store : part.stores) {
@@ -66,8 +66,8 @@ std::string ListArcs(const Ring& ring) {
           fmt::format("{}{}{}", stores.empty() ? "" : " ", store, store == part.leader ? "*" : "");
     }
     table.AddRow({fmt::format("{:.4g}", part.begin), std::to_string(part.region), stores,
-                  ring.has_sizes ? WithCommas(part.keys) : "?",
-                  ring.has_sizes ? HumanBytes(part.bytes) : "?"});
+                  ring.has_sizes ? toolkit::WithCommas(part.keys) : "?",
+                  ring.has_sizes ? toolkit::HumanBytes(part.bytes) : "?"});
   }
   return table.Take();
 }
@@ -79,14 +79,15 @@ std::string ListStores(const Ring& ring) {
     keys += static_cast<double>(store.keys);
     bytes += static_cast<double>(store.bytes);
   }
-  Table table({"", ">STORE", ">WEIGHT", ">FAIR", ">ARCS", ">LEADS", ">KEYS", ">BYTES", ">SIZE"});
+  toolkit::Table table(
+      {"", ">STORE", ">WEIGHT", ">FAIR", ">ARCS", ">LEADS", ">KEYS", ">BYTES", ">SIZE"});
   for (const RingStore& store : ring.stores) {
     table.AddRow({std::string(1, LetterOf(ring, store.id)), StoreName(store),
                   store.is_open ? fmt::format("{:g}", store.weight) : "closed",
                   Percent(store.fair, ring.replicas()), Percent(store.held, ring.replicas()),
                   Percent(store.led, ring.arcs), Percent(static_cast<double>(store.keys), keys),
                   Percent(static_cast<double>(store.bytes), bytes),
-                  ring.has_sizes ? HumanBytes(store.bytes) : "?"});
+                  ring.has_sizes ? toolkit::HumanBytes(store.bytes) : "?"});
   }
   std::string text = table.Take();
   if (keys == 0) {
@@ -94,7 +95,7 @@ std::string ListStores(const Ring& ring) {
   } else if (ring.unheard > 0) {
     text += fmt::format(
         "without {}, which have not reported to PD yet; --count lets the stores count them now\n",
-        Counted(ring.unheard, "region"));
+        toolkit::Counted(ring.unheard, "region"));
   }
   return text;
 }
@@ -158,7 +159,7 @@ class RingCommand final : public ResultCommand {
       what += fmt::format("{}with one more store of weight {:g}", what.empty() ? "" : " and ",
                           *change_.added_weight);
     }
-    Table table({">STORE", ">ARCS NOW", ">THEN", ">FAIR"});
+    toolkit::Table table({">STORE", ">ARCS NOW", ">THEN", ">FAIR"});
     for (const RingStore& store : plan.after.stores) {
       double now = 0;
       for (const RingStore& old : ring.stores) {
@@ -169,7 +170,7 @@ class RingCommand final : public ResultCommand {
     }
     std::string text = fmt::format("\n{}, {} of the replicas would move, {}:\n{}", what,
                                    Percent(plan.moved, ring.replicas()),
-                                   HumanBytes(plan.moved_bytes), table.Take());
+                                   toolkit::HumanBytes(plan.moved_bytes), table.Take());
     if (plan.homeless > 0) {
       text += fmt::format(
           "{:.4g} arcs would have one replica fewer: too few stores are left for them\n",

@@ -105,7 +105,7 @@ std::string DrawRing(const Ring& ring, bool has_colour) {
     cells.reserve(kColumns);
     for (int column = 0; column < kColumns; ++column) cells.push_back(CellAt(ring, row, column));
     if (row == kRows / 2 - 1) WriteWords(cells, FitName(ring.keyspace));
-    if (row == kRows / 2) WriteWords(cells, Counted(ring.arcs, "arc"));
+    if (row == kRows / 2) WriteWords(cells, toolkit::Counted(ring.arcs, "arc"));
     if (row == kRows / 2 + 1)
       WriteWords(cells, fmt::format("{:.2g} replicas", ring.replicas() / ring.arcs));
     picture += ToLine(cells, has_colour);

@@ -67,7 +67,7 @@ class ShellCommand final : public Command {
       return ExitCode::kOk;
     }
     // Takes no more than its lines: `put KEY -` reads the value behind its own.
-    TextLines lines(&console.in, {.chunk_bytes = 1});
+    toolkit::TextLines lines(&console.in, {.chunk_bytes = 1});
     const ExitCode worst = RunLines(context, completion, lines);
     return lines.status().ok() ? worst : console.Fail(lines.status());
   }
@@ -81,7 +81,7 @@ class ShellCommand final : public Command {
     ExitCode last = ExitCode::kOk;
     ExitCode worst = ExitCode::kOk;
     for (std::string line; lines.Next(line);) {
-      absl::StatusOr<std::vector<std::string>> words = SplitWords(line);
+      absl::StatusOr<std::vector<std::string>> words = toolkit::SplitWords(line);
       if (!words.ok()) {
         last = console.Fail(words.status());
       } else if (words->empty() || words->front().starts_with('#')) {

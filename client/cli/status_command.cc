@@ -93,42 +93,45 @@ class LiveView {
   bool has_shown_ = false;
 };
 
-Result DescribeMembers(const ClusterState& state) {
+Result DescribeMembers(const toolkit::ClusterState& state) {
   Json list = Json::array();
-  Table table({"MEMBER", "ADDRESS", "ROLE", "HEALTH", "VERSION"});
+  toolkit::Table table({"MEMBER", "ADDRESS", "ROLE", "HEALTH", "VERSION"});
   for (const auto& [member, address, release, is_leader, health] : state.members) {
     list.push_back({{"name", member.name()},
                     {"address", address},
                     {"is_leader", is_leader},
                     {"version", member.binary_version()},
                     {"healthy", health.ok()}});
-    AddUint64(list.back(), "id", member.member_id());
+    toolkit::AddUint64(list.back(), "id", member.member_id());
     if (!release.empty()) list.back()["release"] = release;
-    table.AddRow({member.name(), address, is_leader ? "leader" : "follower", HealthText(health),
-                  VersionText(release, member.binary_version())});
+    table.AddRow({member.name(), address, is_leader ? "leader" : "follower",
+                  toolkit::HealthText(health),
+                  toolkit::VersionText(release, member.binary_version())});
   }
   return {std::move(list), table.Take()};
 }
 
-std::string StoresText(const ClusterState& state) {
-  Table table({">STORE", "ADDRESS", "STATE", "HEALTH", ">PEERS", ">LEADERS", ">HEARD", "VERSION"});
-  for (const StoreState& store : state.stores) {
-    table.AddRow({std::to_string(store.store.id()), store.store.address(), StateText(store),
-                  HealthText(store.health), std::to_string(store.peers),
-                  std::to_string(store.leaders),
-                  store.silent_ms < 0 ? "never" : HumanSeconds(store.silent_ms / 1000) + " ago",
-                  VersionText(ReleaseOf(store.store), store.store.version())});
+std::string StoresText(const toolkit::ClusterState& state) {
+  toolkit::Table table(
+      {">STORE", "ADDRESS", "STATE", "HEALTH", ">PEERS", ">LEADERS", ">HEARD", "VERSION"});
+  for (const toolkit::StoreState& store : state.stores) {
+    table.AddRow(
+        {std::to_string(store.store.id()), store.store.address(), toolkit::StateText(store),
+         toolkit::HealthText(store.health), std::to_string(store.peers),
+         std::to_string(store.leaders),
+         store.silent_ms < 0 ? "never" : toolkit::HumanSeconds(store.silent_ms / 1000) + " ago",
+         toolkit::VersionText(toolkit::ReleaseOf(store.store), store.store.version())});
   }
   return table.Take();
 }
 
 // Adds the stores' own view of their regions. PD was asked for `state` at `asked_at`.
-void ObserveStores(const CommandContext& context, Session& session, OutageWatch& watch,
-                   ClusterState& state, env::Instant asked_at) {
+void ObserveStores(const CommandContext& context, Session& session, toolkit::OutageWatch& watch,
+                   toolkit::ClusterState& state, env::Instant asked_at) {
   inspection::v1::GetLoadRequest request;
   request.set_with_regions(true);
   std::map<uint64_t, pdclient::Waiter<inspection::v1::GetLoadResponse>> loads;
-  for (const StoreState& store : state.stores) {
+  for (const toolkit::StoreState& store : state.stores) {
     const uint64_t id = store.store.id();
     if (store.health.ok()) {
       session.probe().GetLoad(store.store.address(), request, loads[id].callback());
@@ -140,22 +143,24 @@ void ObserveStores(const CommandContext& context, Session& session, OutageWatch&
   watch.Observe(state, asked_at, context.clock.Now());
 }
 
-Outage OutageOf(const CommandContext& context, Session& session, const ClusterState& state) {
-  Outage outage = FindOutage(state, {});
+toolkit::Outage OutageOf(const CommandContext& context, Session& session,
+                         const toolkit::ClusterState& state) {
+  toolkit::Outage outage = toolkit::FindOutage(state, {});
   const absl::StatusOr<client::Admin*> admin = session.admin();
   if (outage.regions() == 0 || !admin.ok()) return outage;
   const bool has_keyspaces = context.client_options.api_version == client::ApiVersion::kV2;
-  const absl::StatusOr<KeySpaces> spaces = LoadKeySpaces(**admin, has_keyspaces, state.regions);
-  if (spaces.ok()) return FindOutage(state, *spaces);
+  const absl::StatusOr<toolkit::KeySpaces> spaces =
+      toolkit::LoadKeySpaces(**admin, has_keyspaces, state.regions);
+  if (spaces.ok()) return toolkit::FindOutage(state, *spaces);
   outage.has_more_ranges = true;
   return outage;
 }
 
-std::string OutageText(const Outage& outage, size_t all_regions) {
+std::string OutageText(const toolkit::Outage& outage, size_t all_regions) {
   if (outage.regions() == 0) return "";
   std::string text = fmt::format("Unavailable: no reads or writes in {} of {}\n", outage.regions(),
-                                 Counted(all_regions, "region"));
-  for (const KeySpaces::Range& range : outage.ranges) text += "  " + range.ToText() + "\n";
+                                 toolkit::Counted(all_regions, "region"));
+  for (const toolkit::KeySpaces::Range& range : outage.ranges) text += "  " + range.ToText() + "\n";
   if (outage.has_more_ranges) text += "  and more: `flotilla region list --all` has all ranges\n";
   if (!outage.no_quorum.empty()) {
     text +=
@@ -170,25 +175,26 @@ std::string OutageText(const Outage& outage, size_t all_regions) {
   return text + "\n";
 }
 
-Result DescribeCluster(const ClusterState& state, const Outage& outage) {
-  const std::vector<std::string> problems = FindProblems(state);
-  const std::vector<std::string> notes = FindNotes(state);
+Result DescribeCluster(const toolkit::ClusterState& state, const toolkit::Outage& outage) {
+  const std::vector<std::string> problems = toolkit::FindProblems(state);
+  const std::vector<std::string> notes = toolkit::FindNotes(state);
   auto [members, members_text, code, complaint] = DescribeMembers(state);
   Json json{{"healthy", problems.empty()},
             {"available", outage.regions() == 0},
             {"cluster_version", state.version},
             {"members", std::move(members)},
-            {"stores", StoresToJson(state)},
+            {"stores", toolkit::StoresToJson(state)},
             {"regions", state.regions.size()},
-            {"hot_keys", HotKeysToJson(state.hot_keys)},
-            {"unavailable", OutageToJson(outage)},
+            {"hot_keys", toolkit::HotKeysToJson(state.hot_keys)},
+            {"unavailable", toolkit::OutageToJson(outage)},
             {"problems", problems},
             {"notes", notes}};
-  AddUint64(json, "cluster_id", state.cluster_id);
-  std::string text = fmt::format(
-      "cluster {}: {}, {}, {}, version {}\n\n{}\n{}\n", state.cluster_id,
-      Counted(state.members.size(), "PD member"), Counted(state.stores.size(), "store"),
-      Counted(state.regions.size(), "region"), state.version, members_text, StoresText(state));
+  toolkit::AddUint64(json, "cluster_id", state.cluster_id);
+  std::string text = fmt::format("cluster {}: {}, {}, {}, version {}\n\n{}\n{}\n", state.cluster_id,
+                                 toolkit::Counted(state.members.size(), "PD member"),
+                                 toolkit::Counted(state.stores.size(), "store"),
+                                 toolkit::Counted(state.regions.size(), "region"), state.version,
+                                 members_text, StoresText(state));
   text += OutageText(outage, state.regions.size());
   if (problems.empty()) text += "all is well\n";
   for (const std::string& problem : problems) text += "! " + problem + "\n";
@@ -209,14 +215,15 @@ class StatusCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     if (watch_) return Watch(context);
-    ASSIGN_OR_RETURN(ClusterState state, AwaitClusterState(context));
+    ASSIGN_OR_RETURN(toolkit::ClusterState state, AwaitClusterState(context));
     const env::Instant begun = context.clock.Now();
-    OutageWatch watch;
+    toolkit::OutageWatch watch;
     ObserveStores(context, context.session, watch, state, begun);
     while (!watch.is_settled() && context.clock.Now() - begun < kLongestSettling &&
            !context.processes.Pause(kSettlePause)) {
       const env::Instant asked_at = context.clock.Now();
-      ASSIGN_OR_RETURN(state, CollectClusterState(context.session, context.clock.WallMillis()));
+      ASSIGN_OR_RETURN(state,
+                       toolkit::CollectClusterState(context.session, context.clock.WallMillis()));
       ObserveStores(context, context.session, watch, state, asked_at);
     }
     return DescribeCluster(state, OutageOf(context, context.session, state));
@@ -231,27 +238,28 @@ class StatusCommand final : public ResultCommand {
     const std::unique_ptr<Session> session = context.open_session(options);
     LiveView view(&context.console, &context.processes);
     const std::chrono::milliseconds pause = ToMillis(interval_seconds_);
-    OutageWatch watch;
+    toolkit::OutageWatch watch;
     while (view.Show(Look(context, *session, watch))) {
       if (context.processes.Pause(pause)) return {};
     }
     return {{}, "", ExitCode::kFailed};
   }
 
-  std::string Look(const CommandContext& context, Session& session, OutageWatch& watch) const {
+  std::string Look(const CommandContext& context, Session& session,
+                   toolkit::OutageWatch& watch) const {
     const env::Instant asked_at = context.clock.Now();
     const int64_t now_ms = context.clock.WallMillis();
-    auto state = CollectClusterState(session, now_ms);
+    auto state = toolkit::CollectClusterState(session, now_ms);
     if (state.ok()) ObserveStores(context, session, watch, *state, asked_at);
     const std::string error(FromAbsl(state.status().message()));
     Result look = state.ok() ? DescribeCluster(*state, OutageOf(context, session, *state))
                              : Result{{{"healthy", false}, {"error", error}}, "! " + error + "\n"};
     look.json["at_ms"] = now_ms;
-    if (context.console.json) return DumpJson(std::move(look.json)) + "\n";
+    if (context.console.json) return toolkit::DumpJson(std::move(look.json)) + "\n";
     const std::string how = context.console.out_is_terminal
                                 ? fmt::format(", every {:g} s; Ctrl-C ends it", interval_seconds_)
                                 : "";
-    return fmt::format("{} UTC{}\n{}", UtcText(now_ms), how, look.text);
+    return fmt::format("{} UTC{}\n{}", toolkit::UtcText(now_ms), how, look.text);
   }
 
   bool watch_ = false;
@@ -275,7 +283,7 @@ class AuditCommand final : public ResultCommand {
     const bool has_more = limit_ != 0 && entries.size() > limit_;
     if (has_more) entries.resize(limit_);
     Json list = Json::array();
-    Table table({"TIME (UTC)", "WHO", "FROM", "WHAT", "CHANGE"});
+    toolkit::Table table({"TIME (UTC)", "WHO", "FROM", "WHAT", "CHANGE"});
     for (const audit::v1::Entry& entry : entries) {
       std::string text;
       for (const audit::v1::Change& change : entry.changes()) {
@@ -283,8 +291,8 @@ class AuditCommand final : public ResultCommand {
                             change.before().empty() ? "nothing" : change.before(),
                             change.after().empty() ? "nothing" : change.after());
       }
-      list.push_back(AuditEntryToJson(entry));
-      table.AddRow({UtcText(entry.at_ms()), entry.who().empty() ? "(no TLS)" : entry.who(),
+      list.push_back(toolkit::AuditEntryToJson(entry));
+      table.AddRow({toolkit::UtcText(entry.at_ms()), entry.who().empty() ? "(no TLS)" : entry.who(),
                     entry.address(), entry.action() + " " + entry.subject(), std::move(text)});
     }
     Result result{{{"entries", std::move(list)}}, table.Take()};

@@ -22,16 +22,17 @@ using steering::v1::UpdateStoreRequest;
 
 class StoreListCommand final : public ResultCommand {
   absl::StatusOr<Result> Execute(CommandContext& context) override {
-    ASSIGN_OR_RETURN(const ClusterState state, AwaitClusterState(context));
-    Table table({">STORE", "ADDRESS", "STATE", "HEALTH", ">PEERS", ">LEADERS", ">DATA", "WEIGHT",
-                 "LABELS"});
-    for (const StoreState& store : state.stores) {
-      table.AddRow({std::to_string(store.store.id()), store.store.address(), StateText(store),
-                    HealthText(store.health), std::to_string(store.peers),
-                    std::to_string(store.leaders), HumanBytes(store.detail.region_bytes()),
-                    WeightText(store.detail), LabelsText(store.detail)});
+    ASSIGN_OR_RETURN(const toolkit::ClusterState state, AwaitClusterState(context));
+    toolkit::Table table({">STORE", "ADDRESS", "STATE", "HEALTH", ">PEERS", ">LEADERS", ">DATA",
+                          "WEIGHT", "LABELS"});
+    for (const toolkit::StoreState& store : state.stores) {
+      table.AddRow({std::to_string(store.store.id()), store.store.address(),
+                    toolkit::StateText(store), toolkit::HealthText(store.health),
+                    std::to_string(store.peers), std::to_string(store.leaders),
+                    toolkit::HumanBytes(store.detail.region_bytes()),
+                    toolkit::WeightText(store.detail), toolkit::LabelsText(store.detail)});
     }
-    return Result{{{"stores", StoresToJson(state)}}, table.Take()};
+    return Result{{{"stores", toolkit::StoresToJson(state)}}, table.Take()};
   }
 };
 
@@ -77,7 +78,7 @@ class StoreShowCommand final : public OneStoreCommand {
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const StoreDetail store, AwaitStore(context, *admin, StoreId(id())));
-    return Result{ToJson(store), ToText(store)};
+    return Result{ToJson(store), toolkit::ToText(store)};
   }
 
   static Json ToJson(const StoreDetail& store) {
@@ -85,17 +86,17 @@ class StoreShowCommand final : public OneStoreCommand {
               {"address", store.store().address()},
               {"state", store.state()},
               {"version", store.store().version()},
-              {"release", ReleaseOf(store.store())},
+              {"release", toolkit::ReleaseOf(store.store())},
               {"peers", store.peers()},
               {"leaders", store.leaders()},
               {"capacity_bytes", store.stats().capacity()},
               {"available_bytes", store.stats().available()}};
     if (store.silent_ms() >= 0) json["heartbeat_age_ms"] = store.silent_ms();
-    AddDetail(json, store);
+    toolkit::AddDetail(json, store);
     return json;
   }
 
-  static std::string ToText(const StoreDetail& store) {
+  static std::string toolkit::ToText(const StoreDetail& store) {
     std::string text;
     const auto line = [&text](std::string_view name, const std::string& value) {
       text += fmt::format("{:<10}{}\n", name, value.empty() ? "none" : value);
@@ -103,17 +104,19 @@ class StoreShowCommand final : public OneStoreCommand {
     const bool is_heard = store.silent_ms() >= 0;
     line("store", std::to_string(store.store().id()));
     line("address", store.store().address());
-    line("state", StateText(store));
-    line("heard", is_heard ? HumanSeconds(store.silent_ms() / 1000) + " ago" : "never");
-    line("version", VersionText(ReleaseOf(store.store()), store.store().version()));
-    line("weight", WeightText(store));
-    line("labels", LabelsText(store));
-    line("replicas", fmt::format("{}, of which it leads {}", WithCommas(store.peers()),
-                                 WithCommas(store.leaders())));
-    line("data", HumanBytes(store.region_bytes()));
-    line("disk", is_heard ? fmt::format("{} free of {}", HumanBytes(store.stats().available()),
-                                        HumanBytes(store.stats().capacity()))
-                          : "not reported to this leader of PD yet");
+    line("state", toolkit::StateText(store));
+    line("heard", is_heard ? toolkit::HumanSeconds(store.silent_ms() / 1000) + " ago" : "never");
+    line("version",
+         toolkit::VersionText(toolkit::ReleaseOf(store.store()), store.store().version()));
+    line("weight", toolkit::WeightText(store));
+    line("labels", toolkit::LabelsText(store));
+    line("replicas", fmt::format("{}, of which it leads {}", toolkit::WithCommas(store.peers()),
+                                 toolkit::WithCommas(store.leaders())));
+    line("data", toolkit::HumanBytes(store.region_bytes()));
+    line("disk", is_heard
+                     ? fmt::format("{} free of {}", toolkit::HumanBytes(store.stats().available()),
+                                   toolkit::HumanBytes(store.stats().capacity()))
+                     : "not reported to this leader of PD yet");
     // In PD's own units: only to be compared with those of other stores.
     line("fullness", fmt::format("{:.4g} by data, {:.4g} by leaders", store.region_score(),
                                  store.leader_score()));
@@ -134,10 +137,11 @@ class StoreUpdateCommand : public OneStoreCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const StoreDetail before, admin->steering().StoreById(StoreId(id())));
     ASSIGN_OR_RETURN(const StoreDetail after, admin->steering().UpdateStore(std::move(request)));
-    std::vector<Change> changes = {{"state", StateText(before), StateText(after)},
-                                   {"weight", WeightText(before), WeightText(after)}};
-    std::map<std::string, std::string> old_labels = LabelsOf(before);
-    for (const auto& [name, value] : LabelsOf(after)) {
+    std::vector<Change> changes = {
+        {"state", toolkit::StateText(before), toolkit::StateText(after)},
+        {"weight", toolkit::WeightText(before), toolkit::WeightText(after)}};
+    std::map<std::string, std::string> old_labels = toolkit::LabelsOf(before);
+    for (const auto& [name, value] : toolkit::LabelsOf(after)) {
       changes.push_back({"label " + name, old_labels[name], value});
       old_labels.erase(name);
     }
@@ -236,12 +240,13 @@ class StoreRemoveCommand final : public OneStoreCommand {
           Confirm(context.console, yes_,
                   fmt::format("The {} of store {} at {} will be moved to other stores, and it "
                               "leaves the cluster permanently.",
-                              Counted(before.peers(), "replica"), id(), before.store().address())));
+                              toolkit::Counted(before.peers(), "replica"), id(),
+                              before.store().address())));
     }
     ASSIGN_OR_RETURN(const uint64_t peers, steering.RemoveStore(StoreId(id()), cancel_));
     const bool waits = !cancel_ && !patience_.is_none();
     if (waits) RETURN_IF_ERROR(AwaitEmpty(context, steering, peers));
-    const std::string replicas = Counted(peers, "replica");
+    const std::string replicas = toolkit::Counted(peers, "replica");
     return Result{
         {{"store", id()}, {"cancelled", cancel_}, {"done", cancel_ || waits}, {"replicas", peers}},
         cancel_ ? fmt::format("store {} is in service again, with {}\n", id(), replicas)
@@ -266,7 +271,7 @@ class StoreRemoveCommand final : public OneStoreCommand {
             return absl::CancelledError("the removal of the store was cancelled meanwhile");
           }
           line.Show(fmt::format("store {}: {} of {} left", id(), store->peers(),
-                                Counted(at_first, "replica")));
+                                toolkit::Counted(at_first, "replica")));
           return false;
         });
   }

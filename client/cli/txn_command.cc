@@ -113,8 +113,8 @@ class StatementRunner {
                    << '\n';
       return;
     }
-    AddBytes(item, "key", key, console_.form);
-    if (value != nullptr) AddBytes(item, "value", *value, console_.form);
+    toolkit::AddBytes(item, "key", key, console_.form);
+    if (value != nullptr) toolkit::AddBytes(item, "value", *value, console_.form);
     results_->Append(std::move(item));
   }
 
@@ -154,14 +154,14 @@ class StatementRunner {
       commit.start_ts = snapshot_->timestamp();
     }
     Json item = Item("commit");
-    AddUint64(item, "start_ts", commit.start_ts);
+    toolkit::AddUint64(item, "start_ts", commit.start_ts);
     if (commit.commit_ts == 0) {
       Emit(std::move(item), fmt::format("read at {}, nothing to commit\n", commit.start_ts));
       return absl::OkStatus();
     }
     ++commits_;
     const std::string mode(CommitModeName(commit.mode));
-    AddUint64(item, "commit_ts", commit.commit_ts);
+    toolkit::AddUint64(item, "commit_ts", commit.commit_ts);
     item["mode"] = mode;
     Emit(std::move(item), fmt::format("committed at {} ({})\n", commit.commit_ts, mode));
     return absl::OkStatus();
@@ -311,7 +311,7 @@ class TxnCommand final : public Command {
         status, fmt::format("{}{}: {}{}", origin(), place, FromAbsl(status.message()),
                             commits == 0 ? ""
                                          : fmt::format("; the script had committed {} before",
-                                                       Counted(commits, "transaction"))));
+                                                       toolkit::Counted(commits, "transaction"))));
   }
 
   ExitCode Interact(CommandContext& context) const {

@@ -75,13 +75,14 @@ std::string UsageOf(const StatementSyntax& syntax) {
 
 std::string ShownWord(std::string_view word) {
   constexpr size_t kShown = 40;
-  return fmt::format("'{}{}'", ToText(word.substr(0, kShown)), word.size() > kShown ? "..." : "");
+  return fmt::format("'{}{}'", toolkit::ToText(word.substr(0, kShown)),
+                     word.size() > kShown ? "..." : "");
 }
 
 // Makes a statement of the words of one line.
 class StatementParser {
  public:
-  StatementParser(const StatementSyntax* syntax, ByteForm form)
+  StatementParser(const StatementSyntax* syntax, toolkit::ByteForm form)
       : syntax_(*syntax), form_(form), statement_{.kind = syntax->kind} {}
 
   absl::StatusOr<Statement> Parse(std::vector<std::string> words) && {
@@ -204,7 +205,7 @@ class StatementParser {
   // The first `keys` arguments are keys.
   absl::Status ReadBytes(size_t keys) {
     for (size_t i = 0; i < plain_.size(); ++i) {
-      ASSIGN_OR_RETURN(std::string bytes, FromText(plain_[i], form_));
+      ASSIGN_OR_RETURN(std::string bytes, toolkit::FromText(plain_[i], form_));
       if (i < keys && (bytes.empty() || bytes.size() > client::kMaxKeyBytes)) {
         return absl::InvalidArgumentError(fmt::format("the key has {} bytes; keys have 1 to {}",
                                                       bytes.size(), client::kMaxKeyBytes));
@@ -221,11 +222,11 @@ class StatementParser {
       if (options_.contains("--start") || options_.contains("--end")) {
         return Wrong("--prefix excludes --start and --end");
       }
-      ASSIGN_OR_RETURN(const std::string prefix, FromText(options_["--prefix"], form_));
+      ASSIGN_OR_RETURN(const std::string prefix, toolkit::FromText(options_["--prefix"], form_));
       range = client::PrefixRange(prefix);
     } else {
-      ASSIGN_OR_RETURN(range.start, FromText(options_["--start"], form_));
-      ASSIGN_OR_RETURN(range.end, FromText(options_["--end"], form_));
+      ASSIGN_OR_RETURN(range.start, toolkit::FromText(options_["--start"], form_));
+      ASSIGN_OR_RETURN(range.end, toolkit::FromText(options_["--end"], form_));
     }
     if (!range.end.empty() && range.start > range.end) {
       return absl::InvalidArgumentError(
@@ -243,7 +244,7 @@ class StatementParser {
   }
 
   const StatementSyntax& syntax_;
-  const ByteForm form_;
+  const toolkit::ByteForm form_;
   Statement statement_;
   std::vector<std::string> plain_;
   std::map<std::string, std::string> options_;
@@ -280,7 +281,7 @@ std::string StatementHelp() {
 }
 
 std::vector<std::string> CompleteStatement(std::string_view before) {
-  const absl::StatusOr<std::vector<std::string>> words = SplitWords(before);
+  const absl::StatusOr<std::vector<std::string>> words = toolkit::SplitWords(before);
   std::vector<std::string> candidates;
   if (!words.ok()) return candidates;
   if (words->empty()) {
@@ -297,8 +298,10 @@ std::vector<std::string> CompleteStatement(std::string_view before) {
   return candidates;
 }
 
-absl::StatusOr<std::optional<Statement>> ParseStatement(std::string_view line, ByteForm form) {
-  ASSIGN_OR_RETURN(std::vector<std::string> words, SplitWords(line, Syntax::kScript));
+absl::StatusOr<std::optional<Statement>> ParseStatement(std::string_view line,
+                                                        toolkit::ByteForm form) {
+  ASSIGN_OR_RETURN(std::vector<std::string> words,
+                   toolkit::SplitWords(line, toolkit::Syntax::kScript));
   if (words.empty()) return std::optional<Statement>();
   const StatementSyntax* const syntax = FindSyntax(words.front());
   if (syntax == nullptr) {
@@ -347,8 +350,9 @@ absl::Status StatementOrder::Accept(const Statement& statement) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::vector<Statement>> ParseTxnScript(std::istream* source, ByteForm form) {
-  TextLines lines(source, {});
+absl::StatusOr<std::vector<Statement>> ParseTxnScript(std::istream* source,
+                                                      toolkit::ByteForm form) {
+  toolkit::TextLines lines(source, {});
   std::vector<Statement> script;
   for (std::string line; lines.Next(line);) {
     if (lines.source_bytes() > kMaxScriptBytes || script.size() == kMaxStatements) {

@@ -59,7 +59,8 @@ std::string StatementHelp();
 std::vector<std::string> CompleteStatement(std::string_view before);
 
 // None: a blank line or a comment. InvalidArgument says what is wrong.
-absl::StatusOr<std::optional<Statement>> ParseStatement(std::string_view line, ByteForm form);
+absl::StatusOr<std::optional<Statement>> ParseStatement(std::string_view line,
+                                                        toolkit::ByteForm form);
 
 // Also if the rest cannot be parsed.
 bool StartsWithBegin(std::string_view line);
@@ -81,7 +82,7 @@ class StatementOrder {
 
 // A whole script, in a valid order, without help and exit. If it has no `begin`, it is enclosed in
 // one transaction. Errors name the line.
-absl::StatusOr<std::vector<Statement>> ParseTxnScript(std::istream* source, ByteForm form);
+absl::StatusOr<std::vector<Statement>> ParseTxnScript(std::istream* source, toolkit::ByteForm form);
 
 }  // namespace flotilla::cli
 

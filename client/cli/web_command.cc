@@ -138,7 +138,7 @@ class ListTokensCommand final : public ResultCommand {
   absl::StatusOr<Result> Execute(CommandContext&) override {
     ASSIGN_OR_RETURN(const web::Tokens tokens, web::ReadTokens(path_));
     Json list = Json::array();
-    Table table({"NAME", "ROLE"});
+    toolkit::Table table({"NAME", "ROLE"});
     for (const web::Caller& token : tokens) {
       const std::string role(web::NameOf(token.role));
       list.push_back({{"name", token.name}, {"role", role}});

@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 void OutageWatch::OnLoad(uint64_t store,
                          const absl::StatusOr<inspection::v1::GetLoadResponse>& load) {
@@ -110,4 +110,4 @@ Json OutageToJson(const Outage& outage) {
           {"more_ranges", outage.has_more_ranges}};
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

@@ -18,7 +18,7 @@
 #include "common/env/clock.h"
 #include "flotilla/inspection.pb.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 class OutageWatch {
  public:
@@ -63,6 +63,6 @@ Outage FindOutage(const ClusterState& state, const KeySpaces& spaces);
 // "text"}], "more_ranges"}
 Json OutageToJson(const Outage& outage);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_AVAILABILITY_H_

@@ -10,7 +10,7 @@
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 bool IsHexByte(std::string_view two) {
@@ -173,4 +173,4 @@ absl::StatusOr<std::string> TakeBytes(const Json& object, std::string_view name)
   return FromHex(digits);
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

@@ -16,7 +16,7 @@
 #include "absl/status/statusor.h"
 #include "client/toolkit/json.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 enum class ByteForm { kEscaped, kHex, kLiteral };
 
@@ -38,6 +38,6 @@ void AddBytes(Json& object, std::string_view name, std::string_view bytes,
 // string.
 absl::StatusOr<std::string> TakeBytes(const Json& object, std::string_view name);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_BYTE_TEXT_H_

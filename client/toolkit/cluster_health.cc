@@ -17,7 +17,7 @@
 #include "common/base/status_macros.h"
 #include "common/pdclient/leader_finder.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 using Kind = Problem::Kind;
@@ -470,4 +470,4 @@ Json StoresToJson(const ClusterState& state) {
   return list;
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

@@ -11,15 +11,15 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/admin.h"
-#include "client/session.h"
+#include "client/sdk/admin.h"
+#include "client/sdk/session.h"
 #include "client/toolkit/json.h"
 #include "client/toolkit/region_facts.h"
 #include "flotilla/steering.pb.h"
 #include "tikv/metapb.pb.h"
 #include "tikv/pdpb.pb.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 // Keys that are hot by themselves, as PD has them from the stores.
 struct HotKey {
@@ -183,6 +183,6 @@ std::string WeightText(const steering::v1::StoreDetail& store);
 // Adds what an operator sets and what PD counts to the object of a store.
 void AddDetail(Json& json, const steering::v1::StoreDetail& store);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_CLUSTER_HEALTH_H_

@@ -7,14 +7,14 @@
 #include <utility>
 #include <vector>
 
-#include "client/partitioning.h"
+#include "client/sdk/partitioning.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/cluster_health.h"
 #include "client/toolkit/table.h"
 #include "common/base/release.h"
 #include "common/base/status_macros.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 // Fills in the user's key, and the keyspace that has it.
@@ -180,4 +180,4 @@ std::string DescribeUpgrade(const ClusterState& state) {
       version, newest.Line().ToString(), kOption);
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

@@ -15,7 +15,7 @@
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 using Fields = std::vector<std::string>;
@@ -401,4 +401,4 @@ bool HasSpreadsheetQuotes(std::string_view line) {
   return has_inner;
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

@@ -9,7 +9,7 @@
 #include "client/toolkit/record_lines.h"
 #include "client/toolkit/record_reader.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 // REQUIRES: options.format is kTsv or kCsv, and no line was read yet.
 std::unique_ptr<RecordReader> OpenColumns(const RecordOptions& options,
@@ -21,6 +21,6 @@ bool IsTsvHeader(std::string_view line);
 // quotes, and no JSON string has "" or a tab inside.
 bool HasSpreadsheetQuotes(std::string_view line);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_COLUMN_READER_H_

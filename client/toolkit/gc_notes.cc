@@ -11,7 +11,7 @@
 #include "client/toolkit/table.h"
 #include "common/pdclient/pd_client.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 using GcStatus = gc::v1::GetStatusResponse;
@@ -178,4 +178,4 @@ std::vector<std::string> LoadGcNotes(client::Admin& admin) {
   return texts;
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "client/admin.h"
+#include "client/sdk/admin.h"
 #include "flotilla/gc.pb.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 struct GcNote {
   // A cause as in GetStatusResponse, or "clock" or "off".
@@ -38,6 +38,6 @@ int64_t GcMillis(uint64_t timestamp);
 // "2026-03-04 09:12:45 UTC, 10 min ago".
 std::string GcTimeText(uint64_t timestamp, uint64_t now);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_GC_NOTES_H_

@@ -11,7 +11,7 @@
 #include "absl/strings/ascii.h"
 #include "common/base/bytes.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 constexpr size_t kMaxDepth = 256;
@@ -287,4 +287,4 @@ absl::StatusOr<std::vector<std::string>> StringsIn(std::string_view name, const 
   return value.get<std::vector<std::string>>();
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

@@ -16,7 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 using Json = nlohmann::ordered_json;
 
@@ -56,6 +56,6 @@ absl::StatusOr<int64_t> IntegerIn(std::string_view name, const Json& value, int6
                                   int64_t most);
 absl::StatusOr<std::vector<std::string>> StringsIn(std::string_view name, const Json& value);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_JSON_H_

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "client/partitioning.h"
+#include "client/sdk/partitioning.h"
 #include "client/toolkit/byte_text.h"
 #include "common/base/status_macros.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 using client::KeyCodec;
@@ -125,7 +125,7 @@ std::optional<KeySpaces::Range> KeySpaces::PlainKeysIn(const KeyRange& region_ke
   }
   if (keys.IsEmpty()) return std::nullopt;
   const auto text_of = [](const std::string& key) {
-    return key.empty() ? "" : fmt::format("\"{}\"", ShortenKey(cli::ToText(key)));
+    return key.empty() ? "" : fmt::format("\"{}\"", ShortenKey(toolkit::ToText(key)));
   };
   return Range{"", true, text_of(keys.start), text_of(keys.end), true};
 }
@@ -152,4 +152,4 @@ absl::StatusOr<KeySpaces> LoadKeySpaces(client::Admin& admin, bool has_keyspaces
   return KeySpaces(keyspaces);
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

@@ -10,12 +10,12 @@
 #include <string_view>
 #include <vector>
 
-#include "client/admin.h"
-#include "client/key_codec.h"
+#include "client/sdk/admin.h"
+#include "client/sdk/key_codec.h"
 #include "client/toolkit/json.h"
 #include "tikv/keyspacepb.pb.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 // The spaces of keys: of each keyspace the raw keys and the transactional ones.
 class KeySpaces {
@@ -59,7 +59,7 @@ class KeySpaces {
   // neither r nor x. None if the range of region keys cannot contain any.
   std::optional<Range> PlainKeysIn(const KeyRange& region_keys) const;
   // [{"id", "keyspace", "transactional", "arcs"}]
-  cli::Json ToJson() const;
+  toolkit::Json ToJson() const;
 
  private:
   struct Space {
@@ -81,6 +81,6 @@ absl::StatusOr<KeySpaces> LoadKeySpaces(client::Admin& admin, bool has_keyspaces
 // For lists: at most 80 bytes of the text of a key, and an ellipsis if there are more.
 std::string ShortenKey(std::string key);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_KEY_SPACES_H_

@@ -13,7 +13,7 @@
 #include "common/pdclient/waiter.h"
 #include "flotilla/client/transaction.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 constexpr uint64_t kMaxPageRows = 1024;
@@ -201,4 +201,4 @@ Json SumsToJson(const client::RangeSums& sums) {
           {"crc64_xor", fmt::format("{:016x}", sums.checksum.crc64_xor)}};
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

@@ -16,8 +16,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/admin.h"
-#include "client/data_set.h"
+#include "client/sdk/admin.h"
+#include "client/sdk/data_set.h"
 #include "client/toolkit/json.h"
 #include "common/base/mutex.h"
 #include "flotilla/client/raw_client.h"
@@ -26,7 +26,7 @@ namespace flotilla::client {
 class Snapshot;
 }
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 // The parts of `range` between the borders of its regions.
 absl::StatusOr<std::vector<client::Range>> CutByRegions(client::RegionAdmin& regions,
@@ -119,6 +119,6 @@ absl::StatusOr<client::RangeSums> SumByReading(RangeReader& reader,
 std::string SumsText(const client::RangeSums& sums);
 Json SumsToJson(const client::RangeSums& sums);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_RANGE_READER_H_

@@ -6,7 +6,7 @@
 
 #include "common/base/status_macros.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 constexpr size_t kSampleLines = 1000;
@@ -90,4 +90,4 @@ absl::Status RecordLines::CheckText(std::string& line) const {
       "(UTF-16LE), or pass --encoding bytes to store it as it is");
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

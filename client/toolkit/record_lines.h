@@ -14,7 +14,7 @@
 #include "client/toolkit/record_reader.h"
 #include "client/toolkit/text_lines.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 // No store accepts a longer record.
 inline constexpr size_t kMaxRecordBytes = 64 << 20;
@@ -60,6 +60,6 @@ class RecordLines {
   uint64_t number_ = 0;
 };
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_RECORD_LINES_H_

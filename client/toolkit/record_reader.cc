@@ -16,7 +16,7 @@
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 // In the order of RecordFormat.
@@ -264,4 +264,4 @@ std::string FormatFirstRecord(RecordFormat format, const client::TimedPair& pair
   return fmt::format("\\x{}{}", ToField(line.substr(0, 1), ByteForm::kHex), line.substr(1));
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

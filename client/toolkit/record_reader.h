@@ -25,10 +25,10 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/data_set.h"
+#include "client/sdk/data_set.h"
 #include "client/toolkit/byte_text.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 enum class RecordFormat { kTsv, kJsonl, kCsv, kDeb822 };
 
@@ -116,6 +116,6 @@ std::string FormatRecord(RecordFormat format, const client::TimedPair& pair, Byt
 // The same for the first of several records, which must not be taken for a header.
 std::string FormatFirstRecord(RecordFormat format, const client::TimedPair& pair, ByteForm form);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_RECORD_READER_H_

@@ -8,7 +8,7 @@
 #include "absl/algorithm/container.h"
 #include "client/toolkit/table.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 absl::StatusOr<RegionChecks> LoadChecks(client::Admin& admin) {
   return ById(admin.Checks(), [](const auto& check) { return check.region_id(); });
@@ -125,4 +125,4 @@ Json AuditEntryToJson(const audit::v1::Entry& entry) {
           {"changes", std::move(changes)}};
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

@@ -9,13 +9,13 @@
 #include <string_view>
 #include <vector>
 
-#include "client/admin.h"
+#include "client/sdk/admin.h"
 #include "client/toolkit/json.h"
 #include "flotilla/repair.pb.h"
 #include "flotilla/steering.pb.h"
 #include "tikv/pdpb.pb.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 // PD's results, by the id that `id_of` reads. Empty if PD is too old for the request.
 template <typename T, typename IdOf>
@@ -56,6 +56,6 @@ Json SchedulerToJson(const steering::v1::Scheduler& scheduler);
 Json OptionToJson(const steering::v1::Option& option);
 Json AuditEntryToJson(const audit::v1::Entry& entry);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_REGION_FACTS_H_

@@ -9,7 +9,7 @@
 #include "absl/time/time.h"
 #include "common/base/check.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 // Columns on a terminal: UTF-8 continuation bytes take none.
@@ -88,4 +88,4 @@ std::string UtcText(int64_t wall_ms) {
   return absl::FormatTime("%Y-%m-%d %H:%M:%S", absl::FromUnixMillis(wall_ms), absl::UTCTimeZone());
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

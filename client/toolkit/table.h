@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 class Table {
  public:
@@ -38,6 +38,6 @@ std::string UtcText(int64_t wall_ms);
 // "42 s", "3 min", "5 h", "2 d".
 std::string HumanSeconds(int64_t seconds);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_TABLE_H_

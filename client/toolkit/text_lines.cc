@@ -6,7 +6,7 @@
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 // No record that a store accepts is longer.
@@ -151,4 +151,4 @@ absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line, Synta
   return words;
 }
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit

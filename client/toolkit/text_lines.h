@@ -13,7 +13,7 @@
 #include "absl/status/statusor.h"
 #include "common/base/text_input.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 
 // Not thread-safe.
 class TextLines {
@@ -52,6 +52,6 @@ enum class Syntax { kCommand, kScript };
 absl::StatusOr<std::vector<std::string>> SplitWords(std::string_view line,
                                                     Syntax syntax = Syntax::kCommand);
 
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
 
 #endif  // FLOTILLA_CLIENT_TOOLKIT_TEXT_LINES_H_

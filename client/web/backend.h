@@ -16,7 +16,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
-#include "client/session.h"
+#include "client/sdk/session.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/env/stage.h"

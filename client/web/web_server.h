@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "client/session.h"
+#include "client/sdk/session.h"
 #include "client/web/call.h"
 #include "client/web/router.h"
 #include "flotilla/client/options.h"

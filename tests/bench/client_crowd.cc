@@ -57,7 +57,7 @@ void AddOptions(CLI::App& app, Arguments& arguments) {
 
 class Printer {
  public:
-  void Print(cli::Json line) {
+  void Print(toolkit::Json line) {
     line["seconds"] = env::Seconds(clock_.Now() - begin_);
     line["client_cpu_seconds"] = env::Seconds(CpuTimeOf(getpid()));
     line["client_bytes"] = ResidentBytesOf(getpid());
@@ -70,11 +70,11 @@ class Printer {
 };
 
 void Print(Printer& printer, const ClientCrowd::Report& report) {
-  cli::Json line{{"written", report.written},
-                 {"failed", report.failed},
-                 {"undetermined", report.undetermined},
-                 {"p50_ms", env::Seconds(report.latency.Quantile(0.5)) * 1000},
-                 {"max_ms", env::Seconds(report.latency.max()) * 1000}};
+  toolkit::Json line{{"written", report.written},
+                     {"failed", report.failed},
+                     {"undetermined", report.undetermined},
+                     {"p50_ms", env::Seconds(report.latency.Quantile(0.5)) * 1000},
+                     {"max_ms", env::Seconds(report.latency.max()) * 1000}};
   if (!report.last_error.empty()) line["last_error"] = report.last_error;
   printer.Print(std::move(line));
 }

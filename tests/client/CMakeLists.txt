@@ -2,10 +2,8 @@ add_library(flotilla_client_fakes STATIC fake/fake_cluster.cc fake/fake_cluster_
   fake/fake_membership.cc fake/fake_steering.cc)
 target_link_libraries(flotilla_client_fakes PUBLIC flotilla::client PRIVATE flotilla_warnings)
 
-flotilla_test(client_test DEPS flotilla_client_fakes LABELS tsan)
-flotilla_uses_coroutines(client_test)
 add_subdirectory(cli)
-add_subdirectory(txn)
+add_subdirectory(sdk)
 add_subdirectory(web)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

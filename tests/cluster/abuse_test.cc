@@ -52,7 +52,7 @@ class AbuseTest : public ::testing::Test {
   void SetUp() override {
     const CommandResult up = cluster_.Up({"--stores", "1", "--pds", "1"});
     ASSERT_EQ(up.code, 0) << up.output;
-    const cli::Json stores = cluster_.RunJson({"store", "list"});
+    const toolkit::Json stores = cluster_.RunJson({"store", "list"});
     ASSERT_TRUE(stores.contains("stores"));
     store_port_ = PortOf(stores.at("stores").front().at("address").get<std::string>());
     client_ = cluster_.Connect();

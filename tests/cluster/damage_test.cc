@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/key_codec.h"
+#include "client/sdk/key_codec.h"
 #include "common/pdclient/waiter.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
@@ -102,9 +102,9 @@ class DamageTest : public ::testing::Test {
 
   // The id of the store whose process is called `name`; 0: none.
   int64_t StoreAt(const std::string& name) {
-    const cli::Json list = cluster_.RunJson({"store", "list"});
+    const toolkit::Json list = cluster_.RunJson({"store", "list"});
     if (!list.contains("stores")) return 0;
-    for (const cli::Json& store : list.at("stores")) {
+    for (const toolkit::Json& store : list.at("stores")) {
       if (store.at("state").get<std::string>() == "lost") continue;
       if (cluster_.NameOf(store.at("address").get<std::string>()) == name) {
         return store.at("id").get<int64_t>();
@@ -119,8 +119,8 @@ class DamageTest : public ::testing::Test {
     loop.Start();
     rpc::ChannelPool pool;
     std::string address;
-    const cli::Json list = cluster_.RunJson({"store", "list"});
-    for (const cli::Json& one : list.at("stores")) {
+    const toolkit::Json list = cluster_.RunJson({"store", "list"});
+    for (const toolkit::Json& one : list.at("stores")) {
       if (one.at("id").get<int64_t>() == store) address = one.at("address").get<std::string>();
     }
     const client::KeyCodec codec = client::KeyCodec::V2(KeyspaceId(0));
@@ -201,9 +201,9 @@ TEST_F(DamageTest, ATableThatIsDamagedAndTheWayOut) {
   EXPECT_THAT(up.output, HasSubstr(std::string(kVictim) + " was declared lost"));
   EXPECT_FALSE(cluster_.IsRunning(kVictim));
   EXPECT_TRUE(cluster_.AwaitHealthy(seconds(60))) << cluster_.Run({"status"}).output;
-  const cli::Json list = cluster_.RunJson({"region", "list", "--all"});
+  const toolkit::Json list = cluster_.RunJson({"region", "list", "--all"});
   ASSERT_TRUE(list.contains("regions"));
-  for (const cli::Json& region : list.at("regions")) {
+  for (const toolkit::Json& region : list.at("regions")) {
     EXPECT_EQ(region.at("peers").size(), 3u) << region.dump();
   }
   EXPECT_EQ(cluster_.Run({"kv", "checksum"}).output, before);
@@ -225,11 +225,11 @@ TEST_F(DamageTest, AReplicaThatDiffersIsFoundAndMadeAnew) {
   EXPECT_EQ(status.code, 7) << status.output;
   EXPECT_THAT(status.output, HasSubstr("the replica on store " + std::to_string(store) +
                                        " does not hold what the majority holds"));
-  const cli::Json list = cluster_.RunJson({"region", "list", "--all"});
+  const toolkit::Json list = cluster_.RunJson({"region", "list", "--all"});
   ASSERT_TRUE(list.contains("regions"));
-  for (const cli::Json& region : list.at("regions")) {
+  for (const toolkit::Json& region : list.at("regions")) {
     bool differs = false;
-    for (const cli::Json& peer : region.at("peers")) {
+    for (const toolkit::Json& peer : region.at("peers")) {
       differs = differs || peer.at("differs").get<bool>();
     }
     if (!differs) continue;

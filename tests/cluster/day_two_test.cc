@@ -14,9 +14,9 @@
 namespace flotilla::cluster_test {
 namespace {
 
-using cli::Json;
 using std::chrono::seconds;
 using ::testing::HasSubstr;
+using toolkit::Json;
 
 class DayTwoTest : public ::testing::Test {
  protected:

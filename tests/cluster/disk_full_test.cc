@@ -137,10 +137,10 @@ class DiskFullTest : public ::testing::Test {
     return cluster_.Run({"kv", "put", key, "after", "--timeout", "2"});
   }
   size_t FullStores() {
-    const cli::Json listed = cluster_.RunJson({"store", "list"});
+    const toolkit::Json listed = cluster_.RunJson({"store", "list"});
     size_t full = 0;
     if (!listed.contains("stores")) return full;
-    for (const cli::Json& store : listed.at("stores")) full += store.value("disk_full", false);
+    for (const toolkit::Json& store : listed.at("stores")) full += store.value("disk_full", false);
     return full;
   }
   void ExpectReadsAndDeletions() {

@@ -32,7 +32,7 @@ class DrainTest : public ::testing::TestWithParam<client::Transport> {
   }
 
   std::string NameOfStore(const std::string& id) {
-    const cli::Json store = cluster_.RunJson({"store", "show", id});
+    const toolkit::Json store = cluster_.RunJson({"store", "show", id});
     return cluster_.NameOf(store.at("address").get<std::string>());
   }
 
@@ -80,7 +80,7 @@ TEST_P(DrainTest, StoresAndMembersLeaveInTurnWithoutAClientsError) {
 
 // A store that leads nothing else is elected at the very moment at which it is told to go.
 TEST_P(DrainTest, ALeadershipThatComesAsAStoreGoesLosesNothing) {
-  const cli::Json region = cluster_.RunJson({"region", "key", "durable/3"});
+  const toolkit::Json region = cluster_.RunJson({"region", "key", "durable/3"});
   ASSERT_TRUE(region.contains("id"));
   const auto transfer_to = [&](int peer) {
     return std::vector<std::string>{

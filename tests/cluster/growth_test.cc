@@ -85,9 +85,9 @@ class GrowthTest : public ::testing::Test {
 
   std::map<int64_t, StoreLoad> Loads() {
     std::map<int64_t, StoreLoad> loads;
-    const cli::Json list = cluster_.RunJson({"store", "list"});
+    const toolkit::Json list = cluster_.RunJson({"store", "list"});
     if (!list.contains("stores")) return loads;
-    for (const cli::Json& store : list.at("stores")) {
+    for (const toolkit::Json& store : list.at("stores")) {
       StoreLoad& load = loads[store.at("id").get<int64_t>()];
       load.address = store.at("address").get<std::string>();
       load.leaders = static_cast<double>(store.at("leaders").get<int64_t>());
@@ -125,15 +125,15 @@ class GrowthTest : public ::testing::Test {
   // Operators that were made so far by this leader of PD.
   int64_t Operators() {
     int64_t made = 0;
-    const cli::Json list = cluster_.RunJson({"scheduler", "list"});
+    const toolkit::Json list = cluster_.RunJson({"scheduler", "list"});
     if (!list.contains("schedulers")) return -1;
-    for (const cli::Json& one : list.at("schedulers")) {
+    for (const toolkit::Json& one : list.at("schedulers")) {
       made += one.at("operators_made").get<int64_t>();
     }
     return made;
   }
   bool IsIdle() {
-    const cli::Json running = cluster_.RunJson({"operator", "list"});
+    const toolkit::Json running = cluster_.RunJson({"operator", "list"});
     return running.contains("operators") && running.at("operators").empty();
   }
 
@@ -155,11 +155,11 @@ class GrowthTest : public ::testing::Test {
   // Every region has three replicas that are well, each in a zone of its own.
   bool IsSpread() {
     const auto loads = Loads();
-    const cli::Json list = cluster_.RunJson({"region", "list"});
+    const toolkit::Json list = cluster_.RunJson({"region", "list"});
     if (!list.contains("regions")) return false;
-    for (const cli::Json& region : list.at("regions")) {
+    for (const toolkit::Json& region : list.at("regions")) {
       std::set<std::string> zones;
-      for (const cli::Json& peer : region.at("peers")) {
+      for (const toolkit::Json& peer : region.at("peers")) {
         const auto store = loads.find(peer.at("store").get<int64_t>());
         const bool is_well = store != loads.end() && !peer.at("is_down").get<bool>() &&
                              !peer.at("is_pending").get<bool>();

@@ -30,9 +30,9 @@ TEST(HotRegionTest, TheLoadOfAHotRegionIsSpread) {
   read("20s");
   const auto leaders = [&cluster] {
     std::set<int64_t> stores;
-    const cli::Json list = cluster.RunJson({"region", "list"});
+    const toolkit::Json list = cluster.RunJson({"region", "list"});
     if (!list.contains("regions")) return stores;
-    for (const cli::Json& region : list.at("regions")) {
+    for (const toolkit::Json& region : list.at("regions")) {
       stores.insert(region.at("leader_store").get<int64_t>());
     }
     return stores;

@@ -20,7 +20,7 @@
 #include <thread>
 #include <vector>
 
-#include "client/cluster_connection.h"
+#include "client/sdk/cluster_connection.h"
 #include "common/base/mutex.h"
 #include "common/env/random.h"
 #include "tests/cluster/chaos/chaos_cluster.h"

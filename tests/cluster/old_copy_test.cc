@@ -50,9 +50,9 @@ class OldCopyTest : public ::testing::Test {
   }
   // Where the victim was, as PD knows it.
   std::string AddressOfVictim() {
-    const cli::Json list = cluster_.RunJson({"store", "list"});
+    const toolkit::Json list = cluster_.RunJson({"store", "list"});
     if (!list.contains("stores")) return "";
-    for (const cli::Json& store : list.at("stores")) {
+    for (const toolkit::Json& store : list.at("stores")) {
       const std::string address = store.at("address").get<std::string>();
       if (cluster_.NameOf(address) == kVictim) return address;
     }
@@ -61,9 +61,9 @@ class OldCopyTest : public ::testing::Test {
   // How far the victim's log has come, as it has told PD; from its metrics.
   std::string PositionAtPd() {
     std::ifstream file(Dir("cluster.json"), std::ios::binary);
-    const auto json = cli::ParseJson(std::string(std::istreambuf_iterator<char>(file), {}));
+    const auto json = toolkit::ParseJson(std::string(std::istreambuf_iterator<char>(file), {}));
     if (!json.ok()) return "";
-    for (const cli::Json& process : json->at("processes")) {
+    for (const toolkit::Json& process : json->at("processes")) {
       if (process.at("name").get<std::string>() != kVictim) continue;
       httplib::Client client("http://" + process.at("status_address").get<std::string>());
       const auto metrics = client.Get("/metrics");

@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "client/cluster_connection.h"
-#include "client/grpc_store_rpc.h"
+#include "client/sdk/cluster_connection.h"
+#include "client/sdk/grpc_store_rpc.h"
 #include "tests/cluster/process_cluster.h"
 #include "tests/cluster/process_usage.h"
 

@@ -47,10 +47,10 @@ class PdMembersTest : public ::testing::Test {
   }
   // "pd-1 leader, pd-2 follower, pd-3 learner"
   std::string Roles() {
-    const cli::Json list = cluster_.RunJson({"pd", "member", "list"});
+    const toolkit::Json list = cluster_.RunJson({"pd", "member", "list"});
     if (!list.contains("members")) return "nobody answers";
     std::string roles;
-    for (const cli::Json& member : list.at("members")) {
+    for (const toolkit::Json& member : list.at("members")) {
       roles += (roles.empty() ? "" : ", ") + member.at("name").get<std::string>() + " " +
                member.at("role").get<std::string>();
     }

@@ -78,9 +78,9 @@ class PdRecoveryTest : public ::testing::Test {
   }
   void AwaitThreeVoters() {
     EXPECT_TRUE(Await(seconds(60), [&] {
-      const cli::Json list = cluster_.RunJson({"pd", "member", "list"});
+      const toolkit::Json list = cluster_.RunJson({"pd", "member", "list"});
       if (!list.contains("members") || list.at("members").size() != 3) return false;
-      for (const cli::Json& member : list.at("members")) {
+      for (const toolkit::Json& member : list.at("members")) {
         if (member.at("role").get<std::string>() == "learner") return false;
       }
       return true;

@@ -17,9 +17,9 @@
 namespace flotilla::cluster_test {
 namespace {
 
-using cli::Json;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
+using toolkit::Json;
 
 // A socket that owns the name, or -1 if another socket does. The kernel frees the name with the
 // process, so a test that crashes leaves nothing behind.
@@ -120,12 +120,12 @@ Json ProcessCluster::RunJson(const std::vector<std::string>& arguments) {
   // Messages come before the one line of JSON, or not at all.
   const size_t start = output.find('{');
   if (start == output.npos) return Json();
-  const auto json = cli::ParseJson(output.substr(start));
+  const auto json = toolkit::ParseJson(output.substr(start));
   return json.ok() ? *json : Json();
 }
 
 Json ProcessCluster::JsonFile(const std::string& name) const {
-  const auto json = cli::ParseJson(FileText(directory_ + "/" + name));
+  const auto json = toolkit::ParseJson(FileText(directory_ + "/" + name));
   return json.ok() ? *json : Json();
 }
 

@@ -34,7 +34,7 @@ class ProcessCluster {
   // `flotilla` with --pd of this cluster.
   CommandResult Run(const std::vector<std::string>& arguments, const std::string& input_file = "");
   // With --json too; the parsed answer, null when there is none.
-  cli::Json RunJson(const std::vector<std::string>& arguments);
+  toolkit::Json RunJson(const std::vector<std::string>& arguments);
 
   // Names as in cluster.json: pd-1, store-2.
   void Signal(const std::string& name, int signal_number);
@@ -63,9 +63,9 @@ class ProcessCluster {
 
  private:
   void ReservePorts();
-  cli::Json ClusterFile() const { return JsonFile("cluster.json"); }
+  toolkit::Json ClusterFile() const { return JsonFile("cluster.json"); }
   // Null if the directory has no such file.
-  cli::Json JsonFile(const std::string& name) const;
+  toolkit::Json JsonFile(const std::string& name) const;
 
   const std::string directory_;
   cli::PosixProcesses processes_;

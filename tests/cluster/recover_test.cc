@@ -40,16 +40,16 @@ class RecoverTest : public ::testing::Test {
     ASSERT_TRUE(Await(seconds(60), [&] {
       return cluster_.Run({"region", "check", "--all", "--wait", "5"}).code == 0;
     }));
-    const cli::Json list = cluster_.RunJson({"store", "list"});
-    for (const cli::Json& store : list.at("stores")) {
+    const toolkit::Json list = cluster_.RunJson({"store", "list"});
+    for (const toolkit::Json& store : list.at("stores")) {
       addresses_[store.at("id").get<int64_t>()] = store.at("address").get<std::string>();
     }
   }
 
   std::vector<int64_t> StoresOf(const std::string& key) {
     std::vector<int64_t> stores;
-    const cli::Json region = cluster_.RunJson({"region", "key", key});
-    for (const cli::Json& peer : region.at("peers")) {
+    const toolkit::Json region = cluster_.RunJson({"region", "key", key});
+    for (const toolkit::Json& peer : region.at("peers")) {
       stores.push_back(peer.at("store").get<int64_t>());
     }
     return stores;
@@ -64,10 +64,10 @@ class RecoverTest : public ::testing::Test {
       EXPECT_EQ(*found, value) << Key(i);
     }
   }
-  static std::vector<int64_t> IdsIn(const cli::Json& report) {
+  static std::vector<int64_t> IdsIn(const toolkit::Json& report) {
     std::vector<int64_t> ids;
     if (!report.contains("regions")) return ids;
-    for (const cli::Json& region : report.at("regions")) {
+    for (const toolkit::Json& region : report.at("regions")) {
       ids.push_back(region.at("region").get<int64_t>());
     }
     return ids;
@@ -90,7 +90,7 @@ TEST_F(RecoverTest, WhatTheSurvivorsHaveIsServedAgainAndTheDeadStayOut) {
   for (const int64_t store : lost) cluster_.Kill(NameOf(store));
 
   // PD believes it when they were silent for long enough.
-  cli::Json plan;
+  toolkit::Json plan;
   ASSERT_TRUE(Await(seconds(60), [&] {
     plan = cluster_.RunJson({"recover", "--lost-stores", ids});
     return plan.contains("may_apply") && plan.at("may_apply").get<bool>();
@@ -98,7 +98,8 @@ TEST_F(RecoverTest, WhatTheSurvivorsHaveIsServedAgainAndTheDeadStayOut) {
   EXPECT_THAT(IdsIn(plan), Contains(region));
   EXPECT_FALSE(plan.at("applied").get<bool>());
 
-  const cli::Json report = cluster_.RunJson({"recover", "--lost-stores", ids, "--apply", "--yes"});
+  const toolkit::Json report =
+      cluster_.RunJson({"recover", "--lost-stores", ids, "--apply", "--yes"});
   EXPECT_THAT(IdsIn(report), Contains(region));
   ExpectAll("v");
   EXPECT_THAT(IdsIn(cluster_.RunJson({"recover", "--lost-stores", ids})), IsEmpty());

@@ -57,9 +57,9 @@ TEST(RefusalTest, ADataDirectoryOfAnotherCluster) {
 // The stores' addresses, as PD knows them.
 std::vector<std::string> StoreAddresses(ProcessCluster& cluster) {
   std::vector<std::string> addresses;
-  const cli::Json list = cluster.RunJson({"store", "list"});
+  const toolkit::Json list = cluster.RunJson({"store", "list"});
   if (!list.contains("stores")) return addresses;
-  for (const cli::Json& store : list.at("stores")) {
+  for (const toolkit::Json& store : list.at("stores")) {
     addresses.push_back(store.at("address").get<std::string>());
   }
   return addresses;
@@ -172,7 +172,7 @@ TEST(RefusalTest, AStoreThatTakesAnyPortIsFoundAtIt) {
       cluster.directory() + "/logs/store-2.log");
   ASSERT_TRUE(second.ok()) << second.status();
   EXPECT_TRUE(Await(std::chrono::seconds(30), [&] {
-    const cli::Json list = cluster.RunJson({"store", "list"});
+    const toolkit::Json list = cluster.RunJson({"store", "list"});
     if (!list.contains("stores") || list.at("stores").size() != 2) return false;
     return list.at("stores")[0].at("healthy").get<bool>() &&
            list.at("stores")[1].at("healthy").get<bool>();
@@ -188,7 +188,7 @@ TEST(RefusalTest, MoreConnectionsThanAStoreTakes) {
   const auto client = cluster.Connect();
   ASSERT_NE(client, nullptr);
   ASSERT_TRUE(client->Put("k", "before").ok());
-  const cli::Json stores = cluster.RunJson({"store", "list"});
+  const toolkit::Json stores = cluster.RunJson({"store", "list"});
   ASSERT_TRUE(stores.contains("stores"));
   const std::string address = stores.at("stores").front().at("address").get<std::string>();
   const int port = std::stoi(address.substr(address.rfind(':') + 1));

@@ -50,16 +50,16 @@ class TlsClusterTest : public ::testing::Test {
   // Moves the first region to the one store that has no replica of it: by a snapshot. Fails while
   // PD does something else with the region.
   CommandResult MoveARegion() {
-    const cli::Json regions = cluster_.RunJson(With(certs_, "admin", {"region", "list"}));
-    const cli::Json stores = cluster_.RunJson(With(certs_, "admin", {"store", "list"}));
+    const toolkit::Json regions = cluster_.RunJson(With(certs_, "admin", {"region", "list"}));
+    const toolkit::Json stores = cluster_.RunJson(With(certs_, "admin", {"store", "list"}));
     if (!regions.contains("regions") || !stores.contains("stores")) return {};
-    const cli::Json& region = regions.at("regions").front();
+    const toolkit::Json& region = regions.at("regions").front();
     std::set<int64_t> without;
-    for (const cli::Json& store : stores.at("stores")) {
+    for (const toolkit::Json& store : stores.at("stores")) {
       without.insert(store.at("id").get<int64_t>());
     }
     int64_t from = 0;
-    for (const cli::Json& peer : region.at("peers")) {
+    for (const toolkit::Json& peer : region.at("peers")) {
       from = peer.at("store").get<int64_t>();
       without.erase(from);
     }
@@ -111,7 +111,7 @@ TEST_F(TlsClusterTest, EachRoleMayDoItsOwnAndRenewedCertificatesAreTaken) {
     return moved.code == 0;
   })) << moved.output;
 
-  const cli::Json audit = cluster_.RunJson(With(certs_, "admin", {"audit"}));
+  const toolkit::Json audit = cluster_.RunJson(With(certs_, "admin", {"audit"}));
   ASSERT_TRUE(audit.contains("entries"));
   ASSERT_FALSE(audit.at("entries").empty());
   EXPECT_EQ(audit.at("entries")[0].at("who").get<std::string>(), "flotilla-admin");

@@ -29,7 +29,7 @@ TEST(TxnCommandsTest, AScriptWaitsForALockUntilItIsResolvedByForce) {
   auto waiting = std::async(std::launch::async, [&script, pd = cluster.pd_address()] {
     return RunProgram("flotilla", {"--pd", pd, "txn", script, "--lock-wait", "25s"});
   });
-  cli::Json list;
+  toolkit::Json list;
   ASSERT_TRUE(Await(std::chrono::seconds(20), [&] {
     list = cluster.RunJson({"lock", "list"});
     return !list["waiters"].empty();
@@ -47,7 +47,7 @@ TEST(TxnCommandsTest, AScriptWaitsForALockUntilItIsResolvedByForce) {
   EXPECT_THAT(cluster.Run({"gc", "barrier", "list"}).output,
               ::testing::ContainsRegex("-pid" + std::to_string(getpid()) + "@.* 127.0.0.1:"));
 
-  cli::Json bank = cluster.RunJson(
+  toolkit::Json bank = cluster.RunJson(
       {"bench", "--workload", "bank", "--keys", "50", "--count", "200", "--concurrency", "8"});
   EXPECT_EQ(bank["commits"], 200) << bank;
   EXPECT_EQ(bank["sum_after"], 50'000);

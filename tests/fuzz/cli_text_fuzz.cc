@@ -29,40 +29,40 @@ void ReadPlacementRules(std::string_view text) {
 }
 
 void ReadJson(std::string_view text) {
-  const auto json = cli::ParseJson(text);
+  const auto json = toolkit::ParseJson(text);
   if (!json.ok()) return;
-  const std::string dumped = cli::DumpJson(*json);
-  const auto again = cli::ParseJson(dumped);
+  const std::string dumped = toolkit::DumpJson(*json);
+  const auto again = toolkit::ParseJson(dumped);
   CHECK_OK(again.status()) << dumped;
-  CHECK(cli::DumpJson(*again) == dumped) << dumped;
-  CHECK_OK(cli::ParseJson(cli::DumpJson(*json, /*indent=*/2)).status());
-  cli::TakeBytes(*json, "key").status().IgnoreError();
+  CHECK(toolkit::DumpJson(*again) == dumped) << dumped;
+  CHECK_OK(toolkit::ParseJson(toolkit::DumpJson(*json, /*indent=*/2)).status());
+  toolkit::TakeBytes(*json, "key").status().IgnoreError();
   ReadPlacementRules(text);
 }
 
 void ReadBytes(std::string_view text) {
-  for (const auto form : {cli::ByteForm::kEscaped, cli::ByteForm::kHex}) {
-    cli::FromText(text, form).status().IgnoreError();
-    const auto back = cli::FromText(cli::ToText(text, form), form);
+  for (const auto form : {toolkit::ByteForm::kEscaped, toolkit::ByteForm::kHex}) {
+    toolkit::FromText(text, form).status().IgnoreError();
+    const auto back = toolkit::FromText(toolkit::ToText(text, form), form);
     CHECK_OK(back.status());
     CHECK(*back == text);
-    cli::Json object = cli::Json::object();
-    cli::AddBytes(object, "name", text, form);
-    const auto json = cli::ParseJson(cli::DumpJson(object));
+    toolkit::Json object = toolkit::Json::object();
+    toolkit::AddBytes(object, "name", text, form);
+    const auto json = toolkit::ParseJson(toolkit::DumpJson(object));
     CHECK_OK(json.status());
-    const auto taken = cli::TakeBytes(*json, "name");
+    const auto taken = toolkit::TakeBytes(*json, "name");
     CHECK_OK(taken.status());
     CHECK(*taken == text);
   }
-  cli::SplitWords(text).status().IgnoreError();
+  toolkit::SplitWords(text).status().IgnoreError();
 }
 
 // `format` none: it is inferred.
-void ReadRecords(std::optional<cli::RecordFormat> format, cli::ByteForm form,
+void ReadRecords(std::optional<toolkit::RecordFormat> format, toolkit::ByteForm form,
                  std::string_view text) {
   std::istringstream in{std::string(text)};
-  const auto reader = format ? cli::OpenRecords({.format = *format, .form = form}, in)
-                             : cli::OpenRecordsOfAnyFormat({.form = form}, in, "");
+  const auto reader = format ? toolkit::OpenRecords({.format = *format, .form = form}, in)
+                             : toolkit::OpenRecordsOfAnyFormat({.form = form}, in, "");
   std::map<std::string, client::TimedPair> pairs;
   while (true) {
     const auto record = reader->Next();
@@ -72,14 +72,15 @@ void ReadRecords(std::optional<cli::RecordFormat> format, cli::ByteForm form,
   }
   CHECK_LE(reader->bytes_read(), text.size());
   // A dump of the pairs is recognized, and read as the same pairs.
-  for (const auto dumped : {cli::RecordFormat::kTsv, cli::RecordFormat::kJsonl}) {
+  for (const auto dumped : {toolkit::RecordFormat::kTsv, toolkit::RecordFormat::kJsonl}) {
     std::string written;
     for (const auto& [key, pair] : pairs) {
       const bool is_first = written.empty() && pairs.size() > 1;
-      written += (is_first ? cli::FormatFirstRecord : cli::FormatRecord)(dumped, pair, form);
+      written +=
+          (is_first ? toolkit::FormatFirstRecord : toolkit::FormatRecord)(dumped, pair, form);
     }
     std::istringstream again{written};
-    const auto second = cli::OpenRecordsOfAnyFormat({.form = form}, again, "");
+    const auto second = toolkit::OpenRecordsOfAnyFormat({.form = form}, again, "");
     for (const auto& [key, pair] : pairs) {
       const auto record = second->Next();
       CHECK_OK(record.status()) << written;
@@ -95,10 +96,10 @@ class CliTextTarget final : public FuzzTarget {
     const uint64_t what = in.Below(7);
     if (what == 0) return ReadJson(in.Rest());
     if (what == 1) return ReadBytes(in.Rest());
-    const auto form = in.Bool() ? cli::ByteForm::kHex : cli::ByteForm::kEscaped;
-    const std::optional<cli::RecordFormat> formats[] = {
-        cli::RecordFormat::kTsv, cli::RecordFormat::kJsonl, cli::RecordFormat::kDeb822,
-        cli::RecordFormat::kCsv, std::nullopt};
+    const auto form = in.Bool() ? toolkit::ByteForm::kHex : toolkit::ByteForm::kEscaped;
+    const std::optional<toolkit::RecordFormat> formats[] = {
+        toolkit::RecordFormat::kTsv, toolkit::RecordFormat::kJsonl, toolkit::RecordFormat::kDeb822,
+        toolkit::RecordFormat::kCsv, std::nullopt};
     ReadRecords(formats[what - 2], form, in.Rest());
   }
   std::vector<std::string> Seeds() const override {

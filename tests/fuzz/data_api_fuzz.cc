@@ -20,13 +20,15 @@ namespace data = web::data;
 void ReadBatch(std::string_view text) {
   const auto batch = data::ParseBatch(text, {data::Space::kTxn, 100});
   if (!batch.ok()) return;
-  const cli::Json json = cli::ParseJson(text).value();
-  CHECK_EQ(batch->operations.size(), json.value("operations", cli::Json::array()).size());
-  CHECK_EQ(batch->conditions.size(), json.value("conditions", cli::Json::array()).size());
+  const toolkit::Json json = toolkit::ParseJson(text).value();
+  CHECK_EQ(batch->operations.size(), json.value("operations", toolkit::Json::array()).size());
+  CHECK_EQ(batch->conditions.size(), json.value("conditions", toolkit::Json::array()).size());
   data::Values values;
   for (const std::string& key : batch->KeysToRead()) values[key] = key;
-  CHECK_EQ(batch->ResultsToJson(values, cli::ByteForm::kLiteral).size(), batch->operations.size());
-  CHECK_EQ(batch->FailedToJson(values, cli::ByteForm::kHex).size(), batch->Failed(values).size());
+  CHECK_EQ(batch->ResultsToJson(values, toolkit::ByteForm::kLiteral).size(),
+           batch->operations.size());
+  CHECK_EQ(batch->FailedToJson(values, toolkit::ByteForm::kHex).size(),
+           batch->Failed(values).size());
 }
 
 void ReadScan(std::string_view query) {
@@ -45,10 +47,10 @@ void ReadScan(std::string_view query) {
 
 void ReadImport(std::string_view text) {
   std::istringstream in{std::string(text)};
-  const auto reader = cli::OpenRecords({.format = cli::RecordFormat::kJsonl,
-                                        .refuses_other_members = true,
-                                        .offers_encodings = false},
-                                       in);
+  const auto reader = toolkit::OpenRecords({.format = toolkit::RecordFormat::kJsonl,
+                                            .refuses_other_members = true,
+                                            .offers_encodings = false},
+                                           in);
   while (reader->Next().value_or(std::nullopt).has_value()) continue;
 }
 

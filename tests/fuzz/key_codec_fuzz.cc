@@ -1,6 +1,6 @@
 // Keys in their spellings: what is encoded comes back, order is kept, and what is no encoding is
 // refused. Store and client agree.
-#include "client/key_codec.h"
+#include "client/sdk/key_codec.h"
 #include "common/base/check.h"
 #include "common/base/coding.h"
 #include "store/format/key_codec.h"

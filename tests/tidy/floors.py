@@ -14,12 +14,13 @@ FLOORS = [
 ]
 FLOOR_OF = dict(FLOORS)
 
-# The folders inside store/ and pd/, from the lowest layer up. What lies directly in store/ or pd/ assembles them and
-# is above all.
+# The folders inside store/, pd/ and client/, from the lowest layer up. What lies directly in store/ or pd/ assembles
+# them and is above all.
 LAYERS = {
     "store": ["format snapshot", "region txn", "concurrency operation", "split", "kv peer",
               "consistency expiry gc heartbeat quorum_loss resolve service"],
     "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "api founding recovery", "http service"],
+    "client": ["sdk", "example toolkit", "web", "cli"],
 }
 LAYER_OF = {f"{folder}/{name}": number for folder, layers in LAYERS.items()
             for number, names in enumerate(layers, 1) for name in names.split()}
@@ -53,7 +54,7 @@ def target_of(tree, header, proto_folders):
 
 
 def layer_of(path):
-    """(folder, layer) of a path in store/ or pd/; None for a subfolder without a layer."""
+    """(folder, layer) of a path in store/, pd/ or client/; None for a subfolder without a layer."""
     parts = path.split("/")
     if len(parts) == 2:
         return parts[0], len(LAYERS[parts[0]]) + 1

@@ -8,7 +8,7 @@ import subprocess
 from source import Problem
 
 CLANG_FORMAT = "clang-format-14"
-INSTALLED = "client/include/"
+INSTALLED = "client/sdk/include/"
 # Lines of code of a header and its .cc that may be a part of the only file that includes them.
 SMALL_LINES = 25
 

@@ -51,7 +51,7 @@ class FloorsTest(TreeCase):
         for path, header in (("common/env/a.h", "common/config/b.h"), ("common/net/a.h", "common/engine/b.h"),
                              ("common/base/a.h", "common/env/b.h"), ("common/base/a.h", "tikv/metapb.pb.h"),
                              ("common/rpc/a.h", "common/multiraft/b.h"), ("store/kv/a.h", "pd/id/b.h"),
-                             ("client/a.h", "store/b.h"), ("pd/a.h", "client/b.h"),
+                             ("client/sdk/a.h", "store/b.h"), ("pd/a.h", "client/sdk/b.h"),
                              ("common/engine/a.h", "tests/support/b.h")):
             self.assertEqual([("floors", path, header)], self.check(path, header))
 
@@ -63,6 +63,13 @@ class FloorsTest(TreeCase):
                              ("store/service/a.h", "store/b.h"), ("pd/meta/a.h", "pd/api/b.h")):
             self.assertEqual([("floors", path, header)], self.check(path, header))
         self.assertEqual([("floors", "store/other/a.h", "folder")], self.check("store/other/a.h"))
+
+    def test_folders_of_the_client_have_layers(self):
+        self.assertEqual([], self.check("client/cli/a.cc", "client/web/b.h", "client/toolkit/c.h", "client/sdk/d.h"))
+        self.assertEqual([], self.check("client/sdk/txn/a.cc", "client/sdk/b.h"))
+        for path, header in (("client/sdk/a.cc", "client/toolkit/b.h"), ("client/toolkit/a.h", "client/web/b.h"),
+                             ("client/web/data/a.h", "client/cli/b.h")):
+            self.assertEqual([("floors", path, header)], self.check(path, header))
 
     def test_the_core_is_stricter(self):
         self.assertEqual([], self.check("common/raft/a.h", "<vector>", "common/base/ids.h", "absl/status/status.h",

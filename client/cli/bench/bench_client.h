@@ -16,6 +16,8 @@
 
 namespace flotilla::cli {
 
+using toolkit::Json;
+
 // One operation. It is unchanged until Finish, so callbacks need no copies of it.
 struct BenchCall {
   struct Counts {

@@ -158,7 +158,8 @@ class BenchCommand final : public ResultCommand {
     const BenchResult result = runner.Run();
     written_keys = result.keys;
     Result report = Describe(client_options, result);
-    if (result.not_found > 0) report.text += Counted(result.not_found, "read") + " found no key\n";
+    if (result.not_found > 0)
+      report.text += toolkit::Counted(result.not_found, "read") + " found no key\n";
     if (is_transactional_) DescribeCommits(result, report);
     const absl::Status verified = client.Verify(report.json, report.text);
     Print(console, report);
@@ -250,9 +251,9 @@ class BenchCommand final : public ResultCommand {
     const BenchResult result = runner.Run();
     client.SetLoading(false);
     if (!context.console.json) {
-      context.console.out << fmt::format("wrote {} keys first, in {:.1f} s\n",
-                                         WithCommas(result.Sum().latency.count() / load.versions),
-                                         result.seconds);
+      context.console.out << fmt::format(
+          "wrote {} keys first, in {:.1f} s\n",
+          toolkit::WithCommas(result.Sum().latency.count() / load.versions), result.seconds);
     }
     return result.first_error;
   }
@@ -272,10 +273,11 @@ class BenchCommand final : public ResultCommand {
       console.out << fmt::format(kLine, "SECONDS", "COUNT", "P50", "P99", "MAX", "ERRORS",
                                  "UNDETERMINED");
     }
-    console.out << fmt::format(kLine, fmt::format("{:.1f}", end_seconds),
-                               WithCommas(latency.count()), MicrosText(latency.Quantile(0.5)),
-                               MicrosText(latency.Quantile(0.99)), MicrosText(latency.max()),
-                               WithCommas(all.errors), WithCommas(all.undetermined))
+    console.out << fmt::format(
+                       kLine, fmt::format("{:.1f}", end_seconds),
+                       toolkit::WithCommas(latency.count()), MicrosText(latency.Quantile(0.5)),
+                       MicrosText(latency.Quantile(0.99)), MicrosText(latency.max()),
+                       toolkit::WithCommas(all.errors), toolkit::WithCommas(all.undetermined))
                 << std::flush;
   }
 
@@ -294,15 +296,15 @@ class BenchCommand final : public ResultCommand {
     json["not_found"] = result.not_found;
     json["rows_scanned"] = result.rows_scanned;
     Json& parts = json["by_operation"] = Json::object();
-    Table table({"OPERATION", ">COUNT", ">PER SECOND", ">P50", ">P99", ">P99.9", ">MAX", ">ERRORS",
-                 ">UNDETERMINED"});
+    toolkit::Table table({"OPERATION", ">COUNT", ">PER SECOND", ">P50", ">P99", ">P99.9", ">MAX",
+                          ">ERRORS", ">UNDETERMINED"});
     const auto add_row = [&](const std::string& name, const BenchResult::PerOperation& one) {
       const LatencyHistogram& latency = one.latency;
-      table.AddRow({name, WithCommas(latency.count()),
-                    WithCommas(PerSecond(latency.count(), result.seconds)),
+      table.AddRow({name, toolkit::WithCommas(latency.count()),
+                    toolkit::WithCommas(PerSecond(latency.count(), result.seconds)),
                     MicrosText(latency.Quantile(0.5)), MicrosText(latency.Quantile(0.99)),
                     MicrosText(latency.Quantile(0.999)), MicrosText(latency.max()),
-                    WithCommas(one.errors), WithCommas(one.undetermined)});
+                    toolkit::WithCommas(one.errors), toolkit::WithCommas(one.undetermined)});
     };
     for (size_t i = 0; i < result.operations.size(); ++i) {
       const BenchResult::PerOperation& one = result.operations[i];
@@ -316,11 +318,12 @@ class BenchCommand final : public ResultCommand {
     add_row("all", all);
     if (options_.interval > env::Duration::zero()) json["intervals"] = intervals_;
     if (result.was_interrupted) json["interrupted"] = true;
-    if (!result.first_error.ok()) json["first_error"] = ToText(result.first_error.ToString());
+    if (!result.first_error.ok())
+      json["first_error"] = toolkit::ToText(result.first_error.ToString());
     return {
         std::move(json),
         fmt::format("{}: {} in flight, {} B values, {} keys, {:.1f} s\n{}{}", workload_,
-                    options_.concurrency, options_.value_size, WithCommas(options_.keys),
+                    options_.concurrency, options_.value_size, toolkit::WithCommas(options_.keys),
                     result.seconds, result.was_interrupted ? "interrupted before completion\n" : "",
                     table.Take())};
   }

@@ -19,7 +19,7 @@
 #include "client/cli/bench/bench_client.h"
 #include "client/cli/bench/latency_histogram.h"
 #include "client/cli/bench/workload.h"
-#include "client/executor.h"
+#include "client/sdk/executor.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/env/random.h"

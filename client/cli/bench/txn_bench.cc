@@ -28,8 +28,9 @@ absl::StatusOr<int64_t> BalanceOf(const client::KeyValue& account) {
       balance < kBalanceLimit) {
     return balance;
   }
-  return absl::FailedPreconditionError(fmt::format(
-      "the key {} holds no balance; use another --key-prefix for bank", ToText(account.key)));
+  return absl::FailedPreconditionError(
+      fmt::format("the key {} holds no balance; use another --key-prefix for bank",
+                  toolkit::ToText(account.key)));
 }
 
 class TxnBenchClient final : public BenchClient {
@@ -169,8 +170,9 @@ class TxnBenchClient final : public BenchClient {
   absl::Status Transfer(const BenchCall& call, client::Transaction& txn,
                         const Pairs& accounts) const {
     if (accounts.size() != 2) {
-      return absl::NotFoundError(
-          fmt::format("the account {} or {} is missing", ToText(call.key), ToText(call.other_key)));
+      return absl::NotFoundError(fmt::format("the account {} or {} is missing",
+                                             toolkit::ToText(call.key),
+                                             toolkit::ToText(call.other_key)));
     }
     const auto amount = static_cast<int64_t>(call.amount);
     for (const client::KeyValue& account : accounts) {
@@ -267,14 +269,14 @@ void DescribeCommits(const BenchResult& result, Result& report) {
     const uint64_t count = result.commits[static_cast<size_t>(mode)];
     commits += count;
     modes[std::string(CommitModeName(mode))] = count;
-    parts.push_back(fmt::format("{} {}", CommitModeName(mode), WithCommas(count)));
+    parts.push_back(fmt::format("{} {}", CommitModeName(mode), toolkit::WithCommas(count)));
   }
   report.json["transactional"] = true;
   report.json["commits"] = commits;
   report.json["conflicts"] = result.conflicts;
   report.json["commit_modes"] = std::move(modes);
-  report.text += fmt::format("commits {} ({}), conflicts {}\n", WithCommas(commits),
-                             fmt::join(parts, "; "), WithCommas(result.conflicts));
+  report.text += fmt::format("commits {} ({}), conflicts {}\n", toolkit::WithCommas(commits),
+                             fmt::join(parts, "; "), toolkit::WithCommas(result.conflicts));
 }
 
 }  // namespace flotilla::cli

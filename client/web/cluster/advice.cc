@@ -20,8 +20,8 @@
 namespace flotilla::web {
 namespace {
 
-using cli::Json;
-using ProblemKind = cli::Problem::Kind;
+using toolkit::Json;
+using ProblemKind = toolkit::Problem::Kind;
 
 // {store} and {region} stand for the ids of the problem.
 struct Advice {
@@ -113,24 +113,24 @@ std::string ShellWord(const std::string& text) {
   return absl::StrCat("'", absl::StrReplaceAll(text, {{"'", R"('\'')"}}), "'");
 }
 
-bool IsOfPd(const cli::Problem& problem) {
+bool IsOfPd(const toolkit::Problem& problem) {
   return problem.kind == ProblemKind::kMemberDown || problem.kind == ProblemKind::kNoPdMajority;
 }
 
 // The hosts of the servers that the problem is about and that do not answer.
-std::string HostsToRestart(const cli::Problem& problem, const cli::ClusterState& state) {
+std::string HostsToRestart(const toolkit::Problem& problem, const toolkit::ClusterState& state) {
   std::set<std::string> hosts;
   const auto add = [&hosts](const std::string& address) {
     hosts.insert(address.substr(0, address.rfind(':')));
   };
   if (IsOfPd(problem)) {
-    for (const cli::MemberState& member : state.members) {
+    for (const toolkit::MemberState& member : state.members) {
       const bool is_meant =
           problem.kind == ProblemKind::kNoPdMajority || problem.member_address == member.address;
       if (is_meant && !member.health.ok()) add(member.address);
     }
   } else {
-    for (const cli::StoreState& store : state.stores) {
+    for (const toolkit::StoreState& store : state.stores) {
       const bool is_meant = problem.store == 0 || problem.store == store.store.id();
       // A store that was declared lost can never return.
       if (is_meant && store.SeemsDown() && !store.store.physically_destroyed()) {
@@ -147,7 +147,7 @@ struct Restart {
   std::string command;
 };
 
-Restart RestartOf(const cli::Problem& problem, const cli::ClusterState& state,
+Restart RestartOf(const toolkit::Problem& problem, const toolkit::ClusterState& state,
                   const std::string& local_cluster) {
   if (!local_cluster.empty()) {
     return {"Run this on the web server's host; kill a process that hangs first:",
@@ -164,10 +164,10 @@ bool NamesStore(const std::string& step, uint64_t store) {
   return words.find(absl::StrCat("store ", store, " ")) != words.npos;
 }
 
-std::string BlockerOf(const steering::v1::Operator& op, const cli::ClusterState& state,
+std::string BlockerOf(const steering::v1::Operator& op, const toolkit::ClusterState& state,
                       uint64_t leader_store) {
   const int step = static_cast<int>(op.steps_done());
-  for (const cli::StoreState& store : state.stores) {
+  for (const toolkit::StoreState& store : state.stores) {
     if (!store.SeemsDown()) continue;
     const uint64_t id = store.store.id();
     if (id == leader_store) return fmt::format("its leader's store {} does not answer", id);
@@ -192,7 +192,7 @@ struct PlannedWork {
 class WorkPlanner {
  public:
   explicit WorkPlanner(const PdReport& report) : report_(report) {
-    for (const cli::StoreState& store : report.state.stores) {
+    for (const toolkit::StoreState& store : report.state.stores) {
       const bool is_in_service = store.store.state() == metapb::StoreState::Up &&
                                  !store.store.physically_destroyed() && !store.SeemsDown() &&
                                  store.detail.state() != "down";
@@ -253,8 +253,8 @@ class WorkPlanner {
     if (work.count++ < kMostPlannedRegionsNamed) work.regions.push_back(region);
   }
 
-  PlannedWork Replacement(const cli::StoreState& store, const std::string& no_target) const {
-    PlannedWork work{"the store is " + cli::StateText(store), no_target};
+  PlannedWork Replacement(const toolkit::StoreState& store, const std::string& no_target) const {
+    PlannedWork work{"the store is " + toolkit::StateText(store), no_target};
     const bool may_return = store.store.state() == metapb::StoreState::Up &&
                             !store.store.physically_destroyed() && store.detail.state() != "down";
     if (!may_return) return work;
@@ -270,7 +270,7 @@ class WorkPlanner {
   std::string CheckerText() const {
     for (const steering::v1::Scheduler& checker : report_.schedulers) {
       if (checker.name() != kReplicaChecker) continue;
-      const std::string state = cli::PauseText(checker, report_.operators.now_ms());
+      const std::string state = toolkit::PauseText(checker, report_.operators.now_ms());
       if (state != "on") return fmt::format("{} is {}", kReplicaChecker, state);
       return fmt::format("{}: {}", kReplicaChecker, checker.diagnosis());
     }
@@ -280,7 +280,7 @@ class WorkPlanner {
   const PdReport& report_;
   // Stores that take new replicas, and stores whose replicas are to be replaced.
   std::set<uint64_t> open_;
-  std::map<uint64_t, const cli::StoreState*> failing_;
+  std::map<uint64_t, const toolkit::StoreState*> failing_;
   // By the operator, and by whether a store can take the replica.
   std::map<std::pair<std::string, std::string>, PlannedWork> work_;
   std::set<uint64_t> counted_;
@@ -312,7 +312,7 @@ std::string ProgramFor(const std::vector<std::string>& pd_addresses) {
   return "flotilla --pd " + ShellWord(absl::StrJoin(pd_addresses, ","));
 }
 
-Json ProblemToJson(const cli::Problem& problem, const cli::ClusterState& state,
+Json ProblemToJson(const toolkit::Problem& problem, const toolkit::ClusterState& state,
                    const Deployment& deployment) {
   const Advice* const advice =
       std::find_if(std::begin(kAdvice), std::end(kAdvice),
@@ -353,7 +353,7 @@ Json RunningOperatorsToJson(const PdReport& report) {
   }
   Json list = Json::array();
   for (const steering::v1::Operator& op : report.operators.running()) {
-    Json& one = list.emplace_back(cli::OperatorToJson(op));
+    Json& one = list.emplace_back(toolkit::OperatorToJson(op));
     const std::string blocker = BlockerOf(op, report.state, leaders[op.region_id()]);
     if (!blocker.empty()) one["blocker"] = blocker;
   }

@@ -26,17 +26,17 @@ struct Deployment {
 // {"text", "critical", "cause", "remedy", "command"?, "link"?: {"label", "href"}, "regions",
 // "unavailable": it is the cause of an outage, "store"}.
 // Commands hold no names or keys from the cluster, so they are safe to paste in a shell.
-cli::Json ProblemToJson(const cli::Problem& problem, const cli::ClusterState& state,
-                        const Deployment& deployment);
+toolkit::Json ProblemToJson(const toolkit::Problem& problem, const toolkit::ClusterState& state,
+                            const Deployment& deployment);
 
 // The running operators, each with "blocker" if its step waits for a store that does not answer.
-cli::Json RunningOperatorsToJson(const PdReport& report);
+toolkit::Json RunningOperatorsToJson(const PdReport& report);
 
 // PD keeps no queue: it creates an operator when that may start. This is the work that it has
 // ahead: the repairs of all regions, derived from the report, and then the rest of PD's own plan,
 // if any.
 // [{"what", "why", "blocker", "count", "partial"?: there may be more, "regions": the first few}]
-cli::Json PlannedWorkToJson(const PdReport& report);
+toolkit::Json PlannedWorkToJson(const PdReport& report);
 
 }  // namespace flotilla::web
 

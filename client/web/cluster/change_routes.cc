@@ -21,7 +21,7 @@
 namespace flotilla::web {
 namespace {
 
-using cli::Json;
+using toolkit::Json;
 
 constexpr size_t kMostChangeBodyBytes = 64 << 10;
 constexpr size_t kAuditEntriesShown = 100;
@@ -70,8 +70,8 @@ pdpb::RequestHeader HeaderFor(const Call& call) {
 }
 
 absl::StatusOr<uint64_t> IdIn(const Json& body, const char* name) {
-  ASSIGN_OR_RETURN(const int64_t id, cli::IntegerIn(name, body.value(name, Json()), 1,
-                                                    std::numeric_limits<int64_t>::max()));
+  ASSIGN_OR_RETURN(const int64_t id, toolkit::IntegerIn(name, body.value(name, Json()), 1,
+                                                        std::numeric_limits<int64_t>::max()));
   return static_cast<uint64_t>(id);
 }
 
@@ -90,8 +90,8 @@ absl::StatusOr<RegionToChange> LoadRegionToChange(const AdminCall& in, uint64_t 
     return absl::AbortedError(fmt::format("region {} has changed since the preview", id.value()));
   }
   const metapb::Region& meta = facts.region.region();
-  ASSIGN_OR_RETURN(cli::RegionFigures figures,
-                   cli::LoadFigures(in.admin, {meta.start_key(), meta.end_key()}));
+  ASSIGN_OR_RETURN(toolkit::RegionFigures figures,
+                   toolkit::LoadFigures(in.admin, {meta.start_key(), meta.end_key()}));
   facts.size = figures[meta.id()];
   ASSIGN_OR_RETURN(const auto stores, in.admin.steering().Stores());
   for (const steering::v1::StoreDetail& store : stores) facts.stores[store.store().id()] = store;
@@ -118,7 +118,7 @@ absl::StatusOr<Json> StartOperator(const AdminCall& in, const RegionToChange& fa
   *request.mutable_header() = HeaderFor(in.call);
   request.set_region_id(facts.region.region().id());
   ASSIGN_OR_RETURN(const auto op, OutcomeOf(in.admin.steering().Start(std::move(request))));
-  return cli::OperatorToJson(op);
+  return toolkit::OperatorToJson(op);
 }
 
 absl::StatusOr<Json> MoveReplica(const AdminCall& in) {
@@ -144,13 +144,14 @@ absl::StatusOr<Json> TransferLeader(const AdminCall& in) {
 }
 
 absl::StatusOr<Json> SplitRegion(const AdminCall& in) {
-  const absl::StatusOr<std::string> key = cli::TakeBytes(in.body, "key");
+  const absl::StatusOr<std::string> key = toolkit::TakeBytes(in.body, "key");
   if (absl::IsNotFound(key.status()) || (key.ok() && key->empty())) {
     return absl::InvalidArgumentError("the key to split at is missing");
   }
   RETURN_IF_ERROR(key.status());
-  ASSIGN_OR_RETURN(const bool transactional,
-                   cli::BooleanIn("transactional", in.body.value("transactional", Json(false))));
+  ASSIGN_OR_RETURN(
+      const bool transactional,
+      toolkit::BooleanIn("transactional", in.body.value("transactional", Json(false))));
   ASSIGN_OR_RETURN(client::RegionAdmin* const regions, RegionsOf(in.call, transactional));
   ASSIGN_OR_RETURN(const RegionToChange facts, LoadRegionToChange(in, /*target=*/0));
   ASSIGN_OR_RETURN(const pdpb::Region holder, regions->RegionOf(*key));
@@ -176,13 +177,13 @@ absl::StatusOr<Json> CancelOperator(const AdminCall& in) {
     return absl::AbortedError(fmt::format("operator {} has ended", wanted));
   }
   ASSIGN_OR_RETURN(const auto op, OutcomeOf(in.admin.steering().Cancel(id, HeaderFor(in.call))));
-  return cli::OperatorToJson(op);
+  return toolkit::OperatorToJson(op);
 }
 
 // Protobuf's strings hold only UTF-8.
 absl::StatusOr<std::string> NameIn(const Call& call) {
   const std::string& name = call.Parameter("name");
-  if (cli::IsUtf8(name)) return name;
+  if (toolkit::IsUtf8(name)) return name;
   return absl::InvalidArgumentError("the name is not UTF-8");
 }
 
@@ -191,13 +192,13 @@ absl::StatusOr<Json> SetScheduler(const AdminCall& in, steering::v1::SetSchedule
   ASSIGN_OR_RETURN(*request.mutable_name(), NameIn(in.call));
   ASSIGN_OR_RETURN(const auto after,
                    OutcomeOf(in.admin.steering().SetScheduler(std::move(request))));
-  return cli::SchedulerToJson(after);
+  return toolkit::SchedulerToJson(after);
 }
 
 absl::StatusOr<Json> PauseScheduler(const AdminCall& in) {
   ASSIGN_OR_RETURN(
       const int64_t seconds,
-      cli::IntegerIn("seconds", in.body.value("seconds", Json(0)), 0, kLongestPauseSeconds));
+      toolkit::IntegerIn("seconds", in.body.value("seconds", Json(0)), 0, kLongestPauseSeconds));
   steering::v1::SetSchedulerRequest request;
   request.set_pause_seconds(static_cast<uint64_t>(seconds));
   return SetScheduler(in, std::move(request));
@@ -216,29 +217,29 @@ absl::StatusOr<Json> ChangeOption(const AdminCall& in) {
   *request.mutable_header() = HeaderFor(in.call);
   if (in.call.request().method == "PUT") {
     ASSIGN_OR_RETURN((*request.mutable_values())[name],
-                     cli::StringIn("value", in.body.value("value", Json())));
+                     toolkit::StringIn("value", in.body.value("value", Json())));
   } else {
     request.add_reset(name);
   }
   ASSIGN_OR_RETURN(const auto changed,
                    OutcomeOf(in.admin.steering().SetOptions(std::move(request))));
   Json list = Json::array();
-  for (const steering::v1::Option& option : changed) list.push_back(cli::OptionToJson(option));
+  for (const steering::v1::Option& option : changed) list.push_back(toolkit::OptionToJson(option));
   return Json{{"changed", std::move(list)}};
 }
 
 absl::StatusOr<Json> ReadAuditLog(const AdminCall& in) {
   ASSIGN_OR_RETURN(const auto entries, in.admin.AuditLog(kAuditEntriesShown));
   Json list = Json::array();
-  for (const audit::v1::Entry& entry : entries) list.push_back(cli::AuditEntryToJson(entry));
+  for (const audit::v1::Entry& entry : entries) list.push_back(toolkit::AuditEntryToJson(entry));
   return Json{{"entries", std::move(list)}};
 }
 
 absl::StatusOr<Json> ServeAdminCall(const AdminRoute& route, bool is_preview, Backend& backend,
                                     const Call& call) {
   const std::string& text = call.request().body;
-  ASSIGN_OR_RETURN(const Json body, cli::ParseJson(text.empty() ? "{}" : text));
-  RETURN_IF_ERROR(cli::CheckObject(body));
+  ASSIGN_OR_RETURN(const Json body, toolkit::ParseJson(text.empty() ? "{}" : text));
+  RETURN_IF_ERROR(toolkit::CheckObject(body));
   for (const auto& member : body.items()) {
     if (std::count(route.members.begin(), route.members.end(), member.key()) > 0) continue;
     return absl::InvalidArgumentError(fmt::format("unknown member \"{}\"", member.key()));
@@ -278,7 +279,7 @@ void AddChangeRoutes(Router& router, Backend* backend, const std::function<void(
                  absl::StatusOr<Json> answer = ServeAdminCall(route, is_preview, *backend, *call);
                  if (!answer.ok()) return call->Fail(answer.status());
                  if (!is_preview && std::string_view(route.method) != "GET") on_change();
-                 call->RespondJson(cli::DumpJson(*std::move(answer)));
+                 call->RespondJson(toolkit::DumpJson(*std::move(answer)));
                });
   };
   for (const AdminRoute& route : routes) {

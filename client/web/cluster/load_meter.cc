@@ -38,7 +38,7 @@ struct KeyRates {
   double writes = 0;
 };
 
-std::map<uint64_t, KeyRates> RatesOfRegions(const cli::ClusterState& state,
+std::map<uint64_t, KeyRates> RatesOfRegions(const toolkit::ClusterState& state,
                                             const LoadMeters& meters) {
   std::map<uint64_t, KeyRates> rates;
   bool has_old_store = false;
@@ -68,7 +68,7 @@ std::map<uint64_t, KeyRates> RatesOfRegions(const cli::ClusterState& state,
 class HotRegions {
  public:
   // All must outlive it.
-  HotRegions(const cli::ClusterState* state, const cli::KeySpaces* spaces,
+  HotRegions(const toolkit::ClusterState* state, const toolkit::KeySpaces* spaces,
              const std::map<uint64_t, KeyRates>* rates)
       : state_(state), spaces_(spaces), busy_(rates->size()) {
     for (const auto& [id, of_region] : *rates) {
@@ -109,8 +109,8 @@ class HotRegions {
     return false;
   }
 
-  const cli::ClusterState* const state_;
-  const cli::KeySpaces* const spaces_;
+  const toolkit::ClusterState* const state_;
+  const toolkit::KeySpaces* const spaces_;
   const size_t busy_;
   double sum_ = 0;
   double weighted_rates_ = 0;
@@ -173,7 +173,7 @@ void LoadMeter::OnReport(absl::StatusOr<GetLoadResponse> report) {
   }
 }
 
-Load LoadMeter::LoadOf(const cli::StoreState& store) const {
+Load LoadMeter::LoadOf(const toolkit::StoreState& store) const {
   const pdpb::TimeInterval& interval = store.stats.interval();
   if (!is_unsupported_ || interval.end_timestamp() <= interval.start_timestamp()) return load_;
   const auto seconds = static_cast<double>(interval.end_timestamp() - interval.start_timestamp());
@@ -184,27 +184,27 @@ Load LoadMeter::LoadOf(const cli::StoreState& store) const {
           {.total = static_cast<double>(store.stats.keys_written()) * led / seconds}};
 }
 
-cli::Json QuantileToJson(const RequestRates& rates, double share) {
+toolkit::Json QuantileToJson(const RequestRates& rates, double share) {
   const std::optional<double> seconds = rates.Quantile(share);
-  return seconds.has_value() ? cli::Json(std::round(*seconds * 1e6) / 1e3) : cli::Json();
+  return seconds.has_value() ? toolkit::Json(std::round(*seconds * 1e6) / 1e3) : toolkit::Json();
 }
 
-cli::Json SampleToJson(int64_t wall_ms, const Load& load) {
-  return cli::Json::array({wall_ms, ToTenths(load.reads.total), ToTenths(load.writes.total),
-                           QuantileToJson(load.reads, 0.5), QuantileToJson(load.reads, 0.99),
-                           QuantileToJson(load.writes, 0.5), QuantileToJson(load.writes, 0.99),
-                           ToTenths(load.read_errors), ToTenths(load.write_errors)});
+toolkit::Json SampleToJson(int64_t wall_ms, const Load& load) {
+  return toolkit::Json::array({wall_ms, ToTenths(load.reads.total), ToTenths(load.writes.total),
+                               QuantileToJson(load.reads, 0.5), QuantileToJson(load.reads, 0.99),
+                               QuantileToJson(load.writes, 0.5), QuantileToJson(load.writes, 0.99),
+                               ToTenths(load.read_errors), ToTenths(load.write_errors)});
 }
 
-cli::Json BusyRegionsToJson(const cli::ClusterState& state, const LoadMeters& meters,
-                            const cli::KeySpaces& spaces) {
+toolkit::Json BusyRegionsToJson(const toolkit::ClusterState& state, const LoadMeters& meters,
+                                const toolkit::KeySpaces& spaces) {
   const std::map<uint64_t, KeyRates> by_id = RatesOfRegions(state, meters);
   std::vector<std::pair<uint64_t, KeyRates>> busy(by_id.begin(), by_id.end());
   std::stable_sort(busy.begin(), busy.end(),
                    [](const auto& a, const auto& b) { return a.second.sum() > b.second.sum(); });
   const HotRegions hot(&state, &spaces, &by_id);
   busy.resize(std::min(busy.size(), kMostBusyRegionsShown));
-  cli::Json list = cli::Json::array();
+  toolkit::Json list = toolkit::Json::array();
   for (const auto& [id, rates] : busy) {
     list.push_back({{"id", id},
                     {"reads", ToTenths(rates.reads)},

@@ -51,7 +51,7 @@ class LoadMeter {
   // A second, by their kind.
   const std::map<std::string, double>& errors() const { return errors_; }
   // If it is unsupported: keys a second, by the store's last heartbeat to PD, without latency.
-  Load LoadOf(const cli::StoreState& store) const;
+  Load LoadOf(const toolkit::StoreState& store) const;
   const auto& regions() const { return last_.regions(); }
 
  private:
@@ -67,16 +67,16 @@ using LoadMeters = std::map<uint64_t, LoadMeter>;
 
 // [time, reads, writes, read p50, read p99, write p50, write p99, read errors, write errors]: a
 // second, and in milliseconds.
-cli::Json SampleToJson(int64_t wall_ms, const Load& load);
+toolkit::Json SampleToJson(int64_t wall_ms, const Load& load);
 // In milliseconds, or null.
-cli::Json QuantileToJson(const RequestRates& rates, double share);
+toolkit::Json QuantileToJson(const RequestRates& rates, double share);
 
 inline constexpr size_t kMostBusyRegionsShown = 64;
 // [{"id", "reads", "writes", "hot"}] in keys a second, the busiest first. A region is hot with at
 // least 100 keys a second and three times the load of the other busy regions, if there are any.
 // The only region of a space is not hot while the others have less than 100 keys a second.
-cli::Json BusyRegionsToJson(const cli::ClusterState& state, const LoadMeters& meters,
-                            const cli::KeySpaces& spaces = {});
+toolkit::Json BusyRegionsToJson(const toolkit::ClusterState& state, const LoadMeters& meters,
+                                const toolkit::KeySpaces& spaces = {});
 
 }  // namespace flotilla::web
 

@@ -134,18 +134,18 @@ bool Monitor::RunOnce() {
   const bool was_watched = std::exchange(is_watched_, IsWatched(now));
   reader_.SetWatched(is_watched_);
   if (is_watched_ && !was_watched) next_sample_ = std::min(next_sample_, now + kSampleInterval);
-  const cli::ClusterState& state = overview_.report().state;
+  const toolkit::ClusterState& state = overview_.report().state;
   if (is_watched_ && now >= next_check_) {
     next_check_ = now + kHealthInterval;
-    for (const cli::MemberState& member : state.members) CheckHealth(member.address);
-    for (const cli::StoreState& store : state.stores) CheckHealth(store.store.address());
+    for (const toolkit::MemberState& member : state.members) CheckHealth(member.address);
+    for (const toolkit::StoreState& store : state.stores) CheckHealth(store.store.address());
     if (overview_.awaits_pd()) reader_.Refresh();
   }
   const bool is_sample_due = now >= next_sample_;
   if (is_sample_due) {
     next_sample_ = now + (is_watched_ ? kSampleInterval : kIdleSampleInterval);
     overview_.AddSample(now, parts_.clock->WallMillis());
-    for (const cli::StoreState& store : state.stores) AskForLoad(store.store, is_watched_);
+    for (const toolkit::StoreState& store : state.stores) AskForLoad(store.store, is_watched_);
   }
   if (is_watched_ || was_watched) {
     feed_.Publish(overview_.TakeUpdate(now), [this] { return overview_.Snapshot(); });
@@ -210,7 +210,7 @@ void Monitor::AskPd(RegionId id, const std::shared_ptr<WatchedRegion>& region) {
 }
 
 void Monitor::AskReplicas(RegionId id, const std::shared_ptr<WatchedRegion>& region) {
-  const std::vector<cli::StoreState>& stores = overview_.report().state.stores;
+  const std::vector<toolkit::StoreState>& stores = overview_.report().state.stores;
   for (const uint64_t store : region->watch.TakeStoresToAsk()) {
     const auto found = std::find_if(stores.begin(), stores.end(),
                                     [store](const auto& one) { return one.store.id() == store; });
@@ -228,7 +228,7 @@ void Monitor::AskReplicas(RegionId id, const std::shared_ptr<WatchedRegion>& reg
 
 void Monitor::Publish(WatchedRegion& region) const {
   region.has_news = false;
-  const std::string json = cli::DumpJson(region.watch.ToJson(overview_.report().spaces));
+  const std::string json = toolkit::DumpJson(region.watch.ToJson(overview_.report().spaces));
   region.feed.Publish(json, [&json] { return std::string(json); });
 }
 

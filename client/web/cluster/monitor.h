@@ -15,7 +15,7 @@
 #include <string_view>
 
 #include "absl/functional/any_invocable.h"
-#include "client/server_probe.h"
+#include "client/sdk/server_probe.h"
 #include "client/web/cluster/feed.h"
 #include "client/web/cluster/overview.h"
 #include "client/web/cluster/pd_reader.h"

@@ -12,9 +12,9 @@
 namespace flotilla::web {
 namespace {
 
-cli::Json MembersToJson(const cli::ClusterState& state) {
-  cli::Json list = cli::Json::array();
-  for (const cli::MemberState& member : state.members) {
+toolkit::Json MembersToJson(const toolkit::ClusterState& state) {
+  toolkit::Json list = toolkit::Json::array();
+  for (const toolkit::MemberState& member : state.members) {
     list.push_back({{"name", member.member.name()},
                     {"address", member.address},
                     {"leader", member.is_leader},
@@ -24,13 +24,13 @@ cli::Json MembersToJson(const cli::ClusterState& state) {
   return list;
 }
 
-cli::Json SchedulingToJson(const PdReport& report) {
-  cli::Json ended = cli::Json::array();
-  for (const auto& op : report.operators.ended()) ended.push_back(cli::OperatorToJson(op));
-  cli::Json schedulers = cli::Json::array();
+toolkit::Json SchedulingToJson(const PdReport& report) {
+  toolkit::Json ended = toolkit::Json::array();
+  for (const auto& op : report.operators.ended()) ended.push_back(toolkit::OperatorToJson(op));
+  toolkit::Json schedulers = toolkit::Json::array();
   for (const steering::v1::Scheduler& scheduler : report.schedulers) {
-    schedulers.emplace_back(cli::SchedulerToJson(scheduler))["state"] =
-        cli::PauseText(scheduler, report.operators.now_ms());
+    schedulers.emplace_back(toolkit::SchedulerToJson(scheduler))["state"] =
+        toolkit::PauseText(scheduler, report.operators.now_ms());
   }
   return {{"running", RunningOperatorsToJson(report)},
           {"planned", PlannedWorkToJson(report)},
@@ -48,33 +48,36 @@ void Overview::OnReport(absl::StatusOr<PdReport> report) {
   has_new_rows_ = true;
   ApplyHealth();
   const auto is_gone = [this](const auto& entry) {
-    return std::none_of(report_.state.stores.begin(), report_.state.stores.end(),
-                        [&](const cli::StoreState& one) { return one.store.id() == entry.first; });
+    return std::none_of(
+        report_.state.stores.begin(), report_.state.stores.end(),
+        [&](const toolkit::StoreState& one) { return one.store.id() == entry.first; });
   };
   std::erase_if(meters_, is_gone);
   std::erase_if(store_samples_, is_gone);
   // A page may ask for a store before its first sample.
-  for (const cli::StoreState& one : report_.state.stores) store_samples_[one.store.id()];
+  for (const toolkit::StoreState& one : report_.state.stores) store_samples_[one.store.id()];
 }
 
 bool Overview::awaits_pd() const {
-  return std::any_of(report_.state.stores.begin(), report_.state.stores.end(),
-                     [](const cli::StoreState& one) { return one.SeemsDown() && !one.IsDown(); });
+  return std::any_of(
+      report_.state.stores.begin(), report_.state.stores.end(),
+      [](const toolkit::StoreState& one) { return one.SeemsDown() && !one.IsDown(); });
 }
 
 void Overview::JudgeAvailability(env::Instant now) {
-  cli::ClusterState& state = report_.state;
+  toolkit::ClusterState& state = report_.state;
   // A leader that has lost its majority still passes its check, and lets calls run into timeouts.
   const auto failed = std::ranges::count_if(
-      state.members, [](const cli::MemberState& one) { return !one.health.ok(); });
+      state.members, [](const toolkit::MemberState& one) { return !one.health.ok(); });
   const bool is_silent = now - report_.asked_at >= std::chrono::seconds(2);
   const bool has_lost_pd =
       !pd_status_.ok() || (is_silent && 2 * failed >= std::ssize(state.members)) ||
-      std::any_of(state.members.begin(), state.members.end(),
-                  [](const cli::MemberState& one) { return one.is_leader && !one.health.ok(); });
+      std::any_of(state.members.begin(), state.members.end(), [](const toolkit::MemberState& one) {
+        return one.is_leader && !one.health.ok();
+      });
   if (has_lost_pd) {
     // Its last report no longer proves that a store runs.
-    for (cli::StoreState& store : state.stores) {
+    for (toolkit::StoreState& store : state.stores) {
       if (store.SeemsDown()) store.detail.clear_ping_age_ms();
     }
   }
@@ -97,8 +100,9 @@ void Overview::ApplyHealth() {
     health = known == failures_.end() ? absl::OkStatus() : known->second;
     if (!health.ok()) failures[address] = health;
   };
-  for (cli::MemberState& member : report_.state.members) apply(member.address, member.health);
-  for (cli::StoreState& store : report_.state.stores) apply(store.store.address(), store.health);
+  for (toolkit::MemberState& member : report_.state.members) apply(member.address, member.health);
+  for (toolkit::StoreState& store : report_.state.stores)
+    apply(store.store.address(), store.health);
   failures_ = std::move(failures);
 }
 
@@ -109,11 +113,11 @@ void Overview::OnLoad(uint64_t store, absl::StatusOr<inspection::v1::GetLoadResp
 
 void Overview::AddSample(env::Instant now, int64_t wall_ms) {
   const auto add = [&](Samples& samples, const Load& load) {
-    samples.emplace_back(now, cli::DumpJson(SampleToJson(wall_ms, load)));
+    samples.emplace_back(now, toolkit::DumpJson(SampleToJson(wall_ms, load)));
     while (now - samples.front().first > kHistory) samples.pop_front();
   };
   Load all;
-  for (const cli::StoreState& store : report_.state.stores) {
+  for (const toolkit::StoreState& store : report_.state.stores) {
     const Load load = meters_[store.store.id()].LoadOf(store);
     add(store_samples_[store.store.id()], load);
     all.Add(load);
@@ -134,13 +138,13 @@ absl::StatusOr<std::string> Overview::SamplesOf(uint64_t store) const {
   return json.EndArray().text();
 }
 
-cli::Json Overview::StatusToJson() const {
-  const cli::ClusterState& state = report_.state;
-  cli::Json problems = cli::Json::array();
+toolkit::Json Overview::StatusToJson() const {
+  const toolkit::ClusterState& state = report_.state;
+  toolkit::Json problems = toolkit::Json::array();
   // Before PD's first report, its absence is the only problem.
   if (!state.members.empty()) {
-    for (const cli::Problem& problem : cli::Diagnose(state)) {
-      if (problem.kind == cli::Problem::Kind::kGap && !report_.is_complete) continue;
+    for (const toolkit::Problem& problem : toolkit::Diagnose(state)) {
+      if (problem.kind == toolkit::Problem::Kind::kGap && !report_.is_complete) continue;
       problems.push_back(ProblemToJson(problem, state, deployment_));
     }
   }
@@ -150,15 +154,15 @@ cli::Json Overview::StatusToJson() const {
           {"complete", report_.is_complete},
           {"error", FromAbsl(pd_status_.message())},
           {"problems", std::move(problems)},
-          {"notes", cli::FindNotes(state)},
+          {"notes", toolkit::FindNotes(state)},
           {"audit_id", report_.audit_id},
           {"pd_now_ms", report_.operators.now_ms()}};
 }
 
-cli::Json Overview::StoresToJson() const {
-  cli::Json list = cli::StoresToJson(report_.state);
+toolkit::Json Overview::StoresToJson() const {
+  toolkit::Json list = toolkit::StoresToJson(report_.state);
   for (size_t i = 0; i < list.size(); ++i) {
-    const cli::StoreState& store = report_.state.stores[i];
+    const toolkit::StoreState& store = report_.state.stores[i];
     const auto meter = meters_.find(store.store.id());
     Load load = meter == meters_.end() ? Load() : meter->second.LoadOf(store);
     list[i]["reads"] = std::round(load.reads.total);
@@ -170,7 +174,7 @@ cli::Json Overview::StoresToJson() const {
     list[i]["started_at_ms"] = int64_t{store.stats.start_time()} * 1000;
     list[i]["slow_score"] = store.stats.slow_score();
     list[i]["errors"] = std::round(load.read_errors + load.write_errors);
-    list[i]["error_kinds"] = cli::Json::object();
+    list[i]["error_kinds"] = toolkit::Json::object();
     list[i]["reports_load"] = meter == meters_.end() || !meter->second.has_failed();
     if (meter != meters_.end()) {
       if (meter->second.hides_errors() || meter->second.is_unsupported())
@@ -184,16 +188,16 @@ cli::Json Overview::StoresToJson() const {
   return list;
 }
 
-std::map<std::string, cli::Json> Overview::MakeSections() const {
-  cli::Json options = cli::Json::array();
-  for (const auto& option : report_.options) options.push_back(cli::OptionToJson(option));
-  std::map<std::string, cli::Json> sections;
+std::map<std::string, toolkit::Json> Overview::MakeSections() const {
+  toolkit::Json options = toolkit::Json::array();
+  for (const auto& option : report_.options) options.push_back(toolkit::OptionToJson(option));
+  std::map<std::string, toolkit::Json> sections;
   sections["status"] = StatusToJson();
   sections["members"] = MembersToJson(report_.state);
   sections["stores"] = StoresToJson();
   sections["spaces"] = report_.spaces.ToJson();
   sections["busy"] = BusyRegionsToJson(report_.state, meters_, report_.spaces);
-  sections["outage"] = cli::OutageToJson(cli::FindOutage(report_.state, report_.spaces));
+  sections["outage"] = toolkit::OutageToJson(toolkit::FindOutage(report_.state, report_.spaces));
   sections["scheduling"] = SchedulingToJson(report_);
   sections["options"] = std::move(options);
   return sections;
@@ -205,7 +209,7 @@ std::string Overview::TakeUpdate(env::Instant now) {
   JsonWriter update;
   update.BeginObject();
   for (auto& [name, json] : MakeSections()) {
-    std::string text = cli::DumpJson(std::move(json));
+    std::string text = toolkit::DumpJson(std::move(json));
     if (text == sections_[name]) continue;
     update.Key(name).Json(text);
     sections_[name] = std::move(text);

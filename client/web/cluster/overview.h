@@ -48,9 +48,9 @@ class Overview {
 
   void ApplyHealth();
   void JudgeAvailability(env::Instant now);
-  std::map<std::string, cli::Json> MakeSections() const;
-  cli::Json StatusToJson() const;
-  cli::Json StoresToJson() const;
+  std::map<std::string, toolkit::Json> MakeSections() const;
+  toolkit::Json StatusToJson() const;
+  toolkit::Json StoresToJson() const;
 
   const Deployment deployment_;
   PdReport report_;
@@ -58,7 +58,7 @@ class Overview {
   // Of the servers that do not serve, by address.
   std::map<std::string, absl::Status> failures_;
   LoadMeters meters_;
-  cli::OutageWatch outages_;
+  toolkit::OutageWatch outages_;
   Samples samples_;
   std::map<uint64_t, Samples> store_samples_;
 

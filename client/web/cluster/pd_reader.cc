@@ -54,12 +54,13 @@ absl::StatusOr<PdReport> PdReader::Read(bool is_watched) {
   PdReport report;
   report.asked_at = clock_->Now();
   if (!is_watched) {
-    ASSIGN_OR_RETURN(report.state, cli::LoadServers(*admin, clock_->WallMillis()));
+    ASSIGN_OR_RETURN(report.state, toolkit::LoadServers(*admin, clock_->WallMillis()));
     return report;
   }
   report.is_complete = true;
-  ASSIGN_OR_RETURN(report.state, cli::LoadClusterState(*admin, clock_->WallMillis()));
-  ASSIGN_OR_RETURN(report.spaces, cli::LoadKeySpaces(*admin, has_keyspaces_, report.state.regions));
+  ASSIGN_OR_RETURN(report.state, toolkit::LoadClusterState(*admin, clock_->WallMillis()));
+  ASSIGN_OR_RETURN(report.spaces,
+                   toolkit::LoadKeySpaces(*admin, has_keyspaces_, report.state.regions));
   report.rows = MakeRegionRows(report.state, report.spaces);
   steering::v1::GetOperatorsRequest request;
   request.set_history(kOperatorHistory);

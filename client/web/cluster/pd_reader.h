@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/admin.h"
+#include "client/sdk/admin.h"
 #include "client/toolkit/cluster_health.h"
 #include "client/web/cluster/region_table.h"
 #include "common/env/clock.h"
@@ -24,7 +24,7 @@ struct PdReport {
   // False: only the members and stores of `state` are filled in.
   bool is_complete = false;
   env::Instant asked_at{};
-  cli::ClusterState state;
+  toolkit::ClusterState state;
   KeySpaces spaces;
   RegionRows rows;
   steering::v1::GetOperatorsResponse operators;

@@ -26,17 +26,17 @@ absl::StatusOr<const StoreDetail*> FindTarget(const RegionToChange& facts, uint6
 
 std::string ShiftText(const char* what, uint64_t store, uint64_t count, bool gains) {
   return fmt::format("Store {} then has {} instead of {}.", store,
-                     cli::Counted(gains ? count + 1 : count - (count > 0 ? 1 : 0), what),
-                     cli::WithCommas(count));
+                     toolkit::Counted(gains ? count + 1 : count - (count > 0 ? 1 : 0), what),
+                     toolkit::WithCommas(count));
 }
 
 void WarnOfReplicas(const RegionToChange& facts, Preview& preview) {
   for (const metapb::Peer& peer : facts.region.region().peers()) {
     const auto store = facts.stores.find(peer.store_id());
-    if (cli::IsDown(facts.region, peer.id()) ||
+    if (toolkit::IsDown(facts.region, peer.id()) ||
         (store != facts.stores.end() && store->second.state() == "unreachable")) {
       preview.warnings.push_back(fmt::format("The replica on store {} is down.", peer.store_id()));
-    } else if (cli::HasPeer(facts.region.pending_peers(), peer.id())) {
+    } else if (toolkit::HasPeer(facts.region.pending_peers(), peer.id())) {
       preview.warnings.push_back(
           fmt::format("The replica on store {} is catching up.", peer.store_id()));
     }
@@ -52,11 +52,11 @@ void WarnOfTarget(const StoreDetail& target, Preview& preview) {
 
 absl::StatusOr<Preview> PreviewMove(const RegionToChange& facts, uint64_t from, uint64_t to) {
   const uint64_t id = facts.region.region().id();
-  if (cli::PeerOn(facts.region, from) == nullptr) {
+  if (toolkit::PeerOn(facts.region, from) == nullptr) {
     return absl::FailedPreconditionError(
         fmt::format("region {} has no replica on store {}", id, from));
   }
-  if (cli::PeerOn(facts.region, to) != nullptr) {
+  if (toolkit::PeerOn(facts.region, to) != nullptr) {
     return absl::FailedPreconditionError(
         fmt::format("region {} has a replica on store {} already", id, to));
   }
@@ -66,12 +66,12 @@ absl::StatusOr<Preview> PreviewMove(const RegionToChange& facts, uint64_t from, 
   if (target->stats().capacity() > 0 && target->stats().available() <= bytes) {
     return absl::FailedPreconditionError(
         fmt::format("store {} has {} free, and the region has about {}", to,
-                    cli::HumanBytes(target->stats().available()), cli::HumanBytes(bytes)));
+                    toolkit::HumanBytes(target->stats().available()), toolkit::HumanBytes(bytes)));
   }
   Preview preview;
   preview.effects.push_back(fmt::format(
       "Store {} receives a snapshot of about {} and catches up. The region keeps serving.", to,
-      cli::HumanBytes(bytes)));
+      toolkit::HumanBytes(bytes)));
   if (facts.region.leader().store_id() == from) {
     preview.effects.push_back(
         fmt::format("Store {} transfers the leadership; writes pause for a moment.", from));
@@ -88,7 +88,7 @@ absl::StatusOr<Preview> PreviewMove(const RegionToChange& facts, uint64_t from, 
 absl::StatusOr<Preview> PreviewTransfer(const RegionToChange& facts, uint64_t to) {
   const uint64_t id = facts.region.region().id();
   const uint64_t from = facts.region.leader().store_id();
-  const metapb::Peer* const peer = cli::PeerOn(facts.region, to);
+  const metapb::Peer* const peer = toolkit::PeerOn(facts.region, to);
   if (peer == nullptr || peer->role() != metapb::Voter) {
     return absl::FailedPreconditionError(fmt::format("region {} has no voter on store {}", id, to));
   }
@@ -127,9 +127,9 @@ absl::StatusOr<Preview> PreviewSplit(const RegionToChange& facts, std::string_vi
   Preview preview;
   preview.effects = {
       fmt::format("Region {} becomes two: the keys before \"{}\", and the keys from there on.",
-                  meta.id(), cli::ToText(user_key)),
+                  meta.id(), toolkit::ToText(user_key)),
       fmt::format("Both stay on the same stores and share about {}. No data is copied.",
-                  cli::HumanBytes(facts.size.approximate_bytes())),
+                  toolkit::HumanBytes(facts.size.approximate_bytes())),
       "PD merges small regions again after schedule.merge-interval."};
   WarnOfReplicas(facts, preview);
   return preview;

@@ -17,7 +17,7 @@ void WriteStores(const pdpb::Region& region, JsonWriter& json, Predicate is_want
 
 }  // namespace
 
-RegionRows MakeRegionRows(const cli::ClusterState& state, const KeySpaces& spaces) {
+RegionRows MakeRegionRows(const toolkit::ClusterState& state, const KeySpaces& spaces) {
   RegionRows rows;
   rows.reserve(state.regions.size());
   uint64_t previous = 0;
@@ -32,13 +32,14 @@ RegionRows MakeRegionRows(const cli::ClusterState& state, const KeySpaces& space
                                                : figures->second;
     JsonWriter json;
     json.BeginArray().Number(id).Number(previous).Signed(place.space).Number(place.arc);
-    json.String(cli::ShortenKey(place.key));
+    json.String(toolkit::ShortenKey(place.key));
     json.Number(size.approximate_bytes()).Number(size.approximate_keys());
     json.Number(region.leader().store_id());
     WriteStores(region, json, [](const auto& peer) { return peer.role() != metapb::Learner; });
     WriteStores(region, json, [](const auto& peer) { return peer.role() == metapb::Learner; });
     WriteStores(region, json, [&](const auto& peer) {
-      return cli::IsDown(region, peer.id()) || cli::HasPeer(region.pending_peers(), peer.id());
+      return toolkit::IsDown(region, peer.id()) ||
+             toolkit::HasPeer(region.pending_peers(), peer.id());
     });
     rows.emplace(id, json.EndArray().text());
     previous = id;

@@ -16,12 +16,12 @@
 
 namespace flotilla::web {
 
-using cli::KeySpaces;
+using toolkit::KeySpaces;
 
 // JSON by region id.
 using RegionRows = absl::flat_hash_map<uint64_t, std::string>;
 
-RegionRows MakeRegionRows(const cli::ClusterState& state, const KeySpaces& spaces);
+RegionRows MakeRegionRows(const toolkit::ClusterState& state, const KeySpaces& spaces);
 // {"changed": [rows], "removed": [ids]}; empty: they are equal.
 std::string DiffRegionRows(const RegionRows& before, const RegionRows& after);
 

@@ -11,7 +11,7 @@
 namespace flotilla::web {
 namespace {
 
-cli::Json PlaceToJson(const KeySpaces::Place& place) {
+toolkit::Json PlaceToJson(const KeySpaces::Place& place) {
   return {{"space", place.space}, {"arc", place.arc}, {"key", place.key}};
 }
 
@@ -23,7 +23,7 @@ std::string WhyNoRaftState(const absl::Status& status) {
   return std::string(FromAbsl(status.message()));
 }
 
-cli::Json RaftToJson(const RegionWatch::Report& report) {
+toolkit::Json RaftToJson(const RegionWatch::Report& report) {
   return {{"role", report.role()},
           {"term", report.term()},
           {"vote", report.vote()},
@@ -43,7 +43,7 @@ void RegionWatch::OnRegion(absl::StatusOr<pdpb::Region> region) {
   if (absl::IsNotFound(pd_status_)) region_.reset();
   if (region.ok()) region_ = *std::move(region);
   std::erase_if(replicas_, [this](const auto& replica) {
-    return !region_.has_value() || cli::PeerOn(*region_, replica.first) == nullptr;
+    return !region_.has_value() || toolkit::PeerOn(*region_, replica.first) == nullptr;
   });
 }
 
@@ -94,14 +94,14 @@ const RegionWatch::Report* RegionWatch::FindLeader() const {
   return leader;
 }
 
-cli::Json RegionWatch::ReplicaToJson(const metapb::Peer& peer, const Report* leader) const {
+toolkit::Json RegionWatch::ReplicaToJson(const metapb::Peer& peer, const Report* leader) const {
   const uint64_t leader_id = leader != nullptr ? leader->peer_id() : region_->leader().id();
-  cli::Json json{{"peer", peer.id()},
-                 {"store", peer.store_id()},
-                 {"role", cli::RoleName(peer.role())},
-                 {"leader", peer.id() == leader_id},
-                 {"down", cli::IsDown(*region_, peer.id())},
-                 {"pending", cli::HasPeer(region_->pending_peers(), peer.id())}};
+  toolkit::Json json{{"peer", peer.id()},
+                     {"store", peer.store_id()},
+                     {"role", toolkit::RoleName(peer.role())},
+                     {"leader", peer.id() == leader_id},
+                     {"down", toolkit::IsDown(*region_, peer.id())},
+                     {"pending", toolkit::HasPeer(region_->pending_peers(), peer.id())}};
   // The replicas report at different moments, so only the leader's own view gives an exact lag.
   for (const auto& progress :
        (leader != nullptr ? *leader : Report::default_instance()).progress()) {
@@ -118,7 +118,7 @@ cli::Json RegionWatch::ReplicaToJson(const metapb::Peer& peer, const Report* lea
     return json;
   }
   json["raft"] = RaftToJson(*replica.report);
-  cli::Json& messages = json["messages"] = cli::Json::object();
+  toolkit::Json& messages = json["messages"] = toolkit::Json::object();
   for (const auto& [type, count] : replica.report->messages_sent()) {
     messages[type] = {{"total", count}};
     const auto rate = replica.rates.find(type);
@@ -127,13 +127,13 @@ cli::Json RegionWatch::ReplicaToJson(const metapb::Peer& peer, const Report* lea
   return json;
 }
 
-cli::Json RegionWatch::ToJson(const KeySpaces& spaces) const {
-  cli::Json json{{"missing", absl::IsNotFound(pd_status_)},
-                 {"now_ms", operators_.now_ms()},
-                 {"operators", cli::Json::array()},
-                 {"replicas", cli::Json::array()}};
+toolkit::Json RegionWatch::ToJson(const KeySpaces& spaces) const {
+  toolkit::Json json{{"missing", absl::IsNotFound(pd_status_)},
+                     {"now_ms", operators_.now_ms()},
+                     {"operators", toolkit::Json::array()},
+                     {"replicas", toolkit::Json::array()}};
   for (const auto* list : {&operators_.running(), &operators_.ended()}) {
-    for (const auto& op : *list) json["operators"].push_back(cli::OperatorToJson(op));
+    for (const auto& op : *list) json["operators"].push_back(toolkit::OperatorToJson(op));
   }
   if (!region_.has_value()) return json;
   const metapb::Region& meta = region_->region();

@@ -35,7 +35,7 @@ class RegionWatch {
   // The calls to all stores have ended.
   bool is_complete() const;
 
-  cli::Json ToJson(const KeySpaces& spaces) const;
+  toolkit::Json ToJson(const KeySpaces& spaces) const;
 
  private:
   struct Replica {
@@ -47,7 +47,7 @@ class RegionWatch {
 
   // Of the leader with the highest term; null: no replica reports that it leads.
   const Report* FindLeader() const;
-  cli::Json ReplicaToJson(const metapb::Peer& peer, const Report* leader) const;
+  toolkit::Json ReplicaToJson(const metapb::Peer& peer, const Report* leader) const;
 
   std::optional<pdpb::Region> region_;
   absl::Status pd_status_;

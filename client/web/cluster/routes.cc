@@ -44,7 +44,7 @@ Viewer BeginViewing(const CallPtr& call) {
 
 absl::StatusOr<uint64_t> LocateKey(const Call& call) {
   ASSIGN_OR_RETURN(const std::string key,
-                   cli::FromText(call.Query("key_hex").value_or(""), cli::ByteForm::kHex));
+                   toolkit::FromText(call.Query("key_hex").value_or(""), toolkit::ByteForm::kHex));
   if (key.empty()) return absl::InvalidArgumentError("key_hex is missing");
   ASSIGN_OR_RETURN(client::RegionAdmin* const regions,
                    RegionsOf(call, call.Query("transactional") == "true"));
@@ -52,7 +52,7 @@ absl::StatusOr<uint64_t> LocateKey(const Call& call) {
   return region.region().id();
 }
 
-absl::StatusOr<cli::Json> ListLocks(const Call& call, const env::Clock& clock) {
+absl::StatusOr<toolkit::Json> ListLocks(const Call& call, const env::Clock& clock) {
   static constexpr client::CallOptions kOptions{.timeout = std::chrono::seconds(2)};
   ASSIGN_OR_RETURN(client::TxnClient* const client, call.keyspace().transactions);
   ASSIGN_OR_RETURN(client::RegionAdmin* const regions, call.keyspace().txn_regions);
@@ -62,25 +62,25 @@ absl::StatusOr<cli::Json> ListLocks(const Call& call, const env::Clock& clock) {
   };
   // A survey may wait seconds for some regions, after which healthy locks would look expired.
   ASSIGN_OR_RETURN(const client::Timestamp now, client->CurrentTimestamp(kOptions));
-  cli::Json json = LocksToJson(SurveyLocks(borders, scan, clock), now);
+  toolkit::Json json = LocksToJson(SurveyLocks(borders, scan, clock), now);
   json["keyspace"] = call.keyspace().name;
   return json;
 }
 
-absl::StatusOr<cli::Json> DescribeGc(Backend& backend) {
+absl::StatusOr<toolkit::Json> DescribeGc(Backend& backend) {
   ASSIGN_OR_RETURN(client::Admin* const admin, backend.admin());
   ASSIGN_OR_RETURN(const gc::v1::GetStatusResponse status, admin->gc().Status());
   if (status.unresolved().empty()) return GcToJson(status, {});
   const bool has_keyspaces = backend.options().api_version == client::ApiVersion::kV2;
   // A few boundaries show how a cluster without keyspaces encodes them.
   ASSIGN_OR_RETURN(const auto regions, admin->Regions({}, /*limit=*/8));
-  ASSIGN_OR_RETURN(const KeySpaces spaces, cli::LoadKeySpaces(*admin, has_keyspaces, regions));
+  ASSIGN_OR_RETURN(const KeySpaces spaces, toolkit::LoadKeySpaces(*admin, has_keyspaces, regions));
   return GcToJson(status, spaces);
 }
 
-void Respond(Call& call, absl::StatusOr<cli::Json> json) {
+void Respond(Call& call, absl::StatusOr<toolkit::Json> json) {
   if (!json.ok()) return call.Fail(json.status());
-  call.RespondJson(cli::DumpJson(*std::move(json)));
+  call.RespondJson(toolkit::DumpJson(*std::move(json)));
 }
 
 void SendSamples(Monitor& monitor, const CallPtr& call) {
@@ -138,7 +138,7 @@ void AddClusterRoutes(Router& router, const Services& services, const std::strin
              [](const CallPtr& call) {
                const absl::StatusOr<uint64_t> region = LocateKey(*call);
                if (!region.ok()) return call->Fail(region.status());
-               call->RespondJson(cli::DumpJson({{"region", *region}}));
+               call->RespondJson(toolkit::DumpJson({{"region", *region}}));
              });
   router.Add({.method = "GET", .path = "/api/stores/{id}/samples", .role = Role::kRead},
              [running](const CallPtr& call) { SendSamples(running->monitor, call); });

@@ -30,7 +30,7 @@ int64_t AgeMs(Timestamp timestamp, Timestamp now) {
   return std::max<int64_t>(0, (client::UnixTimeOf(now) - client::UnixTimeOf(timestamp)).count());
 }
 
-std::string ShownKey(const std::string& key) { return cli::ShortenKey(cli::ToText(key)); }
+std::string ShownKey(const std::string& key) { return toolkit::ShortenKey(toolkit::ToText(key)); }
 
 const char* KindText(client::WriteKind kind) {
   constexpr const char* kNames[] = {"put", "delete", "lock", "rollback", "pessimistic"};
@@ -38,12 +38,12 @@ const char* KindText(client::WriteKind kind) {
   return kNames[static_cast<size_t>(kind)];
 }
 
-cli::Json TransactionToJson(const std::vector<const LockRecord*>& locks, Timestamp now) {
+toolkit::Json TransactionToJson(const std::vector<const LockRecord*>& locks, Timestamp now) {
   const LockRecord& first = *locks.front();
-  cli::Json json{{"start_ts", std::to_string(first.start_ts)},
-                 {"age_ms", AgeMs(first.start_ts, now)},
-                 {"locks", locks.size()},
-                 {"primary", ShownKey(first.primary)}};
+  toolkit::Json json{{"start_ts", std::to_string(first.start_ts)},
+                     {"age_ms", AgeMs(first.start_ts, now)},
+                     {"locks", locks.size()},
+                     {"primary", ShownKey(first.primary)}};
   // Only the TTL of the primary key is renewed.
   for (const LockRecord* lock : locks) {
     if (lock->key != lock->primary) continue;
@@ -53,19 +53,19 @@ cli::Json TransactionToJson(const std::vector<const LockRecord*>& locks, Timesta
 }
 
 // Null if it is not set.
-cli::Json PointToJson(Timestamp point, Timestamp now) {
+toolkit::Json PointToJson(Timestamp point, Timestamp now) {
   if (client::UnixTimeOf(point).count() == 0) return {};
   return {{"ts", std::to_string(point)}, {"age_ms", AgeMs(point, now)}};
 }
 
-cli::Json BarriersToJson(const gc::v1::GetStatusResponse& status) {
-  cli::Json list = cli::Json::array();
+toolkit::Json BarriersToJson(const gc::v1::GetStatusResponse& status) {
+  toolkit::Json list = toolkit::Json::array();
   for (int i = 0; i < std::min(status.barriers_size(), kMostBarriers); ++i) {
     const pdpb::GCBarrierInfo& barrier = status.barriers(i);
-    cli::Json json{{"id", ShownKey(barrier.barrier_id())},
-                   {"caller", cli::BarrierCaller(status, barrier)},
-                   {"ts", std::to_string(barrier.barrier_ts())},
-                   {"age_ms", AgeMs(barrier.barrier_ts(), status.now())}};
+    toolkit::Json json{{"id", ShownKey(barrier.barrier_id())},
+                       {"caller", toolkit::BarrierCaller(status, barrier)},
+                       {"ts", std::to_string(barrier.barrier_ts())},
+                       {"age_ms", AgeMs(barrier.barrier_ts(), status.now())}};
     if (barrier.ttl_seconds() != std::numeric_limits<int64_t>::max()) {
       json["ttl_seconds"] = barrier.ttl_seconds();
     }
@@ -112,11 +112,11 @@ LockSurvey SurveyLocks(const std::vector<std::string>& borders, const LockScanne
   return survey;
 }
 
-cli::Json LocksToJson(const LockSurvey& survey, Timestamp now) {
-  cli::Json json{{"now_ms", client::UnixTimeOf(now).count()},
-                 {"locks", cli::Json::array()},
-                 {"transactions", cli::Json::array()},
-                 {"failures", cli::Json::array()}};
+toolkit::Json LocksToJson(const LockSurvey& survey, Timestamp now) {
+  toolkit::Json json{{"now_ms", client::UnixTimeOf(now).count()},
+                     {"locks", toolkit::Json::array()},
+                     {"transactions", toolkit::Json::array()},
+                     {"failures", toolkit::Json::array()}};
   std::map<Timestamp, std::vector<const LockRecord*>> by_transaction;
   for (const LockRecord& lock : survey.locks) {
     by_transaction[lock.start_ts].push_back(&lock);
@@ -137,19 +137,19 @@ cli::Json LocksToJson(const LockSurvey& survey, Timestamp now) {
   return json;
 }
 
-cli::Json GcToJson(const gc::v1::GetStatusResponse& status, const cli::KeySpaces& spaces) {
-  cli::Json unresolved = cli::Json::array();
+toolkit::Json GcToJson(const gc::v1::GetStatusResponse& status, const toolkit::KeySpaces& spaces) {
+  toolkit::Json unresolved = toolkit::Json::array();
   for (const gc::v1::Range& keys : status.unresolved()) {
     for (const auto& range : spaces.RangesIn({keys.start_key(), keys.end_key()}, kMostFailures)) {
       if (range.is_transactional) unresolved.push_back(range.ToText());
     }
   }
-  cli::Json collecting = cli::Json::array();
+  toolkit::Json collecting = toolkit::Json::array();
   for (const gc::v1::GetStatusResponse::Store& store : status.collecting()) {
     collecting.push_back({{"store", store.id()}, {"regions", store.regions_waiting()}});
   }
-  cli::Json notes = cli::Json::array();
-  for (const cli::GcNote& note : cli::FindGcNotes(status)) {
+  toolkit::Json notes = toolkit::Json::array();
+  for (const toolkit::GcNote& note : toolkit::FindGcNotes(status)) {
     notes.push_back({{"text", note.text}, {"needs_attention", note.needs_attention}});
   }
   return {{"supported", status.supported()},

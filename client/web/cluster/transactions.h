@@ -48,9 +48,9 @@ LockSurvey SurveyLocks(const std::vector<std::string>& borders, const LockScanne
 
 // {"now_ms", "locks", "transactions": the oldest first, "failures", "cut_at"?}. Keys are in the
 // escaped form of the command line, and shortened.
-cli::Json LocksToJson(const LockSurvey& survey, client::Timestamp now);
+toolkit::Json LocksToJson(const LockSurvey& survey, client::Timestamp now);
 
-cli::Json GcToJson(const gc::v1::GetStatusResponse& status, const cli::KeySpaces& spaces);
+toolkit::Json GcToJson(const gc::v1::GetStatusResponse& status, const toolkit::KeySpaces& spaces);
 
 }  // namespace flotilla::web
 

@@ -44,16 +44,16 @@ absl::StatusOr<uint64_t> ParseTtl(std::string_view text) {
     const auto time = config::ParseDuration(text);
     if (time.ok() && (*time % kSecond).count() == 0) seconds = *time / kSecond;
   }
-  if (seconds && *seconds <= static_cast<uint64_t>(cli::kMostRecordTtlSeconds)) return *seconds;
+  if (seconds && *seconds <= static_cast<uint64_t>(toolkit::kMostRecordTtlSeconds)) return *seconds;
   return WrongParameter("ttl", text,
                         fmt::format("whole seconds from 0 (none) to {}, or a time such as 10m",
-                                    cli::kMostRecordTtlSeconds));
+                                    toolkit::kMostRecordTtlSeconds));
 }
 
 absl::Status TakeParameter(std::string_view name, const std::string& text, Arguments& arguments) {
   if (name == "hex") {
     ASSIGN_OR_RETURN(const bool is_hex, ParseFlag(name, text));
-    if (is_hex) arguments.form = cli::ByteForm::kHex;
+    if (is_hex) arguments.form = toolkit::ByteForm::kHex;
   } else if (name == "ttl") {
     ASSIGN_OR_RETURN(arguments.ttl_seconds, ParseTtl(text));
   } else if (name == "format") {
@@ -75,13 +75,14 @@ absl::Status TakeParameter(std::string_view name, const std::string& text, Argum
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::optional<client::Range>> RangeOf(const Parameters& query, cli::ByteForm form) {
+absl::StatusOr<std::optional<client::Range>> RangeOf(const Parameters& query,
+                                                     toolkit::ByteForm form) {
   std::string prefix;
   client::Range range;
   bool is_given = false;
   for (const auto& [name, text] : query) {
     if (name != "prefix" && name != "start" && name != "end") continue;
-    absl::StatusOr<std::string> bytes = cli::FromField(text, form);
+    absl::StatusOr<std::string> bytes = toolkit::FromField(text, form);
     if (!bytes.ok()) return InvalidAt(name, bytes.status());
     // One more than a key, for the bound that follows a key.
     if (bytes->size() > client::kMaxKeyBytes + 1) {
@@ -140,7 +141,7 @@ absl::StatusOr<Arguments> ParseArguments(const Parameters& query,
 
 std::string Excerpt(std::string_view text) {
   constexpr size_t kShown = 64;
-  return cli::ToField(text.substr(0, kShown), cli::ByteForm::kEscaped) +
+  return toolkit::ToField(text.substr(0, kShown), toolkit::ByteForm::kEscaped) +
          (text.size() > kShown ? "..." : "");
 }
 

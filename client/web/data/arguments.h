@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "client/data_set.h"
+#include "client/sdk/data_set.h"
 #include "client/toolkit/byte_text.h"
 #include "client/web/router.h"
 
@@ -31,7 +31,7 @@ struct KeyRules {
 
 struct Arguments {
   // kHex or kLiteral: of keys in the URL, and of bytes in the response.
-  cli::ByteForm form = cli::ByteForm::kLiteral;
+  toolkit::ByteForm form = toolkit::ByteForm::kLiteral;
   uint64_t ttl_seconds = 0;
   bool as_json = false;
   // Of prefix, start and end together; nothing if none is given.

@@ -13,7 +13,7 @@
 namespace flotilla::web::data {
 namespace {
 
-using cli::Json;
+using toolkit::Json;
 
 constexpr size_t kMostBatchItems = 1000;
 
@@ -23,12 +23,12 @@ absl::StatusOr<std::string> ValueMember(const Json& json, std::string_view text)
     return absl::InvalidArgumentError(
         R"("value" is null; use the op "delete", or the condition "exists": false)");
   }
-  return cli::ValueOfRecord(json, text);
+  return toolkit::ValueOfRecord(json, text);
 }
 
 absl::StatusOr<Operation> ParseOperation(const Json& json, std::string_view text,
                                          const KeyRules& rules) {
-  RETURN_IF_ERROR(cli::CheckObject(json));
+  RETURN_IF_ERROR(toolkit::CheckObject(json));
   const auto name = json.find("op");
   if (name == json.end() || (*name != "get" && *name != "put" && *name != "delete")) {
     return absl::InvalidArgumentError(R"("op" must be "get", "put" or "delete")");
@@ -36,15 +36,15 @@ absl::StatusOr<Operation> ParseOperation(const Json& json, std::string_view text
   Operation operation;
   if (*name == "put") {
     RETURN_IF_ERROR(
-        cli::CheckObject(json, {"op", "key", "key_hex", "value", "value_hex", "ttl_seconds"}));
+        toolkit::CheckObject(json, {"op", "key", "key_hex", "value", "value_hex", "ttl_seconds"}));
     operation.kind = Operation::Kind::kPut;
     ASSIGN_OR_RETURN(operation.pair.value, ValueMember(json, text));
-    ASSIGN_OR_RETURN(operation.pair.ttl_seconds, cli::TtlOfRecord(json));
+    ASSIGN_OR_RETURN(operation.pair.ttl_seconds, toolkit::TtlOfRecord(json));
   } else {
-    RETURN_IF_ERROR(cli::CheckObject(json, {"op", "key", "key_hex"}));
+    RETURN_IF_ERROR(toolkit::CheckObject(json, {"op", "key", "key_hex"}));
     operation.kind = *name == "get" ? Operation::Kind::kGet : Operation::Kind::kDelete;
   }
-  ASSIGN_OR_RETURN(operation.pair.key, cli::TakeBytes(json, "key"));
+  ASSIGN_OR_RETURN(operation.pair.key, toolkit::TakeBytes(json, "key"));
   RETURN_IF_ERROR(rules.CheckPair(operation.pair));
   return operation;
 }
@@ -52,19 +52,19 @@ absl::StatusOr<Operation> ParseOperation(const Json& json, std::string_view text
 absl::StatusOr<Condition> ParseCondition(const Json& json, std::string_view text,
                                          const KeyRules& rules) {
   RETURN_IF_ERROR(
-      cli::CheckObject(json, {"key", "key_hex", "value", "value_hex", "etag", "exists"}));
+      toolkit::CheckObject(json, {"key", "key_hex", "value", "value_hex", "etag", "exists"}));
   Condition condition;
-  ASSIGN_OR_RETURN(condition.key, cli::TakeBytes(json, "key"));
+  ASSIGN_OR_RETURN(condition.key, toolkit::TakeBytes(json, "key"));
   RETURN_IF_ERROR(rules.CheckKey(condition.key));
   if (json.size() != 2) {
     return absl::InvalidArgumentError(
         R"(a condition has exactly one of "value", "value_hex", "etag" and "exists")");
   }
   if (json.contains("exists")) {
-    ASSIGN_OR_RETURN(const bool exists, cli::BooleanIn("exists", json["exists"]));
+    ASSIGN_OR_RETURN(const bool exists, toolkit::BooleanIn("exists", json["exists"]));
     (exists ? condition.tags.if_match : condition.tags.if_none_match) = TagList{.is_any = true};
   } else if (json.contains("etag")) {
-    ASSIGN_OR_RETURN(const std::string tag, cli::StringIn("etag", json["etag"]));
+    ASSIGN_OR_RETURN(const std::string tag, toolkit::StringIn("etag", json["etag"]));
     ASSIGN_OR_RETURN(condition.tags.if_match, ParseTagList("\"etag\"", tag));
     condition.tags.if_match->MakeStrong();
   } else {
@@ -89,7 +89,8 @@ absl::StatusOr<std::vector<Item>> ParseList(const Json& request, std::string_vie
         fmt::format("there are {} {}, the limit is {}", list->size(), name, kMostBatchItems));
   }
   const auto position = static_cast<size_t>(std::distance(request.begin(), list));
-  const std::vector<std::string_view> texts = cli::JsonParts(cli::JsonParts(text)[position]);
+  const std::vector<std::string_view> texts =
+      toolkit::JsonParts(toolkit::JsonParts(text)[position]);
   for (size_t i = 0; i < texts.size(); ++i) {
     absl::StatusOr<Item> item = parse((*list)[i], texts[i], rules);
     if (!item.ok()) return InvalidAt(fmt::format("{}[{}]", name, i), item.status());
@@ -114,11 +115,11 @@ std::vector<const std::string*> ValuesOfGets(const Batch& batch, const Values& v
   return got;
 }
 
-void AddState(Json& json, std::string_view key, const std::string* value, cli::ByteForm form) {
-  cli::AddBytes(json, "key", key, form);
+void AddState(Json& json, std::string_view key, const std::string* value, toolkit::ByteForm form) {
+  toolkit::AddBytes(json, "key", key, form);
   json["found"] = value != nullptr;
   if (value == nullptr) return;
-  cli::AddBytes(json, "value", *value, form);
+  toolkit::AddBytes(json, "value", *value, form);
   json["etag"] = ETagOf(*value);
 }
 
@@ -171,7 +172,7 @@ size_t Batch::ResponseBytes(const Values& values) const {
   return bytes;
 }
 
-Json Batch::ResultsToJson(const Values& values, cli::ByteForm form) const {
+Json Batch::ResultsToJson(const Values& values, toolkit::ByteForm form) const {
   const std::vector<const std::string*> got = ValuesOfGets(*this, values);
   Json results = Json::array();
   for (size_t i = 0; i < operations.size(); ++i) {
@@ -184,7 +185,7 @@ Json Batch::ResultsToJson(const Values& values, cli::ByteForm form) const {
   return results;
 }
 
-Json Batch::FailedToJson(const Values& values, cli::ByteForm form) const {
+Json Batch::FailedToJson(const Values& values, toolkit::ByteForm form) const {
   Json all = Json::array();
   for (const size_t i : Failed(values)) {
     Json one = Json::object();
@@ -196,11 +197,11 @@ Json Batch::FailedToJson(const Values& values, cli::ByteForm form) const {
 }
 
 absl::StatusOr<Batch> ParseBatch(std::string_view text, const KeyRules& rules) {
-  ASSIGN_OR_RETURN(const Json json, cli::ParseJson(text));
+  ASSIGN_OR_RETURN(const Json json, toolkit::ParseJson(text));
   if (!json.is_object() || json.empty()) {
     return absl::InvalidArgumentError(R"(the body must be an object: {"operations": [...]})");
   }
-  RETURN_IF_ERROR(cli::CheckObject(json, {"conditions", "operations"}));
+  RETURN_IF_ERROR(toolkit::CheckObject(json, {"conditions", "operations"}));
   Batch batch;
   ASSIGN_OR_RETURN(batch.conditions,
                    ParseList<Condition>(json, text, "conditions", rules, ParseCondition));

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/data_set.h"
+#include "client/sdk/data_set.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/json.h"
 #include "client/web/data/arguments.h"
@@ -54,8 +54,8 @@ struct Batch {
   // Of the values that the response may contain, each as often as it is requested.
   size_t ResponseBytes(const Values& values) const;
   // An array with an object for each operation, or for each failed condition.
-  cli::Json ResultsToJson(const Values& values, cli::ByteForm form) const;
-  cli::Json FailedToJson(const Values& values, cli::ByteForm form) const;
+  toolkit::Json ResultsToJson(const Values& values, toolkit::ByteForm form) const;
+  toolkit::Json FailedToJson(const Values& values, toolkit::ByteForm form) const;
 };
 
 // InvalidArgument names the place, as in "operations[3]: the key is empty".

@@ -13,22 +13,22 @@
 namespace flotilla::web::data {
 namespace {
 
-void RespondOutcome(Call& call, const Outcome& outcome, cli::ByteForm form) {
+void RespondOutcome(Call& call, const Outcome& outcome, toolkit::ByteForm form) {
   const Batch& batch = outcome.batch;
   if (!outcome.is_applied) {
-    cli::Json failed = batch.FailedToJson(outcome.values, form);
+    toolkit::Json failed = batch.FailedToJson(outcome.values, form);
     ApiError error = ToApiError(412, fmt::format("{} of {} conditions failed; nothing was written",
                                                  failed.size(), batch.conditions.size()));
-    error.details.emplace_back("failed", cli::DumpJson(std::move(failed)));
+    error.details.emplace_back("failed", toolkit::DumpJson(std::move(failed)));
     return call.Fail(error);
   }
-  cli::Json json = cli::Json::object();
+  toolkit::Json json = toolkit::Json::object();
   json["results"] = batch.ResultsToJson(outcome.values, form);
   if (outcome.timestamp != 0) json["timestamp"] = std::to_string(outcome.timestamp);
-  call.RespondJson(cli::DumpJson(std::move(json)));
+  call.RespondJson(toolkit::DumpJson(std::move(json)));
 }
 
-absl::Status StartBatch(const Request& request, std::string body, cli::ByteForm form) {
+absl::Status StartBatch(const Request& request, std::string body, toolkit::ByteForm form) {
   const absl::StatusOr<std::string> text = DecodeText(std::move(body));
   if (!text.ok()) return InvalidAt("the body", text.status());
   ASSIGN_OR_RETURN(Batch batch, ParseBatch(*text, request.keys));

@@ -25,7 +25,8 @@ client::TimedPair AsRecord(client::KeyValue pair) {
 
 // Takes the next page only when the socket has taken the previous one.
 template <typename Pager>
-absl::Status StreamPages(Call& call, rpc::HttpResponse& head, Pager& pager, cli::ByteForm form) {
+absl::Status StreamPages(Call& call, rpc::HttpResponse& head, Pager& pager,
+                         toolkit::ByteForm form) {
   auto page = pager.NextPage();
   // Until here, an error can still be the status of the response.
   RETURN_IF_ERROR(page.status());
@@ -42,7 +43,8 @@ absl::Status StreamPages(Call& call, rpc::HttpResponse& head, Pager& pager, cli:
   for (; page.ok() && !page->empty(); page = pager.NextPage()) {
     std::string lines;
     for (auto& pair : *page) {
-      lines += cli::FormatRecord(cli::RecordFormat::kJsonl, AsRecord(std::move(pair)), form);
+      lines +=
+          toolkit::FormatRecord(toolkit::RecordFormat::kJsonl, AsRecord(std::move(pair)), form);
     }
     if (!write(lines)) return absl::OkStatus();
   }
@@ -72,8 +74,9 @@ absl::Status ExportRecords(const Request& request) {
     client::ScanPager pager(snapshot, range);
     return StreamPages(call, head, pager, arguments.form);
   }
-  ASSIGN_OR_RETURN(std::vector<client::Range> parts, cli::CutByRegions(*keyspace.regions, range));
-  cli::RangeReader reader(
+  ASSIGN_OR_RETURN(std::vector<client::Range> parts,
+                   toolkit::CutByRegions(*keyspace.regions, range));
+  toolkit::RangeReader reader(
       keyspace.data_sets, std::move(parts),
       {.scans = kExportScans, .buffer_bytes = kExportBufferBytes, .needs_ttls = true});
   return StreamPages(call, head, reader, arguments.form);

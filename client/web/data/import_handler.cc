@@ -106,10 +106,10 @@ class Importer {
       : request_(request),
         body_(request->call.get(), *request->lines),
         stream_(&body_),
-        reader_(cli::OpenRecords({.format = cli::RecordFormat::kJsonl,
-                                  .refuses_other_members = true,
-                                  .offers_encodings = false},
-                                 stream_)) {}
+        reader_(toolkit::OpenRecords({.format = toolkit::RecordFormat::kJsonl,
+                                      .refuses_other_members = true,
+                                      .offers_encodings = false},
+                                     stream_)) {}
 
   void Run() {
     const absl::Status input = ReadAll();
@@ -198,8 +198,8 @@ class Importer {
     ApiError error = ToApiError(status);
     error.message = message;
     if (written_ > 0) {
-      error.message +=
-          fmt::format("; written before line {}: {}", next_line_, cli::Counted(written_, "record"));
+      error.message += fmt::format("; written before line {}: {}", next_line_,
+                                   toolkit::Counted(written_, "record"));
     } else if (!client::IsUndetermined(status)) {
       error.message += "; nothing was written";
     }
@@ -212,7 +212,7 @@ class Importer {
   const Request* const request_;
   BodyBuffer body_;
   std::istream stream_;
-  const std::unique_ptr<cli::RecordReader> reader_;
+  const std::unique_ptr<toolkit::RecordReader> reader_;
   // Not sent yet; the last one is being filled.
   std::deque<Chunk> chunks_;
   // The chunk that was sent last.

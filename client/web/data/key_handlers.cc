@@ -45,7 +45,8 @@ absl::StatusOr<KeyRequest> ParseKeyRequest(const Request& request,
   }
   KeyRequest parsed;
   ASSIGN_OR_RETURN(parsed.arguments, ParseArguments(call.query(), known));
-  absl::StatusOr<std::string> key = cli::FromField(call.Parameter("key"), parsed.arguments.form);
+  absl::StatusOr<std::string> key =
+      toolkit::FromField(call.Parameter("key"), parsed.arguments.form);
   if (!key.ok()) return InvalidAt("the key", key.status());
   parsed.key = *std::move(key);
   RETURN_IF_ERROR(request.keys.CheckKey(parsed.key));
@@ -73,18 +74,18 @@ void FailPreconditions(Call& call, const Preconditions& preconditions, const std
 
 void FailMissing(Call& call, const KeyRequest& get) {
   ApiError error = ToApiError(absl::NotFoundError("the key does not exist"));
-  cli::Json key = cli::Json::object();
-  cli::AddBytes(key, "key", get.key, get.arguments.form);
-  error.details.emplace_back(key.begin().key(), cli::DumpJson(key.front()));
+  toolkit::Json key = toolkit::Json::object();
+  toolkit::AddBytes(key, "key", get.key, get.arguments.form);
+  error.details.emplace_back(key.begin().key(), toolkit::DumpJson(key.front()));
   call.Fail(error);
 }
 
-void RespondRecord(const Request& request, client::TimedPair pair, cli::ByteForm form) {
+void RespondRecord(const Request& request, client::TimedPair pair, toolkit::ByteForm form) {
   const size_t bytes = pair.value.size();
   auto respond = [call = request.call, pair = std::move(pair), form] {
-    cli::Json json = cli::RecordToJson(pair, form);
+    toolkit::Json json = toolkit::RecordToJson(pair, form);
     json["etag"] = ETagOf(pair.value);
-    rpc::HttpResponse response{.body = cli::DumpJson(std::move(json)) + '\n'};
+    rpc::HttpResponse response{.body = toolkit::DumpJson(std::move(json)) + '\n'};
     AddETag(response, pair.value);
     call->Respond(response);
   };

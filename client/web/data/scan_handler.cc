@@ -121,13 +121,13 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
   void Respond(bool has_more) const {
     std::string body = R"({"items":[)";
     for (const client::TimedPair& pair : page_) {
-      cli::Json item = cli::RecordToJson(pair, arguments_.form);
+      toolkit::Json item = toolkit::RecordToJson(pair, arguments_.form);
       if (arguments_.keys_only) {
         item.erase("value");
         item.erase("value_hex");
       }
       if (&pair != &page_.front()) body += ',';
-      body += cli::DumpJson(std::move(item));
+      body += toolkit::DumpJson(std::move(item));
     }
     body += has_more ? R"(],"cursor":")" + cursor_.Encode() + "\"}\n" : "]}\n";
     request_.call->RespondJson(std::move(body));

@@ -195,7 +195,7 @@ Json CliHarness::RunJson(std::vector<std::string> arguments, ExitCode expected,
   arguments.push_back("--json");
   const CliResult result = Run(arguments, input);
   EXPECT_EQ(result.code, expected) << result.out << result.err;
-  const absl::StatusOr<Json> json = ParseJson(result.out);
+  const absl::StatusOr<Json> json = toolkit::ParseJson(result.out);
   EXPECT_TRUE(json.ok()) << json.status() << ": " << result.out;
   EXPECT_EQ(std::count(result.out.begin(), result.out.end(), '\n'), 1) << "one line";
   return json.ok() ? *json : Json();

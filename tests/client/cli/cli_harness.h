@@ -13,10 +13,10 @@
 #include <utility>
 #include <vector>
 
-#include "client/admin.h"
 #include "client/cli/cli.h"
-#include "client/executor.h"
-#include "client/raw_client_impl.h"
+#include "client/sdk/admin.h"
+#include "client/sdk/executor.h"
+#include "client/sdk/raw_client_impl.h"
 #include "common/env/thread_scheduler.h"
 #include "tests/client/fake/fake_cluster.h"
 #include "tests/client/fake/fake_rpc.h"

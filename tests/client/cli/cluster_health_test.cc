@@ -14,11 +14,11 @@ class ClusterHealthTest : public ::testing::Test {
  protected:
   ClusterHealthTest() {
     for (int i = 1; i <= 3; ++i) {
-      MemberState member;
+      toolkit::MemberState member;
       member.member.set_name("pd-" + std::to_string(i));
       member.is_leader = i == 1;
       state_.members.push_back(member);
-      StoreState store;
+      toolkit::StoreState store;
       store.store.set_id(i);
       store.store.set_address("s" + std::to_string(i));
       store.store.set_version("1.0.0");
@@ -44,32 +44,33 @@ class ClusterHealthTest : public ::testing::Test {
   }
   static absl::Status Dead() { return absl::UnavailableError("not reachable"); }
 
-  ClusterState state_;
+  toolkit::ClusterState state_;
 };
 
-TEST_F(ClusterHealthTest, AllIsWell) { EXPECT_THAT(FindProblems(state_), IsEmpty()); }
+TEST_F(ClusterHealthTest, AllIsWell) { EXPECT_THAT(toolkit::FindProblems(state_), IsEmpty()); }
 
 TEST_F(ClusterHealthTest, Members) {
   state_.members[2].health = Dead();
-  EXPECT_THAT(FindProblems(state_), ElementsAre(HasSubstr("PD member pd-3")));
+  EXPECT_THAT(toolkit::FindProblems(state_), ElementsAre(HasSubstr("PD member pd-3")));
   state_.members[1].health = Dead();
   state_.members[0].is_leader = false;
-  EXPECT_THAT(FindProblems(state_),
+  EXPECT_THAT(toolkit::FindProblems(state_),
               ElementsAre(HasSubstr("pd-2"), HasSubstr("pd-3"), HasSubstr("PD has no leader"),
                           HasSubstr("only 1 of 3 PD members answer")));
 }
 
 TEST_F(ClusterHealthTest, AFullDisk) {
   state_.stores[1].stats.set_capacity(1000);
-  EXPECT_THAT(FindProblems(state_), ElementsAre(HasSubstr("the disk of store 2 at s2 is full")));
+  EXPECT_THAT(toolkit::FindProblems(state_),
+              ElementsAre(HasSubstr("the disk of store 2 at s2 is full")));
   state_.stores[1].stats.set_available(1);
-  EXPECT_THAT(FindProblems(state_), IsEmpty());
+  EXPECT_THAT(toolkit::FindProblems(state_), IsEmpty());
 }
 
 TEST_F(ClusterHealthTest, Stores) {
   state_.stores[1].silent_ms = 25'000;
   state_.stores[2].store.set_version("1.1.0");
-  EXPECT_THAT(FindProblems(state_),
+  EXPECT_THAT(toolkit::FindProblems(state_),
               ElementsAre(HasSubstr("store 2 at s2 has not reported to PD for 25 s"),
                           HasSubstr("different versions: 1.0.0 1.1.0")));
 }
@@ -81,7 +82,7 @@ TEST_F(ClusterHealthTest, AStoreThatWasDeclaredLost) {
   state_.stores[2].silent_ms = 25'000;
   state_.stores[2].peers = 2;
   EXPECT_THAT(
-      FindProblems(state_),
+      toolkit::FindProblems(state_),
       ElementsAre(HasSubstr("store 3 at s3 was declared lost: 2 replicas still to be rebuilt"),
                   HasSubstr("2 stores cannot hold the 3 replicas")));
 }
@@ -90,15 +91,16 @@ TEST_F(ClusterHealthTest, ReplicasThatDiffer) {
   repair::v1::RegionCheck& check = state_.checks[10];
   check.set_region_id(10);
   check.set_agreement(repair::v1::Comparison::EQUAL);
-  EXPECT_THAT(FindProblems(state_), IsEmpty());
+  EXPECT_THAT(toolkit::FindProblems(state_), IsEmpty());
   check.add_differing()->set_store_id(3);
   check.set_has_majority(true);
-  EXPECT_THAT(FindProblems(state_),
+  EXPECT_THAT(toolkit::FindProblems(state_),
               ElementsAre(HasSubstr("region 10: the replica on store 3 does not hold what")));
-  EXPECT_THAT(FindProblems(state_), ElementsAre(HasSubstr("flotilla region repair 10 --store 3")));
+  EXPECT_THAT(toolkit::FindProblems(state_),
+              ElementsAre(HasSubstr("flotilla region repair 10 --store 3")));
   check.add_differing()->set_store_id(1);
   check.set_has_majority(false);
-  EXPECT_THAT(FindProblems(state_),
+  EXPECT_THAT(toolkit::FindProblems(state_),
               ElementsAre(HasSubstr("region 10: the replicas on stores 3, 1 differ, "
                                     "and no majority agrees")));
 }
@@ -106,7 +108,7 @@ TEST_F(ClusterHealthTest, ReplicasThatDiffer) {
 TEST_F(ClusterHealthTest, AMajorityOfReplicasIsGone) {
   state_.stores[1].health = Dead();
   state_.stores[2].health = Dead();
-  EXPECT_THAT(FindProblems(state_),
+  EXPECT_THAT(toolkit::FindProblems(state_),
               ElementsAre(HasSubstr("store 2"), HasSubstr("store 3"),
                           HasSubstr("2 regions: 10, 11 without a reachable majority")));
 }
@@ -115,7 +117,7 @@ TEST_F(ClusterHealthTest, Regions) {
   state_.regions[0].clear_leader();
   state_.regions[1].mutable_region()->mutable_peers()->RemoveLast();
   *state_.regions[1].add_pending_peers() = state_.regions[1].region().peers(1);
-  EXPECT_THAT(FindProblems(state_),
+  EXPECT_THAT(toolkit::FindProblems(state_),
               ElementsAre(HasSubstr("region 10 without a leader"),
                           HasSubstr("region 11 with too few replicas"),
                           HasSubstr("region 11 with a replica that is down")));
@@ -126,13 +128,13 @@ TEST_F(ClusterHealthTest, FewerStoresThanReplicasAreAProblemOfTheCluster) {
   for (pdpb::Region& region : state_.regions) {
     region.mutable_region()->mutable_peers()->DeleteSubrange(1, 2);
   }
-  EXPECT_THAT(FindProblems(state_),
+  EXPECT_THAT(toolkit::FindProblems(state_),
               ElementsAre("1 store cannot hold the 3 replicas that the placement rules ask for: if "
                           "its disk is lost, so are the data. Add 2 stores, or lower "
                           "schedule.max-replicas"));
-  EXPECT_EQ(FindProblems(state_)[0], FindStoreShortage(state_));
+  EXPECT_EQ(toolkit::FindProblems(state_)[0], toolkit::FindStoreShortage(state_));
   for (auto& [id, figures] : state_.figures) figures.set_wanted_voters(1);
-  EXPECT_THAT(FindProblems(state_), IsEmpty());
+  EXPECT_THAT(toolkit::FindProblems(state_), IsEmpty());
 }
 
 TEST_F(ClusterHealthTest, RegionsHaveAsManyReplicasAsTheirRulesAskFor) {
@@ -141,69 +143,72 @@ TEST_F(ClusterHealthTest, RegionsHaveAsManyReplicasAsTheirRulesAskFor) {
     state_.stores.back().store.set_id(id);
   }
   state_.figures[11].set_wanted_voters(5);
-  EXPECT_THAT(FindProblems(state_), ElementsAre(HasSubstr("region 11 with too few replicas")));
+  EXPECT_THAT(toolkit::FindProblems(state_),
+              ElementsAre(HasSubstr("region 11 with too few replicas")));
 }
 
 TEST_F(ClusterHealthTest, ADeadStoreIsNotUp) {
-  StoreState& store = state_.stores[0];
-  EXPECT_EQ(StateText(store), "up");
+  toolkit::StoreState& store = state_.stores[0];
+  EXPECT_EQ(toolkit::StateText(store), "up");
   store.health = Dead();
-  EXPECT_EQ(StateText(store), "unreachable") << "before PD notices";
+  EXPECT_EQ(toolkit::StateText(store), "unreachable") << "before PD notices";
   store.silent_ms = 21'000;
-  EXPECT_EQ(StateText(store), "disconnected");
+  EXPECT_EQ(toolkit::StateText(store), "disconnected");
   store.detail.set_state("down");
-  EXPECT_EQ(StateText(store), "down");
+  EXPECT_EQ(toolkit::StateText(store), "down");
   store.store.set_state(metapb::Offline);
-  EXPECT_EQ(StateText(store), "leaving");
+  EXPECT_EQ(toolkit::StateText(store), "leaving");
 }
 
 TEST_F(ClusterHealthTest, ClocksAndReleasesThatDifferAreNoted) {
-  EXPECT_THAT(FindNotes(state_), IsEmpty());
+  EXPECT_THAT(toolkit::FindNotes(state_), IsEmpty());
   state_.stores[0].store.set_git_hash("0.2.0");
   state_.stores[1].store.set_last_heartbeat(1'000'000'000'000);
   state_.stores[1].stats.mutable_interval()->set_end_timestamp(1060);
   state_.stores[2].store.set_last_heartbeat(1'000'000'000'000);
   state_.stores[2].stats.mutable_interval()->set_end_timestamp(998);
   EXPECT_THAT(
-      FindNotes(state_),
+      toolkit::FindNotes(state_),
       ElementsAre(HasSubstr("the clock of store 2 at s2 is 60 s ahead of PD's"),
                   "servers older than 0.2.0: store 2 at s2 (0.1.0), store 3 at s3 (0.1.0); the "
                   "cluster's version stays 0.1.0 until they are upgraded"));
-  EXPECT_THAT(FindProblems(state_), IsEmpty());
+  EXPECT_THAT(toolkit::FindProblems(state_), IsEmpty());
 }
 
 TEST_F(ClusterHealthTest, AnUpgradeEndsWithTheClustersVersion) {
-  for (StoreState& store : state_.stores) store.store.set_git_hash("0.2.1");
-  for (MemberState& member : state_.members) member.release = "0.2.1";
-  EXPECT_THAT(FindNotes(state_), IsEmpty()) << "PD is about to raise it";
+  for (toolkit::StoreState& store : state_.stores) store.store.set_git_hash("0.2.1");
+  for (toolkit::MemberState& member : state_.members) member.release = "0.2.1";
+  EXPECT_THAT(toolkit::FindNotes(state_), IsEmpty()) << "PD is about to raise it";
   state_.members[0].health = absl::UnavailableError("down");
-  EXPECT_THAT(FindNotes(state_), ElementsAre("the cluster's version stays 0.1.0 until PD member "
-                                             "pd-1 runs or is removed"));
+  EXPECT_THAT(toolkit::FindNotes(state_),
+              ElementsAre("the cluster's version stays 0.1.0 until PD member "
+                          "pd-1 runs or is removed"));
   state_.members[0].health = absl::OkStatus();
   state_.is_version_held = true;
-  EXPECT_THAT(FindNotes(state_),
+  EXPECT_THAT(toolkit::FindNotes(state_),
               ElementsAre(HasSubstr("the cluster's version is held at 0.1.0: a downgrade is "
                                     "possible, and what needs the log entries and formats of 0.2.0 "
                                     "is off")));
   state_.members[0].release = "0.1.0";
   EXPECT_THAT(
-      FindNotes(state_),
+      toolkit::FindNotes(state_),
       ElementsAre("servers older than 0.2.1: PD member pd-1 (0.1.0); the cluster's version stays "
                   "0.1.0 until they are upgraded and schedule.raise-cluster-version is "
                   "true"));
   state_.is_version_held = false;
   state_.version = "0.2.0";
   state_.members[0].release = "0.2.0";
-  EXPECT_THAT(FindNotes(state_), ElementsAre("servers older than 0.2.1: PD member pd-1 (0.2.0)"));
+  EXPECT_THAT(toolkit::FindNotes(state_),
+              ElementsAre("servers older than 0.2.1: PD member pd-1 (0.2.0)"));
 }
 
 TEST_F(ClusterHealthTest, Gaps) {
   state_.regions[1].mutable_region()->set_start_key("n");
-  EXPECT_THAT(FindProblems(state_), ElementsAre(HasSubstr("before region 11")));
+  EXPECT_THAT(toolkit::FindProblems(state_), ElementsAre(HasSubstr("before region 11")));
   state_.regions.pop_back();
-  EXPECT_THAT(FindProblems(state_), ElementsAre(HasSubstr("the end of the key space")));
+  EXPECT_THAT(toolkit::FindProblems(state_), ElementsAre(HasSubstr("the end of the key space")));
   state_.regions.clear();
-  EXPECT_THAT(FindProblems(state_), ElementsAre(HasSubstr("not bootstrapped")));
+  EXPECT_THAT(toolkit::FindProblems(state_), ElementsAre(HasSubstr("not bootstrapped")));
 }
 
 TEST_F(ClusterHealthTest, ManyRegionsAreOneSentence) {
@@ -214,7 +219,7 @@ TEST_F(ClusterHealthTest, ManyRegionsAreOneSentence) {
         .clear_leader();
   }
   EXPECT_THAT(
-      FindProblems(state_),
+      toolkit::FindProblems(state_),
       ElementsAre("20 regions: 100, 101, 102, 103, 104 and others without a leader known to PD"));
 }
 

@@ -154,7 +154,7 @@ TEST_F(KvCommandsTest, AScanIsPrintedWhileItIsRead) {
       EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 20'000);
       continue;
     }
-    const auto json = ParseJson(text);
+    const auto json = toolkit::ParseJson(text);
     ASSERT_TRUE(json.ok()) << json.status();
     EXPECT_EQ(json->at("rows").size(), 20'000u);
   }

@@ -7,7 +7,7 @@
 #include <sstream>
 
 #include "tests/client/cli/cli_harness.h"
-#include "tests/client/txn/txn_fixture.h"
+#include "tests/client/sdk/txn/txn_fixture.h"
 
 namespace flotilla::cli {
 namespace {
@@ -55,7 +55,9 @@ class KvTransactionalTest : public client::testing::TxnFixture {
     words.emplace_back("--transactional");
     return Kv(std::move(words), input);
   }
-  static Json JsonOf(const testing::CliResult& result) { return ParseJson(result.out).value(); }
+  static Json JsonOf(const testing::CliResult& result) {
+    return toolkit::ParseJson(result.out).value();
+  }
   static std::string Numbered(int count) {
     std::string lines;
     for (int i = 0; i < count; ++i) lines += fmt::format("k{:04}\tv\n", i);

@@ -219,7 +219,7 @@ TEST_F(LoadDumpTest, ADumpTakesNoRequestAKey) {
 TEST_F(LoadDumpTest, WhateverIsStoredComesBackFromADump) {
   for (const std::string bytes : {"\xef\xbb\xbfkey", " ", "PK\x03\x04", "\"quoted\"", "#",
                                   "{\"a\":\"\\n\"}", "a\rb", "\xff"}) {
-    const std::string hex = ToField(bytes, ByteForm::kHex);
+    const std::string hex = toolkit::ToField(bytes, toolkit::ByteForm::kHex);
     ASSERT_EQ(cli_.Run({"kv", "put", hex, hex, "--hex"}).code, ExitCode::kOk);
   }
   ASSERT_EQ(cli_.Run({"kv", "put", " ", ""}).code, ExitCode::kOk);

@@ -158,7 +158,7 @@ TEST(PdRecoveryTest, TimestampsAreReadInAnyForm) {
   EXPECT_THAT(ParseTimestampFloor("yesterday", kNow).status().ToString(), HasSubstr("yesterday"));
   EXPECT_FALSE(ParseTimestampFloor("2226-05-01T12:00:00Z", kNow).ok());
   EXPECT_FALSE(ParseTimestampFloor("-5", kNow).ok());
-  EXPECT_EQ(UtcText(kNow), "2026-05-01 12:00:00");
+  EXPECT_EQ(toolkit::UtcText(kNow), "2026-05-01 12:00:00");
 }
 
 }  // namespace

@@ -91,7 +91,7 @@ class RangeReaderTest : public ::testing::Test {
                         i + 1 == regions ? "" : fmt::format("{:06}", i * 100 + 100)});
     }
   }
-  static std::map<std::string, std::string> ReadAll(RangeReader& reader, bool in_order) {
+  static std::map<std::string, std::string> ReadAll(toolkit::RangeReader& reader, bool in_order) {
     std::map<std::string, std::string> read;
     while (true) {
       const auto pairs = reader.NextPage();
@@ -112,25 +112,28 @@ class RangeReaderTest : public ::testing::Test {
 TEST_F(RangeReaderTest, PartsAreReadTogetherAndComeInOrder) {
   ScanOnlyClient client(/*together=*/8);
   Fill(client, 20, 10);
-  RangeReader reader(&client, parts_, {.scans = 8});
+  toolkit::RangeReader reader(&client, parts_, {.scans = 8});
   EXPECT_EQ(ReadAll(reader, /*in_order=*/true), client.data);
 }
 
 TEST_F(RangeReaderTest, WhereTheOrderDoesNotMatterAllComesToo) {
   ScanOnlyClient client(/*together=*/4);
   Fill(client, 20, 10);
-  RangeReader reader(&client, parts_, {.order = RangeReader::Order::kAny, .scans = 4});
+  toolkit::RangeReader reader(&client, parts_,
+                              {.order = toolkit::RangeReader::Order::kAny, .scans = 4});
   EXPECT_EQ(ReadAll(reader, /*in_order=*/false), client.data);
 }
 
 TEST_F(RangeReaderTest, WhatWaitsIsBounded) {
   constexpr size_t kBuffer = 4 << 20;
-  for (const RangeReader::Order order : {RangeReader::Order::kByKey, RangeReader::Order::kAny}) {
+  for (const toolkit::RangeReader::Order order :
+       {toolkit::RangeReader::Order::kByKey, toolkit::RangeReader::Order::kAny}) {
     ScanOnlyClient client(/*together=*/1);
     parts_.clear();
     Fill(client, 20, 20'000);  // 40 MB.
-    RangeReader reader(&client, parts_, {.order = order, .scans = 8, .buffer_bytes = kBuffer});
-    EXPECT_EQ(ReadAll(reader, order == RangeReader::Order::kByKey), client.data);
+    toolkit::RangeReader reader(&client, parts_,
+                                {.order = order, .scans = 8, .buffer_bytes = kBuffer});
+    EXPECT_EQ(ReadAll(reader, order == toolkit::RangeReader::Order::kByKey), client.data);
     EXPECT_LE(reader.peak_bytes(), kBuffer);
     EXPECT_GT(reader.peak_bytes(), kBuffer / 4);
   }
@@ -139,7 +142,7 @@ TEST_F(RangeReaderTest, WhatWaitsIsBounded) {
 TEST_F(RangeReaderTest, ATinyBufferIsNoDeadlock) {
   ScanOnlyClient client(/*together=*/1);
   Fill(client, 5, 1000);
-  RangeReader reader(&client, parts_, {.scans = 8, .buffer_bytes = 1});
+  toolkit::RangeReader reader(&client, parts_, {.scans = 8, .buffer_bytes = 1});
   EXPECT_EQ(ReadAll(reader, /*in_order=*/true), client.data);
 }
 
@@ -147,7 +150,7 @@ TEST_F(RangeReaderTest, AnErrorEndsIt) {
   ScanOnlyClient client(/*together=*/1);
   Fill(client, 5, 10);
   client.broken_from = "000200";
-  RangeReader reader(&client, parts_, {});
+  toolkit::RangeReader reader(&client, parts_, {});
   absl::StatusOr<client::TimedPairs> pairs = reader.NextPage();
   while (pairs.ok() && !pairs->empty()) pairs = reader.NextPage();
   EXPECT_TRUE(absl::IsUnavailable(pairs.status())) << pairs.status();
@@ -156,7 +159,7 @@ TEST_F(RangeReaderTest, AnErrorEndsIt) {
 
 TEST_F(RangeReaderTest, NoPartsAreTheEnd) {
   ScanOnlyClient client(/*together=*/1);
-  RangeReader reader(&client, {}, {});
+  toolkit::RangeReader reader(&client, {}, {});
   EXPECT_TRUE(reader.NextPage()->empty());
 }
 

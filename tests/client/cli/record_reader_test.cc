@@ -20,9 +20,9 @@ struct ReadAll {
   absl::Status status;
 };
 
-ReadAll Read(const RecordOptions& options, const std::string& text) {
+ReadAll Read(const toolkit::RecordOptions& options, const std::string& text) {
   std::istringstream in(text);
-  const auto reader = OpenRecords(options, in);
+  const auto reader = toolkit::OpenRecords(options, in);
   ReadAll all;
   while (true) {
     auto next = reader->Next();
@@ -37,27 +37,29 @@ ReadAll Read(const RecordOptions& options, const std::string& text) {
   return all;
 }
 
-ReadAll Read(RecordFormat format, const std::string& text) {
+ReadAll Read(toolkit::RecordFormat format, const std::string& text) {
   return Read({.format = format}, text);
 }
 
 TEST(RecordReaderTest, ReadsTsv) {
-  const ReadAll all = Read(RecordFormat::kTsv, "a\t1\nb\\tc\t2\\n\n\nempty\t\r\nlast\tx\\ty");
+  const ReadAll all =
+      Read(toolkit::RecordFormat::kTsv, "a\t1\nb\\tc\t2\\n\n\nempty\t\r\nlast\tx\\ty");
   ASSERT_TRUE(all.status.ok()) << all.status;
   EXPECT_THAT(all.pairs, ElementsAre(TimedPair{"a", "1"}, TimedPair{"b\tc", "2\n"},
                                      TimedPair{"empty", ""}, TimedPair{"last", "x\ty"}));
 }
 
 TEST(RecordReaderTest, NamesTheWrongLine) {
-  const ReadAll all = Read(RecordFormat::kTsv, "a\t1\nno tab here\n");
+  const ReadAll all = Read(toolkit::RecordFormat::kTsv, "a\t1\nno tab here\n");
   EXPECT_EQ(all.pairs.size(), 1u);
   EXPECT_THAT(all.status.ToString(), HasSubstr("line 2: there is no tab"));
-  EXPECT_THAT(Read(RecordFormat::kJsonl, "{}\n").status.ToString(), HasSubstr("line 1"));
-  EXPECT_THAT(Read(RecordFormat::kJsonl, "[]\n").status.ToString(), HasSubstr("not a JSON object"));
+  EXPECT_THAT(Read(toolkit::RecordFormat::kJsonl, "{}\n").status.ToString(), HasSubstr("line 1"));
+  EXPECT_THAT(Read(toolkit::RecordFormat::kJsonl, "[]\n").status.ToString(),
+              HasSubstr("not a JSON object"));
 }
 
 TEST(RecordReaderTest, ReadsJsonl) {
-  const ReadAll all = Read(RecordFormat::kJsonl,
+  const ReadAll all = Read(toolkit::RecordFormat::kJsonl,
                            "{\"key\":\"k\",\"value\":\"v\\n\",\"other\":1}\n"
                            "{\"value_hex\":\"ff00\",\"key_hex\":\"01\"}\n");
   ASSERT_TRUE(all.status.ok()) << all.status;
@@ -68,19 +70,19 @@ TEST(RecordReaderTest, ReadsStanzas) {
   const std::string text =
       "\nPackage: 0ad\nVersion: 1\nDescription: a game\n of war\n\n\n"
       "Version: 2\nPackage:  bash \nPackage-Type: deb\n";
-  const ReadAll all = Read(RecordFormat::kDeb822, text);
+  const ReadAll all = Read(toolkit::RecordFormat::kDeb822, text);
   ASSERT_TRUE(all.status.ok()) << all.status;
   EXPECT_THAT(
       all.pairs,
       ElementsAre(TimedPair{"0ad", "Package: 0ad\nVersion: 1\nDescription: a game\n of war\n"},
                   TimedPair{"bash", "Version: 2\nPackage:  bash \nPackage-Type: deb\n"}));
-  EXPECT_EQ(Read({RecordFormat::kDeb822, "version"}, text).pairs[1].key, "2");
-  EXPECT_THAT(Read({RecordFormat::kDeb822, "Source"}, text).status.ToString(),
+  EXPECT_EQ(Read({toolkit::RecordFormat::kDeb822, "version"}, text).pairs[1].key, "2");
+  EXPECT_THAT(Read({toolkit::RecordFormat::kDeb822, "Source"}, text).status.ToString(),
               HasSubstr("no field \"Source:\""));
 }
 
 TEST(RecordReaderTest, AValueThatIsNoStringIsStoredAsItIsSpelt) {
-  const ReadAll all = Read(RecordFormat::kJsonl,
+  const ReadAll all = Read(toolkit::RecordFormat::kJsonl,
                            "{\"key\":\"a\",\"value\":1.10}\n"
                            "{\"value\": {\"x\" : [1e3, \"\\n\"]} ,\"key\":\"b\"}\n"
                            "{\"key\":\"c\",\"value\":123456789012345678901234567890}\n"
@@ -95,8 +97,9 @@ TEST(RecordReaderTest, AValueThatIsNoStringIsStoredAsItIsSpelt) {
 }
 
 TEST(RecordReaderTest, ATimeToLiveMayBeWrittenWithAPoint) {
-  EXPECT_EQ(Read(RecordFormat::kJsonl, R"({"key":"k","value":"v","ttl_seconds":60.0})").pairs,
-            (std::vector<TimedPair>{{"k", "v", 60}}));
+  EXPECT_EQ(
+      Read(toolkit::RecordFormat::kJsonl, R"({"key":"k","value":"v","ttl_seconds":60.0})").pairs,
+      (std::vector<TimedPair>{{"k", "v", 60}}));
 }
 
 TEST(RecordReaderTest, MembersOfAnotherTypeAreRefusedByName) {
@@ -115,17 +118,17 @@ TEST(RecordReaderTest, MembersOfAnotherTypeAreRefusedByName) {
            {"[", "a JSON array begins here"},
            {"{\"key\":\"k\",\"value\":\"\xfc\"}", "not UTF-8"},
        }) {
-    EXPECT_THAT(Read(RecordFormat::kJsonl, line).status.ToString(),
+    EXPECT_THAT(Read(toolkit::RecordFormat::kJsonl, line).status.ToString(),
                 AllOf(HasSubstr("line 1: "), HasSubstr(complaint)));
   }
 }
 
 TEST(RecordReaderTest, EveryWayInWhichAFileIsSavedReadsTheSame) {
-  const std::map<RecordFormat, std::string> files = {
-      {RecordFormat::kTsv, "user:1\tAnna\nuser:2\tBert\n"},
-      {RecordFormat::kJsonl,
+  const std::map<toolkit::RecordFormat, std::string> files = {
+      {toolkit::RecordFormat::kTsv, "user:1\tAnna\nuser:2\tBert\n"},
+      {toolkit::RecordFormat::kJsonl,
        "{\"key\":\"user:1\",\"value\":\"Anna\"}\n{\"key\":\"user:2\",\"value\":\"Bert\"}\n"},
-      {RecordFormat::kDeb822, "Package: a\nVersion: 1\n\nPackage: b\nVersion: 2\n"}};
+      {toolkit::RecordFormat::kDeb822, "Package: a\nVersion: 1\n\nPackage: b\nVersion: 2\n"}};
   for (const auto& [format, text] : files) {
     const std::vector<TimedPair> clean = Read(format, text).pairs;
     ASSERT_EQ(clean.size(), 2u);
@@ -148,10 +151,10 @@ TEST(RecordReaderTest, EveryWayInWhichAFileIsSavedReadsTheSame) {
 
 TEST(RecordReaderTest, AnEncodingIsNamedNotGuessed) {
   const std::string text = "a\tx\nb\tM\xfcller\n";
-  EXPECT_THAT(Read(RecordFormat::kTsv, text).status.ToString(),
+  EXPECT_THAT(Read(toolkit::RecordFormat::kTsv, text).status.ToString(),
               AllOf(HasSubstr("line 2"), HasSubstr("--encoding")));
   EXPECT_EQ(Read({.encoding = "windows-1252"}, text).pairs[1].value, "M\xc3\xbcller");
-  EXPECT_EQ(Read({.encoding = kAnyBytes}, text).pairs[1].value, "M\xfcller");
+  EXPECT_EQ(Read({.encoding = toolkit::kAnyBytes}, text).pairs[1].value, "M\xfcller");
 }
 
 TEST(RecordReaderTest, ReadsWhatASpreadsheetSaves) {
@@ -163,13 +166,13 @@ TEST(RecordReaderTest, ReadsWhatASpreadsheetSaves) {
         "a,\"{\"\"name\"\":\"\"Anna\"\"}\"\r\n"
         "b,\"x* y\"\r\n\"c\",\"two\r\nlines\"\r\nd,C:\\new\r\n,\r\n";
     for (char& c : text) c = c == ',' ? separator : c == '*' ? ',' : c;
-    const ReadAll all = Read(RecordFormat::kCsv, text);
+    const ReadAll all = Read(toolkit::RecordFormat::kCsv, text);
     ASSERT_TRUE(all.status.ok()) << all.status;
     EXPECT_EQ(all.pairs, rows) << separator;
   }
-  EXPECT_THAT(Read(RecordFormat::kCsv, "a,1\nb\n").status.ToString(),
+  EXPECT_THAT(Read(toolkit::RecordFormat::kCsv, "a,1\nb\n").status.ToString(),
               HasSubstr("line 2: there are 1"));
-  EXPECT_THAT(Read(RecordFormat::kCsv, "a,\"1\n").status.ToString(),
+  EXPECT_THAT(Read(toolkit::RecordFormat::kCsv, "a,\"1\n").status.ToString(),
               HasSubstr("unterminated quote"));
 }
 
@@ -179,36 +182,41 @@ TEST(RecordReaderTest, AHeaderNamesTheColumns) {
        {"Key,Value\na,1\nb,\"x, y\"\n", "key ,value \na,1\nb,\"x, y\"\n",
         "value,key\n1,a\n\"x, y\",b\n", "key, value\na, 1\nb, \"x, y\"\n",
         "key,value,,\na,1,,\nb,\"x, y\",,\n", "sep=;\nkey;value\na;1\nb;x, y\n"}) {
-    const ReadAll all = Read(RecordFormat::kCsv, text);
+    const ReadAll all = Read(toolkit::RecordFormat::kCsv, text);
     EXPECT_TRUE(all.status.ok()) << all.status << text;
     EXPECT_EQ(all.pairs, rows) << text;
   }
-  EXPECT_THAT(Read(RecordFormat::kCsv, "Report of May,\n,\nkey,value\na,1\n").status.ToString(),
-              HasSubstr("line 3: this line is the header"));
-  EXPECT_EQ(Read(RecordFormat::kCsv, "a,1\nkey,value\n").pairs.back(), (TimedPair{"key", "value"}));
+  EXPECT_THAT(
+      Read(toolkit::RecordFormat::kCsv, "Report of May,\n,\nkey,value\na,1\n").status.ToString(),
+      HasSubstr("line 3: this line is the header"));
+  EXPECT_EQ(Read(toolkit::RecordFormat::kCsv, "a,1\nkey,value\n").pairs.back(),
+            (TimedPair{"key", "value"}));
 }
 
 TEST(RecordReaderTest, QuotesAndSeparatorsOfCsvAreNotMisread) {
-  EXPECT_EQ(Read(RecordFormat::kCsv, "Smith, John;1\nAnn;2\n").pairs,
+  EXPECT_EQ(Read(toolkit::RecordFormat::kCsv, "Smith, John;1\nAnn;2\n").pairs,
             (std::vector<TimedPair>{{"Smith, John", "1"}, {"Ann", "2"}}));
-  EXPECT_EQ(Read(RecordFormat::kCsv, "a;5\" disk\n\"b\" ;\"\"\n").pairs,
+  EXPECT_EQ(Read(toolkit::RecordFormat::kCsv, "a;5\" disk\n\"b\" ;\"\"\n").pairs,
             (std::vector<TimedPair>{{"a", "5\" disk"}, {"b", ""}}));
-  EXPECT_THAT(Read(RecordFormat::kCsv, "a,\"Hi\" he said\n").status.ToString(),
+  EXPECT_THAT(Read(toolkit::RecordFormat::kCsv, "a,\"Hi\" he said\n").status.ToString(),
               HasSubstr("text follows a closing quote"));
-  EXPECT_THAT(Read(RecordFormat::kCsv, "a" + std::string(20'000, ',')).status.ToString(),
+  EXPECT_THAT(Read(toolkit::RecordFormat::kCsv, "a" + std::string(20'000, ',')).status.ToString(),
               HasSubstr("more than 16384 fields"));
 }
 
 TEST(RecordReaderTest, StanzasWithoutAnEmptyLineAreNotMerged) {
-  EXPECT_THAT(Read(RecordFormat::kDeb822, "Package: a\nPackage: b\n").status.ToString(),
+  EXPECT_THAT(Read(toolkit::RecordFormat::kDeb822, "Package: a\nPackage: b\n").status.ToString(),
               HasSubstr("line 2: the stanza has a second field"));
 }
 
 TEST(RecordReaderTest, HexadecimalDigitsAreSoInEveryFormat) {
-  EXPECT_EQ(Read({.format = RecordFormat::kCsv, .form = ByteForm::kHex}, "6b,00ff\n").pairs,
-            (std::vector<TimedPair>{{"k", "\0\xff"s}}));
+  EXPECT_EQ(
+      Read({.format = toolkit::RecordFormat::kCsv, .form = toolkit::ByteForm::kHex}, "6b,00ff\n")
+          .pairs,
+      (std::vector<TimedPair>{{"k", "\0\xff"s}}));
   EXPECT_THAT(
-      Read({.format = RecordFormat::kCsv, .form = ByteForm::kHex}, "6b,1\n").status.ToString(),
+      Read({.format = toolkit::RecordFormat::kCsv, .form = toolkit::ByteForm::kHex}, "6b,1\n")
+          .status.ToString(),
       HasSubstr("line 1: hex text"));
 }
 
@@ -216,22 +224,22 @@ TEST(RecordReaderTest, FilesThatWerePutTogetherKeepNoMarks) {
   const std::string text =
       "\xef\xbb\xbf"
       "a\t1\n";
-  EXPECT_EQ(Read(RecordFormat::kTsv, text + text).pairs,
+  EXPECT_EQ(Read(toolkit::RecordFormat::kTsv, text + text).pairs,
             (std::vector<TimedPair>{{"a", "1"}, {"a", "1"}}));
 }
 
 TEST(RecordReaderTest, ANulIsStoredOnlyOnDemand) {
   // Russian in UTF-16, without a mark: only the tab and the line's end have a NUL.
   const std::string wide = "\x3a\x04\x3b\x04\t\0\x3a\x04\n\0"s;
-  EXPECT_THAT(Read(RecordFormat::kTsv, wide).status.ToString(),
+  EXPECT_THAT(Read(toolkit::RecordFormat::kTsv, wide).status.ToString(),
               AllOf(HasSubstr("line 1: it has a NUL"), HasSubstr("--encoding")));
   EXPECT_EQ(Read({.encoding = "UTF-16LE"}, wide).pairs,
             (std::vector<TimedPair>{{"\xd0\xba\xd0\xbb", "\xd0\xba"}}));
   // Numbers as keys.
   const std::string binary = "\0\1ab\t1\n\0\2ab\t2\n"s;
   const std::vector<TimedPair> rows = {{"\0\1ab"s, "1"}, {"\0\2ab"s, "2"}};
-  EXPECT_EQ(Read({.form = ByteForm::kLiteral}, binary).pairs, rows);
-  EXPECT_EQ(Read({.encoding = kAnyBytes}, binary).pairs, rows);
+  EXPECT_EQ(Read({.form = toolkit::ByteForm::kLiteral}, binary).pairs, rows);
+  EXPECT_EQ(Read({.encoding = toolkit::kAnyBytes}, binary).pairs, rows);
 }
 
 TEST(RecordReaderTest, ASpreadsheetsQuotesAreNotTakenForAPartOfTheValue) {
@@ -241,16 +249,17 @@ TEST(RecordReaderTest, ASpreadsheetsQuotesAreNotTakenForAPartOfTheValue) {
   for (const char* quoted : {"\"a\"\t\"b\"\n", "a\t\"b\tc\"\n"}) {
     EXPECT_FALSE(Read({.refuses_quotes = true}, quoted).status.ok()) << quoted;
   }
-  EXPECT_EQ(Read(RecordFormat::kTsv, text).pairs[1].value, "\"{\"\"c\"\":1}\"");
+  EXPECT_EQ(Read(toolkit::RecordFormat::kTsv, text).pairs[1].value, "\"{\"\"c\"\":1}\"");
 }
 
 TEST(RecordReaderTest, WritesWhatItReads) {
   const std::vector<TimedPair> pairs = {
       {"a\tb", "\n\\"}, {"\xff", std::string(3, '\0')}, {"k", ""}, {"json", "{\"a\":\"\\n\"}"}};
-  for (const RecordFormat format : {RecordFormat::kTsv, RecordFormat::kJsonl}) {
-    for (const ByteForm form : {ByteForm::kEscaped, ByteForm::kHex}) {
+  for (const toolkit::RecordFormat format :
+       {toolkit::RecordFormat::kTsv, toolkit::RecordFormat::kJsonl}) {
+    for (const toolkit::ByteForm form : {toolkit::ByteForm::kEscaped, toolkit::ByteForm::kHex}) {
       std::string text;
-      for (const TimedPair& pair : pairs) text += FormatRecord(format, pair, form);
+      for (const TimedPair& pair : pairs) text += toolkit::FormatRecord(format, pair, form);
       EXPECT_EQ(Read({.format = format, .form = form}, text).pairs, pairs);
     }
   }

@@ -110,7 +110,7 @@ TEST(StatusCommandTest, WatchedThroughAPipeItIsOneBlockAfterTheOther) {
   std::istringstream lines(cli.Run({"status", "--watch", "--json"}).out);
   int objects = 0;
   for (std::string line; std::getline(lines, line); ++objects) {
-    const auto json = ParseJson(line);
+    const auto json = toolkit::ParseJson(line);
     ASSERT_TRUE(json.ok()) << line;
     EXPECT_TRUE(json->at("healthy").get<bool>());
   }

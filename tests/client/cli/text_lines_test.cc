@@ -14,7 +14,7 @@ using ::testing::HasSubstr;
 
 std::vector<std::string> LinesOf(const std::string& text, size_t chunk_bytes) {
   std::istringstream in(text);
-  TextLines lines(&in, {.chunk_bytes = chunk_bytes});
+  toolkit::TextLines lines(&in, {.chunk_bytes = chunk_bytes});
   std::vector<std::string> all;
   for (std::string line; lines.Next(line);) all.push_back(line);
   EXPECT_TRUE(lines.status().ok()) << lines.status();
@@ -39,7 +39,7 @@ TEST(TextLinesTest, NamesTheLineWhereTheInputBreaks) {
       std::string("\xff\xfe"
                   "a\0\n\0b",
                   7));
-  TextLines lines(&in, {});
+  toolkit::TextLines lines(&in, {});
   std::string line;
   EXPECT_TRUE(lines.Next(line));
   EXPECT_EQ(line, "a");

@@ -9,7 +9,7 @@
 #include <sstream>
 
 #include "tests/client/cli/cli_harness.h"
-#include "tests/client/txn/txn_fixture.h"
+#include "tests/client/sdk/txn/txn_fixture.h"
 
 namespace flotilla::cli {
 namespace {
@@ -43,7 +43,7 @@ class TxnCliTest : public client::testing::TxnFixture {
     words.emplace_back("--json");
     const testing::CliResult result = Run(words, input);
     EXPECT_EQ(result.code, expected) << result.out << result.err;
-    return ParseJson(result.out).value();
+    return toolkit::ParseJson(result.out).value();
   }
 
   // Readline reads the process's own standard input, and keeps its history in $HOME.

@@ -14,10 +14,10 @@ using ::testing::HasSubstr;
 
 absl::StatusOr<std::vector<Statement>> ScriptOf(const std::string& text) {
   std::istringstream source(text);
-  return ParseTxnScript(&source, ByteForm::kEscaped);
+  return ParseTxnScript(&source, toolkit::ByteForm::kEscaped);
 }
 
-Statement StatementOf(std::string_view line, ByteForm form = ByteForm::kEscaped) {
+Statement StatementOf(std::string_view line, toolkit::ByteForm form = toolkit::ByteForm::kEscaped) {
   return ParseStatement(line, form).value().value();
 }
 
@@ -30,7 +30,7 @@ TEST(TxnScriptTest, QuotesEscapesAndComments) {
   EXPECT_THAT(StatementOf("delete a '#b' #c").arguments, ElementsAre("a", "#b"));
   EXPECT_THAT(StatementOf("get -- --at for update").arguments,
               ElementsAre("--at", "for", "update"));
-  EXPECT_THAT(StatementOf("put 6b 00ff", ByteForm::kHex).arguments,
+  EXPECT_THAT(StatementOf("put 6b 00ff", toolkit::ByteForm::kHex).arguments,
               ElementsAre("k", std::string("\0\xff", 2)));
 }
 

@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "client/key_codec.h"
-#include "client/store_rpc.h"
+#include "client/sdk/key_codec.h"
+#include "client/sdk/store_rpc.h"
 #include "common/base/mutex.h"
 #include "flotilla/repair.pb.h"
 #include "tikv/errorpb.pb.h"

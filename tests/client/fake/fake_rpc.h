@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/store_rpc.h"
+#include "client/sdk/store_rpc.h"
 #include "common/pdclient/pd_client.h"
 #include "tests/client/fake/fake_cluster.h"
 

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "client/cluster_connection.h"
+#include "client/sdk/cluster_connection.h"
 #include "tests/cluster/chaos/chaos_cluster.h"
 #include "tests/cluster/chaos/client_loop.h"
 #include "tests/support/violations.h"

@@ -76,7 +76,7 @@ absl::StatusOr<Schedule> MakeSchedule(const Arguments& arguments, const Targets&
   }
   std::ifstream file(arguments.schedule_file);
   const std::string text(std::istreambuf_iterator<char>(file), {});
-  const auto json = cli::ParseJson(text);
+  const auto json = toolkit::ParseJson(text);
   if (!json.ok()) {
     return absl::InvalidArgumentError(arguments.schedule_file + ": " + json.status().ToString());
   }

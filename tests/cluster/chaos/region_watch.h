@@ -9,7 +9,7 @@
 #include <thread>
 #include <vector>
 
-#include "client/admin.h"
+#include "client/sdk/admin.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "tests/support/violations.h"

@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "client/grpc_store_rpc.h"
-#include "client/key_codec.h"
+#include "client/sdk/grpc_store_rpc.h"
+#include "client/sdk/key_codec.h"
 #include "common/base/status_macros.h"
 #include "tests/support/await.h"
 

@@ -6,7 +6,7 @@
 
 #include <cstdint>
 
-#include "client/cluster_connection.h"
+#include "client/sdk/cluster_connection.h"
 #include "tests/support/violations.h"
 
 namespace flotilla::chaos {

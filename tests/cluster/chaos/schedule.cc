@@ -30,8 +30,8 @@ Schedule DrawSchedule(const std::vector<Fault>& faults, const Targets& targets,
   return schedule;
 }
 
-cli::Json ToJson(const Schedule& schedule) {
-  cli::Json list = cli::Json::array();
+toolkit::Json ToJson(const Schedule& schedule) {
+  toolkit::Json list = toolkit::Json::array();
   for (const Strike& strike : schedule) {
     list.push_back({{"at_ms", strike.at_ms},
                     {"for_ms", strike.for_ms},
@@ -42,11 +42,11 @@ cli::Json ToJson(const Schedule& schedule) {
   return list;
 }
 
-absl::StatusOr<Schedule> ScheduleFrom(const cli::Json& json, const std::vector<Fault>& faults,
+absl::StatusOr<Schedule> ScheduleFrom(const toolkit::Json& json, const std::vector<Fault>& faults,
                                       const Targets& targets) {
   const Names all = targets.all();
   Schedule schedule;
-  for (const cli::Json& one : json) {
+  for (const toolkit::Json& one : json) {
     Strike strike;
     for (const char* name : {"at_ms", "for_ms", "fault", "nodes", "value"}) {
       if (!one.contains(name)) {
@@ -57,7 +57,7 @@ absl::StatusOr<Schedule> ScheduleFrom(const cli::Json& json, const std::vector<F
     strike.for_ms = one.at("for_ms").get<int64_t>();
     strike.fault = one.at("fault").get<std::string>();
     strike.value = one.at("value").get<int64_t>();
-    for (const cli::Json& node : one.at("nodes")) strike.nodes.push_back(node);
+    for (const toolkit::Json& node : one.at("nodes")) strike.nodes.push_back(node);
     const bool known = std::any_of(faults.begin(), faults.end(),
                                    [&](const Fault& fault) { return fault.name == strike.fault; });
     if (!known) return absl::InvalidArgumentError("there is no fault " + strike.fault);

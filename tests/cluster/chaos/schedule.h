@@ -22,9 +22,9 @@ Schedule DrawSchedule(const std::vector<Fault>& faults, const Targets& targets,
                       std::chrono::milliseconds length, std::chrono::milliseconds every,
                       env::Random random);
 
-cli::Json ToJson(const Schedule& schedule);
+toolkit::Json ToJson(const Schedule& schedule);
 // InvalidArgument, naming the strike, when one is of a fault or a node that there is not.
-absl::StatusOr<Schedule> ScheduleFrom(const cli::Json& json, const std::vector<Fault>& faults,
+absl::StatusOr<Schedule> ScheduleFrom(const toolkit::Json& json, const std::vector<Fault>& faults,
                                       const Targets& targets);
 
 }  // namespace flotilla::chaos

@@ -67,7 +67,7 @@ TEST(ScheduleTest, SlowNodesGetALittle) {
 
 TEST(ScheduleTest, WhatWasWrittenIsReadAgain) {
   const Schedule schedule = Draw(4);
-  const auto json = cli::ParseJson(ToJson(schedule).dump(2));
+  const auto json = toolkit::ParseJson(ToJson(schedule).dump(2));
   ASSERT_TRUE(json.ok());
   const auto read = ScheduleFrom(*json, AllFaults(), SomeTargets());
   ASSERT_TRUE(read.ok()) << read.status();

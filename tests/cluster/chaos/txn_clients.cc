@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "client/txn/engine.h"
+#include "client/sdk/txn/engine.h"
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "tests/support/await.h"

@@ -13,7 +13,7 @@
 #include <thread>
 #include <vector>
 
-#include "client/cluster_connection.h"
+#include "client/sdk/cluster_connection.h"
 #include "tests/cluster/chaos/txn_workloads.h"
 
 namespace flotilla::chaos {

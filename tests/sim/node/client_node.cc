@@ -3,13 +3,13 @@
 #include <optional>
 #include <utility>
 
-#include "client/backoff.h"
-#include "client/client_metrics.h"
-#include "client/core.h"
-#include "client/executor.h"
-#include "client/grpc_store_rpc.h"
-#include "client/locator.h"
-#include "client/region_cache.h"
+#include "client/sdk/backoff.h"
+#include "client/sdk/client_metrics.h"
+#include "client/sdk/core.h"
+#include "client/sdk/executor.h"
+#include "client/sdk/grpc_store_rpc.h"
+#include "client/sdk/locator.h"
+#include "client/sdk/region_cache.h"
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/grpc_pd_client.h"
@@ -45,7 +45,7 @@ struct ClientNode::Library {
   std::unique_ptr<pdclient::GrpcPdClient> pd;
 };
 
-// As client/cluster_connection.cc puts it together.
+// As client/sdk/cluster_connection.cc puts it together.
 struct ClientNode::DataPath {
   DataPath(Process* process, Library* library, client::KeyCodec codec, double replica_reads)
       : metrics(&process->metrics),

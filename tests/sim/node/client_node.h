@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "client/raw_client_impl.h"
+#include "client/sdk/raw_client_impl.h"
 #include "common/env/random.h"
 #include "tests/sim/node/process.h"
 

@@ -8,8 +8,8 @@
 #include <memory>
 #include <string>
 
-#include "client/locator.h"
-#include "client/store_rpc.h"
+#include "client/sdk/locator.h"
+#include "client/sdk/store_rpc.h"
 #include "common/env/clock.h"
 #include "common/env/random.h"
 

@@ -2,10 +2,10 @@
 
 #include <optional>
 
-#include "client/client_metrics.h"
-#include "client/executor.h"
-#include "client/grpc_store_rpc.h"
-#include "client/txn/engine.h"
+#include "client/sdk/client_metrics.h"
+#include "client/sdk/executor.h"
+#include "client/sdk/grpc_store_rpc.h"
+#include "client/sdk/txn/engine.h"
 #include "common/base/check.h"
 #include "common/pdclient/grpc_pd_client.h"
 

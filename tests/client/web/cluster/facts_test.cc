@@ -109,7 +109,7 @@ TEST(LoadMeterTest, AMissedReportLeavesTheLoadUnknownUntilTheNextOne) {
 
 TEST(LoadMeterTest, AnOldStoreIsMeasuredByItsHeartbeats) {
   PdReport report = ReportOfStores(3);
-  cli::StoreState& store = report.state.stores[0];
+  toolkit::StoreState& store = report.state.stores[0];
   store.stats.set_keys_read(500);
   store.stats.mutable_interval()->set_end_timestamp(10);
   report.state.figures[7].set_read_keys_per_second(50);
@@ -121,7 +121,7 @@ TEST(LoadMeterTest, AnOldStoreIsMeasuredByItsHeartbeats) {
 }
 
 TEST(LoadMeterTest, ARegionIsHotIfItStandsOut) {
-  cli::ClusterState state;
+  toolkit::ClusterState state;
   for (uint64_t id = 1; id <= 4; ++id) state.regions.push_back(RegionOn(id, {1}));
   const auto is_hot = [&](const std::vector<double>& rates) {
     inspection::v1::GetLoadResponse load;
@@ -154,7 +154,7 @@ TEST(LoadMeterTest, TheOnlyRegionOfASpaceIsNotHot) {
   load.add_regions()->set_region_id(8);
   load.mutable_regions(1)->set_read_keys_per_second(1);
   meters[1].OnReport(load);
-  cli::ClusterState state;
+  toolkit::ClusterState state;
   state.regions = {RegionOn(7, {1}), RegionOn(8, {1})};
   for (const KeyCodec& next : {KeyCodec::TxnV2(KeyspaceId(0)), KeyCodec::V2(KeyspaceId(0))}) {
     const std::string border = next.ToRegionKey(next.ToRequestKey("m"));
@@ -176,7 +176,8 @@ TEST(LoadMeterTest, ErrorsFollowTheReleasedColumnsOfASample) {
   (*load.mutable_errors()->mutable_kinds())["not_leader"] = 400;
   meter.OnReport(load);
   EXPECT_FALSE(meter.hides_errors());
-  EXPECT_EQ(cli::DumpJson(SampleToJson(5, meter.LoadOf({}))), "[5,0,0,null,null,null,null,0,200]");
+  EXPECT_EQ(toolkit::DumpJson(SampleToJson(5, meter.LoadOf({}))),
+            "[5,0,0,null,null,null,null,0,200]");
   EXPECT_EQ(meter.errors().at("not_leader"), 200);
 }
 
@@ -188,7 +189,7 @@ TEST(OverviewTest, AStoreIsKnownBeforeItsFirstSample) {
 
 TEST(OverviewTest, AnOutageIsSeenSoonIfPdLosesItsMajorityTogetherWithTheStores) {
   PdReport report = ReportOfStores(3);
-  for (cli::StoreState& store : report.state.stores) {
+  for (toolkit::StoreState& store : report.state.stores) {
     store.store.set_address(fmt::format("store:{}", store.store.id()));
     store.detail.set_ping_age_ms(100);
     report.state.members.emplace_back().address = fmt::format("pd:{}", store.store.id());
@@ -207,8 +208,9 @@ TEST(OverviewTest, AnOutageIsSeenSoonIfPdLosesItsMajorityTogetherWithTheStores) 
 }
 
 TEST(AdviceTest, EveryProblemHasACauseAndARemedy) {
-  for (int kind = 0; kind <= static_cast<int>(cli::Problem::Kind::kGap); ++kind) {
-    cli::Json advice = ProblemToJson({static_cast<cli::Problem::Kind>(kind), "x", 4, {9}}, {}, {});
+  for (int kind = 0; kind <= static_cast<int>(toolkit::Problem::Kind::kGap); ++kind) {
+    toolkit::Json advice =
+        ProblemToJson({static_cast<toolkit::Problem::Kind>(kind), "x", 4, {9}}, {}, {});
     EXPECT_NE(advice["cause"], "");
     EXPECT_NE(advice["remedy"], "");
     EXPECT_THAT(advice["command"].get<std::string>(), ::testing::MatchesRegex("[-a-z0-9. ]+"));
@@ -222,9 +224,10 @@ TEST(AdviceTest, TheCliAcceptsEverySuggestedCommand) {
   cli::testing::CliHarness harness;
   harness.probe().down_pds.insert("pd:1");
   harness.SitAtTerminal();
-  for (int kind = 0; kind <= static_cast<int>(cli::Problem::Kind::kGap); ++kind) {
-    const std::string command = ProblemToJson({static_cast<cli::Problem::Kind>(kind), "x", 4, {9}},
-                                              {}, {ProgramFor({"pd:1"}), directory})["command"];
+  for (int kind = 0; kind <= static_cast<int>(toolkit::Problem::Kind::kGap); ++kind) {
+    const std::string command =
+        ProblemToJson({static_cast<toolkit::Problem::Kind>(kind), "x", 4, {9}}, {},
+                      {ProgramFor({"pd:1"}), directory})["command"];
     const std::vector<std::string> words = absl::StrSplit(command, ' ');
     ASSERT_EQ(words.front(), "flotilla");
     const cli::testing::CliResult result = harness.Run({words.begin() + 1, words.end()});
@@ -234,7 +237,7 @@ TEST(AdviceTest, TheCliAcceptsEverySuggestedCommand) {
 }
 
 TEST(AdviceTest, TheCommandForADeadServerRestartsIt) {
-  cli::ClusterState state = ReportOfStores(2).state;
+  toolkit::ClusterState state = ReportOfStores(2).state;
   state.members.resize(2);
   for (size_t i = 0; i < 2; ++i) {
     state.members[i].address = fmt::format("pd{}:2379", i);
@@ -242,8 +245,8 @@ TEST(AdviceTest, TheCommandForADeadServerRestartsIt) {
     state.members[i].health = state.stores[i].health = absl::UnavailableError("");
   }
   std::vector<std::string> restarts;
-  for (const cli::Problem& problem : cli::Diagnose(state)) {
-    const cli::Json packaged = ProblemToJson(problem, state, {});
+  for (const toolkit::Problem& problem : toolkit::Diagnose(state)) {
+    const toolkit::Json packaged = ProblemToJson(problem, state, {});
     const std::string remedy = packaged["remedy"];
     if (!remedy.starts_with("Restart")) continue;
     restarts.push_back(remedy.substr(remedy.rfind(" on ") + 4) + " " +
@@ -296,7 +299,7 @@ TEST(AdviceTest, ThePlanOfPdFollowsTheRepairsWithoutRepeatingThem) {
   plan("replica-checker", "make-up-replica", 7);
   plan("replica-checker", "spread-replicas", 8)->set_blocker("paused");
   plan("balance-leader", "balance-leader", 7)->set_is_partial(true);
-  const cli::Json list = PlannedWorkToJson(report);
+  const toolkit::Json list = PlannedWorkToJson(report);
   ASSERT_EQ(list.size(), 3u);
   EXPECT_EQ(list[0]["what"], "Add a replica");
   EXPECT_EQ(list[1]["what"], "spread-replicas");

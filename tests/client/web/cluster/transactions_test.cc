@@ -20,7 +20,7 @@ class LockSurveyTest : public ::testing::Test {
     locks_.push_back(
         {.key = key, .primary = primary, .start_ts = start_ts, .ttl = std::chrono::seconds(3)});
   }
-  cli::Json Survey(const std::vector<std::string>& borders) {
+  toolkit::Json Survey(const std::vector<std::string>& borders) {
     const auto scan = [this](const KeyRange& keys, size_t limit, auto done) {
       ++scans_;
       clock_.Advance(scan_time_);
@@ -47,7 +47,7 @@ TEST_F(LockSurveyTest, ARegionThatDoesNotAnswerIsNamedAndHidesNoOther) {
   Lock("q\xff", "r", kStart);
   Lock("r", "r", kStart);
   silent_ = {"g"};
-  cli::Json json = Survey({"g", "p"});
+  toolkit::Json json = Survey({"g", "p"});
   EXPECT_EQ(json["failures"].dump(), R"([{"from":"g","to":"p","error":"no leader"}])");
   EXPECT_FALSE(json.contains("cut_at"));
   EXPECT_EQ(json["locks"][1]["key"], "q\\xff");
@@ -61,7 +61,7 @@ TEST_F(LockSurveyTest, SaysWhereItStopsAfterTooManyLocks) {
   for (int i = 1000; i < 2000; ++i) Lock(std::to_string(i), "1000", kStart);
   EXPECT_FALSE(Survey({"15"}).contains("cut_at"));
   Lock("2000", "1000", kStart);
-  cli::Json json = Survey({"15"});
+  toolkit::Json json = Survey({"15"});
   EXPECT_EQ(json["locks"].size(), LockSurvey::kMostLocks);
   EXPECT_EQ(json["cut_at"], "2000");
 }
@@ -79,7 +79,7 @@ TEST(GcToJsonTest, TimestampsAreStrings) {
   status.set_now(kStart + kSecond);
   status.set_txn_safe_point(kStart);
   status.add_barriers()->set_barrier_ts(kStart);
-  cli::Json json = GcToJson(status, {});
+  toolkit::Json json = GcToJson(status, {});
   EXPECT_EQ(json["txn_safe_point"].dump(), R"({"ts":"471859200000000001","age_ms":1000})");
   EXPECT_EQ(json["gc_safe_point"], nullptr);
   EXPECT_EQ(json["barriers"][0]["ts"], "471859200000000001");
@@ -90,7 +90,7 @@ TEST(GcToJsonTest, NamesTheReaderThatHoldsGcBack) {
   status.set_now(kStart + 3600 * kSecond);
   status.mutable_reader()->set_timestamp(kStart);
   status.mutable_reader()->set_caller("10.0.0.7:4711");
-  cli::Json note = GcToJson(status, {})["notes"][0];
+  toolkit::Json note = GcToJson(status, {})["notes"][0];
   EXPECT_NE(note["text"].get<std::string>().find("10.0.0.7:4711"), std::string::npos);
   EXPECT_EQ(note["needs_attention"], true);
 }

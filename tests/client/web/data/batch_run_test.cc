@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "flotilla/client/txn_client.h"
-#include "tests/client/txn/txn_world.h"
+#include "tests/client/sdk/txn/txn_world.h"
 
 namespace flotilla::web::data {
 namespace {

@@ -236,7 +236,7 @@ TEST_F(DataRoutesTest, PagesOfAnExportAreLimitedByBytes) {
   ASSERT_EQ(server_.Send("POST", "/import/raw", LargeLines(30)).status, 200);
   for (int i = 0; i < 20; ++i) Put("a" + std::to_string(i), "small");
   const auto keyspace = server_.web().services().backend->OpenAndWait("DEFAULT").value();
-  cli::RangeReader reader(keyspace->data_sets, {client::Range()}, {});
+  toolkit::RangeReader reader(keyspace->data_sets, {client::Range()}, {});
   std::vector<size_t> sizes;
   while (const size_t size = reader.NextPage().value().size()) sizes.push_back(size);
   EXPECT_THAT(sizes, ElementsAre(16, 15, 11, 8));
@@ -275,7 +275,7 @@ TEST(JsonThreadTest, RefusesLargeTasksWhileTooManyBytesWait) {
 
 TEST(RecordJsonTest, OnlyTheMembersOfARecordAreKept) {
   const auto parse = [](std::string_view text) {
-    return cli::ParseJson(text, cli::JsonDetail::kMembers);
+    return toolkit::ParseJson(text, toolkit::JsonDetail::kMembers);
   };
   EXPECT_EQ(parse(R"({"a":[[],1],"b":{"c":2},"d":"e"})").value().dump(),
             R"({"a":[],"b":{},"d":"e"})");

@@ -1,0 +1,274 @@
+#include "client/sdk/cluster_connection.h"
+
+#include <spdlog/fmt/fmt.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <climits>
+#include <string>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "client/sdk/grpc_store_rpc.h"
+#include "client/sdk/partitioning.h"
+#include "client/sdk/txn/engine.h"
+#include "common/base/bytes.h"
+#include "common/base/check.h"
+#include "common/base/status_macros.h"
+#include "common/config/address.h"
+#include "common/rpc/protocol_probe.h"
+
+namespace flotilla::client {
+namespace {
+
+// A server that refuses does so at once. Well below a second: the first question ends after 3 s,
+// and the attempt to connect, which the second one waits for, 1 s later.
+constexpr env::Duration kSlowFailure = std::chrono::milliseconds(500);
+constexpr env::Duration kProbeTimeout = std::chrono::milliseconds(500);
+// Where thousands of clients connect at once, an attempt takes seconds, and one that is given up
+// and starts over keeps the others waiting. Less than a request's time
+// (ClientOptions::request_timeout), so that a write which found no connection is known not to be
+// executed.
+constexpr env::Duration kConnectAttempt = std::chrono::seconds(4);
+// Of gRPC by itself, to servers that no call needs meanwhile; a call tries again after a second.
+// After the failure of a store, the attempts of thousands of clients would take whole cores.
+constexpr env::Duration kReconnectFirst = std::chrono::seconds(1);
+constexpr env::Duration kReconnectMax = std::chrono::seconds(30);
+constexpr char kHowToGiveTls[] =
+    "configure one with --tls-ca, --tls-cert and --tls-key, or with ClientOptions::tls in an "
+    "application";
+
+// "myapp-pid4711@host", as one word that needs no quoting in a shell.
+std::string ProcessLabel() {
+  char host[HOST_NAME_MAX + 1] = {};
+  const bool has_host = gethostname(host, HOST_NAME_MAX) == 0;
+  std::string label = fmt::format("{:.64}-pid{}@{}", program_invocation_short_name, getpid(),
+                                  has_host ? host : "unknown");
+  const auto is_special = [](char c) {
+    return !absl::ascii_isalnum(static_cast<unsigned char>(c)) && c != '.' && c != '-' && c != '@';
+  };
+  std::replace_if(label.begin(), label.end(), is_special, '_');
+  return label;
+}
+
+pdclient::GrpcPdClientOptions PdOptions(const ClientOptions& options, metrics::Registry* metrics) {
+  pdclient::GrpcPdClientOptions pd;
+  pd.endpoints = options.pd_addresses;
+  pd.call_timeout = options.connect_timeout;
+  // There may be thousands of clients.
+  pd.member_refresh = std::chrono::seconds(30);
+  pd.metrics = metrics;
+  return pd;
+}
+
+bool HasTls(const TlsFiles& files) {
+  return !files.ca.empty() || !files.cert.empty() || !files.key.empty();
+}
+
+// With host:port for what the application wrote. The PD client takes at least one address; when
+// there is none it is never asked.
+ClientOptions WithParsedAddresses(ClientOptions options, absl::Status* status) {
+  std::string all;
+  for (const std::string& text : options.pd_addresses) all += text + ",";
+  const absl::StatusOr<std::vector<config::Address>> addresses =
+      config::ParseAddresses(all, {config::AddressUse::kConnect, config::kPdPort});
+  options.pd_addresses.clear();
+  if (!addresses.ok()) {
+    *status = absl::InvalidArgumentError(
+        fmt::format("PD address {}", FromAbsl(addresses.status().message())));
+  } else if (addresses->empty()) {
+    *status = absl::InvalidArgumentError("no PD address is given");
+  } else {
+    for (const config::Address& address : *addresses) {
+      options.pd_addresses.push_back(address.ToString());
+      if (!address.wants_tls || HasTls(options.tls)) continue;
+      *status = absl::InvalidArgumentError(
+          fmt::format("PD address https://{} requires TLS, but this client has no certificate: {}",
+                      address.ToString(), kHowToGiveTls));
+    }
+  }
+  if (options.pd_addresses.empty()) options.pd_addresses.emplace_back();
+  return options;
+}
+
+std::shared_ptr<const tls::Identity> IdentityOf(const ClientOptions& options,
+                                                metrics::Registry* metrics) {
+  const TlsFiles& files = options.tls;
+  if (!HasTls(files)) return nullptr;
+  return std::make_shared<const tls::Identity>(tls::Files{files.ca, files.cert, files.key},
+                                               metrics);
+}
+
+rpc::ChannelOptions ChannelsWith(std::shared_ptr<const tls::Identity> identity,
+                                 bool probes_bandwidth) {
+  return {.reconnect_first = kReconnectFirst,
+          .reconnect_max = kReconnectMax,
+          .quick_attempt = kConnectAttempt,
+          .identity = std::move(identity),
+          .probes_bandwidth = probes_bandwidth};
+}
+
+}  // namespace
+
+// What serves keys of one keyspace.
+struct ClusterConnection::DataPath {
+  DataPath(ClusterConnection* owner, KeyCodec codec)
+      : metrics(&owner->registry_),
+        executor(&owner->clock_),
+        driver(&executor, &owner->loop_),
+        cache(&owner->clock_, owner->random_.Fork("region cache"), RegionCache::Options()),
+        jitter(owner->random_.Fork("backoff")),
+        connector(&owner->loop_, &owner->pool_, owner->options_.transport,
+                  owner->random_.Fork("stores"), owner->gates_),
+        locator(std::move(codec), &cache, &owner->pd_, &connector, &metrics),
+        core({&owner->clock_, &executor, &locator, &jitter, &metrics,
+              owner->pd_.cluster_id().value()},
+             owner->options_),
+        client(&core, &connector, &owner->registry_),
+        regions(&core, &owner->pd_) {}
+
+  ClientMetrics metrics;
+  Executor executor;
+  ExecutorDriver driver;
+  RegionCache cache;
+  BackoffJitter jitter;
+  GrpcStoreConnector connector;
+  Locator locator;
+  Core core;
+  RawClientImpl client;
+  RegionAdmin regions;
+  std::unique_ptr<txn::Engine> transactions;  // Null until it is needed.
+  std::unique_ptr<RegionAdmin> txn_regions;   // Null until it is needed.
+};
+
+ClusterConnection::ClusterConnection(const ClientOptions& options, rpc::RelayGates* gates)
+    : options_(WithParsedAddresses(options, &address_status_)),
+      gates_(gates),
+      random_(env::Random::SystemSeed()),
+      loop_("client-rpc", &clock_),
+      identity_(IdentityOf(options, &registry_)),
+      pool_(ChannelsWith(identity_, /*probes_bandwidth=*/true)),
+      pd_pool_(ChannelsWith(identity_, /*probes_bandwidth=*/false)),
+      pd_(PdOptions(options_, &registry_), &loop_, &pd_pool_, random_.Fork("pd")),
+      admin_(&pd_),
+      probe_(MakeGrpcServerProbe(&loop_, &pool_)) {
+  loop_.Start();
+}
+
+ClusterConnection::~ClusterConnection() {
+  if (data_path_ != nullptr) {
+    if (data_path_->transactions != nullptr) {
+      data_path_->transactions->Drain(options_.request_timeout);
+      data_path_->transactions->core().StartClosing();
+    }
+    // In this order: nothing new begins; what waits for a store ends; what waits for PD or for
+    // a retry ends with the loop; then the client's destructor finds nothing under way.
+    data_path_->core.StartClosing();
+    data_path_->connector.Shutdown();
+  }
+  loop_.Stop();
+  data_path_.reset();
+}
+
+absl::Status ClusterConnection::ReachPd() {
+  RETURN_IF_ERROR(address_status_);
+  if (identity_ != nullptr) RETURN_IF_ERROR(identity_->status());
+  const absl::Status asked = AskPd();
+  if (asked.ok()) return asked;
+  return absl::UnavailableError(fmt::format("cannot reach PD at {}: {}",
+                                            fmt::join(options_.pd_addresses, ", "),
+                                            FromAbsl(Explain(asked).message())));
+}
+
+absl::Status ClusterConnection::AskPd() {
+  const env::Instant deadline = clock_.Now() + options_.connect_timeout;
+  while (true) {
+    const env::Instant begin = clock_.Now();
+    const absl::Status status = admin_.Members().status();
+    const env::Instant end = clock_.Now();
+    if (status.ok() || end - begin < kSlowFailure || end >= deadline) return status;
+  }
+}
+
+absl::Status ClusterConnection::Explain(const absl::Status& failure) const {
+  const rpc::Protocol mine = identity_ == nullptr ? rpc::Protocol::kPlaintext : rpc::Protocol::kTls;
+  for (const std::string& address : options_.pd_addresses) {
+    const rpc::Protocol theirs = rpc::ProbeProtocol(address, kProbeTimeout);
+    if (theirs == rpc::Protocol::kUnknown || theirs == mine) continue;
+    return absl::UnavailableError(
+        mine == rpc::Protocol::kPlaintext
+            ? fmt::format("{} accepts TLS only, but this client has no certificate: {}", address,
+                          kHowToGiveTls)
+            : fmt::format(
+                  "{} does not use TLS, but this client has certificates: connect without them, or "
+                  "configure security.ca, security.cert and security.key on the server",
+                  address));
+  }
+  return failure;
+}
+
+absl::StatusOr<KeyCodec> ClusterConnection::LearnCodec() {
+  if (options_.api_version == ApiVersion::kV1) return KeyCodec::V1();
+  ASSIGN_OR_RETURN(const keyspacepb::KeyspaceMeta keyspace,
+                   admin_.KeyspaceByName(options_.keyspace));
+  if (keyspace.state() != keyspacepb::ENABLED) {
+    return absl::FailedPreconditionError(
+        fmt::format("the keyspace {} is not enabled", options_.keyspace));
+  }
+  return CodecOf(keyspace);
+}
+
+absl::Status ClusterConnection::OpenKeyspace() {
+  if (data_path_ != nullptr) return absl::OkStatus();
+  RETURN_IF_ERROR(ReachPd());
+  ASSIGN_OR_RETURN(KeyCodec codec, LearnCodec());
+  data_path_ = std::make_unique<DataPath>(this, std::move(codec));
+  return absl::OkStatus();
+}
+
+absl::Status ClusterConnection::OpenTransactions() {
+  RETURN_IF_ERROR(OpenKeyspace());
+  DataPath& path = *data_path_;
+  if (path.transactions != nullptr) return absl::OkStatus();
+  const KeyCodec& raw_codec = path.core.codec();
+  if (raw_codec.is_hashed()) {
+    return absl::FailedPreconditionError(
+        fmt::format("the keyspace {} is partitioned by hash and holds raw keys only; transactions "
+                    "need a keyspace that is partitioned by range",
+                    options_.keyspace));
+  }
+  path.transactions = std::make_unique<txn::Engine>(
+      txn::Engine::Parts{&clock_, &path.executor, &pd_, &path.connector, &path.metrics, &registry_,
+                         ProcessLabel()},
+      raw_codec.is_v2() ? KeyCodec::TxnV2(raw_codec.keyspace()) : KeyCodec::TxnV1(), options_,
+      random_.Fork("transactions"));
+  return absl::OkStatus();
+}
+
+txn::Engine& ClusterConnection::txn_engine() {
+  CHECK(data_path_ != nullptr && data_path_->transactions != nullptr)
+      << "call OpenTransactions first";
+  return *data_path_->transactions;
+}
+
+RegionAdmin& ClusterConnection::txn_regions() {
+  Core& core = txn_engine().core();
+  std::unique_ptr<RegionAdmin>& regions = data_path_->txn_regions;
+  if (regions == nullptr) regions = std::make_unique<RegionAdmin>(&core, &pd_);
+  return *regions;
+}
+
+TxnClient& ClusterConnection::transactions() { return txn_engine().client(); }
+
+RawClientImpl& ClusterConnection::raw() {
+  CHECK(data_path_ != nullptr) << "call OpenKeyspace first";
+  return data_path_->client;
+}
+
+RegionAdmin& ClusterConnection::regions() {
+  CHECK(data_path_ != nullptr) << "call OpenKeyspace first";
+  return data_path_->regions;
+}
+
+}  // namespace flotilla::client

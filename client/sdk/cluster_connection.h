@@ -1,0 +1,86 @@
+// The client's main assembly: threads, connections, PD client, caches, in the order of their lives.
+#ifndef FLOTILLA_CLIENT_SDK_CLUSTER_CONNECTION_H_
+#define FLOTILLA_CLIENT_SDK_CLUSTER_CONNECTION_H_
+
+#include <memory>
+
+#include "absl/status/statusor.h"
+#include "client/sdk/admin.h"
+#include "client/sdk/raw_client_impl.h"
+#include "client/sdk/server_probe.h"
+#include "common/env/clock.h"
+#include "common/env/random.h"
+#include "common/metrics/registry.h"
+#include "common/pdclient/grpc_pd_client.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/grpc_event_loop.h"
+#include "common/rpc/relay_gates.h"
+#include "common/tls/identity.h"
+
+namespace flotilla::client {
+
+class TxnClient;
+namespace txn {
+class Engine;
+}  // namespace txn
+
+// Thread-safe but for opening and destruction.
+class ClusterConnection {
+ public:
+  // Starts the threads; connects to no server yet. `gates` may be null, and must outlive it.
+  explicit ClusterConnection(const ClientOptions& options, rpc::RelayGates* gates = nullptr);
+  // Ends operations under way, and waits for their callbacks.
+  ~ClusterConnection();
+  ClusterConnection(const ClusterConnection&) = delete;
+  ClusterConnection& operator=(const ClusterConnection&) = delete;
+
+  // Reaches PD. Unavailable, naming the addresses, when no member answers within
+  // options.connect_timeout; InvalidArgument and the like when the files of options.tls are
+  // invalid.
+  absl::Status ReachPd();
+  // Reaches PD and learns the keyspace; then raw() and regions() may be used. NotFound when there
+  // is no such keyspace. Idempotent.
+  absl::Status OpenKeyspace();
+  // The same for transactions(). FailedPrecondition: the keyspace is partitioned by hash.
+  absl::Status OpenTransactions();
+
+  Admin& admin() { return admin_; }
+  ServerProbe& probe() { return *probe_; }
+  // REQUIRES: OpenKeyspace was OK.
+  RawClientImpl& raw();
+  RegionAdmin& regions();
+  // REQUIRES: OpenTransactions was OK.
+  TxnClient& transactions();
+  txn::Engine& txn_engine();
+  RegionAdmin& txn_regions();
+
+ private:
+  struct DataPath;
+
+  absl::StatusOr<KeyCodec> LearnCodec();
+  // Asks PD for its members; retries while attempts fail slowly, as with a distant server.
+  absl::Status AskPd();
+  // A possible cause of `failure`: PD answers, but only one side uses TLS.
+  absl::Status Explain(const absl::Status& failure) const;
+
+  // Of options.pd_addresses.
+  absl::Status address_status_;
+  const ClientOptions options_;
+  rpc::RelayGates* const gates_;
+  const env::SystemClock clock_;
+  env::Random random_;
+  metrics::Registry registry_;
+  rpc::GrpcEventLoop loop_;
+  // Null: the cluster has no TLS.
+  const std::shared_ptr<const tls::Identity> identity_;
+  rpc::ChannelPool pool_;
+  rpc::ChannelPool pd_pool_;
+  pdclient::GrpcPdClient pd_;
+  Admin admin_;
+  const std::unique_ptr<ServerProbe> probe_;
+  std::unique_ptr<DataPath> data_path_;
+};
+
+}  // namespace flotilla::client
+
+#endif  // FLOTILLA_CLIENT_SDK_CLUSTER_CONNECTION_H_

@@ -1,0 +1,239 @@
+#include "client/sdk/grpc_store_rpc.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "common/base/bytes.h"
+#include "common/errors/region_error.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/event_loop.h"
+#include "common/rpc/store_commands.h"
+#include "grpc/health.pb.h"
+
+namespace flotilla::client {
+namespace {
+
+using BatchRequest = rpc::BatchClient::Request;
+using BatchResponse = rpc::BatchClient::Response;
+
+// The largest write that stores accept by default. The store is asked before a larger one is sent,
+// which then is an RPC of its own: a message that the server does not accept ends its RPC, and a
+// stream with all its requests.
+constexpr size_t kLargeBytes = 8 << 20;
+// What a request has besides its log entry, at most.
+constexpr size_t kContextBytes = 1 << 10;
+// Stores of release 0.1.0 accept no larger messages.
+constexpr uint64_t kOldLimit = (64 << 20) - kContextBytes;
+constexpr env::Duration kOpenTimeout = std::chrono::seconds(5);
+
+// What becomes of a write of `bytes` at a store that answered with its limits.
+absl::Status CheckSize(size_t bytes, const absl::Status& answer, uint64_t limit) {
+  // An old store with TLS treats unknown methods as admin calls: PermissionDenied.
+  const bool is_old = absl::IsUnimplemented(answer) || absl::IsPermissionDenied(answer);
+  if (!answer.ok() && !is_old) return answer;
+  if (is_old) limit = kOldLimit;
+  if (bytes <= limit + kContextBytes) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      fmt::format("the write is {} bytes, the store's limit is {} (raft.max-entry)", bytes, limit));
+}
+
+absl::Status ShutDown() {
+  return rpc::MarkNotExecuted(absl::CancelledError("the client is closed"));
+}
+
+// The batch client's status code indicates the outcome of the request.
+absl::Status FromBatch(const absl::Status& status) {
+  if (errors::IsUndetermined(status)) return absl::UnavailableError(status.message());
+  if (absl::IsUnimplemented(status)) return status;
+  return rpc::MarkNotExecuted(status);
+}
+
+// A unary call that failed may have been executed, except where the server said that it was not, or
+// gRPC never had a connection for it.
+absl::Status FromUnary(const absl::Status& status) {
+  const bool had_no_connection =
+      absl::IsUnavailable(status) &&
+      FromAbsl(status.message()).find("failed to connect") != std::string_view::npos;
+  return had_no_connection ? rpc::MarkNotExecuted(status) : status;
+}
+
+}  // namespace
+
+class GrpcStoreConnector::Connection final : public StoreConnection {
+ public:
+  Connection(rpc::EventLoop* loop, std::shared_ptr<rpc::Channel> channel,
+             std::shared_ptr<rpc::BatchClient> batch)
+      : loop_(loop),
+        channel_(std::move(channel)),
+        uses_batch_(batch != nullptr),
+        batch_(std::move(batch)) {}
+
+#define FLOTILLA_CALL(COST, NAME, MESSAGE, FIELD)                                           \
+  void NAME(const kvrpcpb::MESSAGE##Request& request, kvrpcpb::MESSAGE##Response* response, \
+            env::Instant deadline, rpc::Done done) override {                               \
+    Call<&BatchRequest::mutable_##FIELD, &BatchResponse::mutable_##FIELD>(                  \
+        "tikvpb.Tikv/" #NAME, request, response, deadline, std::move(done));                \
+  }
+  FLOTILLA_STREAM_COMMANDS(FLOTILLA_CALL)
+#undef FLOTILLA_CALL
+
+#define FLOTILLA_CALL(COST, NAME, MESSAGE)                                                  \
+  void NAME(const kvrpcpb::MESSAGE##Request& request, kvrpcpb::MESSAGE##Response* response, \
+            env::Instant deadline, rpc::Done done) override {                               \
+    Unary("tikvpb.Tikv/" #NAME, request, response, deadline, std::move(done));              \
+  }
+  FLOTILLA_UNARY_COMMANDS(FLOTILLA_CALL)
+#undef FLOTILLA_CALL
+
+  void ScanWithTtl(const kvrpcpb::RawScanRequest& request, dataset::v1::ScanResponse* response,
+                   env::Instant deadline, rpc::Done done) override {
+    CallMethod("flotilla.dataset.v1.DataSets/Scan", request, response, deadline, std::move(done));
+  }
+  void HashRange(const dataset::v1::ChecksumRequest& request,
+                 dataset::v1::ChecksumResponse* response, env::Instant deadline,
+                 rpc::Done done) override {
+    CallMethod("flotilla.dataset.v1.DataSets/Checksum", request, response, deadline,
+               std::move(done));
+  }
+  void GroupGet(const group::v1::GetRequest& request, group::v1::GetResponse* response,
+                env::Instant deadline, rpc::Done done) override {
+    CallMethod("flotilla.group.v1.Groups/Get", request, response, deadline, std::move(done));
+  }
+  void GroupWrite(const group::v1::WriteRequest& request, group::v1::WriteResponse* response,
+                  env::Instant deadline, rpc::Done done) override {
+    Unary("flotilla.group.v1.Groups/Write", request, response, deadline, std::move(done));
+  }
+
+  void Open() override {
+    if (!uses_batch_) {
+      return rpc::CallUnary<grpc::health::v1::HealthCheckResponse>(
+          loop_, channel_, "grpc.health.v1.Health/Check", grpc::health::v1::HealthCheckRequest(),
+          {.timeout = kOpenTimeout}, [](const auto&) {});
+    }
+    BatchRequest command;
+    command.mutable_empty();
+    if (const auto stream = batch()) stream->Send(command, kOpenTimeout, [](const auto&) {});
+  }
+
+  void Shutdown() {
+    std::shared_ptr<rpc::BatchClient> batch;
+    {
+      MutexLock lock(mutex_);
+      is_shut_down_ = true;
+      batch = std::move(batch_);
+    }
+    // Its destructor ends calls in flight through their callbacks, which may re-enter this object.
+  }
+
+ private:
+  // Null after Shutdown.
+  std::shared_ptr<rpc::BatchClient> batch() {
+    MutexLock lock(mutex_);
+    return batch_;
+  }
+
+  env::Duration TimeUntil(env::Instant deadline) const {
+    return std::max<env::Duration>(deadline - loop_->clock().Now(), std::chrono::milliseconds(1));
+  }
+
+  // A command that the stream knows: by its arms of the stream's messages, or as a unary call.
+  template <auto kRequestArm, auto kResponseArm, typename Request, typename Response>
+  void Call(const char* method, const Request& request, Response* response, env::Instant deadline,
+            rpc::Done done) {
+    if (!uses_batch_ || request.ByteSizeLong() > kLargeBytes) {
+      return Unary(method, request, response, deadline, std::move(done));
+    }
+    const std::shared_ptr<rpc::BatchClient> stream = batch();
+    if (stream == nullptr) return std::move(done)(ShutDown());
+    BatchRequest command;
+    *(command.*kRequestArm)() = request;
+    stream->Send(std::move(command), TimeUntil(deadline),
+                 [response, done = std::move(done)](absl::StatusOr<BatchResponse> answer) mutable {
+                   if (!answer.ok()) return std::move(done)(FromBatch(answer.status()));
+                   response->Swap(((*answer).*kResponseArm)());
+                   std::move(done)(absl::OkStatus());
+                 });
+  }
+
+  template <typename Request, typename Response>
+  void Unary(const char* method, const Request& request, Response* response, env::Instant deadline,
+             rpc::Done done) {
+    const size_t bytes = request.ByteSizeLong();
+    if (bytes <= kLargeBytes) {
+      return CallMethod(method, request, response, deadline, std::move(done));
+    }
+    auto limits = std::make_shared<dataset::v1::GetLimitsResponse>();
+    CallMethod("flotilla.dataset.v1.DataSets/GetLimits", dataset::v1::GetLimitsRequest(),
+               limits.get(), deadline,
+               [this, method, bytes, &request, response, deadline, limits,
+                done = std::move(done)](const absl::Status& answer) mutable {
+                 absl::Status status = CheckSize(bytes, answer, limits->max_write_bytes());
+                 if (!status.ok()) return std::move(done)(rpc::MarkNotExecuted(std::move(status)));
+                 CallMethod(method, request, response, deadline, std::move(done));
+               });
+  }
+
+  template <typename Request, typename Response>
+  void CallMethod(const std::string& method, const Request& request, Response* response,
+                  env::Instant deadline, rpc::Done done) {
+    {
+      MutexLock lock(mutex_);
+      if (is_shut_down_) return std::move(done)(ShutDown());
+    }
+    rpc::CallOptions options;
+    options.timeout = TimeUntil(deadline);
+    rpc::CallUnary<Response>(
+        loop_, channel_, method, request, options,
+        [response, done = std::move(done)](absl::StatusOr<Response> answer) mutable {
+          if (!answer.ok()) return std::move(done)(FromUnary(answer.status()));
+          response->Swap(&*answer);
+          std::move(done)(absl::OkStatus());
+        });
+  }
+
+  rpc::EventLoop* const loop_;
+  const std::shared_ptr<rpc::Channel> channel_;
+  const bool uses_batch_;
+  Mutex mutex_;
+  bool is_shut_down_ ABSL_GUARDED_BY(mutex_) = false;
+  std::shared_ptr<rpc::BatchClient> batch_ ABSL_GUARDED_BY(mutex_);
+};
+
+GrpcStoreConnector::GrpcStoreConnector(rpc::EventLoop* loop, rpc::ChannelPool* pool,
+                                       Transport transport, env::Random random,
+                                       rpc::RelayGates* gates)
+    : loop_(loop), pool_(pool), transport_(transport), random_(random) {
+  batch_options_.gates = gates;
+}
+
+GrpcStoreConnector::~GrpcStoreConnector() = default;
+
+std::shared_ptr<StoreConnection> GrpcStoreConnector::Connect(const std::string& address) {
+  MutexLock lock(mutex_);
+  std::shared_ptr<Connection>& connection = connections_[address];
+  if (connection != nullptr) return connection;
+  std::shared_ptr<rpc::Channel> channel = pool_->Get(address);
+  std::shared_ptr<rpc::BatchClient> batch;
+  if (transport_ == Transport::kBatch && !is_shut_down_) {
+    batch =
+        std::make_shared<rpc::BatchClient>(loop_, channel, batch_options_, random_.Fork(address));
+  }
+  connection = std::make_shared<Connection>(loop_, std::move(channel), std::move(batch));
+  if (is_shut_down_) connection->Shutdown();
+  return connection;
+}
+
+void GrpcStoreConnector::Shutdown() {
+  std::vector<std::shared_ptr<Connection>> connections;
+  {
+    MutexLock lock(mutex_);
+    is_shut_down_ = true;
+    for (const auto& [address, connection] : connections_) connections.push_back(connection);
+  }
+  for (const auto& connection : connections) connection->Shutdown();
+}
+
+}  // namespace flotilla::client

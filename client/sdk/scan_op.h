@@ -1,0 +1,162 @@
+// A scan: page after page, region after region, up or down, until the limit or the end of the
+// range.
+//
+// A store answers fewer rows than asked only when its region has no more, so that a short page
+// moves the cursor to the region's border. The store rejects a page that is too large. The border
+// used is that of the route under which the store accepted the request: if the region had changed
+// meanwhile, the store would have refused the epoch.
+#ifndef FLOTILLA_CLIENT_SDK_SCAN_OP_H_
+#define FLOTILLA_CLIENT_SDK_SCAN_OP_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "client/sdk/core.h"
+#include "client/sdk/data_set.h"
+#include "client/sdk/region_op.h"
+#include "common/base/key_range.h"
+#include "common/base/status_macros.h"
+#include "flotilla/client/raw_client.h"
+
+namespace flotilla::client {
+
+// How a kind of row is asked for, and read from an answer.
+template <typename Row>
+struct RowSpec;
+
+template <>
+struct RowSpec<KeyValue> : StoreCall<&StoreConnection::RawScan> {
+  static KeyValue Take(Response& response, int i, std::string_view key) {
+    return {std::string(key), std::move(*response.mutable_kvs(i)->mutable_value())};
+  }
+};
+
+template <>
+struct RowSpec<TimedPair> : StoreCall<&StoreConnection::ScanWithTtl> {
+  static TimedPair Take(Response& response, int i, std::string_view key) {
+    return {std::string(key), std::move(*response.mutable_kvs(i)->mutable_value()),
+            i < response.ttls_size() ? response.ttls(i) : 0};
+  }
+};
+
+// `Row`: KeyValue or TimedPair.
+template <typename Row>
+class ScanOp final : public TypedRegionOp<RowSpec<Row>::kMethod> {
+ public:
+  using Rows = std::vector<Row>;
+
+  // `scope`: of the operation that ends with this scan; none when it is a part of one.
+  // `range`: of request keys, not empty.
+  ScanOp(Core* core, std::optional<OperationScope> scope, RetryBudget budget, KeyRange range,
+         ScanOptions options, RawClient::Callback<Rows> callback)
+      : TypedRegionOp<RowSpec<Row>::kMethod>(core, Effect::kRead, budget),
+        scope_(scope),
+        options_(options),
+        range_(std::move(range)),
+        page_rows_(core->options().scan_page_rows),
+        callback_(std::move(callback)) {
+    this->request_.set_key_only(options_.key_only);
+    this->request_.set_reverse(options_.reverse);
+  }
+
+ private:
+  static constexpr size_t kRegionsAhead = 4;
+
+  Locator::Position position() const override {
+    if (options_.reverse) return {range_.end, /*before=*/true};
+    return {range_.start};
+  }
+
+  Locator::Reach reach() const override {
+    if (options_.reverse) return {};
+    // With a limit the next region may be the last that it needs. After many that were of no use
+    // there will be more of them.
+    if (options_.limit > 0) return {1 + kRegionsAhead * regions_read_, range_.end};
+    return {Locator::kAllRegions, range_.end};
+  }
+
+  void FitTo(const CachedRegion& region) override {
+    const KeyRange& bounds = region.range();
+    const bool is_end_beyond =
+        !bounds.end.empty() && (range_.end.empty() || bounds.end < range_.end);
+    const std::string& low = std::max(range_.start, bounds.start);
+    const std::string& high = is_end_beyond ? bounds.end : range_.end;
+    // A reverse scan's start is its exclusive upper bound.
+    this->request_.set_start_key(options_.reverse ? high : low);
+    this->request_.set_end_key(options_.reverse ? low : high);
+    uint64_t rows = page_rows_;
+    if (options_.limit > 0) rows = std::min(rows, options_.limit - rows_.size());
+    this->request_.set_limit(static_cast<uint32_t>(rows));
+  }
+
+  bool AskForLess(std::string_view error) override {
+    if (!error.starts_with("ScanTooLarge") || this->request_.limit() <= 1) return false;
+    page_rows_ = std::max<uint32_t>(this->request_.limit() / 4, 1);
+    return true;
+  }
+
+  absl::StatusOr<bool> Accept() override {
+    for (int i = 0; i < this->response_.kvs_size(); ++i) {
+      ASSIGN_OR_RETURN(const std::string_view key,
+                       this->core().codec().ToUserKey(this->response_.kvs(i).key()));
+      rows_.push_back(RowSpec<Row>::Take(this->response_, i, key));
+      bytes_ += rows_.back().key.size() + rows_.back().value.size();
+      if (options_.max_bytes > 0 && bytes_ >= options_.max_bytes) return true;
+    }
+    if (options_.limit > 0 && rows_.size() >= options_.limit) return true;
+    return Advance();
+  }
+
+  void Finish(absl::Status status) override {
+    const std::optional<OperationScope> scope = scope_;
+    {
+      RawClient::Callback<Rows> callback = std::move(callback_);
+      Rows rows = std::move(rows_);
+      // First: the operation of which this is a part may end in the callback, and the client with
+      // it.
+      delete this;
+      if (scope) scope->Record(status);
+      if (status.ok()) {
+        std::move(callback)(std::move(rows));
+      } else {
+        std::move(callback)(std::move(status));
+      }
+    }
+    if (scope) scope->End();
+  }
+
+  // Moves the range's open side past what was read; true when nothing is left.
+  bool Advance() {
+    const auto& rows = this->response_.kvs();
+    const bool is_full_page = static_cast<uint32_t>(rows.size()) >= this->request_.limit();
+    const KeyRange& bounds = this->region().range();
+    regions_read_ += !is_full_page;
+    if (options_.reverse) {
+      if (!is_full_page && bounds.start.empty()) return true;
+      range_.end = is_full_page ? rows.rbegin()->key() : bounds.start;
+      return range_.end <= range_.start;
+    }
+    if (!is_full_page && bounds.end.empty()) return true;
+    // The next key after the last row's.
+    range_.start = is_full_page ? rows.rbegin()->key() + '\0' : bounds.end;
+    return range_.IsEmpty();
+  }
+
+  const std::optional<OperationScope> scope_;
+  const ScanOptions options_;
+  KeyRange range_;  // What is still to be read.
+  uint32_t page_rows_;
+  size_t regions_read_ = 0;  // To their ends.
+  RawClient::Callback<Rows> callback_;
+  Rows rows_;
+  uint64_t bytes_ = 0;  // Of rows_.
+};
+
+}  // namespace flotilla::client
+
+#endif  // FLOTILLA_CLIENT_SDK_SCAN_OP_H_

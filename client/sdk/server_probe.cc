@@ -1,0 +1,149 @@
+// ServerProbe over the network.
+#include "client/sdk/server_probe.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <chrono>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "common/base/bytes.h"
+#include "common/pdclient/waiter.h"
+#include "common/rpc/channel.h"
+#include "common/rpc/event_loop.h"
+#include "grpc/health.pb.h"
+
+namespace flotilla::client {
+namespace {
+
+constexpr env::Duration kHealthTimeout = std::chrono::seconds(1);
+constexpr env::Duration kListWaitersTimeout = std::chrono::seconds(2);
+constexpr env::Duration kPdRecoveryTimeout = std::chrono::seconds(5);
+
+using grpc::health::v1::HealthCheckResponse;
+
+absl::Status HealthIn(const absl::StatusOr<HealthCheckResponse>& response) {
+  if (absl::IsDeadlineExceeded(response.status())) {
+    return absl::UnavailableError("no answer within a second");
+  }
+  if (!response.ok()) {
+    // gRPC's message lists what it tried before the final error.
+    const std::string_view text = FromAbsl(response.status().message());
+    const size_t last = text.rfind(": ");
+    return absl::UnavailableError(
+        fmt::format("not reachable ({})", last == text.npos ? text : text.substr(last + 2)));
+  }
+  if (response->status() == HealthCheckResponse::SERVING) return absl::OkStatus();
+  return absl::UnavailableError("not serving");
+}
+
+class GrpcServerProbe final : public ServerProbe {
+ public:
+  GrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool) : loop_(loop), pool_(pool) {}
+
+  absl::Status CheckHealth(const std::string& address) override {
+    pdclient::StatusWaiter waiter;
+    CheckHealthAsync(address, waiter.callback());
+    return waiter.Wait();
+  }
+
+  void CheckHealthAsync(const std::string& address, pdclient::StatusCallback done) override {
+    Start<HealthCheckResponse>(
+        address, "grpc.health.v1.Health/Check", grpc::health::v1::HealthCheckRequest(),
+        kHealthTimeout,
+        [done = std::move(done)](const absl::StatusOr<HealthCheckResponse>& response) mutable {
+          std::move(done)(HealthIn(response));
+        });
+  }
+
+  void GetLoad(const std::string& address, const inspection::v1::GetLoadRequest& request,
+               pdclient::Callback<inspection::v1::GetLoadResponse> done) override {
+    Start(address, "flotilla.inspection.v1.Inspection/GetLoad", request, kHealthTimeout,
+          std::move(done));
+  }
+
+  void GetReplica(const std::string& address, RegionId region,
+                  pdclient::Callback<inspection::v1::GetReplicaResponse> done) override {
+    inspection::v1::GetReplicaRequest request;
+    request.set_region_id(region.value());
+    Start(address, "flotilla.inspection.v1.Inspection/GetReplica", request, kHealthTimeout,
+          std::move(done));
+  }
+
+  absl::StatusOr<repair::v1::CheckRegionResponse> CompareReplicas(
+      const std::string& address, const repair::v1::CheckRegionRequest& request,
+      env::Duration timeout) override {
+    return Ask<repair::v1::CheckRegionResponse>(
+        address, "flotilla.repair.v1.Consistency/CheckRegion", request, timeout);
+  }
+
+  absl::StatusOr<::flotilla::txn::v1::ListWaitersResponse> ListWaiters(
+      const std::string& address, const ::flotilla::txn::v1::ListWaitersRequest& request) override {
+    return Ask<::flotilla::txn::v1::ListWaitersResponse>(
+        address, "flotilla.txn.v1.Locks/ListWaiters", request, kListWaitersTimeout);
+  }
+
+  absl::StatusOr<recovery::v1::SurveyResponse> Survey(const std::string& address,
+                                                      const recovery::v1::SurveyRequest& request,
+                                                      env::Duration timeout) override {
+    return Ask<recovery::v1::SurveyResponse>(address, "flotilla.recovery.v1.Survivors/Survey",
+                                             request, timeout);
+  }
+
+  absl::StatusOr<recovery::v1::ReviveResponse> Revive(const std::string& address,
+                                                      const recovery::v1::ReviveRequest& request,
+                                                      env::Duration timeout) override {
+    return Ask<recovery::v1::ReviveResponse>(address, "flotilla.recovery.v1.Survivors/Revive",
+                                             request, timeout);
+  }
+
+  absl::Status CreateEmpty(const std::string& address,
+                           const recovery::v1::CreateEmptyRequest& request,
+                           env::Duration timeout) override {
+    return Ask<recovery::v1::CreateEmptyResponse>(
+               address, "flotilla.recovery.v1.Survivors/CreateEmpty", request, timeout)
+        .status();
+  }
+
+  absl::StatusOr<pdrecovery::v1::PlanResponse> PlanPdRecovery(
+      const std::string& address, const pdrecovery::v1::PlanRequest& request) override {
+    return Ask<pdrecovery::v1::PlanResponse>(address, "flotilla.pdrecovery.v1.PdRecovery/Plan",
+                                             request, kPdRecoveryTimeout);
+  }
+
+  absl::Status ApplyPdRecovery(const std::string& address,
+                               const pdrecovery::v1::ApplyRequest& request) override {
+    return Ask<pdrecovery::v1::ApplyResponse>(address, "flotilla.pdrecovery.v1.PdRecovery/Apply",
+                                              request, kPdRecoveryTimeout)
+        .status();
+  }
+
+ private:
+  template <typename Response, typename Request>
+  void Start(const std::string& address, const char* method, const Request& request,
+             env::Duration timeout, pdclient::Callback<Response> done) {
+    rpc::CallOptions options;
+    options.timeout = timeout;
+    rpc::CallUnary<Response>(loop_, pool_->Get(address), method, request, options, std::move(done));
+  }
+
+  template <typename Response, typename Request>
+  absl::StatusOr<Response> Ask(const std::string& address, const char* method,
+                               const Request& request, env::Duration timeout) {
+    pdclient::Waiter<Response> waiter;
+    Start<Response>(address, method, request, timeout, waiter.callback());
+    return waiter.Wait();
+  }
+
+  rpc::EventLoop* const loop_;
+  rpc::ChannelPool* const pool_;
+};
+
+}  // namespace
+
+std::unique_ptr<ServerProbe> MakeGrpcServerProbe(rpc::EventLoop* loop, rpc::ChannelPool* pool) {
+  return std::make_unique<GrpcServerProbe>(loop, pool);
+}
+
+}  // namespace flotilla::client

@@ -1,0 +1,113 @@
+#include "client/sdk/txn/engine.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace flotilla::client::txn {
+namespace {
+
+constexpr BackoffCurve kRetryBackoff = {std::chrono::milliseconds(1),
+                                        std::chrono::milliseconds(100)};
+// A heartbeat must fit into it.
+constexpr std::chrono::milliseconds kLeastLockTtl{300};
+// Longer times would overflow in nanoseconds, and mean "no limit" anyway.
+constexpr std::chrono::milliseconds kLongestTime = std::chrono::hours(24 * 365);
+
+}  // namespace
+
+Engine::Engine(const Parts& parts, KeyCodec codec, const ClientOptions& options,
+               const env::Random& random)
+    : registry_(parts.registry),
+      cache_(parts.clock, random.Fork("region cache"), RegionCache::Options()),
+      jitter_(random.Fork("backoff")),
+      locator_(std::move(codec), &cache_, parts.pd, parts.connector, parts.metrics),
+      core_({parts.clock, parts.executor, &locator_, &jitter_, parts.metrics,
+             parts.pd->cluster_id().value()},
+            options),
+      services_(&core_, parts.pd, parts.registry),
+      keeper_(std::make_shared<Keeper>(
+          &services_, fmt::format("client-{:016x}{}{}", random.Fork("barrier").Next(),
+                                  parts.process.empty() ? "" : "-", parts.process))),
+      client_(this) {}
+
+void Engine::Drain(env::Duration timeout) {
+  keeper_->Stop();
+  services_.AwaitBackground(timeout);
+}
+
+void Engine::Begin(const TxnOptions& options, Callback<SessionRef> callback) {
+  if (options.lock_ttl < kLeastLockTtl) {
+    return std::move(callback)(absl::InvalidArgumentError(fmt::format(
+        "lock_ttl is {} ms, the minimum is {}", options.lock_ttl.count(), kLeastLockTtl.count())));
+  }
+  TxnOptions bounded = options;
+  for (auto* time : {&bounded.lock_ttl, &bounded.lock_wait_timeout, &bounded.retry_timeout}) {
+    *time = std::clamp(*time, std::chrono::milliseconds(0), kLongestTime);
+  }
+  if (bounded.retry_timeout.count() == 0) bounded.retry_timeout = core_.options().timeout;
+  BeginAttempt(bounded, {1, services_.Now() + bounded.retry_timeout}, std::move(callback));
+}
+
+void Engine::BeginAttempt(const TxnOptions& options, Attempt attempt,
+                          Callback<SessionRef> callback) {
+  services_.GetTimestamp(
+      core_.BudgetFor({}), [this, options, attempt, callback = std::move(callback)](
+                               absl::StatusOr<Timestamp> start_ts) mutable {
+        if (!start_ts.ok()) return std::move(callback)(start_ts.status());
+        Session::Setup setup{.txn = {*start_ts, services_.Now(), options}, .attempt = attempt};
+        std::move(callback)(std::make_shared<Session>(&services_, keeper_.get(), std::move(setup)));
+      });
+}
+
+void Engine::Retry(Session& failed, Callback<SessionRef> callback) {
+  const bool had_no_effect =
+      failed.Abort(absl::FailedPreconditionError("the transaction was rolled back for a retry"));
+  const TxnOptions& options = failed.options();
+  Attempt attempt = failed.attempt();
+  const env::Duration wait =
+      jitter_.Draw(kRetryBackoff, static_cast<int>(std::min<uint32_t>(attempt.number - 1, 16)));
+  if (!had_no_effect || attempt.number == options.max_attempts ||
+      services_.Now() + wait >= attempt.retry_until) {
+    return std::move(callback)(
+        absl::AbortedError(fmt::format("no retry after attempt {}", attempt.number)));
+  }
+  ++attempt.number;
+  services_.metrics().retries.Increment();
+  core_.executor().PostAfter(wait,
+                             [this, options, attempt, callback = std::move(callback)]() mutable {
+                               BeginAttempt(options, attempt, std::move(callback));
+                             });
+}
+
+void Engine::OpenSnapshot(const SnapshotOptions& options, Callback<SessionRef> callback) {
+  if (options.timestamp == kMaxTimestamp || options.staleness.count() < 0 ||
+      options.staleness > kLongestTime ||
+      (options.timestamp != 0 && options.staleness.count() != 0)) {
+    return std::move(callback)(absl::InvalidArgumentError(
+        "a snapshot takes either a timestamp from PD or a staleness of up to a year"));
+  }
+  const auto open = [this, read_from = options.read_from](Timestamp timestamp, env::Duration age) {
+    Session::Setup setup{.txn = {timestamp, services_.Now()}, .read_from = read_from, .age = age};
+    return std::make_shared<Session>(&services_, keeper_.get(), std::move(setup));
+  };
+  if (options.timestamp != 0) {
+    // Its age is unknown, so garbage collection may be about to pass it.
+    SessionRef session = open(options.timestamp, Keeper::kProtectAfter);
+    return keeper_->Protect(options.timestamp,
+                            [session = std::move(session),
+                             callback = std::move(callback)](absl::Status status) mutable {
+                              if (!status.ok()) return std::move(callback)(std::move(status));
+                              std::move(callback)(std::move(session));
+                            });
+  }
+  services_.GetTimestamp(
+      core_.BudgetFor({}), [open, staleness = options.staleness,
+                            callback = std::move(callback)](absl::StatusOr<Timestamp> now) mutable {
+        if (!now.ok()) return std::move(callback)(now.status());
+        std::move(callback)(open(*now - std::min(TimestampAt(staleness), *now - 1), staleness));
+      });
+}
+
+}  // namespace flotilla::client::txn

@@ -1,0 +1,131 @@
+#include "client/sdk/txn/failure.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include "absl/strings/escaping.h"
+#include "common/base/bytes.h"
+
+namespace flotilla::client::txn {
+namespace {
+
+using ErrorKind = TxnError::Kind;
+
+std::string QuotedKey(std::string_view key) {
+  constexpr size_t kShownBytes = 128;
+  return fmt::format("\"{}\"{}", absl::CHexEscape(ToAbsl(key.substr(0, kShownBytes))),
+                     key.size() > kShownBytes ? "..." : "");
+}
+
+std::string DescribeConflict(const TxnError& error) {
+  const std::string other = error.other_start_ts == 0
+                                ? "another transaction"
+                                : fmt::format("transaction {}", error.other_start_ts);
+  return fmt::format(
+      "write conflict on key {}: {} {}; retry transaction {}", QuotedKey(error.key), other,
+      error.other_commit_ts == 0 ? "holds its lock"
+                                 : fmt::format("committed it at {}", error.other_commit_ts),
+      error.start_ts);
+}
+
+std::string DescribeDeadlock(const TxnError& error) {
+  std::string text = fmt::format("deadlock on key {}, locked by transaction {}",
+                                 QuotedKey(error.key), error.other_start_ts);
+  for (const LockWait& wait : error.wait_chain) {
+    text += fmt::format("; {} waits for {} on {}", wait.waiter, wait.holder, QuotedKey(wait.key));
+  }
+  return fmt::format("{}; retry transaction {}", text, error.start_ts);
+}
+
+absl::Status WithoutPayload(const TxnError& error) {
+  switch (error.kind) {
+    case ErrorKind::kConflict:
+      return absl::AbortedError(DescribeConflict(error));
+    case ErrorKind::kDeadlock:
+      return absl::AbortedError(DescribeDeadlock(error));
+    case ErrorKind::kLockLost:
+      return absl::AbortedError(
+          fmt::format("transaction {} lost its lock on key {}: another client rolled it back; "
+                      "retry it, with a longer lock_ttl if this recurs",
+                      error.start_ts, QuotedKey(error.key)));
+    case ErrorKind::kLockWaitTimeout:
+      return absl::DeadlineExceededError(
+          fmt::format("lock wait timeout: key {} is locked by transaction {}", QuotedKey(error.key),
+                      error.other_start_ts));
+    case ErrorKind::kKeyExists:
+      return absl::AlreadyExistsError(fmt::format("key {} already exists", QuotedKey(error.key)));
+    case ErrorKind::kSnapshotTooOld:
+      break;
+  }
+  return absl::OutOfRangeError(
+      fmt::format("snapshot too old: timestamp {} is below the GC safe point; use a newer one, or "
+                  "raise the GC retention",
+                  error.start_ts));
+}
+
+absl::Status WithTxnError(absl::Status status, const TxnError& error) {
+  status.SetPayload(internal::kTxnErrorMark, absl::Cord(internal::EncodeTxnError(error)));
+  return status;
+}
+
+}  // namespace
+
+std::string UserKeyOf(const KeyCodec& codec, std::string_view request_key) {
+  return std::string(codec.ToUserKey(request_key).value_or(request_key));
+}
+
+absl::Status ToStatus(const TxnError& error) { return WithTxnError(WithoutPayload(error), error); }
+
+absl::Status UnexpectedValue(const KeyCodec& codec, Timestamp start_ts, std::string_view key) {
+  const TxnError error{ErrorKind::kConflict, UserKeyOf(codec, key), start_ts};
+  const std::string message =
+      fmt::format("conflict on key {}: it does not have the expected value; retry transaction {}",
+                  QuotedKey(error.key), start_ts);
+  return WithTxnError(absl::AbortedError(message), error);
+}
+
+absl::Status BlockedBy(const KeyCodec& codec, TxnError::Kind kind, Timestamp start_ts,
+                       const kvrpcpb::LockInfo& lock) {
+  return ToStatus({kind, UserKeyOf(codec, lock.key()), start_ts, lock.lock_version()});
+}
+
+absl::Status ToStatus(const KeyCodec& codec, Timestamp start_ts, const kvrpcpb::KeyError& error,
+                      std::string_view key) {
+  const auto of = [&](ErrorKind kind, std::string_view named) {
+    return TxnError{kind, UserKeyOf(codec, named.empty() ? key : named), start_ts};
+  };
+  if (error.has_conflict()) {
+    const kvrpcpb::WriteConflict& conflict = error.conflict();
+    if (conflict.reason() == kvrpcpb::WriteConflict::SelfRolledBack) {
+      return ToStatus(of(ErrorKind::kLockLost, conflict.key()));
+    }
+    TxnError failure = of(ErrorKind::kConflict, conflict.key());
+    failure.other_start_ts = conflict.conflict_ts();
+    failure.other_commit_ts = conflict.conflict_commit_ts();
+    return ToStatus(failure);
+  }
+  if (error.has_deadlock()) {
+    TxnError failure = of(ErrorKind::kDeadlock, error.deadlock().lock_key());
+    failure.other_start_ts = error.deadlock().lock_ts();
+    for (const auto& wait : error.deadlock().wait_chain()) {
+      failure.wait_chain.push_back({wait.txn(), wait.wait_for_txn(), UserKeyOf(codec, wait.key())});
+    }
+    return ToStatus(failure);
+  }
+  if (error.has_locked()) return BlockedBy(codec, ErrorKind::kConflict, start_ts, error.locked());
+  if (error.has_already_exist()) {
+    return ToStatus(of(ErrorKind::kKeyExists, error.already_exist().key()));
+  }
+  if (error.has_assertion_failed()) {
+    return ToStatus(of(ErrorKind::kKeyExists, error.assertion_failed().key()));
+  }
+  const std::string& text = error.abort().empty() ? error.retryable() : error.abort();
+  if (error.has_txn_lock_not_found() || text.find("LockNotFound") != std::string::npos ||
+      text.find("RolledBack") != std::string::npos) {
+    return ToStatus(of(ErrorKind::kLockLost, error.txn_lock_not_found().key()));
+  }
+  if (text.starts_with("SnapshotTooOld")) return ToStatus(of(ErrorKind::kSnapshotTooOld, ""));
+  return absl::FailedPreconditionError(fmt::format("the store refused transaction {}: {}", start_ts,
+                                                   text.empty() ? error.ShortDebugString() : text));
+}
+
+}  // namespace flotilla::client::txn

@@ -1,0 +1,46 @@
+// Takes pessimistic locks, in key order. Thread-safe.
+//
+// Every request has start_ts as its for_update_ts, so no timestamp is fetched. A region's keys are
+// first tried in one request. If one is locked or has changed, they are taken one by one with
+// ForceLock: the store then serves waiters in order, and locks a changed key at its newest version.
+#ifndef FLOTILLA_CLIENT_SDK_TXN_LOCKER_H_
+#define FLOTILLA_CLIENT_SDK_TXN_LOCKER_H_
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/sdk/txn/fanout.h"
+#include "client/sdk/txn/services.h"
+
+namespace flotilla::client::txn {
+
+struct LockPlan {
+  struct Demand {
+    // It is a conflict if the key was written after start_ts.
+    bool must_be_unchanged = false;
+    bool must_not_exist = false;
+  };
+
+  // Kept alive by the owner of `keys`.
+  const TxnIdentity* txn = nullptr;
+  Keys keys{};
+  std::vector<Demand> demands{};  // By key.
+  bool reads_values = false;
+  // The transaction holds no lock yet, so its first wait cannot be part of a deadlock.
+  bool is_first = false;
+  std::chrono::milliseconds timeout{0};
+};
+
+struct TakenLock {
+  Timestamp for_update_ts = 0;
+  std::optional<std::string> value{};
+};
+
+// Returns the locks by key. After a failure any of the keys may be locked.
+void TakeLocks(Services* services, LockPlan plan, Callback<std::vector<TakenLock>> callback);
+
+}  // namespace flotilla::client::txn
+
+#endif  // FLOTILLA_CLIENT_SDK_TXN_LOCKER_H_

@@ -1,0 +1,64 @@
+// The first phase of a commit, which for one-phase and async commit is also the commit point.
+// Thread-safe.
+#ifndef FLOTILLA_CLIENT_SDK_TXN_PREWRITER_H_
+#define FLOTILLA_CLIENT_SDK_TXN_PREWRITER_H_
+
+#include <memory>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "client/sdk/txn/fanout.h"
+#include "client/sdk/txn/services.h"
+#include "client/sdk/txn/write_buffer.h"
+
+namespace flotilla::client::txn {
+
+// What a transaction commits. Nothing changes it any more.
+struct CommitPlan {
+  Keys keys() const {
+    Keys all{{}, owner};
+    all.views.reserve(items.size());
+    for (const WriteBuffer::Item* item : items) all.views.emplace_back(item->first);
+    return all;
+  }
+
+  const TxnIdentity* txn = nullptr;
+  // In key order; empty only if `expected` is not. In pessimistic mode all are locked.
+  std::vector<const WriteBuffer::Item*> items;
+  // Of all that the other members point to.
+  std::shared_ptr<const void> owner;
+  // In key order.
+  std::vector<const WriteBuffer::Expectation*> expected = {};
+};
+
+struct PrewriteOptions {
+  // Counts only while all keys are in one request.
+  bool tries_one_phase = false;
+  bool tries_async = false;
+  // 0 in optimistic mode.
+  Timestamp for_update_ts = 0;
+  // 0: readers cannot push the commit above their version, and wait for it instead.
+  Timestamp min_commit_ts = 0;
+};
+
+struct Prewritten {
+  // Undetermined if the transaction may be committed, now or by a delayed request. After any other
+  // failure it never will be.
+  absl::Status status;
+  // kOnePhase and kAsync: it is committed at `commit_ts`. kTwoPhase: that is the least possible.
+  CommitMode mode = CommitMode::kTwoPhase;
+  Timestamp commit_ts = 0;
+  // False: no request took effect, or ever will.
+  bool may_have_written = false;
+};
+
+// REQUIRES: `plan` lives until the callback.
+void Prewrite(Services* services, const CommitPlan& plan, const PrewriteOptions& options,
+              RetryBudget budget, absl::AnyInvocable<void(Prewritten) &&> callback);
+
+// Of a commit whose outcome could not be learned because of `cause`.
+absl::Status UndeterminedCommit(Timestamp start_ts, const absl::Status& cause);
+
+}  // namespace flotilla::client::txn
+
+#endif  // FLOTILLA_CLIENT_SDK_TXN_PREWRITER_H_

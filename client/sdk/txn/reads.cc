@@ -1,0 +1,254 @@
+#include "client/sdk/txn/reads.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/sdk/txn/failure.h"
+#include "client/sdk/txn/fanout.h"
+#include "client/sdk/txn/obstacles.h"
+
+namespace flotilla::client::txn {
+namespace {
+
+class KeyRead final : public TxnOp<&StoreConnection::KvGet> {
+ public:
+  KeyRead(const ReadView& view, std::string key, Callback<RawClient::Pairs> callback)
+      : TxnOp(view.services, view.budget, view.read_from),
+        key_(std::move(key)),
+        callback_(std::move(callback)) {
+    request().set_key(key_);
+    request().set_version(view.version);
+    // Otherwise the read passes the lock of every two-phase commit, also of one that has validated
+    // its expectations and so precedes writes that are already acknowledged.
+    if (view.version == kMaxTimestamp) {
+      request().mutable_context()->set_isolation_level(kvrpcpb::RCCheckTS);
+    }
+  }
+
+ private:
+  Locator::Position position() const override { return {key_}; }
+  void FitTo(const CachedRegion&) override {}
+
+  void ReadAtPresent() {
+    request().mutable_context()->set_isolation_level(kvrpcpb::SI);
+    services().GetTimestamp(budget(), [this](absl::StatusOr<Timestamp> now) {
+      if (!now.ok()) return Finish(now.status());
+      request().set_version(*now);
+      Start();
+    });
+  }
+
+  void Finish(absl::Status status) override {
+    const KeyCodec& codec = services().codec();
+    RawClient::Pairs pairs;
+    if (status.ok()) {
+      // With RCCheckTS, stores report a lock as a conflict.
+      if (request().version() == kMaxTimestamp && response().error().has_conflict()) {
+        return ReadAtPresent();
+      }
+      Obstacles obstacles(response());
+      if (!obstacles.locks.empty())
+        return ReadPast(request().version(), std::move(obstacles.locks));
+      if (obstacles.error != nullptr) {
+        status = ToStatus(codec, request().version(), *obstacles.error, key_);
+      } else if (!response().not_found()) {
+        pairs.push_back({UserKeyOf(codec, key_), std::move(*response().mutable_value())});
+      }
+    }
+    Callback<RawClient::Pairs> callback = std::move(callback_);
+    delete this;
+    if (!status.ok()) return std::move(callback)(std::move(status));
+    std::move(callback)(std::move(pairs));
+  }
+
+  const std::string key_;
+  Callback<RawClient::Pairs> callback_;
+};
+
+class BatchRead final : public Fanout<&StoreConnection::KvBatchGet> {
+ public:
+  BatchRead(const ReadView& view, Keys keys, Callback<RawClient::Pairs> callback)
+      : Fanout(view.services, std::move(keys), {.read_from = view.read_from}),
+        version_(view.version),
+        callback_(std::move(callback)) {}
+
+ private:
+  void Fill(Part& part) override {
+    part.request().set_version(version_);
+    FillKeys(part);
+  }
+
+  void OnResponse(Part& part) override {
+    const KeyCodec& codec = services().codec();
+    Obstacles obstacles(part.response());
+    if (obstacles.is_too_large() && part.size() > 1) {
+      part.LimitKeys(part.size() / 2);
+      return part.Resend();
+    }
+    if (obstacles.error != nullptr) return part.Done(ToStatus(codec, version_, *obstacles.error));
+    if (!obstacles.locks.empty()) return part.ReadPast(version_, std::move(obstacles.locks));
+    {
+      MutexLock lock(mutex_);
+      for (kvrpcpb::KvPair& pair : *part.response().mutable_pairs()) {
+        pairs_.push_back({UserKeyOf(codec, pair.key()), std::move(*pair.mutable_value())});
+      }
+    }
+    part.Done(absl::OkStatus());
+  }
+
+  void Finish(absl::Status status) override {
+    if (!status.ok()) return std::move(callback_)(std::move(status));
+    std::move(callback_)(std::move(pairs_));
+  }
+
+  const Timestamp version_;
+  Callback<RawClient::Pairs> callback_;
+  Mutex mutex_;  // While parts are in flight.
+  RawClient::Pairs pairs_;
+};
+
+// Page after page, as scan_op.h. A page with a lock is read again when that is resolved.
+class RangeRead final : public TxnOp<&StoreConnection::KvScan> {
+ public:
+  RangeRead(const ReadView& view, KeyRange range, const ScanOptions& options, Overlay overlay,
+            Callback<RawClient::Pairs> callback)
+      : TxnOp(view.services, view.budget, view.read_from),
+        options_(options),
+        range_(std::move(range)),
+        page_rows_(std::max<uint32_t>(core().options().scan_page_rows, 1)),
+        overlay_(std::move(overlay)),
+        callback_(std::move(callback)) {
+    request().set_version(view.version);
+    request().set_key_only(options.key_only);
+    request().set_reverse(options.reverse);
+  }
+
+ private:
+  static constexpr size_t kRegionsAhead = 4;
+
+  Locator::Position position() const override {
+    if (options_.reverse) return {range_.end, /*before=*/true};
+    return {range_.start};
+  }
+  Locator::Reach reach() const override {
+    if (options_.reverse) return {};
+    return {options_.limit > 0 ? kRegionsAhead : Locator::kAllRegions, range_.end};
+  }
+
+  void FitTo(const CachedRegion& region) override {
+    page_ = Intersection(range_, region.range());
+    // A reverse scan's start is its exclusive upper bound.
+    request().set_start_key(options_.reverse ? page_.end : page_.start);
+    request().set_end_key(options_.reverse ? page_.start : page_.end);
+    uint64_t rows = page_rows_;
+    if (options_.limit > 0) {
+      rows = std::min(rows, std::min(rows, options_.limit - rows_.size()) + deleted_rows_);
+    }
+    request().set_limit(static_cast<uint32_t>(rows));
+  }
+
+  absl::StatusOr<bool> Accept() override {
+    Obstacles obstacles(response());
+    if (obstacles.is_too_large() && request().limit() > 1) {
+      page_rows_ = std::max<uint32_t>(request().limit() / 4, 1);
+      return false;
+    }
+    if (obstacles.error != nullptr) {
+      return ToStatus(services().codec(), request().version(), *obstacles.error);
+    }
+    locks_ = std::move(obstacles.locks);
+    if (!locks_.empty()) return true;
+    BeginNextRequest();
+    const auto& pairs = response().pairs();
+    if (static_cast<uint32_t>(pairs.size()) >= request().limit()) {
+      // The page is complete only up to its last row.
+      if (options_.reverse) {
+        page_.start = pairs.rbegin()->key();
+      } else {
+        page_.end = pairs.rbegin()->key() + '\0';
+      }
+    }
+    MergePage();
+    if (is_full()) return true;
+    if (options_.reverse) {
+      range_.end = page_.start;
+      return range_.end <= range_.start;
+    }
+    range_.start = page_.end;
+    return page_.end.empty() || range_.IsEmpty();
+  }
+
+  void MergePage() {
+    auto& pairs = *response().mutable_pairs();
+    int next = 0;
+    const auto take = [&] {
+      kvrpcpb::KvPair& pair = pairs[next++];
+      Append(pair.key(), std::move(*pair.mutable_value()));
+    };
+    const auto replace = [&](std::string_view key, const std::string* value) {
+      while (next < pairs.size() &&
+             (options_.reverse ? pairs[next].key() > key : pairs[next].key() < key)) {
+        take();
+      }
+      if (next < pairs.size() && pairs[next].key() == key) {
+        ++next;
+        deleted_rows_ += value == nullptr;
+      }
+      if (value != nullptr) Append(key, options_.key_only ? std::string() : *value);
+      return !is_full();
+    };
+    if (overlay_) overlay_(page_, replace);
+    while (next < pairs.size()) take();
+  }
+
+  void Append(std::string_view key, std::string value) {
+    if (is_full()) return;
+    rows_.push_back({UserKeyOf(services().codec(), key), std::move(value)});
+    bytes_ += rows_.back().key.size() + rows_.back().value.size();
+  }
+
+  bool is_full() const {
+    return (options_.limit > 0 && rows_.size() >= options_.limit) ||
+           (options_.max_bytes > 0 && bytes_ >= options_.max_bytes);
+  }
+
+  void Finish(absl::Status status) override {
+    if (status.ok() && !locks_.empty()) {
+      return ReadPast(request().version(), std::exchange(locks_, {}));
+    }
+    Callback<RawClient::Pairs> callback = std::move(callback_);
+    RawClient::Pairs rows = std::move(rows_);
+    delete this;
+    if (!status.ok()) return std::move(callback)(std::move(status));
+    std::move(callback)(std::move(rows));
+  }
+
+  const ScanOptions options_;
+  KeyRange range_;  // What is still to be read.
+  KeyRange page_;   // What the latest request covers.
+  uint32_t page_rows_;
+  // By the overlay. Pages grow by as many, so that a small limit does not mean a request a row.
+  uint64_t deleted_rows_ = 0;
+  Overlay overlay_;
+  Callback<RawClient::Pairs> callback_;
+  Locks locks_;
+  RawClient::Pairs rows_;
+  uint64_t bytes_ = 0;  // Of rows_.
+};
+
+}  // namespace
+
+void ReadKeys(const ReadView& view, std::vector<std::string> keys,
+              Callback<RawClient::Pairs> callback) {
+  if (keys.size() == 1)
+    return (new KeyRead(view, std::move(keys[0]), std::move(callback)))->Start();
+  (new BatchRead(view, Keys::Of(std::move(keys)), std::move(callback)))->Start(view.budget);
+}
+
+void ReadRange(const ReadView& view, KeyRange range, const ScanOptions& options, Overlay overlay,
+               Callback<RawClient::Pairs> callback) {
+  (new RangeRead(view, std::move(range), options, std::move(overlay), std::move(callback)))
+      ->Start();
+}
+
+}  // namespace flotilla::client::txn

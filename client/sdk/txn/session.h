@@ -1,0 +1,110 @@
+// One transaction or snapshot: its state, its write buffer, and the order of its calls. Keys in
+// arguments are request keys, results have user keys.
+//
+// Thread-safe. Calls in flight keep it alive. While it is busy, only the call that made it so
+// changes the buffer, and it does so under the mutex.
+#ifndef FLOTILLA_CLIENT_SDK_TXN_SESSION_H_
+#define FLOTILLA_CLIENT_SDK_TXN_SESSION_H_
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/sdk/txn/keeper.h"
+#include "client/sdk/txn/locker.h"
+#include "client/sdk/txn/reads.h"
+#include "client/sdk/txn/services.h"
+#include "client/sdk/txn/write_buffer.h"
+#include "common/base/mutex.h"
+
+namespace flotilla::client::txn {
+
+// Where an attempt stands among those of one Run.
+struct Attempt {
+  uint32_t number = 1;
+  env::Instant retry_until{};
+};
+
+class Session : public std::enable_shared_from_this<Session> {
+ public:
+  using Timeout = std::chrono::milliseconds;
+  using Pairs = RawClient::Pairs;
+
+  struct Setup {
+    TxnIdentity txn{};
+    Attempt attempt{};
+    ReadFrom read_from = ReadFrom::kLeader;
+    // Of txn.start_ts.
+    env::Duration age{0};
+  };
+
+  Session(Services* services, Keeper* keeper, Setup setup);
+  // Rolls back what is still open.
+  ~Session();
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
+
+  Timestamp start_ts() const { return txn_.start_ts; }
+  const TxnOptions& options() const { return txn_.options; }
+  const Attempt& attempt() const { return attempt_; }
+
+  // `value` none: a delete.
+  absl::Status Write(std::string key, std::optional<std::string> value, bool is_insert);
+  // `value` none: the key must not exist.
+  absl::Status Expect(std::string key, std::optional<std::string> value);
+  absl::StatusOr<Savepoint> SetSavepoint();
+  absl::Status RollbackTo(Savepoint savepoint);
+  // Ends it with `cause`, if it is open, and releases its locks in the background. False: it is
+  // committed, may be committed, or is busy; then a locking call in flight ends with `cause`.
+  bool Abort(const absl::Status& cause);
+
+  void Get(std::vector<std::string> keys, Timeout timeout, Callback<Pairs> callback);
+  void Scan(KeyRange range, const ScanOptions& options, Callback<Pairs> callback);
+  void GetForUpdate(std::vector<std::string> keys, Timeout timeout, Callback<Pairs> callback);
+  void Lock(std::vector<std::string> keys, bool reads_values, Timeout timeout,
+            StatusCallback callback);
+  void Commit(Timeout timeout, Callback<CommitResult> callback);
+  void Rollback(Timeout timeout, StatusCallback callback);
+
+ private:
+  enum class State { kOpen, kBusy, kEnded };
+  using Items = std::vector<WriteBuffer::Item*>;
+
+  bool is_pessimistic() const { return txn_.options.mode == TxnMode::kPessimistic; }
+  ReadView View(Timeout timeout) const;
+  absl::Status CheckReadable() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status CheckOpen() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool may_be_committed() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status WriteLocked(std::string key, std::optional<std::string> value, bool is_insert)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void ChoosePrimary(const std::string& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void End(absl::StatusOr<CommitResult> outcome) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // The keys that may have a pessimistic lock. They do not refer to the buffer.
+  Keys LockedKeys() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void UnlockInBackground(Keys keys);
+  // Takes pessimistic locks; a failure ends the transaction. REQUIRES: it is busy.
+  void LockItems(Items items, bool reads_values, Timeout timeout, StatusCallback callback);
+  absl::Status OnLocked(const Items& items, bool reads_values,
+                        absl::StatusOr<std::vector<TakenLock>> taken);
+  void CommitLocked(Timeout timeout, Callback<CommitResult> callback);
+
+  Services* const services_;
+  Keeper* const keeper_;
+  // The primary is set once, while it is busy and before any request reads it.
+  TxnIdentity txn_;
+  const Attempt attempt_;
+  const ReadFrom read_from_;
+  const Keeper::Hold hold_;  // Until it has ended.
+  mutable Mutex mutex_;
+  State state_ ABSL_GUARDED_BY(mutex_) = State::kOpen;
+  std::optional<absl::StatusOr<CommitResult>> outcome_ ABSL_GUARDED_BY(mutex_);
+  absl::Status aborted_while_busy_ ABSL_GUARDED_BY(mutex_);
+  WriteBuffer buffer_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace flotilla::client::txn
+
+#endif  // FLOTILLA_CLIENT_SDK_TXN_SESSION_H_

@@ -1,0 +1,118 @@
+// One transactional request to one region, on the threads of region_op.h.
+//
+// Every such request may be repeated, also after an unknown outcome: the store answers by what the
+// first copy did. So all are sent as reads, and the commit looks at maybe_applied() itself.
+#ifndef FLOTILLA_CLIENT_SDK_TXN_TXN_OP_H_
+#define FLOTILLA_CLIENT_SDK_TXN_TXN_OP_H_
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "client/sdk/region_op.h"
+#include "client/sdk/txn/services.h"
+
+namespace flotilla::client::txn {
+
+struct Resolution;
+
+class TxnOpBase : public RegionOp {
+ public:
+  using RegionOp::budget;
+  using RegionOp::maybe_applied;
+
+  // Of a read at `version` that met `locks`: resolves them or waits, and sends the request again.
+  // Ends in Finish.
+  void ReadPast(Timestamp version, Locks locks);
+  // From the next attempt on, a read at `version` passes the locks that were resolved or pushed.
+  void PassLocks(Timestamp version, const Resolution& resolution);
+  // Sends the request again after a backoff. False, without effect, if that would be after the
+  // deadline, or more than `patience` after the first wait.
+  bool ResendAfterLock(env::Duration patience);
+  // What is left of `patience`, which counts from the first call.
+  env::Duration PatienceLeft(env::Duration patience);
+
+ protected:
+  TxnOpBase(Services* services, RetryBudget budget, ReadFrom read_from = ReadFrom::kLeader,
+            Effect effect = Effect::kRead)
+      : RegionOp(&services->core(), effect, budget), services_(services), read_from_(read_from) {}
+
+  Services& services() { return *services_; }
+  // The next request is a new one, such as a scan's next page.
+  void BeginNextRequest();
+
+  absl::StatusOr<bool> Accept() override { return true; }
+  std::string_view command_error() const override { return {}; }
+
+ private:
+  PeerRoute ChooseTarget(const CachedRegion& region) final;
+  Reaction ReactTo(const errorpb::Error& error) const final;
+
+  Services* const services_;
+  const ReadFrom read_from_;
+  bool has_tried_replica_ = false;
+  int lock_waits_ = 0;
+  std::optional<env::Instant> waiting_since_;
+};
+
+template <auto kMethod>
+class TxnOp : public TxnOpBase {
+ public:
+  using Request = typename StoreCall<kMethod>::Request;
+  using Response = typename StoreCall<kMethod>::Response;
+
+  Request& request() { return request_; }
+  Response& response() { return response_; }
+
+ protected:
+  using TxnOpBase::TxnOpBase;
+
+ private:
+  kvrpcpb::Context* mutable_context() final { return request_.mutable_context(); }
+  void Send(StoreConnection& store, env::Instant deadline, rpc::Done done) final {
+    response_.Clear();
+    (store.*kMethod)(request_, &response_, deadline, std::move(done));
+  }
+  const errorpb::Error* region_error() const final {
+    return response_.has_region_error() ? &response_.region_error() : nullptr;
+  }
+
+  Request request_;
+  Response response_;
+};
+
+// A request to the region of one key. Owns itself.
+template <auto kMethod>
+class KeyCall final : public TxnOp<kMethod> {
+ public:
+  using Response = typename TxnOp<kMethod>::Response;
+
+  static void Run(Services* services, RetryBudget budget, std::string key,
+                  typename TxnOp<kMethod>::Request request, Callback<Response> callback) {
+    auto* call = new KeyCall(services, budget, std::move(key), std::move(callback));
+    call->request() = std::move(request);
+    call->Start();
+  }
+
+ private:
+  KeyCall(Services* services, RetryBudget budget, std::string key, Callback<Response> callback)
+      : TxnOp<kMethod>(services, budget), key_(std::move(key)), callback_(std::move(callback)) {}
+
+  Locator::Position position() const override { return {key_}; }
+  void FitTo(const CachedRegion&) override {}
+  void Finish(absl::Status status) override {
+    Callback<Response> callback = std::move(callback_);
+    Response response = std::move(this->response());
+    delete this;
+    if (!status.ok()) return std::move(callback)(std::move(status));
+    std::move(callback)(std::move(response));
+  }
+
+  const std::string key_;
+  Callback<Response> callback_;
+};
+
+}  // namespace flotilla::client::txn
+
+#endif  // FLOTILLA_CLIENT_SDK_TXN_TXN_OP_H_
