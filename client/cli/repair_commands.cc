@@ -278,7 +278,7 @@ class RepairCommand final : public ResultCommand {
     return Voters(now) >= Voters(before) && now.pending_peers().empty();
   }
 
-  static bool toolkit::HasPeer(const pdpb::Region& region, uint64_t id) {
+  static bool HasPeer(const pdpb::Region& region, uint64_t id) {
     return std::any_of(region.region().peers().begin(), region.region().peers().end(),
                        [id](const metapb::Peer& peer) { return peer.id() == id; });
   }
@@ -293,7 +293,7 @@ class RepairCommand final : public ResultCommand {
       // PD may be electing a leader.
       if (!now.ok()) return false;
       if (IsDone(*now, before, old_peer)) return true;
-      if (!toolkit::HasPeer(*now, old_peer)) return false;
+      if (!HasPeer(*now, old_peer)) return false;
       // A new PD leader, or one that gave up, has no record of the request.
       const absl::Status again = admin.Rebuild(RegionId(id_), StoreId(store_)).status();
       if (absl::IsAlreadyExists(again) || absl::IsNotFound(again)) return false;

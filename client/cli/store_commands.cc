@@ -78,7 +78,7 @@ class StoreShowCommand final : public OneStoreCommand {
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const StoreDetail store, AwaitStore(context, *admin, StoreId(id())));
-    return Result{ToJson(store), toolkit::ToText(store)};
+    return Result{ToJson(store), ToText(store)};
   }
 
   static Json ToJson(const StoreDetail& store) {
@@ -96,7 +96,7 @@ class StoreShowCommand final : public OneStoreCommand {
     return json;
   }
 
-  static std::string toolkit::ToText(const StoreDetail& store) {
+  static std::string ToText(const StoreDetail& store) {
     std::string text;
     const auto line = [&text](std::string_view name, const std::string& value) {
       text += fmt::format("{:<10}{}\n", name, value.empty() ? "none" : value);
