@@ -1,5 +1,5 @@
 # The Debian packages: `flotilla` has the programs, their systemd units and their configuration
-# (docs/deployment.md), `libflotilla-dev` and `libflotilla1` the client library (docs/client.md).
+# (docs/operating/deployment.md), `libflotilla-dev` and `libflotilla1` the client library (docs/using/client.md).
 # In the build folder, once everything is built: cpack
 install(FILES deploy/systemd/flotilla-pd.service deploy/systemd/flotilla-store.service
   deploy/systemd/flotilla-web.service

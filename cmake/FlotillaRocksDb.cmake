@@ -1,4 +1,4 @@
-# Defines flotilla::rocksdb: our own patched build of RocksDB, or the system's (docs/storage_engine.md). Only targets
+# Defines flotilla::rocksdb: our own patched build of RocksDB, or the system's (docs/internals/storage_engine.md). Only targets
 # that include RocksDB's headers link it.
 option(FLOTILLA_SYSTEM_ROCKSDB "Link the installed RocksDB (8.7 or later) instead of building one" OFF)
 option(FLOTILLA_UNSAFE_ROCKSDB "Link the installed RocksDB even if it loses data; only to see tests fail" OFF)

@@ -1,4 +1,4 @@
-# What applications link, and the package that brings it (docs/client.md, "Installation"): the same client as an
+# What applications link, and the package that brings it (docs/using/client.md, "Installation"): the same client as an
 # archive, for programs, and as a shared library, for shared libraries. Both show the functions of
 # flotilla/client/internal/boundary.h and txn_boundary.h only. In the archive, gRPC, Protobuf and abseil are hidden as well;
 # Debian's archives of these cannot be linked into a shared library, which therefore needs the shared ones.

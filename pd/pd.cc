@@ -54,8 +54,8 @@ constexpr std::chrono::seconds kFarewell{15};
 
 constexpr char kLostData[] =
     "Restore it from the same disk. The member cannot start without it, because the other members "
-    "rely on its votes and acknowledgements; if it is lost, replace the member (docs/repair.md, "
-    "\"A PD member that lost its data\")";
+    "rely on its votes and acknowledgements; if it is lost, replace the member "
+    "(docs/operating/repair.md, \"A PD member that lost its data\")";
 
 // All metadata go into one message to a member that was away for long: about 90 bytes a region and
 // its keys. With more than that it could never catch up.

@@ -1,4 +1,4 @@
-// The memory of a store and its shares; docs/request_path.md has the table.
+// The memory of a store and its shares; docs/internals/request_path.md has the table.
 #ifndef FLOTILLA_STORE_MEMORY_BUDGET_H_
 #define FLOTILLA_STORE_MEMORY_BUDGET_H_
 

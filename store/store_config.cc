@@ -213,7 +213,7 @@ void AddRaft(config::OptionSet& options, StoreConfig& config) {
   options.AddSize(&config.raft.max_total_log_bytes,
                   {"raft.max-total-log",
                    "Total size of Raft log entries kept for slow followers, all regions. "
-                   "docs/log_format.md has the maximum size of the log directory."},
+                   "docs/internals/log_format.md has the maximum size of the log directory."},
                   {4 * kMiB, 1024 * kGiB});
   options.Add(&config.raft.max_log_entries,
               {"raft.max-log-entries",

@@ -3,7 +3,7 @@
 //   user key     what the caller passes: any bytes, not empty.
 //   request key  what kvrpcpb requests carry. API V1: the user key. API V2: 'r', the keyspace id in
 //                three big-endian bytes, the user key; in a keyspace partitioned by hash the key's
-//                arc in two big-endian bytes before the user key (docs/ring.md).
+//                arc in two big-endian bytes before the user key (docs/internals/ring.md).
 //                Transactional keys have 'x' instead of 'r'.
 //   region key   what PD and region metadata carry. API V1 raw: the request key. Otherwise
 //                its memcomparable encoding.

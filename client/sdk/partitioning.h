@@ -1,7 +1,7 @@
 // How a keyspace spreads its keys over regions, as its config says when it is created:
 //
 //   partitioning=range   in key order; the default.
-//   partitioning=hash    by hash, on a ring of arcs=N (docs/ring.md).
+//   partitioning=hash    by hash, on a ring of arcs=N (docs/internals/ring.md).
 //   partitioning=hash-group   the same, by the hash of the key's group (common/base/key_group.h).
 #ifndef FLOTILLA_CLIENT_SDK_PARTITIONING_H_
 #define FLOTILLA_CLIENT_SDK_PARTITIONING_H_

@@ -1,4 +1,5 @@
-// Decides by its headers whether a request may be served (docs/web.md), and lets the page log in.
+// Decides by its headers whether a request may be served (docs/operating/web.md), and lets the page
+// log in.
 //
 // A login keeps no state on the server: the browser holds the token in a cookie that scripts cannot
 // read, and each request is checked against the token file.

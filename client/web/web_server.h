@@ -1,5 +1,5 @@
 // The server of `flotilla web`: listener, access control, worker pools, the page's files, login and
-// health routes. Other folders add their routes before Start. See docs/web.md.
+// health routes. Other folders add their routes before Start. See docs/operating/web.md.
 //
 //   WebServer server(options, open_session);
 //   AddDataRoutes(server.router(), server.services());

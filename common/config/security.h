@@ -1,4 +1,4 @@
-// TLS and access options, the same for store and PD. See docs/security.md.
+// TLS and access options, the same for store and PD. See docs/operating/security.md.
 #ifndef FLOTILLA_COMMON_CONFIG_SECURITY_H_
 #define FLOTILLA_COMMON_CONFIG_SECURITY_H_
 

@@ -2,7 +2,7 @@
 //
 // There is no write-ahead log underneath: the Raft log is it. A write is visible at once and
 // durable after the next flush, which takes all column families at one point in the order of
-// writes: what a crash leaves is a consistent prefix. See docs/durability.md.
+// writes: what a crash leaves is a consistent prefix. See docs/internals/durability.md.
 //
 // Thread-safe. rocks_kv_engine.h is the production engine, tests/memory has its twin with a crash
 // model; both pass tests/common/engine's conformance tests.

@@ -16,12 +16,13 @@ const char* WayOut(const absl::Status& why) {
   }
   if (absl::IsDataLoss(why)) {
     return "The data are damaged, but other replicas are intact: replace this server as described "
-           "in docs/repair.md, \"Damaged data\"";
+           "in docs/operating/repair.md, \"Damaged data\"";
   }
   if (absl::IsFailedPrecondition(why)) {
-    return "Stop one of the two processes as described in docs/repair.md, \"Old copies of data\"";
+    return "Stop one of the two processes as described in docs/operating/repair.md, "
+           "\"Old copies of data\"";
   }
-  return "Replace the disk as described in docs/repair.md, \"When a disk fails\"";
+  return "Replace the disk as described in docs/operating/repair.md, \"When a disk fails\"";
 }
 
 }  // namespace

@@ -8,7 +8,7 @@
 //
 // Its calls, in the order of the log: Apply or ApplyConfChange for every committed entry after
 // GroupSpec::applied, PersistApplied before each write of the shared batch, InstallSnapshot in
-// place of entries that are gone. docs/state_machine.md makes a tenant step by step.
+// place of entries that are gone. docs/internals/state_machine.md makes a tenant step by step.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_STATE_MACHINE_H_
 #define FLOTILLA_COMMON_MULTIRAFT_STATE_MACHINE_H_
 

@@ -33,7 +33,7 @@ struct Dialect {
   bool yield_pre_votes = true;
   // Vote requests wait until their term and log are durable. Otherwise a candidate that crashes may
   // forget both, campaign in the same term with a shorter log, and win by votes that were given for
-  // the longer one (docs/raft.md).
+  // the longer one (docs/internals/raft.md).
   bool durable_vote_requests = true;
   // Candidates and voters exchange their commit positions. A leader that has just removed or
   // demoted itself may be the only peer that knows that this is committed; its followers then need

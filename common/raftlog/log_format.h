@@ -1,4 +1,5 @@
-// How the Raft logs are written into their RocksDB; docs/log_format.md is the page for people.
+// How the Raft logs are written into their RocksDB; docs/internals/log_format.md is the page for
+// people.
 //
 // key   = region id (8 bytes, big-endian) | kind (1 byte) | rest
 // value = checksum (8 bytes, big-endian) | head | data

@@ -1,5 +1,5 @@
 // A store's log: in RocksDB, which release 0.1.0 can read, until the cluster's version allows
-// segments. As a stage it then moves the log, once (docs/log_format.md, "Migration").
+// segments. As a stage it then moves the log, once (docs/internals/log_format.md, "Migration").
 //
 // Thread-safe, but for what the stage's thread calls.
 #ifndef FLOTILLA_COMMON_RAFTLOG_MIGRATING_LOG_ENGINE_H_

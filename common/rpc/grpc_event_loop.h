@@ -1,5 +1,6 @@
 // The event loop of production: one gRPC completion queue, polled by one thread. All RPCs of this
-// process go through it, those of servers and clients alike; docs/request_path.md says why.
+// process go through it, those of servers and clients alike; docs/internals/request_path.md says
+// why.
 //
 // Thread-safe. Handlers and callbacks run on the loop thread and must not block it.
 #ifndef FLOTILLA_COMMON_RPC_GRPC_EVENT_LOOP_H_

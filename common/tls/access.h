@@ -1,5 +1,5 @@
 // Authorization: the names in a certificate give it roles, and each method of a server requires one
-// of some roles. access.cc has the table, docs/security.md explains it to users.
+// of some roles. access.cc has the table, docs/operating/security.md explains it to users.
 //
 // Thread-safe.
 #ifndef FLOTILLA_COMMON_TLS_ACCESS_H_

@@ -1,4 +1,4 @@
-# The image with all of Flotilla's programs, by way of its Debian package (docs/deployment.md):
+# The image with all of Flotilla's programs, by way of its Debian package (docs/operating/deployment.md):
 #
 #   docker build -f deploy/compose/Dockerfile -t flotilla .
 #

@@ -1,4 +1,4 @@
-# A cluster of 3 PD members, 3 stores and the console in containers of this machine (docs/deployment.md):
+# A cluster of 3 PD members, 3 stores and the console in containers of this machine (docs/operating/deployment.md):
 #
 #   docker compose -f deploy/compose/compose.yaml up -d --build
 #

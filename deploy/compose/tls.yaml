@@ -1,4 +1,4 @@
-# Mutual TLS for the cluster of compose.yaml (docs/deployment.md):
+# Mutual TLS for the cluster of compose.yaml (docs/operating/deployment.md):
 #
 #   docker compose -f deploy/compose/compose.yaml -f deploy/compose/tls.yaml up -d --build
 

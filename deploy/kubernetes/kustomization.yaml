@@ -1,4 +1,4 @@
-# 3 PD members, 3 stores and 2 web servers (docs/deployment.md): kubectl apply -k deploy/kubernetes
+# 3 PD members, 3 stores and 2 web servers (docs/operating/deployment.md): kubectl apply -k deploy/kubernetes
 #
 # Without TLS, any client that can reach them in the cluster may read and write everything.
 apiVersion: kustomize.config.k8s.io/v1beta1

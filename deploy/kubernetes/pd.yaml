@@ -28,7 +28,8 @@ metadata:
   name: pd
 spec:
   serviceName: pd
-  # These three found the cluster, all at the same time. Further ones join: docs/operations.md, "Members of PD".
+  # These three found the cluster, all at the same time. Further ones join:
+  # docs/operating/operations.md, "Members of PD".
   replicas: 3
   podManagementPolicy: Parallel
   selector:

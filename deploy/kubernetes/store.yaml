@@ -1,4 +1,4 @@
-# The stores. Add more with `kubectl scale`; drain the last ones before removal: docs/deployment.md.
+# The stores. Add more with `kubectl scale`; drain the last ones before removal: docs/operating/deployment.md.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
 # The console and the HTTP API, at web.flotilla.svc:8379. They always require login: the pods start once the secret
-# web-tokens exists (docs/deployment.md).
+# web-tokens exists (docs/operating/deployment.md).
 apiVersion: v1
 kind: Service
 metadata:

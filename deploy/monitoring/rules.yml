@@ -1,4 +1,4 @@
-# docs/alerts.md says for each what to look at and what to do.
+# docs/operating/alerts.md says for each what to look at and what to do.
 #
 # severity: critical: clients or data are affected now. warning: they will be without action.
 groups:

@@ -1,5 +1,5 @@
-// How far garbage collection may go, and what holds it back (docs/gc.md). Ages are real time
-// (pd/gc/timestamp_history.h).
+// How far garbage collection may go, and what holds it back (docs/operating/gc.md). Ages are real
+// time (pd/gc/timestamp_history.h).
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_META_GC_STATUS_H_

@@ -19,8 +19,8 @@ int64_t Seconds(env::Duration duration) {
 
 bool IsVoter(const metapb::Peer& peer) { return peer.role() != metapb::Learner; }
 
-// A recovered PD begins without regions (docs/recovery.md). Where one is missing it may have a
-// replica on any store.
+// A recovered PD begins without regions (docs/internals/recovery.md). Where one is missing it may
+// have a replica on any store.
 bool KnowsAllRegions(const ClusterView& view) {
   const std::vector<RegionPtr> regions = view.regions.Scan({}, 0);
   std::string_view next;

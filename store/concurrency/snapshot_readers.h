@@ -1,5 +1,5 @@
 // Which old snapshots clients read at this store, and when they last did. PD keeps those snapshots
-// from garbage collection (docs/gc.md), so clients need no barrier.
+// from garbage collection (docs/operating/gc.md), so clients need no barrier.
 //
 // A read lowers one atomic, the oldest version of the present window. Versions mostly rise, so it
 // is written a few times per window and otherwise stays in every core's cache. When a window ends,

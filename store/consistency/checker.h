@@ -1,5 +1,5 @@
 // Compares the replicas of the regions that this store leads: each region once in a while, and on
-// request. docs/durability.md explains why.
+// request. docs/internals/durability.md explains why.
 //
 // One round: propose kComputeHash (see operation/hash.h), wait for every replica's report or the
 // end of the time, compare. A difference is reported only when a second round finds one too: a

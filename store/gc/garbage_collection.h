@@ -1,6 +1,6 @@
-// A store's part in garbage collection (docs/gc.md): it follows PD's safe points, reports the
-// ranges in which no older lock is left (pd/gc/gc_rounds.h) and the old snapshots that are being
-// read, and owns the collector.
+// A store's part in garbage collection (docs/operating/gc.md): it follows PD's safe points, reports
+// the ranges in which no older lock is left (pd/gc/gc_rounds.h) and the old snapshots that are
+// being read, and owns the collector.
 //
 // A transaction that started exactly at one of PD's points, as at its own barrier, must be able to
 // finish. SafePoints include their own timestamp, so they get PD's less one.

@@ -1,5 +1,6 @@
 // Linearizable reads on the thread of the request: no hop while this peer holds the leader's lease
-// (thesis 6.4.1), a ReadIndex through the group otherwise. docs/request_path.md lists the cases.
+// (thesis 6.4.1), a ReadIndex through the group otherwise. docs/internals/request_path.md lists the
+// cases.
 //
 // Thread-safe.
 #ifndef FLOTILLA_STORE_KV_LOCAL_READER_H_

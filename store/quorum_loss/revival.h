@@ -8,8 +8,8 @@
 //      on; they elect this one, whose log is the longest, and follow it.
 //
 // The steps are two because the second needs to know what the first one makes of the region: there
-// may be splits, merges and changes of members among it. docs/recovery.md has the reasons and the
-// races.
+// may be splits, merges and changes of members among it. docs/internals/recovery.md has the reasons
+// and the races.
 //
 // Pure, but for reading the log.
 #ifndef FLOTILLA_STORE_QUORUM_LOSS_REVIVAL_H_

@@ -12,9 +12,9 @@
 //   'g' timestamp (big-endian)   of the store as a whole: garbage may have been collected up to the
 //                                highest of these
 //
-// All are part of the consistent prefix that a crash leaves (docs/durability.md), so a replayed
-// split or merge finds either none of its records or all of them. The first two are written by the
-// region's apply worker, the third by the neighbour's.
+// All are part of the consistent prefix that a crash leaves (docs/internals/durability.md), so a
+// replayed split or merge finds either none of its records or all of them. The first two are
+// written by the region's apply worker, the third by the neighbour's.
 #ifndef FLOTILLA_STORE_REGION_REGION_STORAGE_H_
 #define FLOTILLA_STORE_REGION_REGION_STORAGE_H_
 

@@ -1,6 +1,6 @@
 // The transactional commands. Each is a pure function from a request and the current records of its
-// keys to a response and writes: no clock, no thread, no region. docs/transaction_internals.md has
-// the rules.
+// keys to a response and writes: no clock, no thread, no region.
+// docs/internals/transaction_internals.md has the rules.
 //
 // The caller has checked the keys, and holds their latches if the command may write. Keys in
 // requests and responses are in request form; engine keys are their memcomparable form.

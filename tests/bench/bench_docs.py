@@ -1,4 +1,4 @@
-"""What the benchmarks that write docs/benchmarks.md share."""
+"""What the benchmarks that write docs/operating/benchmarks.md share."""
 from __future__ import annotations
 
 import os
@@ -6,7 +6,7 @@ import pathlib
 import platform
 import re
 
-DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs" / "benchmarks.md"
+DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs" / "operating/benchmarks.md"
 
 
 def machine() -> str:
@@ -19,7 +19,7 @@ def machine() -> str:
 
 
 def write_docs(name: str, text: str) -> None:
-    """Puts `text` between the marks of `name` in docs/benchmarks.md."""
+    """Puts `text` between the marks of `name` in docs/operating/benchmarks.md."""
     begin, end = f"<!-- {name}: begin -->", f"<!-- {name}: end -->"
     document = DOCS.read_text()
     before, rest = document.split(begin)

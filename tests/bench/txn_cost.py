@@ -83,7 +83,7 @@ def main():
     parser.add_argument("--build-dir", type=pathlib.Path, default=ROOT / "build", help="where bin/flotilla is")
     names = ("read", "insert", "overwrite", "versions")
     parser.add_argument("--groups", nargs="+", choices=names, default=names)
-    parser.add_argument("--write-docs", action="store_true", help="puts the table into docs/benchmarks.md")
+    parser.add_argument("--write-docs", action="store_true", help="puts the table into docs/operating/benchmarks.md")
     parser.add_argument("--keys", type=int, default=20000)
     parser.add_argument("--versions", type=int, default=1000)
     parser.add_argument("--value-size", type=int, default=128)

@@ -27,7 +27,8 @@ using std::chrono::seconds;
 // What an abused connection may cost, unless its test says otherwise.
 constexpr uint64_t kMostMemory = 48 * kMiB;
 // gRPC keeps the headers of a call until they end, and calls until they are looked at
-// (docs/guarantees.md): floods of these are kept short, and may cost several times what was sent.
+// (docs/using/guarantees.md): floods of these are kept short, and may cost several times what was
+// sent.
 constexpr uint64_t kMostMemoryOfFloods = 512 * kMiB;
 
 int PortOf(const std::string& address) { return std::stoi(address.substr(address.rfind(':') + 1)); }

@@ -25,7 +25,7 @@ constexpr size_t kValueBytes = 16 * 1024;
 constexpr size_t kPairsInABatch = 32;
 constexpr uint64_t kLogMemtable = 8 * kMiB;
 constexpr uint64_t kMaxTotalLog = 24 * kMiB;
-// docs/log_format.md, "How much a log directory takes", as long as merges keep up.
+// docs/internals/log_format.md, "How much a log directory takes", as long as merges keep up.
 constexpr uint64_t kLogBound =
     kLogMemtable * 33 / 10 + kMaxTotalLog * 3 / 2 + kMaxTotalLog + 16 * kMiB;
 

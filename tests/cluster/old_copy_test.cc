@@ -199,7 +199,7 @@ TEST_F(EmptiedPdTest, AMemberIsRefusedWithTheWayOutAndTheOthersGoOn) {
     EXPECT_THAT(refused.output, HasSubstr("member " + victim + " in " + Dir(victim)));
     EXPECT_THAT(refused.output, HasSubstr("its data directory is empty"));
     EXPECT_THAT(refused.output, HasSubstr("of cluster "));
-    EXPECT_THAT(refused.output, HasSubstr("docs/repair.md"));
+    EXPECT_THAT(refused.output, HasSubstr("docs/operating/repair.md"));
   }
   Put("meanwhile");
   std::filesystem::remove_all(Dir(victim));

@@ -1,6 +1,6 @@
-"""The life of a cluster on machines of its own, by the commands of docs/deployment.md and docs/operations.md: it grows,
-loses a disk and a member of PD, gets new certificates and logs, is restarted as a whole, and shrinks. No client sees an
-error.
+"""The life of a cluster on machines of its own, by the commands of docs/operating/deployment.md and
+docs/operating/operations.md: it grows, loses a disk and a member of PD, gets new certificates and logs, is restarted as a
+whole, and shrinks. No client sees an error.
 
 A machine is a container that runs systemd and gets the Debian package."""
 import contextlib
@@ -72,7 +72,7 @@ def start_machine(machine, image, *command):
 
 def set_up(machine, *changes):
     """Step 2 of the example with three machines, with changes, and with logs in files."""
-    script = changed(documented("deployment.md", "cat > /etc/flotilla/pd.toml"),
+    script = changed(documented("operating/deployment.md", "cat > /etc/flotilla/pd.toml"),
                      (f"n=1 ip={address(1)}", f"n={machine} ip={address(machine)}"), *changes)
     for server in ("pd", "store"):
         log = f"printf '[log]\\nfile = \"/var/log/flotilla/{server}.log\"\\n' >>/etc/flotilla/{server}.toml"
@@ -82,7 +82,7 @@ def set_up(machine, *changes):
 
 def set_up_store(machine):
     """Of a machine without a member of PD."""
-    script = documented("deployment.md", "cat > /etc/flotilla/pd.toml")
+    script = documented("operating/deployment.md", "cat > /etc/flotilla/pd.toml")
     for_pd = re.findall("(?ms)^cat > /etc/flotilla/pd.toml.*?^END\n|^flotilla-pd.*?\n", script)
     set_up(machine, *((part, "") for part in for_pd), ("--now flotilla-pd", "--now"))
 
@@ -168,7 +168,7 @@ class CycleTest(unittest.TestCase):
         return self.fail(f"the cluster is not well {when}: {self.ask('status')}")
 
     def test_a_year_of_a_cluster(self):
-        self.operate(documented("deployment.md", "scp flotilla"))
+        self.operate(documented("operating/deployment.md", "scp flotilla"))
         for machine in FOUNDERS:
             set_up(machine)
         self.await_well("at first")
@@ -188,9 +188,9 @@ class CycleTest(unittest.TestCase):
         self.assertEqual(self.flotilla("kv", "checksum", "--prefix", "data/"), checksum)
 
     def grow(self):
-        renewal = documented("deployment.md", "--renew")
+        renewal = documented("operating/deployment.md", "--renew")
         self.operate(changed(renewal, (f"--host {address(4)}", "--host " + addresses(ADDED, " --host "))))
-        copying = documented("deployment.md", "scp flotilla")
+        copying = documented("operating/deployment.md", "scp flotilla")
         self.operate(changed(copying[copying.index("for ip"):], (addresses(FOUNDERS), addresses(ADDED))))
         for machine in ADDED:
             set_up_store(machine)
@@ -211,7 +211,7 @@ class CycleTest(unittest.TestCase):
 
     def move_member_of_pd(self, old, new):
         """From a machine to another one."""
-        copying = documented("deployment.md", "scp flotilla")
+        copying = documented("operating/deployment.md", "scp flotilla")
         self.operate(changed(copying[copying.index("for ip"):], (addresses(FOUNDERS), address(new))))
         founders = json.dumps([f"pd-{machine}={address(machine)}:2379" for machine in FOUNDERS])
         set_up(new, (f"initial-cluster = {founders}", f'join = ["{address(1)}:2379"]'), (" flotilla-store\n", "\n"))
@@ -228,12 +228,12 @@ class CycleTest(unittest.TestCase):
         def served():
             return {ssl.get_server_certificate((address(machine), 20180)) for machine in MACHINES}
         before = served()
-        self.operate(changed(documented("deployment.md", "--renew"), (f" --host {address(4)}", ""),
+        self.operate(changed(documented("operating/deployment.md", "--renew"), (f" --host {address(4)}", ""),
                              (addresses(FOUNDERS), addresses(MACHINES))))
         await_that("all stores have new ones", lambda: not served() & before)
 
     def rotate_logs(self):
-        rotation = documented("operations.md", "postrotate")
+        rotation = documented("operating/operations.md", "postrotate")
         for machine in MACHINES:
             on(machine, f"cat >/etc/logrotate.d/flotilla <<'END'\n{rotation}END\nlogrotate --force /etc/logrotate.d/flotilla")
             await_that("the store has begun another log", lambda m=machine: on(

@@ -74,7 +74,7 @@ class PackageTest(unittest.TestCase):
 
     def serve_the_console(self):
         url = "http://127.0.0.1:8379/raw/greeting"
-        token = token_from(documented("deployment.md", "create alice --role admin --tokens /etc"))
+        token = token_from(documented("operating/deployment.md", "create alice --role admin --tokens /etc"))
         await_that("it accepts the token", lambda: curl("--oauth2-bearer", token, url) == "hello", 30)
         self.assertIn("UNAUTHENTICATED", curl(url))
         # As in an upgrade.
@@ -92,7 +92,7 @@ class PackageTest(unittest.TestCase):
             install -o flotilla -g flotilla -m 0600 {ca,pd,pd-key,store,store-key}.pem /etc/flotilla/
             sed -i '/^# \[security\]/,$s/^# //' /etc/flotilla/{pd,store}.toml
             systemctl start flotilla-pd flotilla-store""")
-        script = documented("deployment.md", "cat > /etc/flotilla/web.env").replace(f"{SUBNET}.1", "127.0.0.")
+        script = documented("operating/deployment.md", "cat > /etc/flotilla/web.env").replace(f"{SUBNET}.1", "127.0.0.")
         token = token_from(script)
         request = ("--cacert", "/etc/flotilla/ca.pem", "https://127.0.0.1:8379/raw/greeting")
         await_that("it accepts the token", lambda: curl("--oauth2-bearer", token, *request) == "hello", 60)

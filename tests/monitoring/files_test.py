@@ -64,9 +64,9 @@ class FilesTest(unittest.TestCase):
         self.assertEqual(re.sub(each_job, r"\1", tls), plain)
 
     def test_every_alert_has_a_remedy(self):
-        page = (ROOT / "docs" / "alerts.md").read_text()
+        page = (ROOT / "docs" / "operating/alerts.md").read_text()
         explained = re.findall(r"^### (Flotilla\w+)$", page, re.MULTILINE)
-        self.assertEqual(explained, alerts(), "docs/alerts.md, in the order of rules.yml")
+        self.assertEqual(explained, alerts(), "docs/operating/alerts.md, in the order of rules.yml")
 
 
 if __name__ == "__main__":

@@ -124,7 +124,7 @@ TEST_F(FoundingTest, AnEmptiedMemberNeverTakesPart) {
         EXPECT_EQ(victim.death().code(), absl::StatusCode::kFailedPrecondition);
         EXPECT_THAT(std::string(victim.death().message()),
                     HasSubstr("its data directory is empty"));
-        EXPECT_THAT(std::string(victim.death().message()), HasSubstr("docs/repair.md"));
+        EXPECT_THAT(std::string(victim.death().message()), HasSubstr("docs/operating/repair.md"));
       }
       victim.Kill();
       victim.ExchangeDisk(std::move(own));

@@ -1,5 +1,5 @@
 // flotilla-sim: whole clusters under simulated faults, seed by seed. See --help and
-// docs/testing.md.
+// docs/internals/testing.md.
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/CLI.hpp>

@@ -104,7 +104,7 @@ TEST(RegistrationTest, ACopyFromBeforeTheLastStartIsNamedWithTheWayOut) {
     EXPECT_THAT(message, HasSubstr("data directory data of store 3 is an older copy of itself"));
     EXPECT_THAT(message, HasSubstr("records 1 starts and Raft log position 5; PD has 2"));
     EXPECT_THAT(message, HasSubstr("start a new store with an empty directory"));
-    EXPECT_THAT(message, HasSubstr("docs/repair.md"));
+    EXPECT_THAT(message, HasSubstr("docs/operating/repair.md"));
   }
   directory.PutBack(last);
   EXPECT_EQ(*directory.Start(pd), 3u);

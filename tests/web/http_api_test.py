@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The HTTP API for data against a real cluster. Every response is validated against the OpenAPI description that the
-server serves, and the examples of docs/http_api.md are run. tests/client/web/data has the races and failures."""
+server serves, and the examples of docs/using/http_api.md are run. tests/client/web/data has the races and failures."""
 import base64
 import concurrent.futures
 import copy
@@ -82,7 +82,7 @@ class HttpApiTest(unittest.TestCase):
         return [page["items"] for page in pages]
 
     def test_examples_of_the_docs(self):
-        page = (transcript.DOCS / "http_api.md").read_text()
+        page = (transcript.DOCS / "using/http_api.md").read_text()
         self.assertGreater(transcript.check(self, page, self.cluster.directory, URL=self.cluster.url), 20)
 
     def test_every_described_operation_has_a_valid_response(self):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows docs/tutorial.md, with another directory and other ports."""
+"""Follows docs/using/tutorial.md, with another directory and other ports."""
 import os
 import pathlib
 import re
@@ -20,7 +20,7 @@ class TutorialTest(unittest.TestCase):
         self.addCleanup(subprocess.run, [FLOTILLA, "down", "--data", data], capture_output=True)
         base = free_port_base(stores=3, pds=3)
         ours = {"/var/tmp/tutorial": data, "22379": base, "22479": base + 100}
-        page = re.sub("|".join(ours), lambda theirs: str(ours[theirs[0]]), (transcript.DOCS / "tutorial.md").read_text())
+        page = re.sub("|".join(ours), lambda theirs: str(ours[theirs[0]]), (transcript.DOCS / "using/tutorial.md").read_text())
         self.assertGreater(transcript.check(self, page, directory, PATH=f"{FLOTILLA.parent}:{os.environ['PATH']}"), 20)
 
 

@@ -2,7 +2,8 @@
 // (Transaction::Expect). It only reads, so transactions that expect the same key do not conflict.
 //
 // The read follows the prewrite. A write of the key that commits at or below the timestamp is seen,
-// or its lock is; any other commits above it. docs/transaction_internals.md has the protocol.
+// or its lock is; any other commits above it. docs/internals/transaction_internals.md has the
+// protocol.
 // Thread-safe.
 #ifndef FLOTILLA_CLIENT_SDK_TXN_VALIDATOR_H_
 #define FLOTILLA_CLIENT_SDK_TXN_VALIDATOR_H_

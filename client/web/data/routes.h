@@ -1,4 +1,4 @@
-// The HTTP API for keys and values: docs/http_api.md, and openapi.json in this folder.
+// The HTTP API for keys and values: docs/using/http_api.md, and openapi.json in this folder.
 #ifndef FLOTILLA_CLIENT_WEB_DATA_ROUTES_H_
 #define FLOTILLA_CLIENT_WEB_DATA_ROUTES_H_
 

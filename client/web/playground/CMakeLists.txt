@@ -1,5 +1,5 @@
-# The simulation behind the Raft playground (docs/playground.md). The page runs it as WebAssembly; the native library
-# is for the tests.
+# The simulation behind the Raft playground (docs/internals/playground.md). The page runs it as WebAssembly; the native
+# library is for the tests.
 if(FLOTILLA_BUILD_TESTS)
   file(GLOB sources CONFIGURE_DEPENDS *.cc)
   flotilla_library(playground SOURCES ${sources} DEPS flotilla::base flotilla::env flotilla::raft)

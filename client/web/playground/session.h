@@ -1,5 +1,5 @@
 // The playground's interface to JavaScript: a command in, JSON out. Commands come from shared
-// links, so any text is valid input. docs/playground.md lists the actions.
+// links, so any text is valid input. docs/internals/playground.md lists the actions.
 //
 //   start:SEED:NODES:PRE_VOTE:CHECK_QUORUM   begins a new run
 //   TIME                                     advances to TIME, in milliseconds

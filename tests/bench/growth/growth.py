@@ -74,7 +74,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--sizes", type=numbers, help="instead of the usual ones, such as 1000,10000")
     parser.add_argument("--build-dir", type=pathlib.Path, default=ROOT / "build", help="where bin/flotilla is")
     parser.add_argument("--port-base", type=int, default=26_100)
-    parser.add_argument("--write-docs", action="store_true", help="puts the tables into docs/benchmarks.md")
+    parser.add_argument("--write-docs", action="store_true", help="puts the tables into docs/operating/benchmarks.md")
     options = parser.parse_args()
     if unknown := sorted(set(options.names) - set(MEASUREMENTS)):
         parser.error(f"no measurement {', '.join(unknown)}: use {', '.join(MEASUREMENTS)}")

@@ -146,7 +146,7 @@ def report(results: dict[tuple[str, str], list[Measured]], options: argparse.Nam
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", type=pathlib.Path, default=HERE.parents[2] / "build", help="where bin/flotilla is")
-    parser.add_argument("--write-docs", action="store_true", help="puts the table into docs/benchmarks.md")
+    parser.add_argument("--write-docs", action="store_true", help="puts the table into docs/operating/benchmarks.md")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=5)
     parser.add_argument("--warm-up", type=int, default=1)

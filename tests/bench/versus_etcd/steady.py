@@ -155,7 +155,7 @@ def table(rows: dict[str, tuple[Figures, Figures]]) -> str:
 
 
 def plot(name: str, axis: str, curves: Curves, setting: str = "") -> str:
-    """Draws docs/NAME.svg, and returns the Markdown that shows it."""
+    """Draws docs/operating/NAME.svg, and returns the Markdown that shows it."""
     title = f"Writes per second by {axis}"
     script = ["set terminal svg size 640,300 font 'sans-serif,12' background 'white'",
               f"set output '{DOCS.parent / name}.svg'", f"set xlabel '{axis}'", "set ylabel 'writes per second'",
@@ -210,7 +210,7 @@ def parse_options() -> argparse.Namespace:
     what.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES), metavar="NAME", help=", ".join(CASES))
     what.add_argument("--minutes", type=int, help="writes for so long instead")
     parser.add_argument("--only", choices=("etcd", "flotilla"), help="measures one side, makes no table")
-    parser.add_argument("--write-docs", action="store_true", help="puts the table or the plot into docs/benchmarks.md")
+    parser.add_argument("--write-docs", action="store_true", help="puts the table or the plot into docs/operating/benchmarks.md")
     options = parser.parse_args()
     if options.only and (options.write_docs or options.minutes):
         parser.error("--only excludes --write-docs and --minutes")

@@ -1,5 +1,5 @@
 // flotilla-chaos: a cluster of real processes under faults drawn from a seed. See --help and
-// docs/testing.md.
+// docs/internals/testing.md.
 #include <spdlog/fmt/fmt.h>
 #include <unistd.h>
 

@@ -1,5 +1,5 @@
 // flotilla-powerloss-fs: a file system whose unsynced bytes a power loss takes, for tests on real
-// processes (docs/testing.md). Commands come as lines over a Unix socket.
+// processes (docs/internals/testing.md). Commands come as lines over a Unix socket.
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>

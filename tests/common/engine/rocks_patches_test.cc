@@ -1,5 +1,5 @@
 // The faults of RocksDB 7.8.3 that cmake/rocksdb/patches correct. Each test of them fails with
-// Debian's library (docs/storage_engine.md).
+// Debian's library (docs/internals/storage_engine.md).
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>

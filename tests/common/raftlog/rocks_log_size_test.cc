@@ -45,9 +45,9 @@ class RocksLogSizeTest : public ::testing::Test {
     CHECK_OK(files_.RemoveAll(root_));
   }
 
-  // The bounds of docs/log_format.md for a log that keeps `kept` bytes. Flushes may lag as far as
-  // it allows: each write-ahead file has a tenth in advance and passes its size by an entry. While
-  // tables are merged they exist twice.
+  // The bounds of docs/internals/log_format.md for a log that keeps `kept` bytes. Flushes may lag
+  // as far as it allows: each write-ahead file has a tenth in advance and passes its size by an
+  // entry. While tables are merged they exist twice.
   static uint64_t BoundAsARule(uint64_t kept) {
     return 4 * (kMemtable * 11 / 10 + kEntry) + kept * 3 / 2 + kept;
   }

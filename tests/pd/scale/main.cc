@@ -1,4 +1,5 @@
-// flotilla-pd-sim: PD's own code against any number of simulated stores. See --help and docs/pd.md.
+// flotilla-pd-sim: PD's own code against any number of simulated stores. See --help and
+// docs/internals/pd.md.
 #include <CLI/CLI.hpp>
 #include <cstdlib>
 #include <iostream>

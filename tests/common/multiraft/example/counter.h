@@ -1,5 +1,5 @@
 // A worked example of a tenant of the multi-Raft host: a number that three members agree on.
-// docs/state_machine.md walks through it.
+// docs/internals/state_machine.md walks through it.
 #ifndef FLOTILLA_TESTS_COMMON_MULTIRAFT_EXAMPLE_COUNTER_H_
 #define FLOTILLA_TESTS_COMMON_MULTIRAFT_EXAMPLE_COUNTER_H_
 

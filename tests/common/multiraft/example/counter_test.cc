@@ -1,5 +1,5 @@
-// The worked example of docs/state_machine.md, run: three members in the simulator, which crash,
-// are cut off and fall behind.
+// The worked example of docs/internals/state_machine.md, run: three members in the simulator, which
+// crash, are cut off and fall behind.
 #include "tests/common/multiraft/example/counter.h"
 
 #include <gtest/gtest.h>

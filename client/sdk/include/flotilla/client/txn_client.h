@@ -9,7 +9,8 @@
 //   });
 //
 // Transactional keys are separate from the raw keys of RawClient. transaction.h has the calls of a
-// transaction, txn_types.h the options, txn_error.h the errors; docs/transactions.md is the manual.
+// transaction, txn_types.h the options, txn_error.h the errors; docs/using/transactions.md is the
+// manual.
 //
 // Callbacks run on the client's thread, or before the call returns. They must not block, and so
 // must not use the blocking forms or destroy the client.
