@@ -15,6 +15,7 @@
 #include "client/cli/local_cluster.h"
 #include "client/cli/local_web.h"
 #include "client/cli/option_values.h"
+#include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/config/address.h"
@@ -251,8 +252,9 @@ class UpCommand final : public ResultCommand {
     } else if (cluster.ok()) {
       if (!context.console.json) {
         context.console.out << fmt::format(
-            "{} holds a cluster of {} PD members and {} stores: starting that\n", plan.directory,
-            cluster->CountOf(LocalProcess::Kind::kPd), cluster->plan().stores);
+            "{} holds a cluster of {} and {}: starting that\n", plan.directory,
+            toolkit::Counted(cluster->CountOf(LocalProcess::Kind::kPd), "PD member"),
+            toolkit::Counted(cluster->plan().stores, "store"));
       }
       RETURN_IF_ERROR(CheckSame(*cluster, plan));
       cluster->FindRunning(context.processes);
@@ -281,9 +283,9 @@ class UpCommand final : public ResultCommand {
     const int members = cluster.CountOf(LocalProcess::Kind::kPd);
     if (pds_option_->count() > 0 && pds_ != members && pds_ != has.pds) {
       return absl::FailedPreconditionError(
-          fmt::format("{} holds a cluster of {} PD members, not {}; `flotilla-pd --join` adds one, "
+          fmt::format("{} holds a cluster of {}, not {}; `flotilla-pd --join` adds one, "
                       "`flotilla pd member remove` removes one",
-                      has.directory, members, pds_));
+                      has.directory, toolkit::Counted(members, "PD member"), pds_));
     }
     if (asked.transactional && !has.transactional) {
       return absl::FailedPreconditionError(fmt::format(
@@ -311,11 +313,11 @@ class UpCommand final : public ResultCommand {
 
   Result Describe(const LocalCluster& cluster, const LocalWeb& web,
                   const std::vector<std::string>& notes) const {
-    std::string text = fmt::format(
-        "healthy: {} PD members and {} stores in {}\nPD is at {}; logs are in {}/logs\n",
-        CountRunning(cluster, LocalProcess::Kind::kPd),
-        CountRunning(cluster, LocalProcess::Kind::kStore), cluster.plan().directory,
-        cluster.pd_address(), cluster.plan().directory);
+    std::string text =
+        fmt::format("healthy: {} and {} in {}\nPD is at {}; logs are in {}/logs\n",
+                    toolkit::Counted(CountRunning(cluster, LocalProcess::Kind::kPd), "PD member"),
+                    toolkit::Counted(CountRunning(cluster, LocalProcess::Kind::kStore), "store"),
+                    cluster.plan().directory, cluster.pd_address(), cluster.plan().directory);
     Json processes = Json::array();
     for (const LocalProcess& process : cluster.processes()) {
       processes.push_back({{"name", process.name},

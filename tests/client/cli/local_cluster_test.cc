@@ -98,7 +98,7 @@ TEST_F(LocalClusterTest, UpOnTheSameDirectoryBringsTheSameClusterBack) {
   ASSERT_EQ(Down().code, ExitCode::kOk);
   const CliResult again = Up();
   EXPECT_EQ(again.code, ExitCode::kOk) << again.err;
-  EXPECT_THAT(again.out, HasSubstr("holds a cluster of 1 PD members and 3 stores"));
+  EXPECT_THAT(again.out, HasSubstr("holds a cluster of 1 PD member and 3 stores"));
   EXPECT_THAT(cli_.processes().running, SizeIs(4));
   EXPECT_THAT(cli_.processes().running.rbegin()->second, Contains("--a=1"));
 }
@@ -155,7 +155,7 @@ TEST_F(LocalClusterTest, ARemovedStoreStaysAway) {
   ASSERT_EQ(up.code, ExitCode::kOk) << up.err;
   EXPECT_THAT(up.out, HasSubstr("store-2 was removed from the cluster: it is not started, and " +
                                 directory_ + "/store-2 may be deleted"));
-  EXPECT_THAT(up.out, HasSubstr("healthy: 1 PD members and 2 stores"));
+  EXPECT_THAT(up.out, HasSubstr("healthy: 1 PD member and 2 stores"));
   EXPECT_THAT(cli_.processes().running, SizeIs(3));
   // A new one in its place has an id, and so a directory, of its own.
   cli_.cluster().AddStore(4);
@@ -182,7 +182,7 @@ TEST_F(LocalClusterTest, ALostStoreIsReplaced) {
   EXPECT_THAT(up.out, HasSubstr("store-2 was declared lost: a new store is started in its place, "
                                 "and " +
                                 directory_ + "/store-2 may be deleted"));
-  EXPECT_THAT(up.out, HasSubstr("healthy: 1 PD members and 3 stores"));
+  EXPECT_THAT(up.out, HasSubstr("healthy: 1 PD member and 3 stores"));
   const auto stores = cli_.processes().FindByProgram("flotilla-store");
   ASSERT_EQ(stores.size(), 3u);
   EXPECT_THAT(stores[2].arguments, Contains(directory_ + "/store-4"));
@@ -225,7 +225,7 @@ TEST_F(LocalClusterTest, MembersOfARecoveredPdJoinAgain) {
   };
   const CliResult up = Up();
   ASSERT_EQ(up.code, ExitCode::kOk) << up.err;
-  EXPECT_THAT(up.out, HasSubstr("healthy: 2 PD members and 1 stores"));
+  EXPECT_THAT(up.out, HasSubstr("healthy: 2 PD members and 1 store in"));
   EXPECT_THAT(up.out, HasSubstr("note: pd-2 is not running: PD was recovered without it, and its "
                                 "data are out of date. Empty " +
                                 directory_ + "/pd-2 and run `flotilla up` again"));
@@ -322,7 +322,7 @@ TEST_F(LocalClusterTest, UpAddsStoresToAClusterThatRuns) {
   ASSERT_THAT(cli_.processes().running, SizeIs(2));
   const CliResult grown = Up({"--stores", "3"});
   EXPECT_EQ(grown.code, ExitCode::kOk) << grown.err;
-  EXPECT_THAT(grown.out, HasSubstr("healthy: 1 PD members and 3 stores"));
+  EXPECT_THAT(grown.out, HasSubstr("healthy: 1 PD member and 3 stores"));
   EXPECT_THAT(cli_.processes().running, SizeIs(4));
   EXPECT_THAT(cli_.processes().running.rbegin()->second, Contains(directory_ + "/store-3"));
   EXPECT_THAT(cli_.processes().running.rbegin()->second, Contains("--a=1"));
@@ -359,7 +359,7 @@ TEST_F(LocalClusterTest, UpTakesNobodyAway) {
   EXPECT_THAT(fewer.err, HasSubstr("a cluster of 3 stores, not 2; `flotilla store remove`"));
   const CliResult members = Up({"--pds", "3"});
   EXPECT_EQ(members.code, ExitCode::kFailed);
-  EXPECT_THAT(members.err, HasSubstr("a cluster of 1 PD members, not 3; `flotilla-pd --join`"));
+  EXPECT_THAT(members.err, HasSubstr("a cluster of 1 PD member, not 3; `flotilla-pd --join`"));
   EXPECT_THAT(cli_.processes().running, SizeIs(4));
 }
 
