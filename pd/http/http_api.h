@@ -1,5 +1,6 @@
 // PD's HTTP API for users and tools: /pd/api/v1/... in the forms of the public protocol's tools
-// (docs/internals/pd.md lists it), /health, /ready, /status, /config, /log-level and /metrics.
+// (docs/operating/pd_http_api.md lists it), /health, /ready, /status, /config, /log-level and
+// /metrics.
 //
 // Followers answer leader-only requests with 307 and the leader's address, or 503 without a leader.
 //

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Measures the console in headless Chromium, against a real cluster of one PD member and four stores on this machine.
 
-Prints the table of docs/operating/console.md, and exits with 1 if a target is missed: every killed store shown within 2 s, every first
-paint below 300 ms, and 60 frames a second (rounded) once PD is idle. With --screenshots it takes that page's pictures instead.
+Prints a table, and exits with 1 if a target is missed: every killed store shown within 2 s, every first paint below 300 ms,
+and 60 frames a second (rounded) once PD is idle. With --screenshots docs/operating it takes the pictures of console.md instead.
 """
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
-// Compares two layouts of commit records on RocksDB, with the data engine's options, and prints the
-// table of docs/internals/transaction_internals.md. Usage: txn_layout_bench NEW_DIRECTORY
+// Compares two layouts of commit records on RocksDB, with the data engine's options, and prints a
+// table (docs/internals/transaction_internals.md). Usage: txn_layout_bench NEW_DIRECTORY
 //
 // Times are CPU time of the process. Locks are the same in both layouts: they are looked up, but
 // never present.

@@ -48,7 +48,7 @@ struct StoreLoad {
   double leaders = 0;
   double replicas = 0;
   double bytes = 0;
-  // What PD balances (docs/internals/pd.md, "Scheduling").
+  // What PD balances (docs/operating/scheduling.md, "Balance").
   double data = 0;
 };
 

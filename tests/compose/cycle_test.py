@@ -233,7 +233,7 @@ class CycleTest(unittest.TestCase):
         await_that("all stores have new ones", lambda: not served() & before)
 
     def rotate_logs(self):
-        rotation = documented("operating/operations.md", "postrotate")
+        rotation = documented("operating/monitoring.md", "postrotate")
         for machine in MACHINES:
             on(machine, f"cat >/etc/logrotate.d/flotilla <<'END'\n{rotation}END\nlogrotate --force /etc/logrotate.d/flotilla")
             await_that("the store has begun another log", lambda m=machine: on(
