@@ -1,4 +1,4 @@
-# The Debian packages: `flotilla` has the programs, their systemd units and their configuration
+# The Debian packages: `flotilla` has the programs, their systemd units, their configuration and the manual
 # (docs/operating/deployment.md), `libflotilla-dev` and `libflotilla1` the client library (docs/using/client.md).
 # In the build folder, once everything is built: cpack
 install(FILES deploy/systemd/flotilla-pd.service deploy/systemd/flotilla-store.service
@@ -11,12 +11,26 @@ if(FLOTILLA_ROCKSDB_COPYRIGHT)
   install(FILES ${FLOTILLA_ROCKSDB_COPYRIGHT} DESTINATION share/doc/flotilla/rocksdb COMPONENT programs)
 endif()
 
+# The image of deploy/compose leaves this component out.
+install(FILES README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md
+  DESTINATION share/doc/flotilla COMPONENT manual EXCLUDE_FROM_ALL)
+install(DIRECTORY docs DESTINATION share/doc/flotilla COMPONENT manual EXCLUDE_FROM_ALL)
+install(FILES deploy/monitoring/prometheus.yml deploy/monitoring/prometheus-tls.yml
+  DESTINATION share/doc/flotilla/examples COMPONENT manual EXCLUDE_FROM_ALL)
+# Prometheus and Grafana read these, so they are not in share/doc, which a system may delete.
+install(FILES deploy/monitoring/rules.yml DESTINATION share/flotilla/monitoring COMPONENT manual EXCLUDE_FROM_ALL)
+install(DIRECTORY deploy/monitoring/consoles DESTINATION share/flotilla/monitoring COMPONENT manual EXCLUDE_FROM_ALL)
+install(DIRECTORY deploy/monitoring/grafana/dashboards
+  DESTINATION share/flotilla/monitoring/grafana COMPONENT manual EXCLUDE_FROM_ALL)
+install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND \"${PROJECT_SOURCE_DIR}/deploy/debian/make-manuals\"
+  \"$<TARGET_FILE_DIR:flotilla>\" \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/share\")" COMPONENT manual EXCLUDE_FROM_ALL)
+
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME flotilla)
 set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
 set(CPACK_PACKAGE_CONTACT "The Flotilla authors <flotilla@localhost>")
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
-set(CPACK_COMPONENTS_ALL programs service sdk_dev sdk_runtime)
+set(CPACK_COMPONENTS_ALL programs service manual sdk_dev sdk_runtime)
 set(CPACK_COMPONENTS_GROUPING ONE_PER_GROUP)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_STRIP_FILES ON)
@@ -48,5 +62,6 @@ include(CPack)
 cpack_add_component_group(servers)
 cpack_add_component(programs GROUP servers)
 cpack_add_component(service GROUP servers)
+cpack_add_component(manual GROUP servers)
 cpack_add_component(sdk_dev)
 cpack_add_component(sdk_runtime)

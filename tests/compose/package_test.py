@@ -32,7 +32,10 @@ class PackageTest(unittest.TestCase):
             "debian:bookworm-slim",
             "sh", "-c", "until [ -e /ready ]; do sleep 0.2; done; exec /lib/systemd/systemd")
         run("docker", "cp", package, f"{CONTAINER}:/flotilla.deb")
-        inside("sh", "-c", "apt-get update && apt-get install -y --no-install-recommends systemd curl /flotilla.deb")
+        # Unlike a machine, the image leaves out manuals.
+        inside("rm", "-f", "/etc/dpkg/dpkg.cfg.d/docker")
+        inside("sh", "-c", "apt-get update && apt-get install -y --no-install-recommends systemd curl man-db bash-completion"
+               " /flotilla.deb")
         inside("touch", "/ready")
         await_that("systemd is up", lambda: inside("sh", "-c", "systemctl is-system-running || true") in ("running", "degraded"))
 
@@ -43,6 +46,16 @@ class PackageTest(unittest.TestCase):
         licence = inside("cat", "/usr/share/doc/flotilla/rocksdb/copyright")
         for holder in ("Facebook", "The LevelDB Authors", "Yann Collet"):
             self.assertIn(holder, licence)
+
+    def test_it_contains_the_manual_completions_and_monitoring(self):
+        self.assertIn("--prefix", inside("man", "flotilla-kv-scan"))
+        self.assertIn("--data-dir", inside("man", "flotilla-store"))
+        self.assertIn("_flotilla", inside("bash", "-c", "source /usr/share/bash-completion/bash_completion;"
+                                          " _completion_loader flotilla; complete -p flotilla"))
+        for path in ("doc/flotilla/docs/operating/repair.md", "doc/flotilla/changelog.gz", "man/man8/flotilla-pd.8.gz",
+                     "zsh/vendor-completions/_flotilla", "fish/vendor_completions.d/flotilla.fish",
+                     "flotilla/monitoring/rules.yml", "flotilla/monitoring/grafana/dashboards/flotilla-overview.json"):
+            self.assertEqual(inside("stat", "--format", "%U %a", f"/usr/share/{path}"), "root 644")
 
     def test_it_serves_restarts_and_goes(self):
         inside("systemctl", "enable", "--now", "flotilla-pd", "flotilla-store")
