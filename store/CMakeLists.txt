@@ -5,7 +5,7 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/snapshot/CMakeLists.txt)
 endif()
 add_subdirectory(txn)
 set(store_sources)
-foreach(folder . format kv region operation peer split consistency expiry heartbeat quorum_loss service
+foreach(folder . format kv range region operation peer split consistency expiry heartbeat quorum_loss service
     concurrency gc resolve)
   file(GLOB folder_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.cc)
   list(FILTER folder_sources EXCLUDE REGEX "/main\\.cc$")

@@ -361,6 +361,7 @@ absl::Status Store::Impl::OpenCore() {
   dependencies.fail_stop = &base_.fail_stop;
   dependencies.disk = storage_.disk.get();
   dependencies.thread_cpu = &env::ThreadCpuTime;
+  dependencies.are_clients_well = storage_.AreClientsWell();
   dependencies.cpu_times = [] { return env::ReadCpuTimes(); };
   // As if the process manager had asked for it: leaders are transferred, and nothing else is to do.
   dependencies.on_removed = [] { kill(getpid(), SIGTERM); };

@@ -53,7 +53,7 @@ StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* 
       splitter(deps.pd, replicator, &groups, deps.clock),
       for_clients(deps.pd, replicator, &groups, deps.clock, pdpb::ADMIN),
       for_load(deps.pd, replicator, &groups, deps.clock, pdpb::LOAD),
-      checker(deps.engine, &groups, &splitter, options.split),
+      checker(deps.engine, deps.background(), &groups, &splitter, options.split),
       expiry(of_expiry),
       load(&for_load, &groups, deps.clock, LoadLimitsOf(options.live), deps.metrics,
            deps.cpu_times) {}
@@ -69,7 +69,8 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                    {.checker = {identity.store_id, &index_, &host_, deps_.clock, deps_.metrics},
                     .cluster_id = identity.cluster_id,
                     .engine = deps_.engine,
-                    .pd = deps_.pd},
+                    .pd = deps_.pd,
+                    .background = deps_.background()},
                    deps_.random.Fork("consistency"),
                    [transport = deps_.transport](net::Envelope answer) {
                      transport->Send(std::move(answer));
@@ -119,7 +120,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
             &splits_.groups, &reports_.cluster_version),
       txns_(PartsOfRequests(), options.kv,
             {&index_, deps_.engine, &reports_.cluster_version, deps_.pd, deps_.loop, deps_.pool,
-             deps_.metrics}) {
+             deps_.background()}) {
   AddStages();
 }
 
@@ -170,8 +171,7 @@ ExpirySweeper::Parts StoreCore::PartsOfExpiry(env::Duration interval) {
           .engine = deps_.engine,
           .replicator = &host_,
           .pd = deps_.pd,
-          .clock = deps_.clock,
-          .metrics = deps_.metrics,
+          .background = deps_.background(),
           .cluster_version = &reports_.cluster_version,
           .codec = deps_.codec,
           .interval = interval};
@@ -269,7 +269,7 @@ absl::Status StoreCore::Recover() {
 void StoreCore::Bind(rpc::MethodBinder& binder) {
   BindKvService(binder, {&apis_.kv, &txns_.api(), &host_.gates()}, &in_flight_, apis_.commands);
   txns_.Bind(binder);
-  BindDataSetService(binder, &apis_.data_sets);
+  BindDataSetService(binder, &apis_.kv, &txns_.api());
   apis_.groups.Bind(binder);
   consistency_.Bind(binder);
   apis_.survivors.Bind(binder);

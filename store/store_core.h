@@ -95,6 +95,10 @@ struct StoreDependencies {
   env::ThreadCpuClock thread_cpu = nullptr;
   // May be empty; see CpuWatch.
   CpuProbe cpu_times;
+  // May be empty; see Pacer.
+  Pacer::AreClientsWell are_clients_well;
+
+  Background background() const { return {clock, metrics, are_clients_well}; }
 };
 
 class StoreCore {
@@ -167,12 +171,10 @@ class StoreCore {
          std::shared_ptr<CommandMetrics> metrics, KeyGroups* key_groups,
          const ClusterVersion* version)
         : kv(deps, limits),
-          data_sets(deps, limits),
           groups(deps, limits, key_groups, version),
           survivors(of_survivors),
           commands(std::move(metrics)) {}
     KvApi kv;
-    DataSetApi data_sets;
     GroupApi groups;
     SurvivorsApi survivors;
     std::shared_ptr<CommandMetrics> commands;

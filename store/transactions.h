@@ -28,7 +28,7 @@ class Transactions {
     pdclient::PdClient* pd = nullptr;
     rpc::EventLoop* loop = nullptr;
     rpc::ChannelPool* pool = nullptr;
-    metrics::Registry* metrics = nullptr;
+    Background background;
   };
   Transactions(const KvDependencies& store, const KvLimits& limits, const Parts& parts);
 

@@ -1,18 +1,19 @@
 #include "store/consistency/replica_hasher.h"
 
 #include <iterator>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/base/log.h"
+#include "store/range/region_snapshot.h"
 
 namespace flotilla::store {
 namespace {
 
-// Read in one RunOnce.
-constexpr uint64_t kPieceBytes = 256 << 10;
+constexpr engine::Budget kHashedPiece{UINT64_MAX, 256 << 10};
 
 // Both lengths stand before the bytes: no two different sets of pairs are the same stream.
 void AddPair(Xxh3Stream& hash, std::string_view key, std::string_view value) {
@@ -52,67 +53,26 @@ struct ReplicaHasher::Metrics {
 };
 
 // One task under way: column family after column family.
-class ReplicaHasher::Run {
- public:
-  Run(const engine::KvEngine* engine, HashTask task) : engine_(engine), task_(std::move(task)) {
-    AddRegion(hash_, task_.region.meta());
-    Open();
-  }
+struct ReplicaHasher::Run {
+  Run(const engine::KvEngine* engine, HashTask begun)
+      : task(std::move(begun)), snapshot(engine, task.region.range(), task.view) {}
 
-  const HashTask& task() const { return task_; }
-  bool done() const { return iterator_ == nullptr; }
-  // REQUIRES: not done. Returns the bytes that it read.
-  uint64_t ReadPiece() {
-    uint64_t bytes = 0;
-    while (iterator_->Valid() && bytes < kPieceBytes) {
-      AddPair(hash_, iterator_->key(), iterator_->value());
-      bytes += iterator_->key().size() + iterator_->value().size();
-      ++keys_;
-      iterator_->Next();
-    }
-    if (iterator_->Valid()) return bytes;
-    status_ = iterator_->status();
-    iterator_ = nullptr;
-    ++family_;
-    if (status_.ok()) Open();
-    return bytes;
-  }
-  HashReport Result() const {
-    if (!status_.ok()) {
-      LOG_WARN("region {} peer {}: could not hash the replica: {}", task_.self.region_id,
-               task_.self.peer_id, status_.ToString());
-    }
-    return {task_.command.check_id, task_.at, status_.ok(), hash_.Digest(), keys_};
-  }
-
- private:
-  void Open() {
-    if (family_ == std::size(engine::kDataColumnFamilies)) return;
-    const engine::ColumnFamily cf = engine::kDataColumnFamilies[family_];
-    hash_.Add(std::string(1, static_cast<char>(cf)));
-    iterator_ = engine_->NewIterator(
-        cf, {.snapshot = task_.view.get(), .bounds = task_.region.range(), .fill_cache = false});
-    iterator_->SeekToFirst();
-  }
-
-  const engine::KvEngine* const engine_;
-  const HashTask task_;
-  Xxh3Stream hash_;
-  size_t family_ = 0;
-  uint64_t keys_ = 0;
-  absl::Status status_;
-  std::unique_ptr<engine::Iterator> iterator_;
+  const HashTask task;
+  const RegionSnapshot snapshot;
+  Xxh3Stream hash;
+  uint64_t keys = 0;
+  size_t family = 0;
+  std::optional<engine::Cursor> cursor;
 };
 
-ReplicaHasher::ReplicaHasher(const engine::KvEngine* engine, const env::Clock* clock,
-                             metrics::Registry* metrics, uint64_t bytes_per_second, Answer answer)
-    : engine_(engine),
-      clock_(clock),
-      metrics_(std::make_unique<Metrics>(metrics)),
+ReplicaHasher::ReplicaHasher(const engine::KvEngine* engine, const Background& background,
+                             uint64_t max_bytes_per_second, Answer answer)
+    : PacedStage("replica-hash", background,
+                 {kMinBytesPerSecond, max_bytes_per_second, /*record_cost=*/0, kHashedPiece}),
+      engine_(engine),
+      metrics_(std::make_unique<Metrics>(background.metrics)),
       answer_(std::move(answer)),
-      inbox_(kMaxTasks),
-      bytes_per_second_(bytes_per_second),
-      rate_(bytes_per_second) {}
+      inbox_(kMaxTasks) {}
 
 ReplicaHasher::~ReplicaHasher() = default;
 
@@ -122,7 +82,12 @@ bool ReplicaHasher::Reserve() {
   return false;
 }
 
-void ReplicaHasher::TakeNew() {
+void ReplicaHasher::Take(HashTask task) {
+  inbox_.PushCompletion(std::move(task));
+  Wake();
+}
+
+void ReplicaHasher::TakeRequests() {
   inbox_.TakeAll(taken_);
   for (HashTask& task : taken_) {
     if (task.view != nullptr) {
@@ -135,32 +100,45 @@ void ReplicaHasher::TakeNew() {
   taken_.clear();
 }
 
-bool ReplicaHasher::RunOnce() {
-  TakeNew();
-  if (run_ == nullptr) {
-    if (waiting_.empty()) return false;
-    run_ = std::make_unique<Run>(engine_, std::move(waiting_.front()));
-    waiting_.pop_front();
-  }
-  const env::Instant now = clock_->Now();
-  if (!rate_.MayPass(now)) return false;
-  const uint64_t bytes = run_->ReadPiece();
-  rate_.set_bytes_per_second(bytes_per_second_);
-  rate_.OnPassed(bytes, now);
-  metrics_->bytes.Increment(static_cast<double>(bytes));
-  if (run_->done()) Finish(run_->Result());
+bool ReplicaHasher::BeginJob(env::Instant /*now*/) {
+  if (waiting_.empty()) return false;
+  run_ = std::make_unique<Run>(engine_, std::move(waiting_.front()));
+  waiting_.pop_front();
+  AddRegion(run_->hash, run_->task.region.meta());
   return true;
 }
 
-void ReplicaHasher::Finish(HashReport report) {
-  const std::unique_ptr<Run> run = std::move(run_);
-  answer_(run->task(), report);
-  reserved_.fetch_sub(1);
+absl::Status ReplicaHasher::Step(engine::Budget& budget) {
+  Run& run = *run_;
+  absl::Status status;
+  while (run.family < std::size(engine::kDataColumnFamilies)) {
+    if (!run.cursor.has_value()) {
+      const engine::ColumnFamily cf = engine::kDataColumnFamilies[run.family];
+      run.hash.Add(std::string(1, static_cast<char>(cf)));
+      run.cursor = run.snapshot.Records(cf, {});
+    }
+    status = engine::ForEach(*run.cursor, budget, [&run](const engine::Cursor::Record& record) {
+      AddPair(run.hash, record.key, record.value);
+      ++run.keys;
+      return absl::OkStatus();
+    });
+    if (!status.ok()) break;
+    run.cursor.reset();
+    ++run.family;
+  }
+  metrics_->bytes.Increment(static_cast<double>(budget.bytes()));
+  return status;
 }
 
-std::optional<env::Instant> ReplicaHasher::next_deadline() const {
-  if (run_ == nullptr && waiting_.empty()) return std::nullopt;
-  return rate_.next();
+void ReplicaHasher::EndJob(const absl::Status& status) {
+  const std::unique_ptr<Run> run = std::move(run_);
+  const HashTask& task = run->task;
+  if (!status.ok()) {
+    LOG_WARN("region {} peer {}: could not hash the replica: {}", task.self.region_id,
+             task.self.peer_id, status.ToString());
+  }
+  answer_(task, {task.command.check_id, task.at, status.ok(), run->hash.Digest(), run->keys});
+  reserved_.fetch_sub(1);
 }
 
 }  // namespace flotilla::store

@@ -86,7 +86,7 @@ ConsistencyService::ConsistencyService(const ConsistencyOptions& options, const 
                [pd = deps.pd](const Comparison& comparison, ConsistencyChecker::Published done) {
                  pd->ReportCheck(ToProto(comparison), std::move(done));
                }),
-      hasher_(deps.engine, deps.checker.clock, deps.checker.metrics, options.bytes_per_second,
+      hasher_(deps.engine, deps.background, options.bytes_per_second,
               [this](const HashTask& task, const HashReport& report) { Answer(task, report); }),
       api_(deps.cluster_id, &checker_, deps.checker.clock) {}
 

@@ -48,6 +48,7 @@ class ConsistencyService {
     ClusterId cluster_id;
     const engine::KvEngine* engine = nullptr;
     pdclient::PdClient* pd = nullptr;
+    Background background;
   };
   // `send` takes a message to another store.
   ConsistencyService(const ConsistencyOptions& options, const Dependencies& deps,
@@ -59,7 +60,7 @@ class ConsistencyService {
   // From now on.
   void Change(env::Duration interval, uint64_t bytes_per_second) {
     checker_.SetInterval(interval);
-    hasher_.SetBytesPerSecond(bytes_per_second);
+    hasher_.SetMaxRate(bytes_per_second);
   }
 
   HashSink& hashes() { return hasher_; }

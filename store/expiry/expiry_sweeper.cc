@@ -2,22 +2,22 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
 #include "store/format/value_format.h"
 #include "store/operation/remove_expired.h"
+#include "store/range/region_snapshot.h"
 
 namespace flotilla::store {
 namespace {
 
 constexpr env::Duration kSearchInterval = std::chrono::seconds(5);
 // What is read in one go, on this stage and, to remove keys, on the apply workers of all replicas.
-constexpr uint64_t kSweptPieceBytes = 1 << 20;
-// Scans pass deleted keys one by one as long as key and deletion are in one memtable: so many are
-// worth a flush, once in ExpirySweeper::kInterval.
-constexpr uint64_t kKeysForFlush = 10'000;
-// Of a piece: less is left where it is.
+constexpr engine::Budget kSweptPiece{8192, 1 << 20};
+// Expired keys stay until they are one in so many of a piece.
 constexpr uint64_t kWorthShare = 8;
 
 }  // namespace
@@ -39,19 +39,19 @@ struct ExpirySweeper::Piece {
     bool operator<(const Expiring& other) const { return at_ms < other.at_ms; }
   };
 
-  void Add(std::string_view key, std::string_view value, int64_t until_ms) {
+  absl::Status Add(std::string_view key, std::string_view value, int64_t until_ms) {
     const uint64_t bytes = key.size() + value.size() + kRowBytes;
     cost += bytes;
     ++keys;
-    if (!Expires(value)) return;
-    const auto stored = ParseStoredValue(value);
-    CHECK_OK(stored.status());
-    if (stored->ExpiredAt(until_ms)) {
+    if (!Expires(value)) return absl::OkStatus();
+    ASSIGN_OR_RETURN(const StoredValue stored, ParseStoredValue(value));
+    if (stored.ExpiredAt(until_ms)) {
       expired += bytes;
       ++expired_keys;
     } else {
-      expiring.push_back({static_cast<int64_t>(stored->expire_at_ms), bytes});
+      expiring.push_back({static_cast<int64_t>(stored.expire_at_ms), bytes});
     }
+    return absl::OkStatus();
   }
   bool IsWorthRemoval() const { return expired > 0 && expired >= cost / kWorthShare; }
   // When it will be, after what has expired is removed, if that is worth it now.
@@ -76,22 +76,23 @@ struct ExpirySweeper::Piece {
 };
 
 ExpirySweeper::ExpirySweeper(const Parts& parts)
-    : deps_(parts),
-      metrics_(std::make_unique<Metrics>(deps_.metrics)),
-      inbox_(1),
-      asked_{deps_.clock->Now(), deps_.clock->WallMillis()},
+    : PacedStage("expiry", parts.background,
+                 {kMinBytesPerSecond, kMaxBytesPerSecond, kRowBytes, kSweptPiece}),
+      deps_(parts),
+      metrics_(std::make_unique<Metrics>(deps_.background.metrics)),
+      asked_{clock().Now(), clock().WallMillis()},
       time_{asked_.at, asked_.wall_ms} {}
 
 ExpirySweeper::~ExpirySweeper() = default;
 
 int64_t ExpirySweeper::Millis() const {
-  return time_.millis + env::Millis(deps_.clock->Now() - time_.at);
+  return time_.millis + env::Millis(clock().Now() - time_.at);
 }
 
 int64_t ExpirySweeper::UntilMillis() const { return Millis() - env::Millis(kClockMargin); }
 
 void ExpirySweeper::AskForTime(env::Instant now) {
-  asked_ = {now, deps_.clock->WallMillis()};
+  asked_ = {now, clock().WallMillis()};
   deps_.pd->GetTimestamps(1, [answer = pd_millis_](absl::StatusOr<pdclient::Timestamp> timestamp) {
     if (!timestamp.ok()) return;
     answer->store(static_cast<int64_t>(*timestamp >> pdclient::kTimestampLogicalBits));
@@ -119,28 +120,10 @@ bool ExpirySweeper::IsDue(const RegionView& view) const {
           until_ms >= expiry.first_ms.load());
 }
 
-bool ExpirySweeper::RunOnce() {
-  inbox_.TakeAll(taken_);
-  for (const absl::StatusOr<uint64_t>& removed : taken_) OnProposed(removed);
-  taken_.clear();
-  const env::Instant now = deps_.clock->Now();
-  if (is_proposed_ || !rate_.MayPass(now)) return false;
-  if (!sweep_.has_value() && due_.empty()) LookForWork(now);
-  if (!sweep_.has_value() && !BeginNext()) return false;
-  ReadPiece(now);
-  return true;
-}
-
-std::optional<env::Instant> ExpirySweeper::next_deadline() const {
-  if (is_proposed_) return std::nullopt;
-  if (sweep_.has_value() || !due_.empty()) return rate_.next();
-  return std::max(next_look_, rate_.next());
-}
-
 void ExpirySweeper::LookForWork(env::Instant now) {
   if (now < next_look_) return;
   next_look_ = now + std::min(kSearchInterval, deps_.interval);
-  MaybeFlush(now);
+  flusher_.MaybeFlush(*deps_.engine, now);
   if (!deps_.cluster_version->AtLeast(kRelease0_2)) return;
   for (const RegionViewPtr& view : deps_.index->All()) {
     if (IsDue(*view)) due_.push_back(view->region.id());
@@ -151,7 +134,8 @@ void ExpirySweeper::LookForWork(env::Instant now) {
   AskForTime(now);
 }
 
-bool ExpirySweeper::BeginNext() {
+bool ExpirySweeper::BeginJob(env::Instant now) {
+  if (due_.empty()) LookForWork(now);
   while (!due_.empty()) {
     RegionViewPtr view = deps_.index->Find(due_.front());
     due_.pop_front();
@@ -162,39 +146,38 @@ bool ExpirySweeper::BeginNext() {
     expiry.swept_ms = 0;
     expiry.written = 0;
     expiry.first_ms = PeerExpiry::kNever;
-    const KeyRange raw = deps_.codec->RawPartOf(view->region.range());
-    sweep_.emplace(Sweep{.view = std::move(view), .next_key = raw.start, .end_key = raw.end});
-    if (!raw.IsEmpty()) return true;
-    Finish();
+    KeyRange raw = deps_.codec->RawPartOf(view->region.range());
+    sweep_.emplace(Sweep{.view = std::move(view), .rest = std::move(raw)});
+    return true;
   }
   return false;
 }
 
-void ExpirySweeper::ReadPiece(env::Instant now) {
-  const int64_t until_ms = UntilMillis();
+absl::Status ExpirySweeper::Step(engine::Budget& budget) {
+  if (!sweep_->rest.has_value()) return absl::OkStatus();
+  // Each piece has a snapshot of its own: one for the whole sweep would keep removed keys on disk.
+  ASSIGN_OR_RETURN(const RegionSnapshot snapshot,
+                   RegionSnapshot::OfReplica(deps_.engine, sweep_->view));
   Piece piece;
-  piece.range = {sweep_->next_key, sweep_->end_key};
-  const auto it =
-      deps_.engine->NewIterator(engine::ColumnFamily::kDefault,
-                                {.snapshot = nullptr, .bounds = piece.range, .fill_cache = false});
-  it->SeekToFirst();
-  for (; it->Valid() && piece.cost < kSweptPieceBytes; it->Next()) {
-    piece.Add(it->key(), it->value(), until_ms);
+  piece.range = *sweep_->rest;
+  engine::Cursor cursor = snapshot.Records(engine::ColumnFamily::kDefault, piece.range);
+  const absl::Status status = engine::ForEach(
+      cursor, budget, [&piece, until_ms = UntilMillis()](const engine::Cursor::Record& record) {
+        return piece.Add(record.key, record.value, until_ms);
+      });
+  if (engine::IsPaused(status)) {
+    piece.range.end = sweep_->rest->start = cursor.ResumeKey();
+  } else {
+    RETURN_IF_ERROR(status);
+    sweep_->rest.reset();
   }
-  CHECK_OK(it->status());
-  const bool is_last = !it->Valid();
-  if (!is_last) piece.range.end = std::string(it->key());
-  rate_.OnPassed(piece.cost, now);
-  metrics_->read.Increment(static_cast<double>(piece.cost - piece.keys * kRowBytes));
+  metrics_->read.Increment(static_cast<double>(budget.bytes()));
   const bool removes = piece.IsWorthRemoval();
   sweep_->due_ms = std::min(sweep_->due_ms, piece.NextWorth());
   sweep_->keys += piece.keys - (removes ? piece.expired_keys : 0);
-  sweep_->next_key = is_last ? "" : piece.range.end;
-  if (removes) {
-    Propose(piece);
-  } else if (is_last) {
-    Finish();
-  }
+  if (!removes) return status;
+  Propose(piece);
+  return engine::Paused();
 }
 
 void ExpirySweeper::Propose(const Piece& piece) {
@@ -204,38 +187,31 @@ void ExpirySweeper::Propose(const Piece& piece) {
       EncodeRemoveExpired(region.version(), {static_cast<uint64_t>(UntilMillis()), piece.range});
   proposal.own_entry = true;
   proposal.epoch_version = region.version();
-  proposal.deadline = deps_.clock->Now() + multiraft::kOwnProposalTimeout;
-  proposal.callback = [this](absl::StatusOr<multiraft::Applied> applied) {
-    inbox_.PushCompletion(applied.ok() ? RemovedKeys(applied->payload) : applied.status());
-  };
-  is_proposed_ = true;
+  proposal.deadline = clock().Now() + multiraft::kOwnProposalTimeout;
+  const auto removed = std::make_shared<uint64_t>(0);
+  auto resume = Suspend([this, removed] {
+    sweep_->removed += *removed;
+    flusher_.OnDeleted(*removed);
+    metrics_->removed.Increment(static_cast<double>(*removed));
+  });
+  proposal.callback =
+      [removed, resume = std::move(resume)](absl::StatusOr<multiraft::Applied> applied) mutable {
+        const absl::StatusOr<uint64_t> keys =
+            applied.ok() ? RemovedKeys(applied->payload) : applied.status();
+        *removed = keys.value_or(0);
+        std::move(resume)(keys.status());
+      };
   deps_.replicator->Propose(region.id(), std::move(proposal));
 }
 
-void ExpirySweeper::OnProposed(const absl::StatusOr<uint64_t>& removed) {
-  is_proposed_ = false;
-  if (!removed.ok()) {
+void ExpirySweeper::EndJob(const absl::Status& status) {
+  if (!status.ok()) {
     // It was split, or is led by another store now. If it is still led here, it has its turn again.
+    CHECK(!absl::IsDataLoss(status)) << status.ToString();
     LOG_DEBUG("region {}: could not remove expired keys: {}", sweep_->view->region.id(),
-              removed.status().ToString());
+              status.ToString());
     sweep_->due_ms = 0;
-    Finish();
-    return;
   }
-  sweep_->removed += *removed;
-  unflushed_keys_ += *removed;
-  metrics_->removed.Increment(static_cast<double>(*removed));
-  if (sweep_->next_key.empty()) Finish();
-}
-
-void ExpirySweeper::MaybeFlush(env::Instant now) {
-  if (unflushed_keys_ < kKeysForFlush || now < next_flush_) return;
-  unflushed_keys_ = 0;
-  next_flush_ = now + kInterval;
-  CHECK_OK(deps_.engine->StartFlush());
-}
-
-void ExpirySweeper::Finish() {
   PeerExpiry& expiry = sweep_->view->peer->expiry;
   const RegionViewPtr now = deps_.index->Find(sweep_->view->region.id());
   // Else it was not all of what the region is now.

@@ -9,7 +9,7 @@
 // Time is the earlier one of the store's wall clock and PD's timestamps: a store whose clock is far
 // ahead must not remove what others still serve. Without PD nothing is removed.
 //
-// One region at a time, at a limited rate. Thread: its own.
+// One region at a time. Thread: its own.
 #ifndef FLOTILLA_STORE_EXPIRY_EXPIRY_SWEEPER_H_
 #define FLOTILLA_STORE_EXPIRY_EXPIRY_SWEEPER_H_
 
@@ -19,32 +19,25 @@
 #include <deque>
 #include <memory>
 #include <optional>
-#include <string>
-#include <string_view>
-#include <vector>
 
-#include "absl/status/statusor.h"
 #include "common/engine/kv_engine.h"
-#include "common/env/clock.h"
-#include "common/env/inbox.h"
-#include "common/env/stage.h"
-#include "common/metrics/registry.h"
 #include "common/multiraft/proposal.h"
 #include "common/pdclient/pd_client.h"
 #include "store/format/cluster_version.h"
 #include "store/format/key_codec.h"
+#include "store/range/paced_stage.h"
 #include "store/region/region_index.h"
-#include "store/snapshot/rate_limit.h"
 
 namespace flotilla::store {
 
-class ExpirySweeper final : public env::Stage {
+class ExpirySweeper final : public PacedStage {
  public:
   static constexpr env::Duration kInterval = std::chrono::seconds(60);
   // What has expired for so long is removed: other stores' clocks may be behind.
   static constexpr env::Duration kClockMargin = std::chrono::seconds(5);
-  // Of keys and values, and kRowBytes a key for the work that it makes.
-  static constexpr uint64_t kBytesPerSecond = 16 << 20;
+  // Keys and values count with their size, and each key with kRowBytes for the work that it makes.
+  static constexpr uint64_t kMinBytesPerSecond = 8 << 20;
+  static constexpr uint64_t kMaxBytesPerSecond = 16 << 20;
   static constexpr uint64_t kRowBytes = 64;
 
   // All must outlive the stage.
@@ -53,8 +46,7 @@ class ExpirySweeper final : public env::Stage {
     engine::KvEngine* engine = nullptr;
     multiraft::Replicator* replicator = nullptr;
     pdclient::PdClient* pd = nullptr;
-    const env::Clock* clock = nullptr;
-    metrics::Registry* metrics = nullptr;
+    Background background;
     const ClusterVersion* cluster_version = nullptr;
     const KeyCodec* codec = nullptr;
     // Between two sweeps of a region, at least.
@@ -63,26 +55,23 @@ class ExpirySweeper final : public env::Stage {
   explicit ExpirySweeper(const Parts& parts);
   ~ExpirySweeper() override;
 
-  void SetWaker(env::Waker* waker) { inbox_.SetWaker(waker); }
-
-  std::string_view name() const override { return "expiry"; }
-  bool in_background() const override { return true; }
-  bool RunOnce() override;
-  std::optional<env::Instant> next_deadline() const override;
-
  private:
   struct Metrics;
   struct Piece;
   // Of the region that is being read.
   struct Sweep {
     RegionViewPtr view;
-    // Of the region's raw keys.
-    std::string next_key;
-    std::string end_key;
+    // The raw keys that have not been read.
+    std::optional<KeyRange> rest;
     uint64_t keys = 0;
     uint64_t removed = 0;
     int64_t due_ms = PeerExpiry::kNever;
   };
+
+  bool BeginJob(env::Instant now) override;
+  absl::Status Step(engine::Budget& budget) override;
+  void EndJob(const absl::Status& status) override;
+  std::optional<env::Instant> next_search() const override { return next_look_; }
 
   // By the time of the last question to PD, and the monotonic clock since then.
   int64_t Millis() const;
@@ -92,20 +81,11 @@ class ExpirySweeper final : public env::Stage {
   bool TakeTime();
   bool IsDue(const RegionView& view) const;
   void LookForWork(env::Instant now);
-  // False: no region is due.
-  bool BeginNext();
-  void ReadPiece(env::Instant now);
   void Propose(const Piece& piece);
-  void OnProposed(const absl::StatusOr<uint64_t>& removed);
-  void Finish();
-  void MaybeFlush(env::Instant now);
 
   const Parts deps_;
   const std::unique_ptr<Metrics> metrics_;
-  // Outcomes of proposals, of which one is under way at most.
-  env::Inbox<absl::StatusOr<uint64_t>> inbox_;
-  std::vector<absl::StatusOr<uint64_t>> taken_;
-  bool is_proposed_ = false;
+  DeletionFlusher flusher_;
 
   // Where the PD client leaves an answer, which may come after the end of this stage; 0: none.
   const std::shared_ptr<std::atomic<int64_t>> pd_millis_ =
@@ -120,12 +100,9 @@ class ExpirySweeper final : public env::Stage {
     int64_t millis = 0;
   } time_;
 
-  RateLimit rate_{kBytesPerSecond};
   env::Instant next_look_{};
   std::deque<RegionId> due_;
   std::optional<Sweep> sweep_;
-  uint64_t unflushed_keys_ = 0;  // Removed since the last flush for it.
-  env::Instant next_flush_{};
 };
 
 }  // namespace flotilla::store

@@ -3,20 +3,16 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "store/operation/collect.h"
+#include "store/range/region_snapshot.h"
 
 namespace flotilla::store {
 namespace {
 
 // A region up to this size is swept for any garbage.
 constexpr uint64_t kCheapRegionBytes = 1 << 20;
-// Reads pass deleted records one by one as long as record and deletion are in one memtable: so many
-// are worth a flush, once in kGcFlushInterval.
-constexpr uint64_t kRecordsForFlush = 10'000;
-constexpr env::Duration kGcFlushInterval = std::chrono::seconds(60);
 constexpr uint64_t kSampledRecords = 32;
 constexpr uint64_t kSampledBytes = 1 << 20;
 
@@ -69,43 +65,34 @@ struct GarbageCollector::Metrics {
 };
 
 GarbageCollector::GarbageCollector(Parts parts)
-    : deps_(std::move(parts)), metrics_(std::make_unique<Metrics>(deps_.metrics)) {}
+    : PacedStage("gc", parts.background,
+                 {.min_rate = kMinRecordsPerSecond,
+                  .max_rate = kMaxRecordsPerSecond,
+                  .record_cost = 1,
+                  .step = {}}),
+      deps_(std::move(parts)),
+      metrics_(std::make_unique<Metrics>(deps_.background.metrics)) {}
 
 GarbageCollector::~GarbageCollector() = default;
-
-void GarbageCollector::SetWaker(env::Waker* waker) {
-  waker_ = waker;
-  inbox_->SetWaker(waker);
-}
-
-void GarbageCollector::Wake() const {
-  if (waker_ != nullptr) waker_->Wake();
-}
 
 uint64_t GarbageCollector::regions_waiting() const {
   return static_cast<uint64_t>(metrics_->waiting.Value());
 }
 
-bool GarbageCollector::RunOnce() {
-  std::vector<Outcome> outcomes;
-  inbox_->TakeAll(outcomes);
-  for (const Outcome& outcome : outcomes) OnProposed(outcome);
-  const env::Instant now = deps_.clock->Now();
-  if (is_proposed_ || !rate_.MayPass(now)) return false;
-  if (!sweep_.has_value() && due_.empty()) BeginPass(now);
-  if (!sweep_.has_value()) {
-    if (due_.empty()) return false;
-    BeginSweep();
-  }
-  if (const absl::Status status = ReadPiece(now); !status.ok()) EndSweep(status);
+bool GarbageCollector::BeginJob(env::Instant now) {
+  if (due_.empty()) BeginPass(now);
+  if (due_.empty()) return false;
+  RegionViewPtr view = std::move(due_.back());
+  due_.pop_back();
+  std::deque<KeyRange> ranges = TxnPartsOf(*deps_.codec, view->region.range());
+  sweep_.emplace(Sweep{.view = std::move(view), .ranges = std::move(ranges)});
   return true;
 }
 
-std::optional<env::Instant> GarbageCollector::next_deadline() const {
-  if (is_proposed_) return std::nullopt;
-  if (sweep_.has_value() || !due_.empty() || deps_.safe_points->gc() > point_) return rate_.next();
+std::optional<env::Instant> GarbageCollector::next_search() const {
+  if (deps_.safe_points->gc() > point_) return clock().Now();
   if (point_ == 0) return std::nullopt;
-  return std::max(next_pass_, rate_.next());
+  return next_pass_;
 }
 
 void GarbageCollector::BeginPass(env::Instant now) {
@@ -114,7 +101,7 @@ void GarbageCollector::BeginPass(env::Instant now) {
   point_ = point;
   next_pass_ = now + kPassInterval;
   has_failed_ = false;
-  MaybeFlush(now);
+  flusher_.MaybeFlush(*deps_.engine, now);
   absl::btree_map<RegionId, Known> led;
   std::vector<std::pair<uint64_t, RegionViewPtr>> due;
   for (RegionViewPtr& view : deps_.index->All()) {
@@ -149,27 +136,18 @@ uint64_t GarbageCollector::Priority(const RegionView& view, const Known& known,
   return is_worth ? garbage : 0;
 }
 
-void GarbageCollector::BeginSweep() {
-  RegionViewPtr view = std::move(due_.back());
-  due_.pop_back();
-  std::deque<KeyRange> ranges = TxnPartsOf(*deps_.codec, view->region.range());
-  sweep_.emplace(Sweep{.view = std::move(view), .ranges = std::move(ranges)});
-}
-
-absl::Status GarbageCollector::ReadPiece(env::Instant now) {
+absl::Status GarbageCollector::Step(engine::Budget& budget) {
   const RegionView& view = *sweep_->view;
-  if (!view.IsLedHere() || view.peer->applied_version.load() != view.region.version()) {
-    return absl::AbortedError("the region or its leader has changed");
-  }
+  if (!view.IsLedHere()) return absl::AbortedError("the region has another leader");
+  // A search seeks in two column families, and is repeated under latches. So it takes a snapshot of
+  // its own, and needs only the permit.
+  RETURN_IF_ERROR(ReadPermit::ForReplica(sweep_->view).status());
   if (sweep_->ranges.empty()) {
-    if (std::exchange(sweep_->is_counting, true)) {
-      EndSweep(absl::OkStatus());
-    } else {
-      sweep_->ranges = TxnPartsOf(*deps_.codec, view.region.range());
-    }
-    return absl::OkStatus();
+    if (std::exchange(sweep_->is_counting, true)) return absl::OkStatus();
+    sweep_->ranges = TxnPartsOf(*deps_.codec, view.region.range());
+    return engine::Paused();
   }
-  rate_.OnPassed(kPieceRecords, now);
+  budget.Spend(kPieceRecords, 0);
   // The two readings share no position: where a search resumes holds for its own safe point only.
   const txn::Timestamp point = sweep_->is_counting ? txn::kMaxTimestamp - 1 : point_;
   ASSIGN_OR_RETURN(txn::Garbage garbage,
@@ -177,7 +155,7 @@ absl::Status GarbageCollector::ReadPiece(env::Instant now) {
                                     nullptr, deps_.max_entry_bytes / 2));
   if (!sweep_->is_counting && !garbage.keys.empty()) {
     Propose(std::move(garbage));
-    return absl::OkStatus();
+    return engine::Paused();
   }
   sweep_->left += garbage.writes.operations.size();
   MoveOn(garbage.resume);
@@ -185,7 +163,7 @@ absl::Status GarbageCollector::ReadPiece(env::Instant now) {
   if (sweep_->left > view.peer->approximate_keys.load() / kWorthShare + kPieceRecords) {
     sweep_->ranges.clear();
   }
-  return absl::OkStatus();
+  return engine::Paused();
 }
 
 void GarbageCollector::Propose(txn::Garbage candidates) {
@@ -210,19 +188,13 @@ void GarbageCollector::Propose(txn::Garbage candidates) {
     outcome->bytes = outcome->records * mean_bytes;
     return EncodeCollect(version, point, garbage.writes);
   };
-  is_proposed_ = true;
   deps_.run_latched(sweep_->view, std::move(candidates.keys), std::move(decide),
-                    [outcome, inbox = inbox_](absl::Status status) {
-                      outcome->status = std::move(status);
-                      inbox->PushCompletion(std::move(*outcome));
-                    });
+                    Suspend([this, outcome] { OnProposed(*outcome); }));
 }
 
 void GarbageCollector::OnProposed(const Outcome& outcome) {
-  is_proposed_ = false;
-  if (!outcome.status.ok()) return EndSweep(outcome.status);
   sweep_->deleted += outcome.records;
-  unflushed_records_ += outcome.records;
+  flusher_.OnDeleted(outcome.records);
   metrics_->records.Increment(static_cast<double>(outcome.records));
   metrics_->bytes.Increment(static_cast<double>(outcome.bytes));
   MoveOn(outcome.resume);
@@ -233,14 +205,14 @@ void GarbageCollector::MoveOn(const std::optional<std::string>& resume) {
   if (!resume.has_value() || sweep_->ranges.front().IsEmpty()) sweep_->ranges.pop_front();
 }
 
-void GarbageCollector::EndSweep(const absl::Status& status) {
+void GarbageCollector::EndJob(const absl::Status& status) {
   const RegionId id = sweep_->view->region.id();
   if (status.ok()) {
     Known& known = known_[id];
     known.point = point_;
     known.written_at_sweep = known.written_before;
     known.left = sweep_->left;
-    known.swept_at = deps_.clock->Now();
+    known.swept_at = clock().Now();
     metrics_->swept.Increment();
     LOG_DEBUG("region {}: garbage collection deleted {} records, at least {} more are too recent",
               id, sweep_->deleted, known.left);
@@ -258,13 +230,6 @@ void GarbageCollector::EndSweep(const absl::Status& status) {
   sweep_.reset();
   metrics_->waiting.Set(static_cast<double>(due_.size()));
   if (due_.empty() && !has_failed_) collected_ = point_;
-}
-
-void GarbageCollector::MaybeFlush(env::Instant now) {
-  if (unflushed_records_ < kRecordsForFlush || now < next_flush_) return;
-  unflushed_records_ = 0;
-  next_flush_ = now + kGcFlushInterval;
-  CHECK_OK(deps_.engine->StartFlush());
 }
 
 }  // namespace flotilla::store

@@ -9,7 +9,7 @@
 // region is not read again, and with little, only once in kLongestPause. Reading does not wake a
 // hibernated region.
 //
-// One region at a time, at a limited rate. Thread: its own; the accessors are thread-safe.
+// One region at a time. Thread: its own; the accessors are thread-safe.
 #ifndef FLOTILLA_STORE_GC_COLLECTOR_H_
 #define FLOTILLA_STORE_GC_COLLECTOR_H_
 
@@ -21,7 +21,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -29,19 +28,15 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/engine/kv_engine.h"
-#include "common/env/clock.h"
-#include "common/env/inbox.h"
-#include "common/env/stage.h"
-#include "common/metrics/registry.h"
 #include "store/format/key_codec.h"
 #include "store/format/safe_points.h"
+#include "store/range/paced_stage.h"
 #include "store/region/region_index.h"
-#include "store/snapshot/rate_limit.h"
 #include "store/txn/commands.h"
 
 namespace flotilla::store {
 
-class GarbageCollector final : public env::Stage {
+class GarbageCollector final : public PacedStage {
  public:
   // Between two passes at one safe point, for new leaders and failed sweeps.
   static constexpr env::Duration kPassInterval = std::chrono::seconds(10);
@@ -51,7 +46,8 @@ class GarbageCollector final : public env::Stage {
   // Also bounds the latches that clients may have to wait for.
   static constexpr uint64_t kPieceRecords = 512;
   // Searches read no long values, so their cost depends on the number of records.
-  static constexpr uint64_t kRecordsPerSecond = 200'000;
+  static constexpr uint64_t kMinRecordsPerSecond = 100'000;
+  static constexpr uint64_t kMaxRecordsPerSecond = 200'000;
 
   using Decide = absl::AnyInvocable<absl::StatusOr<std::string>()>;
   using Done = absl::AnyInvocable<void(absl::Status) &&>;
@@ -61,8 +57,7 @@ class GarbageCollector final : public env::Stage {
     const RegionIndex* index = nullptr;
     engine::KvEngine* engine = nullptr;
     const KeyCodec* codec = nullptr;
-    const env::Clock* clock = nullptr;
-    metrics::Registry* metrics = nullptr;
+    Background background;
     const SafePoints* safe_points = nullptr;
     uint64_t max_entry_bytes = UINT64_MAX;
     // As TxnScheduler::RunInternal.
@@ -71,17 +66,9 @@ class GarbageCollector final : public env::Stage {
   explicit GarbageCollector(Parts parts);
   ~GarbageCollector() override;
 
-  void SetWaker(env::Waker* waker);
-  // The safe point may have been raised.
-  void Wake() const;
   // The safe point of the last pass in which no sweep failed.
   uint64_t collected() const { return collected_.load(); }
   uint64_t regions_waiting() const;
-
-  std::string_view name() const override { return "gc"; }
-  bool in_background() const override { return true; }
-  bool RunOnce() override;
-  std::optional<env::Instant> next_deadline() const override;
 
  private:
   struct Metrics;
@@ -110,30 +97,26 @@ class GarbageCollector final : public env::Stage {
   };
   // Of the latched step of a piece.
   struct Outcome {
-    absl::Status status;
     uint64_t records = 0;
     uint64_t bytes = 0;
     std::optional<std::string> resume;
   };
 
+  bool BeginJob(env::Instant now) override;
+  absl::Status Step(engine::Budget& budget) override;
+  void EndJob(const absl::Status& status) override;
+  std::optional<env::Instant> next_search() const override;
+
   void BeginPass(env::Instant now);
   // 0: the region is not due.
   uint64_t Priority(const RegionView& view, const Known& known, env::Instant now) const;
-  void BeginSweep();
-  absl::Status ReadPiece(env::Instant now);
   void Propose(txn::Garbage candidates);
   void OnProposed(const Outcome& outcome);
   void MoveOn(const std::optional<std::string>& resume);
-  void EndSweep(const absl::Status& status);
-  void MaybeFlush(env::Instant now);
 
   const Parts deps_;
   const std::unique_ptr<Metrics> metrics_;
-  env::Waker* waker_ = nullptr;
-  // One outcome is under way at most; it may come after the end of this stage.
-  const std::shared_ptr<env::Inbox<Outcome>> inbox_ = std::make_shared<env::Inbox<Outcome>>(1);
-  bool is_proposed_ = false;
-  RateLimit rate_{kRecordsPerSecond};
+  DeletionFlusher flusher_;
   absl::btree_map<RegionId, Known> known_;
 
   // Of the present or last pass.
@@ -143,9 +126,6 @@ class GarbageCollector final : public env::Stage {
   std::optional<Sweep> sweep_;
   env::Instant next_pass_{};
   std::atomic<uint64_t> collected_{0};
-
-  uint64_t unflushed_records_ = 0;  // Deleted since the last flush for it.
-  env::Instant next_flush_{};
 };
 
 }  // namespace flotilla::store

@@ -9,7 +9,7 @@ GarbageCollection::GarbageCollection(const GarbageCollector::Parts& parts, SafeP
     : index_(parts.index),
       engine_(parts.engine),
       codec_(parts.codec),
-      clock_(parts.clock),
+      clock_(parts.background.clock),
       safe_points_(safe_points),
       readers_(readers),
       safe_ts_(std::move(safe_ts)),

@@ -21,6 +21,7 @@
 #include "common/rpc/done.h"
 #include "flotilla/data_set.pb.h"
 #include "store/kv/request_runner.h"
+#include "store/kv/scan.h"
 #include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::store {
@@ -72,41 +73,28 @@ class KvApi {
   void UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& request,
                           kvrpcpb::UnsafeDestroyRangeResponse* response, rpc::Done done);
 
+  // The service DataSets (proto/flotilla/data_set.proto).
+  void ScanWithTtls(const kvrpcpb::RawScanRequest& request, dataset::v1::ScanResponse* response,
+                    rpc::Done done);
+  void ChecksumWithHash(const dataset::v1::ChecksumRequest& request,
+                        dataset::v1::ChecksumResponse* response, rpc::Done done);
+  void GetLimits(const dataset::v1::GetLimitsRequest& request,
+                 dataset::v1::GetLimitsResponse* response, rpc::Done done);
+
  private:
   // The unexpired value of a key in `stored`; false when there is none.
   absl::StatusOr<bool> GetStored(const ReadPermit& permit, std::string_view key, std::string& value,
                                  uint64_t& ttl_seconds) const;
-  absl::Status Scan(const ReadPermit& permit, const kvrpcpb::RawScanRequest& request,
-                    kvrpcpb::RawScanResponse* response) const;
-  absl::Status BatchScan(const ReadPermit& permit, const kvrpcpb::RawBatchScanRequest& request,
-                         kvrpcpb::RawBatchScanResponse* response) const;
+  template <typename Request, typename Response>
+  void Scan(const Request& request, Response* response, RawScanOptions options,
+            const absl::Status& fault, rpc::Done done);
+  template <typename Response>
+  void ScanOne(const kvrpcpb::RawScanRequest& request, Response* response, rpc::Done done);
 
   const KvDependencies store_;
   const KvLimits limits_;
   const RequestRunner runner_;
   std::atomic<uint64_t> feedback_seq_;
-};
-
-// What copies and comparisons of whole data sets ask a store for (proto/flotilla/data_set.proto):
-// scans that return TTLs, sums of hashes, and the largest write. Errors are given as in KvApi.
-//
-// Thread-safe. Handlers never block; all reads run on the executor.
-class DataSetApi {
- public:
-  DataSetApi(const KvDependencies& store, const KvLimits& limits)
-      : store_(store), limits_(limits), runner_(store, limits) {}
-
-  void Scan(const kvrpcpb::RawScanRequest& request, dataset::v1::ScanResponse* response,
-            rpc::Done done);
-  void Checksum(const dataset::v1::ChecksumRequest& request,
-                dataset::v1::ChecksumResponse* response, rpc::Done done);
-  void GetLimits(const dataset::v1::GetLimitsRequest& request,
-                 dataset::v1::GetLimitsResponse* response, rpc::Done done);
-
- private:
-  const KvDependencies store_;
-  const KvLimits limits_;
-  const RequestRunner runner_;
 };
 
 }  // namespace flotilla::store

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "common/base/status_macros.h"
 #include "common/errors/region_error.h"
 #include "store/format/command.h"
 #include "tikv/errorpb.pb.h"
@@ -26,18 +27,7 @@ absl::Status DataIsNotReady(const RegionView& view) {
   return errors::FromRegionError(error);
 }
 
-absl::Status RegionChanged(const RegionView& view) {
-  return errors::EpochNotMatch(
-      absl::StrCat("region ", view.region.id().value(), " is changing, ask PD"), {});
-}
-
 }  // namespace
-
-absl::Status ReadPermit::CheckAfterRead() const {
-  if (view->peer->generation.load() == generation) [[likely]]
-    return absl::OkStatus();
-  return RegionChanged(*view);
-}
 
 LocalReader::LocalReader(StoreId store_id, const RegionIndex* index,
                          multiraft::Replicator* replicator, const env::Clock* clock,
@@ -90,13 +80,8 @@ bool LocalReader::IsSettled(const RegionView& view) {
 }
 
 absl::StatusOr<ReadPermit> LocalReader::PermitNow(const kvrpcpb::Context& context) const {
-  auto view = Admit(context);
-  if (!view.ok()) return std::move(view).status();
-  const uint64_t generation = (*view)->peer->generation.load();
-  if ((*view)->peer->applied_version.load() != (*view)->region.version()) {
-    return RegionChanged(**view);
-  }
-  return ReadPermit{*std::move(view), generation};
+  ASSIGN_OR_RETURN(RegionViewPtr view, Admit(context));
+  return ReadPermit::ForReplica(std::move(view));
 }
 
 void LocalReader::CatchUp(const std::vector<KeyRange>& ranges, env::Instant deadline,

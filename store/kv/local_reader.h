@@ -17,22 +17,11 @@
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
 #include "common/multiraft/proposal.h"
+#include "store/range/region_snapshot.h"
 #include "store/region/region_index.h"
 #include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::store {
-
-// What is in the engine now may be answered for the region of `view`, if the permit still holds
-// after it was read.
-struct ReadPermit {
-  RegionViewPtr view;
-  uint64_t generation = 0;
-  // Others wait for this thread: a read that takes long returns Aborted, and is done elsewhere.
-  bool must_be_brief = false;
-
-  // EpochNotMatch when the data were taken away or replaced meanwhile.
-  absl::Status CheckAfterRead() const;
-};
 
 class LocalReader {
  public:

@@ -2,16 +2,63 @@
 
 #include <fmt/format.h>
 
+#include <optional>
 #include <utility>
 
+#include "common/base/status_macros.h"
 #include "common/errors/region_error.h"
 
 namespace flotilla::store {
 namespace {
 
 constexpr uint64_t kBackoffMs = 50;
+// What a read may do on a thread for which other requests wait.
+constexpr engine::Budget kBriefRead{1024, UINT64_MAX};
+
+// Takes the snapshot at the first step, so that a read in the queue holds nothing.
+class SnapshotJob final : public RangeJob {
+ public:
+  SnapshotJob(const engine::KvEngine* engine, RangeRead read)
+      : engine_(engine), read_(std::move(read)) {}
+
+  absl::Status Step(engine::Budget& budget) override {
+    if (job_ == nullptr) {
+      ASSIGN_OR_RETURN(snapshot_, RegionSnapshot::Take(engine_, read_.permit));
+      ASSIGN_OR_RETURN(job_, read_.open(*snapshot_));
+    }
+    absl::Status status = job_->Step(budget);
+    RETURN_IF_ERROR(snapshot_->ShareGaps());
+    return status;
+  }
+  uint64_t held_bytes() const override { return job_ == nullptr ? 0 : job_->held_bytes(); }
+
+  void Rewind() {
+    job_.reset();
+    snapshot_.reset();
+  }
+
+ private:
+  const engine::KvEngine* const engine_;
+  RangeRead read_;
+  std::optional<RegionSnapshot> snapshot_;
+  std::unique_ptr<RangeJob> job_;
+};
 
 }  // namespace
+
+void ReadRange(const engine::KvEngine* engine, ReadExecutor* executor, RangeRead read) {
+  const env::Instant deadline = read.deadline;
+  const bool is_heavy = read.is_heavy;
+  ReadExecutor::Work done = std::move(read.done);
+  auto job = std::make_unique<SnapshotJob>(engine, std::move(read));
+  if (!is_heavy) {
+    engine::Budget budget = kBriefRead;
+    absl::Status status = job->Step(budget);
+    job->Rewind();
+    if (!engine::IsPaused(status)) return std::move(done)(std::move(status));
+  }
+  executor->Run(deadline, std::move(job), std::move(done));
+}
 
 ReadStage::ReadStage(const env::Clock* clock, const rpc::InFlight* in_flight,
                      env::Duration slow_after, metrics::Registry* registry)
@@ -28,54 +75,85 @@ ReadStage::ReadStage(const env::Clock* clock, const rpc::InFlight* in_flight,
 
 ReadStage::~ReadStage() {
   TakeInbox();
-  for (auto& [deadline, read] : queue_) {
-    std::move(read.work)(absl::UnavailableError("the store is stopping"));
-  }
+  const absl::Status stopping = absl::UnavailableError("the store is stopping");
+  for (auto& [deadline, read] : queue_) std::move(read.work)(stopping);
+  for (Read& read : begun_) Finish(read, stopping);
+  for (Read& read : large_) Finish(read, stopping);
 }
 
-void ReadStage::Run(env::Instant deadline, Work work) {
+void ReadStage::Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) {
   if (waiting_.fetch_add(1, std::memory_order_relaxed) >= kMaxWaiting) {
     waiting_.fetch_sub(1, std::memory_order_relaxed);
     std::move(work)(errors::ServerIsBusy("too many long reads are queued", kBackoffMs));
     return;
   }
-  inbox_.PushCompletion({deadline, clock_->Now(), std::move(work)});
+  inbox_.PushCompletion({deadline, clock_->Now(), {}, std::move(job), std::move(work)});
 }
 
 bool ReadStage::RunOnce() {
   TakeInbox();
-  while (!queue_.empty()) {
-    const auto first = queue_.begin();
-    Waiting read = std::move(first->second);
-    queue_.erase(first);
-    waiting_.fetch_sub(1, std::memory_order_relaxed);
-    const env::Instant now = clock_->Now();
-    if (read.deadline > now) {
-      Serve(std::move(read), now);
-      break;
-    }
-    std::move(read.work)(
-        absl::DeadlineExceededError("the read's deadline passed while it was queued"));
+  if (!large_.empty() && !TakeTurn(large_.front())) large_.pop_front();
+  if (!begun_.empty()) {
+    Read read = std::move(begun_.front());
+    begun_.pop_front();
+    if (TakeTurn(read)) Requeue(std::move(read));
   }
-  return !queue_.empty();
+  if (begun_.size() + large_.size() < kMaxBegun) BeginNext();
+  return !queue_.empty() || !begun_.empty() || !large_.empty();
 }
 
-void ReadStage::Serve(Waiting read, env::Instant now) {
-  wait_seconds_.Observe(env::Seconds(now - read.came));
-  std::move(read.work)(in_flight_->CheckBytes());
+void ReadStage::BeginNext() {
+  while (!queue_.empty()) {
+    Read read = std::move(queue_.extract(queue_.begin()).mapped());
+    waiting_.fetch_sub(1, std::memory_order_relaxed);
+    read.begun = clock_->Now();
+    if (read.deadline <= read.begun) {
+      std::move(read.work)(
+          absl::DeadlineExceededError("the read's deadline passed while it was queued"));
+      continue;
+    }
+    wait_seconds_.Observe(env::Seconds(read.begun - read.came));
+    if (absl::Status room = in_flight_->CheckBytes(); !room.ok() || read.job == nullptr) {
+      Finish(read, std::move(room));
+    } else if (TakeTurn(read)) {
+      Requeue(std::move(read));
+    }
+    return;
+  }
+}
+
+bool ReadStage::TakeTurn(Read& read) {
+  engine::Budget budget = kTurn;
+  absl::Status status = clock_->Now() < read.deadline
+                            ? read.job->Step(budget)
+                            : absl::DeadlineExceededError("the read's deadline has passed");
+  if (engine::IsPaused(status)) return true;
+  Finish(read, std::move(status));
+  return false;
+}
+
+void ReadStage::Requeue(Read read) {
+  std::deque<Read>& line = read.job->held_bytes() > kLargeAnswerBytes ? large_ : begun_;
+  line.push_back(std::move(read));
+}
+
+void ReadStage::Finish(Read& read, absl::Status status) {
+  // The job points into the request, which ends with `work`.
+  read.job.reset();
+  std::move(read.work)(std::move(status));
   const env::Instant end = clock_->Now();
   if (!slow_.IsSlow(end - read.came)) [[likely]]
     return;
   slow_.Write(end, [&] {
     return fmt::format("a long read took {:.3f} s: {:.3f} s queued, {:.3f} s reading",
-                       env::Seconds(end - read.came), env::Seconds(now - read.came),
-                       env::Seconds(end - now));
+                       env::Seconds(end - read.came), env::Seconds(read.begun - read.came),
+                       env::Seconds(end - read.begun));
   });
 }
 
 void ReadStage::TakeInbox() {
   inbox_.TakeAll(taken_);
-  for (Waiting& waiting : taken_) queue_.emplace(waiting.deadline, std::move(waiting));
+  for (Read& read : taken_) queue_.emplace(read.deadline, std::move(read));
   taken_.clear();
 }
 

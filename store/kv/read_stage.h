@@ -1,6 +1,7 @@
-// The stage that does long reads: scans, checksums, large batches. Those that wait are served in
-// the order of their deadlines; one whose deadline has passed is not served at all,
-// nor is any while the answers that wait to be sent take too much memory.
+// The stage that does long reads: scans, checksums, large batches. They begin in the order of their
+// deadlines, and then take turns, so that a short one does not wait for the end of a long one. None
+// goes on after its deadline, and none begins while the answers that wait to be sent take too much
+// memory.
 //
 // Thread: its own. Run is thread-safe.
 #ifndef FLOTILLA_STORE_KV_READ_STAGE_H_
@@ -8,7 +9,9 @@
 
 #include <atomic>
 #include <cstddef>
+#include <deque>
 #include <map>
+#include <memory>
 #include <string_view>
 #include <vector>
 
@@ -20,6 +23,8 @@
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
 #include "common/rpc/in_flight.h"
+#include "store/range/range_job.h"
+#include "store/range/region_snapshot.h"
 
 namespace flotilla::store {
 
@@ -30,50 +35,77 @@ class ReadExecutor {
   using Work = absl::AnyInvocable<void(absl::Status) &&>;
 
   virtual ~ReadExecutor() = default;
-  // Calls `work` exactly once: later, with OK, or with DeadlineExceeded when its turn came after
-  // `deadline`; or at once, with ServerIsBusy, when too much waits.
-  virtual void Run(env::Instant deadline, Work work) = 0;
+  // Runs `job`, which may be null, and then calls `work` exactly once: with the job's outcome, with
+  // DeadlineExceeded when a turn came after `deadline`, or at once with ServerIsBusy when too much
+  // waits.
+  virtual void Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) = 0;
 };
+
+// A client's read of a range, raw or transactional.
+struct RangeRead {
+  ReadPermit permit;
+  env::Instant deadline;
+  // False: it is tried on the caller's thread first, and begun anew if it turns out to be long.
+  bool is_heavy = false;
+  // Makes the job that fills in the response, from the beginning.
+  absl::AnyInvocable<absl::StatusOr<std::unique_ptr<RangeJob>>(RegionSnapshot&)> open;
+  ReadExecutor::Work done;
+};
+void ReadRange(const engine::KvEngine* engine, ReadExecutor* executor, RangeRead read);
 
 class ReadStage final : public env::Stage, public ReadExecutor {
  public:
   // Reads that may wait; more are refused with ServerIsBusy.
   static constexpr size_t kMaxWaiting = 4096;
+  // Reads that have begun. Each holds a snapshot and a part of its answer.
+  static constexpr size_t kMaxBegun = 64;
+  // Only one read at a time lets its answer grow beyond this.
+  static constexpr uint64_t kLargeAnswerBytes = 4 << 20;
+  // About a millisecond.
+  static constexpr engine::Budget kTurn{2048, 512 << 10};
 
   // All must outlive the stage. Reads that took `slow_after` or longer are logged; 0: none.
   // `registry` may be null.
   ReadStage(const env::Clock* clock, const rpc::InFlight* in_flight, env::Duration slow_after = {},
             metrics::Registry* registry = nullptr);
-  // Waiting reads fail with Unavailable.
+  // Unfinished reads fail with Unavailable.
   ~ReadStage() override;
 
   void SetWaker(env::Waker* waker) { inbox_.SetWaker(waker); }
 
-  void Run(env::Instant deadline, Work work) override;
+  void Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) override;
 
   std::string_view name() const override { return "read"; }
-  // Serves one read.
+  // Gives a turn to a new read, to one that has begun, and to the first with a large answer.
   bool RunOnce() override;
 
  private:
-  struct Waiting {
+  struct Read {
     env::Instant deadline;
     env::Instant came;
+    env::Instant begun;
+    std::unique_ptr<RangeJob> job;
     Work work;
   };
 
   void TakeInbox();
-  void Serve(Waiting read, env::Instant now);
+  void BeginNext();
+  // True: the read needs another turn.
+  bool TakeTurn(Read& read);
+  void Requeue(Read read);
+  void Finish(Read& read, absl::Status status);
 
   const env::Clock* const clock_;
   const rpc::InFlight* const in_flight_;
   env::SlowLog slow_;
   // In the inbox and in the queue.
   std::atomic<size_t> waiting_{0};
-  env::Inbox<Waiting> inbox_;
-  std::vector<Waiting> taken_;
+  env::Inbox<Read> inbox_;
+  std::vector<Read> taken_;
   // By deadline; of one deadline, in the order in which they came.
-  std::multimap<env::Instant, Waiting> queue_;
+  std::multimap<env::Instant, Read> queue_;
+  std::deque<Read> begun_;
+  std::deque<Read> large_;
   metrics::Histogram wait_seconds_{metrics::LatencyBounds()};
   const metrics::Source figures_;
 };

@@ -92,10 +92,14 @@ class RequestRunner {
              const absl::Status& fault = absl::OkStatus()) const;
 
   // A linearizable read: `read(permit)` fills in the response and returns a status. `heavy` ones
-  // run on the executor, and so do those that turn out not to be brief.
+  // run on the executor.
   template <typename Request, typename Response, typename ReadFunction>
   void Read(const Request& request, Response* response, const absl::Status& fault, bool heavy,
             rpc::Done done, ReadFunction read) const;
+  // The same for a range: `open(snapshot)` returns the job that fills in the response.
+  template <typename Request, typename Response, typename Open>
+  void ReadRange(const Request& request, Response* response, const absl::Status& fault, bool heavy,
+                 rpc::Done done, Open open) const;
 
   // A write of about `expected_bytes`: `build(region, command)` adds the operations and returns a
   // status; the result is proposed.
@@ -145,19 +149,34 @@ void RequestRunner::Read(const Request& request, Response* response, const absl:
       [this, deadline = store_.reader->DeadlineOf(request.context()), response, heavy, read,
        done = std::move(done)](absl::StatusOr<ReadPermit> permit) mutable {
         if (!permit.ok()) return Reply(permit.status(), response, std::move(done));
-        if (!heavy) {
-          permit->must_be_brief = true;
-          const absl::Status status = read(*permit);
-          if (!absl::IsAborted(status)) return Reply(status, response, std::move(done));
-          response->Clear();
-          permit->must_be_brief = false;
-        }
+        if (!heavy) return Reply(read(*permit), response, std::move(done));
         auto work = [response, read, permit = *std::move(permit),
                      done = std::move(done)](absl::Status status) mutable {
           if (status.ok()) status = read(permit);
           Reply(status, response, std::move(done));
         };
-        store_.executor->Run(deadline, std::move(work));
+        store_.executor->Run(deadline, nullptr, std::move(work));
+      });
+}
+
+template <typename Request, typename Response, typename Open>
+void RequestRunner::ReadRange(const Request& request, Response* response, const absl::Status& fault,
+                              bool heavy, rpc::Done done, Open open) const {
+  if (!Begin(request, response, done, fault)) return;
+  store_.reader->Read(
+      request.context(),
+      [this, deadline = store_.reader->DeadlineOf(request.context()), response, heavy, open,
+       done = std::move(done)](absl::StatusOr<ReadPermit> permit) mutable {
+        if (!permit.ok()) return Reply(permit.status(), response, std::move(done));
+        auto reopen = [response, open](RegionSnapshot& snapshot) {
+          response->Clear();
+          return open(snapshot);
+        };
+        auto reply = [response, done = std::move(done)](const absl::Status& status) mutable {
+          Reply(status, response, std::move(done));
+        };
+        store::ReadRange(store_.engine, store_.executor,
+                         {*std::move(permit), deadline, heavy, reopen, std::move(reply)});
       });
 }
 

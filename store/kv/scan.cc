@@ -1,110 +1,218 @@
 #include "store/kv/scan.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/checksum.h"
 #include "common/base/status_macros.h"
-#include "store/format/value_format.h"
+#include "store/txn/scan.h"
 
 namespace flotilla::store {
 namespace {
 
-constexpr uint64_t kScansPerTimed = 8;
+// Counts the rows, bytes and CPU time of a scan for its region.
+class MeteredScan : public RangeJob {
+ public:
+  MeteredScan(const RegionSnapshot& snapshot, const ScanSetting& setting, const KvPairs* pairs,
+              const std::vector<KeyRange>& ranges)
+      : setting_(setting), traffic_(snapshot.view().peer->traffic), pairs_(pairs) {
+    if (!ranges.empty() && traffic_.samples.IsDue()) [[unlikely]]
+      sampled_start_ = std::max(ranges.front().start, snapshot.range().start);
+  }
+
+  absl::Status Step(engine::Budget& budget) final {
+    // A short scan takes little more time than the clock does, so one of some is timed for all.
+    constexpr uint64_t kScansPerTimed = 8;
+    const uint64_t timed_for = std::exchange(is_first_step_, false) ? kScansPerTimed : 1;
+    const bool is_timed = setting_.thread_cpu != nullptr && traffic_.scans.load() % timed_for == 0;
+    const env::Duration begin = is_timed ? setting_.thread_cpu() : env::Duration::zero();
+    absl::Status status = AddPairs(budget);
+    if (is_timed) {
+      const auto took = static_cast<uint64_t>((setting_.thread_cpu() - begin).count());
+      traffic_.scan_cpu_ns.fetch_add(timed_for * took, std::memory_order_relaxed);
+    }
+    if (!engine::IsPaused(status)) Count();
+    return status;
+  }
+
+ protected:
+  virtual absl::Status AddPairs(engine::Budget& budget) = 0;
+  const ScanSetting& setting() const { return setting_; }
+
+ private:
+  void Count() {
+    traffic_.scans.fetch_add(1, std::memory_order_relaxed);
+    traffic_.keys_scanned.fetch_add(pairs_->size(), std::memory_order_relaxed);
+    traffic_.bytes_read.fetch_add(held_bytes(), std::memory_order_relaxed);
+    if (!sampled_start_.has_value()) return;
+    LoadSample sample{.key = *sampled_start_, .last_key = *sampled_start_, .bytes = held_bytes()};
+    if (!pairs_->empty()) {
+      sample.key = setting_.codec->Encode(pairs_->begin()->key());
+      sample.last_key = setting_.codec->Encode(pairs_->rbegin()->key());
+      if (sample.last_key < sample.key) std::swap(sample.key, sample.last_key);
+    }
+    traffic_.samples.Add(std::move(sample));
+  }
+
+  const ScanSetting setting_;
+  PeerTraffic& traffic_;
+  const KvPairs* const pairs_;
+  bool is_first_step_ = true;
+  // It is set if this scan is a sample of the region's load.
+  std::optional<std::string> sampled_start_;
+};
+
+class RawScanJob final : public MeteredScan {
+ public:
+  RawScanJob(RegionSnapshot& snapshot, const ScanSetting& setting, RawScanOptions options,
+             KvPairs* pairs, Ttls* ttls)
+      : MeteredScan(snapshot, setting, pairs, options.ranges),
+        snapshot_(snapshot),
+        options_(std::move(options)),
+        pairs_(pairs),
+        ttls_(ttls) {}
+
+  uint64_t held_bytes() const override { return bytes_; }
+
+ private:
+  absl::Status AddPairs(engine::Budget& budget) override {
+    for (; range_ < options_.ranges.size(); ++range_, found_ = 0, cursor_.reset()) {
+      if (!cursor_.has_value()) {
+        cursor_ = snapshot_.RawRows(options_.ranges[range_], options_.now_ms,
+                                    {.reverse = options_.reverse, .fill_cache = true});
+      }
+      for (; found_ < options_.limit; ++found_) {
+        ASSIGN_OR_RETURN(const RawCursor::Row* const row, cursor_->Next(budget));
+        if (row == nullptr) break;
+        RETURN_IF_ERROR(AddPair(*row));
+      }
+      // A batch of many empty ranges has to pause as well.
+      budget.Spend(1, 0);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status AddPair(const RawCursor::Row& row) {
+    bytes_ += row.engine_key.size() + (options_.key_only ? 0 : row.value.size());
+    if (bytes_ > setting().max_bytes) {
+      return absl::ResourceExhaustedError(absl::StrCat(
+          "ScanTooLarge: the first ", pairs_->size() + 1, " pairs take more than the limit of ",
+          setting().max_bytes, " bytes; ask for fewer"));
+    }
+    kvrpcpb::KvPair* const pair = pairs_->Add();
+    if (!options_.key_only) pair->mutable_value()->assign(row.value);
+    if (ttls_ != nullptr) ttls_->Add(row.ttl_seconds);
+    return setting().codec->Decode(row.engine_key, *pair->mutable_key());
+  }
+
+  const RegionSnapshot& snapshot_;
+  const RawScanOptions options_;
+  KvPairs* const pairs_;
+  Ttls* const ttls_;
+  size_t range_ = 0;
+  std::optional<RawCursor> cursor_;
+  uint32_t found_ = 0;  // In that range.
+  uint64_t bytes_ = 0;
+};
+
+class TxnScanJob final : public MeteredScan {
+ public:
+  TxnScanJob(RegionSnapshot& snapshot, const ScanSetting& setting,
+             const kvrpcpb::ScanRequest& request, std::vector<KeyRange> ranges,
+             kvrpcpb::ScanResponse* response)
+      : MeteredScan(snapshot, setting, &response->pairs(), ranges),
+        request_(request),
+        response_(response),
+        cursor_(snapshot.TxnRows(
+            std::move(ranges),
+            txn::RulesOf(request.context(), request.version(), request.key_only()),
+            {.reverse = request.reverse(), .fill_cache = true, .expected_rows = request.limit()})) {
+  }
+
+  uint64_t held_bytes() const override { return progress_.bytes; }
+
+ private:
+  absl::Status AddPairs(engine::Budget& budget) override {
+    return txn::Scan(cursor_, budget, request_, {setting().max_bytes}, progress_, response_);
+  }
+
+  const kvrpcpb::ScanRequest& request_;
+  kvrpcpb::ScanResponse* const response_;
+  txn::Cursor cursor_;
+  txn::ScanProgress progress_;
+};
+
+class RawChecksumJob final : public RangeJob {
+ public:
+  RawChecksumJob(const RegionSnapshot& snapshot, const KeyCodec* codec,
+                 std::vector<KeyRange> ranges, int64_t now_ms, size_t key_prefix_bytes,
+                 std::function<void(dataset::v1::ChecksumResponse)> done)
+      : snapshot_(snapshot),
+        codec_(codec),
+        ranges_(std::move(ranges)),
+        now_ms_(now_ms),
+        key_prefix_bytes_(key_prefix_bytes),
+        done_(std::move(done)) {}
+
+  absl::Status Step(engine::Budget& budget) override {
+    const auto add = [this](const RawCursor::Row& row) -> absl::Status {
+      RETURN_IF_ERROR(codec_->Decode(row.engine_key, key_));
+      AddToSums(key_, row.value, key_prefix_bytes_, sums_);
+      return absl::OkStatus();
+    };
+    for (; !ranges_.empty(); ranges_.pop_back(), cursor_.reset()) {
+      if (!cursor_.has_value()) cursor_ = snapshot_.RawRows(ranges_.back(), now_ms_);
+      RETURN_IF_ERROR(engine::ForEach(*cursor_, budget, add));
+      budget.Spend(1, 0);
+    }
+    done_(std::move(sums_));
+    return absl::OkStatus();
+  }
+
+ private:
+  const RegionSnapshot& snapshot_;
+  const KeyCodec* const codec_;
+  std::vector<KeyRange> ranges_;
+  const int64_t now_ms_;
+  const size_t key_prefix_bytes_;
+  const std::function<void(dataset::v1::ChecksumResponse)> done_;
+  std::optional<RawCursor> cursor_;
+  std::string key_;
+  dataset::v1::ChecksumResponse sums_;
+};
 
 }  // namespace
 
-RangeReader::RangeReader(const engine::KvEngine* engine, const KeyCodec* codec, ScanMeter meter)
-    : engine_(engine), codec_(codec), meter_(meter), snapshot_(engine->NewSnapshot()) {}
-
-absl::Status RangeReader::Scan(const KeyRange& range, const ScanOptions& options, KvPairs* pairs,
-                               Ttls* ttls) const {
-  if (range.IsEmpty() || options.limit == 0) return absl::OkStatus();
-  const int first = pairs->size();
-  uint64_t bytes = 0;
-  if (meter_.traffic == nullptr) return ReadPairs(range, options, pairs, ttls, bytes);
-  // A short scan takes little more time than the clock does: one of some is timed for all.
-  const uint64_t timed_for = options.max_steps == 0 ? 1 : kScansPerTimed;
-  const bool is_timed =
-      meter_.thread_cpu != nullptr && meter_.traffic->scans.load() % timed_for == 0;
-  const env::Duration begin = is_timed ? meter_.thread_cpu() : env::Duration::zero();
-  absl::Status status = ReadPairs(range, options, pairs, ttls, bytes);
-  // It is done again, elsewhere.
-  if (absl::IsAborted(status)) return status;
-  if (is_timed) {
-    const auto took = static_cast<uint64_t>((meter_.thread_cpu() - begin).count());
-    meter_.traffic->scan_cpu_ns.fetch_add(timed_for * took, std::memory_order_relaxed);
-  }
-  Count(range, *pairs, first, bytes);
-  return status;
+std::unique_ptr<RangeJob> NewRawScan(RegionSnapshot& snapshot, const ScanSetting& setting,
+                                     RawScanOptions options, KvPairs* pairs, Ttls* ttls) {
+  return std::make_unique<RawScanJob>(snapshot, setting, std::move(options), pairs, ttls);
 }
 
-void RangeReader::Count(const KeyRange& range, const KvPairs& pairs, int first,
-                        uint64_t bytes) const {
-  PeerTraffic& traffic = *meter_.traffic;
-  traffic.scans.fetch_add(1, std::memory_order_relaxed);
-  traffic.keys_scanned.fetch_add(pairs.size() - first, std::memory_order_relaxed);
-  traffic.bytes_read.fetch_add(bytes, std::memory_order_relaxed);
-  if (!traffic.samples.IsDue()) [[likely]]
-    return;
-  LoadSample sample{.key = range.start, .last_key = range.start, .bytes = bytes};
-  if (pairs.size() > first) {
-    sample.key = codec_->Encode(pairs[first].key());
-    sample.last_key = codec_->Encode(pairs[pairs.size() - 1].key());
-    if (sample.last_key < sample.key) std::swap(sample.key, sample.last_key);
-  }
-  traffic.samples.Add(std::move(sample));
+std::unique_ptr<RangeJob> NewTxnScan(RegionSnapshot& snapshot, const ScanSetting& setting,
+                                     const kvrpcpb::ScanRequest& request,
+                                     std::vector<KeyRange> ranges,
+                                     kvrpcpb::ScanResponse* response) {
+  return std::make_unique<TxnScanJob>(snapshot, setting, request, std::move(ranges), response);
 }
 
-absl::Status RangeReader::ReadPairs(const KeyRange& range, const ScanOptions& options,
-                                    KvPairs* pairs, Ttls* ttls, uint64_t& bytes) const {
-  const engine::ReadOptions read{.snapshot = snapshot_.get(), .bounds = range};
-  const auto iterator = engine_->NewIterator(engine::ColumnFamily::kDefault, read);
-  uint32_t found = 0;
-  uint64_t steps = 0;
-  options.reverse ? iterator->SeekToLast() : iterator->SeekToFirst();
-  for (; iterator->Valid() && found < options.limit;
-       options.reverse ? iterator->Prev() : iterator->Next()) {
-    if (++steps > options.max_steps && options.max_steps != 0) {
-      return absl::AbortedError("the scan skips many expired values");
-    }
-    ASSIGN_OR_RETURN(const StoredValue stored, ParseStoredValue(iterator->value()));
-    if (stored.ExpiredAt(options.now_ms)) continue;
-    bytes += iterator->key().size() + (options.key_only ? 0 : stored.value.size());
-    if (bytes > options.max_bytes) {
-      return absl::ResourceExhaustedError(absl::StrCat("ScanTooLarge: the first ", found + 1,
-                                                       " pairs take more than the limit of ",
-                                                       options.max_bytes, " bytes; ask for fewer"));
-    }
-    kvrpcpb::KvPair* pair = pairs->Add();
-    RETURN_IF_ERROR(codec_->Decode(iterator->key(), *pair->mutable_key()));
-    if (!options.key_only) pair->set_value(std::string(stored.value));
-    if (ttls != nullptr) ttls->Add(stored.TtlSeconds(options.now_ms));
-    ++found;
-  }
-  return iterator->status();
+void AddToSums(std::string_view key, std::string_view value, size_t key_prefix_bytes,
+               dataset::v1::ChecksumResponse& sums) {
+  const std::string_view user_key = key.substr(std::min(key_prefix_bytes, key.size()));
+  sums.set_crc64_xor(sums.crc64_xor() ^ Crc64(Crc64(0, key), value));
+  sums.set_hash_sum(sums.hash_sum() + PairHash(user_key, value));
+  sums.set_keys(sums.keys() + 1);
+  sums.set_bytes(sums.bytes() + key.size() + value.size());
 }
 
-absl::Status RangeReader::Checksum(const KeyRange& range, int64_t now_ms,
-                                   ChecksumTotals& totals) const {
-  if (range.IsEmpty()) return absl::OkStatus();
-  const engine::ReadOptions read{.snapshot = snapshot_.get(), .bounds = range, .fill_cache = false};
-  const auto iterator = engine_->NewIterator(engine::ColumnFamily::kDefault, read);
-  std::string key;
-  for (iterator->SeekToFirst(); iterator->Valid(); iterator->Next()) {
-    ASSIGN_OR_RETURN(const StoredValue stored, ParseStoredValue(iterator->value()));
-    if (stored.ExpiredAt(now_ms)) continue;
-    RETURN_IF_ERROR(codec_->Decode(iterator->key(), key));
-    totals.checksum ^= Crc64(Crc64(0, key), stored.value);
-    const size_t prefix_bytes = std::min(totals.key_prefix_bytes, key.size());
-    totals.hash_sum += PairHash(std::string_view(key).substr(prefix_bytes), stored.value);
-    totals.total_kvs += 1;
-    totals.total_bytes += key.size() + stored.value.size();
-  }
-  return iterator->status();
+std::unique_ptr<RangeJob> NewRawChecksum(RegionSnapshot& snapshot, const KeyCodec* codec,
+                                         std::vector<KeyRange> ranges, int64_t now_ms,
+                                         size_t key_prefix_bytes,
+                                         std::function<void(dataset::v1::ChecksumResponse)> done) {
+  return std::make_unique<RawChecksumJob>(snapshot, codec, std::move(ranges), now_ms,
+                                          key_prefix_bytes, std::move(done));
 }
 
 }  // namespace flotilla::store

@@ -9,8 +9,11 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <type_traits>
+#include <utility>
 
 #include "common/metrics/registry.h"
+#include "flotilla/data_set.pb.h"
 #include "store/format/cluster_version.h"
 #include "store/format/safe_points.h"
 #include "store/kv/request_runner.h"
@@ -51,6 +54,9 @@ class TxnApi {
   FLOTILLA_HANDLER(MvccGetByKey, MvccGetByKey, rpc::Done done);
   FLOTILLA_HANDLER(MvccGetByStartTs, MvccGetByStartTs, rpc::Done done);
   FLOTILLA_HANDLER(GetStoreSafeTS, StoreSafeTS, rpc::Done done);
+  // txn_checksum.cc
+  void TxnChecksum(const dataset::v1::TxnChecksumRequest& request,
+                   dataset::v1::ChecksumResponse* response, rpc::Done done);
   // txn_api_writes.cc
   FLOTILLA_HANDLER(KvPrewrite, Prewrite, rpc::Admitted call);
   FLOTILLA_HANDLER(KvPessimisticLock, PessimisticLock, rpc::Admitted call);
@@ -86,7 +92,8 @@ class TxnApi {
   absl::StatusOr<std::vector<KeyRange>> RangesOf(const kvrpcpb::Context& context,
                                                  const RegionView& view, std::string_view start,
                                                  std::string_view end) const;
-  // Checks the request, has `prepare(read)` fill in its keys, and serves it with `serve`.
+  // Checks the request, has `prepare(read)` fill in its keys, and has it served. `serve` is
+  // TxnRead::serve or TxnRead::open.
   template <typename Request, typename Response, typename Prepare, typename Serve>
   void Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,
             Serve serve);
@@ -116,6 +123,29 @@ class TxnApi {
   const RequestRunner runner_;
   Metrics metrics_;
 };
+
+template <typename Request, typename Response, typename Prepare, typename Serve>
+void TxnApi::Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,
+                  Serve serve) {
+  if (!runner_.IsOfCluster(request.context(), done)) return;
+  absl::StatusOr<RegionViewPtr> view = Admit(request.context());
+  if (!view.ok()) return Reply(view.status(), response, std::move(done));
+  TxnRead read;
+  read.context = &request.context();
+  read.view = *std::move(view);
+  if (const absl::Status status = prepare(read); !status.ok()) {
+    return Reply(status, response, std::move(done));
+  }
+  if constexpr (std::is_invocable_v<Serve, const TxnRead&, RegionSnapshot&>) {
+    read.open = std::move(serve);
+  } else {
+    read.serve = std::move(serve);
+  }
+  read.done = [response, done = std::move(done)](const absl::Status& status) mutable {
+    Reply(WithoutDataLoss(status), response, std::move(done));
+  };
+  parts_.reader->Read(std::move(read));
+}
 
 }  // namespace flotilla::store
 

@@ -1,31 +1,13 @@
 // The part of TxnApi that checks requests and reads. See txn_api.h.
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "common/base/coding.h"
 #include "common/base/status_macros.h"
+#include "store/kv/scan.h"
 #include "store/kv/txn_api.h"
 
 namespace flotilla::store {
 namespace {
-
-void CountScan(const TxnRead& read, const kvrpcpb::ScanResponse& response) {
-  PeerTraffic& traffic = read.view->peer->traffic;
-  uint64_t bytes = 0;
-  for (const kvrpcpb::KvPair& pair : response.pairs()) {
-    bytes += pair.key().size() + pair.value().size();
-  }
-  traffic.scans.fetch_add(1, std::memory_order_relaxed);
-  traffic.keys_scanned.fetch_add(static_cast<uint64_t>(response.pairs_size()),
-                                 std::memory_order_relaxed);
-  traffic.bytes_read.fetch_add(bytes, std::memory_order_relaxed);
-  if (response.pairs().empty() || !traffic.samples.IsDue()) return;
-  const auto [first, last] =
-      std::minmax(response.pairs().begin()->key(), response.pairs().rbegin()->key());
-  traffic.samples.Add(
-      {.key = EncodeMemcomparable(first), .last_key = EncodeMemcomparable(last), .bytes = bytes});
-}
 
 // Bounds are clipped to the keyspace, but a scan of only other keyspaces must not look empty.
 absl::Status CheckScanKeyspace(const KeyCodec& codec, const kvrpcpb::Context& context,
@@ -77,25 +59,6 @@ absl::StatusOr<std::vector<KeyRange>> TxnApi::RangesOf(const kvrpcpb::Context& c
   return ranges;
 }
 
-template <typename Request, typename Response, typename Prepare, typename Serve>
-void TxnApi::Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,
-                  Serve serve) {
-  if (!runner_.IsOfCluster(request.context(), done)) return;
-  absl::StatusOr<RegionViewPtr> view = Admit(request.context());
-  if (!view.ok()) return Reply(view.status(), response, std::move(done));
-  TxnRead read;
-  read.context = &request.context();
-  read.view = *std::move(view);
-  if (const absl::Status status = prepare(read); !status.ok()) {
-    return Reply(status, response, std::move(done));
-  }
-  read.serve = std::move(serve);
-  read.done = [response, done = std::move(done)](const absl::Status& status) mutable {
-    Reply(WithoutDataLoss(status), response, std::move(done));
-  };
-  parts_.reader->Read(std::move(read));
-}
-
 void TxnApi::KvGet(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* response,
                    rpc::Done done) {
   const auto prepare = [&](TxnRead& read) {
@@ -123,7 +86,6 @@ void TxnApi::KvBatchGet(const kvrpcpb::BatchGetRequest& request,
   };
   const auto serve = [this, &request, response](const TxnRead& read,
                                                 const txn::ReadLimits& limits) -> absl::Status {
-    response->Clear();
     RETURN_IF_ERROR(txn::BatchGet(*store_.engine, request, limits, response));
     uint64_t bytes = 0;
     for (const kvrpcpb::KvPair& pair : response->pairs()) bytes += pair.value().size();
@@ -148,14 +110,12 @@ void TxnApi::KvScan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* 
     return read.ranges.empty() ? CheckScanKeyspace(*store_.codec, request.context(), lower, upper)
                                : absl::OkStatus();
   };
-  const auto serve = [this, &request, response](const TxnRead& read,
-                                                const txn::ReadLimits& limits) -> absl::Status {
+  const auto open = [this, &request, response](const TxnRead& read, RegionSnapshot& snapshot) {
     response->Clear();
-    RETURN_IF_ERROR(txn::Scan(*store_.engine, request, read.ranges, limits, response));
-    CountScan(read, *response);
-    return absl::OkStatus();
+    return NewTxnScan(snapshot, {store_.codec, store_.thread_cpu, limits_.max_scan_bytes}, request,
+                      read.ranges, response);
   };
-  Read(request, response, std::move(done), prepare, serve);
+  Read(request, response, std::move(done), prepare, open);
 }
 
 void TxnApi::KvScanLock(const kvrpcpb::ScanLockRequest& request,

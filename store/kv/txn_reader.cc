@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "store/kv/scan.h"
+#include "common/base/status_macros.h"
 
 namespace flotilla::store {
 namespace {
@@ -95,32 +95,41 @@ void TxnReader::AwaitPermit(TxnRead read, std::optional<uint64_t> term) {
 
 void TxnReader::Serve(TxnRead read, absl::StatusOr<ReadPermit> permit) {
   if (!permit.ok()) return std::move(read.done)(std::move(permit).status());
-  if (!read.is_heavy) {
-    absl::Status status = ServeNow(read, *permit, kMaxBriefSteps);
-    if (!absl::IsAborted(status)) return std::move(read.done)(std::move(status));
-  }
+  if (read.serve != nullptr && !read.is_heavy) [[likely]]
+    return std::move(read.done)(ServeNow(read, *permit));
   const env::Instant deadline = store_.reader->DeadlineOf(*read.context);
-  store_.executor->Run(deadline, [this, read = std::move(read),
-                                  permit = *std::move(permit)](absl::Status status) mutable {
-    if (status.ok()) status = ServeNow(read, permit, 0);
-    std::move(read.done)(std::move(status));
-  });
+  if (read.serve != nullptr) {
+    auto work = [this, read = std::move(read),
+                 permit = *std::move(permit)](absl::Status status) mutable {
+      std::move(read.done)(status.ok() ? ServeNow(read, permit) : std::move(status));
+    };
+    return store_.executor->Run(deadline, nullptr, std::move(work));
+  }
+  RangeRead range{*std::move(permit), deadline, read.is_heavy, nullptr, std::move(read.done)};
+  range.open = [this, read = std::move(read)](
+                   RegionSnapshot& snapshot) mutable -> absl::StatusOr<std::unique_ptr<RangeJob>> {
+    RETURN_IF_ERROR(CheckSafePoint(read));
+    return read.open(read, snapshot);
+  };
+  ReadRange(store_.engine, store_.executor, std::move(range));
 }
 
-absl::Status TxnReader::ServeNow(TxnRead& read, const ReadPermit& permit,
-                                 uint64_t max_steps) const {
-  absl::Status status =
-      read.serve(read, {.max_bytes = limits_.max_scan_bytes, .max_steps = max_steps});
+absl::Status TxnReader::ServeNow(TxnRead& read, const ReadPermit& permit) const {
+  absl::Status status = read.serve(read, {.max_bytes = limits_.max_scan_bytes});
   // Both come first: they explain records that were missing.
-  if (absl::Status moved = permit.CheckAfterRead(); !moved.ok()) [[unlikely]]
-    return moved;
+  RETURN_IF_ERROR(permit.CheckAfterRead());
+  RETURN_IF_ERROR(CheckSafePoint(read));
+  return status;
+}
+
+absl::Status TxnReader::CheckSafePoint(const TxnRead& read) const {
   const txn::Timestamp collected = parts_.safe_points->gc();
   if (read.reads_versions && read.version < collected) [[unlikely]] {
     return absl::OutOfRangeError(absl::StrCat(
         "SnapshotTooOld: timestamp ", read.version, " is below the GC safe point ", collected,
         "; start a new transaction, or protect long ones with a GC barrier"));
   }
-  return status;
+  return absl::OkStatus();
 }
 
 }  // namespace flotilla::store

@@ -33,9 +33,9 @@ struct TxnRead {
   std::vector<KeyRange> ranges;
   // It runs on the executor.
   bool is_heavy = false;
-  // Reads the engine and fills in the response. Aborted: it is called again, with no limit of
-  // steps.
+  // One of these two fills in the response: at once, or as a job over `ranges`.
   absl::AnyInvocable<absl::Status(const TxnRead&, const txn::ReadLimits&)> serve;
+  absl::AnyInvocable<std::unique_ptr<RangeJob>(const TxnRead&, RegionSnapshot&)> open;
   rpc::Done done;
 };
 
@@ -64,7 +64,9 @@ class TxnReader {
   // `term`: fails unless the peer is still in it.
   void AwaitPermit(TxnRead read, std::optional<uint64_t> term);
   void Serve(TxnRead read, absl::StatusOr<ReadPermit> permit);
-  absl::Status ServeNow(TxnRead& read, const ReadPermit& permit, uint64_t max_steps) const;
+  absl::Status ServeNow(TxnRead& read, const ReadPermit& permit) const;
+  // To be called after the records were read, or their snapshot was taken.
+  absl::Status CheckSafePoint(const TxnRead& read) const;
 
   const KvDependencies store_;
   const KvLimits limits_;

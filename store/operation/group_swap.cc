@@ -97,7 +97,7 @@ multiraft::CommandResult ApplyGroupSwap(multiraft::ApplyContext& context,
     break;
   }
   if (!holds) return refusal;
-  return ApplyWrite(context.batch(), command.operations, peer);
+  return ApplyWrite(context, command.operations, peer);
 }
 
 }  // namespace flotilla::store

@@ -25,8 +25,9 @@ void Sample(PeerTraffic& traffic, std::string_view key, uint64_t bytes) {
 
 }  // namespace
 
-multiraft::CommandResult ApplyWrite(engine::WriteBatch& batch, std::string_view body,
+multiraft::CommandResult ApplyWrite(multiraft::ApplyContext& context, std::string_view body,
                                     PublishedPeer& peer) {
+  engine::WriteBatch& batch = context.batch();
   uint64_t keys = 0;
   uint64_t bytes = 0;
   while (!body.empty()) {
@@ -35,6 +36,10 @@ multiraft::CommandResult ApplyWrite(engine::WriteBatch& batch, std::string_view 
     CHECK_OK(operation.status());
     switch (operation->kind) {
       case WriteKind::kPut:
+        // Only a new lock or commit record can end a gap; deleting them cannot.
+        if (operation->cf != engine::ColumnFamily::kDefault) {
+          peer.gaps.OnWrite(operation->key, context.at().index.value());
+        }
         batch.Put(operation->cf, operation->key, operation->value);
         bytes += operation->key.size() + operation->value.size();
         NoteExpiry(peer, operation->key, operation->value);

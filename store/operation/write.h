@@ -16,7 +16,7 @@
 namespace flotilla::store {
 
 // Copies the operations of a kWrite's body into the batch.
-multiraft::CommandResult ApplyWrite(engine::WriteBatch& batch, std::string_view body,
+multiraft::CommandResult ApplyWrite(multiraft::ApplyContext& context, std::string_view body,
                                     PublishedPeer& peer);
 
 // Applies the body of a kCompareAndSwap. The payload of the result is a CompareAndSwapOutcome.

@@ -59,7 +59,7 @@ multiraft::CommandResult RegionStateMachine::Apply(multiraft::ApplyContext& cont
   if (!result.status.ok()) return result;
   switch (header->kind) {
     case CommandKind::kWrite:
-      return ApplyWrite(context.batch(), command, *published_);
+      return ApplyWrite(context, command, *published_);
     case CommandKind::kCompareAndSwap:
       return ApplyCompareAndSwap(context, *engine_, command, *published_);
     case CommandKind::kGroupSwap: {

@@ -236,7 +236,7 @@ void SurvivorsApi::CreateEmpty(const proto::CreateEmptyRequest& request,
         "the region must have a range and exactly one peer, on this store");
   }
   if (!status.ok()) return std::move(done)(std::move(status));
-  deps_.executor->Run(env::Instant::max(),
+  deps_.executor->Run(env::Instant::max(), nullptr,
                       [this, &region, done = std::move(done)](absl::Status turn) mutable {
                         std::move(done)(turn.ok() ? StartEmpty(region) : std::move(turn));
                       });

@@ -24,6 +24,7 @@
 #include "common/multiraft/lease.h"
 #include "store/region/load_samples.h"
 #include "store/region/region.h"
+#include "store/txn/gaps.h"
 
 namespace flotilla::store {
 
@@ -123,6 +124,7 @@ struct PublishedPeer {
   std::atomic<uint64_t> max_ts_synced{0};
   PeerTraffic traffic;
   PeerExpiry expiry;
+  txn::GapIndex gaps;
   // As of the last split check; 0 before it.
   std::atomic<uint64_t> approximate_bytes{0};
   std::atomic<uint64_t> approximate_keys{0};

@@ -101,10 +101,11 @@ void BindKvService(rpc::MethodBinder& binder, CommandApis apis, rpc::InFlight* i
                    BatchCommandsAcceptor(apis, in_flight, std::move(metrics)));
 }
 
-void BindDataSetService(rpc::MethodBinder& binder, DataSetApi* api) {
-  binder.Bind("flotilla.dataset.v1.DataSets/Scan", &DataSetApi::Scan, api);
-  binder.Bind("flotilla.dataset.v1.DataSets/Checksum", &DataSetApi::Checksum, api);
-  binder.Bind("flotilla.dataset.v1.DataSets/GetLimits", &DataSetApi::GetLimits, api);
+void BindDataSetService(rpc::MethodBinder& binder, KvApi* kv, TxnApi* txn) {
+  binder.Bind("flotilla.dataset.v1.DataSets/Scan", &KvApi::ScanWithTtls, kv);
+  binder.Bind("flotilla.dataset.v1.DataSets/Checksum", &KvApi::ChecksumWithHash, kv);
+  binder.Bind("flotilla.dataset.v1.DataSets/TxnChecksum", &TxnApi::TxnChecksum, txn);
+  binder.Bind("flotilla.dataset.v1.DataSets/GetLimits", &KvApi::GetLimits, kv);
 }
 
 }  // namespace flotilla::store

@@ -18,7 +18,7 @@ void BindKvService(rpc::MethodBinder& binder, CommandApis apis, rpc::InFlight* i
                    std::shared_ptr<CommandMetrics> metrics);
 
 // `api` must outlive the calls.
-void BindDataSetService(rpc::MethodBinder& binder, DataSetApi* api);
+void BindDataSetService(rpc::MethodBinder& binder, KvApi* kv, TxnApi* txn);
 
 }  // namespace flotilla::store
 

@@ -5,116 +5,114 @@
 #include <optional>
 #include <utility>
 
-#include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/mutex.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::store {
-namespace {
 
-// What the records of one key take in all column families.
-struct KeyWeight {
-  uint64_t bytes = 0;
-  uint64_t versions = 0;
-};
+RegionMeasurer::RegionMeasurer(RegionSnapshot snapshot, const KeyGroups* groups,
+                               const SplitLimits& limits, bool force)
+    : snapshot_(std::move(snapshot)), groups_(groups), limits_(limits), force_(force) {}
 
-// Calls `visit(key, weight)` once for each key of `range` in order, until it returns false.
-template <typename Visit>
-absl::Status VisitKeys(const engine::KvEngine& engine, const KeyCodec& codec, const KeyRange& range,
-                       Visit visit) {
-  std::vector<std::unique_ptr<engine::Iterator>> families;
-  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
-    auto family =
-        engine.NewIterator(cf, {.snapshot = nullptr, .bounds = range, .fill_cache = false});
-    family->SeekToFirst();
-    RETURN_IF_ERROR(family->status());
-    if (family->Valid()) families.push_back(std::move(family));
+absl::Status RegionMeasurer::Step(engine::Budget& budget) {
+  if (phase_ == Phase::kNew) {
+    phase_ = Phase::kMeasuring;
+    RETURN_IF_ERROR(Rewind());
   }
-  std::string key;
-  while (!families.empty()) {
-    key =
-        codec.KeyOfRecord((*std::ranges::min_element(families, {}, &engine::Iterator::key))->key());
-    KeyWeight weight;
-    for (auto& family : families) {
-      uint64_t records = 0;
-      for (; family->Valid() && codec.KeyOfRecord(family->key()) == key; family->Next()) {
-        weight.bytes += family->key().size() + family->value().size();
-        ++records;
-      }
-      weight.versions = std::max(weight.versions, records);
-      if (family->Valid()) continue;
-      RETURN_IF_ERROR(family->status());
-      family.reset();
-    }
-    std::erase(families, nullptr);
-    if (!visit(key, weight)) break;
+  if (phase_ == Phase::kMeasuring) {
+    RETURN_IF_ERROR(Measure(budget));
+    if (!force_ || !measure_.split_keys.empty()) return absl::OkStatus();
+    phase_ = Phase::kFindingMiddle;
+    RETURN_IF_ERROR(Rewind());
+  }
+  return FindMiddle(budget);
+}
+
+absl::Status RegionMeasurer::Rewind() {
+  families_.clear();
+  key_.clear();
+  piece_ = {};
+  engine::Budget unlimited;
+  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
+    Family& family = families_.emplace_back(Family{snapshot_.Records(cf, {})});
+    ASSIGN_OR_RETURN(family.record, family.cursor.Next(unlimited));
   }
   return absl::OkStatus();
 }
 
-// The split key that separates two neighbours; empty: they are of one group, or `previous` is none.
-std::string BoundaryBetween(const KeyGroups& groups, const std::string& previous,
-                            const std::string& key) {
-  if (previous.empty()) return "";
-  std::string boundary = groups.BoundaryBefore(key);
-  return boundary > previous ? boundary : "";
-}
-
-}  // namespace
-
-absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, const KeyGroups& groups,
-                                            const KeyRange& range, const SplitLimits& limits) {
-  RegionMeasure measure;
-  uint64_t piece_bytes = 0;
-  uint64_t piece_keys = 0;
-  std::string previous;
-  RETURN_IF_ERROR(
-      VisitKeys(engine, groups.codec(), range, [&](const std::string& key, KeyWeight weight) {
-        if (piece_bytes >= limits.region_bytes || piece_keys >= limits.region_keys) {
-          if (std::string boundary = BoundaryBetween(groups, previous, key); !boundary.empty()) {
-            measure.split_keys.push_back(std::move(boundary));
-            piece_bytes = piece_keys = 0;
-          }
-        }
-        previous = key;
-        measure.bytes += weight.bytes;
-        piece_bytes += weight.bytes;
-        measure.keys += weight.versions;
-        piece_keys += weight.versions;
-        return true;
-      }));
-  const bool large = static_cast<double>(measure.bytes) >
-                         SplitLimits::kSlack * static_cast<double>(limits.region_bytes) ||
-                     static_cast<double>(measure.keys) >
-                         SplitLimits::kSlack * static_cast<double>(limits.region_keys);
-  if (!large) {
-    measure.split_keys.clear();
-  } else if (measure.split_keys.size() > 1 && piece_bytes < limits.region_bytes / 2 &&
-             piece_keys < limits.region_keys / 2) {
-    // The last piece would be a small one: it stays with its neighbour.
-    measure.split_keys.pop_back();
+absl::StatusOr<bool> RegionMeasurer::NextKey(engine::Budget& budget) {
+  RETURN_IF_ERROR(budget.Check());
+  const engine::Cursor::Record* first = nullptr;
+  for (const Family& family : families_) {
+    if (family.record == nullptr) continue;
+    if (first == nullptr || family.record->key < first->key) first = family.record;
   }
-  return measure;
+  if (first == nullptr) return false;
+  const KeyCodec& codec = groups_->codec();
+  previous_key_.swap(key_);
+  key_ = codec.KeyOfRecord(first->key);
+  of_key_ = {};
+  // The cursors do not pause within a key.
+  engine::Budget unlimited;
+  for (auto& [cursor, record] : families_) {
+    uint64_t records = 0;
+    for (; record != nullptr && codec.KeyOfRecord(record->key) == key_; ++records) {
+      of_key_.bytes += record->key.size() + record->value.size();
+      ASSIGN_OR_RETURN(record, cursor.Next(unlimited));
+    }
+    of_key_.keys = std::max(of_key_.keys, records);
+  }
+  budget.Spend(of_key_.keys, of_key_.bytes);
+  return true;
 }
 
-absl::StatusOr<std::string> MiddleKey(const engine::KvEngine& engine, const KeyGroups& groups,
-                                      const KeyRange& range) {
-  ASSIGN_OR_RETURN(const RegionMeasure total, MeasureRegion(engine, groups, range, {}));
-  std::string middle;
-  std::string previous;
-  uint64_t before = 0;
-  RETURN_IF_ERROR(
-      VisitKeys(engine, groups.codec(), range, [&](const std::string& key, KeyWeight weight) {
-        // If no boundary follows the middle, the last one before it is the result.
-        std::string boundary = BoundaryBetween(groups, previous, key);
-        const bool is_found = !boundary.empty() && before >= total.bytes / 2;
-        if (!boundary.empty()) middle = std::move(boundary);
-        before += weight.bytes;
-        previous = key;
-        return !is_found;
-      }));
-  return middle;
+std::string RegionMeasurer::Boundary() const {
+  if (previous_key_.empty()) return "";
+  std::string boundary = groups_->BoundaryBefore(key_);
+  return boundary > previous_key_ ? boundary : "";
+}
+
+absl::Status RegionMeasurer::Measure(engine::Budget& budget) {
+  while (true) {
+    ASSIGN_OR_RETURN(const bool has_key, NextKey(budget));
+    if (!has_key) break;
+    if (piece_.bytes >= limits_.region_bytes || piece_.keys >= limits_.region_keys) {
+      if (std::string boundary = Boundary(); !boundary.empty()) {
+        measure_.split_keys.push_back(std::move(boundary));
+        piece_ = {};
+      }
+    }
+    for (RegionMeasure* sum : {&measure_, &piece_}) {
+      sum->bytes += of_key_.bytes;
+      sum->keys += of_key_.keys;
+    }
+  }
+  const bool large = static_cast<double>(measure_.bytes) >
+                         SplitLimits::kSlack * static_cast<double>(limits_.region_bytes) ||
+                     static_cast<double>(measure_.keys) >
+                         SplitLimits::kSlack * static_cast<double>(limits_.region_keys);
+  if (!large) {
+    measure_.split_keys.clear();
+  } else if (measure_.split_keys.size() > 1 && piece_.bytes < limits_.region_bytes / 2 &&
+             piece_.keys < limits_.region_keys / 2) {
+    // The last piece would be a small one: it stays with its neighbour.
+    measure_.split_keys.pop_back();
+  }
+  return absl::OkStatus();
+}
+
+absl::Status RegionMeasurer::FindMiddle(engine::Budget& budget) {
+  while (true) {
+    ASSIGN_OR_RETURN(const bool has_key, NextKey(budget));
+    if (!has_key) return absl::OkStatus();
+    // If no boundary follows the middle, the last one before it is the result.
+    if (std::string boundary = Boundary(); !boundary.empty()) {
+      measure_.split_keys = {std::move(boundary)};
+      if (piece_.bytes >= measure_.bytes / 2) return absl::OkStatus();
+    }
+    piece_.bytes += of_key_.bytes;
+  }
 }
 
 class SplitChecker::UnderWay {
@@ -149,9 +147,12 @@ class SplitChecker::UnderWay {
   std::map<RegionId, std::optional<Request>> regions_ ABSL_GUARDED_BY(mutex_);
 };
 
-SplitChecker::SplitChecker(const engine::KvEngine* engine, const KeyGroups* groups,
-                           RegionSplitter* splitter, const SplitLimits& limits)
-    : engine_(engine),
+SplitChecker::SplitChecker(const engine::KvEngine* engine, const Background& background,
+                           const KeyGroups* groups, RegionSplitter* splitter,
+                           const SplitLimits& limits)
+    : PacedStage("split-check", background,
+                 {kMinBytesPerSecond, kMaxBytesPerSecond, kRecordCost, {4096, 1 << 20}}),
+      engine_(engine),
       groups_(groups),
       splitter_(splitter),
       limits_(limits),
@@ -163,38 +164,55 @@ SplitChecker::~SplitChecker() { under_way_->Stop(); }
 void SplitChecker::Check(RegionViewPtr view, bool force) {
   if (!inbox_.TryPush({std::move(view), force}))
     LOG_WARN("split checker: queue full, skipped a region");
+  Wake();
 }
 
-bool SplitChecker::RunOnce() {
-  if (next_ == waiting_.size()) {
-    waiting_.clear();
-    next_ = 0;
-    inbox_.TakeAll(waiting_);
+void SplitChecker::TakeRequests() {
+  std::vector<Request> taken;
+  inbox_.TakeAll(taken);
+  for (Request& request : taken) {
+    const auto [at, is_new] = waiting_.try_emplace(request.view->region.id());
+    if (is_new) order_.push_back(at->first);
+    Request& kept = at->second;
+    const uint64_t version = request.view->region.version();
+    if (!is_new && kept.view->region.version() > version) continue;
+    request.force |= kept.force && kept.view->region.version() == version;
+    kept = std::move(request);
   }
-  if (next_ == waiting_.size()) return false;
-  Run(waiting_[next_++]);
-  return true;
 }
 
-void SplitChecker::Run(const Request& request) {
+bool SplitChecker::BeginJob(env::Instant /*now*/) {
+  for (; !order_.empty() && !measurer_.has_value(); order_.pop_front()) {
+    running_ = std::move(waiting_.extract(order_.front()).mapped());
+    // A region that was split or merged meanwhile is skipped. What came of it is looked at by its
+    // own check (RegionPeer::OnApplied).
+    absl::StatusOr<RegionSnapshot> snapshot = RegionSnapshot::OfReplica(engine_, running_.view);
+    if (snapshot.ok()) measurer_.emplace(*std::move(snapshot), groups_, limits_, running_.force);
+  }
+  return measurer_.has_value();
+}
+
+absl::Status SplitChecker::Step(engine::Budget& budget) {
+  RETURN_IF_ERROR(ReadPermit::ForReplica(running_.view).status());
+  return measurer_->Step(budget);
+}
+
+void SplitChecker::EndJob(const absl::Status& status) {
+  const Request request = std::move(running_);
+  const RegionMeasure measure = measurer_->measure();
+  measurer_.reset();
+  if (!status.ok()) {
+    LOG_DEBUG("region {}: split check ended: {}", request.view->region.id(), status.ToString());
+    return;
+  }
   const Region& region = request.view->region;
-  // Split or merged meanwhile: the range is not the region's any more, and a split of it would be
-  // refused. What came of it is looked at by its own check (RegionPeer::OnApplied).
-  if (request.view->peer->applied_version.load() != region.version()) return;
-  const auto measure = MeasureRegion(*engine_, *groups_, region.range(), limits_);
-  CHECK_OK(measure.status());
-  request.view->peer->approximate_bytes = measure->bytes;
-  request.view->peer->approximate_keys = measure->keys;
-  std::vector<std::string> keys = measure->split_keys;
-  if (keys.empty() && request.force) {
-    auto middle = MiddleKey(*engine_, *groups_, region.range());
-    CHECK_OK(middle.status());
-    if (!middle->empty()) keys.push_back(*std::move(middle));
-  }
+  request.view->peer->approximate_bytes = measure.bytes;
+  request.view->peer->approximate_keys = measure.keys;
+  std::vector<std::string> keys = measure.split_keys;
   if (keys.empty() || !under_way_->Begin(request)) return;
   if (keys.size() > kMaxNewRegions) keys.resize(kMaxNewRegions);
-  LOG_INFO("region {}: {} bytes in {} keys, splitting at {} keys", region.id(), measure->bytes,
-           measure->keys, keys.size());
+  LOG_INFO("region {}: {} bytes in {} keys, splitting at {} keys", region.id(), measure.bytes,
+           measure.keys, keys.size());
   splitter_->Split(request.view, std::move(keys),
                    [id = region.id(), request,
                     under_way = under_way_](absl::StatusOr<std::vector<metapb::Region>> regions) {

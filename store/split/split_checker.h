@@ -6,15 +6,17 @@
 #define FLOTILLA_STORE_SPLIT_SPLIT_CHECKER_H_
 
 #include <cstdint>
+#include <deque>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "common/engine/kv_engine.h"
 #include "common/env/inbox.h"
-#include "common/env/stage.h"
-#include "store/region/region_index.h"
+#include "store/range/paced_stage.h"
+#include "store/range/region_snapshot.h"
 #include "store/split/key_groups.h"
 #include "store/split/region_splitter.h"
 
@@ -34,32 +36,66 @@ struct RegionMeasure {
   std::vector<std::string> split_keys;  // Empty: small enough.
 };
 
-// Counts the keys of `range` in all data column families. No split key lies between the records of
-// one key or inside a known group. Pure but for reading the engine.
-absl::StatusOr<RegionMeasure> MeasureRegion(const engine::KvEngine& engine, const KeyGroups& groups,
-                                            const KeyRange& range, const SplitLimits& limits);
-// The split key next to the middle of a range, by bytes; empty when there is none.
-absl::StatusOr<std::string> MiddleKey(const engine::KvEngine& engine, const KeyGroups& groups,
-                                      const KeyRange& range);
+// Counts the keys of a region in all data column families. No split key lies between the records of
+// one key or inside a known group.
+class RegionMeasurer final : public RangeJob {
+ public:
+  // `force`: a region that is small enough gets the split key next to its middle, if there is one.
+  RegionMeasurer(RegionSnapshot snapshot, const KeyGroups* groups, const SplitLimits& limits,
+                 bool force);
 
-class SplitChecker final : public env::Stage {
+  absl::Status Step(engine::Budget& budget) override;
+  // It is complete when Step has returned OK.
+  const RegionMeasure& measure() const { return measure_; }
+
+ private:
+  struct Family {
+    engine::Cursor cursor;
+    const engine::Cursor::Record* record = nullptr;
+  };
+
+  // Starts a reading of the region from its first key.
+  absl::Status Rewind();
+  // Reads all records of the next key. False: there is none.
+  absl::StatusOr<bool> NextKey(engine::Budget& budget);
+  // The split key between the last two keys; empty: they are of one group, or there is only one.
+  std::string Boundary() const;
+  absl::Status Measure(engine::Budget& budget);
+  absl::Status FindMiddle(engine::Budget& budget);
+
+  const RegionSnapshot snapshot_;
+  const KeyGroups* const groups_;
+  const SplitLimits limits_;
+  const bool force_;
+  enum class Phase : uint8_t { kNew, kMeasuring, kFindingMiddle } phase_ = Phase::kNew;
+  std::deque<Family> families_;
+  std::string previous_key_;
+  std::string key_;
+  RegionMeasure of_key_;
+  // The keys since the last split key, or in the second reading all so far.
+  RegionMeasure piece_;
+  RegionMeasure measure_;
+};
+
+class SplitChecker final : public PacedStage {
  public:
   // Regions that may wait; more are forgotten until they grow again.
   static constexpr size_t kMaxWaiting = 1 << 16;
   // New regions of one split. What is left is looked at again when they are there.
   static constexpr size_t kMaxNewRegions = 10;
 
+  // Splits must keep up with writes. A key costs its size and kRecordCost.
+  static constexpr uint64_t kMinBytesPerSecond = 128 << 20;
+  static constexpr uint64_t kMaxBytesPerSecond = 1 << 30;
+  static constexpr uint64_t kRecordCost = 64;
+
   // All must outlive the checker.
-  SplitChecker(const engine::KvEngine* engine, const KeyGroups* groups, RegionSplitter* splitter,
-               const SplitLimits& limits);
+  SplitChecker(const engine::KvEngine* engine, const Background& background,
+               const KeyGroups* groups, RegionSplitter* splitter, const SplitLimits& limits);
   ~SplitChecker() override;
 
-  void SetWaker(env::Waker* waker) { inbox_.SetWaker(waker); }
   // `force`: split in the middle even if the region is small.
   void Check(RegionViewPtr view, bool force = false);
-
-  std::string_view name() const override { return "split-check"; }
-  bool RunOnce() override;
 
  private:
   struct Request {
@@ -72,7 +108,10 @@ class SplitChecker final : public env::Stage {
   // at a time. Thread-safe; outlives the checker for callbacks that still come.
   class UnderWay;
 
-  void Run(const Request& request);
+  void TakeRequests() override;
+  bool BeginJob(env::Instant now) override;
+  absl::Status Step(engine::Budget& budget) override;
+  void EndJob(const absl::Status& status) override;
 
   const engine::KvEngine* const engine_;
   const KeyGroups* const groups_;
@@ -80,8 +119,11 @@ class SplitChecker final : public env::Stage {
   const SplitLimits limits_;
   const std::shared_ptr<UnderWay> under_way_;
   env::Inbox<Request> inbox_;
-  std::vector<Request> waiting_;
-  size_t next_ = 0;
+  // A region that grows faster than it is measured waits only once.
+  std::deque<RegionId> order_;
+  std::map<RegionId, Request> waiting_;
+  Request running_;
+  std::optional<RegionMeasurer> measurer_;
 };
 
 }  // namespace flotilla::store

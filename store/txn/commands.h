@@ -50,18 +50,12 @@ struct Writes {
 struct ReadLimits {
   // Of the keys and values in the response.
   uint64_t max_bytes = UINT64_MAX;
-  // Not 0: a scan that has looked at so many records returns Aborted.
-  uint64_t max_steps = 0;
 };
 
 absl::Status Get(const engine::KvEngine& engine, const kvrpcpb::GetRequest& request,
                  kvrpcpb::GetResponse* response);
 absl::Status BatchGet(const engine::KvEngine& engine, const kvrpcpb::BatchGetRequest& request,
                       const ReadLimits& limits, kvrpcpb::BatchGetResponse* response);
-// `ranges` replace the request's bounds: of engine keys, ascending, none of them empty.
-absl::Status Scan(const engine::KvEngine& engine, const kvrpcpb::ScanRequest& request,
-                  std::span<const KeyRange> ranges, const ReadLimits& limits,
-                  kvrpcpb::ScanResponse* response);
 absl::Status MvccByKey(const engine::KvEngine& engine, std::string_view key,
                        const ReadLimits& limits, kvrpcpb::MvccInfo* info);
 // The first key in `ranges` with a lock, record or mark of that transaction; none: there is none.

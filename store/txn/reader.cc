@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
+#include "common/engine/cursor.h"
 
 namespace flotilla::store::txn {
 
@@ -120,19 +120,14 @@ absl::StatusOr<bool> Reader::IsMarked(const KeyState& state, Timestamp start_ts)
 }
 
 absl::Status Reader::Visit(ColumnFamily cf, KeyRange range, Visitor visit) {
-  if (range.IsEmpty()) return absl::OkStatus();
-  const auto it = engine_.NewIterator(cf, {.snapshot = snapshot_, .bounds = std::move(range)});
-  for (it->SeekToFirst(); it->Valid(); it->Next()) {
-    RETURN_IF_ERROR(Step());
-    ASSIGN_OR_RETURN(const bool goes_on, visit(it->key(), it->value()));
-    if (!goes_on) break;
+  engine::Cursor cursor(engine_, cf, {.snapshot = snapshot_, .bounds = std::move(range)});
+  engine::Budget unlimited;
+  while (true) {
+    ASSIGN_OR_RETURN(const engine::Cursor::Record* const record, cursor.Next(unlimited));
+    if (record == nullptr) return absl::OkStatus();
+    ASSIGN_OR_RETURN(const bool goes_on, visit(record->key, record->value));
+    if (!goes_on) return absl::OkStatus();
   }
-  return it->status();
-}
-
-absl::Status Reader::Step() {
-  if (++steps_ <= max_steps_ || max_steps_ == 0) return absl::OkStatus();
-  return absl::AbortedError(absl::StrCat("the read needs more than ", max_steps_, " records"));
 }
 
 }  // namespace flotilla::store::txn

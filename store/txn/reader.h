@@ -75,11 +75,6 @@ class Reader {
   using Visitor = absl::FunctionRef<absl::StatusOr<bool>(std::string_view, std::string_view)>;
   absl::Status Visit(engine::ColumnFamily cf, KeyRange range, Visitor visit);
 
-  // Counts a record; Aborted beyond the limit.
-  absl::Status Step();
-  // 0: no limit.
-  void set_max_steps(uint64_t max_steps) { max_steps_ = max_steps; }
-
  private:
   absl::StatusOr<bool> Read(engine::ColumnFamily cf, std::string_view key,
                             std::string& bytes) const;
@@ -91,8 +86,6 @@ class Reader {
   const engine::KvEngine& engine_;
   const engine::Snapshot* const snapshot_;
   std::string older_bytes_;
-  uint64_t steps_ = 0;
-  uint64_t max_steps_ = 0;
 };
 
 }  // namespace flotilla::store::txn

@@ -22,6 +22,8 @@
 #include "store/region/region_storage.h"
 #include "store/split/split_checker.h"
 #include "store/txn/commands.h"
+#include "tests/store/run_job.h"
+#include "tests/store/txn/whole_scan.h"
 
 namespace flotilla::damage {
 namespace {
@@ -109,18 +111,24 @@ Answer Iterate(const KvEngine& engine, ColumnFamily cf, bool reverse) {
 
 Answer RawScan(const KvEngine& engine, const KeyRange& range, bool reverse) {
   const store::KeyCodec codec = Codec();
+  const auto view = std::make_shared<const store::RegionView>(store::RegionView{
+      store::Region(metapb::Region()), {}, std::make_shared<store::PublishedPeer>()});
+  ASSIGN_OR_RETURN(store::RegionSnapshot snapshot, store::RegionSnapshot::Take(&engine, {view}));
   kvrpcpb::RawScanResponse response;
-  RETURN_IF_ERROR(store::RangeReader(&engine, &codec)
-                      .Scan(range, {.limit = kKeys, .reverse = reverse, .max_bytes = UINT64_MAX},
-                            response.mutable_kvs()));
+  RETURN_IF_ERROR(store::RunJob(*store::NewRawScan(
+      snapshot, {&codec}, {.ranges = {range}, .limit = kKeys, .reverse = reverse},
+      response.mutable_kvs())));
   return response.SerializeAsString();
 }
 
 Answer RawChecksum(const KvEngine& engine) {
   const store::KeyCodec codec = Codec();
-  store::ChecksumTotals totals;
-  RETURN_IF_ERROR(store::RangeReader(&engine, &codec).Checksum(codec.RawPartOf({}), 0, totals));
-  return absl::StrCat(totals.checksum, " ", totals.hash_sum, " ", totals.total_kvs);
+  store::RegionSnapshot snapshot(&engine, {}, engine.NewSnapshot());
+  std::string sums;
+  RETURN_IF_ERROR(store::RunJob(
+      *store::NewRawChecksum(snapshot, &codec, {codec.RawPartOf({})}, 0, 0,
+                             [&sums](const auto& all) { sums = all.SerializeAsString(); })));
+  return sums;
 }
 
 Answer TxnScan(const KvEngine& engine, const KeyRange& range, uint64_t version, bool reverse) {
@@ -129,7 +137,7 @@ Answer TxnScan(const KvEngine& engine, const KeyRange& range, uint64_t version, 
   request.set_limit(2 * kKeys);
   request.set_reverse(reverse);
   kvrpcpb::ScanResponse response;
-  RETURN_IF_ERROR(txn::Scan(engine, request, {&range, 1}, {}, &response));
+  RETURN_IF_ERROR(txn::WholeScan(engine, request, {&range, 1}, {}, &response));
   return response.SerializeAsString();
 }
 
@@ -184,7 +192,7 @@ Answer ReplicaHash(const KvEngine& engine) {
   metrics::Registry metrics;
   store::HashReport report;
   store::ReplicaHasher hasher(
-      &engine, &clock, &metrics, /*bytes_per_second=*/0,
+      &engine, {&clock, &metrics}, /*max_bytes_per_second=*/0,
       [&report](const store::HashTask&, const store::HashReport& answer) { report = answer; });
   CHECK(hasher.Reserve());
   hasher.Take({{RegionId(1), PeerId(1), StoreId(1)},

@@ -47,8 +47,8 @@ SimStore::SimStore(const Parts& parts, const StoreClusterOptions& options)
   reads_ = std::make_unique<ReadStage>(parts.process, in_flight_.get());
   reads_->SetWaker(parts.process->Add(reads_.get()));
   splitter_ = std::make_unique<PdRegionSplitter>(parts.pd, host_.get(), &groups_, parts.process);
-  split_checker_ =
-      std::make_unique<SplitChecker>(parts.engine, &groups_, splitter_.get(), options.split);
+  split_checker_ = std::make_unique<SplitChecker>(
+      parts.engine, Background{parts.process, &metrics_}, &groups_, splitter_.get(), options.split);
   split_checker_->SetWaker(parts.process->Add(split_checker_.get()));
   instructions_ = std::make_unique<InstructionHandler>(
       InstructionHandler::Targets{.host = host_.get(),

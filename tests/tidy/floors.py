@@ -17,7 +17,7 @@ FLOOR_OF = dict(FLOORS)
 # The folders inside store/, pd/ and client/, from the lowest layer up. What lies directly in store/ or pd/ assembles
 # them and is above all.
 LAYERS = {
-    "store": ["format snapshot", "region txn", "concurrency operation", "split", "kv peer",
+    "store": ["format snapshot", "txn", "region", "concurrency operation range", "split", "kv peer",
               "consistency expiry gc heartbeat quorum_loss resolve service"],
     "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "api founding recovery", "http service"],
     "client": ["sdk", "example toolkit", "web", "cli"],

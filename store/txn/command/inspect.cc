@@ -72,7 +72,6 @@ absl::Status MvccByKey(const engine::KvEngine& engine, std::string_view key,
   info->Clear();
   const auto snapshot = engine.NewSnapshot();
   Reader reader(engine, snapshot.get());
-  reader.set_max_steps(limits.max_steps);
   KeyState state(key);
   RETURN_IF_ERROR(reader.Load(state));
   if (state.lock) DescribeLock(*state.lock, info->mutable_lock());

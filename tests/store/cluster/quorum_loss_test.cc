@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "store/quorum_loss/survivors_api.h"
+#include "tests/store/run_job.h"
 #include "tests/store/store_cluster.h"
 
 namespace flotilla::store {
@@ -23,11 +24,6 @@ using recovery::v1::Replica;
 using std::chrono::seconds;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
-
-class InlineExecutor final : public ReadExecutor {
- public:
-  void Run(env::Instant, Work work) override { std::move(work)(absl::OkStatus()); }
-};
 
 class QuorumLossTest : public ::testing::Test {
  protected:
@@ -143,7 +139,7 @@ class QuorumLossTest : public ::testing::Test {
 
  private:
   std::unique_ptr<StoreCluster> cluster_;
-  InlineExecutor executor_;
+  DirectExecutor executor_;
 };
 
 TEST_F(QuorumLossTest, OneOfThreeGoesOnWithWhatItHas) {

@@ -68,7 +68,9 @@ class ReplicaHasherTest : public ::testing::Test {
   engine::MemoryKvEngine engine_{&files_};
   metrics::Registry metrics_;
   std::vector<Answered> answers_;
-  ReplicaHasher hasher_{&engine_, &clock_, &metrics_, 1 << 20,
+  ReplicaHasher hasher_{&engine_,
+                        {&clock_, &metrics_},
+                        1 << 20,
                         [this](const HashTask& task, const HashReport& report) {
                           answers_.push_back({task, report});
                         }};

@@ -80,8 +80,7 @@ class ExpirySweeperTest : public ::testing::Test {
                           .engine = &region_.engine,
                           .replicator = &region_.replicator,
                           .pd = &pd_,
-                          .clock = &region_.clock,
-                          .metrics = &region_.metrics,
+                          .background = {&region_.clock, &region_.metrics},
                           .cluster_version = &version_,
                           .codec = region_.codec.get()}};
 };

@@ -36,8 +36,8 @@ class DataSetApiTest : public ::testing::Test {
     request.set_reverse(reverse);
     request.set_limit(limit);
     dataset::v1::ScanResponse response;
-    region_.data_sets->Scan(request, &response,
-                            [this](absl::Status status) { rpc_status_ = std::move(status); });
+    region_.api->ScanWithTtls(request, &response,
+                              [this](absl::Status status) { rpc_status_ = std::move(status); });
     return response;
   }
   dataset::v1::ChecksumResponse Checksum(uint32_t key_prefix_bytes) {
@@ -45,8 +45,8 @@ class DataSetApiTest : public ::testing::Test {
     region_.FillContext(request.mutable_context());
     request.set_key_prefix_bytes(key_prefix_bytes);
     dataset::v1::ChecksumResponse response;
-    region_.data_sets->Checksum(request, &response,
-                                [this](absl::Status status) { rpc_status_ = std::move(status); });
+    region_.api->ChecksumWithHash(request, &response,
+                                  [this](absl::Status status) { rpc_status_ = std::move(status); });
     return response;
   }
 
@@ -83,7 +83,7 @@ TEST_F(DataSetApiTest, TooLargeAScanIsRefusedAsRawScanDoes) {
 
 TEST_F(DataSetApiTest, LimitsAreThoseOfWrites) {
   dataset::v1::GetLimitsResponse limits;
-  region_.data_sets->GetLimits({}, &limits, [](absl::Status status) { ASSERT_TRUE(status.ok()); });
+  region_.api->GetLimits({}, &limits, [](absl::Status status) { ASSERT_TRUE(status.ok()); });
   EXPECT_EQ(limits.max_write_bytes(), 1u << 20);
 }
 
@@ -107,11 +107,11 @@ TEST_F(DataSetApiTest, AnotherClustersRequestAndAnotherRegionsAreRefused) {
   request.mutable_context()->set_cluster_id(DirectRegion::kCluster + 1);
   dataset::v1::ChecksumResponse response;
   const auto done = [this](absl::Status status) { rpc_status_ = std::move(status); };
-  region_.data_sets->Checksum(request, &response, done);
+  region_.api->ChecksumWithHash(request, &response, done);
   EXPECT_TRUE(absl::IsInvalidArgument(rpc_status_)) << rpc_status_;
   request.mutable_context()->set_cluster_id(0);
   request.mutable_context()->set_region_id(4711);
-  region_.data_sets->Checksum(request, &response, done);
+  region_.api->ChecksumWithHash(request, &response, done);
   EXPECT_TRUE(response.region_error().has_region_not_found());
 }
 

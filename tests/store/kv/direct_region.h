@@ -15,6 +15,7 @@
 #include "store/peer/region_state_machine.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
+#include "tests/store/run_job.h"
 
 namespace flotilla::store {
 
@@ -63,17 +64,6 @@ class DirectReplicator final : public multiraft::Replicator {
   std::function<void()> while_waiting;  // Before a proposal has its turn.
   std::function<void()> during_read;    // While the group looks for the index.
   bool last_own_entry = false;
-};
-
-class DirectExecutor final : public ReadExecutor {
- public:
-  void Run(env::Instant deadline, Work work) override {
-    ++runs;
-    last_deadline = deadline;
-    std::move(work)(absl::OkStatus());
-  }
-  int runs = 0;
-  env::Instant last_deadline;
 };
 
 class RefusingSplitter final : public RegionSplitter {
@@ -142,7 +132,6 @@ struct DirectRegion {
     on.slow_score = [this] { return slow_score; };
     limits = {.max_entry_bytes = 1 << 20, .max_scan_bytes = max_scan_bytes};
     api = std::make_unique<KvApi>(on, limits);
-    data_sets = std::make_unique<DataSetApi>(on, limits);
   }
 
   // What a client that knows the region writes into its requests.
@@ -185,7 +174,6 @@ struct DirectRegion {
   KvDependencies dependencies;
   KvLimits limits;
   std::unique_ptr<KvApi> api;
-  std::unique_ptr<DataSetApi> data_sets;
 };
 
 }  // namespace flotilla::store

@@ -4,6 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -16,10 +18,31 @@ namespace {
 using std::chrono::seconds;
 using testing::HasSubstr;
 
+// Its answer grows by `bytes` with each of its steps.
+class SteppingJob final : public RangeJob {
+ public:
+  SteppingJob(int steps, uint64_t bytes, uint64_t* total)
+      : steps_(steps), bytes_(bytes), total_(total) {}
+  ~SteppingJob() override { *total_ -= held_; }
+  absl::Status Step(engine::Budget&) override {
+    held_ += bytes_;
+    *total_ += bytes_;
+    return --steps_ > 0 ? engine::Paused() : absl::OkStatus();
+  }
+  uint64_t held_bytes() const override { return held_; }
+
+ private:
+  int steps_;
+  const uint64_t bytes_;
+  uint64_t held_ = 0;
+  uint64_t* const total_;
+};
+
 class ReadStageTest : public ::testing::Test {
  protected:
-  void Run(const std::string& name, env::Duration allowed) {
-    stage_.Run(clock_.Now() + allowed, [this, name](const absl::Status& status) {
+  void Run(const std::string& name, env::Duration allowed, int steps = 0, uint64_t bytes = 0) {
+    auto job = steps == 0 ? nullptr : std::make_unique<SteppingJob>(steps, bytes, &held_bytes_);
+    stage_.Run(clock_.Now() + allowed, std::move(job), [this, name](const absl::Status& status) {
       log_.push_back(name + " " + std::string(absl::StatusCodeToString(status.code())));
     });
   }
@@ -31,8 +54,9 @@ class ReadStageTest : public ::testing::Test {
   env::ManualClock clock_;
   metrics::Registry metrics_;
   rpc::InFlight in_flight_{{.requests = 10, .bytes = 1000}, &metrics_};
-  ReadStage stage_{&clock_, &in_flight_, {}, &metrics_};
   std::vector<std::string> log_;
+  uint64_t held_bytes_ = 0;
+  ReadStage stage_{&clock_, &in_flight_, {}, &metrics_};
 };
 
 TEST_F(ReadStageTest, TheSoonestDeadlineIsServedFirst) {
@@ -57,11 +81,42 @@ TEST_F(ReadStageTest, WhatWaitedPastItsDeadlineIsNotServed) {
   EXPECT_EQ(log_, (std::vector<std::string>{"a DEADLINE_EXCEEDED", "b OK"}));
 }
 
+TEST_F(ReadStageTest, AShortReadPassesLongOnes) {
+  for (int i = 0; i < 4; ++i) Run("large", seconds(1), 400, 512 << 10);
+  Run("checksum", seconds(1), 1000);
+  for (int i = 0; i < 100; ++i) stage_.RunOnce();
+  Run("short", seconds(9), 3, 1000);
+  for (int i = 0; i < 5; ++i) stage_.RunOnce();
+  EXPECT_EQ(log_, std::vector<std::string>{"short OK"});
+  RunAll();
+  EXPECT_EQ(log_.size(), 6u);
+}
+
+TEST_F(ReadStageTest, OnlyOneAnswerAtATimeGrowsLarge) {
+  constexpr uint64_t kStepBytes = 1 << 20;
+  for (int i = 0; i < 300; ++i) Run("large", seconds(1), 200, kStepBytes);
+  uint64_t peak = 0;
+  while (stage_.RunOnce()) peak = std::max(peak, held_bytes_);
+  EXPECT_EQ(log_, std::vector<std::string>(300, "large OK"));
+  EXPECT_LE(peak,
+            200 * kStepBytes + ReadStage::kMaxBegun * (ReadStage::kLargeAnswerBytes + kStepBytes));
+}
+
+TEST_F(ReadStageTest, AReadEndsAtItsDeadlineAlsoAfterItHasBegun) {
+  Run("a", seconds(1), 1000, 1);
+  EXPECT_TRUE(stage_.RunOnce());
+  clock_.Advance(seconds(2));
+  EXPECT_FALSE(stage_.RunOnce());
+  EXPECT_EQ(log_, std::vector<std::string>{"a DEADLINE_EXCEEDED"});
+  EXPECT_EQ(held_bytes_, 0u);
+}
+
 TEST_F(ReadStageTest, TooManyAreRefusedAndRoomComesBack) {
   for (size_t i = 0; i < ReadStage::kMaxWaiting; ++i) Run("read", seconds(1));
   EXPECT_TRUE(log_.empty());
   absl::Status refused;
-  stage_.Run(clock_.Now() + seconds(1), [&](absl::Status status) { refused = std::move(status); });
+  stage_.Run(clock_.Now() + seconds(1), nullptr,
+             [&](absl::Status status) { refused = std::move(status); });
   errorpb::Error error;
   ASSERT_TRUE(errors::ToRegionError(refused, &error));
   EXPECT_TRUE(error.has_server_is_busy());

@@ -24,6 +24,7 @@
 #include "tests/common/rpc/loopback.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
+#include "tests/store/run_job.h"
 #include "tests/store/service/stream_clients.h"
 #include "tests/support/await.h"
 
@@ -42,11 +43,6 @@ class NoGroups final : public multiraft::Replicator {
   void Read(RegionId id, multiraft::ReadRequest request) override {
     std::move(request.callback)(errors::RegionNotFound(id));
   }
-};
-
-class InlineExecutor final : public ReadExecutor {
- public:
-  void Run(env::Instant, Work work) override { std::move(work)(absl::OkStatus()); }
 };
 
 class NoSplits final : public RegionSplitter {
@@ -127,7 +123,7 @@ class KvServiceTest : public ::testing::Test {
   WriteLimiter limiter_{
       {.min_bytes = kMiB, .max_bytes = kMiB, .max_waiting_bytes = 100 * kMiB}, &clock_, &registry_};
   WriteAdmission admission_{&limiter_, &clock_};
-  InlineExecutor executor_;
+  DirectExecutor executor_;
   NoSplits splitter_;
   std::function<double()> slow_score_ = [] { return 1; };
   LocalReader reader_{StoreId(1), &index_, &groups_, &clock_};

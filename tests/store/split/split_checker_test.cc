@@ -10,6 +10,7 @@
 #include "common/base/coding.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
+#include "tests/store/run_job.h"
 
 namespace flotilla::store {
 namespace {
@@ -23,6 +24,10 @@ class MeasureTest : public ::testing::Test {
       batch->Put(cf, "k" + std::to_string(1000 + i), std::string(value_bytes, 'v'));
     }
     ASSERT_TRUE(engine_.Write(*batch).ok());
+  }
+  std::string MiddleKey(const KeyGroups& groups, const KeyRange& range) {
+    const auto keys = MeasureRegion(engine_, groups, range, {}, /*force=*/true).value().split_keys;
+    return keys.empty() ? "" : keys.front();
   }
 
   const KeyCodec codec_{ApiVersion::kV1};
@@ -67,11 +72,11 @@ TEST_F(MeasureTest, ByBytesAndOnlyInTheRange) {
 }
 
 TEST_F(MeasureTest, TheMiddle) {
-  EXPECT_EQ(*MiddleKey(engine_, groups_, {"k", "l"}), "");
+  EXPECT_EQ(MiddleKey(groups_, {"k", "l"}), "");
   Fill(1, 5);
-  EXPECT_EQ(*MiddleKey(engine_, groups_, {"k1000", "l"}), "") << "nothing to split at";
+  EXPECT_EQ(MiddleKey(groups_, {"k1000", "l"}), "") << "nothing to split at";
   Fill(10, 5);
-  EXPECT_EQ(*MiddleKey(engine_, groups_, {"k", "l"}), "k1005");
+  EXPECT_EQ(MiddleKey(groups_, {"k", "l"}), "k1005");
 }
 
 TEST_F(MeasureTest, AllDataColumnFamiliesCount) {
@@ -85,7 +90,7 @@ TEST_F(MeasureTest, AllDataColumnFamiliesCount) {
   EXPECT_EQ(measure->bytes, 700u);
   EXPECT_EQ(measure->keys, 4u);
   EXPECT_EQ(measure->split_keys, (std::vector<std::string>{"k1001", "k1002", "k1003"}));
-  EXPECT_EQ(*MiddleKey(engine_, groups_, {"k", "l"}), "k1002");
+  EXPECT_EQ(MiddleKey(groups_, {"k", "l"}), "k1002");
 }
 
 class VersionsTest : public MeasureTest {
@@ -118,12 +123,12 @@ TEST_F(VersionsTest, S68_TheVersionsOfAKeyStayTogether) {
   EXPECT_EQ(whole.keys, 5004u);
   ASSERT_EQ(whole.split_keys, std::vector<std::string>{txn_.Encode("counter2")});
   EXPECT_TRUE(txn_.CheckBoundary(whole.split_keys[0]).ok());
-  EXPECT_EQ(*MiddleKey(engine_, of_txn_, {}), txn_.Encode("counter2"));
+  EXPECT_EQ(MiddleKey(of_txn_, {}), txn_.Encode("counter2"));
 
   const KeyRange left{"", txn_.Encode("counter2")};
   EXPECT_TRUE(Measure(left).split_keys.empty());
-  EXPECT_EQ(*MiddleKey(engine_, of_txn_, left), txn_.Encode("counter"));
-  EXPECT_EQ(*MiddleKey(engine_, of_txn_, {txn_.Encode("b"), left.end}), "");
+  EXPECT_EQ(MiddleKey(of_txn_, left), txn_.Encode("counter"));
+  EXPECT_EQ(MiddleKey(of_txn_, {txn_.Encode("b"), left.end}), "");
 }
 
 class KeptSplits final : public RegionSplitter {
@@ -157,7 +162,8 @@ class SplitCheckerTest : public MeasureTest {
     RunAll();
   }
   void RunAll() {
-    while (checker_->RunOnce()) {
+    while (checker_->RunOnce() || checker_->next_deadline().has_value()) {
+      clock_.Advance(std::chrono::milliseconds(1));
     }
   }
   void End(size_t split, absl::Status status) {
@@ -169,9 +175,12 @@ class SplitCheckerTest : public MeasureTest {
     RunAll();
   }
 
+  env::ManualClock clock_;
+  metrics::Registry metrics_;
   KeptSplits splitter_;
-  std::unique_ptr<SplitChecker> checker_ = std::make_unique<SplitChecker>(
-      &engine_, &groups_, &splitter_, SplitLimits{.region_bytes = 1 << 20, .region_keys = 10});
+  std::unique_ptr<SplitChecker> checker_ =
+      std::make_unique<SplitChecker>(&engine_, Background{&clock_, &metrics_}, &groups_, &splitter_,
+                                     SplitLimits{.region_bytes = 1 << 20, .region_keys = 10});
 };
 
 TEST_F(SplitCheckerTest, ASplitMakesOnlySoManyRegions) {
@@ -202,15 +211,39 @@ TEST_F(SplitCheckerTest, OneSplitOfARegionAtATime) {
 TEST_F(SplitCheckerTest, ACheckThatWaitedForASplitIsNotMadeOfWhatWasSplit) {
   Fill(30, 5);
   const RegionViewPtr before = View(1);
-  checker_->Check(before);
-  checker_->Check(before);
-  RunAll();
+  for (int i = 0; i < 2; ++i) {
+    checker_->Check(before);
+    RunAll();
+  }
   ASSERT_EQ(splitter_.splits.size(), 1u);
   before->peer->Publish(before->region.version() + 1);
   before->peer->approximate_keys = 10;
   End(0, absl::OkStatus());
   EXPECT_EQ(splitter_.splits.size(), 1u) << "of a range that is not the region's any more";
   EXPECT_EQ(before->peer->approximate_keys.load(), 10u);
+}
+
+TEST_F(SplitCheckerTest, ChecksThatWaitForOneRegionAreOneAndKeepTheirForce) {
+  Fill(8, 5);
+  const RegionViewPtr view = View(1);
+  checker_->Check(view, /*force=*/true);
+  for (int i = 0; i < 5; ++i) checker_->Check(view);
+  RunAll();
+  ASSERT_EQ(splitter_.splits.size(), 1u);
+  EXPECT_EQ(splitter_.splits[0].keys, std::vector<std::string>{"k1004"});
+  // One reading measures the region, and one finds its middle.
+  EXPECT_NE(metrics_.ToText().find("{work=\"split-check\"} 13\n"), std::string::npos);
+}
+
+TEST_F(SplitCheckerTest, ACheckEndsWhenItsRegionChanges) {
+  Fill(9000, 5);
+  const RegionViewPtr view = View(1);
+  checker_->Check(view);
+  ASSERT_TRUE(checker_->RunOnce());
+  view->peer->Publish(2);
+  RunAll();
+  EXPECT_TRUE(splitter_.splits.empty());
+  EXPECT_EQ(view->peer->approximate_keys.load(), 0u);
 }
 
 TEST_F(SplitCheckerTest, ASplitMayEndAfterTheChecker) {

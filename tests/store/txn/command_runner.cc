@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/coding.h"
+#include "tests/store/txn/whole_scan.h"
 
 namespace flotilla::store::txn {
 namespace {
@@ -176,7 +177,7 @@ kvrpcpb::ScanResponse CommandRunner::Run(const kvrpcpb::ScanRequest& request) {
                                   Intersection(wanted, {bound("c"), ""})};
   std::erase_if(ranges, [](const KeyRange& range) { return range.IsEmpty(); });
   kvrpcpb::ScanResponse response;
-  EXPECT_EQ(Scan(engine, request, ranges, {}, &response), absl::OkStatus());
+  EXPECT_EQ(WholeScan(engine, request, ranges, {}, &response), absl::OkStatus());
   return response;
 }
 

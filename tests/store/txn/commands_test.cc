@@ -6,6 +6,7 @@
 #include "common/base/coding.h"
 #include "store/txn/records.h"
 #include "tests/store/txn/command_runner.h"
+#include "tests/store/txn/whole_scan.h"
 
 namespace flotilla::store::txn {
 namespace {
@@ -143,12 +144,9 @@ TEST(TxnCommandsTest, ReadsKeepTheirLimits) {
   }
   const KeyRange all[] = {{}};
   kvrpcpb::ScanResponse scanned;
-  EXPECT_TRUE(
-      Scan(db.engine, ScanOf(30, 9), all, {.max_bytes = 30, .max_steps = 3}, &scanned).ok());
-  EXPECT_TRUE(
-      absl::IsResourceExhausted(Scan(db.engine, ScanOf(30, 9), all, {.max_bytes = 29}, &scanned)));
-  EXPECT_TRUE(absl::IsAborted(Scan(db.engine, ScanOf(5, 9), all, {.max_steps = 2}, &scanned)));
-  EXPECT_EQ(scanned.pairs_size(), 0);
+  EXPECT_TRUE(WholeScan(db.engine, ScanOf(30, 9), all, {.max_bytes = 30}, &scanned).ok());
+  EXPECT_TRUE(absl::IsResourceExhausted(
+      WholeScan(db.engine, ScanOf(30, 9), all, {.max_bytes = 29}, &scanned)));
   kvrpcpb::BatchGetResponse got;
   EXPECT_TRUE(absl::IsResourceExhausted(BatchGet(db.engine, batch, {.max_bytes = 29}, &got)));
   EXPECT_EQ(got.pairs_size(), 0);
@@ -183,7 +181,7 @@ TEST(TxnCommandsTest, ScanLooksForLocksOnlyAmongItsKeys) {
   WatchedEngine watched(&db.engine);
   const KeyRange all[] = {{}};
   kvrpcpb::ScanResponse response;
-  ASSERT_TRUE(Scan(watched, ScanOf(30, 2), all, {}, &response).ok());
+  ASSERT_TRUE(WholeScan(watched, ScanOf(30, 2), all, {}, &response).ok());
   ASSERT_EQ(watched.iterators.size(), 2);
   EXPECT_EQ(watched.iterators[1].first, ColumnFamily::kLock);
   EXPECT_FALSE(watched.iterators[1].second.Contains(EncodeMemcomparable("c")));
@@ -252,7 +250,7 @@ TEST(TxnCommandsTest, DamageIsDataLoss) {
     EXPECT_TRUE(absl::IsDataLoss(Get(db.engine, GetOf("k", 30), &got)));
     const KeyRange all[] = {{}};
     kvrpcpb::ScanResponse scanned;
-    EXPECT_TRUE(absl::IsDataLoss(Scan(db.engine, ScanOf(30, 9), all, {}, &scanned)));
+    EXPECT_TRUE(absl::IsDataLoss(WholeScan(db.engine, ScanOf(30, 9), all, {}, &scanned)));
   }
 }
 
