@@ -126,7 +126,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
 
 void StoreCore::AddStages() {
   admission_.SetWaker(deps_.scheduler->Add(&admission_));
-  reads_.SetWaker(deps_.scheduler->Add(&reads_));
+  reads_.AddStages(*deps_.scheduler);
   splits_.checker.SetWaker(deps_.scheduler->Add(&splits_.checker));
   splits_.expiry.SetWaker(deps_.scheduler->Add(&splits_.expiry));
   txns_.AddStages(*deps_.scheduler);

@@ -38,6 +38,10 @@ class InFlight {
   void Leave(size_t requests, size_t bytes);
   // ServerIsBusy while more bytes are in flight than may be: no large answers should be made then.
   absl::Status CheckBytes() const;
+  // False while an answer of this size would have other requests refused, and waiting can help.
+  bool HasRoomFor(size_t answer_bytes) const {
+    return bytes() + answer_bytes <= limits_.bytes || bytes() <= of_a_stream_.bytes;
+  }
 
   // What one stream may have, so that others find room; it is not read any further then.
   const InFlightLimits& of_a_stream() const { return of_a_stream_; }

@@ -21,6 +21,7 @@ using Outcome = MethodMetrics::Outcome;
 constexpr size_t kMaxFreeCalls = 256;
 // Messages larger than this are not kept for reuse.
 constexpr size_t kKeepMessageBytes = 64 << 10;
+constexpr size_t kLargeResponseBytes = 1 << 20;
 
 // What a call takes in memory besides its messages, about.
 constexpr size_t kOverheadBytes = 2 << 10;
@@ -183,6 +184,12 @@ void UnaryCall::AnswerOnLoop(absl::Status status) {
     const size_t bytes = response_->ByteSizeLong();
     method_->core()->options.in_flight->Grow(0, bytes);
     counted_bytes_ += bytes;
+    // All requests wait for the loop thread, and it takes a millisecond to copy and free a MiB.
+    if (bytes > kLargeResponseBytes && status.ok() && !loop->InLoopThread() &&
+        method_->handler()->RegionErrorIn(*response_) == nullptr && !HasKeyError(*response_)) {
+      serialized_ = Serialize(*response_);
+      response_ = method_->handler()->NewResponse();
+    }
   }
   if (loop->InLoopThread()) {
     Answer(status);
@@ -216,7 +223,10 @@ void UnaryCall::Answer(const absl::Status& status) {
   core->unary_calls.fetch_sub(1);
   // Once the answer is handed over, the loop thread may use this call for another one.
   if (status.ok()) {
-    writer_->Finish(Serialize(*response_), grpc::Status::OK, HandOver());
+    grpc::ByteBuffer response;
+    response.Swap(&serialized_);
+    writer_->Finish(response.Valid() ? response : Serialize(*response_), grpc::Status::OK,
+                    HandOver());
   } else {
     writer_->FinishWithError(ToGrpc(status), HandOver());
   }

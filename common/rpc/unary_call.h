@@ -57,6 +57,8 @@ class UnaryCall final : public Completion {
   grpc::ByteBuffer incoming_;
   std::unique_ptr<google::protobuf::Message> request_;
   std::unique_ptr<google::protobuf::Message> response_;
+  // If it is valid, it is sent in place of `response_`.
+  grpc::ByteBuffer serialized_;
 };
 
 class UnaryMethod {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <chrono>
 #include <optional>
 #include <utility>
 
@@ -60,6 +61,32 @@ void ReadRange(const engine::KvEngine* engine, ReadExecutor* executor, RangeRead
   executor->Run(deadline, std::move(job), std::move(done));
 }
 
+class ReadStage::Replier final : public env::Stage {
+ public:
+  explicit Replier(env::Scheduler& scheduler) { inbox_.SetWaker(scheduler.Add(this)); }
+  ~Replier() override { Replier::RunOnce(); }
+
+  void Push(Work work) {
+    is_busy_ = true;
+    inbox_.PushCompletion(std::move(work));
+  }
+  // An answer is on its way here, and does not count as in flight yet.
+  bool is_busy() const { return is_busy_.load(); }
+
+  std::string_view name() const override { return "read-reply"; }
+  bool RunOnce() override {
+    std::vector<Work> taken;
+    inbox_.TakeAll(taken);
+    for (Work& work : taken) std::move(work)(absl::OkStatus());
+    if (!taken.empty()) is_busy_ = false;
+    return false;
+  }
+
+ private:
+  env::Inbox<Work> inbox_{0};
+  std::atomic<bool> is_busy_{false};
+};
+
 ReadStage::ReadStage(const env::Clock* clock, const rpc::InFlight* in_flight,
                      env::Duration slow_after, metrics::Registry* registry)
     : clock_(clock),
@@ -81,6 +108,11 @@ ReadStage::~ReadStage() {
   for (Read& read : large_) Finish(read, stopping);
 }
 
+void ReadStage::AddStages(env::Scheduler& scheduler) {
+  inbox_.SetWaker(scheduler.Add(this));
+  replier_ = std::make_unique<Replier>(scheduler);
+}
+
 void ReadStage::Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) {
   if (waiting_.fetch_add(1, std::memory_order_relaxed) >= kMaxWaiting) {
     waiting_.fetch_sub(1, std::memory_order_relaxed);
@@ -92,14 +124,29 @@ void ReadStage::Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work w
 
 bool ReadStage::RunOnce() {
   TakeInbox();
-  if (!large_.empty() && !TakeTurn(large_.front())) large_.pop_front();
+  if (MayLargeGoOn() && !TakeTurn(large_.front())) large_.pop_front();
   if (!begun_.empty()) {
     Read read = std::move(begun_.front());
     begun_.pop_front();
     if (TakeTurn(read)) Requeue(std::move(read));
   }
-  if (begun_.size() + large_.size() < kMaxBegun) BeginNext();
-  return !queue_.empty() || !begun_.empty() || !large_.empty();
+  const auto may_begin = [this] {
+    return !queue_.empty() && begun_.size() + large_.size() < kMaxBegun;
+  };
+  if (may_begin()) BeginNext();
+  return may_begin() || !begun_.empty() || MayLargeGoOn();
+}
+
+std::optional<env::Instant> ReadStage::next_deadline() const {
+  if (large_.empty()) return std::nullopt;
+  return clock_->Now() + std::chrono::milliseconds(2);
+}
+
+bool ReadStage::MayLargeGoOn() const {
+  if (large_.empty()) return false;
+  if (clock_->Now() >= large_.front().deadline) return true;
+  return (replier_ == nullptr || !replier_->is_busy()) &&
+         in_flight_->HasRoomFor(large_.front().job->held_bytes());
 }
 
 void ReadStage::BeginNext() {
@@ -138,9 +185,14 @@ void ReadStage::Requeue(Read read) {
 }
 
 void ReadStage::Finish(Read& read, absl::Status status) {
+  const bool is_large = read.job != nullptr && read.job->held_bytes() > kLargeAnswerBytes;
   // The job points into the request, which ends with `work`.
   read.job.reset();
-  std::move(read.work)(std::move(status));
+  if (is_large && status.ok() && replier_ != nullptr) {
+    replier_->Push(std::move(read.work));
+  } else {
+    std::move(read.work)(std::move(status));
+  }
   const env::Instant end = clock_->Now();
   if (!slow_.IsSlow(end - read.came)) [[likely]]
     return;

@@ -12,6 +12,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -71,15 +72,18 @@ class ReadStage final : public env::Stage, public ReadExecutor {
   // Unfinished reads fail with Unavailable.
   ~ReadStage() override;
 
-  void SetWaker(env::Waker* waker) { inbox_.SetWaker(waker); }
+  // Adds this stage, and one that hands large answers over: they are serialized on that thread.
+  void AddStages(env::Scheduler& scheduler);
 
   void Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) override;
 
   std::string_view name() const override { return "read"; }
   // Gives a turn to a new read, to one that has begun, and to the first with a large answer.
   bool RunOnce() override;
+  std::optional<env::Instant> next_deadline() const override;
 
  private:
+  class Replier;
   struct Read {
     env::Instant deadline;
     env::Instant came;
@@ -89,6 +93,8 @@ class ReadStage final : public env::Stage, public ReadExecutor {
   };
 
   void TakeInbox();
+  // The first large answer grows only while it would fit beside those that are being sent.
+  bool MayLargeGoOn() const;
   void BeginNext();
   // True: the read needs another turn.
   bool TakeTurn(Read& read);
@@ -106,6 +112,7 @@ class ReadStage final : public env::Stage, public ReadExecutor {
   std::multimap<env::Instant, Read> queue_;
   std::deque<Read> begun_;
   std::deque<Read> large_;
+  std::unique_ptr<Replier> replier_;
   metrics::Histogram wait_seconds_{metrics::LatencyBounds()};
   const metrics::Source figures_;
 };

@@ -102,6 +102,42 @@ TEST_F(ReadStageTest, OnlyOneAnswerAtATimeGrowsLarge) {
             200 * kStepBytes + ReadStage::kMaxBegun * (ReadStage::kLargeAnswerBytes + kStepBytes));
 }
 
+TEST_F(ReadStageTest, ALargeAnswerWaitsForThoseThatAreBeingSent) {
+  in_flight_.Grow(1, 900);
+  Run("large", seconds(1), 100, 1 << 20);
+  Run("small", seconds(1), 100, 1);
+  RunAll();
+  EXPECT_EQ(log_, std::vector<std::string>{"small OK"});
+  EXPECT_TRUE(stage_.next_deadline().has_value());
+  in_flight_.Leave(1, 900);
+  RunAll();
+  EXPECT_EQ(log_.back(), "large OK");
+  EXPECT_FALSE(stage_.next_deadline().has_value());
+}
+
+TEST_F(ReadStageTest, AnotherStageHandsALargeAnswerOver) {
+  struct Stages final : env::Scheduler {
+    env::Waker* Add(env::Stage* stage) override {
+      last = stage;
+      return nullptr;
+    }
+    void Start() override {}
+    void Stop() override {}
+    env::Stage* last = nullptr;
+  } stages;
+  stage_.AddStages(stages);
+  Run("first", seconds(1), 10, 1 << 20);
+  Run("second", seconds(1), 10, 1 << 20);
+  Run("small", seconds(1), 100, 1);
+  RunAll();
+  EXPECT_EQ(log_, std::vector<std::string>{"small OK"});
+  stages.last->RunOnce();
+  EXPECT_EQ(log_.size(), 2u) << "the second has waited for the first";
+  RunAll();
+  stages.last->RunOnce();
+  EXPECT_EQ(log_.back(), "second OK");
+}
+
 TEST_F(ReadStageTest, AReadEndsAtItsDeadlineAlsoAfterItHasBegun) {
   Run("a", seconds(1), 1000, 1);
   EXPECT_TRUE(stage_.RunOnce());
