@@ -181,7 +181,7 @@ struct Serving {
       : raft_receiver(
             core->identity().store_id, core->identity().cluster_id,
             [core](net::Envelope envelope) { core->OnEnvelope(std::move(envelope)); },
-            &base.metrics, &core->host().gates().proposals),
+            &base.metrics, &core->host().gates().requests),
         inspection(&core->index(), &core->host(), &base.metrics, &base.clock, ApiVersionOf(config)),
         server(ServerOptionsOf(config, base.guard, &core->in_flight()), &base.loop, &base.metrics),
         http({.listen_address = config.status_address,

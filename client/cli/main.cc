@@ -23,7 +23,7 @@ class NetworkSession final : public Session {
  public:
   explicit NetworkSession(client::ClientOptions options) : options_(std::move(options)) {}
 
-  void UseGates(rpc::RelayGates* gates) override { gates_ = gates; }
+  void UseGates(env::BatchGates* gates) override { gates_ = gates; }
   absl::StatusOr<client::Admin*> admin() override {
     RETURN_IF_ERROR(connection().ReachPd());
     return &connection().admin();
@@ -59,7 +59,7 @@ class NetworkSession final : public Session {
   }
 
   const client::ClientOptions options_;
-  rpc::RelayGates* gates_ = nullptr;
+  env::BatchGates* gates_ = nullptr;
   std::unique_ptr<client::ClusterConnection> connection_;
 };
 

@@ -142,7 +142,7 @@ struct ClusterConnection::DataPath {
   std::unique_ptr<RegionAdmin> txn_regions;   // Null until it is needed.
 };
 
-ClusterConnection::ClusterConnection(const ClientOptions& options, rpc::RelayGates* gates)
+ClusterConnection::ClusterConnection(const ClientOptions& options, env::BatchGates* gates)
     : options_(WithParsedAddresses(options, &address_status_)),
       gates_(gates),
       random_(env::Random::SystemSeed()),

@@ -10,11 +10,11 @@
 #include "client/sdk/server_probe.h"
 #include "common/env/clock.h"
 #include "common/env/random.h"
+#include "common/env/wake_gate.h"
 #include "common/metrics/registry.h"
 #include "common/pdclient/grpc_pd_client.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/grpc_event_loop.h"
-#include "common/rpc/relay_gates.h"
 #include "common/tls/identity.h"
 
 namespace flotilla::client {
@@ -28,7 +28,7 @@ class Engine;
 class ClusterConnection {
  public:
   // Starts the threads; connects to no server yet. `gates` may be null, and must outlive it.
-  explicit ClusterConnection(const ClientOptions& options, rpc::RelayGates* gates = nullptr);
+  explicit ClusterConnection(const ClientOptions& options, env::BatchGates* gates = nullptr);
   // Ends operations under way, and waits for their callbacks.
   ~ClusterConnection();
   ClusterConnection(const ClusterConnection&) = delete;
@@ -66,7 +66,7 @@ class ClusterConnection {
   // Of options.pd_addresses.
   absl::Status address_status_;
   const ClientOptions options_;
-  rpc::RelayGates* const gates_;
+  env::BatchGates* const gates_;
   const env::SystemClock clock_;
   env::Random random_;
   metrics::Registry registry_;

@@ -204,7 +204,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
 
 GrpcStoreConnector::GrpcStoreConnector(rpc::EventLoop* loop, rpc::ChannelPool* pool,
                                        Transport transport, env::Random random,
-                                       rpc::RelayGates* gates)
+                                       env::BatchGates* gates)
     : loop_(loop), pool_(pool), transport_(transport), random_(random) {
   batch_options_.gates = gates;
 }

@@ -21,7 +21,7 @@ class GrpcStoreConnector final : public StoreConnector {
  public:
   // `loop`, `pool` and `gates`, which may be null, must outlive it and its connections.
   GrpcStoreConnector(rpc::EventLoop* loop, rpc::ChannelPool* pool, Transport transport,
-                     env::Random random, rpc::RelayGates* gates = nullptr);
+                     env::Random random, env::BatchGates* gates = nullptr);
   ~GrpcStoreConnector() override;
 
   std::shared_ptr<StoreConnection> Connect(const std::string& address) override;

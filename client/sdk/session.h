@@ -10,7 +10,7 @@
 #include "client/sdk/admin.h"
 #include "client/sdk/data_set.h"
 #include "client/sdk/server_probe.h"
-#include "common/rpc/relay_gates.h"
+#include "common/env/wake_gate.h"
 #include "flotilla/client/raw_client.h"
 
 namespace flotilla::client {
@@ -22,7 +22,7 @@ class Session {
  public:
   virtual ~Session() = default;
   // Call it first. `gates` must outlive the session; one without a network has no use for them.
-  virtual void UseGates(rpc::RelayGates* /*gates*/) {}
+  virtual void UseGates(env::BatchGates* /*gates*/) {}
   // Needs PD alone.
   virtual absl::StatusOr<Admin*> admin() = 0;
   // Need the keyspace too.

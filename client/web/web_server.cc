@@ -12,9 +12,9 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/config/address.h"
+#include "common/env/wake_gate.h"
 #include "common/metrics/process.h"
 #include "common/rpc/http_server.h"
-#include "common/rpc/relay_gates.h"
 
 namespace flotilla::web {
 namespace {
@@ -33,7 +33,7 @@ client::ClientOptions WithPdTimeout(client::ClientOptions options) {
   return options;
 }
 
-client::SessionFactory WithGates(client::SessionFactory open_session, rpc::RelayGates* gates) {
+client::SessionFactory WithGates(client::SessionFactory open_session, env::BatchGates* gates) {
   return [open_session = std::move(open_session), gates](const client::ClientOptions& options) {
     std::unique_ptr<client::Session> session = open_session(options);
     session->UseGates(gates);
@@ -188,7 +188,7 @@ class WebServer::Impl {
   const WebOptions options_;
   const env::SystemClock clock_;
   metrics::Registry metrics_;
-  rpc::RelayGates gates_;
+  env::BatchGates gates_;
   Backend backend_;
   const Services services_;
   Router router_;

@@ -68,6 +68,16 @@ class WakeGate {
   std::vector<Wakeup> deferred_ ABSL_GUARDED_BY(mutex_);
 };
 
+// Keeps a batch together on its way to the thread that serves it, and back. In a store, that is the
+// way from a client's stream to the Raft groups; in the web server, from the HTTP loop to the
+// stores, where each small message would cost a round of replication.
+struct BatchGates {
+  // The caller holds it while it hands over several requests. The serving side is woken through it.
+  WakeGate requests;
+  // The serving side holds it while it runs several callbacks. They wake the caller through it.
+  WakeGate responses;
+};
+
 // Wakes a stage through a gate. Both must outlive it.
 class GatedWaker final : public Waker {
  public:

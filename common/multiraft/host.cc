@@ -83,7 +83,7 @@ class Host::Impl {
       raft_workers_.push_back(
           std::make_unique<RaftWorker>(i, &router_.worker(i), sinks, std::move(environment)));
       env::Waker* const waker = scheduler->Add(raft_workers_.back().get());
-      router_.worker(i).SetWaker(&gated_wakers_.emplace_back(&gates_.proposals, waker));
+      router_.worker(i).SetWaker(&gated_wakers_.emplace_back(&gates_.requests, waker));
     }
     scheduler->Add(&ticker_);
     log_engine_->SetFlushPreparation(
@@ -112,7 +112,7 @@ class Host::Impl {
     }
   }
   const Tenant& tenant() const { return *tenant_; }
-  BatchGates& gates() { return gates_; }
+  env::BatchGates& gates() { return gates_; }
   HostMetrics& metrics() { return metrics_; }
   raftlog::LogWriter& log_writer() { return log_writer_; }
   const env::Clock& clock() const { return *clock_; }
@@ -169,7 +169,7 @@ class Host::Impl {
   HostMetrics metrics_;
   env::SlowLog slow_log_;
   raftlog::LogUsage log_usage_;
-  BatchGates gates_;
+  env::BatchGates gates_;
   std::deque<env::GatedWaker> gated_wakers_;
   Router router_;
   LogFlusher flusher_;
@@ -212,7 +212,7 @@ void Host::Propose(RegionId region_id, Proposal proposal) {
   std::move(std::get<ProposeRequest>(message).proposal.callback)(impl_->tenant().Busy());
 }
 
-BatchGates& Host::gates() { return impl_->gates(); }
+env::BatchGates& Host::gates() { return impl_->gates(); }
 
 void Host::Read(RegionId region_id, ReadRequest request) {
   PeerMessage message = IndexRead{region_id, std::move(request)};

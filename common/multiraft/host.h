@@ -146,14 +146,6 @@ struct QueueLengths {
   uint64_t apply_bytes = 0;     // For an apply worker.
 };
 
-// They keep a batch of requests together on its way through the host.
-struct BatchGates {
-  // Raft workers are woken through it. A caller holds it while it proposes several commands.
-  env::WakeGate proposals;
-  // Held while the callbacks of an apply round run. They wake their callers through it.
-  env::WakeGate responses;
-};
-
 class Host final : public Replicator {
  public:
   // Adds its stages to the scheduler; nothing runs before Scheduler::Start.
@@ -179,7 +171,8 @@ class Host final : public Replicator {
   void Propose(RegionId region_id, Proposal proposal) override;
   void Read(RegionId region_id, ReadRequest request) override;
   void Step(net::Envelope envelope);
-  BatchGates& gates();
+  // Raft workers are woken through `requests`, and each apply round holds `responses`.
+  env::BatchGates& gates();
 
   // Offers the leadership to `target`, which takes it unless it has much to apply before it could
   // lead. `done` gets whether it was offered.

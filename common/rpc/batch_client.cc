@@ -16,7 +16,6 @@
 #include "common/base/mutex.h"
 #include "common/errors/region_error.h"
 #include "common/rpc/channel.h"
-#include "common/rpc/relay_gates.h"
 
 namespace flotilla::rpc {
 namespace {

@@ -19,6 +19,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "common/env/random.h"
+#include "common/env/wake_gate.h"
 #include "common/rpc/backoff.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
@@ -26,8 +27,6 @@
 #include "tikv/tikvpb.pb.h"
 
 namespace flotilla::rpc {
-
-struct RelayGates;
 
 struct BatchClientOptions {
   // Requests that wait for an answer, and the bytes of those that wait to be sent.
@@ -38,7 +37,7 @@ struct BatchClientOptions {
   size_t max_batch_bytes = 2 << 20;
   BackoffOptions backoff;
   // May be null. Must outlive the client and the callbacks of its requests.
-  RelayGates* gates = nullptr;
+  env::BatchGates* gates = nullptr;
 };
 
 class BatchClient {

@@ -10,7 +10,6 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/rpc/relay_gates.h"
 #include "common/tls/access.h"
 
 namespace flotilla::rpc {

@@ -20,6 +20,7 @@
 
 #include "absl/status/status.h"
 #include "common/env/clock.h"
+#include "common/env/wake_gate.h"
 #include "common/metrics/registry.h"
 #include "common/tls/guard.h"
 
@@ -49,8 +50,6 @@ struct HttpResponse {
 };
 
 using HttpHandler = std::function<HttpResponse(const HttpRequest&)>;
-
-struct RelayGates;
 
 struct HttpServerOptions {
   // host:port; port 0 takes any free one (rpc::Listen says more). Empty: the server has no port of
@@ -86,8 +85,9 @@ struct HttpServerOptions {
   HttpService* service = nullptr;
   // With a service: the certificate of the listener. Null: plaintext.
   std::shared_ptr<const tls::Identity> identity = nullptr;
-  // With a service that relays requests to stores. Must outlive the server and its exchanges.
-  RelayGates* gates = nullptr;
+  // With a service that relays requests to stores: the loop holds `requests` during each round of
+  // its sockets. Must outlive the server and its exchanges.
+  env::BatchGates* gates = nullptr;
 };
 
 class HttpServer {

@@ -235,7 +235,7 @@ void BatchCommands::Handle(BatchCommandsFrame* message, int from, int end, size_
     std::string& unparsed = *message->mutable_requests(i);
     if (const BatchCommand write = WriteIn(unparsed); write != BatchCommand::CMD_NOT_SET) {
       if (Refuse(write, unparsed, item)) continue;
-      if (hold == nullptr) hold = std::make_unique<env::WakeGate::Hold>(&apis_.gates->proposals);
+      if (hold == nullptr) hold = std::make_unique<env::WakeGate::Hold>(&apis_.gates->requests);
     }
     const bool is_parsed = item.request.ParseFromString(unparsed);
     // Not all of a large message should be there twice.

@@ -64,7 +64,7 @@ uint64_t MaxExecutionMsIn(std::string_view request);
 struct CommandApis {
   KvApi* raw = nullptr;
   TxnApi* txn = nullptr;
-  multiraft::BatchGates* gates = nullptr;
+  env::BatchGates* gates = nullptr;
 };
 
 // APIs and limit must outlive the server.

@@ -86,7 +86,7 @@ void CallBatch(DirectTxns& store, std::string_view wire, bool as_is) {
   metrics::Registry metrics;
   rpc::InFlight in_flight({}, &metrics);
   const env::ManualClock clock;
-  multiraft::BatchGates gates;
+  env::BatchGates gates;
   const auto control = std::make_shared<NoStream>();
   const auto stream = store::BatchCommandsAcceptor(
       {region.api.get(), &store.api, &gates}, &in_flight,

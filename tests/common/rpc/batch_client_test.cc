@@ -11,8 +11,8 @@
 #include <thread>
 #include <vector>
 
+#include "common/env/wake_gate.h"
 #include "common/errors/region_error.h"
-#include "common/rpc/relay_gates.h"
 #include "common/rpc/stream_queue.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/support/await.h"
@@ -139,7 +139,7 @@ class BatchClientTest : public ::testing::Test {
     return flotilla::Await(kTestDeadline, [this] { return Await(Send(Get("again"))).ok(); });
   }
 
-  RelayGates gates_;
+  env::BatchGates gates_;
   Box<EchoStream::Counts> counts_;
   Box<std::shared_ptr<EchoStream>> stream_;
   std::unique_ptr<TestServer> server_;

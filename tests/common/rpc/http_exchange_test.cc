@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/rpc/relay_gates.h"
+#include "common/env/wake_gate.h"
 #include "tests/common/rpc/raw_connection.h"
 #include "tests/common/rpc/tls_client.h"
 #include "tests/common/tls/pki.h"
@@ -78,7 +78,7 @@ class HttpExchangeTest : public ::testing::Test, public HttpService {
 
   // More than the buffers of a connection hold.
   const std::string huge_ = std::string(24 << 20, 'x');
-  RelayGates gates_;
+  env::BatchGates gates_;
   Box<bool> was_gate_open_;
   Box<std::vector<Exchange>> served_;
   std::unique_ptr<HttpServer> server_;

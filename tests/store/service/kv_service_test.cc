@@ -119,7 +119,7 @@ class KvServiceTest : public ::testing::Test {
   const KeyCodec codec_{ApiVersion::kV1};
   RegionIndex index_;
   NoGroups groups_;
-  multiraft::BatchGates gates_;
+  env::BatchGates gates_;
   WriteLimiter limiter_{
       {.min_bytes = kMiB, .max_bytes = kMiB, .max_waiting_bytes = 100 * kMiB}, &clock_, &registry_};
   WriteAdmission admission_{&limiter_, &clock_};
@@ -292,7 +292,7 @@ TEST_F(KvServiceTest, RaftWorkersAreWokenAfterTheWritesOfAMessage) {
   const rpc::Box<std::vector<bool>> was_open;
   slow_score_ = [this, was_open] {
     const auto passed = std::make_shared<std::atomic<bool>>(false);
-    gates_.proposals.Pass([passed] { *passed = true; });
+    gates_.requests.Pass([passed] { *passed = true; });
     was_open.Update([&](std::vector<bool>& all) { all.push_back(*passed); });
     return 1;
   };

@@ -22,7 +22,7 @@ TEST(ReaderNameTest, AStreamNamesItsClientIfItReadsAnOldSnapshot) {
   metrics::Registry metrics;
   TxnApi api(region.dependencies, region.limits,
              {&reader, &txns.scheduler, &txns.version, &txns.safe_points, &metrics, {}});
-  multiraft::BatchGates gates;
+  env::BatchGates gates;
   rpc::InFlight in_flight{{.requests = 4096, .bytes = 1 << 20}, &metrics};
   rpc::TestServer server{rpc::ServerOptions{.in_flight = &in_flight}};
   BindKvService(server.server(), {region.api.get(), &api, &gates}, &in_flight,

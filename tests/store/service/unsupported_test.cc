@@ -91,7 +91,7 @@ class UnsupportedTest : public ::testing::Test {
 
   DirectRegion region_{ApiVersion::kV1};
   env::SystemClock clock_;
-  multiraft::BatchGates gates_;
+  env::BatchGates gates_;
   metrics::Registry metrics_;
   rpc::InFlight in_flight_{{.requests = 4096, .bytes = 1 << 20}, &metrics_};
   rpc::TestServer server_{rpc::ServerOptions{.in_flight = &in_flight_}};
