@@ -25,7 +25,9 @@ foreach(folder
     common/base common/allocator
     common/env common/config common/metrics common/raft
     common/net common/engine common/errors common/disk common/tls
-    common/raftlog common/rpc
+    common/raftlog common/tcp
+    common/http
+    common/rpc
     common/multiraft common/pdclient
     store pd client)
   if(FLOTILLA_SDK_ONLY AND folder MATCHES "^(store|pd|common/(allocator|engine|disk|raftlog|multiraft))$")

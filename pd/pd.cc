@@ -19,15 +19,15 @@
 #include "common/env/fail_stop.h"
 #include "common/env/posix_file_system.h"
 #include "common/env/thread_scheduler.h"
+#include "common/http/server.h"
 #include "common/metrics/registry.h"
 #include "common/raftlog/rocks_log_engine.h"
 #include "common/rpc/grpc_event_loop.h"
 #include "common/rpc/grpc_transport.h"
-#include "common/rpc/http_server.h"
-#include "common/rpc/listen_socket.h"
 #include "common/rpc/process.h"
 #include "common/rpc/raft_receiver.h"
 #include "common/rpc/server.h"
+#include "common/tcp/listen_socket.h"
 #include "common/tls/guard.h"
 #include "pd/core_options.h"
 #include "pd/data_dir.h"
@@ -146,7 +146,7 @@ class Pd::Impl {
   std::unique_ptr<rpc::RaftReceiver> receiver_;
   std::unique_ptr<PdService> service_;
   std::unique_ptr<HttpApi> http_api_;
-  std::unique_ptr<rpc::HttpServer> http_;
+  std::unique_ptr<http::Server> http_;
   std::unique_ptr<rpc::Server> server_;
 };
 
@@ -366,13 +366,13 @@ absl::Status Pd::Impl::StartServer() {
 }
 
 void Pd::Impl::MakeHttp(std::string config_json) {
-  rpc::HttpServerOptions options;
+  http::ServerOptions options;
   options.listen_address = config_.status_address;
   options.guard = guard_;
   options.registry = &metrics_;
   options.host_names = {config_.listen, config_.advertise, config_.status_address};
   for (const Member& member : configured_.all()) options.host_names.push_back(member.address);
-  http_ = std::make_unique<rpc::HttpServer>(options);
+  http_ = std::make_unique<http::Server>(options);
   HttpApi::Parts parts;
   parts.clock = &clock_;
   parts.members = &replica_->members();
@@ -438,7 +438,7 @@ absl::StatusOr<std::unique_ptr<Pd>> Pd::Start(const PdConfig& given, std::string
                                               OnRefused on_refused) {
   PdConfig config = given;
   // The others get the address before the server listens.
-  ASSIGN_OR_RETURN(const rpc::FileDescriptor port, rpc::ReservePort(config.listen));
+  ASSIGN_OR_RETURN(const FileDescriptor port, tcp::ReservePort(config.listen));
   config.reachable = config::WithPortOf(given.advertised(), config.listen);
   ASSIGN_OR_RETURN(std::vector<Member> members, MembersOf(config));
   env::PosixFileSystem files;

@@ -24,18 +24,18 @@
 #include "common/env/posix_file_system.h"
 #include "common/env/random.h"
 #include "common/env/thread_scheduler.h"
+#include "common/http/server.h"
 #include "common/pdclient/grpc_pd_client.h"
 #include "common/raftlog/migrating_log_engine.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/grpc_event_loop.h"
 #include "common/rpc/grpc_transport.h"
-#include "common/rpc/http_server.h"
-#include "common/rpc/listen_socket.h"
 #include "common/rpc/method_metrics.h"
 #include "common/rpc/process.h"
 #include "common/rpc/raft_receiver.h"
 #include "common/rpc/server.h"
 #include "common/rpc/store_commands.h"
+#include "common/tcp/listen_socket.h"
 #include "common/tls/guard.h"
 #include "store/bootstrap.h"
 #include "store/core_options.h"
@@ -192,7 +192,7 @@ struct Serving {
   rpc::RaftReceiver raft_receiver;
   InspectionApi inspection;
   rpc::Server server;
-  rpc::HttpServer http;
+  http::Server http;
 };
 
 class Store::Impl {
@@ -473,11 +473,11 @@ absl::StatusOr<std::unique_ptr<Store>> Store::Start(const StoreConfig& given,
                                                     std::string config_json) {
   StoreConfig config = given;
   // PD gets the addresses before the servers listen.
-  ASSIGN_OR_RETURN(const rpc::FileDescriptor port, rpc::ReservePort(config.listen));
+  ASSIGN_OR_RETURN(const FileDescriptor port, tcp::ReservePort(config.listen));
   config.advertised.address = config::WithPortOf(given.advertised.address, config.listen);
-  rpc::FileDescriptor status_port;
+  FileDescriptor status_port;
   if (!config.status_address.empty()) {
-    ASSIGN_OR_RETURN(status_port, rpc::ReservePort(config.status_address));
+    ASSIGN_OR_RETURN(status_port, tcp::ReservePort(config.status_address));
     config.advertised.status_address =
         config::WithPortOf(given.advertised.status_address, config.status_address);
   }

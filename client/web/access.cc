@@ -30,7 +30,7 @@ std::string Shown(std::string_view header) {
   return absl::CHexEscape(ToAbsl(header.substr(0, 100)));
 }
 
-absl::Status ForeignOrigin(const rpc::HttpMessage& request) {
+absl::Status ForeignOrigin(const http::Message& request) {
   const std::string origin = Shown(request.Header("origin").value_or(""));
   const size_t scheme = origin.find("://");
   if (scheme == origin.npos) {
@@ -52,13 +52,13 @@ absl::Status ForeignOrigin(const rpc::HttpMessage& request) {
 
 // "NAME=". Browsers share cookies among the ports of a host, so the name includes the port. It is
 // the port that the browser uses, which is the same for all instances behind a proxy.
-std::string CookiePrefixOf(const rpc::HttpMessage& request) {
-  const std::string port = Site::Requested(request).port;
+std::string CookiePrefixOf(const http::Message& request) {
+  const std::string port = http::Site::Requested(request).port;
   return port.empty() ? "flotilla_token=" : fmt::format("flotilla_token_{}=", port);
 }
 
 // Empty: the request has none.
-std::string TokenIn(const rpc::HttpMessage& request, bool takes_cookie) {
+std::string TokenIn(const http::Message& request, bool takes_cookie) {
   constexpr std::string_view kBearer = "bearer ";
   // Other schemes are for a proxy.
   const std::string_view authorization = request.Header("authorization").value_or("");
@@ -106,26 +106,19 @@ absl::Status Access::Refuse(Refusals& refusals, const std::string& peer, absl::S
   return status;
 }
 
-absl::Status Access::CheckHost(const rpc::HttpMessage& request, const std::string& peer) {
+absl::Status Access::CheckHost(const http::Message& request, const std::string& peer) {
   if (identity_ != nullptr && identity_->Current() != certificate_) {
     certificate_ = identity_->Current();
     std::vector<std::string> names = tls::PeerCertificate::Read(certificate_->cert)->names();
     names.insert(names.end(), hosts_.begin(), hosts_.end());
-    host_names_ = rpc::HostNames(names);
-    last_allowed_host_.clear();
+    host_names_ = http::HostNames(names);
   }
-  // Browsers always send it.
-  const std::string_view host = request.Header("host").value_or("");
-  if (host.empty() || host == last_allowed_host_) return absl::OkStatus();
-  if (host_names_.Allows(host)) {
-    last_allowed_host_ = host;
-    return absl::OkStatus();
-  }
+  if (host_names_.Allows(request)) return absl::OkStatus();
   return Refuse(bad_hosts_, peer,
                 absl::PermissionDeniedError(fmt::format(
                     "the Host header \"{}\" does not name this server: use its address, "
                     "or start flotilla web with --allow-host",
-                    Shown(host))));
+                    Shown(request.Header("host").value_or("")))));
 }
 
 absl::StatusOr<Caller> Access::Authenticate(std::string_view token, const std::string& peer) {
@@ -141,7 +134,7 @@ absl::StatusOr<Caller> Access::Authenticate(std::string_view token, const std::s
   return Refuse(bad_tokens_, peer, absl::UnauthenticatedError("the token is invalid or revoked"));
 }
 
-absl::StatusOr<Caller> Access::Authorize(const rpc::HttpMessage& request, const std::string& peer,
+absl::StatusOr<Caller> Access::Authorize(const http::Message& request, const std::string& peer,
                                          Role role) {
   const bool is_own = origins_.IsOwn(request);
   if (!is_own && !origins_.IsListed(request)) {
@@ -163,7 +156,7 @@ std::string Access::DescribeSession(const Caller& caller) const {
                      QuoteJson(caller.name), NameOf(caller.role));
 }
 
-std::string Access::CookieFor(const rpc::HttpMessage& request, std::string_view token) const {
+std::string Access::CookieFor(const http::Message& request, std::string_view token) const {
   // A proxy may terminate TLS.
   const bool is_https =
       identity_ != nullptr || request.Header("origin").value_or("").starts_with("https://");
@@ -181,7 +174,7 @@ void Access::LogIn(Call& call) {
   const std::string_view token = Trimmed(body["token"].get_ref<const std::string&>(), " \t\r\n");
   const absl::StatusOr<Caller> caller = Authenticate(token, call.peer());
   if (!caller.ok()) return call.Fail(caller.status());
-  rpc::HttpResponse response{.body = DescribeSession(*caller) + "\n"};
+  http::Response response{.body = DescribeSession(*caller) + "\n"};
   if (tokens_ != nullptr) response.headers = {{"Set-Cookie", CookieFor(call.request(), token)}};
   call.Respond(response);
 }

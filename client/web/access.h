@@ -16,11 +16,11 @@
 
 #include "absl/status/statusor.h"
 #include "client/web/call.h"
-#include "client/web/origins.h"
 #include "client/web/router.h"
 #include "client/web/token_watcher.h"
 #include "common/env/log_window.h"
-#include "common/rpc/host_names.h"
+#include "common/http/host_names.h"
+#include "common/http/origins.h"
 #include "common/tls/identity.h"
 
 namespace flotilla::web {
@@ -33,13 +33,13 @@ class Access {
          const std::vector<std::string>& origins, const Services& services);
 
   // Against DNS rebinding. PermissionDenied.
-  absl::Status CheckHost(const rpc::HttpMessage& request, const std::string& peer);
+  absl::Status CheckHost(const http::Message& request, const std::string& peer);
   // Refuses what a browser sends for a page of an origin that is not listed, and callers without
   // the role. Unauthenticated or PermissionDenied.
-  absl::StatusOr<Caller> Authorize(const rpc::HttpMessage& request, const std::string& peer,
+  absl::StatusOr<Caller> Authorize(const http::Message& request, const std::string& peer,
                                    Role role);
 
-  const Origins& origins() const { return origins_; }
+  const http::Origins& origins() const { return origins_; }
 
   // GET, POST and DELETE /api/session.
   void AddRoutes(Router& router);
@@ -55,18 +55,16 @@ class Access {
   absl::Status Refuse(Refusals& refusals, const std::string& peer, absl::Status status);
   void LogIn(Call& call);
   std::string DescribeSession(const Caller& caller) const;
-  std::string CookieFor(const rpc::HttpMessage& request, std::string_view token) const;
+  std::string CookieFor(const http::Message& request, std::string_view token) const;
 
   const TokenWatcher* const tokens_;
   const tls::Identity* const identity_;
   const std::vector<std::string> hosts_;
-  const Origins origins_;
+  const http::Origins origins_;
   const env::Clock* const clock_;
   // With the names of `certificate_`.
-  rpc::HostNames host_names_;
+  http::HostNames host_names_;
   std::shared_ptr<const tls::Material> certificate_;
-  // Most requests have the same header.
-  std::string last_allowed_host_;
   Refusals bad_hosts_;
   Refusals bad_origins_;
   Refusals bad_tokens_;

@@ -84,8 +84,8 @@ std::string ApiError::ToJson() const {
   return json + "}}";
 }
 
-rpc::HttpResponse ApiError::ToResponse() const {
-  rpc::HttpResponse response{.status = status, .body = ToJson() + "\n"};
+http::Response ApiError::ToResponse() const {
+  http::Response response{.status = status, .body = ToJson() + "\n"};
   if (status == 401)
     response.headers.emplace_back("WWW-Authenticate", R"(Bearer realm="flotilla")");
   if (status == 415) response.headers.emplace_back("Accept-Encoding", "gzip, deflate");

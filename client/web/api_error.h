@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "common/rpc/http_server.h"
+#include "common/http/server.h"
 
 namespace flotilla::web {
 
@@ -25,7 +25,7 @@ struct ApiError {
 
   // One line, without a line break.
   std::string ToJson() const;
-  rpc::HttpResponse ToResponse() const;
+  http::Response ToResponse() const;
 };
 
 // As a JSON string; bytes that are not UTF-8 become U+FFFD.

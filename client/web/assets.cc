@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
-#include "common/rpc/http_compression.h"
+#include "common/http/compression.h"
 #include "common/tls/secret.h"
 
 namespace flotilla::web {
@@ -37,12 +37,12 @@ Assets::Assets(const std::vector<EmbeddedFile>& files) {
   }
 }
 
-std::optional<rpc::HttpResponse> Assets::Get(const rpc::HttpMessage& request) {
+std::optional<http::Response> Assets::Get(const http::Message& request) {
   std::string path(request.RawPath());
   if (files_.contains(path + "/index.html")) {
     // Relative, because a proxy may have removed a prefix.
     const std::string location = path.substr(path.rfind('/') + 1) + "/";
-    return rpc::HttpResponse{308, "", "", {{"Location", location}}};
+    return http::Response{308, "", "", {{"Location", location}}};
   }
   if (path.ends_with('/')) path += "index.html";
   const auto found = files_.find(path);
@@ -52,15 +52,15 @@ std::optional<rpc::HttpResponse> Assets::Get(const rpc::HttpMessage& request) {
     file.etag = '"' + absl::BytesToHexString(tls::Sha256(file.content).substr(0, kEtagBytes)) + '"';
   }
   // Weak, because the compressed form has the same tag.
-  rpc::HttpResponse response{
+  http::Response response{
       200, "", ContentTypeOf(path), {{"ETag", "W/" + file.etag}, {"Vary", "Accept-Encoding"}}};
   if (request.Header("if-none-match").value_or("").find(file.etag) != std::string_view::npos) {
     response.status = 304;
     return response;
   }
-  const bool takes_gzip = rpc::TakesGzip(request);
+  const bool takes_gzip = http::TakesGzip(request);
   if (takes_gzip && file.gzipped.empty()) {
-    file.gzipped = rpc::Deflater(rpc::Deflater::Goal::kSize).Finish(file.content);
+    file.gzipped = http::Deflater(http::Deflater::Goal::kSize).Finish(file.content);
   }
   if (takes_gzip && file.gzipped.size() < file.content.size()) {
     response.headers.emplace_back("Content-Encoding", "gzip");

@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
-namespace flotilla::rpc {
-struct HttpMessage;
-struct HttpResponse;
-}  // namespace flotilla::rpc
+namespace flotilla::http {
+struct Message;
+struct Response;
+}  // namespace flotilla::http
 
 namespace flotilla::web {
 
@@ -32,7 +32,7 @@ class Assets {
 
   // The response to a GET of the request's path; nothing: there is no such file. A folder stands
   // for its index.html.
-  std::optional<rpc::HttpResponse> Get(const rpc::HttpMessage& request);
+  std::optional<http::Response> Get(const http::Message& request);
 
  private:
   // Tag and compressed form are computed when they are first needed.

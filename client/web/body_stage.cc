@@ -6,7 +6,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
-#include "common/rpc/http_compression.h"
+#include "common/http/compression.h"
 
 namespace flotilla::web {
 namespace {
@@ -15,7 +15,7 @@ size_t BodyLimitOf(const Call& call) { return call.setup().entry->route.max_body
 
 // OutOfRange, and the body is unchanged: it inflates to more than `most` bytes.
 absl::Status InflateBody(Call& call, size_t most) {
-  ASSIGN_OR_RETURN(std::string body, rpc::Inflate(call.request().body, most));
+  ASSIGN_OR_RETURN(std::string body, http::Inflate(call.request().body, most));
   call.SetBody(std::move(body));
   return absl::OkStatus();
 }
@@ -38,10 +38,10 @@ BodyStage::BodyStage(const WebOptions& options, const Services& services, Handle
       thread_(/*threads=*/1, options.max_connections) {}
 
 void BodyStage::Add(const CallPtr& call) {
-  const rpc::HttpMessage& request = call->request();
+  const http::Message& request = call->request();
   // Some clients set Content-Encoding on all their requests.
   const bool has_body = request.method == "PUT" || !request.body.empty();
-  const bool is_compressed = has_body && rpc::CodingOf(request) == rpc::BodyCoding::kCompressed;
+  const bool is_compressed = has_body && http::CodingOf(request) == http::BodyCoding::kCompressed;
   if (request.body.size() <= MemoryBudget::kFreeBytes) {
     if (!is_compressed) return next_(call);
     const size_t most = std::min(BodyLimitOf(*call), MemoryBudget::kFreeBytes);

@@ -13,7 +13,7 @@
 #include "client/web/call.h"
 #include "client/web/memory_budget.h"
 #include "client/web/web_server.h"
-#include "common/rpc/http_workers.h"
+#include "common/http/workers.h"
 
 namespace flotilla::web {
 
@@ -35,7 +35,7 @@ class BodyStage {
   const env::Duration patience_;
   const Handler next_;
   const std::shared_ptr<MemoryBudget> budget_;
-  rpc::HttpWorkers thread_;
+  http::Workers thread_;
 };
 
 }  // namespace flotilla::web

@@ -5,24 +5,17 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/rpc/http_compression.h"
+#include "common/http/compression.h"
 
 namespace flotilla::web {
 namespace {
 
 constexpr size_t kMostLoggedTargetBytes = 200;
 
-const std::string* FindParameter(const Parameters& parameters, std::string_view name) {
-  for (const auto& [key, value] : parameters) {
-    if (key == name) return &value;
-  }
-  return nullptr;
-}
-
 }  // namespace
 
 Call::Call(Setup setup, std::string fixed_headers, const env::Clock* clock)
-    : HttpExchange(std::move(fixed_headers)),
+    : http::Exchange(std::move(fixed_headers)),
       setup_(std::move(setup)),
       clock_(clock),
       start_(clock->Now()) {}
@@ -32,13 +25,13 @@ Call::~Call() {
 }
 
 const std::string& Call::Parameter(std::string_view name) const {
-  const std::string* const value = FindParameter(setup_.parameters, name);
+  const std::string* const value = http::FindParameter(setup_.parameters, name);
   CHECK(value != nullptr) << "the route has no parameter " << name;
   return *value;
 }
 
 std::optional<std::string_view> Call::Query(std::string_view name) const {
-  const std::string* const value = FindParameter(setup_.query, name);
+  const std::string* const value = http::FindParameter(setup_.query, name);
   if (value == nullptr) return std::nullopt;
   return *value;
 }
@@ -48,8 +41,8 @@ const Keyspace& Call::keyspace() const {
   return *keyspace_;
 }
 
-void Call::RespondText(rpc::HttpResponse response) {
-  rpc::MaybeCompress(response, request());
+void Call::RespondText(http::Response response) {
+  http::MaybeCompress(response, request());
   Respond(response);
 }
 

@@ -18,21 +18,21 @@
 #include "client/web/router.h"
 #include "client/web/tokens.h"
 #include "common/env/clock.h"
-#include "common/rpc/http_exchange.h"
+#include "common/http/exchange.h"
 
 namespace flotilla::web {
 
-class Call final : public rpc::HttpExchange {
+class Call final : public http::Exchange {
  public:
   // What the server found in the request's headers.
   struct Setup {
     // Null if no handler runs.
     const Router::Entry* entry = nullptr;
     Caller caller;
-    Parameters parameters;
-    Parameters query;
+    http::Parameters parameters;
+    http::Parameters query;
     // Without an entry: a refusal, or a file of the page.
-    std::optional<rpc::HttpResponse> response;
+    std::optional<http::Response> response;
   };
 
   // `clock` must outlive it.
@@ -44,13 +44,13 @@ class Call final : public rpc::HttpExchange {
   const std::string& Parameter(std::string_view name) const;
   // The first query parameter of that name, decoded; in a query, + is a space.
   std::optional<std::string_view> Query(std::string_view name) const;
-  const Parameters& query() const { return setup_.query; }
+  const http::Parameters& query() const { return setup_.query; }
   // REQUIRES: the route has opens_keyspace. Its clients stay open as long as the call exists.
   const Keyspace& keyspace() const;
 
   // These compress a large body if the client asks for it. Responses with an ETag use Respond, so
   // that the tag stays strong.
-  void RespondText(rpc::HttpResponse response);
+  void RespondText(http::Response response);
   void RespondJson(std::string json, int status = 200);
   // After BeginStream these abort the stream.
   void Fail(const absl::Status& status) { Fail(ToApiError(status)); }

@@ -9,7 +9,7 @@
 
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
-#include "common/rpc/http_compression.h"
+#include "common/http/compression.h"
 
 namespace flotilla::web {
 namespace {
@@ -45,9 +45,9 @@ bool IsRead(std::string_view method) { return method == "GET" || method == "HEAD
 
 // A header that changes what a request means must not be ignored. Where the whole response is a
 // valid answer to a read, as with Range, it may be.
-std::optional<ApiError> RefusalOfHeaders(const rpc::HttpMessage& head, const Route& route) {
+std::optional<ApiError> RefusalOfHeaders(const http::Message& head, const Route& route) {
   const bool is_read = IsRead(head.method);
-  if (rpc::CodingOf(head) == rpc::BodyCoding::kUnsupported) {
+  if (http::CodingOf(head) == http::BodyCoding::kUnsupported) {
     return ToApiError(415, "a body can be compressed only once, with gzip or deflate");
   }
   if (!route.takes_preconditions &&
@@ -71,7 +71,7 @@ std::optional<ApiError> RefusalOfHeaders(const rpc::HttpMessage& head, const Rou
 }
 
 // Changes of the cluster have their arguments in the path and the body.
-absl::Status CheckQuery(const Parameters& query, const Route& route) {
+absl::Status CheckQuery(const http::Parameters& query, const Route& route) {
   if (route.role != Role::kAdmin || IsRead(route.method) || query.empty()) return absl::OkStatus();
   if (query.size() == 1 && query.front().first == "keyspace") return absl::OkStatus();
   return absl::InvalidArgumentError("this request takes no parameter but one keyspace");
@@ -146,9 +146,9 @@ void Dispatcher::Stop() {
   transfer_workers_.Stop();
 }
 
-rpc::HttpAdmission Dispatcher::Admit(const rpc::HttpMessage& head, const std::string& peer) {
+http::Admission Dispatcher::Admit(const http::Message& head, const std::string& peer) {
   const std::string_view path = head.RawPath();
-  const auto respond = [&](rpc::HttpResponse response) {
+  const auto respond = [&](http::Response response) {
     return AdmitWithResponse(head, std::move(response), api_headers_);
   };
   const bool is_options = head.method == "OPTIONS";
@@ -182,7 +182,7 @@ rpc::HttpAdmission Dispatcher::Admit(const rpc::HttpMessage& head, const std::st
 }
 
 std::vector<std::pair<std::string, std::string>> Dispatcher::CorsHeaders(
-    const rpc::HttpMessage& head) const {
+    const http::Message& head) const {
   if (!access_->origins().has_listed()) return {};
   if (!access_->origins().IsListed(head)) return {{"Vary", "Origin"}};
   return {
@@ -192,10 +192,10 @@ std::vector<std::pair<std::string, std::string>> Dispatcher::CorsHeaders(
 }
 
 // It allows any path, so that the page can read the error of a wrong one.
-rpc::HttpResponse Dispatcher::Preflight(const rpc::HttpMessage& head, const std::string& peer) {
+http::Response Dispatcher::Preflight(const http::Message& head, const std::string& peer) {
   const absl::Status status = access_->Authorize(head, peer, Role::kNone).status();
   if (!status.ok()) return ToApiError(status).ToResponse();
-  rpc::HttpResponse response{204, "", ""};
+  http::Response response{204, "", ""};
   if (!access_->origins().IsListed(head)) return response;
   response.headers = {{"Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE"},
                       {"Access-Control-Max-Age", "600"}};
@@ -209,31 +209,33 @@ rpc::HttpResponse Dispatcher::Preflight(const rpc::HttpMessage& head, const std:
   return response;
 }
 
-absl::StatusOr<Call::Setup> Dispatcher::Prepare(const rpc::HttpMessage& head,
-                                                const std::string& peer, Router::Match match) {
+absl::StatusOr<Call::Setup> Dispatcher::Prepare(const http::Message& head, const std::string& peer,
+                                                Router::Match match) {
   Call::Setup setup;
   setup.entry = match.entry;
   ASSIGN_OR_RETURN(setup.caller, access_->Authorize(head, peer, match.entry->route.role));
-  ASSIGN_OR_RETURN(setup.query, ParseQuery(head.target));
+  RETURN_IF_ERROR(http::CheckEscapes(head.RawQuery()));
+  setup.query = http::ParseQuery(head.RawQuery());
   RETURN_IF_ERROR(CheckQuery(setup.query, match.entry->route));
   setup.parameters = std::move(match.parameters);
   for (auto& [name, value] : setup.parameters) {
-    ASSIGN_OR_RETURN(value, PercentDecode(value, /*plus_is_space=*/false));
+    RETURN_IF_ERROR(http::CheckEscapes(value));
+    value = http::PercentDecode(value, /*plus_is_space=*/false);
   }
   return setup;
 }
 
-rpc::HttpAdmission Dispatcher::AdmitWithoutRoute(const rpc::HttpMessage& head,
-                                                 const std::string& allowed) {
+http::Admission Dispatcher::AdmitWithoutRoute(const http::Message& head,
+                                              const std::string& allowed) {
   if (!allowed.empty()) {
-    rpc::HttpResponse response =
+    http::Response response =
         ToApiError(405, fmt::format("the methods of this path are: {}", allowed)).ToResponse();
     response.headers.emplace_back("Allow", allowed);
     return AdmitWithResponse(head, std::move(response), api_headers_);
   }
   // The files are the same for all, and the login form is among them.
   if (IsRead(head.method)) {
-    if (std::optional<rpc::HttpResponse> file = assets_.Get(head)) {
+    if (std::optional<http::Response> file = assets_.Get(head)) {
       return AdmitWithResponse(head, *std::move(file), page_headers_);
     }
   }
@@ -241,9 +243,8 @@ rpc::HttpAdmission Dispatcher::AdmitWithoutRoute(const rpc::HttpMessage& head,
                            api_headers_);
 }
 
-rpc::HttpAdmission Dispatcher::AdmitWithResponse(const rpc::HttpMessage& head,
-                                                 rpc::HttpResponse response,
-                                                 const std::string& fixed_headers) {
+http::Admission Dispatcher::AdmitWithResponse(const http::Message& head, http::Response response,
+                                              const std::string& fixed_headers) {
   Call::Setup setup;
   setup.response = std::move(response);
   return {.exchange = std::make_shared<Call>(
@@ -251,7 +252,7 @@ rpc::HttpAdmission Dispatcher::AdmitWithResponse(const rpc::HttpMessage& head,
           .streams_body = true};
 }
 
-void Dispatcher::Serve(std::shared_ptr<rpc::HttpExchange> exchange) {
+void Dispatcher::Serve(std::shared_ptr<http::Exchange> exchange) {
   CallPtr call = std::static_pointer_cast<Call>(std::move(exchange));
   if (call->setup().entry == nullptr) return call->Respond(*call->setup().response);
   const Route& route = call->setup().entry->route;
@@ -279,15 +280,15 @@ void Dispatcher::OpenKeyspace(const CallPtr& call) {
 void Dispatcher::Dispatch(const CallPtr& call) {
   const RunOn run_on = call->setup().entry->route.run_on;
   if (run_on == RunOn::kLoop) return RunHandler(call);
-  rpc::HttpWorkers& pool = run_on == RunOn::kWorker ? workers_ : transfer_workers_;
+  http::Workers& pool = run_on == RunOn::kWorker ? workers_ : transfer_workers_;
   if (pool.Add([call] { RunHandler(call); })) return;
   busy_.Increment();
   call->Fail(
       absl::UnavailableError("all workers for requests of this kind are busy: try again later"));
 }
 
-rpc::HttpResponse Dispatcher::Describe(const rpc::HttpError& error, const rpc::HttpMessage& head) {
-  rpc::HttpResponse response = ToApiError(error.status, error.message).ToResponse();
+http::Response Dispatcher::Describe(const http::Error& error, const http::Message& head) {
+  http::Response response = ToApiError(error.status, error.message).ToResponse();
   response.headers.insert(response.headers.end(), std::begin(kApiHeaders), std::end(kApiHeaders));
   for (auto& header : CorsHeaders(head)) response.headers.push_back(std::move(header));
   return response;

@@ -16,8 +16,8 @@
 #include "client/web/router.h"
 #include "client/web/web_server.h"
 #include "common/base/mutex.h"
-#include "common/rpc/http_exchange.h"
-#include "common/rpc/http_workers.h"
+#include "common/http/exchange.h"
+#include "common/http/workers.h"
 
 namespace flotilla::web {
 
@@ -43,29 +43,29 @@ class OpenStreams {
   std::vector<std::weak_ptr<Call>> calls_ ABSL_GUARDED_BY(mutex_);
 };
 
-class Dispatcher final : public rpc::HttpService {
+class Dispatcher final : public http::Service {
  public:
   // All must outlive it.
   Dispatcher(const WebOptions& options, const Services& services, const Router* router,
              Access* access, OpenStreams* streams);
   ~Dispatcher() override { Stop(); }
 
-  rpc::HttpAdmission Admit(const rpc::HttpMessage& head, const std::string& peer) override;
-  void Serve(std::shared_ptr<rpc::HttpExchange> exchange) override;
-  rpc::HttpResponse Describe(const rpc::HttpError& error, const rpc::HttpMessage& head) override;
+  http::Admission Admit(const http::Message& head, const std::string& peer) override;
+  void Serve(std::shared_ptr<http::Exchange> exchange) override;
+  http::Response Describe(const http::Error& error, const http::Message& head) override;
 
   // Returns when no handler runs on a worker. Idempotent.
   void Stop();
 
  private:
-  absl::StatusOr<Call::Setup> Prepare(const rpc::HttpMessage& head, const std::string& peer,
+  absl::StatusOr<Call::Setup> Prepare(const http::Message& head, const std::string& peer,
                                       Router::Match match);
-  rpc::HttpResponse Preflight(const rpc::HttpMessage& head, const std::string& peer);
-  rpc::HttpAdmission AdmitWithoutRoute(const rpc::HttpMessage& head, const std::string& allowed);
-  rpc::HttpAdmission AdmitWithResponse(const rpc::HttpMessage& head, rpc::HttpResponse response,
-                                       const std::string& fixed_headers);
+  http::Response Preflight(const http::Message& head, const std::string& peer);
+  http::Admission AdmitWithoutRoute(const http::Message& head, const std::string& allowed);
+  http::Admission AdmitWithResponse(const http::Message& head, http::Response response,
+                                    const std::string& fixed_headers);
   // Headers that let a page of a listed origin read the response.
-  std::vector<std::pair<std::string, std::string>> CorsHeaders(const rpc::HttpMessage& head) const;
+  std::vector<std::pair<std::string, std::string>> CorsHeaders(const http::Message& head) const;
   void OpenKeyspace(const CallPtr& call);
   void Dispatch(const CallPtr& call);
 
@@ -78,8 +78,8 @@ class Dispatcher final : public rpc::HttpService {
   const std::string page_headers_;
   metrics::Counter& busy_;
   Assets assets_;
-  rpc::HttpWorkers workers_;
-  rpc::HttpWorkers transfer_workers_;
+  http::Workers workers_;
+  http::Workers transfer_workers_;
   BodyStage bodies_;
 };
 

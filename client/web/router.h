@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "absl/status/statusor.h"
 #include "client/web/tokens.h"
+#include "common/http/router.h"
 #include "common/metrics/registry.h"
 
 namespace flotilla::web {
@@ -38,8 +38,7 @@ enum class RunOn {
 struct Route {
   // GET also serves HEAD.
   std::string method;
-  // Segments are literal, "{name}" for one that is not empty, or, at the end, "{name...}" for the
-  // rest of the path, which may be empty or contain slashes. The first route that matches counts.
+  // A pattern (common/http/router.h), which is matched before the path is decoded.
   std::string path;
   Role role = Role::kAdmin;
   RunOn run_on = RunOn::kLoop;
@@ -56,20 +55,11 @@ struct Route {
   bool takes_preconditions = false;
 };
 
-// Names and decoded values.
-using Parameters = std::vector<std::pair<std::string, std::string>>;
-
-// InvalidArgument: a % is not followed by two hexadecimal digits.
-absl::StatusOr<std::string> PercentDecode(std::string_view text, bool plus_is_space);
-// Of a request's target, in their order.
-absl::StatusOr<Parameters> ParseQuery(std::string_view target);
-
 class Router {
  public:
   struct Entry {
     Route route;
     Handler handler;
-    std::vector<std::string> segments;
     // By the first digit of the status, from 2 to 5.
     std::array<metrics::Counter*, 4> responses;
     metrics::Histogram* seconds;
@@ -78,7 +68,7 @@ class Router {
     // Null: no route has this method and path.
     const Entry* entry = nullptr;
     // Still percent-encoded.
-    Parameters parameters;
+    http::Parameters parameters;
     // Without an entry: the methods that the path has, for the header Allow.
     std::string allowed;
   };
@@ -97,6 +87,8 @@ class Router {
 
  private:
   metrics::Registry* const metrics_;
+  http::Router paths_;
+  // By their number in `paths_`.
   std::deque<Entry> entries_;
   std::vector<std::function<void()>> stops_;
 };

@@ -20,10 +20,10 @@
 #include "absl/strings/str_split.h"
 #include "client/web/api_error.h"
 #include "common/base/bytes.h"
+#include "common/base/file_descriptor.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_input.h"
 #include "common/env/file_system.h"
-#include "common/rpc/file_descriptor.h"
 #include "common/tls/secret.h"
 
 namespace flotilla::web {
@@ -108,7 +108,7 @@ absl::Status CannotWrite(const std::string& path) {
 // The server may run as another user than this command, so owner and mode are kept.
 absl::Status ReplaceFile(const std::string& path, std::string_view text) {
   std::string temporary = path + ".XXXXXX";
-  const rpc::FileDescriptor file(mkostemp(temporary.data(), O_CLOEXEC));
+  const FileDescriptor file(mkostemp(temporary.data(), O_CLOEXEC));
   if (!file.valid()) return CannotWrite(path);
   struct stat old = {};
   const bool keeps_access =
@@ -134,7 +134,7 @@ absl::Status EditTokenFile(const std::string& given_path, bool creates, const To
   std::string path = std::filesystem::weakly_canonical(given_path, error);
   if (error) path = given_path;
   // The file is replaced, so it cannot hold the lock.
-  const rpc::FileDescriptor directory(
+  const FileDescriptor directory(
       open(env::ParentDir(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!directory.valid() || flock(directory.get(), LOCK_EX) != 0) return CannotWrite(given_path);
   std::string text = kTokenFileHead;

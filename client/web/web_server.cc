@@ -13,8 +13,8 @@
 #include "common/base/status_macros.h"
 #include "common/config/address.h"
 #include "common/env/wake_gate.h"
+#include "common/http/server.h"
 #include "common/metrics/process.h"
-#include "common/rpc/http_server.h"
 
 namespace flotilla::web {
 namespace {
@@ -60,7 +60,7 @@ absl::Status CheckWebOptions(const WebOptions& options, const config::Address& a
     if (!parsed.ok()) return InOption("--allow-host", parsed.status());
   }
   for (const std::string& origin : options.allowed_origins) {
-    const absl::Status status = CheckOriginPattern(origin);
+    const absl::Status status = http::CheckOriginPattern(origin);
     if (!status.ok()) return InOption("--allow-origin", status);
   }
   std::vector<std::string_view> missing;
@@ -110,18 +110,18 @@ class WebServer::Impl {
     access_->AddRoutes(router_);
     dispatcher_ =
         std::make_unique<Dispatcher>(options_, services_, &router_, access_.get(), &streams_);
-    http_ = std::make_unique<rpc::HttpServer>(
-        rpc::HttpServerOptions{.listen_address = address_.ToString(),
-                               .name = "web",
-                               .registry = &metrics_,
-                               .request_timeout = kClientTimeout,
-                               .max_connections = options_.max_connections,
-                               .max_request_bytes = kMostBufferedBytes,
-                               .max_unsent_bytes = kMostBufferedBytes,
-                               .max_target_bytes = kMostUrlBytes,
-                               .service = dispatcher_.get(),
-                               .identity = identity_,
-                               .gates = &gates_});
+    http_ = std::make_unique<http::Server>(
+        http::ServerOptions{.listen_address = address_.ToString(),
+                            .name = "web",
+                            .registry = &metrics_,
+                            .request_timeout = kClientTimeout,
+                            .max_connections = options_.max_connections,
+                            .max_request_bytes = kMostBufferedBytes,
+                            .max_unsent_bytes = kMostBufferedBytes,
+                            .max_target_bytes = kMostUrlBytes,
+                            .service = dispatcher_.get(),
+                            .identity = identity_,
+                            .gates = &gates_});
     RETURN_IF_ERROR(http_->Start());
     address_.port = http_->port();
     backend_.Start();
@@ -201,7 +201,7 @@ class WebServer::Impl {
   std::unique_ptr<TokenWatcher> tokens_;
   std::unique_ptr<Access> access_;
   std::unique_ptr<Dispatcher> dispatcher_;
-  std::unique_ptr<rpc::HttpServer> http_;
+  std::unique_ptr<http::Server> http_;
 };
 
 WebServer::WebServer(WebOptions options, client::SessionFactory open_session)

@@ -8,8 +8,8 @@
 #include <memory>
 #include <string_view>
 
+#include "common/base/file_descriptor.h"
 #include "common/config/address.h"
-#include "common/rpc/file_descriptor.h"
 #include "common/tls/client_hello.h"
 
 namespace flotilla::rpc {

@@ -17,13 +17,13 @@
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
-#include "common/rpc/connection_acceptor.h"
+#include "common/http/server.h"
 #include "common/rpc/health.h"
-#include "common/rpc/http_server.h"
 #include "common/rpc/plaintext_refusal.h"
 #include "common/rpc/server_stream.h"
 #include "common/rpc/tls_credentials.h"
 #include "common/rpc/unary_call.h"
+#include "common/tcp/connection_acceptor.h"
 #include "grpc/health.pb.h"
 
 namespace flotilla::rpc {
@@ -65,8 +65,8 @@ void SetKeepalive(const ServerOptions& options, grpc::ServerBuilder* builder) {
   builder->AddChannelArgument(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
 }
 
-ConnectionAcceptorOptions AcceptorOptions(const ServerOptions& options) {
-  ConnectionAcceptorOptions result;
+tcp::ConnectionAcceptorOptions AcceptorOptions(const ServerOptions& options) {
+  tcp::ConnectionAcceptorOptions result;
   result.name = options.name;
   result.max_connections = options.max_connections;
   result.max_per_address = options.max_connections_per_address;
@@ -87,7 +87,7 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
 
   void AddUnary(std::string_view method, std::unique_ptr<UnaryHandler> handler);
   void AddStream(std::string_view method, StreamAcceptor acceptor);
-  void ShareWith(HttpServer* http) { http_ = http; }
+  void ShareWith(http::Server* http) { http_ = http; }
   absl::Status Start();
   // False when handlers still hold calls.
   bool Shutdown(env::Duration grace, Server::HasPart has_part);
@@ -120,8 +120,8 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
   std::shared_ptr<grpc::ServerCredentials> credentials_;
   std::unique_ptr<grpc::Server> grpc_server_;
   // Hands connections over to gRPC's, which must not get any before it runs or after.
-  ConnectionAcceptor acceptor_;
-  HttpServer* http_ = nullptr;
+  tcp::ConnectionAcceptor acceptor_;
+  http::Server* http_ = nullptr;
   PlaintextRefusal plaintext_refusal_;
   std::unique_ptr<grpc::experimental::ExternalConnectionAcceptor> connections_;
   std::shared_ptr<Impl> self_;
@@ -212,14 +212,14 @@ void Server::Impl::TakeConnections() {
   };
   const bool has_tls = core_.options.guard.identity != nullptr;
   if (http_ == nullptr && !has_tls) return acceptor_.Start(serve);
-  const auto sort = [this, serve](ConnectionSorter::Kind kind, int fd,
-                                  ConnectionSorter::OnHttp2 on_http2) {
-    if (kind == ConnectionSorter::Kind::kPlaintextGrpc) return plaintext_refusal_.Serve(fd);
-    const bool is_http = kind == ConnectionSorter::Kind::kHttp && http_ != nullptr;
+  const auto sort = [this, serve](tcp::ConnectionSorter::Kind kind, int fd,
+                                  tcp::ConnectionSorter::OnHttp2 on_http2) {
+    if (kind == tcp::ConnectionSorter::Kind::kPlaintextGrpc) return plaintext_refusal_.Serve(fd);
+    const bool is_http = kind == tcp::ConnectionSorter::Kind::kHttp && http_ != nullptr;
     return is_http ? http_->Serve(fd, std::move(on_http2)) : serve(fd);
   };
-  acceptor_.Start(std::make_unique<ConnectionSorter>(has_tls, core_.options.handshake_timeout,
-                                                     &core_.loop->clock(), sort));
+  acceptor_.Start(std::make_unique<tcp::ConnectionSorter>(has_tls, core_.options.handshake_timeout,
+                                                          &core_.loop->clock(), sort));
 }
 
 void Server::Impl::OfferCalls() {
@@ -346,7 +346,7 @@ void Server::AddStream(std::string_view method, StreamAcceptor acceptor) {
   impl_->AddStream(method, std::move(acceptor));
 }
 
-void Server::ShareWith(HttpServer* http) { impl_->ShareWith(http); }
+void Server::ShareWith(http::Server* http) { impl_->ShareWith(http); }
 
 absl::Status Server::Start() { return impl_->Start(); }
 

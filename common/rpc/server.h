@@ -26,12 +26,14 @@
 #include "common/rpc/stream.h"
 #include "common/tls/guard.h"
 
+namespace flotilla::http {
+class Server;
+}  // namespace flotilla::http
+
 namespace flotilla::rpc {
 
-class HttpServer;
-
 struct ServerOptions {
-  // host:port; port 0 takes any free one (rpc::Listen says more).
+  // host:port; port 0 takes any free one (tcp::Listen says more).
   std::string listen_address = "127.0.0.1:0";
   // Prefix of the metrics' label `server`, such as "store" or "pd".
   std::string name = "server";
@@ -95,7 +97,7 @@ class Server final : public MethodBinder {
 
   // Connections at the server's port that speak HTTP/1 go to `http`, which must outlive the server.
   // Before Start.
-  void ShareWith(HttpServer* http);
+  void ShareWith(http::Server* http);
 
   // Unavailable when the address cannot be listened on, InvalidArgument when it is not host:port.
   absl::Status Start();

@@ -21,8 +21,6 @@
 namespace flotilla::pd {
 namespace {
 
-using rpc::HttpResponse;
-
 Page ClusterInfo(const PageCall& call) {
   JsonWriter json;
   json.BeginObject().AddUint64("id", call.state->cluster_id.value());
@@ -334,7 +332,7 @@ Page HotStores(const PageCall& call) {
 }
 
 // No history is kept.
-Page HotHistory(const PageCall&) { return HttpResponse{.body = R"({"history_hot_region":[]})"}; }
+Page HotHistory(const PageCall&) { return http::Response{.body = R"({"history_hot_region":[]})"}; }
 
 // ---- Members -----------------------------------------------------------------------------------
 
@@ -383,15 +381,15 @@ constexpr LeaderRoute kClusterRoutes[] = {
     {"GET", "/stats/region", &RegionStats, "start_key end_key count"},
     {"GET", "/min-resolved-ts", &MinResolvedTs, "scope"},
     {"GET", "/gc/safepoint", &SafePoints},
-    {"DELETE", "/gc/safepoint/([^/]+)", &DeleteSafePoint},
+    {"DELETE", "/gc/safepoint/{service}", &DeleteSafePoint},
     {"GET", "/hotspot/regions/write", &HotRegions<Direction::kWrite>, "store_id..."},
     {"GET", "/hotspot/regions/read", &HotRegions<Direction::kRead>, "store_id..."},
     {"GET", "/hotspot/regions/history", &HotHistory},
     {"GET", "/hotspot/stores", &HotStores},
-    {"DELETE", "/members/name/([^/]+)", &RemoveMember},
-    {"DELETE", "/members/id/([0-9]+)", &RemoveMember},
+    {"DELETE", "/members/name/{name}", &RemoveMember},
+    {"DELETE", "/members/id/{id:0-9}", &RemoveMember},
     {"POST", "/leader/resign", &ResignLeader},
-    {"POST", "/leader/transfer/([^/]+)", &TransferLeader},
+    {"POST", "/leader/transfer/{name}", &TransferLeader},
 };
 
 }  // namespace

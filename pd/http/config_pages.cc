@@ -14,8 +14,6 @@
 namespace flotilla::pd {
 namespace {
 
-using rpc::HttpResponse;
-
 Page Config(const PageCall& call) {
   JsonWriter json;
   WriteConfig(call, call.state->directives.Get()->config, json);
@@ -42,7 +40,7 @@ Page ReplicationOptions(const PageCall& call) {
 
 template <const std::string_view& text>
 Page Fixed(const PageCall&) {
-  return HttpResponse{.body = std::string(text)};
+  return http::Response{.body = std::string(text)};
 }
 
 absl::Status SetOptions(const PageCall& call) {
@@ -75,11 +73,11 @@ Page SetClusterVersion(const PageCall& call) {
   return Say(400, absl::StrCat("the cluster version is always ", kProtocolVersion));
 }
 
-Page LabelProperty(const PageCall&) { return HttpResponse{.body = "{}"}; }
+Page LabelProperty(const PageCall&) { return http::Response{.body = "{}"}; }
 
 Page ReplicationStatus(const PageCall&) {
-  return HttpResponse{.body = R"({"mode":"majority","dr-auto-sync":{"label_key":"","state":"",)"
-                              R"("acid_consistent":false}})"};
+  return http::Response{.body = R"({"mode":"majority","dr-auto-sync":{"label_key":"","state":"",)"
+                                R"("acid_consistent":false}})"};
 }
 
 constexpr LeaderRoute kConfigRoutes[] = {

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "common/config/option_set.h"
+#include "common/http/server.h"
 #include "common/metrics/process.h"
-#include "common/rpc/http_server.h"
 #include "pd/http/cluster_metrics.h"
 #include "pd/http/forms.h"
 
@@ -14,7 +14,7 @@ namespace {
 
 constexpr char kApi[] = "/pd/api/v1";
 
-absl::Status CheckRequest(const LeaderRoute& route, const rpc::HttpRequest& request) {
+absl::Status CheckRequest(const LeaderRoute& route, const http::Request& request) {
   const bool has_body = !request.body.empty() && request.body != "{}" && request.body != "null";
   if (has_body && std::string_view(route.method) == "DELETE" && !route.reads_body) {
     return absl::InvalidArgumentError("this route takes no body: its path names what is deleted");
@@ -37,7 +37,7 @@ HttpApi::HttpApi(Parts parts)
       started_ms_(deps_.clock->WallMillis()),
       figures_(deps_.metrics, [this](metrics::Samples& samples) { Describe(samples); }) {}
 
-void HttpApi::Get(rpc::HttpServer& server, const std::string& path,
+void HttpApi::Get(http::Server& server, const std::string& path,
                   Response (HttpApi::*page)() const) {
   // Probes of load balancers may add parameters to the pages outside of the API.
   const bool is_api = path.starts_with(kApi);
@@ -47,7 +47,7 @@ void HttpApi::Get(rpc::HttpServer& server, const std::string& path,
   });
 }
 
-void HttpApi::Bind(rpc::HttpServer& server) {
+void HttpApi::Bind(http::Server& server) {
   BindMembers(server);
   for (const auto routes : {RegionRoutes(), StoreRoutes(), ScheduleRoutes(), ConfigRoutes(),
                             RuleRoutes(), LabelRoutes(), ClusterRoutes()}) {
@@ -56,15 +56,15 @@ void HttpApi::Bind(rpc::HttpServer& server) {
   BindLeader(server, "", OtherRoutes());
   server.AddMetrics(deps_.metrics);
   server.Get("/config", [this](const Request&) { return Response{.body = deps_.config_json}; });
-  rpc::AddLogLevelRoute(server, "/log-level");
-  rpc::AddLogLevelRoute(server, std::string(kApi) + "/admin/log");
+  http::AddLogLevelRoute(server, "/log-level");
+  http::AddLogLevelRoute(server, std::string(kApi) + "/admin/log");
   // After all others: tools of the reference PD expect its words.
-  for (const char* rest : {"/pd/.*", "/resource-manager/.*"}) {
+  for (const char* rest : {"/pd/{rest...}", "/resource-manager/{rest...}"}) {
     server.Get(rest, [](const Request&) { return NotFoundPage(); });
   }
 }
 
-void HttpApi::BindMembers(rpc::HttpServer& server) {
+void HttpApi::BindMembers(http::Server& server) {
   const std::string api = kApi;
   Get(server, api + "/members", &HttpApi::Members);
   Get(server, api + "/leader", &HttpApi::Leader);
@@ -81,31 +81,22 @@ void HttpApi::BindMembers(rpc::HttpServer& server) {
   }
 }
 
-void HttpApi::BindLeader(rpc::HttpServer& server, const std::string& prefix,
+void HttpApi::BindLeader(http::Server& server, const std::string& prefix,
                          std::span<const LeaderRoute> routes) {
-  using Add = void (rpc::HttpServer::*)(const std::string&, rpc::HttpHandler);
-  constexpr std::pair<std::string_view, Add> kMethods[] = {{"GET", &rpc::HttpServer::Get},
-                                                           {"POST", &rpc::HttpServer::Post},
-                                                           {"PUT", &rpc::HttpServer::Put},
-                                                           {"PATCH", &rpc::HttpServer::Patch},
-                                                           {"DELETE", &rpc::HttpServer::Delete}};
   for (const LeaderRoute& route : routes) {
-    for (const auto& [name, add] : kMethods) {
-      if (name != route.method) continue;
-      (server.*add)(prefix + route.path, [this, route](const Request& request) {
-        if (const absl::Status status = CheckRequest(route, request); !status.ok())
-          return Outcome(status, "");
-        const State state = deps_.leadership->Current();
-        if (state == nullptr) return NotLeader(request);
-        Page answer = route.page({request, state, admin_});
-        return answer.ok() ? *std::move(answer) : Outcome(answer.status(), "");
-      });
-    }
+    server.Add(route.method, prefix + route.path, [this, route](const Request& request) {
+      if (const absl::Status status = CheckRequest(route, request); !status.ok())
+        return Outcome(status, "");
+      const State state = deps_.leadership->Current();
+      if (state == nullptr) return NotLeader(request);
+      Page answer = route.page({request, state, admin_});
+      return answer.ok() ? *std::move(answer) : Outcome(answer.status(), "");
+    });
   }
 }
 
 // The client asks the leader itself, with its own certificate.
-rpc::HttpResponse HttpApi::NotLeader(const Request& request) const {
+http::Response HttpApi::NotLeader(const Request& request) const {
   const auto leader = deps_.members->Find(deps_.leadership->leader());
   JsonWriter json;
   json.BeginObject().Key("error").String("not leader");
@@ -141,7 +132,7 @@ uint64_t HttpApi::ClusterIdOrZero() const {
   return cluster.ok() ? cluster->cluster_id() : 0;
 }
 
-rpc::HttpResponse HttpApi::Members() const {
+http::Response HttpApi::Members() const {
   JsonWriter json;
   json.BeginObject();
   json.Key("header").BeginObject().AddUint64("cluster_id", ClusterIdOrZero()).EndObject();
@@ -158,7 +149,7 @@ rpc::HttpResponse HttpApi::Members() const {
   return {.body = json.text()};
 }
 
-rpc::HttpResponse HttpApi::Leader() const {
+http::Response HttpApi::Leader() const {
   const auto leader = deps_.members->Find(deps_.leadership->leader());
   if (!leader.has_value()) return {.status = 503, .body = R"({"error":"no leader is known"})"};
   JsonWriter json;
@@ -167,7 +158,7 @@ rpc::HttpResponse HttpApi::Leader() const {
 }
 
 // Only the leader knows the state of other members, because all respond to it.
-rpc::HttpResponse HttpApi::Health() const {
+http::Response HttpApi::Health() const {
   const Member& self = deps_.members->self();
   const bool leads = deps_.leadership->leader() == self.id;
   const env::Instant now = deps_.clock->Now();
@@ -186,7 +177,7 @@ rpc::HttpResponse HttpApi::Health() const {
   return {.status = KnowsLeader() ? 200 : 503, .body = json.text()};
 }
 
-rpc::HttpResponse HttpApi::Ready() const {
+http::Response HttpApi::Ready() const {
   const auto leader = deps_.members->Find(deps_.leadership->leader());
   JsonWriter json;
   json.BeginObject().Key("ready").Bool(KnowsLeader());
@@ -195,7 +186,7 @@ rpc::HttpResponse HttpApi::Ready() const {
 }
 
 // With its v the version is what older clients compare.
-rpc::HttpResponse HttpApi::Version() const {
+http::Response HttpApi::Version() const {
   JsonWriter json;
   json.BeginObject().Key("version").String(std::string("v") + kProtocolVersion);
   json.Key("build_time")
@@ -208,7 +199,7 @@ rpc::HttpResponse HttpApi::Version() const {
   return Answer(json);
 }
 
-rpc::HttpResponse HttpApi::ProgramStatus() const {
+http::Response HttpApi::ProgramStatus() const {
   JsonWriter json;
   json.BeginObject().Key("build_ts").String("").Key("git_hash").String(config::ProductVersion());
   json.Key("version").String(std::string("v") + kProtocolVersion);
@@ -216,7 +207,7 @@ rpc::HttpResponse HttpApi::ProgramStatus() const {
   return Answer(json);
 }
 
-rpc::HttpResponse HttpApi::Status() const {
+http::Response HttpApi::Status() const {
   const State state = deps_.leadership->Current();
   const auto leader = deps_.members->Find(deps_.leadership->leader());
   JsonWriter json;

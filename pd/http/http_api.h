@@ -15,8 +15,8 @@
 
 #include "common/base/json_writer.h"
 #include "common/env/clock.h"
+#include "common/http/server.h"
 #include "common/metrics/registry.h"
-#include "common/rpc/http_server.h"
 #include "pd/http/page.h"
 #include "pd/meta/leadership.h"
 #include "pd/meta/members.h"
@@ -43,17 +43,17 @@ class HttpApi {
   explicit HttpApi(Parts parts);
 
   // The API must outlive the server.
-  void Bind(rpc::HttpServer& server);
+  void Bind(http::Server& server);
 
  private:
-  using Request = rpc::HttpRequest;
-  using Response = rpc::HttpResponse;
+  using Request = http::Request;
+  using Response = http::Response;
   using State = std::shared_ptr<LeaderState>;
 
-  void BindMembers(rpc::HttpServer& server);
-  void BindLeader(rpc::HttpServer& server, const std::string& prefix,
+  void BindMembers(http::Server& server);
+  void BindLeader(http::Server& server, const std::string& prefix,
                   std::span<const LeaderRoute> routes);
-  void Get(rpc::HttpServer& server, const std::string& path, Response (HttpApi::*page)() const);
+  void Get(http::Server& server, const std::string& path, Response (HttpApi::*page)() const);
 
   Response NotLeader(const Request& request) const;
   Response Members() const;

@@ -21,7 +21,6 @@
 namespace flotilla::pd {
 namespace {
 
-using rpc::HttpResponse;
 using steering::v1::RegionLabel;
 using steering::v1::RegionLabelRule;
 
@@ -117,7 +116,7 @@ Page OneLabelRule(const PageCall& call) {
     WriteLabelRule(rule, json);
     return Answer(json);
   }
-  return HttpResponse{.status = 404, .body = "null"};
+  return http::Response{.status = 404, .body = "null"};
 }
 
 // ---- Of a region -------------------------------------------------------------------------------
@@ -137,13 +136,13 @@ std::vector<RegionLabel> LabelsOf(const PageCall& call, const RegionInfo& region
 
 Page RegionLabels(const PageCall& call) {
   const RegionPtr region = call.state->cluster.GetRegion(RegionId(IdIn(call.request)));
-  if (region == nullptr) return HttpResponse{.status = 404, .body = "null"};
+  if (region == nullptr) return http::Response{.status = 404, .body = "null"};
   return AnswerAll(LabelsOf(call, *region), WriteLabel);
 }
 
 Page ValueOfRegionLabel(const PageCall& call) {
   const RegionPtr region = call.state->cluster.GetRegion(RegionId(IdIn(call.request)));
-  if (region == nullptr) return HttpResponse{.status = 404, .body = "null"};
+  if (region == nullptr) return http::Response{.status = 404, .body = "null"};
   for (const RegionLabel& label : LabelsOf(call, *region)) {
     if (label.key() == call.request.captures.at(1)) return Say(200, label.value());
   }
@@ -250,10 +249,10 @@ constexpr LeaderRoute kLabelRoutes[] = {
     {"PATCH", "/config/region-label/rules", &PatchLabelRules},
     {"GET", "/config/region-label/rules/ids", &SomeLabelRules},
     {"POST", "/config/region-label/rule", &SetLabelRule},
-    {"GET", "/config/region-label/rule/(.+)", &OneLabelRule},
-    {"DELETE", "/config/region-label/rule/(.+)", &DeleteLabelRule},
-    {"GET", "/region/id/([0-9]+)/labels", &RegionLabels},
-    {"GET", "/region/id/([0-9]+)/label/(.+)", &ValueOfRegionLabel},
+    {"GET", "/config/region-label/rule/{id+}", &OneLabelRule},
+    {"DELETE", "/config/region-label/rule/{id+}", &DeleteLabelRule},
+    {"GET", "/region/id/{id:0-9}/labels", &RegionLabels},
+    {"GET", "/region/id/{id:0-9}/label/{key+}", &ValueOfRegionLabel},
 };
 
 }  // namespace

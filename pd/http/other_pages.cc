@@ -15,7 +15,6 @@ namespace flotilla::pd {
 namespace {
 
 using keyspacepb::KeyspaceMeta;
-using rpc::HttpResponse;
 
 constexpr size_t kKeyspacesPerPage = 100;
 constexpr size_t kMostKeyspaces = 10'000;
@@ -33,7 +32,7 @@ void WriteKeyspace(const KeyspaceMeta& keyspace, JsonWriter& json) {
   json.EndObject();
 }
 
-HttpResponse Keyspace(const KeyspaceMeta& keyspace) {
+http::Response Keyspace(const KeyspaceMeta& keyspace) {
   JsonWriter json;
   WriteKeyspace(keyspace, json);
   return Answer(json);
@@ -167,18 +166,18 @@ Page ResourceGroup(const PageCall& call) {
   return Answer(json);
 }
 
-Page Controller(const PageCall&) { return HttpResponse{.body = std::string(kControllerConfig)}; }
+Page Controller(const PageCall&) { return http::Response{.body = std::string(kControllerConfig)}; }
 
 constexpr LeaderRoute kOtherRoutes[] = {
     {"GET", "/pd/api/v2/keyspaces", &Keyspaces, "page_token limit"},
     {"POST", "/pd/api/v2/keyspaces", &CreateKeyspace},
-    {"GET", "/pd/api/v2/keyspaces/id/([0-9]+)", &KeyspaceById},
+    {"GET", "/pd/api/v2/keyspaces/id/{id:0-9}", &KeyspaceById},
     // Nothing is cached, so every answer is as fresh as the parameter asks for.
-    {"GET", "/pd/api/v2/keyspaces/([^/]+)", &KeyspaceByName, "force_refresh_group_id"},
-    {"PUT", "/pd/api/v2/keyspaces/([^/]+)/state", &SetKeyspaceState},
+    {"GET", "/pd/api/v2/keyspaces/{name}", &KeyspaceByName, "force_refresh_group_id"},
+    {"PUT", "/pd/api/v2/keyspaces/{name}/state", &SetKeyspaceState},
     {"GET", "/pd/api/v2/tso/keyspace-groups", &KeyspaceGroups},
     {"GET", "/resource-manager/api/v1/config/groups", &ResourceGroups},
-    {"GET", "/resource-manager/api/v1/config/group/([^/]+)", &ResourceGroup},
+    {"GET", "/resource-manager/api/v1/config/group/{name}", &ResourceGroup},
     {"GET", "/resource-manager/api/v1/config/controller", &Controller},
 };
 

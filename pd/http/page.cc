@@ -1,6 +1,7 @@
 #include "pd/http/page.h"
 
 #include <algorithm>
+#include <map>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
@@ -65,45 +66,47 @@ Admin::Admin(const Parts& parts)
 
 uint64_t Admin::ClusterId() const { return MustRead(on.store->reader().Cluster()).cluster_id(); }
 
-rpc::HttpResponse Answer(const JsonWriter& json) { return {.body = json.text()}; }
+http::Response Answer(const JsonWriter& json) { return {.body = json.text()}; }
 
-rpc::HttpResponse Say(int status, std::string_view text) {
+http::Response Say(int status, std::string_view text) {
   JsonWriter json;
   json.String(text);
   return {.status = status, .body = json.text()};
 }
 
-rpc::HttpResponse Outcome(const absl::Status& status, std::string_view text) {
+http::Response Outcome(const absl::Status& status, std::string_view text) {
   return status.ok() ? Say(200, text) : Say(HttpStatusOf(status), FromAbsl(status.message()));
 }
 
-rpc::HttpResponse NotFoundPage() {
+http::Response NotFoundPage() {
   return {.status = 404, .body = "404 page not found\n", .content_type = "text/plain"};
 }
 
-std::string Parameter(const rpc::HttpRequest& request, const std::string& name) {
-  const auto it = request.query.find(name);
-  return it == request.query.end() ? "" : it->second;
+std::string Parameter(const http::Request& request, const std::string& name) {
+  const std::string* const value = http::FindParameter(request.query, name);
+  return value == nullptr ? "" : *value;
 }
 
-absl::StatusOr<bool> SwitchIn(const rpc::HttpRequest& request, const std::string& name) {
-  const auto it = request.query.find(name);
-  if (it == request.query.end()) return false;
+absl::StatusOr<bool> SwitchIn(const http::Request& request, const std::string& name) {
+  const std::string* const value = http::FindParameter(request.query, name);
+  if (value == nullptr) return false;
   bool is_on = true;
-  if (it->second.empty() || absl::SimpleAtob(it->second, &is_on)) return is_on;
+  if (value->empty() || absl::SimpleAtob(*value, &is_on)) return is_on;
   return absl::InvalidArgumentError(absl::StrCat(name, " should be true or false"));
 }
 
-absl::Status CheckQuery(const rpc::HttpRequest& request, std::string_view known) {
+absl::Status CheckQuery(const http::Request& request, std::string_view known) {
   const std::vector<std::string> names = absl::StrSplit(ToAbsl(known), ' ', absl::SkipEmpty());
-  for (const auto& [name, value] : request.query) {
+  std::map<std::string, int> counts;
+  for (const auto& [name, value] : request.query) ++counts[name];
+  for (const auto& [name, count] : counts) {
     if (std::ranges::count(names, name + "...") > 0) continue;
     if (name.ends_with("...") || std::ranges::count(names, name) == 0) {
       return absl::InvalidArgumentError(
           absl::StrCat("unsupported query parameter \"", absl::CHexEscape(name),
                        "\"; this route takes ", known.empty() ? "none" : ToAbsl(known)));
     }
-    if (Parameters(request, name).size() > 1) {
+    if (count > 1) {
       return absl::InvalidArgumentError(
           absl::StrCat("query parameter \"", name, "\" is given twice"));
     }
@@ -111,19 +114,15 @@ absl::Status CheckQuery(const rpc::HttpRequest& request, std::string_view known)
   return absl::OkStatus();
 }
 
-// The values that are repeated are plain words and numbers, which need no decoding.
-std::vector<std::string> Parameters(const rpc::HttpRequest& request, std::string_view name) {
+std::vector<std::string> Parameters(const http::Request& request, std::string_view name) {
   std::vector<std::string> values;
-  const size_t question = request.target.find('?');
-  if (question == std::string::npos) return values;
-  for (const auto part : absl::StrSplit(request.target.substr(question + 1), '&')) {
-    const std::pair<std::string, std::string> pair = absl::StrSplit(part, absl::MaxSplits('=', 1));
-    if (pair.first == name) values.push_back(pair.second);
+  for (const auto& [key, value] : request.query) {
+    if (key == name) values.push_back(value);
   }
   return values;
 }
 
-uint64_t IdIn(const rpc::HttpRequest& request, size_t index) {
+uint64_t IdIn(const http::Request& request, size_t index) {
   uint64_t id = 0;
   return absl::SimpleAtoi(request.captures.at(index), &id) ? id : 0;
 }

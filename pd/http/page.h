@@ -14,8 +14,8 @@
 #include "absl/status/statusor.h"
 #include "common/base/json_writer.h"
 #include "common/env/clock.h"
+#include "common/http/server.h"
 #include "common/pdclient/waiter.h"
-#include "common/rpc/http_server.h"
 #include "pd/api/gc_api.h"
 #include "pd/api/keyspace_api.h"
 #include "pd/api/membership_api.h"
@@ -97,7 +97,7 @@ struct Admin {
 };
 
 struct PageCall {
-  const rpc::HttpRequest& request;
+  const http::Request& request;
   const std::shared_ptr<LeaderState>& state;
   // Carries out changes, and reads what is replicated.
   Admin& admin;
@@ -112,10 +112,10 @@ struct PageCall {
 };
 
 // An error is answered as Outcome does.
-using Page = absl::StatusOr<rpc::HttpResponse>;
+using Page = absl::StatusOr<http::Response>;
 
-// A page that only the leader can answer. `path` is a regular expression below /pd/api/v1; `method`
-// is GET, POST, PATCH, PUT or DELETE.
+// A page that only the leader can answer. `path` is a pattern (common/http/router.h) below
+// /pd/api/v1.
 struct LeaderRoute {
   const char* method;
   const char* path;
@@ -136,33 +136,34 @@ std::span<const LeaderRoute> ClusterRoutes();
 // With whole paths.
 std::span<const LeaderRoute> OtherRoutes();
 
-rpc::HttpResponse Answer(const JsonWriter& json);
+http::Response Answer(const JsonWriter& json);
 // An array, with what `write(item, json)` writes of each item.
 template <typename Items, typename Write>
-rpc::HttpResponse AnswerAll(const Items& items, Write write) {
+http::Response AnswerAll(const Items& items, Write write) {
   JsonWriter json;
   json.BeginArray();
   for (const auto& item : items) write(item, json);
   return Answer(json.EndArray());
 }
 // A JSON string, as the reference PD responds to changes and errors.
-rpc::HttpResponse Say(int status, std::string_view text);
+http::Response Say(int status, std::string_view text);
 // The outcome of a change: `text`, or the error with the status that fits it.
-rpc::HttpResponse Outcome(const absl::Status& status, std::string_view text);
-rpc::HttpResponse NotFoundPage();
+http::Response Outcome(const absl::Status& status, std::string_view text);
+http::Response NotFoundPage();
 
 // Empty: there is none of that name. If it is repeated, the first one.
-std::string Parameter(const rpc::HttpRequest& request, const std::string& name);
+std::string Parameter(const http::Request& request, const std::string& name);
 // Whether a switch is on: ?name, ?name=true or ?name=1. InvalidArgument: it is neither true nor
 // false.
-absl::StatusOr<bool> SwitchIn(const rpc::HttpRequest& request, const std::string& name);
+absl::StatusOr<bool> SwitchIn(const http::Request& request, const std::string& name);
 // InvalidArgument: the query has a parameter that is not in `known`, or has one twice. `known` has
 // names separated by spaces; one that ends in "..." may be repeated.
-absl::Status CheckQuery(const rpc::HttpRequest& request, std::string_view known);
+absl::Status CheckQuery(const http::Request& request, std::string_view known);
 // All of that name.
-std::vector<std::string> Parameters(const rpc::HttpRequest& request, std::string_view name);
-// The group `index` of the route's pattern, which lets only digits through. 0: no id is so large.
-uint64_t IdIn(const rpc::HttpRequest& request, size_t index = 0);
+std::vector<std::string> Parameters(const http::Request& request, std::string_view name);
+// The parameter `index` of the route's pattern, which lets only digits through. 0: no id is so
+// large.
+uint64_t IdIn(const http::Request& request, size_t index = 0);
 
 }  // namespace flotilla::pd
 

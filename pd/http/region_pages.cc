@@ -6,8 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
@@ -21,46 +19,26 @@
 namespace flotilla::pd {
 namespace {
 
-using rpc::HttpRequest;
-using rpc::HttpResponse;
-
 constexpr size_t kUsualLimit = 16;
 constexpr size_t kMostRegions = 10'240;
 // As the reference PD labels pages of regions.
 constexpr char kRegionsType[] = "application/octet-stream";
 
-HttpResponse RegionOrNull(const RegionPtr& region) {
+http::Response RegionOrNull(const RegionPtr& region) {
   if (region == nullptr) return {.body = "null"};
   JsonWriter json;
   WriteRegion(*region, json);
   return {.body = json.text(), .content_type = kRegionsType};
 }
 
-HttpResponse Regions(const std::vector<RegionPtr>& regions) {
+http::Response Regions(const std::vector<RegionPtr>& regions) {
   JsonWriter json;
   WriteRegions(regions, json);
   return {.body = json.text(), .content_type = kRegionsType};
 }
 
-// As a form writes it: %XX, and + for a space.
-std::string Decode(std::string_view text) {
-  std::string decoded;
-  for (size_t i = 0; i < text.size(); ++i) {
-    const bool escapes = text[i] == '%' && i + 2 < text.size() &&
-                         absl::ascii_isxdigit(static_cast<unsigned char>(text[i + 1])) &&
-                         absl::ascii_isxdigit(static_cast<unsigned char>(text[i + 2]));
-    if (escapes) {
-      decoded += absl::HexStringToBytes(ToAbsl(text.substr(i + 1, 2)));
-      i += 2;
-    } else {
-      decoded.push_back(text[i] == '+' ? ' ' : text[i]);
-    }
-  }
-  return decoded;
-}
-
 // 0: all.
-absl::StatusOr<size_t> LimitIn(const HttpRequest& request) {
+absl::StatusOr<size_t> LimitIn(const http::Request& request) {
   const std::string text = Parameter(request, "limit");
   if (text.empty()) return kUsualLimit;
   int64_t asked = 0;
@@ -69,7 +47,7 @@ absl::StatusOr<size_t> LimitIn(const HttpRequest& request) {
 }
 
 // ?format=hex: `text` is in hexadecimal.
-absl::StatusOr<std::string> KeyInFormat(const HttpRequest& request, const std::string& text) {
+absl::StatusOr<std::string> KeyInFormat(const http::Request& request, const std::string& text) {
   const std::string format = Parameter(request, "format");
   if (format == "hex") return ParseHexKey(text);
   if (format.empty() || format == "raw") return text;
@@ -114,8 +92,10 @@ Page RegionOfKey(const PageCall& call) {
   constexpr std::string_view kBefore = "/region/key/";
   std::string_view sent = call.request.target;
   sent = sent.substr(std::min(sent.size(), sent.find(kBefore) + kBefore.size()));
-  ASSIGN_OR_RETURN(const std::string key,
-                   KeyInFormat(call.request, Decode(sent.substr(0, sent.find('?')))));
+  // Unlike in other paths, + is a space here.
+  const std::string text =
+      http::PercentDecode(sent.substr(0, sent.find('?')), /*plus_is_space=*/true);
+  ASSIGN_OR_RETURN(const std::string key, KeyInFormat(call.request, text));
   return RegionOrNull(call.state->cluster.GetRegionByKey(key));
 }
 
@@ -294,8 +274,8 @@ constexpr LeaderRoute kRegionRoutes[] = {
     {"GET", "/regions", &AllRegions},
     {"GET", "/regions/count", &RegionCount},
     {"GET", "/regions/key", &RegionsFromKey, "key end_key limit format"},
-    {"GET", "/regions/store/([0-9]+)", &RegionsOfStore},
-    {"GET", "/regions/sibling/([0-9]+)", &Siblings},
+    {"GET", "/regions/store/{id:0-9}", &RegionsOfStore},
+    {"GET", "/regions/sibling/{id:0-9}", &Siblings},
     {"GET", "/regions/writeflow", &Top<&BytesWritten>, "limit"},
     {"GET", "/regions/writequery", &Top<&WriteQueries>, "limit"},
     {"GET", "/regions/readflow", &Top<&BytesRead>, "limit"},
@@ -307,15 +287,14 @@ constexpr LeaderRoute kRegionRoutes[] = {
     {"GET", "/regions/cpu", &Top<&CpuPercent>, "limit"},
     {"GET", "/regions/check/hist-size", &SizeHistogram, "bound"},
     {"GET", "/regions/check/hist-keys", &KeyHistogram, "bound"},
-    {"GET", "/regions/check/([a-z-]+)", &RegionsWithProblem},
+    {"GET", "/regions/check/{problem:a-z-}", &RegionsWithProblem},
     {"GET", "/regions/range-holes", &RangeHoles},
     {"GET", "/regions/replicated", &Replicated, "startKey endKey"},
     {"POST", "/regions/accelerate-schedule", &Accelerate},
     {"POST", "/regions/scatter", &Scatter},
     {"POST", "/regions/split", &Split},
-    {"GET", "/region/id/([0-9]+)", &RegionById},
-    // Keys are any bytes, once they are decoded.
-    {"GET", R"(/region/key/[\s\S]*)", &RegionOfKey, "format"},
+    {"GET", "/region/id/{id:0-9}", &RegionById},
+    {"GET", "/region/key/{key...}", &RegionOfKey, "format"},
 };
 
 }  // namespace

@@ -21,8 +21,6 @@
 namespace flotilla::pd {
 namespace {
 
-using rpc::HttpResponse;
-
 using steering::v1::LabelConstraint;
 
 constexpr std::string_view kRoles[] = {"voter", "leader", "follower", "learner"};
@@ -130,7 +128,7 @@ absl::StatusOr<PlacementRule> ParseRule(const JsonBody& body) {
 
 RuleList AllRules(const PageCall& call) { return call.state->directives.Get()->rules.all(); }
 
-HttpResponse Rules(const RuleList& rules) { return AnswerAll(rules, WriteRule); }
+http::Response Rules(const RuleList& rules) { return AnswerAll(rules, WriteRule); }
 
 Page EveryRule(const PageCall& call) { return Rules(AllRules(call)); }
 
@@ -164,7 +162,7 @@ Page OneRule(const PageCall& call) {
     WriteRule(rule, json);
     return Answer(json);
   }
-  return HttpResponse{.status = 404, .body = "null"};
+  return http::Response{.status = 404, .body = "null"};
 }
 
 absl::btree_set<std::string> GroupsOf(const RuleList& rules) {
@@ -181,7 +179,8 @@ Page Groups(const PageCall& call) { return AnswerAll(GroupsOf(AllRules(call)), W
 
 Page OneGroup(const PageCall& call) {
   const std::string& group = call.request.captures.at(0);
-  if (!GroupsOf(AllRules(call)).contains(group)) return HttpResponse{.status = 404, .body = "null"};
+  if (!GroupsOf(AllRules(call)).contains(group))
+    return http::Response{.status = 404, .body = "null"};
   JsonWriter json;
   WriteGroup(group, json);
   return Answer(json);
@@ -274,16 +273,16 @@ Page ChangeRules(const PageCall& call) {
 constexpr LeaderRoute kRuleRoutes[] = {
     {"GET", "/config/rules", &EveryRule},
     {"POST", "/config/rules/batch", &ChangeRules},
-    {"GET", "/config/rules/group/([^/]+)", &GroupRules},
-    {"GET", "/config/rules/region/([0-9]+)", &RegionRules},
-    {"GET", "/config/rules/key/([0-9a-fA-F]*)", &KeyRules},
+    {"GET", "/config/rules/group/{group}", &GroupRules},
+    {"GET", "/config/rules/region/{id:0-9}", &RegionRules},
+    {"GET", "/config/rules/key/{hex...:0-9a-fA-F}", &KeyRules},
     {"POST", "/config/rule", &SetRule},
-    {"GET", "/config/rule/([^/]+)/([^/]+)", &OneRule},
-    {"DELETE", "/config/rule/([^/]+)/([^/]+)", &DeleteRule},
+    {"GET", "/config/rule/{group}/{id}", &OneRule},
+    {"DELETE", "/config/rule/{group}/{id}", &DeleteRule},
     {"GET", "/config/rule_groups", &Groups},
-    {"GET", "/config/rule_group/([^/]+)", &OneGroup},
+    {"GET", "/config/rule_group/{group}", &OneGroup},
     {"GET", "/config/placement-rule", &Bundles},
-    {"GET", "/config/placement-rule/([^/]+)", &OneBundle},
+    {"GET", "/config/placement-rule/{group}", &OneBundle},
 };
 
 }  // namespace

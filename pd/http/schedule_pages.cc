@@ -20,8 +20,6 @@
 namespace flotilla::pd {
 namespace {
 
-using rpc::HttpResponse;
-
 constexpr size_t kMostRecords = 1000;
 
 // ---- Operators ---------------------------------------------------------------------------------
@@ -303,16 +301,16 @@ constexpr LeaderRoute kScheduleRoutes[] = {
     {"POST", "/operators", &StartOperator},
     {"DELETE", "/operators", &CancelAll},
     {"GET", "/operators/records", &EndedOperators, "from"},
-    {"GET", "/operators/([0-9]+)", &OperatorOfRegion},
-    {"DELETE", "/operators/([0-9]+)", &CancelOperator},
+    {"GET", "/operators/{id:0-9}", &OperatorOfRegion},
+    {"DELETE", "/operators/{id:0-9}", &CancelOperator},
     {"GET", "/schedulers", &ListSchedulers, "status"},
     {"POST", "/schedulers", &CreateScheduler},
-    {"GET", "/schedulers/diagnostic/([a-z0-9-]+)", &Diagnosis},
-    {"POST", "/schedulers/([a-z0-9-]+)", &PauseScheduler},
-    {"DELETE", "/schedulers/([a-z0-9-]+)", &DeleteScheduler},
-    {"GET", "/scheduler-config/([a-z0-9-]+)/list", &SchedulerConfig},
-    {"GET", "/checker/([a-z-]+)", &CheckerState},
-    {"POST", "/checker/([a-z-]+)", &PauseChecker},
+    {"GET", "/schedulers/diagnostic/{name:a-z0-9-}", &Diagnosis},
+    {"POST", "/schedulers/{name:a-z0-9-}", &PauseScheduler},
+    {"DELETE", "/schedulers/{name:a-z0-9-}", &DeleteScheduler},
+    {"GET", "/scheduler-config/{name:a-z0-9-}/list", &SchedulerConfig},
+    {"GET", "/checker/{name:a-z-}", &CheckerState},
+    {"POST", "/checker/{name:a-z-}", &PauseChecker},
 };
 
 }  // namespace

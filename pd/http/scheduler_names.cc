@@ -124,7 +124,7 @@ absl::Status StopEvictingLeaders(const PageCall& call, std::string_view name) {
   return absl::OkStatus();
 }
 
-rpc::HttpResponse DescribeScheduler(const PageCall& call, const std::string& name) {
+http::Response DescribeScheduler(const PageCall& call, const std::string& name) {
   if (name == kEvictLeaderScheduler) {
     JsonWriter json;
     json.BeginObject().Key("store-id-ranges").BeginObject();

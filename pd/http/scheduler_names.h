@@ -41,7 +41,7 @@ absl::Status EvictLeadersOf(const PageCall& call, StoreId store);
 absl::Status StopEvictingLeaders(const PageCall& call, std::string_view name);
 
 // What `/scheduler-config/NAME/list` shows.
-rpc::HttpResponse DescribeScheduler(const PageCall& call, const std::string& name);
+http::Response DescribeScheduler(const PageCall& call, const std::string& name);
 
 }  // namespace flotilla::pd
 

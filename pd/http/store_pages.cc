@@ -20,7 +20,6 @@
 namespace flotilla::pd {
 namespace {
 
-using rpc::HttpResponse;
 using IsWanted = absl::FunctionRef<bool(const StoreInfo& store, env::Instant now)>;
 
 Page Stores(const PageCall& call, IsWanted is_wanted) {
@@ -243,13 +242,13 @@ constexpr LeaderRoute kStoreRoutes[] = {
     {"GET", "/stores/limit", &Limits, "include_tombstone"},
     {"POST", "/stores/limit", &SetLimitOfAll, "ttlSecond"},
     {"DELETE", "/stores/remove-tombstone", &RemoveTombstones},
-    {"GET", "/store/([0-9]+)", &OneStore},
-    {"DELETE", "/store/([0-9]+)", &DeleteStore, "force"},
-    {"POST", "/store/([0-9]+)/state", &SetState, "state"},
-    {"POST", "/store/([0-9]+)/label", &SetLabels, "force"},
-    {"DELETE", "/store/([0-9]+)/label", &DeleteLabel, "", /*reads_body=*/true},
-    {"POST", "/store/([0-9]+)/weight", &SetWeight},
-    {"POST", "/store/([0-9]+)/limit", &SetLimitOfOne, "ttlSecond"},
+    {"GET", "/store/{id:0-9}", &OneStore},
+    {"DELETE", "/store/{id:0-9}", &DeleteStore, "force"},
+    {"POST", "/store/{id:0-9}/state", &SetState, "state"},
+    {"POST", "/store/{id:0-9}/label", &SetLabels, "force"},
+    {"DELETE", "/store/{id:0-9}/label", &DeleteLabel, "", /*reads_body=*/true},
+    {"POST", "/store/{id:0-9}/weight", &SetWeight},
+    {"POST", "/store/{id:0-9}/limit", &SetLimitOfOne, "ttlSecond"},
     {"GET", "/labels", &LabelsInUse},
     {"GET", "/labels/stores", &StoresWithLabel, "name value"},
 };

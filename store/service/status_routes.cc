@@ -14,8 +14,8 @@
 #include "common/base/bytes.h"
 #include "common/base/json_writer.h"
 #include "common/config/option_set.h"
+#include "common/http/server.h"
 #include "common/metrics/process.h"
-#include "common/rpc/http_server.h"
 #include "store/service/inspection_api.h"
 
 namespace flotilla::store {
@@ -109,9 +109,6 @@ void DescribeReplica(const RegionView& view, metrics::Samples& samples) {
           traffic.bytes_written.load());
 }
 
-using rpc::HttpRequest;
-using rpc::HttpResponse;
-
 // A raft worker answers within a round.
 constexpr std::chrono::seconds kInspectionPatience{5};
 
@@ -142,7 +139,7 @@ class StatusPages {
           DescribeStore(samples);
         }) {}
 
-  HttpResponse Status() const {
+  http::Response Status() const {
     const Census census = Count(*sources_.index);
     JsonWriter json;
     json.BeginObject().Key("version").String("8.5.0");
@@ -154,7 +151,7 @@ class StatusPages {
     return {.body = json.text()};
   }
   // As it was started; and what is in use of the options that may have changed since.
-  HttpResponse Config() const {
+  http::Response Config() const {
     JsonWriter in_use;
     in_use.BeginObject();
     for (const auto& [name, value] : sources_.live_options()) in_use.Key(name).String(value);
@@ -163,13 +160,13 @@ class StatusPages {
     return {.body = absl::StrCat(ToAbsl(start.substr(0, start.rfind('}'))), R"(,"in-use":)",
                                  in_use.text(), "}")};
   }
-  HttpResponse Health() const {
+  http::Response Health() const {
     if (sources_.serving()) return {.body = R"({"health":"serving"})"};
     return {.status = 503, .body = R"({"health":"draining"})"};
   }
   // Rolling restarts wait for this between two stores: a region without a leader is unavailable,
   // and a store that has just restarted may not know its regions' leaders yet.
-  HttpResponse Ready() const {
+  http::Response Ready() const {
     const Census census = Count(*sources_.index);
     const bool ready = sources_.serving() && census.leaderless == 0;
     JsonWriter json;
@@ -178,13 +175,13 @@ class StatusPages {
     json.Key("regions_without_leader").Number(census.leaderless).EndObject();
     return {.status = ready ? 200 : 503, .body = json.text()};
   }
-  HttpResponse RegionMetrics() const {
+  http::Response RegionMetrics() const {
     metrics::Samples samples;
     DescribeRegions(*sources_.index, samples);
     return {.body = samples.ToText(), .content_type = "text/plain; version=0.0.4"};
   }
-  HttpResponse Regions() const { return {.body = RegionsToJson(*sources_.index)}; }
-  HttpResponse Region(const HttpRequest& request) const;
+  http::Response Regions() const { return {.body = RegionsToJson(*sources_.index)}; }
+  http::Response Region(const http::Request& request) const;
 
  private:
   void DescribeStore(metrics::Samples& samples) const {
@@ -202,13 +199,13 @@ class StatusPages {
   const metrics::Source figures_;
 };
 
-HttpResponse Error(int status, std::string_view message) {
+http::Response Error(int status, std::string_view message) {
   JsonWriter json;
   json.BeginObject().Key("error").String(message).EndObject();
   return {.status = status, .body = json.text()};
 }
 
-HttpResponse StatusPages::Region(const HttpRequest& request) const {
+http::Response StatusPages::Region(const http::Request& request) const {
   uint64_t id = 0;
   const RegionViewPtr view =
       absl::SimpleAtoi(request.captures.at(0), &id) ? sources_.index->Find(RegionId(id)) : nullptr;
@@ -286,11 +283,12 @@ void DescribeRegions(const RegionIndex& index, metrics::Samples& samples) {
   for (const RegionViewPtr& view : views) DescribeReplica(*view, samples);
 }
 
-void AddStatusRoutes(rpc::HttpServer& server, StatusSources sources) {
+void AddStatusRoutes(http::Server& server, StatusSources sources) {
   server.AddMetrics(sources.metrics);
   const auto pages = std::make_shared<const StatusPages>(std::move(sources));
-  const auto get = [&server, &pages](const char* path, HttpResponse (StatusPages::*page)() const) {
-    server.Get(path, [pages, page](const HttpRequest&) { return ((*pages).*page)(); });
+  const auto get = [&server, &pages](const char* path,
+                                     http::Response (StatusPages::*page)() const) {
+    server.Get(path, [pages, page](const http::Request&) { return ((*pages).*page)(); });
   };
   get("/status", &StatusPages::Status);
   get("/config", &StatusPages::Config);
@@ -298,9 +296,9 @@ void AddStatusRoutes(rpc::HttpServer& server, StatusSources sources) {
   get("/ready", &StatusPages::Ready);
   get("/metrics/regions", &StatusPages::RegionMetrics);
   get("/debug/regions", &StatusPages::Regions);
-  server.Get("/debug/region/([0-9]+)",
-             [pages](const HttpRequest& request) { return pages->Region(request); });
-  rpc::AddLogLevelRoute(server, "/log-level");
+  server.Get("/debug/region/{id:0-9}",
+             [pages](const http::Request& request) { return pages->Region(request); });
+  http::AddLogLevelRoute(server, "/log-level");
 }
 
 }  // namespace flotilla::store

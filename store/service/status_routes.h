@@ -7,9 +7,9 @@
 #include <string>
 
 #include "common/base/ids.h"
+#include "common/http/server.h"
 #include "common/metrics/registry.h"
 #include "common/multiraft/host.h"
-#include "common/rpc/http_server.h"
 #include "store/region/region_index.h"
 
 namespace flotilla::store {
@@ -42,7 +42,7 @@ struct StatusSources {
 
 // /status, /config (with storage.api-version, which clients' tests read), /health, /ready,
 // /metrics, /metrics/regions, /debug/regions, /debug/region/ID, /log-level.
-void AddStatusRoutes(rpc::HttpServer& server, StatusSources sources);
+void AddStatusRoutes(http::Server& server, StatusSources sources);
 
 }  // namespace flotilla::store
 

@@ -9,6 +9,7 @@
 #include "client/web/data/cursor.h"
 #include "common/base/check.h"
 #include "common/base/checksum.h"
+#include "common/http/url.h"
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"
 
@@ -32,10 +33,9 @@ void ReadBatch(std::string_view text) {
 }
 
 void ReadScan(std::string_view query) {
-  const auto parameters = web::ParseQuery("/raw?" + std::string(query));
-  if (!parameters.ok()) return;
-  auto arguments = data::ParseArguments(*parameters, {"hex", "ttl", "format", "prefix", "start",
-                                                      "end", "limit", "reverse", "cursor"});
+  const http::Parameters parameters = http::ParseQuery(query);
+  auto arguments = data::ParseArguments(
+      parameters, {"hex", "ttl", "format", "prefix", "start", "end", "limit", "reverse", "cursor"});
   if (!arguments.ok()) return;
   const auto cursor = data::CursorOf(*arguments, data::Space::kRaw, "DEFAULT");
   if (!cursor.ok()) return;

@@ -9,9 +9,9 @@
 #include <string>
 
 #include "common/base/check.h"
+#include "common/base/file_descriptor.h"
+#include "common/http/server.h"
 #include "common/metrics/registry.h"
-#include "common/rpc/file_descriptor.h"
-#include "common/rpc/http_server.h"
 #include "tests/fuzz/fuzz_target.h"
 
 namespace flotilla::fuzz {
@@ -25,8 +25,8 @@ class HttpTarget final : public FuzzTarget {
  public:
   HttpTarget() : server_({.keep_alive_seconds = 1, .max_body_bytes = 1024}) {
     server_.AddMetrics(&metrics_);
-    const auto echo = [](const rpc::HttpRequest& request) {
-      rpc::HttpResponse response;
+    const auto echo = [](const http::Request& request) {
+      http::Response response;
       for (const std::string& capture : request.captures) response.body += capture;
       for (const auto& [name, value] : request.query) response.body += name + value;
       response.body += request.body;
@@ -34,9 +34,9 @@ class HttpTarget final : public FuzzTarget {
       return response;
     };
     server_.Get("/status", echo);
-    server_.Get("/region/([0-9]+)/(.*)", echo);
-    server_.Post("/region", echo);
-    server_.Delete("/region/([0-9]+)", echo);
+    server_.Get("/region/{id:0-9}/{rest...}", echo);
+    server_.Add("POST", "/region", echo);
+    server_.Add("DELETE", "/region/{id:0-9}", echo);
     CHECK_OK(server_.Start());
   }
 
@@ -67,7 +67,7 @@ class HttpTarget final : public FuzzTarget {
  private:
   // What the server answers to a connection that says this and no more.
   std::string Ask(std::string_view bytes, int patience_ms) {
-    const rpc::FileDescriptor connection(::socket(AF_INET, SOCK_STREAM, 0));
+    const FileDescriptor connection(::socket(AF_INET, SOCK_STREAM, 0));
     CHECK(connection.valid());
     const int socket = connection.get();
     sockaddr_in address{};
@@ -109,7 +109,7 @@ class HttpTarget final : public FuzzTarget {
   }
 
   metrics::Registry metrics_;
-  rpc::HttpServer server_;
+  http::Server server_;
 };
 
 }  // namespace

@@ -7,8 +7,8 @@
 #include "client/web/router.h"
 #include "client/web/tokens.h"
 #include "common/base/check.h"
-#include "common/rpc/http_compression.h"
-#include "common/rpc/http_request_reader.h"
+#include "common/http/compression.h"
+#include "common/http/request_reader.h"
 #include "tests/fuzz/fuzz_target.h"
 
 namespace flotilla::fuzz {
@@ -26,29 +26,30 @@ class WebRequestTarget final : public FuzzTarget {
       for (const web::Caller& token : *tokens)
         CHECK(web::FindToken(*tokens, token.digest) == &token);
     }
-    rpc::HttpRequestReader whole({.body_bytes = SIZE_MAX});
-    if (whole.Append(input) != rpc::HttpRequestReader::State::kWhole) return;
-    const rpc::HttpMessage& request = whole.message();
+    http::RequestReader whole({.body_bytes = SIZE_MAX});
+    if (whole.Append(input) != http::RequestReader::State::kWhole) return;
+    const http::Message& request = whole.message();
     CHECK(StreamedBody(input) == request.body);
     CHECK(request.target.find('#') == std::string::npos);
     CHECK(request.target.starts_with('/') || request.IsServerCheck());
     CHECK(request.Header("host").has_value() || !request.takes_chunks);
-    if (rpc::TakesGzip(request)) {
-      CHECK(rpc::Inflate(rpc::Deflater().Finish(input), input.size()).value() == input);
+    if (http::TakesGzip(request)) {
+      CHECK(http::Inflate(http::Deflater().Finish(input), input.size()).value() == input);
     }
-    if (rpc::CodingOf(request) == rpc::BodyCoding::kCompressed) {
-      CHECK_LE(rpc::Inflate(request.body, 100).value_or("").size(), 100u);
+    if (http::CodingOf(request) == http::BodyCoding::kCompressed) {
+      CHECK_LE(http::Inflate(request.body, 100).value_or("").size(), 100u);
     }
     for (const auto& [name, value] : router_.Find(request.method, request.RawPath()).parameters) {
-      CHECK_LE(web::PercentDecode(value, false).value_or("").size(), value.size());
+      CHECK_LE(http::PercentDecode(value, false).size(), value.size());
     }
-    web::ParseQuery(request.target).IgnoreError();
+    http::CheckEscapes(request.target).IgnoreError();
+    CHECK_LE(http::ParseQuery(request.RawQuery()).size(), request.RawQuery().size());
     access_.CheckHost(request, "fuzzer").IgnoreError();
     CHECK(!access_.Authorize(request, "fuzzer", web::Role::kRead).ok());
   }
 
   std::vector<std::string> Seeds() const override {
-    const std::string packed = rpc::Deflater().Finish("text, text, text");
+    const std::string packed = http::Deflater().Finish("text, text, text");
     return {
         "PUT http://a.example.org/a/1/b HTTP/1.0\r\nOrigin: http://a.example.org:81\r\n"
         "X-Forwarded-Port: 81\r\nAccept-Encoding: br, gzip;q=0.5\r\nContent-Encoding: gzip\r\n"
@@ -64,7 +65,7 @@ class WebRequestTarget final : public FuzzTarget {
 
  private:
   static std::string StreamedBody(std::string_view input) {
-    rpc::HttpRequestReader reader({.body_bytes = SIZE_MAX});
+    http::RequestReader reader({.body_bytes = SIZE_MAX});
     std::string body;
     for (const char& byte : input) {
       reader.Append({&byte, 1});

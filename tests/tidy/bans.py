@@ -28,7 +28,7 @@ CODE = [
     Ban("std-mutex", r"\bstd::(recursive_|shared_)?(mutex|condition_variable(_any)?)\b",
         "Mutex and CondVar of common/base/mutex.h: annotated for clang", ("common/base/mutex.h", "tests/")),
     Ban("thread", r"\b(std::(thread|jthread|async)\b(?!::id)|pthread_create\b)", "a Stage of common/env/stage.h",
-        ("common/env/", "common/rpc/", "main.cc", "tests/")),
+        ("common/env/", "common/tcp/", "common/http/", "common/rpc/", "main.cc", "tests/")),
     Ban("sleep", r"\b(std::this_thread::)?(sleep_for|sleep_until|usleep|nanosleep|absl::SleepFor)\b|(?<![\w.>])sleep\s*\(",
         "a condition with a deadline: CondVar::WaitFor, Stage::next_deadline or poll"),
     Ban("clock", r"\b(steady_clock|system_clock|high_resolution_clock)\b|\b(clock_gettime|gettimeofday|absl::Now)\s*\("

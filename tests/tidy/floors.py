@@ -7,10 +7,12 @@ FLOORS = [
     ("proto", 0), ("common/base", 0), ("common/allocator", 0),
     ("common/env", 1), ("common/config", 1), ("common/metrics", 1), ("common/raft", 1),
     ("common/net", 2), ("common/engine", 2), ("common/errors", 2), ("common/disk", 2), ("common/tls", 2),
-    ("common/raftlog", 3), ("common/rpc", 3),
-    ("common/multiraft", 4), ("common/pdclient", 4),
-    ("store", 5), ("pd", 5), ("client", 5),
-    ("tests", 6),
+    ("common/raftlog", 3), ("common/tcp", 3),
+    ("common/http", 4),
+    ("common/rpc", 5),
+    ("common/multiraft", 6), ("common/pdclient", 6),
+    ("store", 7), ("pd", 7), ("client", 7),
+    ("tests", 8),
 ]
 FLOOR_OF = dict(FLOORS)
 

@@ -51,6 +51,7 @@ class FloorsTest(TreeCase):
         for path, header in (("common/env/a.h", "common/config/b.h"), ("common/net/a.h", "common/engine/b.h"),
                              ("common/base/a.h", "common/env/b.h"), ("common/base/a.h", "tikv/metapb.pb.h"),
                              ("common/rpc/a.h", "common/multiraft/b.h"), ("store/kv/a.h", "pd/id/b.h"),
+                             ("common/http/a.h", "common/rpc/b.h"), ("common/tcp/a.h", "common/http/b.h"),
                              ("client/sdk/a.h", "store/b.h"), ("pd/a.h", "client/sdk/b.h"),
                              ("common/engine/a.h", "tests/support/b.h")):
             self.assertEqual([("floors", path, header)], self.check(path, header))

@@ -75,7 +75,7 @@ absl::Status TakeParameter(std::string_view name, const std::string& text, Argum
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::optional<client::Range>> RangeOf(const Parameters& query,
+absl::StatusOr<std::optional<client::Range>> RangeOf(const http::Parameters& query,
                                                      toolkit::ByteForm form) {
   std::string prefix;
   client::Range range;
@@ -120,7 +120,7 @@ absl::Status KeyRules::CheckPair(const client::TimedPair& pair) const {
   return absl::InvalidArgumentError("transactional keys have no TTL; only raw keys expire");
 }
 
-absl::StatusOr<Arguments> ParseArguments(const Parameters& query,
+absl::StatusOr<Arguments> ParseArguments(const http::Parameters& query,
                                          std::initializer_list<std::string_view> known) {
   Arguments arguments;
   for (auto it = query.begin(); it != query.end(); ++it) {

@@ -43,7 +43,7 @@ struct Arguments {
 };
 
 // InvalidArgument: a parameter is malformed, given twice, or neither `known` nor `keyspace`.
-absl::StatusOr<Arguments> ParseArguments(const Parameters& query,
+absl::StatusOr<Arguments> ParseArguments(const http::Parameters& query,
                                          std::initializer_list<std::string_view> known);
 
 // For messages: the start of a text that may be long.

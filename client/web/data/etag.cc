@@ -24,7 +24,7 @@ bool Matches(const TagList& list, const std::string* value, bool takes_weak) {
 }
 
 // Several headers of one name are one list.
-absl::StatusOr<std::optional<TagList>> TagListOf(const rpc::HttpMessage& request,
+absl::StatusOr<std::optional<TagList>> TagListOf(const http::Message& request,
                                                  std::string_view lower_case,
                                                  std::string_view header) {
   std::optional<std::string> joined;
@@ -83,7 +83,7 @@ Preconditions::Result Preconditions::Evaluate(const std::string* value) const {
   return Result::kHold;
 }
 
-absl::StatusOr<Preconditions> PreconditionsOf(const rpc::HttpMessage& request) {
+absl::StatusOr<Preconditions> PreconditionsOf(const http::Message& request) {
   Preconditions preconditions;
   ASSIGN_OR_RETURN(preconditions.if_match, TagListOf(request, "if-match", "If-Match"));
   ASSIGN_OR_RETURN(preconditions.if_none_match,

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "common/rpc/http_request_reader.h"
+#include "common/http/request_reader.h"
 
 namespace flotilla::web::data {
 
@@ -47,7 +47,7 @@ struct Preconditions {
   Result Evaluate(const std::string* value) const;
 };
 
-absl::StatusOr<Preconditions> PreconditionsOf(const rpc::HttpMessage& request);
+absl::StatusOr<Preconditions> PreconditionsOf(const http::Message& request);
 
 }  // namespace flotilla::web::data
 

@@ -8,7 +8,7 @@
 #include "client/toolkit/record_reader.h"
 #include "client/web/data/handlers.h"
 #include "common/base/status_macros.h"
-#include "common/rpc/http_compression.h"
+#include "common/http/compression.h"
 #include "flotilla/client/scan_iterator.h"
 #include "flotilla/client/txn_client.h"
 
@@ -25,14 +25,13 @@ client::TimedPair AsRecord(client::KeyValue pair) {
 
 // Takes the next page only when the socket has taken the previous one.
 template <typename Pager>
-absl::Status StreamPages(Call& call, rpc::HttpResponse& head, Pager& pager,
-                         toolkit::ByteForm form) {
+absl::Status StreamPages(Call& call, http::Response& head, Pager& pager, toolkit::ByteForm form) {
   auto page = pager.NextPage();
   // Until here, an error can still be the status of the response.
   RETURN_IF_ERROR(page.status());
-  std::optional<rpc::Deflater> deflater;
+  std::optional<http::Deflater> deflater;
   head.headers.emplace_back("Vary", "Accept-Encoding");
-  if (rpc::TakesGzip(call.request())) {
+  if (http::TakesGzip(call.request())) {
     deflater.emplace();
     head.headers.emplace_back("Content-Encoding", "gzip");
   }
@@ -67,7 +66,7 @@ absl::Status ExportRecords(const Request& request) {
                    ParseArguments(call.query(), {"hex", "prefix", "start", "end"}));
   const client::Range range = arguments.range.value_or(client::Range());
   const Keyspace& keyspace = call.keyspace();
-  rpc::HttpResponse head{.body = "", .content_type = "application/jsonl"};
+  http::Response head{.body = "", .content_type = "application/jsonl"};
   if (request.keys.space == Space::kTxn) {
     ASSIGN_OR_RETURN(const client::Snapshot snapshot, (*keyspace.transactions)->OpenSnapshot());
     head.headers.emplace_back("Flotilla-Timestamp", std::to_string(snapshot.timestamp()));

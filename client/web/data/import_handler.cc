@@ -15,8 +15,8 @@
 #include "client/web/data/handlers.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/http/compression.h"
 #include "common/pdclient/waiter.h"
-#include "common/rpc/http_compression.h"
 
 namespace flotilla::web::data {
 namespace {
@@ -36,7 +36,7 @@ constexpr size_t kInflatedPieceBytes = 64 << 10;
 class BodyBuffer final : public std::streambuf {
  public:
   BodyBuffer(Call* call, MemoryBudget& lines) : call_(call), share_(lines) {
-    if (rpc::CodingOf(call->request()) == rpc::BodyCoding::kCompressed) inflater_.emplace();
+    if (http::CodingOf(call->request()) == http::BodyCoding::kCompressed) inflater_.emplace();
   }
 
   // Not OK: the stream ended because the body is incomplete or damaged.
@@ -81,7 +81,7 @@ class BodyBuffer final : public std::streambuf {
 
   Call* const call_;
   MemoryBudget::Share share_;
-  std::optional<rpc::Inflater> inflater_;
+  std::optional<http::Inflater> inflater_;
   std::string compressed_;
   std::string piece_;
   // Read since EndLine.

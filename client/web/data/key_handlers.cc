@@ -35,7 +35,7 @@ absl::StatusOr<KeyRequest> ParseKeyRequest(const Request& request,
   if (call.Parameter("key").empty()) {
     return absl::InvalidArgumentError("the key is empty; to scan, omit the path's last slash");
   }
-  const rpc::HttpMessage& message = call.request();
+  const http::Message& message = call.request();
   const bool writes = message.method == "PUT" || message.method == "DELETE";
   // The ? may be the end of a key that was not encoded, so the path would name another key.
   if (writes && call.query().empty() && message.target.find('?') != std::string::npos) {
@@ -54,7 +54,7 @@ absl::StatusOr<KeyRequest> ParseKeyRequest(const Request& request,
   return parsed;
 }
 
-void AddETag(rpc::HttpResponse& response, std::string_view value) {
+void AddETag(http::Response& response, std::string_view value) {
   response.headers.emplace_back("ETag", '"' + ETagOf(value) + '"');
 }
 
@@ -67,7 +67,7 @@ void FailPreconditions(Call& call, const Preconditions& preconditions, const std
   if (is_if_match && value != nullptr && preconditions.if_match->HasWeakTag()) {
     message += "; weak tags never match: if a proxy has added W/, remove it";
   }
-  rpc::HttpResponse response = ToApiError(412, message).ToResponse();
+  http::Response response = ToApiError(412, message).ToResponse();
   if (value != nullptr) AddETag(response, *value);
   call.Respond(response);
 }
@@ -85,7 +85,7 @@ void RespondRecord(const Request& request, client::TimedPair pair, toolkit::Byte
   auto respond = [call = request.call, pair = std::move(pair), form] {
     toolkit::Json json = toolkit::RecordToJson(pair, form);
     json["etag"] = ETagOf(pair.value);
-    rpc::HttpResponse response{.body = toolkit::DumpJson(std::move(json)) + '\n'};
+    http::Response response{.body = toolkit::DumpJson(std::move(json)) + '\n'};
     AddETag(response, pair.value);
     call->Respond(response);
   };
@@ -103,7 +103,7 @@ void RespondValue(const Request& request, const KeyRequest& get, std::string val
   if (is_modified && get.arguments.as_json) {
     return RespondRecord(request, {get.key, std::move(value), ttl_seconds}, get.arguments.form);
   }
-  rpc::HttpResponse response{
+  http::Response response{
       .status = is_modified ? 200 : 304, .body = "", .content_type = "application/octet-stream"};
   AddETag(response, value);
   if (is_modified) response.body = std::move(value);
@@ -123,8 +123,8 @@ void GetRawRecord(const Request& request, KeyRequest get) {
 }
 
 // The response to `write` if it succeeds.
-rpc::HttpResponse WrittenResponse(const Operation& write) {
-  rpc::HttpResponse response{.status = 204, .body = ""};
+http::Response WrittenResponse(const Operation& write) {
+  http::Response response{.status = 204, .body = ""};
   if (write.kind == Operation::Kind::kPut) AddETag(response, write.pair.value);
   return response;
 }

@@ -39,7 +39,7 @@ struct DataResources {
 
 void ServeData(const CallPtr& call, Space space, DataHandler handler, DataResources& resources) {
   const Keyspace& keyspace = call->keyspace();
-  const rpc::HttpMessage& request = call->request();
+  const http::Message& request = call->request();
   // Its author may mean it as a condition, or as a list of keys.
   if (request.method != "PUT" && request.method != "POST" && !request.body.empty()) {
     return call->Fail(absl::InvalidArgumentError(

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "client/web/assets.h"
-#include "common/rpc/http_compression.h"
+#include "common/http/compression.h"
 #include "tests/client/web/test_server.h"
 #include "tests/common/rpc/raw_connection.h"
 #include "tests/support/await.h"
@@ -133,7 +133,7 @@ TEST(WebServerTest, LargeBodiesWaitUntilOthersAreServed) {
   rpc::RawConnection first(server.port());
   rpc::RawConnection second(server.port());
   ASSERT_TRUE(put(first, "", large) && await_one());
-  ASSERT_TRUE(put(second, "Content-Encoding: gzip\r\n", rpc::Deflater().Finish(large)));
+  ASSERT_TRUE(put(second, "Content-Encoding: gzip\r\n", http::Deflater().Finish(large)));
   EXPECT_EQ(server.Send("PUT", "/echo", "small").body, "small");
   EXPECT_THAT(server.Send("GET", "/metrics").body, HasSubstr("\nflotilla_web_body_bytes 600000\n"));
   for (rpc::RawConnection* connection : {&first, &second}) {
@@ -267,10 +267,10 @@ TEST(AssetsTest, FilesHaveTypesTagsAndACompressedForm) {
   const std::string script(2000, ';');
   Assets assets({{"index.html", "<p>"}, {"a/index.html", "<a>"}, {"a/b.js", script}});
   const auto get = [&](const std::string& target, const Headers& headers = {}) {
-    rpc::HttpMessage request;
+    http::Message request;
     request.target = target;
     request.headers = headers;
-    return assets.Get(request).value_or(rpc::HttpResponse{404, ""});
+    return assets.Get(request).value_or(http::Response{404, ""});
   };
   EXPECT_EQ(get("/?x").body, "<p>");
   EXPECT_EQ(get("/a/").content_type, "text/html; charset=utf-8");
@@ -280,7 +280,7 @@ TEST(AssetsTest, FilesHaveTypesTagsAndACompressedForm) {
   const std::string etag = get("/a/b.js").headers.at(0).second;
   EXPECT_EQ(get("/a/b.js", {{"if-none-match", etag}}).status, 304);
   EXPECT_EQ(get("/", {{"if-none-match", etag}}).status, 200);
-  EXPECT_EQ(rpc::Inflate(get("/a/b.js", {{"accept-encoding", "br, gzip"}}).body, 2000).value(),
+  EXPECT_EQ(http::Inflate(get("/a/b.js", {{"accept-encoding", "br, gzip"}}).body, 2000).value(),
             script);
   EXPECT_EQ(get("/", {{"accept-encoding", "gzip"}}).body, "<p>") << "it would grow";
 }

@@ -8,8 +8,8 @@
 #include <memory>
 #include <string>
 
+#include "common/http/server.h"
 #include "common/rpc/channel.h"
-#include "common/rpc/http_server.h"
 #include "tests/common/rpc/tls_client.h"
 #include "tests/common/rpc/tls_fixture.h"
 #include "tests/common/tls/sign_again.h"
@@ -99,8 +99,8 @@ TEST_F(CallerRightsTest, TheyFollowTheLists) {
 TEST_F(CallerRightsTest, AnEMailNameCountsAlikeForBothProtocols) {
   lists_.client_names = {"ops@example.com"};
   StartServer();
-  HttpServer http({.guard = guard_});
-  http.Get("/page", [](const HttpRequest&) { return HttpResponse{200, "page"}; });
+  http::Server http({.guard = guard_});
+  http.Get("/page", [](const http::Request&) { return http::Response{200, "page"}; });
   ASSERT_TRUE(http.Start().ok());
   tls::KeyPair pair = pki_.Make("somebody", {});
   pair.cert = tls::SignAgain(pair.cert, pki_.authority().pair(), "email:ops@example.com");
@@ -124,8 +124,8 @@ TEST_F(CallerRightsTest, HttpTakesAPartialChainAsGrpcDoes) {
     return files;
   };
   StartServer(issue("flotilla-store"));
-  HttpServer http({.guard = guard_});
-  http.Get("/page", [](const HttpRequest&) { return HttpResponse{200, "page"}; });
+  http::Server http({.guard = guard_});
+  http.Get("/page", [](const http::Request&) { return http::Response{200, "page"}; });
   ASSERT_TRUE(http.Start().ok());
   const tls::Files files = issue("flotilla-client");
   Caller client(files, &registry_);
@@ -137,8 +137,8 @@ TEST_F(CallerRightsTest, HttpTakesAPartialChainAsGrpcDoes) {
 
 TEST_F(CallerRightsTest, AnAuthorityBetweenTheTrustedOneAndTheCallerIsSentAlong) {
   StartServer();
-  HttpServer http({.guard = guard_});
-  http.Get("/page", [](const HttpRequest&) { return HttpResponse{200, "page"}; });
+  http::Server http({.guard = guard_});
+  http.Get("/page", [](const http::Request&) { return http::Response{200, "page"}; });
   ASSERT_TRUE(http.Start().ok());
   const auto between = tls::CertificateAuthority::Make("Authority between", pki_.Hours(-1, 1));
   tls::KeyPair pair = *between->Issue("flotilla-client", {}, pki_.Hours(-1, 1));

@@ -14,8 +14,8 @@
 #include <thread>
 #include <vector>
 
+#include "common/base/file_descriptor.h"
 #include "common/rpc/event_loop.h"
-#include "common/rpc/file_descriptor.h"
 #include "grpc/health.pb.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/support/await.h"

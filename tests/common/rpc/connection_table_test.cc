@@ -3,18 +3,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/rpc/connection_acceptor.h"
-#include "common/rpc/file_descriptor.h"
+#include "common/base/file_descriptor.h"
+#include "common/tcp/connection_acceptor.h"
 
 namespace flotilla::rpc {
 namespace {
 
-using Room = ConnectionTable::Room;
+using Room = tcp::ConnectionTable::Room;
 
 FileDescriptor NewSocket() { return FileDescriptor(socket(AF_INET, SOCK_STREAM, 0)); }
 
 TEST(ConnectionTableTest, LimitsOfAllAndOfOneAddress) {
-  ConnectionTable table(/*max_connections=*/3, /*max_per_address=*/2);
+  tcp::ConnectionTable table(/*max_connections=*/3, /*max_per_address=*/2);
   const FileDescriptor one = NewSocket();
   const FileDescriptor two = NewSocket();
   const FileDescriptor three = NewSocket();
@@ -31,7 +31,7 @@ TEST(ConnectionTableTest, LimitsOfAllAndOfOneAddress) {
 }
 
 TEST(ConnectionTableTest, ClosedConnectionsAreForgotten) {
-  ConnectionTable table(10, 10);
+  tcp::ConnectionTable table(10, 10);
   FileDescriptor closed = NewSocket();
   const FileDescriptor open = NewSocket();
   table.Add(closed.get(), "a");
@@ -46,7 +46,7 @@ TEST(ConnectionTableTest, ClosedConnectionsAreForgotten) {
 }
 
 TEST(ConnectionTableTest, ANumberThatIsAnotherFileByNowHasEnded) {
-  ConnectionTable table(10, 10);
+  tcp::ConnectionTable table(10, 10);
   FileDescriptor first = NewSocket();
   FileDescriptor second = NewSocket();
   table.Add(first.get(), "a");
@@ -60,7 +60,7 @@ TEST(ConnectionTableTest, ANumberThatIsAnotherFileByNowHasEnded) {
 }
 
 TEST(ConnectionTableTest, ANewConnectionOfTheSameNumberTakesThePlaceOfTheOld) {
-  ConnectionTable table(10, 10);
+  tcp::ConnectionTable table(10, 10);
   const FileDescriptor first = NewSocket();
   table.Add(first.get(), "a");
   const FileDescriptor other = NewSocket();

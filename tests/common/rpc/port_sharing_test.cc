@@ -7,10 +7,10 @@
 #include <memory>
 #include <string>
 
+#include "common/http/server.h"
 #include "common/rpc/channel.h"
-#include "common/rpc/connection_sorter.h"
 #include "common/rpc/event_loop.h"
-#include "common/rpc/http_server.h"
+#include "common/tcp/connection_sorter.h"
 #include "tests/common/rpc/loopback.h"
 #include "tests/common/rpc/raw_connection.h"
 #include "tests/common/rpc/tls_client.h"
@@ -38,9 +38,9 @@ class PortSharingTest : public ::testing::Test {
  protected:
   void Start(ServerOptions options = {}) {
     ASSERT_NE(tikvpb::BatchCommandsRequest::descriptor(), nullptr);
-    http_ = std::make_unique<HttpServer>(
-        HttpServerOptions{.listen_address = "", .guard = options.guard});
-    http_->Get("/page", [](const HttpRequest&) { return HttpResponse{200, "page"}; });
+    http_ = std::make_unique<http::Server>(
+        http::ServerOptions{.listen_address = "", .guard = options.guard});
+    http_->Get("/page", [](const http::Request&) { return http::Response{200, "page"}; });
     ASSERT_TRUE(http_->Start().ok());
     server_ = std::make_unique<TestServer>(std::move(options));
     server_->server().Bind("tikvpb.Tikv/RawGet", &EchoApi::RawGet, &api_);
@@ -68,7 +68,7 @@ class PortSharingTest : public ::testing::Test {
   const tls::Pki pki_{"port_sharing"};
   metrics::Registry registry_;
   EchoApi api_;
-  std::unique_ptr<HttpServer> http_;
+  std::unique_ptr<http::Server> http_;
   std::unique_ptr<TestServer> server_;
 };
 
@@ -151,17 +151,18 @@ TEST_F(PortSharingTest, AClientOfGrpcThatOffersBothIsKnownAtItsSecondConnection)
 }
 
 TEST(ProtocolMemoryTest, ForgetsSoonAndIsBounded) {
-  ProtocolMemory memory;
+  tcp::ProtocolMemory memory;
   const env::Instant now{};
   memory.OnHttp2("a", now);
   EXPECT_TRUE(memory.SpeaksHttp2("a", now));
   EXPECT_FALSE(memory.SpeaksHttp2("b", now));
-  EXPECT_FALSE(memory.SpeaksHttp2("a", now + ProtocolMemory::kTime));
-  for (size_t i = 0; i < ProtocolMemory::kMostClients; ++i) memory.OnHttp2(std::to_string(i), now);
+  EXPECT_FALSE(memory.SpeaksHttp2("a", now + tcp::ProtocolMemory::kTime));
+  for (size_t i = 0; i < tcp::ProtocolMemory::kMostClients; ++i)
+    memory.OnHttp2(std::to_string(i), now);
   memory.OnHttp2("c", now);
   EXPECT_FALSE(memory.SpeaksHttp2("c", now));
-  memory.OnHttp2("c", now + ProtocolMemory::kTime);
-  EXPECT_TRUE(memory.SpeaksHttp2("c", now + ProtocolMemory::kTime));
+  memory.OnHttp2("c", now + tcp::ProtocolMemory::kTime);
+  EXPECT_TRUE(memory.SpeaksHttp2("c", now + tcp::ProtocolMemory::kTime));
 }
 
 }  // namespace

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "common/http/server.h"
 #include "common/rpc/channel.h"
-#include "common/rpc/http_server.h"
 #include "common/rpc/protocol_probe.h"
 #include "tests/common/rpc/tls_client.h"
 #include "tests/common/rpc/tls_fixture.h"
@@ -151,18 +151,18 @@ TEST_F(TlsTest, AServerWithoutGoodFilesDoesNotStart) {
   GrpcEventLoop loop("test", &clock);
   Server server(options, &loop, &registry_);
   EXPECT_THAT(std::string(server.Start().message()), HasSubstr("is not the key of"));
-  EXPECT_FALSE(HttpServer({.guard = options.guard}).Start().ok());
+  EXPECT_FALSE(http::Server({.guard = options.guard}).Start().ok());
 }
 
 class HttpsTest : public TlsTest {
  protected:
   void SetUp() override {
     const tls::Files files = pki_.Issue("flotilla-store");
-    http_ = std::make_unique<HttpServer>(HttpServerOptions{.guard = GuardOf(files)});
+    http_ = std::make_unique<http::Server>(http::ServerOptions{.guard = GuardOf(files)});
     for (const char* path : {"/health", "/status"}) {
-      http_->Get(path, [](const HttpRequest&) { return HttpResponse{200, "fine"}; });
+      http_->Get(path, [](const http::Request&) { return http::Response{200, "fine"}; });
     }
-    http_->Post("/status", [](const HttpRequest&) { return HttpResponse{200, "done"}; });
+    http_->Add("POST", "/status", [](const http::Request&) { return http::Response{200, "done"}; });
     ASSERT_TRUE(http_->Start().ok());
   }
   // 0: no connection.
@@ -175,7 +175,7 @@ class HttpsTest : public TlsTest {
     return httplib::SSLClient("127.0.0.1", http_->port(), files.cert, files.key);
   }
 
-  std::unique_ptr<HttpServer> http_;
+  std::unique_ptr<http::Server> http_;
 };
 
 TEST_F(HttpsTest, PagesAreForRolesAndHealthIsForAnybody) {

@@ -58,7 +58,7 @@ class HttpFixture : public LeaderFixture {
                 .store = &store_,
                 .metrics = &metrics_,
                 .options = {.tick = std::chrono::milliseconds(70), .ca = "/etc/ca.pem"}}};
-  rpc::HttpServer server_{{}};
+  http::Server server_{{}};
   std::unique_ptr<httplib::Client> client_;
 };
 

@@ -113,6 +113,26 @@ TEST_F(RoutesTest, HaveTheFormOfTheReference) {
   }
 }
 
+TEST_F(RoutesTest, APathWithAMalformedParameterHasNoRoute) {
+  for (const std::string path :
+       {"/store/one", "/store/1/", "/operators/-1", "/checker/Split", "/schedulers/diagnostic/a_b",
+        "/config/rules/key/xy", "/config/rule/pd", "/config/region-label/rule/"}) {
+    EXPECT_EQ(GetText("/pd/api/v1" + path), "404 404 page not found\n") << path;
+  }
+  EXPECT_EQ(Delete("/store/one"), "405 the methods of this page are: GET\n");
+  EXPECT_EQ(GetText("/elsewhere"), "404 no such page\n");
+}
+
+TEST_F(RoutesTest, PathsAndRepeatedParametersAreDecoded) {
+  const std::string rule = GetText("/pd/api/v1/config/rule/pd/default");
+  EXPECT_TRUE(rule.starts_with("200 ")) << rule;
+  EXPECT_EQ(GetText("/pd/api/v1/config/rule/%70d%2Fdefault"), rule);
+  EXPECT_EQ(GetText("/pd/api/v1/stores?state=%32&st%61te=1"),
+            GetText("/pd/api/v1/stores?state=2&state=1"));
+  EXPECT_EQ(GetText("/pd/api/v1/regions/size?limit=1&limit=2"),
+            R"(400 "query parameter \"limit\" is given twice")");
+}
+
 TEST_F(RoutesTest, OtherMembersNameTheLeader) {
   StepDown();
   leadership_.OnLeaderChange(PeerId(1));

@@ -28,7 +28,7 @@ TEST(ETagTest, MalformedListsAreRefused) {
 
 TEST(ETagTest, RepeatedHeadersAreOneList) {
   const std::string value = "v";
-  rpc::HttpMessage request;
+  http::Message request;
   request.headers = {{"if-none-match", "other"}, {"if-none-match", ETagOf(value)}};
   EXPECT_EQ(PreconditionsOf(request).value().Evaluate(&value),
             Preconditions::Result::kIfNoneMatchFails);

@@ -1,0 +1,1 @@
+flotilla_library(tcp DEPS flotilla::base flotilla::env flotilla::config flotilla::metrics flotilla::tls)
