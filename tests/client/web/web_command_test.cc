@@ -30,7 +30,7 @@ TEST(WebCommandTest, TokensAreCreatedListedAndRevoked) {
             "NAME  ROLE\nann   admin\nbob   read\n");
   EXPECT_EQ(cli.Run({"web", "token", "revoke", "ann", "--tokens", file}).code, ExitCode::kOk);
   EXPECT_EQ(cli.Run({"web", "token", "revoke", "ann", "--tokens", file}).code, ExitCode::kNotFound);
-  EXPECT_EQ(DumpJson(cli.RunJson({"web", "token", "list", "--tokens", file})),
+  EXPECT_EQ(toolkit::DumpJson(cli.RunJson({"web", "token", "list", "--tokens", file})),
             R"({"tokens":[{"name":"bob","role":"read"}]})");
   EXPECT_EQ(cli.Run({"web", "token", "create", "eve", "--tokens", file}).code, ExitCode::kUsage);
 }
