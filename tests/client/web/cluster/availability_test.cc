@@ -9,7 +9,7 @@
 
 #include "tests/client/cli/cli_harness.h"
 
-namespace flotilla::cli {
+namespace flotilla::toolkit {
 namespace {
 
 using client::KeyCodec;
@@ -186,7 +186,7 @@ TEST_F(AvailabilityTest, AJointConfigurationNeedsBothMajorities) {
 }
 
 TEST(StatusInAnOutageTest, NamesTheKeysAndTheRemedy) {
-  testing::CliHarness cli;
+  cli::testing::CliHarness cli;
   cli.probe().dead.insert(cli.cluster().stores()[1].address());
   cli.steering().silent_ms = {{2, 15'000}, {3, 15'000}};
   EXPECT_THAT(cli.Run({"status"}).out, Not(HasSubstr("Unavailable")));
@@ -195,10 +195,10 @@ TEST(StatusInAnOutageTest, NamesTheKeysAndTheRemedy) {
   EXPECT_THAT(out, HasSubstr("Unavailable: no reads or writes in 1 of 1 region\n"));
   EXPECT_THAT(out, HasSubstr("  all raw keys of keyspace DEFAULT\n"));
   EXPECT_THAT(out, HasSubstr("Restart stores 2, 3."));
-  const Json status = cli.RunJson({"status"}, ExitCode::kUnhealthy);
+  const Json status = cli.RunJson({"status"}, cli::ExitCode::kUnhealthy);
   EXPECT_EQ(status.at("available"), false);
   EXPECT_EQ(status.at("unavailable").at("no_quorum").size(), 1u);
 }
 
 }  // namespace
-}  // namespace flotilla::cli
+}  // namespace flotilla::toolkit
