@@ -37,6 +37,12 @@ absl::StatusOr<pb::Operator> Steering::Start(pb::StartOperatorRequest request) {
   return std::move(*response.mutable_operator_());
 }
 
+absl::StatusOr<pb::Operator> Steering::Preview(pb::StartOperatorRequest request) {
+  ASSIGN_OR_RETURN(auto response,
+                   Ask<pb::StartOperatorResponse>("GetOperatorPreview", std::move(request)));
+  return std::move(*response.mutable_operator_());
+}
+
 absl::StatusOr<pb::GetOperatorsResponse> Steering::Operators(pb::GetOperatorsRequest request) {
   return Ask<pb::GetOperatorsResponse>("GetOperators", std::move(request));
 }

@@ -25,6 +25,8 @@ class Steering {
 
   // An operator without steps: the region is already in the requested state.
   absl::StatusOr<steering::v1::Operator> Start(steering::v1::StartOperatorRequest request);
+  // What Start would answer. Changes nothing.
+  absl::StatusOr<steering::v1::Operator> Preview(steering::v1::StartOperatorRequest request);
   absl::StatusOr<steering::v1::GetOperatorsResponse> Operators(
       steering::v1::GetOperatorsRequest request);
   absl::StatusOr<steering::v1::Operator> Cancel(RegionId region, pdpb::RequestHeader header = {});

@@ -21,12 +21,24 @@ void Fill(const OperatorRecord& record, steering::v1::Operator* op) {
   op->set_region_id(record.region_id.value());
   op->set_status(record.status);
   for (const std::string& step : record.steps) op->add_steps(step);
+  op->mutable_step_details()->Assign(record.step_details.begin(), record.step_details.end());
   op->set_steps_done(static_cast<uint32_t>(record.steps_done));
   op->set_reason(record.purpose);
   op->set_end_reason(record.reason);
   op->set_began_at_ms(record.began_at_ms);
   op->set_ended_at_ms(record.ended_at_ms);
   if (record.result != nullptr) *op->mutable_result() = *record.result;
+}
+
+absl::StatusOr<Operator> PlanRequested(const LeaderState& state,
+                                       const steering::v1::StartOperatorRequest& request) {
+  absl::StatusOr<Operator> op =
+      absl::NotFoundError(absl::StrCat("region ", request.region_id(), " does not exist"));
+  state.coordinator->Look([&](const ScheduleView& view) {
+    const RegionPtr region = view.cluster.regions.Find(RegionId(request.region_id()));
+    if (region != nullptr) op = PlanSteered(view, *region, request);
+  });
+  return op;
 }
 
 // Starts the operator and returns the outcome.
@@ -62,12 +74,7 @@ void OperatorApi::StartOperator(const steering::v1::StartOperatorRequest& reques
                                 steering::v1::StartOperatorResponse* response, rpc::Done done) {
   auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
-  absl::StatusOr<Operator> op =
-      absl::NotFoundError(absl::StrCat("region ", request.region_id(), " does not exist"));
-  state->coordinator->Look([&](const ScheduleView& view) {
-    const RegionPtr region = view.cluster.regions.Find(RegionId(request.region_id()));
-    if (region != nullptr) op = PlanSteered(view, *region, request);
-  });
+  absl::StatusOr<Operator> op = PlanRequested(*state, request);
   absl::Status status = op.status();
   const uint32_t ids = status.ok() ? WantedIds(*op) : 0;
   if (status.ok() && ids == 0) {
@@ -91,6 +98,18 @@ void OperatorApi::StartOperator(const steering::v1::StartOperatorRequest& reques
   });
 }
 
+void OperatorApi::GetOperatorPreview(const steering::v1::StartOperatorRequest& request,
+                                     steering::v1::StartOperatorResponse* response,
+                                     rpc::Done done) {
+  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  absl::StatusOr<Operator> op = PlanRequested(*state, request);
+  const absl::StatusOr<OperatorRecord> record =
+      op.ok() ? state->operators.Preview(*std::move(op)) : op.status();
+  if (record.ok()) Fill(*record, response->mutable_operator_());
+  FinishWithError(record.status(), response->mutable_header(), std::move(done));
+}
+
 void OperatorApi::GetOperators(const steering::v1::GetOperatorsRequest& request,
                                steering::v1::GetOperatorsResponse* response, rpc::Done done) {
   const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
@@ -106,9 +125,7 @@ void OperatorApi::GetOperators(const steering::v1::GetOperatorsRequest& request,
   for (const OperatorRecord& record : state->operators.Ended(is_wanted, limit)) {
     Fill(record, response->add_ended());
   }
-  if (request.with_plan()) {
-    *response->mutable_plan() = state->coordinator->Plan(RegionId(request.plan_after_region()));
-  }
+  if (request.with_plan()) *response->mutable_plan() = state->coordinator->Plan();
   response->set_leadership_term(state->term.value());
   state->cluster.WithView(
       [response](const ClusterView& view) { response->set_now_ms(view.wall_ms); });

@@ -1,4 +1,4 @@
-// The admin API for operators: create, list, cancel.
+// The admin API for operators: create, preview, list, cancel.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_API_OPERATOR_API_H_
@@ -20,6 +20,8 @@ class OperatorApi {
 
   void StartOperator(const steering::v1::StartOperatorRequest& request,
                      steering::v1::StartOperatorResponse* response, rpc::Done done);
+  void GetOperatorPreview(const steering::v1::StartOperatorRequest& request,
+                          steering::v1::StartOperatorResponse* response, rpc::Done done);
   void GetOperators(const steering::v1::GetOperatorsRequest& request,
                     steering::v1::GetOperatorsResponse* response, rpc::Done done);
   void CancelOperator(const steering::v1::CancelOperatorRequest& request,

@@ -24,9 +24,9 @@ constexpr size_t kMostEmptyMoves = 16;
 // A decision about leaders ranks all stores; with thousands of them there are fewer in a tick.
 constexpr size_t kMostStoresRanked = 100'000;
 constexpr char kNoRoom[] = "the limit of concurrent operators of its kind is reached";
-// Of the checkers in a plan: entries, and the regions that each one names.
-constexpr int kMostPlannedEntries = 32;
-constexpr int kMostRegionsOfEntry = 5;
+// Beyond this number of entries, a plan has one more for the remaining regions of each checker.
+constexpr int kMaxPlannedEntries = 32;
+constexpr int kMaxRegionsOfEntry = 5;
 
 bool HasLostReplica(const ScheduleView& view, const RegionInfo& region) {
   const auto& peers = region.meta.peers();
@@ -50,13 +50,12 @@ std::string WhatBlocks(const OperatorController& operators, bool is_on, Operator
   return std::string(operators.CheckStoreLimits(op).message());
 }
 
-steering::v1::PlannedOperator ToPlanned(std::string_view scheduler, const Operator& op,
-                                        std::string blocker) {
+steering::v1::PlannedOperator ToPlanned(std::string_view scheduler, const Postponed& work) {
   steering::v1::PlannedOperator planned;
   planned.set_scheduler(std::string(scheduler));
-  planned.set_desc(op.desc);
-  planned.set_reason(op.reason);
-  planned.set_blocker(std::move(blocker));
+  planned.set_desc(work.desc);
+  planned.set_reason(work.reason);
+  planned.set_blocker(work.blocker);
   return planned;
 }
 
@@ -66,39 +65,45 @@ std::string WithoutDigits(std::string text) {
 }
 
 // Regions share an entry if their blockers differ only in ids and counts.
-void AddToPlan(steering::v1::PlannedOperator planned, RegionId region,
+void AddToPlan(std::string_view checker, const Postponed& work, RegionId region,
                steering::v1::OperatorPlan& plan) {
   auto& entries = *plan.mutable_operators();
-  const std::string blocker = WithoutDigits(planned.blocker());
-  const auto same = std::find_if(entries.begin(), entries.end(), [&](const auto& entry) {
-    return entry.scheduler() == planned.scheduler() && entry.desc() == planned.desc() &&
-           WithoutDigits(entry.blocker()) == blocker;
-  });
-  const bool is_new = same == entries.end();
-  if (is_new && entries.size() >= kMostPlannedEntries) return;
-  steering::v1::PlannedOperator& entry = is_new ? (*entries.Add() = std::move(planned)) : *same;
+  const auto find = [&](const Postponed& wanted) {
+    return std::find_if(entries.begin(), entries.end(), [&](const auto& entry) {
+      return entry.scheduler() == checker && entry.desc() == wanted.desc &&
+             entry.reason() == wanted.reason &&
+             WithoutDigits(entry.blocker()) == WithoutDigits(wanted.blocker);
+    });
+  };
+  const bool fits = entries.size() < kMaxPlannedEntries || find(work) != entries.end();
+  const Postponed shown = fits ? work : Postponed{"", "", "other causes"};
+  const auto same = find(shown);
+  auto& entry = same == entries.end() ? (*entries.Add() = ToPlanned(checker, shown)) : *same;
   entry.set_count(entry.count() + 1);
-  if (entry.region_ids_size() < kMostRegionsOfEntry) entry.add_region_ids(region.value());
+  if (entry.region_ids_size() < kMaxRegionsOfEntry) entry.add_region_ids(region.value());
 }
 
 // The counterpart of Coordinator::CheckRegion that also runs checkers that are paused or at their
-// limit. True: one of them has an operator. A region whose operator is running is left out,
-// although the repair of a lost replica would replace that operator.
-bool PlanRegion(const OperatorController& operators, const CheckView& check,
+// limit. A region whose operator is running is left out, although the repair of a lost replica
+// would replace that operator.
+void PlanRegion(const OperatorController& operators, const CheckView& check,
                 const RegionInfo& region, steering::v1::OperatorPlan& plan) {
-  if (operators.HasOperator(region.id())) return false;
+  if (operators.HasOperator(region.id())) return;
   for (const Checker& checker : AllCheckers()) {
-    std::string why;
-    if (const std::optional<Operator> op = checker.check(check, region, &why)) {
+    Postponed work;
+    const std::optional<Operator> op = checker.check(check, region, &work);
+    if (op.has_value()) {
       const bool is_on =
           check.view.directives.SwitchOf(checker.name, true).IsOn(check.view.cluster.wall_ms);
-      AddToPlan(ToPlanned(checker.name, *op, WhatBlocks(operators, is_on, checker.kind, *op)),
-                region.id(), plan);
-      return true;
+      // The reason of a merge has the region's size, so that no two would share an entry.
+      work = {op->desc, op->kind == OperatorKind::kMerge ? "" : op->reason,
+              WhatBlocks(operators, is_on, checker.kind, *op)};
+    } else if (work.blocker.empty()) {
+      continue;
     }
-    if (!why.empty()) AddToPlan(ToPlanned(checker.name, {}, std::move(why)), region.id(), plan);
+    AddToPlan(checker.name, work, region.id(), plan);
+    if (work.blocker.empty()) return;
   }
-  return false;
 }
 
 }  // namespace
@@ -131,6 +136,8 @@ void Coordinator::Tick() {
   BuryStoresIfDue();
   AcknowledgeReportsIfDue();
   splits_.Answer(*parts_.cluster, now_);
+  MutexLock lock(survey_mutex_);
+  if (survey_.has_value()) ContinueSurvey();
 }
 
 void Coordinator::FollowDirectives() {
@@ -149,20 +156,37 @@ bool Coordinator::IsLeftAlone(const ClusterView& view, const Directives& directi
   return region != nullptr && directives.IsStill(region->start(), region->end());
 }
 
-void Coordinator::Look(absl::FunctionRef<void(const ScheduleView&)> look) const {
+void Coordinator::LookToCheck(absl::FunctionRef<void(const CheckView&)> look) const {
   const std::shared_ptr<const Directives> directives = parts_.directives->Get();
-  splits_.WithKeys([&](const SplitBoundaries& borders, const SplitBoundaries&) {
+  splits_.WithKeys([&](const SplitBoundaries& borders, const SplitBoundaries& asked_for) {
     parts_.cluster->WithView([&](const ClusterView& view) {
       const Influence influence = parts_.operators->Remaining(view);
       const auto is_busy = [&](RegionId id) { return IsLeftAlone(view, *directives, id); };
-      look(ScheduleView{view, *directives, influence, borders, is_busy});
+      look({ScheduleView{view, *directives, influence, borders, is_busy}, asked_for});
     });
   });
 }
 
-steering::v1::OperatorPlan Coordinator::Plan(RegionId after) const {
+void Coordinator::Look(absl::FunctionRef<void(const ScheduleView&)> look) const {
+  LookToCheck([&](const CheckView& check) { look(check.view); });
+}
+
+steering::v1::OperatorPlan Coordinator::Plan() {
   steering::v1::OperatorPlan plan;
-  PlanCheckers(after, plan);
+  {
+    MutexLock lock(survey_mutex_);
+    if (!survey_.has_value()) {
+      survey_ = Survey();
+      ContinueSurvey();
+    }
+    plan = surveyed_;
+    if (plan.counted_at_ms() == 0 && survey_.has_value()) {
+      // The first survey has not ended.
+      plan = survey_->plan;
+      plan.set_counted_at_ms(-1);
+      for (auto& planned : *plan.mutable_operators()) planned.set_is_partial(true);
+    }
+  }
   // One Look for each, so that heartbeats wait no longer than in a tick.
   for (const Scheduler& scheduler : AllSchedulers()) {
     Look([&](const ScheduleView& view) {
@@ -175,12 +199,14 @@ steering::v1::OperatorPlan Coordinator::Plan(RegionId after) const {
       const std::vector<Operator> found = scheduler.schedule(view, random).operators;
       if (found.empty()) return;
       steering::v1::PlannedOperator& planned = *plan.add_operators();
-      planned = ToPlanned(scheduler.name, found.front(),
-                          WhatBlocks(*parts_.operators, is_on, scheduler.kind, found.front()));
+      const Operator& first = found.front();
+      planned = ToPlanned(
+          scheduler.name,
+          {first.desc, first.reason, WhatBlocks(*parts_.operators, is_on, scheduler.kind, first)});
       planned.set_count(static_cast<uint32_t>(found.size()));
       planned.set_is_partial(true);
       for (const Operator& op : found) {
-        if (planned.region_ids_size() == kMostRegionsOfEntry) break;
+        if (planned.region_ids_size() == kMaxRegionsOfEntry) break;
         planned.add_region_ids(op.region_id.value());
       }
     });
@@ -188,31 +214,18 @@ steering::v1::OperatorPlan Coordinator::Plan(RegionId after) const {
   return plan;
 }
 
-void Coordinator::PlanCheckers(RegionId after, steering::v1::OperatorPlan& plan) const {
-  const std::shared_ptr<const Directives> directives = parts_.directives->Get();
-  const size_t limit = directives->config.patrol_batch;
-  // Not Look: the checkers also need the requested split keys.
-  splits_.WithKeys([&](const SplitBoundaries& borders, const SplitBoundaries& asked_for) {
-    parts_.cluster->WithView([&](const ClusterView& cluster) {
-      const Influence influence = parts_.operators->Remaining(cluster);
-      const auto is_busy = [&](RegionId id) { return IsLeftAlone(cluster, *directives, id); };
-      const ScheduleView view{cluster, *directives, influence, borders, is_busy};
-      // Merges may have left a cursor in a cluster that fits in one batch.
-      const bool is_partial = cluster.regions.size() > limit;
-      const RegionId start = is_partial ? after : RegionId();
-      const std::vector<RegionPtr> batch = cluster.regions.NextById(start, limit);
-      bool has_operator = false;
-      for (const RegionPtr& region : batch) {
-        has_operator |= PlanRegion(*parts_.operators, {view, asked_for}, *region, plan);
-      }
-      for (auto& planned : *plan.mutable_operators()) planned.set_is_partial(is_partial);
-      if (has_operator) {
-        plan.set_next_after_region(start.value());
-      } else if (is_partial && batch.size() == limit) {
-        plan.set_next_after_region(batch.back()->id().value());
-      }
-    });
+void Coordinator::ContinueSurvey() {
+  Survey& survey = *survey_;
+  LookToCheck([&](const CheckView& check) {
+    if (survey.after == RegionId()) survey.plan.set_counted_at_ms(check.view.cluster.wall_ms);
+    const size_t limit = check.view.config().patrol_batch;
+    const std::vector<RegionPtr> batch = check.view.cluster.regions.NextById(survey.after, limit);
+    for (const RegionPtr& one : batch) PlanRegion(*parts_.operators, check, *one, survey.plan);
+    survey.after = batch.size() < limit ? RegionId() : batch.back()->id();
   });
+  if (survey.after != RegionId()) return;
+  surveyed_ = std::move(survey.plan);
+  survey_.reset();
 }
 
 void Coordinator::Patrol() {
@@ -272,9 +285,9 @@ void Coordinator::CheckRegion(const CheckView& view, const RegionInfo& region) {
       log_.OnNothing(checker.name, kNoRoom);
       continue;
     }
-    std::string why;
-    std::optional<Operator> op = checker.check(view, region, &why);
-    if (!why.empty()) log_.OnNothing(checker.name, std::move(why));
+    Postponed postponed;
+    std::optional<Operator> op = checker.check(view, region, &postponed);
+    if (!postponed.blocker.empty()) log_.OnNothing(checker.name, std::move(postponed.blocker));
     if (!op.has_value()) continue;
     // Such as a drain, which is not a repair: it would waste ids again and again.
     if (IsLimited(*op) && !parts_.operators->HasRoom(op->kind)) {

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -101,14 +102,25 @@ class Coordinator {
   // Runs `look` with all that decisions are made by, under the locks: it must be short.
   void Look(absl::FunctionRef<void(const ScheduleView&)> look) const;
 
-  // A dry run of each scheduler, and of the checkers on one batch of the regions after `after`. It
-  // costs about one tick and changes nothing, not even the random numbers of later decisions.
-  steering::v1::OperatorPlan Plan(RegionId after) const;
+  // A dry run of each scheduler, and the result of the latest survey. Begins the next survey with
+  // its first batch, unless one is under way. It costs about one tick and changes no decision, not
+  // even by using random numbers.
+  steering::v1::OperatorPlan Plan();
 
   SplitQueue& splits() { return splits_; }
   const ScheduleLog& log() const { return log_; }
 
  private:
+  // A dry run of the checkers on all regions, one batch in each tick. The patrol cannot do the
+  // counting: it skips checkers that are paused or at their limit, and repeats a batch for as long
+  // as that waits for peer ids.
+  struct Survey {
+    RegionId after;
+    steering::v1::OperatorPlan plan;
+  };
+
+  // Look, with the requested split keys that the checkers also need.
+  void LookToCheck(absl::FunctionRef<void(const CheckView&)> look) const;
   void FollowDirectives();
   void Patrol();
   // The first thing that a checker finds to do for the region.
@@ -122,7 +134,7 @@ class Coordinator {
   // At most `limit` operators that are limited by kind (IsLimited), and some others, each decided
   // as if those before it were done; `why` there are no more, if that is not the limit.
   std::vector<Operator> Decide(const Scheduler& scheduler, size_t limit, std::string* why);
-  void PlanCheckers(RegionId after, steering::v1::OperatorPlan& plan) const;
+  void ContinueSurvey() ABSL_EXCLUSIVE_LOCKS_REQUIRED(survey_mutex_);
   void Remind();
   void BuryStoresIfDue();
   void AcknowledgeReportsIfDue();
@@ -137,6 +149,11 @@ class Coordinator {
   SplitQueue splits_;
   ScheduleLog log_;
   const std::shared_ptr<PeerIdPool> peer_ids_ = std::make_shared<PeerIdPool>();
+
+  // It is taken before all other locks.
+  Mutex survey_mutex_;
+  std::optional<Survey> survey_ ABSL_GUARDED_BY(survey_mutex_);
+  steering::v1::OperatorPlan surveyed_ ABSL_GUARDED_BY(survey_mutex_);
 
   // The stage's own.
   std::shared_ptr<const Directives> directives_;

@@ -296,4 +296,20 @@ std::string Describe(const OpStep& step) {
       step);
 }
 
+steering::v1::Step ToProto(const OpStep& step) {
+  steering::v1::Step proto;
+  for (const StoreId store : TargetsOf(step)) proto.add_to_stores(store.value());
+  if (std::holds_alternative<AddLearner>(step)) {
+    proto.set_kind(steering::v1::Step::ADD_LEARNER);
+  } else if (const auto* const transfer = std::get_if<TransferLeader>(&step)) {
+    proto.set_kind(steering::v1::Step::TRANSFER_LEADER);
+    proto.set_from_store(transfer->from.value());
+    proto.add_to_stores(transfer->to.value());
+  } else if (const auto* const remove = std::get_if<RemovePeer>(&step)) {
+    proto.set_kind(steering::v1::Step::REMOVE_PEER);
+    proto.set_from_store(remove->store.value());
+  }
+  return proto;
+}
+
 }  // namespace flotilla::pd

@@ -14,6 +14,7 @@
 #include "common/base/ids.h"
 #include "common/base/key_range.h"
 #include "common/env/clock.h"
+#include "flotilla/steering.pb.h"
 #include "pd/cluster/region_info.h"
 #include "tikv/pdpb.pb.h"
 
@@ -95,6 +96,7 @@ bool FillInstruction(const OpStep& step, const RegionInfo& region,
                      pdpb::RegionHeartbeatResponse* response);
 
 std::string Describe(const OpStep& step);
+steering::v1::Step ToProto(const OpStep& step);
 
 }  // namespace flotilla::pd
 

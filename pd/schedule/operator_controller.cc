@@ -150,6 +150,14 @@ absl::Status OperatorController::Add(Operator op, OperatorRecord* record) {
   return absl::OkStatus();
 }
 
+absl::StatusOr<OperatorRecord> OperatorController::Preview(Operator op) {
+  MutexLock lock(mutex_);
+  RETURN_IF_ERROR(CheckMayBegin(op));
+  Run run;
+  run.op = std::move(op);
+  return RecordOf(run);
+}
+
 void OperatorController::MakeWay(const Operator& op) {
   const auto it = running_.find(op.region_id);
   if (it != running_.end()) Finish(it, pdpb::REPLACE, absl::StrCat("replaced by ", op.desc));
@@ -336,7 +344,10 @@ OperatorRecord OperatorController::RecordOf(const Run& run) {
   record.kind = run.op.kind;
   record.priority = run.op.priority;
   record.region_id = run.op.region_id;
-  for (const OpStep& step : run.op.steps) record.steps.push_back(Describe(step));
+  for (const OpStep& step : run.op.steps) {
+    record.steps.push_back(Describe(step));
+    record.step_details.push_back(ToProto(step));
+  }
   record.steps_done = run.step;
   record.purpose = run.op.reason;
   record.began_at_ms = run.began_at_ms;

@@ -17,7 +17,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "absl/functional/function_ref.h"
-#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "pd/schedule/operator.h"
@@ -35,8 +35,9 @@ struct OperatorRecord {
   Priority priority = Priority::kLow;
   RegionId region_id;
   pdpb::OperatorStatus status = pdpb::RUNNING;
-  // In words, and how many are done.
+  // In words and as data, and how many are done.
   std::vector<std::string> steps;
+  std::vector<steering::v1::Step> step_details;
   size_t steps_done = 0;
   // Why it was made.
   std::string purpose;
@@ -73,6 +74,8 @@ class OperatorController {
   // steps has succeeded at once. `record`, unless null, gets the operator as it begins.
   // FailedPrecondition: it moves a leader or a replica to a silent store.
   absl::Status Add(Operator op, OperatorRecord* record = nullptr);
+  // What Add would answer for an urgent operator. Changes nothing.
+  absl::StatusOr<OperatorRecord> Preview(Operator op);
   // False: there is none.
   bool Cancel(RegionId region, const std::string& reason);
 

@@ -163,6 +163,8 @@ void PdService::BindGc(rpc::MethodBinder& binder) {
 void PdService::BindSteering(rpc::MethodBinder& binder) {
   binder.Bind("flotilla.steering.v1.Steering/StartOperator", &OperatorApi::StartOperator,
               &operators_);
+  binder.Bind("flotilla.steering.v1.Steering/GetOperatorPreview", &OperatorApi::GetOperatorPreview,
+              &operators_);
   binder.Bind("flotilla.steering.v1.Steering/GetOperators", &OperatorApi::GetOperators,
               &operators_);
   binder.Bind("flotilla.steering.v1.Steering/CancelOperator", &OperatorApi::CancelOperator,

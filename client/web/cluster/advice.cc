@@ -10,10 +10,12 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 
@@ -101,8 +103,8 @@ constexpr Advice kAdvice[] = {
      "This resolves in seconds if the region has a leader.", "region list"},
 };
 
-constexpr size_t kMostPlannedRegionsNamed = 5;
-constexpr std::string_view kReplicaChecker = "replica-checker";
+// Counts that are older than this are shown with their age.
+constexpr int64_t kMaxFreshPlanSeconds = 5;
 constexpr size_t kMostHostsNamed = 5;
 
 std::string ShellWord(const std::string& text) {
@@ -159,11 +161,6 @@ Restart RestartOf(const toolkit::Problem& problem, const toolkit::ClusterState& 
           fmt::format("sudo systemctl restart flotilla-{}", IsOfPd(problem) ? "pd" : "store")};
 }
 
-bool NamesStore(const std::string& step, uint64_t store) {
-  const std::string words = absl::StrCat(absl::StrReplaceAll(step, {{",", " "}}), " ");
-  return words.find(absl::StrCat("store ", store, " ")) != words.npos;
-}
-
 std::string BlockerOf(const steering::v1::Operator& op, const toolkit::ClusterState& state,
                       uint64_t leader_store) {
   const int step = static_cast<int>(op.steps_done());
@@ -171,120 +168,13 @@ std::string BlockerOf(const steering::v1::Operator& op, const toolkit::ClusterSt
     if (!store.SeemsDown()) continue;
     const uint64_t id = store.store.id();
     if (id == leader_store) return fmt::format("its leader's store {} does not answer", id);
-    // Removing a replica does not need its store.
-    if (step < op.steps_size() && !op.steps(step).starts_with("remove") &&
-        NamesStore(op.steps(step), id)) {
+    if (step < op.step_details_size() &&
+        absl::c_linear_search(op.step_details(step).to_stores(), id)) {
       return fmt::format("store {} does not answer", id);
     }
   }
   return "";
 }
-
-// Regions that need the same kind of operator for the same reason.
-struct PlannedWork {
-  std::string why;
-  // Empty: only the checker holds it up.
-  std::string blocker = {};
-  size_t count = 0;
-  std::vector<uint64_t> regions = {};
-};
-
-class WorkPlanner {
- public:
-  explicit WorkPlanner(const PdReport& report) : report_(report) {
-    for (const toolkit::StoreState& store : report.state.stores) {
-      const bool is_in_service = store.store.state() == metapb::StoreState::Up &&
-                                 !store.store.physically_destroyed() && !store.SeemsDown() &&
-                                 store.detail.state() != "down";
-      if (!is_in_service) {
-        failing_.emplace(store.store.id(), &store);
-      } else if (!store.IsFull() && !store.detail.settings().cordoned()) {
-        open_.insert(store.store.id());
-      }
-    }
-  }
-
-  void Check(const pdpb::Region& region) {
-    const uint64_t id = region.region().id();
-    size_t voters = 0;
-    size_t on_open_stores = 0;
-    for (const metapb::Peer& peer : region.region().peers()) {
-      voters += peer.role() == metapb::Learner ? 0 : 1;
-      on_open_stores += open_.count(peer.store_id());
-    }
-    const char* const no_target = on_open_stores < open_.size() ? "" : "no other store can take it";
-    for (const metapb::Peer& peer : region.region().peers()) {
-      const auto store = failing_.find(peer.store_id());
-      if (store == failing_.end()) continue;
-      const auto [work, is_new] = work_.try_emplace(
-          {absl::StrCat("Replace the replica on store ", peer.store_id()), no_target});
-      if (is_new) work->second = Replacement(*store->second, no_target);
-      Add(work->second, id);
-    }
-    const auto figures = report_.state.figures.find(id);
-    const size_t wanted =
-        figures == report_.state.figures.end() ? 0 : figures->second.wanted_voters();
-    if (wanted == 0 || voters == wanted) return;
-    const bool adds = voters < wanted;
-    const char* const blocker = adds ? no_target : "";
-    PlannedWork& work = work_[{adds ? "Add a replica" : "Remove a replica", blocker}];
-    work.why = adds ? "the placement rules ask for more" : "the placement rules ask for fewer";
-    work.blocker = blocker;
-    Add(work, id);
-  }
-
-  Json ToJson() const {
-    Json list = Json::array();
-    for (const auto& [key, work] : work_) {
-      list.push_back({{"what", key.first},
-                      {"why", work.why},
-                      {"blocker", work.blocker.empty() ? CheckerText() : work.blocker},
-                      {"count", work.count},
-                      {"regions", work.regions}});
-    }
-    return list;
-  }
-
-  bool HasCounted(uint64_t region) const { return counted_.contains(region); }
-
- private:
-  void Add(PlannedWork& work, uint64_t region) {
-    counted_.insert(region);
-    if (work.count++ < kMostPlannedRegionsNamed) work.regions.push_back(region);
-  }
-
-  PlannedWork Replacement(const toolkit::StoreState& store, const std::string& no_target) const {
-    PlannedWork work{"the store is " + toolkit::StateText(store), no_target};
-    const bool may_return = store.store.state() == metapb::StoreState::Up &&
-                            !store.store.physically_destroyed() && store.detail.state() != "down";
-    if (!may_return) return work;
-    work.blocker = "PD waits for the store to return";
-    for (const steering::v1::Option& option : report_.options) {
-      if (option.name() != "schedule.max-store-down-time") continue;
-      work.blocker += fmt::format(" for {} ({})", option.value(), option.name());
-    }
-    if (!no_target.empty()) work.blocker += "; " + no_target;
-    return work;
-  }
-
-  std::string CheckerText() const {
-    for (const steering::v1::Scheduler& checker : report_.schedulers) {
-      if (checker.name() != kReplicaChecker) continue;
-      const std::string state = toolkit::PauseText(checker, report_.operators.now_ms());
-      if (state != "on") return fmt::format("{} is {}", kReplicaChecker, state);
-      return fmt::format("{}: {}", kReplicaChecker, checker.diagnosis());
-    }
-    return "";
-  }
-
-  const PdReport& report_;
-  // Stores that take new replicas, and stores whose replicas are to be replaced.
-  std::set<uint64_t> open_;
-  std::map<uint64_t, const toolkit::StoreState*> failing_;
-  // By the operator, and by whether a store can take the replica.
-  std::map<std::pair<std::string, std::string>, PlannedWork> work_;
-  std::set<uint64_t> counted_;
-};
 
 Json PlannedOperatorToJson(const steering::v1::PlannedOperator& planned, const PdReport& report) {
   const std::string& name = planned.scheduler();
@@ -361,22 +251,25 @@ Json RunningOperatorsToJson(const PdReport& report) {
 }
 
 Json PlannedWorkToJson(const PdReport& report) {
-  std::set<uint64_t> changing;
-  for (const auto& op : report.operators.running()) changing.insert(op.region_id());
-  WorkPlanner planner(report);
-  for (const pdpb::Region& region : report.state.regions) {
-    if (!changing.contains(region.region().id())) planner.Check(region);
-  }
-  Json list = planner.ToJson();
+  Json list = Json::array();
   for (const steering::v1::PlannedOperator& planned : report.operators.plan().operators()) {
-    // PD saw one batch of these repairs; the planner has counted them in all regions.
-    const bool is_listed =
-        planned.scheduler() == kReplicaChecker &&
-        std::all_of(planned.region_ids().begin(), planned.region_ids().end(),
-                    [&planner](uint64_t region) { return planner.HasCounted(region); });
-    if (!is_listed) list.push_back(PlannedOperatorToJson(planned, report));
+    list.push_back(PlannedOperatorToJson(planned, report));
   }
   return list;
+}
+
+std::string PlanNote(const PdReport& report) {
+  if (!report.is_complete) return "PD has not been asked yet.";
+  const int64_t counted_at_ms = report.operators.plan().counted_at_ms();
+  if (counted_at_ms == 0) {
+    return "Incomplete: this PD is too old to count the repairs of all regions, and to name the "
+           "stores that repairs and running operators wait for. Upgrade PD to see them.";
+  }
+  if (counted_at_ms < 0) return "PD is still counting the repairs, splits and merges.";
+  const int64_t seconds = (report.operators.now_ms() - counted_at_ms) / 1000;
+  if (seconds <= kMaxFreshPlanSeconds) return "";
+  return fmt::format("PD began to count the repairs, splits and merges {} ago.",
+                     toolkit::HumanSeconds(seconds));
 }
 
 }  // namespace flotilla::web

@@ -32,11 +32,13 @@ toolkit::Json ProblemToJson(const toolkit::Problem& problem, const toolkit::Clus
 // The running operators, each with "blocker" if its step waits for a store that does not answer.
 toolkit::Json RunningOperatorsToJson(const PdReport& report);
 
-// PD keeps no queue: it creates an operator when that may start. This is the work that it has
-// ahead: the repairs of all regions, derived from the report, and then the rest of PD's own plan,
-// if any.
-// [{"what", "why", "blocker", "count", "partial"?: there may be more, "regions": the first few}]
+// PD keeps no queue: it creates an operator when that may start. This is the work that it reports
+// to have ahead.
+// [{"what", "why", "blocker", "count", "partial": there may be more, "regions": the first few}]
 toolkit::Json PlannedWorkToJson(const PdReport& report);
+
+// A sentence on what is missing or outdated in that list. Empty: nothing is.
+std::string PlanNote(const PdReport& report);
 
 }  // namespace flotilla::web
 

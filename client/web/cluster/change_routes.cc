@@ -81,8 +81,7 @@ std::string StampOf(const pdpb::Region& region) {
   return fmt::format("{}.{}.{}", epoch.conf_ver(), epoch.version(), region.leader().id());
 }
 
-// `target`: a store whose health matters; 0: none.
-absl::StatusOr<RegionToChange> LoadRegionToChange(const AdminCall& in, uint64_t target) {
+absl::StatusOr<RegionToChange> LoadRegionToChange(const AdminCall& in) {
   ASSIGN_OR_RETURN(const RegionId id, RegionIdOf(in.call));
   RegionToChange facts;
   ASSIGN_OR_RETURN(facts.region, in.admin.RegionById(id));
@@ -95,11 +94,6 @@ absl::StatusOr<RegionToChange> LoadRegionToChange(const AdminCall& in, uint64_t 
   facts.size = figures[meta.id()];
   ASSIGN_OR_RETURN(const auto stores, in.admin.steering().Stores());
   for (const steering::v1::StoreDetail& store : stores) facts.stores[store.store().id()] = store;
-  // PD notices a failed store only after it has missed heartbeats.
-  const auto store = facts.stores.find(target);
-  if (store != facts.stores.end() && !in.probe.CheckHealth(store->second.store().address()).ok()) {
-    store->second.set_state("unreachable");
-  }
   return facts;
 }
 
@@ -113,10 +107,22 @@ Json PreviewToJson(const Preview& preview, const RegionToChange& facts) {
           {"stamp", StampOf(facts.region)}};
 }
 
-absl::StatusOr<Json> StartOperator(const AdminCall& in, const RegionToChange& facts,
-                                   steering::v1::StartOperatorRequest request) {
+// `target` is the store that gets the replica or the leadership.
+absl::StatusOr<Json> StartOrPreview(const AdminCall& in, uint64_t target,
+                                    steering::v1::StartOperatorRequest request) {
+  ASSIGN_OR_RETURN(const RegionToChange facts, LoadRegionToChange(in));
+  // PD notices a failed store only after it has missed pings or heartbeats.
+  const auto store = facts.stores.find(target);
+  if (store != facts.stores.end() && !in.probe.CheckHealth(store->second.store().address()).ok()) {
+    return absl::FailedPreconditionError(fmt::format("store {} is unreachable", target));
+  }
   *request.mutable_header() = HeaderFor(in.call);
   request.set_region_id(facts.region.region().id());
+  if (in.is_preview) {
+    ASSIGN_OR_RETURN(const Preview preview,
+                     PreviewOperator(facts, target, in.admin.steering().Preview(request)));
+    return PreviewToJson(preview, facts);
+  }
   ASSIGN_OR_RETURN(const auto op, OutcomeOf(in.admin.steering().Start(std::move(request))));
   return toolkit::OperatorToJson(op);
 }
@@ -124,23 +130,17 @@ absl::StatusOr<Json> StartOperator(const AdminCall& in, const RegionToChange& fa
 absl::StatusOr<Json> MoveReplica(const AdminCall& in) {
   ASSIGN_OR_RETURN(const uint64_t from, IdIn(in.body, "from"));
   ASSIGN_OR_RETURN(const uint64_t to, IdIn(in.body, "to"));
-  ASSIGN_OR_RETURN(const RegionToChange facts, LoadRegionToChange(in, to));
-  ASSIGN_OR_RETURN(const Preview preview, PreviewMove(facts, from, to));
-  if (in.is_preview) return PreviewToJson(preview, facts);
   steering::v1::StartOperatorRequest request;
   request.mutable_move_peer()->set_from_store(from);
   request.mutable_move_peer()->set_to_store(to);
-  return StartOperator(in, facts, std::move(request));
+  return StartOrPreview(in, to, std::move(request));
 }
 
 absl::StatusOr<Json> TransferLeader(const AdminCall& in) {
   ASSIGN_OR_RETURN(const uint64_t to, IdIn(in.body, "to"));
-  ASSIGN_OR_RETURN(const RegionToChange facts, LoadRegionToChange(in, to));
-  ASSIGN_OR_RETURN(const Preview preview, PreviewTransfer(facts, to));
-  if (in.is_preview) return PreviewToJson(preview, facts);
   steering::v1::StartOperatorRequest request;
   request.mutable_transfer_leader()->set_to_store(to);
-  return StartOperator(in, facts, std::move(request));
+  return StartOrPreview(in, to, std::move(request));
 }
 
 absl::StatusOr<Json> SplitRegion(const AdminCall& in) {
@@ -153,7 +153,7 @@ absl::StatusOr<Json> SplitRegion(const AdminCall& in) {
       const bool transactional,
       toolkit::BooleanIn("transactional", in.body.value("transactional", Json(false))));
   ASSIGN_OR_RETURN(client::RegionAdmin* const regions, RegionsOf(in.call, transactional));
-  ASSIGN_OR_RETURN(const RegionToChange facts, LoadRegionToChange(in, /*target=*/0));
+  ASSIGN_OR_RETURN(const RegionToChange facts, LoadRegionToChange(in));
   ASSIGN_OR_RETURN(const pdpb::Region holder, regions->RegionOf(*key));
   const std::string boundary = regions->codec().ToRegionKey(regions->codec().ToRequestKey(*key));
   ASSIGN_OR_RETURN(const Preview preview,

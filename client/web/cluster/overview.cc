@@ -34,6 +34,7 @@ toolkit::Json SchedulingToJson(const PdReport& report) {
   }
   return {{"running", RunningOperatorsToJson(report)},
           {"planned", PlannedWorkToJson(report)},
+          {"plan_note", PlanNote(report)},
           {"ended", std::move(ended)},
           {"schedulers", std::move(schedulers)}};
 }

@@ -10,18 +10,12 @@
 namespace flotilla::web {
 namespace {
 
+using steering::v1::Step;
 using steering::v1::StoreDetail;
 
-absl::StatusOr<const StoreDetail*> FindStore(const RegionToChange& facts, uint64_t id) {
-  const auto found = facts.stores.find(id);
-  if (found != facts.stores.end()) return &found->second;
-  return absl::NotFoundError(fmt::format("there is no store {}", id));
-}
-
-absl::StatusOr<const StoreDetail*> FindTarget(const RegionToChange& facts, uint64_t id) {
-  ASSIGN_OR_RETURN(const StoreDetail* const store, FindStore(facts, id));
-  if (store->state() == "up") return store;
-  return absl::FailedPreconditionError(fmt::format("store {} is {}", id, store->state()));
+const StoreDetail& DetailOf(const RegionToChange& facts, uint64_t store) {
+  const auto found = facts.stores.find(store);
+  return found == facts.stores.end() ? StoreDetail::default_instance() : found->second;
 }
 
 std::string ShiftText(const char* what, uint64_t store, uint64_t count, bool gains) {
@@ -32,9 +26,7 @@ std::string ShiftText(const char* what, uint64_t store, uint64_t count, bool gai
 
 void WarnOfReplicas(const RegionToChange& facts, Preview& preview) {
   for (const metapb::Peer& peer : facts.region.region().peers()) {
-    const auto store = facts.stores.find(peer.store_id());
-    if (toolkit::IsDown(facts.region, peer.id()) ||
-        (store != facts.stores.end() && store->second.state() == "unreachable")) {
+    if (toolkit::IsDown(facts.region, peer.id())) {
       preview.warnings.push_back(fmt::format("The replica on store {} is down.", peer.store_id()));
     } else if (toolkit::HasPeer(facts.region.pending_peers(), peer.id())) {
       preview.warnings.push_back(
@@ -43,72 +35,51 @@ void WarnOfReplicas(const RegionToChange& facts, Preview& preview) {
   }
 }
 
-void WarnOfTarget(const StoreDetail& target, Preview& preview) {
-  if (!target.settings().cordoned()) return;
-  preview.warnings.push_back(fmt::format("Store {} is cordoned.", target.store().id()));
+void DescribeStep(const RegionToChange& facts, const Step& step, Preview& preview) {
+  const uint64_t from = step.from_store();
+  const uint64_t to = step.to_stores().empty() ? 0 : step.to_stores(0);
+  const StoreDetail& source = DetailOf(facts, from);
+  const StoreDetail& target = DetailOf(facts, to);
+  const uint64_t bytes = facts.size.approximate_bytes();
+  if (step.kind() == Step::ADD_LEARNER) {
+    preview.effects.push_back(fmt::format(
+        "Store {} receives a snapshot of about {} and catches up. The region keeps serving. {}", to,
+        toolkit::HumanBytes(bytes), ShiftText("replica", to, target.peers(), true)));
+    if (target.stats().capacity() > 0 && target.stats().available() <= bytes) {
+      preview.warnings.push_back(fmt::format("Store {} has only {} free.", to,
+                                             toolkit::HumanBytes(target.stats().available())));
+    }
+  } else if (step.kind() == Step::TRANSFER_LEADER) {
+    preview.effects.push_back(fmt::format(
+        "Store {} takes over the region's requests from store {}. That copies no data, and pauses "
+        "writes for one election, usually a few milliseconds. {} {}",
+        to, from, ShiftText("leader", from, source.leaders(), false),
+        ShiftText("leader", to, target.leaders(), true)));
+  } else if (step.kind() == Step::REMOVE_PEER) {
+    preview.effects.push_back(fmt::format("Store {} deletes its replica. {}", from,
+                                          ShiftText("replica", from, source.peers(), false)));
+  }
 }
 
 }  // namespace
 
-absl::StatusOr<Preview> PreviewMove(const RegionToChange& facts, uint64_t from, uint64_t to) {
-  const uint64_t id = facts.region.region().id();
-  if (toolkit::PeerOn(facts.region, from) == nullptr) {
-    return absl::FailedPreconditionError(
-        fmt::format("region {} has no replica on store {}", id, from));
-  }
-  if (toolkit::PeerOn(facts.region, to) != nullptr) {
-    return absl::FailedPreconditionError(
-        fmt::format("region {} has a replica on store {} already", id, to));
-  }
-  ASSIGN_OR_RETURN(const StoreDetail* const source, FindStore(facts, from));
-  ASSIGN_OR_RETURN(const StoreDetail* const target, FindTarget(facts, to));
-  const uint64_t bytes = facts.size.approximate_bytes();
-  if (target->stats().capacity() > 0 && target->stats().available() <= bytes) {
-    return absl::FailedPreconditionError(
-        fmt::format("store {} has {} free, and the region has about {}", to,
-                    toolkit::HumanBytes(target->stats().available()), toolkit::HumanBytes(bytes)));
-  }
+absl::StatusOr<Preview> PreviewOperator(const RegionToChange& facts, uint64_t target,
+                                        const absl::StatusOr<steering::v1::Operator>& dry_run) {
   Preview preview;
-  preview.effects.push_back(fmt::format(
-      "Store {} receives a snapshot of about {} and catches up. The region keeps serving.", to,
-      toolkit::HumanBytes(bytes)));
-  if (facts.region.leader().store_id() == from) {
-    preview.effects.push_back(
-        fmt::format("Store {} transfers the leadership; writes pause for a moment.", from));
+  if (absl::IsUnimplemented(dry_run.status())) {
+    preview.warnings.emplace_back(
+        "This PD is too old to preview the change. It checks the change when you confirm it.");
+  } else {
+    RETURN_IF_ERROR(dry_run.status());
+    if (dry_run->steps().empty()) {
+      return absl::FailedPreconditionError("nothing to do: the region is in that state already");
+    }
+    for (const Step& step : dry_run->step_details()) DescribeStep(facts, step, preview);
+    preview.effects.emplace_back("PD's schedulers and placement rules may undo this later.");
   }
-  preview.effects.push_back(fmt::format("Store {} deletes its replica.", from));
-  preview.effects.push_back(ShiftText("replica", from, source->peers(), false) + " " +
-                            ShiftText("replica", to, target->peers(), true));
-  preview.effects.emplace_back("PD's schedulers and placement rules may move it again later.");
-  WarnOfTarget(*target, preview);
-  WarnOfReplicas(facts, preview);
-  return preview;
-}
-
-absl::StatusOr<Preview> PreviewTransfer(const RegionToChange& facts, uint64_t to) {
-  const uint64_t id = facts.region.region().id();
-  const uint64_t from = facts.region.leader().store_id();
-  const metapb::Peer* const peer = toolkit::PeerOn(facts.region, to);
-  if (peer == nullptr || peer->role() != metapb::Voter) {
-    return absl::FailedPreconditionError(fmt::format("region {} has no voter on store {}", id, to));
+  if (DetailOf(facts, target).settings().cordoned()) {
+    preview.warnings.push_back(fmt::format("Store {} is cordoned.", target));
   }
-  if (from == to) {
-    return absl::FailedPreconditionError(fmt::format("store {} leads region {} already", to, id));
-  }
-  if (from == 0) {
-    return absl::FailedPreconditionError(fmt::format("PD knows no leader of region {}", id));
-  }
-  ASSIGN_OR_RETURN(const StoreDetail* const source, FindStore(facts, from));
-  ASSIGN_OR_RETURN(const StoreDetail* const target, FindTarget(facts, to));
-  Preview preview;
-  preview.effects = {
-      fmt::format("Store {} takes over the region's requests from store {}. No data is copied.", to,
-                  from),
-      "Writes pause for one election, usually a few milliseconds.",
-      ShiftText("leader", from, source->leaders(), false) + " " +
-          ShiftText("leader", to, target->leaders(), true),
-      "PD's schedulers may move the leader again later."};
-  WarnOfTarget(*target, preview);
   WarnOfReplicas(facts, preview);
   return preview;
 }

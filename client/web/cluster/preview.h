@@ -1,4 +1,4 @@
-// What a change of a region would do, in words, or why it is refused. Pure functions.
+// What a change of a region would do, in words. Pure functions.
 #ifndef FLOTILLA_CLIENT_WEB_CLUSTER_PREVIEW_H_
 #define FLOTILLA_CLIENT_WEB_CLUSTER_PREVIEW_H_
 
@@ -18,7 +18,7 @@ namespace flotilla::web {
 struct RegionToChange {
   pdpb::Region region;
   steering::v1::RegionSize size;
-  // By id. The state of a store that fails its health check is "unreachable".
+  // By id.
   std::map<uint64_t, steering::v1::StoreDetail> stores;
 };
 
@@ -28,8 +28,11 @@ struct Preview {
   std::vector<std::string> warnings;
 };
 
-absl::StatusOr<Preview> PreviewMove(const RegionToChange& facts, uint64_t from, uint64_t to);
-absl::StatusOr<Preview> PreviewTransfer(const RegionToChange& facts, uint64_t to);
+// `target` is the store that gets the replica or the leadership. `dry_run` is PD's answer, whose
+// refusal is passed on. If PD is too old for dry runs, the preview has no effects and warns of
+// that.
+absl::StatusOr<Preview> PreviewOperator(const RegionToChange& facts, uint64_t target,
+                                        const absl::StatusOr<steering::v1::Operator>& dry_run);
 // `holder` is the region that has the key now, and `boundary` the key as a region key.
 absl::StatusOr<Preview> PreviewSplit(const RegionToChange& facts, std::string_view user_key,
                                      std::string_view boundary, uint64_t holder);

@@ -8,8 +8,7 @@
 namespace flotilla::pd {
 namespace {
 
-std::optional<Operator> LookForJointState(const CheckView&, const RegionInfo& region,
-                                          std::string*) {
+std::optional<Operator> LookForJointState(const CheckView&, const RegionInfo& region, Postponed*) {
   return CheckJointState(region);
 }
 
@@ -20,8 +19,7 @@ bool CanReplaceReplica(const ScheduleView& view, const RegionInfo& region) {
          CheckReplicas(view, region).has_value();
 }
 
-std::optional<Operator> LookForSplit(const CheckView& view, const RegionInfo& region,
-                                     std::string*) {
+std::optional<Operator> LookForSplit(const CheckView& view, const RegionInfo& region, Postponed*) {
   for (const SplitBoundaries* keys :
        {&view.view.borders, &view.view.directives.rules.borders(), &view.asked_for}) {
     std::optional<Operator> op = CheckSplit(*keys, region);
@@ -31,17 +29,17 @@ std::optional<Operator> LookForSplit(const CheckView& view, const RegionInfo& re
 }
 
 std::optional<Operator> LookForRepair(const CheckView& view, const RegionInfo& region,
-                                      std::string* why) {
-  return CheckReplicas(view.view, region, why);
+                                      Postponed* postponed) {
+  return CheckReplicas(view.view, region, postponed);
 }
 
 std::optional<Operator> LookForMerge(const CheckView& view, const RegionInfo& region,
-                                     std::string* why) {
+                                     Postponed* postponed) {
   for (const std::string* border : {&region.start(), &region.end()}) {
     // It would be cut there again.
     if (!border->empty() && view.asked_for.contains(*border)) return std::nullopt;
   }
-  return CheckMerge(view.view, region, why);
+  return CheckMerge(view.view, region, &postponed->blocker);
 }
 
 constexpr Checker kCheckers[] = {

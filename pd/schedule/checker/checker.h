@@ -19,14 +19,23 @@ struct CheckView {
   const SplitBoundaries& asked_for;
 };
 
+// Why a region that needs an operator gets none yet.
+struct Postponed {
+  // As in Operator. Empty: the checker does not know them yet.
+  std::string desc;
+  std::string reason;
+  // What the region waits for, with its id. Empty: nothing is postponed.
+  std::string blocker;
+};
+
 struct Checker {
   std::string_view name;
   // What it does, in a sentence.
   std::string_view description;
   OperatorKind kind = OperatorKind::kReplica;
-  // If there is nothing to do, `why` is unchanged or set to what the region waits for.
+  // Without an operator, `postponed` is unchanged or set to what the region waits for.
   std::optional<Operator> (*check)(const CheckView& view, const RegionInfo& region,
-                                   std::string* why) = nullptr;
+                                   Postponed* postponed) = nullptr;
 };
 
 // In the order in which they are asked: the first one that finds something decides.
@@ -34,10 +43,10 @@ std::span<const Checker> AllCheckers();
 
 // ---- What they ask -----------------------------------------------------------------------------
 
-// The one thing to do for the region now, or nullopt; then `why`, unless null, names what it waits
-// for if it needs something. New peers have id 0: the caller gives them one.
+// The one thing to do for the region now, or nullopt; then `postponed`, unless null, names the
+// repair that has to wait, if any. New peers have id 0: the caller gives them one.
 std::optional<Operator> CheckReplicas(const ScheduleView& view, const RegionInfo& region,
-                                      std::string* why = nullptr);
+                                      Postponed* postponed = nullptr);
 
 // Finishes a joint configuration that a leader's failure left behind.
 std::optional<Operator> CheckJointState(const RegionInfo& region);

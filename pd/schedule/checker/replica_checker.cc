@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/config/value.h"
 #include "pd/schedule/checker/checker.h"
 #include "pd/schedule/operator_builder.h"
 #include "pd/schedule/placement/region_fit.h"
@@ -19,8 +20,8 @@ namespace {
 // Looks at one region; each step answers the first thing to do, or nothing.
 class RegionRepair {
  public:
-  RegionRepair(const ScheduleView& view, const RegionInfo& region, std::string* why)
-      : view_(view), region_(region), why_(why), fit_(FitRegion(view, region)) {}
+  RegionRepair(const ScheduleView& view, const RegionInfo& region, Postponed* postponed)
+      : view_(view), region_(region), postponed_(postponed), fit_(FitRegion(view, region)) {}
 
   std::optional<Operator> Next();
 
@@ -35,17 +36,25 @@ class RegionRepair {
   std::optional<Operator> RemoveOrphan();
   std::optional<Operator> FixLeader();
   std::optional<Operator> KeepApart(const RuleFit& fit);
+  // A store that has failed may return, so its replica stays until the store counts as lost.
+  void AwaitFailedStore(const RuleFit& fit);
 
   static metapb::PeerRole RoleOf(const RuleFit& fit) {
     return fit.rule->role() == PlacementRule::LEARNER ? metapb::Learner : metapb::Voter;
   }
-  std::optional<StoreId> Pick(const RuleFit& fit, const Peers& beside);
-  std::optional<Operator> Make(const char* desc, OperatorKind kind, const WantedPeers& wanted,
-                               std::string reason);
+  // Names the repair that the following calls of Pick, Make and Wait are about.
+  void Need(const char* desc, std::string reason) {
+    desc_ = desc;
+    reason_ = std::move(reason);
+  }
+  // If there is no store, the repair waits. `also` is put before the stores' refusals.
+  std::optional<StoreId> Pick(const RuleFit& fit, const Peers& beside,
+                              const std::string& also = "");
+  std::optional<Operator> Make(OperatorKind kind, const WantedPeers& wanted);
   // Nothing can be done now.
   std::nullopt_t Wait(const std::string& what) {
-    if (why_ != nullptr && !waits_) {
-      *why_ = absl::StrCat("region ", region_.meta.id(), ": ", what);
+    if (postponed_ != nullptr && !waits_) {
+      *postponed_ = {desc_, reason_, absl::StrCat("region ", region_.meta.id(), ": ", what)};
     }
     waits_ = true;
     return std::nullopt;
@@ -53,8 +62,10 @@ class RegionRepair {
 
   const ScheduleView& view_;
   const RegionInfo& region_;
-  std::string* const why_;
+  Postponed* const postponed_;
   const RegionFit fit_;
+  const char* desc_ = "";
+  std::string reason_;
   bool waits_ = false;
 };
 
@@ -80,22 +91,23 @@ std::optional<Operator> RegionRepair::Next() {
   for (const RuleFit& fit : fit_.rules) {
     if (std::optional<Operator> op = KeepApart(fit); op.has_value()) return op;
   }
+  for (const RuleFit& fit : fit_.rules) AwaitFailedStore(fit);
   return std::nullopt;
 }
 
-std::optional<Operator> RegionRepair::Make(const char* desc, OperatorKind kind,
-                                           const WantedPeers& wanted, std::string reason) {
+std::optional<Operator> RegionRepair::Make(OperatorKind kind, const WantedPeers& wanted) {
   absl::StatusOr<std::vector<OpStep>> steps = PlanPeers(view_, region_, wanted);
   if (!steps.ok()) return Wait(std::string(steps.status().message()));
   if (steps->empty()) return std::nullopt;
-  return MakeOperator(desc, kind, region_, *std::move(steps), std::move(reason));
+  return MakeOperator(desc_, kind, region_, *std::move(steps), reason_);
 }
 
-std::optional<StoreId> RegionRepair::Pick(const RuleFit& fit, const Peers& beside) {
+std::optional<StoreId> RegionRepair::Pick(const RuleFit& fit, const Peers& beside,
+                                          const std::string& also) {
   Refusals refusals;
   const std::optional<StoreId> store =
-      PickStore(view_, {region_, *fit.rule, beside}, why_ == nullptr ? nullptr : &refusals);
-  if (!store.has_value()) Wait(absl::StrCat("no store for a replica: ", refusals.ToString()));
+      PickStore(view_, {region_, *fit.rule, beside}, postponed_ == nullptr ? nullptr : &refusals);
+  if (!store.has_value()) Wait(absl::StrCat(also, "no store for a replica: ", refusals.ToString()));
   return store;
 }
 
@@ -103,13 +115,14 @@ std::optional<Operator> RegionRepair::FixRole(const RuleFit& fit) {
   for (const metapb::Peer* peer : fit.peers) {
     if (HasWantedRole(*fit.rule, *peer) || IsGone(view_, region_, *peer)) continue;
     const bool promotes = peer->role() == metapb::Learner;
+    Need(promotes ? "promote-learner" : "demote-voter",
+         "its role differs from the placement rules");
     if (promotes && region_.IsPending(PeerId(peer->id()))) {
       return Wait(absl::StrCat("learner ", peer->id(), " is catching up"));
     }
     WantedPeers wanted = PeersOf(region_);
     wanted[StoreId(peer->store_id())] = RoleOf(fit);
-    return Make(promotes ? "promote-learner" : "demote-voter", OperatorKind::kReplica, wanted,
-                "its role differs from the placement rules");
+    return Make(OperatorKind::kReplica, wanted);
   }
   return std::nullopt;
 }
@@ -122,12 +135,13 @@ bool RegionRepair::GetsVoter(const RuleFit& fit) const {
 
 std::optional<Operator> RegionRepair::Complete(const RuleFit& fit) {
   if (fit.peers.size() >= fit.rule->count()) return std::nullopt;
+  Need("make-up-replica",
+       absl::StrCat("it has ", fit.peers.size(), " of ", fit.rule->count(), " replicas"));
   const std::optional<StoreId> store = Pick(fit, fit.peers);
   if (!store.has_value()) return std::nullopt;
   WantedPeers wanted = PeersOf(region_);
   wanted[*store] = RoleOf(fit);
-  return Make("make-up-replica", OperatorKind::kReplica, wanted,
-              absl::StrCat("it has ", fit.peers.size(), " of ", fit.rule->count(), " replicas"));
+  return Make(OperatorKind::kReplica, wanted);
 }
 
 std::optional<Operator> RegionRepair::ReplaceGone(const RuleFit& fit) {
@@ -140,19 +154,28 @@ std::optional<Operator> RegionRepair::ReplaceGone(const RuleFit& fit) {
   if (gone == nullptr) return std::nullopt;
   const bool drains = IsDrained(view_, region_, *gone);
   if (drains && GetsVoter(fit)) return std::nullopt;
+  Need(drains ? "drain-replica" : "replace-lost-replica",
+       absl::StrCat("store ", gone->store_id(), drains ? " is being removed" : " is lost"));
   const std::optional<StoreId> store = Pick(fit, Without(fit.peers, gone));
   if (!store.has_value()) return std::nullopt;
-  const StoreId old(gone->store_id());
   WantedPeers wanted = PeersOf(region_);
-  wanted.erase(old);
+  wanted.erase(StoreId(gone->store_id()));
   wanted[*store] = RoleOf(fit);
   // Replicas on draining stores are healthy: moving them must not delay repairs.
-  if (drains) {
-    return Make("drain-replica", OperatorKind::kRegion, wanted,
-                absl::StrCat("store ", old.value(), " is being removed"));
+  return Make(drains ? OperatorKind::kRegion : OperatorKind::kReplica, wanted);
+}
+
+void RegionRepair::AwaitFailedStore(const RuleFit& fit) {
+  for (const metapb::Peer* peer : fit.peers) {
+    const StoreInfo* const store = view_.Store(StoreId(peer->store_id()));
+    if (postponed_ == nullptr || waits_ || store == nullptr) continue;
+    if (!store->IsUnreachable(view_.now()) && !store->IsDisconnected(view_.now())) continue;
+    Need("replace-lost-replica", absl::StrCat("store ", peer->store_id(), " is unreachable"));
+    const std::string wait =
+        absl::StrCat("PD waits for the store to return for ",
+                     config::FormatDuration(store->down_after), " (schedule.max-store-down-time)");
+    if (Pick(fit, Without(fit.peers, peer), wait + "; ").has_value()) Wait(wait);
   }
-  return Make("replace-lost-replica", OperatorKind::kReplica, wanted,
-              absl::StrCat("store ", old.value(), " is lost"));
 }
 
 // Lost ones first, then learners, then unhealthy ones, then those on the fullest stores; the leader
@@ -170,11 +193,12 @@ std::optional<Operator> RegionRepair::RemoveOrphan() {
   if (worst == fit_.orphans.end()) return std::nullopt;
   WantedPeers wanted = PeersOf(region_);
   wanted.erase(StoreId((*worst)->store_id()));
-  return Make("remove-extra-replica", OperatorKind::kReplica, wanted,
-              "no placement rule requires this replica");
+  Need("remove-extra-replica", "no placement rule requires this replica");
+  return Make(OperatorKind::kReplica, wanted);
 }
 
 std::optional<Operator> RegionRepair::FixLeader() {
+  if (!region_.HasLeader()) return std::nullopt;
   const RuleList& rules = view_.directives.rules.At(region_.start());
   const bool all_may = std::all_of(rules.begin(), rules.end(), [](const PlacementRule& rule) {
     return rule.role() == PlacementRule::VOTER || rule.role() == PlacementRule::LEARNER;
@@ -215,17 +239,18 @@ std::optional<Operator> RegionRepair::KeepApart(const RuleFit& fit) {
   WantedPeers wanted = PeersOf(region_);
   wanted.erase(StoreId(closest->store_id()));
   wanted[*store] = closest->role();
-  return Make("spread-replicas", OperatorKind::kRegion, wanted,
-              "its replicas can be spread further apart");
+  Need("spread-replicas", "its replicas can be spread further apart");
+  return Make(OperatorKind::kRegion, wanted);
 }
 
 }  // namespace
 
 std::optional<Operator> CheckReplicas(const ScheduleView& view, const RegionInfo& region,
-                                      std::string* why) {
-  // A region in a joint configuration is left to finish it.
-  if (!region.HasLeader() || region.IsJoint()) return std::nullopt;
-  return RegionRepair(view, region, why).Next();
+                                      Postponed* postponed) {
+  // A region in a joint configuration is left to finish it. Without a leader, PlanPeers postpones
+  // every repair.
+  if (region.IsJoint()) return std::nullopt;
+  return RegionRepair(view, region, postponed).Next();
 }
 
 std::optional<Operator> CheckJointState(const RegionInfo& region) {

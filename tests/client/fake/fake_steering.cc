@@ -71,6 +71,11 @@ absl::Status FakeSteering::Call(std::string_view method, const Message& request,
     return Start(To<v1::StartOperatorRequest>(request),
                  To<v1::StartOperatorResponse>(response)->mutable_operator_());
   }
+  if (method == "GetOperatorPreview") {
+    if (!preview.has_value()) return absl::UnimplementedError(std::string(method));
+    if (preview->ok()) *To<v1::StartOperatorResponse>(response)->mutable_operator_() = **preview;
+    return preview->status();
+  }
   if (method == "GetOperators") {
     const auto& asked = To<v1::GetOperatorsRequest>(request);
     Look(asked, To<v1::GetOperatorsResponse>(response));

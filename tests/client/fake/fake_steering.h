@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "flotilla/audit.pb.h"
 #include "flotilla/steering.pb.h"
 #include "tests/client/fake/fake_cluster.h"
@@ -53,6 +53,8 @@ class FakeSteering {
   // Of GetOperators (none: this PD is too old for it), and the cursor of the last request.
   std::optional<steering::v1::OperatorPlan> plan;
   uint64_t plan_after_region = 0;
+  // The answer to GetOperatorPreview. None: this PD is too old for it.
+  std::optional<absl::StatusOr<steering::v1::Operator>> preview;
 
   // False: this PD does not know how much lies in regions.
   bool has_sizes = true;

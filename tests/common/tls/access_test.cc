@@ -64,7 +64,8 @@ TEST_F(AccessTest, ClientsSeeTheWholeStatus) {
        {"pdpb.PD/GetMembers", "pdpb.PD/GetAllStores", "pdpb.PD/ScanRegions", "pdpb.PD/GetStore",
         "flotilla.repair.v1.Repair/GetChecks", "flotilla.steering.v1.Steering/GetStores",
         "flotilla.steering.v1.Steering/GetOptions", "flotilla.gc.v1.GcAdmin/GetStatus",
-        "flotilla.membership.v1.Membership/GetMembers"}) {
+        "flotilla.membership.v1.Membership/GetMembers",
+        "flotilla.steering.v1.Steering/GetOperatorPreview"}) {
     EXPECT_EQ(CallersOf(pd_, method), "client store pd admin") << method;
   }
 }

@@ -73,6 +73,7 @@ export const model = {
   scheduling: {
     running: /** @type {Operator[]} */ ([]),
     planned: /** @type {Plan[]} */ ([]),
+    plan_note: "",
     ended: /** @type {Operator[]} */ ([]),
     schedulers: /** @type {Scheduler[]} */ ([]),
   },

@@ -95,15 +95,17 @@ function countOf({ count, partial }) {
 
 function plannedCard() {
   const titles = ["Operator", ">Regions", "Such as", "Reason", "Waits because"];
+  const { planned, plan_note: note } = model.scheduling;
   return card("Planned operators", "what the checkers and schedulers would do next",
-    table(titles, model.scheduling.planned.map((plan) => [
-      plan.what + plan.blocker,
+    note !== "" && planned.length > 0 && h("p.muted.small", {}, note),
+    table(titles, planned.map((plan) => [
+      plan.what + plan.why + plan.blocker,
       h("div.prose", {}, plan.what),
       countOf(plan),
       regionLinks(plan.regions),
       h("div.prose", {}, sentence(plan.why)),
       h("div.prose", {}, plan.blocker),
-    ]), "None. The schedulers below report why they do not balance further."));
+    ]), note || "None. The schedulers below report why they do not balance further."));
 }
 
 /** @returns {import("./widgets.js").View} */

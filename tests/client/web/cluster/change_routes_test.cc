@@ -33,6 +33,29 @@ TEST_F(ChangeRoutesTest, APreviewChangesNothingAndIsValidUntilTheRegionChanges) 
   EXPECT_THAT(server_.steering().started, ::testing::ElementsAre(1));
 }
 
+TEST_F(ChangeRoutesTest, APreviewShowsTheStepsOrTheRefusalOfPd) {
+  server_.cluster().AddStore(4);
+  steering::v1::Operator op;
+  op.add_steps("");
+  op.add_step_details()->set_kind(steering::v1::Step::REMOVE_PEER);
+  op.mutable_step_details(0)->set_from_store(2);
+  server_.steering().preview = op;
+  EXPECT_EQ(Post("1/move/preview", R"({"from":2,"to":4})").Json().at("effects").at(0),
+            "Store 2 deletes its replica. Store 2 then has 0 replicas instead of 1.");
+  server_.steering().preview = absl::UnknownError("the disk of store 4 is full");
+  const testing::Reply refused = Post("1/move/preview", R"({"from":2,"to":4})");
+  EXPECT_EQ(refused.status, 409);
+  EXPECT_EQ(refused.ErrorMessage(), "the disk of store 4 is full");
+  EXPECT_TRUE(server_.steering().started.empty());
+}
+
+TEST_F(ChangeRoutesTest, AnOldPdStartsNothingForAPreviewAndThePageSaysWhatIsUnknown) {
+  const nlohmann::json preview = Post("1/transfer-leader/preview", R"({"to":2})").Json();
+  EXPECT_EQ(preview.at("effects"), nlohmann::json::array());
+  EXPECT_THAT(preview.at("warnings").at(0).get<std::string>(), ::testing::HasSubstr("too old"));
+  EXPECT_TRUE(server_.steering().started.empty());
+}
+
 TEST_F(ChangeRoutesTest, AChangeWithoutAnAnswerIsUndetermined) {
   server_.steering().refusals.push_back(absl::DeadlineExceededError("no answer"));
   const testing::Reply reply = Post("1/transfer-leader", R"({"to":2})");

@@ -18,7 +18,7 @@ namespace flotilla::web {
 namespace {
 
 using client::KeyCodec;
-using ::testing::Contains;
+using steering::v1::Step;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
@@ -41,6 +41,14 @@ PdReport ReportOfStores(uint64_t count) {
   report.state.regions = {RegionOn(7, {1, 2, 3})};
   report.state.figures[7].set_wanted_voters(3);
   return report;
+}
+
+void AddStep(steering::v1::Operator& op, Step::Kind kind, uint64_t from, uint64_t to) {
+  op.add_steps("words that are not parsed: store 2");
+  Step* const step = op.add_step_details();
+  step->set_kind(kind);
+  step->set_from_store(from);
+  if (to != 0) step->add_to_stores(to);
 }
 
 inspection::v1::GetLoadResponse ReadsAt(int64_t uptime_ms, const std::vector<uint64_t>& counts) {
@@ -269,26 +277,24 @@ TEST(AdviceTest, CommandsNameAllMembersOfPd) {
   EXPECT_EQ(ProgramFor({"[::1]:1"}), "flotilla --pd '[::1]:1'");
 }
 
-TEST(AdviceTest, PlannedWorkNamesWhatBlocksIt) {
+TEST(AdviceTest, ANoteSaysWhatThePlanLacks) {
   PdReport report = ReportOfStores(4);
-  EXPECT_TRUE(PlannedWorkToJson(report).empty());
-  report.schedulers.emplace_back().set_name("replica-checker");
-  report.state.figures[7].set_wanted_voters(5);
-  EXPECT_EQ(PlannedWorkToJson(report)[0]["what"], "Add a replica");
-  EXPECT_EQ(PlannedWorkToJson(report)[0]["blocker"], "replica-checker is off");
-  report.state.stores[3].detail.mutable_settings()->set_cordoned(true);
-  EXPECT_EQ(PlannedWorkToJson(report)[0]["blocker"], "no other store can take it");
-
-  report = ReportOfStores(4);
-  report.state.stores[1].health = absl::UnavailableError("");
-  EXPECT_EQ(PlannedWorkToJson(report)[0]["blocker"], "PD waits for the store to return");
-  report.operators.add_running()->set_region_id(7);
-  EXPECT_TRUE(PlannedWorkToJson(report).empty()) << "it is no longer planned";
+  EXPECT_EQ(PlanNote(report), "PD has not been asked yet.");
+  report.is_complete = true;
+  EXPECT_THAT(PlanNote(report), HasSubstr("too old")) << "PD 0.1.0 has no plan";
+  report.operators.mutable_plan();
+  EXPECT_THAT(PlanNote(report), HasSubstr("too old")) << "PD 0.2.0 plans for one batch";
+  report.operators.mutable_plan()->set_counted_at_ms(-1);
+  EXPECT_THAT(PlanNote(report), HasSubstr("still counting"));
+  report.operators.mutable_plan()->set_counted_at_ms(1000);
+  report.operators.set_now_ms(3000);
+  EXPECT_EQ(PlanNote(report), "");
+  report.operators.set_now_ms(41'000);
+  EXPECT_THAT(PlanNote(report), HasSubstr("40 s ago"));
 }
 
-TEST(AdviceTest, ThePlanOfPdFollowsTheRepairsWithoutRepeatingThem) {
+TEST(AdviceTest, PlannedWorkIsThePlanOfPd) {
   PdReport report = ReportOfStores(4);
-  report.state.figures[7].set_wanted_voters(4);
   const auto plan = [&](const char* scheduler, const char* desc, uint64_t region) {
     steering::v1::PlannedOperator* const planned = report.operators.mutable_plan()->add_operators();
     planned->set_scheduler(scheduler);
@@ -301,7 +307,7 @@ TEST(AdviceTest, ThePlanOfPdFollowsTheRepairsWithoutRepeatingThem) {
   plan("balance-leader", "balance-leader", 7)->set_is_partial(true);
   const toolkit::Json list = PlannedWorkToJson(report);
   ASSERT_EQ(list.size(), 3u);
-  EXPECT_EQ(list[0]["what"], "Add a replica");
+  EXPECT_EQ(list[0]["what"], "make-up-replica");
   EXPECT_EQ(list[1]["what"], "spread-replicas");
   EXPECT_EQ(list[1]["blocker"], "replica-checker is paused");
   EXPECT_EQ(list[2]["blocker"], "not blocked: balance-leader starts it in its next round");
@@ -312,13 +318,18 @@ TEST(AdviceTest, AnOperatorIsBlockedByTheStoresThatItNeeds) {
   PdReport report = ReportOfStores(40);
   steering::v1::Operator* const op = report.operators.add_running();
   op->set_region_id(7);
-  op->add_steps("add learner 9 on store 40");
+  AddStep(*op, Step::ADD_LEARNER, 0, 40);
+  AddStep(*op, Step::REMOVE_PEER, 2, 0);
   const auto blocker_without = [&](size_t store) {
     report.state.stores[store - 1].health = absl::UnavailableError("");
     return RunningOperatorsToJson(report)[0].value("blocker", "");
   };
-  EXPECT_EQ(blocker_without(4), "");
+  EXPECT_EQ(blocker_without(2), "");
   EXPECT_EQ(blocker_without(40), "store 40 does not answer");
+  op->set_steps_done(1);
+  EXPECT_EQ(blocker_without(2), "") << "a replica is removed without its store";
+  op->clear_step_details();
+  EXPECT_EQ(blocker_without(2), "") << "PD 0.2.0 sends no details";
   EXPECT_EQ(blocker_without(1), "its leader's store 1 does not answer");
 }
 
@@ -337,27 +348,35 @@ class PreviewTest : public ::testing::Test {
   RegionToChange facts_;
 };
 
-TEST_F(PreviewTest, DescribesAMove) {
+TEST_F(PreviewTest, DescribesTheStepsOfPdInTheirOrder) {
+  steering::v1::Operator move;
+  AddStep(move, Step::ADD_LEARNER, 0, 4);
+  AddStep(move, Step::TRANSFER_LEADER, 1, 3);
+  AddStep(move, Step::OTHER, 0, 4);
+  AddStep(move, Step::REMOVE_PEER, 1, 0);
   facts_.stores[4].mutable_settings()->set_cordoned(true);
-  const Preview preview = *PreviewMove(facts_, 1, 4);
-  EXPECT_THAT(preview.effects, Contains(HasSubstr("a snapshot of about 2.0 KiB")));
-  EXPECT_THAT(preview.effects, Contains(HasSubstr("Store 4 then has 5 replicas instead of 4")));
-  EXPECT_THAT(preview.effects, Contains(HasSubstr("transfers the leadership")));
+  const Preview preview = *PreviewOperator(facts_, 4, move);
+  EXPECT_THAT(preview.effects,
+              ElementsAre(::testing::AllOf(HasSubstr("a snapshot of about 2.0 KiB"),
+                                           HasSubstr("Store 4 then has 5 replicas instead of 4")),
+                          HasSubstr("Store 3 takes over the region's requests from store 1"),
+                          HasSubstr("Store 1 deletes its replica"), HasSubstr("may undo this")));
   EXPECT_THAT(preview.warnings, ElementsAre("Store 4 is cordoned."));
-  EXPECT_EQ(PreviewMove(facts_, 2, 4)->effects.size(), preview.effects.size() - 1);
+}
+
+TEST_F(PreviewTest, WarnsOfLittleRoomOnADiskThatPdAccepts) {
+  steering::v1::Operator move;
+  AddStep(move, Step::ADD_LEARNER, 0, 4);
+  facts_.stores[4].mutable_stats()->set_capacity(1 << 20);
+  facts_.stores[4].mutable_stats()->set_available(1024);
+  EXPECT_THAT(PreviewOperator(facts_, 4, move)->warnings,
+              ElementsAre("Store 4 has only 1.0 KiB free."));
 }
 
 TEST_F(PreviewTest, RefusesWhatCannotBeDone) {
   const auto refusal = [](const absl::StatusOr<Preview>& p) { return p.status().ToString(); };
-  EXPECT_THAT(refusal(PreviewMove(facts_, 4, 1)), HasSubstr("no replica on store 4"));
-  EXPECT_THAT(refusal(PreviewMove(facts_, 1, 2)), HasSubstr("on store 2 already"));
-  EXPECT_THAT(refusal(PreviewMove(facts_, 1, 9)), HasSubstr("there is no store 9"));
-  facts_.stores[4].mutable_stats()->set_capacity(1 << 20);
-  EXPECT_THAT(refusal(PreviewMove(facts_, 1, 4)), HasSubstr("store 4 has 0 B free"));
-  EXPECT_THAT(refusal(PreviewTransfer(facts_, 4)), HasSubstr("no voter on store 4"));
-  EXPECT_THAT(refusal(PreviewTransfer(facts_, 1)), HasSubstr("leads region 7 already"));
-  facts_.stores[2].set_state("unreachable");
-  EXPECT_THAT(refusal(PreviewTransfer(facts_, 2)), HasSubstr("store 2 is unreachable"));
+  EXPECT_THAT(refusal(PreviewOperator(facts_, 1, steering::v1::Operator())),
+              HasSubstr("nothing to do"));
   EXPECT_THAT(refusal(PreviewSplit(facts_, "k", "k", 8)), HasSubstr("is in region 8"));
   EXPECT_THAT(refusal(PreviewSplit(facts_, "", "", 7)), HasSubstr("begins at this key"));
 }

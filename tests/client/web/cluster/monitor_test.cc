@@ -155,6 +155,10 @@ TEST_F(MonitorTest, ShowsThePlanOfPdAndFollowsItsCursor) {
   RunFor(seconds(2));
   EXPECT_EQ(page_.state["scheduling"]["planned"][0]["what"], "balance-leader");
   EXPECT_EQ(steering_.plan_after_region, 300u);
+  EXPECT_THAT(page_.state["scheduling"]["plan_note"].get<std::string>(), HasSubstr("Upgrade PD"));
+  steering_.plan->set_counted_at_ms(steering_.wall_ms);
+  RunFor(seconds(2));
+  EXPECT_EQ(page_.state["scheduling"]["plan_note"], "");
 }
 
 TEST_F(MonitorTest, ShowsAFailedStoreAndItsReturnWhileAnotherOneHangs) {
@@ -168,7 +172,7 @@ TEST_F(MonitorTest, ShowsAFailedStoreAndItsReturnWhileAnotherOneHangs) {
   const json problem = page_.state["status"]["problems"][0];
   EXPECT_THAT(problem["text"].get<std::string>(), HasSubstr("store 2"));
   EXPECT_EQ(problem["command"], "sudo systemctl restart flotilla-store");
-  EXPECT_EQ(page_.state["scheduling"]["planned"][0]["what"], "Replace the replica on store 2");
+  EXPECT_EQ(page_.state["scheduling"]["planned"], json::array()) << "only PD plans repairs";
 
   servers_.dead.clear();
   RunFor(milliseconds(500));

@@ -165,17 +165,37 @@ TEST(ReplicaCheckerTest, WhatOneRuleWaitsForKeepsNothingFromTheOthers) {
   ClusterBuilder built(4);
   built.directives = Directives({}, {MakeHomelessRule()});
   built.Put(MakeRegion(1, "", "", {1, 2, 3}));
-  std::string why;
+  Postponed postponed;
   built.Look([&](const ScheduleView& view) {
-    EXPECT_FALSE(CheckReplicas(view, *view.cluster.regions.Find(RegionId(1)), &why).has_value());
+    EXPECT_FALSE(
+        CheckReplicas(view, *view.cluster.regions.Find(RegionId(1)), &postponed).has_value());
   });
-  EXPECT_NE(why.find("no store for a replica"), std::string::npos) << why;
+  EXPECT_NE(postponed.blocker.find("no store for a replica"), std::string::npos)
+      << postponed.blocker;
   built.clock.Advance(kStoreDownAfter);
   for (const uint64_t store : {1, 2, 4}) built.Beat(store);
   const auto op = Check(built, 1);
   ASSERT_TRUE(op.has_value());
   EXPECT_EQ(op->desc, "replace-lost-replica");
   EXPECT_EQ(AddTarget(*op), StoreId(4));
+}
+
+TEST(ReplicaCheckerTest, WithoutALeaderARepairIsPostponedAndNoLeaderIsMoved) {
+  ClusterBuilder built(3);
+  PlacementRule leader = DefaultRule({});
+  leader.set_role(PlacementRule::LEADER);
+  leader.set_count(1);
+  built.directives = Directives({}, {leader});
+  for (const auto& region : {MakeRegion(1, "", "m", {1}), MakeRegion(2, "m", "", {1, 2})}) {
+    region->leader.Clear();
+    Postponed postponed;
+    built.Look([&](const ScheduleView& view) {
+      EXPECT_FALSE(CheckReplicas(view, *region, &postponed).has_value());
+    });
+    const bool has_surplus = region->meta.peers_size() > 1;
+    EXPECT_EQ(postponed.desc, has_surplus ? "remove-extra-replica" : "");
+    EXPECT_EQ(postponed.blocker, has_surplus ? "region 2: PD knows no leader of region 2" : "");
+  }
 }
 
 TEST(ReplicaCheckerTest, NothingIsDrainedWhileAVoterIsBeingMade) {
