@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "client/sdk/data_set.h"
-#include "client/sdk/join.h"
+#include "client/sdk/fanout.h"
 #include "client/sdk/key_codec.h"
 #include "client/sdk/region_op.h"
 #include "client/sdk/store_rpc.h"
@@ -15,6 +15,25 @@
 #include "flotilla/client/raw_client.h"
 
 namespace flotilla::client {
+
+// The fanout whose parts are RangeParts.
+template <typename Result>
+class Join final : public Fanout {
+ public:
+  Join(OperationScope scope, size_t parallel, typename RawCall<Result>::OnDone on_done)
+      : Fanout(parallel), call_{scope, std::move(on_done)} {}
+
+  template <typename Spec>
+  void Merge(const typename Spec::Response& response) {
+    MutexLock lock(mutex_);
+    Spec::Merge(response, call_.result);
+  }
+
+ private:
+  void Finish(absl::Status status) override { call_.End(std::move(status)); }
+
+  RawCall<Result> call_;
+};
 
 // A `Spec` is a StoreCall and says how to fill and read its messages:
 //   kEffect, Result
@@ -47,7 +66,7 @@ class RangePart final : public TypedRegionOp<Spec::kMethod> {
   }
 
   absl::StatusOr<bool> Accept() override {
-    whole_->Merge([&](typename Spec::Result& result) { Spec::Merge(this->response_, result); });
+    whole_->template Merge<Spec>(this->response_);
     return true;
   }
 

@@ -149,15 +149,11 @@ void StartSwap(Core* core, std::string_view key, kvrpcpb::RawCASRequest request,
       ResultTo(std::move(callback), read), std::move(request));
 }
 
-template <typename Spec, typename Whole = Join<typename Spec::Result>>
+template <typename Spec>
 void StartBatch(Core* core, CallKind kind, std::vector<typename Spec::Item> items,
-                typename Whole::OnDone on_done) {
-  auto* whole =
-      new Whole({core, kind.operation}, core->options().batch_parallel, std::move(on_done));
-  const size_t count = items.size();
-  auto shared = std::make_shared<const std::vector<typename Spec::Item>>(std::move(items));
-  whole->Add(new BatchPart<Spec>(core, kind.effect, core->BudgetFor(kind.timeout), whole,
-                                 {std::move(shared), 0, count}));
+                typename RawCall<typename Spec::Result>::OnDone on_done) {
+  (new BatchOp<Spec>({{core, kind.operation}, std::move(on_done)}, kind.effect, std::move(items)))
+      ->Start(core->BudgetFor(kind.timeout));
 }
 
 // A whole call on a list of user keys.
@@ -185,11 +181,11 @@ void CallOnRange(Core* core, Operation operation, const Range& range, CallOption
   auto* whole =
       new Join<Result>({core, operation}, core->options().batch_parallel, std::move(on_done));
   const RetryBudget budget = core->RangeBudgetFor(options.timeout);
-  std::vector<RangePart<Spec>*> parts;
+  std::vector<RegionOp*> parts;
   for (KeyRange& keys : core->codec().ToRequestRanges({range.start, range.end})) {
     parts.push_back(new RangePart<Spec>(core, budget, whole, std::move(keys)));
   }
-  whole->Start(parts);
+  whole->StartParts(parts);
 }
 
 template <typename Row>

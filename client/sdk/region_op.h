@@ -41,6 +41,8 @@ class RegionOp {
 
   // Ends in Finish, maybe before it returns.
   void Start();
+  // Ends it without another attempt. A write that may have been applied ends as undetermined.
+  void Fail(absl::Status error);
 
  protected:
   RegionOp(Core* core, Effect effect, RetryBudget budget)
@@ -91,7 +93,6 @@ class RegionOp {
   bool FollowsHintTo(StoreId store);
   void ForgetRegion();
   void RetryAfter(BackoffKind kind, env::Duration least_wait, absl::Status error);
-  void Fail(absl::Status error);
 
   Core* const core_;
   RetryBudget budget_;
@@ -110,10 +111,14 @@ class RegionOp {
 // A RegionOp whose request and response are one pair of messages of the protocol.
 template <auto kMethod>
 class TypedRegionOp : public RegionOp {
- protected:
+ public:
   using Request = typename StoreCall<kMethod>::Request;
   using Response = typename StoreCall<kMethod>::Response;
 
+  Request& request() { return request_; }
+  Response& response() { return response_; }
+
+ protected:
   using RegionOp::RegionOp;
 
   kvrpcpb::Context* mutable_context() final { return request_.mutable_context(); }

@@ -15,7 +15,7 @@ constexpr size_t kMostAsyncKeys = 256;
 constexpr size_t kMostAsyncKeyBytes = 4096;
 
 // The commit point of two phases: the primary key, and the keys after it that fit into the request.
-class PrimaryCommit final : public Fanout<&StoreConnection::KvCommit> {
+class PrimaryCommit final : public TxnFanout<&StoreConnection::KvCommit> {
  public:
   struct Outcome {
     absl::Status status;
@@ -25,7 +25,7 @@ class PrimaryCommit final : public Fanout<&StoreConnection::KvCommit> {
 
   PrimaryCommit(Services* services, const CommitPlan& plan, size_t primary, Timestamp commit_ts,
                 absl::AnyInvocable<void(Outcome) &&> callback)
-      : Fanout(services, plan.keys(), {.is_one_request = true, .first = primary}),
+      : TxnFanout(services, plan.keys(), {.is_one_request = true, .first = primary}),
         start_ts_(plan.txn->start_ts),
         is_validated_(!plan.expected.empty()),
         callback_(std::move(callback)) {

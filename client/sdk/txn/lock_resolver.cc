@@ -5,8 +5,8 @@
 #include <tuple>
 
 #include "client/sdk/txn/failure.h"
-#include "client/sdk/txn/fanout.h"
 #include "client/sdk/txn/release.h"
+#include "client/sdk/txn/txn_op.h"
 
 namespace flotilla::client::txn {
 namespace {
@@ -23,13 +23,13 @@ bool HasExpired(Timestamp start_ts, uint64_t ttl_ms, Timestamp now) {
 
 // Decides an async commit from its secondary keys. The store marks a key without a lock as rolled
 // back, so the outcome is final.
-class SecondaryCheck final : public Fanout<&StoreConnection::KvCheckSecondaryLocks> {
+class SecondaryCheck final : public TxnFanout<&StoreConnection::KvCheckSecondaryLocks> {
  public:
   // The commit_ts, or 0: rolled back. None: it fell back to two phases, and its primary decides.
   using Outcome = std::optional<Timestamp>;
 
   SecondaryCheck(Services* services, const kvrpcpb::LockInfo& primary, Callback<Outcome> callback)
-      : Fanout(services, Keys::Of({primary.secondaries().begin(), primary.secondaries().end()})),
+      : TxnFanout(services, Keys::Of({primary.secondaries().begin(), primary.secondaries().end()})),
         start_ts_(primary.lock_version()),
         callback_(std::move(callback)),
         min_commit_ts_(primary.min_commit_ts()) {}
@@ -66,7 +66,6 @@ class SecondaryCheck final : public Fanout<&StoreConnection::KvCheckSecondaryLoc
 
   const Timestamp start_ts_;
   Callback<Outcome> callback_;
-  Mutex mutex_;  // While parts are in flight.
   Timestamp min_commit_ts_;
   Outcome decided_;
   bool has_fallen_back_ = false;

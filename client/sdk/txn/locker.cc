@@ -16,10 +16,10 @@ constexpr env::Duration kStoreWait = std::chrono::seconds(1);
 // A holder that got the lock more recently is alive.
 constexpr uint64_t kFreshHolderMs = 300;
 
-class Locker final : public Fanout<&StoreConnection::KvPessimisticLock> {
+class Locker final : public TxnFanout<&StoreConnection::KvPessimisticLock> {
  public:
   Locker(Services* services, LockPlan plan, Callback<std::vector<TakenLock>> callback)
-      : Fanout(services, std::move(plan.keys), {.is_sequential = true}),
+      : TxnFanout(services, std::move(plan.keys), {.is_sequential = true}),
         txn_(*plan.txn),
         demands_(std::move(plan.demands)),
         reads_values_(plan.reads_values),

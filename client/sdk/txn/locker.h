@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "client/sdk/txn/fanout.h"
 #include "client/sdk/txn/services.h"
+#include "client/sdk/txn/txn_op.h"
 
 namespace flotilla::client::txn {
 

@@ -15,11 +15,11 @@ namespace {
 // A store falls back to two phases rather than choose a commit_ts further ahead.
 constexpr std::chrono::milliseconds kCommitWindow{2'000};
 
-class Prewriter final : public Fanout<&StoreConnection::KvPrewrite> {
+class Prewriter final : public TxnFanout<&StoreConnection::KvPrewrite> {
  public:
   Prewriter(Services* services, const CommitPlan& plan, const PrewriteOptions& options,
             absl::AnyInvocable<void(Prewritten) &&> callback)
-      : Fanout(services, plan.keys()),
+      : TxnFanout(services, plan.keys()),
         plan_(plan),
         txn_(*plan.txn),
         options_(options),
@@ -179,7 +179,6 @@ class Prewriter final : public Fanout<&StoreConnection::KvPrewrite> {
   const PrewriteOptions options_;
   const Timestamp max_commit_ts_;
   absl::AnyInvocable<void(Prewritten) &&> callback_;
-  Mutex mutex_;  // While parts are in flight.
   Prewritten result_;
   bool has_tried_one_phase_ = false;
   // Of a part that never will be prewritten, so that the transaction cannot commit.

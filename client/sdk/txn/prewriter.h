@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "client/sdk/txn/fanout.h"
 #include "client/sdk/txn/services.h"
+#include "client/sdk/txn/txn_op.h"
 #include "client/sdk/txn/write_buffer.h"
 
 namespace flotilla::client::txn {

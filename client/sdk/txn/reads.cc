@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "client/sdk/txn/failure.h"
-#include "client/sdk/txn/fanout.h"
 #include "client/sdk/txn/obstacles.h"
+#include "client/sdk/txn/txn_op.h"
 
 namespace flotilla::client::txn {
 namespace {
@@ -65,10 +65,10 @@ class KeyRead final : public TxnOp<&StoreConnection::KvGet> {
   Callback<RawClient::Pairs> callback_;
 };
 
-class BatchRead final : public Fanout<&StoreConnection::KvBatchGet> {
+class BatchRead final : public TxnFanout<&StoreConnection::KvBatchGet> {
  public:
   BatchRead(const ReadView& view, Keys keys, Callback<RawClient::Pairs> callback)
-      : Fanout(view.services, std::move(keys), {.read_from = view.read_from}),
+      : TxnFanout(view.services, std::move(keys), {}, view.read_from),
         version_(view.version),
         callback_(std::move(callback)) {}
 
@@ -103,7 +103,6 @@ class BatchRead final : public Fanout<&StoreConnection::KvBatchGet> {
 
   const Timestamp version_;
   Callback<RawClient::Pairs> callback_;
-  Mutex mutex_;  // While parts are in flight.
   RawClient::Pairs pairs_;
 };
 

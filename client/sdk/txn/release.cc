@@ -8,7 +8,7 @@ namespace flotilla::client::txn {
 namespace {
 
 template <auto kMethod>
-class Releaser final : public Fanout<kMethod> {
+class Releaser final : public TxnFanout<kMethod> {
  public:
   using Request = typename StoreCall<kMethod>::Request;
 
@@ -20,10 +20,10 @@ class Releaser final : public Fanout<kMethod> {
   }
 
  private:
-  using Part = typename Fanout<kMethod>::Part;
+  using Part = typename TxnFanout<kMethod>::Part;
 
   Releaser(Services* services, Keys keys, Request request, StatusCallback callback)
-      : Fanout<kMethod>(services, std::move(keys), {.is_best_effort = true}),
+      : TxnFanout<kMethod>(services, std::move(keys), {.is_best_effort = true}),
         request_(std::move(request)),
         callback_(std::move(callback)) {}
 

@@ -3,8 +3,8 @@
 #ifndef FLOTILLA_CLIENT_SDK_TXN_RELEASE_H_
 #define FLOTILLA_CLIENT_SDK_TXN_RELEASE_H_
 
-#include "client/sdk/txn/fanout.h"
 #include "client/sdk/txn/services.h"
+#include "client/sdk/txn/txn_op.h"
 
 namespace flotilla::client::txn {
 

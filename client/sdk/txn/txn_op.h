@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "client/sdk/fanout.h"
 #include "client/sdk/region_op.h"
 #include "client/sdk/txn/services.h"
 
@@ -80,6 +81,29 @@ class TxnOp : public TxnOpBase {
 
   Request request_;
   Response response_;
+};
+
+// A transactional command on many keys. Its parts may resolve locks and wait between attempts.
+template <auto kMethod, typename Base = KeyFanout<TxnOp<kMethod>>>
+class TxnFanout : public Base {
+ protected:
+  using Part = typename Base::Part;
+
+  TxnFanout(Services* services, Keys keys, KeyFanoutOptions options = {},
+            ReadFrom read_from = ReadFrom::kLeader)
+      : Base(services->core(), std::move(keys), options),
+        services_(services),
+        read_from_(read_from) {}
+
+  Services& services() { return *services_; }
+
+ private:
+  Part* NewPart(RetryBudget budget, typename Base::Slice slice) final {
+    return new Part(this, slice, services_, budget, read_from_);
+  }
+
+  Services* const services_;
+  const ReadFrom read_from_;
 };
 
 // A request to the region of one key. Owns itself.

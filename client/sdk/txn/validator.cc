@@ -19,11 +19,11 @@ Keys ExpectedKeys(const CommitPlan& plan) {
   return keys;
 }
 
-class Validator final : public Fanout<&StoreConnection::KvBatchGet> {
+class Validator final : public TxnFanout<&StoreConnection::KvBatchGet> {
  public:
   Validator(Services* services, const CommitPlan& plan, Timestamp commit_ts,
             StatusCallback callback)
-      : Fanout(services, ExpectedKeys(plan)),
+      : TxnFanout(services, ExpectedKeys(plan)),
         plan_(plan),
         txn_(*plan.txn),
         commit_ts_(commit_ts),
