@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <functional>
 #include <iterator>
+#include <optional>
 
 #include "common/base/coding.h"
+#include "common/locks/resolution.h"
 
 namespace flotilla::store {
 namespace {
@@ -15,9 +17,9 @@ constexpr env::Duration kResolveTimeout = std::chrono::seconds(10);
 // the smallest raft.max-entry.
 template <typename Request, typename Belongs>
 void TakeKeys(std::vector<std::string>& keys, Request& request, Belongs belongs) {
-  constexpr size_t kMostBytes = 16 << 10;
+  constexpr size_t kMaxBytes = 16 << 10;
   constexpr size_t kBytesAround = 16;
-  for (size_t bytes = 0; bytes < kMostBytes && !keys.empty() && belongs(keys.back());
+  for (size_t bytes = 0; bytes < kMaxBytes && !keys.empty() && belongs(keys.back());
        keys.pop_back()) {
     bytes += keys.back().size() + kBytesAround;
     request.add_keys(std::move(keys.back()));
@@ -43,7 +45,8 @@ struct LockResolver::Job : ExpiredLocks {
   StoreCaller::Route primary;
   // Not checked yet, in descending order.
   std::vector<std::string> secondaries;
-  // 0: rolled back. While secondaries are checked: the greatest min_commit_ts so far.
+  std::optional<locks::AsyncRecovery> recovery;
+  // 0: rolled back.
   txn::Timestamp commit_ts = 0;
 };
 
@@ -93,34 +96,23 @@ void LockResolver::Call(JobPtr job, const StoreCaller::Route& route, std::string
 }
 
 void LockResolver::CheckPrimary(JobPtr job, bool force_sync_commit) {
-  kvrpcpb::CheckTxnStatusRequest request;
-  request.set_primary_key(job->lock.primary_lock());
-  request.set_lock_ts(job->lock.lock_version());
-  request.set_current_ts(job->now);
-  request.set_rollback_if_not_exist(job->ends_without_primary);
-  request.set_force_sync_commit(force_sync_commit);
-  request.set_resolving_pessimistic_lock(!job->pessimistic_keys.empty());
-  request.set_verify_is_primary(true);
+  auto request = locks::StatusRequest(job->lock, job->now, force_sync_commit);
   const StoreCaller::Route route = job->primary;
-  Call<kvrpcpb::CheckTxnStatusResponse>(std::move(job), route, "tikvpb.Tikv/KvCheckTxnStatus",
-                                        std::move(request),
-                                        std::bind_front(&LockResolver::OnStatus, this));
+  Call<kvrpcpb::CheckTxnStatusResponse>(
+      std::move(job), route, "tikvpb.Tikv/KvCheckTxnStatus", std::move(request),
+      std::bind_front(&LockResolver::OnStatus, this, force_sync_commit));
 }
 
-void LockResolver::OnStatus(JobPtr job, const kvrpcpb::CheckTxnStatusResponse& status) {
-  const bool is_pessimistic = !job->pessimistic_keys.empty();
-  // A pessimistic lock of a failed statement may name a key that is no longer the primary.
-  if (status.has_error() && !(is_pessimistic && status.error().has_primary_mismatch())) return;
-  if (!status.has_lock_info() && status.lock_ttl() == 0) {
+void LockResolver::OnStatus(bool force_sync_commit, JobPtr job,
+                            const kvrpcpb::CheckTxnStatusResponse& status) {
+  const locks::Verdict verdict = locks::Judge(job->lock, job->now, force_sync_commit, status);
+  if (verdict == locks::Verdict::kDecided || verdict == locks::Verdict::kUnlock) {
     job->commit_ts = status.commit_version();
     return ResolveRegion(std::move(job));
   }
+  if (verdict != locks::Verdict::kRecover) return;
   const kvrpcpb::LockInfo& primary = status.lock_info();
-  const uint64_t start_ms = txn::MillisOf(primary.lock_version());
-  const uint64_t age_ms = std::max(txn::MillisOf(job->now), start_ms) - start_ms;
-  const bool is_expired = job->now == txn::kMaxTimestamp || age_ms > primary.lock_ttl();
-  if (!primary.use_async_commit() || !is_expired) return;
-  job->commit_ts = primary.min_commit_ts();
+  job->recovery.emplace(primary);
   job->secondaries.assign(primary.secondaries().begin(), primary.secondaries().end());
   std::vector<std::string>& keys = job->secondaries;
   std::ranges::sort(keys, std::greater());
@@ -129,7 +121,12 @@ void LockResolver::OnStatus(JobPtr job, const kvrpcpb::CheckTxnStatusResponse& s
 }
 
 void LockResolver::CheckSecondaries(JobPtr job) {
-  if (job->secondaries.empty()) return ResolvePrimary(std::move(job));
+  if (job->secondaries.empty() || job->recovery->is_conclusive()) {
+    const std::optional<txn::Timestamp> outcome = job->recovery->Outcome();
+    if (!outcome) return CheckPrimary(std::move(job), /*force_sync_commit=*/true);
+    job->commit_ts = *outcome;
+    return ResolvePrimary(std::move(job));
+  }
   const std::string first = EncodeMemcomparable(job->secondaries.back());
   caller_->Locate(
       first, [this, job = std::move(job)](const absl::StatusOr<StoreCaller::Route>& route) mutable {
@@ -140,29 +137,16 @@ void LockResolver::CheckSecondaries(JobPtr job) {
         TakeKeys(job->secondaries, request, [&range](const std::string& key) {
           return range.Contains(EncodeMemcomparable(key));
         });
-        const int asked = request.keys_size();
+        const size_t asked = request.keys().size();
         if (asked == 0) return;
         Call<kvrpcpb::CheckSecondaryLocksResponse>(
             std::move(job), *route, "tikvpb.Tikv/KvCheckSecondaryLocks", std::move(request),
             [this, asked](JobPtr same, const auto& response) {
-              OnSecondaries(std::move(same), asked, response);
+              if (response.has_error()) return;
+              same->recovery->Add(asked, response);
+              CheckSecondaries(std::move(same));
             });
       });
-}
-
-void LockResolver::OnSecondaries(JobPtr job, int asked,
-                                 const kvrpcpb::CheckSecondaryLocksResponse& response) {
-  if (response.has_error()) return;
-  if (response.locks_size() < asked) {
-    job->commit_ts = response.commit_ts();
-    return ResolvePrimary(std::move(job));
-  }
-  for (const kvrpcpb::LockInfo& lock : response.locks()) {
-    // The transaction fell back to two phases, so its primary decides.
-    if (!lock.use_async_commit()) return CheckPrimary(std::move(job), /*force_sync_commit=*/true);
-    job->commit_ts = std::max(job->commit_ts, lock.min_commit_ts());
-  }
-  CheckSecondaries(std::move(job));
 }
 
 void LockResolver::ResolvePrimary(JobPtr job) {

@@ -26,12 +26,10 @@ struct ExpiredLocks {
   StoreCaller::Route route;
   // One of them.
   kvrpcpb::LockInfo lock;
-  // Of pessimistic locks with that primary, if `lock` is one: their keys.
+  // If `lock` is pessimistic: the keys of all pessimistic locks with the same primary.
   std::vector<std::string> pessimistic_keys;
   // The time by which the primary is judged; the maximum timestamp ends a live transaction too.
   txn::Timestamp now = 0;
-  // False: a missing primary may still be prewritten, so the transaction is left alone.
-  bool ends_without_primary = true;
 };
 
 class LockResolver {
@@ -50,10 +48,9 @@ class LockResolver {
 
   void StartJobs();
   void CheckPrimary(JobPtr job, bool force_sync_commit);
-  void OnStatus(JobPtr job, const kvrpcpb::CheckTxnStatusResponse& status);
-  // Of an expired async commit, a region at a time.
+  void OnStatus(bool force_sync_commit, JobPtr job, const kvrpcpb::CheckTxnStatusResponse& status);
+  // Checks the secondary keys of an expired async commit, a region at a time.
   void CheckSecondaries(JobPtr job);
-  void OnSecondaries(JobPtr job, int asked, const kvrpcpb::CheckSecondaryLocksResponse& response);
   void ResolvePrimary(JobPtr job);
   void ResolveRegion(JobPtr job);
   template <typename Response, typename Request, typename Next>

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/locks/resolution.h"
 
 namespace flotilla::store {
 namespace {
@@ -27,11 +28,6 @@ bool IsMajority(const std::vector<PeerId>& voters, const std::set<PeerId>& confi
   return voters.empty() || 2 * static_cast<size_t>(count) > voters.size();
 }
 
-bool HasExpiredBy(const kvrpcpb::LockInfo& lock, txn::Timestamp time) {
-  return time > lock.lock_version() &&
-         txn::MillisOf(time) - txn::MillisOf(lock.lock_version()) > lock.lock_ttl();
-}
-
 double SecondsBetween(txn::Timestamp from, txn::Timestamp to) {
   return from >= to ? 0 : static_cast<double>(txn::MillisOf(to) - txn::MillisOf(from)) / 1000;
 }
@@ -45,9 +41,9 @@ struct ResolvedTimestamps::LockCensus {
     const txn::Timestamp start_ts = lock.lock_version();
     oldest = std::min(oldest, start_ts);
     const bool is_too_old = start_ts <= txn_safe_point;
-    if (!is_too_old && !HasExpiredBy(lock, Before(kClientsTurnMs))) return;
+    if (!is_too_old && !locks::HasExpired(lock, Before(kClientsTurnMs))) return;
     if (key_bytes > kMaxExpiredKeyBytes) return;
-    const bool is_pessimistic = lock.lock_type() == kvrpcpb::PessimisticLock;
+    const bool is_pessimistic = locks::IsPessimistic(lock);
     auto group = std::tuple(view.region.id(), start_ts, is_pessimistic, lock.primary_lock());
     auto at = groups.find(group);
     if (at == groups.end()) {
@@ -58,11 +54,7 @@ struct ResolvedTimestamps::LockCensus {
       const txn::Timestamp judged_at = is_too_old                   ? txn::kMaxTimestamp
                                        : awaited.contains(start_ts) ? now
                                                                     : Before(lock_grace_ms);
-      expired.push_back({{view.region.meta(), view.self},
-                         lock,
-                         {},
-                         judged_at,
-                         is_too_old || HasExpiredBy(lock, judged_at)});
+      expired.push_back({{view.region.meta(), view.self}, lock, {}, judged_at});
     }
     ExpiredLocks& found = expired[at->second];
     if (!is_pessimistic || found.pessimistic_keys.size() >= kMaxPessimisticKeys) return;
@@ -210,8 +202,9 @@ void ResolvedTimestamps::BeginRound(txn::Timestamp now) {
   lag_seconds_.Set(SecondsBetween(least, now));
   AskFollowers();
   // Those that will certainly be ended go first; the others are checked again in every round.
-  std::stable_partition(census.expired.begin(), census.expired.end(),
-                        [](const ExpiredLocks& locks) { return locks.ends_without_primary; });
+  std::stable_partition(
+      census.expired.begin(), census.expired.end(),
+      [](const ExpiredLocks& found) { return locks::HasExpired(found.lock, found.now); });
   deps_.resolver->Resolve(std::move(census.expired));
   next_round_ = std::max(next_round_, begun + (deps_.clock->Now() - begun) * kRoundsShare);
 }

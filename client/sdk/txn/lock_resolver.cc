@@ -7,32 +7,21 @@
 #include "client/sdk/txn/failure.h"
 #include "client/sdk/txn/release.h"
 #include "client/sdk/txn/txn_op.h"
+#include "common/locks/resolution.h"
 
 namespace flotilla::client::txn {
 namespace {
 
-bool IsPessimisticLock(const kvrpcpb::LockInfo& lock) {
-  return lock.lock_type() == kvrpcpb::PessimisticLock;
-}
-
-bool HasExpired(Timestamp start_ts, uint64_t ttl_ms, Timestamp now) {
-  if (now == kMaxTimestamp) return true;
-  const int64_t age_ms = (UnixTimeOf(now) - UnixTimeOf(start_ts)).count();
-  return age_ms > 0 && static_cast<uint64_t>(age_ms) > ttl_ms;
-}
-
-// Decides an async commit from its secondary keys. The store marks a key without a lock as rolled
-// back, so the outcome is final.
+// Checks the secondary keys of an expired async commit, and returns AsyncRecovery::Outcome.
 class SecondaryCheck final : public TxnFanout<&StoreConnection::KvCheckSecondaryLocks> {
  public:
-  // The commit_ts, or 0: rolled back. None: it fell back to two phases, and its primary decides.
   using Outcome = std::optional<Timestamp>;
 
   SecondaryCheck(Services* services, const kvrpcpb::LockInfo& primary, Callback<Outcome> callback)
       : TxnFanout(services, Keys::Of({primary.secondaries().begin(), primary.secondaries().end()})),
         start_ts_(primary.lock_version()),
         callback_(std::move(callback)),
-        min_commit_ts_(primary.min_commit_ts()) {}
+        recovery_(primary) {}
 
  private:
   void Fill(Part& part) override {
@@ -47,28 +36,19 @@ class SecondaryCheck final : public TxnFanout<&StoreConnection::KvCheckSecondary
     }
     {
       MutexLock lock(mutex_);
-      if (static_cast<size_t>(response.locks_size()) < part.size()) {
-        decided_ = std::max(decided_.value_or(0), response.commit_ts());
-      }
-      for (const kvrpcpb::LockInfo& secondary : response.locks()) {
-        has_fallen_back_ |= !secondary.use_async_commit();
-        min_commit_ts_ = std::max(min_commit_ts_, secondary.min_commit_ts());
-      }
+      recovery_.Add(part.size(), response);
     }
     part.Done(absl::OkStatus());
   }
 
   void Finish(absl::Status status) override {
     if (!status.ok()) return std::move(callback_)(std::move(status));
-    if (!decided_ && !has_fallen_back_) decided_ = min_commit_ts_;
-    std::move(callback_)(decided_);
+    std::move(callback_)(recovery_.Outcome());
   }
 
   const Timestamp start_ts_;
   Callback<Outcome> callback_;
-  Timestamp min_commit_ts_;
-  Outcome decided_;
-  bool has_fallen_back_ = false;
+  locks::AsyncRecovery recovery_;
 };
 
 // Goes through the locks group by group: those of one transaction, primary key and kind. Owns
@@ -101,7 +81,7 @@ class Resolver {
 
  private:
   static std::tuple<Timestamp, bool, std::string_view> GroupOf(const kvrpcpb::LockInfo& lock) {
-    return {lock.lock_version(), IsPessimisticLock(lock), lock.primary_lock()};
+    return {lock.lock_version(), locks::IsPessimistic(lock), lock.primary_lock()};
   }
 
   const kvrpcpb::LockInfo& lock() const { return locks_[begin_]; }
@@ -111,55 +91,36 @@ class Resolver {
   Timestamp current_ts() const { return is_forced() ? kMaxTimestamp : now_; }
 
   void CheckPrimary(bool force_sync_commit) {
-    kvrpcpb::CheckTxnStatusRequest request;
-    request.set_primary_key(lock().primary_lock());
-    request.set_lock_ts(start_ts());
+    auto request = locks::StatusRequest(lock(), current_ts(), force_sync_commit);
     request.set_caller_start_ts(options_.reader);
-    request.set_current_ts(current_ts());
-    // Until the lock expires, the prewrite of the primary key may still be in flight.
-    request.set_rollback_if_not_exist(HasExpired(start_ts(), lock().lock_ttl(), current_ts()));
-    request.set_force_sync_commit(force_sync_commit);
-    // It leaves no mark on the primary key, and without one a running transaction could commit.
-    request.set_resolving_pessimistic_lock(IsPessimisticLock(lock()) && !options_.force);
-    request.set_verify_is_primary(true);
+    // That option leaves no mark on the primary key, so a running transaction could still commit.
+    if (options_.force) request.set_resolving_pessimistic_lock(false);
     KeyCall<&StoreConnection::KvCheckTxnStatus>::Run(
         services_, budget_, lock().primary_lock(), std::move(request),
         [this, force_sync_commit](absl::StatusOr<kvrpcpb::CheckTxnStatusResponse> response) {
           if (!response.ok()) return End(response.status());
-          if (response->has_error()) return OnPrimaryError(response->error());
           OnPrimary(*response, force_sync_commit);
         });
   }
 
-  void OnPrimaryError(const kvrpcpb::KeyError& error) {
-    if (error.has_txn_not_found()) return OnLive();
-    // Garbage collection has passed the transaction: the lock is gone, or the stores remove it.
-    if (error.abort().starts_with("OutcomeUnknown")) return OnLive();
-    // The transaction has chosen another primary key since, and left this lock behind.
-    if (error.has_primary_mismatch() && IsPessimisticLock(lock())) return Unlock();
-    End(ToStatus(services_->codec(), start_ts(), error, lock().primary_lock()));
-  }
-
   void OnPrimary(const kvrpcpb::CheckTxnStatusResponse& response, bool force_sync_commit) {
-    if (response.lock_ttl() != 0 || response.has_lock_info()) {
-      if (response.lock_info().use_async_commit() && !force_sync_commit &&
-          HasExpired(start_ts(), response.lock_ttl(), current_ts())) {
+    switch (locks::Judge(lock(), current_ts(), force_sync_commit, response)) {
+      case locks::Verdict::kRunning:
+        if (options_.reader == 0 || response.action() != kvrpcpb::MinCommitTSPushed)
+          return OnLive();
+        resolution_.pushed.push_back(start_ts());
+        return NextGroup();
+      case locks::Verdict::kDecided:
+        services_->decided().Add(start_ts(), response.commit_version());
+        return OnDecided(response.commit_version());
+      case locks::Verdict::kUnlock:
+        return Unlock();
+      case locks::Verdict::kRecover:
         return Recover(response.lock_info());
-      }
-      if (options_.reader == 0 || response.action() != kvrpcpb::MinCommitTSPushed) return OnLive();
-      resolution_.pushed.push_back(start_ts());
-      return NextGroup();
+      case locks::Verdict::kError:
+        return End(
+            ToStatus(services_->codec(), start_ts(), response.error(), lock().primary_lock()));
     }
-    // These leave no mark: the transaction may still commit.
-    if (response.action() == kvrpcpb::TTLExpirePessimisticRollback ||
-        response.action() == kvrpcpb::LockNotExistDoNothing) {
-      return Unlock();
-    }
-    // A pessimistic lock may name a former primary key, whose mark decides nothing.
-    if (options_.force && IsPessimisticLock(lock()) && response.commit_version() == 0)
-      return Unlock();
-    services_->decided().Add(start_ts(), response.commit_version());
-    OnDecided(response.commit_version());
   }
 
   void Recover(const kvrpcpb::LockInfo& primary) {
@@ -184,7 +145,7 @@ class Resolver {
   // `keys`: of the same transaction, to be resolved together with the group's.
   void OnDecided(Timestamp commit_ts, std::vector<std::string> keys = {}) {
     resolution_.decided.emplace_back(start_ts(), commit_ts);
-    if (IsPessimisticLock(lock()) && keys.empty()) return Unlock();
+    if (locks::IsPessimistic(lock()) && keys.empty()) return Unlock();
     Release release = ReleaseOfGroup(std::move(keys));
     if (options_.reader == 0) {
       return ResolveKeys(services_, std::move(release), commit_ts, ThenNextGroup());

@@ -3,19 +3,13 @@
 #include <algorithm>
 
 #include "common/base/status_macros.h"
+#include "common/locks/resolution.h"
 #include "store/txn/command/key_errors.h"
 #include "store/txn/command/key_writes.h"
 #include "store/txn/commands.h"
 
 namespace flotilla::store::txn {
 namespace {
-
-// At the maximum timestamp every lock has expired, whatever its TTL: garbage collection needs that.
-bool HasExpired(const Lock& lock, Timestamp current_ts) {
-  const uint64_t start_ms = MillisOf(lock.start_ts);
-  const uint64_t now_ms = MillisOf(current_ts);
-  return current_ts == kMaxTimestamp || (now_ms > start_ms && now_ms - start_ms > lock.ttl_ms);
-}
 
 // Loads the key and returns when the transaction committed on it; 0: it did not. A pessimistic lock
 // does not rule that out, because a late request can lock a key again after the commit.
@@ -39,7 +33,7 @@ void CheckPrimaryLock(const KeyState& state, const kvrpcpb::CheckTxnStatusReques
   Lock lock = *state.lock;
   // An async commit is decided by all its keys, not by the primary's TTL.
   if (!lock.is_async || request.force_sync_commit()) {
-    if (HasExpired(lock, request.current_ts())) {
+    if (locks::HasExpired(lock.start_ts, lock.ttl_ms, request.current_ts())) {
       if (lock.kind == Kind::kPessimistic && request.resolving_pessimistic_lock()) {
         RemoveLock(state, writes);
         response->set_action(kvrpcpb::TTLExpirePessimisticRollback);
@@ -140,7 +134,8 @@ absl::Status Cleanup(const engine::KvEngine& engine, const kvrpcpb::CleanupReque
     response->set_commit_version(commit_ts);
     return absl::OkStatus();
   }
-  if (lock != nullptr && request.current_ts() != 0 && !HasExpired(*lock, request.current_ts())) {
+  if (lock != nullptr && request.current_ts() != 0 &&
+      !locks::HasExpired(lock->start_ts, lock->ttl_ms, request.current_ts())) {
     FillLockInfo(state.key, *lock, response->mutable_error()->mutable_locked());
     return absl::OkStatus();
   }

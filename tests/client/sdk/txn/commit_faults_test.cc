@@ -287,6 +287,23 @@ TEST_F(CommitFaultTest, AnOperatorEndsARunningTransactionOnlyByForce) {
   EXPECT_EQ(All(), "");
 }
 
+// Clients such as client-go choose a new primary key after a failed statement, and may leave
+// pessimistic locks behind that name the former one.
+TEST_F(CommitFaultTest, AMarkOnAFormerPrimaryDoesNotRollBackACommittedTransaction) {
+  world_.Inject("Commit", Crashing(Loss::kNone));
+  const Committed result = Write({"a", "n"}, "1", kTwoPhase);
+  ASSERT_TRUE(result.ok());
+  LockRecord left_behind = Locks().at(0);
+  left_behind.kind = WriteKind::kPessimisticLock;
+  left_behind.primary = "former";
+  left_behind.key = "x";
+  ASSERT_TRUE(Resolve(left_behind, ResolveWhen::kAlways)->is_resolved);
+  ASSERT_EQ(History("former").versions.at(0).kind, WriteKind::kRollback);
+  left_behind.key = "y";
+  ASSERT_TRUE(Resolve(left_behind, ResolveWhen::kExpired)->is_resolved);
+  EXPECT_EQ(All(), "a=1 n=1");
+}
+
 TEST_F(CommitFaultTest, ALockWithTtlZeroIsRolledBackAtOnce) {
   Transaction txn = Writing({"a"}, "holder", kTwoPhase);
   world_.Inject("Commit", {Loss::kRequest}, 4);

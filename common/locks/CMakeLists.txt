@@ -1,0 +1,1 @@
+flotilla_library(locks DEPS flotilla::proto)

@@ -1,0 +1,1 @@
+flotilla_test(common_locks_test DEPS flotilla::locks)
