@@ -170,3 +170,10 @@ function(flotilla_library name)
   endif()
   add_library(flotilla::${name} ALIAS flotilla_${name})
 endfunction()
+
+# Clang 14 cannot compile unoptimized coroutines with UBSan's check of function types.
+function(flotilla_uses_coroutines target)
+  if((FLOTILLA_SANITIZE STREQUAL "address" OR FLOTILLA_FUZZ) AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    target_compile_options(${target} PRIVATE -fno-sanitize=function)
+  endif()
+endfunction()

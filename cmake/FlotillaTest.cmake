@@ -88,10 +88,3 @@ function(flotilla_test_part program part)
   get_target_property(parts ${program} FLOTILLA_PARTS)
   set_tests_properties(${program} PROPERTIES ENVIRONMENT GTEST_FILTER=-${parts})
 endfunction()
-
-# Clang 14 cannot compile unoptimized coroutines with UBSan's check of function types.
-function(flotilla_uses_coroutines target)
-  if(FLOTILLA_SANITIZE STREQUAL "address" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-    target_compile_options(${target} PRIVATE -fno-sanitize=function)
-  endif()
-endfunction()

@@ -115,6 +115,7 @@ class Prewriter final : public TxnFanout<&StoreConnection::KvPrewrite> {
         result_.mode = CommitMode::kOnePhase;
         result_.commit_ts = response.min_commit_ts();
       } else {
+        // A store that falls back answers 0, and one such part makes the whole commit two-phase.
         if (response.min_commit_ts() == 0) result_.mode = CommitMode::kTwoPhase;
         result_.commit_ts = std::max(result_.commit_ts, response.min_commit_ts());
       }
@@ -164,6 +165,9 @@ class Prewriter final : public TxnFanout<&StoreConnection::KvPrewrite> {
     }
   }
 
+  // A transaction commits only if all parts are prewritten, so one part that never will be makes
+  // the failure certain. Otherwise the unanswered requests may complete a one-phase or async
+  // commit.
   void Finish(absl::Status status) override {
     if (!certain_failure_.ok()) {
       status = certain_failure_;
@@ -181,7 +185,7 @@ class Prewriter final : public TxnFanout<&StoreConnection::KvPrewrite> {
   absl::AnyInvocable<void(Prewritten) &&> callback_;
   Prewritten result_;
   bool has_tried_one_phase_ = false;
-  // Of a part that never will be prewritten, so that the transaction cannot commit.
+  // The failure of a part that never will be prewritten.
   absl::Status certain_failure_;
 };
 

@@ -325,6 +325,33 @@ TEST_F(CommitFaultTest, SecondariesAreBackgroundWorkThatClosingCanWaitFor) {
   EXPECT_EQ(world_.LockCount(), 0u);
 }
 
+TEST_F(CommitFaultTest, ClosingAtAnyStepEndsACommitWithATrueResult) {
+  for (const auto mode : {CommitMode::kOnePhase, CommitMode::kAsync, CommitMode::kTwoPhase}) {
+    int cancelled = 0;
+    for (auto delay = 0ms;; ++delay) {
+      SCOPED_TRACE(delay.count());
+      TxnClient& closing = world_.AddClient();
+      const Names keys = {"a", mode == CommitMode::kOnePhase ? "b" : "n"};
+      Given(keys, "old");
+      Transaction txn = Writing(keys, "new", {.commit_mode = mode}, &closing);
+      Core& core = world_.EngineOf(closing).core();
+      const Committed result = world_.Await<Committed>([&](auto done) {
+        txn.CommitAsync({}, done);
+        world_.RunFor(delay);
+        core.StartClosing();
+      });
+      world_.RunUntil([&] { return core.in_flight() == 0; });
+      world_.RunFor(4s);
+      const std::string value = result.ok() ? "new" : "old";
+      for (const std::string& key : keys) EXPECT_EQ(Text(Get(Open().value(), key)), value);
+      if (result.ok()) break;
+      EXPECT_TRUE(absl::IsCancelled(result.status())) << result.status();
+      ++cancelled;
+    }
+    EXPECT_GT(cancelled, 0);
+  }
+}
+
 TEST(DecidedCacheTest, ForgetsTheOldest) {
   txn::DecidedCache cache;
   for (Timestamp i = 1; i <= txn::DecidedCache::kCapacity + 1; ++i) cache.Add(i, i + 1);
