@@ -4,6 +4,7 @@
 #include <string>
 #include <tuple>
 
+#include "client/sdk/txn/await.h"
 #include "client/sdk/txn/failure.h"
 #include "client/sdk/txn/release.h"
 #include "client/sdk/txn/txn_op.h"
@@ -12,18 +13,25 @@
 namespace flotilla::client::txn {
 namespace {
 
+using locks::Verdict;
+
 // Checks the secondary keys of an expired async commit, and returns AsyncRecovery::Outcome.
 class SecondaryCheck final : public TxnFanout<&StoreConnection::KvCheckSecondaryLocks> {
  public:
   using Outcome = std::optional<Timestamp>;
 
+  static void Run(Services* services, const kvrpcpb::LockInfo& primary, RetryBudget budget,
+                  Callback<Outcome> callback) {
+    (new SecondaryCheck(services, primary, std::move(callback)))->Start(budget);
+  }
+
+ private:
   SecondaryCheck(Services* services, const kvrpcpb::LockInfo& primary, Callback<Outcome> callback)
       : TxnFanout(services, Keys::Of({primary.secondaries().begin(), primary.secondaries().end()})),
         start_ts_(primary.lock_version()),
         callback_(std::move(callback)),
         recovery_(primary) {}
 
- private:
   void Fill(Part& part) override {
     part.request().set_start_version(start_ts_);
     FillKeys(part);
@@ -51,156 +59,122 @@ class SecondaryCheck final : public TxnFanout<&StoreConnection::KvCheckSecondary
   locks::AsyncRecovery recovery_;
 };
 
-// Goes through the locks group by group: those of one transaction, primary key and kind. Owns
-// itself.
-class Resolver {
- public:
-  Resolver(Services* services, Locks locks, ResolveOptions options, RetryBudget budget,
-           Callback<Resolution> callback)
-      : services_(services),
-        locks_(std::move(locks)),
-        options_(options),
-        budget_(budget),
-        callback_(std::move(callback)) {
-    std::stable_sort(locks_.begin(), locks_.end(),
-                     [](const auto& a, const auto& b) { return GroupOf(a) < GroupOf(b); });
-  }
-
-  void NextGroup() {
-    begin_ = end_;
-    if (begin_ == locks_.size()) return End(std::move(resolution_));
-    while (end_ < locks_.size() && GroupOf(locks_[end_]) == GroupOf(lock())) ++end_;
-    if (const auto commit_ts = services_->decided().Find(start_ts())) return OnDecided(*commit_ts);
-    if (now_ != 0 || is_forced()) return CheckPrimary(/*force_sync_commit=*/false);
-    services_->GetTimestamp(budget_, [this](absl::StatusOr<Timestamp> now) {
-      if (!now.ok()) return End(now.status());
-      now_ = *now;
-      CheckPrimary(/*force_sync_commit=*/false);
-    });
-  }
-
- private:
-  static std::tuple<Timestamp, bool, std::string_view> GroupOf(const kvrpcpb::LockInfo& lock) {
-    return {lock.lock_version(), locks::IsPessimistic(lock), lock.primary_lock()};
-  }
-
-  const kvrpcpb::LockInfo& lock() const { return locks_[begin_]; }
-  Timestamp start_ts() const { return lock().lock_version(); }
-  // With a TTL of 0 the store asks for the holder to be rolled back.
-  bool is_forced() const { return options_.force || lock().lock_ttl() == 0; }
-  Timestamp current_ts() const { return is_forced() ? kMaxTimestamp : now_; }
-
-  void CheckPrimary(bool force_sync_commit) {
-    auto request = locks::StatusRequest(lock(), current_ts(), force_sync_commit);
-    request.set_caller_start_ts(options_.reader);
-    // That option leaves no mark on the primary key, so a running transaction could still commit.
-    if (options_.force) request.set_resolving_pessimistic_lock(false);
-    KeyCall<&StoreConnection::KvCheckTxnStatus>::Run(
-        services_, budget_, lock().primary_lock(), std::move(request),
-        [this, force_sync_commit](absl::StatusOr<kvrpcpb::CheckTxnStatusResponse> response) {
-          if (!response.ok()) return End(response.status());
-          OnPrimary(*response, force_sync_commit);
-        });
-  }
-
-  void OnPrimary(const kvrpcpb::CheckTxnStatusResponse& response, bool force_sync_commit) {
-    switch (locks::Judge(lock(), current_ts(), force_sync_commit, response)) {
-      case locks::Verdict::kRunning:
-        if (options_.reader == 0 || response.action() != kvrpcpb::MinCommitTSPushed)
-          return OnLive();
-        resolution_.pushed.push_back(start_ts());
-        return NextGroup();
-      case locks::Verdict::kDecided:
-        services_->decided().Add(start_ts(), response.commit_version());
-        return OnDecided(response.commit_version());
-      case locks::Verdict::kUnlock:
-        return Unlock();
-      case locks::Verdict::kRecover:
-        return Recover(response.lock_info());
-      case locks::Verdict::kError:
-        return End(
-            ToStatus(services_->codec(), start_ts(), response.error(), lock().primary_lock()));
-    }
-  }
-
-  void Recover(const kvrpcpb::LockInfo& primary) {
-    std::vector<std::string> keys(primary.secondaries().begin(), primary.secondaries().end());
-    keys.push_back(lock().primary_lock());
-    auto on_checked =
-        [this, keys = std::move(keys)](absl::StatusOr<SecondaryCheck::Outcome> outcome) mutable {
-          if (!outcome.ok()) return End(outcome.status());
-          if (!outcome->has_value()) return CheckPrimary(/*force_sync_commit=*/true);
-          const Timestamp commit_ts = **outcome;
-          services_->decided().Add(start_ts(), commit_ts);
-          OnDecided(commit_ts, std::move(keys));
-        };
-    (new SecondaryCheck(services_, primary, std::move(on_checked)))->Start(budget_);
-  }
-
-  void OnLive() {
-    if (!resolution_.live) resolution_.live = lock();
-    NextGroup();
-  }
-
-  // `keys`: of the same transaction, to be resolved together with the group's.
-  void OnDecided(Timestamp commit_ts, std::vector<std::string> keys = {}) {
-    resolution_.decided.emplace_back(start_ts(), commit_ts);
-    if (locks::IsPessimistic(lock()) && keys.empty()) return Unlock();
-    Release release = ReleaseOfGroup(std::move(keys));
-    if (options_.reader == 0) {
-      return ResolveKeys(services_, std::move(release), commit_ts, ThenNextGroup());
-    }
-    release.budget = services_->BackgroundBudget();
-    services_->CleanUp([&](StatusCallback done) {
-      ResolveKeys(services_, std::move(release), commit_ts, std::move(done));
-    });
-    // Not on this stack: there may be thousands of groups.
-    if (end_ == locks_.size()) return NextGroup();
-    services_->core().executor().Post([this] { NextGroup(); });
-  }
-
-  void Unlock() {
-    Timestamp for_update_ts = 0;
-    for (size_t i = begin_; i < end_; ++i) {
-      for_update_ts = std::max(for_update_ts, locks_[i].lock_for_update_ts());
-    }
-    UnlockKeys(services_, ReleaseOfGroup({}), for_update_ts == 0 ? kMaxTimestamp : for_update_ts,
-               ThenNextGroup());
-  }
-
-  Release ReleaseOfGroup(std::vector<std::string> keys) {
-    for (size_t i = begin_; i < end_; ++i) keys.push_back(locks_[i].key());
-    services_->metrics().resolved_locks.Increment(static_cast<double>(end_ - begin_));
-    return {start_ts(), Keys::Of(std::move(keys)), budget_};
-  }
-
-  StatusCallback ThenNextGroup() {
-    return [this](absl::Status status) { status.ok() ? NextGroup() : End(std::move(status)); };
-  }
-
-  void End(absl::StatusOr<Resolution> result) {
-    Callback<Resolution> callback = std::move(callback_);
-    delete this;
-    std::move(callback)(std::move(result));
-  }
-
-  Services* const services_;
-  Locks locks_;
-  const ResolveOptions options_;
-  const RetryBudget budget_;
-  Callback<Resolution> callback_;
-  // The current group.
-  size_t begin_ = 0;
-  size_t end_ = 0;
-  Timestamp now_ = 0;  // 0: not fetched yet.
-  Resolution resolution_;
+// What is known about the transaction that holds a lock.
+struct Finding {
+  // kRunning, kDecided or kUnlock.
+  Verdict verdict = Verdict::kRunning;
+  Timestamp commit_ts = 0;
+  // The transaction is running, and will commit above the reader's version.
+  bool is_pushed = false;
+  // All keys of a recovered async commit, which are released together with the lock.
+  std::vector<std::string> keys = {};
 };
+
+// Asks the primary key of `lock`, and the secondary keys if an async commit has expired by `now`.
+Task<absl::StatusOr<Finding>> Inquire(Services* services, const kvrpcpb::LockInfo& lock,
+                                      ResolveOptions options, Timestamp now, RetryBudget budget) {
+  using StatusCall = KeyCall<&StoreConnection::KvCheckTxnStatus>;
+  // The second round is for an async commit that fell back to two phases. There is no third.
+  for (bool force_sync_commit = false;; force_sync_commit = true) {
+    auto request = locks::StatusRequest(lock, now, force_sync_commit);
+    request.set_caller_start_ts(options.reader);
+    // That option leaves no mark on the primary key, so a running transaction could still commit.
+    if (options.force) request.set_resolving_pessimistic_lock(false);
+    const auto status = co_await Await<absl::StatusOr<StatusCall::Response>>(
+        &StatusCall::Run, services, budget, lock.primary_lock(), std::move(request));
+    if (!status.ok()) co_return status.status();
+
+    const Verdict verdict = locks::Judge(lock, now, force_sync_commit, *status);
+    if (verdict == Verdict::kError) {
+      co_return ToStatus(services->codec(), lock.lock_version(), status->error(),
+                         lock.primary_lock());
+    }
+    const bool is_pushed = options.reader != 0 && status->action() == kvrpcpb::MinCommitTSPushed;
+    Finding finding{verdict, status->commit_version(), is_pushed};
+    if (verdict == Verdict::kRecover) {
+      const kvrpcpb::LockInfo& primary = status->lock_info();
+      const auto outcome = co_await Await<absl::StatusOr<SecondaryCheck::Outcome>>(
+          &SecondaryCheck::Run, services, primary, budget);
+      if (!outcome.ok()) co_return outcome.status();
+      if (!outcome->has_value()) continue;
+      finding = {Verdict::kDecided, **outcome};
+      finding.keys.assign(primary.secondaries().begin(), primary.secondaries().end());
+      finding.keys.push_back(lock.primary_lock());
+    }
+    if (finding.verdict == Verdict::kDecided) {
+      services->decided().Add(lock.lock_version(), finding.commit_ts);
+    }
+    co_return std::move(finding);
+  }
+}
+
+// The locks of one transaction, kind and primary key share a finding.
+std::tuple<Timestamp, bool, std::string_view> GroupOf(const kvrpcpb::LockInfo& lock) {
+  return {lock.lock_version(), locks::IsPessimistic(lock), lock.primary_lock()};
+}
+
+Task<absl::StatusOr<Resolution>> ResolveGroups(Services* services, Locks met,
+                                               ResolveOptions options, RetryBudget budget) {
+  std::stable_sort(met.begin(), met.end(),
+                   [](const auto& a, const auto& b) { return GroupOf(a) < GroupOf(b); });
+  Resolution resolution;
+  absl::StatusOr<Timestamp> now = Timestamp{0};  // It is fetched when it is first needed.
+  for (size_t begin = 0, end = 0; begin < met.size(); begin = end) {
+    const kvrpcpb::LockInfo& lock = met[begin];
+    const Timestamp start_ts = lock.lock_version();
+    while (end < met.size() && GroupOf(met[end]) == GroupOf(lock)) ++end;
+
+    const std::optional<Timestamp> known = services->decided().Find(start_ts);
+    absl::StatusOr<Finding> finding = Finding{Verdict::kDecided, known.value_or(0)};
+    if (!known) {
+      // With a TTL of 0 the store asks for the holder to be rolled back.
+      const bool is_forced = options.force || lock.lock_ttl() == 0;
+      if (!is_forced && *now == 0) now = co_await AwaitTimestamp(services, budget);
+      if (!now.ok()) co_return now.status();
+      const Timestamp current_ts = is_forced ? kMaxTimestamp : *now;
+      finding = co_await Inquire(services, lock, options, current_ts, budget);
+      if (!finding.ok()) co_return finding.status();
+    }
+    if (finding->verdict == Verdict::kRunning) {
+      if (finding->is_pushed) resolution.pushed.push_back(start_ts);
+      if (!finding->is_pushed && !resolution.live) resolution.live = lock;
+      continue;
+    }
+    const Timestamp commit_ts = finding->commit_ts;
+    if (finding->verdict == Verdict::kDecided) resolution.decided.emplace_back(start_ts, commit_ts);
+
+    const bool only_unlocks = locks::IsPessimistic(lock) && finding->keys.empty();
+    Timestamp for_update_ts = 0;
+    for (size_t i = begin; i < end; ++i) {
+      finding->keys.push_back(met[i].key());
+      for_update_ts = std::max(for_update_ts, met[i].lock_for_update_ts());
+    }
+    services->metrics().resolved_locks.Increment(static_cast<double>(end - begin));
+    Release release{start_ts, Keys::Of(std::move(finding->keys)), budget};
+    absl::Status status;
+    if (only_unlocks) {
+      if (for_update_ts == 0) for_update_ts = kMaxTimestamp;
+      status =
+          co_await Await<absl::Status>(&UnlockKeys, services, std::move(release), for_update_ts);
+    } else if (options.reader == 0) {
+      status = co_await Await<absl::Status>(&ResolveKeys, services, std::move(release), commit_ts);
+    } else {
+      // A read can pass the locks of a decided transaction, so it does not wait for their release.
+      release.budget = services->BackgroundBudget();
+      services->CleanUp([&](StatusCallback done) {
+        ResolveKeys(services, std::move(release), commit_ts, std::move(done));
+      });
+    }
+    if (!status.ok()) co_return status;
+  }
+  co_return std::move(resolution);
+}
 
 }  // namespace
 
 void ResolveLocks(Services* services, Locks locks, ResolveOptions options, RetryBudget budget,
                   Callback<Resolution> callback) {
-  (new Resolver(services, std::move(locks), options, budget, std::move(callback)))->NextGroup();
+  Spawn(ResolveGroups(services, std::move(locks), options, budget), std::move(callback));
 }
 
 }  // namespace flotilla::client::txn
