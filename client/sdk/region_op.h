@@ -109,8 +109,8 @@ class RegionOp {
 };
 
 // A RegionOp whose request and response are one pair of messages of the protocol.
-template <auto kMethod>
-class TypedRegionOp : public RegionOp {
+template <auto kMethod, typename Base>
+class MessageOp : public Base {
  public:
   using Request = typename StoreCall<kMethod>::Request;
   using Response = typename StoreCall<kMethod>::Response;
@@ -119,7 +119,7 @@ class TypedRegionOp : public RegionOp {
   Response& response() { return response_; }
 
  protected:
-  using RegionOp::RegionOp;
+  using Base::Base;
 
   kvrpcpb::Context* mutable_context() final { return request_.mutable_context(); }
   void Send(StoreConnection& store, env::Instant deadline, rpc::Done done) final {
@@ -129,20 +129,29 @@ class TypedRegionOp : public RegionOp {
   const errorpb::Error* region_error() const final {
     return response_.has_region_error() ? &response_.region_error() : nullptr;
   }
+
+  Request request_;
+  Response response_;
+};
+
+// A raw request, whose response may have an error as text.
+template <auto kMethod>
+class TypedRegionOp : public MessageOp<kMethod, RegionOp> {
+ protected:
+  using MessageOp<kMethod, RegionOp>::MessageOp;
+
   std::string_view command_error() const override {
-    if constexpr (requires { response_.error(); }) {
-      return response_.error();
-    } else if constexpr (requires { response_.kvs(); }) {
-      return ErrorIn(response_.kvs());
-    } else if constexpr (requires { response_.pairs(); }) {
-      return ErrorIn(response_.pairs());
+    const auto& response = this->response_;
+    if constexpr (requires { response.error(); }) {
+      return response.error();
+    } else if constexpr (requires { response.kvs(); }) {
+      return ErrorIn(response.kvs());
+    } else if constexpr (requires { response.pairs(); }) {
+      return ErrorIn(response.pairs());
     } else {
       return {};
     }
   }
-
-  Request request_;
-  Response response_;
 
  private:
   // Answers that have no other place for an error hold one pair that stands for it.

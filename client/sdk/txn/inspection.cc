@@ -85,11 +85,7 @@ class LockScan final : public RangeWalk<&StoreConnection::KvScanLock> {
   }
 
   void Finish(absl::Status status) override {
-    Callback<std::vector<LockRecord>> callback = std::move(callback_);
-    std::vector<LockRecord> locks = std::move(locks_);
-    delete this;
-    if (!status.ok()) return std::move(callback)(std::move(status));
-    std::move(callback)(std::move(locks));
+    End(std::move(callback_), std::move(status), std::move(locks_));
   }
 
   const uint64_t limit_;

@@ -55,10 +55,7 @@ class KeyRead final : public TxnOp<&StoreConnection::KvGet> {
         pairs.push_back({UserKeyOf(codec, key_), std::move(*response().mutable_value())});
       }
     }
-    Callback<RawClient::Pairs> callback = std::move(callback_);
-    delete this;
-    if (!status.ok()) return std::move(callback)(std::move(status));
-    std::move(callback)(std::move(pairs));
+    End(std::move(callback_), std::move(status), std::move(pairs));
   }
 
   const std::string key_;
@@ -215,11 +212,7 @@ class RangeRead final : public TxnOp<&StoreConnection::KvScan> {
     if (status.ok() && !locks_.empty()) {
       return ReadPast(request().version(), std::exchange(locks_, {}));
     }
-    Callback<RawClient::Pairs> callback = std::move(callback_);
-    RawClient::Pairs rows = std::move(rows_);
-    delete this;
-    if (!status.ok()) return std::move(callback)(std::move(status));
-    std::move(callback)(std::move(rows));
+    End(std::move(callback_), std::move(status), std::move(rows_));
   }
 
   const ScanOptions options_;

@@ -43,6 +43,14 @@ class TxnOpBase : public RegionOp {
   // The next request is a new one, such as a scan's next page.
   void BeginNextRequest();
 
+  // Deletes the operation, and then calls back with `status` if that is a failure, else `result`.
+  template <typename T>
+  void End(Callback<T> callback, absl::Status status, T result) {
+    delete this;
+    if (!status.ok()) return std::move(callback)(std::move(status));
+    std::move(callback)(std::move(result));
+  }
+
   absl::StatusOr<bool> Accept() override { return true; }
   std::string_view command_error() const override { return {}; }
 
@@ -58,29 +66,9 @@ class TxnOpBase : public RegionOp {
 };
 
 template <auto kMethod>
-class TxnOp : public TxnOpBase {
- public:
-  using Request = typename StoreCall<kMethod>::Request;
-  using Response = typename StoreCall<kMethod>::Response;
-
-  Request& request() { return request_; }
-  Response& response() { return response_; }
-
+class TxnOp : public MessageOp<kMethod, TxnOpBase> {
  protected:
-  using TxnOpBase::TxnOpBase;
-
- private:
-  kvrpcpb::Context* mutable_context() final { return request_.mutable_context(); }
-  void Send(StoreConnection& store, env::Instant deadline, rpc::Done done) final {
-    response_.Clear();
-    (store.*kMethod)(request_, &response_, deadline, std::move(done));
-  }
-  const errorpb::Error* region_error() const final {
-    return response_.has_region_error() ? &response_.region_error() : nullptr;
-  }
-
-  Request request_;
-  Response response_;
+  using MessageOp<kMethod, TxnOpBase>::MessageOp;
 };
 
 // A transactional command on many keys. Its parts may resolve locks and wait between attempts.
@@ -126,11 +114,7 @@ class KeyCall final : public TxnOp<kMethod> {
   Locator::Position position() const override { return {key_}; }
   void FitTo(const CachedRegion&) override {}
   void Finish(absl::Status status) override {
-    Callback<Response> callback = std::move(callback_);
-    Response response = std::move(this->response());
-    delete this;
-    if (!status.ok()) return std::move(callback)(std::move(status));
-    std::move(callback)(std::move(response));
+    this->End(std::move(callback_), std::move(status), std::move(this->response()));
   }
 
   const std::string key_;
