@@ -38,12 +38,12 @@ class Engine : public boundary::TxnEngine {
     StoreConnector* connector;
     ClientMetrics* metrics;
     metrics::Registry* registry;
-    // Ends the id of the GC barrier, so that operators can find the process that holds it.
+    // The suffix of the GC barrier's id, so that operators can find the process that holds it.
     std::string process = "";
   };
   using SessionRef = std::shared_ptr<Session>;
 
-  // `codec`: KeyCodec::TxnV1 or TxnV2.
+  // `codec` is KeyCodec::TxnV1 or TxnV2.
   Engine(const Parts& parts, KeyCodec codec, const ClientOptions& options,
          const env::Random& random);
   // Waits for the operations in flight.
@@ -59,7 +59,7 @@ class Engine : public boundary::TxnEngine {
   void Drain(env::Duration timeout);
 
   void Begin(const TxnOptions& options, Callback<SessionRef> callback);
-  // The attempt after `failed`, after a backoff. Aborted: there may be none.
+  // Begins the attempt after `failed`, following a backoff. Fails with Aborted if none is allowed.
   void Retry(Session& failed, Callback<SessionRef> callback);
   void OpenSnapshot(const SnapshotOptions& options, Callback<SessionRef> callback);
   std::string MetricsText() const { return registry_->ToText(); }

@@ -12,20 +12,20 @@
 
 namespace flotilla::client::txn {
 
-// Without the keyspace's prefix, if it has that.
+// Removes the keyspace's prefix from the key, if it has one.
 std::string UserKeyOf(const KeyCodec& codec, std::string_view request_key);
 
-// With the code and the message of its kind.
+// The status has the code and message of the error's kind, and the error as its payload.
 absl::Status ToStatus(const TxnError& error);
 
-// `key`: a request key, for errors that name none.
+// `key` is a request key, which is reported if the error names none.
 absl::Status ToStatus(const KeyCodec& codec, Timestamp start_ts, const kvrpcpb::KeyError& error,
                       std::string_view key = "");
 
 // A conflict: the key does not have the value that the transaction expects.
 absl::Status UnexpectedValue(const KeyCodec& codec, Timestamp start_ts, std::string_view key);
 
-// `kind`: kConflict or kLockWaitTimeout.
+// The failure of a transaction that `lock` has stopped. `kind` is kConflict or kLockWaitTimeout.
 absl::Status BlockedBy(const KeyCodec& codec, TxnError::Kind kind, Timestamp start_ts,
                        const kvrpcpb::LockInfo& lock);
 

@@ -41,7 +41,7 @@ class RangeWalk : public TxnOp<kMethod> {
     this->request().set_start_key(part.start);
     this->request().set_end_key(part.end);
   }
-  // True: the range is done.
+  // Returns true if the range is done.
   bool ContinueAt(const std::string& start) {
     range_.start = start;
     return start.empty() || range_.IsEmpty();

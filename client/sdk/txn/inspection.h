@@ -12,7 +12,7 @@
 
 namespace flotilla::client::txn {
 
-// `limit` 0: all.
+// A `limit` of 0 returns all locks.
 void ScanLocks(Services* services, KeyRange range, uint64_t limit, RetryBudget budget,
                Callback<std::vector<LockRecord>> callback);
 // `lock` has user keys.

@@ -160,7 +160,8 @@ void Keeper::SetBarrier(Timestamp timestamp, std::vector<Waiter> waiters) {
       return services_->EndBackground();
     }
     services_->metrics().barrier_failures.Increment();
-    // One timestamp below the safe point must not leave all others without a barrier.
+    // PD refuses a barrier below its safe point. The client learns that point, so that one
+    // transaction that is too old does not leave all others without a barrier.
     pdpb::GetGCStateRequest question;
     question.set_exclude_gc_barriers(true);
     services_->pd().CallMethod<pdpb::GetGCStateRequest, pdpb::GetGCStateResponse>(

@@ -31,7 +31,7 @@ class Keeper : public std::enable_shared_from_this<Keeper> {
   Keeper(Services* services, std::string barrier_id)
       : services_(services), barrier_id_(std::move(barrier_id)) {}
 
-  // `age`: of txn.start_ts.
+  // `age` is how old txn.start_ts is already.
   Hold Add(const TxnIdentity& txn, env::Duration age);
   // Starts the heartbeats.
   void SetPrimary(Hold hold, const std::string& primary);
@@ -51,7 +51,7 @@ class Keeper : public std::enable_shared_from_this<Keeper> {
   void ScheduleTick();
   void Tick();
   void SendHeartbeat(const TxnIdentity& txn);
-  // The barrier that is needed now; 0: none.
+  // The barrier that is needed now, or 0 if none is.
   Timestamp WantedBarrier(env::Instant now) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void UpdateBarrier();
   void SetBarrier(Timestamp timestamp, std::vector<Waiter> waiters);
@@ -66,10 +66,10 @@ class Keeper : public std::enable_shared_from_this<Keeper> {
   bool is_calling_pd_ ABSL_GUARDED_BY(mutex_) = false;
   // PD may have a barrier of this client.
   bool has_barrier_ ABSL_GUARDED_BY(mutex_) = false;
-  // Timestamps from this one on are certainly protected; 0: none.
+  // Timestamps from this one on are certainly protected. With 0, none is.
   Timestamp barrier_ ABSL_GUARDED_BY(mutex_) = 0;
   env::Instant called_at_ ABSL_GUARDED_BY(mutex_);
-  // As far as known. Older timestamps cannot be protected any more.
+  // The latest safe point that the client has seen. Older timestamps can no longer be protected.
   Timestamp safe_point_ ABSL_GUARDED_BY(mutex_) = 0;
   std::vector<Waiter> waiters_ ABSL_GUARDED_BY(mutex_);
 };

@@ -1,4 +1,4 @@
-// What to do about the locks of other transactions: asks each one's primary key for its outcome,
+// Resolves the locks of other transactions: asks each one's primary key for its outcome,
 // recovers expired async commits from their secondary keys, and commits or removes the locks of
 // those that are decided. It never waits for a running transaction. Thread-safe.
 #ifndef FLOTILLA_CLIENT_SDK_TXN_LOCK_RESOLVER_H_
@@ -21,11 +21,11 @@ struct ResolveOptions {
 };
 
 struct Resolution {
-  // start_ts and commit_ts; 0: rolled back.
+  // The start_ts and commit_ts of decided transactions. A commit_ts of 0 means rolled back.
   std::vector<std::pair<Timestamp, Timestamp>> decided;
   // Running transactions that will commit above the reader's version.
   std::vector<Timestamp> pushed;
-  // A lock of another running transaction, if there is any.
+  // A lock that still blocks the caller because its transaction is running, if there is any.
   std::optional<kvrpcpb::LockInfo> live;
 };
 

@@ -13,7 +13,7 @@ namespace {
 
 // The longest wait in a store, after which the client checks whether the holder is alive.
 constexpr env::Duration kStoreWait = std::chrono::seconds(1);
-// A holder that got the lock more recently is alive.
+// A holder that got the lock less than this long ago is assumed to be alive.
 constexpr uint64_t kFreshHolderMs = 300;
 
 class Locker final : public TxnFanout<&StoreConnection::KvPessimisticLock> {
@@ -54,8 +54,8 @@ class Locker final : public TxnFanout<&StoreConnection::KvPessimisticLock> {
                                  services().core().options().request_timeout / 2});
     const int64_t wait_ms = std::chrono::duration_cast<std::chrono::milliseconds>(wait).count();
     const bool may_wait = is_single && wait_ms > 0;
-    // Each further key of a crashed transaction would cost a whole wait, so look at the holder
-    // first.
+    // Each further key of a crashed transaction would cost a whole wait. So while one is suspected,
+    // the first request for a key does not wait, and only finds out which transaction holds it.
     is_probing_ = may_wait && locked_key_ != part.begin() && services().suspect() != 0;
     request.set_wait_timeout(may_wait && !is_probing_ ? wait_ms : -1);
   }
@@ -86,7 +86,7 @@ class Locker final : public TxnFanout<&StoreConnection::KvPessimisticLock> {
     part.Done(ToStatus(services().codec(), txn_.start_ts, error, key(part.begin())));
   }
 
-  // The buffer counts the values only when all have been read.
+  // Enforces the buffer's limit early: the buffer itself sees the values only when all are read.
   absl::Status CountValues(const Part& part) {
     for (size_t i = part.begin(); i < part.end(); ++i) {
       if (taken_[i].value) value_bytes_ += taken_[i].value->size();
@@ -179,7 +179,7 @@ class Locker final : public TxnFanout<&StoreConnection::KvPessimisticLock> {
   env::Instant sent_at_;
   // The last key that another transaction was found to hold.
   std::optional<size_t> locked_key_;
-  // The request in flight does not wait, although it might.
+  // The request in flight only looks at the holder, although there is time to wait.
   bool is_probing_ = false;
 };
 

@@ -23,10 +23,10 @@ struct LockPlan {
     bool must_not_exist = false;
   };
 
-  // Kept alive by the owner of `keys`.
+  // The owner of `keys` keeps it alive.
   const TxnIdentity* txn = nullptr;
   Keys keys{};
-  std::vector<Demand> demands{};  // By key.
+  std::vector<Demand> demands{};  // One for each key.
   bool reads_values = false;
   // The transaction holds no lock yet, so its first wait cannot be part of a deadlock.
   bool is_first = false;
@@ -38,7 +38,7 @@ struct TakenLock {
   std::optional<std::string> value{};
 };
 
-// Returns the locks by key. After a failure any of the keys may be locked.
+// Returns one lock for each key. After a failure any of the keys may be locked.
 void TakeLocks(Services* services, LockPlan plan, Callback<std::vector<TakenLock>> callback);
 
 }  // namespace flotilla::client::txn

@@ -71,7 +71,7 @@ class Prewriter final : public TxnFanout<&StoreConnection::KvPrewrite> {
   void AddMutation(const WriteBuffer::Item& item, kvrpcpb::PrewriteRequest& request) const {
     const WriteBuffer::Write& write = item.second.write;
     const bool is_pessimistic = options_.for_update_ts != 0;
-    // A pessimistic lock has checked it already.
+    // In pessimistic mode, taking the lock has checked that already.
     const bool checks_absence = write.must_not_exist && !is_pessimistic;
     kvrpcpb::Mutation& mutation = *request.add_mutations();
     mutation.set_key(item.first);
@@ -89,7 +89,8 @@ class Prewriter final : public TxnFanout<&StoreConnection::KvPrewrite> {
     }
     if (!is_pessimistic) return;
     request.add_pessimistic_actions(kvrpcpb::PrewriteRequest::DO_PESSIMISTIC_CHECK);
-    // If the lock was lost, a delayed copy of its request may have locked a newer version.
+    // If the lock was lost, a delayed copy of its request may have locked a newer version than the
+    // transaction has read. The store tells the two locks apart by their for_update_ts.
     auto& constraint = *request.add_for_update_ts_constraints();
     constraint.set_index(static_cast<uint32_t>(request.mutations_size() - 1));
     constraint.set_expected_for_update_ts(item.second.for_update_ts);
@@ -111,7 +112,8 @@ class Prewriter final : public TxnFanout<&StoreConnection::KvPrewrite> {
         result_.mode = CommitMode::kOnePhase;
         result_.commit_ts = response.one_pc_commit_ts();
       } else if (has_tried_one_phase_ && is_plain && response.min_commit_ts() != 0) {
-        // A copy from before the keys were regrouped has committed them.
+        // Two phases answer with a timestamp only if the transaction is committed. A one-phase
+        // attempt, whose answer was lost before a split divided the keys, has done that.
         result_.mode = CommitMode::kOnePhase;
         result_.commit_ts = response.min_commit_ts();
       } else {
@@ -125,7 +127,7 @@ class Prewriter final : public TxnFanout<&StoreConnection::KvPrewrite> {
 
   void OnRefused(Part& part, const kvrpcpb::KeyError& error) {
     absl::Status status = ToStatus(services().codec(), txn_.start_ts, error, key(part.begin()));
-    // These rest on committed records, so they also refuse a copy that is still in flight.
+    // These errors rest on committed records, so they also refuse a copy that is still in flight.
     if (error.has_conflict() || error.has_already_exist() || error.has_assertion_failed()) {
       MutexLock lock(mutex_);
       certain_failure_.Update(status);

@@ -13,7 +13,7 @@
 
 namespace flotilla::client::txn {
 
-// What a transaction commits. Nothing changes it any more.
+// What a transaction commits. It no longer changes.
 struct CommitPlan {
   Keys keys() const {
     Keys all{{}, owner};
@@ -23,21 +23,22 @@ struct CommitPlan {
   }
 
   const TxnIdentity* txn = nullptr;
-  // In key order; empty only if `expected` is not. In pessimistic mode all are locked.
+  // The writes and locks, in key order. They may be empty if `expected` is not. In pessimistic mode
+  // all are locked already.
   std::vector<const WriteBuffer::Item*> items;
-  // Of all that the other members point to.
+  // Keeps alive what the other members point to.
   std::shared_ptr<const void> owner;
-  // In key order.
+  // The values that the transaction expects, in key order.
   std::vector<const WriteBuffer::Expectation*> expected = {};
 };
 
 struct PrewriteOptions {
-  // Counts only while all keys are in one request.
+  // One-phase commit is requested only while all keys fit into one request.
   bool tries_one_phase = false;
   bool tries_async = false;
-  // 0 in optimistic mode.
+  // The highest of the pessimistic locks, or 0 in optimistic mode.
   Timestamp for_update_ts = 0;
-  // 0: readers cannot push the commit above their version, and wait for it instead.
+  // With 0, readers cannot push the commit above their version, and wait for it instead.
   Timestamp min_commit_ts = 0;
 };
 
@@ -45,10 +46,11 @@ struct Prewritten {
   // Undetermined if the transaction may be committed, now or by a delayed request. After any other
   // failure it never will be.
   absl::Status status;
-  // kOnePhase and kAsync: it is committed at `commit_ts`. kTwoPhase: that is the least possible.
+  // With kOnePhase and kAsync the transaction is committed at `commit_ts`. With kTwoPhase it may
+  // commit at that timestamp or above.
   CommitMode mode = CommitMode::kTwoPhase;
   Timestamp commit_ts = 0;
-  // False: no request took effect, or ever will.
+  // False if no request took effect or ever will.
   bool may_have_written = false;
 };
 
@@ -56,7 +58,7 @@ struct Prewritten {
 void Prewrite(Services* services, const CommitPlan& plan, const PrewriteOptions& options,
               RetryBudget budget, absl::AnyInvocable<void(Prewritten) &&> callback);
 
-// Of a commit whose outcome could not be learned because of `cause`.
+// The status of a commit whose outcome could not be learned because of `cause`.
 absl::Status UndeterminedCommit(Timestamp start_ts, const absl::Status& cause);
 
 }  // namespace flotilla::client::txn

@@ -103,7 +103,7 @@ class BatchRead final : public TxnFanout<&StoreConnection::KvBatchGet> {
   RawClient::Pairs pairs_;
 };
 
-// Page after page, as scan_op.h. A page with a lock is read again when that is resolved.
+// Reads page after page, like scan_op.h. A page with locks is read again once they are resolved.
 class RangeRead final : public TxnOp<&StoreConnection::KvScan> {
  public:
   RangeRead(const ReadView& view, KeyRange range, const ScanOptions& options, Overlay overlay,
@@ -219,13 +219,14 @@ class RangeRead final : public TxnOp<&StoreConnection::KvScan> {
   KeyRange range_;  // What is still to be read.
   KeyRange page_;   // What the latest request covers.
   uint32_t page_rows_;
-  // By the overlay. Pages grow by as many, so that a small limit does not mean a request a row.
+  // The rows that the overlay has deleted so far. Pages grow by this many rows, so that a small
+  // limit does not cause one request for each deleted row.
   uint64_t deleted_rows_ = 0;
   Overlay overlay_;
   Callback<RawClient::Pairs> callback_;
   Locks locks_;
   RawClient::Pairs rows_;
-  uint64_t bytes_ = 0;  // Of rows_.
+  uint64_t bytes_ = 0;  // The size of rows_.
 };
 
 }  // namespace

@@ -21,11 +21,11 @@ struct ReadView {
   RetryBudget budget;
 };
 
-// The pairs that exist, in no order.
+// Returns the pairs that exist, in any order.
 void ReadKeys(const ReadView& view, std::vector<std::string> keys,
               Callback<RawClient::Pairs> callback);
 
-// Gets a request key and its new value, or null if it is deleted. False: no more are needed.
+// Gets a request key and its new value, which is null for a delete. Returns false to stop.
 using OverlayVisitor = absl::FunctionRef<bool(std::string_view, const std::string*)>;
 // Visits what replaces the snapshot's data in a range, in the direction of the scan.
 using Overlay = absl::AnyInvocable<void(const KeyRange&, OverlayVisitor)>;

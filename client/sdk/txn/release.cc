@@ -12,7 +12,7 @@ class Releaser final : public TxnFanout<kMethod> {
  public:
   using Request = typename StoreCall<kMethod>::Request;
 
-  // `request`: all of it but start_version and the keys.
+  // `request` is complete except for start_version and the keys.
   static void Run(Services* services, Release release, Request request, StatusCallback callback) {
     request.set_start_version(release.start_ts);
     (new Releaser(services, std::move(release.keys), std::move(request), std::move(callback)))

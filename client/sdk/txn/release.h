@@ -17,10 +17,10 @@ struct Release {
 void CommitKeys(Services* services, Release release, Timestamp commit_ts, StatusCallback callback);
 // Leaves a rollback mark on each key, so that a delayed prewrite fails.
 void RollBackKeys(Services* services, Release release, StatusCallback callback);
-// Removes pessimistic locks with a for_update_ts up to that.
+// Removes the pessimistic locks that were taken at or below `for_update_ts`. Leaves no marks.
 void UnlockKeys(Services* services, Release release, Timestamp for_update_ts,
                 StatusCallback callback);
-// Of another client's transaction. `commit_ts` 0: it was rolled back.
+// Commits the locks of another client's transaction, or rolls them back if `commit_ts` is 0.
 void ResolveKeys(Services* services, Release release, Timestamp commit_ts, StatusCallback callback);
 
 }  // namespace flotilla::client::txn

@@ -27,7 +27,7 @@ using Callback = RawClient::Callback<T>;
 using StatusCallback = RawClient::StatusCallback;
 using Locks = std::vector<kvrpcpb::LockInfo>;
 
-// As a read's version: the newest committed value.
+// A read at this version returns the newest committed value.
 inline constexpr Timestamp kMaxTimestamp = UINT64_MAX;
 
 // The outcomes of the latest transactions that are known to be decided, so that their locks are
@@ -36,7 +36,7 @@ class DecidedCache {
  public:
   static constexpr size_t kCapacity = 2048;
 
-  // `commit_ts` 0: rolled back.
+  // A `commit_ts` of 0 means that the transaction is rolled back.
   void Add(Timestamp start_ts, Timestamp commit_ts);
   std::optional<Timestamp> Find(Timestamp start_ts) const;
 
@@ -61,14 +61,14 @@ class Services {
   // Retries while PD is unavailable. The PD client merges concurrent calls into one request.
   void GetTimestamp(RetryBudget budget, Callback<Timestamp> callback);
 
-  // A lock request has waited in vain for this transaction, whose client may have crashed.
+  // Notes that a lock request has waited in vain for this transaction: its client may have crashed.
   void Suspect(Timestamp start_ts);
-  // The last of them; 0: none within kSuspicion.
+  // The transaction that was noted last, or 0 if that was more than kSuspicion ago.
   Timestamp suspect() const;
   static constexpr env::Duration kSuspicion = std::chrono::seconds(2);
 
-  // Counts in work that no caller waits for. False: the client is closing or has too much in
-  // flight, and the work must be left out. EndBackground must follow success.
+  // Registers work that no caller waits for. Returns false if the client is closing or has too much
+  // in flight; the work must then be left out. Otherwise EndBackground must follow.
   bool BeginBackground();
   void EndBackground();
   // Calls `start(done)` as background work that releases locks. If it fails, they expire.
@@ -103,7 +103,7 @@ struct TxnIdentity {
   Timestamp start_ts = 0;
   env::Instant began{};
   TxnOptions options{};
-  // A request key. Empty before the first lock; it never changes afterwards.
+  // The primary key, as a request key. It is empty before the first lock, and then never changes.
   std::string primary{};
 };
 

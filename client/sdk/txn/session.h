@@ -22,7 +22,7 @@
 
 namespace flotilla::client::txn {
 
-// Where an attempt stands among those of one Run.
+// Which attempt of a Run a transaction is, and until when Run may retry.
 struct Attempt {
   uint32_t number = 1;
   env::Instant retry_until{};
@@ -37,7 +37,7 @@ class Session : public std::enable_shared_from_this<Session> {
     TxnIdentity txn{};
     Attempt attempt{};
     ReadFrom read_from = ReadFrom::kLeader;
-    // Of txn.start_ts.
+    // How old txn.start_ts is already.
     env::Duration age{0};
   };
 
@@ -51,14 +51,14 @@ class Session : public std::enable_shared_from_this<Session> {
   const TxnOptions& options() const { return txn_.options; }
   const Attempt& attempt() const { return attempt_; }
 
-  // `value` none: a delete.
+  // Without a `value` it deletes the key.
   absl::Status Write(std::string key, std::optional<std::string> value, bool is_insert);
-  // `value` none: the key must not exist.
+  // Without a `value` the key must not exist.
   absl::Status Expect(std::string key, std::optional<std::string> value);
   absl::StatusOr<Savepoint> SetSavepoint();
   absl::Status RollbackTo(Savepoint savepoint);
-  // Ends it with `cause`, if it is open, and releases its locks in the background. False: it is
-  // committed, may be committed, or is busy; then a locking call in flight ends with `cause`.
+  // Ends an open transaction with `cause`, and releases its locks in the background. Returns false
+  // if it is or may be committed, or is busy. A locking call in flight then ends with `cause`.
   bool Abort(const absl::Status& cause);
 
   void Get(std::vector<std::string> keys, Timeout timeout, Callback<Pairs> callback);
@@ -70,6 +70,7 @@ class Session : public std::enable_shared_from_this<Session> {
   void Rollback(Timeout timeout, StatusCallback callback);
 
  private:
+  // A transaction is busy while a locking call or its commit is in flight.
   enum class State { kOpen, kBusy, kEnded };
   using Items = std::vector<WriteBuffer::Item*>;
 
@@ -97,7 +98,7 @@ class Session : public std::enable_shared_from_this<Session> {
   TxnIdentity txn_;
   const Attempt attempt_;
   const ReadFrom read_from_;
-  const Keeper::Hold hold_;  // Until it has ended.
+  const Keeper::Hold hold_;  // Valid until the transaction has ended.
   mutable Mutex mutex_;
   State state_ ABSL_GUARDED_BY(mutex_) = State::kOpen;
   std::optional<absl::StatusOr<CommitResult>> outcome_ ABSL_GUARDED_BY(mutex_);

@@ -42,7 +42,7 @@ class Reply {
  public:
   Reply(boundary::TxnDone done, void* context) : done_(done), context_(context) {}
 
-  // Counts the call in, until it is answered.
+  // Counts the call as in flight until it is answered.
   absl::Status Begin(Services* services, TxnOperation operation) {
     RETURN_IF_ERROR(services->core().BeginOperation());
     services_ = services;
@@ -173,7 +173,7 @@ absl::Status CheckArguments(const TxnRequest& request) {
   return absl::OkStatus();
 }
 
-// None: the command does not reach the cluster.
+// Returns nothing for a command that does not reach the cluster.
 std::optional<TxnOperation> OperationOf(TxnCommand command) {
   switch (command) {
     case TxnCommand::kBegin:

@@ -12,8 +12,8 @@ namespace {
 // Most locks last for one replicated write.
 constexpr BackoffCurve kLockBackoff = {std::chrono::milliseconds(1),
                                        std::chrono::milliseconds(100)};
-// Of the transactions that a scan's requests name as resolved or committed.
-constexpr int kMostPassedTxns = 1024;
+// Bounds the transactions that a scan's requests name as resolved or committed.
+constexpr int kMaxPassedTxns = 1024;
 
 }  // namespace
 
@@ -60,7 +60,7 @@ void TxnOpBase::BeginNextRequest() {
   lock_waits_ = 0;
   waiting_since_.reset();
   kvrpcpb::Context& context = *mutable_context();
-  if (context.resolved_locks_size() + context.committed_locks_size() > kMostPassedTxns) {
+  if (context.resolved_locks_size() + context.committed_locks_size() > kMaxPassedTxns) {
     context.clear_resolved_locks();
     context.clear_committed_locks();
   }

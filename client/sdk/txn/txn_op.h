@@ -1,7 +1,7 @@
 // One transactional request to one region, on the threads of region_op.h.
 //
-// Every such request may be repeated, also after an unknown outcome: the store answers by what the
-// first copy did. So all are sent as reads, and the commit looks at maybe_applied() itself.
+// Such a request may be repeated even after an unknown outcome, because the store answers with
+// what the first copy did. So it is retried like a read, and the commit checks maybe_applied().
 #ifndef FLOTILLA_CLIENT_SDK_TXN_TXN_OP_H_
 #define FLOTILLA_CLIENT_SDK_TXN_TXN_OP_H_
 
@@ -23,7 +23,7 @@ class TxnOpBase : public RegionOp {
   using RegionOp::budget;
   using RegionOp::maybe_applied;
 
-  // Of a read at `version` that met `locks`: resolves them or waits, and sends the request again.
+  // Resolves or waits for the `locks` that a read at `version` has met, and sends the read again.
   // Ends in Finish.
   void ReadPast(Timestamp version, Locks locks);
   // From the next attempt on, a read at `version` passes the locks that were resolved or pushed.
@@ -40,7 +40,7 @@ class TxnOpBase : public RegionOp {
       : RegionOp(&services->core(), effect, budget), services_(services), read_from_(read_from) {}
 
   Services& services() { return *services_; }
-  // The next request is a new one, such as a scan's next page.
+  // Resets the state of retries before a new request, such as a scan's next page.
   void BeginNextRequest();
 
   // Deletes the operation, and then calls back with `status` if that is a failure, else `result`.

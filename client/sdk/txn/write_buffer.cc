@@ -43,7 +43,8 @@ absl::Status WriteBuffer::Set(std::string key, std::optional<std::string> value,
   const bool is_undoable = write.savepoint < savepoint;
   const uint64_t freed = is_undoable ? 0 : ValueBytes(write.value);
   const uint64_t needed = ValueBytes(value) + (is_undoable ? sizeof(Undo) : 0);
-  // First: another thread may commit before a failure has ended the transaction.
+  // The limit is checked before anything changes, because another thread may commit before this
+  // failure has ended the transaction.
   RETURN_IF_ERROR(Charge(needed - std::min(needed, freed)));
   bytes_ -= freed - std::min(needed, freed);
   if (is_undoable) undo_.push_back({item, std::move(write)});

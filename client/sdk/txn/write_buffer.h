@@ -27,13 +27,13 @@ class WriteBuffer {
 
   // What savepoints restore.
   struct Write {
-    std::optional<std::string> value{};  // None: a delete.
-    uint64_t savepoint = 0;              // The latest one when it was written.
+    std::optional<std::string> value{};  // Empty for a delete.
+    uint64_t savepoint = 0;              // The latest savepoint at the time of the write.
     bool is_set = false;
-    bool must_not_exist = false;  // Before the transaction.
+    bool must_not_exist = false;  // The key must not have existed before the transaction.
   };
   struct Entry {
-    // What reads return instead of the snapshot's value; null: the snapshot's.
+    // What reads return instead of the snapshot's value, or null if they return that.
     const std::optional<std::string>* visible() const {
       if (write.is_set) return &write.value;
       return has_locked_value ? &locked_value : nullptr;
@@ -41,32 +41,33 @@ class WriteBuffer {
 
     Write write;
     std::optional<std::string> locked_value;
-    // Of its pessimistic lock; 0: it is not known to have one.
+    // The timestamp of the key's pessimistic lock, or 0 if it is not known to have one.
     Timestamp for_update_ts = 0;
     bool has_locked_value = false;
-    // It is part of the commit even without a write. In pessimistic mode: a lock was requested.
+    // The key is part of the commit even without a write. In pessimistic mode, its lock was
+    // requested.
     bool wants_lock = false;
   };
   using Map = std::map<std::string, Entry, std::less<>>;
   // Stays valid once it has `wants_lock`, and otherwise until RollbackTo.
   using Item = Map::value_type;
-  // No value: the key must not exist.
+  // A key without a value must not exist.
   using Expectations = std::map<std::string, std::optional<std::string>>;
   using Expectation = Expectations::value_type;
 
   explicit WriteBuffer(uint64_t max_bytes) : max_bytes_(max_bytes) {}
 
-  // `value` none: a delete. All of these fail with ResourceExhausted beyond the limit.
+  // Without a `value` it deletes the key. All of these fail with ResourceExhausted at the limit.
   absl::Status Set(std::string key, std::optional<std::string> value, bool must_not_exist);
   absl::StatusOr<Item*> WantLock(std::string key);
   absl::Status SetLockedValue(Item& item, std::optional<std::string> value);
-  // InvalidArgument: another value is already expected of the key.
+  // Fails with InvalidArgument if another value is already expected of the key.
   absl::Status Expect(std::string key, std::optional<std::string> value);
   absl::StatusOr<Savepoint> SetSavepoint();
-  // InvalidArgument: there is no such savepoint.
+  // Fails with InvalidArgument if there is no such savepoint.
   absl::Status RollbackTo(Savepoint savepoint);
 
-  // As Entry::visible.
+  // Returns Entry::visible of the key, or null if it has no entry.
   const std::optional<std::string>* Find(std::string_view key) const;
   void Visit(const KeyRange& range, bool reverse, OverlayVisitor visit) const;
   Map& items() { return items_; }
@@ -95,7 +96,7 @@ class WriteBuffer {
   uint64_t last_savepoint_ = 0;
 };
 
-// ResourceExhausted, naming the option.
+// Returns ResourceExhausted, with a message that names the option max_buffer_bytes.
 absl::Status BufferIsFull(uint64_t bytes, uint64_t limit);
 
 }  // namespace flotilla::client::txn

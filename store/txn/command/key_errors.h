@@ -26,11 +26,11 @@ void SetTxnNotFound(std::string_view primary, Timestamp start_ts, kvrpcpb::KeyEr
 void SetAbort(std::string_view name, Timestamp start_ts, std::string_view problem,
               std::string_view key, kvrpcpb::KeyError* error);
 
-// InvalidArgument for 0 and the maximum, which name no point in time.
+// Fails with InvalidArgument for 0 and the maximum, which name no point in time.
 absl::Status CheckTimestamp(std::string_view field, Timestamp timestamp);
-// InvalidArgument for shared locks and unknown assertions.
+// Fails with InvalidArgument for shared locks and unknown assertions.
 absl::Status CheckSupported(const kvrpcpb::Mutation& mutation);
-// ResourceExhausted if a response of `bytes` is too large.
+// Fails with ResourceExhausted if a response of `bytes` is too large.
 absl::Status CheckResponseBytes(uint64_t bytes, const ReadLimits& limits);
 
 }  // namespace flotilla::store::txn

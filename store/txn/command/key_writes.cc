@@ -9,7 +9,8 @@ namespace {
 
 using engine::ColumnFamily;
 
-// Makes a kLock record name `older` if that is, or names, newer data than it does.
+// A kLock record points to the newest Put or Del below it, so that reads skip chains of kLock
+// records. This updates that pointer if `older` is, or points to, newer data.
 void NoteOlderData(const CommitRecord& older, CommitRecord& newest) {
   const Timestamp data_ts = IsData(older.kind) ? older.commit_ts : older.data_ts;
   if (newest.kind != Kind::kLock || data_ts < newest.data_ts) return;
@@ -18,7 +19,8 @@ void NoteOlderData(const CommitRecord& older, CommitRecord& newest) {
 }
 
 // A pessimistic transaction that commits at or below its for_update_ts breaks the protocol. Its
-// primary may be committed already, and refusing would leave a lock that can never be resolved.
+// primary may be committed already, and refusing would leave a lock that can never be resolved. So
+// the record is sorted into the history; at an equal timestamp a Put or Del replaces the other one.
 absl::Status AddRecordOutOfOrder(Reader& reader, const KeyState& state, CommitRecord record,
                                  Writes* writes) {
   CommitRecord newest = *state.newest;

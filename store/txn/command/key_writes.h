@@ -20,7 +20,8 @@ void RollBackKey(const KeyState& state, Timestamp start_ts, Writes* writes);
 absl::Status AddRecord(Reader& reader, const KeyState& state, const Lock& lock, Timestamp commit_ts,
                        Writes* writes);
 
-// Sorted, each once: a command decides from the engine and does not see its own writes.
+// Returns the keys sorted and without duplicates. A command does not see its own writes, so it must
+// not decide a key twice.
 std::vector<std::string_view> DistinctKeys(
     const google::protobuf::RepeatedPtrField<std::string>& keys);
 

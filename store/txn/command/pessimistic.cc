@@ -96,7 +96,8 @@ class PessimisticLocker {
     Timestamp for_update_ts = request_.for_update_ts();
     if (is_held && is_forced_) for_update_ts = std::max(for_update_ts, state_.lock->for_update_ts);
     if (!is_held && state_.newest && state_.newest->commit_ts > for_update_ts) {
-      // The reason not to lock may be the very commit that the client has not seen.
+      // ForceLock locks the key at that newer commit instead of failing. If the key would not be
+      // locked, it is still a conflict: the reason may be the commit that the client has not seen.
       const bool would_lock = state_.Exists() ? !must_be_absent : !request_.lock_only_if_exists();
       if (!is_forced_ || !would_lock) {
         SetConflict({kvrpcpb::WriteConflict::PessimisticRetry, state_.key, request_.primary_lock(),
@@ -115,6 +116,7 @@ class PessimisticLocker {
       response_->add_errors()->mutable_already_exist()->set_key(mutation.key());
       return absl::OkStatus();
     }
+    // A lock that is held is rewritten only to raise its for_update_ts, which never falls.
     if (is_held ? for_update_ts > state_.lock->for_update_ts
                 : put || !request_.lock_only_if_exists()) {
       WriteLock(for_update_ts);
@@ -205,6 +207,7 @@ absl::Status PessimisticRollback(const engine::KvEngine& engine,
     state.Reset(key);
     RETURN_IF_ERROR(reader.LoadLock(state));
     const Lock* lock = state.LockOf(request.start_version());
+    // A late request must not remove a lock that was taken again or prewritten since.
     if (lock != nullptr && lock->kind == Kind::kPessimistic &&
         lock->for_update_ts <= request.for_update_ts()) {
       RemoveLock(state, writes);

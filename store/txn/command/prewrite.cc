@@ -101,7 +101,7 @@ class Prewriter {
     const kvrpcpb::Mutation* mutation = nullptr;
     PrewriteRequest::PessimisticAction action = PrewriteRequest::SKIP_PESSIMISTIC_CHECK;
     std::optional<Timestamp> expected_for_update_ts;
-    // The transaction's lock, by its kind.
+    // If the transaction has a lock on the key, one of these points to it.
     const Lock* prewritten = nullptr;
     const Lock* pessimistic = nullptr;
 
@@ -134,7 +134,8 @@ class Prewriter {
     return Timestamp{0};
   }
 
-  // Leaves in the response: a final error alone, else a failed assertion, else all `locked`.
+  // An error that ends the transaction is reported alone. Failing that, a failed assertion is.
+  // Otherwise the response lists all locks in the way, so that the client resolves them at once.
   absl::Status CheckKeys() {
     const Key* failed_assertion = nullptr;
     for (const Key& key : keys_) {
@@ -143,7 +144,8 @@ class Prewriter {
           key.action != PrewriteRequest::DO_PESSIMISTIC_CHECK) {
         kvrpcpb::LockInfo* info = response_->add_errors()->mutable_locked();
         FillLockInfo(key.state.key, *key.state.lock, info);
-        // A pessimistic transaction must not wait here, unseen by the deadlock detector.
+        // A pessimistic transaction must not wait here, unseen by the deadlock detector. A TTL of 0
+        // makes its client roll the holder back instead.
         if (IsPessimistic()) info->set_lock_ttl(0);
         continue;
       }
@@ -245,7 +247,8 @@ class Prewriter {
     return std::max({request_.min_commit_ts(), start_ts_ + 1, request_.for_update_ts() + 1});
   }
 
-  // The commit timestamp for the keys that are written now; 0: fall back to two phases.
+  // The commit timestamp for the keys that are written now, or 0 to fall back to two phases. It
+  // must be above `max_ts`, the highest version that was read, or such a read would not repeat.
   Timestamp CalculateCommitTs(std::optional<Timestamp> max_ts) const {
     if (!max_ts || *max_ts == kMaxTimestamp) return 0;
     Timestamp commit_ts = std::max(RequestedMinCommitTs(), *max_ts + 1);
@@ -259,6 +262,8 @@ class Prewriter {
   }
 
   absl::Status Write(std::optional<Timestamp> max_ts, Writes* writes) {
+    // The locks of an earlier copy of the request stay as they are, because a resolver may have
+    // seen them. They rule out one phase, and if that copy fell back, this one does too.
     bool is_async = request_.use_async_commit();
     bool is_one_phase = request_.try_one_pc();
     bool needs_locks = false;
@@ -295,8 +300,8 @@ class Prewriter {
     }
     if (is_one_phase) response_->set_one_pc_commit_ts(commit_ts);
     if (is_one_phase || is_async) {
-      // A resolver commits at the greatest timestamp in the locks, so the answer must not exceed
-      // it.
+      // A resolver commits at the greatest min_commit_ts in the locks. The client must arrive at
+      // the same timestamp, so the answer must not exceed it.
       const Timestamp greatest = std::max(commit_ts, prewritten_ts);
       response_->set_min_commit_ts(greatest != 0 ? greatest : RequestedMinCommitTs());
     }

@@ -27,6 +27,7 @@ absl::StatusOr<bool> CommitKey(Reader& reader, KeyState& state, Timestamp start_
     RemoveLock(state, writes);
     return true;
   }
+  // Readers below min_commit_ts may have passed the lock, and must not have missed this commit.
   if (lock != nullptr && commit_ts < lock->min_commit_ts) {
     kvrpcpb::CommitTsExpired& expired = *error.mutable_commit_ts_expired();
     expired.set_start_ts(start_ts);
@@ -41,6 +42,7 @@ absl::StatusOr<bool> CommitKey(Reader& reader, KeyState& state, Timestamp start_
     RemoveLock(state, writes);
     return true;
   }
+  // Without a lock, the request is a repetition, or the transaction was rolled back.
   ASSIGN_OR_RETURN(const Timestamp committed_ts, reader.CommitTsOf(state, start_ts));
   if (committed_ts != 0) return true;
   error.mutable_txn_lock_not_found()->mutable_key()->assign(state.key);
@@ -50,6 +52,7 @@ absl::StatusOr<bool> CommitKey(Reader& reader, KeyState& state, Timestamp start_
   return false;
 }
 
+// A key without a lock gets a mark too, because its prewrite may still arrive.
 absl::StatusOr<bool> RollBackUnlessCommitted(Reader& reader, KeyState& state, Timestamp start_ts,
                                              kvrpcpb::KeyError& error, Writes* writes) {
   const Lock* lock = state.LockOf(start_ts);

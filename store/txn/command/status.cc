@@ -11,8 +11,8 @@
 namespace flotilla::store::txn {
 namespace {
 
-// Loads the key and returns when the transaction committed on it; 0: it did not. A pessimistic lock
-// does not rule that out, because a late request can lock a key again after the commit.
+// Loads the key and returns the transaction's commit timestamp on it, or 0. A pessimistic lock does
+// not rule out a commit, because a late request can lock a key again afterwards.
 absl::StatusOr<Timestamp> LoadCommitTs(Reader& reader, KeyState& state, Timestamp start_ts) {
   RETURN_IF_ERROR(reader.LoadLock(state));
   const Lock* lock = state.LockOf(start_ts);
@@ -28,6 +28,8 @@ absl::Status RollBackOnce(const Reader& reader, const KeyState& state, Timestamp
   return absl::OkStatus();
 }
 
+// Rolls back an expired primary lock. A live one is made to commit above the caller's version if
+// possible, so that the caller can read past the transaction's locks instead of waiting.
 void CheckPrimaryLock(const KeyState& state, const kvrpcpb::CheckTxnStatusRequest& request,
                       kvrpcpb::CheckTxnStatusResponse* response, Writes* writes) {
   Lock lock = *state.lock;
@@ -77,7 +79,7 @@ absl::Status CheckTxnStatus(const engine::KvEngine& engine,
       CheckPrimaryLock(state, request, response, writes);
       return absl::OkStatus();
     }
-    // The pessimistic lock is stale.
+    // The pessimistic lock is stale: it came after the commit, or names another primary key.
     RemoveLock(state, writes);
     state.lock.reset();
   }
@@ -87,6 +89,8 @@ absl::Status CheckTxnStatus(const engine::KvEngine& engine,
   }
   ASSIGN_OR_RETURN(const bool is_marked, reader.IsMarked(state, start_ts));
   if (is_marked) return absl::OkStatus();
+  // The key has no trace of the transaction, but its prewrite may be in flight. Only a mark, which
+  // refuses that prewrite, makes "rolled back" true.
   if (!request.rollback_if_not_exist()) {
     SetTxnNotFound(state.key, start_ts, response->mutable_error());
     *writes = {};
@@ -111,6 +115,8 @@ absl::Status CheckSecondaryLocks(const engine::KvEngine& engine,
     state.Reset(key);
     ASSIGN_OR_RETURN(const Timestamp commit_ts, LoadCommitTs(reader, state, start_ts));
     const Lock* lock = state.LockOf(start_ts);
+    // One key that is not prewritten decides the async commit. Unless the key is committed, it gets
+    // a mark, so that a late prewrite cannot complete a transaction that was reported rolled back.
     if (lock == nullptr || lock->kind == Kind::kPessimistic) {
       response->clear_locks();
       response->set_commit_ts(commit_ts);
