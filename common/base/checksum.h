@@ -28,9 +28,9 @@ class Xxh3Stream {
   Xxh3Stream& operator=(const Xxh3Stream&) = delete;
 
   void Add(std::string_view data);
-  // Of what was added so far.
+  // Returns the hash of everything added so far.
   uint64_t Digest() const;
-  // As new.
+  // Forgets everything that was added.
   void Reset();
 
  private:

@@ -19,7 +19,7 @@ inline constexpr char kGroupSeparatorEntry[] = "group-separator";
 // hash the whole key refuse the keyspace.
 inline constexpr char kHashByGroup[] = "hash-group";
 inline constexpr size_t kMaxGroupSeparatorBytes = 8;
-// Of one operation: keys read, or conditions and mutations together.
+// One operation reads at most this many keys, or has this many conditions and mutations together.
 inline constexpr size_t kMaxGroupOperationKeys = 4096;
 
 // ASCII, because a config holds text.

@@ -45,7 +45,7 @@ class TextInput {
   // InvalidArgument: no text (an archive, a workbook), or not of the encoding. DataLoss: the source
   // failed.
   const absl::Status& status() const { return status_; }
-  // Of the source, without what was read ahead of the text that was consumed, where that is known.
+  // Returns the bytes consumed from the source. Read-ahead is subtracted where its size is known.
   uint64_t source_bytes() const;
 
  private:

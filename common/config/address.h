@@ -35,7 +35,7 @@ struct Address {
 
 enum class AddressUse {
   kListen,     // All addresses of the machine are allowed, and port 0 for any free one.
-  kConnect,    // Of another server.
+  kConnect,    // The address of another server.
   kAdvertise,  // By which others reach this server: without a zone, which is of this machine.
                // All addresses of the machine are allowed, and port 0 or none for the port at which
                // the server listens: AdvertisedAddress replaces them.

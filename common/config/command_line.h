@@ -14,7 +14,7 @@ namespace flotilla::config {
 
 struct CommandLine {
   Action action = Action::kRun;
-  // Of --config; empty when it was not given.
+  // The value of --config; empty if it was not given.
   std::string config_file;
   // Names without dashes and texts as given; the last one of a repeated flag.
   std::vector<std::pair<std::string, std::string>> flags;

@@ -73,7 +73,7 @@ std::vector<std::pair<std::string, std::vector<const Option*>>> ByTable(
 // A JSON object that keeps the order of its members.
 struct Object {
   std::vector<std::pair<std::string, std::string>> values;
-  std::vector<std::string> names;  // Of `objects`, in the same order.
+  std::vector<std::string> names;  // The names of `objects`, in the same order.
   std::vector<Object> objects;
 
   Object& Child(const std::string& name) {

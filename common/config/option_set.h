@@ -46,7 +46,7 @@ namespace flotilla::config {
 struct Doc {
   std::string name;
   std::string description;
-  // Of a number: "regions", "percent". Durations and sizes carry their own.
+  // A number's unit, such as "regions" or "percent". Durations and sizes carry their own.
   std::string unit = "";
   bool required = false;
 };
@@ -156,7 +156,7 @@ class OptionSet {
   std::vector<std::function<absl::Status()>> checks_;
   std::vector<std::function<std::string()>> notes_;
   std::vector<std::function<std::string()>> warnings_;
-  // Of the last Parse.
+  // The last Parse fills these in.
   std::vector<std::string> overridden_;
   std::map<std::string, std::string> https_addresses_;
 };

@@ -15,8 +15,8 @@ struct InterfaceAddress {
   std::string host;  // IPv4 or IPv6, without brackets.
 };
 
-// Those that other machines may reach: no loopback, no link-local address, of interfaces that are
-// up. First those of interfaces with a default route, IPv4 before IPv6.
+// Returns the addresses that other machines may reach: those of interfaces that are up, without
+// loopback and link-local ones. Interfaces with a default route come first, IPv4 before IPv6.
 std::vector<InterfaceAddress> OwnAddresses();
 
 // The order of OwnAddresses. `ipv4_routes` and `ipv6_routes` are as Linux has them in
@@ -31,8 +31,8 @@ absl::StatusOr<std::string> AdvertisedAddress(const std::string& listen,
                                               const std::string& advertise,
                                               const std::vector<InterfaceAddress>& own);
 
-// Of a second port that listens at `listen`: where that stands for all addresses, the host is that
-// of `advertised`. Empty stays empty.
+// Returns the address of a second port that listens at `listen`. If `listen` stands for all
+// addresses, the host is taken from `advertised`. An empty `listen` stays empty.
 std::string WithHostOf(const std::string& advertised, const std::string& listen);
 
 // `advertised`, with the port of `listen` where its own is 0, which stood for any free one.

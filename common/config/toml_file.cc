@@ -56,9 +56,9 @@ TomlEntry ReadEntry(std::string key, const toml::node& node) {
   return entry;
 }
 
-// toml++ bounds how deep values are nested, and not the tables that a dotted key makes: each part
-// is one, and a destructor's call. Of what this scans, strings and comments are no keys; beyond the
-// first error of syntax the parser reads nothing.
+// toml++ limits how deep values are nested, but not the tables that a dotted key makes: each part
+// adds a table and a recursive destructor call. This scanner skips strings and comments. It need
+// not be right after a syntax error, because the parser stops there.
 class KeyScanner {
  public:
   explicit KeyScanner(std::string_view text) : text_(text) {}

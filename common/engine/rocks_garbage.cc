@@ -15,8 +15,8 @@ namespace {
 
 using Properties = rocksdb::DB::Properties;
 
-// Of one table the sizes of so many ranges are looked up, which takes some microseconds each; the
-// others count as much on average.
+// The sizes of at most this many ranges are looked up for one table, at some microseconds each. The
+// other ranges are assumed to have the same average size.
 constexpr uint64_t kMostLookups = 1000;
 // A merge rewrites the table and what overlaps it one level below: up to a share that the garbage
 // is worth, because without the mark the same work would be done later, when the level is full.
@@ -24,7 +24,7 @@ constexpr uint64_t kMostBytesAGarbageByte = 4;
 
 }  // namespace
 
-// Of one table that is being written, on a thread of RocksDB's that holds none of its locks.
+// Watches one table while it is written. Runs on a RocksDB thread that holds none of its locks.
 class RocksGarbage::Collector final : public rocksdb::TablePropertiesCollector {
  public:
   Collector(const RocksGarbage* garbage, ColumnFamily cf) : garbage_(garbage), cf_(cf) {}

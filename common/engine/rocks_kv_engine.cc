@@ -134,7 +134,7 @@ class RocksKvEngine::Batch final : public WriteBatch {
   bool empty() const override { return batch_.Count() == 0; }
 
   rocksdb::WriteBatch& rocks() { return batch_; }
-  // Of the tables, by its deletions.
+  // The bytes in tables that this batch's deletions turn into garbage.
   uint64_t garbage_bytes() const { return garbage_bytes_; }
   uint64_t deleted_ranges() const { return deleted_ranges_; }
 

@@ -61,8 +61,8 @@ class Scrubber final : public env::Stage {
  private:
   // Times are by the wall clock.
   struct Progress {
-    uint64_t begun_ms = 0;     // Of the latest pass; 0: there was none.
-    uint64_t finished_ms = 0;  // Of the last complete pass, or else of the first start.
+    uint64_t begun_ms = 0;     // When the latest pass began; 0: there was none.
+    uint64_t finished_ms = 0;  // When the last complete pass ended, or else the first start.
     // The files with numbers in [next_file, end_file) remain. Both are 0 between passes.
     uint64_t next_file = 0;
     uint64_t end_file = 0;

@@ -58,8 +58,8 @@ std::vector<rocksdb::SstFileMetaData> TablesWithBlobs(const rocksdb::ColumnFamil
 }
 
 struct Step {
-  size_t blob_files = 0;         // So many, the oldest.
-  std::vector<KeyRange> ranges;  // Of the tables that refer to them. Ends are included.
+  size_t blob_files = 0;         // The step covers this many of the oldest blob files.
+  std::vector<KeyRange> ranges;  // Ranges of the tables that refer to them, ends included.
 };
 
 // As few files as possible, since a step needs the space of their live values. But all tables that

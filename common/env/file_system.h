@@ -39,7 +39,7 @@ class FileLock {
   virtual ~FileLock() = default;
 };
 
-// Of the disk that a path lies on.
+// The size and free space of the disk that holds a path.
 struct DiskSpace {
   uint64_t capacity = 0;
   uint64_t available = 0;  // To this process.

@@ -42,9 +42,9 @@ struct CpuTimes {
   // By name: how long each thread of the process ran or waited for a core. Threads of the same name
   // are added up.
   std::map<std::string, Duration> needed;
-  // What all threads ran.
+  // The CPU time of all threads together.
   Duration used{};
-  // Of the cores on which the process may run.
+  // The idle time of the cores on which the process may run.
   Duration idle{};
   // The least quota of its control groups, in cores.
   std::optional<double> quota;

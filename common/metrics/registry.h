@@ -61,7 +61,7 @@ using Labels = std::map<std::string, std::string>;
 // Not thread-safe.
 class Samples {
  public:
-  // Of one name all have the same type and help text.
+  // All samples with one name must have the same type and help text.
   void AddCounter(const std::string& name, const std::string& help, double value,
                   const Labels& labels = {});
   void AddGauge(const std::string& name, const std::string& help, double value,

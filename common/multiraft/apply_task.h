@@ -19,7 +19,7 @@ namespace flotilla::multiraft {
 // results must not reach this one.
 using Incarnation = StrongInt<struct IncarnationTag>;
 
-// From now on the group's entries come; they start after `applied`.
+// Registers a group with its apply worker. The group's entries start after `applied`.
 struct StartApplying {
   RegionId region_id;
   Incarnation incarnation;
@@ -61,7 +61,7 @@ using ApplyTask =
 // All that a raft worker has for one apply worker after one round: one push, one wake-up.
 struct ApplyRound {
   std::vector<ApplyTask> tasks;
-  uint64_t bytes = 0;  // Of the entries in `tasks`.
+  uint64_t bytes = 0;  // The total size of the entries in `tasks`.
 };
 
 // An event that the peer must process, in log order.

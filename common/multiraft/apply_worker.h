@@ -33,7 +33,7 @@
 namespace flotilla::multiraft {
 
 struct InstallTask {
-  // Not called from elsewhere before `done` was called.
+  // No other thread calls it until `done` has been called.
   StateMachine* state_machine = nullptr;
   raft::Snapshot snapshot;
   // On this stage's thread, once the state is flushed.
@@ -48,7 +48,7 @@ struct InstallTask {
 // which keeps what follows for the group until then.
 class InstallWorker final : public env::Stage {
  public:
-  // So many groups share a flush, and wait for each other, at most.
+  // At most this many groups share a flush and wait for each other.
   static constexpr size_t kMostAtOnce = 16;
 
   // `engine` must outlive it.
@@ -56,7 +56,7 @@ class InstallWorker final : public env::Stage {
 
   void SetWaker(env::Waker* waker) { inbox_.SetWaker(waker); }
 
-  // Thread-safe. At most one a group waits.
+  // Thread-safe. Each group has at most one task waiting.
   void Submit(InstallTask task) { inbox_.PushCompletion(std::move(task)); }
 
   std::string_view name() const override { return "install"; }
@@ -119,7 +119,7 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
     ProposalWaiter waiter;
     absl::StatusOr<Applied> result;
   };
-  // An entry with what happened to it when.
+  // The times at which an entry passed each stage.
   struct Timeline {
     RegionId region_id;
     raft::EntryId at;
@@ -152,7 +152,7 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   // Writes the batch with the applied positions of its groups, then answers and reports. REQUIRES:
   // between two entries.
   void WriteBatchOut();
-  // The written batch had waiting callers.
+  // Records the latency of a written batch that had waiting callers.
   void MeasureBatch();
   void RunCallbacks();
   void Report(Group& group, std::optional<raft::ConfState> installed);
@@ -164,7 +164,7 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   std::atomic<uint64_t> queued_bytes_{0};
 
   std::vector<ApplyRound> taken_;
-  uint64_t held_bytes_ = 0;  // Of entries, in all groups.
+  uint64_t held_bytes_ = 0;  // The size of the entries in `held`, over all groups.
   absl::flat_hash_map<RegionId, std::unique_ptr<Group>> groups_;
   std::unique_ptr<engine::WriteBatch> batch_;
   uint64_t batch_entries_ = 0;

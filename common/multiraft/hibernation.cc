@@ -8,9 +8,9 @@
 namespace flotilla::multiraft {
 namespace {
 
-// With more entries in a heartbeat interval, heartbeats add little to their cost.
+// With more entries per heartbeat interval the group wakes: heartbeats then add little cost.
 constexpr uint64_t kMostRestingEntries = 8;
-// The next write would tell the commit index for free. It is awaited for so many intervals.
+// The next write would carry the commit index for free, so wait this many intervals for one.
 constexpr uint32_t kIntervalsUntilCommitIsTold = 3;
 
 }  // namespace

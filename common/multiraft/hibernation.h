@@ -25,7 +25,7 @@ class Hibernation {
     PulseBook::Worker worker;
     Term term;
     Index at;
-    uint64_t round = 0;  // Of the heartbeat that is answered; 0: the leader's offer.
+    uint64_t round = 0;  // The heartbeat round that is answered; 0: this is the leader's offer.
   };
   // A hibernation has ended. A leader's node has queued heartbeats.
   struct Awakening {
@@ -57,7 +57,7 @@ class Hibernation {
 
   // The group is needed. nullopt: it was awake.
   std::optional<Awakening> Wake(bool notify_leader);
-  // A client read, and so needs the lease, which only heartbeats renew.
+  // Notes a client's read. Reads need the lease, which only heartbeats renew.
   void OnRead() { rest_.OnUse(peer_.env->config->rest_after_ticks); }
   // Before each tick of a leader that is awake. `was_read`: by its lease, since the last tick.
   // `is_ready`: it has applied an entry of its term.
@@ -75,7 +75,7 @@ class Hibernation {
   };
 
   bool leads() const { return peer_.node->role() == raft::Role::kLeader; }
-  // Once a tick while there are `writes_`. False: they need the group awake.
+  // Called once a tick while `writes_` is set. False: the group must wake for these writes.
   bool CheckWritesAsLeader();
   bool CheckWritesAsFollower();
   void BeginAsLeader();

@@ -20,7 +20,7 @@
 namespace flotilla::multiraft {
 namespace {
 
-// What a message takes in memory, about: only entries make one large.
+// Returns the approximate memory that a message takes. Only entries make it large.
 uint64_t BytesOf(const net::Envelope& envelope) {
   uint64_t bytes = sizeof(net::Envelope);
   if (const auto* append = std::get_if<raft::AppendRequest>(&envelope.message.body)) {

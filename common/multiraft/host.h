@@ -189,7 +189,7 @@ class Host final : public Replicator {
   void ReportUnreachable(StoreId store_id);
   // How slow the log's disk is, from 1 to 100: see raftlog::SlowScore. Thread-safe.
   double SlowScore();
-  // Thread-safe; each number as of a moment of its own.
+  // Thread-safe. The numbers are not read at the same moment.
   QueueLengths Queues() const;
   void Inspect(RegionId region_id, absl::AnyInvocable<void(absl::StatusOr<GroupStatus>) &&> done);
   // Runs `work` on the group's raft worker. Not called when the group does not exist.

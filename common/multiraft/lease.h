@@ -53,10 +53,10 @@ class LeaderLease {
 // Decides how long a leader's lease holds, from the rounds of heartbeats that a quorum has
 // answered, and publishes it in the group's LeaderLease.
 //
-// A follower that answered a round ignores votes until it has counted election_timeout_ticks ticks
-// since. Of those the first may come at once, the others not before a tick interval each, so that
-// from the start of the round no other leader can be elected for (election_timeout_ticks - 1) ticks
-// of real time (thesis 6.4.1). A fraction of that is the lease: clocks may run at different speeds.
+// A follower that answered a round ignores votes for the next election_timeout_ticks ticks. The
+// first tick may come at once, and each later one takes at least a tick interval. So no other
+// leader can be elected for (election_timeout_ticks - 1) intervals from the start of the round
+// (thesis 6.4.1). The lease is a fraction of that, because clocks may run at different speeds.
 //
 // Thread: the raft worker that owns the group.
 class LeaseKeeper {
@@ -108,7 +108,7 @@ class LeaseKeeper {
     uint64_t number;
     env::Instant before;
   };
-  // Beyond it, rounds share the clock of an older one, which only shortens the lease.
+  // Beyond this many, a round takes the start time of an older one, which only shortens the lease.
   static constexpr size_t kMaxRounds = 64;
 
   const std::shared_ptr<LeaderLease> lease_;

@@ -8,7 +8,7 @@
 namespace flotilla::multiraft {
 namespace {
 
-// Is the log, or what of it comes after `index`, beyond `share` of the limits?
+// Returns whether the part of the log after `index` exceeds `share` of the limits.
 bool Beyond(const TruncationView& view, const TruncationLimits& limits, double share, Index index) {
   const uint64_t before = std::max(index, view.truncated) - view.truncated;
   const uint64_t after = view.entries - std::min(before, view.entries);
@@ -187,7 +187,7 @@ absl::StatusOr<raft::Snapshot> LogTruncator::SnapshotFor(PeerId to, Index min_in
   return snapshot;
 }
 
-// Raft forgets here which one it was, and knows only later that it was taken in.
+// Raft now forgets the snapshot's index, and learns only later that it was installed.
 void LogTruncator::OnSnapshotSent(PeerId to, bool succeeded) {
   const auto progress = peer_.node->Status().progress;
   if (const auto it = progress.find(to); it != progress.end()) {

@@ -22,8 +22,8 @@ struct TruncationLimits {
   // a snapshot of the region.
   uint64_t max_entries = 0;
   uint64_t max_bytes = 0;
-  // What is kept is more by this factor for a follower that waits for a snapshot or takes one:
-  // without the log after it the snapshot would be useless, and so would the next one while writes
+  // The limits are multiplied by this for a follower that waits for a snapshot or installs one.
+  // Without the log after it the snapshot would be useless, and so would the next one while writes
   // continue at that rate.
   uint64_t snapshot_factor = 4;
   // A truncation that frees fewer entries is skipped, unless the log is over a limit.
@@ -39,15 +39,15 @@ struct TruncationLimits {
 TruncationLimits Tighten(TruncationLimits limits, const raftlog::LogUsage& usage,
                          uint64_t max_total_bytes);
 
-// Of a leader: where the snapshots begin that are made for its followers, are sent, or were sent a
-// moment ago. Without the log after them the snapshots would be useless.
+// Tracks on a leader the indexes of the snapshots that are being made or sent for its followers, or
+// were just sent. Without the log after them the snapshots would be useless.
 class SnapshotsUnderWay {
  public:
   // A follower repeats its request at least every second, and installs a snapshot it was sent.
   static constexpr env::Duration kForgotten = std::chrono::seconds(30);
 
-  // `to` needs one from `min_index` on, and it is not there yet. It shows at least what is applied
-  // by now, unless it was asked for before.
+  // `to` needs a snapshot at `min_index` or later, which is not ready yet. Unless it was requested
+  // earlier, the snapshot will cover at least `applied`.
   void OnAsked(PeerId to, Index min_index, Index applied, env::Instant now);
   // The one at `index` was sent, or will have to be sent once more.
   void OnSent(PeerId to, Index index, env::Instant now);
@@ -72,7 +72,7 @@ class AppliedHistory {
   explicit AppliedHistory(Index applied) { samples_.fill(applied); }
   // Takes a sample if kInterval has gone by since the last one.
   void MaybeSample(Index applied, env::Instant now);
-  // What was applied kRecent, or kOld, intervals ago; or one more.
+  // These return the index that was applied kRecent or kOld intervals ago, or one interval earlier.
   Index Recent() const { return samples_[kRecent]; }
   Index Old() const { return samples_[kOld]; }
 
@@ -140,7 +140,7 @@ class LogTruncator {
 
  private:
   TruncationLimits Limits() const;
-  // `kept_after`: what was applied later is kept as long as this peer follows.
+  // A follower keeps the entries after `kept_after`.
   void Truncate(const TruncationLimits& limits, Index kept_after);
   void Truncate(Index index);
 

@@ -66,8 +66,8 @@ class Peer final : public PeerHandle {
 
   // The group is being removed: pending requests are answered, and the Raft node stops.
   void Retire();
-  // What was under way to the state machine when the peer retired is still applied, and other
-  // regions may depend on its effects (a split's children). REQUIRES: retired.
+  // Handles entries that were still being applied when the peer retired: other regions may depend
+  // on their effects, such as a split's children. REQUIRES: retired.
   void OnAppliedLate(GroupApplied applied);
 
   // PeerHandle.
@@ -118,7 +118,7 @@ class Peer final : public PeerHandle {
   // Leadership (peer_leadership.cc).
   void HandOverBeforeLeavingJoint();
   absl::Status CheckSuccessor(PeerId target) const;
-  // Was it offered, or given, to a peer that may not or could not have it?
+  // Returns true if the message offers or gives leadership that this peer must not take now.
   bool DeclinesLeadership(const raft::Message& message);
   bool MayLeadSoon() const;
   absl::Status StartTransfer(PeerId target);
@@ -160,7 +160,7 @@ class Peer final : public PeerHandle {
     Index owed;
     Index told;  // This commit index was sent to all followers.
     Index due;   // Appends carry the commit index up to here; heartbeats tell the rest.
-    uint64_t withheld_bytes = 0;  // Of the entries that wait for a heartbeat.
+    uint64_t withheld_bytes = 0;  // The size of the entries whose commit waits for a heartbeat.
   } commit_;
   MessageCounts messages_sent_ = {};
   bool touched_ = false;

@@ -91,9 +91,9 @@ struct PeerEnvironment {
   PulseBook pulses;
   // Hibernated peers do their periodic work once per this many ticks.
   uint32_t duty_ticks = 1;
-  // Of entries that were committed since the last tick, and of which followers learn late.
+  // The size of the entries committed since the last tick whose commit followers learn late.
   uint64_t withheld_bytes = 0;
-  // From proposal to commit, of the last entry.
+  // The time that the last entry took from proposal to commit.
   env::Duration commit_time{};
   // Peers that have something to Advance, filled by Peer::Touch; null where one left meanwhile.
   std::vector<class Peer*> touched;

@@ -69,9 +69,9 @@ class PeerDelegate {
   virtual std::vector<std::pair<std::string, std::string>> SnapshotRecords(
       const raft::Snapshot& snapshot) = 0;
 
-  // Is this a command that makes what a snapshot of its group does not bring, such as the children
-  // of a split (see Peer::DeferCommit)? Asked of the first command of each committed entry: what
-  // was proposed with Proposal::own_entry is that.
+  // Returns whether the command creates state that a snapshot of its group lacks, such as the
+  // children of a split (see Peer::DeferCommit). Called for the first command of each committed
+  // entry, which covers all that were proposed with Proposal::own_entry.
   virtual bool OutlivesSnapshots(std::string_view /*command*/) const { return false; }
 
   // The applied position that the data engine has flushed: the log may be truncated up to there.

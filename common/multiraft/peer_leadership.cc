@@ -80,7 +80,7 @@ absl::Status Peer::StartTransfer(PeerId target) {
 
 // A peer that has answered a leader within the last election timeout may be part of the quorum on
 // which that leader's lease stands:
-//  1. Of L, A and B, B does not reach L. A answers L's heartbeat; L holds a lease.
+//  1. L leads A and B, but B cannot reach L. A answers L's heartbeat; L holds a lease.
 //  2. A is told to campaign. B, which has no leader, votes for it.
 //  3. A leads and acknowledges a write while L serves the old value by its lease.
 void Peer::Campaign() {

@@ -101,13 +101,13 @@ void Peer::HandleReady(raft::Ready ready) {
 
 // A commit index is not worth a sync: a restarted peer learns it again from its leader. It is
 // written along with the next entries, term or vote, and must be:
-//  1. Of {A}, A leads and adds B: the change is committed and applied, but not flushed. A adds C.
+//  1. A, the only member, adds B: the change is committed and applied, but not flushed. A adds C.
 //  2. A is killed. B and C, two of {A, B, C}, elect B.
 //  3. A restarts with the configuration {A}, which is what its data know. Only a commit index that
 //     covers the addition of B, durable since the entry that adds C is, keeps it from electing
 //     itself: a node does not campaign before it has applied what it knows to be committed.
 // A change of members is worth a sync of its own:
-//  1. Of {A, B}, A leads and removes B: that is committed and applied, but not flushed. B is
+//  1. A leads {A, B} and removes B: that is committed and applied, but not flushed. B is
 //     notified, destroys itself, and votes no more.
 //  2. A is killed, and restarts with the configuration {A, B}. If it has forgotten that the removal
 //     is committed, it needs B's vote, for ever.

@@ -22,7 +22,7 @@ namespace flotilla::multiraft {
 
 class ProposalGatherer {
  public:
-  // A round of so many is large enough.
+  // A round with this many proposals is large enough.
   static constexpr size_t kEnough = 256;
 
   // A round of `many` proposals shows load. No proposal waits longer than `most_wait`.

@@ -51,8 +51,8 @@ class ProposalQueue {
   // The entry was appended to this leader's log.
   void Add(PendingEntry entry);
 
-  // `committed` is the next committed entry: its waiters, if they wait here. Answers all those of
-  // earlier terms (StaleCommand).
+  // `committed` is the next committed entry. Returns its waiters, if it has any here, and answers
+  // those of earlier terms with StaleCommand.
   std::optional<PendingEntry> TakeCommitted(raft::EntryId committed);
 
   // A snapshot replaces the log up to `index`: what was pending there cannot be known any more.

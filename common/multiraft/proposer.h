@@ -37,7 +37,7 @@ class Proposer {
   struct Frame {
     Bytes payload;
     std::vector<ProposalWaiter> waiters;
-    env::Instant came;  // The first command in it.
+    env::Instant came;  // When its first command arrived.
   };
 
   absl::Status Check(const Proposal& proposal) const;

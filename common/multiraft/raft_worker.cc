@@ -69,8 +69,8 @@ void RaftWorker::ProposeGathered() {
   });
 }
 
-// The log writer first: what an entry makes when it is applied, in the log of another group, shall
-// not be durable before this group knows that the entry is committed (Peer::DeferCommit).
+// Submit to the log writer first. What an applied entry writes to another group's log must not be
+// durable before this group's commit of that entry is (Peer::DeferCommit).
 void RaftWorker::Flush() {
   if (!env_.round.messages.empty()) sinks_.transport->SendAll(env_.round.messages);
   if (env_.round.HasLogWrite()) SubmitLogWrite();

@@ -101,11 +101,11 @@ class RaftWorker final : public env::Stage {
   std::vector<PeerMessage> taken_;
   ProposalGatherer gatherer_;
   absl::flat_hash_map<RegionId, std::unique_ptr<Peer>> peers_;
-  // In the order in which they came: what is done for all is done in the same order in every run.
+  // Peers in the order in which they were added, so that work on all of them is deterministic.
   std::vector<Peer*> in_order_;
-  double tick_start_ = 0;                 // Where among them the last tick began, as a part of all.
+  double tick_start_ = 0;                 // Where in in_order_ the last tick began, from 0 to 1.
   std::vector<StoreId> unreachable_;      // Reported in this round.
-  std::vector<TruncateAll> truncations_;  // Whose time has not come.
+  std::vector<TruncateAll> truncations_;  // Requests whose time has not come yet.
   // Groups whose state machine has not answered the StopApplying yet.
   absl::flat_hash_map<RegionId, StopRequest> stopping_;
 };

@@ -44,7 +44,7 @@ class ReadQueue {
   // that waited past their deadline are not executed.
   void Serve(Index applied, env::Instant now);
 
-  // Asks again what waits too long for its index, and answers what is past its deadline.
+  // Repeats rounds that have waited too long for their index, and fails reads past their deadline.
   void Tick(env::Instant now);
   void FailAll(const absl::Status& error);
   // Fails the reads that no round was asked for.
@@ -69,7 +69,7 @@ class ReadQueue {
 
   const uint32_t retry_ticks_;
   std::vector<ReadRequest> waiting_;
-  // Some of waiting_ were in a round that was lost: it is the second round for all that it takes.
+  // Some reads in waiting_ lost a round already, so the next round counts as a retry for all.
   bool waiting_retried_ = false;
   std::vector<Round> asked_;
   std::vector<Indexed> indexed_;

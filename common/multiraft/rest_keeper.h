@@ -135,7 +135,7 @@ class RestKeeper {
   void BeginAsLeader(uint64_t most_ticks) { Begin(most_ticks); }
   // ... a follower on its leader.
   void BeginAsFollower(PeerId leader, const PulseBook::Worker& worker, uint64_t most_ticks);
-  // The longest time without a message from one of those, in ticks.
+  // Returns the longest time, in ticks, since a pulse from a worker that this peer relies on.
   uint64_t Silence() const;
   bool IsOver() const { return book_->now() >= ends_at_; }
   void End();

@@ -73,9 +73,8 @@ class StateMachine {
   // a crash at any point. An error stops the process.
   virtual CommandResult InstallSnapshot(const raft::Snapshot& snapshot) = 0;
 
-  // The group leaves, and its log is about to be cleared: what its entries did beyond its own state
-  // (a split made another group) cannot be replayed any more after that. May block. An error stops
-  // the process.
+  // Called before the log of a removed group is cleared. After that, the effects of its entries on
+  // other groups (a split made one) cannot be replayed. May block. An error stops the process.
   virtual absl::Status PrepareForLossOfLog() { return absl::OkStatus(); }
 };
 

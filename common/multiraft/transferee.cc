@@ -12,7 +12,7 @@ bool Contains(const std::vector<PeerId>& peers, PeerId peer) {
   return std::find(peers.begin(), peers.end(), peer) != peers.end();
 }
 
-// Those of `among` that may lead after `leader`, best first.
+// Returns the peers in `among` that may succeed `leader`, best first.
 std::vector<PeerId> Ranked(const raft::NodeStatus& leader, const std::vector<PeerId>& among,
                            bool silent_too) {
   std::vector<PeerId> peers;

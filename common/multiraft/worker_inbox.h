@@ -17,8 +17,8 @@ namespace flotilla::multiraft {
 
 class WorkerInbox {
  public:
-  // `capacity` requests, and twice as many messages in all; of those received, `max_received_bytes`
-  // and one more.
+  // Holds `capacity` requests, and twice as many messages in all. Received messages may exceed
+  // `max_received_bytes` by one message.
   WorkerInbox(size_t capacity, uint64_t max_received_bytes)
       : capacity_(capacity), max_received_bytes_(max_received_bytes), inbox_(2 * capacity) {}
 

@@ -1,4 +1,4 @@
-// The region heartbeat stream to PD's leader. Of each region only the newest heartbeat waits.
+// The region heartbeat stream to PD's leader. Only the newest heartbeat of each region is queued.
 //
 // PD acknowledges reports within about a second by a response without a region, one for many
 // reports. If none arrives in time, the stream is stalled although its connection is alive: it

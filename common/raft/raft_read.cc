@@ -106,7 +106,7 @@ void Raft::ExpireForwardedReads() {
 void Raft::DropReadsOf(const RoleState& role) {
   std::vector<ReadId>& dropped = outbox_.dropped_reads;
   if (const auto* leader = std::get_if<LeaderRole>(&role); leader != nullptr) {
-    // Those of other peers are dropped by their own change of leader.
+    // Other peers drop their own reads when they see the leader change.
     const std::vector<ReadId> own = leader->reads.WaitingOf(id());
     dropped.insert(dropped.end(), own.begin(), own.end());
   } else if (const auto* follower = std::get_if<FollowerRole>(&role); follower != nullptr) {

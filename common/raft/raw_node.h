@@ -27,9 +27,9 @@ inline constexpr uint64_t kNoLimit = UINT64_MAX;
 // Where Raft implementations differ. Servers use the defaults; the scenario scripts of tests/raft
 // describe another implementation's choices.
 struct Dialect {
-  // Of two pre-candidates that meet, the one with the older log, or of equal logs the lower id,
-  // gives up: both would get the other's pre-vote, then vote for themselves, and a group of three
-  // whose leader died would wait for a second election timeout.
+  // If two pre-candidates meet, the one with the older log (or, with equal logs, the lower id)
+  // gives up. Otherwise both would get the other's pre-vote and vote for themselves, and a group of
+  // three whose leader died would wait for a second election timeout.
   bool yield_pre_votes = true;
   // Vote requests wait until their term and log are durable. Otherwise a candidate that crashes may
   // forget both, campaign in the same term with a shorter log, and win by votes that were given for

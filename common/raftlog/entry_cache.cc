@@ -7,7 +7,7 @@
 namespace flotilla::raftlog {
 namespace {
 
-// What an entry takes in memory, about.
+// Returns the approximate memory that an entry takes.
 uint64_t CostOf(const raft::Entry& entry) {
   return sizeof(raft::Entry) + sizeof(uint64_t) + entry.data.size();
 }

@@ -20,15 +20,15 @@ class EntryCache {
  public:
   explicit EntryCache(uint64_t capacity_bytes) : capacity_bytes_(capacity_bytes) {}
 
-  // Drops the group's entries at or after the first one's index, then adds. What does not follow
-  // the group's last entry replaces them all: the cached entries of a group have no gap.
+  // Drops the group's entries at or after the first new index, then adds `entries`. If that would
+  // leave a gap, all older entries of the group are dropped too.
   void Append(RegionId region_id, const std::vector<raft::Entry>& entries);
   // Drops the group's entries up to and including `index`.
   void TruncateTo(RegionId region_id, Index index);
   void Drop(RegionId region_id);
 
-  // The entries [low, high), cut once `max_bytes` is passed but never empty; fewer when only a
-  // beginning of them is here; empty when `low` is not.
+  // Returns the entries [low, high), cut once `max_bytes` is passed. Returns fewer if only the
+  // first ones are cached, and none if `low` is not.
   std::vector<raft::Entry> Entries(RegionId region_id, Index low, Index high,
                                    uint64_t max_bytes) const;
   std::optional<Term> TermAt(RegionId region_id, Index index) const;
@@ -49,7 +49,7 @@ class EntryCache {
   const raft::Entry* Find(RegionId region_id, Index index) const;
   void PopFront(Group& group);
   void PopBack(Group& group);
-  // Brings by_age_ up to date after the front of a group changed; `old_age` is what it was.
+  // Updates by_age_ after a group's first entry changed; `old_age` is the previous one's age.
   void Reorder(RegionId region_id, std::optional<uint64_t> old_age);
   void EvictOldest();
 

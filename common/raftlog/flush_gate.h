@@ -1,5 +1,5 @@
-// What a flush of the log engine goes through before it writes: a chance for the entries in memory
-// to be truncated first, because then they are never written to a table.
+// Delays a flush of the log engine so that the entries in memory can be truncated first. Truncated
+// entries are never written to a table.
 //
 // A memtable that is full does not change any more, and writes go to the next one. So its flush
 // can wait until the data engine has flushed what these entries wrote and the logs are cut behind
@@ -29,8 +29,8 @@ class FlushGate {
 
   // See LogEngine::SetFlushPreparation. A waiting flush resumes.
   void SetPreparation(FlushPreparation preparation);
-  // Prepares, then waits for the end of it, but no longer than kMaxWait and only while `may_wait`.
-  // Without a preparation there is nothing to wait for. Called by one thread at a time.
+  // Runs the preparation, if there is one, and waits until it is done, but no longer than kMaxWait
+  // and only while `may_wait` returns true. Called by one thread at a time.
   void Pass(absl::FunctionRef<bool()> may_wait);
 
  private:

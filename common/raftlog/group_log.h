@@ -26,8 +26,8 @@
 
 namespace flotilla::raftlog {
 
-// How much of its groups' logs a raft worker reads from the disk in one round, for followers that
-// are far behind: whatever they need, others wait no longer than reading that much takes.
+// Limits how much log a raft worker reads from the disk in one round for followers that are far
+// behind. This bounds the delay that such followers cause to other groups.
 //
 // Groups that may not read take turns in later rounds, so that one which needs much delays none.
 //
@@ -38,8 +38,8 @@ class ReadBudget {
       : bytes_per_round_(bytes_per_round), left_(bytes_per_round) {}
 
   void BeginRound() { left_ = bytes_per_round_; }
-  // The group whose turn it is, until the next one's; nullopt when no bytes are left, or no group
-  // waits.
+  // Gives the turn to the next waiting group, which keeps it until the next call. Returns nullopt
+  // if no bytes are left or no group waits.
   std::optional<RegionId> TakeTurn() {
     turn_.reset();
     if (left_ == 0 || waiting_.empty()) return std::nullopt;
@@ -57,17 +57,17 @@ class ReadBudget {
     }
     return false;
   }
-  // May pass what is left, by one read.
+  // One read may exceed the remaining budget.
   void Spend(uint64_t bytes) { left_ -= std::min(left_, bytes); }
 
  private:
   const uint64_t bytes_per_round_;
   uint64_t left_;
   std::optional<RegionId> turn_;
-  std::deque<RegionId> waiting_;  // Each once.
+  std::deque<RegionId> waiting_;  // No group is listed twice.
 };
 
-// What an entry takes in the log besides its data, about: key, checksum, head, RocksDB's framing.
+// An entry's approximate overhead in the log: key, checksum, head and RocksDB's framing.
 inline constexpr uint64_t kEntryOverheadBytes = 64;
 
 // What the groups of a raft worker share. All must outlive their logs; cache and budget belong to
@@ -110,7 +110,7 @@ class GroupLog final : public raft::LogReader {
   absl::StatusOr<Term> TermAt(Index index) const override;
   absl::StatusOr<std::vector<raft::Entry>> Entries(Index low, Index high,
                                                    uint64_t max_bytes) const override;
-  // What is in the cache costs nothing.
+  // Reads from the cache do not count against the budget.
   bool MayReadForFollower(Index low) override;
   absl::StatusOr<raft::Snapshot> SnapshotFor(PeerId to, Index min_index) override;
 
@@ -118,15 +118,15 @@ class GroupLog final : public raft::LogReader {
   // proportional share): for the decision when to truncate.
   uint64_t entry_count() const { return last_.index - truncated_.index; }
   uint64_t bytes() const { return bytes_; }
-  // What they take in the log, about.
+  // The approximate space that these entries take in the log.
   uint64_t footprint() const { return bytes_ + entry_count() * kEntryOverheadBytes; }
 
  private:
-  // What a submitted append will make of the log.
+  // Describes the log after a submitted append has become durable.
   struct Pending {
     raft::PersistToken token;
     std::optional<raft::EntryId> reset_to;
-    Index first;  // Of its entries; 0: none.
+    Index first;  // The index of the append's first entry; 0: it has none.
     raft::EntryId last;
     uint64_t bytes = 0;
   };

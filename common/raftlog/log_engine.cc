@@ -3,7 +3,7 @@
 namespace flotilla::raftlog {
 namespace {
 
-// Key, checksum and header of a stored entry or state, about.
+// The approximate size of the key, checksum and header of a stored entry or state.
 constexpr size_t kOverheadBytes = 40;
 
 }  // namespace

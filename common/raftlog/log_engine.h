@@ -39,7 +39,7 @@ struct LogChange {
   bool empty() const {
     return !clear && !reset_to && entries.empty() && !hard_state && !truncate_to && records.empty();
   }
-  // What it takes in a batch, about.
+  // Returns the change's approximate size in a batch.
   size_t ByteSize() const;
 };
 
@@ -54,20 +54,20 @@ struct GroupState {
   raft::HardState hard_state;
   raft::EntryId truncated;  // The log starts after this position.
   raft::EntryId last;       // `truncated` when there is no entry.
-  uint64_t bytes = 0;       // Of the entries' data.
+  uint64_t bytes = 0;       // The total size of the entries' data.
   std::map<std::string, std::string> records;
 };
 
-// Lets entries that the engine holds in memory become obsolete: flushes the data that they wrote,
-// truncates the logs, and calls `done` when that is durable. May block for a moment.
+// Makes the entries in the engine's memory obsolete: it flushes the data that they wrote, truncates
+// the logs, and calls `done` when that is durable. May block for a moment.
 using FlushPreparation = absl::AnyInvocable<void(absl::AnyInvocable<void() &&> done)>;
 
 class LogEngine {
  public:
   virtual ~LogEngine() = default;
 
-  // All of the batch durable, atomically, when it returns OK. After an error the process must stop:
-  // what is on disk is unknown.
+  // If it returns OK, the whole batch is durable, atomically. After an error the process must stop,
+  // because the contents of the disk are unknown.
   virtual absl::Status Write(const LogBatch& batch) = 0;
 
   // Everything known about every group. DataLoss names the group whose data do not match their
@@ -83,18 +83,18 @@ class LogEngine {
                                                            uint64_t max_bytes) const = 0;
   virtual absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const = 0;
 
-  // `preparation` runs on a thread of the engine whenever much was written: before it writes what
-  // is in memory to tables. It waits for `done`, for a bounded time, since entries that are
-  // truncated by then need not be written. Null takes it back: it does not run any more when this
-  // returns.
+  // `preparation` runs on an engine thread whenever much was written, before the engine writes its
+  // memory to tables. The engine waits a bounded time for `done`, because entries that are
+  // truncated by then need not be written. Null removes the preparation, which no longer runs once
+  // this returns.
   virtual void SetFlushPreparation(FlushPreparation preparation) = 0;
 
-  // Bytes that the logs take on disk, about.
+  // Returns the approximate size of the logs on disk.
   virtual uint64_t ApproximateBytes() const = 0;
 
-  // How far the engine has come on disk: it grows with each Write that changed something, and an
-  // engine that is opened again is never below what it was when the last Write returned. If it is,
-  // its files are an older copy of themselves, or the disk lost what it had synced. Thread-safe.
+  // Grows with each Write that changed something. After reopening, it is at least what it was when
+  // the last Write returned. A lower value means that the files are an older copy, or that the disk
+  // lost synced data. Thread-safe.
   virtual uint64_t DurablePosition() const = 0;
 };
 
@@ -104,12 +104,12 @@ class LogEngine {
 class LogUsage {
  public:
   void AddGroup() { groups_.fetch_add(1, std::memory_order_relaxed); }
-  // A group that held `bytes` leaves.
+  // Removes a group whose log holds `bytes` from the totals.
   void RemoveGroup(uint64_t bytes) {
     groups_.fetch_sub(1, std::memory_order_relaxed);
     Move(bytes, 0);
   }
-  // A group's log, which held `before`, now holds `after`.
+  // Records that a group's log changed from `before` to `after` bytes.
   void Move(uint64_t before, uint64_t after) {
     bytes_.fetch_add(after - before, std::memory_order_relaxed);
   }

@@ -16,7 +16,7 @@
 
 namespace flotilla::raftlog {
 
-// In the order in which a scan of a region meets them.
+// A scan of a region meets the kinds in this order.
 enum class RowKind : uint8_t {
   kHardState = 1,  // Rest empty; data: term, vote, commit.
   kTruncated = 2,  // Rest empty; data: term, index of the position before the log's first entry.
@@ -35,10 +35,10 @@ std::string RegionEnd(RegionId region_id);
 struct RowKey {
   RegionId region_id;
   RowKind kind = RowKind::kEntry;
-  std::string_view name;  // Of a record.
-  Index index;            // Of an entry.
+  std::string_view name;  // Set for kRecord.
+  Index index;            // Set for kEntry.
 };
-// DataLoss when it is none of ours.
+// DataLoss: the key does not have this format.
 absl::StatusOr<RowKey> ParseKey(std::string_view key);
 
 // What precedes an entry's data in its value: checksum and head.

@@ -29,9 +29,9 @@ namespace flotilla::raftlog {
 // The slow score of the log's disk, as reported to PD and clients: from 1 (healthy) to 100
 // (slowest); see pdpb.StoreStats.slow_score, kvrpcpb.HealthFeedback.slow_score.
 //
-// Each second counts. If writes took longer than kSlow, or one that is under way does, the score
-// grows by their part of all writes; a tenth of them doubles it. A second without one lowers it,
-// from the worst to the best in kRecovery.
+// The score is updated for each second. If writes took longer than kSlow, or the current one does,
+// it grows with their share of all writes; a share of a tenth doubles it. A second without a slow
+// write lowers it, from the worst to the best within kRecovery.
 //
 // Thread-safe.
 class SlowScore {
@@ -43,7 +43,7 @@ class SlowScore {
 
   explicit SlowScore(env::Instant now) : second_end_(now + kSecond) {}
 
-  // Around each write; one at a time.
+  // Call these before and after each write. Writes must not overlap.
   void OnBegin(env::Instant now);
   void OnEnd(env::Instant now);
   double At(env::Instant now);
@@ -56,7 +56,7 @@ class SlowScore {
   Mutex mutex_;
   double score_ ABSL_GUARDED_BY(mutex_) = kBest;
   std::optional<env::Instant> began_ ABSL_GUARDED_BY(mutex_);
-  // Of the second that ends at `second_end_`.
+  // The counts below are for the second that ends at `second_end_`.
   env::Instant second_end_ ABSL_GUARDED_BY(mutex_);
   uint64_t writes_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t slow_writes_ ABSL_GUARDED_BY(mutex_) = 0;
@@ -67,7 +67,7 @@ struct LogWrite {
   // Runs on the writer's thread once `changes`, and all that was submitted before, are durable.
   // Must not block: it sends messages and pushes completions.
   absl::AnyInvocable<void() &&> on_durable;
-  // Of `changes`; Submit fills it in.
+  // The size of `changes`; Submit fills it in.
   uint64_t bytes = 0;
 };
 
@@ -110,7 +110,7 @@ class LogWriter final : public env::Stage {
   env::Inbox<LogWrite> inbox_;
   std::atomic<uint64_t> queued_bytes_{0};
   std::vector<LogWrite> taken_;
-  LogBatch batch_;  // Kept for its storage.
+  LogBatch batch_;  // A member, so that its memory is reused.
   bool failed_ = false;
 };
 

@@ -101,7 +101,7 @@ void MigratingLogEngine::Migrate() {
 
 absl::Status MigratingLogEngine::CopyTo(const std::string& path) {
   SegmentLogOptions options = options_.segments;
-  // PD takes a lower position for an older copy of the store.
+  // With a lower position, PD would take the store for an older copy of itself.
   options.first_position = rocks_->DurablePosition();
   ASSIGN_OR_RETURN(const auto copy, SegmentLogEngine::Open(files_, path, options));
   ASSIGN_OR_RETURN(const auto groups, rocks_->LoadAll());

@@ -1,7 +1,7 @@
 // A store's log: in RocksDB, which release 0.1.0 can read, until the cluster's version allows
 // segments. As a stage it then moves the log, once (docs/internals/log_format.md, "Migration").
 //
-// Thread-safe, but for what the stage's thread calls.
+// Thread-safe, except for the methods that the stage's thread calls.
 #ifndef FLOTILLA_COMMON_RAFTLOG_MIGRATING_LOG_ENGINE_H_
 #define FLOTILLA_COMMON_RAFTLOG_MIGRATING_LOG_ENGINE_H_
 
@@ -81,7 +81,7 @@ class MigratingLogEngine final : public LogEngine, public env::Stage {
   mutable Mutex mutex_;
   std::shared_ptr<LogEngine> current_ ABSL_GUARDED_BY(mutex_);
 
-  // The stage's own. Readers may still use RocksDB for a moment after the migration.
+  // Only the stage's thread uses these. Readers may use RocksDB for a moment after the migration.
   std::shared_ptr<LogEngine> rocks_;
   std::optional<env::Instant> next_;
   std::optional<metrics::Source> metrics_;

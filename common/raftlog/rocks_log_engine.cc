@@ -32,8 +32,8 @@ using engine::ToSlice;
 // every later read a little.
 constexpr uint64_t kMaxSingleDeletes = 64;
 
-// Of the process: all its databases flush and merge on them. One merges for the data engine
-// (RocksKvOptions::background_jobs), one for this one.
+// All databases of the process share these threads. One compacts for the data engine
+// (RocksKvOptions::background_jobs), and one for this engine.
 constexpr int kFlushThreads = 4;
 constexpr int kMergeThreads = 2;
 
@@ -63,7 +63,7 @@ rocksdb::Options MakeOptions(const RocksLogOptions& options) {
   rocks.compaction_options_universal.max_size_amplification_percent = kMaxGarbagePercent;
   rocks.level0_file_num_compaction_trigger = 2;
   rocks.level0_stop_writes_trigger = MostTables(options);
-  // Slowed down writes get slower each time, and hardly ever faster again.
+  // Never throttle writes: RocksDB slows them further each time, and hardly ever speeds them up.
   rocks.level0_slowdown_writes_trigger = rocks.level0_stop_writes_trigger;
   rocks.bytes_per_sync = kMiB;
   // The last record of a crash may be half-written; damage anywhere else is an error, not the end
@@ -317,7 +317,7 @@ absl::StatusOr<std::map<RegionId, GroupState>> RocksLogEngine::Scan(const std::s
     if (row.kind == RowKind::kEntry) {
       const Index truncated = state == nullptr ? Index(0) : state->truncated.index;
       if (row.index <= truncated) {
-        // Truncated and not dropped yet.
+        // Skip entries that are truncated but not dropped yet.
         it->Seek(EntryKey(row.region_id, truncated + 1));
         continue;
       }

@@ -36,10 +36,10 @@ class FlushGate;
 class LogStarts;
 
 struct RocksLogOptions {
-  // Entries are written to a table, those that are truncated excepted, after so many bytes; the
+  // After this many bytes, the entries that are not truncated are written to a table. The
   // write-ahead files take two to three times as much.
   uint64_t memtable_bytes = 48 * kMiB;
-  // Memtables, one being written and the others on their way to disk, before writes wait.
+  // Writes stall at this many memtables: the current one, and those that are being flushed.
   int max_memtables = 4;
   // Approximate compaction backlog in tables before writes stall; at least ten memtables. Half of
   // it may be in a compaction while the other half is written.
@@ -99,8 +99,8 @@ class RocksLogEngine final : public LogEngine {
   absl::Status StopIfDamaged(RegionId region_id, const absl::Status& status) const;
   absl::StatusOr<Position> PositionOf(RegionId region_id) const;
   absl::StatusOr<Position> ReadPosition(RegionId region_id) const;
-  // Takes `position`, as read from the database, for the group's unless it is known already: a
-  // write may have moved it since. Returns the known one.
+  // Caches `position`, which was read from the database, unless the group already has one: a write
+  // may have moved it since. Returns the cached position.
   Position Remember(RegionId region_id, const Position& position) const;
   static void AddChange(const LogChange& change, Position& position, rocksdb::WriteBatch& batch);
   static void AddEntries(const LogChange& change, Position& position, rocksdb::WriteBatch& batch);

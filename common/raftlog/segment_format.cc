@@ -11,7 +11,7 @@ namespace {
 
 constexpr size_t kAlignment = 8;
 
-// What a change has.
+// These flags say which parts a change has.
 enum Part : uint8_t {
   kClear = 1,
   kReset = 2,
@@ -204,7 +204,7 @@ bool FrameReader::FindLater(std::string_view data, uint64_t sequence, uint64_t s
     std::string_view in = data.substr(8);
     uint64_t found = 0;
     GetBigEndian64(in, found);
-    // Each frame takes room, so that later ones are near: that spares most checksums.
+    // A later frame's sequence number cannot be far ahead, so most candidates need no checksum.
     if (found <= sequence || found - sequence > data.size()) continue;
     if (At(data, salt)) return true;
   }

@@ -1,4 +1,4 @@
-// How writes of the Raft log stand in its segments.
+// The format of the Raft log's segments.
 //
 // frame = checksum (8 bytes) | sequence (8) | bytes of head (4) | bytes of data (4) | head | data
 // head  = oldest segment that is still needed | 1 if entries are moved, else 0 | change...
@@ -29,8 +29,8 @@ inline constexpr size_t kChecksumBytes = 8;
 struct EntryPlace {
   Term term;
   uint32_t segment = 0;  // 0: unknown.
-  uint32_t offset = 0;   // Of its checksum, which its payload follows.
-  uint32_t bytes = 0;    // Of its payload.
+  uint32_t offset = 0;   // Where its checksum is; the payload follows that.
+  uint32_t bytes = 0;    // The size of its payload.
   raft::EntryType type = raft::EntryType::kNormal;
   bool damaged = false;
 };
@@ -40,7 +40,7 @@ struct StoredChange {
   RegionId region_id;
   bool clear = false;
   std::optional<raft::EntryId> reset_to;
-  Index first;  // Of `entries`.
+  Index first;  // The index of the first of `entries`.
   std::vector<EntryPlace> entries;
   std::optional<raft::HardState> hard_state;
   std::optional<raft::EntryId> truncate_to;
@@ -54,7 +54,7 @@ struct FrameHead {
   bool moved = false;
 };
 
-// Replaces `frame`. `salt` is the log's own: no payload can pass for a frame.
+// Overwrites `frame`. `salt` is the log's secret, so that no payload can pass for a frame.
 void EncodeFrame(const FrameHead& head, const LogBatch& batch, uint64_t salt, std::string& frame);
 
 // A frame whose own checksum matches.
@@ -76,7 +76,7 @@ class FrameReader {
   FrameHead head_;
   size_t size_ = 0;
   std::string_view changes_;
-  uint32_t offset_ = 0;  // Of the next entry.
+  uint32_t offset_ = 0;  // Where the next entry begins.
 };
 
 uint64_t EntryChecksum(RegionId region_id, Term term, Index index, std::string_view payload);

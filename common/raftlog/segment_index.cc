@@ -9,7 +9,7 @@
 namespace flotilla::raftlog {
 namespace {
 
-// What an entry takes in a frame besides its payload, about, and a group's state.
+// The approximate sizes of an entry's overhead in a frame, and of a group's state.
 constexpr uint64_t kEntryBytes = 24;
 constexpr uint64_t kGroupBytes = 64;
 
@@ -73,7 +73,7 @@ void SegmentIndex::CheckAppends(const LogBatch& batch) const {
     Index start;
     Index last;
   };
-  // As the changes so far leave them: a batch may have several of a group.
+  // Track each log through the batch, which may have several changes for one group.
   absl::flat_hash_map<RegionId, Log> logs;
   for (const LogChange& change : batch.changes) {
     const auto [it, added] = logs.try_emplace(change.region_id);

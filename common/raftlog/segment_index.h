@@ -1,4 +1,4 @@
-// What the segments of the Raft log hold, by region: states whole, of entries where they lie.
+// An index of the Raft log's segments: each region's state, and the places of its entries.
 //
 // It is made by applying frames in their order, from the oldest segment that is still needed.
 // Until all are applied a log may lack entries: copies of them follow in later frames.
@@ -23,8 +23,8 @@ namespace flotilla::raftlog {
 
 class SegmentIndex {
  public:
-  // What one segment still has of a group: `change` with entries that lack their data, and where
-  // these are.
+  // The data of a group that are still needed in one segment. The entries in `change` lack their
+  // payloads, which are at `places`.
   struct Remainder {
     LogChange change;
     std::vector<EntryPlace> places;
@@ -38,16 +38,16 @@ class SegmentIndex {
   // DataLoss: an entry is missing, or does not match its checksum.
   absl::StatusOr<std::map<RegionId, GroupState>> LoadAll() const;
   absl::StatusOr<GroupState> Load(RegionId region_id) const;
-  // Of entries [low, high), cut as LogEngine::Entries says.
+  // Returns the places of entries [low, high), cut as LogEngine::Entries says.
   absl::StatusOr<std::vector<EntryPlace>> Places(RegionId region_id, Index low, Index high,
                                                  uint64_t max_bytes) const;
   absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const;
 
   // What must be written again before the segment, the oldest one, is reclaimed.
   std::vector<Remainder> RemaindersOf(uint32_t segment) const;
-  // What all groups would take in segments, about, if nothing obsolete lay between.
+  // Returns the approximate space that all groups would need without obsolete data.
   uint64_t LiveBytes() const;
-  // Were entries of so many bytes dropped since this was last true?
+  // Returns true, and restarts the count, once entries of at least `bytes` were dropped.
   bool TakeDropped(uint64_t bytes) {
     return dropped_bytes_ >= bytes && std::exchange(dropped_bytes_, 0) > 0;
   }
@@ -57,9 +57,9 @@ class SegmentIndex {
     std::optional<raft::HardState> hard_state;
     std::optional<raft::EntryId> truncated;
     std::map<std::string, std::string> records;
-    Index first;  // Of `places`.
+    Index first;  // The index of the entry at places[0].
     std::vector<EntryPlace> places;
-    uint32_t oldest_segment = UINT32_MAX;  // None before it has anything of the group.
+    uint32_t oldest_segment = UINT32_MAX;  // Earlier segments hold nothing of the group.
 
     raft::EntryId start() const { return truncated.value_or(raft::EntryId{}); }
     raft::EntryId last() const;

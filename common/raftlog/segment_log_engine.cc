@@ -16,13 +16,13 @@ namespace flotilla::raftlog {
 namespace {
 
 constexpr std::string_view kFormat = "flotilla raft log segments 1\n";
-// A file that is new grows by so much at a time: the next writes find blocks that are there.
+// A new file grows in steps of this size, so that the next writes find allocated blocks.
 constexpr uint64_t kGrowthBytes = kMiB;
 constexpr uint64_t kPageBytes = 4 * kKiB;
-// More files than that are not kept for new segments.
+// At most this many unused files are kept for reuse as segments.
 constexpr size_t kMaxFree = 4;
 constexpr uint64_t kMaxFrameBytesKept = kMiB;
-// A segment of which no more than one in so many bytes is needed is reclaimed at once.
+// A segment is reclaimed at once if at most one in this many of its bytes is still needed.
 constexpr uint64_t kCheapShare = 8;
 
 uint64_t RoundUp(uint64_t bytes, uint64_t unit) { return (bytes + unit - 1) / unit * unit; }
@@ -130,8 +130,8 @@ absl::StatusOr<std::vector<SegmentLogEngine::Segment>> SegmentLogEngine::OpenSeg
 
 absl::StatusOr<uint32_t> SegmentLogEngine::OldestNeeded(
     const std::vector<Segment>& segments) const {
-  // After a crash the newest one may have no frame yet, but those that it had before it was used
-  // again.
+  // After a crash the newest segment may have no new frame yet, but only frames from before it was
+  // recycled.
   FrameHead last;
   for (size_t i = segments.size(); i > 0 && i + 2 > segments.size(); --i) {
     std::string data;
@@ -208,8 +208,8 @@ absl::Status SegmentLogEngine::Replay(const Segment& segment, std::string_view d
     return Damaged(PathOf(segment.number), offset_);
   }
   if (!is_newest || !has_frames) return absl::OkStatus();
-  // What was read may be in the kernel's memory alone, and even be taken for written there when its
-  // sync had failed.
+  // Write the end again: it may be only in the page cache, which can even count it as written after
+  // a failed sync.
   std::string end(data.substr(last, offset_ - last));
   // If the next frame goes to another segment, the remains of a torn frame must not look like a
   // damaged one.
@@ -287,7 +287,7 @@ absl::Status SegmentLogEngine::WriteFrame(const LogBatch& batch, bool moved) {
   {
     MutexLock lock(mutex_);
     newest = segments_.rbegin()->second;
-    // What is moved comes from the oldest one, which is needed no longer then.
+    // Moved entries come from the oldest segment, which is no longer needed after this frame.
     head.oldest_segment = segments_.begin()->first + (moved ? 1 : 0);
   }
   EncodeFrame(head, batch, salt_, frame_);
@@ -440,7 +440,7 @@ void SegmentLogEngine::SetFlushPreparation(FlushPreparation preparation) {
     MutexLock writing(writing_);
     std::swap(preparer_, next);
   }
-  // The old one is waited for here, without the lock: it may wait for writes.
+  // The old preparer is destroyed here, without the lock, because it may be waiting for writes.
 }
 
 }  // namespace flotilla::raftlog

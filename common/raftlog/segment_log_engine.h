@@ -29,9 +29,9 @@ namespace flotilla::raftlog {
 struct SegmentLogOptions {
   // A segment is this long, unless a single write is longer.
   uint64_t segment_bytes = 16 * kMiB;
-  // Of a new log; any number that others cannot know.
+  // The salt of a new log: any number that clients cannot know.
   uint64_t salt = 0;
-  // Of a new log: its DurablePosition.
+  // A new log starts at this DurablePosition.
   uint64_t first_position = 0;
   // False: a directory without a log is damaged.
   bool create = true;
@@ -77,13 +77,13 @@ class SegmentLogEngine final : public LogEngine {
   absl::Status Recover();
   absl::Status ReadSalt(bool is_new);
   absl::StatusOr<std::vector<Segment>> OpenSegments() const;
-  // As the last frame says.
+  // Reads from the last frame which segment is the oldest one that is still needed.
   absl::StatusOr<uint32_t> OldestNeeded(const std::vector<Segment>& segments) const;
   absl::Status ReplayAll() ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_, mutex_);
   absl::Status Replay(const Segment& segment, std::string_view data, bool is_newest)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_, mutex_);
-  // Applies a frame that begins at `offset`. `read` begins with it and is checked; empty: the frame
-  // was just written.
+  // Applies the frame at `offset`. `read` holds the bytes read from there on, and is checked; it is
+  // empty if the frame was just written.
   void Apply(FrameReader frame, uint32_t segment, uint64_t offset, std::string_view read)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
@@ -92,7 +92,7 @@ class SegmentLogEngine final : public LogEngine {
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);
   absl::Status BeginSegment() ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);
   absl::Status GiveUpOld(bool at_any_cost) ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);
-  // Writes again what the oldest segment still has. False: it is kept, as too much in it is needed.
+  // Rewrites what is still needed of the oldest segment. False: that is too much, so it is kept.
   absl::StatusOr<bool> GiveUpOldest(bool at_any_cost) ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);
 
   static absl::StatusOr<raft::Entry> ReadEntry(RegionId region_id, Index index,
@@ -106,18 +106,18 @@ class SegmentLogEngine final : public LogEngine {
   uint64_t salt_ = 0;
   std::unique_ptr<env::FileLock> lock_;
   std::atomic<uint64_t> position_{0};  // The sequence number of the last frame.
-  std::atomic<uint64_t> bytes_{0};     // Of all files.
+  std::atomic<uint64_t> bytes_{0};     // The total size of all files.
 
-  // Held by the one write that is under way, over its sync.
+  // Held by the current write until its sync has ended.
   Mutex writing_;
-  std::string frame_ ABSL_GUARDED_BY(writing_);    // Kept for its storage.
+  std::string frame_ ABSL_GUARDED_BY(writing_);    // Its memory is reused.
   uint64_t offset_ ABSL_GUARDED_BY(writing_) = 0;  // Where the next frame begins.
   std::vector<Segment> free_ ABSL_GUARDED_BY(writing_);
 
   // Taken after writing_.
   mutable Mutex mutex_;
   SegmentIndex index_ ABSL_GUARDED_BY(mutex_);
-  // Those that are needed, without a gap. The last one is written to.
+  // The segments that are needed, without a gap. The last one is written to.
   std::map<uint32_t, Segment> segments_ ABSL_GUARDED_BY(mutex_);
 
   // Destroyed first: it may write until then.

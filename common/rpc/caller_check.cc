@@ -30,7 +30,7 @@ std::string_view ValueOf(const grpc::AuthContext& caller, const char* property) 
   return {values.front().data(), values.front().size()};
 }
 
-// Of gRPC's "ipv4:127.0.0.1:1234" or "ipv6:%5B::1%5D:1234".
+// Extracts the address from gRPC's "ipv4:127.0.0.1:1234" or "ipv6:%5B::1%5D:1234".
 std::string AddressOf(const std::string& peer) {
   return absl::StrReplaceAll(peer.substr(peer.find(':') + 1), {{"%5B", "["}, {"%5D", "]"}});
 }

@@ -115,7 +115,7 @@ class ChannelPool {
 };
 
 // Marks a failed call as one that never left this process, or was refused before a handler saw it.
-// Of a stream: nothing was executed of what it brought and was not answered.
+// On a stream, the mark means that none of its unanswered requests was executed.
 absl::Status MarkNotExecuted(absl::Status status);
 bool WasNotExecuted(const absl::Status& status);
 

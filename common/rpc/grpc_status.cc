@@ -7,7 +7,7 @@
 namespace flotilla::rpc {
 namespace {
 
-// Of the trailing metadata.
+// A key in the trailing metadata.
 constexpr char kNotExecutedKey[] = "flotilla-not-executed";
 
 }  // namespace

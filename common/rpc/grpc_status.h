@@ -15,7 +15,7 @@ grpc::Status ToGrpc(const absl::Status& status);
 // Before the refusal is sent.
 void TellNotExecuted(grpc::ServerContext& context);
 
-// Of a call that has ended; marked when the server reported it.
+// Converts the status of a finished call, and marks it as not executed if the server says so.
 absl::Status FromGrpc(const grpc::Status& status, const grpc::ClientContext& context);
 
 }  // namespace flotilla::rpc

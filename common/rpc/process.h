@@ -37,8 +37,8 @@ void OnHangup(config::OptionSet& options, int argc, const char* const* argv,
               const ApplyChanges& apply);
 
 // How many connections a server may have in this process, besides which `other_files` files may be
-// open: `wanted`, or fewer, with a warning in the log, where the limit of open files is lower. Of a
-// limit that is lower than twice `other_files`, connections get half.
+// open: `wanted`, or fewer, with a warning in the log, where the limit of open files is lower. If
+// that limit is below twice `other_files`, connections get half of it.
 size_t FitConnections(size_t wanted, size_t other_files);
 
 // gRPC's errors in our log, instead of on standard error in a form of their own.

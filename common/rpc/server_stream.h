@@ -36,7 +36,7 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
   // Asks again whether the client may have the stream. If not, it ends as soon as what was read is
   // answered.
   void RecheckCaller();
-  // Of an open stream; see StreamHandler::EndsOnlyWhenQuiet.
+  // REQUIRES: the stream is open. See StreamHandler::EndsOnlyWhenQuiet.
   bool AnswersRequests() const { return handler_->EndsOnlyWhenQuiet(); }
 
   void Wake() override;

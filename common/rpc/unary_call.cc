@@ -23,7 +23,7 @@ constexpr size_t kMaxFreeCalls = 256;
 constexpr size_t kKeepMessageBytes = 64 << 10;
 constexpr size_t kLargeResponseBytes = 1 << 20;
 
-// What a call takes in memory besides its messages, about.
+// The approximate memory that a call takes besides its messages.
 constexpr size_t kOverheadBytes = 2 << 10;
 
 // What is left of the time that the caller waits; kNoDeadline when it did not say.

@@ -90,7 +90,7 @@ class UnaryMethod {
   const std::unique_ptr<UnaryHandler> handler_;
   const int index_;
   const MethodMetrics metrics_;
-  // Of type pdpb.RequestHeader; null: requests have none.
+  // The request's field of type pdpb.RequestHeader; null if it has none.
   const google::protobuf::FieldDescriptor* const header_;
   const bool takes_caller_note_;
   std::vector<std::unique_ptr<UnaryCall>> free_;

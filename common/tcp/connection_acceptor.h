@@ -82,7 +82,7 @@ struct ConnectionAcceptorOptions {
   // The metrics' label `server`.
   std::string name;
   size_t max_connections = 0;
-  // Of one address (CountedAddress).
+  // Limits the connections from one address (CountedAddress).
   size_t max_per_address = 0;
   // A connection whose peer acknowledges nothing that was sent for so long is broken.
   env::Duration unacknowledged_timeout{};

@@ -111,7 +111,7 @@ absl::StatusOr<ListenSockets> Listen(const std::string& address) {
     SetPort(info, target.port);
     FileDescriptor fd = ListenOn(*info);
     if (!fd.valid()) {
-      // Of a name with several addresses, those of a family that the machine lacks do not count.
+      // If a name has several addresses, skip those of a family that the machine lacks.
       if (!IsAddressMissing(errno)) return CannotListen(address, ErrnoText(errno));
       missing = errno;
       continue;

@@ -25,9 +25,9 @@ struct ListenSockets {
 // on.
 absl::StatusOr<ListenSockets> Listen(const std::string& address);
 
-// Of an address with port 0: replaces it by a free port, on which only this process can listen
-// while the result lives. For a server whose address others learn before it listens. An address
-// with another port stays as it is, and the result is invalid. Errors: as of Listen.
+// Replaces port 0 in `address` by a free port, on which only this process can listen while the
+// result lives. This is for a server whose address others learn before it listens. An address with
+// another port is left unchanged, and the result is invalid. Fails like Listen.
 absl::StatusOr<FileDescriptor> ReservePort(std::string& address);
 
 // The key by which connections are counted: an IPv4 address, also if mapped to IPv6; the first 64

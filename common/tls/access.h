@@ -64,7 +64,7 @@ class AccessPolicy {
   // role's, such as a client's.
   absl::Status CheckSelf(const std::vector<std::string>& names) const;
 
-  // Of a certificate with these names.
+  // Returns the roles of a certificate with these names.
   Roles RolesOf(const std::vector<std::string>& names) const;
   // Whether a caller whose certificate has these names may do `what`, which takes one of `roles`.
   // Unauthenticated: there is no certificate. PermissionDenied, with its first name and the roles:

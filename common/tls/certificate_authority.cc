@@ -29,7 +29,7 @@ absl::Status Failed(std::string_view what) {
   return absl::InternalError(ToAbsl(fmt::format("cannot {}: {}", what, TakeError())));
 }
 
-// Of 127 random bits, so that no two certificates have the same.
+// Sets a serial number of 127 random bits, so that no two certificates have the same one.
 bool SetSerial(X509* certificate) {
   unsigned char bytes[16];
   if (RAND_bytes(bytes, sizeof(bytes)) != 1) return false;

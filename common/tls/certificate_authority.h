@@ -35,7 +35,7 @@ class CertificateAuthority {
   // A new authority, which signs itself.
   static absl::StatusOr<CertificateAuthority> Make(const std::string& common_name,
                                                    const Validity& validity);
-  // One that was made before. InvalidArgument: the texts hold no authority with its key.
+  // Loads an existing authority. InvalidArgument: the texts hold no authority with its key.
   static absl::StatusOr<CertificateAuthority> Load(KeyPair pair);
 
   // A certificate with a new key. `hosts`: the names and addresses under which clients reach its

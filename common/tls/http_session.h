@@ -46,7 +46,7 @@ class HttpSession {
   // While set, the destructor sends no close_notify, so the other end sees a truncation.
   void SetQuietShutdown(bool is_quiet);
 
-  // Of the certificate that the other end has shown; null: none.
+  // Describes the certificate that the other end has shown; null if it has shown none.
   std::shared_ptr<const PeerCertificate> peer() const;
 
  private:
