@@ -97,11 +97,11 @@ struct Generation {
 // All zero where none was written. DataLoss when it does not match its checksum.
 absl::StatusOr<Generation> ReadGeneration(const env::FileSystem& files, const std::string& dir);
 
-// Of the data that a store starts with.
+// Describes the data that a store starts with.
 struct StartingData {
   env::FileSystem* files = nullptr;
   std::string dir;
-  // Of its log engine.
+  // The durable position of its log engine.
   uint64_t position = 0;
 };
 

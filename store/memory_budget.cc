@@ -10,12 +10,12 @@
 namespace flotilla::store {
 namespace {
 
-// Of a machine on which several processes run.
+// The default budget is a quarter of a machine, because other processes run on it too.
 constexpr uint64_t kPartOfMachine = 4;
 constexpr uint64_t kLeastBudget = 256 * kMiB;
 // Where the limit cannot be read.
 constexpr uint64_t kUnknownLimit = 4 * kGiB;
-// Of the budget, for everything that has no share: code, stacks, tables' readers, the allocator.
+// This part of the budget is for all that has no share: code, stacks, table readers, the allocator.
 constexpr uint64_t kRestPercent = 10;
 
 // Memtables of one engine that exist at once: one being written, the others on their way to disk.

@@ -57,7 +57,7 @@ std::string PrefixOf(char mode, uint32_t keyspace) {
   return prefix;
 }
 
-// Of the record at `it`. Nothing: there is none, or it is of another mode.
+// Returns the keyspace of the record at `it`; nothing if there is no record of that mode.
 std::optional<uint32_t> KeyspaceAt(const engine::Iterator& it, const KeyCodec& codec, char mode) {
   std::string key;
   if (!it.Valid() || !codec.Decode(codec.KeyOfRecord(it.key()), key).ok()) return std::nullopt;
@@ -219,7 +219,7 @@ void PdCopy::OnAnswer(const std::string& address, const Answer& answer) {
 }
 
 void PdCopy::Update(const Copy& changes) {
-  // Of a leader that was deposed since, or of a PD that was recovered since without it.
+  // Ignore a leader that has been deposed, or a PD that has since been recovered without it.
   if (OrderOf(changes.position()) < OrderOf(copy_.position())) return;
   Copy next = changes;
   if (changes.checksum() == copy_.checksum()) {

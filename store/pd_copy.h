@@ -80,7 +80,7 @@ class PdCopy : public std::enable_shared_from_this<PdCopy> {
 
   const Parts parts_;
   pdrecovery::v1::Copy copy_;
-  // Of what this process has given to the writer.
+  // These describe what this process has given to the writer.
   pdrecovery::v1::Limits written_limits_;
   uint64_t written_checksum_ = 0;
   std::optional<pdrecovery::v1::Findings> findings_;

@@ -14,7 +14,7 @@ namespace flotilla::store {
 
 struct RecoveredRegions {
   std::vector<PersistedRegion> regions;  // To be started.
-  std::vector<RegionState> tombstones;   // Of peers that were permanently removed.
+  std::vector<RegionState> tombstones;   // One for each peer that was permanently removed.
 };
 
 // Finishes installations of snapshots and removals of peers that a crash interrupted, and loads the

@@ -53,7 +53,7 @@ namespace flotilla::store {
 struct StoreCoreOptions {
   // The store id is filled in.
   multiraft::HostConfig host;
-  // Of this start, as RegisterStore returned it.
+  // The generation of this start, as RegisterStore returned it.
   uint64_t generation = 0;
   RegionPeerConfig peer;
   SplitLimits split;
@@ -86,7 +86,7 @@ struct StoreDependencies {
   rpc::EventLoop* loop = nullptr;
   rpc::ChannelPool* pool = nullptr;
   metrics::Registry* metrics = nullptr;
-  // Of the data directory; becomes a stage of `scheduler`.
+  // The reserve on the data directory's disk. It becomes a stage of `scheduler`.
   disk::DiskReserve* disk = nullptr;
   env::FailStop* fail_stop = nullptr;
   // May be empty.

@@ -22,7 +22,7 @@ class Transactions {
   // All must outlive it.
   struct Parts {
     const RegionIndex* index = nullptr;
-    // That of the requests; garbage collection flushes it.
+    // The engine that requests use; garbage collection flushes it.
     engine::KvEngine* engine = nullptr;
     const ClusterVersion* cluster_version = nullptr;
     pdclient::PdClient* pd = nullptr;

@@ -39,7 +39,7 @@ class Latches {
   bool Acquire(Ticket& ticket, RegionId region_id, std::span<const std::string> keys);
   // Ahead of all that wait for the key.
   bool AcquireNext(Ticket& ticket, RegionId region_id, const std::string& key);
-  // Of all keys of the region: behind its commands so far, and ahead of later ones.
+  // Latches all keys of the region, after its earlier commands and before later ones.
   bool AcquireRegion(Ticket& ticket, RegionId region_id);
 
   // Leaves the queues, whether it holds the latches or waits. Appends the tickets that hold theirs

@@ -78,7 +78,7 @@ class ReadGuard {
   bool MustWait(const ReadSpan& span, txn::Timestamp version, absl::FunctionRef<Reader()> reader);
   std::vector<Reader> TakeExpired(env::Instant now);
   bool has_readers() const { return readers_.load() != 0; }
-  // Of the memory locks in the range; the maximum timestamp if there is none.
+  // Returns the oldest start timestamp of the range's memory locks; the maximum if it has none.
   txn::Timestamp OldestStartIn(const KeyRange& range) const;
 
  private:

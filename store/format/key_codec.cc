@@ -15,7 +15,7 @@ namespace {
 constexpr char kRawMode = 'r';
 constexpr char kTxnMode = 'x';
 constexpr size_t kPrefixBytes = 4;  // The mode and a keyspace id of three bytes.
-constexpr size_t kGroupBytes = 8;   // Of the memcomparable form.
+constexpr size_t kGroupBytes = 8;   // The memcomparable form encodes groups of this size.
 constexpr uint32_t kNoKeyspace = 0xFFFFFFFF;
 
 std::string Hex(std::string_view key) {

@@ -23,12 +23,12 @@ namespace flotilla::store {
 
 class GarbageCollection {
  public:
-  // Of one report. The next one begins at the first key that PD still waits for.
+  // These limit one report. The next one begins at the first key that PD still waits for.
   static constexpr int kMostRanges = 2048;
   static constexpr size_t kMostRangeBytes = 1 << 20;
 
-  // Of a region that is led here: no transaction that started at or below it has a prewritten key
-  // there, and no commit at or below it will come. 0: unknown.
+  // Returns the safe timestamp of a region that is led here: no transaction that started at or
+  // below it has a prewritten key there, and no commit at or below it will come. 0: unknown.
   using SafeTs = std::function<uint64_t(const RegionView&)>;
 
   // `safe_points` is that of `parts`. `readers` must outlive it.

@@ -1,7 +1,7 @@
 // The stage that asks PD what holds for all stores: the cluster's version, options that were set
 // for them, deleted keyspaces and safe points; and reports hot keys and garbage collection.
 //
-// Of a deleted keyspace
+// After a keyspace is deleted:
 //   1. requests for its keys are refused from then on (DeletedKeyspaces);
 //   2. this stage looks for such keys in the store's replicas and proposes to delete them where it
 //      finds some. Each replica's store does so; the leader's proposal is the one that counts;
@@ -61,7 +61,7 @@ class PdSync final : public env::Stage {
     // Both or neither. If the second returns true, the next report is sent sooner.
     std::function<gc::v1::Report()> gc_report = nullptr;
     std::function<bool(const gc::v1::Orders&)> on_gc_orders = nullptr;
-    // May be empty. Of one replica; 0: not known now.
+    // Returns the safe timestamp of one replica, or 0 if it is not known now. May be empty.
     std::function<uint64_t(const RegionView&)> safe_ts = nullptr;
   };
   explicit PdSync(const Parts& parts) : deps_(parts), next_(parts.clock->Now()) {}

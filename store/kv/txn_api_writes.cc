@@ -23,7 +23,7 @@ const std::string& RequestKeyOf(const std::string& key) { return key; }
 const std::string& RequestKeyOf(const kvrpcpb::Mutation& mutation) { return mutation.key(); }
 std::span<const std::string> OneKey(const std::string& key) { return {&key, 1}; }
 
-// Of the timestamps that stand for a time.
+// Returns the latest timestamp, ignoring kMaxTimestamp, which does not stand for a time.
 txn::Timestamp Latest(std::initializer_list<txn::Timestamp> timestamps) {
   txn::Timestamp latest = 0;
   for (const txn::Timestamp timestamp : timestamps) {

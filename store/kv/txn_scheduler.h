@@ -144,7 +144,7 @@ class TxnScheduler final : public env::Stage {
   std::atomic<bool> is_stopped_{false};
   mutable Mutex mutex_;
   Latches latches_ ABSL_GUARDED_BY(mutex_);
-  // Those that wait for latches, in order of arrival.
+  // The tasks that wait for latches, in order of arrival.
   std::map<uint64_t, TaskPtr> unlatched_ ABSL_GUARDED_BY(mutex_);
   uint64_t arrivals_ ABSL_GUARDED_BY(mutex_) = 0;
   // Owns the tasks that wait for locks.

@@ -39,7 +39,7 @@ struct WriteLimits {
 
 class WriteLimiter {
  public:
-  // What a write takes in memory besides its command, about.
+  // The approximate memory that a write takes besides its command.
   static constexpr uint64_t kOverheadBytes = 512;
   static constexpr env::Duration kInterval = std::chrono::milliseconds(100);
 
@@ -83,7 +83,7 @@ class WriteLimiter {
 
   std::atomic<uint64_t> in_flight_{0};
   std::atomic<uint64_t> limit_;
-  // Of the present interval.
+  // These describe the current interval.
   std::atomic<env::Duration> shortest_{env::Duration::max()};
   std::atomic<bool> was_full_{false};
   std::atomic<env::Instant> interval_end_;

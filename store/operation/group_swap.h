@@ -46,7 +46,7 @@ struct GroupSwapOutcome {
 };
 absl::StatusOr<GroupSwapOutcome> DecodeGroupSwapOutcome(std::string_view payload);
 
-// Of the values in an outcome. A constant, because apply must not depend on a store's options.
+// Limits the values in an outcome. It is a constant because apply must not depend on options.
 inline constexpr uint64_t kMaxGroupOutcomeBytes = 32 << 20;
 
 // ResourceExhausted: a condition does not hold, and the outcome would be too large.

@@ -40,7 +40,7 @@ enum class MergeStep : uint8_t { kPrepare = 1, kAccept = 2, kYield = 3, kCommit 
 
 struct MergeCommand {
   MergeStep step = MergeStep::kPrepare;
-  // Of the region in whose log the command is.
+  // The epoch of the region whose log holds the command.
   net::Epoch epoch;
   // The region on the other side, as it is in MergeState.
   metapb::Region other;

@@ -12,8 +12,8 @@ namespace {
 
 using engine::ColumnFamily;
 
-// So many neighbours are deleted as a range: it costs readers more than the deletion of a key, and
-// RocksDB drops the tables that it covers without reading them.
+// At least this many adjacent keys are deleted as a range. That costs readers more than deleting
+// one key, but RocksDB drops the tables that it covers without reading them.
 constexpr size_t kKeysForRange = 64;
 
 // Deletes the expired keys between two that stay.

@@ -29,7 +29,7 @@ namespace flotilla::store {
 struct RemoveExpired {
   // Milliseconds since the Unix epoch: what expires later stays.
   uint64_t until_ms = 0;
-  // Of engine keys, within the region, and not empty. Applying reads all of it.
+  // A non-empty range of engine keys within the region. Applying the command reads all of it.
   KeyRange range;
 };
 

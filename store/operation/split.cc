@@ -13,7 +13,7 @@
 namespace flotilla::store {
 namespace {
 
-// Of one command; the split checker and requests stay below.
+// Limits one split command. The split checker and requests stay below it.
 constexpr uint64_t kMaxPieces = 1024;
 
 absl::Status Malformed() { return absl::DataLossError("malformed split command"); }

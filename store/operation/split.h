@@ -37,7 +37,7 @@ namespace flotilla::store {
 struct SplitPiece {
   std::string key;
   RegionId region_id;
-  // Of the region's peers, in their order.
+  // One new id for each of the region's peers, in their order.
   std::vector<PeerId> peer_ids;
 };
 

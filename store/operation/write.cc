@@ -16,7 +16,7 @@ void NoteExpiry(PublishedPeer& peer, std::string_view key, std::string_view stor
   if (value.ok()) peer.expiry.OnWritten(static_cast<int64_t>(value->expire_at_ms));
 }
 
-// Of one key.
+// Records a write of one key if a load sample is due.
 void Sample(PeerTraffic& traffic, std::string_view key, uint64_t bytes) {
   if (!traffic.samples.IsDue()) [[likely]]
     return;

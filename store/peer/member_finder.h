@@ -21,7 +21,7 @@ net::Envelope AskWhetherMember(const PeerIdentity& self, PeerId peer, StoreId st
 
 class MemberFinder {
  public:
-  // So many regions at once; a peer that comes in addition asks again later
+  // At most this many regions are looked up at once. Further peers ask again later
   // (leader_missing_timeout).
   static constexpr int kMaxUnderWay = 64;
 

@@ -157,8 +157,8 @@ bool MergeDriver::AllReady(const Region& region) const {
   });
 }
 
-// As the target's peer here has applied it. That it has accepted is over only once the source has
-// decided, and that is what is being done.
+// Judges by what the target's peer here has applied. An acceptance lasts until the source decides,
+// and the source is deciding now.
 bool MergeDriver::IsAccepted(const Region& region) const {
   const RegionViewPtr target = deps_.index->Find(region.merge().other_id());
   if (target == nullptr) return false;

@@ -65,8 +65,8 @@ class MergeDriver {
   bool leads(const multiraft::PeerHandle& peer) const {
     return peer.node().role() == raft::Role::kLeader;
   }
-  // May the region begin to merge into `target` now? Each replica must be flushed before its keys
-  // are served again: one that is away or behind would keep all waiting.
+  // Checks that the region may begin to merge into `target` now. Every replica must flush before
+  // the keys are served again, so one that is down or behind would block the region.
   absl::Status CheckBeginning(const metapb::Region& target, const FollowerWatch& followers) const;
   // Forgets messages sent at an earlier step, or to another leader.
   void Note(const Region& region, PeerId leader);
@@ -98,7 +98,7 @@ class MergeDriver {
   bool flushed_ = false;  // At this version.
   env::Instant next_word_{};
   env::Instant next_proposal_{};
-  // Replicas of the source that are flushed, and the version at which it is one.
+  // The source's replicas that have flushed, and the region version for which they reported it.
   std::set<PeerId> ready_;
   uint64_t ready_version_ = 0;
 };

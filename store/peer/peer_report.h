@@ -32,7 +32,7 @@ class FollowerWatch {
   void AllHeard(env::Instant now) {
     for (auto& [peer, at] : heard_) at = now;
   }
-  // None was pending or down when they were looked at last.
+  // True if no follower was pending or down at the last Update.
   bool AllWell() const { return pending_.empty() && down_.empty(); }
   // Looks at the followers. True when the set of down or of pending ones changed.
   bool Update(const raft::NodeStatus& status, env::Instant now);

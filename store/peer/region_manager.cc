@@ -14,7 +14,7 @@ namespace flotilla::store {
 namespace {
 
 constexpr uint64_t kBusyBackoffMs = 100;
-// Between two flushes that merges ask for: one may serve several.
+// The minimum time between two flushes for merges, so that one flush can serve several.
 constexpr env::Duration kFlushInterval = std::chrono::milliseconds(500);
 
 RegionPeer& PeerOf(multiraft::PeerDelegate& delegate) {
@@ -486,7 +486,7 @@ size_t RegionManager::TransferLeadersAway(size_t attempt) {
 }
 
 void RegionManager::TellRemoved(StoreId store, const metapb::Region& region, PeerId removed) {
-  // Of another peer, whichever: this store may have none.
+  // The sender is any other peer id, because this store may have no peer of the region.
   const PeerIdentity from{RegionId(region.id()), PeerId(removed.value() + 1), deps_.store_id};
   SendToStore(MakeWord(from, removed, store, EpochOf(region), RemovedNotice{region, removed}));
 }

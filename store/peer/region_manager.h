@@ -105,7 +105,7 @@ class RegionManager final : public multiraft::Tenant {
   void SendToStore(net::Envelope envelope);
 
   // --- For merges (operation/merge.h) -----------------------------------------------------------
-  // What is written now should be durable soon.
+  // Starts a flush, so that what was written so far becomes durable soon.
   void StartFlush();
   // The merge of `region` with `by` has advanced: its peer here checks for the next step.
   void MergeMoved(RegionId region, RegionId by);
@@ -116,7 +116,7 @@ class RegionManager final : public multiraft::Tenant {
   void BurySource(const Region& source, PeerId self);
 
  private:
-  // One that a message made has no state until a snapshot comes.
+  // A peer that was created by a message has no state until a snapshot arrives.
   enum class Life { kMadeByMessage, kRunning, kStopping };
   struct Group {
     PeerId peer;
@@ -136,7 +136,7 @@ class RegionManager final : public multiraft::Tenant {
       std::shared_ptr<PublishedPeer> published) const;
   void AddUninitialized(RegionId region_id, PeerId peer);
   void StepPendingVotes(RegionId region_id);
-  // Of another region's peer, which has yielded to `target`.
+  // Passes on to `target`'s peer that the region `source` has yielded to it.
   void OnYielded(RegionId target, metapb::Region source);
   // The group is gone from the host and from the log. Starts the child that waited for that.
   void OnRemoved(RegionId region_id, std::optional<RegionState> tombstone);

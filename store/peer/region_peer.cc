@@ -216,7 +216,7 @@ void RegionPeer::OnRoleChange(const raft::SoftState& state, Term term) {
   published_->ShowLeader(state.leader, term, leads());
   if (state.leader != PeerId()) SawLeader(env_.clock->Now());
   if (leads() != led) followers_.Clear();
-  // What was written here before is no traffic of this leader's.
+  // Traffic from before the election does not count for this leader.
   if (leads() && !led) report_.traffic = MarkTraffic(published_->traffic, *env_.clock);
   if (leads()) ReportLeadership();
 }
@@ -450,7 +450,7 @@ void RegionPeer::AskForMembership(env::Instant now) {
   for (const auto& [peer, store] : others) {
     env_.manager->SendToStore(AskWhetherMember(self_, peer, store));
   }
-  // Those may all have been removed too.
+  // The known members may all have been removed too, so also ask PD.
   if (std::exchange(asked_in_vain_, true)) env_.members->Ask(self_);
 }
 

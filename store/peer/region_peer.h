@@ -41,7 +41,7 @@ struct RegionPeerConfig {
   env::Duration leader_missing_timeout = std::chrono::seconds(10);
   // If a merge into a neighbour has not reached its yield step by then, it is cancelled.
   env::Duration merge_timeout = std::chrono::seconds(10);
-  // What is written until a region is measured, and split if it is too large (GrowthWatch).
+  // After this much is written, a region is measured, and split if it is too large (GrowthWatch).
   uint64_t check_after_bytes = 6 << 20;
   uint64_t check_after_keys = 60'000;
 };
@@ -117,7 +117,7 @@ class RegionPeer final : public multiraft::PeerDelegate {
   void OnMembersChanged(const ConfChangeEffect& change);
   void OnMergeStep(const MergeEffect& effect);
   void AdvanceMerge();
-  // Shows the region with the ranges that it has got from others.
+  // Publishes the region after it has absorbed the ranges of others.
   void PublishJoined(const Region& region);
   void TellRemoved(StoreId store, PeerId removed);
   void OnInstalled(const Region& region, Index at);
@@ -150,11 +150,11 @@ class RegionPeer final : public multiraft::PeerDelegate {
   struct {
     env::Duration interval{};
     env::Instant next{};
-    TrafficMark traffic;  // Told so far.
+    TrafficMark traffic;  // The traffic that has been reported so far.
   } report_;
   env::Instant next_inspection_{};
   env::Instant leader_seen_{};
-  bool asked_in_vain_ = false;  // Since then, at least once.
+  bool asked_in_vain_ = false;  // The known members were asked since leader_seen_.
 };
 
 }  // namespace flotilla::store

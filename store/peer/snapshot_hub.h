@@ -74,21 +74,21 @@ class PeerSnapshots {
   PeerSnapshots(const PeerIdentity& self, RegionIndex* index, SnapshotHub* hub)
       : self_(self), index_(index), hub_(hub) {}
 
-  // Those before `commit` are of an earlier epoch: of other members, or another range, and their
-  // receivers would refuse them.
+  // Stops sending snapshots from before `commit`. They have an earlier epoch, with other members or
+  // another range, and their receivers would refuse them.
   void RaiseFloor(Index commit) { floor_ = commit; }
   absl::StatusOr<raft::Snapshot> ToSend(Index min_index) const;
 
   // May the received snapshot be installed? `region` is null while the peer has no state.
   absl::Status Check(const raft::Snapshot& snapshot, const Region* region);
-  // The log is reset to it. Returns the records that are written with that.
+  // Called when the log is reset to the snapshot. Returns the records to write with the reset.
   std::vector<std::pair<std::string, std::string>> OnTaken(const raft::Snapshot& snapshot);
-  // Durably, so that a crash will not take the state back. `at`: the snapshot's index.
+  // Called once the snapshot at index `at` is installed durably.
   void OnInstalled(Index at, multiraft::PeerHandle& handle);
 
-  // One was checked, and is not installed yet.
+  // True if a snapshot has passed Check and is not installed yet.
   bool any() const { return reserved_; }
-  // Raft did not want the one that was checked.
+  // Releases the checked snapshot if Raft did not take it.
   void DropUntaken();
   // The peer stops and will not be destroyed.
   void OnStop();

@@ -13,23 +13,23 @@ namespace flotilla::store {
 
 // Decides when a region's leader measures its size, and when a new size is reported to PD.
 //
-// PD balances by sizes, so that a small region's is to be right as well. To measure a region while
-// it is written would cost more than the writes do; so it is done once after writes have stopped,
-// and at intervals if they never stop.
+// PD balances by size, so the sizes of small regions must be right too. Measuring a region while it
+// is written would cost more than the writes, so it is measured once after writes have stopped, and
+// at intervals if they never stop.
 //
 // Thread: that of the region's peer.
 class GrowthWatch {
  public:
-  // A region that is written all the time is measured each time that it got so much, or four times
-  // as much if it did not grow; one that is far too large and cannot be split, each time that it
-  // grew by a quarter.
+  // A region that is written continuously is measured after this much was written, or four times as
+  // much if it did not grow. One that is far too large and cannot be split is measured each time it
+  // has grown by a quarter.
   struct Limits {
     uint64_t bytes = 0;
     uint64_t keys = 0;
   };
-  // Of a size: changes that are not larger are not reported.
+  // A size is reported only if it has changed by more than one part in this many.
   static constexpr uint64_t kNewsShare = 8;
-  // Intervals for which a region may have grown by more, while it is written all the time.
+  // Even while writes continue, a region is measured after this many intervals of possible growth.
   static constexpr int kLongestWait = 60;
 
   explicit GrowthWatch(const Limits& limits) : limits_(limits) {}
@@ -92,7 +92,7 @@ class LoadWatch {
   static RegionLoad LoadBetween(const Counts& before, const Counts& now);
   void StopSampling(PeerTraffic& traffic);
 
-  uint64_t version_ = 0;  // Of the region: another one has another range.
+  uint64_t version_ = 0;  // The region's version; a new one means a new range.
   Counts counted_;        // By the last call.
   Counts hot_since_;      // When the first of `hot_intervals_` began.
   int hot_intervals_ = 0;

@@ -47,7 +47,7 @@ class DiskRoom {
   bool Drops(const raft::MessageBody& body, const Region* region) const;
 
  private:
-  // One of the full stores, if no majority of the region's voters has room.
+  // Returns one of the full stores if no majority of the region's voters has room.
   std::optional<StoreId> WhatStopsGrowth(const Region& region) const;
   void Note(StoreId store, bool full);
 

@@ -25,7 +25,7 @@ struct LoadSample {
 
 class LoadSamples {
  public:
-  // Between two calls of Take; more are dropped.
+  // At most this many samples are kept between two calls of Take.
   static constexpr size_t kMost = 64;
 
   // From now on about one request in `one_in` is sampled; 0: none.
@@ -36,20 +36,20 @@ class LoadSamples {
     const uint32_t one_in = one_in_.load(std::memory_order_relaxed);
     if (one_in == 0) [[likely]]
       return false;
-    // Mixed, because clients that go through their keys in a loop would meet every n-th request
-    // with the same keys each time.
+    // The counter is hashed. Otherwise, for clients that loop over their keys, every n-th request
+    // could always hit the same keys.
     uint64_t mixed = seen_.fetch_add(1, std::memory_order_relaxed) + 0x9E3779B97F4A7C15;
     mixed = (mixed ^ (mixed >> 30)) * 0xBF58476D1CE4E5B9;
     mixed = (mixed ^ (mixed >> 27)) * 0x94D049BB133111EB;
     return (mixed >> 32) % one_in == 0;
   }
-  // Drops the sample if there are enough, or if another thread is here.
+  // Drops the sample if there are enough, or if another thread is in Add or Take.
   void Add(LoadSample sample) {
     if (in_use_.test_and_set(std::memory_order_acquire)) return;
     if (samples_.size() < kMost) samples_.push_back(std::move(sample));
     in_use_.clear(std::memory_order_release);
   }
-  // Those since the last call; none if another thread is here.
+  // Returns the samples since the last call; none if another thread is in Add or Take.
   std::vector<LoadSample> Take() {
     if (in_use_.test_and_set(std::memory_order_acquire)) return {};
     std::vector<LoadSample> taken = std::exchange(samples_, {});
@@ -61,7 +61,7 @@ class LoadSamples {
   std::atomic<uint32_t> one_in_{0};
   std::atomic_flag in_use_;
   std::atomic<uint64_t> seen_{0};
-  std::vector<LoadSample> samples_;  // Of the thread that has set `in_use_`.
+  std::vector<LoadSample> samples_;  // Only the thread that has set `in_use_` may touch it.
 };
 
 }  // namespace flotilla::store

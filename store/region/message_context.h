@@ -58,9 +58,9 @@ Bytes EncodeContext(const MessageContext& context);
 // DataLoss when malformed. Empty data are std::monostate.
 absl::StatusOr<MessageContext> DecodeContext(std::string_view data);
 
-// A message that is sent for its context alone. Of Raft's part only the two peers matter: some
-// contexts are statements of `from`, and a message without a sender, or with its receiver as the
-// sender, is dropped by the transport.
+// Makes a message that is sent for its context alone. In its Raft part only the two peers matter:
+// some contexts are statements of `from`, and the transport drops a message that has no sender or
+// is addressed to its sender.
 net::Envelope MakeWord(const PeerIdentity& from, PeerId to, StoreId to_store, net::Epoch epoch,
                        const MessageContext& context);
 

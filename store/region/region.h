@@ -51,14 +51,14 @@ inline net::Epoch EpochOf(const metapb::Region& region) {
 
 class Region {
  public:
-  // Of no version: nothing is served.
+  // No request is served at this version.
   static constexpr uint64_t kNoVersion = 0;
 
   explicit Region(metapb::Region meta, MergeState merge = {});
 
   RegionId id() const { return id_; }
   const metapb::Region& meta() const { return meta_; }
-  // Of engine keys (format/key_codec.h): the data's range in every column family.
+  // The range of the data in every column family, as engine keys (format/key_codec.h).
   const KeyRange& range() const { return range_; }
   net::Epoch epoch() const { return epoch_; }
   uint64_t version() const { return epoch_.version; }
@@ -71,8 +71,8 @@ class Region {
   bool MayBeTakenInBy(const Region& present) const {
     return MergesInto(present.id()) && present.version() <= merge_.other.region_epoch().version();
   }
-  // The version of which clients may be served; kNoVersion while the region is merging into another
-  // one, which may serve its keys at any moment.
+  // Returns the version at which clients may be served. It is kNoVersion while the region merges
+  // into another one, which may start to serve its keys at any moment.
   uint64_t served_version() const;
 
   // Null when there is none.
@@ -108,7 +108,7 @@ class Region {
  private:
   absl::Status KeyOutside(std::string_view engine_key) const;
 
-  // Copies of what each message needs from meta_, whose parts lie apart in memory.
+  // Every message needs these fields. They are copied from meta_, which is scattered in memory.
   RegionId id_;
   net::Epoch epoch_;
   absl::InlinedVector<std::pair<PeerId, StoreId>, 3> stores_;

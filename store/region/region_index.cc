@@ -8,7 +8,7 @@
 namespace flotilla::store {
 namespace {
 
-// Of a split, at most this many regions are returned to a client at once.
+// A client learns at most this many regions of a split at once.
 constexpr size_t kMaxSiblings = 16;
 
 using ByStart = std::map<std::string, RegionViewPtr, std::less<>>;

@@ -33,7 +33,7 @@ struct PeerTraffic {
   std::atomic<uint64_t> bytes_written{0};
   std::atomic<uint64_t> keys_written{0};
   std::atomic<uint64_t> bytes_read{0};
-  // One by one, also those that did not exist.
+  // Counts point reads, including those of keys that did not exist.
   std::atomic<uint64_t> keys_read{0};
   // Scans, the keys that they returned, and the CPU time that they took.
   std::atomic<uint64_t> scans{0};
@@ -78,7 +78,7 @@ struct PeerExpiry {
     written.fetch_add(1, std::memory_order_relaxed);
     if (expire_at_ms < first_ms.load(std::memory_order_relaxed)) first_ms = expire_at_ms;
   }
-  // The region is one of `pieces` of another one, whose peer knew this.
+  // Takes over a share of the parent's figures after a split into `pieces` regions.
   void Inherit(const PeerExpiry& parent, uint64_t pieces) {
     swept_ms = parent.swept_ms.load();
     swept_keys = parent.swept_keys.load() / pieces;
@@ -107,14 +107,14 @@ struct PublishedPeer {
   multiraft::LeaderLease lease;
   std::atomic<uint64_t> applied_version{kNoVersion};
   std::atomic<uint64_t> generation{0};
-  // As the raft worker saw them last; hints.
+  // These are hints: the raft worker saw these values last.
   std::atomic<uint64_t> leader{0};
   std::atomic<uint64_t> term{0};
-  // The last one in which this peer led; 0: none since it was started.
+  // The last term in which this peer led; 0: none since it was started.
   std::atomic<uint64_t> led_term{0};
   // The term in which this peer leads and has applied all entries of earlier terms; else 0.
   std::atomic<uint64_t> ready_term{0};
-  // Of the log, as of the last tick.
+  // The commit index and the applied index, as of the last tick.
   std::atomic<uint64_t> committed{0};
   std::atomic<uint64_t> applied{0};
   // No entry beyond it is visible in the engine.

@@ -43,8 +43,8 @@ struct RegionState {
   Kind kind = Kind::kNormal;
   PeerId peer_id;
   metapb::Region region;
-  // Of a tombstone: the committed entry that removed the peer, which the peer applied. {0, 0}: it
-  // was notified of its removal by others.
+  // In a tombstone, the committed entry that removed the peer, if the peer applied it. It is {0, 0}
+  // if the peer learned of its removal from others.
   raft::EntryId removed_at = {};
   MergeState merge = {};
   // Only in a snapshot: the GC point of the store that made it.
@@ -56,7 +56,7 @@ struct PersistedRegion {
   raft::EntryId applied;
 };
 
-// Of a region that has its peer `self` here.
+// Returns the state to store for a region whose peer here is `self`.
 RegionState StateOf(const Region& region, PeerId self);
 
 std::string RegionStateKey(RegionId region_id);
@@ -88,7 +88,7 @@ absl::StatusOr<std::optional<PersistedRegion>> LoadRegion(const engine::KvEngine
                                                           RegionId region_id);
 // Was the region's range absorbed by a neighbour? `flushed`: would a crash right now leave that?
 absl::StatusOr<bool> IsTakenIn(const engine::KvEngine& engine, RegionId region_id, bool flushed);
-// Those of which that is so, by id.
+// Returns the regions whose range was absorbed by a neighbour, by id.
 absl::StatusOr<std::vector<RegionId>> LoadTakenIn(const engine::KvEngine& engine);
 // Every region with a state, by id. DataLoss names the record that cannot be read.
 absl::StatusOr<std::vector<PersistedRegion>> LoadRegions(const engine::KvEngine& engine);
@@ -96,8 +96,7 @@ absl::StatusOr<std::vector<PersistedRegion>> LoadRegions(const engine::KvEngine&
 absl::StatusOr<raft::EntryId> LoadFlushedApplied(const engine::KvEngine& engine,
                                                  RegionId region_id);
 
-// --- Beside the log (raftlog::LogChange::records): what the data engine may have lost
-// --------------
+// --- Beside the log (raftlog::LogChange::records): what the data engine may have lost ------------
 
 // "The log was reset to this snapshot; its files must be installed." Written together with the
 // reset, removed when the installed state is flushed.

@@ -15,7 +15,7 @@ using txnpb::CheckLeadersResponse;
 
 // Clients resolve most locks themselves: they get so much time beyond the TTL.
 constexpr uint64_t kClientsTurnMs = 2000;
-// Of one round.
+// These limits apply to one round.
 constexpr size_t kMaxExpiredTransactions = 4096;
 constexpr size_t kMaxExpiredKeyBytes = 8 << 20;
 constexpr size_t kMaxPessimisticKeys = 4096;

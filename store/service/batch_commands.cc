@@ -28,7 +28,7 @@ using tikvpb::BatchCommandsResponse;
 // What goes into one message.
 constexpr size_t kMaxAnswers = 1024;
 constexpr size_t kMaxAnswerBytes = 1 << 20;
-// So many answers are worth a message of their own.
+// This many answers are worth a message of their own.
 constexpr size_t kEnoughAnswers = 64;
 // Clients pack whatever they have into one message, and to send a large one again costs more than
 // to keep it: it is handled in pieces of this size, as there is room for them, instead of being
@@ -82,7 +82,7 @@ class BatchCommands final
     std::atomic<size_t> left;
     size_t bytes = 0;
     env::Instant came;
-    // Of all of it, when too much was in flight.
+    // The whole batch is refused with this status if too much was in flight.
     absl::Status refusal;
 
     // One of the requests, or their dispatch, is over; may delete the batch.
@@ -93,7 +93,7 @@ class BatchCommands final
     uint64_t id = 0;
     BatchCommandsRequest::Request request;
     BatchCommandsResponse::Response response;
-    // Of a write, until its handler takes it.
+    // A write's permit stays here until its handler takes it.
     std::unique_ptr<rpc::Permit> permit;
 
     // May delete the batch, and the item with it.
@@ -425,7 +425,7 @@ int Enter(CodedInputStream& input) {
 }  // namespace
 
 uint64_t MaxExecutionMsIn(std::string_view request) {
-  // Of every command, the first one.
+  // The context is the first field of every command.
   constexpr int kContext = kvrpcpb::RawPutRequest::kContextFieldNumber;
   constexpr int kField = kvrpcpb::Context::kMaxExecutionDurationMsFieldNumber;
   CodedInputStream input = Read(request);

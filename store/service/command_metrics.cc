@@ -11,7 +11,7 @@ namespace {
 
 using Response = CommandMetrics::Response;
 
-// Of the store's server (rpc::ServerOptions::name).
+// The name of the store's server (rpc::ServerOptions::name).
 constexpr char kServer[] = "store";
 
 // The region error in the answer to one kind of command; null: none.

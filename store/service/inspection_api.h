@@ -60,7 +60,7 @@ class InspectionApi {
   const rpc::RegionErrorCounters region_errors_;
 
   Mutex mutex_;
-  // Of the last pass over the replicas, which all callers share.
+  // The time and the result of the last pass over the replicas, which all callers share.
   std::optional<env::Instant> counted_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_map<uint64_t, KeyCounts> counts_ ABSL_GUARDED_BY(mutex_);
   std::vector<inspection::v1::GetLoadResponse::RegionLoad> busy_ ABSL_GUARDED_BY(mutex_);

@@ -21,7 +21,7 @@ inline constexpr size_t kMostMeasuredReplicas = 5000;
 
 // All regions, a line each.
 std::string RegionsToJson(const RegionIndex& index);
-// One of them, with its Raft status and what waits for the stages that all regions share.
+// Describes one region, with its Raft status and the queues of the stages that all regions share.
 std::string RegionToJson(const RegionView& view, const multiraft::GroupStatus& status,
                          const multiraft::QueueLengths& queues);
 // flotilla_region_*, by region. Only the leader's store reports what is equal on all replicas.
@@ -32,7 +32,7 @@ struct StatusSources {
   ClusterId cluster_id;
   StoreId store_id;
   std::string config_json;  // The configuration with which the store was started.
-  // Of the options that may change while the store runs, by name.
+  // Returns the values of the options that may change while the store runs, by name.
   std::function<std::map<std::string, std::string>()> live_options;
   const RegionIndex* index = nullptr;
   multiraft::Host* host = nullptr;

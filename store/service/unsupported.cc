@@ -85,7 +85,7 @@ std::span<const UnsupportedCommand> UnsupportedCommands() { return kUnsupported;
 void RefuseUndeclared(const tikvpb::BatchCommandsRequest::Request& request,
                       tikvpb::BatchCommandsResponse::Response* response) {
   const auto& fields = request.GetReflection()->GetUnknownFields(request);
-  // Of several members of a oneof, the last one counts.
+  // If several members of a oneof are set, the last one counts.
   for (int i = fields.field_count() - 1; i >= 0; --i) {
     if (fields.field(i).type() != google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED) continue;
     const int number = fields.field(i).number();

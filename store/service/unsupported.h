@@ -17,7 +17,7 @@
 namespace flotilla::store {
 
 struct UnsupportedCommand {
-  // Of tikvpb.Tikv; proto/tikv/tikv_extra.proto declares it.
+  // A method of tikvpb.Tikv, declared in proto/tikv/tikv_extra.proto.
   std::string_view method;
   // Its number in the messages of the batch stream; 0: it has none.
   int batch_field;

@@ -14,11 +14,11 @@ namespace {
 constexpr size_t kMaxWaitingRegions = 1024;
 constexpr env::Duration kCollectInterval = std::chrono::seconds(10);
 constexpr env::Duration kRetryInterval = std::chrono::seconds(1);
-// A region that did not fit is split meanwhile.
+// A region whose snapshot did not fit on the disk gets this long to be split.
 constexpr env::Duration kSplitInterval = std::chrono::seconds(3);
-// With less room than that a region is not split for it: there would be too many parts.
+// With less free space, a region is not split to fit, because it would need too many parts.
 constexpr uint64_t kLeastPart = kMiB;
-// A region that is waiting for, or under, construction.
+// Marks a region whose snapshot is queued or being built.
 constexpr env::Instant kUnderWay = env::Instant::max();
 
 }  // namespace

@@ -80,8 +80,8 @@ class SnapshotBuilder final : public env::Stage {
   env::Instant next_collection_;
 
   Mutex mutex_;
-  // Regions whose snapshot is being made (the end of time), or whose last attempt failed, and when
-  // it may be tried again.
+  // Maps a region to the time when its failed snapshot may be tried again, or to Instant::max()
+  // while its snapshot is being made.
   std::map<RegionId, env::Instant> pending_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -29,13 +29,13 @@ class ClientLatency final : public env::Stage {
   // kLongestWindow: so light a load leaves capacity, and its few slow requests have other causes.
   static constexpr uint64_t kLeastRequests = 200;
   static constexpr env::Duration kLongestWindow = std::chrono::milliseconds(500);
-  // The usual p99 holds for longer, so it needs more.
+  // The usual p99 is kept for longer, so it needs more requests.
   static constexpr uint64_t kLeastUsualRequests = 1000;
   // Clients notice a p99 of twice the usual one: throttling must start before that.
   static constexpr double kTolerated = 1.5;
 
-  // Of requests that take about the same time each, so not of scans. All have the buckets of
-  // metrics::LatencyBounds, and must outlive it as `clock` must.
+  // `latencies` must measure requests of similar cost, so not scans, with the buckets of
+  // metrics::LatencyBounds. They and `clock` must outlive it.
   ClientLatency(std::vector<const metrics::Histogram*> latencies, const env::Clock* clock);
 
   // False while the p99 latency is more than kTolerated times the usual one.

@@ -90,8 +90,8 @@ class Pacer {
 // Thread-safe: several threads share one rate.
 class WorkPace {
  public:
-  // While clients are served as usual. Not what may be sent in a second: a narrow network is no
-  // reason to read slowly.
+  // The export rate while clients are served as usual. It does not follow the send rate, because a
+  // slow network is no reason to read slowly.
   static constexpr uint64_t kMostExportedPerSecond = 150 * kMiB;
   // To check a file takes a 16th of what it takes to write it.
   static constexpr uint64_t kCheckFactor = 16;
@@ -99,7 +99,7 @@ class WorkPace {
   // `clock` must outlive it.
   WorkPace(Pacer pacer, const env::Clock* clock) : clock_(clock), pacer_(std::move(pacer)) {}
 
-  // So many bytes more are done: returns when the next ones may be.
+  // Accounts for `bytes` of finished work, and blocks until more work is allowed.
   void OnDone(uint64_t bytes);
   // Releases all waiting threads, and disables later waits.
   void Stop();
@@ -116,7 +116,7 @@ class WorkPace {
   CondVar stops_;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   Pacer pacer_ ABSL_GUARDED_BY(mutex_);
-  std::thread::id hurrying_ ABSL_GUARDED_BY(mutex_);  // Which one has the usual priority for it.
+  std::thread::id hurrying_ ABSL_GUARDED_BY(mutex_);  // The thread that has normal priority.
 };
 
 }  // namespace flotilla::store

@@ -1,4 +1,4 @@
-// Bytes a second, as a bucket that fills with time. Not thread-safe.
+// A token bucket that limits bytes per second. Not thread-safe.
 #ifndef FLOTILLA_STORE_SNAPSHOT_RATE_LIMIT_H_
 #define FLOTILLA_STORE_SNAPSHOT_RATE_LIMIT_H_
 

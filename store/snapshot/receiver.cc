@@ -65,7 +65,7 @@ class SnapshotReceiver::Stream final : public IncomingSnapshot,
     receiver_->inbox_.PushCompletion(Event{shared_from_this(), Closed{}});
   }
 
-  // The stage has done with a message.
+  // Called when the stage has handled a message.
   void OnHandled() {
     --waiting_;
     control_->Wake();
@@ -226,7 +226,7 @@ void SnapshotReceiver::OnHeader(const std::shared_ptr<Stream>& stream, SnapshotH
 
 void SnapshotReceiver::OnChunk(const std::shared_ptr<Stream>& stream, const SnapshotChunk& chunk) {
   const auto it = transfers_.find(stream);
-  // Of a stream that was answered already.
+  // The stream has been answered already.
   if (it == transfers_.end()) return;
   Transfer& transfer = *it->second;
   transfer.last_progress = clock_->Now();
@@ -242,8 +242,8 @@ void SnapshotReceiver::OnChunk(const std::shared_ptr<Stream>& stream, const Snap
 void SnapshotReceiver::OnComplete(const std::shared_ptr<Stream>& stream) {
   Transfer& transfer = *transfers_.at(stream);
   const auto stored = transfer.draft->Commit(transfer.header.manifest);
-  // The message only after the files are durable: the log may be reset to them as soon as it is
-  // handed on.
+  // Deliver the message only once the files are durable, because the log may be reset to the
+  // snapshot at once.
   if (stored.ok()) deliver_(std::move(transfer.header.envelope));
   End(stream, stored.status());
 }

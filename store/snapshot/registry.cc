@@ -14,7 +14,7 @@ constexpr std::string_view kPrefixes[] = {"built_", "received_"};
 constexpr std::string_view kDraftSuffix = ".tmp";
 // A snapshot that was not used for so long is removed.
 constexpr env::Duration kMaxIdle = std::chrono::minutes(30);
-// Until its leader asks again whether it is built.
+// On a full disk, a snapshot is kept just long enough for its leader to ask for it again.
 constexpr env::Duration kMaxIdleWithoutRoom = std::chrono::seconds(5);
 
 }  // namespace

@@ -87,10 +87,10 @@ class SnapshotRegistry {
       metrics::Registry* metrics);
   ~SnapshotRegistry();
 
-  // Starts a snapshot of `bytes`; of one that is built that is a guess, which a draft's max_bytes()
-  // bounds. AlreadyExists: there is one, or one is being made. Unavailable: another one has to
-  // leave the full disk first. ResourceExhausted: too many, or no room within max_bytes or on the
-  // disk. The registry must outlive the draft.
+  // Starts a snapshot of `bytes`. For a built one that is an estimate, and the draft's max_bytes()
+  // is the limit. AlreadyExists: it exists or is being made. Unavailable: another one has to leave
+  // the full disk first. ResourceExhausted: there are too many, or there is no room within
+  // max_bytes or on the disk. The registry must outlive the draft.
   absl::StatusOr<std::unique_ptr<Draft>> Begin(SnapshotKind kind, const SnapshotId& id,
                                                uint64_t bytes);
   // Null when there is none.
@@ -125,9 +125,9 @@ class SnapshotRegistry {
   absl::Status LoadDir(const std::string& name);
   std::string NewDir(const Key& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool IsDiskNearlyFull() const;
-  // What is received and may not be in the disk's figures yet.
+  // Returns the bytes being received, which the disk's figures may not include yet.
   uint64_t BytesComing() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  // Bytes that a snapshot of this name may take now, and at least `bytes` of one that is received.
+  // Returns the bytes that this snapshot may take now. A received one needs at least `bytes`.
   absl::StatusOr<uint64_t> RoomFor(const Key& key, uint64_t bytes) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::StatusOr<StoredSnapshotPtr> Commit(const Key& key, const std::string& draft_dir,

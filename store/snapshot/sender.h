@@ -30,7 +30,7 @@ namespace flotilla::store {
 struct SnapshotSenderOptions {
   // All snapshots together; 0: no limit.
   uint64_t bytes_per_second = 0;
-  // By which it goes slower (pacer.h). Needs a limit.
+  // Sending slows down while this returns false (pacer.h). It needs a limit.
   Pacer::AreClientsWell are_clients_well;
 };
 
@@ -54,7 +54,7 @@ class SnapshotSender final : public env::Stage {
   ~SnapshotSender() override;
 
   void SetWaker(env::Waker* waker);
-  // From now on; not 0. Thread-safe.
+  // Changes the rate limit, which must not be 0. Thread-safe.
   void SetBytesPerSecond(uint64_t value) { bytes_per_second_ = value; }
 
   // Sends the snapshot and, with it, the message that offers it, to `envelope.to_store`.

@@ -82,7 +82,7 @@ class SnapshotService {
     return receiver_.Accept(std::move(control));
   }
 
-  // Of what is sent, from now on. Thread-safe.
+  // Changes the rate limit for sending. Thread-safe.
   void SetBytesPerSecond(uint64_t value) { sender_.SetBytesPerSecond(value); }
 
   SnapshotRegistry& registry() { return *registry_; }

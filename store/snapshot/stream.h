@@ -2,8 +2,8 @@
 //
 // The sender opens a stream and gives it a SnapshotHeader and then the blocks of all files in the
 // order of the manifest. The receiver answers once: with OK when everything is durable and the Raft
-// message was handed on, or with the reason why not. grpc_snapshot_transport.h carries it over
-// gRPC; tests pass it on directly.
+// message was handed on, or with the reason why not. grpc_snapshot.h carries it over gRPC; tests
+// pass it on directly.
 #ifndef FLOTILLA_STORE_SNAPSHOT_STREAM_H_
 #define FLOTILLA_STORE_SNAPSHOT_STREAM_H_
 
@@ -35,8 +35,7 @@ struct SnapshotChunk {
 
 using SnapshotMessage = std::variant<SnapshotHeader, SnapshotChunk>;
 
-// --- The sender's end
-// -----------------------------------------------------------------------------
+// --- The sender's end ----------------------------------------------------------------------------
 
 // The stream's notifications to its sender. Called on any thread, one call at a time; must not
 // block.
@@ -66,8 +65,7 @@ class SnapshotConnector {
       StoreId to, std::shared_ptr<OutgoingSnapshotHandler> handler) = 0;
 };
 
-// --- The receiver's end
-// ---------------------------------------------------------------------------
+// --- The receiver's end --------------------------------------------------------------------------
 
 // The receiver's calls to its stream. Thread-safe; must not block.
 class IncomingSnapshotControl {

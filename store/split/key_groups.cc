@@ -68,7 +68,7 @@ struct KeyGroups::Check {
   std::vector<std::string> keys;
   pdclient::Callback<std::vector<std::string>> done;
   size_t next = 0;
-  // Of the key before; 0: none.
+  // The previous key's keyspace (0: none) and its rule.
   uint32_t keyspace = 0;
   KeyGrouping rule = {};
 };

@@ -58,7 +58,7 @@ class KeyGroups {
   class Cache;
   struct Check;
 
-  // Of a request key or an engine key, which begin alike; nullopt: it is certainly in no group.
+  // Takes a request key or an engine key, which begin alike. nullopt: it is certainly in no group.
   std::optional<uint32_t> KeyspaceOf(std::string_view key) const;
   void Load(uint32_t keyspace, pdclient::Callback<KeyGrouping> done);
   void Continue(std::unique_ptr<Check> check);

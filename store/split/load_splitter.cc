@@ -14,7 +14,7 @@ namespace {
 
 // Fewer requests show nothing.
 constexpr size_t kLeastSamples = 20;
-// Of the load, for the busier part: a split that takes less away is not worth a region more.
+// If the busier part would keep more than this share of the load, a split is not worth it.
 constexpr double kMostForOnePart = 0.75;
 constexpr double kHotShare = 0.5;
 
@@ -103,7 +103,7 @@ LoadSplitKey FindLoadSplitKey(const std::vector<LoadSample>& samples, const KeyR
       found.hot_key = std::string(key);
       found.hot_share = load / total;
     }
-    // Of keys that were sampled before a split of the region some may lie outside.
+    // Keys that were sampled before the region was split may lie outside it.
     if (key <= range.start || (!range.end.empty() && key >= range.end)) continue;
     const double busier = std::max(earlier.BusierPart(key), later.BusierPart(key));
     if (busier > least) continue;

@@ -43,7 +43,7 @@ struct LoadSplitKey {
   std::string split_key;
   // The key that has at least half of the load; empty: none has.
   std::string hot_key;
-  // Of the load, from 0 to 1.
+  // The hot key's share of the load, from 0 to 1.
   double hot_share = 0;
 };
 
@@ -57,10 +57,10 @@ LoadSplitKey FindLoadSplitKey(const std::vector<LoadSample>& samples, const KeyR
 // What a region's leader serves in a second.
 struct RegionLoad {
   double requests = 0;
-  // Of them.
+  // Scans are also counted in `requests`.
   double scans = 0;
   double bytes = 0;
-  // Of one core, for scans: a share from 0 to 1, and more if several run at a time.
+  // The cores that scans keep busy. It exceeds 1 only if several scans run at a time.
   double scan_cpu = 0;
 };
 

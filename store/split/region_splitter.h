@@ -27,7 +27,7 @@ class RegionSplitter {
 
 // New regions of one step.
 inline constexpr size_t kMaxStepKeys = 512;
-// Of a request.
+// One request may name at most this many keys.
 inline constexpr size_t kMaxSplitKeys = 10'000;
 
 // Does what a client asks for: keys in no order, with some twice, more than one log entry should
