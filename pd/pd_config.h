@@ -60,9 +60,9 @@ struct PdConfig {
 // Declares every option, and the checks of several together. `config` must outlive `options`.
 void AddOptions(config::OptionSet& options, PdConfig& config);
 
-// Those of initial-cluster, or this one alone. InvalidArgument: a malformed entry, a name or
-// address that comes twice, this member missing or under another address, or a number of members
-// other than 1, 3 and 5; join beside initial-cluster.
+// Returns the members in initial-cluster, or this one alone. InvalidArgument: an entry is
+// malformed, a name or address comes twice, this member is missing or has another address, there
+// are not 1, 3 or 5 members, or join is set together with initial-cluster.
 absl::StatusOr<std::vector<Member>> MembersOf(const PdConfig& config);
 
 }  // namespace flotilla::pd

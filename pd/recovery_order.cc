@@ -85,7 +85,7 @@ Order RejoinOrder() {
 }
 
 absl::Status WriteOrder(env::FileSystem& files, const std::string& dir, const Order& order) {
-  // Of an order that was carried out but for this file.
+  // An earlier order may have been carried out and left its state file behind.
   RETURN_IF_ERROR(files.RemoveAll(StateIn(dir)));
   return Write(files, OrderIn(dir), order);
 }

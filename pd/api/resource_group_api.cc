@@ -24,7 +24,7 @@ namespace wire = pdextra;
 
 constexpr size_t kMaxNameBytes = 32;
 constexpr uint32_t kMaxPriority = 16;
-// Of one message. A client asks once for each group that it uses.
+// This limit applies to one message. A client asks once for each group that it uses.
 constexpr int kMaxTokenRequests = 4096;
 constexpr uint64_t kMaxPeriodMs = 60'000;
 constexpr char kDone[] = "Success!";
@@ -81,7 +81,7 @@ const wire::ResourceGroup* FindIn(const std::vector<wire::ResourceGroup>& groups
 GroupTokens::Bucket& GroupTokens::BucketOf(const std::string& key,
                                            const pdextra::TokenLimitSettings& settings) {
   const env::Instant now = clock_->Now();
-  // Those of groups that are gone.
+  // Clearing a full table gets rid of the buckets of deleted groups.
   if (buckets_.size() >= kMaxBuckets && !buckets_.contains(key)) buckets_.clear();
   Bucket& bucket = buckets_[key];
   const bool is_new = bucket.fill_rate != settings.fill_rate() ||
@@ -200,7 +200,7 @@ void ResourceGroupApi::ModifyResourceGroup(const wire::PutResourceGroupRequest& 
   const std::optional<Group> before = Find(KeyspaceOf(request.group()), request.group().name());
   if (!before.has_value()) return std::move(done)(NoGroupStatus(request.group().name()));
   Group group = request.group();
-  // Of tokens a change names those to add.
+  // The tokens in a change are added to those that the bucket has.
   auto* const bucket = group.mutable_r_u_settings()->mutable_r_u();
   bucket->set_tokens(before->r_u_settings().r_u().tokens() + bucket->tokens());
   Save(request, group, response, std::move(done));

@@ -39,7 +39,7 @@ struct TokenDemand {
 // gets its share of the refill during its requested period, to be used evenly over that time. So
 // all clients of a group together stay at its rate, whatever they ask for.
 //
-// Of one leadership: a new leader begins with full buckets. Thread-safe.
+// The token buckets of one leadership: a new leader begins with full buckets. Thread-safe.
 class GroupTokens {
  public:
   // A client that requests nothing for this long loses its share.
@@ -96,7 +96,7 @@ class ResourceGroupApi {
   void AcquireTokenBuckets(const pdextra::TokenBucketsRequest& request,
                            pdextra::TokenBucketsResponse* response, rpc::Done done);
 
-  // Of the keyspace, by their names; the default one among them.
+  // Returns the keyspace's groups in the order of their names, including the default group.
   std::vector<pdextra::ResourceGroup> Groups(uint32_t keyspace) const;
   std::optional<pdextra::ResourceGroup> Find(uint32_t keyspace, const std::string& name) const;
 

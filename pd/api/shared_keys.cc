@@ -31,7 +31,7 @@ struct Use {
 // By the quotas' places.
 using Uses = std::array<Use, std::size(kKeyQuotas)>;
 
-// Of keys with the bytes of key and value.
+// Adds up keys and bytes by group. `sizes` maps each key to the size of key and value.
 Uses Count(const absl::btree_map<std::string, size_t>& sizes) {
   Uses uses;
   for (const auto& [key, bytes] : sizes) {

@@ -42,7 +42,7 @@ inline constexpr KeyQuota kKeyQuotas[] = {{"/tidb/", 200},
                                           {"resource_group/", 250},
                                           {"/flotilla/", 20},
                                           {"", 280}};
-// Of the keys and values of one group together.
+// Limits the total size of the keys and values in one group.
 inline constexpr size_t kMaxKeyGroupBytes = 4 << 20;
 
 // ResourceExhausted: after the changes a group would be over its quota, and have more than before.

@@ -70,7 +70,7 @@ class Cluster {
   };
   // Applies a report. FailedPrecondition: it is stale, and ignored.
   absl::StatusOr<RegionUpdate> PutRegion(RegionPtr region);
-  // From the stored metadata: nothing has to be saved. Of overlapping regions the newest wins.
+  // Adds a region from the stored metadata, so nothing is saved. Where two overlap, the newer wins.
   void LoadRegion(RegionPtr region);
   // The region's metadata as of this epoch is stored, and that of `deleted` is not any more.
   void OnRegionSaved(const metapb::Region& saved, const std::vector<RegionId>& deleted = {});

@@ -31,9 +31,9 @@ struct RegionInfo {
   uint64_t keys_read = 0;
   uint64_t read_queries = 0;
   uint64_t write_queries = 0;
-  // Of a core.
+  // 100 is one whole core.
   uint64_t cpu_percent = 0;
-  // Of the seven figures above; 0: not known.
+  // The time over which the seven figures above were measured; 0: not known.
   uint64_t interval_seconds = 0;
 
   RegionId id() const { return RegionId(meta.id()); }

@@ -14,7 +14,7 @@ namespace flotilla::pd {
 struct Flow {
   double bytes = 0;
   double keys = 0;
-  double cpu_percent = 0;  // Of a core.
+  double cpu_percent = 0;  // 100 is one whole core.
 
   Flow& operator+=(const Flow& other) {
     bytes += other.bytes;

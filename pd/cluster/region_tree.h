@@ -63,7 +63,7 @@ struct StoreRegions {
   RegionSet followed;
   // Approximate, of all of them; without leaders, as long as theirs are not known.
   uint64_t bytes = 0;
-  // Of those that it leads.
+  // The size and the traffic of the regions that the store leads.
   uint64_t led_bytes = 0;
   Flow flow;
 };

@@ -85,7 +85,7 @@ struct StoreInfo {
   // When this leadership began to know the store: silence is counted from here at the earliest.
   env::Instant known_since;
   env::Duration down_after = kStoreDownAfter;
-  // Of keyspace::v1::DeletedKeyspaces: it holds no keys of these.
+  // The store holds no keys of the keyspaces in this version of keyspace::v1::DeletedKeyspaces.
   uint64_t purged_version = 0;
   // The last one that it reported (store_registry.proto); 0: none yet.
   uint64_t safe_ts = 0;

@@ -21,7 +21,7 @@ namespace flotilla::pd {
 // stores report them again every few seconds.
 class HotKeys {
  public:
-  // Of one store; it should not report more.
+  // A store should not report more keys than this.
   static constexpr int kMostPerStore = 20;
   // Reports older than this are ignored.
   static constexpr env::Duration kForgetAfter = std::chrono::seconds(20);
@@ -30,7 +30,7 @@ class HotKeys {
 
   // Takes the place of what the store reported before.
   void OnReport(const registry::v1::SyncRequest& request);
-  // Of all stores, the busiest first.
+  // Returns the hot keys of all stores, the busiest first.
   std::vector<registry::v1::HotKey> Get() const;
 
  private:

@@ -36,7 +36,7 @@ class Founding : public std::enable_shared_from_this<Founding> {
   struct Parts {
     const MemberList* members = nullptr;
     env::FileSystem* files = nullptr;
-    // Of the member's data, where the record is.
+    // The member's data directory, which holds the record.
     std::string dir;
     rpc::EventLoop* loop = nullptr;
     rpc::ChannelPool* pool = nullptr;

@@ -87,7 +87,7 @@ class GcRounds {
   mutable Mutex mutex_;
   uint64_t requested_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t resolved_ ABSL_GUARDED_BY(mutex_) = 0;
-  // Of the open round; 0: there is none.
+  // The safe point of the open round; 0: no round is open.
   uint64_t point_ ABSL_GUARDED_BY(mutex_) = 0;
   env::Instant opened_at_ ABSL_GUARDED_BY(mutex_);
   env::Instant noticed_at_ ABSL_GUARDED_BY(mutex_);

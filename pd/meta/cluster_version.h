@@ -2,7 +2,7 @@
 // release stop at such entries or skip them, so the version is raised only once every store and
 // every member of PD runs that release, and is never lowered.
 //
-// Pure: of the stored state alone, so that every member gets the same result.
+// Pure: depends only on the stored state, so that every member gets the same result.
 #ifndef FLOTILLA_PD_META_CLUSTER_VERSION_H_
 #define FLOTILLA_PD_META_CLUSTER_VERSION_H_
 

@@ -19,7 +19,7 @@ constexpr std::string_view kDeny = "deny";
 
 // Options that do not fit this member's own are left out, one by one.
 ScheduleConfig Effective(const ScheduleConfig& base, OptionTexts texts) {
-  // Others are the stores'.
+  // The other options belong to the stores.
   absl::erase_if(texts, [](const auto& text) {
     return !text.first.starts_with("schedule.") && !text.first.starts_with("gc.");
   });
@@ -42,7 +42,7 @@ bool IsUsual(const PlacementRule& rule) {
          rule.role() == PlacementRule::VOTER && rule.start_key().empty() && rule.end_key().empty();
 }
 
-// Layouts were not checked once: then the words were the clients' own.
+// Layouts were not always validated, so an invalid one is taken for the client's own settings.
 KeyspaceLayout LayoutOrNone(const keyspacepb::KeyspaceMeta& keyspace) {
   return LayoutOf({keyspace.config().begin(), keyspace.config().end()}).value_or(KeyspaceLayout());
 }

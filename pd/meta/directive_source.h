@@ -1,5 +1,5 @@
-// Makes the directives by which the leader schedules of what is stored: this member's own
-// configuration, the options that were set over it, placement rules, keyspaces and pauses.
+// Builds the leader's scheduling directives from this member's configuration and from the stored
+// options, placement rules, keyspaces and pauses.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_META_DIRECTIVE_SOURCE_H_
@@ -28,14 +28,14 @@ class DirectiveSource {
                   DirectiveBoard* board)
       : config_(config), store_(store), clock_(clock), board_(board) {}
 
-  // What holds where no option was set.
+  // Returns the values that apply where no option was set.
   const ScheduleConfig& config() const { return config_; }
   // All rules if users have set some: first the default one and those of keyspaces, which are valid
   // until users set others of the same names.
   RuleList AllRules(const ScheduleConfig& config, const RuleList& set) const;
 
-  // A keyspace is there, whose configuration may say how it is laid out. Refresh comes afterwards.
-  // Returns where regions must be cut for it.
+  // Registers a keyspace, whose configuration may specify its layout. Call Refresh afterwards.
+  // Returns the keys at which regions must be split for it.
   std::vector<std::string> AddKeyspace(const keyspacepb::KeyspaceMeta& keyspace);
   // A keyspace was deleted. Refresh comes afterwards. Returns where regions need not be cut any
   // more.
@@ -46,7 +46,7 @@ class DirectiveSource {
   void FollowTime();
 
  private:
-  // Lays those that have not expired over `texts`, and notes when the first of them does.
+  // Adds the unexpired temporary options to `texts`, and notes when the first of them expires.
   void AddTemporary(OptionTexts& texts) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Ranges that labels keep out of balance and merges. REQUIRES: AddTemporary was called.
   void AddLabels(Directives& directives) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -59,9 +59,9 @@ class DirectiveSource {
   DirectiveBoard* const board_;
   // Held while the state is read, so that what was read last is put on the board last.
   mutable Mutex mutex_;
-  // When the first temporary option or label ends; the most: there is none.
+  // When the first temporary option or label expires; the maximum if there is none.
   int64_t expires_at_ms_ ABSL_GUARDED_BY(mutex_) = std::numeric_limits<int64_t>::max();
-  // Of keyspaces that want something of their own.
+  // The keyspaces that have a layout of their own.
   absl::btree_map<KeyspaceId, KeyspaceLayout> keyspaces_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -31,7 +31,7 @@ int64_t LongestStallMillis(const GcStatus& status) {
   return static_cast<int64_t>(longest);
 }
 
-// Of the barrier, reader or application that keeps the transaction safe point where it is.
+// Returns what holds the transaction safe point back: a barrier, a reader or an application.
 const char* HolderOf(const GcStatus& status) {
   if (!status.barriers().empty() && status.barriers(0).barrier_ts() <= status.txn_safe_point()) {
     return "barrier";

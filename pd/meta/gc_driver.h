@@ -27,7 +27,7 @@ void NoteGcApplication(MetaStore& store, const LeaderState& state, const env::Cl
 class GcDriver {
  public:
   static constexpr env::Duration kTickInterval = std::chrono::milliseconds(500);
-  // Between two advances; half of the retention if that is less.
+  // The time between two advances, or half of the retention if that is less.
   static constexpr env::Duration kLongestInterval = std::chrono::minutes(1);
 
   // Both must outlive it.
@@ -39,7 +39,7 @@ class GcDriver {
  private:
   void MaybeAdvance(const LeaderState& state, const GcConfig& config,
                     const gc::v1::GetStatusResponse& status);
-  // Of the safe points behind the retention that applies; may be negative.
+  // Returns how far the safe points lag behind the retention that applies; may be negative.
   int64_t LagMillis(const LeaderState& state, const gc::v1::GetStatusResponse& status) const;
   // Adds rounds and stores that are stuck, and finds the cause.
   static void ReportLag(LeaderState& state, const gc::v1::GetStatusResponse& status,

@@ -24,10 +24,10 @@ std::optional<env::Duration> ReadersDelay(const LeaderState& state, const GcConf
 
 struct GcTarget {
   uint64_t timestamp = 0;
-  // It keeps `timestamp` older than the retention.
+  // The reader that keeps `timestamp` older than the retention, if there is one.
   std::optional<gc::v1::Reader> reader = std::nullopt;
 };
-// For the transaction safe point, before barriers.
+// Returns the target of the transaction safe point, without regard to barriers.
 GcTarget FindGcTarget(const LeaderState& state, const GcConfig& config, env::Duration retention);
 
 // For how much longer automatic GC yields to the application; 0: it does not.

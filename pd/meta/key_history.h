@@ -50,7 +50,7 @@ class KeyHistory {
   static constexpr size_t kMaxEvents = 4096;
   static constexpr size_t kMaxBytes = 8 << 20;
   static constexpr size_t kMaxWatchers = 4096;
-  // Of one page; a change is never cut.
+  // Limits the size of a page, but a change is never split.
   static constexpr size_t kPageBytes = 1 << 20;
 
   struct Page {
@@ -82,7 +82,7 @@ class KeyHistory {
   void DropOldest() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   mutable Mutex mutex_;
-  // Of the last change that is not kept.
+  // The revision of the last change that is not kept.
   int64_t forgotten_ ABSL_GUARDED_BY(mutex_) = 0;
   std::deque<Change> changes_ ABSL_GUARDED_BY(mutex_);
   size_t events_ ABSL_GUARDED_BY(mutex_) = 0;

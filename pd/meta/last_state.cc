@@ -80,7 +80,7 @@ absl::Status FinishInstallation(engine::KvEngine& engine, const raftlog::GroupSt
   ASSIGN_OR_RETURN(const raft::Snapshot snapshot, DecodeInstalling(record->second));
   ASSIGN_OR_RETURN(const auto applied, MetaReader(&engine).Applied());
   const bool is_done = applied.has_value() && snapshot.meta.index.value() <= applied->index();
-  // Of one that was finished long ago, whose state is lost.
+  // The record may be from an installation that finished long ago, and whose state is lost.
   const bool is_old = snapshot.meta.index < log.truncated.index;
   if (is_done || is_old) return absl::OkStatus();
   LOG_INFO("PD member: resuming the installation of the snapshot at index {}", snapshot.meta.index);

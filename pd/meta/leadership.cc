@@ -12,10 +12,10 @@
 namespace flotilla::pd {
 namespace {
 
-// Events: a few an election.
+// Each election causes only a few events.
 constexpr size_t kInboxCapacity = 1024;
 constexpr env::Duration kRetryInterval = std::chrono::milliseconds(200);
-// Elections and lost heartbeats take less.
+// A leader that has no lease for this long hands on. Elections and lost heartbeats take less.
 constexpr env::Duration kSilentLimit = std::chrono::seconds(3);
 constexpr env::Duration kHandOnInterval = std::chrono::milliseconds(700);
 

@@ -56,7 +56,7 @@ class VersionKeeper {
   const env::Clock* const clock_;
   MetaStore* const store_;
   env::Instant next_;
-  std::string told_;  // What holds the version, as the log has it.
+  std::string told_;  // What holds the version back, as it was last logged.
 };
 
 // The error that a non-leader returns: clients match this text.
@@ -127,12 +127,12 @@ class Leadership final : public env::Stage {
   env::Inbox<Event> inbox_;
   std::atomic<uint64_t> leader_{0};
 
-  // The stage's own.
+  // Only the stage's thread uses these.
   std::vector<Event> taken_;
   std::optional<Term> term_;  // Elected, and not deposed yet.
   std::shared_ptr<LeaderState> state_;
   std::optional<env::Instant> next_run_;
-  env::Instant hand_on_at_;  // Unless there is a lease by then.
+  env::Instant hand_on_at_;  // Leadership is transferred if there is no lease by then.
   absl::AnyInvocable<void()> hand_on_;
   VersionKeeper version_keeper_;
   GcDriver gc_driver_;

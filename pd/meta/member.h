@@ -32,10 +32,10 @@ struct Member {
   std::string name;
   // host:port, for clients and for the other members.
   std::string address;
-  // Its Raft peer, and the store id under which the transport knows it. A founder's is made of its
-  // name, that of a member which joined later is drawn.
+  // Its Raft peer id, and its store id in the transport. A founder's id is derived from its name; a
+  // member that joined later has a random one.
   PeerId id;
-  // Of the program that it runs; empty and 0: Flotilla 0.1.0, which does not report them.
+  // These describe the program that it runs. Flotilla 0.1.0 reports neither: empty and 0.
   std::string version = {};
   uint32_t command_level = 0;
 

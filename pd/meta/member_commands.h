@@ -1,5 +1,5 @@
-// What changes of PD's members do to the stored state. Pure, like the other commands
-// (meta_commands.h): of the stored state and the change alone.
+// Applies changes of PD's members to the stored state. Like the other commands (meta_commands.h),
+// they depend only on the stored state and the change.
 //
 // The configuration itself lies beside the applied position; the records of members have their
 // names and addresses. Removed members leave a record too, so that they are refused however late
@@ -30,7 +30,7 @@ raft::ConfState ConfStateOf(const meta::v1::AppliedState& applied);
 
 // A new member begins without a vote.
 raft::ConfChange MakeAddition(const Member& member);
-// `change` for a group with these voters only.
+// Returns `change`, made valid only for a group with exactly these voters.
 raft::ConfChange OnlyFor(const std::vector<PeerId>& voters, raft::ConfChange change);
 
 // Writes the records that follow from the change, and returns the configuration after it. Refused:

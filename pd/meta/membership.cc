@@ -55,7 +55,7 @@ Membership::Details Describe(const raft::NodeStatus& leader, const MemberGroup& 
   return details;
 }
 
-// Behind by so few entries a learner has the rest before the change that makes it a voter.
+// A learner that lags by this few entries catches up before the change that makes it a voter.
 constexpr uint64_t kNearEnough = 100;
 
 }  // namespace

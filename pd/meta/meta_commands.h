@@ -1,7 +1,7 @@
 // What each replicated command does to the stored state.
 //
-// Pure: of the stored state and the command alone, so that every member and every replay gets the
-// same result. A refusal is a status and changes nothing.
+// Pure: depends only on the stored state and the command, so that every member and every replay
+// gets the same result. A refusal is a status and changes nothing.
 //
 // Thread: the apply worker.
 #ifndef FLOTILLA_PD_META_META_COMMANDS_H_

@@ -40,7 +40,7 @@ class MetaDelegate final : public multiraft::PeerDelegate {
     // As ReplicaDependencies has it.
     std::function<absl::Status(Release)> refuse_older = {};
   };
-  // `on_removed`: this member has applied that it is none any more.
+  // `on_removed` is called when this member has applied its own removal.
   MetaDelegate(const Parts& parts, absl::AnyInvocable<void()> on_removed);
 
   void OnStart(multiraft::PeerHandle* handle) override { handle_ = handle; }
@@ -68,7 +68,7 @@ class MetaDelegate final : public multiraft::PeerDelegate {
   const Parts parts_;
   // Sent with each message, so that members that do not know this one yet can answer it.
   Bytes who_;
-  env::Instant next_look_;  // At the floor.
+  env::Instant next_look_;  // When to check the floor next.
   absl::AnyInvocable<void()> on_removed_;
   MemberKeeper keeper_;
   multiraft::PeerHandle* handle_ = nullptr;

@@ -33,7 +33,7 @@ std::string RegionLabelKey(std::string_view rule_id) { return Join(kRegionLabelP
 
 std::string PlacementRuleKey(std::string_view group, std::string_view id) {
   std::string key(kPlacementRulePrefix);
-  // Neither name may end in the other one's place.
+  // The length keeps different pairs of group and id from making the same key.
   PutLengthPrefixed(key, group);
   PutLengthPrefixed(key, id);
   return key;

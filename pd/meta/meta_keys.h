@@ -62,8 +62,8 @@ std::string AuditKey(uint64_t id);
 std::string MemberKey(uint64_t id);
 std::string RemovedMemberKey(uint64_t id);
 
-// The end of an etcd request's range, whose own is empty for the one key and a single zero byte for
-// all keys from `key` on. Empty: the end of all keys.
+// Returns the end of an etcd request's range; empty: the end of all keys. `range_end` is empty for
+// a single key, and one zero byte for all keys from `key` on.
 std::string EtcdRangeEnd(std::string_view key, std::string_view range_end);
 
 // All keys with that prefix.

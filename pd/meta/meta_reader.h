@@ -32,12 +32,12 @@ class MetaReader {
 
   // nullopt: nothing was ever applied.
   absl::StatusOr<std::optional<meta::v1::AppliedState>> Applied() const;
-  // What a crash right now would leave of it.
+  // Returns the applied state that a crash right now would leave.
   absl::StatusOr<std::optional<meta::v1::AppliedState>> FlushedApplied() const;
 
-  // The log index of the last change to what the stores' copy of the metadata holds: not of limits,
-  // regions and what stores report of themselves, which change all the time. 0: none since the
-  // member runs a version that records it.
+  // Returns the log index of the last change to the metadata that stores keep a copy of. Limits,
+  // regions and stores' own reports change all the time and do not count. 0: there was none since
+  // the member runs a release that records it.
   absl::StatusOr<uint64_t> LastChange() const;
 
   // All zero before the first command.
@@ -60,7 +60,7 @@ class MetaReader {
   absl::StatusOr<std::vector<steering::v1::RegionLabelRule>> RegionLabels() const;
   absl::StatusOr<std::optional<metapb::Region>> Region(uint64_t id) const;
   absl::StatusOr<std::vector<metapb::Region>> Regions() const;
-  // By region; of some, peers that are no members any more.
+  // Findings are stored by region. Some may name peers that are no longer members.
   absl::StatusOr<std::optional<meta::v1::Finding>> Finding(uint64_t region_id) const;
   absl::StatusOr<std::vector<meta::v1::Finding>> Findings() const;
   absl::StatusOr<std::optional<keyspacepb::KeyspaceMeta>> Keyspace(uint32_t id) const;
@@ -79,7 +79,7 @@ class MetaReader {
   // 0: none was set.
   absl::StatusOr<uint64_t> ExternalTimestamp() const;
 
-  // Of the audit log; 0: it is empty.
+  // 0: the audit log is empty.
   absl::StatusOr<uint64_t> LastAuditId() const;
   // Entries from `first` to `last`, those that are still kept.
   absl::StatusOr<std::vector<audit::v1::Entry>> AuditEntries(uint64_t first, uint64_t last) const;

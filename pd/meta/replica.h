@@ -26,8 +26,8 @@ struct ReplicaOptions {
   ScheduleConfig schedule;
   int64_t tso_window_ms = kTsoWindowMs;
   uint64_t id_reservation = kIdReservation;
-  // A new member of a cluster that exists: its first state comes from the others. Else it is one of
-  // those that found the cluster.
+  // True for a new member of an existing cluster, which gets its first state from the others. False
+  // for a founder.
   bool joins = false;
 };
 

@@ -23,7 +23,7 @@ namespace {
 
 using Pairs = std::map<std::string, std::string>;
 
-// What was written by this program or checked against its checksum.
+// Parsing cannot fail, because `value` was written by this program or has passed its checksum.
 template <typename Message>
 Message Parse(const std::string& value) {
   Message message;

@@ -58,7 +58,7 @@ void RecoveryApi::RefreshCopy(const RefreshCopyRequest& request, RefreshCopyResp
   if (!cluster->bootstrapped() || parts_.leadership->leader() == PeerId()) {
     response->set_wants_pairs(Remember(request));
   } else {
-    // Of an outage that is over.
+    // The outage is over, so forget what the stores reported during it.
     MutexLock lock(mutex_);
     reports_.clear();
     copy_.reset();

@@ -1,8 +1,8 @@
 // What becomes of PD when one member continues alone after the majority was lost.
 //
-// Pure: of this member's disk, of what stores report and of the operator's input. The latest state
-// counts, whether it is on this disk or in the copy of a store. Ids and timestamps begin beyond
-// everything that may have been given out since.
+// Pure: depends only on this member's disk, the stores' reports and the operator's input. The
+// latest state counts, whether it is on this disk or in the copy of a store. Ids and timestamps
+// begin beyond everything that may have been given out since.
 #ifndef FLOTILLA_PD_RECOVERY_RECOVERY_PLAN_H_
 #define FLOTILLA_PD_RECOVERY_RECOVERY_PLAN_H_
 
@@ -36,11 +36,11 @@ struct StoreReport {
 
 struct RecoveryView {
   membership::v1::Member self;
-  // Of this member's disk: its copy of the state, as of the end of its log.
+  // The copy of the state on this member's disk, as of the end of its log.
   pdrecovery::v1::Copy disk;
   // Stores have used it. Else the disk is new, or as good as new.
   bool is_used = false;
-  // Of PD as this member knows it; empty: none.
+  // PD's leader as far as this member knows; empty: none.
   std::string leader;
   // The latest one of each store.
   std::vector<StoreReport> reports;

@@ -17,9 +17,9 @@ namespace {
 constexpr env::Duration kBurialInterval = std::chrono::seconds(2);
 // Well below the 10 s that a store waits for it.
 constexpr env::Duration kAcknowledgeInterval = std::chrono::seconds(1);
-// Of one scheduler in one tick.
+// One scheduler makes at most this many decisions in a tick, unless it moves leaders in bulk.
 constexpr size_t kMostDecisions = 8;
-// And of moves of nearly empty regions.
+// Moves of nearly empty regions have a limit of their own.
 constexpr size_t kMostEmptyMoves = 16;
 // A decision about leaders ranks all stores; with thousands of them there are fewer in a tick.
 constexpr size_t kMostStoresRanked = 100'000;
@@ -270,7 +270,7 @@ void Coordinator::Patrol() {
 }
 
 void Coordinator::CheckRegion(const CheckView& view, const RegionInfo& region) {
-  // What is under way is left alone, but for balance and merges that a lost store holds up.
+  // Leave a running operator alone, unless it is a balance or merge that a lost store holds up.
   if (parts_.operators->HasOperator(region.id()) &&
       !(parts_.operators->MayAdd(region.id(), Priority::kHigh) &&
         HasLostReplica(view.view, region))) {

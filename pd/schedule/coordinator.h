@@ -128,8 +128,8 @@ class Coordinator {
   // Balance and merges leave the region as it is.
   bool IsLeftAlone(const ClusterView& view, const Directives& directives, RegionId id) const;
   void RunSchedulers();
-  // As many operators as it finds and there is room for, up to a limit. False: it waits for ids of
-  // peers, or moves leaders or nearly empty regions in bulk, and shall be asked again at once.
+  // Adds as many operators as the scheduler finds and the limits allow. False: run it again at
+  // once, because it waits for peer ids, or moves leaders or nearly empty regions in bulk.
   bool RunScheduler(const Scheduler& scheduler);
   // At most `limit` operators that are limited by kind (IsLimited), and some others, each decided
   // as if those before it were done; `why` there are no more, if that is not the limit.
@@ -157,7 +157,7 @@ class Coordinator {
 
   // The stage's own.
   std::shared_ptr<const Directives> directives_;
-  env::Instant now_;  // Of the present tick.
+  env::Instant now_;  // The time of the current tick.
   int64_t wall_ms_ = 0;
   RegionId patrolled_;  // The patrol's place.
   std::vector<std::pair<Operator, std::string_view>> found_;

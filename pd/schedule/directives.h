@@ -17,7 +17,7 @@
 
 namespace flotilla::pd {
 
-// Of a scheduler or checker that an administrator has changed.
+// The state of a scheduler or checker that an administrator has changed.
 struct SchedulerSwitch {
   bool enabled = true;
   // By the wall clock; 0: not paused.
@@ -57,9 +57,9 @@ struct Directives {
 
   ScheduleConfig config;
   PlacementRules rules;
-  // Ranges of keyspaces that were deleted, the end of each by its start.
+  // Maps the start of each range of deleted keyspaces to its end.
   absl::btree_map<std::string, std::string> unused;
-  // Ranges that a label keeps as they are, the same way. They do not overlap.
+  // The same for ranges in which a label denies balance and merges. They do not overlap.
   absl::btree_map<std::string, std::string> still;
   absl::btree_map<std::string, SchedulerSwitch> switches;
   absl::btree_map<KeyspaceId, HashRing> rings;

@@ -85,7 +85,7 @@ absl::Status CheckPeerMayGo(const RemovePeer& step, const RegionInfo& region) {
       absl::StrCat("peer ", step.peer.value(), " has become the leader"));
 }
 
-// Of several changes each one counts on entering the joint configuration and again on leaving it.
+// With several changes, each counts on entering the joint configuration and again on leaving it.
 uint64_t ConfVerChange(const ChangeRoles& step, const RegionInfo& region) {
   const uint64_t whole = step.promote.size() + step.demote.size() == 1 ? 1 : 2;
   uint64_t change = 0;

@@ -46,7 +46,7 @@ struct ChangeRoles {
   std::vector<Member> promote;
   std::vector<Member> demote;
 };
-// Out of a joint configuration that was left behind.
+// Leaves a joint configuration that was left unfinished.
 struct LeaveJoint {
   uint64_t changes = 0;  // Peers that come or go.
 };
@@ -61,7 +61,7 @@ struct MergeInto {
   KeyRange range;
   uint64_t version = 0;
 };
-// The other side of it: nothing else is done to the neighbour until it has that range.
+// The target's side of a merge: it keeps other operators away until the target has the range.
 struct AbsorbRegion {
   RegionId source;
   KeyRange range;

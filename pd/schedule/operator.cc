@@ -44,7 +44,7 @@ void AddStep(const OpStep& step, const RegionInfo& region, Influence& influence)
     store.bytes -= bytes;
     own.leaves.push_back(remove->store);
   } else if (const auto* transfer = std::get_if<TransferLeader>(&step)) {
-    // Of several transfers the last one counts.
+    // If there are several transfers, the last one counts.
     const StoreId from = own.leader == StoreId() ? region.leader_store() : own.leader;
     --influence.stores[from].leaders;
     ++influence.stores[transfer->to].leaders;

@@ -24,7 +24,7 @@ inline constexpr size_t kOperatorKinds = 5;
 enum class Priority { kLow, kMedium, kHigh, kUrgent };
 
 struct Operator {
-  // Its own among those of one controller, which gives it.
+  // The controller assigns it; it is unique within that controller.
   uint64_t id = 0;
   // Such as "make-up-replica"; clients look for "scatter-region".
   std::string desc;
@@ -53,11 +53,11 @@ Operator MakeOperator(std::string desc, OperatorKind kind, const RegionInfo& reg
 // limit them.
 bool IsLimited(const Operator& op);
 
-// Null: the operator does more than transfer a leader, or something else.
+// Returns the step of an operator that only transfers a leader; otherwise null.
 const TransferLeader* TransferOf(const Operator& op);
 
-// Gives an id to each peer that it makes, wherever a step names it. False: `next` answered 0, there
-// are no more.
+// Gives an id to each new peer, in every step that names it. False: `next` returned 0, so no ids
+// are left.
 bool GiveIds(Operator& op, absl::FunctionRef<PeerId()> next);
 // How many ids it needs.
 uint32_t WantedIds(const Operator& op);

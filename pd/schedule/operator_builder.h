@@ -2,7 +2,7 @@
 // every moment: new replicas join as learners and catch up, voters are swapped atomically, and
 // unwanted replicas are removed last, as a learner, without having led.
 //
-// Pure: of the view and the region.
+// Pure: depends only on the view and the region.
 #ifndef FLOTILLA_PD_SCHEDULE_OPERATOR_BUILDER_H_
 #define FLOTILLA_PD_SCHEDULE_OPERATOR_BUILDER_H_
 
@@ -19,7 +19,7 @@ namespace flotilla::pd {
 // Voter or Learner, by store.
 using WantedPeers = absl::btree_map<StoreId, metapb::PeerRole>;
 
-// As it is now.
+// Returns the region's current peers.
 WantedPeers PeersOf(const RegionInfo& region);
 
 // The steps; none when all is so already. New peers have id 0. FailedPrecondition: no leader is
@@ -28,8 +28,8 @@ WantedPeers PeersOf(const RegionInfo& region);
 absl::StatusOr<std::vector<OpStep>> PlanPeers(const ScheduleView& view, const RegionInfo& region,
                                               const WantedPeers& wanted);
 
-// The voter beside `excluded` to which leadership goes best: of those that may lead the one on the
-// store with the fewest leaders. 0: there is none.
+// Picks the next leader: the voter that may lead, is not in `excluded`, and whose store has the
+// fewest leaders. 0: there is none.
 StoreId PickNextLeader(const ScheduleView& view, const RegionInfo& region,
                        const absl::btree_set<StoreId>& excluded);
 

@@ -262,7 +262,7 @@ void OperatorController::ExpireOverdue() {
   MutexLock lock(mutex_);
   const env::Instant now = clock_->Now();
   GiveUp(pdpb::TIMEOUT, [now](const Run& run) -> std::string {
-    // Its partner knows how long it takes.
+    // The target's side of a merge ends with its partner, which has the timeout.
     const OpStep& step = run.op.steps[run.step];
     if (std::holds_alternative<AbsorbRegion>(step)) return "";
     if (now - run.step_began <= StepTimeout(step, run.op.bytes)) return "";

@@ -110,7 +110,7 @@ class OperatorController {
   // Finished operators that match `wanted`, the latest first; at most `limit`.
   std::vector<OperatorRecord> Ended(absl::FunctionRef<bool(const OperatorRecord&)> wanted,
                                     size_t limit) const;
-  // Since this leadership began, those that are not remembered any more too.
+  // Counts all operators of this leadership, including those that have left the history.
   EndedOperators CountEnded() const;
 
  private:

@@ -1,7 +1,7 @@
 // Rebuilds a damaged replica on an administrator's command: from the others, which stay a majority
 // all the time.
 //
-// Pure: of the view and the region.
+// Pure: depends only on the view and the region.
 #ifndef FLOTILLA_PD_SCHEDULE_REPLICA_REBUILD_H_
 #define FLOTILLA_PD_SCHEDULE_REPLICA_REBUILD_H_
 

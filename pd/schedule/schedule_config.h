@@ -52,13 +52,13 @@ struct MergeConfig {
   // ... if both together have no more than this: well below the size at which stores split.
   uint64_t max_joined_bytes = 64 * kMiB;
   uint64_t max_joined_keys = 640'000;
-  // Since the region has its range, or this leader of PD leads.
+  // The minimum time since the region got its range, or since PD's leader was elected.
   env::Duration interval = std::chrono::hours(1);
 };
 
 struct OperatorLimits {
   size_t replica = 64;
-  // At most: what the stores have room for is less (TransferWindows).
+  // An upper bound; the stores' windows usually allow fewer (TransferWindows).
   size_t leader = 1024;
   size_t split = 64;
   size_t region = 64;

@@ -35,7 +35,7 @@ struct StoreInfluence {
   int transfers = 0;
   int transfer_window = kFirstTransferWindow;
 };
-// And in a region.
+// What operators under way will still change in a region.
 struct RegionInfluence {
   std::vector<StoreId> comes_to;
   std::vector<StoreId> leaves;
@@ -81,7 +81,7 @@ struct ScheduleView {
   }
 };
 
-// What a replica weighs where stores are compared: an empty region is work, too.
+// Returns a replica's weight for comparing stores. Even an empty region causes work.
 inline int64_t CostOf(const RegionInfo& region) {
   return static_cast<int64_t>(region.approximate_bytes + kMiB);
 }

@@ -37,8 +37,8 @@ class SplitQueue {
   // Requests splits at these keys; `done` is called when all are made, or at the deadline with the
   // progress. ResourceExhausted: too many keys wait already. Unavailable: the leadership ended.
   void SplitAt(std::vector<std::string> keys, env::Instant deadline, SplitCallback done);
-  // Regions that reach over keys of either kind, so that they need not wait for the round over all
-  // regions: those at the next `limit` keys of which it is not known that a region begins there.
+  // Returns the regions that span a border or a requested key, so that they need not wait for the
+  // patrol. Looks at the next `limit` keys at which no region is known to begin.
   std::vector<RegionPtr> RegionsToCut(const Cluster& cluster, size_t limit);
   // Answers the requests that are done or overdue.
   void Answer(const Cluster& cluster, env::Instant now);
@@ -62,10 +62,10 @@ class SplitQueue {
   mutable Mutex mutex_;
   SplitBoundaries borders_ ABSL_GUARDED_BY(mutex_);
   std::vector<Wait> waits_ ABSL_GUARDED_BY(mutex_);
-  // Of all that wait.
+  // The keys of all waiting requests.
   SplitBoundaries asked_for_ ABSL_GUARDED_BY(mutex_);
   size_t waiting_keys_ ABSL_GUARDED_BY(mutex_) = 0;
-  // Of both kinds, until a region begins there or they are not wanted any more.
+  // Borders and requested keys, until a region begins there or they are no longer wanted.
   SplitBoundaries uncut_ ABSL_GUARDED_BY(mutex_);
   std::string next_uncut_ ABSL_GUARDED_BY(mutex_);
   absl::Status closed_ ABSL_GUARDED_BY(mutex_);

@@ -1,7 +1,7 @@
 // An operator for an administrator's request on one region. It may do what no scheduler would,
 // except leave the region without a majority.
 //
-// Pure: of the view and the region.
+// Pure: depends only on the view and the region.
 #ifndef FLOTILLA_PD_SCHEDULE_STEERED_OPERATOR_H_
 #define FLOTILLA_PD_SCHEDULE_STEERED_OPERATOR_H_
 

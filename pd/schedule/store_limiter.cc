@@ -11,9 +11,9 @@ namespace flotilla::pd {
 namespace {
 
 constexpr double kUnitBytes = 64 * kMiB;
-// Of an empty region: it costs a snapshot and some Raft entries.
+// Even an empty region costs a snapshot and some Raft entries.
 constexpr double kLeastCost = 1.0 / 64;
-// What a store that was left alone has at once.
+// An idle store saves up at most this many minutes of its budget.
 constexpr double kSavedMinutes = 0.25;
 
 double CostOfMove(const Operator& op) {

@@ -45,7 +45,7 @@ class StoreLimiter {
 // ends quickly and halves when one is slow. So leaders move as fast as the stores elect them.
 class TransferWindows {
  public:
-  // Operators that do more than transfer a leader do not count: their limits are others.
+  // Operators that do more than transfer a leader are ignored, because other limits cover them.
   void Begin(const Operator& op);
   // `succeeded`: the region reported the new leader.
   void End(const Operator& op, env::Instant began, env::Instant now, bool succeeded);
@@ -57,7 +57,7 @@ class TransferWindows {
   struct Window {
     int size = kFirstTransferWindow;
     int under_way = 0;
-    // It was used up since no transfer was under way: only then do quick ones enlarge it.
+    // True if it has filled up since it was last empty. Only then do quick transfers enlarge it.
     bool was_full = false;
     // Transfers that began before do not halve it again.
     env::Instant halved{};

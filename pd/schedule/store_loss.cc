@@ -54,7 +54,7 @@ size_t PlacesFor(const PlacementRule& rule, const OtherStores& stores) {
 absl::Status CheckRoom(const ScheduleView& view, StoreId store, const OtherStores& others) {
   uint64_t available = 0;
   for (const StoreInfo* other : others) {
-    // It did not say yet.
+    // The store has not reported its capacity yet.
     if (other->stats.capacity() == 0) return absl::OkStatus();
     available += other->stats.available();
   }

@@ -1,6 +1,6 @@
 // When a store may leave the cluster: declared lost, or removed.
 //
-// Pure: of the view.
+// Pure: depends only on the view.
 #ifndef FLOTILLA_PD_SCHEDULE_STORE_LOSS_H_
 #define FLOTILLA_PD_SCHEDULE_STORE_LOSS_H_
 
@@ -19,7 +19,7 @@ namespace flotilla::pd {
 // On a store that is alive, neither down nor catching up, as the region's leader last reported?
 bool IsSound(const ClusterView& view, const RegionInfo& region, const metapb::Peer& peer);
 
-// Are the sound voters but for those that `is_out` a majority of all voters?
+// Returns whether the sound voters, without those for which `is_out` is true, are a majority.
 bool HasMajorityWithout(const ClusterView& view, const RegionInfo& region,
                         absl::FunctionRef<bool(const metapb::Peer&)> is_out);
 

@@ -221,7 +221,7 @@ std::optional<Operator> RegionRepair::KeepApart(const RuleFit& fit) {
     const StoreInfo* const store = view_.Store(StoreId(peer->store_id()));
     if (store == nullptr) return std::nullopt;
     const double isolation = IsolationFrom(view_, *fit.rule, *store, Without(fit.peers, peer));
-    // Of two that are as close the one that does not lead moves.
+    // If two replicas are equally close to the others, move the one that does not lead.
     const bool better = closest == nullptr || isolation < least ||
                         (isolation == least && closest->id() == region_.leader.id());
     if (!better) continue;

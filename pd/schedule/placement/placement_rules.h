@@ -28,7 +28,7 @@ inline constexpr size_t kMostPlacementRules = 10'000;
 
 // `schedule.max-replicas` voters anywhere, spread over `schedule.location-labels`.
 PlacementRule DefaultRule(const ReplicaConfig& config);
-// Of a keyspace that wants its own number of replicas: as `usual`, and in its place.
+// Makes the rule that overrides `usual` for a keyspace with its own number of replicas.
 PlacementRule KeyspaceRule(const PlacementRule& usual, KeyspaceId keyspace, uint32_t replicas);
 // The same rule for the keyspace's transactional keys, which are another range.
 PlacementRule KeyspaceTxnRule(const PlacementRule& usual, KeyspaceId keyspace, uint32_t replicas);
@@ -38,12 +38,12 @@ absl::Status CheckRule(const PlacementRule& rule);
 
 class PlacementRules {
  public:
-  // Of several rules with one group and id the last one counts.
+  // If several rules have the same group and id, the last one counts.
   explicit PlacementRules(const RuleList& rules);
 
   // In the order in which they are looked at.
   const RuleList& all() const { return all_; }
-  // Those that hold where `key` lies, without what others override.
+  // Returns the rules that apply at `key`, without overridden ones.
   const RuleList& At(const std::string& key) const;
   // Every range by its start.
   const absl::btree_map<std::string, RuleList>& ranges() const { return ranges_; }

@@ -12,7 +12,7 @@ namespace {
 // More than the pairs of replicas that a region has.
 constexpr double kLevelFactor = 200;
 
-// Labels from the widest on that both have alike.
+// Returns the number of leading location labels that the two stores share.
 int SharedLevels(const PlacementRule& rule, const StoreInfo& a, const StoreInfo& b) {
   int level = 0;
   for (const std::string& label : rule.location_labels()) {
@@ -22,7 +22,7 @@ int SharedLevels(const PlacementRule& rule, const StoreInfo& a, const StoreInfo&
   return level;
 }
 
-// Of two replicas that have so many levels alike.
+// Scores the isolation of two replicas that share `shared_levels` leading labels.
 double WorthOf(const PlacementRule& rule, int shared_levels) {
   double worth = 1;
   for (int i = shared_levels; i < rule.location_labels_size(); ++i) worth *= kLevelFactor;
@@ -41,7 +41,7 @@ std::vector<const PlacementRule*> InOrderOfChoice(const RuleList& rules) {
   return order;
 }
 
-// The higher the better a peer stands for the rule beside those that are chosen already.
+// Ranks a peer for the rule, given the peers that are already chosen. Higher is better.
 auto RankOf(const ScheduleView& view, const RegionInfo& region, const PlacementRule& rule,
             const Peers& chosen, const metapb::Peer& peer) {
   const bool is_voter = peer.role() != metapb::Learner;
@@ -51,7 +51,7 @@ auto RankOf(const ScheduleView& view, const RegionInfo& region, const PlacementR
   const double isolation = store == nullptr ? 0 : IsolationFrom(view, rule, *store, chosen);
   const double fullness = store == nullptr ? 0 : RegionScore(view, *store);
   const bool leads_unasked = leads && rule.role() == PlacementRule::FOLLOWER;
-  // So that of too many replicas the best are left.
+  // If there are too many replicas, this keeps the healthiest ones.
   const int trouble = TroubleOf(view, region, peer);
   return std::tuple(!IsGone(view, region, peer), is_voter == wants_voter, -trouble, !leads_unasked,
                     leads, isolation, -fullness);

@@ -21,9 +21,9 @@ struct RuleFit {
 
 // Points into the region and the rules.
 struct RegionFit {
-  // In the order in which they chose.
+  // The rules are in the order in which they picked their peers.
   std::vector<RuleFit> rules;
-  // Those that no rule wants.
+  // The peers that no rule wants.
   Peers orphans;
 };
 
@@ -32,12 +32,12 @@ RegionFit FitRegion(const ScheduleView& view, const RegionInfo& region);
 // Is it a voter, or a learner, as the rule wants it?
 bool HasWantedRole(const PlacementRule& rule, const metapb::Peer& peer);
 
-// How well a replica on `store` is kept apart from `others` by the rule's location labels: the
-// wider the label by which two differ, the more by far. 0: alone, or nothing is asked for.
+// Scores how well a replica on `store` is isolated from `others` by the rule's location labels. A
+// difference in a wider label counts far more. 0: there are no others, or no labels.
 double IsolationFrom(const ScheduleView& view, const PlacementRule& rule, const StoreInfo& store,
                      const Peers& others);
 
-// On a store that differs from theirs by the widest label.
+// Returns the best possible isolation: that of a store whose widest label differs from all others'.
 double MostIsolation(const PlacementRule& rule, const Peers& others);
 
 // Does it share the place that the rule wants to itself (isolation_level) with one of `others`?

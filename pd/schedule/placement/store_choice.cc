@@ -8,11 +8,11 @@
 namespace flotilla::pd {
 namespace {
 
-// Of more stores than twice that many a part is looked at first: one of the emptiest is good
+// With at least twice this many stores, a subset is tried first: one of the emptiest is good
 // enough, and a lost store leaves many regions that need another one.
 constexpr size_t kManyStores = 256;
 
-// Spreads what follows a pattern.
+// Hashes `value`, so that patterns in ids do not show in the subsets.
 uint64_t Mix(uint64_t value) {
   value *= 0x9E3779B97F4A7C15;
   return value ^ value >> 32;

@@ -1,5 +1,5 @@
-// The store for a new replica of a region: where it is best kept apart from the others, and of
-// those the emptiest; of very many stores one of the emptiest.
+// Chooses the store for a new replica: the emptiest among those that isolate it best from the other
+// replicas. With very many stores, it is one of the emptiest.
 //
 // Pure.
 #ifndef FLOTILLA_PD_SCHEDULE_PLACEMENT_STORE_CHOICE_H_

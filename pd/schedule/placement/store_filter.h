@@ -15,7 +15,7 @@ namespace flotilla::pd {
 
 // Why a store does not get a replica or a leader: the reasons that hold whatever the region is.
 
-// Such as "cordoned"; empty: it may get one, of a region of that size.
+// Returns a reason such as "cordoned"; empty if the store may get a replica of that size.
 std::string_view WhyNoReplica(const ScheduleView& view, const StoreInfo& store,
                               uint64_t region_bytes);
 std::string_view WhyNoLeader(const ScheduleView& view, const StoreInfo& store);
@@ -57,15 +57,15 @@ class Refusals {
 // How full a store is, in leaders and in data, compared with others: the number by which balancers
 // go, with what operators under way will change.
 
-// Leaders for a weight of 1.
+// Returns the store's leaders divided by its weight.
 double LeaderScore(const ScheduleView& view, const StoreInfo& store);
-// What one leader more or less changes in it.
+// Returns how much one leader changes that score.
 double LeaderStep(const StoreInfo& store);
 
 // Bytes for a weight of 1. Where a disk has less than a fifth left the same data count for more, up
 // to ten times as much on a full one, so that the others are filled first.
 double RegionScore(const ScheduleView& view, const StoreInfo& store);
-// What `cost` more or less changes in it.
+// Returns how much a replica of `cost` changes that score.
 double RegionStep(const StoreInfo& store, int64_t cost);
 
 }  // namespace flotilla::pd

@@ -35,7 +35,7 @@ StoreRanking RankStores(const ScheduleView& view, double StoreSettings::*weight_
   return ranking;
 }
 
-// Of a disk: what balance leaves free. A store that has just got room again would be full at once.
+// Balance leaves a tenth of a disk free, or a store that just regained room would fill up at once.
 constexpr uint64_t kFreeShare = 10;
 
 // Does the replica fit on the store beside `kept_free` bytes? Stores do not count the disk's

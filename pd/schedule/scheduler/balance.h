@@ -14,26 +14,25 @@
 
 namespace flotilla::pd {
 
-// The stores between which is balanced, from the emptiest to the fullest, and what all balancers
-// ask of a region before they touch it.
+// A store that takes part in balancing.
 
 struct RankedStore {
   const StoreInfo* store = nullptr;
   double score = 0;
-  // What the least move changes in it.
+  // How much the smallest move changes the score.
   double step = 0;
 };
 
 struct StoreRanking {
-  // Those that serve and are not cordoned; the lowest score first. Those of weight 0 only as long
-  // as they have something to give.
+  // The stores that serve and are not cordoned, the lowest score first. A store of weight 0 is
+  // listed only while it has something to give.
   std::vector<RankedStore> stores;
   // The score that all would have if they were even.
   double mean = 0;
 
-  // Would no move make two of them more alike that differ by `tolerance` and more? The first and
-  // the last one alone do not decide it: a store of little weight is far from the others with
-  // nothing, and with one region.
+  // Returns true if no move would bring two stores closer that differ by `tolerance` or more.
+  // Comparing the first and the last is not enough: a store of little weight is far from the others
+  // both with no region and with one.
   bool IsEven(double tolerance) const;
 };
 
@@ -43,9 +42,9 @@ StoreRanking RankByRegions(const ScheduleView& view);
 // Empty once nine tenths of the leaders are known: until then the counts are unreliable.
 std::string WhyTooEarly(const ScheduleView& view);
 
-// Not changing, without an operator, and with all its replicas at hand.
+// True if the region is not changing, has no operator, and all its replicas are available.
 bool IsWell(const ScheduleView& view, const RegionInfo& region);
-// And not on a ring; nor is it hot and led from that store. Both have balancers of their own.
+// Like IsWell, but excludes regions on a ring and hot ones led by `from`, which others balance.
 bool IsMovable(const ScheduleView& view, const RegionInfo& region, StoreId from);
 
 // Moving one replica that is healthy to another store that fits the placement rules equally well.

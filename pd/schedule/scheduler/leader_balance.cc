@@ -13,7 +13,7 @@
 namespace flotilla::pd {
 namespace {
 
-// Of each end of the ranking: one whose regions cannot move must not keep the others.
+// Try this many stores at each end of the ranking, so that a stuck one does not block the others.
 constexpr size_t kStoresTried = 8;
 
 class LeaderBalance {

@@ -50,7 +50,7 @@ std::optional<Operator> MoveFrom(const ScheduleView& view, const StoreRanking& r
     // The emptiest first: the others are no better.
     if (!is_blocked && from.score - to.score < least_gap) break;
     if (best != nullptr && to.score >= best_score) break;
-    // Then. To a store of little weight one replica is much, and the next one may be the better.
+    // Compare scores after the move: on a store of little weight one replica counts for much.
     const double score = to.score + RegionStep(*to.store, cost);
     if (best != nullptr && score >= best_score) continue;
     // Afterwards `from` is still no emptier: the move is not reversed.
@@ -72,7 +72,7 @@ std::optional<Operator> RelieveStore(const ScheduleView& view, const StoreRankin
   const size_t attempts = view.config().region_balance.attempts;
   std::optional<Operator> largest;
   for (size_t i = 0; i < attempts; ++i) {
-    // Those that the store does not lead move without a change of leaders.
+    // Prefer regions that the store does not lead: they move without a change of leader.
     const bool leads = regions.followed.size() == 0 || i * 4 >= attempts * 3;
     const RegionSet& set = leads ? regions.led : regions.followed;
     if (set.size() == 0) continue;
@@ -81,7 +81,7 @@ std::optional<Operator> RelieveStore(const ScheduleView& view, const StoreRankin
     auto op = MoveFrom(view, ranking, from, *region);
     if (!op.has_value()) continue;
     if (!from.store->IsFull()) return op;
-    // Of a full store the largest ones first: until it has room it refuses writes.
+    // A full store refuses writes until it has room, so move its largest regions first.
     if (!largest.has_value() || op->bytes > largest->bytes) largest = std::move(op);
   }
   return largest;

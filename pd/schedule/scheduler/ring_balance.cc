@@ -18,15 +18,15 @@ namespace {
 
 // Looked at in one round; of many rings the next round begins elsewhere.
 constexpr size_t kRegionsARound = 20'000;
-// Of each end of the ranking.
+// This many stores are tried at each end of the ranking.
 constexpr size_t kRingSourcesTried = 16;
 constexpr size_t kRingTargetsTried = 64;
-// Of the pieces that one store could give to another; the next round begins elsewhere. Where places
-// are of different sizes and replicas are kept apart there is a difference that always remains.
+// This many pieces are tried between two stores; the next round begins elsewhere. If places differ
+// in size and replicas are kept apart, some imbalance always remains.
 constexpr size_t kPiecesTried = 16;
-// Of a plan: the cost of asking the placement rules about a replica.
+// A plan is charged this many steps for checking a replica against the placement rules.
 constexpr int64_t kStepsOfTry = 50;
-// Of a plan: a round moves each leader once, and few are left after the first.
+// In a plan, each round moves a leader at most once, and few are left after the first round.
 constexpr int kLeaderRounds = 4;
 constexpr char kAllEven[] = "all rings are balanced";
 // Rounding must not look like a difference.
@@ -52,7 +52,7 @@ struct RingStore {
   double score() const { return weight > 0 ? arcs / weight : std::numeric_limits<double>::max(); }
 };
 
-// Would the two be more alike, by more than what the move of such a share changes in both?
+// Returns whether the stores differ by more than moving `share` would change in both.
 bool IsWorthIt(const RingStore& from, const RingStore& to, double share) {
   if (to.weight <= 0 || from.weight <= 0) return to.weight > 0;
   return from.score() - to.score() >= share / from.weight + share / to.weight - kEpsilon;
@@ -85,7 +85,7 @@ class RingBalance {
   std::string FindPieces();
   // As it will be when all operators are done.
   Stores Count(bool leaders) const;
-  // Those that have or shall have a part of the ring, in the order of their scores.
+  // Returns the stores that have or should have a part of the ring, ordered by score.
   std::vector<RingStore> RankByReplicas() const;
   std::optional<Operator> MoveOneReplica();
   // What the store has a replica of that could be moved.
@@ -114,7 +114,7 @@ class RingBalance {
   std::vector<ArcPiece> pieces_;
   double least_share_ = 1;
   Stores replicas_;
-  // Of the stores that were asked for, in the order of `pieces_`.
+  // Caches the result of PiecesOn for each store, in the order of `pieces_`.
   std::map<StoreId, std::vector<const ArcPiece*>> pieces_on_;
   int64_t steps_ = 0;
 };

@@ -45,7 +45,7 @@ std::span<const Scheduler> AllSchedulers();
 
 Decision EvictLeaders(const ScheduleView& view, env::Random& random);
 
-// Of the replicas one at a time, of the leaders all that a ring needs.
+// The first moves one replica at a time; the second moves all leaders that a ring needs moved.
 Decision BalanceRings(const ScheduleView& view, env::Random& random);
 Decision BalanceRingLeaders(const ScheduleView& view, env::Random& random);
 
