@@ -37,7 +37,7 @@ std::string GuardArgument(std::string argument) {
   return argument;
 }
 
-// Of an argument, or of a message that quotes some.
+// Removes the guard bytes from an argument, or from a message that quotes arguments.
 std::string RemoveGuards(std::string text) {
   std::erase(text, '\0');
   return text;

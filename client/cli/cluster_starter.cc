@@ -249,7 +249,7 @@ absl::Status ClusterStarter::NoteRemovedStores() {
     if (present != known.end()) {
       process.store_id = present->id();
     } else if (gone != known.end()) {
-      // One that was removed is not wanted any more; one that was lost is.
+      // A store that was removed is no longer wanted, but one that was lost is.
       const bool is_lost = gone->physically_destroyed();
       NoteRemoved(process, is_lost);
       removed += is_lost ? 0 : 1;

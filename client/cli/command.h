@@ -114,7 +114,7 @@ class CommandTree {
     Add(parent, name, description, std::make_unique<C>(std::forward<Args>(args)...));
   }
 
-  // Of the parsed command line; null when it names a group only.
+  // Returns the command that the parsed command line names; null if it names only a group.
   Command* Chosen();
 
  private:

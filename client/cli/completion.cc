@@ -19,7 +19,7 @@
 namespace flotilla::cli {
 namespace {
 
-// Of "TEXT:{tsv,jsonl}", as CLI11 describes an option that takes one of a few values.
+// Parses "TEXT:{tsv,jsonl}", which is how CLI11 describes an option with a fixed set of values.
 std::vector<std::string> ChoicesIn(const std::string& type) {
   const size_t open = type.find('{');
   const size_t close = type.find('}', open);
@@ -52,7 +52,7 @@ void Collect(const CLI::App& app, const std::string& path, std::vector<CommandWo
   }
 }
 
-// Of the whole program, and out of place in a session with a cluster.
+// These commands belong to the whole program, and are out of place in a session with a cluster.
 constexpr std::string_view kNotInTheShell[] = {"kv", "up", "down", "cert", "web", "completion"};
 
 std::vector<std::string> NamesOf(const std::vector<ArgumentWords>& options) {

@@ -17,7 +17,7 @@ struct ArgumentWords {
   std::string name;  // "--format"; empty for an argument.
   bool takes_value = true;
   bool is_file = false;
-  // Of values; empty: any.
+  // The values that are allowed; empty: any.
   std::vector<std::string> choices = {};
 };
 

@@ -101,7 +101,7 @@ class StatusLine {
  private:
   std::ostream& err_;
   const bool is_on_;
-  size_t columns_ = 0;  // Of what stands there; 0: nothing does.
+  size_t columns_ = 0;  // The width of the line on display; 0: there is none.
 };
 
 // Shows the progress of a long command. Not thread-safe.

@@ -30,7 +30,7 @@ constexpr unsigned kKeys = kCluster | kKeyspace | kTxnKeys | kBytes;
 struct OptionKind {
   const char* name;
   unsigned kind;
-  // Of a command that does not honour it.
+  // Explains why a command does not accept the option.
   const char* reason;
 };
 

@@ -25,7 +25,7 @@
 namespace flotilla::cli {
 namespace {
 
-// Of a keyspace's config.
+// Keys and values in a keyspace's config.
 constexpr char kPartitioning[] = "partitioning";
 constexpr char kRange[] = "range";
 constexpr char kHash[] = "hash";
@@ -232,7 +232,7 @@ class KeyspaceDeleteCommand final : public ResultCommand {
     return count;
   }
 
-  // Of its transactional keys, as their regions last reported to PD.
+  // Estimates the keyspace's transactional versions from its regions' last reports to PD.
   static absl::StatusOr<uint64_t> EstimateVersions(client::Admin& admin,
                                                    const keyspacepb::KeyspaceMeta& keyspace) {
     const client::KeyCodec codec = client::KeyCodec::TxnV2(KeyspaceId(keyspace.id()));

@@ -36,7 +36,7 @@ void DeclareDeleteCommand(CommandTree& tree, CLI::App& kv);
 class KeyView {
  public:
   struct Options {
-    // Of transactional keys; 0: now.
+    // Transactional keys are read at this timestamp; 0: now.
     client::Timestamp at = 0;
     // False: it is read once, which is not worth a GC barrier in PD.
     bool is_long_lived = true;

@@ -106,7 +106,7 @@ class LoadVerifier {
   absl::flat_hash_set<uint64_t> expiring_;               // Hashes of keys with a TTL.
 };
 
-// Of a stream, which can be read only once: so much is looked at before anything is written.
+// A stream can be read only once, so only this much of it is checked before anything is written.
 constexpr size_t kHeadBytes = 8 << 20;
 
 // 0 when it is no regular file.

@@ -24,7 +24,7 @@ class Loader {
  public:
   struct Record {
     client::TimedPair pair;
-    uint64_t last_line = 0;  // Of the input.
+    uint64_t last_line = 0;  // The input line on which the record ends.
   };
 
   // The session of `context` must outlive it.
@@ -37,7 +37,7 @@ class Loader {
   bool Add(Record record);
   // Writes what is left and waits for all. An error says which lines were written.
   absl::Status Finish();
-  // Of batches that were written.
+  // Counts the records in the batches that were written.
   uint64_t records_written() const;
 
  private:

@@ -146,7 +146,7 @@ constexpr env::Duration kStopPoll = std::chrono::milliseconds(50);
 // After SIGKILL.
 constexpr env::Duration kLastWait = std::chrono::seconds(10);
 
-// Those of one kind together.
+// Stops all processes of one kind together.
 void StopKind(ProcessControl& control, const env::Clock& clock,
               std::vector<LocalProcess>& processes, LocalProcess::Kind kind,
               env::Duration kill_after, std::vector<Stopped>& stopped) {

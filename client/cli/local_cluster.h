@@ -59,7 +59,7 @@ class LocalCluster {
     // Extra flags for every PD member and every store.
     std::vector<std::string> pd_flags;
     std::vector<std::string> store_flags;
-    // Of `flotilla cert`, absolute; empty: no TLS.
+    // The absolute path of the directory that `flotilla cert` made; empty: no TLS.
     std::string certs;
     // With API version 1.
     bool transactional = false;
@@ -80,10 +80,10 @@ class LocalCluster {
   const Plan& plan() const { return plan_; }
   std::vector<LocalProcess>& processes() { return processes_; }
   const std::vector<LocalProcess>& processes() const { return processes_; }
-  // Those that were not removed.
+  // Counts the processes of this kind that were not removed.
   int CountOf(LocalProcess::Kind kind) const;
   bool UsesPort(int port) const;
-  // Of PD members that were not removed, for clients. Never empty.
+  // Returns the addresses at which clients reach PD, without removed members. Never empty.
   std::vector<std::string> pd_addresses() const;
   std::string pd_address() const { return pd_addresses().front(); }
 

@@ -23,7 +23,7 @@ using client::LockRecord;
 using client::Timestamp;
 using client::WriteKind;
 
-// Of one command, which holds them in memory.
+// A command holds its locks and waiters in memory, so their numbers are limited.
 constexpr uint64_t kMostLocks = 100'000;
 constexpr uint64_t kMostWaiters = 10'000;
 

@@ -26,9 +26,9 @@ namespace flotilla::cli {
 // "500ms", "5s", "2m", "1h30m", "7d"; a number alone is seconds.
 absl::StatusOr<double> ParseSeconds(std::string_view text);
 
-// Of arguments of the form NAME=VALUE. InvalidArgument, naming it, for an argument without a name
-// or '=', or with a name given before. The value is all behind the first '='; spaces around name
-// and value are no part of them.
+// Parses arguments of the form NAME=VALUE. The value is everything after the first '='; spaces
+// around name and value are dropped. InvalidArgument names an argument that lacks a name or '=', or
+// repeats a name.
 absl::StatusOr<std::map<std::string, std::string>> ParseAssignments(
     const std::vector<std::string>& arguments);
 

@@ -14,7 +14,7 @@ namespace flotilla::cli {
 
 using toolkit::Json;
 
-// Of rules that are given no group.
+// A rule that is given no group belongs to this one.
 inline constexpr char kOwnGroup[] = "user";
 
 // "voter", "leader", "follower" or "learner".

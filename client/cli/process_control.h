@@ -36,7 +36,7 @@ class ProcessControl {
   virtual bool Signal(int pid, int signal_number) = 0;
   // The name of the user that a process belongs to, or a number that has none.
   virtual std::string UserOf(int pid) = 0;
-  // Those of this machine whose program has this base name.
+  // Returns this machine's processes whose program has this base name.
   virtual std::vector<RunningProcess> FindByProgram(const std::string& base_name) = 0;
   virtual bool IsPortFree(int port) = 0;
   // The path of the program `base_name`: beside this one, or on PATH. The error names both places.
@@ -46,7 +46,7 @@ class ProcessControl {
   virtual bool Pause(env::Duration wait) = 0;
   // From now on these signals end Pause and not the process. On the main thread.
   virtual void CatchInterrupts() = 0;
-  // Of the one at standard output, now: people change it.
+  // Returns the current size of the terminal at standard output, which can change at any time.
   virtual TerminalSize SizeOfTerminal() = 0;
 };
 

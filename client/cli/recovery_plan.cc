@@ -198,7 +198,7 @@ class Planner {
     for (const pdpb::Region& region : view_.regions) {
       const uint64_t id = region.region().id();
       for (const KeyRange& gap : free_.Within(RangeOf(region.region()))) {
-        // Of one that is there without these keys: what was split off it is gone.
+        // If the region survives without these keys, the lost part is one that was split off it.
         const bool is_there = !known_[id].survivors.empty();
         RegionPlan plan = is_there ? RegionPlan() : Describe(id, region.region());
         // Its stores do not answer now.

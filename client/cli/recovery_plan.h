@@ -49,10 +49,10 @@ enum class PossibleLoss {
 
 struct RegionPlan {
   uint64_t region_id = 0;  // 0: PD knows of no region there.
-  KeyRange range;          // Of region keys.
-  // Of its members.
+  KeyRange range;          // The bounds are region keys.
+  // The lost stores that held a member of the region.
   std::vector<uint64_t> lost_stores;
-  // The one whose log is furthest first: it has all that any other one has committed.
+  // The survivor with the furthest log is first: it has everything that the others have committed.
   std::vector<Survivor> survivors;
   RecoveryStep step = RecoveryStep::kWait;
   std::string reason;
@@ -61,7 +61,7 @@ struct RegionPlan {
   bool has_majority = false;
   // For the first survivor.
   recovery::v1::Revival revival;
-  // Of a region that is to be created.
+  // The version that the region gets if it has to be created.
   uint64_t version = 0;
 };
 
@@ -91,8 +91,8 @@ class FreeRanges {
 // Are the voters on other stores a majority, in a joint state of both halves?
 bool HasMajorityWithout(const metapb::Region& region, const std::set<uint64_t>& lost);
 
-// Of these ranges the stores must be asked: PD knows no region there that has a majority and a
-// leader.
+// Returns the ranges about which the stores must be asked, because PD knows no region there that
+// has a majority and a leader.
 std::vector<KeyRange> RangesInDoubt(const std::vector<pdpb::Region>& regions,
                                     const std::set<uint64_t>& lost);
 

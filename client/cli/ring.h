@@ -87,7 +87,7 @@ struct RingChange {
 
 struct RingPlan {
   Ring after;
-  // Of ring.replicas().
+  // How much moves, in the unit of ring.replicas().
   double moved = 0;
   uint64_t moved_bytes = 0;
   // For which no store is left.

@@ -13,14 +13,14 @@ namespace flotilla::cli {
 namespace {
 
 constexpr int kRows = 21;
-// Of a terminal, a column is half as wide as a row is high.
+// A terminal's column is half as wide as its row is high.
 constexpr int kColumns = 2 * kRows;
 constexpr double kRadius = kRows / 2.0;
 constexpr double kLeaderRows = 2;
 // More replicas would fill the middle.
 constexpr size_t kMostFollowers = 4;
 
-// Of the 256 of terminals: told apart on dark and on light ground.
+// These colours of the 256-colour palette are distinct on dark and on light backgrounds.
 constexpr std::array kColours = {33, 208, 35, 161, 99, 178, 37, 204, 70, 141, 166, 75};
 constexpr int kNoColour = -1;
 

@@ -21,7 +21,7 @@ constexpr char kWordBreaks[] = " \t\n=";
 // Readline's hooks are plain, process-wide functions, so their state is global. Not null while a
 // TerminalLines exists.
 const TerminalLines::Completer* terminal_completion = nullptr;
-// Of the outermost TerminalLines.
+// Points to the pasted lines of the outermost TerminalLines.
 std::deque<std::string>* pasted_lines = nullptr;
 
 // In the form that readline takes over and frees: what all matches begin with, then each of them.

@@ -83,7 +83,7 @@ class StatementRunner {
     Abandon();
     is_open_ = true;
   }
-  // Of transactions that wrote or locked.
+  // Counts the commits of transactions that wrote or locked keys.
   uint64_t commits() const { return commits_; }
 
  private:
@@ -234,7 +234,7 @@ class StatementRunner {
   const Console& console_;
   client::TxnClient& client_;
   const client::TxnOptions options_;
-  // Of the current statement.
+  // The current statement's result list and line number.
   JsonList* results_ = nullptr;
   uint64_t line_ = 0;
   // Between begin and its end, at most one of the two is set.

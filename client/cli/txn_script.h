@@ -42,12 +42,12 @@ struct Statement {
   Kind kind = Kind::kBegin;
   // Zero: typed at a terminal, or the begin or commit that a script implies.
   uint64_t line = 0;
-  // Of get and delete the keys; of put and insert key and value; of scan start and end; the name of
-  // a savepoint.
+  // get and delete take keys, put and insert a key and a value, scan a start and an end. A
+  // savepoint takes its name.
   std::vector<std::string> arguments{};
-  // Of begin. None: as the command line says.
+  // The mode that begin names. If it is unset, the command line decides.
   std::optional<client::TxnMode> mode{};
-  // Of begin, get and scan: --at or --ago.
+  // Set if begin, get or scan has --at or --ago.
   std::optional<client::SnapshotOptions> snapshot{};
   client::ScanOptions scan{.limit = 100};
   bool for_update = false;

@@ -58,14 +58,14 @@ class Caller {
       caller.Answer(answer);
     };
   }
-  // Of an operation that returns a key's value, or that there is none.
+  // Answers an operation that returns a key's value, or that the key does not exist.
   void AnswerValue(boundary::Answer answer, const RawClient::Value& value) const {
     const Pair pair{{}, value ? View(*value) : Bytes()};
     answer.pairs = &pair;
     answer.pair_count = value ? 1 : 0;
     Answer(answer);
   }
-  // Of an operation on a group.
+  // Answers an operation on a key group.
   void AnswerValues(boundary::Answer answer, const std::vector<RawClient::Value>& values) const {
     std::vector<Pair> views;
     views.reserve(values.size());

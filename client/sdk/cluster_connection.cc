@@ -31,8 +31,8 @@ constexpr env::Duration kProbeTimeout = std::chrono::milliseconds(500);
 // (ClientOptions::request_timeout), so that a write which found no connection is known not to be
 // executed.
 constexpr env::Duration kConnectAttempt = std::chrono::seconds(4);
-// Of gRPC by itself, to servers that no call needs meanwhile; a call tries again after a second.
-// After the failure of a store, the attempts of thousands of clients would take whole cores.
+// gRPC's own backoff for reconnecting to servers that no call needs; a call retries after a second.
+// After a store fails, faster attempts by thousands of clients would take whole cores.
 constexpr env::Duration kReconnectFirst = std::chrono::seconds(1);
 constexpr env::Duration kReconnectMax = std::chrono::seconds(30);
 constexpr char kHowToGiveTls[] =

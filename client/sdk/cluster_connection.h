@@ -63,7 +63,7 @@ class ClusterConnection {
   // A possible cause of `failure`: PD answers, but only one side uses TLS.
   absl::Status Explain(const absl::Status& failure) const;
 
-  // Of options.pd_addresses.
+  // Not OK if options.pd_addresses is invalid.
   absl::Status address_status_;
   const ClientOptions options_;
   env::BatchGates* const gates_;

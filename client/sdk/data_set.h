@@ -27,8 +27,8 @@ using TimedPairs = std::vector<TimedPair>;
 // swapped their values.
 struct RangeSums {
   Checksum checksum;
-  // Of each pair's hash (common/base/checksum.h), modulo 2^64: equal for equal data sets,
-  // whichever keyspaces and clusters hold them.
+  // The sum of the pairs' hashes (common/base/checksum.h), modulo 2^64. Equal data sets have equal
+  // sums, whichever keyspaces and clusters hold them.
   uint64_t hash_sum = 0;
 
   RangeSums& operator+=(const RangeSums& other) {
@@ -59,7 +59,7 @@ class DataSetClient {
   // Computed by the stores. Unimplemented: one of them is of release 0.1.0.
   virtual void SumAsync(Range range, CallOptions options,
                         RawClient::Callback<RangeSums> callback) = 0;
-  // Of one pair, as the stores compute it.
+  // Computes the sums of one pair in the same way as the stores.
   virtual RangeSums SumOf(std::string_view key, std::string_view value) const = 0;
 };
 

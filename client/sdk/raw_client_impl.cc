@@ -364,7 +364,7 @@ void RawClientImpl::BatchPutTimedAsync(TimedPairs pairs, WriteOptions options,
   if (!BeginCall(core_, std::move(status), callback)) return;
   for (TimedPair& pair : pairs) pair.key = core_->codec().ToRequestKey(pair.key);
   std::stable_sort(pairs.begin(), pairs.end(), kByKey);
-  // Of equal keys, which are neighbours now, the last one counts.
+  // Equal keys are neighbours now. Keep the last pair for each key.
   const auto same_key = [](const TimedPair& a, const TimedPair& b) { return a.key == b.key; };
   pairs.erase(pairs.begin(), std::unique(pairs.rbegin(), pairs.rend(), same_key).base());
   StartBatch<BatchPutSpec>(core_, {Operation::kBatchPut, EffectOf(options), options.timeout},

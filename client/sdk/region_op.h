@@ -60,7 +60,7 @@ class RegionOp {
   virtual void FitTo(const CachedRegion& region) = 0;
   virtual kvrpcpb::Context* mutable_context() = 0;
   virtual void Send(StoreConnection& store, env::Instant deadline, rpc::Done done) = 0;
-  // Of the response; null: none.
+  // The region error in the response; null: none.
   virtual const errorpb::Error* region_error() const = 0;
   // The command's own error in the response; empty: none.
   virtual std::string_view command_error() const = 0;

@@ -50,8 +50,8 @@ class RingScan {
  private:
   // More than that at a time would only wait in the stores.
   static constexpr size_t kMostRequests = 256;
-  // Of all arcs in the first round, when nothing is known of the rows' size but that the caller
-  // wants so many.
+  // In the first round the size of the rows is not known, so a large limit raises the rows read
+  // from all arcs together only up to this number.
   static constexpr uint64_t kMostFirstRows = 4096;
   static constexpr uint64_t kMostWaitingBytes = 32 << 20;
 
@@ -62,7 +62,7 @@ class RingScan {
     size_t waiting() const { return rows.size() - next; }
     bool is_dry() const { return waiting() == 0 && !is_read; }
 
-    KeyRange rest;  // Of user keys: what was not read yet.
+    KeyRange rest;  // The user keys that were not read yet.
     Rows rows;      // Those before `next` were merged.
     size_t next = 0;
     bool is_read = false;  // To its end.
@@ -174,7 +174,7 @@ class RingScan {
   void Merge() {
     std::vector<Stream*> heads;
     for (Stream& stream : streams_) {
-      // Of this arc a smaller key may still come.
+      // This arc may still return a smaller key.
       if (stream.is_dry()) return;
       if (stream.waiting() > 0) heads.push_back(&stream);
     }
@@ -225,7 +225,7 @@ class RingScan {
   const ScanOptions options_;
   RawClient::Callback<Rows> callback_;
   std::vector<Stream> streams_;  // By arc.
-  // Of the round, and one for the thread that begins it.
+  // Counts the round's outstanding scans, plus one for the thread that starts it.
   std::atomic<size_t> awaited_{0};
   uint64_t bytes_merged_ = 0;
   Rows result_;

@@ -154,7 +154,7 @@ class ScanOp final : public TypedRegionOp<RowSpec<Row>::kMethod> {
   size_t regions_read_ = 0;  // To their ends.
   RawClient::Callback<Rows> callback_;
   Rows rows_;
-  uint64_t bytes_ = 0;  // Of rows_.
+  uint64_t bytes_ = 0;  // The total size of rows_.
 };
 
 }  // namespace flotilla::client

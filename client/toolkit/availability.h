@@ -49,7 +49,7 @@ struct Outage {
   size_t regions() const { return no_quorum.size() + no_leader.size(); }
 
   std::vector<uint64_t> no_quorum;
-  // Those that have a quorum of running stores.
+  // The leaderless regions that have a quorum of running stores.
   std::vector<uint64_t> no_leader;
   // The stores that are down and hold a voter of these regions.
   std::set<uint64_t> stores;

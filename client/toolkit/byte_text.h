@@ -20,8 +20,8 @@ namespace flotilla::toolkit {
 
 enum class ByteForm { kEscaped, kHex, kLiteral };
 
-// Of arguments and tables. FromText reads what ToText wrote; InvalidArgument, naming the wrong
-// part, when `text` is not of this form.
+// Converts bytes to and from the text of arguments and tables. FromText reads what ToText wrote;
+// InvalidArgument names the wrong part if `text` is not of this form.
 std::string ToText(std::string_view bytes, ByteForm form = ByteForm::kEscaped);
 absl::StatusOr<std::string> FromText(std::string_view text, ByteForm form = ByteForm::kEscaped);
 

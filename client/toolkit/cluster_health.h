@@ -39,7 +39,7 @@ Json HotKeysToJson(const std::vector<HotKey>& keys);
 struct MemberState {
   pdpb::Member member;
   std::string address;  // host:port
-  std::string release;  // Of Flotilla; empty: not known.
+  std::string release;  // The member's Flotilla release; empty: not known.
   bool is_leader = false;
   absl::Status health;
 };
@@ -130,10 +130,10 @@ struct Problem {
   Kind kind;
   // A sentence.
   std::string text;
-  // That it concerns, if any. Of many regions only the first few.
+  // The store and the regions that it concerns, if any. Only the first few regions are listed.
   uint64_t store = 0;
   std::vector<uint64_t> regions = {};
-  // Of kMemberDown.
+  // Set for kMemberDown.
   std::string member_address = {};
 };
 
@@ -151,7 +151,7 @@ std::vector<std::string> FindNotes(const ClusterState& state);
 std::string StateText(const StoreState& store);
 // "0.1.0 (protocol 8.5.0)".
 std::string VersionText(std::string_view release, std::string_view protocol);
-// Of Flotilla, which the store runs.
+// Returns the Flotilla release that the store runs.
 std::string ReleaseOf(const metapb::Store& store);
 // "serving", or what is wrong.
 std::string HealthText(const absl::Status& health);

@@ -47,7 +47,7 @@ struct Server {
   Release release;
 };
 
-// Those that may still take part, and name a release if any.
+// Returns the servers that may still take part and whose release is known.
 std::vector<Server> ServersOf(const ClusterState& state) {
   std::vector<Server> servers;
   for (const MemberState& member : state.members) {
@@ -66,7 +66,7 @@ std::vector<Server> ServersOf(const ClusterState& state) {
   return servers;
 }
 
-// Of what runs; at least the first.
+// Returns the newest release that a server runs, and at least 0.1.0.
 Release NewestOf(const std::vector<Server>& servers) {
   Release newest = kRelease0_1;
   for (const Server& server : servers) newest = std::max(newest, server.release);

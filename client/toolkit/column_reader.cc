@@ -134,8 +134,8 @@ class CsvRows {
   // Spaces behind separators are no part of the fields that follow.
   void SkipSpaces() { skips_spaces_ = true; }
 
-  // Of the next line that is not empty, and of those on which its quoted fields continue. None at
-  // the end.
+  // Returns the fields of the next line that is not empty; quoted fields may continue on further
+  // lines. Returns no fields at the end.
   absl::StatusOr<Fields> Next() {
     do {
       ASSIGN_OR_RETURN(const bool has_line, lines_->Next(line_));
@@ -366,7 +366,7 @@ class ColumnReader final : public RecordReader {
   const RecordOptions options_;
   const LineSample& sample_;
   const bool may_be_dump_;
-  std::string separators_;      // Of csv.
+  std::string separators_;      // The candidate separators, if the input is CSV.
   std::optional<CsvRows> csv_;  // None: tsv.
   uint64_t rows_ = 0;
   Fields header_;  // Empty: there is none.

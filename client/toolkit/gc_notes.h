@@ -22,7 +22,7 @@ struct GcNote {
 
 // A pure function.
 std::vector<GcNote> FindGcNotes(const gc::v1::GetStatusResponse& status);
-// Those that need attention, as notes of `status`. None from a PD that has no garbage collection.
+// Returns the notes for `status` that need attention; none if PD has no garbage collection.
 std::vector<std::string> LoadGcNotes(client::Admin& admin);
 
 // Null: none is at the transaction safe point, or older than the retention.

@@ -49,7 +49,7 @@ void AddUint64(Json& object, const std::string& name, uint64_t value);
 absl::Status CheckObject(const Json& json);
 // The same; or it has a member that is not `known`.
 absl::Status CheckObject(const Json& json, std::initializer_list<std::string_view> known);
-// Of the member `name`; InvalidArgument when `value` is something else.
+// These read `value`, which is the member `name`. InvalidArgument: it has another type.
 absl::StatusOr<std::string> StringIn(std::string_view name, const Json& value);
 absl::StatusOr<bool> BooleanIn(std::string_view name, const Json& value);
 absl::StatusOr<int64_t> IntegerIn(std::string_view name, const Json& value, int64_t least,

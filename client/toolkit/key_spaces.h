@@ -40,7 +40,7 @@ class KeySpaces {
     // A shortened key in quotes, after its arc if the keyspace is hashed. Empty: not bounded.
     std::string from = {};
     std::string to = {};
-    // Of PlainKeysIn.
+    // True for the range that PlainKeysIn returns.
     bool is_beside_keyspaces = false;
   };
 
@@ -50,8 +50,8 @@ class KeySpaces {
   static KeySpaces OfApiV1(const std::vector<pdpb::Region>& regions);
 
   Place PlaceOf(std::string_view boundary) const;
-  // Of a region's first key. PD does not cut the default keyspace out, so a region that begins
-  // outside of all spaces counts as the start of the first one that it reaches into.
+  // Returns the place of a region's first key. PD does not cut the default keyspace out, so a
+  // region that begins outside of all spaces counts as the start of the first one it reaches into.
   Place StartOf(const metapb::Region& region) const;
   // The parts of the first `limit` spaces that lie in a range of region keys.
   std::vector<Range> RangesIn(const KeyRange& region_keys, size_t limit) const;

@@ -111,7 +111,7 @@ class RangeReader {
 absl::StatusOr<client::RangeSums> SumRange(client::DataSetClient& client,
                                            client::RegionAdmin& regions,
                                            const client::Range& range);
-// Of all pairs that `reader` has left, computed as `client` does.
+// Sums all pairs that `reader` has left, in the same way as `client`.
 absl::StatusOr<client::RangeSums> SumByReading(RangeReader& reader,
                                                const client::DataSetClient& client);
 

@@ -78,9 +78,9 @@ class RecordReader {
   virtual absl::StatusOr<std::optional<client::TimedPair>> Next() = 0;
   // InvalidArgument about the record that came last.
   absl::Status Error(std::string_view what) const;
-  // Of the line that was read last, from 1.
+  // The number of the line that was read last, counted from 1.
   uint64_t line_number() const;
-  // Of the input, as far as it was read.
+  // The bytes of input that were read so far.
   uint64_t bytes_read() const;
   RecordFormat format() const { return format_; }
   // How ambiguous input was read so far, for the user to check. Each names its first line.

@@ -32,7 +32,7 @@ bool EndsStatement(std::string_view line, size_t i, Syntax syntax) {
   return syntax == Syntax::kScript && i < line.size() && line[i] == ';' && EndsWord(line, i + 1);
 }
 
-// Of two backslashes before a quote, the second escapes it unless the quote can end the word.
+// If two backslashes precede a quote, the second escapes it, unless the quote can end the word.
 bool IsEscapedBackslash(std::string_view rest, char quote, Syntax syntax) {
   if (!rest.starts_with("\\\\")) return false;
   if (rest.substr(0, 3).find_first_of("'\"") != 2) return true;

@@ -26,11 +26,11 @@ class TextLines {
   // end of the text, or where status() says what is wrong.
   bool Next(std::string& line);
 
-  // Of the input, and of lines that are too long; names the line.
+  // Reports an error of the input or a line that is too long, and names the line.
   const absl::Status& status() const { return status_; }
   // InvalidArgument, naming the line that came last.
   absl::Status Error(std::string_view what) const;
-  // Of the line that came last.
+  // The number of the line that was returned last.
   uint64_t number() const { return number_; }
   uint64_t source_bytes() const { return input_.source_bytes(); }
 

@@ -18,8 +18,8 @@ namespace {
 
 constexpr env::Duration kTokenReadInterval = std::chrono::milliseconds(250);
 
-// Those of `tokens` that a valid line of the invalid file `text` has, each with the lowest of its
-// roles. So a typo in one line does not undo a revocation or a demotion in another.
+// Returns the `tokens` that still have a valid line in the invalid file `text`, each with its
+// lowest role. So a typo in one line does not undo a revocation or a demotion in another.
 Tokens StillListed(const Tokens& tokens, const std::string& text) {
   std::map<std::string, Role> listed;
   for (const absl::string_view line : absl::StrSplit(text, absl::ByAnyChar("\r\n"))) {

@@ -27,7 +27,7 @@ std::optional<Role> ParseRole(std::string_view text);
 
 // The sender of a request.
 struct Caller {
-  // Of the token; empty without one.
+  // The token's name; empty without a token.
   std::string name;
   // kAdmin if the server has no token file.
   Role role = Role::kNone;
@@ -37,7 +37,6 @@ struct Caller {
   bool operator==(const Caller&) const = default;
 };
 
-// Of a token file.
 inline constexpr size_t kMostTokenFileBytes = 1 << 20;
 
 using Tokens = std::vector<Caller>;

@@ -43,7 +43,7 @@ struct WebOptions {
   size_t max_connections = 1024;
   size_t max_streams = 256;
   size_t max_keyspaces = 32;
-  // Of large bodies whose requests are being served; at least the largest that a route takes.
+  // Limits the total size of large bodies being served. It must cover a route's largest body.
   size_t max_served_body_bytes = 48 << 20;
   int workers = 8;
   size_t max_waiting_for_worker = 64;

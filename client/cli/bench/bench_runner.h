@@ -41,7 +41,7 @@ struct BenchResult {
   uint64_t conflicts = 0;
   // By client::CommitMode; kAuto counts the operations that committed no writes.
   std::array<uint64_t, 4> commits{};
-  // Those that a workload may have written: number 0 up to this one.
+  // A workload may have written the keys numbered from 0 up to this.
   uint64_t keys = 0;
   bool was_interrupted = false;
   // The first one, or undetermined write; OK: there was none.

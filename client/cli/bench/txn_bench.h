@@ -15,7 +15,7 @@ namespace flotilla::cli {
 struct TxnBenchOptions {
   BenchOptions bench{};
   client::TxnOptions txn{};
-  // Of the workload `snapshot`.
+  // The workload `snapshot` reads from these replicas.
   client::ReadFrom read_from = client::ReadFrom::kLeader;
   // A read is TxnClient::Get instead of a transaction.
   bool reads_latest = false;

@@ -55,7 +55,7 @@ class Overview {
   const Deployment deployment_;
   PdReport report_;
   absl::Status pd_status_;
-  // Of the servers that do not serve, by address.
+  // The error of each server that does not serve, by address.
   std::map<std::string, absl::Status> failures_;
   LoadMeters meters_;
   toolkit::OutageWatch outages_;

@@ -30,7 +30,7 @@ struct PdReport {
   steering::v1::GetOperatorsResponse operators;
   std::vector<steering::v1::Scheduler> schedulers;
   std::vector<steering::v1::Option> options;
-  // Of the latest entry of the audit log.
+  // The id of the latest entry in the audit log.
   uint64_t audit_id = 0;
 };
 

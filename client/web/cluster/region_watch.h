@@ -45,7 +45,7 @@ class RegionWatch {
     std::map<std::string, double> rates;
   };
 
-  // Of the leader with the highest term; null: no replica reports that it leads.
+  // Returns the report of the leader with the highest term; null if no replica claims to lead.
   const Report* FindLeader() const;
   toolkit::Json ReplicaToJson(const metapb::Peer& peer, const Report* leader) const;
 

@@ -17,11 +17,11 @@ namespace flotilla::web {
 void AddClusterRoutes(Router& router, const Services& services,
                       const std::string& local_cluster = "");
 
-// Those that need the role admin. They only call the admin API, and run `on_change` after each
-// change. A change without an answer is reported as undetermined.
+// Adds the routes that need the role admin. They only call the admin API, and run `on_change` after
+// each change. A change without an answer is reported as undetermined.
 void AddChangeRoutes(Router& router, Backend* backend, const std::function<void()>& on_change);
 
-// Of the route's parameter {id}.
+// Parses the route's parameter {id}.
 absl::StatusOr<RegionId> RegionIdOf(const Call& call);
 // The admin calls for the raw or the transactional keys of the call's keyspace.
 absl::StatusOr<client::RegionAdmin*> RegionsOf(const Call& call, bool transactional);

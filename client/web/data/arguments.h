@@ -34,7 +34,7 @@ struct Arguments {
   toolkit::ByteForm form = toolkit::ByteForm::kLiteral;
   uint64_t ttl_seconds = 0;
   bool as_json = false;
-  // Of prefix, start and end together; nothing if none is given.
+  // The range that prefix, start and end select together; unset if none of them is given.
   std::optional<client::Range> range;
   uint64_t limit = 100;
   std::optional<bool> reverse;

@@ -51,7 +51,7 @@ struct Batch {
   // These take the values of KeysToRead.
   // Indexes of the conditions that do not hold.
   std::vector<size_t> Failed(const Values& values) const;
-  // Of the values that the response may contain, each as often as it is requested.
+  // Adds up the values that the response may contain, each as often as it is requested.
   size_t ResponseBytes(const Values& values) const;
   // An array with an object for each operation, or for each failed condition.
   toolkit::Json ResultsToJson(const Values& values, toolkit::ByteForm form) const;

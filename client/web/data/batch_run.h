@@ -16,11 +16,11 @@ struct Outcome {
   Batch batch;
   // For `values`.
   MemoryBudget::Share share;
-  // Of batch.KeysToRead(), before the writes.
+  // The values that batch.KeysToRead() had before the writes.
   Values values = {};
   // False: a condition failed, and nothing was written.
   bool is_applied = false;
-  // Of a transaction: its commit, or its snapshot if it wrote nothing.
+  // A transaction's commit timestamp, or that of its snapshot if it wrote nothing.
   client::Timestamp timestamp = 0;
 };
 

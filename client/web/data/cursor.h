@@ -22,7 +22,7 @@ struct Cursor {
   // What was not read yet.
   client::Range rest = {};
   bool reverse = false;
-  // Of the snapshot. 0: raw keys, or the first page.
+  // The snapshot's timestamp. It is 0 for raw keys and on the first page.
   client::Timestamp timestamp = 0;
 
   // Continues after `key`. False: no key can follow.

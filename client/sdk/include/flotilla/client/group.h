@@ -25,7 +25,7 @@ struct GroupCondition {
   std::optional<std::string> expected;  // Without one, the key must be absent.
 };
 
-// Of several mutations of one key the last one counts.
+// If a key has several mutations, the last one counts.
 struct GroupMutation {
   // The key expires after `ttl`. Zero: never.
   static GroupMutation Put(std::string key, std::string value, std::chrono::seconds ttl = {}) {

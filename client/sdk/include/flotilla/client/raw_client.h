@@ -69,8 +69,8 @@ class RawClient {
   // The pairs that exist, ordered by key; absent keys are left out.
   virtual void BatchGetAsync(std::vector<std::string> keys, CallOptions options,
                              Callback<Pairs> callback) = 0;
-  // Not atomic: after a failure some of the pairs may be written. Of a key that is given twice the
-  // last value wins.
+  // Not atomic: after a failure some of the pairs may be written. If a key is given twice, the last
+  // value wins.
   virtual void BatchPutAsync(Pairs pairs, WriteOptions options, StatusCallback callback) = 0;
   virtual void BatchDeleteAsync(std::vector<std::string> keys, CallOptions options,
                                 StatusCallback callback) = 0;

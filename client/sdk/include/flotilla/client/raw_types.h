@@ -45,7 +45,7 @@ struct ScanOptions {
   bool reverse = false;
   // Leaves the values out.
   bool key_only = false;
-  // Of the whole scan. Zero: ClientOptions::timeout for each of its steps.
+  // Limits the whole scan. Zero: ClientOptions::timeout applies to each of its steps.
   std::chrono::milliseconds timeout{0};
   // The scan ends with the row that brings the result's keys and values to this size, so that more
   // rows may follow. Zero: no limit. ScanIterator uses it to read a range of any size.
@@ -63,7 +63,7 @@ struct Checksum {
   // regions do not matter.
   uint64_t crc64_xor = 0;
   uint64_t keys = 0;
-  // Of request keys and values.
+  // The total size of request keys and values.
   uint64_t bytes = 0;
 
   bool operator==(const Checksum&) const = default;

@@ -38,10 +38,10 @@ struct TxnError {
   Kind kind = Kind::kConflict;
   std::string key{};
   Timestamp start_ts = 0;
-  // Of the other transaction. Zero: unknown, or it has not committed.
+  // The other transaction's timestamps. Zero: unknown, or it has not committed.
   Timestamp other_start_ts = 0;
   Timestamp other_commit_ts = 0;
-  // Of a deadlock: the whole cycle, this transaction's wait last.
+  // After a deadlock this holds the whole cycle, with this transaction's wait last.
   std::vector<LockWait> wait_chain{};
 };
 

@@ -63,7 +63,7 @@ struct Request {
   // Keys and values. A range is one pair: start and end.
   const Pair* pairs = nullptr;
   size_t pair_count = 0;
-  // Of compare-and-swap. Null: no such key is expected.
+  // The value that compare-and-swap expects. Null: it expects that the key does not exist.
   const Bytes* expected = nullptr;
   int64_t timeout_ms = 0;
   int64_t ttl_s = 0;
@@ -98,7 +98,7 @@ struct Answer {
   bool is_undetermined = false;
   bool swapped = false;
   Bytes message;
-  // Rows. Of kGet and kCompareAndSwap the key's (previous) value, or none if there is no such key.
+  // Rows. kGet and kCompareAndSwap return the key's (previous) value, or no row if it had none.
   const Pair* pairs = nullptr;
   size_t pair_count = 0;
   // Negative: no such key.

@@ -38,28 +38,28 @@ struct TxnRecord {
   bool is_lock = false;
   bool is_async_commit = false;
   uint64_t start_ts = 0;
-  uint64_t commit_ts = 0;  // Of a lock: the least possible.
+  uint64_t commit_ts = 0;  // For a lock, the lowest possible commit timestamp.
   uint64_t for_update_ts = 0;
   int64_t ttl_ms = 0;
 };
 
 enum class TxnCommand : int32_t {
-  // Of a transaction; answered before the call returns.
+  // These act on a transaction, and are answered before the call returns.
   kPut,
   kInsert,
   kDelete,
   kSetSavepoint,
   kRollbackTo,
-  // Of a transaction or a snapshot.
+  // These act on a transaction or a snapshot.
   kGet,
   kScan,
-  // Of a transaction.
+  // These act on a transaction.
   kGetForUpdate,
   kLock,
   kCommit,
   kRollback,
   kRetry,  // Begins the next attempt of Run.
-  // Of the client.
+  // These act on the client.
   kBegin,
   kSnapshot,
   kTimestamp,
@@ -69,7 +69,7 @@ enum class TxnCommand : int32_t {
   kHistory,
   kDeleteRange,
   kMetrics,  // Answered before the call returns.
-  // Of a transaction; answered before the call returns.
+  // These act on a transaction, and are answered before the call returns.
   kExpect,
   kExpectAbsent,
 };

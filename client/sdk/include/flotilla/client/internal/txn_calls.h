@@ -155,7 +155,7 @@ class TxnCall {
       std::move(callback)(convert(answer));
     });
   }
-  // Of a command that is answered before the call returns.
+  // Runs a command that is answered before the call returns.
   template <typename Convert>
   auto Now(Convert convert) {
     using Result = decltype(convert(TxnAnswer()));
