@@ -91,7 +91,7 @@ class Connection {
   bool speaks_http2() const { return reader_.method() == "PRI"; }
   // Memory of the request that is being read.
   size_t request_bytes() const { return reader_.bytes(); }
-  // Of the response.
+  // What is left to send of the response.
   size_t unsent_bytes() const { return output_.size() - sent_; }
   // In both directions, since the connection was accepted.
   uint64_t transferred_bytes() const { return transferred_; }
@@ -125,7 +125,7 @@ class Connection {
   // TakeBodyPiece found nothing.
   bool wants_body_ = false;
   bool owes_continue_ = false;
-  // Of the request that was taken last.
+  // These describe the request that was taken last.
   std::string served_method_;
   std::shared_ptr<const tls::PeerCertificate> certificate_;
   std::string failure_;

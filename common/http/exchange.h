@@ -100,7 +100,7 @@ struct Admission {
   // True: the request is served at once, and its body, of any size, is left to ReadBody. That is
   // also how a request is refused without reading its body.
   bool streams_body = false;
-  // Of a body that is not streamed; a larger one is refused with 413.
+  // The limit for a body that is not streamed; a larger one is refused with 413.
   size_t max_body_bytes = 0;
 };
 

@@ -158,7 +158,7 @@ class Loop {
   env::Instant next_sweep_ = env::Instant::max();
   // Set once the server stops.
   std::optional<env::Instant> stops_at_;
-  // Of all clients.
+  // The sum over all clients.
   size_t bytes_ = 0;
   size_t unsent_bytes_ = 0;
   env::LogWindow failed_handshakes_;

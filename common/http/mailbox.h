@@ -29,7 +29,7 @@ struct Mail {
   Kind kind;
   std::string bytes = {};
   bool keep_alive = false;
-  // Of the first part: the response has neither a length nor chunks.
+  // The first part sets it if the response has neither a length nor chunks.
   bool ends_with_connection = false;
   Exchange::OnWritten on_written = nullptr;
   Exchange::OnBody on_body = nullptr;
@@ -94,7 +94,7 @@ struct Link {
   const std::shared_ptr<Mailbox> mailbox;
   const uint64_t connection;
   const std::string peer;
-  // Of the exchange that may send; 0: none.
+  // The number of the exchange that may send; 0: none.
   std::atomic<uint64_t> open_serial{0};
 };
 

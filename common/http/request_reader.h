@@ -132,12 +132,12 @@ class RequestReader {
   size_t at_ = 0;
   // Without the end of a line, as far as is known.
   size_t no_end_before_ = 0;
-  // Of this request.
+  // The size of this request's headers so far.
   size_t header_bytes_ = 0;
-  // Of the body, or of its chunk, that are still to come.
+  // The bytes of the body, or of its chunk, that are still to come.
   size_t missing_ = 0;
   Message message_;
-  // Of an absolute-form target; otherwise empty.
+  // It is empty unless the target has the absolute form.
   std::string authority_;
   std::optional<Error> error_;
 };

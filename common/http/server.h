@@ -77,7 +77,7 @@ struct ServerOptions {
   // Memory for requests, and for responses that wait for their clients.
   size_t max_request_bytes = 16 << 20;
   size_t max_unsent_bytes = 64 << 20;
-  // Of path and query.
+  // Path and query count together.
   size_t max_target_bytes = 8000;
   // Admits and serves all requests, so that routes, threads, max_body_bytes, guard and host_names
   // are unused. Must outlive the server.

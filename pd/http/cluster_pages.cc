@@ -38,7 +38,7 @@ Page ClusterStatus(const PageCall& call) {
   return Answer(json);
 }
 
-// Of the stores' leaders and replicas, with sizes in bytes.
+// Counts the leaders and replicas of stores, with sizes in bytes.
 struct RegionFigures {
   uint64_t leaders = 0, leader_size = 0, leader_keys = 0;
   uint64_t peers = 0, peer_size = 0, peer_keys = 0;
@@ -201,7 +201,7 @@ Rates RatesOf(const RegionInfo& region, Direction direction) {
           rate(region.read_queries, region.write_queries)};
 }
 
-// Of the regions that each store leads, or of all that have a peer on it.
+// Sums the rates of the regions that each store leads, or of all that have a peer on it.
 std::map<uint64_t, Rates> RatesByStore(const PageCall& call, Direction direction,
                                        bool leaders_only) {
   std::map<uint64_t, Rates> stores;

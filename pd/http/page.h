@@ -122,7 +122,7 @@ struct LeaderRoute {
   Page (*page)(const PageCall& call);
   // As CheckQuery takes them.
   std::string_view parameters = {};
-  // Of DELETE, which otherwise refuses a body: the client may expect it to narrow the request.
+  // Without it DELETE refuses a body: the client may expect that to narrow the request.
   bool reads_body = false;
 };
 

@@ -58,7 +58,7 @@ class ExpirySweeper final : public PacedStage {
  private:
   struct Metrics;
   struct Piece;
-  // Of the region that is being read.
+  // The progress in the region that is being read.
   struct Sweep {
     RegionViewPtr view;
     // The raw keys that have not been read.

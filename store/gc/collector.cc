@@ -25,8 +25,8 @@ std::deque<KeyRange> TxnPartsOf(const KeyCodec& codec, const KeyRange& range) {
   return parts;
 }
 
-// Of the first records that `writes` delete: reading all long values would cost more than GC
-// itself.
+// Only the first records that `writes` delete are sampled: reading all long values would cost more
+// than GC itself.
 uint64_t MeanDeletedBytes(const engine::KvEngine& engine, const txn::Writes& writes) {
   uint64_t records = 0;
   uint64_t bytes = 0;

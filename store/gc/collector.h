@@ -72,7 +72,7 @@ class GarbageCollector final : public PacedStage {
 
  private:
   struct Metrics;
-  // Of a region that is led here, as long as its range and data are the same peer's.
+  // What is known of a region that is led here. It holds until its range or its peer changes.
   struct Known {
     std::weak_ptr<PublishedPeer> peer;
     uint64_t generation = 0;
@@ -80,7 +80,7 @@ class GarbageCollector final : public PacedStage {
     // answers only for the earlier number.
     uint64_t written = 0;
     uint64_t written_before = 0;
-    // Of the last sweep; `point` 0: there was none.
+    // These describe the last sweep; `point` is 0 if there was none.
     uint64_t point = 0;
     uint64_t written_at_sweep = 0;
     uint64_t left = 0;
@@ -88,14 +88,14 @@ class GarbageCollector final : public PacedStage {
   };
   struct Sweep {
     RegionViewPtr view;
-    // Of transactional keys that have not been read.
+    // The transactional keys that have not been read.
     std::deque<KeyRange> ranges;
     // The second reading, which counts what is left.
     bool is_counting = false;
     uint64_t deleted = 0;
     uint64_t left = 0;
   };
-  // Of the latched step of a piece.
+  // What the search under latches has deleted of a piece.
   struct Outcome {
     uint64_t records = 0;
     uint64_t bytes = 0;
@@ -119,7 +119,7 @@ class GarbageCollector final : public PacedStage {
   DeletionFlusher flusher_;
   absl::btree_map<RegionId, Known> known_;
 
-  // Of the present or last pass.
+  // These describe the present or the last pass.
   uint64_t point_ = 0;
   bool has_failed_ = false;
   std::vector<RegionViewPtr> due_;  // The next one last.

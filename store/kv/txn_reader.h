@@ -28,7 +28,7 @@ struct TxnRead {
   txn::Timestamp version = txn::kMaxTimestamp;
   // False: it reads locks, which garbage collection leaves alone.
   bool reads_versions = true;
-  // Of engine keys.
+  // Both hold engine keys.
   std::vector<std::string> keys;
   std::vector<KeyRange> ranges;
   // It runs on the executor.

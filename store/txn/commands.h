@@ -48,7 +48,7 @@ struct Writes {
 // --- Reads ---------------------------------------------------------------------------------------
 
 struct ReadLimits {
-  // Of the keys and values in the response.
+  // The keys and values in the response count.
   uint64_t max_bytes = UINT64_MAX;
 };
 
@@ -87,7 +87,7 @@ absl::Status CheckSecondaryLocks(const engine::KvEngine& engine,
                                  kvrpcpb::CheckSecondaryLocksResponse* response, Writes* writes);
 absl::Status HeartBeat(const engine::KvEngine& engine, const kvrpcpb::TxnHeartBeatRequest& request,
                        kvrpcpb::TxnHeartBeatResponse* response, Writes* writes);
-// Of the request's keys only: without keys, the caller finds them first (VisitLocks). With
+// Resolves only the request's keys: without keys, the caller finds them first (VisitLocks). With
 // txn_infos, each key's lock is resolved by the entry of its transaction, if there is one;
 // use that form for keys that were found before they were latched: their locks may be gone.
 absl::Status ResolveLock(const engine::KvEngine& engine, const kvrpcpb::ResolveLockRequest& request,
@@ -102,7 +102,7 @@ absl::Status PessimisticLock(const engine::KvEngine& engine,
 absl::Status WakeUp(const engine::KvEngine& engine, const kvrpcpb::PessimisticLockRequest& request,
                     const kvrpcpb::LockInfo& awaited, kvrpcpb::PessimisticLockResponse* response,
                     Writes* writes);
-// Of the request's keys only, as ResolveLock.
+// Unlocks only the request's keys, as ResolveLock does.
 absl::Status PessimisticRollback(const engine::KvEngine& engine,
                                  const kvrpcpb::PessimisticRollbackRequest& request,
                                  kvrpcpb::PessimisticRollbackResponse* response, Writes* writes);

@@ -64,7 +64,7 @@ class GarbageSearch {
   // What stays of a key's history at or below the safe point.
   struct Remains {
     int count = 0;
-    std::string key;  // Of the last one counted.
+    std::string key;  // `key` and `bytes` are the last record that was counted.
     std::string bytes;
 
     void Add(const engine::Iterator& it) {

@@ -57,7 +57,7 @@ struct CommitRecord {
   // The next three are maintained in the newest record only; they save searches of the history.
   // No older record has a higher commit timestamp; 0: there is none.
   Timestamp older_ts = 0;
-  // Of a kLock record: the commit timestamp of the newest data record (0: none), and its kind.
+  // A kLock record has the commit timestamp of the newest data record (0: none), and its kind.
   Timestamp data_ts = 0;
   bool data_is_put = false;
 
