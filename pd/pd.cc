@@ -59,7 +59,7 @@ constexpr char kLostData[] =
 
 // All metadata go into one message to a member that was away for long: about 90 bytes a region and
 // its keys. With more than that it could never catch up.
-constexpr size_t kMostMetadataBytes = 512 * kMiB;
+constexpr size_t kMaxMetadataBytes = 512 * kMiB;
 
 // The data directory.
 struct Storage {
@@ -288,7 +288,7 @@ absl::Status Pd::Impl::OpenReplica() {
   // 0 on the first start: then members recognize each other only by the ids derived from their
   // names.
   transport_options.cluster_id = ClusterId(cluster.cluster_id());
-  transport_options.max_queue_bytes = kMostMetadataBytes;
+  transport_options.max_queue_bytes = kMaxMetadataBytes;
   transport_ = std::make_unique<rpc::GrpcTransport>(
       transport_options, &loop_, &channels_,
       [this](StoreId store, absl::AnyInvocable<void(absl::StatusOr<std::string>) &&> done) {
@@ -347,7 +347,7 @@ absl::Status Pd::Impl::StartServer() {
   options.name = "pd";
   options.guard = guard_;
   options.slow_after = config_.log.slow_requests;
-  options.max_receive_bytes = kMostMetadataBytes;
+  options.max_receive_bytes = kMaxMetadataBytes;
   options.max_connections = rpc::FitConnections(config_.server.max_connections, kOtherFiles);
   options.max_connections_per_address = config_.server.max_connections_per_address;
   // Its requests are small, and thousands of clients may connect at once.

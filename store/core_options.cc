@@ -16,7 +16,7 @@ multiraft::HostConfig HostConfigOf(const StoreConfig& config) {
   host.election_timeout_ticks = config.raft.election_ticks;
   host.heartbeat_ticks = config.raft.heartbeat_ticks;
   // Rounded up: 0 is never.
-  host.rest_after_ticks = static_cast<uint32_t>(
+  host.hibernate_after_ticks = static_cast<uint32_t>(
       (config.raft.rest_after + config.raft.tick - std::chrono::milliseconds(1)) /
       config.raft.tick);
   host.max_gather_time = config.raft.max_gather;
@@ -53,13 +53,13 @@ WriteLimits WriteLimitsOf(const StoreConfig& config, const multiraft::HostConfig
   // A log's queue also has the entries of leaders elsewhere, about as many from each. When it is
   // full it refuses, while writes beyond this limit wait.
   constexpr uint64_t kLeaders = 3;
-  uint64_t most = std::min(host.max_log_queue_bytes / kLeaders, config.admission.max_write_bytes);
+  uint64_t max = std::min(host.max_log_queue_bytes / kLeaders, config.admission.max_write_bytes);
   // Writes in progress when the disk fills up are still written to the log: all leaders' writes
   // together must fit into the reserve.
   if (config.storage.reserve_bytes > 0) {
-    most = std::min(most, config.storage.reserve_bytes / (kLeaders + 1));
+    max = std::min(max, config.storage.reserve_bytes / (kLeaders + 1));
   }
-  limits.max_bytes = std::max(most, limits.min_bytes);
+  limits.max_bytes = std::max(max, limits.min_bytes);
   limits.max_waiting_bytes = std::min(limits.max_waiting_bytes, config.admission.max_bytes);
   return limits;
 }

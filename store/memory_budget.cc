@@ -12,7 +12,7 @@ namespace {
 
 // The default budget is a quarter of a machine, because other processes run on it too.
 constexpr uint64_t kPartOfMachine = 4;
-constexpr uint64_t kLeastBudget = 256 * kMiB;
+constexpr uint64_t kMinBudget = 256 * kMiB;
 // Where the limit cannot be read.
 constexpr uint64_t kUnknownLimit = 4 * kGiB;
 // This part of the budget is for all that has no share: code, stacks, table readers, the allocator.
@@ -23,14 +23,14 @@ constexpr uint64_t kMemtables = 3;
 
 // A write costs 13 % less CPU with these than with 64 MiB, since more of it is in the processor's
 // cache; with 4 MiB it costs more again.
-constexpr uint64_t kMostMemtable = 16 * kMiB;
+constexpr uint64_t kMaxMemtable = 16 * kMiB;
 
 uint64_t PercentOf(uint64_t bytes, uint64_t percent) { return bytes / 100 * percent; }
 
 // `percent` of the budget, within limits, in whole MiB.
-void FillIn(uint64_t& option, uint64_t budget, uint64_t percent, uint64_t least, uint64_t most) {
+void FillIn(uint64_t& option, uint64_t budget, uint64_t percent, uint64_t min, uint64_t max) {
   if (option != 0) return;
-  option = std::clamp(PercentOf(budget, percent) / kMiB * kMiB, least, most);
+  option = std::clamp(PercentOf(budget, percent) / kMiB * kMiB, min, max);
 }
 
 // For messages: in whole MiB if it is at least one.
@@ -55,9 +55,9 @@ absl::Status FitMemory(StoreConfig& config, uint64_t limit_bytes) {
   uint64_t& budget = config.memory.budget_bytes;
   if (budget == 0) {
     const uint64_t limit = limit_bytes == 0 ? kUnknownLimit : limit_bytes;
-    budget = std::max(limit / kPartOfMachine / kMiB * kMiB, kLeastBudget);
+    budget = std::max(limit / kPartOfMachine / kMiB * kMiB, kMinBudget);
   }
-  FillIn(config.storage.memtable_bytes, budget, 3, 4 * kMiB, kMostMemtable);
+  FillIn(config.storage.memtable_bytes, budget, 3, 4 * kMiB, kMaxMemtable);
   // Larger than the data's: large values fill a small one before their entries are truncated, and
   // are written to tables of the log for nothing.
   FillIn(config.storage.log_memtable_bytes, budget, 2, 3 * kMiB, 48 * kMiB);

@@ -310,10 +310,10 @@ absl::Status Store::Impl::OpenEngines() {
   storage_.client_latency =
       std::make_unique<ClientLatency>(LatenciesOfClients(base_.metrics), &base_.clock);
   storage_.export_pace = std::make_unique<WorkPace>(
-      Pacer(WorkPace::kMostExportedPerSecond, storage_.AreClientsWell()), &base_.clock);
+      Pacer(WorkPace::kMaxExportedPerSecond, storage_.AreClientsWell()), &base_.clock);
   storage_.check_pace = std::make_unique<WorkPace>(
-      Pacer(WorkPace::kCheckFactor * WorkPace::kMostExportedPerSecond, storage_.AreClientsWell(),
-            WorkPace::kCheckFactor * Pacer::kLeastPerSecond),
+      Pacer(WorkPace::kCheckFactor * WorkPace::kMaxExportedPerSecond, storage_.AreClientsWell(),
+            WorkPace::kCheckFactor * Pacer::kMinPerSecond),
       &base_.clock);
   // Before the engines: on a full disk they need the reserve.
   storage_.disk = std::make_unique<disk::DiskReserve>(

@@ -60,12 +60,12 @@ constexpr char kLeftToBudget[] = " 0: a share of memory.budget.";
 
 // A size of memory that may be left to the budget.
 void AddShare(config::OptionSet& options, uint64_t* bytes, const std::string& name,
-              const std::string& description, uint64_t least, uint64_t most) {
-  options.AddSize(bytes, {name, description + kLeftToBudget}, {0, most});
-  options.AddCheck([bytes, name, least]() -> absl::Status {
-    if (*bytes == 0 || *bytes >= least) return absl::OkStatus();
-    return absl::InvalidArgumentError(absl::StrCat(name, ": ", *bytes, " bytes are less than ",
-                                                   least, "; 0 leaves it to memory.budget"));
+              const std::string& description, uint64_t min, uint64_t max) {
+  options.AddSize(bytes, {name, description + kLeftToBudget}, {0, max});
+  options.AddCheck([bytes, name, min]() -> absl::Status {
+    if (*bytes == 0 || *bytes >= min) return absl::OkStatus();
+    return absl::InvalidArgumentError(absl::StrCat(name, ": ", *bytes, " bytes are less than ", min,
+                                                   "; 0 leaves it to memory.budget"));
   });
 }
 
@@ -161,13 +161,13 @@ void AddAdmission(config::OptionSet& options, StoreConfig& config) {
                    "raft.max-queues and a quarter of storage.reserve."},
                   {64 * kKiB, 16 * kGiB});
   options.AddCheck([&config]() -> absl::Status {
-    const uint64_t least = config.admission.min_write_bytes;
-    const uint64_t most = config.admission.max_write_bytes;
-    if (least <= most) return absl::OkStatus();
-    return absl::InvalidArgumentError(absl::StrCat("admission.min-writes (", least,
+    const uint64_t min = config.admission.min_write_bytes;
+    const uint64_t max = config.admission.max_write_bytes;
+    if (min <= max) return absl::OkStatus();
+    return absl::InvalidArgumentError(absl::StrCat("admission.min-writes (", min,
                                                    " bytes) must not be more than "
                                                    "admission.max-writes (",
-                                                   most, " bytes)"));
+                                                   max, " bytes)"));
   });
 }
 

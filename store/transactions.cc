@@ -6,7 +6,7 @@
 namespace flotilla::store {
 namespace {
 
-constexpr uint32_t kMostListedWaiters = 10'000;
+constexpr uint32_t kMaxListedWaiters = 10'000;
 
 }  // namespace
 
@@ -139,7 +139,7 @@ void Transactions::PrepareAtLeader(const TxnRead& read, rpc::Done done) {
 
 std::set<txn::Timestamp> Transactions::AwaitedTransactions() const {
   txnpb::ListWaitersResponse list;
-  scheduler_.ListWaiters({}, kMostListedWaiters, list);
+  scheduler_.ListWaiters({}, kMaxListedWaiters, list);
   std::set<txn::Timestamp> holders;
   for (const deadlock::WaitForEntry& edge : list.waiters()) holders.insert(edge.wait_for_txn());
   return holders;
@@ -149,7 +149,7 @@ void Transactions::ListWaiters(const txnpb::ListWaitersRequest& request,
                                txnpb::ListWaitersResponse* response, rpc::Done done) {
   scheduler_.ListWaiters(
       store_.codec->EncodeRange(request.range().start_key(), request.range().end_key()),
-      request.limit() == 0 ? kMostListedWaiters : std::min(request.limit(), kMostListedWaiters),
+      request.limit() == 0 ? kMaxListedWaiters : std::min(request.limit(), kMaxListedWaiters),
       *response);
   std::move(done)(absl::OkStatus());
 }

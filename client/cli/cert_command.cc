@@ -29,7 +29,7 @@ namespace {
 constexpr int64_t kHour = 3600;
 constexpr int64_t kDay = 24 * kHour;
 constexpr int64_t kAuthorityDays = 3650;
-constexpr uint64_t kMostPemBytes = 1 << 20;
+constexpr uint64_t kMaxPemBytes = 1 << 20;
 constexpr mode_t kForAll = 0644;
 constexpr mode_t kForOwner = 0600;
 
@@ -181,10 +181,10 @@ class CertCommand final : public ResultCommand {
   absl::StatusOr<tls::CertificateAuthority> LoadAuthority() {
     const env::PosixFileSystem files;
     tls::KeyPair pair;
-    ASSIGN_OR_RETURN(pair.cert, env::ReadFile(files, CertPath(directory_, "ca"), kMostPemBytes));
-    ASSIGN_OR_RETURN(pair.key, env::ReadFile(files, KeyPath(directory_, "ca"), kMostPemBytes));
+    ASSIGN_OR_RETURN(pair.cert, env::ReadFile(files, CertPath(directory_, "ca"), kMaxPemBytes));
+    ASSIGN_OR_RETURN(pair.key, env::ReadFile(files, KeyPath(directory_, "ca"), kMaxPemBytes));
     for (const CertRole& role : kCertRoles) {
-      const auto old = env::ReadFile(files, CertPath(directory_, role.name), kMostPemBytes);
+      const auto old = env::ReadFile(files, CertPath(directory_, role.name), kMaxPemBytes);
       if (role.is_server && old.ok()) AddHosts(tls::HostsOf(*old));
     }
     auto authority = tls::CertificateAuthority::Load(std::move(pair));

@@ -15,7 +15,7 @@ namespace {
 // Some things are done in a moment, others take an hour.
 constexpr env::Duration kFirstPause = std::chrono::milliseconds(50);
 constexpr env::Duration kLongestPause = std::chrono::milliseconds(500);
-constexpr double kMostSeconds = 30 * 24 * 3600;
+constexpr double kMaxSeconds = 30 * 24 * 3600;
 // Stores send a heartbeat to PD at least every 10 s.
 constexpr env::Duration kAcquaintance = std::chrono::seconds(30);
 
@@ -92,7 +92,7 @@ void AddExamples(CLI::App& app, const std::vector<std::string>& lines) {
 void Patience::Declare(CLI::App& app) {
   auto* wait = TakeTime(app.add_option("--wait", seconds_,
                                        "Maximum time to wait until it is done, such as 90s or 5m"),
-                        0, kMostSeconds)
+                        0, kMaxSeconds)
                    ->capture_default_str();
   app.add_flag("--no-wait", no_wait_, "Return as soon as PD has started the change")
       ->excludes(wait);

@@ -31,7 +31,7 @@ namespace flotilla::cli {
 namespace {
 
 constexpr mode_t kNewFile = 0666;  // Less the umask.
-constexpr int kMostLinks = 40;     // As the system follows them.
+constexpr int kMaxLinks = 40;      // As the system follows them.
 
 absl::Status Failed(const std::string& path) {
   const int error = errno;
@@ -44,7 +44,7 @@ std::string Resolve(const std::string& path) {
   namespace fs = std::filesystem;
   std::error_code error;
   fs::path file = path;
-  for (int links = 0; links < kMostLinks && fs::is_symlink(file, error); ++links) {
+  for (int links = 0; links < kMaxLinks && fs::is_symlink(file, error); ++links) {
     // An absolute one replaces the directory.
     file = file.parent_path() / fs::read_symlink(file, error);
   }

@@ -85,7 +85,7 @@ class GroupWriteCommand final : public ResultCommand {
     add("--absent", absent_, 1, "Write only if the key does not exist; may be repeated");
     TakeTime(app.add_option("--ttl", ttl_seconds_,
                             "Time until the written raw keys expire, such as 90s or 5m; 0: never"),
-             0, kMostTtlSeconds, Seconds::kWhole);
+             0, kMaxTtlSeconds, Seconds::kWhole);
     AddExamples(
         app, {"kv group-write --expect cart7:total 3 --put cart7:total 5 --delete cart7:coupon"});
   }

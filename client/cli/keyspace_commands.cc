@@ -96,7 +96,7 @@ class KeyspaceCreateCommand final : public ResultCommand {
     app.add_option("--arcs", arcs_,
                    fmt::format("With --partitioning hash: number of arcs of the ring; default: {}",
                                client::kDefaultArcs))
-        ->check(CLI::Range(client::kFewestArcs, client::kMostArcs));
+        ->check(CLI::Range(client::kFewestArcs, client::kMaxArcs));
     app.add_option("--replicas", replicas_,
                    "Number of replicas of each key; default: as in the cluster's placement rules")
         ->check(CLI::Range(1, 9));

@@ -196,7 +196,7 @@ class PutCommand final : public OneKeyCommand {
     app.add_option("value", value_, "Value; - reads the bytes of standard input")->required();
     TakeTime(app.add_option("--ttl", ttl_seconds_,
                             "Time until the raw key expires, such as 90s or 5m; 0: never"),
-             0, kMostTtlSeconds, Seconds::kWhole);
+             0, kMaxTtlSeconds, Seconds::kWhole);
   }
   std::string FindMisuse(const CommandContext& context) const override {
     return ttl_seconds_ != 0 && context.transactional ? fmt::format("--ttl: {}", kNoTxnTtl) : "";

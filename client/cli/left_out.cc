@@ -20,7 +20,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kQuickSearch = std::chrono::seconds(3);
 // Each takes a connection of its own.
-constexpr size_t kMostSearchedKeyspaces = 32;
+constexpr size_t kMaxSearchedKeyspaces = 32;
 
 // The raw or the transactional keys of a keyspace.
 struct KeySet {
@@ -99,7 +99,7 @@ class LeftOutSearch {
       return keyspace.name() == except || keyspace.state() != keyspacepb::ENABLED;
     });
     for (size_t i = 0; i < keyspaces.size() && has_keyspaces_; ++i) {
-      if (i == kMostSearchedKeyspaces || context_.clock.Now() >= deadline_) {
+      if (i == kMaxSearchedKeyspaces || context_.clock.Now() >= deadline_) {
         unchecked_.push_back(toolkit::Counted(keyspaces.size() - i, "further keyspace") +
                              " (see `flotilla keyspace list`)");
         break;

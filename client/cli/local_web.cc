@@ -24,7 +24,7 @@ namespace {
 // No second cluster can have this offset from a port base as its own base: its first store would
 // need the status port of this cluster's first store.
 constexpr int kWebPortOffset = 100;
-constexpr uint64_t kMostWebStateBytes = 1 << 20;
+constexpr uint64_t kMaxWebStateBytes = 1 << 20;
 constexpr env::Duration kListenPoll = std::chrono::milliseconds(10);
 constexpr env::Duration kListenWithin = std::chrono::seconds(10);
 
@@ -57,7 +57,7 @@ LocalWeb::LocalWeb(const LocalCluster* cluster, ProcessControl* control, const e
 // What is missing or damaged has its default: this file must not keep a cluster from starting or
 // stopping.
 void LocalWeb::Load() {
-  const auto text = env::ReadFile(env::PosixFileSystem(), state_file(), kMostWebStateBytes);
+  const auto text = env::ReadFile(env::PosixFileSystem(), state_file(), kMaxWebStateBytes);
   absl::StatusOr<Json> parsed = toolkit::ParseJson(text.value_or(""));
   if (!parsed.ok() || !parsed->is_object()) return;
   Json& json = *parsed;

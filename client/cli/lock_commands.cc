@@ -24,8 +24,8 @@ using client::Timestamp;
 using client::WriteKind;
 
 // A command holds its locks and waiters in memory, so their numbers are limited.
-constexpr uint64_t kMostLocks = 100'000;
-constexpr uint64_t kMostWaiters = 10'000;
+constexpr uint64_t kMaxLocks = 100'000;
+constexpr uint64_t kMaxWaiters = 10'000;
 
 std::string WriteKindName(WriteKind kind) {
   constexpr const char* kNames[] = {"put", "delete", "lock", "rollback", "pessimistic"};
@@ -89,7 +89,7 @@ absl::StatusOr<std::vector<LockWaiter>> FindLockWaiters(CommandContext& context,
   txn::v1::ListWaitersRequest request;
   request.mutable_range()->set_start_key(request_range.start);
   request.mutable_range()->set_end_key(request_range.end);
-  request.set_limit(static_cast<uint32_t>(std::min(limit, kMostWaiters)));
+  request.set_limit(static_cast<uint32_t>(std::min(limit, kMaxWaiters)));
   std::vector<LockWaiter> waiters;
   std::vector<uint64_t> silent;
   for (const metapb::Store& store : stores) {
@@ -98,11 +98,11 @@ absl::StatusOr<std::vector<LockWaiter>> FindLockWaiters(CommandContext& context,
       silent.push_back(store.id());
       continue;
     }
-    if (static_cast<uint64_t>(response->waiters_size()) >= kMostWaiters) {
+    if (static_cast<uint64_t>(response->waiters_size()) >= kMaxWaiters) {
       result.json["more"] = true;
       context.console.err << fmt::format(
           "flotilla: only the first {} waiters of store {} are listed\n",
-          toolkit::WithCommas(kMostWaiters), store.id());
+          toolkit::WithCommas(kMaxWaiters), store.id());
     }
     for (const deadlock::WaitForEntry& entry : response->waiters()) {
       waiters.push_back({std::string(codec.ToUserKey(entry.key()).value_or(entry.key())),
@@ -154,7 +154,7 @@ class LockListCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     range_.Declare(app);
     app.add_option("--limit", limit_, "Maximum number of locks, and of waiters")
-        ->check(CLI::Range(uint64_t{1}, kMostLocks))
+        ->check(CLI::Range(uint64_t{1}, kMaxLocks))
         ->capture_default_str();
     AddExamples(app, {"lock list", "lock list --prefix account/"});
   }
@@ -260,7 +260,7 @@ class LockShowCommand final : public ResultCommand {
       RETURN_IF_ERROR(DescribeLockOwner(*client, *history.lock, now, result));
     }
     ASSIGN_OR_RETURN(const std::vector<LockWaiter> waiters,
-                     FindLockWaiters(context, {key, key + '\0'}, kMostWaiters, result));
+                     FindLockWaiters(context, {key, key + '\0'}, kMaxWaiters, result));
     DescribeLockWaiters(console, waiters, result);
     if (has_too_many) {
       result.json["versions"] = Json::array();
@@ -346,7 +346,7 @@ class LockResolveCommand final : public ResultCommand {
     return Resolve(context, *client, locks);
   }
 
-  // Stops after kMostLocks.
+  // Stops after kMaxLocks.
   absl::StatusOr<std::vector<LockRecord>> Select(const Console& console,
                                                  client::TxnClient& client) const {
     constexpr uint64_t kPage = 1000;
@@ -360,7 +360,7 @@ class LockResolveCommand final : public ResultCommand {
     }
     std::vector<LockRecord> locks;
     for (client::Range& range : ranges) {
-      while (locks.size() < kMostLocks) {
+      while (locks.size() < kMaxLocks) {
         ASSIGN_OR_RETURN(const std::vector<LockRecord> page, client.ScanLocks(range, kPage));
         for (const LockRecord& lock : page) {
           if (transaction_ == 0 || lock.start_ts == transaction_) locks.push_back(lock);
@@ -405,7 +405,7 @@ class LockResolveCommand final : public ResultCommand {
       result.complaint = fmt::format("left {} of running transactions; --force rolls them back",
                                      toolkit::Counted(running, "lock"));
     }
-    if (locks.size() >= kMostLocks) {
+    if (locks.size() >= kMaxLocks) {
       result.json["more"] = true;
       if (running == 0) result.code = ExitCode::kUnavailable;
       result.complaint += fmt::format("{}stopped after {} locks; run it again for the rest",

@@ -84,12 +84,12 @@ absl::StatusOr<std::map<std::string, std::string>> ParseAssignments(
   return values;
 }
 
-CLI::Option* TakeTime(CLI::Option* option, double least, double most, Seconds seconds) {
+CLI::Option* TakeTime(CLI::Option* option, double min, double max, Seconds seconds) {
   const auto read = [=](std::string& text) -> std::string {
     const absl::StatusOr<double> time = ParseSeconds(text);
     if (!time.ok()) return std::string(FromAbsl(time.status().message()));
-    if (*time < least) return fmt::format("'{}' is too short: {} s at least", text, least);
-    if (*time > most) return fmt::format("'{}' is too long: {} s at most", text, most);
+    if (*time < min) return fmt::format("'{}' is too short: {} s at least", text, min);
+    if (*time > max) return fmt::format("'{}' is too long: {} s at most", text, max);
     if (seconds == Seconds::kWhole && *time != std::floor(*time)) {
       return fmt::format("'{}' is not a whole number of seconds", text);
     }
@@ -100,23 +100,23 @@ CLI::Option* TakeTime(CLI::Option* option, double least, double most, Seconds se
   return option->transform(CLI::Validator(read, ""))->type_name("TIME");
 }
 
-CLI::Option* TakeSize(CLI::Option* option, int64_t most) {
-  const auto read = [most](std::string& text) -> std::string {
+CLI::Option* TakeSize(CLI::Option* option, int64_t max) {
+  const auto read = [max](std::string& text) -> std::string {
     const absl::StatusOr<int64_t> bytes = config::ParseSize(text);
     if (!bytes.ok()) return std::string(FromAbsl(bytes.status().message()));
-    if (*bytes > most) return fmt::format("'{}' is too large: {} bytes at most", text, most);
+    if (*bytes > max) return fmt::format("'{}' is too large: {} bytes at most", text, max);
     text = std::to_string(*bytes);
     return "";
   };
   return option->transform(CLI::Validator(read, ""))->type_name("SIZE");
 }
 
-CLI::Option* TakeNumberFrom(CLI::Option* option, int least) {
-  const auto check = [least](std::string& text) -> std::string {
+CLI::Option* TakeNumberFrom(CLI::Option* option, int min) {
+  const auto check = [min](std::string& text) -> std::string {
     double number = 0;
     const bool is_number = ReadNumber(text, number) == text.data() + text.size();
-    if (is_number && number >= least) return "";
-    return fmt::format("'{}' is not a number from {} on", text, least);
+    if (is_number && number >= min) return "";
+    return fmt::format("'{}' is not a number from {} on", text, min);
   };
   return option->check(CLI::Validator(check, ""));
 }

@@ -38,17 +38,17 @@ inline std::chrono::milliseconds ToMillis(double seconds) {
 }
 
 // The longest TTL that stores accept.
-inline constexpr double kMostTtlSeconds = 1000.0 * 366 * 86400;
+inline constexpr double kMaxTtlSeconds = 1000.0 * 366 * 86400;
 
 enum class Seconds { kAny, kWhole };
 
 // The option, which holds a number of seconds, takes such a time.
-CLI::Option* TakeTime(CLI::Option* option, double least, double most = 1e10,
+CLI::Option* TakeTime(CLI::Option* option, double min, double max = 1e10,
                       Seconds seconds = Seconds::kAny);
-// The option, which holds a number of bytes up to `most`, takes 4096, 64KiB or 1.5MB.
-CLI::Option* TakeSize(CLI::Option* option, int64_t most);
-// The option takes a number from `least` on.
-CLI::Option* TakeNumberFrom(CLI::Option* option, int least);
+// The option, which holds a number of bytes up to `max`, takes 4096, 64KiB or 1.5MB.
+CLI::Option* TakeSize(CLI::Option* option, int64_t max);
+// The option takes a number from `min` on.
+CLI::Option* TakeNumberFrom(CLI::Option* option, int min);
 // Refuses an empty value. An unset shell variable yields one, and must not select the default.
 CLI::Validator NotEmpty();
 

@@ -30,7 +30,7 @@ namespace {
 constexpr env::Duration kRecoveryPause = std::chrono::milliseconds(500);
 constexpr int kTimestampLogicalBits = 18;
 // Milliseconds have 13 digits until the year 2286; timestamps have 18.
-constexpr int64_t kMostMilliseconds = 10'000'000'000'000;
+constexpr int64_t kMaxMilliseconds = 10'000'000'000'000;
 constexpr int64_t kFarthestMs = int64_t{366} * 24 * 3600 * 1000;
 
 // Picks the member to recover PD from and makes the other live members rejoin. Not thread-safe.
@@ -176,7 +176,7 @@ class PdRecovery {
 
 using pdrecovery::v1::PlanResponse;
 
-constexpr size_t kMostNames = 10;
+constexpr size_t kMaxNames = 10;
 
 std::string SourceText(const PlanResponse& plan) {
   switch (plan.source()) {
@@ -193,7 +193,7 @@ std::string SourceText(const PlanResponse& plan) {
 std::string KeyspacesText(const PlanResponse& plan) {
   std::vector<std::string> names;
   for (const auto& keyspace : plan.keyspaces()) names.push_back(keyspace.name());
-  const size_t more = names.size() - std::min(names.size(), kMostNames);
+  const size_t more = names.size() - std::min(names.size(), kMaxNames);
   names.resize(names.size() - more);
   std::string text = fmt::format("{}", fmt::join(names, ", "));
   return more == 0 ? text : fmt::format("{} and {} more", text, more);
@@ -364,7 +364,7 @@ absl::StatusOr<int64_t> ParseTimestampFloor(const std::string& text, int64_t now
   if (text == "now") {
     ms = now_ms;
   } else if (absl::SimpleAtoi(text, &ms)) {
-    if (ms >= kMostMilliseconds) ms = (ms >> kTimestampLogicalBits) + 1;
+    if (ms >= kMaxMilliseconds) ms = (ms >> kTimestampLogicalBits) + 1;
   } else if (absl::ParseTime(absl::RFC3339_full, text, &time, &error)) {
     ms = absl::ToUnixMillis(time);
   } else {

@@ -61,8 +61,8 @@ class ListCommand final : public Command {
     size_t count = 0;
     bool has_more = true;
     while (has_more) {
-      const size_t most = limit_ == 0 ? kRegionsPerPage : std::min(kRegionsPerPage, limit_ - count);
-      ASSIGN_OR_RETURN(const std::vector<pdpb::Region> page, admin->Regions(rest, most));
+      const size_t max = limit_ == 0 ? kRegionsPerPage : std::min(kRegionsPerPage, limit_ - count);
+      ASSIGN_OR_RETURN(const std::vector<pdpb::Region> page, admin->Regions(rest, max));
       const std::string end = page.empty() ? "" : page.back().region().end_key();
       ASSIGN_OR_RETURN(facts.figures, toolkit::LoadFigures(*admin, {rest.start, end}));
       for (const pdpb::Region& region : page) {
@@ -80,7 +80,7 @@ class ListCommand final : public Command {
       const bool is_at_end = end.empty() || rest.IsEmpty();
       if (is_at_end && !end.empty()) has_others_ = true;
       is_cut_ = limit_ != 0 && count == limit_ && !is_at_end;
-      has_more = page.size() == most && count != limit_ && !is_at_end;
+      has_more = page.size() == max && count != limit_ && !is_at_end;
     }
     if (all_ || !codec.is_v2()) has_others_ = false;
     return absl::OkStatus();

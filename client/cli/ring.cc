@@ -59,9 +59,9 @@ RingPart MakePart(const pdpb::Region& region) {
   return part;
 }
 
-// Shares of `total` in proportion to the weights, but none above `most`: what is too much for one
+// Shares of `total` in proportion to the weights, but none above `max`: what is too much for one
 // goes to the others.
-void ShareFairly(double total, double most, std::vector<RingStore>& stores) {
+void ShareFairly(double total, double max, std::vector<RingStore>& stores) {
   std::vector<RingStore*> open;
   for (RingStore& store : stores) {
     store.fair = 0;
@@ -72,7 +72,7 @@ void ShareFairly(double total, double most, std::vector<RingStore>& stores) {
   double weights = 0;
   for (const RingStore* store : open) weights += store->weight;
   for (RingStore* store : open) {
-    store->fair = std::min(most, total * store->weight / weights);
+    store->fair = std::min(max, total * store->weight / weights);
     total -= store->fair;
     weights -= store->weight;
   }

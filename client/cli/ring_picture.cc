@@ -18,7 +18,7 @@ constexpr int kColumns = 2 * kRows;
 constexpr double kRadius = kRows / 2.0;
 constexpr double kLeaderRows = 2;
 // More replicas would fill the middle.
-constexpr size_t kMostFollowers = 4;
+constexpr size_t kMaxFollowers = 4;
 
 // These colours of the 256-colour palette are distinct on dark and on light backgrounds.
 constexpr std::array kColours = {33, 208, 35, 161, 99, 178, 37, 204, 70, 141, 166, 75};
@@ -46,7 +46,7 @@ uint64_t StoreAt(const RingPart& part, double depth) {
   if (depth < kLeaderRows) return part.leader;
   const size_t follower = static_cast<size_t>(depth - kLeaderRows);
   const size_t first = part.leader == 0 ? 0 : 1;
-  if (follower >= kMostFollowers || first + follower >= part.stores.size()) return 0;
+  if (follower >= kMaxFollowers || first + follower >= part.stores.size()) return 0;
   return part.stores[first + follower];
 }
 
@@ -88,8 +88,8 @@ std::string ToLine(const std::vector<Cell>& row, bool has_colour) {
 
 // As wide as the middle is with the most replicas.
 std::string FitName(const std::string& text) {
-  constexpr size_t kMost = 14;
-  return text.size() <= kMost ? text : text.substr(0, kMost - 3) + "...";
+  constexpr size_t kMax = 14;
+  return text.size() <= kMax ? text : text.substr(0, kMax - 3) + "...";
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ using StatementKind = Statement::Kind;
 // The whole script is held in memory.
 constexpr uint64_t kMaxScriptBytes = 256 << 20;
 constexpr size_t kMaxStatements = 2'000'000;
-constexpr double kMostAgoSeconds = 365.0 * 86400;
+constexpr double kMaxAgoSeconds = 365.0 * 86400;
 
 struct StatementSyntax {
   std::string_view name;
@@ -152,18 +152,18 @@ class StatementParser {
       statement_.snapshot = snapshot;
     } else if (options_.contains("--ago")) {
       ASSIGN_OR_RETURN(const double seconds, ParseSeconds(options_["--ago"]));
-      if (seconds > kMostAgoSeconds) return Wrong("--ago is limited to 365d");
+      if (seconds > kMaxAgoSeconds) return Wrong("--ago is limited to 365d");
       snapshot.staleness = ToMillis(seconds);
       statement_.snapshot = snapshot;
     }
     return absl::OkStatus();
   }
 
-  absl::Status Expect(size_t least, size_t most) const {
-    if (plain_.size() < least)
+  absl::Status Expect(size_t min, size_t max) const {
+    if (plain_.size() < min)
       return Wrong("an argument is missing (a # starts a comment unless it is quoted)");
-    if (plain_.size() <= most) return absl::OkStatus();
-    return Wrong(fmt::format("unexpected {}{}", ShownWord(plain_[most]),
+    if (plain_.size() <= max) return absl::OkStatus();
+    return Wrong(fmt::format("unexpected {}{}", ShownWord(plain_[max]),
                              statement_.IsWrite() ? " (quote text that has spaces)" : ""));
   }
 

@@ -37,10 +37,10 @@ constexpr int kRegionsPerPage = 1000;
 // ClientOptions::request_timeout, even on a busy machine.
 constexpr size_t kSplitKeysPerRequest = 128;
 // Consecutive requests without a response.
-constexpr int kMostUnansweredSplits = 3;
+constexpr int kMaxUnansweredSplits = 3;
 // PD learns of new regions shortly after a split. Until then it may have none for their keys.
 constexpr env::Duration kSplitReportTime = std::chrono::milliseconds(200);
-constexpr int kMostSplitReportTimes = 50;
+constexpr int kMaxSplitReportTimes = 50;
 
 // Unimplemented, naming `feature` or else the method: this PD is older than the method.
 template <typename Response, typename Request>
@@ -341,7 +341,7 @@ absl::StatusOr<std::vector<metapb::Region>> RegionAdmin::Split(
   int unknown = 0;  // Consecutive "no region" responses from PD.
   for (absl::Span<const std::string> rest = keys; !rest.empty();) {
     const absl::StatusOr<pdpb::Region> holder = HolderOf(rest.front());
-    if (absl::IsNotFound(holder.status()) && unknown++ < kMostSplitReportTimes) {
+    if (absl::IsNotFound(holder.status()) && unknown++ < kMaxSplitReportTimes) {
       AwaitSplitReports(*core_);
       continue;
     }
@@ -359,7 +359,7 @@ absl::StatusOr<std::vector<metapb::Region>> RegionAdmin::Split(
                     rest.first(std::min(rest.size(), kSplitKeysPerRequest)), waiter.callback());
     op->Start();
     absl::StatusOr<SplitParts> answer = waiter.Wait();
-    if (internal::IsUndetermined(answer.status()) && unanswered < kMostUnansweredSplits) {
+    if (internal::IsUndetermined(answer.status()) && unanswered < kMaxUnansweredSplits) {
       ++unanswered;
       AwaitSplitReports(*core_);
       ASSIGN_OR_RETURN(

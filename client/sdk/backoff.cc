@@ -55,7 +55,7 @@ uint64_t BackoffJitter::Pick(uint64_t count) {
 }
 
 std::optional<env::Duration> RetryBudget::Next(BackoffKind kind, BackoffJitter& jitter,
-                                               env::Instant now, env::Duration least) {
+                                               env::Instant now, env::Duration min) {
   if (now >= deadline_) return std::nullopt;
   ++retries_;
   uint8_t* attempts = &attempts_[static_cast<size_t>(kind)];
@@ -68,7 +68,7 @@ std::optional<env::Duration> RetryBudget::Next(BackoffKind kind, BackoffJitter& 
     kind = BackoffKind::kNoLeader;
     attempts = &attempts_[static_cast<size_t>(kind)];
   }
-  const env::Duration wait = std::max(least, jitter.Draw(CurveOf(kind), *attempts));
+  const env::Duration wait = std::max(min, jitter.Draw(CurveOf(kind), *attempts));
   if (*attempts < kMaxDoublings) ++*attempts;
   if (now + wait >= deadline_) return std::nullopt;
   if (wait > waits_left_) {

@@ -79,9 +79,9 @@ class RetryBudget {
 
   // The wait before the next attempt, or nothing when there may be none: the deadline would pass or
   // the waits are used up. Retries without a wait become kRegionMiss ones when they do not help.
-  // `least` is the minimum backoff that the server requested.
+  // `min` is the minimum backoff that the server requested.
   std::optional<env::Duration> Next(BackoffKind kind, BackoffJitter& jitter, env::Instant now,
-                                    env::Duration least = env::Duration::zero());
+                                    env::Duration min = env::Duration::zero());
 
   env::Instant deadline() const { return deadline_; }
   // Retries so far.

@@ -16,7 +16,7 @@ uint32_t ParseArcs(const std::string& text) {
   const char* const end = text.data() + text.size();
   const auto [rest, error] = std::from_chars(text.data(), end, arcs);
   const bool is_number = error == std::errc() && rest == end;
-  return is_number && arcs >= kFewestArcs && arcs <= kMostArcs ? arcs : 0;
+  return is_number && arcs >= kFewestArcs && arcs <= kMaxArcs ? arcs : 0;
 }
 
 }  // namespace
@@ -42,7 +42,7 @@ absl::StatusOr<KeyCodec> CodecOf(const keyspacepb::KeyspaceMeta& keyspace) {
   if (number == 0) {
     return absl::FailedPreconditionError(
         fmt::format("the keyspace {} has arcs={}; this client supports {} to {}", keyspace.name(),
-                    arcs->second, kFewestArcs, kMostArcs));
+                    arcs->second, kFewestArcs, kMaxArcs));
   }
   return KeyCodec::V2(id, number, separator);
 }

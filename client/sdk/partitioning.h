@@ -15,7 +15,7 @@
 namespace flotilla::client {
 
 inline constexpr uint32_t kFewestArcs = 2;
-inline constexpr uint32_t kMostArcs = 4096;
+inline constexpr uint32_t kMaxArcs = 4096;
 inline constexpr uint32_t kDefaultArcs = 64;
 
 // The key codec of the keyspace. FailedPrecondition, with the name, if its config has a

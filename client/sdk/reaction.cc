@@ -63,7 +63,7 @@ Reaction ReactToBusy(const errorpb::Error& error) {
   Reaction reaction =
       Retry("server_is_busy", Repair::kNone, BackoffKind::kServerBusy, error, busy.reason());
   const uint64_t wait_ms = std::max<uint64_t>(busy.backoff_ms(), busy.estimated_wait_ms());
-  reaction.least_wait = std::chrono::milliseconds(wait_ms);
+  reaction.min_wait = std::chrono::milliseconds(wait_ms);
   return reaction;
 }
 

@@ -27,7 +27,7 @@ struct Reaction {
   Repair repair = Repair::kNone;
   BackoffKind backoff = BackoffKind::kNone;
   // The least wait that the store asked for.
-  env::Duration least_wait = env::Duration::zero();
+  env::Duration min_wait = env::Duration::zero();
   PeerRoute leader;
   // Ranges are region keys.
   std::vector<RegionRoute> regions;

@@ -11,8 +11,8 @@ namespace {
 
 constexpr env::Duration kRevival = std::chrono::minutes(1);
 
-env::Duration UpTo(env::Duration most, env::Random& random) {
-  return env::Duration(static_cast<int64_t>(random.Uniform(most.count() + 1)));
+env::Duration UpTo(env::Duration max, env::Random& random) {
+  return env::Duration(static_cast<int64_t>(random.Uniform(max.count() + 1)));
 }
 
 uint32_t FirstTarget(const RegionRoute& route) {

@@ -104,7 +104,7 @@ void RegionOp::OnRefused(Reaction reaction) {
   const bool must_stop = maybe_applied_ && effect_ == Effect::kOnceWrite;
   Repair(reaction);
   if (must_stop || !reaction.retry) return Fail(std::move(reaction.error));
-  RetryAfter(reaction.backoff, reaction.least_wait, std::move(reaction.error));
+  RetryAfter(reaction.backoff, reaction.min_wait, std::move(reaction.error));
 }
 
 void RegionOp::Repair(Reaction& reaction) {
@@ -115,7 +115,7 @@ void RegionOp::Repair(Reaction& reaction) {
     case Reaction::Repair::kSwitchLeader:
       if (!FollowsHintTo(reaction.leader.store_id)) {
         reaction.backoff = BackoffKind::kStoreUnavailable;
-        reaction.least_wait = kElectionPoll;
+        reaction.min_wait = kElectionPoll;
       } else if (!region_->SwitchTo(reaction.leader.id)) {
         ForgetRegion();
       }
@@ -161,9 +161,9 @@ void RegionOp::ForgetRegion() {
   failed_peers_ = 0;
 }
 
-void RegionOp::RetryAfter(BackoffKind kind, env::Duration least_wait, absl::Status error) {
+void RegionOp::RetryAfter(BackoffKind kind, env::Duration min_wait, absl::Status error) {
   if (core_->closing()) return Fail(absl::CancelledError("the client is closed"));
-  const auto wait = budget_.Next(kind, core_->jitter(), core_->clock().Now(), least_wait);
+  const auto wait = budget_.Next(kind, core_->jitter(), core_->clock().Now(), min_wait);
   if (!wait) {
     const std::string text =
         fmt::format("gave up after {} retries; the last refusal was {}", budget_.retries(),

@@ -92,7 +92,7 @@ class RegionOp {
   void Repair(Reaction& reaction);
   bool FollowsHintTo(StoreId store);
   void ForgetRegion();
-  void RetryAfter(BackoffKind kind, env::Duration least_wait, absl::Status error);
+  void RetryAfter(BackoffKind kind, env::Duration min_wait, absl::Status error);
 
   Core* const core_;
   RetryBudget budget_;

@@ -49,11 +49,11 @@ class RingScan {
 
  private:
   // More than that at a time would only wait in the stores.
-  static constexpr size_t kMostRequests = 256;
+  static constexpr size_t kMaxRequests = 256;
   // In the first round the size of the rows is not known, so a large limit raises the rows read
   // from all arcs together only up to this number.
-  static constexpr uint64_t kMostFirstRows = 4096;
-  static constexpr uint64_t kMostWaitingBytes = 32 << 20;
+  static constexpr uint64_t kMaxFirstRows = 4096;
+  static constexpr uint64_t kMaxWaitingBytes = 32 << 20;
 
   static uint64_t BytesOf(const Row& row) { return row.key.size() + row.value.size(); }
 
@@ -98,7 +98,7 @@ class RingScan {
     }
     // Without an exhausted one the rest is merged already.
     if (!dry.empty()) dry.insert(dry.end(), low.begin(), low.end());
-    if (dry.size() > kMostRequests) dry.resize(kMostRequests);
+    if (dry.size() > kMaxRequests) dry.resize(kMaxRequests);
     return dry;
   }
 
@@ -106,9 +106,9 @@ class RingScan {
   uint64_t RowsOfRound() const {
     const uint64_t arcs = streams_.size();
     const uint64_t page_rows = scope_.core()->options().scan_page_rows;
-    uint64_t rows = std::max(page_rows, std::min(2 * options_.limit, kMostFirstRows)) / arcs;
+    uint64_t rows = std::max(page_rows, std::min(2 * options_.limit, kMaxFirstRows)) / arcs;
     if (!result_.empty()) {
-      rows = kMostWaitingBytes / (arcs * (bytes_merged_ / result_.size() + 1));
+      rows = kMaxWaitingBytes / (arcs * (bytes_merged_ / result_.size() + 1));
     }
     rows = std::min(rows, page_rows);
     if (options_.limit > 0) {

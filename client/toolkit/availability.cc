@@ -77,12 +77,12 @@ Outage FindOutage(const ClusterState& state, const KeySpaces& spaces) {
     runs.back().end = region.end_key();
   }
   const auto add = [&outage](KeySpaces::Range range) {
-    outage.has_more_ranges = outage.ranges.size() == Outage::kMostRanges;
+    outage.has_more_ranges = outage.ranges.size() == Outage::kMaxRanges;
     if (!outage.has_more_ranges) outage.ranges.push_back(std::move(range));
     return !outage.has_more_ranges;
   };
   for (const KeyRange& run : runs) {
-    for (KeySpaces::Range& range : spaces.RangesIn(run, Outage::kMostRanges + 1)) {
+    for (KeySpaces::Range& range : spaces.RangesIn(run, Outage::kMaxRanges + 1)) {
       if (!add(std::move(range))) return outage;
     }
   }

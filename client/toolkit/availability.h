@@ -44,7 +44,7 @@ class OutageWatch {
 
 // The regions that serve no reads or writes, in key order.
 struct Outage {
-  static constexpr size_t kMostRanges = 50;
+  static constexpr size_t kMaxRanges = 50;
 
   size_t regions() const { return no_quorum.size() + no_leader.size(); }
 

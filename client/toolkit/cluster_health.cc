@@ -29,7 +29,7 @@ constexpr int64_t kLongestPingAgeMs = 2'000;
 constexpr int64_t kLongestHeartbeatAgeMs = 12'000;
 // A message that was sent just before a store failed may reach PD after a check has failed.
 constexpr int64_t kLongestTransitMs = 500;
-constexpr size_t kMostRegionsNamed = 5;
+constexpr size_t kMaxRegionsNamed = 5;
 // Keys with a TTL expire by the clocks of their regions' leaders. Synchronised ones differ by
 // milliseconds; heartbeats have a resolution of seconds, and may be delayed briefly.
 constexpr int64_t kClockToleranceSeconds = 5;
@@ -53,9 +53,9 @@ class RegionComplaint {
   void AppendTo(std::vector<Problem>& problems) const {
     if (ids_.empty()) return;
     std::string text = ids_.size() == 1 ? "region" : fmt::format("{} regions:", ids_.size());
-    const auto named = absl::MakeConstSpan(ids_).subspan(0, kMostRegionsNamed);
+    const auto named = absl::MakeConstSpan(ids_).subspan(0, kMaxRegionsNamed);
     text += " " + absl::StrJoin(named, ", ");
-    if (ids_.size() > kMostRegionsNamed) text += " and others";
+    if (ids_.size() > kMaxRegionsNamed) text += " and others";
     problems.push_back({kind_, text + " " + what_, 0, {named.begin(), named.end()}});
   }
 

@@ -40,7 +40,7 @@ void FindOwner(const std::vector<keyspacepb::KeyspaceMeta>& keyspaces,
 }
 
 constexpr std::string_view kOption = "schedule.raise-cluster-version";
-constexpr size_t kMostServersNamed = 5;
+constexpr size_t kMaxServersNamed = 5;
 
 struct Server {
   std::string name;
@@ -153,11 +153,11 @@ std::string DescribeUpgrade(const ClusterState& state) {
   std::string older;
   size_t count = 0;
   for (const Server& server : servers) {
-    if (server.release == newest || ++count > kMostServersNamed) continue;
+    if (server.release == newest || ++count > kMaxServersNamed) continue;
     older +=
         fmt::format("{}{} ({})", count > 1 ? ", " : "", server.name, server.release.ToString());
   }
-  if (count > kMostServersNamed) older += fmt::format(" and {} more", count - kMostServersNamed);
+  if (count > kMaxServersNamed) older += fmt::format(" and {} more", count - kMaxServersNamed);
   const std::string version = VersionOf(state).ToString();
   const bool may_rise = VersionOf(state) < newest.Line();
   if (count > 0) {

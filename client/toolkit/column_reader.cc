@@ -21,8 +21,8 @@ namespace {
 using Fields = std::vector<std::string>;
 
 // The widest sheet of Excel. It bounds the memory of a line that consists of separators.
-constexpr int kMostColumns = 16'384;
-constexpr uint64_t kMostTitleRows = 10;
+constexpr int kMaxColumns = 16'384;
+constexpr uint64_t kMaxTitleRows = 10;
 constexpr size_t kNoColumn = std::string::npos;
 constexpr std::string_view kUsualColumnNames[] = {
     "key",  "keys", "id",    "name",    "value",   "values",  "val",
@@ -77,7 +77,7 @@ bool OnlyFirstLacksDigits(const std::vector<std::string>& lines) {
 }
 
 Fields SplitAtTabs(std::string_view line) {
-  return absl::StrSplit(ToAbsl(line), absl::MaxSplits('\t', kMostColumns));
+  return absl::StrSplit(ToAbsl(line), absl::MaxSplits('\t', kMaxColumns));
 }
 
 // Spaces alone, or the empty columns that a spreadsheet leaves behind its last row. A key may
@@ -143,8 +143,8 @@ class CsvRows {
     } while (IsEmptyCsvRow(line_) || (std::exchange(is_first_, false) && IsSeparatorLine(line_)));
     Fields fields;
     for (at_ = 0; at_ <= line_.size(); ++at_) {
-      if (fields.size() > kMostColumns) {
-        return lines_->Error(fmt::format("there are more than {} fields", kMostColumns));
+      if (fields.size() > kMaxColumns) {
+        return lines_->Error(fmt::format("there are more than {} fields", kMaxColumns));
       }
       if (skips_spaces_) SkipToText();
       if (at_ < line_.size() && line_[at_] == '"') {
@@ -279,7 +279,7 @@ class ColumnReader final : public RecordReader {
       return true;
     }
     const bool follows_title = !has_values_ && !NamesKeyAndValue(header_);
-    const bool is_near_top = rows_ <= kMostTitleRows;
+    const bool is_near_top = rows_ <= kMaxTitleRows;
     if (!NamesKeyAndValue(fields) && !(follows_title && is_near_top && HasUsualNames(fields))) {
       return false;
     }
@@ -356,11 +356,11 @@ class ColumnReader final : public RecordReader {
     ASSIGN_OR_RETURN(pair.value, FromField(fields[value_], form));
     if (ttl_ >= fields.size() || IsBlankLine(fields[ttl_])) return pair;
     if (absl::SimpleAtoi(fields[ttl_], &pair.ttl_seconds) &&
-        pair.ttl_seconds <= static_cast<uint64_t>(kMostRecordTtlSeconds)) {
+        pair.ttl_seconds <= static_cast<uint64_t>(kMaxRecordTtlSeconds)) {
       return pair;
     }
     return absl::InvalidArgumentError(
-        fmt::format("{} must be a whole number from 0 to {}", kTtlField, kMostRecordTtlSeconds));
+        fmt::format("{} must be a whole number from 0 to {}", kTtlField, kMaxRecordTtlSeconds));
   }
 
   const RecordOptions options_;

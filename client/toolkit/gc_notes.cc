@@ -48,7 +48,7 @@ GcNote BarrierNote(const GcStatus& status, const pdpb::GCBarrierInfo& barrier) {
 
 GcNote ReaderNote(const GcStatus& status) {
   const gc::v1::Reader& reader = status.reader();
-  const uint64_t most_ms = status.retention_ms() + status.reader_limit_ms();
+  const uint64_t max_ms = status.retention_ms() + status.reader_limit_ms();
   const uint64_t age_ms = GcAgeMillis(reader.timestamp(), status.now());
   return {"reader",
           fmt::format("held back by {} that read the snapshot {} ({}) on store {} {} ago. It can "
@@ -56,7 +56,7 @@ GcNote ReaderNote(const GcStatus& status) {
                       reader.caller().empty() ? "a client" : "the client at " + reader.caller(),
                       reader.timestamp(), GcTimeText(reader.timestamp(), status.now()),
                       reader.store_id(), GcSpanText(reader.idle_ms()),
-                      GcSpanText(most_ms - std::min(most_ms, age_ms))),
+                      GcSpanText(max_ms - std::min(max_ms, age_ms))),
           HoldsForLong(status, reader.timestamp())};
 }
 

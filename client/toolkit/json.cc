@@ -15,9 +15,9 @@ namespace flotilla::toolkit {
 namespace {
 
 constexpr size_t kMaxDepth = 256;
-constexpr size_t kMostKeptMembers = 100'000;
+constexpr size_t kMaxKeptMembers = 100'000;
 // Whole numbers up to this one are exact as a double.
-constexpr double kMostExact = 1LL << 53;
+constexpr double kMaxExact = 1LL << 53;
 
 // Makes a value of what nlohmann's parser finds.
 class Builder final : public nlohmann::json_sax<Json> {
@@ -38,8 +38,8 @@ class Builder final : public nlohmann::json_sax<Json> {
   bool end_array() override { return Close(); }
   bool key(std::string& name) override {
     if (!Keeps()) return true;
-    if (!keeps_all_ && open_.back().second.size() == kMostKeptMembers) {
-      return Fail(fmt::format("a JSON object with more than {} members", kMostKeptMembers));
+    if (!keeps_all_ && open_.back().second.size() == kMaxKeptMembers) {
+      return Fail(fmt::format("a JSON object with more than {} members", kMaxKeptMembers));
     }
     open_.back().second.emplace_back(std::move(name), nullptr);
     return true;
@@ -162,7 +162,7 @@ void DropZeroFractions(Json& value) {
     for (Json& one : value) DropZeroFractions(one);
   } else if (value.is_number_float()) {
     const double number = value.get<double>();
-    if (number == std::trunc(number) && std::abs(number) <= kMostExact) {
+    if (number == std::trunc(number) && std::abs(number) <= kMaxExact) {
       value = static_cast<int64_t>(number);
     }
   }
@@ -265,14 +265,13 @@ absl::StatusOr<bool> BooleanIn(std::string_view name, const Json& value) {
   return value.get<bool>();
 }
 
-absl::StatusOr<int64_t> IntegerIn(std::string_view name, const Json& value, int64_t least,
-                                  int64_t most) {
-  const std::string wanted = fmt::format("a whole number from {} to {}", least, most);
+absl::StatusOr<int64_t> IntegerIn(std::string_view name, const Json& value, int64_t min,
+                                  int64_t max) {
+  const std::string wanted = fmt::format("a whole number from {} to {}", min, max);
   // Also 60.0, as written by programs that have only one number type.
   const double number = value.is_number() ? value.get<double>() : 0.5;
   if (number != std::trunc(number)) return WrongKind(name, value, wanted);
-  const bool is_in_range =
-      number >= static_cast<double>(least) && number <= static_cast<double>(most);
+  const bool is_in_range = number >= static_cast<double>(min) && number <= static_cast<double>(max);
   if (!is_in_range) return WrongKind(name, value, wanted);
   return value.get<int64_t>();
 }

@@ -52,8 +52,8 @@ absl::Status CheckObject(const Json& json, std::initializer_list<std::string_vie
 // These read `value`, which is the member `name`. InvalidArgument: it has another type.
 absl::StatusOr<std::string> StringIn(std::string_view name, const Json& value);
 absl::StatusOr<bool> BooleanIn(std::string_view name, const Json& value);
-absl::StatusOr<int64_t> IntegerIn(std::string_view name, const Json& value, int64_t least,
-                                  int64_t most);
+absl::StatusOr<int64_t> IntegerIn(std::string_view name, const Json& value, int64_t min,
+                                  int64_t max);
 absl::StatusOr<std::vector<std::string>> StringsIn(std::string_view name, const Json& value);
 
 }  // namespace flotilla::toolkit

@@ -230,7 +230,7 @@ absl::StatusOr<std::string> ValueOfRecord(const Json& object, std::string_view t
 absl::StatusOr<uint64_t> TtlOfRecord(const Json& object) {
   const auto ttl = object.find(kTtlField);
   if (ttl == object.end()) return 0;
-  ASSIGN_OR_RETURN(const int64_t seconds, IntegerIn(kTtlField, *ttl, 0, kMostRecordTtlSeconds));
+  ASSIGN_OR_RETURN(const int64_t seconds, IntegerIn(kTtlField, *ttl, 0, kMaxRecordTtlSeconds));
   return static_cast<uint64_t>(seconds);
 }
 

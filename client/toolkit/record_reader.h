@@ -44,7 +44,7 @@ inline constexpr char kTtlField[] = "ttl_seconds";
 inline constexpr char kAnyBytes[] = "bytes";
 
 // The longest TTL that stores accept.
-inline constexpr int64_t kMostRecordTtlSeconds = int64_t{1000} * 366 * 24 * 3600;
+inline constexpr int64_t kMaxRecordTtlSeconds = int64_t{1000} * 366 * 24 * 3600;
 
 struct RecordOptions {
   RecordFormat format = RecordFormat::kTsv;

@@ -11,7 +11,7 @@ namespace {
 
 // No record that a store accepts is longer.
 constexpr size_t kMaxLineBytes = 64 << 20;
-constexpr size_t kMostKeptLineBytes = 1 << 20;
+constexpr size_t kMaxKeptLineBytes = 1 << 20;
 
 // Deeper JSON takes quotes. So each bracket of a line is looked at only so often.
 constexpr int kMaxPlainDepth = 100;
@@ -75,7 +75,7 @@ absl::Status TextLines::Error(std::string_view what) const {
 
 bool TextLines::Next(std::string& line) {
   // After one long line, the caller's string must not keep its memory for the rest of the text.
-  if (line.capacity() > kMostKeptLineBytes) std::string().swap(line);
+  if (line.capacity() > kMaxKeptLineBytes) std::string().swap(line);
   line.clear();
   if (!status_.ok()) return false;
   ++number_;

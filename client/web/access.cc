@@ -17,7 +17,7 @@
 namespace flotilla::web {
 namespace {
 
-constexpr size_t kMostLoginBytes = 1024;
+constexpr size_t kMaxLoginBytes = 1024;
 
 metrics::Counter* RefusalCounter(const Services& services, const char* reason) {
   return &services.metrics->AddCounter("flotilla_web_denied_total",
@@ -184,10 +184,10 @@ void Access::AddRoutes(Router& router) {
   router.Add({.method = "GET", .path = path, .role = Role::kRead},
              [this](const CallPtr& call) { call->RespondJson(DescribeSession(call->caller())); });
   router.Add(
-      {.method = "POST", .path = path, .role = Role::kNone, .max_body_bytes = kMostLoginBytes},
+      {.method = "POST", .path = path, .role = Role::kNone, .max_body_bytes = kMaxLoginBytes},
       [this](const CallPtr& call) { LogIn(*call); });
   router.Add(
-      {.method = "DELETE", .path = path, .role = Role::kNone, .max_body_bytes = kMostLoginBytes},
+      {.method = "DELETE", .path = path, .role = Role::kNone, .max_body_bytes = kMaxLoginBytes},
       [this](const CallPtr& call) {
         call->Respond({204, "", "", {{"Set-Cookie", CookieFor(call->request(), "")}}});
       });

@@ -19,9 +19,9 @@ namespace {
 // Between polls while PD is unavailable.
 constexpr env::Duration kPdRetryInterval = std::chrono::milliseconds(250);
 // Keyspaces that wait to be opened, and requests that wait for one.
-constexpr size_t kMostOpening = 256;
-constexpr size_t kMostWaiters = 4096;
-constexpr size_t kMostKeyspaceNameBytes = 255;
+constexpr size_t kMaxOpening = 256;
+constexpr size_t kMaxWaiters = 4096;
+constexpr size_t kMaxKeyspaceNameBytes = 255;
 
 absl::Status ServerStops() { return absl::UnavailableError("the web server is stopping"); }
 
@@ -112,8 +112,8 @@ void Backend::Open(std::string_view name, OnOpened callback) {
       result = ServerStops();
     } else if (std::shared_ptr<const Keyspace> keyspace = Find(name)) {
       result = std::move(keyspace);
-    } else if (waiters_.size() >= kMostOpening ||
-               waiters_[std::string(name)].size() >= kMostWaiters) {
+    } else if (waiters_.size() >= kMaxOpening ||
+               waiters_[std::string(name)].size() >= kMaxWaiters) {
       result = absl::UnavailableError("too many requests wait for their keyspace: try again later");
     } else {
       waiters_.find(name)->second.push_back(std::move(callback));
@@ -190,11 +190,11 @@ void Backend::RetireDeleted() {
 }
 
 absl::StatusOr<uint32_t> Backend::IdOf(const std::string& name) {
-  if (name.empty() || name.size() > kMostKeyspaceNameBytes ||
+  if (name.empty() || name.size() > kMaxKeyspaceNameBytes ||
       !std::all_of(name.begin(), name.end(), absl::ascii_isprint)) {
     return absl::InvalidArgumentError(
         fmt::format("the name of a keyspace must have 1 to {} printable ASCII characters",
-                    kMostKeyspaceNameBytes));
+                    kMaxKeyspaceNameBytes));
   }
   if (options_.api_version == client::ApiVersion::kV1) {
     if (name == options_.keyspace) return 0u;

@@ -13,9 +13,9 @@ namespace {
 
 size_t BodyLimitOf(const Call& call) { return call.setup().entry->route.max_body_bytes; }
 
-// OutOfRange, and the body is unchanged: it inflates to more than `most` bytes.
-absl::Status InflateBody(Call& call, size_t most) {
-  ASSIGN_OR_RETURN(std::string body, http::Inflate(call.request().body, most));
+// OutOfRange, and the body is unchanged: it inflates to more than `max` bytes.
+absl::Status InflateBody(Call& call, size_t max) {
+  ASSIGN_OR_RETURN(std::string body, http::Inflate(call.request().body, max));
   call.SetBody(std::move(body));
   return absl::OkStatus();
 }
@@ -44,10 +44,10 @@ void BodyStage::Add(const CallPtr& call) {
   const bool is_compressed = has_body && http::CodingOf(request) == http::BodyCoding::kCompressed;
   if (request.body.size() <= MemoryBudget::kFreeBytes) {
     if (!is_compressed) return next_(call);
-    const size_t most = std::min(BodyLimitOf(*call), MemoryBudget::kFreeBytes);
-    const absl::Status status = InflateBody(*call, most);
+    const size_t max = std::min(BodyLimitOf(*call), MemoryBudget::kFreeBytes);
+    const absl::Status status = InflateBody(*call, max);
     if (status.ok()) return next_(call);
-    if (!absl::IsOutOfRange(status) || most == BodyLimitOf(*call)) return FailBody(*call, status);
+    if (!absl::IsOutOfRange(status) || max == BodyLimitOf(*call)) return FailBody(*call, status);
   }
   const env::Instant deadline = clock_->Now() + patience_;
   if (thread_.Add([=, this] { Admit(call, is_compressed, deadline); })) return;

@@ -10,7 +10,7 @@
 namespace flotilla::web {
 namespace {
 
-constexpr size_t kMostLoggedTargetBytes = 200;
+constexpr size_t kMaxLoggedTargetBytes = 200;
 
 }  // namespace
 
@@ -85,7 +85,7 @@ void Call::OnResponse(int status, bool is_stream) {
   // For a split, the audit log of PD names the store instead of the token.
   if (route.role == Role::kAdmin && route.method != "GET") {
     LOG_INFO("web: {} {} by {} from {}: status {}", route.method,
-             request().target.substr(0, kMostLoggedTargetBytes),
+             request().target.substr(0, kMaxLoggedTargetBytes),
              caller().name.empty() ? "a client without login" : caller().name, peer(), status);
   }
 }

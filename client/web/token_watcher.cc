@@ -54,7 +54,7 @@ absl::Status TokenWatcher::Start() {
     return absl::InvalidArgumentError(
         path_ + " is a pipe: the tokens must be in a file, because it is read repeatedly");
   }
-  last_read_ = ReadTextFile(path_, kMostTokenFileBytes);
+  last_read_ = ReadTextFile(path_, kMaxTokenFileBytes);
   RETURN_IF_ERROR(Apply(last_read_));
   scheduler_.Add(this);
   scheduler_.Start();
@@ -69,7 +69,7 @@ std::shared_ptr<const Tokens> TokenWatcher::Current() const {
 bool TokenWatcher::RunOnce() {
   if (clock_.Now() < next_read_) return false;
   next_read_ = clock_.Now() + kTokenReadInterval;
-  absl::StatusOr<std::string> read = ReadTextFile(path_, kMostTokenFileBytes);
+  absl::StatusOr<std::string> read = ReadTextFile(path_, kMaxTokenFileBytes);
   // An editor that writes in place leaves an empty or partial file for a moment, so a change counts
   // only if two reads in a row agree.
   if (read == last_read_ && read != applied_) {

@@ -31,7 +31,7 @@ namespace {
 
 constexpr size_t kSecretBytes = 32;
 constexpr size_t kDigestDigits = 64;
-constexpr size_t kMostNameBytes = 64;
+constexpr size_t kMaxNameBytes = 64;
 // Lets scanners for leaked secrets recognize a token.
 constexpr char kTokenPrefix[] = "flt_";
 constexpr std::string_view kHashPrefix = "sha256:";
@@ -45,12 +45,12 @@ absl::Status CheckTokenName(std::string_view name) {
   });
   const bool is_utf8 = QuoteJson(name) == fmt::format("\"{}\"", name);
   const bool has_space = name.find("\u00a0") != name.npos;
-  if (is_plain && is_utf8 && !has_space && !name.empty() && name.size() <= kMostNameBytes) {
+  if (is_plain && is_utf8 && !has_space && !name.empty() && name.size() <= kMaxNameBytes) {
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(fmt::format(
       "the name of a token must have 1 to {} bytes of letters, digits and . _ - @ +, in UTF-8",
-      kMostNameBytes));
+      kMaxNameBytes));
 }
 
 // Each with its line break, which is LF, CRLF or CR.
@@ -139,12 +139,12 @@ absl::Status EditTokenFile(const std::string& given_path, bool creates, const To
   if (!directory.valid() || flock(directory.get(), LOCK_EX) != 0) return CannotWrite(given_path);
   std::string text = kTokenFileHead;
   if (!creates || std::filesystem::exists(path, error)) {
-    ASSIGN_OR_RETURN(text, ReadTextFile(given_path, kMostTokenFileBytes));
+    ASSIGN_OR_RETURN(text, ReadTextFile(given_path, kMaxTokenFileBytes));
   }
   RETURN_IF_ERROR(edit(text));
-  if (text.size() > kMostTokenFileBytes) {
+  if (text.size() > kMaxTokenFileBytes) {
     return absl::FailedPreconditionError(fmt::format(
-        "{} would have more than {} bytes: revoke unused tokens", given_path, kMostTokenFileBytes));
+        "{} would have more than {} bytes: revoke unused tokens", given_path, kMaxTokenFileBytes));
   }
   RETURN_IF_ERROR(ReplaceFile(path, text));
   return fsync(directory.get()) == 0 ? absl::OkStatus() : CannotWrite(given_path);
@@ -187,7 +187,7 @@ absl::StatusOr<Tokens> ParseTokens(std::string_view text) {
 }
 
 absl::StatusOr<Tokens> ReadTokens(const std::string& path) {
-  ASSIGN_OR_RETURN(const std::string text, ReadTextFile(path, kMostTokenFileBytes));
+  ASSIGN_OR_RETURN(const std::string text, ReadTextFile(path, kMaxTokenFileBytes));
   return ParseTokenFile(path, text);
 }
 

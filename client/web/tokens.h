@@ -37,7 +37,7 @@ struct Caller {
   bool operator==(const Caller&) const = default;
 };
 
-inline constexpr size_t kMostTokenFileBytes = 1 << 20;
+inline constexpr size_t kMaxTokenFileBytes = 1 << 20;
 
 using Tokens = std::vector<Caller>;
 

@@ -24,9 +24,9 @@ constexpr std::chrono::milliseconds kPdCallTimeout = std::chrono::seconds(3);
 // For a whole request, and for progress of a stream.
 constexpr env::Duration kClientTimeout = std::chrono::seconds(60);
 // Holds the longest key, percent-encoded.
-constexpr size_t kMostUrlBytes = 32 << 10;
+constexpr size_t kMaxUrlBytes = 32 << 10;
 // Each for all requests, and for all unsent responses.
-constexpr size_t kMostBufferedBytes = 256 << 20;
+constexpr size_t kMaxBufferedBytes = 256 << 20;
 
 client::ClientOptions WithPdTimeout(client::ClientOptions options) {
   options.connect_timeout = std::min(options.connect_timeout, kPdCallTimeout);
@@ -116,9 +116,9 @@ class WebServer::Impl {
                             .registry = &metrics_,
                             .request_timeout = kClientTimeout,
                             .max_connections = options_.max_connections,
-                            .max_request_bytes = kMostBufferedBytes,
-                            .max_unsent_bytes = kMostBufferedBytes,
-                            .max_target_bytes = kMostUrlBytes,
+                            .max_request_bytes = kMaxBufferedBytes,
+                            .max_unsent_bytes = kMaxBufferedBytes,
+                            .max_target_bytes = kMaxUrlBytes,
                             .service = dispatcher_.get(),
                             .identity = identity_,
                             .gates = &gates_});

@@ -10,9 +10,9 @@ namespace flotilla::config {
 namespace {
 
 // Regions with less than half of these limits may be merged, and would be split again at once.
-constexpr uint64_t kLeastHotRequests = 2000;
-constexpr uint64_t kLeastHotBytes = 2 * kMiB;
-constexpr uint32_t kLeastHotCpuPercent = 10;
+constexpr uint64_t kMinHotRequests = 2000;
+constexpr uint64_t kMinHotBytes = 2 * kMiB;
+constexpr uint32_t kMinHotCpuPercent = 10;
 
 void AddLoadSplit(OptionSet& options, LiveStoreOptions& live) {
   options.Add(&live.hot_requests,
@@ -39,14 +39,14 @@ void AddLoadSplit(OptionSet& options, LiveStoreOptions& live) {
                "percent"},
               {0, 100});
   options.AddCheck([&live]() -> absl::Status {
-    const auto check = [](const char* name, uint64_t value, uint64_t least) {
-      if (value == 0 || value >= least) return absl::OkStatus();
+    const auto check = [](const char* name, uint64_t value, uint64_t min) {
+      if (value == 0 || value >= min) return absl::OkStatus();
       return absl::InvalidArgumentError(
-          absl::StrCat(name, ": ", value, " is less than ", least, "; 0 is no limit"));
+          absl::StrCat(name, ": ", value, " is less than ", min, "; 0 is no limit"));
     };
-    absl::Status status = check("split.hot-requests", live.hot_requests, kLeastHotRequests);
-    status.Update(check("split.hot-bytes", live.hot_bytes, kLeastHotBytes));
-    status.Update(check("split.hot-cpu", live.hot_cpu_percent, kLeastHotCpuPercent));
+    absl::Status status = check("split.hot-requests", live.hot_requests, kMinHotRequests);
+    status.Update(check("split.hot-bytes", live.hot_bytes, kMinHotBytes));
+    status.Update(check("split.hot-cpu", live.hot_cpu_percent, kMinHotCpuPercent));
     return status;
   });
 }

@@ -113,7 +113,7 @@ constexpr std::string_view kCommonFlags =
 
 absl::Status Option::CheckValue(const Value& value) const {
   // Written so that a NaN is out of range too.
-  const bool within = (!least || value >= *least) && (!most || value <= *most);
+  const bool within = (!min || value >= *min) && (!max || value <= *max);
   if (!within) {
     return absl::InvalidArgumentError(
         fmt::format("{} is out of range: it must be {}", FormatValue(kind, value), LimitsText()));
@@ -129,9 +129,9 @@ absl::Status Option::CheckValue(const Value& value) const {
 
 std::string Option::LimitsText() const {
   if (!choices.empty()) return "one of " + absl::StrJoin(choices, ", ");
-  if (least && most) return FormatValue(kind, *least) + " to " + FormatValue(kind, *most);
-  if (least) return "at least " + FormatValue(kind, *least);
-  if (most) return "at most " + FormatValue(kind, *most);
+  if (min && max) return FormatValue(kind, *min) + " to " + FormatValue(kind, *max);
+  if (min) return "at least " + FormatValue(kind, *min);
+  if (max) return "at most " + FormatValue(kind, *max);
   return "";
 }
 

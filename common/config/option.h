@@ -28,7 +28,7 @@ struct Option {
   // The value at declaration.
   Value default_value;
   // Inclusive limits of numbers, durations and sizes.
-  std::optional<Value> least, most;
+  std::optional<Value> min, max;
   // The texts that are allowed; empty: all.
   std::vector<std::string> choices;
   // Moves a value that passed CheckValue to the component's struct, and reads it back.

@@ -72,8 +72,8 @@ void OptionSet::Add(bool* value, Doc doc) {
 
 void OptionSet::Add(double* value, Doc doc, Range<double> range) {
   Option option = OfKind(Kind::kReal);
-  option.least = Value(range.least);
-  option.most = Value(range.most);
+  option.min = Value(range.min);
+  option.max = Value(range.max);
   option.set = [value](const Value& given) {
     *value = std::get<double>(given);
     return absl::OkStatus();
@@ -143,15 +143,15 @@ void OptionSet::AddNumber(Kind kind, Doc doc, Range<int64_t> range,
                           std::function<absl::Status(int64_t)> set, std::function<int64_t()> get) {
   Option option = OfKind(kind);
   constexpr std::numeric_limits<int64_t> kAll;
-  if (range.least != kAll.min()) option.least = Value(range.least);
-  if (range.most != kAll.max()) option.most = Value(range.most);
+  if (range.min != kAll.min()) option.min = Value(range.min);
+  if (range.max != kAll.max()) option.max = Value(range.max);
   option.set = [set = std::move(set)](const Value& given) { return set(std::get<int64_t>(given)); };
   option.get = [get = std::move(get)] { return Value(get()); };
   AddOption(std::move(option), std::move(doc));
 }
 
 void OptionSet::Add(nanoseconds* value, Doc doc, Range<nanoseconds> range) {
-  const Range<int64_t> limits = {range.least.count(), range.most.count()};
+  const Range<int64_t> limits = {range.min.count(), range.max.count()};
   AddNumber(
       Kind::kDuration, std::move(doc), limits,
       [value](int64_t nanos) {
@@ -162,7 +162,7 @@ void OptionSet::Add(nanoseconds* value, Doc doc, Range<nanoseconds> range) {
 }
 
 void OptionSet::Add(milliseconds* value, Doc doc, Range<milliseconds> range) {
-  const Range<int64_t> limits = {nanoseconds(range.least).count(), nanoseconds(range.most).count()};
+  const Range<int64_t> limits = {nanoseconds(range.min).count(), nanoseconds(range.max).count()};
   AddNumber(
       Kind::kDuration, std::move(doc), limits,
       [value](int64_t nanos) {
@@ -177,8 +177,7 @@ void OptionSet::Add(milliseconds* value, Doc doc, Range<milliseconds> range) {
 }
 
 void OptionSet::AddSize(uint64_t* value, Doc doc, Range<uint64_t> range) {
-  const Range<int64_t> limits = {static_cast<int64_t>(range.least),
-                                 static_cast<int64_t>(range.most)};
+  const Range<int64_t> limits = {static_cast<int64_t>(range.min), static_cast<int64_t>(range.max)};
   AddNumber(
       Kind::kSize, std::move(doc), limits,
       [value](int64_t bytes) {

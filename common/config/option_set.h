@@ -54,8 +54,8 @@ struct Doc {
 // Inclusive limits.
 template <typename T>
 struct Range {
-  T least;
-  T most;
+  T min;
+  T max;
 };
 
 template <typename T>
@@ -64,9 +64,9 @@ concept Integer = std::integral<T> && !std::same_as<T, bool>;
 // What both T and 63 bits can hold.
 template <Integer T>
 constexpr Range<T> AllOf() {
-  constexpr uint64_t kMost = std::numeric_limits<int64_t>::max();
-  constexpr uint64_t kMostOfT = std::numeric_limits<T>::max();
-  return {std::numeric_limits<T>::min(), static_cast<T>(std::min(kMost, kMostOfT))};
+  constexpr uint64_t kMax = std::numeric_limits<int64_t>::max();
+  constexpr uint64_t kMaxOfType = std::numeric_limits<T>::max();
+  return {std::numeric_limits<T>::min(), static_cast<T>(std::min(kMax, kMaxOfType))};
 }
 
 // What the command line asks for.
@@ -167,7 +167,7 @@ template <Integer T>
 void OptionSet::Add(T* value, Doc doc, std::type_identity_t<Range<T>> range) {
   AddNumber(
       Kind::kInteger, std::move(doc),
-      {static_cast<int64_t>(range.least), static_cast<int64_t>(range.most)},
+      {static_cast<int64_t>(range.min), static_cast<int64_t>(range.max)},
       [value](int64_t number) {
         *value = static_cast<T>(number);
         return absl::OkStatus();

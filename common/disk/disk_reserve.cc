@@ -25,8 +25,8 @@ const char* Meaning(DiskLevel level) {
 
 // At least, as disks go.
 env::Duration TimeToWrite(uint64_t bytes) {
-  constexpr uint64_t kMostPerMilli = kMiB;
-  return std::chrono::milliseconds(std::min(bytes, kGiB) / kMostPerMilli);
+  constexpr uint64_t kMaxPerMilli = kMiB;
+  return std::chrono::milliseconds(std::min(bytes, kGiB) / kMaxPerMilli);
 }
 
 }  // namespace

@@ -17,10 +17,10 @@ using Properties = rocksdb::DB::Properties;
 
 // The sizes of at most this many ranges are looked up for one table, at some microseconds each. The
 // other ranges are assumed to have the same average size.
-constexpr uint64_t kMostLookups = 1000;
+constexpr uint64_t kMaxLookups = 1000;
 // A merge rewrites the table and what overlaps it one level below: up to a share that the garbage
 // is worth, because without the mark the same work would be done later, when the level is full.
-constexpr uint64_t kMostBytesAGarbageByte = 4;
+constexpr uint64_t kMaxBytesPerGarbageByte = 4;
 
 }  // namespace
 
@@ -35,7 +35,7 @@ class RocksGarbage::Collector final : public rocksdb::TablePropertiesCollector {
     file_size_ = file_size;
     if (type == rocksdb::kEntryDelete || type == rocksdb::kEntrySingleDelete) {
       ++keys_;
-    } else if (type == rocksdb::kEntryRangeDeletion && ++ranges_ <= kMostLookups) {
+    } else if (type == rocksdb::kEntryRangeDeletion && ++ranges_ <= kMaxLookups) {
       in_ranges_ += garbage_->InRange(cf_, key, value);
     } else if (type == rocksdb::kEntryBlobIndex) {
       blobs_.Add(FromSlice(key), BlobBytesOf(FromSlice(value)));
@@ -43,10 +43,10 @@ class RocksGarbage::Collector final : public rocksdb::TablePropertiesCollector {
     return rocksdb::Status::OK();
   }
   bool NeedCompact() const override {
-    const uint64_t looked_up = std::clamp<uint64_t>(ranges_, 1, kMostLookups);
+    const uint64_t looked_up = std::clamp<uint64_t>(ranges_, 1, kMaxLookups);
     const uint64_t bytes =
         in_ranges_ / looked_up * std::max<uint64_t>(ranges_, 1) + garbage_->OfKeys(cf_, keys_);
-    return bytes >= garbage_->worth_a_merge_ && bytes >= file_size_ / kMostBytesAGarbageByte;
+    return bytes >= garbage_->worth_a_merge_ && bytes >= file_size_ / kMaxBytesPerGarbageByte;
   }
 
   rocksdb::Status Finish(rocksdb::UserCollectedProperties* properties) override {
@@ -102,7 +102,7 @@ uint64_t RocksGarbage::InRange(ColumnFamily cf, const rocksdb::Slice& start,
 bool RocksGarbage::Add(uint64_t bytes, uint64_t ranges) {
   const uint64_t all_bytes = unflushed_.fetch_add(bytes) + bytes;
   const uint64_t all_ranges = unflushed_ranges_.fetch_add(ranges) + ranges;
-  if (all_bytes < worth_a_flush_ && all_ranges < kMostUnflushedRanges) return false;
+  if (all_bytes < worth_a_flush_ && all_ranges < kMaxUnflushedRanges) return false;
   OnFlush();
   return true;
 }

@@ -65,7 +65,7 @@ class RocksGarbage final : public rocksdb::TablePropertiesCollectorFactory {
   const char* Name() const override { return kName; }
 
   static constexpr char kName[] = "flotilla.garbage";
-  static constexpr uint64_t kMostUnflushedRanges = 2000;
+  static constexpr uint64_t kMaxUnflushedRanges = 2000;
 
  private:
   class Collector;

@@ -117,7 +117,7 @@ class RocksKvEngine::Batch final : public WriteBatch {
     const uint64_t garbage = engine_->garbage_->InRange(cf, range.start, end);
     garbage_bytes_ += garbage;
     // DeleteFewKeys does not see the puts of this batch.
-    if (garbage <= kMostBytesReadToDelete && !has_put_[static_cast<size_t>(cf)] &&
+    if (garbage <= kMaxBytesReadToDelete && !has_put_[static_cast<size_t>(cf)] &&
         DeleteFewKeys(cf, {range.start, end})) {
       return;
     }
@@ -139,10 +139,10 @@ class RocksKvEngine::Batch final : public WriteBatch {
   uint64_t deleted_ranges() const { return deleted_ranges_; }
 
  private:
-  static constexpr size_t kMostKeysDeletedSingly = 32;
-  static constexpr uint64_t kMostBytesReadToDelete = 64 * kKiB;
+  static constexpr size_t kMaxKeysDeletedSingly = 32;
+  static constexpr uint64_t kMaxBytesReadToDelete = 64 * kKiB;
   // Keys that were deleted before, one after another.
-  static constexpr uint64_t kMostKeysPassedToDelete = 1000;
+  static constexpr uint64_t kMaxKeysPassedToDelete = 1000;
 
   static void CheckAdded(const rocksdb::Status& status) { CHECK(status.ok()) << status.ToString(); }
 
@@ -155,12 +155,12 @@ class RocksKvEngine::Batch final : public WriteBatch {
     // Deleting a key twice is harmless, and finding out which keys are deleted is slow.
     read.ignore_range_deletions = true;
     // Memtables may hold many deletions in a row: the apply worker must not wait for that.
-    read.max_skippable_internal_keys = kMostKeysPassedToDelete;
+    read.max_skippable_internal_keys = kMaxKeysPassedToDelete;
     const std::unique_ptr<rocksdb::Iterator> it(
         engine_->db_->NewIterator(read, engine_->handle(cf)));
     std::vector<std::string> keys;
     for (it->Seek(range.start); it->Valid(); it->Next()) {
-      if (keys.size() == kMostKeysDeletedSingly) return false;
+      if (keys.size() == kMaxKeysDeletedSingly) return false;
       keys.push_back(it->key().ToString());
     }
     if (!it->status().ok()) return false;

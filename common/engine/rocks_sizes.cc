@@ -77,7 +77,7 @@ void BlobSizes::Add(std::string_view key, uint64_t bytes) {
   values_since_ = 0;
   key_bytes_ += key.size();
   sums_.push_back({std::string(key), total_});
-  if (sums_.size() >= kMostSums || key_bytes_ >= kMostKeyBytes) DropEverySecond();
+  if (sums_.size() >= kMaxSums || key_bytes_ >= kMaxTotalKeyBytes) DropEverySecond();
 }
 
 void BlobSizes::DropEverySecond() {

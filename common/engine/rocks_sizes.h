@@ -26,8 +26,8 @@ uint64_t BlobBytesOf(std::string_view reference);
 // Sums the values up in the order of their keys, and keeps some of the sums. Not thread-safe.
 class BlobSizes {
  public:
-  static constexpr size_t kMostSums = 1024;
-  static constexpr size_t kMostKeyBytes = 64 << 10;
+  static constexpr size_t kMaxSums = 1024;
+  static constexpr size_t kMaxTotalKeyBytes = 64 << 10;
 
   void Add(std::string_view key, uint64_t bytes);
   // Empty: no value is in a blob file.

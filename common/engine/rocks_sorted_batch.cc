@@ -11,9 +11,9 @@
 namespace flotilla::engine {
 namespace {
 
-constexpr size_t kLeastSortedKeys = 64;
+constexpr size_t kMinSortedKeys = 64;
 // Larger values cost more to copy once more than sorting saves.
-constexpr size_t kMostBytesPerKey = 2048;
+constexpr size_t kMaxBytesPerKey = 2048;
 
 struct Mutation {
   uint32_t family = 0;
@@ -48,7 +48,7 @@ bool IsBefore(const Mutation& a, const Mutation& b) {
 std::optional<rocksdb::WriteBatch> SortedBatch(
     const rocksdb::WriteBatch& batch, std::span<rocksdb::ColumnFamilyHandle* const> families) {
   const size_t count = batch.Count();
-  if (count < kLeastSortedKeys || batch.GetDataSize() > count * kMostBytesPerKey ||
+  if (count < kMinSortedKeys || batch.GetDataSize() > count * kMaxBytesPerKey ||
       batch.HasDeleteRange()) {
     return std::nullopt;
   }

@@ -70,7 +70,7 @@ Duration ThreadCpuTime();
 // How long a thread waits at most before it looks at the clock again.
 // SystemClock advances while the machine is suspended. The system's waits do not count that time:
 // without a bound, what was due meanwhile would come late by as much.
-inline constexpr Duration kMostWait = std::chrono::seconds(1);
+inline constexpr Duration kMaxWait = std::chrono::seconds(1);
 
 }  // namespace flotilla::env
 

@@ -102,7 +102,7 @@ uint64_t GroupBytes(const std::string& root) {
 
 // Version 2 has "QUOTA PERIOD" or "max PERIOD" in one file, version 1 has two files and -1.
 std::optional<double> GroupCores(const std::string& root) {
-  std::optional<double> least;
+  std::optional<double> min;
   for (const std::string& group : ControlGroupDirectories(root, "cpu")) {
     double quota = 0;
     double period = 0;
@@ -110,9 +110,9 @@ std::optional<double> GroupCores(const std::string& root) {
       std::ifstream(group + "/cpu.cfs_quota_us") >> quota;
       std::ifstream(group + "/cpu.cfs_period_us") >> period;
     }
-    if (quota > 0 && period > 0) least = std::min(least.value_or(quota / period), quota / period);
+    if (quota > 0 && period > 0) min = std::min(min.value_or(quota / period), quota / period);
   }
-  return least;
+  return min;
 }
 
 // proc_stat(5): "cpuN user nice system idle iowait ...", in clock ticks.

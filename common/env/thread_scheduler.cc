@@ -77,7 +77,7 @@ class ThreadScheduler::StageThread final : public Waker {
       }
       const Instant now = clock_->Now();
       if (now >= *deadline) return;
-      condition_.WaitFor(mutex_, std::min(*deadline - now, kMostWait));
+      condition_.WaitFor(mutex_, std::min(*deadline - now, kMaxWait));
     }
   }
 

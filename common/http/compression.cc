@@ -115,14 +115,14 @@ Inflater::~Inflater() { inflateEnd(stream_.get()); }
 
 void Inflater::Feed(std::string_view bytes) { SetInput(*stream_, bytes); }
 
-absl::StatusOr<std::string> Inflater::Read(size_t most) {
+absl::StatusOr<std::string> Inflater::Read(size_t max) {
   std::string output;
-  while (output.size() < most) {
+  while (output.size() < max) {
     if (is_at_end_) {
       if (stream_->avail_in == 0) break;
       inflateReset(stream_.get());
     }
-    const size_t room = std::min(most - output.size(), kZlibBlockBytes);
+    const size_t room = std::min(max - output.size(), kZlibBlockBytes);
     const int result =
         AppendOutput(*stream_, output, room, [&] { return inflate(stream_.get(), Z_NO_FLUSH); });
     is_at_end_ = result == Z_STREAM_END;
@@ -142,13 +142,13 @@ absl::Status Inflater::CheckComplete() const {
                     : absl::InvalidArgumentError("the compressed body is truncated");
 }
 
-absl::StatusOr<std::string> Inflate(std::string_view bytes, size_t most) {
+absl::StatusOr<std::string> Inflate(std::string_view bytes, size_t max) {
   Inflater inflater;
   inflater.Feed(bytes);
-  ASSIGN_OR_RETURN(std::string output, inflater.Read(most));
+  ASSIGN_OR_RETURN(std::string output, inflater.Read(max));
   ASSIGN_OR_RETURN(const std::string rest, inflater.Read(1));
   if (!rest.empty()) {
-    return absl::OutOfRangeError(fmt::format("the body inflates to more than {} bytes", most));
+    return absl::OutOfRangeError(fmt::format("the body inflates to more than {} bytes", max));
   }
   RETURN_IF_ERROR(inflater.CheckComplete());
   return output;

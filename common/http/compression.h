@@ -59,8 +59,8 @@ class Inflater {
 
   // `bytes` must stay valid until Read has returned nothing. REQUIRES: so have the earlier ones.
   void Feed(std::string_view bytes);
-  // Up to `most` bytes; fewer only if the input is used up. InvalidArgument: it is damaged.
-  absl::StatusOr<std::string> Read(size_t most);
+  // Up to `max` bytes; fewer only if the input is used up. InvalidArgument: it is damaged.
+  absl::StatusOr<std::string> Read(size_t max);
   // After the last input. InvalidArgument: it is truncated.
   absl::Status CheckComplete() const;
 
@@ -70,8 +70,8 @@ class Inflater {
   bool is_at_end_ = false;
 };
 
-// A whole body. OutOfRange: it inflates to more than `most` bytes.
-absl::StatusOr<std::string> Inflate(std::string_view bytes, size_t most);
+// A whole body. OutOfRange: it inflates to more than `max` bytes.
+absl::StatusOr<std::string> Inflate(std::string_view bytes, size_t max);
 
 }  // namespace flotilla::http
 

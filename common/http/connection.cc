@@ -35,14 +35,14 @@ Progress ToProgress(ssize_t result, Progress wants, size_t& count) {
 }  // namespace
 
 Connection::Connection(FileDescriptor socket, std::unique_ptr<tls::HttpSession> session,
-                       Limits limits, size_t most_discarded, Hooks hooks)
+                       Limits limits, size_t max_discarded, Hooks hooks)
     : socket_(std::move(socket)),
       session_(std::move(session)),
       peer_(PeerOf(socket_.get())),
       hooks_(std::move(hooks)),
       reader_(limits),
       phase_(session_ == nullptr ? Phase::kIdle : Phase::kHandshake),
-      discardable_(most_discarded) {}
+      discardable_(max_discarded) {}
 
 bool Connection::WaitsFor(Progress readiness) const {
   switch (phase_) {

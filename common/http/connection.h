@@ -54,9 +54,9 @@ class Connection {
     std::function<Response(const Error&, const Message&)> describe;
   };
 
-  // `session`: of the same socket; null without TLS. `most_discarded`: bytes, see kLingering.
+  // `session`: of the same socket; null without TLS. `max_discarded`: bytes, see kLingering.
   Connection(FileDescriptor socket, std::unique_ptr<tls::HttpSession> session, Limits limits,
-             size_t most_discarded, Hooks hooks);
+             size_t max_discarded, Hooks hooks);
 
   // Resumes I/O; called when the socket is ready for what the connection waits for.
   void Step();

@@ -58,7 +58,7 @@ class Exchange {
   // Sends status and headers, and `head.body` as the first piece. End or Abort must follow.
   void BeginStream(const Response& head);
   // `done` runs when the socket has taken the bytes: waiting for it gives back-pressure. A client
-  // with more than kMostStreamBacklog of earlier bytes unsent is disconnected.
+  // with more than kMaxStreamBacklog of earlier bytes unsent is disconnected.
   void Write(std::string_view bytes, OnWritten done = nullptr);
   bool WriteAndWait(std::string_view bytes);
   void End();
@@ -76,7 +76,7 @@ class Exchange {
   // For the server: attaches the request before it is served.
   void Attach(std::shared_ptr<const Link> link, uint64_t serial, Message request);
 
-  static constexpr size_t kMostStreamBacklog = 8 << 20;
+  static constexpr size_t kMaxStreamBacklog = 8 << 20;
 
  private:
   enum class State { kOpen, kStreaming, kComplete };

@@ -34,7 +34,7 @@ void ExchangeDriver::Apply(Mail& mail, Connection& connection) {
       is_streaming_ = true;
       if (mail.ends_with_connection) connection.ResetIfIncomplete();
       if (mail.on_written) on_written_.push_back(std::move(mail.on_written));
-      if (connection.unsent_bytes() > Exchange::kMostStreamBacklog) return connection.Close();
+      if (connection.unsent_bytes() > Exchange::kMaxStreamBacklog) return connection.Close();
       return connection.SendPart(std::move(mail.bytes));
     case Mail::Kind::kLastPart:
       CloseExchange();

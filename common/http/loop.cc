@@ -19,12 +19,12 @@ namespace {
 constexpr uint64_t kWakeId = 0;
 constexpr int kEventsARound = 128;
 // Further polls of a relay before it sends the requests of a round.
-constexpr int kMostGatheringPolls = 10;
+constexpr int kMaxGatheringPolls = 10;
 // Bytes of a response that a client must read per `request_timeout`, unless less is left.
-constexpr size_t kLeastProgressBytes = 1 << 20;
+constexpr size_t kMinProgressBytes = 1 << 20;
 constexpr env::Duration kLinger = std::chrono::seconds(2);
 // For a client that continues to send a refused request.
-constexpr size_t kMostDiscarded = 4 << 20;
+constexpr size_t kMaxDiscarded = 4 << 20;
 // Time for requests in progress when the server stops.
 constexpr env::Duration kStopGrace = std::chrono::seconds(1);
 // Requests up to this size are never dropped for their memory.
@@ -142,7 +142,7 @@ void Loop::RunRound(std::span<epoll_event> events, int count) {
   TakeMail();
   // A lone request is sent at once.
   if (options_.gates == nullptr || count < 2) return;
-  for (int i = 0; i < kMostGatheringPolls && count > 0; ++i) {
+  for (int i = 0; i < kMaxGatheringPolls && count > 0; ++i) {
     // Returns at once on an idle core. On a busy one the requests would have to wait anyway, and
     // more of them arrive meanwhile.
     sched_yield();
@@ -195,10 +195,10 @@ void Loop::Admit(Mailbox::Newcomer newcomer) {
   }
   // A service takes large bodies, and many clients read the response only after they have sent all
   // of theirs. So only time limits what is discarded (SetDeadline).
-  const size_t most_discarded =
-      options_.service == nullptr ? kMostDiscarded : std::numeric_limits<size_t>::max();
+  const size_t max_discarded =
+      options_.service == nullptr ? kMaxDiscarded : std::numeric_limits<size_t>::max();
   client.connection = std::make_unique<Connection>(std::move(newcomer.socket), std::move(session),
-                                                   LimitsFor(options_), most_discarded,
+                                                   LimitsFor(options_), max_discarded,
                                                    HooksFor(client.driver.get()));
   Follow(clients_.emplace(id, std::move(client)).first);
   metrics_.open.Set(static_cast<double>(clients_.size()));
@@ -289,7 +289,7 @@ void Loop::SetDeadline(Client& client) {
     return;
   }
   const bool progressed = phase == Phase::kSending && client.phase == phase &&
-                          connection.unsent_bytes() + kLeastProgressBytes <= client.unsent_at_mark;
+                          connection.unsent_bytes() + kMinProgressBytes <= client.unsent_at_mark;
   if (phase == client.phase && !progressed) return;
   client.phase = phase;
   client.unsent_at_mark = connection.unsent_bytes();
@@ -399,11 +399,11 @@ void Loop::DropOldest() {
 
 void Loop::DropLargest() {
   auto largest = clients_.end();
-  size_t most = kSmallRequestBytes;
+  size_t max = kSmallRequestBytes;
   for (auto at = clients_.begin(); at != clients_.end(); ++at) {
-    if (at->second.phase != Phase::kReading || at->second.bytes <= most) continue;
+    if (at->second.phase != Phase::kReading || at->second.bytes <= max) continue;
     largest = at;
-    most = at->second.bytes;
+    max = at->second.bytes;
   }
   if (largest == clients_.end()) return;
   metrics_.dropped_for_memory.Increment();

@@ -31,7 +31,7 @@ bool InstallWorker::RunOnce() {
   taken_.clear();
   if (waiting_.empty()) return false;
   std::vector<std::pair<InstallTask, CommandResult>> installed;
-  while (!waiting_.empty() && installed.size() < kMostAtOnce) {
+  while (!waiting_.empty() && installed.size() < kMaxAtOnce) {
     InstallTask task = std::move(waiting_.front());
     waiting_.pop_front();
     CommandResult result = task.state_machine->InstallSnapshot(task.snapshot);

@@ -49,7 +49,7 @@ struct InstallTask {
 class InstallWorker final : public env::Stage {
  public:
   // At most this many groups share a flush and wait for each other.
-  static constexpr size_t kMostAtOnce = 16;
+  static constexpr size_t kMaxAtOnce = 16;
 
   // `engine` must outlive it.
   explicit InstallWorker(engine::KvEngine* engine) : engine_(engine) {}

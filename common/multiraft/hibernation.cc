@@ -9,7 +9,7 @@ namespace flotilla::multiraft {
 namespace {
 
 // With more entries per heartbeat interval the group wakes: heartbeats then add little cost.
-constexpr uint64_t kMostRestingEntries = 8;
+constexpr uint64_t kMaxHibernatedEntries = 8;
 // The next write would carry the commit index for free, so wait this many intervals for one.
 constexpr uint32_t kIntervalsUntilCommitIsTold = 3;
 
@@ -18,45 +18,45 @@ constexpr uint32_t kIntervalsUntilCommitIsTold = 3;
 Hibernation::Notice Hibernation::NoticeOf(const net::Envelope& envelope) {
   const raft::Message& message = envelope.message;
   Notice notice{.from = message.from,
-                .worker = {envelope.from_store, envelope.rest.worker},
+                .worker = {envelope.from_store, envelope.hibernation.worker},
                 .term = message.term,
-                .at = envelope.rest.at};
+                .at = envelope.hibernation.at};
   if (const auto* answer = std::get_if<raft::HeartbeatResponse>(&message.body)) {
     notice.round = answer->round;
   }
   return notice;
 }
 
-bool Hibernation::RestsThrough(const net::Envelope& envelope) {
+bool Hibernation::StaysHibernatedFor(const net::Envelope& envelope) {
   const raft::Message& message = envelope.message;
   if (message.term != peer_.node->term()) return false;
   if (const auto* answer = std::get_if<raft::HeartbeatResponse>(&message.body)) {
     if (answer->round == 0 || !leads()) return false;
-    return !resting() || envelope.rest.at == peer_.node->last_index();
+    return !hibernated() || envelope.hibernation.at == peer_.node->last_index();
   }
-  if (!resting() || !envelope.stays_resting) return false;
+  if (!hibernated() || !envelope.stays_hibernated) return false;
   if (leads()) return std::holds_alternative<raft::AppendResponse>(message.body);
   if (!std::holds_alternative<raft::AppendRequest>(message.body)) return false;
   writes_ = Writes{};
-  return peer_.delegate->MayRest();
+  return peer_.delegate->MayHibernate();
 }
 
-bool Hibernation::RestsThrough(const Proposal& proposal) {
-  if (!resting() || !leads() || proposal.conf_change) return false;
+bool Hibernation::StaysHibernatedFor(const Proposal& proposal) {
+  if (!hibernated() || !leads() || proposal.conf_change) return false;
   if (!writes_) writes_ = Writes{.checked = peer_.node->last_index()};
-  return peer_.delegate->MayRest();
+  return peer_.delegate->MayHibernate();
 }
 
 void Hibernation::OnNotice(const Notice& notice) {
   const raft::RawNode& node = *peer_.node;
   if (notice.worker.id == 0 || notice.term != node.term() || notice.at != node.last_index()) return;
-  if (peer_.env->config->rest_after_ticks == 0 || resting()) return;
+  if (peer_.env->config->hibernate_after_ticks == 0 || hibernated()) return;
   if (leads()) {
-    if (!rest_.Offers(notice.at)) return;
-    rest_.OnAgreed(notice.from, notice.worker, notice.round);
-    if (rest_.AllAgree(node.conf_state(), peer_.id) && is_idle_()) BeginAsLeader();
+    if (!keeper_.Offers(notice.at)) return;
+    keeper_.OnAgreed(notice.from, notice.worker, notice.round);
+    if (keeper_.AllAgree(node.conf_state(), peer_.id) && is_idle_()) BeginAsLeader();
   } else if (notice.round == 0 && notice.from == node.leader() && is_idle_()) {
-    rest_.BeginAsFollower(notice.from, notice.worker, peer_.env->config->max_rest_ticks);
+    keeper_.BeginAsFollower(notice.from, notice.worker, peer_.env->config->max_hibernation_ticks);
     peer_.env->metrics->groups_resting.Increment();
   }
 }
@@ -64,55 +64,55 @@ void Hibernation::OnNotice(const Notice& notice) {
 void Hibernation::AddNotice(const raft::Message& message, net::Envelope& envelope) const {
   if (std::holds_alternative<raft::AppendRequest>(message.body) ||
       std::holds_alternative<raft::AppendResponse>(message.body)) {
-    envelope.stays_resting = resting();
+    envelope.stays_hibernated = hibernated();
     return;
   }
   const Index last = peer_.node->last_index();
-  if ((std::holds_alternative<raft::Heartbeat>(message.body) && rest_.Offers(last)) ||
-      (std::holds_alternative<raft::HeartbeatResponse>(message.body) && resting())) {
-    envelope.rest = {peer_.env->pulses.self(), last};
+  if ((std::holds_alternative<raft::Heartbeat>(message.body) && keeper_.Offers(last)) ||
+      (std::holds_alternative<raft::HeartbeatResponse>(message.body) && hibernated())) {
+    envelope.hibernation = {peer_.env->pulses.self(), last};
   }
 }
 
 std::optional<Hibernation::Awakening> Hibernation::Wake(bool notify_leader) {
-  rest_.OnBusy();
-  if (!resting()) return std::nullopt;
+  keeper_.OnBusy();
+  if (!hibernated()) return std::nullopt;
   return End(notify_leader);
 }
 
 void Hibernation::TickLeader(bool was_read, bool is_ready) {
   const HostConfig& config = *peer_.env->config;
-  if (config.rest_after_ticks == 0) return;
+  if (config.hibernate_after_ticks == 0) return;
   const raft::RawNode& node = *peer_.node;
   if (was_read) OnRead();
   if (was_read || !is_ready || node.lead_transferee() != PeerId() ||
       raft::IsJoint(node.conf_state()) || !is_idle_()) {
-    return rest_.OnBusy();
+    return keeper_.OnBusy();
   }
-  const uint32_t needed = rest_.QuietNeeded(config.heartbeat_ticks, config.rest_after_ticks);
-  if (!rest_.OnQuietTick(needed)) return;
+  const uint32_t needed = keeper_.QuietNeeded(config.heartbeat_ticks, config.hibernate_after_ticks);
+  if (!keeper_.OnQuietTick(needed)) return;
   const Index last = node.last_index();
-  if (!rest_.Offers(last)) {
+  if (!keeper_.Offers(last)) {
     // A member is down or slow: there is time to check again.
-    if (node.LeastMatch() != last) return rest_.OnBusy();
-    rest_.Offer(last, node.HeartbeatRound());
+    if (node.MinMatch() != last) return keeper_.OnBusy();
+    keeper_.Offer(last, node.HeartbeatRound());
   }
   // The responding members decide it, unless there are none.
-  if (rest_.AllAgree(node.conf_state(), peer_.id)) BeginAsLeader();
+  if (keeper_.AllAgree(node.conf_state(), peer_.id)) BeginAsLeader();
 }
 
-std::optional<Hibernation::Awakening> Hibernation::TickResting() {
-  if (rest_.Silence() >= peer_.env->config->election_timeout_ticks) {
+std::optional<Hibernation::Awakening> Hibernation::TickHibernated() {
+  if (keeper_.Silence() >= peer_.env->config->election_timeout_ticks) {
     return Wake(/*notify_leader=*/false);
   }
   if (writes_ && !(leads() ? CheckWritesAsLeader() : CheckWritesAsFollower())) {
     return Wake(/*notify_leader=*/true);
   }
-  if (!rest_.IsOver()) return std::nullopt;
+  if (!keeper_.IsOver()) return std::nullopt;
   const Awakening awakening = End(/*notify_leader=*/true);
   // These heartbeats offer hibernation again, if the group is as idle as before.
   if (leads() && is_idle_())
-    rest_.Offer(peer_.node->last_index(), peer_.node->HeartbeatRound() - 1);
+    keeper_.Offer(peer_.node->last_index(), peer_.node->HeartbeatRound() - 1);
   return awakening;
 }
 
@@ -121,8 +121,8 @@ bool Hibernation::CheckWritesAsLeader() {
   const uint32_t interval = peer_.env->config->heartbeat_ticks;
   if (++writes_->ticks % interval != 0) return true;
   const Index last = peer_.node->last_index();
-  if (std::min(peer_.node->LeastMatch(), peer_.applied->index) < writes_->checked) return false;
-  if (last > writes_->checked + kMostRestingEntries) return false;
+  if (std::min(peer_.node->MinMatch(), peer_.applied->index) < writes_->checked) return false;
+  if (last > writes_->checked + kMaxHibernatedEntries) return false;
   if (last != writes_->checked) {
     writes_ = Writes{.checked = last};
   } else if (writes_->ticks >= kIntervalsUntilCommitIsTold * interval) {
@@ -142,22 +142,22 @@ bool Hibernation::CheckWritesAsFollower() {
 }
 
 void Hibernation::Stop() {
-  if (!resting()) return;
+  if (!hibernated()) return;
   writes_.reset();
-  rest_.End();
+  keeper_.End();
   peer_.env->metrics->groups_resting.Decrement();
 }
 
 void Hibernation::BeginAsLeader() {
   // Not all groups wake at once.
-  const uint64_t most = peer_.env->config->max_rest_ticks;
-  rest_.BeginAsLeader(most / 4 + peer_.env->random.Uniform(most / 4 + 1));
+  const uint64_t max = peer_.env->config->max_hibernation_ticks;
+  keeper_.BeginAsLeader(max / 4 + peer_.env->random.Uniform(max / 4 + 1));
   peer_.env->metrics->groups_resting.Increment();
 }
 
 Hibernation::Awakening Hibernation::End(bool notify_leader) {
   const auto silence = static_cast<uint32_t>(
-      std::min<uint64_t>(rest_.Silence(), peer_.env->config->election_timeout_ticks));
+      std::min<uint64_t>(keeper_.Silence(), peer_.env->config->election_timeout_ticks));
   Stop();
   if (leads()) {
     peer_.node->SendHeartbeats();

@@ -1,5 +1,5 @@
-// Puts an idle group into hibernation and wakes it. rest_keeper.h explains the protocol and why it
-// is safe.
+// Puts an idle group into hibernation and wakes it. hibernation_keeper.h explains the protocol and
+// why it is safe.
 //
 // Thread: the raft worker that owns the group.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_HIBERNATION_H_
@@ -10,9 +10,9 @@
 #include <optional>
 #include <utility>
 
+#include "common/multiraft/hibernation_keeper.h"
 #include "common/multiraft/peer_context.h"
 #include "common/multiraft/proposal.h"
-#include "common/multiraft/rest_keeper.h"
 #include "common/net/envelope.h"
 
 namespace flotilla::multiraft {
@@ -41,15 +41,15 @@ class Hibernation {
       : peer_(peer),
         is_idle_(std::move(is_idle)),
         tell_commit_(std::move(tell_commit)),
-        rest_(&peer.env->pulses) {}
+        keeper_(&peer.env->pulses) {}
 
-  bool resting() const { return rest_.resting(); }
+  bool hibernated() const { return keeper_.hibernated(); }
 
   static Notice NoticeOf(const net::Envelope& envelope);
   // Before the node steps the message. False: the group has to wake for it.
-  bool RestsThrough(const net::Envelope& envelope);
+  bool StaysHibernatedFor(const net::Envelope& envelope);
   // The same for a proposal.
-  bool RestsThrough(const Proposal& proposal);
+  bool StaysHibernatedFor(const Proposal& proposal);
   // After the node has stepped the notice's message.
   void OnNotice(const Notice& notice);
   // Adds the offer or the agreement, if there is one, to an outgoing message.
@@ -58,12 +58,12 @@ class Hibernation {
   // The group is needed. nullopt: it was awake.
   std::optional<Awakening> Wake(bool notify_leader);
   // Notes a client's read. Reads need the lease, which only heartbeats renew.
-  void OnRead() { rest_.OnUse(peer_.env->config->rest_after_ticks); }
+  void OnRead() { keeper_.OnUse(peer_.env->config->hibernate_after_ticks); }
   // Before each tick of a leader that is awake. `was_read`: by its lease, since the last tick.
   // `is_ready`: it has applied an entry of its term.
   void TickLeader(bool was_read, bool is_ready);
-  // Instead of the node's tick. nullopt: the group stays hibernated. REQUIRES: resting().
-  std::optional<Awakening> TickResting();
+  // Instead of the node's tick. nullopt: the group stays hibernated. REQUIRES: hibernated().
+  std::optional<Awakening> TickHibernated();
   // The group is being removed.
   void Stop();
 
@@ -85,7 +85,7 @@ class Hibernation {
   const std::function<bool()> is_idle_;
   const std::function<void()> tell_commit_;
   std::optional<Writes> writes_;  // Only while hibernated.
-  RestKeeper rest_;
+  HibernationKeeper keeper_;
 };
 
 }  // namespace flotilla::multiraft

@@ -222,7 +222,8 @@ void Host::Read(RegionId region_id, ReadRequest request) {
 }
 
 void Host::Step(net::Envelope envelope) {
-  if (net::IsPulse(envelope)) return impl_->OnPulse({envelope.from_store, envelope.rest.worker});
+  if (net::IsPulse(envelope))
+    return impl_->OnPulse({envelope.from_store, envelope.hibernation.worker});
   WorkerInbox& inbox = impl_->WorkerOf(envelope.region_id);
   const uint64_t bytes = BytesOf(envelope);
   if (!inbox.TryPushReceived(Received{std::move(envelope)}, bytes)) {

@@ -36,10 +36,11 @@ struct HostConfig {
   env::Duration tick_interval = std::chrono::milliseconds(100);
   uint32_t election_timeout_ticks = 10;
   uint32_t heartbeat_ticks = 3;
-  // A group hibernates (rest_keeper.h) after being idle this long, or as long as it was in use; 0:
-  // never. After max_rest_ticks at the latest, each member checks that the others are still alive.
-  uint32_t rest_after_ticks = 0;
-  uint32_t max_rest_ticks = 6000;
+  // A group hibernates (hibernation_keeper.h) after being idle this long, or as long as it was in
+  // use; 0: never. After max_hibernation_ticks at the latest, each member checks that the others
+  // are still alive.
+  uint32_t hibernate_after_ticks = 0;
+  uint32_t max_hibernation_ticks = 6000;
   uint64_t max_append_bytes = 1 << 20;
   uint32_t max_inflight_messages = 256;
   uint64_t max_inflight_bytes = 16 << 20;
@@ -134,7 +135,7 @@ struct GroupStatus {
   raft::EntryId log_truncated;
   uint64_t pending_proposals = 0;
   uint64_t pending_reads = 0;
-  bool resting = false;
+  bool hibernated = false;
   // To other peers, since the peer was started.
   MessageCounts messages_sent = {};
 };

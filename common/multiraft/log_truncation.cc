@@ -141,7 +141,7 @@ void LogTruncator::TrimCache() {
   // This entry is kept: the next append needs its term.
   Index kept = peer_.applied->index;
   if (kept == trimmed_to_) return;
-  if (peer_.node->role() == raft::Role::kLeader) kept = std::min(kept, peer_.node->LeastMatch());
+  if (peer_.node->role() == raft::Role::kLeader) kept = std::min(kept, peer_.node->MinMatch());
   if (std::exchange(trimmed_to_, kept) == kept) return;
   if (kept > Index(0)) cache.TruncateTo(peer_.region_id, kept - 1);
 }

@@ -194,7 +194,7 @@ GroupStatus Peer::Status() const {
           .log_truncated = log_->truncated(),
           .pending_proposals = proposer_->appended().size(),
           .pending_reads = reads_.size(),
-          .resting = resting(),
+          .hibernated = hibernated(),
           .messages_sent = messages_sent_};
 }
 
@@ -208,7 +208,7 @@ void Peer::Propose(Proposal proposal) {
   if (!proposal.callback) proposal.callback = [](const absl::StatusOr<Applied>&) {};
   if (proposal.came == env::Instant()) proposal.came = env_->round.now;
   if (retired_) return std::move(proposal.callback)(env_->tenant->GroupNotFound(region_id_));
-  if (!hibernation_->RestsThrough(proposal)) Wake();
+  if (!hibernation_->StaysHibernatedFor(proposal)) Wake();
   proposer_->Add(std::move(proposal));
   Touch();
 }
@@ -253,7 +253,7 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
     }
   }
   const bool from_leader = IsFromLeader(message.body) && message.term >= node_->term();
-  if (!hibernation_->RestsThrough(envelope)) Wake(/*notify_leader=*/!from_leader);
+  if (!hibernation_->StaysHibernatedFor(envelope)) Wake(/*notify_leader=*/!from_leader);
   const Hibernation::Notice notice = Hibernation::NoticeOf(envelope);
   if (envelope.lease_ms > 0) lease_.OnFollowerLimit(std::chrono::milliseconds(envelope.lease_ms));
   if (!node_->Step(std::move(message)).ok()) env_->metrics->messages_dropped.Increment();
@@ -264,8 +264,8 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
 }
 
 void Peer::Tick() {
-  if (resting()) {
-    if (const auto awakening = hibernation_->TickResting()) return OnAwake(*awakening);
+  if (hibernated()) {
+    if (const auto awakening = hibernation_->TickHibernated()) return OnAwake(*awakening);
     if ((env_->pulses.now() + region_id_.value()) % env_->duty_ticks == 0) DoDuties();
     return;
   }
@@ -293,7 +293,8 @@ void Peer::DoDuties() {
 bool Peer::IsIdle() const {
   const Index last = node_->last_index();
   return applied_.index == last && node_->commit() == last && writes_.under_way == 0 &&
-         proposer_->empty() && reads_.empty() && !truncator_->installing() && delegate_->MayRest();
+         proposer_->empty() && reads_.empty() && !truncator_->installing() &&
+         delegate_->MayHibernate();
 }
 
 void Peer::Wake(bool notify_leader) {
@@ -375,7 +376,7 @@ void Peer::ReportSnapshot(PeerId to, bool succeeded) {
 
 void Peer::ReportUnreachable(StoreId store_id) {
   // A hibernated group finds out by itself whether one of its writes was lost.
-  if (node_->role() != raft::Role::kLeader || resting()) return;
+  if (node_->role() != raft::Role::kLeader || hibernated()) return;
   // Only the tenant maps peers to stores: it addresses an empty message to each peer.
   for (const auto& [peer, progress] : node_->Status().progress) {
     if (peer == peer_id_) continue;

@@ -73,7 +73,7 @@ class Peer final : public PeerHandle {
   // PeerHandle.
   const raft::RawNode& node() const override { return *node_; }
   Index applied() const override { return applied_.index; }
-  bool resting() const override { return hibernation_->resting(); }
+  bool hibernated() const override { return hibernation_->hibernated(); }
   void Propose(Proposal proposal) override;
   void Campaign() override;
   void TransferLeadership(PeerId target) override { OfferLeadership(target).IgnoreError(); }

@@ -24,8 +24,8 @@ class PeerHandle {
   virtual ~PeerHandle() = default;
   virtual const raft::RawNode& node() const = 0;
   virtual Index applied() const = 0;
-  // The group is hibernated: store-level heartbeats replace its own (rest_keeper.h).
-  virtual bool resting() const = 0;
+  // The group is hibernated: store-level heartbeats replace its own (hibernation_keeper.h).
+  virtual bool hibernated() const = 0;
   virtual void Propose(Proposal proposal) = 0;
   virtual void Campaign() = 0;
   virtual void TransferLeadership(PeerId target) = 0;
@@ -87,7 +87,7 @@ class PeerDelegate {
   virtual void OnApplied(std::unique_ptr<AppliedEffect> effect) = 0;
   virtual void OnConfChanged(const raft::ConfState& conf_state) = 0;
   // Does the tenant allow the group to hibernate? Called on each member when nothing is pending.
-  virtual bool MayRest() const { return true; }
+  virtual bool MayHibernate() const { return true; }
   // After each tick of the group; while it is hibernated, once a second or every ten ticks.
   virtual void OnTick() = 0;
   // The group is removed from the host; no more calls.

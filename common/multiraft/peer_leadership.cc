@@ -45,8 +45,8 @@ absl::Status Peer::OfferLeadership(PeerId target) {
 
 // A peer with more entries to apply may not campaign yet.
 bool Peer::MayLeadSoon() const {
-  constexpr uint64_t kMostToApply = 256;
-  return !truncator_->installing() && node_->commit() <= applied_.index + kMostToApply;
+  constexpr uint64_t kMaxToApply = 256;
+  return !truncator_->installing() && node_->commit() <= applied_.index + kMaxToApply;
 }
 
 bool Peer::DeclinesLeadership(const raft::Message& message) {

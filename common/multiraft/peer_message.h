@@ -13,10 +13,10 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/multiraft/apply_task.h"
+#include "common/multiraft/hibernation_keeper.h"
 #include "common/multiraft/host.h"
 #include "common/multiraft/peer_delegate.h"
 #include "common/multiraft/proposal.h"
-#include "common/multiraft/rest_keeper.h"
 #include "common/net/envelope.h"
 #include "common/raft/ready.h"
 

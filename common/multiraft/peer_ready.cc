@@ -250,8 +250,8 @@ void Peer::Send(raft::Message message) {
 // applied position and a sorted write to the engine. The limits keep that from delaying the groups
 // which the follower's store leads.
 void Peer::WithholdCommit(Index index, uint64_t bytes) {
-  const uint64_t most = env_->config->max_withheld_bytes;
-  if (commit_.withheld_bytes + bytes <= most && env_->withheld_bytes + bytes <= 4 * most) {
+  const uint64_t max = env_->config->max_withheld_bytes;
+  if (commit_.withheld_bytes + bytes <= max && env_->withheld_bytes + bytes <= 4 * max) {
     commit_.withheld_bytes += bytes;
     env_->withheld_bytes += bytes;
     return;
@@ -263,7 +263,8 @@ void Peer::WithholdCommit(Index index, uint64_t bytes) {
 // An append without entries is sent to tell the commit index. One with a change of members must
 // tell that the previous change is committed (DeferCommit). A hibernated group has no heartbeats.
 Index Peer::CommitToSendWith(const raft::AppendRequest& append) const {
-  if (resting() || append.entries.empty() || HoldsConfChange(append.entries)) return applied_.index;
+  if (hibernated() || append.entries.empty() || HoldsConfChange(append.entries))
+    return applied_.index;
   return std::min(applied_.index, std::max({commit_.due, commit_.told, commit_.owed}));
 }
 

@@ -19,7 +19,7 @@ void ProposalGatherer::MaybeRelease(env::Instant now, env::Duration commit_time,
   };
   const bool is_loaded =
       waiting_.size() >= many_ && std::any_of(waiting_.begin(), waiting_.end(), is_other_group);
-  not_before_ = is_loaded ? now + std::min(2 * commit_time, most_wait_) : now;
+  not_before_ = is_loaded ? now + std::min(2 * commit_time, max_wait_) : now;
   for (ProposeRequest& request : waiting_) propose(request);
   waiting_.clear();
 }

@@ -25,8 +25,8 @@ class ProposalGatherer {
   // A round with this many proposals is large enough.
   static constexpr size_t kEnough = 256;
 
-  // A round of `many` proposals shows load. No proposal waits longer than `most_wait`.
-  ProposalGatherer(size_t many, env::Duration most_wait) : many_(many), most_wait_(most_wait) {}
+  // A round of `many` proposals shows load. No proposal waits longer than `max_wait`.
+  ProposalGatherer(size_t many, env::Duration max_wait) : many_(many), max_wait_(max_wait) {}
   // Proposals that still wait fail, because the host is stopping.
   ~ProposalGatherer();
   ProposalGatherer(const ProposalGatherer&) = delete;
@@ -44,7 +44,7 @@ class ProposalGatherer {
 
  private:
   const size_t many_;
-  const env::Duration most_wait_;
+  const env::Duration max_wait_;
   std::vector<ProposeRequest> waiting_;
   env::Instant not_before_ = env::Instant::min();
 };

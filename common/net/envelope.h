@@ -18,14 +18,14 @@ struct Epoch {
   bool operator==(const Epoch&) const = default;
 };
 
-// Hibernation fields of a message (common/multiraft/rest_keeper.h).
-struct RestNote {
+// Hibernation fields of a message (common/multiraft/hibernation_keeper.h).
+struct HibernationNote {
   // Identifies the sender's raft worker in this run of its process; 0: not set.
   uint64_t worker = 0;
   // On a heartbeat: the last log index at which the receiver may hibernate. On its response: the
   // index at which the sender hibernates.
   Index at;
-  bool operator==(const RestNote&) const = default;
+  bool operator==(const HibernationNote&) const = default;
 };
 
 struct Envelope {
@@ -40,9 +40,9 @@ struct Envelope {
   // On a heartbeat response: the longest lease that the sender's election timeout allows. 0:
   // unknown.
   uint32_t lease_ms = 0;
-  RestNote rest;
+  HibernationNote hibernation;
   // On an append or its response: the sender stays hibernated.
-  bool stays_resting = false;
+  bool stays_hibernated = false;
   raft::Message message;
 };
 
@@ -51,7 +51,7 @@ inline Envelope MakePulse(StoreId from, StoreId to, uint64_t worker) {
   Envelope pulse;
   pulse.from_store = from;
   pulse.to_store = to;
-  pulse.rest.worker = worker;
+  pulse.hibernation.worker = worker;
   pulse.message.body = raft::HeartbeatResponse{};  // Not looked at.
   return pulse;
 }

@@ -240,14 +240,14 @@ uint64_t RawNode::HeartbeatRound() const {
 
 uint64_t RawNode::QuorumHeartbeatRound() const { return raft_->QuorumHeartbeatRound(); }
 
-Index RawNode::LeastMatch() const {
+Index RawNode::MinMatch() const {
   const LeaderRole* leader = raft_->leader_role();
   if (leader == nullptr) return Index();
-  Index least = last_index();
+  Index min = last_index();
   for (const auto& [peer, progress] : leader->tracker.all()) {
-    least = std::min(least, progress.match());
+    min = std::min(min, progress.match());
   }
-  return least;
+  return min;
 }
 
 }  // namespace flotilla::raft

@@ -226,7 +226,7 @@ class RawNode {
   uint64_t HeartbeatRound() const;
   uint64_t QuorumHeartbeatRound() const;
   // On a leader: the last index that all members, learners included, have acknowledged. Else 0.
-  Index LeastMatch() const;
+  Index MinMatch() const;
 
   // Replaces the randomized election timeout until it is redrawn (with the next change of role
   // or term). For scenario scripts.

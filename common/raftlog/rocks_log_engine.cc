@@ -43,7 +43,7 @@ constexpr unsigned kMaxGarbagePercent = 50;
 // Maximum number of tables, including those being compacted, before writes stall: otherwise
 // compaction could lag until tables fill the disk. A table is usually what remains of one memtable.
 // There are two when compaction keeps up; more than 36, RocksDB's own limit, would make reads slow.
-int MostTables(const RocksLogOptions& options) {
+int MaxTables(const RocksLogOptions& options) {
   const uint64_t unmerged = options.max_unmerged_bytes / options.memtable_bytes;
   return 2 + static_cast<int>(std::clamp<uint64_t>(unmerged, 10, 34));
 }
@@ -62,7 +62,7 @@ rocksdb::Options MakeOptions(const RocksLogOptions& options) {
   rocks.compaction_style = rocksdb::kCompactionStyleUniversal;
   rocks.compaction_options_universal.max_size_amplification_percent = kMaxGarbagePercent;
   rocks.level0_file_num_compaction_trigger = 2;
-  rocks.level0_stop_writes_trigger = MostTables(options);
+  rocks.level0_stop_writes_trigger = MaxTables(options);
   // Never throttle writes: RocksDB slows them further each time, and hardly ever speeds them up.
   rocks.level0_slowdown_writes_trigger = rocks.level0_stop_writes_trigger;
   rocks.bytes_per_sync = kMiB;

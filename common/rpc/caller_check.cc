@@ -21,7 +21,7 @@ namespace {
 
 constexpr env::Duration kLookInterval = std::chrono::seconds(1);
 // Certificates that are remembered; beyond it all are read again.
-constexpr size_t kMostKnown = 10'000;
+constexpr size_t kMaxKnown = 10'000;
 
 // The first value of a property; empty: none.
 std::string_view ValueOf(const grpc::AuthContext& caller, const char* property) {
@@ -36,7 +36,7 @@ std::string AddressOf(const std::string& peer) {
 }
 
 // As long as the web server's token names may be.
-constexpr size_t kMostClaimedBytes = 64;
+constexpr size_t kMaxClaimedBytes = 64;
 
 // Far from those that the protocol assigns.
 constexpr int kCallerField = 100'000'000;
@@ -104,7 +104,7 @@ const CallerCheck::Known* CallerCheck::Find(const grpc::AuthContext& caller) {
     chain += ValueOf(caller, GRPC_X509_PEM_CERT_CHAIN_PROPERTY_NAME);
     Known known{.certificate = tls::PeerCertificate::Read(chain)};
     if (known.certificate == nullptr) return nullptr;
-    if (known_.size() >= kMostKnown) known_.clear();
+    if (known_.size() >= kMaxKnown) known_.clear();
     at = known_.insert_or_assign(std::string(own), std::move(known)).first;
   }
   if (clock_->Now() >= at->second.next_look) Look(at->second);
@@ -129,9 +129,9 @@ std::string CallerIdOf(std::string_view certificate_name, std::string_view claim
   claim.remove_prefix(kTokenClaimPrefix.size());
   // As one word, so that it cannot imitate the rest of a log line.
   const std::string token = absl::StrReplaceAll(
-      absl::CHexEscape(ToAbsl(claim.substr(0, kMostClaimedBytes))), {{" ", "\\x20"}});
+      absl::CHexEscape(ToAbsl(claim.substr(0, kMaxClaimedBytes))), {{" ", "\\x20"}});
   return fmt::format("{} for token {}{}", name.empty() ? "(no TLS)" : name, token,
-                     claim.size() > kMostClaimedBytes ? "..." : "");
+                     claim.size() > kMaxClaimedBytes ? "..." : "");
 }
 
 bool TakesCallerNote(const google::protobuf::Descriptor& type) {

@@ -193,14 +193,14 @@ void GrpcEventLoop::Run() {
     gpr_timespec until = gpr_inf_future(GPR_CLOCK_MONOTONIC);
     if (!timers_.waiting.empty()) {
       const env::Duration left =
-          std::min(timers_.waiting.begin()->at - clock_->Now(), env::kMostWait);
+          std::min(timers_.waiting.begin()->at - clock_->Now(), env::kMaxWait);
       until = gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC),
                            gpr_time_from_nanos(left.count(), GPR_TIMESPAN));
     }
     if (!pause_.empty()) {
       // Only what is here.
       until = gpr_inf_past(GPR_CLOCK_MONOTONIC);
-      if (++events_first > kMostEventsFirst) {
+      if (++events_first > kMaxEventsFirst) {
         events_first = 0;
         Pause();
         continue;

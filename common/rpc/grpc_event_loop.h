@@ -77,7 +77,7 @@ class GrpcEventLoop final : public EventLoop {
   bool InLoopThread() const { return std::this_thread::get_id() == thread_.get_id(); }
 
   // --- For the adapters in this folder ----------------------------------------------------------
-  // Runs `task` before the loop waits the next time, or after kMostEventsFirst events: when what is
+  // Runs `task` before the loop waits the next time, or after kMaxEventsFirst events: when what is
   // here already was looked at. Loop thread only.
   void RunBeforeWaiting(Task task) { pause_.tasks.push_back(std::move(task)); }
   // Requests are being refused: what comes next is left to gather for kGatherTime. Each look at the
@@ -106,7 +106,7 @@ class GrpcEventLoop final : public EventLoop {
 
   // So many events may be processed before callbacks that wait for a pause. A few tens of
   // microseconds each.
-  static constexpr int kMostEventsFirst = 64;
+  static constexpr int kMaxEventsFirst = 64;
   // Much less than what a request takes while others are refused (admission.write-delay).
   static constexpr std::chrono::milliseconds kGatherTime = std::chrono::milliseconds(3);
 

@@ -12,10 +12,10 @@ constexpr uint64_t kBackoffMs = 100;
 // Streams that together may fill what there is.
 constexpr size_t kShares = 4;
 // Requests that a stream may have in any case: the client's batches should not be cut up.
-constexpr size_t kLeastRequests = 16;
+constexpr size_t kMinRequests = 16;
 
 InFlightLimits ShareOf(const InFlightLimits& limits) {
-  return {.requests = std::max(limits.requests / kShares, kLeastRequests),
+  return {.requests = std::max(limits.requests / kShares, kMinRequests),
           .bytes = std::max<size_t>(limits.bytes / kShares, 1)};
 }
 

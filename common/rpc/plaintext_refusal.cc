@@ -16,7 +16,7 @@ constexpr char kMessage[] =
     "of `flotilla`; security.ca, security.cert and security.key of a server)";
 // Enough for the beginning of a call, of which no message is read.
 constexpr size_t kMemoryBytes = 16 << 20;
-constexpr int kMostIdleMs = 10'000;
+constexpr int kMaxIdleMs = 10'000;
 
 class Refuser final : public grpc::CallbackGenericService {
  private:
@@ -41,7 +41,7 @@ class PlaintextRefusal::Impl {
     grpc::ResourceQuota quota("plaintext");
     quota.Resize(kMemoryBytes);
     builder.SetResourceQuota(quota);
-    builder.AddChannelArgument(GRPC_ARG_MAX_CONNECTION_IDLE_MS, kMostIdleMs);
+    builder.AddChannelArgument(GRPC_ARG_MAX_CONNECTION_IDLE_MS, kMaxIdleMs);
     builder.AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS, 1);
     connections_ = builder.experimental().AddExternalConnectionAcceptor(
         grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD,

@@ -108,7 +108,7 @@ std::optional<std::string> GrpcLogFilter::Filter(const std::string& message, env
   const std::string text = InPlainWords(message);
   MutexLock lock(mutex_);
   const bool is_known = windows_.contains(text);
-  env::LogWindow& window = windows_[is_known || windows_.size() < kMostWindows ? text : "others"];
+  env::LogWindow& window = windows_[is_known || windows_.size() < kMaxWindows ? text : "others"];
   const std::optional<size_t> count = window.OnEvent(now);
   if (!count.has_value()) return std::nullopt;
   return fmt::format("{} ({} since the last such line)", text, *count);

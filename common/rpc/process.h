@@ -53,7 +53,7 @@ class GrpcLogFilter {
 
  private:
   // Messages that differ in numbers count as different; beyond this limit they share a window.
-  static constexpr size_t kMostWindows = 64;
+  static constexpr size_t kMaxWindows = 64;
 
   Mutex mutex_;
   std::map<std::string, env::LogWindow> windows_ ABSL_GUARDED_BY(mutex_);

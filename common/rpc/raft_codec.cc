@@ -297,10 +297,10 @@ void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out) {
   }
   out->set_disk_full(envelope.disk_full);
   out->set_lease_ms(envelope.lease_ms);
-  out->set_stays_resting(envelope.stays_resting);
-  if (envelope.rest.worker != 0) {
-    out->mutable_rest()->set_worker(envelope.rest.worker);
-    out->mutable_rest()->set_at(envelope.rest.at.value());
+  out->set_stays_resting(envelope.stays_hibernated);
+  if (envelope.hibernation.worker != 0) {
+    out->mutable_rest()->set_worker(envelope.hibernation.worker);
+    out->mutable_rest()->set_at(envelope.hibernation.at.value());
   }
   wire::Message* message = out->mutable_message();
   message->set_from(envelope.message.from.value());
@@ -311,7 +311,7 @@ void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out) {
 
 void AddToBatch(const net::Envelope& envelope, raft::v1::EnvelopeBatch* out) {
   if (net::IsPulse(envelope)) {
-    out->add_pulses(envelope.rest.worker);
+    out->add_pulses(envelope.hibernation.worker);
   } else {
     EncodeEnvelope(envelope, out->add_envelopes());
   }
@@ -337,8 +337,8 @@ absl::StatusOr<net::Envelope> DecodeEnvelope(raft::v1::Envelope* in, StoreId fro
   if (!in->context().empty()) envelope.context = Bytes(std::move(*in->mutable_context()));
   envelope.disk_full = in->disk_full();
   envelope.lease_ms = in->lease_ms();
-  envelope.stays_resting = in->stays_resting();
-  envelope.rest = {in->rest().worker(), Index(in->rest().at())};
+  envelope.stays_hibernated = in->stays_resting();
+  envelope.hibernation = {in->rest().worker(), Index(in->rest().at())};
   envelope.message.from = PeerId(message->from());
   envelope.message.to = PeerId(message->to());
   envelope.message.term = Term(message->term());

@@ -24,7 +24,7 @@ void AddNumbers(std::initializer_list<uint64_t> numbers, Packed* out) {
 void AddHead(Packed::Kind kind, const net::Envelope& envelope, Packed* out) {
   const raft::Message& message = envelope.message;
   AddNumbers({static_cast<uint64_t>(kind), envelope.region_id.value(), envelope.epoch.conf_ver,
-              envelope.epoch.version, envelope.lease_ms, envelope.stays_resting ? 1u : 0u,
+              envelope.epoch.version, envelope.lease_ms, envelope.stays_hibernated ? 1u : 0u,
               message.from.value(), message.to.value(), message.term.value()},
              out);
 }
@@ -77,7 +77,7 @@ absl::Status UnpackOne(PackedReader& in, net::Envelope& envelope) {
   envelope.region_id = RegionId(in.Number());
   envelope.epoch = {in.Number(), in.Number()};
   envelope.lease_ms = static_cast<uint32_t>(in.Number());
-  envelope.stays_resting = in.Number() != 0;
+  envelope.stays_hibernated = in.Number() != 0;
   raft::Message& message = envelope.message;
   message.from = PeerId(in.Number());
   message.to = PeerId(in.Number());
@@ -105,7 +105,8 @@ absl::Status UnpackOne(PackedReader& in, net::Envelope& envelope) {
 }  // namespace
 
 bool TryPack(const net::Envelope& envelope, Packed* out) {
-  if (!envelope.context.empty() || envelope.disk_full || envelope.rest != net::RestNote{}) {
+  if (!envelope.context.empty() || envelope.disk_full ||
+      envelope.hibernation != net::HibernationNote{}) {
     return false;
   }
   const raft::MessageBody& body = envelope.message.body;

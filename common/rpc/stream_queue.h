@@ -63,9 +63,9 @@ class StreamQueue {
  private:
   // The storage is used again, unless a flood has made it large.
   void DropTaken() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
-    constexpr size_t kMostKept = 1024;
+    constexpr size_t kMaxKept = 1024;
     items_.erase(items_.begin(), items_.begin() + static_cast<ptrdiff_t>(std::exchange(first_, 0)));
-    if (items_.empty() && items_.capacity() > kMostKept) items_.shrink_to_fit();
+    if (items_.empty() && items_.capacity() > kMaxKept) items_.shrink_to_fit();
   }
 
   const size_t max_items_;

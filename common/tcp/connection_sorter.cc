@@ -14,7 +14,7 @@ namespace flotilla::tcp {
 namespace {
 
 constexpr std::string_view kHttp2Preface = "PRI * HTTP/2.0";
-constexpr int kMostEvents = 64;
+constexpr int kMaxEvents = 64;
 
 std::string PeerAddress(int socket) {
   sockaddr_storage address = {};
@@ -32,7 +32,7 @@ ConnectionSorter::ConnectionSorter(bool has_tls, env::Duration timeout, const en
       clock_(clock),
       handler_(std::move(handler)),
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
-      buffer_(tls::ClientHelloReader::kMostBytes, '\0') {
+      buffer_(tls::ClientHelloReader::kMaxRecordBytes, '\0') {
   CHECK(epoll_.valid()) << "no file descriptor is left";
 }
 
@@ -52,8 +52,8 @@ std::optional<env::Instant> ConnectionSorter::next_deadline() const {
 }
 
 void ConnectionSorter::Sort() {
-  epoll_event events[kMostEvents];
-  const int count = epoll_wait(epoll_.get(), events, kMostEvents, /*timeout=*/0);
+  epoll_event events[kMaxEvents];
+  const int count = epoll_wait(epoll_.get(), events, kMaxEvents, /*timeout=*/0);
   for (int i = 0; i < count; ++i) {
     // A copy: epoll_event is packed, so a reference to its member would be misaligned.
     const uint64_t id = events[i].data.u64;

@@ -35,12 +35,12 @@ class ProtocolMemory {
  public:
   // Short, because a program may speak HTTP/1.1 as well, and look the same.
   static constexpr env::Duration kTime = std::chrono::minutes(1);
-  static constexpr size_t kMostClients = 1000;
+  static constexpr size_t kMaxClients = 1000;
 
   void OnHttp2(const std::string& client, env::Instant now) {
     MutexLock lock(mutex_);
     std::erase_if(until_, [now](const auto& one) { return one.second <= now; });
-    if (until_.size() < kMostClients) until_[client] = now + kTime;
+    if (until_.size() < kMaxClients) until_[client] = now + kTime;
   }
   bool SpeaksHttp2(const std::string& client, env::Instant now) const {
     MutexLock lock(mutex_);

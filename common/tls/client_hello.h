@@ -23,7 +23,7 @@ struct ClientHello {
 class ClientHelloReader {
  public:
   // No message is longer (a record of TLS).
-  static constexpr size_t kMostBytes = 5 + (16 << 10);
+  static constexpr size_t kMaxRecordBytes = 5 + (16 << 10);
 
   ClientHelloReader();
   ~ClientHelloReader();

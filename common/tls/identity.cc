@@ -18,7 +18,7 @@ namespace flotilla::tls {
 namespace {
 
 // Bundles of all public authorities have a quarter of it.
-constexpr uint64_t kMostBytes = 1 << 20;
+constexpr uint64_t kMaxPemFileBytes = 1 << 20;
 
 constexpr char kNoCertificate[] = "has no certificate in PEM format, or a truncated one";
 
@@ -33,7 +33,7 @@ void WarnOfReaders(const std::string& key) {
   LOG_WARN("{}: every user of this machine can read this private key: chmod 600 {}", key, key);
 }
 
-absl::Status Nonsense(const std::string& path, std::string_view what) {
+absl::Status InvalidFileError(const std::string& path, std::string_view what) {
   return absl::InvalidArgumentError(ToAbsl(fmt::format("{}: {}", path, what)));
 }
 
@@ -97,7 +97,7 @@ void Identity::Look() {
 }
 
 absl::Status Identity::Mismatch() const {
-  return Nonsense(files_.key, fmt::format("is not the key of {}", files_.cert));
+  return InvalidFileError(files_.key, fmt::format("is not the key of {}", files_.cert));
 }
 
 void Identity::OnProblem(const absl::Status& problem) {
@@ -124,9 +124,9 @@ absl::StatusOr<Material> Identity::Read() const {
           "missing");
     }
     RETURN_IF_ERROR(CheckReadable(*path));
-    ASSIGN_OR_RETURN(std::string bytes, env::ReadFile(file_system_, *path, kMostBytes));
+    ASSIGN_OR_RETURN(std::string bytes, env::ReadFile(file_system_, *path, kMaxPemFileBytes));
     absl::StatusOr<std::string> decoded = DecodeText(std::move(bytes));
-    if (!decoded.ok()) return Nonsense(*path, FromAbsl(decoded.status().message()));
+    if (!decoded.ok()) return InvalidFileError(*path, FromAbsl(decoded.status().message()));
     *text = *std::move(decoded);
   }
   return material;
@@ -134,13 +134,13 @@ absl::StatusOr<Material> Identity::Read() const {
 
 absl::StatusOr<int64_t> Identity::Check(const Material& material) const {
   if (files_.has_ca && ReadCertificates(material.ca).empty()) {
-    return Nonsense(files_.ca, kNoCertificate);
+    return InvalidFileError(files_.ca, kNoCertificate);
   }
   const std::vector<X509Ptr> chain = ReadCertificates(material.cert);
-  if (chain.empty()) return Nonsense(files_.cert, kNoCertificate);
+  if (chain.empty()) return InvalidFileError(files_.cert, kNoCertificate);
   const KeyPtr key = ReadKey(material.key);
   if (key == nullptr) {
-    return Nonsense(files_.key, "has no private key in unencrypted PEM format");
+    return InvalidFileError(files_.key, "has no private key in unencrypted PEM format");
   }
   if (X509_check_private_key(chain.front().get(), key.get()) != 1) {
     TakeError();
@@ -148,15 +148,15 @@ absl::StatusOr<int64_t> Identity::Check(const Material& material) const {
   }
   const int64_t now = clock_.WallMillis() / 1000;
   if (ToUnixSeconds(X509_get0_notBefore(chain.front().get())) > now) {
-    return Nonsense(files_.cert, "is not valid yet, according to this machine's clock");
+    return InvalidFileError(files_.cert, "is not valid yet, according to this machine's clock");
   }
   const int64_t expiry = ToUnixSeconds(X509_get0_notAfter(chain.front().get()));
   if (expiry <= now) {
-    return Nonsense(files_.cert, "has expired: replace it with a new one");
+    return InvalidFileError(files_.cert, "has expired: replace it with a new one");
   }
   if (rule_ != nullptr) {
     if (const absl::Status status = rule_(material); !status.ok()) {
-      return Nonsense(files_.cert, FromAbsl(status.message()));
+      return InvalidFileError(files_.cert, FromAbsl(status.message()));
     }
   }
   return expiry;

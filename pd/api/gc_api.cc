@@ -89,14 +89,14 @@ absl::Status CheckRun(const LeaderState& state, const gc::v1::RunRequest& reques
         "garbage collection needs the cluster version 0.2.0: upgrade all PD members and stores "
         "first (`flotilla status`)");
   }
-  const auto least_ms = static_cast<uint64_t>(env::Millis(GcConfig::kLeastRetention));
-  const auto most_ms = static_cast<uint64_t>(env::Millis(GcConfig::kMostRetention));
+  const auto min_ms = static_cast<uint64_t>(env::Millis(GcConfig::kMinRetention));
+  const auto max_ms = static_cast<uint64_t>(env::Millis(GcConfig::kMaxRetention));
   const uint64_t retention_ms = request.retention_ms();
-  if (retention_ms == 0 || (retention_ms >= least_ms && retention_ms <= most_ms)) {
+  if (retention_ms == 0 || (retention_ms >= min_ms && retention_ms <= max_ms)) {
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(absl::StrCat("a retention of ", retention_ms, " ms, should be ",
-                                                 least_ms / 1000, " to ", most_ms / 1000, " s"));
+                                                 min_ms / 1000, " to ", max_ms / 1000, " s"));
 }
 
 struct RunPlan {

@@ -20,7 +20,7 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr uint64_t kMostPauseSeconds = 10ull * 365 * 24 * 3600;
+constexpr uint64_t kMaxPauseSeconds = 10ull * 365 * 24 * 3600;
 
 // Schedulers and checkers alike, as far as they can be switched.
 struct Switchable {
@@ -237,9 +237,9 @@ void PolicyApi::SetScheduler(const steering::v1::SetSchedulerRequest& request,
     status = absl::NotFoundError(absl::StrCat("there is no scheduler ", request.name()));
   } else if (!request.resume() && !request.has_pause_seconds()) {
     status = absl::InvalidArgumentError("the request must either pause or resume");
-  } else if (request.pause_seconds() > kMostPauseSeconds) {
+  } else if (request.pause_seconds() > kMaxPauseSeconds) {
     status = absl::InvalidArgumentError(absl::StrCat("a pause of ", request.pause_seconds(),
-                                                     " s, at most ", kMostPauseSeconds,
+                                                     " s, at most ", kMaxPauseSeconds,
                                                      ": 0 pauses indefinitely"));
   }
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
@@ -375,9 +375,9 @@ absl::Status PolicyApi::CheckSetting(const steering::v1::SetOptionsRequest& requ
   if (has_stores || !request.reset().empty()) {
     return absl::InvalidArgumentError("only PD options can be set temporarily");
   }
-  if (request.ttl_seconds() > kMostPauseSeconds) {
+  if (request.ttl_seconds() > kMaxPauseSeconds) {
     return absl::InvalidArgumentError(absl::StrCat("a time to live of ", request.ttl_seconds(),
-                                                   " s, at most ", kMostPauseSeconds));
+                                                   " s, at most ", kMaxPauseSeconds));
   }
   return CheckMayPropose(*store_, kTemporaryOptionsCommandLevel, "temporary options");
 }

@@ -16,7 +16,7 @@ namespace flotilla::pd {
 namespace {
 
 // A request may make thousands.
-constexpr size_t kMostAuditedRegions = 10;
+constexpr size_t kMaxAuditedRegions = 10;
 
 absl::Status CheckAsk(const LeaderState& state, const pdpb::AskBatchSplitRequest& request) {
   if (request.split_count() == 0 || request.split_count() > kMaxSplitCount) {
@@ -71,7 +71,7 @@ std::string DescribeNewRegions(const Cluster& cluster, const std::vector<std::st
   for (const std::string& key : keys) {
     const RegionPtr region = cluster.GetRegionByKey(key);
     if (region == nullptr || region->start() != key) continue;
-    if (regions.size() == kMostAuditedRegions) {
+    if (regions.size() == kMaxAuditedRegions) {
       ++more;
     } else {
       regions.push_back(

@@ -14,10 +14,10 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr double kLeastWeight = 0.01;
-constexpr double kMostWeight = 100;
-constexpr size_t kMostLabels = 64;
-constexpr size_t kMostLabelBytes = 128;
+constexpr double kMinWeight = 0.01;
+constexpr double kMaxWeight = 100;
+constexpr size_t kMaxLabels = 64;
+constexpr size_t kMaxLabelBytes = 128;
 
 const char* StateOf(const StoreInfo& store, env::Instant now) {
   if (store.IsTombstone()) return "tombstone";
@@ -55,9 +55,9 @@ void Fill(const ScheduleView& view, const StoreInfo& store, steering::v1::StoreD
 
 absl::Status CheckWeight(const char* what, double weight) {
   // Written this way so that NaN is rejected.
-  if (weight == 0 || (weight >= kLeastWeight && weight <= kMostWeight)) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat(what, " is ", weight, ", should be ", kLeastWeight,
-                                                 " to ", kMostWeight, ", or 0 for nothing"));
+  if (weight == 0 || (weight >= kMinWeight && weight <= kMaxWeight)) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(what, " is ", weight, ", should be ", kMinWeight,
+                                                 " to ", kMaxWeight, ", or 0 for nothing"));
 }
 
 // `labels` are those that were set before.
@@ -70,16 +70,16 @@ absl::Status CheckUpdate(const steering::v1::UpdateStoreRequest& request, Labels
   if (!status.ok()) return status;
   for (const std::string& name : request.reset_labels()) labels.erase(name);
   for (const auto& [name, value] : request.labels()) {
-    if (name.empty() || name.size() > kMostLabelBytes || value.size() > kMostLabelBytes) {
+    if (name.empty() || name.size() > kMaxLabelBytes || value.size() > kMaxLabelBytes) {
       return absl::InvalidArgumentError(
-          absl::StrCat("label \"", name, "\": name and value should have at most ", kMostLabelBytes,
+          absl::StrCat("label \"", name, "\": name and value should have at most ", kMaxLabelBytes,
                        " bytes, and a name at least one"));
     }
     labels[name] = value;
   }
-  if (labels.size() <= kMostLabels) return absl::OkStatus();
+  if (labels.size() <= kMaxLabels) return absl::OkStatus();
   return absl::InvalidArgumentError(
-      absl::StrCat("the store would have ", labels.size(), " labels, at most ", kMostLabels));
+      absl::StrCat("the store would have ", labels.size(), " labels, at most ", kMaxLabels));
 }
 
 audit::v1::Entry DescribeUpdate(const steering::v1::UpdateStoreRequest& request,

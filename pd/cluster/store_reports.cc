@@ -15,7 +15,7 @@ void HotKeys::OnReport(const registry::v1::SyncRequest& request) {
   }
   Report& report = reports_[store];
   report.at = clock_->Now();
-  const int count = std::min(request.hot_keys_size(), kMostPerStore);
+  const int count = std::min(request.hot_keys_size(), kMaxPerStore);
   report.keys.assign(request.hot_keys().begin(), request.hot_keys().begin() + count);
 }
 

@@ -22,7 +22,7 @@ namespace flotilla::pd {
 class HotKeys {
  public:
   // A store should not report more keys than this.
-  static constexpr int kMostPerStore = 20;
+  static constexpr int kMaxPerStore = 20;
   // Reports older than this are ignored.
   static constexpr env::Duration kForgetAfter = std::chrono::seconds(20);
 

@@ -20,9 +20,9 @@ void GcReaders::OnReport(StoreId store, const gc::v1::Report& report, uint64_t t
     known.entries.push_back({reader, now});
     known.entries.back().reader.set_store_id(store.value());
   }
-  if (known.entries.size() <= kMostOfAStore) return;
+  if (known.entries.size() <= kMaxPerStore) return;
   // The oldest entries become one, which protects at least as much as they did.
-  const auto last = known.entries.end() - static_cast<ptrdiff_t>(kMostOfAStore);
+  const auto last = known.entries.end() - static_cast<ptrdiff_t>(kMaxPerStore);
   known.entries.front().reader.set_idle_ms(last->reader.idle_ms());
   known.entries.front().reported_at = last->reported_at;
   known.entries.erase(known.entries.begin() + 1, last + 1);

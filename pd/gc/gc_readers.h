@@ -32,7 +32,7 @@ class GcReaders {
   std::optional<gc::v1::Reader> Oldest(env::Duration idle) const;
 
  private:
-  static constexpr size_t kMostOfAStore = 128;
+  static constexpr size_t kMaxPerStore = 128;
 
   struct Entry {
     gc::v1::Reader reader;

@@ -124,7 +124,7 @@ void GcRounds::Describe(const meta::v1::GcState& state, gc::v1::GetStatusRespons
 void GcRounds::DescribeGaps(gc::v1::GetStatusResponse& status) const {
   const auto add = [&status](const std::string& start, const std::string& end) {
     status.set_unresolved_count(status.unresolved_count() + 1);
-    if (status.unresolved_size() == kMostDescribedRanges) return;
+    if (status.unresolved_size() == kMaxDescribedRanges) return;
     gc::v1::Range* const gap = status.add_unresolved();
     gap->set_start_key(start);
     gap->set_end_key(end);

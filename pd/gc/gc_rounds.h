@@ -33,7 +33,7 @@ class GcRounds {
  public:
   // Run does not wait for a store that has been silent for so long: others lead its regions.
   static constexpr env::Duration kForgetStoreAfter = std::chrono::seconds(20);
-  static constexpr int kMostDescribedRanges = 10;
+  static constexpr int kMaxDescribedRanges = 10;
 
   // `clock` must outlive it.
   explicit GcRounds(const env::Clock* clock) : clock_(clock) {}

@@ -24,7 +24,7 @@ void TimestampHistory::Note(int64_t now_ms) {
   const int64_t on_line = Interpolate({middle[-1], middle[1]}, &Sample::elapsed_ms,
                                       &Sample::physical_ms, middle->elapsed_ms);
   if (std::abs(on_line - middle->physical_ms) <= kToleranceMs) samples_.erase(middle);
-  if (samples_.size() > kMostSamples) samples_.erase(samples_.begin() + 2);
+  if (samples_.size() > kMaxSamples) samples_.erase(samples_.begin() + 2);
 }
 
 uint64_t TimestampHistory::Ago(env::Duration age, int64_t now_ms) const {

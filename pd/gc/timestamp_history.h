@@ -33,7 +33,7 @@ class TimestampHistory {
   int64_t AgeMillis(uint64_t timestamp, int64_t now_ms) const;
 
  private:
-  static constexpr size_t kMostSamples = 256;
+  static constexpr size_t kMaxSamples = 256;
   static constexpr int64_t kToleranceMs = 50;
 
   struct Sample {

@@ -125,14 +125,14 @@ Page MinResolvedTs(const PageCall& call) {
     }
     stores = std::move(named);
   }
-  uint64_t least = kNoSafeTs;
+  uint64_t min = kNoSafeTs;
   for (const auto& [id, safe_ts] :
        names_stores ? stores : SafeTimestamps(call, /*leaders_only=*/true)) {
-    least = std::min(least, safe_ts);
+    min = std::min(min, safe_ts);
   }
   JsonWriter json;
   json.BeginObject().Key("is_real_time").Bool(true);
-  json.AddUint64("min_resolved_ts", least == kNoSafeTs ? 0 : least);
+  json.AddUint64("min_resolved_ts", min == kNoSafeTs ? 0 : min);
   json.Key("persist_interval").String("5s").Key("stores_min_resolved_ts");
   if (scope.empty()) return Answer(json.Null().EndObject());
   json.BeginObject();

@@ -25,17 +25,17 @@ absl::Status CheckRequest(const LeaderRoute& route, const http::Request& request
 }  // namespace
 
 HttpApi::HttpApi(Parts parts)
-    : deps_(std::move(parts)),
-      admin_({.clock = deps_.clock,
-              .members = deps_.members,
-              .membership = deps_.membership,
-              .leadership = deps_.leadership,
-              .store = deps_.store,
-              .scheme = deps_.has_tls ? "https" : "http",
-              .data_dir = deps_.data_dir,
-              .options = deps_.options}),
-      started_ms_(deps_.clock->WallMillis()),
-      figures_(deps_.metrics, [this](metrics::Samples& samples) { Describe(samples); }) {}
+    : parts_(std::move(parts)),
+      admin_({.clock = parts_.clock,
+              .members = parts_.members,
+              .membership = parts_.membership,
+              .leadership = parts_.leadership,
+              .store = parts_.store,
+              .scheme = parts_.has_tls ? "https" : "http",
+              .data_dir = parts_.data_dir,
+              .options = parts_.options}),
+      started_ms_(parts_.clock->WallMillis()),
+      figures_(parts_.metrics, [this](metrics::Samples& samples) { Describe(samples); }) {}
 
 void HttpApi::Get(http::Server& server, const std::string& path,
                   Response (HttpApi::*page)() const) {
@@ -54,8 +54,8 @@ void HttpApi::Bind(http::Server& server) {
     BindLeader(server, kApi, routes);
   }
   BindLeader(server, "", OtherRoutes());
-  server.AddMetrics(deps_.metrics);
-  server.Get("/config", [this](const Request&) { return Response{.body = deps_.config_json}; });
+  server.AddMetrics(parts_.metrics);
+  server.Get("/config", [this](const Request&) { return Response{.body = parts_.config_json}; });
   http::AddLogLevelRoute(server, "/log-level");
   http::AddLogLevelRoute(server, std::string(kApi) + "/admin/log");
   // After all others: tools of the reference PD expect its words.
@@ -87,7 +87,7 @@ void HttpApi::BindLeader(http::Server& server, const std::string& prefix,
     server.Add(route.method, prefix + route.path, [this, route](const Request& request) {
       if (const absl::Status status = CheckRequest(route, request); !status.ok())
         return Outcome(status, "");
-      const State state = deps_.leadership->Current();
+      const State state = parts_.leadership->Current();
       if (state == nullptr) return NotLeader(request);
       Page answer = route.page({request, state, admin_});
       return answer.ok() ? *std::move(answer) : Outcome(answer.status(), "");
@@ -97,13 +97,13 @@ void HttpApi::BindLeader(http::Server& server, const std::string& prefix,
 
 // The client asks the leader itself, with its own certificate.
 http::Response HttpApi::NotLeader(const Request& request) const {
-  const auto leader = deps_.members->Find(deps_.leadership->leader());
+  const auto leader = parts_.members->Find(parts_.leadership->leader());
   JsonWriter json;
   json.BeginObject().Key("error").String("not leader");
   if (leader.has_value()) json.Key("leader").String(leader->address);
   json.EndObject();
   Response response{.status = 503, .body = json.text()};
-  if (leader.has_value() && leader->id != deps_.members->self().id) {
+  if (leader.has_value() && leader->id != parts_.members->self().id) {
     response.status = 307;
     response.headers.emplace_back("Location", UrlOf(*leader) + request.target);
   }
@@ -111,7 +111,7 @@ http::Response HttpApi::NotLeader(const Request& request) const {
 }
 
 std::string HttpApi::UrlOf(const Member& member) const {
-  return (deps_.has_tls ? "https://" : "http://") + member.address;
+  return (parts_.has_tls ? "https://" : "http://") + member.address;
 }
 
 // As for stores, git_hash is the release and deploy_path the data directory. Those of other members
@@ -121,14 +121,14 @@ void HttpApi::Write(const Member& member, JsonWriter& json) const {
   json.Key("name").String(member.name).AddUint64("member_id", member.id.value());
   json.Key("client_urls").BeginArray().String(UrlOf(member)).EndArray();
   json.Key("peer_urls").BeginArray().String(UrlOf(member)).EndArray();
-  const bool is_self = member.id == deps_.members->self().id;
-  json.Key("deploy_path").String(is_self ? deps_.data_dir : "");
+  const bool is_self = member.id == parts_.members->self().id;
+  json.Key("deploy_path").String(is_self ? parts_.data_dir : "");
   json.Key("binary_version").String(kProtocolVersion);
   json.Key("git_hash").String(is_self ? config::ProductVersion() : "").EndObject();
 }
 
 uint64_t HttpApi::ClusterIdOrZero() const {
-  const auto cluster = deps_.store->reader().Cluster();
+  const auto cluster = parts_.store->reader().Cluster();
   return cluster.ok() ? cluster->cluster_id() : 0;
 }
 
@@ -137,9 +137,9 @@ http::Response HttpApi::Members() const {
   json.BeginObject();
   json.Key("header").BeginObject().AddUint64("cluster_id", ClusterIdOrZero()).EndObject();
   json.Key("members").BeginArray();
-  for (const Member& member : deps_.members->Voters()) Write(member, json);
+  for (const Member& member : parts_.members->Voters()) Write(member, json);
   json.EndArray();
-  if (const auto leader = deps_.members->Find(deps_.leadership->leader()); leader.has_value()) {
+  if (const auto leader = parts_.members->Find(parts_.leadership->leader()); leader.has_value()) {
     json.Key("leader");
     Write(*leader, json);
     json.Key("etcd_leader");
@@ -150,7 +150,7 @@ http::Response HttpApi::Members() const {
 }
 
 http::Response HttpApi::Leader() const {
-  const auto leader = deps_.members->Find(deps_.leadership->leader());
+  const auto leader = parts_.members->Find(parts_.leadership->leader());
   if (!leader.has_value()) return {.status = 503, .body = R"({"error":"no leader is known"})"};
   JsonWriter json;
   Write(*leader, json);
@@ -159,15 +159,15 @@ http::Response HttpApi::Leader() const {
 
 // Only the leader knows the state of other members, because all respond to it.
 http::Response HttpApi::Health() const {
-  const Member& self = deps_.members->self();
-  const bool leads = deps_.leadership->leader() == self.id;
-  const env::Instant now = deps_.clock->Now();
+  const Member& self = parts_.members->self();
+  const bool leads = parts_.leadership->leader() == self.id;
+  const env::Instant now = parts_.clock->Now();
   JsonWriter json;
   json.BeginArray();
-  for (const Member& member : deps_.members->Voters()) {
+  for (const Member& member : parts_.members->Voters()) {
     const bool is_self = member.id == self.id;
-    if (!leads && !is_self && member.id != deps_.leadership->leader()) continue;
-    const bool healthy = is_self ? KnowsLeader() : !deps_.members->IsSilent(member.id, now);
+    if (!leads && !is_self && member.id != parts_.leadership->leader()) continue;
+    const bool healthy = is_self ? KnowsLeader() : !parts_.members->IsSilent(member.id, now);
     json.BeginObject().Key("name").String(member.name);
     json.AddUint64("member_id", member.id.value());
     json.Key("client_urls").BeginArray().String(UrlOf(member)).EndArray();
@@ -178,7 +178,7 @@ http::Response HttpApi::Health() const {
 }
 
 http::Response HttpApi::Ready() const {
-  const auto leader = deps_.members->Find(deps_.leadership->leader());
+  const auto leader = parts_.members->Find(parts_.leadership->leader());
   JsonWriter json;
   json.BeginObject().Key("ready").Bool(KnowsLeader());
   json.Key("leader").String(leader.has_value() ? leader->name : "").EndObject();
@@ -208,10 +208,10 @@ http::Response HttpApi::ProgramStatus() const {
 }
 
 http::Response HttpApi::Status() const {
-  const State state = deps_.leadership->Current();
-  const auto leader = deps_.members->Find(deps_.leadership->leader());
+  const State state = parts_.leadership->Current();
+  const auto leader = parts_.members->Find(parts_.leadership->leader());
   JsonWriter json;
-  json.BeginObject().Key("name").String(deps_.members->self().name);
+  json.BeginObject().Key("name").String(parts_.members->self().name);
   json.AddUint64("cluster_id", ClusterIdOrZero());
   json.Key("leader").String(leader.has_value() ? leader->name : "");
   json.Key("is_leader").Bool(state != nullptr);
@@ -227,14 +227,14 @@ http::Response HttpApi::Status() const {
 
 void HttpApi::Describe(metrics::Samples& samples) const {
   metrics::DescribeProcess(samples);
-  const State state = deps_.leadership->Current();
+  const State state = parts_.leadership->Current();
   samples.AddGauge("flotilla_pd_is_leader", "1 if this member is the PD leader, else 0",
                    state != nullptr ? 1 : 0);
   if (state == nullptr) return;
-  const env::Instant now = deps_.clock->Now();
+  const env::Instant now = parts_.clock->Now();
   int silent = 0;
-  for (const Member& member : deps_.members->All()) {
-    silent += deps_.members->IsSilent(member.id, now);
+  for (const Member& member : parts_.members->All()) {
+    silent += parts_.members->IsSilent(member.id, now);
   }
   samples.AddGauge("flotilla_pd_members_silent", "PD members that do not respond to the leader",
                    silent);

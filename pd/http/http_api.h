@@ -67,10 +67,10 @@ class HttpApi {
   std::string UrlOf(const Member& member) const;
   void Write(const Member& member, JsonWriter& json) const;
   uint64_t ClusterIdOrZero() const;
-  bool KnowsLeader() const { return deps_.leadership->leader() != PeerId(); }
+  bool KnowsLeader() const { return parts_.leadership->leader() != PeerId(); }
   void Describe(metrics::Samples& samples) const;
 
-  const Parts deps_;
+  const Parts parts_;
   Admin admin_;
   const int64_t started_ms_;
   const metrics::Source figures_;

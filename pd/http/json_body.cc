@@ -14,7 +14,7 @@ namespace flotilla::pd {
 namespace {
 
 // Beyond it a double does not hold every whole number.
-constexpr double kMostExact = 9007199254740992.0;
+constexpr double kMaxExact = 9007199254740992.0;
 
 absl::Status Missing(const std::string& name) {
   return absl::InvalidArgumentError(absl::StrCat("missing field \"", name, "\""));
@@ -42,7 +42,7 @@ std::optional<std::string> TextOf(const JsonValue& value) {
       return value.bool_value() ? "true" : "false";
     case JsonValue::kNumberValue: {
       const double number = value.number_value();
-      if (std::trunc(number) == number && std::abs(number) <= kMostExact) {
+      if (std::trunc(number) == number && std::abs(number) <= kMaxExact) {
         return absl::StrCat(static_cast<int64_t>(number));
       }
       return absl::StrCat(number);
@@ -110,7 +110,7 @@ absl::StatusOr<double> JsonBody::Number(const std::string& name) const {
 
 absl::StatusOr<uint64_t> JsonBody::Id(const std::string& name) const {
   ASSIGN_OR_RETURN(const double number, Number(name));
-  if (number < 0 || number > kMostExact || std::trunc(number) != number) {
+  if (number < 0 || number > kMaxExact || std::trunc(number) != number) {
     return Mistyped(name, "a whole number from 0 to 2^53");
   }
   return static_cast<uint64_t>(number);

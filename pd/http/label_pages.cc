@@ -28,7 +28,7 @@ constexpr char kKeyspaceRules[] = "keyspaces/";
 constexpr char kRuleType[] = "key-range";
 // As Go writes times of Unix.
 constexpr char kTimeFormat[] = "%a %b %e %H:%M:%S UTC %Y";
-constexpr int kMostRanges = 1000;
+constexpr int kMaxRanges = 1000;
 
 RegionLabelRule RuleOf(const keyspacepb::KeyspaceMeta& keyspace) {
   RegionLabelRule rule;
@@ -203,11 +203,11 @@ absl::StatusOr<RegionLabelRule> ParseLabelRule(const JsonValue& value, int64_t n
     rule.add_ranges()->set_start_key(range.start);
     rule.mutable_ranges()->rbegin()->set_end_key(range.end);
   }
-  if (!rule.labels().empty() && !rule.ranges().empty() && rule.ranges_size() <= kMostRanges) {
+  if (!rule.labels().empty() && !rule.ranges().empty() && rule.ranges_size() <= kMaxRanges) {
     return rule;
   }
   return absl::InvalidArgumentError(
-      absl::StrCat("a rule should have labels, and 1 to ", kMostRanges, " ranges"));
+      absl::StrCat("a rule should have labels, and 1 to ", kMaxRanges, " ranges"));
 }
 
 absl::Status ChangeLabels(const PageCall& call, const std::vector<JsonValue>& rules,

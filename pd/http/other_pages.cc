@@ -17,7 +17,7 @@ namespace {
 using keyspacepb::KeyspaceMeta;
 
 constexpr size_t kKeyspacesPerPage = 100;
-constexpr size_t kMostKeyspaces = 10'000;
+constexpr size_t kMaxKeyspaces = 10'000;
 
 void WriteKeyspace(const KeyspaceMeta& keyspace, JsonWriter& json) {
   json.BeginObject().Key("id").Number(keyspace.id()).Key("name").String(keyspace.name());
@@ -45,11 +45,11 @@ Page Keyspaces(const PageCall& call) {
   uint32_t first = 0;
   size_t limit = kKeyspacesPerPage;
   if ((!token.empty() && !absl::SimpleAtoi(token, &first)) ||
-      (!limit_text.empty() && !absl::SimpleAtoi(limit_text, &limit)) || limit > kMostKeyspaces) {
-    return Say(400, absl::StrCat("page_token and limit should be numbers, limit at most ",
-                                 kMostKeyspaces));
+      (!limit_text.empty() && !absl::SimpleAtoi(limit_text, &limit)) || limit > kMaxKeyspaces) {
+    return Say(
+        400, absl::StrCat("page_token and limit should be numbers, limit at most ", kMaxKeyspaces));
   }
-  if (limit == 0) limit = kMostKeyspaces;
+  if (limit == 0) limit = kMaxKeyspaces;
   // One more shows whether there is another page.
   const std::vector<KeyspaceMeta> keyspaces =
       MustRead(call.admin.reader().Keyspaces(first, limit + 1));

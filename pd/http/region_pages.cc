@@ -20,7 +20,7 @@ namespace flotilla::pd {
 namespace {
 
 constexpr size_t kUsualLimit = 16;
-constexpr size_t kMostRegions = 10'240;
+constexpr size_t kMaxRegions = 10'240;
 // As the reference PD labels pages of regions.
 constexpr char kRegionsType[] = "application/octet-stream";
 
@@ -43,7 +43,7 @@ absl::StatusOr<size_t> LimitIn(const http::Request& request) {
   if (text.empty()) return kUsualLimit;
   int64_t asked = 0;
   if (!absl::SimpleAtoi(text, &asked)) return absl::InvalidArgumentError("limit is not a number");
-  return asked <= 0 ? 0 : std::min<size_t>(static_cast<size_t>(asked), kMostRegions);
+  return asked <= 0 ? 0 : std::min<size_t>(static_cast<size_t>(asked), kMaxRegions);
 }
 
 // ?format=hex: `text` is in hexadecimal.
@@ -121,7 +121,7 @@ template <uint64_t (*figure)(const RegionInfo&)>
 Page Top(const PageCall& call) {
   ASSIGN_OR_RETURN(const size_t limit, LimitIn(call.request));
   std::vector<RegionPtr> regions = call.state->cluster.ScanRegions({"", ""}, 0);
-  const size_t count = std::min(limit == 0 ? kMostRegions : limit, regions.size());
+  const size_t count = std::min(limit == 0 ? kMaxRegions : limit, regions.size());
   std::partial_sort(regions.begin(), regions.begin() + static_cast<std::ptrdiff_t>(count),
                     regions.end(),
                     [](const RegionPtr& a, const RegionPtr& b) { return figure(*a) > figure(*b); });
@@ -145,11 +145,11 @@ Page RegionsWithProblem(const PageCall& call) {
 }
 
 // How many regions lie in each class of `width`, from the lowest.
-Page Histogram(const PageCall& call, uint64_t least_width, uint64_t (*figure)(const RegionInfo&)) {
-  uint64_t width = least_width;
+Page Histogram(const PageCall& call, uint64_t min_width, uint64_t (*figure)(const RegionInfo&)) {
+  uint64_t width = min_width;
   if (const std::string text = Parameter(call.request, "bound"); !text.empty()) {
     if (!absl::SimpleAtoi(text, &width)) return Say(400, "bound is not a number");
-    width = std::max(width, least_width);
+    width = std::max(width, min_width);
   }
   std::map<uint64_t, uint64_t> counts;
   for (const RegionPtr& region : call.state->cluster.ScanRegions({"", ""}, 0)) {
@@ -230,12 +230,12 @@ absl::StatusOr<pdpb::ScatterRegionRequest> ScatterRequest(const PageCall& call) 
   }
   if (!has_range) return request;
   ASSIGN_OR_RETURN(const KeyRange range, RangeIn(body));
-  for (const RegionPtr& region : call.state->cluster.ScanRegions(range, kMostRegions + 1)) {
+  for (const RegionPtr& region : call.state->cluster.ScanRegions(range, kMaxRegions + 1)) {
     request.add_regions_id(region->id().value());
   }
-  if (static_cast<size_t>(request.regions_id_size()) > kMostRegions) {
+  if (static_cast<size_t>(request.regions_id_size()) > kMaxRegions) {
     return absl::InvalidArgumentError(
-        absl::StrCat("the range has more than ", kMostRegions, " regions; scatter it in parts"));
+        absl::StrCat("the range has more than ", kMaxRegions, " regions; scatter it in parts"));
   }
   if (request.regions_id().empty()) return absl::NotFoundError("no region lies in that range");
   return request;

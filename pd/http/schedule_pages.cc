@@ -20,7 +20,7 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr size_t kMostRecords = 1000;
+constexpr size_t kMaxRecords = 1000;
 
 // ---- Operators ---------------------------------------------------------------------------------
 
@@ -64,7 +64,7 @@ Page EndedOperators(const PageCall& call) {
   const auto is_wanted = [from](const OperatorRecord& one) {
     return one.ended_at_ms / 1000 >= from;
   };
-  return AnswerAll(call.state->operators.Ended(is_wanted, kMostRecords), WriteOperator);
+  return AnswerAll(call.state->operators.Ended(is_wanted, kMaxRecords), WriteOperator);
 }
 
 Page OperatorOfRegion(const PageCall& call) {

@@ -18,22 +18,21 @@ constexpr size_t kArcPrefixBytes = 6;
 
 // Nothing changes when the configuration has no such key.
 absl::Status ReadNumber(const std::map<std::string, std::string>& config, const std::string& key,
-                        uint32_t least, uint32_t most, uint32_t& value) {
+                        uint32_t min, uint32_t max, uint32_t& value) {
   const auto it = config.find(key);
   if (it == config.end()) return absl::OkStatus();
-  if (absl::SimpleAtoi(it->second, &value) && value >= least && value <= most) {
+  if (absl::SimpleAtoi(it->second, &value) && value >= min && value <= max) {
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(absl::StrCat("keyspace configuration: ", key, " is \"",
-                                                 it->second, "\", should be ", least, " to ",
-                                                 most));
+                                                 it->second, "\", should be ", min, " to ", max));
 }
 
 }  // namespace
 
 absl::StatusOr<KeyspaceLayout> LayoutOf(const std::map<std::string, std::string>& config) {
   KeyspaceLayout layout;
-  RETURN_IF_ERROR(ReadNumber(config, "replicas", 1, kMostReplicas, layout.replicas));
+  RETURN_IF_ERROR(ReadNumber(config, "replicas", 1, kMaxReplicas, layout.replicas));
   const auto partitioning = config.find("partitioning");
   const std::string by = partitioning == config.end() ? "range" : partitioning->second;
   if (by != "range" && by != "hash" && by != kHashByGroup) {
@@ -43,7 +42,7 @@ absl::StatusOr<KeyspaceLayout> LayoutOf(const std::map<std::string, std::string>
   }
   if (by != "range") {
     layout.arcs = kDefaultArcs;
-    RETURN_IF_ERROR(ReadNumber(config, "arcs", kLeastArcs, kMostArcs, layout.arcs));
+    RETURN_IF_ERROR(ReadNumber(config, "arcs", kMinArcs, kMaxArcs, layout.arcs));
   } else if (config.contains("arcs")) {
     return absl::InvalidArgumentError(
         "keyspace configuration: arcs are for partitioning by hash only");

@@ -18,11 +18,11 @@
 
 namespace flotilla::pd {
 
-inline constexpr uint32_t kLeastArcs = 2;
-inline constexpr uint32_t kMostArcs = 4096;
+inline constexpr uint32_t kMinArcs = 2;
+inline constexpr uint32_t kMaxArcs = 4096;
 inline constexpr uint32_t kDefaultArcs = 64;
 // As schedule.max-replicas.
-inline constexpr uint32_t kMostReplicas = 9;
+inline constexpr uint32_t kMaxReplicas = 9;
 
 // What a keyspace's configuration says of its place: `partitioning` (range, hash or hash-group),
 // `arcs`, `replicas`. Other keys are the clients' own.

@@ -56,7 +56,7 @@ void NoteGcApplication(MetaStore& store, const LeaderState& state, const env::Cl
     now_ms = std::min(now_ms, std::max(wall_ms, target_ms + retention_ms));
   }
   // A target such as 0 only asks where the safe point is.
-  if (now_ms - target_ms > env::Millis(GcConfig::kMostRetention)) return;
+  if (now_ms - target_ms > env::Millis(GcConfig::kMaxRetention)) return;
   meta::v1::Command command;
   // With a target of 0, this form moves neither point and cannot fail.
   meta::v1::AdvanceGcSafePoint& advance = *command.mutable_advance_gc_safe_point();

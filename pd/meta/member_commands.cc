@@ -45,9 +45,9 @@ absl::Status CheckAddition(const MetaReader& reader, const raft::ConfState& conf
   if (added.id() == 0 || added.name().empty() || added.address().empty()) {
     return absl::InvalidArgumentError("a member needs an id, a name and an address");
   }
-  if (PeersOf(conf_state).size() >= kMostMembers) {
+  if (PeersOf(conf_state).size() >= kMaxMembers) {
     return absl::OutOfRangeError(absl::StrCat(
-        "PD has ", kMostMembers,
+        "PD has ", kMaxMembers,
         " members, which is the limit: remove one first (`flotilla pd member remove NAME`)"));
   }
   if (MustRead(reader.RemovedMember(added.id())).has_value()) {

@@ -35,7 +35,7 @@ raft::ConfChange OnlyFor(const std::vector<PeerId>& voters, raft::ConfChange cha
 
 // Writes the records that follow from the change, and returns the configuration after it. Refused:
 //   AlreadyExists       the name or address of the new member is another one's
-//   OutOfRange          there are kMostMembers
+//   OutOfRange          there are kMaxMembers
 //   FailedPrecondition  the change does not fit the members as they are now
 // REQUIRES: what was applied before is visible to `reader`.
 absl::StatusOr<raft::ConfState> ChangeMembers(const MetaReader& reader, engine::WriteBatch& batch,

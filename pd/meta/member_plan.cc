@@ -21,7 +21,7 @@ void Promote(const MemberGroup& group, PeerId except, size_t voters, std::vector
     if (learner != except && group.ready.contains(learner)) ready.push_back(learner);
   }
   size_t promoted = 0;
-  for (size_t more = 0; more <= ready.size() && voters + more <= kMostVoters; ++more) {
+  for (size_t more = 0; more <= ready.size() && voters + more <= kMaxVoters; ++more) {
     if ((voters + more) % 2 == 1) promoted = more;
   }
   for (size_t i = 0; i < promoted; ++i) steps.push_back({Step::Type::kAddVoter, ready[i]});

@@ -19,9 +19,9 @@
 
 namespace flotilla::pd {
 
-inline constexpr size_t kMostVoters = 5;
+inline constexpr size_t kMaxVoters = 5;
 // Voters and learners: room to add two before two others are removed.
-inline constexpr size_t kMostMembers = 7;
+inline constexpr size_t kMaxMembers = 7;
 
 struct MemberGroup {
   raft::ConfState conf_state;

@@ -34,40 +34,39 @@ absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(const ReplicaOptions& opt
 
 Replica::Replica(const ReplicaOptions& options, ReplicaDependencies dependencies,
                  const MemberList& configured)
-    : dependencies_(std::move(dependencies)), members_(configured, dependencies_.kv_engine) {
+    : deps_(std::move(dependencies)), members_(configured, deps_.kv_engine) {
   multiraft::HostConfig host_config = options.host;
   host_config.store_id = StoreId(members_.self().id.value());
   // A follower's state is what `pd recover` looks at first, and PD writes too little for batches.
   host_config.max_withheld_bytes = 0;
   multiraft::HostDependencies host_dependencies;
-  host_dependencies.clock = dependencies_.clock;
-  host_dependencies.random = dependencies_.random.Fork("host");
-  host_dependencies.scheduler = dependencies_.scheduler;
-  host_dependencies.log_engine = dependencies_.log_engine;
-  host_dependencies.kv_engine = dependencies_.kv_engine;
-  host_dependencies.transport = dependencies_.transport;
+  host_dependencies.clock = deps_.clock;
+  host_dependencies.random = deps_.random.Fork("host");
+  host_dependencies.scheduler = deps_.scheduler;
+  host_dependencies.log_engine = deps_.log_engine;
+  host_dependencies.kv_engine = deps_.kv_engine;
+  host_dependencies.transport = deps_.transport;
   host_dependencies.tenant = this;
-  host_dependencies.metrics = dependencies_.metrics;
-  host_dependencies.fail_stop = dependencies_.fail_stop;
+  host_dependencies.metrics = deps_.metrics;
+  host_dependencies.fail_stop = deps_.fail_stop;
   host_ = std::make_unique<multiraft::Host>(host_config, host_dependencies);
-  store_ = std::make_unique<RaftMetaStore>(dependencies_.clock, host_.get(),
-                                           dependencies_.kv_engine, &members_);
-  membership_ = std::make_unique<Membership>(dependencies_.clock, host_.get(), &members_);
+  store_ = std::make_unique<RaftMetaStore>(deps_.clock, host_.get(), deps_.kv_engine, &members_);
+  membership_ = std::make_unique<Membership>(deps_.clock, host_.get(), &members_);
   leadership_ = std::make_unique<Leadership>(
-      dependencies_.clock, dependencies_.random.Fork("leadership"),
+      deps_.clock, deps_.random.Fork("leadership"),
       LeadershipOptions{options.schedule, options.tso_window_ms, options.id_reservation},
       store_.get(), lease_);
   leadership_->SetHandOn([this] { TransferLeadershipAway(); });
-  leadership_->SetWaker(dependencies_.scheduler->Add(leadership_.get()));
+  leadership_->SetWaker(deps_.scheduler->Add(leadership_.get()));
 }
 
 Replica::~Replica() = default;
 
 absl::Status Replica::PrepareState(bool joins) {
-  const MetaReader reader(dependencies_.kv_engine);
-  const absl::StatusOr<raftlog::GroupState> log = dependencies_.log_engine->Load(kMetaGroup);
+  const MetaReader reader(deps_.kv_engine);
+  const absl::StatusOr<raftlog::GroupState> log = deps_.log_engine->Load(kMetaGroup);
   if (log.ok()) {
-    RETURN_IF_ERROR(FinishInstallation(*dependencies_.kv_engine, *log));
+    RETURN_IF_ERROR(FinishInstallation(*deps_.kv_engine, *log));
   } else if (!absl::IsNotFound(log.status())) {
     return log.status();
   }
@@ -91,11 +90,11 @@ absl::Status Replica::PrepareState(bool joins) {
 absl::Status Replica::MakeFirstState() {
   std::vector<PeerId> voters;
   for (const Member& member : members_.configured().all()) voters.push_back(member.id);
-  return WriteFirstState(*dependencies_.kv_engine, {}, voters);
+  return WriteFirstState(*deps_.kv_engine, {}, voters);
 }
 
 absl::Status Replica::Join() {
-  ASSIGN_OR_RETURN(const auto applied, MetaReader(dependencies_.kv_engine).Applied());
+  ASSIGN_OR_RETURN(const auto applied, MetaReader(deps_.kv_engine).Applied());
   multiraft::GroupSpec spec;
   spec.region_id = kMetaGroup;
   spec.peer_id = members_.self().id;
@@ -106,14 +105,14 @@ absl::Status Replica::Join() {
   }
   spec.init_log_if_absent = spec.applied == kFirstPosition;
   spec.campaign_at_start = spec.conf_state.voters.size() == 1;
-  ASSIGN_OR_RETURN(const auto cluster, MetaReader(dependencies_.kv_engine).Cluster());
+  ASSIGN_OR_RETURN(const auto cluster, MetaReader(deps_.kv_engine).Cluster());
   keys_.Reset(cluster.etcd_revision());
-  const MetaDelegate::Parts parts{dependencies_.clock, &members_, dependencies_.kv_engine,
-                                  leadership_.get(),   &keys_,    dependencies_.refuse_older};
-  spec.delegate = std::make_unique<MetaDelegate>(parts, [on_removed = dependencies_.on_removed] {
+  const MetaDelegate::Parts parts{deps_.clock,       &members_, deps_.kv_engine,
+                                  leadership_.get(), &keys_,    deps_.refuse_older};
+  spec.delegate = std::make_unique<MetaDelegate>(parts, [on_removed = deps_.on_removed] {
     if (on_removed) on_removed();
   });
-  spec.state_machine = std::make_unique<MetaStateMachine>(dependencies_.kv_engine, spec.conf_state);
+  spec.state_machine = std::make_unique<MetaStateMachine>(deps_.kv_engine, spec.conf_state);
   spec.lease = lease_;
   host_->AddGroup(std::move(spec));
   return absl::OkStatus();

@@ -97,7 +97,7 @@ class Replica final : public multiraft::Tenant {
   absl::Status PrepareState(bool joins);
   absl::Status MakeFirstState();
 
-  const ReplicaDependencies dependencies_;
+  const ReplicaDependencies deps_;
   Members members_;
   KeyHistory keys_;
   const std::shared_ptr<multiraft::LeaderLease> lease_ = std::make_shared<multiraft::LeaderLease>();

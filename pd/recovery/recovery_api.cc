@@ -14,7 +14,7 @@ namespace flotilla::pd {
 namespace {
 
 // Between the clocks of two members.
-constexpr int64_t kMostSkewMs = int64_t{24} * 3600 * 1000;
+constexpr int64_t kMaxSkewMs = int64_t{24} * 3600 * 1000;
 
 }  // namespace
 
@@ -40,7 +40,7 @@ void RecoveryApi::RefreshCopy(const RefreshCopyRequest& request, RefreshCopyResp
   }
   const int64_t recovered_at_ms = request.copy().position().recovered_at_ms();
   // A store cannot stop PD by reporting a recovery in the future.
-  const bool is_possible = recovered_at_ms < parts_.clock->WallMillis() + kMostSkewMs;
+  const bool is_possible = recovered_at_ms < parts_.clock->WallMillis() + kMaxSkewMs;
   if (is_ours && cluster->bootstrapped() && is_possible &&
       recovered_at_ms > cluster->recovered_at_ms()) {
     parts_.on_superseded(recovered_at_ms);

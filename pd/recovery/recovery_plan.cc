@@ -32,7 +32,7 @@ std::vector<Message> AllOf(const Copy& copy, std::string_view prefix) {
   return all;
 }
 
-constexpr size_t kMostNamed = 10;
+constexpr size_t kMaxNamed = 10;
 
 class Planner {
  public:
@@ -158,7 +158,7 @@ class Planner {
     for (const auto& [report, age] : view_.reports) {
       if (age < kFreshReport) continue;
       const int64_t seconds = std::chrono::duration_cast<std::chrono::seconds>(age).count();
-      if (old.size() == kMostNamed) {
+      if (old.size() == kMaxNamed) {
         ++more;
       } else {
         old.push_back(

@@ -18,11 +18,11 @@ constexpr env::Duration kBurialInterval = std::chrono::seconds(2);
 // Well below the 10 s that a store waits for it.
 constexpr env::Duration kAcknowledgeInterval = std::chrono::seconds(1);
 // One scheduler makes at most this many decisions in a tick, unless it moves leaders in bulk.
-constexpr size_t kMostDecisions = 8;
+constexpr size_t kMaxDecisions = 8;
 // Moves of nearly empty regions have a limit of their own.
-constexpr size_t kMostEmptyMoves = 16;
+constexpr size_t kMaxEmptyMoves = 16;
 // A decision about leaders ranks all stores; with thousands of them there are fewer in a tick.
-constexpr size_t kMostStoresRanked = 100'000;
+constexpr size_t kMaxStoresRanked = 100'000;
 constexpr char kNoRoom[] = "the limit of concurrent operators of its kind is reached";
 // Beyond this number of entries, a plan has one more for the remaining regions of each checker.
 constexpr int kMaxPlannedEntries = 32;
@@ -320,11 +320,11 @@ std::vector<Operator> Coordinator::Decide(const Scheduler& scheduler, size_t lim
       return influence.regions.contains(id) || view.is_busy(id);
     };
     const ScheduleView ahead{view.cluster, view.directives, influence, view.borders, is_busy};
-    const size_t affordable = kMostStoresRanked / (view.cluster.stores.size() + 1);
-    const size_t most = std::min(limit, std::max(affordable, kMostDecisions));
-    const size_t most_empty = std::min(kMostEmptyMoves, std::max(affordable, kMostDecisions));
+    const size_t affordable = kMaxStoresRanked / (view.cluster.stores.size() + 1);
+    const size_t max = std::min(limit, std::max(affordable, kMaxDecisions));
+    const size_t max_empty = std::min(kMaxEmptyMoves, std::max(affordable, kMaxDecisions));
     size_t limited = 0;
-    while (limited < most && found.size() - limited < most_empty) {
+    while (limited < max && found.size() - limited < max_empty) {
       Decision decision = scheduler.schedule(ahead, random_);
       if (decision.operators.empty()) {
         *why = std::move(decision.why);
@@ -348,7 +348,7 @@ bool Coordinator::RunScheduler(const Scheduler& scheduler) {
   }
   std::string why;
   std::vector<Operator> found =
-      Decide(scheduler, scheduler.is_bulk ? room : std::min(room, kMostDecisions), &why);
+      Decide(scheduler, scheduler.is_bulk ? room : std::min(room, kMaxDecisions), &why);
   bool moves_empties = !found.empty() && std::none_of(found.begin(), found.end(), IsLimited);
   for (Operator& op : found) {
     if (!FillPeerIds(op)) return false;

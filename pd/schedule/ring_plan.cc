@@ -15,9 +15,9 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr size_t kMostPlannedRegions = 20'000;
+constexpr size_t kMaxPlannedRegions = 20'000;
 // The checker may first finish a change that is under way.
-constexpr int kMostChecksOfRegion = 4;
+constexpr int kMaxChecksOfRegion = 4;
 
 // The region once the operator is done. Its epoch stays, which nothing in a plan reads.
 RegionPtr RegionAfter(const Operator& op, const RegionInfo& before) {
@@ -55,7 +55,7 @@ class RingPlanner {
   RingPlanner(const Cluster& cluster, const Directives& directives, const HashRing& ring);
 
   absl::Status ChangeStores(double added_weight, StoreId removed);
-  absl::StatusOr<steering::v1::GetRingPlanResponse> Plan(StoreId removed, int64_t most_steps);
+  absl::StatusOr<steering::v1::GetRingPlanResponse> Plan(StoreId removed, int64_t max_steps);
 
  private:
   // Adds or subtracts what the stores have in `regions`. Where stores are compared, a MiB weighs as
@@ -82,7 +82,7 @@ RingPlanner::RingPlanner(const Cluster& cluster, const Directives& directives, c
   cluster.WithView([&](const ClusterView& view) {
     now_ = view.now;
     stores_ = view.stores;
-    regions = view.regions.Scan(ring.range(), kMostPlannedRegions + 1);
+    regions = view.regions.Scan(ring.range(), kMaxPlannedRegions + 1);
     CountOutside(view.regions, 1);
   });
   for (const RegionPtr& region : regions) {
@@ -124,16 +124,16 @@ absl::Status RingPlanner::ChangeStores(double added_weight, StoreId removed) {
     store.stats.clear_sending_snap_count();
     store.stats.clear_receiving_snap_count();
     store.stats.clear_applying_snap_count();
-    outside_.stores[id].transfer_window = kMostPlannedRegions;
+    outside_.stores[id].transfer_window = kMaxPlannedRegions;
   }
   return absl::OkStatus();
 }
 
 absl::StatusOr<steering::v1::GetRingPlanResponse> RingPlanner::Plan(StoreId removed,
-                                                                    int64_t most_steps) {
-  if (regions_.size() > kMostPlannedRegions) {
+                                                                    int64_t max_steps) {
+  if (regions_.size() > kMaxPlannedRegions) {
     return absl::FailedPreconditionError(
-        absl::StrCat("the ring has more than ", kMostPlannedRegions, " regions, too many to plan"));
+        absl::StrCat("the ring has more than ", kMaxPlannedRegions, " regions, too many to plan"));
   }
   const ClusterView cluster{now_, 0, stores_, regions_};
   const SplitBoundaries borders;
@@ -142,7 +142,7 @@ absl::StatusOr<steering::v1::GetRingPlanResponse> RingPlanner::Plan(StoreId remo
     return directives_.IsStill(region->start(), region->end());
   };
   const ScheduleView view{cluster, directives_, outside_, borders, is_still};
-  int64_t steps_left = most_steps;
+  int64_t steps_left = max_steps;
   Drain(view, removed, steps_left);
   // The same state gives the same plan.
   env::Random random(ring_.keyspace.value());
@@ -152,7 +152,7 @@ absl::StatusOr<steering::v1::GetRingPlanResponse> RingPlanner::Plan(StoreId remo
   if (steps_left <= 0) {
     return absl::FailedPreconditionError(
         absl::StrCat("the plan is too large: it is not complete after ", plan_.moves_size(),
-                     " moves and the limit of ", most_steps, " steps"));
+                     " moves and the limit of ", max_steps, " steps"));
   }
   for (const RegionPtr& region : regions_.Scan(ring_.range(), 0)) {
     (*plan_.mutable_leaders())[region->meta.id()] = region->leader.store_id();
@@ -163,7 +163,7 @@ absl::StatusOr<steering::v1::GetRingPlanResponse> RingPlanner::Plan(StoreId remo
 void RingPlanner::Drain(const ScheduleView& view, StoreId store, int64_t& steps_left) {
   // In the order of the patrol.
   for (RegionPtr region : regions_.NextById(RegionId(), regions_.size())) {
-    for (int i = 0; i < kMostChecksOfRegion && steps_left > 0; ++i) {
+    for (int i = 0; i < kMaxChecksOfRegion && steps_left > 0; ++i) {
       if (region->PeerOn(store) == nullptr) break;
       steps_left -= kStepsOfMove + 4 * std::ssize(stores_);
       std::optional<Operator> op = CheckReplicas(view, *region, nullptr);
@@ -197,7 +197,7 @@ void RingPlanner::CarryOut(Operator op) {
 
 absl::StatusOr<steering::v1::GetRingPlanResponse> PlanRing(
     const Cluster& cluster, const Directives& directives,
-    const steering::v1::GetRingPlanRequest& request, int64_t most_steps) {
+    const steering::v1::GetRingPlanRequest& request, int64_t max_steps) {
   const auto ring = directives.rings.find(KeyspaceId(request.keyspace_id()));
   if (ring == directives.rings.end()) {
     return absl::NotFoundError(absl::StrCat("keyspace ", request.keyspace_id(), " has no ring"));
@@ -209,7 +209,7 @@ absl::StatusOr<steering::v1::GetRingPlanResponse> PlanRing(
   const StoreId removed(request.removed_store());
   RingPlanner planner(cluster, directives, ring->second);
   RETURN_IF_ERROR(planner.ChangeStores(request.added_weight(), removed));
-  return planner.Plan(removed, most_steps);
+  return planner.Plan(removed, max_steps);
 }
 
 }  // namespace flotilla::pd

@@ -20,13 +20,13 @@ namespace flotilla::pd {
 // The id of the store that joins.
 inline constexpr StoreId kPlannedStore(~uint64_t{0});
 // In the steps of SettleRing: a few tenths of a second, enough to replace a store of 4,096 arcs.
-inline constexpr int64_t kMostPlanSteps = 6'000'000;
+inline constexpr int64_t kMaxPlanSteps = 6'000'000;
 
 // Without a header. NotFound: no such ring or store. InvalidArgument: the weight.
 // FailedPrecondition: the schedulers would not begin yet, or the plan is too large.
 absl::StatusOr<steering::v1::GetRingPlanResponse> PlanRing(
     const Cluster& cluster, const Directives& directives,
-    const steering::v1::GetRingPlanRequest& request, int64_t most_steps = kMostPlanSteps);
+    const steering::v1::GetRingPlanRequest& request, int64_t max_steps = kMaxPlanSteps);
 
 }  // namespace flotilla::pd
 

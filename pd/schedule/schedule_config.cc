@@ -56,12 +56,12 @@ void AddGcOptions(config::OptionSet& options, GcConfig& gc) {
               {"gc.retention",
                "Time for which old versions of transactional keys stay readable, and the maximum "
                "age of a transaction that has no GC barrier and has stopped reading."},
-              {GcConfig::kLeastRetention, GcConfig::kMostRetention});
+              {GcConfig::kMinRetention, GcConfig::kMaxRetention});
   options.Add(&gc.reader_limit,
               {"gc.reader-limit",
                "Time beyond gc.retention for which a snapshot is kept while a client reads it at "
                "least once per retention. 0: readers do not hold garbage collection back."},
-              {env::Duration(0), GcConfig::kMostRetention});
+              {env::Duration(0), GcConfig::kMaxRetention});
   options.Add(&gc.notice,
               {"gc.notice",
                "Time between an advance of the transaction safe point and the deletion of older "
@@ -71,7 +71,7 @@ void AddGcOptions(config::OptionSet& options, GcConfig& gc) {
               {"gc.application-timeout",
                "Time after the last call of an application that drives garbage collection with a "
                "longer retention, for which automatic GC yields to it. 0: it never yields."},
-              {env::Duration(0), GcConfig::kMostRetention});
+              {env::Duration(0), GcConfig::kMaxRetention});
   options.Add(&gc.lock_grace,
               {"gc.lock-grace",
                "Time after the TTL of a lock at which stores roll its transaction back, if no "
@@ -114,7 +114,7 @@ void AddMergeOptions(config::OptionSet& options, ScheduleConfig& config) {
   });
 }
 
-constexpr uint32_t kMostStoreLimit = 1'000'000;
+constexpr uint32_t kMaxStoreLimit = 1'000'000;
 
 // "4=30".
 std::optional<std::pair<uint64_t, uint32_t>> ParseOwnLimit(const std::string& text) {
@@ -122,7 +122,7 @@ std::optional<std::pair<uint64_t, uint32_t>> ParseOwnLimit(const std::string& te
   uint64_t store = 0;
   uint32_t limit = 0;
   const bool fits = absl::SimpleAtoi(parts.first, &store) && store > 0 &&
-                    absl::SimpleAtoi(parts.second, &limit) && limit > 0 && limit <= kMostStoreLimit;
+                    absl::SimpleAtoi(parts.second, &limit) && limit > 0 && limit <= kMaxStoreLimit;
   if (!fits) return std::nullopt;
   return std::pair(store, limit);
 }
@@ -134,7 +134,7 @@ void AddOwnLimits(config::OptionSet& options, std::vector<std::string>& own, con
     for (const std::string& text : own) {
       if (ParseOwnLimit(text).has_value()) continue;
       return absl::InvalidArgumentError(absl::StrCat(
-          name, ": \"", text, "\" should be STORE=LIMIT, with a limit of 1 to ", kMostStoreLimit));
+          name, ": \"", text, "\" should be STORE=LIMIT, with a limit of 1 to ", kMaxStoreLimit));
     }
     return absl::OkStatus();
   });
@@ -158,13 +158,13 @@ void AddLimitOptions(config::OptionSet& options, OperatorLimits& limits) {
       {"schedule.store-add-limit",
        "Maximum number of replicas of 64 MiB added to a store per minute; smaller ones count less.",
        "replicas"},
-      {1, kMostStoreLimit});
+      {1, kMaxStoreLimit});
   options.Add(&limits.store_removals,
               {"schedule.store-remove-limit",
                "Maximum number of replicas of 64 MiB removed from a store per minute; smaller ones "
                "count less.",
                "replicas"},
-              {1, kMostStoreLimit});
+              {1, kMaxStoreLimit});
   AddOwnLimits(options, limits.own_store_adds, "schedule.own-store-add-limits",
                "Limits for individual stores, as STORE=LIMIT such as 4=30, instead of "
                "schedule.store-add-limit.");
@@ -196,9 +196,9 @@ void AddScheduleOptions(config::OptionSet& options, ScheduleConfig& config) {
   AddGcOptions(options, config.gc);
   options.AddCheck([&config]() -> absl::Status {
     const std::vector<std::string>& labels = config.replica.location_labels;
-    if (labels.size() > size_t{kMostLocationLabels}) {
+    if (labels.size() > size_t{kMaxLocationLabels}) {
       return absl::InvalidArgumentError(absl::StrCat("schedule.location-labels: ", labels.size(),
-                                                     " labels, at most ", kMostLocationLabels));
+                                                     " labels, at most ", kMaxLocationLabels));
     }
     if (std::count(labels.begin(), labels.end(), "") == 0) return absl::OkStatus();
     return absl::InvalidArgumentError("schedule.location-labels: a label without a name");

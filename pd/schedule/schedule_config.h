@@ -17,7 +17,7 @@
 
 namespace flotilla::pd {
 
-inline constexpr int kMostLocationLabels = 8;
+inline constexpr int kMaxLocationLabels = 8;
 
 struct ReplicaConfig {
   uint32_t max_replicas = 3;
@@ -76,8 +76,8 @@ struct OperatorLimits {
 };
 
 struct GcConfig {
-  static constexpr env::Duration kLeastRetention = std::chrono::seconds(10);
-  static constexpr env::Duration kMostRetention = std::chrono::hours(24 * 3650);
+  static constexpr env::Duration kMinRetention = std::chrono::seconds(10);
+  static constexpr env::Duration kMaxRetention = std::chrono::hours(24 * 3650);
 
   bool automatic = true;
   env::Duration retention = std::chrono::minutes(10);

@@ -12,12 +12,12 @@ namespace {
 
 constexpr double kUnitBytes = 64 * kMiB;
 // Even an empty region costs a snapshot and some Raft entries.
-constexpr double kLeastCost = 1.0 / 64;
+constexpr double kMinCost = 1.0 / 64;
 // An idle store saves up at most this many minutes of its budget.
 constexpr double kSavedMinutes = 0.25;
 
 double CostOfMove(const Operator& op) {
-  return std::max(kLeastCost, static_cast<double>(op.bytes) / kUnitBytes);
+  return std::max(kMinCost, static_cast<double>(op.bytes) / kUnitBytes);
 }
 
 // Null: there is none, or the store loses nothing by it.
@@ -34,13 +34,13 @@ uint32_t RemovalsOf(const OperatorLimits& limits, StoreId store) {
 }
 
 void Fill(MoveBudget& budget, uint32_t a_minute, env::Instant now) {
-  const double most = std::max(1.0, a_minute * kSavedMinutes);
+  const double max = std::max(1.0, a_minute * kSavedMinutes);
   const double gained = env::Seconds(now - budget.as_of.value_or(now)) / 60 * a_minute;
-  budget.replicas = budget.as_of.has_value() ? std::min(most, budget.replicas + gained) : most;
+  budget.replicas = budget.as_of.has_value() ? std::min(max, budget.replicas + gained) : max;
   budget.as_of = now;
 }
 
-constexpr int kMostWindow = 256;
+constexpr int kMaxWindow = 256;
 // Several round trips between distant zones take less, elections that queue in a store take more.
 constexpr env::Duration kSlowTransfer = std::chrono::seconds(1);
 
@@ -118,7 +118,7 @@ void TransferWindows::End(const Operator& op, env::Instant began, env::Instant n
         window.halved = now;
       }
     } else if (succeeded && window.was_full) {
-      window.size = std::min(window.size + 1, kMostWindow);
+      window.size = std::min(window.size + 1, kMaxWindow);
     }
     if (--window.under_way == 0) window.was_full = false;
   }

@@ -43,7 +43,7 @@ void SnapshotReaders::Trim() {
   while (readers_.size() > 1 && readers_[1].version <= safe_points_->txn()) {
     readers_.erase(readers_.begin());
   }
-  if (readers_.size() <= kMostReaders) return;
+  if (readers_.size() <= kMaxReaders) return;
   // The two that were read closest in time become one, which protects at least as much.
   const auto gap = [](auto at) { return at[1].read_at - at->read_at; };
   auto closest = readers_.begin();

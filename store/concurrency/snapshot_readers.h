@@ -23,7 +23,7 @@ namespace flotilla::store {
 
 class SnapshotReaders {
  public:
-  static constexpr size_t kMostReaders = 64;
+  static constexpr size_t kMaxReaders = 64;
   // The retention covers a snapshot of this age, so short transactions are not listed.
   static constexpr int64_t kNewMs = 2000;
 

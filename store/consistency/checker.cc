@@ -137,7 +137,7 @@ ConsistencyChecker::ConsistencyChecker(const ConsistencyOptions& options, const 
     : options_(options),
       interval_(options.interval),
       due_interval_(options.interval),
-      deps_(parts),
+      parts_(parts),
       random_(random),
       publish_(std::move(publish)),
       metrics_(std::make_unique<Metrics>(parts.metrics)),
@@ -180,7 +180,7 @@ bool ConsistencyChecker::RunOnce() {
   inbox_.TakeAll(taken_);
   for (Event& event : taken_) std::visit([this](auto& one) { Handle(one); }, event);
   taken_.clear();
-  const env::Instant now = deps_.clock->Now();
+  const env::Instant now = parts_.clock->Now();
   if (now >= next_run_) {
     next_run_ = now + kLookInterval;
     LookAtRounds(now);
@@ -198,13 +198,13 @@ void ConsistencyChecker::Handle(Request& event) {
   }
   auto round = std::make_unique<Round>();
   round->region_id = event.region_id;
-  round->deadline = std::min(event.deadline, deps_.clock->Now() + options_.timeout);
+  round->deadline = std::min(event.deadline, parts_.clock->Now() + options_.timeout);
   round->done = std::move(event.done);
   Begin(std::move(round));
 }
 
 void ConsistencyChecker::Begin(std::unique_ptr<Round> round) {
-  const RegionViewPtr view = deps_.index->Find(round->region_id);
+  const RegionViewPtr view = parts_.index->Find(round->region_id);
   if (view == nullptr) {
     const absl::Status missing = errors::RegionNotFound(round->region_id);
     Finish(std::move(round), missing);
@@ -212,11 +212,11 @@ void ConsistencyChecker::Begin(std::unique_ptr<Round> round) {
   }
   const uint64_t check_id = random_.Next();
   multiraft::Proposal proposal;
-  proposal.command = EncodeComputeHash(view->region.version(), {check_id, deps_.store_id});
+  proposal.command = EncodeComputeHash(view->region.version(), {check_id, parts_.store_id});
   proposal.own_entry = true;
   proposal.epoch_version = view->region.version();
   proposal.deadline =
-      std::min(round->deadline, deps_.clock->Now() + multiraft::kOwnProposalTimeout);
+      std::min(round->deadline, parts_.clock->Now() + multiraft::kOwnProposalTimeout);
   proposal.callback = [this, check_id](absl::StatusOr<multiraft::Applied> applied) {
     absl::StatusOr<Index> at =
         applied.ok() ? absl::StatusOr<Index>(applied->at.index) : applied.status();
@@ -224,7 +224,7 @@ void ConsistencyChecker::Begin(std::unique_ptr<Round> round) {
   };
   const RegionId region_id = round->region_id;
   rounds_[check_id] = std::move(round);
-  deps_.replicator->Propose(region_id, std::move(proposal));
+  parts_.replicator->Propose(region_id, std::move(proposal));
 }
 
 void ConsistencyChecker::Handle(Proposed& event) {
@@ -259,7 +259,7 @@ void ConsistencyChecker::Conclude(Rounds::iterator it, absl::StatusOr<Comparison
   if (!round->suspicion.has_value() && differs) {
     LOG_WARN("{}; checking again", Describe(*outcome));
     round->suspicion = *std::move(outcome);
-    round->confirm_at = deps_.clock->Now() + options_.confirm_after;
+    round->confirm_at = parts_.clock->Now() + options_.confirm_after;
     round->ForgetAnswers();
     next_run_ = std::min(next_run_, *round->confirm_at);
     rounds_[random_.Next()] = std::move(round);
@@ -284,7 +284,7 @@ void ConsistencyChecker::Finish(std::unique_ptr<Round> round, absl::StatusOr<Com
 }
 
 void ConsistencyChecker::Note(const Comparison& comparison) {
-  metrics_->last.Set(static_cast<double>(deps_.clock->WallMillis()) / 1000);
+  metrics_->last.Set(static_cast<double>(parts_.clock->WallMillis()) / 1000);
   switch (comparison.agreement) {
     case Agreement::kEqual:
       metrics_->equal.Increment();
@@ -322,7 +322,7 @@ void ConsistencyChecker::Handle(PublishEnded& event) {
 
 bool ConsistencyChecker::WaitsForRemoved(const Round& round) const {
   if (!round.region.has_value()) return false;
-  const RegionViewPtr view = deps_.index->Find(round.region_id);
+  const RegionViewPtr view = parts_.index->Find(round.region_id);
   // The retry reports that there is no such region.
   if (view == nullptr) return true;
   std::set<uint64_t> present;
@@ -397,7 +397,7 @@ std::optional<RegionId> ConsistencyChecker::NextDue(env::Instant now) {
   if (is_changed) due_.clear();
   std::map<RegionId, env::Instant> due;
   std::optional<RegionId> next;
-  for (const RegionViewPtr& view : deps_.index->All()) {
+  for (const RegionViewPtr& view : parts_.index->All()) {
     if (!view->IsLedHere()) continue;
     const RegionId id = view->region.id();
     const auto known = due_.find(id);

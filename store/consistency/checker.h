@@ -170,7 +170,7 @@ class ConsistencyChecker final : public env::Stage {
   // Instead of options_.interval; and the one by which due_ was made.
   std::atomic<env::Duration> interval_;
   env::Duration due_interval_;
-  const Parts deps_;
+  const Parts parts_;
   env::Random random_;
   const Publish publish_;
   const std::unique_ptr<Metrics> metrics_;

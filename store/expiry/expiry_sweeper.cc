@@ -78,8 +78,8 @@ struct ExpirySweeper::Piece {
 ExpirySweeper::ExpirySweeper(const Parts& parts)
     : PacedStage("expiry", parts.background,
                  {kMinBytesPerSecond, kMaxBytesPerSecond, kRowBytes, kSweptPiece}),
-      deps_(parts),
-      metrics_(std::make_unique<Metrics>(deps_.background.metrics)),
+      parts_(parts),
+      metrics_(std::make_unique<Metrics>(parts_.background.metrics)),
       asked_{clock().Now(), clock().WallMillis()},
       time_{asked_.at, asked_.wall_ms} {}
 
@@ -93,7 +93,7 @@ int64_t ExpirySweeper::UntilMillis() const { return Millis() - env::Millis(kCloc
 
 void ExpirySweeper::AskForTime(env::Instant now) {
   asked_ = {now, clock().WallMillis()};
-  deps_.pd->GetTimestamps(1, [answer = pd_millis_](absl::StatusOr<pdclient::Timestamp> timestamp) {
+  parts_.pd->GetTimestamps(1, [answer = pd_millis_](absl::StatusOr<pdclient::Timestamp> timestamp) {
     if (!timestamp.ok()) return;
     answer->store(static_cast<int64_t>(*timestamp >> pdclient::kTimestampLogicalBits));
   });
@@ -113,7 +113,7 @@ bool ExpirySweeper::IsDue(const RegionView& view) const {
   if (swept_ms == 0) return true;
   // That may have been set by a clock that was ahead.
   const int64_t passed_ms = Millis() - swept_ms;
-  if (passed_ms >= 0 && passed_ms < env::Millis(deps_.interval)) return false;
+  if (passed_ms >= 0 && passed_ms < env::Millis(parts_.interval)) return false;
   const int64_t until_ms = UntilMillis();
   return until_ms >= expiry.due_ms.load() ||
          (expiry.written.load() > expiry.swept_keys.load() / kWorthShare &&
@@ -122,10 +122,10 @@ bool ExpirySweeper::IsDue(const RegionView& view) const {
 
 void ExpirySweeper::LookForWork(env::Instant now) {
   if (now < next_look_) return;
-  next_look_ = now + std::min(kSearchInterval, deps_.interval);
-  flusher_.MaybeFlush(*deps_.engine, now);
-  if (!deps_.cluster_version->AtLeast(kRelease0_2)) return;
-  for (const RegionViewPtr& view : deps_.index->All()) {
+  next_look_ = now + std::min(kSearchInterval, parts_.interval);
+  flusher_.MaybeFlush(*parts_.engine, now);
+  if (!parts_.cluster_version->AtLeast(kRelease0_2)) return;
+  for (const RegionViewPtr& view : parts_.index->All()) {
     if (IsDue(*view)) due_.push_back(view->region.id());
   }
   // The answer is there the next time.
@@ -137,7 +137,7 @@ void ExpirySweeper::LookForWork(env::Instant now) {
 bool ExpirySweeper::BeginJob(env::Instant now) {
   if (due_.empty()) LookForWork(now);
   while (!due_.empty()) {
-    RegionViewPtr view = deps_.index->Find(due_.front());
+    RegionViewPtr view = parts_.index->Find(due_.front());
     due_.pop_front();
     if (view == nullptr || !IsDue(*view)) continue;
     PeerExpiry& expiry = view->peer->expiry;
@@ -146,7 +146,7 @@ bool ExpirySweeper::BeginJob(env::Instant now) {
     expiry.swept_ms = 0;
     expiry.written = 0;
     expiry.first_ms = PeerExpiry::kNever;
-    KeyRange raw = deps_.codec->RawPartOf(view->region.range());
+    KeyRange raw = parts_.codec->RawPartOf(view->region.range());
     sweep_.emplace(Sweep{.view = std::move(view), .rest = std::move(raw)});
     return true;
   }
@@ -157,7 +157,7 @@ absl::Status ExpirySweeper::Step(engine::Budget& budget) {
   if (!sweep_->rest.has_value()) return absl::OkStatus();
   // Each piece has a snapshot of its own: one for the whole sweep would keep removed keys on disk.
   ASSIGN_OR_RETURN(const RegionSnapshot snapshot,
-                   RegionSnapshot::OfReplica(deps_.engine, sweep_->view));
+                   RegionSnapshot::OfReplica(parts_.engine, sweep_->view));
   Piece piece;
   piece.range = *sweep_->rest;
   engine::Cursor cursor = snapshot.Records(engine::ColumnFamily::kDefault, piece.range);
@@ -201,7 +201,7 @@ void ExpirySweeper::Propose(const Piece& piece) {
         *removed = keys.value_or(0);
         std::move(resume)(keys.status());
       };
-  deps_.replicator->Propose(region.id(), std::move(proposal));
+  parts_.replicator->Propose(region.id(), std::move(proposal));
 }
 
 void ExpirySweeper::EndJob(const absl::Status& status) {
@@ -213,7 +213,7 @@ void ExpirySweeper::EndJob(const absl::Status& status) {
     sweep_->due_ms = 0;
   }
   PeerExpiry& expiry = sweep_->view->peer->expiry;
-  const RegionViewPtr now = deps_.index->Find(sweep_->view->region.id());
+  const RegionViewPtr now = parts_.index->Find(sweep_->view->region.id());
   // Else it was not all of what the region is now.
   if (now != nullptr && now->region.version() == sweep_->view->region.version() &&
       now->IsLedHere()) {

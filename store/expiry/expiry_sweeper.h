@@ -83,7 +83,7 @@ class ExpirySweeper final : public PacedStage {
   void LookForWork(env::Instant now);
   void Propose(const Piece& piece);
 
-  const Parts deps_;
+  const Parts parts_;
   const std::unique_ptr<Metrics> metrics_;
   DeletionFlusher flusher_;
 

@@ -70,8 +70,8 @@ GarbageCollector::GarbageCollector(Parts parts)
                   .max_rate = kMaxRecordsPerSecond,
                   .record_cost = 1,
                   .step = {}}),
-      deps_(std::move(parts)),
-      metrics_(std::make_unique<Metrics>(deps_.background.metrics)) {}
+      parts_(std::move(parts)),
+      metrics_(std::make_unique<Metrics>(parts_.background.metrics)) {}
 
 GarbageCollector::~GarbageCollector() = default;
 
@@ -84,28 +84,28 @@ bool GarbageCollector::BeginJob(env::Instant now) {
   if (due_.empty()) return false;
   RegionViewPtr view = std::move(due_.back());
   due_.pop_back();
-  std::deque<KeyRange> ranges = TxnPartsOf(*deps_.codec, view->region.range());
+  std::deque<KeyRange> ranges = TxnPartsOf(*parts_.codec, view->region.range());
   sweep_.emplace(Sweep{.view = std::move(view), .ranges = std::move(ranges)});
   return true;
 }
 
 std::optional<env::Instant> GarbageCollector::next_search() const {
-  if (deps_.safe_points->gc() > point_) return clock().Now();
+  if (parts_.safe_points->gc() > point_) return clock().Now();
   if (point_ == 0) return std::nullopt;
   return next_pass_;
 }
 
 void GarbageCollector::BeginPass(env::Instant now) {
-  const uint64_t point = deps_.safe_points->gc();
+  const uint64_t point = parts_.safe_points->gc();
   if (point == 0 || (point == point_ && now < next_pass_)) return;
   point_ = point;
   next_pass_ = now + kPassInterval;
   has_failed_ = false;
-  flusher_.MaybeFlush(*deps_.engine, now);
+  flusher_.MaybeFlush(*parts_.engine, now);
   absl::btree_map<RegionId, Known> led;
   std::vector<std::pair<uint64_t, RegionViewPtr>> due;
-  for (RegionViewPtr& view : deps_.index->All()) {
-    if (!view->IsLedHere() || !deps_.codec->MayHoldTxnKeys(view->region.range())) continue;
+  for (RegionViewPtr& view : parts_.index->All()) {
+    if (!view->IsLedHere() || !parts_.codec->MayHoldTxnKeys(view->region.range())) continue;
     Known known{.peer = view->peer, .generation = view->peer->generation.load()};
     const auto before = known_.find(view->region.id());
     if (before != known_.end() && before->second.generation == known.generation &&
@@ -144,15 +144,15 @@ absl::Status GarbageCollector::Step(engine::Budget& budget) {
   RETURN_IF_ERROR(ReadPermit::ForReplica(sweep_->view).status());
   if (sweep_->ranges.empty()) {
     if (std::exchange(sweep_->is_counting, true)) return absl::OkStatus();
-    sweep_->ranges = TxnPartsOf(*deps_.codec, view.region.range());
+    sweep_->ranges = TxnPartsOf(*parts_.codec, view.region.range());
     return engine::Paused();
   }
   budget.Spend(kPieceRecords, 0);
   // The two readings share no position: where a search resumes holds for its own safe point only.
   const txn::Timestamp point = sweep_->is_counting ? txn::kMaxTimestamp - 1 : point_;
   ASSIGN_OR_RETURN(txn::Garbage garbage,
-                   txn::FindGarbage(*deps_.engine, sweep_->ranges.front(), point, kPieceRecords,
-                                    nullptr, deps_.max_entry_bytes / 2));
+                   txn::FindGarbage(*parts_.engine, sweep_->ranges.front(), point, kPieceRecords,
+                                    nullptr, parts_.max_entry_bytes / 2));
   if (!sweep_->is_counting && !garbage.keys.empty()) {
     Propose(std::move(garbage));
     return engine::Paused();
@@ -169,11 +169,11 @@ absl::Status GarbageCollector::Step(engine::Budget& budget) {
 void GarbageCollector::Propose(txn::Garbage candidates) {
   const auto outcome = std::make_shared<Outcome>();
   outcome->resume = std::move(candidates.resume);
-  Decide decide = [outcome, keys = candidates.keys, engine = deps_.engine,
-                   mean_bytes = MeanDeletedBytes(*deps_.engine, candidates.writes),
+  Decide decide = [outcome, keys = candidates.keys, engine = parts_.engine,
+                   mean_bytes = MeanDeletedBytes(*parts_.engine, candidates.writes),
                    range = sweep_->ranges.front(), version = sweep_->view->region.version(),
                    point = point_,
-                   max_bytes = deps_.max_entry_bytes / 2]() -> absl::StatusOr<std::string> {
+                   max_bytes = parts_.max_entry_bytes / 2]() -> absl::StatusOr<std::string> {
     ASSIGN_OR_RETURN(txn::Garbage garbage,
                      txn::FindGarbage(*engine, range, point, kPieceRecords, &keys, max_bytes));
     // New records may have ended this search before the first one.
@@ -188,8 +188,8 @@ void GarbageCollector::Propose(txn::Garbage candidates) {
     outcome->bytes = outcome->records * mean_bytes;
     return EncodeCollect(version, point, garbage.writes);
   };
-  deps_.run_latched(sweep_->view, std::move(candidates.keys), std::move(decide),
-                    Suspend([this, outcome] { OnProposed(*outcome); }));
+  parts_.run_latched(sweep_->view, std::move(candidates.keys), std::move(decide),
+                     Suspend([this, outcome] { OnProposed(*outcome); }));
 }
 
 void GarbageCollector::OnProposed(const Outcome& outcome) {

@@ -114,7 +114,7 @@ class GarbageCollector final : public PacedStage {
   void OnProposed(const Outcome& outcome);
   void MoveOn(const std::optional<std::string>& resume);
 
-  const Parts deps_;
+  const Parts parts_;
   const std::unique_ptr<Metrics> metrics_;
   DeletionFlusher flusher_;
   absl::btree_map<RegionId, Known> known_;

@@ -68,7 +68,7 @@ void GarbageCollection::AddResolved(gc::v1::Report& report) const {
       continue;
     }
     if (last == nullptr || last->end_key() != range.start) {
-      if (report.resolved_size() == kMostRanges || bytes >= kMostRangeBytes) return;
+      if (report.resolved_size() == kMaxRanges || bytes >= kMaxRangeBytes) return;
       last = report.add_resolved();
       last->set_start_key(range.start);
       bytes += range.start.size() + range.end.size();

@@ -24,8 +24,8 @@ namespace flotilla::store {
 class GarbageCollection {
  public:
   // These limit one report. The next one begins at the first key that PD still waits for.
-  static constexpr int kMostRanges = 2048;
-  static constexpr size_t kMostRangeBytes = 1 << 20;
+  static constexpr int kMaxRanges = 2048;
+  static constexpr size_t kMaxRangeBytes = 1 << 20;
 
   // Returns the safe timestamp of a region that is led here: no transaction that started at or
   // below it has a prewritten key there, and no commit at or below it will come. 0: unknown.

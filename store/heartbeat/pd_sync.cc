@@ -18,14 +18,14 @@ constexpr env::Duration kAnswerPause = std::chrono::milliseconds(100);
 }  // namespace
 
 bool PdSync::RunOnce() {
-  const env::Instant now = deps_.clock->Now();
+  const env::Instant now = parts_.clock->Now();
   if (now < next_) return false;
   if (!TakeAnswer()) {
     next_ = now + kAnswerPause;
     return false;
   }
   if (now >= next_question_) {
-    const keyspace::v1::DeletedKeyspaces deleted = deps_.codec->deleted_keyspaces().Get();
+    const keyspace::v1::DeletedKeyspaces deleted = parts_.codec->deleted_keyspaces().Get();
     // Each time: a write that was let in before the deletion may still come.
     const bool is_clean = Purge(deleted);
     if (is_clean) purged_version_ = deleted.version();
@@ -38,11 +38,11 @@ bool PdSync::RunOnce() {
 
 bool PdSync::Purge(const keyspace::v1::DeletedKeyspaces& deleted) {
   // There, all keys are the users' own, whatever they look like.
-  if (deps_.codec->version() != ApiVersion::kV2) return true;
+  if (parts_.codec->version() != ApiVersion::kV2) return true;
   bool is_clean = true;
   for (const auto& ids : deleted.ranges()) {
-    const bool has_no_raw = PurgeRange(deps_.codec->RangeOfKeyspaces(ids.first(), ids.last()));
-    const bool has_no_txn = PurgeRange(deps_.codec->TxnRangeOfKeyspaces(ids.first(), ids.last()));
+    const bool has_no_raw = PurgeRange(parts_.codec->RangeOfKeyspaces(ids.first(), ids.last()));
+    const bool has_no_txn = PurgeRange(parts_.codec->TxnRangeOfKeyspaces(ids.first(), ids.last()));
     is_clean = is_clean && has_no_raw && has_no_txn;
   }
   return is_clean;
@@ -50,24 +50,24 @@ bool PdSync::Purge(const keyspace::v1::DeletedKeyspaces& deleted) {
 
 bool PdSync::PurgeRange(const KeyRange& keys) {
   bool is_clean = true;
-  for (const RegionViewPtr& view : deps_.index->Overlapping(keys)) {
+  for (const RegionViewPtr& view : parts_.index->Overlapping(keys)) {
     const KeyRange range = view->region.Clip(keys);
     if (range.IsEmpty() || !HoldsKeys(range)) continue;
     is_clean = false;
     WriteCommand command(view->region.version(), 2 * kMaxKeyBytes);
     // In one entry, so that no reader finds a commit record without its value.
     for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
-      if (cf == engine::ColumnFamily::kDefault || deps_.codec->MayHoldTxnKeys(range)) {
+      if (cf == engine::ColumnFamily::kDefault || parts_.codec->MayHoldTxnKeys(range)) {
         command.DeleteRange(range, cf);
       }
     }
     multiraft::Proposal proposal;
     proposal.command = std::move(command).Take();
-    proposal.deadline = deps_.clock->Now() + multiraft::kOwnProposalTimeout;
+    proposal.deadline = parts_.clock->Now() + multiraft::kOwnProposalTimeout;
     proposal.epoch_version = view->region.version();
     // Followers are refused; what fails is tried again.
     proposal.callback = [](const absl::StatusOr<multiraft::Applied>&) {};
-    deps_.replicator->Propose(view->region.id(), std::move(proposal));
+    parts_.replicator->Propose(view->region.id(), std::move(proposal));
   }
   return is_clean;
 }
@@ -76,7 +76,7 @@ bool PdSync::HoldsKeys(const KeyRange& range) const {
   engine::ReadOptions options;
   options.bounds = range;
   return std::ranges::any_of(engine::kDataColumnFamilies, [&](engine::ColumnFamily cf) {
-    const auto it = deps_.engine->NewIterator(cf, options);
+    const auto it = parts_.engine->NewIterator(cf, options);
     it->SeekToFirst();
     // A range that cannot be read must not be reported to PD as purged.
     return it->Valid() || !it->status().ok();
@@ -85,27 +85,27 @@ bool PdSync::HoldsKeys(const KeyRange& range) const {
 
 void PdSync::Ask(uint64_t refused_version) {
   registry::v1::SyncRequest request;
-  request.set_store_id(deps_.store_id.value());
+  request.set_store_id(parts_.store_id.value());
   request.set_refused_version(refused_version);
   request.set_purged_version(purged_version_);
-  if (deps_.hot_keys) {
-    for (registry::v1::HotKey& key : deps_.hot_keys()) *request.add_hot_keys() = std::move(key);
+  if (parts_.hot_keys) {
+    for (registry::v1::HotKey& key : parts_.hot_keys()) *request.add_hot_keys() = std::move(key);
   }
-  if (deps_.lacks_cpu) request.set_lacks_cpu(deps_.lacks_cpu());
-  if (deps_.safe_ts) {
-    uint64_t least = UINT64_MAX;
-    for (const RegionViewPtr& view : deps_.index->All()) {
-      if (!deps_.codec->MayHoldTxnKeys(view->region.range())) continue;
-      least = std::min(least, deps_.safe_ts(*view));
+  if (parts_.lacks_cpu) request.set_lacks_cpu(parts_.lacks_cpu());
+  if (parts_.safe_ts) {
+    uint64_t min = UINT64_MAX;
+    for (const RegionViewPtr& view : parts_.index->All()) {
+      if (!parts_.codec->MayHoldTxnKeys(view->region.range())) continue;
+      min = std::min(min, parts_.safe_ts(*view));
     }
-    request.set_safe_ts(least);
+    request.set_safe_ts(min);
   }
-  if (deps_.gc_report) *request.mutable_gc() = deps_.gc_report();
+  if (parts_.gc_report) *request.mutable_gc() = parts_.gc_report();
   {
     MutexLock lock(mailbox_->mutex);
     mailbox_->is_waiting = true;
   }
-  deps_.pd->CallMethod<registry::v1::SyncRequest, registry::v1::SyncResponse>(
+  parts_.pd->CallMethod<registry::v1::SyncRequest, registry::v1::SyncResponse>(
       "flotilla.registry.v1.StoreRegistry/Sync", std::move(request),
       [mailbox = mailbox_](absl::StatusOr<registry::v1::SyncResponse> response) {
         MutexLock lock(mailbox->mutex);
@@ -117,8 +117,8 @@ void PdSync::Ask(uint64_t refused_version) {
 
 void PdSync::FollowVersion(const std::string& text) {
   const std::optional<Release> version = Release::Parse(text);
-  if (!version.has_value() || !deps_.cluster_version->Raise(*version)) return;
-  LOG_INFO("store {}: cluster version is now {}", deps_.store_id, version->ToString());
+  if (!version.has_value() || !parts_.cluster_version->Raise(*version)) return;
+  LOG_INFO("store {}: cluster version is now {}", parts_.store_id, version->ToString());
 }
 
 bool PdSync::TakeAnswer() {
@@ -132,16 +132,16 @@ bool PdSync::TakeAnswer() {
   FollowVersion(answer->cluster_version());
   if (answer->has_deleted()) {
     LOG_INFO("store {}: refusing requests for deleted keyspaces, as of version {} of their list",
-             deps_.store_id, answer->deleted().version());
-    deps_.codec->deleted_keyspaces().Set(std::move(*answer->mutable_deleted()));
+             parts_.store_id, answer->deleted().version());
+    parts_.codec->deleted_keyspaces().Set(std::move(*answer->mutable_deleted()));
     // Their keys go at once.
-    next_question_ = deps_.clock->Now();
+    next_question_ = parts_.clock->Now();
   }
-  if (deps_.on_gc_orders && deps_.on_gc_orders(answer->gc())) {
-    next_question_ = std::min(next_question_, deps_.clock->Now() + kBusyInterval);
+  if (parts_.on_gc_orders && parts_.on_gc_orders(answer->gc())) {
+    next_question_ = std::min(next_question_, parts_.clock->Now() + kBusyInterval);
   }
-  if (deps_.on_others_lack_cpu) deps_.on_others_lack_cpu(answer->others_lack_cpu());
-  if (deps_.on_options) deps_.on_options({answer->options().begin(), answer->options().end()});
+  if (parts_.on_others_lack_cpu) parts_.on_others_lack_cpu(answer->others_lack_cpu());
+  if (parts_.on_options) parts_.on_options({answer->options().begin(), answer->options().end()});
   return true;
 }
 

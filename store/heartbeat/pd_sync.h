@@ -64,7 +64,7 @@ class PdSync final : public env::Stage {
     // Returns the safe timestamp of one replica, or 0 if it is not known now. May be empty.
     std::function<uint64_t(const RegionView&)> safe_ts = nullptr;
   };
-  explicit PdSync(const Parts& parts) : deps_(parts), next_(parts.clock->Now()) {}
+  explicit PdSync(const Parts& parts) : parts_(parts), next_(parts.clock->Now()) {}
 
   std::string_view name() const override { return "pd-sync"; }
   bool RunOnce() override;
@@ -88,7 +88,7 @@ class PdSync final : public env::Stage {
   bool PurgeRange(const KeyRange& keys);
   bool HoldsKeys(const KeyRange& range) const;
 
-  const Parts deps_;
+  const Parts parts_;
   env::Instant next_;
   env::Instant next_question_{};
   uint64_t purged_version_ = 0;

@@ -102,23 +102,23 @@ void StoreHeartbeat::Send() {
 
 PositionReport::PositionReport(const Start& start, const Parts& parts)
     : start_(start),
-      deps_(parts),
+      parts_(parts),
       saved_(parts.metrics->AddGauge("flotilla_store_saved_position",
                                      "Durable Raft log position reported to PD, which recognizes "
                                      "older copies of the data by it")),
       next_(parts.clock->Now()) {}
 
 bool PositionReport::RunOnce() {
-  const env::Instant now = deps_.clock->Now();
+  const env::Instant now = parts_.clock->Now();
   if (now < next_) return false;
   next_ = now + kInterval;
   registry::v1::SavePositionRequest request;
   request.set_store_id(start_.store_id.value());
   request.set_generation(start_.generation);
-  request.set_position(deps_.log->DurablePosition());
-  deps_.pd->SaveStorePosition(
+  request.set_position(parts_.log->DurablePosition());
+  parts_.pd->SaveStorePosition(
       request,
-      [start = start_, fail_stop = deps_.fail_stop, saved = &saved_,
+      [start = start_, fail_stop = parts_.fail_stop, saved = &saved_,
        position = request.position()](absl::StatusOr<registry::v1::SavePositionResponse> response) {
         if (!response.ok()) {
           LOG_WARN("could not report the Raft log position to PD: {}",

@@ -114,7 +114,7 @@ class PositionReport final : public env::Stage {
 
  private:
   const Start start_;
-  const Parts deps_;
+  const Parts parts_;
   metrics::Gauge& saved_;
   env::Instant next_;
 };

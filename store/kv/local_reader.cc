@@ -67,8 +67,8 @@ env::Duration LocalReader::TimeOf(const kvrpcpb::Context& context) {
 
 env::Duration LocalReader::TimeOf(uint64_t max_execution_duration_ms) {
   if (max_execution_duration_ms == 0) return kDefaultDeadline;
-  constexpr uint64_t kMost = kDefaultDeadline / std::chrono::milliseconds(1);
-  return std::chrono::milliseconds(std::min(max_execution_duration_ms, kMost));
+  constexpr uint64_t kMax = kDefaultDeadline / std::chrono::milliseconds(1);
+  return std::chrono::milliseconds(std::min(max_execution_duration_ms, kMax));
 }
 
 env::Instant LocalReader::DeadlineOf(const kvrpcpb::Context& context) const {

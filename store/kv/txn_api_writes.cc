@@ -17,7 +17,7 @@ namespace {
 constexpr int kSweptKeys = 256;
 
 // A commit writes the encoded key three times, the new record and the previous one.
-size_t MostBytesToResolve(const std::string& key) { return 4 * key.size() + 700; }
+size_t MaxBytesToResolve(const std::string& key) { return 4 * key.size() + 700; }
 
 const std::string& RequestKeyOf(const std::string& key) { return key; }
 const std::string& RequestKeyOf(const kvrpcpb::Mutation& mutation) { return mutation.key(); }
@@ -213,10 +213,10 @@ void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
                        return mutation.assertion() == kvrpcpb::NotExist;
                      });
   if (reads) command->reads_at = request.for_update_ts();
-  const int64_t most_ms = env::Millis(kMaxLockWait);
+  const int64_t max_ms = env::Millis(kMaxLockWait);
   command->lock_wait = std::chrono::milliseconds(
-      request.wait_timeout() == 0 ? most_ms
-                                  : std::clamp<int64_t>(request.wait_timeout(), 0, most_ms));
+      request.wait_timeout() == 0 ? max_ms
+                                  : std::clamp<int64_t>(request.wait_timeout(), 0, max_ms));
   command->keeps_place =
       command->forces_lock && command->lock_wait == kMaxLockWait && command->keys.size() == 1;
   Run(*std::move(command), response,
@@ -327,7 +327,7 @@ void TxnApi::SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep) {
     };
     const auto visit = [&](kvrpcpb::LockInfo& lock) {
       if (!transactions.contains(lock.lock_version())) return true;
-      bytes += MostBytesToResolve(lock.key());
+      bytes += MaxBytesToResolve(lock.key());
       batch.add_keys(std::move(*lock.mutable_key()));
       return has_room();
     };

@@ -15,7 +15,7 @@ constexpr env::Duration kStuck = std::chrono::seconds(1);
 // The rest of the client's timeout is for the write itself. Some clients wait longer than they
 // declare.
 constexpr int kPartOfTime = 2;
-constexpr env::Duration kMostWait = std::chrono::seconds(10);
+constexpr env::Duration kMaxWait = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -55,7 +55,7 @@ class WriteAdmission::WritePermit final : public rpc::Permit {
 absl::StatusOr<std::unique_ptr<rpc::Permit>> WriteAdmission::Acquire(uint64_t bytes,
                                                                      env::Duration allowed) {
   bytes += WriteLimiter::kOverheadBytes;
-  if (allowed < kLeastPatience) RETURN_IF_ERROR(limiter_->CheckInTime(allowed));
+  if (allowed < kMinPatience) RETURN_IF_ERROR(limiter_->CheckInTime(allowed));
   // Writes are admitted in order.
   if (waiting_bytes_.load() == 0 && limiter_->TryEnter(bytes)) [[likely]]
     return std::make_unique<WritePermit>(this, bytes, clock_->Now());
@@ -135,10 +135,10 @@ std::optional<WriteAdmission::Waiting> WriteAdmission::TakeNext() {
 }
 
 bool WriteAdmission::MayWait(uint64_t bytes, env::Duration allowed) const {
-  if (allowed < kLeastPatience) return false;
+  if (allowed < kMinPatience) return false;
   if (queue_.empty()) return true;
   return waiting_bytes_.load() + bytes <= limiter_->limits().max_waiting_bytes &&
-         ExpectedWait(bytes) <= std::min<env::Duration>(allowed / kPartOfTime, kMostWait);
+         ExpectedWait(bytes) <= std::min<env::Duration>(allowed / kPartOfTime, kMaxWait);
 }
 
 env::Duration WriteAdmission::ExpectedWait(uint64_t bytes) const {

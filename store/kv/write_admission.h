@@ -7,7 +7,7 @@
 // after it, or give up. A write is refused
 //   - when more than WriteLimits::max_waiting_bytes would wait,
 //   - when its turn would take more than half of the time that its client waits, or 10 s,
-//   - at once, instead of waiting, when its client has less than kLeastPatience: such a client is
+//   - at once, instead of waiting, when its client has less than kMinPatience: such a client is
 //     served better by an early refusal.
 //
 // Writes under way that do not move for a second, in a region without a quorum for example, are
@@ -36,7 +36,7 @@ namespace flotilla::store {
 class WriteAdmission final : public env::Stage {
  public:
   // client-rust waits for 2 s.
-  static constexpr env::Duration kLeastPatience = std::chrono::milliseconds(1500);
+  static constexpr env::Duration kMinPatience = std::chrono::milliseconds(1500);
 
   // Both must outlive it, and so must it all permits.
   WriteAdmission(WriteLimiter* limiter, const env::Clock* clock)

@@ -46,13 +46,13 @@ absl::Status MergeDriver::CheckProposal(const Region& region, uint64_t version,
 
 absl::Status MergeDriver::CheckBeginning(const metapb::Region& target,
                                          const FollowerWatch& followers) const {
-  const RegionViewPtr beside = deps_.index->Find(RegionId(target.id()));
+  const RegionViewPtr beside = parts_.index->Find(RegionId(target.id()));
   if (beside == nullptr) {
     return Unfit(absl::StrCat("region ", target.id(), ", the target, is not on this store"));
   }
   RETURN_IF_ERROR(beside->region.CheckEpoch(EpochOf(target)));
   RETURN_IF_ERROR(beside->region.CheckNotMerging());
-  const env::Instant now = deps_.clock->Now();
+  const env::Instant now = parts_.clock->Now();
   for (const auto& [replica, heard] : followers.heard()) {
     if (!followers.pending().contains(replica) && now - heard <= kPresence) continue;
     return Unfit(absl::StrCat("peer ", replica.value(), " of region ", self_.region_id.value(),
@@ -62,7 +62,7 @@ absl::Status MergeDriver::CheckBeginning(const metapb::Region& target,
 }
 
 void MergeDriver::Note(const Region& region, PeerId leader) {
-  const env::Instant now = deps_.clock->Now();
+  const env::Instant now = parts_.clock->Now();
   if (region.version() != noted_.version) {
     since_ = now;
     flushed_ = false;
@@ -76,7 +76,7 @@ void MergeDriver::Note(const Region& region, PeerId leader) {
 }
 
 bool MergeDriver::IsTimeToSpeak() {
-  const env::Instant now = deps_.clock->Now();
+  const env::Instant now = parts_.clock->Now();
   if (now < next_word_) return false;
   next_word_ = now + kRepeat;
   return true;
@@ -88,7 +88,7 @@ bool MergeDriver::Advance(const Region& region, multiraft::PeerHandle& peer) {
     AdvanceTarget(region, peer);
     return true;
   }
-  if (deps_.index->Find(self_.region_id) == nullptr) return !LeaveToTarget(region);
+  if (parts_.index->Find(self_.region_id) == nullptr) return !LeaveToTarget(region);
   AdvanceSource(region, peer);
   return true;
 }
@@ -99,37 +99,37 @@ void MergeDriver::AdvanceSource(const Region& region, multiraft::PeerHandle& pee
   const bool has_yielded = region.merge().phase == Phase::kYielded;
   if (!has_yielded && !flushed_ && IsTargetAsChosen(region)) {
     flushed_ = IsFlushed(region);
-    if (!flushed_) deps_.manager->StartFlush();
+    if (!flushed_) parts_.manager->StartFlush();
     // Now there is something to report.
-    if (flushed_) next_word_ = deps_.clock->Now();
+    if (flushed_) next_word_ = parts_.clock->Now();
   }
   if (flushed_ && leads(peer)) OnReady(self_.peer_id, region.version());
   if (IsTimeToSpeak()) {
     if (!has_yielded) {
-      deps_.manager->MergeMoved(region.merge().other_id(), self_.region_id);
+      parts_.manager->MergeMoved(region.merge().other_id(), self_.region_id);
       if (flushed_ && !leads(peer)) TellReady(region, peer.node().leader());
     } else if (leads(peer)) {
-      deps_.manager->TellYielded(region);
+      parts_.manager->TellYielded(region);
     }
   }
   if (has_yielded || !leads(peer)) return;
   if (AllReady(region) && IsAccepted(region)) {
     Propose(MergeStep::kYield, region, region.merge().other, peer);
-  } else if (HasTargetMovedOn(region) || deps_.clock->Now() - since_ > deps_.timeout) {
+  } else if (HasTargetMovedOn(region) || parts_.clock->Now() - since_ > parts_.timeout) {
     Propose(MergeStep::kCancel, region, region.merge().other, peer);
   }
 }
 
 bool MergeDriver::IsTargetAsChosen(const Region& region) const {
-  const RegionViewPtr target = deps_.index->Find(region.merge().other_id());
+  const RegionViewPtr target = parts_.index->Find(region.merge().other_id());
   return target != nullptr && target->region.epoch() == EpochOf(region.merge().other);
 }
 
 // The target's state too: while this store is a member of it, it can continue by its log only from
 // the point where it was chosen, where the source's keys are on the same store.
 bool MergeDriver::IsFlushed(const Region& region) const {
-  const auto source = LoadFlushed(*deps_.engine, self_.region_id);
-  const auto target = LoadFlushed(*deps_.engine, region.merge().other_id());
+  const auto source = LoadFlushed(*parts_.engine, self_.region_id);
+  const auto target = LoadFlushed(*parts_.engine, region.merge().other_id());
   return source.has_value() && source->merge.IsSource() &&
          EpochOf(source->region) == region.epoch() && target.has_value() &&
          EpochOf(target->region) == EpochOf(region.merge().other);
@@ -138,8 +138,8 @@ bool MergeDriver::IsFlushed(const Region& region) const {
 void MergeDriver::TellReady(const Region& region, PeerId leader) const {
   const metapb::Peer* to = region.FindPeer(leader);
   if (to == nullptr) return;
-  deps_.manager->SendToStore(MakeWord(self_, leader, StoreId(to->store_id()), region.epoch(),
-                                      MergeReady{region.version()}));
+  parts_.manager->SendToStore(MakeWord(self_, leader, StoreId(to->store_id()), region.epoch(),
+                                       MergeReady{region.version()}));
 }
 
 void MergeDriver::OnReady(PeerId replica, uint64_t version) {
@@ -160,7 +160,7 @@ bool MergeDriver::AllReady(const Region& region) const {
 // Judges by what the target's peer here has applied. An acceptance lasts until the source decides,
 // and the source is deciding now.
 bool MergeDriver::IsAccepted(const Region& region) const {
-  const RegionViewPtr target = deps_.index->Find(region.merge().other_id());
+  const RegionViewPtr target = parts_.index->Find(region.merge().other_id());
   if (target == nullptr) return false;
   const MergeState& merge = target->region.merge();
   return merge.phase == Phase::kAccepted && merge.other_id() == region.id() &&
@@ -168,7 +168,7 @@ bool MergeDriver::IsAccepted(const Region& region) const {
 }
 
 bool MergeDriver::HasTargetMovedOn(const Region& region) const {
-  const RegionViewPtr target = deps_.index->Find(region.merge().other_id());
+  const RegionViewPtr target = parts_.index->Find(region.merge().other_id());
   if (target == nullptr) return false;
   const net::Epoch now = target->region.epoch();
   const net::Epoch then = EpochOf(region.merge().other);
@@ -177,21 +177,21 @@ bool MergeDriver::HasTargetMovedOn(const Region& region) const {
 
 bool MergeDriver::WaitsForTarget(const Region& region) const {
   if (!region.merge().IsSource()) return false;
-  const RegionViewPtr target = deps_.index->Find(region.merge().other_id());
+  const RegionViewPtr target = parts_.index->Find(region.merge().other_id());
   if (target != nullptr && region.MayBeTakenInBy(target->region)) return true;
   // In this order: where the target has just absorbed the range, this region left the index with
   // that.
-  return deps_.index->Find(self_.region_id) == nullptr;
+  return parts_.index->Find(self_.region_id) == nullptr;
 }
 
 bool MergeDriver::LeaveToTarget(const Region& region) {
-  const auto durable = IsTakenIn(*deps_.engine, self_.region_id, /*flushed=*/true);
+  const auto durable = IsTakenIn(*parts_.engine, self_.region_id, /*flushed=*/true);
   CHECK_OK(durable.status());
   if (!*durable) {
-    deps_.manager->StartFlush();
+    parts_.manager->StartFlush();
     return false;
   }
-  deps_.manager->BurySource(region, self_.peer_id);
+  parts_.manager->BurySource(region, self_.peer_id);
   return true;
 }
 
@@ -199,7 +199,7 @@ bool MergeDriver::LeaveToTarget(const Region& region) {
 
 void MergeDriver::MaybeAccept(const Region& region, RegionId source, multiraft::PeerHandle& peer) {
   if (!leads(peer) || region.merge().any()) return;
-  const RegionViewPtr beside = deps_.index->Find(source);
+  const RegionViewPtr beside = parts_.index->Find(source);
   if (beside == nullptr || !beside->region.MergesInto(region.id()) ||
       EpochOf(beside->region.merge().other) != region.epoch()) {
     return;
@@ -218,10 +218,10 @@ void MergeDriver::AdvanceTarget(const Region& region, multiraft::PeerHandle& pee
 // would not have been removed either.
 bool MergeDriver::HasSourceComeBack(const Region& region) const {
   const Region source(region.merge().other);
-  const RegionViewPtr beside = deps_.index->Find(source.id());
+  const RegionViewPtr beside = parts_.index->Find(source.id());
   if (beside != nullptr) return beside->region.version() > source.version();
   const metapb::Peer* peer = source.FindPeerOn(self_.store_id);
-  return peer != nullptr && deps_.manager->IsTombstone(source.id(), PeerId(peer->id()));
+  return peer != nullptr && parts_.manager->IsTombstone(source.id(), PeerId(peer->id()));
 }
 
 void MergeDriver::OnYielded(const Region& region, const metapb::Region& source,
@@ -236,7 +236,7 @@ void MergeDriver::OnYielded(const Region& region, const metapb::Region& source,
 
 void MergeDriver::Propose(MergeStep step, const Region& region, const metapb::Region& other,
                           multiraft::PeerHandle& peer) {
-  const env::Instant now = deps_.clock->Now();
+  const env::Instant now = parts_.clock->Now();
   if (now < next_proposal_) return;
   next_proposal_ = now + kRepeat;
   multiraft::Proposal proposal;

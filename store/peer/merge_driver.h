@@ -41,7 +41,7 @@ class MergeDriver {
     // If the source has not yielded by then, the merge is cancelled.
     env::Duration timeout{};
   };
-  MergeDriver(const PeerIdentity& self, const Parts& parts) : self_(self), deps_(parts) {}
+  MergeDriver(const PeerIdentity& self, const Parts& parts) : self_(self), parts_(parts) {}
 
   // May this leader propose the kMerge with that version and body now? See
   // PeerDelegate::CheckProposal.
@@ -87,7 +87,7 @@ class MergeDriver {
                multiraft::PeerHandle& peer);
 
   const PeerIdentity self_;
-  const Parts deps_;
+  const Parts parts_;
 
   struct {
     uint64_t version = 0;

@@ -393,7 +393,7 @@ void RegionPeer::OnStop() {
 
 // --- By the clock -------------------------------------------------------------------------------
 
-bool RegionPeer::MayRest() const {
+bool RegionPeer::MayHibernate() const {
   return view_ != nullptr && !destroying_ && !snapshots_.any() && !view_->region.merge().any() &&
          env_.room->AllHaveRoom();
 }
@@ -406,8 +406,8 @@ void RegionPeer::OnTick() {
   if (destroying_) return;
   const env::Instant now = now_ = env_.clock->Now();
   // During hibernation store-level heartbeats show that the leader is alive.
-  if (leads() || handle_->resting()) SawLeader(now);
-  if (handle_->resting()) followers_.AllHeard(now);
+  if (leads() || handle_->hibernated()) SawLeader(now);
+  if (handle_->hibernated()) followers_.AllHeard(now);
   if (now >= next_inspection_) {
     next_inspection_ = now + kInspectInterval;
     if (!leads()) {
@@ -429,7 +429,7 @@ void RegionPeer::OnTick() {
 void RegionPeer::InspectFollowers(env::Instant now) {
   if (view_->region.meta().peers_size() == 1) return;
   // Hibernated followers have the whole log.
-  if (handle_->resting() && followers_.AllWell()) return;
+  if (handle_->hibernated() && followers_.AllWell()) return;
   if (followers_.Update(handle_->node().Status(), now)) Report();
 }
 

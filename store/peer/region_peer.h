@@ -87,7 +87,7 @@ class RegionPeer final : public multiraft::PeerDelegate {
   void OnLeaderReady(Term term) override;
   void OnApplied(std::unique_ptr<multiraft::AppliedEffect> effect) override;
   void OnConfChanged(const raft::ConfState& conf_state) override;
-  bool MayRest() const override;
+  bool MayHibernate() const override;
   void OnTick() override;
   void OnStop() override;
 

@@ -11,7 +11,7 @@ namespace {
 // A few hundred until the region is split.
 constexpr double kSamplesPerSecond = 32;
 // The latest ones: a region may be hot every other second for a long time.
-constexpr size_t kMostSamples = 640;
+constexpr size_t kMaxSamples = 640;
 
 // A region of so many times GrowthWatch::Limits is well above the size at which it is split: it is
 // mostly one key with its versions, or one key group. Measuring it at fixed steps would take
@@ -107,7 +107,7 @@ bool LoadWatch::Inspect(const RegionViewPtr& view, env::Instant now, LoadSplitte
   if (hot_intervals_ > 0) {
     std::vector<LoadSample> taken = traffic.samples.Take();
     std::move(taken.begin(), taken.end(), std::back_inserter(samples_));
-    const size_t excess = samples_.size() - std::min(samples_.size(), kMostSamples);
+    const size_t excess = samples_.size() - std::min(samples_.size(), kMaxSamples);
     samples_.erase(samples_.begin(), samples_.begin() + static_cast<ptrdiff_t>(excess));
   }
   if (hot_intervals_ >= kHotIntervals) {

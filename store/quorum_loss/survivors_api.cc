@@ -64,9 +64,9 @@ void SurvivorsApi::Bind(rpc::MethodBinder& binder) {
 }
 
 absl::Status SurvivorsApi::CheckCluster(uint64_t cluster_id) const {
-  if (ClusterId(cluster_id) == deps_.cluster_id) return absl::OkStatus();
+  if (ClusterId(cluster_id) == parts_.cluster_id) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat("the request is for cluster ", cluster_id,
-                                                 ", this is cluster ", deps_.cluster_id.value()));
+                                                 ", this is cluster ", parts_.cluster_id.value()));
 }
 
 // --- What is here -------------------------------------------------------------------------------
@@ -80,7 +80,7 @@ void SurvivorsApi::Survey(const proto::SurveyRequest& request, proto::SurveyResp
   for (const pdpb::KeyRange& range : request.ranges()) {
     // One more than fits, to know where the next answer begins.
     for (RegionViewPtr& view :
-         deps_.manager->index().Overlapping(RangeOf(range), kMaxReplicas + 1)) {
+         parts_.manager->index().Overlapping(RangeOf(range), kMaxReplicas + 1)) {
       views.emplace(view->region.meta().start_key(), std::move(view));
     }
     while (views.size() > kMaxReplicas + 1) views.erase(std::prev(views.end()));
@@ -96,11 +96,11 @@ void SurvivorsApi::Survey(const proto::SurveyRequest& request, proto::SurveyResp
   for (const auto& [start, view] : views) {
     proto::Replica* const replica = response->mutable_replicas(place++);
     // Where the peer has just gone, the entry stays without a region.
-    deps_.host->WithPeer(view->region.id(),
-                         [this, gathering, replica, view = view](multiraft::PeerDelegate&,
-                                                                 multiraft::PeerHandle& peer) {
-                           *replica = Describe(*view, peer.node());
-                         });
+    parts_.host->WithPeer(view->region.id(),
+                          [this, gathering, replica, view = view](multiraft::PeerDelegate&,
+                                                                  multiraft::PeerHandle& peer) {
+                            *replica = Describe(*view, peer.node());
+                          });
   }
 }
 
@@ -112,7 +112,7 @@ proto::Replica SurvivorsApi::Describe(const RegionView& view, const raft::RawNod
   replica.set_term(status.hard_state.term.value());
   replica.set_commit_index(status.hard_state.commit.value());
   replica.set_applied_index(status.applied.value());
-  const auto removal = FindOwnRemoval(*deps_.log_engine, view.region.id(), status.id,
+  const auto removal = FindOwnRemoval(*parts_.log_engine, view.region.id(), status.id,
                                       status.applied, status.last_index);
   // It may have been truncated since, or not be durable yet: then it is read another time.
   Index last = status.last_index;
@@ -136,7 +136,7 @@ void SurvivorsApi::Revive(const proto::ReviveRequest& request, proto::ReviveResp
   }
   std::set<StoreId> lost;
   for (const uint64_t id : request.lost_store_ids()) lost.insert(StoreId(id));
-  deps_.pd->GetAllStores(
+  parts_.pd->GetAllStores(
       /*exclude_tombstones=*/true,
       [this, &request, response, lost = std::move(lost),
        done = std::move(done)](absl::StatusOr<std::vector<metapb::Store>> stores) mutable {
@@ -169,14 +169,14 @@ absl::Status SurvivorsApi::CheckOrder(const RevivalOrder& order, const RegionVie
   }
   if (!region.merge().IsSource()) return absl::OkStatus();
   // Its log may hold the merge, and would not find this region's keys as they have to be.
-  const RegionViewPtr target = deps_.manager->index().Find(region.merge().other_id());
+  const RegionViewPtr target = parts_.manager->index().Find(region.merge().other_id());
   if (target == nullptr || HasMajorityWithout(target->region, order.lost)) return absl::OkStatus();
   return absl::FailedPreconditionError(
       absl::StrCat("it merges into region ", target->region.id().value(), ", which comes first"));
 }
 
 void SurvivorsApi::ReviveOne(RevivalOrder order, StatusDone done) {
-  const RegionViewPtr view = deps_.manager->index().Find(order.region_id);
+  const RegionViewPtr view = parts_.manager->index().Find(order.region_id);
   if (view == nullptr)
     return std::move(done)(absl::NotFoundError("it has no replica on this store"));
   // Done already.
@@ -185,8 +185,8 @@ void SurvivorsApi::ReviveOne(RevivalOrder order, StatusDone done) {
     return std::move(done)(std::move(status));
   }
   const RegionId id = order.region_id;
-  deps_.host->Inspect(id, [this, order = std::move(order), done = std::move(done)](
-                              absl::StatusOr<multiraft::GroupStatus> status) mutable {
+  parts_.host->Inspect(id, [this, order = std::move(order), done = std::move(done)](
+                               absl::StatusOr<multiraft::GroupStatus> status) mutable {
     if (!status.ok()) return std::move(done)(status.status());
     const raft::NodeStatus& node = status->node;
     if (node.soft_state.role == raft::Role::kLeader) {
@@ -196,7 +196,7 @@ void SurvivorsApi::ReviveOne(RevivalOrder order, StatusDone done) {
     if (node.applied < node.hard_state.commit) return std::move(done)(absl::OkStatus());
     const RegionId id = order.region_id;
     // There is no response if it is being stopped or started: the request will be repeated.
-    deps_.manager->Restart(id, [this, order = std::move(order), done = std::move(done)]() mutable {
+    parts_.manager->Restart(id, [this, order = std::move(order), done = std::move(done)]() mutable {
       ChangeLog(order);
       std::move(done)(absl::OkStatus());
     });
@@ -204,23 +204,23 @@ void SurvivorsApi::ReviveOne(RevivalOrder order, StatusDone done) {
 }
 
 void SurvivorsApi::ChangeLog(const RevivalOrder& order) {
-  const auto data = LoadRegion(*deps_.engine, order.region_id);
+  const auto data = LoadRegion(*parts_.engine, order.region_id);
   CHECK_OK(data.status());
   // It may have learned of its removal, or of new members, at the last moment.
   if (!data->has_value() || (*data)->state.kind != RegionState::Kind::kNormal ||
       HasMajorityWithout(Region((*data)->state.region), order.lost)) {
     return;
   }
-  auto change = NextLogChange(order, **data, *deps_.log_engine);
-  if (!change.ok()) return env::StopForDisk(deps_.fail_stop, change.status());
+  auto change = NextLogChange(order, **data, *parts_.log_engine);
+  if (!change.ok()) return env::StopForDisk(parts_.fail_stop, change.status());
   LOG_WARN(
       "region {} peer {}: {} entries appended without a quorum, committed up to {}, because the "
       "majority of replicas was declared lost",
       order.region_id, order.peer_id, change->entries.size(), change->hard_state->commit);
   raftlog::LogBatch batch;
   batch.changes.push_back(*std::move(change));
-  const absl::Status written = deps_.log_engine->Write(batch);
-  if (!written.ok()) env::StopForDisk(deps_.fail_stop, written);
+  const absl::Status written = parts_.log_engine->Write(batch);
+  if (!written.ok()) env::StopForDisk(parts_.fail_stop, written);
 }
 
 // --- Regions of which nothing is left -----------------------------------------------------------
@@ -230,37 +230,37 @@ void SurvivorsApi::CreateEmpty(const proto::CreateEmptyRequest& request,
   absl::Status status = CheckCluster(request.cluster_id());
   const metapb::Region& region = request.region();
   if (status.ok() && (region.id() == 0 || region.peers_size() != 1 || region.peers(0).id() == 0 ||
-                      StoreId(region.peers(0).store_id()) != deps_.store_id ||
+                      StoreId(region.peers(0).store_id()) != parts_.store_id ||
                       KeyRange{region.start_key(), region.end_key()}.IsEmpty())) {
     status = absl::InvalidArgumentError(
         "the region must have a range and exactly one peer, on this store");
   }
   if (!status.ok()) return std::move(done)(std::move(status));
-  deps_.executor->Run(env::Instant::max(), nullptr,
-                      [this, &region, done = std::move(done)](absl::Status turn) mutable {
-                        std::move(done)(turn.ok() ? StartEmpty(region) : std::move(turn));
-                      });
+  parts_.executor->Run(env::Instant::max(), nullptr,
+                       [this, &region, done = std::move(done)](absl::Status turn) mutable {
+                         std::move(done)(turn.ok() ? StartEmpty(region) : std::move(turn));
+                       });
 }
 
 absl::Status SurvivorsApi::StartEmpty(const metapb::Region& meta) {
   const Region region(meta);
-  RegionIndex& index = deps_.manager->index();
+  RegionIndex& index = parts_.manager->index();
   if (index.Find(region.id()) != nullptr) return absl::OkStatus();
   if (!index.Reserve(region.id(), region.range())) {
     return absl::FailedPreconditionError(
-        absl::StrCat("store ", deps_.store_id.value(), " has a replica in the range of region ",
+        absl::StrCat("store ", parts_.store_id.value(), " has a replica in the range of region ",
                      meta.id(), ", which was to be recreated empty"));
   }
   const metapb::Peer& self = meta.peers(0);
-  const auto batch = deps_.engine->NewBatch();
+  const auto batch = parts_.engine->NewBatch();
   DeleteData(*batch, region.range());
   PutRegionState(*batch, StateOf(region, PeerId(self.id())));
   PutApplied(*batch, region.id(), kInitialPosition);
-  absl::Status status = deps_.engine->Write(*batch);
+  absl::Status status = parts_.engine->Write(*batch);
   // No other log has this region: it must be durable before it votes or acknowledges anything.
-  if (status.ok()) status = deps_.engine->Flush();
+  if (status.ok()) status = parts_.engine->Flush();
   if (!status.ok()) {
-    env::StopForDisk(deps_.fail_stop, status);
+    env::StopForDisk(parts_.fail_stop, status);
     return status;
   }
   LOG_WARN("region {}: recreated without data, because all its replicas are lost", region.id());
@@ -270,7 +270,7 @@ absl::Status SurvivorsApi::StartEmpty(const metapb::Region& meta) {
       std::make_shared<const RegionView>(RegionView{region, self, std::move(published)});
   index.Put({view});
   index.Release(region.id());
-  deps_.manager->StartChild(view, /*campaign=*/true);
+  parts_.manager->StartChild(view, /*campaign=*/true);
   return absl::OkStatus();
 }
 

@@ -42,7 +42,7 @@ class SurvivorsApi {
     ReadExecutor* executor = nullptr;
     env::FailStop* fail_stop = nullptr;
   };
-  explicit SurvivorsApi(const Parts& parts) : deps_(parts) {}
+  explicit SurvivorsApi(const Parts& parts) : parts_(parts) {}
 
   void Bind(rpc::MethodBinder& binder);
 
@@ -66,7 +66,7 @@ class SurvivorsApi {
   void ChangeLog(const RevivalOrder& order);
   absl::Status StartEmpty(const metapb::Region& region);
 
-  const Parts deps_;
+  const Parts parts_;
 };
 
 }  // namespace flotilla::store

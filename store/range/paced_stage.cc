@@ -52,7 +52,7 @@ bool PacedStage::RunOnce() {
   if (!has_job_ || now < pacer_.next()) return false;
   engine::Budget budget = pace_.step;
   const absl::Status status = Step(budget);
-  pacer_.SetMost(max_rate_);
+  pacer_.SetMaxRate(max_rate_);
   pacer_.OnPassed(budget.bytes() + budget.records() * pace_.record_cost, now);
   records_.Increment(static_cast<double>(budget.records()));
   if (!engine::IsPaused(status)) Finish(status);

@@ -26,7 +26,7 @@ struct LoadSample {
 class LoadSamples {
  public:
   // At most this many samples are kept between two calls of Take.
-  static constexpr size_t kMost = 64;
+  static constexpr size_t kMax = 64;
 
   // From now on about one request in `one_in` is sampled; 0: none.
   void SetRate(uint32_t one_in) { one_in_.store(one_in, std::memory_order_relaxed); }
@@ -46,7 +46,7 @@ class LoadSamples {
   // Drops the sample if there are enough, or if another thread is in Add or Take.
   void Add(LoadSample sample) {
     if (in_use_.test_and_set(std::memory_order_acquire)) return;
-    if (samples_.size() < kMost) samples_.push_back(std::move(sample));
+    if (samples_.size() < kMax) samples_.push_back(std::move(sample));
     in_use_.clear(std::memory_order_release);
   }
   // Returns the samples since the last call; none if another thread is in Add or Take.

@@ -81,7 +81,7 @@ struct ResolvedTimestamps::LockCensus {
 };
 
 ResolvedTimestamps::ResolvedTimestamps(const Parts& parts)
-    : deps_(parts),
+    : parts_(parts),
       next_round_(parts.clock->Now() + kInterval),
       locks_(parts.metrics->AddGauge("flotilla_txn_locks", "Locks in the regions led here")),
       oldest_lock_seconds_(parts.metrics->AddGauge(
@@ -102,11 +102,11 @@ txn::Timestamp ResolvedTimestamps::SafeTs(const RegionView& view) const {
 }
 
 txn::Timestamp ResolvedTimestamps::SafeTsIn(const KeyRange& range) const {
-  txn::Timestamp least = txn::kMaxTimestamp;
-  for (const RegionViewPtr& view : deps_.index->Overlapping(range)) {
-    if (deps_.codec->MayHoldTxnKeys(view->region.range())) least = std::min(least, SafeTs(*view));
+  txn::Timestamp min = txn::kMaxTimestamp;
+  for (const RegionViewPtr& view : parts_.index->Overlapping(range)) {
+    if (parts_.codec->MayHoldTxnKeys(view->region.range())) min = std::min(min, SafeTs(*view));
   }
-  return least == txn::kMaxTimestamp ? 0 : least;
+  return min == txn::kMaxTimestamp ? 0 : min;
 }
 
 ResolvedTimestamps::Replica& ResolvedTimestamps::ReplicaOf(const RegionView& view) {
@@ -119,12 +119,12 @@ ResolvedTimestamps::Replica& ResolvedTimestamps::ReplicaOf(const RegionView& vie
 
 void ResolvedTimestamps::OnCheck(const CheckLeadersRequest& request, CheckLeadersResponse* response,
                                  rpc::Done done) {
-  if (request.cluster_id() != deps_.cluster_id.value() ||
-      request.to_store_id() != deps_.store_id.value()) {
+  if (request.cluster_id() != parts_.cluster_id.value() ||
+      request.to_store_id() != parts_.store_id.value()) {
     return std::move(done)(absl::InvalidArgumentError("the request is for another store"));
   }
   for (const CheckLeadersRequest::Leader& leader : request.leaders()) {
-    const RegionViewPtr view = deps_.index->Find(RegionId(leader.region_id()));
+    const RegionViewPtr view = parts_.index->Find(RegionId(leader.region_id()));
     // A peer publishes a new term before it votes in it.
     if (view == nullptr || view->peer->term.load() != leader.term()) {
       response->add_unconfirmed(leader.region_id());
@@ -142,8 +142,8 @@ void ResolvedTimestamps::OnCheck(const CheckLeadersRequest& request, CheckLeader
 
 std::vector<RegionViewPtr> ResolvedTimestamps::LedRegions() const {
   std::vector<RegionViewPtr> views;
-  for (const KeyRange& range : deps_.codec->TxnSpace()) {
-    for (RegionViewPtr& view : deps_.index->Overlapping(range)) {
+  for (const KeyRange& range : parts_.codec->TxnSpace()) {
+    for (RegionViewPtr& view : parts_.index->Overlapping(range)) {
       if (view->IsLedHere() && (views.empty() || views.back()->region.id() != view->region.id())) {
         views.push_back(std::move(view));
       }
@@ -156,22 +156,23 @@ bool ResolvedTimestamps::RunOnce() {
   std::vector<absl::AnyInvocable<void() &&>> events;
   inbox_.TakeAll(events);
   for (auto& event : events) std::move(event)();
-  if (deps_.clock->Now() < next_round_) return false;
-  next_round_ = deps_.clock->Now() + kInterval;
-  deps_.readers->EndWindow();
+  if (parts_.clock->Now() < next_round_) return false;
+  next_round_ = parts_.clock->Now() + kInterval;
+  parts_.readers->EndWindow();
   {
     MutexLock lock(mutex_);
-    absl::erase_if(replicas_,
-                   [this](const auto& entry) { return deps_.index->Find(entry.first) == nullptr; });
+    absl::erase_if(replicas_, [this](const auto& entry) {
+      return parts_.index->Find(entry.first) == nullptr;
+    });
   }
-  if (awaits_timestamp_ || !deps_.cluster_version->AtLeast(kRelease0_2)) return false;
+  if (awaits_timestamp_ || !parts_.cluster_version->AtLeast(kRelease0_2)) return false;
   if (LedRegions().empty()) {
     candidates_.clear();
     for (metrics::Gauge* gauge : {&locks_, &oldest_lock_seconds_, &lag_seconds_}) gauge->Set(0);
     return false;
   }
   awaits_timestamp_ = true;
-  deps_.guard->Sync([this](const absl::StatusOr<txn::Timestamp>& now) {
+  parts_.guard->Sync([this](const absl::StatusOr<txn::Timestamp>& now) {
     inbox_.PushCompletion([this, now] {
       awaits_timestamp_ = false;
       if (now.ok()) BeginRound(*now);
@@ -181,32 +182,31 @@ bool ResolvedTimestamps::RunOnce() {
 }
 
 void ResolvedTimestamps::BeginRound(txn::Timestamp now) {
-  const env::Instant begun = deps_.clock->Now();
+  const env::Instant begun = parts_.clock->Now();
   ++round_;
   candidates_.clear();
   LockCensus census{.now = now,
-                    .txn_safe_point = deps_.safe_points->txn(),
-                    .lock_grace_ms = deps_.safe_points->lock_grace_ms(),
-                    .awaited = deps_.awaited()};
-  txn::Timestamp least = now;
+                    .txn_safe_point = parts_.safe_points->txn(),
+                    .lock_grace_ms = parts_.safe_points->lock_grace_ms(),
+                    .awaited = parts_.awaited()};
+  txn::Timestamp min = now;
   for (const RegionViewPtr& view : LedRegions()) {
     std::optional<Candidate> candidate = Examine(view, census);
     if (!candidate.has_value()) continue;
-    if (const txn::Timestamp safe_ts = SafeTs(*view); safe_ts != 0)
-      least = std::min(least, safe_ts);
+    if (const txn::Timestamp safe_ts = SafeTs(*view); safe_ts != 0) min = std::min(min, safe_ts);
     MaybePublish(*candidate);
     candidates_.emplace(view->region.id(), *std::move(candidate));
   }
   locks_.Set(static_cast<double>(census.locks));
   oldest_lock_seconds_.Set(SecondsBetween(census.oldest, now));
-  lag_seconds_.Set(SecondsBetween(least, now));
+  lag_seconds_.Set(SecondsBetween(min, now));
   AskFollowers();
   // Those that will certainly be ended go first; the others are checked again in every round.
   std::stable_partition(
       census.expired.begin(), census.expired.end(),
       [](const ExpiredLocks& found) { return locks::HasExpired(found.lock, found.now); });
-  deps_.resolver->Resolve(std::move(census.expired));
-  next_round_ = std::max(next_round_, begun + (deps_.clock->Now() - begun) * kRoundsShare);
+  parts_.resolver->Resolve(std::move(census.expired));
+  next_round_ = std::max(next_round_, begun + (parts_.clock->Now() - begun) * kRoundsShare);
 }
 
 std::optional<ResolvedTimestamps::Candidate> ResolvedTimestamps::Examine(const RegionViewPtr& view,
@@ -216,7 +216,7 @@ std::optional<ResolvedTimestamps::Candidate> ResolvedTimestamps::Examine(const R
   const uint64_t term = peer.ready_term.load();
   if (term == 0 || peer.applied_version.load() != view->region.version()) return std::nullopt;
   // Memory locks first: one that is gone by now is in the engine.
-  txn::Timestamp oldest = deps_.guard->OldestStartIn(view->region.range());
+  txn::Timestamp oldest = parts_.guard->OldestStartIn(view->region.range());
   const uint64_t visible = peer.applied.load();
   bool may_have_locks = true;
   {
@@ -226,7 +226,7 @@ std::optional<ResolvedTimestamps::Candidate> ResolvedTimestamps::Examine(const R
   if (may_have_locks) {
     const uint64_t before = census.locks;
     const absl::Status status =
-        txn::VisitLocks(*deps_.engine, view->region.range(), [&](kvrpcpb::LockInfo& lock) {
+        txn::VisitLocks(*parts_.engine, view->region.range(), [&](kvrpcpb::LockInfo& lock) {
           if (lock.lock_type() != kvrpcpb::PessimisticLock) {
             oldest = std::min(oldest, lock.lock_version());
           }
@@ -266,9 +266,9 @@ void ResolvedTimestamps::AskFollowers() {
     }
   }
   for (auto& [store_id, request] : requests) {
-    request.set_cluster_id(deps_.cluster_id.value());
+    request.set_cluster_id(parts_.cluster_id.value());
     request.set_to_store_id(store_id.value());
-    deps_.caller->CallStore<CheckLeadersResponse>(
+    parts_.caller->CallStore<CheckLeadersResponse>(
         store_id, "flotilla.txn.v1.TxnPeers/CheckLeaders", std::move(request), kInterval,
         [this, from = store_id, round = round_](absl::StatusOr<CheckLeadersResponse> response) {
           if (!response.ok()) return;

@@ -110,7 +110,7 @@ class ResolvedTimestamps final : public env::Stage {
   Replica& ReplicaOf(const RegionView& view) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::vector<RegionViewPtr> LedRegions() const;
 
-  const Parts deps_;
+  const Parts parts_;
   env::Inbox<absl::AnyInvocable<void() &&>> inbox_{SIZE_MAX};
   env::Instant next_round_;
   bool awaits_timestamp_ = false;

@@ -38,7 +38,7 @@ constexpr size_t kLargeBytes = 1 << 20;
 // many writes wait (WriteLimits::max_waiting_bytes).
 constexpr size_t kLargeShare = 24 << 20;
 // Raft workers are woken after so many requests of a message at the latest.
-constexpr int kMostHeldRequests = 128;
+constexpr int kMaxHeldRequests = 128;
 // Interval at which a stream's client gets the store's health.
 constexpr env::Duration kFeedbackInterval = std::chrono::seconds(1);
 
@@ -228,7 +228,7 @@ void BatchCommands::Handle(BatchCommandsFrame* message, int from, int end, size_
   outstanding_bytes_.fetch_add(bytes);
   std::unique_ptr<env::WakeGate::Hold> hold;
   for (int i = from; i < end; ++i) {
-    if ((i - from) % kMostHeldRequests == 0) hold.reset();
+    if ((i - from) % kMaxHeldRequests == 0) hold.reset();
     Item& item = batch->items[static_cast<size_t>(i - from)];
     item.batch = batch;
     item.id = message->request_ids(i);

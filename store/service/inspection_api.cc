@@ -64,7 +64,7 @@ void FillReplica(const multiraft::GroupStatus& status, GetReplicaResponse& repli
   replica.set_term(node.hard_state.term.value());
   replica.set_vote(node.hard_state.vote.value());
   replica.set_leader(node.soft_state.leader.value());
-  replica.set_hibernated(status.resting);
+  replica.set_hibernated(status.hibernated);
   replica.set_truncated_index(status.log_truncated.index.value());
   replica.set_applied_index(node.applied.value());
   replica.set_commit_index(node.hard_state.commit.value());
@@ -194,7 +194,7 @@ void InspectionApi::SurveyRegions() {
     load.set_read_keys_per_second(static_cast<double>(read) / env::Seconds(window));
     load.set_written_keys_per_second(static_cast<double>(written) / env::Seconds(window));
   }
-  const auto end = busy_.begin() + static_cast<ptrdiff_t>(std::min(busy_.size(), kMostBusyRegions));
+  const auto end = busy_.begin() + static_cast<ptrdiff_t>(std::min(busy_.size(), kMaxBusyRegions));
   std::partial_sort(busy_.begin(), end, busy_.end(), [](const auto& a, const auto& b) {
     return a.read_keys_per_second() + a.written_keys_per_second() >
            b.read_keys_per_second() + b.written_keys_per_second();

@@ -28,7 +28,7 @@ const char* NameOf(raft::ProgressState state);
 
 class InspectionApi {
  public:
-  static constexpr size_t kMostBusyRegions = 64;
+  static constexpr size_t kMaxBusyRegions = 64;
 
   // All must outlive the API. `metrics` is the registry of the store's RPC server.
   InspectionApi(const RegionIndex* index, multiraft::Host* host, metrics::Registry* metrics,

@@ -266,12 +266,12 @@ std::string RegionToJson(const RegionView& view, const multiraft::GroupStatus& s
 void DescribeRegions(const RegionIndex& index, metrics::Samples& samples) {
   std::vector<RegionViewPtr> views = index.All();
   const size_t all = views.size();
-  if (all > kMostMeasuredReplicas) {
+  if (all > kMaxMeasuredReplicas) {
     // Counted since the start, so that it is about the same ones every time.
     std::vector<std::pair<uint64_t, RegionViewPtr>> by_use;
     by_use.reserve(all);
     for (const RegionViewPtr& view : views) by_use.emplace_back(UseOf(*view), view);
-    const auto end = by_use.begin() + kMostMeasuredReplicas;
+    const auto end = by_use.begin() + kMaxMeasuredReplicas;
     std::nth_element(by_use.begin(), end, by_use.end(),
                      [](const auto& a, const auto& b) { return a.first > b.first; });
     views.clear();

@@ -17,7 +17,7 @@ namespace flotilla::store {
 // The HTTP pages for a store's regions.
 
 // Replicas that have metrics of their own; with more of them, those that are used most.
-inline constexpr size_t kMostMeasuredReplicas = 5000;
+inline constexpr size_t kMaxMeasuredReplicas = 5000;
 
 // All regions, a line each.
 std::string RegionsToJson(const RegionIndex& index);

@@ -17,7 +17,7 @@ constexpr env::Duration kRetryInterval = std::chrono::seconds(1);
 // A region whose snapshot did not fit on the disk gets this long to be split.
 constexpr env::Duration kSplitInterval = std::chrono::seconds(3);
 // With less free space, a region is not split to fit, because it would need too many parts.
-constexpr uint64_t kLeastPart = kMiB;
+constexpr uint64_t kMinPart = kMiB;
 // Marks a region whose snapshot is queued or being built.
 constexpr env::Instant kUnderWay = env::Instant::max();
 
@@ -126,7 +126,7 @@ absl::StatusOr<StoredSnapshotPtr> SnapshotBuilder::Build(RegionId region_id) {
   ASSIGN_OR_RETURN(const auto draft, registry_->Begin(SnapshotKind::kBuilt, id, about));
   const absl::StatusOr<SnapshotManifest> manifest = Export(*view, id, region, *draft);
   const bool is_too_large = absl::IsResourceExhausted(manifest.status());
-  if (is_too_large && draft->max_bytes() >= kLeastPart && on_too_large_ != nullptr) {
+  if (is_too_large && draft->max_bytes() >= kMinPart && on_too_large_ != nullptr) {
     on_too_large_(region_id);
   }
   RETURN_IF_ERROR(manifest.status());
@@ -143,9 +143,9 @@ absl::StatusOr<SnapshotManifest> SnapshotBuilder::Export(const engine::Snapshot&
   for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
     SnapshotFile file{.cf = cf, .size_bytes = 0, .key_count = 0, .checksum = 0};
     const std::string path = draft.dir() + "/" + FileName(file);
-    const uint64_t most = draft.max_bytes() - manifest.TotalBytes();
+    const uint64_t max = draft.max_bytes() - manifest.TotalBytes();
     ASSIGN_OR_RETURN(const engine::TableFile table,
-                     engine_->ExportRange(view, cf, region.range, path, most));
+                     engine_->ExportRange(view, cf, region.range, path, max));
     if (table.key_count == 0) continue;
     file.size_bytes = table.size_bytes;
     file.key_count = table.key_count;

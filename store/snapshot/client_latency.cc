@@ -43,9 +43,9 @@ bool ClientLatency::IsUsual() {
   asked_ = now;
   std::optional<double> p99;
   if (since >= kPause) {
-    usual_p99_ = TakeP99(kLeastUsualRequests).value_or(usual_p99_);
+    usual_p99_ = TakeP99(kMinUsualRequests).value_or(usual_p99_);
   } else {
-    p99 = TakeP99(kLeastRequests);
+    p99 = TakeP99(kMinRequests);
     if (!p99.has_value() && now - judged_ < kLongestWindow) return is_usual_;
   }
   if (!p99.has_value()) counts_ = Count();
@@ -57,16 +57,16 @@ bool ClientLatency::IsUsual() {
 bool ClientLatency::RunOnce() {
   MutexLock lock(mutex_);
   if (clock_->Now() - asked_ >= kPause) {
-    usual_p99_ = TakeP99(kLeastUsualRequests).value_or(usual_p99_);
+    usual_p99_ = TakeP99(kMinUsualRequests).value_or(usual_p99_);
   }
   return false;
 }
 
-std::optional<double> ClientLatency::TakeP99(uint64_t least_requests) {
+std::optional<double> ClientLatency::TakeP99(uint64_t min_requests) {
   Counts counts = Count();
   Counts added(counts.size());
   std::transform(counts.begin(), counts.end(), counts_.begin(), added.begin(), std::minus<>());
-  if (Sum(added) < least_requests) return std::nullopt;
+  if (Sum(added) < min_requests) return std::nullopt;
   counts_ = std::move(counts);
   return P99(added);
 }

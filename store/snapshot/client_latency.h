@@ -27,10 +27,10 @@ class ClientLatency final : public env::Stage {
   static constexpr env::Duration kPause = std::chrono::seconds(2);
   // A p99 needs so many requests. Until they have come the last answer holds, but not beyond
   // kLongestWindow: so light a load leaves capacity, and its few slow requests have other causes.
-  static constexpr uint64_t kLeastRequests = 200;
+  static constexpr uint64_t kMinRequests = 200;
   static constexpr env::Duration kLongestWindow = std::chrono::milliseconds(500);
   // The usual p99 is kept for longer, so it needs more requests.
-  static constexpr uint64_t kLeastUsualRequests = 1000;
+  static constexpr uint64_t kMinUsualRequests = 1000;
   // Clients notice a p99 of twice the usual one: throttling must start before that.
   static constexpr double kTolerated = 1.5;
 
@@ -51,7 +51,7 @@ class ClientLatency final : public env::Stage {
 
   Counts Count() const;
   // The p99 of the requests since `counts_`, which then advances; nullopt if there are too few.
-  std::optional<double> TakeP99(uint64_t least_requests) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::optional<double> TakeP99(uint64_t min_requests) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const std::vector<const metrics::Histogram*> latencies_;
   const env::Clock* const clock_;

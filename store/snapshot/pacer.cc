@@ -8,7 +8,7 @@ void WorkPace::OnDone(uint64_t bytes) {
   {
     MutexLock lock(mutex_);
     env::Instant now = clock_->Now();
-    const bool is_late = pacer_.LagBehindFloor(now) >= RateLimit::kMostLate;
+    const bool is_late = pacer_.LagBehindFloor(now) >= RateLimit::kMaxLate;
     pacer_.OnPassed(bytes, now);
     const bool is_ahead = pacer_.LagBehindFloor(now) < env::Duration::zero();
     AdjustPriority(is_late, is_ahead);

@@ -29,29 +29,29 @@ class Pacer {
   // extremes.
   static constexpr uint64_t kStepDivisor = 16;
   // All snapshots of a store together: 100 GB in less than an hour.
-  static constexpr uint64_t kLeastPerSecond = 32 * kMiB;
+  static constexpr uint64_t kMinPerSecond = 32 * kMiB;
   // Above the floor, lost time is made up only to this extent. A longer burst would occupy a core
   // here and one at the receiver, and requests would wait for its end.
-  static constexpr env::Duration kMostBurst = std::chrono::milliseconds(1);
+  static constexpr env::Duration kMaxBurst = std::chrono::milliseconds(1);
 
-  // Bytes a second; `most` 0: no limit. A `most` below `least` holds.
-  Pacer(uint64_t most, AreClientsWell are_clients_well, uint64_t least = kLeastPerSecond)
-      : most_(most),
-        least_(least),
+  // Bytes a second; `max_rate` 0: no limit. A `max_rate` below `min_rate` holds.
+  Pacer(uint64_t max_rate, AreClientsWell are_clients_well, uint64_t min_rate = kMinPerSecond)
+      : max_rate_(max_rate),
+        min_rate_(min_rate),
         are_clients_well_(std::move(are_clients_well)),
-        rate_(are_clients_well_ == nullptr ? most : std::min(3 * least, most)) {}
+        rate_(are_clients_well_ == nullptr ? max_rate : std::min(3 * min_rate, max_rate)) {}
 
   // From now on. REQUIRES: a limit, as before.
-  void SetMost(uint64_t most) {
-    if (most == most_) return;
-    most_ = most;
-    rate_ = are_clients_well_ == nullptr ? most : Limit(rate_);
+  void SetMaxRate(uint64_t max_rate) {
+    if (max_rate == max_rate_) return;
+    max_rate_ = max_rate;
+    rate_ = are_clients_well_ == nullptr ? max_rate : Limit(rate_);
   }
 
   void OnPassed(uint64_t bytes, env::Instant now) {
     pace_.set_bytes_per_second(RateAt(now));
     pace_.OnPassed(bytes, now);
-    floor_.set_bytes_per_second(most_ == 0 ? least_ : std::min(least_, most_));
+    floor_.set_bytes_per_second(max_rate_ == 0 ? min_rate_ : std::min(min_rate_, max_rate_));
     floor_.OnPassed(bytes, now);
   }
   // When the next bytes may pass.
@@ -69,14 +69,14 @@ class Pacer {
   }
 
  private:
-  uint64_t Limit(uint64_t rate) const { return std::min(std::max(rate, least_), most_); }
+  uint64_t Limit(uint64_t rate) const { return std::min(std::max(rate, min_rate_), max_rate_); }
 
-  uint64_t most_;
-  const uint64_t least_;
+  uint64_t max_rate_;
+  const uint64_t min_rate_;
   const AreClientsWell are_clients_well_;
   uint64_t rate_;
   env::Instant adjust_at_{};
-  RateLimit pace_{0, kMostBurst};
+  RateLimit pace_{0, kMaxBurst};
   RateLimit floor_{0};
 };
 
@@ -92,7 +92,7 @@ class WorkPace {
  public:
   // The export rate while clients are served as usual. It does not follow the send rate, because a
   // slow network is no reason to read slowly.
-  static constexpr uint64_t kMostExportedPerSecond = 150 * kMiB;
+  static constexpr uint64_t kMaxExportedPerSecond = 150 * kMiB;
   // To check a file takes a 16th of what it takes to write it.
   static constexpr uint64_t kCheckFactor = 16;
 

@@ -12,12 +12,12 @@ namespace flotilla::store {
 
 class RateLimit {
  public:
-  static constexpr env::Duration kMostLate = std::chrono::milliseconds(50);
+  static constexpr env::Duration kMaxLate = std::chrono::milliseconds(50);
 
-  // 0: no limit. Unused time is saved up to `most_late`: on a busy machine a thread wakes up late,
+  // 0: no limit. Unused time is saved up to `max_late`: on a busy machine a thread wakes up late,
   // and would fall behind the rate with every pause.
-  explicit RateLimit(uint64_t bytes_per_second, env::Duration most_late = kMostLate)
-      : bytes_per_second_(bytes_per_second), most_late_(most_late) {}
+  explicit RateLimit(uint64_t bytes_per_second, env::Duration max_late = kMaxLate)
+      : bytes_per_second_(bytes_per_second), max_late_(max_late) {}
 
   // When the next byte may pass: what passed before has been paid for by then.
   env::Instant next() const { return next_; }
@@ -26,7 +26,7 @@ class RateLimit {
   void set_bytes_per_second(uint64_t value) { bytes_per_second_ = value; }
   void OnPassed(uint64_t bytes, env::Instant now) {
     if (bytes_per_second_ == 0) return;
-    const env::Instant start = std::max(next_, now - most_late_);
+    const env::Instant start = std::max(next_, now - max_late_);
     const double seconds = static_cast<double>(bytes) / static_cast<double>(bytes_per_second_);
     next_ =
         start + std::chrono::duration_cast<env::Duration>(std::chrono::duration<double>(seconds));
@@ -34,7 +34,7 @@ class RateLimit {
 
  private:
   uint64_t bytes_per_second_;
-  const env::Duration most_late_;
+  const env::Duration max_late_;
   env::Instant next_{};
 };
 

@@ -154,7 +154,7 @@ absl::StatusOr<std::unique_ptr<SnapshotRegistry::Draft>> SnapshotRegistry::Begin
     SnapshotKind kind, const SnapshotId& id, uint64_t bytes) {
   const Key key(kind, id);
   std::string dir;
-  uint64_t most = 0;
+  uint64_t max = 0;
   {
     MutexLock lock(mutex_);
     if (entries_.contains(key)) {
@@ -169,15 +169,15 @@ absl::StatusOr<std::unique_ptr<SnapshotRegistry::Draft>> SnapshotRegistry::Begin
       return absl::ResourceExhaustedError(absl::StrFormat(
           "snapshot %s: %d snapshots are being received already", ToString(id), being_received));
     }
-    ASSIGN_OR_RETURN(most, RoomFor(key, bytes));
+    ASSIGN_OR_RETURN(max, RoomFor(key, bytes));
     Entry& entry = entries_[key];
-    entry.bytes = std::min(bytes, most);
+    entry.bytes = std::min(bytes, max);
     entry.last_used = clock_->Now();
     bytes_ += entry.bytes;
     CountLocked();
     dir = NewDir(key) + std::string(kDraftSuffix);
   }
-  auto draft = std::make_unique<Draft>(this, kind, id, dir, most);
+  auto draft = std::make_unique<Draft>(this, kind, id, dir, max);
   RETURN_IF_ERROR(files_->RemoveAll(dir));
   RETURN_IF_ERROR(files_->CreateDir(dir));
   return draft;

@@ -188,7 +188,7 @@ bool SnapshotSender::Advance(Transfer& transfer) {
     Finish(transfer, bytes.status());
     return false;
   }
-  pacer_.SetMost(bytes_per_second_);
+  pacer_.SetMaxRate(bytes_per_second_);
   pacer_.OnPassed(*bytes, now);
   metrics_->rate.Set(static_cast<double>(pacer_.RateAt(now)));
   metrics_->bytes.Increment(static_cast<double>(*bytes));

@@ -12,14 +12,14 @@ bool ServesRequests(const std::string& thread) {
          thread.starts_with("apply-");
 }
 
-env::Duration MostNeeded(const env::CpuTimes& before, const env::CpuTimes& now) {
-  env::Duration most{};
+env::Duration MaxNeeded(const env::CpuTimes& before, const env::CpuTimes& now) {
+  env::Duration max{};
   for (const auto& [thread, needed] : now.needed) {
     const auto earlier = before.needed.find(thread);
     if (!ServesRequests(thread) || earlier == before.needed.end()) continue;
-    most = std::max(most, needed - earlier->second);
+    max = std::max(max, needed - earlier->second);
   }
-  return most;
+  return max;
 }
 
 }  // namespace
@@ -32,7 +32,7 @@ bool CpuWatch::LacksCpu(double busy_share) {
   if (!before || !now || now->at <= before->at) return false;
   const env::Duration passed = now->at - before->at;
   const auto cores = [&](env::Duration time) { return env::Seconds(time) / env::Seconds(passed); };
-  const bool is_busy = busy_share > 0 && cores(MostNeeded(before->times, now->times)) >= busy_share;
+  const bool is_busy = busy_share > 0 && cores(MaxNeeded(before->times, now->times)) >= busy_share;
   busy_for_ = is_busy ? busy_for_ + passed : env::Duration();
   if (is_busy || cores(now->times.idle - before->times.idle) < kSpareCores) return true;
   // A store with a small quota has room if most of the quota is unused.

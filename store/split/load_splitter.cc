@@ -13,9 +13,9 @@ namespace flotilla::store {
 namespace {
 
 // Fewer requests show nothing.
-constexpr size_t kLeastSamples = 20;
+constexpr size_t kMinSamples = 20;
 // If the busier part would keep more than this share of the load, a split is not worth it.
-constexpr double kMostForOnePart = 0.75;
+constexpr double kMaxForOnePart = 0.75;
 constexpr double kHotShare = 0.5;
 
 std::string_view LastKeyOf(const LoadSample& sample) {
@@ -86,7 +86,7 @@ double LoadCosts::Of(const LoadSample& sample) const {
 LoadSplitKey FindLoadSplitKey(const std::vector<LoadSample>& samples, const KeyRange& range,
                               const LoadCosts& costs) {
   LoadSplitKey found;
-  if (samples.size() < kLeastSamples) return found;
+  if (samples.size() < kMinSamples) return found;
   const std::span<const LoadSample> all(samples);
   const LoadMap earlier(all.first(all.size() / 2), costs);
   const LoadMap later(all.subspan(all.size() / 2), costs);
@@ -97,7 +97,7 @@ LoadSplitKey FindLoadSplitKey(const std::vector<LoadSample>& samples, const KeyR
     total += load;
     load_of_key[sample.key] += LastKeyOf(sample) == sample.key ? load : 0;
   }
-  double least = kMostForOnePart;
+  double min = kMaxForOnePart;
   for (const auto& [key, load] : load_of_key) {
     if (load >= kHotShare * total && total > 0) {
       found.hot_key = std::string(key);
@@ -106,8 +106,8 @@ LoadSplitKey FindLoadSplitKey(const std::vector<LoadSample>& samples, const KeyR
     // Keys that were sampled before the region was split may lie outside it.
     if (key <= range.start || (!range.end.empty() && key >= range.end)) continue;
     const double busier = std::max(earlier.BusierPart(key), later.BusierPart(key));
-    if (busier > least) continue;
-    least = busier;
+    if (busier > min) continue;
+    min = busier;
     found.split_key = std::string(key);
   }
   return found;
@@ -196,7 +196,7 @@ std::vector<registry::v1::HotKey> LoadSplitter::HotKeys() {
   std::sort(keys.begin(), keys.end(), [](const auto& a, const auto& b) {
     return a.requests_per_second() > b.requests_per_second();
   });
-  if (keys.size() > kMostHotKeys) keys.resize(kMostHotKeys);
+  if (keys.size() > kMaxHotKeys) keys.resize(kMaxHotKeys);
   return keys;
 }
 

@@ -78,7 +78,7 @@ struct LoadLimits {
 class LoadSplitter {
  public:
   // Hot keys that are reported; the busiest ones.
-  static constexpr size_t kMostHotKeys = 20;
+  static constexpr size_t kMaxHotKeys = 20;
   // A hot key is forgotten when its region was not found hot for so long.
   static constexpr env::Duration kForgetAfter = std::chrono::seconds(30);
 

@@ -11,8 +11,8 @@ namespace {
 constexpr int kTimestampCounterBits = 18;
 
 std::string ShownValue(const SnapshotHistory::Value& value) {
-  constexpr size_t kMostShown = 16;
-  return value.has_value() ? fmt::format("\"{}\"", value->substr(0, kMostShown)) : "nothing";
+  constexpr size_t kMaxShown = 16;
+  return value.has_value() ? fmt::format("\"{}\"", value->substr(0, kMaxShown)) : "nothing";
 }
 
 std::string ShownPairs(const SnapshotHistory::Pairs& pairs) {

@@ -25,11 +25,11 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 // What an abused connection may cost, unless its test says otherwise.
-constexpr uint64_t kMostMemory = 48 * kMiB;
+constexpr uint64_t kMaxMemory = 48 * kMiB;
 // gRPC keeps the headers of a call until they end, and calls until they are looked at
 // (docs/using/guarantees.md): floods of these are kept short, and may cost several times what was
 // sent.
-constexpr uint64_t kMostMemoryOfFloods = 512 * kMiB;
+constexpr uint64_t kMaxMemoryOfFloods = 512 * kMiB;
 
 int PortOf(const std::string& address) { return std::stoi(address.substr(address.rfind(':') + 1)); }
 
@@ -64,7 +64,7 @@ class AbuseTest : public ::testing::Test {
 
   // Does this to a store, then to PD: it must not cost them much, nor keep others from them.
   void Abuse(const std::function<void(RawConnection& connection)>& abuse,
-             uint64_t most_memory = kMostMemory) {
+             uint64_t max_memory = kMaxMemory) {
     for (const char* victim : {"store-1", "pd-1"}) {
       const int pid = cluster_.PidOf(victim);
       const uint64_t before = ResidentBytesOf(pid);
@@ -79,7 +79,7 @@ class AbuseTest : public ::testing::Test {
       const uint64_t after = ResidentBytesOf(pid);
       std::cout << victim << " takes " << before / kMiB << " MiB before, " << after / kMiB
                 << " MiB after\n";
-      EXPECT_LT(after, before + most_memory) << victim;
+      EXPECT_LT(after, before + max_memory) << victim;
     }
   }
 
@@ -129,7 +129,7 @@ TEST_F(AbuseTest, HeadersThatNeverEnd) {
           if (!connection.SendFrame(RawConnection::kContinuation, fields, 0, 1)) return;
         }
       },
-      kMostMemoryOfFloods);
+      kMaxMemoryOfFloods);
 }
 
 TEST_F(AbuseTest, CallsThatAreTakenBackAtOnce) {
@@ -149,7 +149,7 @@ TEST_F(AbuseTest, CallsThatAreTakenBackAtOnce) {
           if (!connection.Send(begin + cancel)) return;
         }
       },
-      kMostMemoryOfFloods);
+      kMaxMemoryOfFloods);
 }
 
 TEST_F(AbuseTest, QuestionsWhoseAnswersNobodyReads) {

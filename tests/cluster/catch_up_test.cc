@@ -58,14 +58,14 @@ class LogWatch {
   explicit LogWatch(const ProcessCluster& cluster) : directory_(cluster.directory()) {}
   void Look() {
     for (const char* store : {"/store-1", "/store-2", "/store-3"}) {
-      most_ = std::max(most_, DirectoryBytes(directory_ + store + "/log"));
+      max_ = std::max(max_, DirectoryBytes(directory_ + store + "/log"));
     }
   }
-  uint64_t most() const { return most_; }
+  uint64_t max() const { return max_; }
 
  private:
   const std::string directory_;
-  uint64_t most_ = 0;
+  uint64_t max_ = 0;
 };
 
 TEST(CatchUpTest, AStoreThatMissedALotCatchesUpBySnapshot) {
@@ -92,10 +92,10 @@ TEST(CatchUpTest, AStoreThatMissedALotCatchesUpBySnapshot) {
   }
   const env::Instant written = clock.Now();
   std::cout << MissedBytes() / kMiB << " MiB in " << SecondsBetween(start, written)
-            << " s; the most that a log took meanwhile: " << log.most() / kMiB << " MiB of "
+            << " s; the most that a log took meanwhile: " << log.max() / kMiB << " MiB of "
             << kLogBound / kMiB << "\n";
-  EXPECT_GT(log.most(), kLogMemtable);
-  EXPECT_LT(log.most(), kLogBound);
+  EXPECT_GT(log.max(), kLogMemtable);
+  EXPECT_LT(log.max(), kLogBound);
 
   const CommandResult again = cluster.Up({"--healthy-within", "180"});
   ASSERT_EQ(again.code, 0) << again.output;
@@ -108,7 +108,7 @@ TEST(CatchUpTest, AStoreThatMissedALotCatchesUpBySnapshot) {
     ASSERT_TRUE(value->has_value() && **value == ValueOf(i)) << KeyOf(i);
   }
   log.Look();
-  EXPECT_LT(log.most(), kLogBound);
+  EXPECT_LT(log.max(), kLogBound);
   const uint64_t peak = PeakResidentBytesOf(cluster.PidOf("store-3"));
   std::cout << "caught up in " << SecondsBetween(written, caught_up)
             << " s; most memory of the store that did: " << peak / kMiB

@@ -104,9 +104,9 @@ class GrowthTest : public ::testing::Test {
     double sum = 0;
     for (const auto& [id, load] : loads) sum += load.*what;
     const double mean = sum / static_cast<double>(loads.size());
-    double most = 0;
-    for (const auto& [id, load] : loads) most = std::max(most, std::abs(load.*what - mean) / mean);
-    return most;
+    double max = 0;
+    for (const auto& [id, load] : loads) max = std::max(max, std::abs(load.*what - mean) / mean);
+    return max;
   }
   bool IsEven() {
     const auto loads = Loads();

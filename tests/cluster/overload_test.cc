@@ -67,12 +67,12 @@ class OverloadTest : public ::testing::TestWithParam<client::Transport> {
     ASSERT_TRUE(connected.ok()) << connected;
   }
 
-  uint64_t MostResident() {
-    uint64_t most = 0;
+  uint64_t MaxResident() {
+    uint64_t max = 0;
     for (const char* store : {"store-1", "store-2", "store-3"}) {
-      most = std::max(most, PeakResidentBytesOf(cluster_.PidOf(store)));
+      max = std::max(max, PeakResidentBytesOf(cluster_.PidOf(store)));
     }
-    return most;
+    return max;
   }
 
   ProcessCluster cluster_{"overload"};
@@ -115,11 +115,11 @@ TEST_P(OverloadTest, TenTimesTheLoadIsBorne) {
   const LoadResult before = load_->Offer(best / 4, seconds(3));
   std::cout << "before: " << before.ToString() << "\n";
   const LoadResult flood = load_->Offer(10 * best, OverloadTime());
-  std::cout << "ten times: " << flood.ToString() << "; most resident " << MostResident() / kMiB
+  std::cout << "ten times: " << flood.ToString() << "; most resident " << MaxResident() / kMiB
             << " MiB\n";
   const LoadResult after = load_->Offer(best / 4, seconds(3));
   std::cout << "after: " << after.ToString() << "\n";
-  EXPECT_LT(MostResident(), kMemoryBudget);
+  EXPECT_LT(MaxResident(), kMemoryBudget);
   EXPECT_GT(flood.busy, 0u);
   EXPECT_EQ(flood.failed, 0u) << flood.last_error;
   EXPECT_EQ(flood.failed_reads, 0u);

@@ -59,10 +59,10 @@ class LogDamageTest : public ::testing::Test {
     whole_ = ReadLog(log).value();
   }
 
-  // No log can tell the loss of its end from writes that a crash interrupted. `most_lost` says how
+  // No log can tell the loss of its end from writes that a crash interrupted. `max_lost` says how
   // many of the last writes the damage may take with it in this way.
   void TryAll(const std::function<Opened()>& open,
-              const std::function<size_t(const Damage&)>& most_lost) {
+              const std::function<size_t(const Damage&)>& max_lost) {
     const Files files = dir_.Read();
     size_t positions = 0;
     int shortened = 0;
@@ -78,7 +78,7 @@ class LogDamageTest : public ::testing::Test {
         ++shortened;
         const auto kept = std::ranges::find(history_, *text);
         const auto lost = static_cast<size_t>(history_.end() - kept);
-        EXPECT_TRUE(lost > 0 && lost <= most_lost(damage))
+        EXPECT_TRUE(lost > 0 && lost <= max_lost(damage))
             << damage.ToString() << ": " << (lost == 0 ? "wrong" : absl::StrCat(lost, " lost"));
       }
     }

@@ -13,7 +13,7 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr size_t kMostNotes = 100'000;
+constexpr size_t kMaxNotes = 100'000;
 constexpr int kStartAttempts = 20;
 
 std::vector<pd::Member> MembersOf(const Plan& plan) {
@@ -268,7 +268,7 @@ void Cluster::HealLinks() {
 void Cluster::Note(std::string what) {
   std::string line = fmt::format("{:.6f} {}", env::Seconds(world_.now().time_since_epoch()), what);
   if (listener_) listener_(line);
-  if (notes_.size() < kMostNotes) notes_.push_back(std::move(line));
+  if (notes_.size() < kMaxNotes) notes_.push_back(std::move(line));
 }
 
 }  // namespace flotilla::sim

@@ -65,7 +65,8 @@ class Cluster {
   void Cut(const std::string& from, const std::string& to);
   void Isolate(const std::string& host);
   void HealLinks();
-  // What stores say for their regions at rest (common/multiraft/rest_keeper.h), until links heal.
+  // What stores say for their regions at rest (common/multiraft/hibernation_keeper.h), until links
+  // heal.
   void LosePulses();
   // The one hears the other again.
   void Heal(const std::string& from, const std::string& to);

@@ -45,8 +45,8 @@ void Driver::Begin(size_t slot) {
 
 void Driver::OnDone(size_t slot) {
   --busy_;
-  const auto most = static_cast<uint64_t>(max_pause_.count());
-  next_[slot] = client_->scheduler().Now() + env::Duration(random_.Uniform(most + 1));
+  const auto max = static_cast<uint64_t>(max_pause_.count());
+  next_[slot] = client_->scheduler().Now() + env::Duration(random_.Uniform(max + 1));
   waker_->Wake();
 }
 

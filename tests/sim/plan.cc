@@ -188,8 +188,8 @@ void DrawFifthEdition(env::Random random, Plan& plan) {
 // Groups rest after a short time, so that faults meet them at rest, and on their way in and out.
 void DrawSixthEdition(env::Random random, Plan& plan) {
   multiraft::HostConfig& host = plan.store.core.host;
-  host.rest_after_ticks = OneOf<uint32_t>(random, {0, 1, 1, 3, 10, 30});
-  host.max_rest_ticks = OneOf<uint32_t>(random, {20, 200, 600});
+  host.hibernate_after_ticks = OneOf<uint32_t>(random, {0, 1, 1, 3, 10, 30});
+  host.max_hibernation_ticks = OneOf<uint32_t>(random, {20, 200, 600});
 }
 
 // A disk may be damaged only while no region lacks a copy, which is seldom so among other faults:
@@ -210,11 +210,11 @@ void DrawMergeMoments(Plan& plan) {
 }
 
 // Many regions that rest and wake all the time.
-void DrawRestMoments(Plan& plan) {
+void DrawHibernationMoments(Plan& plan) {
   plan.clients = 2;
   plan.max_client_pause = milliseconds(500);
-  plan.store.core.host.rest_after_ticks = 1;
-  plan.store.core.host.max_rest_ticks = 200;
+  plan.store.core.host.hibernate_after_ticks = 1;
+  plan.store.core.host.max_hibernation_ticks = 200;
   plan.faults = {{"lose-pulses-and-cut", 6}, {"move-leader", 1}};
 }
 
@@ -223,7 +223,7 @@ void DrawMoments(env::Random random, Plan& plan) {
   plan.keys = 60;
   plan.store.core.split.region_keys = 7;
   plan.max_fault_pause = milliseconds(300);
-  random.Chance(0.7) ? DrawMergeMoments(plan) : DrawRestMoments(plan);
+  random.Chance(0.7) ? DrawMergeMoments(plan) : DrawHibernationMoments(plan);
 }
 
 void DrawTransactions(env::Random& random, Profile profile, Plan& plan) {
@@ -335,7 +335,8 @@ std::string Plan::Describe() const {
       host.max_append_bytes, host.max_merged_bytes, host.max_log_entries,
       host.min_truncated_entries, ms(host.truncate_interval), host.entry_cache_bytes,
       host.max_round_read_bytes, host.max_log_queue_bytes, host.max_received_bytes,
-      host.rest_after_ticks, host.max_rest_ticks, host.gather_from, host.max_withheld_bytes);
+      host.hibernate_after_ticks, host.max_hibernation_ticks, host.gather_from,
+      host.max_withheld_bytes);
   text += fmt::format(
       "clients: {}, {} ms a request, {} ms in all, batches of {}, pages of {}, {:.2f} of reads to "
       "any replica\n",

@@ -21,7 +21,7 @@ constexpr env::Duration kWait = milliseconds(200);
 constexpr env::Duration kLongestWait = seconds(60);
 constexpr env::Duration kLookInterval = milliseconds(10);
 // Of a whole seed: who does more does the same over and over again.
-constexpr uint64_t kMostSteps = 3'000'000;
+constexpr uint64_t kMaxSteps = 3'000'000;
 
 }  // namespace
 
@@ -87,8 +87,8 @@ void Simulation::RunFor(env::Duration time) {
     cluster_.world().RunFor(std::min(kLookInterval, end - cluster_.world().now()));
     cluster_.BuryTheDead();
     if (txn_clients_ != nullptr) txn_clients_->Look();
-    if (cluster_.world().steps() > kMostSteps) {
-      cluster_.violations().Add(fmt::format("resources: more than {} steps", kMostSteps));
+    if (cluster_.world().steps() > kMaxSteps) {
+      cluster_.violations().Add(fmt::format("resources: more than {} steps", kMaxSteps));
       return;
     }
     for (const auto& check : checks_) check->Look(cluster_);
@@ -117,7 +117,7 @@ bool Simulation::Await(const std::string& what, const std::function<std::string(
   const env::Instant end = cluster_.world().now() + limit;
   std::string left;
   while (!(left = missing()).empty()) {
-    if (cluster_.world().steps() > kMostSteps) return false;
+    if (cluster_.world().steps() > kMaxSteps) return false;
     if (cluster_.world().now() >= end) {
       cluster_.violations().Add(fmt::format("liveness: {}: {}", what, left));
       return false;

@@ -13,7 +13,7 @@ namespace {
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 
-constexpr size_t kMostText = 300;
+constexpr size_t kMaxText = 300;
 
 // A field by that name that holds the id of a region.
 bool IsRegionId(const FieldDescriptor& field, const Message& message) {
@@ -61,7 +61,7 @@ void Trace::OnRpc(std::string_view from, std::string_view to, std::string_view m
     return;
   }
   std::string text = message == nullptr ? "" : message->ShortDebugString();
-  if (text.size() > kMostText) text = text.substr(0, kMostText) + " ...";
+  if (text.size() > kMaxText) text = text.substr(0, kMaxText) + " ...";
   const bool failed = status != nullptr && !status->ok();
   sink_(fmt::format("  rpc {} -> {}, {}{}: {}{}", from, to,
                     method.empty() ? message->GetDescriptor()->name() : std::string(method),

@@ -12,9 +12,9 @@ namespace {
 
 // Up to 260 ms, and every order of magnitude as often: the steps of a commit take as long as the
 // plan's network makes them.
-env::Duration DrawStrikeDelay(env::Random& random, uint64_t most_doublings = 10) {
+env::Duration DrawStrikeDelay(env::Random& random, uint64_t max_doublings = 10) {
   return std::chrono::microseconds(
-      random.Uniform(uint64_t{256} << random.Between(1, most_doublings)));
+      random.Uniform(uint64_t{256} << random.Between(1, max_doublings)));
 }
 
 // Changes when a region splits, merges or moves, or gets another leader.

@@ -29,7 +29,7 @@ void KvWorkloadHistory::EndSwap(const std::string& key, uint64_t expected, Write
   if (outcome == WriteOutcome::kDone) return Advance(key, counter, expected);
   if (outcome == WriteOutcome::kRefused && counter.value == expected && counter.under_way > 0) {
     --counter.under_way;
-    if (counter.floor > counter.most()) {
+    if (counter.floor > counter.max()) {
       violations_->Add(
           fmt::format("{} was read as {}, all attempts at which were refused", key, counter.floor));
     }
@@ -64,9 +64,8 @@ void KvWorkloadHistory::EndRead(const std::string& key, uint64_t floor, uint64_t
   if (found < floor) {
     violations_->Add(fmt::format("{} is read as {} and was {}", key, found, floor));
   }
-  if (found > counter.most()) {
-    violations_->Add(
-        fmt::format("{} is read as {}, of {} that may be", key, found, counter.most()));
+  if (found > counter.max()) {
+    violations_->Add(fmt::format("{} is read as {}, of {} that may be", key, found, counter.max()));
   }
   counter.floor = std::max(counter.floor, found);
 }

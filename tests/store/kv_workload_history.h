@@ -55,7 +55,7 @@ class KvWorkloadHistory {
     uint64_t value = 0;      // As its writer knows it.
     uint64_t floor = 0;      // Was read, or acknowledged.
     uint64_t under_way = 0;  // Attempts to swap `value` that were not refused.
-    uint64_t most() const { return value + (under_way > 0 ? 1 : 0); }
+    uint64_t max() const { return value + (under_way > 0 ? 1 : 0); }
   };
   void Advance(const std::string& key, Counter& counter, uint64_t expected);
 

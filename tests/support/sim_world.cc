@@ -6,7 +6,7 @@ namespace flotilla::testing {
 namespace {
 
 constexpr int64_t kPerUnit = 1'000'000;  // Drift is in parts of this.
-constexpr uint64_t kMostReady = 1 << 20;
+constexpr uint64_t kMaxReady = 1 << 20;
 // No simulation lasts that long.
 constexpr env::Instant kNever = env::Instant(std::chrono::hours(24 * 365 * 10));
 
@@ -41,7 +41,7 @@ bool SimWorld::Step() {
     ++steps_;
     const uint64_t chosen = random_.Uniform(ready_.size());
     const auto at = static_cast<uint64_t>(now.time_since_epoch().count());
-    fingerprint_ = Mix(fingerprint_, at, ready_.size() * kMostReady + chosen);
+    fingerprint_ = Mix(fingerprint_, at, ready_.size() * kMaxReady + chosen);
     static_cast<SimScheduler::Slot*>(ready_[chosen])->Run();
     clock_.Advance(env::Duration(random_.Uniform(kMaxStep.count())));
     return true;

@@ -11,8 +11,8 @@ namespace {
 using Outcome = RegisterHistory::Outcome;
 using client::RawClient;
 
-constexpr uint64_t kMostInBatch = 6;
-constexpr uint64_t kMostInDeletedRange = 4;
+constexpr uint64_t kMaxInBatch = 6;
+constexpr uint64_t kMaxInDeletedRange = 4;
 
 // Reads change nothing, whatever becomes of them.
 Outcome ReadOutcome(bool ok, Tally& tally) {
@@ -37,7 +37,7 @@ client::Range RegisterWorkload::AnyRange(const Caller& caller) const {
 
 std::vector<std::string> RegisterWorkload::AnyKeys(const Caller& caller) const {
   std::vector<std::string> keys;
-  const uint64_t count = caller.random->Between(1, kMostInBatch);
+  const uint64_t count = caller.random->Between(1, kMaxInBatch);
   for (uint64_t i = 0; i < count; ++i) keys.push_back(AnyKey(caller));
   std::sort(keys.begin(), keys.end());
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
@@ -233,7 +233,7 @@ void RegisterWorkload::BatchDelete(const Caller& caller, OperationDone done) {
 void RegisterWorkload::DeleteRange(const Caller& caller, OperationDone done) {
   const uint64_t first = caller.random->Uniform(context_.keys);
   const uint64_t last =
-      std::min(context_.keys, first + caller.random->Between(1, kMostInDeletedRange));
+      std::min(context_.keys, first + caller.random->Between(1, kMaxInDeletedRange));
   Handles handles;
   for (uint64_t i = first; i < last; ++i) {
     handles.push_back(history_.BeginWrite(KeyOf(i), std::nullopt, caller.name));

@@ -46,7 +46,7 @@ void AddLatencies(Json& json, const LatencyHistogram& latency) {
 }
 
 // Shorter intervals would keep the terminal busier than the cluster.
-constexpr env::Duration kLeastInterval = std::chrono::milliseconds(10);
+constexpr env::Duration kMinInterval = std::chrono::milliseconds(10);
 
 class BenchCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
@@ -187,7 +187,7 @@ class BenchCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(options_.duration, ParseDuration(duration_));
     ASSIGN_OR_RETURN(options_.warm_up, ParseDuration(warm_up_));
     ASSIGN_OR_RETURN(options_.interval, ParseDuration(interval_));
-    if (options_.interval > env::Duration::zero() && options_.interval < kLeastInterval) {
+    if (options_.interval > env::Duration::zero() && options_.interval < kMinInterval) {
       return absl::InvalidArgumentError(
           fmt::format("--interval {} is too short: 10ms at least, or 0s for none", interval_));
     }

@@ -11,7 +11,7 @@ namespace {
 constexpr BackoffCurve kRetryBackoff = {std::chrono::milliseconds(1),
                                         std::chrono::milliseconds(100)};
 // A lock must last long enough for a heartbeat to renew it.
-constexpr std::chrono::milliseconds kLeastLockTtl{300};
+constexpr std::chrono::milliseconds kMinLockTtl{300};
 // Longer times would overflow in nanoseconds, and mean "no limit" anyway.
 constexpr std::chrono::milliseconds kLongestTime = std::chrono::hours(24 * 365);
 
@@ -38,9 +38,9 @@ void Engine::Drain(env::Duration timeout) {
 }
 
 void Engine::Begin(const TxnOptions& options, Callback<SessionRef> callback) {
-  if (options.lock_ttl < kLeastLockTtl) {
+  if (options.lock_ttl < kMinLockTtl) {
     return std::move(callback)(absl::InvalidArgumentError(fmt::format(
-        "lock_ttl is {} ms, the minimum is {}", options.lock_ttl.count(), kLeastLockTtl.count())));
+        "lock_ttl is {} ms, the minimum is {}", options.lock_ttl.count(), kMinLockTtl.count())));
   }
   TxnOptions bounded = options;
   for (auto* time : {&bounded.lock_ttl, &bounded.lock_wait_timeout, &bounded.retry_timeout}) {

@@ -105,7 +105,7 @@ constexpr Advice kAdvice[] = {
 
 // Counts that are older than this are shown with their age.
 constexpr int64_t kMaxFreshPlanSeconds = 5;
-constexpr size_t kMostHostsNamed = 5;
+constexpr size_t kMaxHostsNamed = 5;
 
 std::string ShellWord(const std::string& text) {
   const bool is_plain = std::all_of(text.begin(), text.end(), [](char c) {
@@ -140,7 +140,7 @@ std::string HostsToRestart(const toolkit::Problem& problem, const toolkit::Clust
       }
     }
   }
-  if (hosts.empty() || hosts.size() > kMostHostsNamed) return "the host of each that is down";
+  if (hosts.empty() || hosts.size() > kMaxHostsNamed) return "the host of each that is down";
   return absl::StrJoin(hosts, ", ");
 }
 

@@ -23,7 +23,7 @@ namespace {
 
 using toolkit::Json;
 
-constexpr size_t kMostChangeBodyBytes = 64 << 10;
+constexpr size_t kMaxChangeBodyBytes = 64 << 10;
 constexpr size_t kAuditEntriesShown = 100;
 constexpr int64_t kLongestPauseSeconds = 365 * 24 * 3600;
 
@@ -274,7 +274,7 @@ void AddChangeRoutes(Router& router, Backend* backend, const std::function<void(
                 .role = Role::kAdmin,
                 .run_on = RunOn::kWorker,
                 .opens_keyspace = route.opens_keyspace,
-                .max_body_bytes = kMostChangeBodyBytes},
+                .max_body_bytes = kMaxChangeBodyBytes},
                [route, is_preview, backend, on_change](const CallPtr& call) {
                  absl::StatusOr<Json> answer = ServeAdminCall(route, is_preview, *backend, *call);
                  if (!answer.ok()) return call->Fail(answer.status());

@@ -27,7 +27,7 @@ void Feed::Publish(std::string_view update, absl::FunctionRef<std::string()> sna
       Send(follower, "snapshot", *whole);
     } else if (update.empty()) {
       continue;
-    } else if (unsent > kMostUnsentBytes + follower.largest_event) {
+    } else if (unsent > kMaxUnsentBytes + follower.largest_event) {
       follower.needs_snapshot = true;
       resyncs_->Increment();
     } else {

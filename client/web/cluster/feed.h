@@ -29,7 +29,7 @@ class Feed {
  public:
   // A viewer with more unsent bytes, besides its largest event, gets no updates. Otherwise a large
   // snapshot that is still being sent would cause the next one.
-  static constexpr size_t kMostUnsentBytes = 1 << 20;
+  static constexpr size_t kMaxUnsentBytes = 1 << 20;
 
   // `resyncs` counts the viewers that fell behind, and must outlive the feed.
   explicit Feed(metrics::Counter* resyncs) : resyncs_(resyncs) {}

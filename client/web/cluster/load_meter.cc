@@ -11,7 +11,7 @@ namespace {
 using inspection::v1::GetLoadResponse;
 using BucketCounts = google::protobuf::RepeatedField<uint64_t>;
 
-constexpr double kLeastHotKeysPerSecond = 100;
+constexpr double kMinHotKeysPerSecond = 100;
 // Under an even load, a region that is about to split has twice the load of one that just did.
 constexpr double kHotFactor = 3;
 
@@ -80,9 +80,9 @@ class HotRegions {
   }
 
   bool IsHot(uint64_t id, double rate) const {
-    if (rate < kLeastHotKeysPerSecond) return false;
+    if (rate < kMinHotKeysPerSecond) return false;
     const double others = sum_ - rate;
-    if (others < kLeastHotKeysPerSecond && !SharesItsSpace(id)) return false;
+    if (others < kMinHotKeysPerSecond && !SharesItsSpace(id)) return false;
     if (busy_ == 1 || others <= 0) return true;
     const double usual_rate = (weighted_rates_ - rate * rate) / others;
     const double usual_keys = (weighted_keys_ - rate * KeysOf(id)) / others;
@@ -203,7 +203,7 @@ toolkit::Json BusyRegionsToJson(const toolkit::ClusterState& state, const LoadMe
   std::stable_sort(busy.begin(), busy.end(),
                    [](const auto& a, const auto& b) { return a.second.sum() > b.second.sum(); });
   const HotRegions hot(&state, &spaces, &by_id);
-  busy.resize(std::min(busy.size(), kMostBusyRegionsShown));
+  busy.resize(std::min(busy.size(), kMaxBusyRegionsShown));
   toolkit::Json list = toolkit::Json::array();
   for (const auto& [id, rates] : busy) {
     list.push_back({{"id", id},

@@ -71,7 +71,7 @@ toolkit::Json SampleToJson(int64_t wall_ms, const Load& load);
 // In milliseconds, or null.
 toolkit::Json QuantileToJson(const RequestRates& rates, double share);
 
-inline constexpr size_t kMostBusyRegionsShown = 64;
+inline constexpr size_t kMaxBusyRegionsShown = 64;
 // [{"id", "reads", "writes", "hot"}] in keys a second, the busiest first. A region is hot with at
 // least 100 keys a second and three times the load of the other busy regions, if there are any.
 // The only region of a space is not hot while the others have less than 100 keys a second.

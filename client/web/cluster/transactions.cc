@@ -23,8 +23,8 @@ using client::Timestamp;
 
 constexpr size_t kConcurrentScans = 8;
 constexpr env::Duration kLongestSurvey = std::chrono::seconds(3);
-constexpr size_t kMostFailures = 50;
-constexpr int kMostBarriers = 100;
+constexpr size_t kMaxFailures = 50;
+constexpr int kMaxBarriers = 100;
 
 int64_t AgeMs(Timestamp timestamp, Timestamp now) {
   return std::max<int64_t>(0, (client::UnixTimeOf(now) - client::UnixTimeOf(timestamp)).count());
@@ -60,7 +60,7 @@ toolkit::Json PointToJson(Timestamp point, Timestamp now) {
 
 toolkit::Json BarriersToJson(const gc::v1::GetStatusResponse& status) {
   toolkit::Json list = toolkit::Json::array();
-  for (int i = 0; i < std::min(status.barriers_size(), kMostBarriers); ++i) {
+  for (int i = 0; i < std::min(status.barriers_size(), kMaxBarriers); ++i) {
     const pdpb::GCBarrierInfo& barrier = status.barriers(i);
     toolkit::Json json{{"id", ShownKey(barrier.barrier_id())},
                        {"caller", toolkit::BarrierCaller(status, barrier)},
@@ -88,13 +88,13 @@ LockSurvey SurveyLocks(const std::vector<std::string>& borders, const LockScanne
   std::deque<pdclient::Waiter<std::vector<LockRecord>>> scans;
   for (size_t region = 0; region <= borders.size(); ++region) {
     const bool is_late = clock.Now() >= end;
-    if ((is_late && scans.empty()) || survey.failures.size() == kMostFailures) {
+    if ((is_late && scans.empty()) || survey.failures.size() == kMaxFailures) {
       survey.cut_at = keys_of(region).start;
       break;
     }
     while (!is_late && scans.size() < kConcurrentScans && region + scans.size() <= borders.size()) {
       const KeyRange keys = keys_of(region + scans.size());
-      scan(keys, LockSurvey::kMostLocks + 1 - survey.locks.size(), scans.emplace_back().callback());
+      scan(keys, LockSurvey::kMaxLocks + 1 - survey.locks.size(), scans.emplace_back().callback());
     }
     absl::StatusOr<std::vector<LockRecord>> locks = scans.front().Wait();
     scans.pop_front();
@@ -103,9 +103,9 @@ LockSurvey SurveyLocks(const std::vector<std::string>& borders, const LockScanne
       continue;
     }
     std::move(locks->begin(), locks->end(), std::back_inserter(survey.locks));
-    if (survey.locks.size() > LockSurvey::kMostLocks) {
-      survey.cut_at = survey.locks[LockSurvey::kMostLocks].key;
-      survey.locks.resize(LockSurvey::kMostLocks);
+    if (survey.locks.size() > LockSurvey::kMaxLocks) {
+      survey.cut_at = survey.locks[LockSurvey::kMaxLocks].key;
+      survey.locks.resize(LockSurvey::kMaxLocks);
       break;
     }
   }
@@ -140,7 +140,7 @@ toolkit::Json LocksToJson(const LockSurvey& survey, Timestamp now) {
 toolkit::Json GcToJson(const gc::v1::GetStatusResponse& status, const toolkit::KeySpaces& spaces) {
   toolkit::Json unresolved = toolkit::Json::array();
   for (const gc::v1::Range& keys : status.unresolved()) {
-    for (const auto& range : spaces.RangesIn({keys.start_key(), keys.end_key()}, kMostFailures)) {
+    for (const auto& range : spaces.RangesIn({keys.start_key(), keys.end_key()}, kMaxFailures)) {
       if (range.is_transactional) unresolved.push_back(range.ToText());
     }
   }

@@ -21,7 +21,7 @@
 namespace flotilla::web {
 
 struct LockSurvey {
-  static constexpr size_t kMostLocks = 1000;
+  static constexpr size_t kMaxLocks = 1000;
 
   struct Failure {
     KeyRange keys;

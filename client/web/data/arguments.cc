@@ -16,7 +16,7 @@
 namespace flotilla::web::data {
 namespace {
 
-constexpr uint64_t kMostPageRecords = 10'000;
+constexpr uint64_t kMaxPageRecords = 10'000;
 
 absl::Status WrongParameter(std::string_view name, std::string_view text, std::string_view wanted) {
   return absl::InvalidArgumentError(
@@ -44,10 +44,10 @@ absl::StatusOr<uint64_t> ParseTtl(std::string_view text) {
     const auto time = config::ParseDuration(text);
     if (time.ok() && (*time % kSecond).count() == 0) seconds = *time / kSecond;
   }
-  if (seconds && *seconds <= static_cast<uint64_t>(toolkit::kMostRecordTtlSeconds)) return *seconds;
+  if (seconds && *seconds <= static_cast<uint64_t>(toolkit::kMaxRecordTtlSeconds)) return *seconds;
   return WrongParameter("ttl", text,
                         fmt::format("whole seconds from 0 (none) to {}, or a time such as 10m",
-                                    toolkit::kMostRecordTtlSeconds));
+                                    toolkit::kMaxRecordTtlSeconds));
 }
 
 absl::Status TakeParameter(std::string_view name, const std::string& text, Arguments& arguments) {
@@ -61,9 +61,9 @@ absl::Status TakeParameter(std::string_view name, const std::string& text, Argum
     arguments.as_json = text == "json";
   } else if (name == "limit") {
     arguments.limit = WholeNumberOf(text).value_or(0);
-    if (arguments.limit == 0 || arguments.limit > kMostPageRecords) {
+    if (arguments.limit == 0 || arguments.limit > kMaxPageRecords) {
       return WrongParameter(name, text,
-                            fmt::format("a whole number from 1 to {}", kMostPageRecords));
+                            fmt::format("a whole number from 1 to {}", kMaxPageRecords));
     }
   } else if (name == "reverse") {
     ASSIGN_OR_RETURN(arguments.reverse, ParseFlag(name, text));

@@ -15,7 +15,7 @@ namespace {
 
 using toolkit::Json;
 
-constexpr size_t kMostBatchItems = 1000;
+constexpr size_t kMaxBatchItems = 1000;
 
 absl::StatusOr<std::string> ValueMember(const Json& json, std::string_view text) {
   // Stored as written, it would be the text "null", while its author probably means no value.
@@ -84,9 +84,9 @@ absl::StatusOr<std::vector<Item>> ParseList(const Json& request, std::string_vie
   if (!list->is_array()) {
     return absl::InvalidArgumentError(fmt::format("\"{}\" must be a list", name));
   }
-  if (list->size() > kMostBatchItems) {
+  if (list->size() > kMaxBatchItems) {
     return absl::InvalidArgumentError(
-        fmt::format("there are {} {}, the limit is {}", list->size(), name, kMostBatchItems));
+        fmt::format("there are {} {}, the limit is {}", list->size(), name, kMaxBatchItems));
   }
   const auto position = static_cast<size_t>(std::distance(request.begin(), list));
   const std::vector<std::string_view> texts =

@@ -15,7 +15,7 @@ namespace {
 
 using StatusCallback = client::RawClient::StatusCallback;
 
-constexpr size_t kMostReadBytes = 32 << 20;
+constexpr size_t kMaxReadBytes = 32 << 20;
 // The sizes of values are unknown before they are read, so a batch reads a few at a time.
 constexpr size_t kKeysPerRead = 32;
 // Later attempts lock the keys that they only read. That commit is shorter, so it also succeeds
@@ -23,10 +23,10 @@ constexpr size_t kKeysPerRead = 32;
 constexpr int kAttemptsWithoutLocks = 3;
 
 absl::Status HoldReadBytes(size_t bytes, MemoryBudget::Share& share) {
-  if (bytes <= kMostReadBytes) return share.Resize(bytes);
+  if (bytes <= kMaxReadBytes) return share.Resize(bytes);
   return absl::OutOfRangeError(
       fmt::format("the request reads more than {} bytes of values, which is the limit; split it",
-                  kMostReadBytes));
+                  kMaxReadBytes));
 }
 
 // Stores may have applied a failed raw write of several keys to some of them.

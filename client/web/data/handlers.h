@@ -12,7 +12,7 @@
 namespace flotilla::web::data {
 
 // The longest line that the reader of records takes.
-inline constexpr size_t kMostImportLineBytes = 64 << 20;
+inline constexpr size_t kMaxImportLineBytes = 64 << 20;
 
 struct Request {
   // If the space is kTxn, its keyspace has transactions.

@@ -64,8 +64,7 @@ class BodyBuffer final : public std::streambuf {
   // Empty at the end.
   absl::StatusOr<std::string> NextPiece() {
     if (line_bytes_ > kLongLineBytes && !has_long_line()) {
-      RETURN_IF_ERROR(
-          share_.AwaitSize(kMostImportLineBytes, [this] { return call_->is_closed(); }));
+      RETURN_IF_ERROR(share_.AwaitSize(kMaxImportLineBytes, [this] { return call_->is_closed(); }));
     }
     if (!inflater_) return call_->ReadBodyAndWait();
     while (true) {

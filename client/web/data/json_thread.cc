@@ -8,8 +8,8 @@ namespace flotilla::web::data {
 namespace {
 
 // Takes a few hundred microseconds.
-constexpr size_t kMostInlineBytes = 32 << 10;
-constexpr size_t kMostWaitingBytes = 256 << 20;
+constexpr size_t kMaxInlineBytes = 32 << 10;
+constexpr size_t kMaxWaitingBytes = 256 << 20;
 
 }  // namespace
 
@@ -22,7 +22,7 @@ JsonThread::JsonThread(const env::Clock* clock, metrics::Registry* metrics)
 }
 
 void JsonThread::Run(size_t bytes, Task task) {
-  if (bytes <= kMostInlineBytes) return std::move(task)();
+  if (bytes <= kMaxInlineBytes) return std::move(task)();
   {
     MutexLock lock(mutex_);
     if (is_stopped_) return;
@@ -34,12 +34,12 @@ void JsonThread::Run(size_t bytes, Task task) {
 }
 
 absl::Status JsonThread::TryRun(size_t bytes, Task task) {
-  if (bytes > kMostInlineBytes) {
+  if (bytes > kMaxInlineBytes) {
     MutexLock lock(mutex_);
-    if (bytes_ >= kMostWaitingBytes) {
+    if (bytes_ >= kMaxWaitingBytes) {
       return absl::UnavailableError(fmt::format(
           "{} bytes of large requests and responses are waiting, the limit is {}; try again later",
-          bytes_, kMostWaitingBytes));
+          bytes_, kMaxWaitingBytes));
     }
   }
   Run(bytes, std::move(task));

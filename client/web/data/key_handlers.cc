@@ -21,7 +21,7 @@ namespace {
 using Value = client::RawClient::Value;
 
 // Each failed attempt means that another write of the key succeeded.
-constexpr int kMostSwapAttempts = 100;
+constexpr int kMaxSwapAttempts = 100;
 
 struct KeyRequest {
   Arguments arguments;
@@ -184,10 +184,10 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
       return FailPreconditions(*call_, preconditions_, value);
     }
     if (!is_put() && !current) return call_->Respond(WrittenResponse(write_));
-    if (++attempts_ > kMostSwapAttempts) {
+    if (++attempts_ > kMaxSwapAttempts) {
       return call_->Fail(absl::AbortedError(fmt::format(
           "other clients changed the key during each of {} attempts; nothing was written",
-          kMostSwapAttempts)));
+          kMaxSwapAttempts)));
     }
     auto done = [self = shared_from_this()](absl::StatusOr<client::CasResult> result) {
       if (!result.ok()) return self->FailSwap(result.status());

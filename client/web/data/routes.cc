@@ -13,22 +13,22 @@ using data::Space;
 using DataHandler = absl::Status (*)(const data::Request&);
 
 // Above the stores' default limit, which is then reported by name.
-constexpr size_t kMostPutBytes = 16 << 20;
+constexpr size_t kMaxPutBytes = 16 << 20;
 // Below that limit, so that stores do not refuse one write of a batch after accepting others.
-constexpr size_t kMostBatchBytes = 4 << 20;
-constexpr size_t kMostHeldValueBytes = 256 << 20;
+constexpr size_t kMaxBatchBytes = 4 << 20;
+constexpr size_t kMaxHeldValueBytes = 256 << 20;
 
 // What all requests for data share.
 struct DataResources {
   explicit DataResources(const Services& services)
       : json_thread(services.clock, services.metrics),
         values(std::make_shared<MemoryBudget>(
-            kMostHeldValueBytes, "values",
+            kMaxHeldValueBytes, "values",
             &services.metrics->AddGauge(
                 "flotilla_web_batch_value_bytes",
                 "Values that batches, transactions and scans have read and still hold"))),
         lines(std::make_shared<MemoryBudget>(
-            data::kMostImportLineBytes, "long lines",
+            data::kMaxImportLineBytes, "long lines",
             &services.metrics->AddGauge("flotilla_web_import_line_bytes",
                                         "Bytes reserved for long lines of imports"))) {}
 
@@ -74,10 +74,10 @@ void AddDataRoutes(Router& router, const Services& services) {
     const std::string key = keys + "/{key...}";
     add({.method = "GET", .path = keys, .role = Role::kRead}, data::ScanKeys);
     // The handler requires kWrite of a batch that writes.
-    add({.method = "POST", .path = keys, .role = Role::kRead, .max_body_bytes = kMostBatchBytes},
+    add({.method = "POST", .path = keys, .role = Role::kRead, .max_body_bytes = kMaxBatchBytes},
         data::PostBatch);
     add({.method = "GET", .path = key, .role = Role::kRead}, data::GetKey);
-    add({.method = "PUT", .path = key, .role = Role::kWrite, .max_body_bytes = kMostPutBytes},
+    add({.method = "PUT", .path = key, .role = Role::kWrite, .max_body_bytes = kMaxPutBytes},
         data::PutKey);
     add({.method = "DELETE", .path = key, .role = Role::kWrite}, data::DeleteKey);
     add({.method = "GET",

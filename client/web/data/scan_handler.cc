@@ -15,13 +15,13 @@
 namespace flotilla::web::data {
 namespace {
 
-constexpr size_t kMostPageBytes = 4 << 20;
+constexpr size_t kMaxPageBytes = 4 << 20;
 // What a record costs to format, besides its bytes.
 constexpr size_t kRecordOverheadBytes = 64;
 // Stores limit a read by rows, not by bytes: so a page starts with a few rows, and their size
 // determines further reads.
 constexpr uint64_t kFirstRows = 16;
-constexpr uint64_t kMostRowGrowth = 8;
+constexpr uint64_t kMaxRowGrowth = 8;
 
 // Kept alive by the callback that it waits for.
 class PageScan : public std::enable_shared_from_this<PageScan> {
@@ -69,13 +69,13 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
 
   // Up to one record more than the page, to learn whether another page follows.
   void Read() {
-    const uint64_t fitting = (kMostPageBytes - bytes_) * page_.size() / std::max<size_t>(bytes_, 1);
-    asked_ = page_.empty() ? kFirstRows : std::min(fitting + 1, page_.size() * kMostRowGrowth);
+    const uint64_t fitting = (kMaxPageBytes - bytes_) * page_.size() / std::max<size_t>(bytes_, 1);
+    asked_ = page_.empty() ? kFirstRows : std::min(fitting + 1, page_.size() * kMaxRowGrowth);
     asked_ = std::min(asked_, arguments_.limit + 1 - page_.size());
     const client::ScanOptions options{.limit = asked_,
                                       .reverse = cursor_.reverse,
                                       .key_only = arguments_.keys_only,
-                                      .max_bytes = kMostPageBytes - bytes_};
+                                      .max_bytes = kMaxPageBytes - bytes_};
     if (snapshot_) return snapshot_->ScanAsync(cursor_.rest, options, Then(&PageScan::OnPairs));
     request_.call->keyspace().data_sets->ScanTimedAsync(cursor_.rest, options, /*needs_ttls=*/true,
                                                         Then(&PageScan::OnRows));
@@ -96,7 +96,7 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
       bytes_ += row.key.size() + row.value.size();
       if (!cursor_.Pass(page_.emplace_back(std::move(row)).key)) return End(/*has_more=*/false);
     }
-    if (bytes_ >= kMostPageBytes) return End(/*has_more=*/true);
+    if (bytes_ >= kMaxPageBytes) return End(/*has_more=*/true);
     if (rows.size() < asked_) return End(/*has_more=*/false);
     if (HoldPage()) Read();
   }

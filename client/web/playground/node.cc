@@ -188,9 +188,9 @@ void Node::NarrateResponse(const raft::Message& response) {
 }
 
 void Node::DrawTimeout() {
-  const uint32_t least = config_.election_timeout_ticks;
+  const uint32_t min = config_.election_timeout_ticks;
   elapsed_ticks_ = 0;
-  timeout_ticks_ = least + static_cast<uint32_t>(random_.Uniform(least));
+  timeout_ticks_ = min + static_cast<uint32_t>(random_.Uniform(min));
   raw_->SetRandomizedElectionTimeout(timeout_ticks_);
 }
 

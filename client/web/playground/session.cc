@@ -26,14 +26,14 @@ Fields SplitFields(std::string_view command) {
   return fields;
 }
 
-absl::StatusOr<uint64_t> ParseInRange(std::string_view text, const std::string& what,
-                                      uint64_t least, uint64_t most) {
+absl::StatusOr<uint64_t> ParseInRange(std::string_view text, const std::string& what, uint64_t min,
+                                      uint64_t max) {
   uint64_t number = 0;
   const char* end = text.data() + text.size();
   const auto [rest, error] = std::from_chars(text.data(), end, number);
-  if (error == std::errc() && rest == end && least <= number && number <= most) return number;
-  return absl::InvalidArgumentError(what + " must be a number from " + std::to_string(least) +
-                                    " to " + std::to_string(most) + ", not \"" + std::string(text) +
+  if (error == std::errc() && rest == end && min <= number && number <= max) return number;
+  return absl::InvalidArgumentError(what + " must be a number from " + std::to_string(min) +
+                                    " to " + std::to_string(max) + ", not \"" + std::string(text) +
                                     "\"");
 }
 

@@ -216,24 +216,24 @@ std::optional<Operator> RegionRepair::FixLeader() {
 std::optional<Operator> RegionRepair::KeepApart(const RuleFit& fit) {
   if (fit.rule->location_labels().empty() || fit.peers.size() < 2) return std::nullopt;
   const metapb::Peer* closest = nullptr;
-  double least = 0;
+  double min_isolation = 0;
   for (const metapb::Peer* peer : fit.peers) {
     const StoreInfo* const store = view_.Store(StoreId(peer->store_id()));
     if (store == nullptr) return std::nullopt;
     const double isolation = IsolationFrom(view_, *fit.rule, *store, Without(fit.peers, peer));
     // If two replicas are equally close to the others, move the one that does not lead.
-    const bool better = closest == nullptr || isolation < least ||
-                        (isolation == least && closest->id() == region_.leader.id());
+    const bool better = closest == nullptr || isolation < min_isolation ||
+                        (isolation == min_isolation && closest->id() == region_.leader.id());
     if (!better) continue;
     closest = peer;
-    least = isolation;
+    min_isolation = isolation;
   }
   const Peers others = Without(fit.peers, closest);
   // Nearly all regions: no need to look through the stores.
-  if (least >= MostIsolation(*fit.rule, others)) return std::nullopt;
+  if (min_isolation >= MaxIsolation(*fit.rule, others)) return std::nullopt;
   const std::optional<StoreId> store = PickStore(view_, {region_, *fit.rule, others});
   if (!store.has_value() ||
-      IsolationFrom(view_, *fit.rule, *view_.Store(*store), others) <= least) {
+      IsolationFrom(view_, *fit.rule, *view_.Store(*store), others) <= min_isolation) {
     return std::nullopt;
   }
   WantedPeers wanted = PeersOf(region_);

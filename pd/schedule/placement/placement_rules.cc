@@ -13,10 +13,10 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr uint32_t kMostRuleReplicas = 9;
-constexpr uint32_t kMostReplicasTogether = 15;
-constexpr size_t kMostNameBytes = 64;
-constexpr int kMostConstraints = 16;
+constexpr uint32_t kMaxRuleReplicas = 9;
+constexpr uint32_t kMaxReplicasTogether = 15;
+constexpr size_t kMaxNameBytes = 64;
+constexpr int kMaxConstraints = 16;
 
 std::tuple<const std::string&, int32_t, const std::string&> OrderOf(const PlacementRule& rule) {
   return {rule.group(), rule.index(), rule.id()};
@@ -92,30 +92,29 @@ PlacementRule KeyspaceTxnRule(const PlacementRule& usual, KeyspaceId keyspace, u
 
 absl::Status CheckRule(const PlacementRule& rule) {
   for (const std::string* name : {&rule.group(), &rule.id()}) {
-    if (name->empty() || name->size() > kMostNameBytes) {
-      return BadRule(rule,
-                     absl::StrCat("group and id should have 1 to ", kMostNameBytes, " bytes"));
+    if (name->empty() || name->size() > kMaxNameBytes) {
+      return BadRule(rule, absl::StrCat("group and id should have 1 to ", kMaxNameBytes, " bytes"));
     }
   }
   if (!PlacementRule::Role_IsValid(rule.role())) return BadRule(rule, "an unknown role");
-  const uint32_t most = rule.role() == PlacementRule::LEADER ? 1 : kMostRuleReplicas;
-  if (rule.count() < 1 || rule.count() > most) {
-    return BadRule(rule, absl::StrCat("count is ", rule.count(), ", should be 1 to ", most));
+  const uint32_t max = rule.role() == PlacementRule::LEADER ? 1 : kMaxRuleReplicas;
+  if (rule.count() < 1 || rule.count() > max) {
+    return BadRule(rule, absl::StrCat("count is ", rule.count(), ", should be 1 to ", max));
   }
   if (!rule.end_key().empty() && rule.start_key() >= rule.end_key()) {
     return BadRule(rule, "its end key is not after its start key");
   }
-  if (rule.constraints_size() > kMostConstraints) {
-    return BadRule(rule, absl::StrCat("more than ", kMostConstraints, " constraints"));
+  if (rule.constraints_size() > kMaxConstraints) {
+    return BadRule(rule, absl::StrCat("more than ", kMaxConstraints, " constraints"));
   }
   for (const auto& constraint : rule.constraints()) {
     if (absl::Status status = CheckConstraint(rule, constraint); !status.ok()) return status;
   }
   const auto& labels = rule.location_labels();
-  if (labels.size() > kMostLocationLabels ||
+  if (labels.size() > kMaxLocationLabels ||
       std::find(labels.begin(), labels.end(), "") != labels.end()) {
     return BadRule(rule, absl::StrCat(labels.size(), " location labels, should be at most ",
-                                      kMostLocationLabels, ", each with a name"));
+                                      kMaxLocationLabels, ", each with a name"));
   }
   if (!rule.isolation_level().empty() &&
       std::find(labels.begin(), labels.end(), rule.isolation_level()) == labels.end()) {
@@ -164,8 +163,8 @@ const RuleList& PlacementRules::At(const std::string& key) const {
 }
 
 absl::Status PlacementRules::Check() const {
-  if (all_.size() > kMostPlacementRules) {
-    return absl::InvalidArgumentError(absl::StrCat("more than ", kMostPlacementRules, " rules"));
+  if (all_.size() > kMaxPlacementRules) {
+    return absl::InvalidArgumentError(absl::StrCat("more than ", kMaxPlacementRules, " rules"));
   }
   for (const auto& [start, rules] : ranges_) {
     uint32_t replicas = 0;
@@ -177,11 +176,11 @@ absl::Status PlacementRules::Check() const {
     const bool all_follow = std::none_of(rules.begin(), rules.end(), [](const auto& rule) {
       return rule.role() == PlacementRule::VOTER || rule.role() == PlacementRule::LEADER;
     });
-    if (!all_follow && leaders <= 1 && replicas <= kMostReplicasTogether) continue;
+    if (!all_follow && leaders <= 1 && replicas <= kMaxReplicasTogether) continue;
     return absl::InvalidArgumentError(absl::StrCat(
         "the rules from key \"", absl::CHexEscape(start), "\" on require ", replicas, " replicas, ",
         leaders, " of them as leader, and ", all_follow ? "none" : "some",
-        " that may lead: they must require one that may lead, and at most ", kMostReplicasTogether,
+        " that may lead: they must require one that may lead, and at most ", kMaxReplicasTogether,
         " in all"));
   }
   return absl::OkStatus();

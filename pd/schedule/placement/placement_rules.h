@@ -24,7 +24,7 @@ using RuleList = std::vector<PlacementRule>;
 // The group of the default rule: a rule of this group that overrides takes its place.
 inline constexpr char kDefaultRuleGroup[] = "pd";
 inline constexpr char kDefaultRuleId[] = "default";
-inline constexpr size_t kMostPlacementRules = 10'000;
+inline constexpr size_t kMaxPlacementRules = 10'000;
 
 // `schedule.max-replicas` voters anywhere, spread over `schedule.location-labels`.
 PlacementRule DefaultRule(const ReplicaConfig& config);

@@ -69,7 +69,7 @@ double IsolationFrom(const ScheduleView& view, const PlacementRule& rule, const 
   return isolation;
 }
 
-double MostIsolation(const PlacementRule& rule, const Peers& others) {
+double MaxIsolation(const PlacementRule& rule, const Peers& others) {
   return static_cast<double>(others.size()) * WorthOf(rule, 0);
 }
 

@@ -38,7 +38,7 @@ double IsolationFrom(const ScheduleView& view, const PlacementRule& rule, const 
                      const Peers& others);
 
 // Returns the best possible isolation: that of a store whose widest label differs from all others'.
-double MostIsolation(const PlacementRule& rule, const Peers& others);
+double MaxIsolation(const PlacementRule& rule, const Peers& others);
 
 // Does it share the place that the rule wants to itself (isolation_level) with one of `others`?
 bool SharesIsolation(const ScheduleView& view, const PlacementRule& rule, const StoreInfo& store,

@@ -41,7 +41,7 @@ bool Satisfies(const StoreInfo& store, const steering::v1::LabelConstraint& cons
 }
 
 // With anything on it a store of weight 0 is always the fullest.
-constexpr double kLeastWeight = 1e-9;
+constexpr double kMinWeight = 1e-9;
 constexpr double kAmpleShare = 0.2;
 constexpr double kFullFactor = 10;
 
@@ -137,7 +137,7 @@ std::string Refusals::ToString() const {
 }
 
 double LeaderStep(const StoreInfo& store) {
-  return 1 / std::max(store.settings.leader_weight, kLeastWeight);
+  return 1 / std::max(store.settings.leader_weight, kMinWeight);
 }
 
 double LeaderScore(const ScheduleView& view, const StoreInfo& store) {
@@ -148,7 +148,7 @@ double LeaderScore(const ScheduleView& view, const StoreInfo& store) {
 
 double RegionStep(const StoreInfo& store, int64_t cost) {
   return static_cast<double>(cost) * Crowding(store) /
-         std::max(store.settings.region_weight, kLeastWeight);
+         std::max(store.settings.region_weight, kMinWeight);
 }
 
 double RegionScore(const ScheduleView& view, const StoreInfo& store) {

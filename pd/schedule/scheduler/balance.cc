@@ -61,13 +61,13 @@ StoreRanking RankByRegions(const ScheduleView& view) {
 
 bool StoreRanking::IsEven(double tolerance) const {
   if (stores.size() < 2 || stores.back().score - stores.front().score < tolerance) return true;
-  double most_without = std::numeric_limits<double>::lowest();
-  double least_with = std::numeric_limits<double>::max();
+  double max_without = std::numeric_limits<double>::lowest();
+  double min_with = std::numeric_limits<double>::max();
   for (const RankedStore& one : stores) {
-    most_without = std::max(most_without, one.score - one.step);
-    least_with = std::min(least_with, one.score + one.step);
+    max_without = std::max(max_without, one.score - one.step);
+    min_with = std::min(min_with, one.score + one.step);
   }
-  return most_without < least_with;
+  return max_without < min_with;
 }
 
 std::string WhyTooEarly(const ScheduleView& view) {

@@ -65,7 +65,7 @@ Decision SpreadHotRegions(const ScheduleView& view, env::Random&) {
   if (ranking.stores.size() < 2) {
     return Decision::Nothing("fewer than two stores can be balanced");
   }
-  const RankedStore& most = ranking.stores.back();
+  const RankedStore& busiest = ranking.stores.back();
   for (const RegionId id : regions.hot()) {
     const RegionPtr region = regions.Find(id);
     // One at a time: what a move does shows in the next reports only.
@@ -73,11 +73,11 @@ Decision SpreadHotRegions(const ScheduleView& view, env::Random&) {
     if (changing != view.influence.regions.end() && changing->second.leader != StoreId()) {
       return Decision::Nothing("a busy region is being moved");
     }
-    if (region->leader_store() != most.store->id() || !IsWell(view, *region)) continue;
-    if (auto op = SpreadOne(view, ranking, most, *region)) return Decision::Of(*std::move(op));
+    if (region->leader_store() != busiest.store->id() || !IsWell(view, *region)) continue;
+    if (auto op = SpreadOne(view, ranking, busiest, *region)) return Decision::Of(*std::move(op));
   }
   return Decision::Nothing(
-      absl::StrCat(regions.hot().size(), " regions are busy; store ", most.store->id().value(),
+      absl::StrCat(regions.hot().size(), " regions are busy; store ", busiest.store->id().value(),
                    " has the most load, and no move would improve the balance"));
 }
 

@@ -43,12 +43,12 @@ std::optional<Operator> MoveFrom(const ScheduleView& view, const StoreRanking& r
   const bool is_blocked = from.store->IsFull() && LacksRoom(view, region);
   const bool must_go = from.store->settings.region_weight <= 0 || is_blocked;
   const double step = RegionStep(*from.store, cost);
-  const double least_gap = must_go ? 0 : std::max(step, Tolerance(view, ranking));
+  const double min_gap = must_go ? 0 : std::max(step, Tolerance(view, ranking));
   const RankedStore* best = nullptr;
   double best_score = 0;
   for (const RankedStore& to : ranking.stores) {
     // The emptiest first: the others are no better.
-    if (!is_blocked && from.score - to.score < least_gap) break;
+    if (!is_blocked && from.score - to.score < min_gap) break;
     if (best != nullptr && to.score >= best_score) break;
     // Compare scores after the move: on a store of little weight one replica counts for much.
     const double score = to.score + RegionStep(*to.store, cost);

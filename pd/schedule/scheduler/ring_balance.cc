@@ -112,7 +112,7 @@ class RingBalance {
   const HashRing& ring_;
   env::Random& random_;
   std::vector<ArcPiece> pieces_;
-  double least_share_ = 1;
+  double min_share_ = 1;
   Stores replicas_;
   // Caches the result of PiecesOn for each store, in the order of `pieces_`.
   std::map<StoreId, std::vector<const ArcPiece*>> pieces_on_;
@@ -132,7 +132,7 @@ std::string RingBalance::FindPieces() {
   }
   for (ArcPiece& piece : pieces_) {
     piece.share = 1 / regions_of_arc[ring_.ArcAt(piece.region->start())];
-    least_share_ = std::min(least_share_, piece.share);
+    min_share_ = std::min(min_share_, piece.share);
   }
   return regions_of_arc.size() == ring_.arcs ? "" : not_cut;
 }
@@ -232,7 +232,7 @@ std::optional<Operator> RingBalance::MoveOneReplica() {
   for (size_t i = 0; i < std::min(stores.size(), kRingSourcesTried); ++i) {
     const RingStore& from = stores[stores.size() - 1 - i];
     for (size_t j = 0; j < std::min(stores.size() - 1 - i, kRingTargetsTried); ++j) {
-      if (!IsWorthIt(from, stores[j], least_share_)) continue;
+      if (!IsWorthIt(from, stores[j], min_share_)) continue;
       const std::vector<const ArcPiece*>& pieces = PiecesOn(from.store->id());
       if (pieces.empty()) break;
       if (auto op = Move(from, stores[j], pieces)) return op;

@@ -18,8 +18,8 @@ using testing::ClientHarness;
 using ::testing::HasSubstr;
 using testing::Script;
 
-constexpr int64_t kMost = std::numeric_limits<int64_t>::max();
-constexpr int64_t kLeast = std::numeric_limits<int64_t>::min();
+constexpr int64_t kMax = std::numeric_limits<int64_t>::max();
+constexpr int64_t kMin = std::numeric_limits<int64_t>::min();
 
 class CounterTest : public ::testing::Test {
  protected:
@@ -54,10 +54,10 @@ TEST_F(CounterTest, RefusesWhatIsNoNumber) {
 }
 
 TEST_F(CounterTest, DoesNotOverflow) {
-  EXPECT_EQ(*Add(kMost), kMost);
+  EXPECT_EQ(*Add(kMax), kMax);
   EXPECT_TRUE(absl::IsOutOfRange(Add(1).status()));
-  EXPECT_EQ(*Add(kLeast), -1);
-  EXPECT_TRUE(absl::IsOutOfRange(Add(kLeast).status()));
+  EXPECT_EQ(*Add(kMin), -1);
+  EXPECT_TRUE(absl::IsOutOfRange(Add(kMin).status()));
   EXPECT_EQ(Stored(), "-1");
 }
 

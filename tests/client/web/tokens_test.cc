@@ -102,7 +102,7 @@ TEST_F(TokensTest, ARefusedChangeLeavesTheFile) {
   folder_.Write("tokens", "broken");
   EXPECT_THAT(ProblemOf(CreateToken(path_, "bob", Role::kRead).status()),
               HasSubstr("tokens: line 1"));
-  const std::string full(kMostTokenFileBytes, '#');
+  const std::string full(kMaxTokenFileBytes, '#');
   folder_.Write("tokens", full);
   EXPECT_THAT(ProblemOf(CreateToken(path_, "bob", Role::kRead).status()), HasSubstr("1048576"));
 }

@@ -16,7 +16,7 @@ namespace {
 
 constexpr int kTxnConnections = 3;
 constexpr int kThreadsPerConnection = 2;
-constexpr size_t kMostTxnRegions = 10;
+constexpr size_t kMaxTxnRegions = 10;
 constexpr std::chrono::seconds kLocksVanish{60};
 // For what is tried again and again, and for the last calls of the clients.
 constexpr std::chrono::seconds kTxnPatience{120};
@@ -109,8 +109,8 @@ void TxnClients::Repeat(env::Duration max_pause, std::function<void(env::Random&
   ++running_;
   threads_.emplace_back(
       [this, max_pause, step = std::move(step), random = env::Random(random_.Next())]() mutable {
-        const auto most = static_cast<uint64_t>(max_pause.count());
-        while (!Await(env::Duration(random.Uniform(most)), [this] { return stopping_.load(); })) {
+        const auto max = static_cast<uint64_t>(max_pause.count());
+        while (!Await(env::Duration(random.Uniform(max)), [this] { return stopping_.load(); })) {
           step(random);
         }
         --running_;
@@ -165,7 +165,7 @@ bool TxnClients::Vanish(env::Random& random) {
 void TxnClients::SplitOrMerge(env::Random& random) {
   const auto borders = regions_->BordersIn({});
   if (!borders.ok()) return;
-  if (borders->size() < 2 || random.Uniform(kMostTxnRegions) >= borders->size()) {
+  if (borders->size() < 2 || random.Uniform(kMaxTxnRegions) >= borders->size()) {
     const std::string key = TxnWorkloads::AnyBorder(random);
     if (std::find(borders->begin(), borders->end(), key) != borders->end()) return;
     return workloads_.Count("txn split", regions_->Split({key}).status());
@@ -194,7 +194,7 @@ std::string TxnClients::StopAndAwaitNoLocks() {
     workloads_.AddViolation("after the faults, no client gets far enough to leave a lock");
   }
   const env::Instant stopped = clock_.Now();
-  size_t most = 0;
+  size_t max = 0;
   std::string left;
   const bool are_gone = Await(kLocksVanish, [&] {
     const auto locks = observer_.transactions().ScanLocks({});
@@ -202,7 +202,7 @@ std::string TxnClients::StopAndAwaitNoLocks() {
       left = " " + locks.status().ToString();
       return false;
     }
-    most = std::max(most, locks->size());
+    max = std::max(max, locks->size());
     left.clear();
     for (const client::LockRecord& lock : *locks) {
       left += fmt::format(" {} (primary {}, start_ts {}, TTL {} ms)", lock.key, lock.primary,
@@ -214,7 +214,7 @@ std::string TxnClients::StopAndAwaitNoLocks() {
     workloads_.AddViolation("locks remain a minute after all clients have stopped:" + left);
     return "";
   }
-  return fmt::format("the clients left {} locks; none remained after {:.1f} s\n", most,
+  return fmt::format("the clients left {} locks; none remained after {:.1f} s\n", max,
                      SecondsIn(clock_.Now() - stopped));
 }
 

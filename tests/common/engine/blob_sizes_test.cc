@@ -26,7 +26,7 @@ TEST(BlobSizesTest, ManyValuesAreCountedInGroups) {
   BlobSizes sizes;
   for (int i = 0; i < kValues; ++i) sizes.Add(KeyOf(i), 10);
   const std::string encoded = sizes.Encode();
-  EXPECT_LT(encoded.size(), BlobSizes::kMostSums * 10);
+  EXPECT_LT(encoded.size(), BlobSizes::kMaxSums * 10);
   EXPECT_EQ(BlobBytesIn(encoded, "", "z"), kValues * 10);
   const uint64_t half = BlobBytesIn(encoded, KeyOf(0), KeyOf(50'000));
   EXPECT_GT(half, 498'000);
@@ -37,7 +37,7 @@ TEST(BlobSizesTest, LongKeysTakeNoMoreSpace) {
   BlobSizes sizes;
   for (int i = 0; i < 1000; ++i) sizes.Add(KeyOf(i) + std::string(10'000, 'k'), 10);
   const std::string encoded = sizes.Encode();
-  EXPECT_LT(encoded.size(), BlobSizes::kMostKeyBytes + 20'000);
+  EXPECT_LT(encoded.size(), BlobSizes::kMaxTotalKeyBytes + 20'000);
   EXPECT_EQ(BlobBytesIn(encoded, "", "z"), 10'000);
 }
 

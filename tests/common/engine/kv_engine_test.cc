@@ -320,13 +320,13 @@ TEST_P(KvEngineTest, AnExportHasOnlyLiveDataAndIsNoLargerThanItMayBe) {
   DeleteRange({"b010", "c"});
   const auto few = engine().NewSnapshot();
   const std::string dir = subject_->dir();
-  constexpr uint64_t kMost = 200'000;
+  constexpr uint64_t kMax = 200'000;
   EXPECT_TRUE(absl::IsResourceExhausted(
-      engine().ExportRange(*all, kDefault, {"b", "c"}, dir + "/all", kMost).status()));
-  const auto file = engine().ExportRange(*few, kDefault, {"b", "c"}, dir + "/few", kMost);
+      engine().ExportRange(*all, kDefault, {"b", "c"}, dir + "/all", kMax).status()));
+  const auto file = engine().ExportRange(*few, kDefault, {"b", "c"}, dir + "/few", kMax);
   ASSERT_TRUE(file.ok()) << file.status();
   EXPECT_EQ(file->key_count, 10);
-  EXPECT_LT(file->size_bytes, kMost);
+  EXPECT_LT(file->size_bytes, kMax);
 }
 
 TEST_P(KvEngineTest, FilesTakenInAreDurableAndTheDeletionBeforeThemToo) {

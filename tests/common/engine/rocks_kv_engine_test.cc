@@ -163,7 +163,7 @@ TEST_F(RocksGarbageTest, ManyDeletedRangesCauseAFlush) {
   CHECK_OK(engine->Write(*batch));
   std::atomic<int> flushes{0};
   engine->SetFlushListener([&] { ++flushes; });
-  for (uint64_t i = 0; i < RocksGarbage::kMostUnflushedRanges; ++i) {
+  for (uint64_t i = 0; i < RocksGarbage::kMaxUnflushedRanges; ++i) {
     EXPECT_EQ(flushes, 0);
     DeleteRange(*engine, 0, 1);
   }

@@ -92,8 +92,8 @@ class FaultyRun {
           << cluster_.Describe(region);
       ASSERT_TRUE(Converges(region)) << "region " << region << "\n" << cluster_.Describe(region);
     }
-    if (cluster_.options().host.rest_after_ticks > 0) {
-      ASSERT_TRUE(ComesToRest());
+    if (cluster_.options().host.hibernate_after_ticks > 0) {
+      ASSERT_TRUE(SomeGroupHibernates());
     }
     for (int store = 1; store <= cluster_.stores(); ++store) cluster_.CheckReplicas(store);
     // Those who waited have heard by now, save who waits without deadline for a lost leader.
@@ -124,10 +124,11 @@ class FaultyRun {
     options.max_drift_ppm = random.Chance(0.5) ? 0 : 45'000;
     options.flush_at_bytes = random.Chance(0.6) ? 64 << 20 : random.Between(100, 5000);
     // Drawn apart, so that the seeds keep their other options.
-    env::Random rest = env::Random(seed).Fork("rest");
-    constexpr uint32_t kRestAfterTicks[] = {0, 1, 1, 3, 10};
-    options.host.rest_after_ticks = kRestAfterTicks[rest.Uniform(std::size(kRestAfterTicks))];
-    options.host.max_rest_ticks = rest.Chance(0.5) ? 20 : 400;
+    env::Random hibernation = env::Random(seed).Fork("rest");
+    constexpr uint32_t kHibernateAfterTicks[] = {0, 1, 1, 3, 10};
+    options.host.hibernate_after_ticks =
+        kHibernateAfterTicks[hibernation.Uniform(std::size(kHibernateAfterTicks))];
+    options.host.max_hibernation_ticks = hibernation.Chance(0.5) ? 20 : 400;
     env::Random snapshots = env::Random(seed).Fork("snapshots");
     if (snapshots.Chance(0.3)) options.snapshot_takes = milliseconds(snapshots.Between(50, 2000));
     return options;
@@ -171,7 +172,7 @@ class FaultyRun {
   }
 
   // Nobody works any more: some group rests.
-  bool ComesToRest() {
+  bool SomeGroupHibernates() {
     const env::Instant end = cluster_.world().now() + seconds(60);
     while (cluster_.world().now() < end) {
       for (int store = 1; store <= cluster_.stores(); ++store) {

@@ -258,17 +258,17 @@ TEST(HostLogTest, AllLogsTogetherAreBoundedWhileAFollowerIsDown) {
   }
   const int down = cluster.WaitForLeader(1) % 3 + 1;
   cluster.Crash(down);
-  uint64_t most = 0;
+  uint64_t max = 0;
   for (int i = 1; i <= 3000; ++i) {
     // Half of all goes to one region.
     const int region = i % 2 == 0 ? 1 : 1 + i / 2 % kRegions;
     ASSERT_TRUE(cluster.Put(region, fmt::format("r{}", region), fmt::format("v{}", i)));
     for (int store = 1; store <= 3; ++store) {
-      if (cluster.IsUp(store)) most = std::max(most, cluster.log_engine(store).ApproximateBytes());
+      if (cluster.IsUp(store)) max = std::max(max, cluster.log_engine(store).ApproximateBytes());
     }
   }
-  EXPECT_LT(most, kMaxTotal * 5 / 4);
-  EXPECT_GT(most, kMaxTotal / 2) << "or the limit was not tried";
+  EXPECT_LT(max, kMaxTotal * 5 / 4);
+  EXPECT_GT(max, kMaxTotal / 2) << "or the limit was not tried";
   cluster.Restart(down);
   for (int region = 1; region <= kRegions; ++region) {
     ASSERT_TRUE(cluster.WaitForEqualApplied(region)) << region;

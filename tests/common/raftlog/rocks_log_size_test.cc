@@ -57,7 +57,7 @@ class RocksLogSizeTest : public ::testing::Test {
   // Writes `bytes` of entries; after each the log keeps `kept` bytes, as if followers needed them,
   // and `on_write` is called with the last index. Returns the most that the directory took.
   uint64_t WriteLong(uint64_t bytes, uint64_t kept, const std::function<void(Index)>& on_write) {
-    uint64_t most = 0;
+    uint64_t max = 0;
     for (uint64_t index = 1; index <= bytes / kEntry; ++index) {
       LogChange change;
       change.region_id = kOne;
@@ -67,9 +67,9 @@ class RocksLogSizeTest : public ::testing::Test {
       }
       Write(std::move(change));
       on_write(Index(index));
-      most = std::max(most, DirectoryBytes());
+      max = std::max(max, DirectoryBytes());
     }
-    return most;
+    return max;
   }
   void Write(LogChange change) {
     LogBatch batch;
@@ -137,19 +137,19 @@ TEST_F(RocksLogSizeTest, WhatIsTruncatedBeforeItsFlushIsOverIsNotWritten) {
     truncate = nullptr;
   };
   const uint64_t written = 25 * kMemtable;
-  const uint64_t most = WriteLong(written, written, on_write);
+  const uint64_t max = WriteLong(written, written, on_write);
   EXPECT_LT(TableBytes("flush") + TableBytes("compaction"), static_cast<double>(written) / 20);
-  EXPECT_LT(most, 4 * kMemtable);
+  EXPECT_LT(max, 4 * kMemtable);
   engine_->SetFlushPreparation(nullptr);
 }
 
 TEST_F(RocksLogSizeTest, TheDirectoryTakesWhatTheLogsHoldAndSomeMemtables) {
   const uint64_t kept = 8 * kMemtable;
   const uint64_t written = 100 * kMemtable;
-  const uint64_t most = WriteLong(written, kept, [](Index) {});
-  EXPECT_LT(most, Bound(kept));
+  const uint64_t max = WriteLong(written, kept, [](Index) {});
+  EXPECT_LT(max, Bound(kept));
   EXPECT_TRUE(Await(kPatience, [&] { return DirectoryBytes() < BoundAsARule(kept); }));
-  EXPECT_GT(most, kept);
+  EXPECT_GT(max, kept);
   EXPECT_EQ(
       engine_->Entries(kOne, Index(written / kEntry - 10), Index(written / kEntry + 1), UINT64_MAX)
           ->size(),
@@ -162,12 +162,12 @@ TEST_F(RocksLogSizeTest, WritesWaitForMergesThatLagBehind) {
   std::thread writer([&] { WriteLong(60 * kMemtable, 2 * kMemtable, [](Index) {}); });
   const std::string stopped = "flotilla_engine_writes_stopped{engine=\"log\"} 1";
   // Writes also wait for flushes, for a moment.
-  constexpr size_t kMost = 2 + kMaxUnmerged / kMemtable;
+  constexpr size_t kMax = 2 + kMaxUnmerged / kMemtable;
   EXPECT_TRUE(Await(kPatience, [&] {
-    return Tables() >= kMost && metrics_.ToText().find(stopped) != std::string::npos;
+    return Tables() >= kMax && metrics_.ToText().find(stopped) != std::string::npos;
   }));
   // And what the memtables become that are full.
-  EXPECT_LE(Tables(), kMost + 3);
+  EXPECT_LE(Tables(), kMax + 3);
   merges.Release();
   writer.join();
   EXPECT_TRUE(Await(kPatience, [&] { return DirectoryBytes() < BoundAsARule(2 * kMemtable); }));

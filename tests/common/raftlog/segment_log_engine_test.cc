@@ -237,12 +237,12 @@ TEST_F(SegmentLogEngineTest, AQuietRegionKeepsNoSegments) {
   auto engine = Open().value();
   ASSERT_TRUE(engine->Write({{Quiet()}}).ok());
   constexpr uint64_t kKept = 5;
-  uint64_t most = 0;
+  uint64_t max = 0;
   for (uint64_t index = 1; index <= 2000; ++index) {
     ASSERT_TRUE(engine->Write(AppendOne(index, kKept, 1000)).ok());
-    most = std::max(most, engine->ApproximateBytes());
+    max = std::max(max, engine->ApproximateBytes());
   }
-  EXPECT_LE(most, 6 * kSegment);
+  EXPECT_LE(max, 6 * kSegment);
   for (int restart = 0; restart < 2; ++restart) {
     ExpectQuiet(*engine);
     ExpectLog(*engine, 2000, kKept);

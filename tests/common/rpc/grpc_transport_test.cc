@@ -142,7 +142,7 @@ TEST_F(GrpcTransportTest, APulseArrivesAsOne) {
   const net::Envelope pulse = received_.Get().front();
   EXPECT_TRUE(net::IsPulse(pulse));
   EXPECT_EQ(pulse.from_store, StoreId(1));
-  EXPECT_EQ(pulse.rest.worker, 77u);
+  EXPECT_EQ(pulse.hibernation.worker, 77u);
 }
 
 // The receiver reads nothing more of the stream on which appends came, as on a link that they fill.

@@ -157,7 +157,7 @@ TEST(ProtocolMemoryTest, ForgetsSoonAndIsBounded) {
   EXPECT_TRUE(memory.SpeaksHttp2("a", now));
   EXPECT_FALSE(memory.SpeaksHttp2("b", now));
   EXPECT_FALSE(memory.SpeaksHttp2("a", now + tcp::ProtocolMemory::kTime));
-  for (size_t i = 0; i < tcp::ProtocolMemory::kMostClients; ++i)
+  for (size_t i = 0; i < tcp::ProtocolMemory::kMaxClients; ++i)
     memory.OnHttp2(std::to_string(i), now);
   memory.OnHttp2("c", now);
   EXPECT_FALSE(memory.SpeaksHttp2("c", now));

@@ -25,8 +25,8 @@ net::Envelope Wrap(raft::MessageBody body) {
   envelope.epoch = {3, 4};
   envelope.context = Bytes("hint");
   envelope.lease_ms = 810;
-  envelope.stays_resting = true;
-  envelope.rest = {0xfedcba9876543210, Index(42)};
+  envelope.stays_hibernated = true;
+  envelope.hibernation = {0xfedcba9876543210, Index(42)};
   envelope.message = {PeerId(11), PeerId(12), Term(7), std::move(body)};
   return envelope;
 }
@@ -81,9 +81,9 @@ TEST(RaftCodecTest, EveryKindSurvives) {
     ASSERT_TRUE(got.ok()) << got.status();
     EXPECT_TRUE(got->message == sent.message);
     EXPECT_EQ(got->region_id, sent.region_id);
-    EXPECT_EQ(got->rest, sent.rest);
+    EXPECT_EQ(got->hibernation, sent.hibernation);
     EXPECT_EQ(got->lease_ms, sent.lease_ms);
-    EXPECT_EQ(got->stays_resting, sent.stays_resting);
+    EXPECT_EQ(got->stays_hibernated, sent.stays_hibernated);
     EXPECT_EQ(got->from_store, sent.from_store);
     EXPECT_EQ(got->to_store, sent.to_store);
     EXPECT_EQ(got->epoch, sent.epoch);
@@ -158,8 +158,8 @@ TEST(RaftCodecTest, RefusesAMessageFromItsReceiver) {
 
 // Adopted, they would bring the end of 64 bits, behind which there is no next term or index.
 TEST(RaftCodecTest, RefusesNumbersThatNoGroupReaches) {
-  constexpr uint64_t kMost = kMaxRaftNumber;
-  for (const uint64_t number : {kMost + 1, UINT64_MAX}) {
+  constexpr uint64_t kMax = kMaxRaftNumber;
+  for (const uint64_t number : {kMax + 1, UINT64_MAX}) {
     EXPECT_FALSE(RefusalOf(raft::Heartbeat{}, Term(number)).ok());
     EXPECT_FALSE(RefusalOf(raft::VoteRequest{false, {Term(1), Index(number)}, false, {}}).ok());
     EXPECT_FALSE(RefusalOf(raft::VoteRequest{false, {}, false, {Term(number), Index(1)}}).ok());
@@ -175,10 +175,10 @@ TEST(RaftCodecTest, RefusesNumbersThatNoGroupReaches) {
     snapshot.meta.index = Index(number);
     EXPECT_FALSE(RefusalOf(raft::InstallSnapshot{snapshot}).ok());
   }
-  EXPECT_TRUE(RefusalOf(raft::Heartbeat{Index(kMost), kMost}, Term(kMost)).ok());
+  EXPECT_TRUE(RefusalOf(raft::Heartbeat{Index(kMax), kMax}, Term(kMax)).ok());
   // The end of an append that begins below the limit, and one that comes round to 0.
-  const raft::EntryId last{Term(1), Index(kMost)};
-  EXPECT_FALSE(RefusalOf(raft::AppendRequest{last, {}, {MakeEntry(1, kMost + 1, "")}}).ok());
+  const raft::EntryId last{Term(1), Index(kMax)};
+  EXPECT_FALSE(RefusalOf(raft::AppendRequest{last, {}, {MakeEntry(1, kMax + 1, "")}}).ok());
   const raft::EntryId wraps{Term(1), Index(UINT64_MAX)};
   EXPECT_FALSE(RefusalOf(raft::AppendRequest{wraps, {}, {MakeEntry(1, 0, "")}}).ok());
 }

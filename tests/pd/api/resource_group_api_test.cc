@@ -156,9 +156,9 @@ TEST_F(ResourceGroupApiTest, DemandsThatAreNoNumbersSpoilNoBucket) {
   Add(Limited("batch", 1000));
   EXPECT_EQ(Acquire("batch", std::nan("")).granted_tokens().tokens(), 0);
   EXPECT_EQ(Acquire("batch", -5).granted_tokens().tokens(), 0);
-  const double most =
+  const double max =
       Acquire("batch", std::numeric_limits<double>::infinity()).granted_tokens().tokens();
-  EXPECT_LE(most, 2000);
+  EXPECT_LE(max, 2000);
   clock_.Advance(std::chrono::seconds(10));
   EXPECT_EQ(Acquire("batch", 10).granted_tokens().tokens(), 10);
 }

@@ -107,12 +107,12 @@ class Model {
     for (int i = 0; i < members_; ++i) Empty(i);
   }
 
-  void Step(int most_emptied) {
+  void Step(int max_emptied) {
     const int i = static_cast<int>(random_.Uniform(static_cast<uint64_t>(members_)));
     const uint64_t choice = random_.Uniform(20);
     if (choice == 0) {
       heard_[i].clear();  // A crash.
-    } else if (choice == 1 && emptied_.size() < static_cast<size_t>(most_emptied)) {
+    } else if (choice == 1 && emptied_.size() < static_cast<size_t>(max_emptied)) {
       emptied_.insert(i);
       Empty(i);
     } else {
@@ -178,7 +178,7 @@ TEST(FoundingModelTest, WithCrashesAloneAllTakePart) {
   for (uint64_t seed = 1; seed <= 2000; ++seed) {
     const int members = seed % 2 == 0 ? 3 : 5;
     Model model(seed, members);
-    for (int step = 0; step < 30; ++step) model.Step(/*most_emptied=*/0);
+    for (int step = 0; step < 30; ++step) model.Step(/*max_emptied=*/0);
     model.HearAll();
     ASSERT_EQ(model.Joined(), members) << "seed " << seed;
     ASSERT_EQ(model.foundings().size(), 1u) << "seed " << seed;

@@ -112,7 +112,7 @@ TEST_F(MembersTest, AChangeThatWasDecidedForOthersIsRefused) {
 }
 
 TEST_F(MembersTest, ThereIsALimit) {
-  for (uint64_t id = 2; id <= kMostMembers; ++id) {
+  for (uint64_t id = 2; id <= kMaxMembers; ++id) {
     const std::string name = "m" + std::to_string(id);
     ASSERT_TRUE(store_.Apply(MakeAddition({name, name + ":1", PeerId(id)})).ok()) << id;
   }

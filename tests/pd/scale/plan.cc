@@ -8,7 +8,7 @@
 namespace flotilla::pd {
 namespace {
 
-constexpr uint64_t kMostRegions = 10'000'000;
+constexpr uint64_t kMaxRegions = 10'000'000;
 constexpr uint64_t kRegionBytes = 64 * kMiB;
 
 }  // namespace
@@ -30,8 +30,8 @@ absl::Status Plan::Check() const {
   if (stores < Plan::kReplicas || all_stores() > kMaxStores) {
     return wrong(all_stores(), " stores: there must be from ", Plan::kReplicas, " to ", kMaxStores);
   }
-  if (regions < 2 * stores || regions > kMostRegions) {
-    return wrong(regions, " regions: there must be at least 2 a store and at most ", kMostRegions);
+  if (regions < 2 * stores || regions > kMaxRegions) {
+    return wrong(regions, " regions: there must be at least 2 a store and at most ", kMaxRegions);
   }
   if (zones != 0 && (zones < Plan::kReplicas || stores % zones != 0)) {
     return wrong(zones, " zones: at least ", Plan::kReplicas,

@@ -14,7 +14,7 @@ namespace {
 constexpr double kTolerance = 0.1;
 
 bool IsClose(const Spread& spread) {
-  return spread.least >= 1 - kTolerance && spread.most <= 1 + kTolerance;
+  return spread.min >= 1 - kTolerance && spread.max <= 1 + kTolerance;
 }
 
 uint64_t Millis(env::Duration duration) {
@@ -28,7 +28,7 @@ std::string Line(std::string_view name, const std::string& value) {
   return fmt::format("{:<34}{}\n", name, value);
 }
 std::string Line(std::string_view name, const Spread& spread) {
-  return Line(name, fmt::format("{:.3f} to {:.3f} of what is due", spread.least, spread.most));
+  return Line(name, fmt::format("{:.3f} to {:.3f} of what is due", spread.min, spread.max));
 }
 
 std::string TextOf(const std::optional<env::Duration>& time) {
@@ -77,8 +77,8 @@ std::string CostText(const Cost& cost) {
 
 void Put(JsonWriter& json, std::string_view name, const Spread& spread) {
   json.Key(name).BeginObject();
-  json.Key("least_permille").Number(PerMille(spread.least));
-  json.Key("most_permille").Number(PerMille(spread.most)).EndObject();
+  json.Key("least_permille").Number(PerMille(spread.min));
+  json.Key("most_permille").Number(PerMille(spread.max)).EndObject();
 }
 
 void Put(JsonWriter& json, const Outcome& outcome) {

@@ -16,8 +16,8 @@ namespace flotilla::pd {
 // The store that has least and the one that has most, where 1 is what is due to a store by its
 // weight.
 struct Spread {
-  double least = 1;
-  double most = 1;
+  double min = 1;
+  double max = 1;
 };
 struct Balance {
   Spread leaders;

@@ -75,11 +75,11 @@ Spread SpreadOf(const std::vector<std::pair<double, double>>& amounts_and_weight
     weight += its_weight;
   }
   if (amount == 0) return {};
-  Spread spread{.least = 1e9, .most = 0};
+  Spread spread{.min = 1e9, .max = 0};
   for (const auto& [its_amount, its_weight] : amounts_and_weights) {
     const double share = its_amount / its_weight * weight / amount;
-    spread.least = std::min(spread.least, share);
-    spread.most = std::max(spread.most, share);
+    spread.min = std::min(spread.min, share);
+    spread.max = std::max(spread.max, share);
   }
   return spread;
 }
@@ -157,7 +157,7 @@ std::vector<Simulation::Start> Simulation::Starts() {
 
 // As many keyspaces as it takes, cut into arcs already.
 std::vector<Simulation::Start> Simulation::ArcStarts() {
-  const uint64_t keyspaces = (plan_.regions + kMostArcs - 1) / kMostArcs;
+  const uint64_t keyspaces = (plan_.regions + kMaxArcs - 1) / kMaxArcs;
   const auto arcs = static_cast<uint32_t>(plan_.regions / keyspaces);
   std::map<std::string, bool> has_data = {{"", false}};
   for (uint64_t i = 0; i < keyspaces; ++i) {
@@ -375,8 +375,8 @@ void Simulation::Tell() {
       "%5.0f s: %d operators under way, %d regions; a store has %.2f to %.2f of the leaders and "
       "%.2f to %.2f of the replicas that are due to it",
       env::Seconds(leader_.now() - event_), leader_.state().operators.running_count(),
-      fleet_.region_count(), balance.leaders.least, balance.leaders.most, balance.replicas.least,
-      balance.replicas.most));
+      fleet_.region_count(), balance.leaders.min, balance.leaders.max, balance.replicas.min,
+      balance.replicas.max));
 }
 
 void Simulation::Finish() {

@@ -135,8 +135,8 @@ TEST(PdScaleTest, TheSameSeedGivesTheSameRun) {
   const Report first = run(3);
   const Report second = run(3);
   EXPECT_EQ(first.outcome.worked_for, second.outcome.worked_for);
-  EXPECT_EQ(first.outcome.balance.bytes.most, second.outcome.balance.bytes.most);
-  EXPECT_NE(first.outcome.balance.bytes.most, run(4).outcome.balance.bytes.most);
+  EXPECT_EQ(first.outcome.balance.bytes.max, second.outcome.balance.bytes.max);
+  EXPECT_NE(first.outcome.balance.bytes.max, run(4).outcome.balance.bytes.max);
 }
 
 TEST(PdScaleTest, ARunThatIsTooShortSaysSo) {

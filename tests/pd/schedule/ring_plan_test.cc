@@ -44,12 +44,12 @@ class PlannedRing {
   }
 
   absl::StatusOr<Plan> Ask(double added_weight, uint64_t removed, uint32_t keyspace = 7,
-                           int64_t most_steps = kMostPlanSteps) const {
+                           int64_t max_steps = kMaxPlanSteps) const {
     steering::v1::GetRingPlanRequest request;
     request.set_keyspace_id(keyspace);
     request.set_added_weight(added_weight);
     request.set_removed_store(removed);
-    return PlanRing(world.cluster(), directives_, request, most_steps);
+    return PlanRing(world.cluster(), directives_, request, max_steps);
   }
 
   Homes After(const Plan& plan) const {
@@ -165,7 +165,7 @@ TEST(RingPlanTest, TheSchedulersThenDoWhatWasPlanned) {
 }
 
 TEST(RingPlanTest, TheLargestRingIsPlannedWithinTheLimit) {
-  const PlannedRing ring(kMostArcs, {1, 1, 1});
+  const PlannedRing ring(kMaxArcs, {1, 1, 1});
   EXPECT_EQ(ring.Ask(1, 0).value().moves_size(), 3072);
   EXPECT_EQ(ring.Ask(100, 0).value().moves_size(), 4096);
   EXPECT_THAT(ring.Ask(1, 0, 7, 10'000).status().ToString(), HasSubstr("limit of 10000 steps"));

@@ -208,12 +208,12 @@ class PdGrowthTest : public ::testing::TestWithParam<uint64_t> {
   }
   // Until there are so many; `step` is repeated before each look.
   void AwaitVotersUnderFaults(size_t wanted, const std::function<bool()>& step) {
-    constexpr int kLeastRounds = 12;
+    constexpr int kMinRounds = 12;
     for (int round = 0; round < 300; ++round) {
       if (round % 3 == 0) Disturb();
       cluster_.world().RunFor(milliseconds(cluster_.random().Uniform(1500)));
       ASSERT_NO_FATAL_FAILURE(Take());
-      if (step() && cluster_.Voters() == wanted && round >= kLeastRounds) return;
+      if (step() && cluster_.Voters() == wanted && round >= kMinRounds) return;
     }
     FAIL() << cluster_.Voters() << " voters instead of " << wanted;
   }

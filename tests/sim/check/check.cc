@@ -132,42 +132,42 @@ class Resources final : public Check {
     const rpc::InFlightLimits& limits = cluster.plan().store.core.in_flight;
     for (auto& node : cluster.stores()) {
       Compare(cluster, *node, "bytes of logs", node->disk().log_engine.ApproximateBytes(),
-              kMostLogBytes);
-      Compare(cluster, *node, "bytes of files", node->disk().files.TotalBytes(), kMostFileBytes);
+              kMaxLogBytes);
+      Compare(cluster, *node, "bytes of files", node->disk().files.TotalBytes(), kMaxFileBytes);
       if (!node->IsServing()) continue;
       const rpc::InFlight& in_flight = node->core().in_flight();
       Compare(cluster, *node, "requests in flight", in_flight.requests(),
-              limits.requests + kMostRefused);
-      Compare(cluster, *node, "bytes in flight", in_flight.bytes(), limits.bytes + kMostAnswers);
+              limits.requests + kMaxRefused);
+      Compare(cluster, *node, "bytes in flight", in_flight.bytes(), limits.bytes + kMaxAnswers);
       CompareQueues(cluster, *node);
     }
   }
 
  private:
   static constexpr uint64_t kEvery = 10;
-  static constexpr uint64_t kMostLogBytes = 8 << 20;
-  static constexpr uint64_t kMostFileBytes = 8 << 20;
+  static constexpr uint64_t kMaxLogBytes = 8 << 20;
+  static constexpr uint64_t kMaxFileBytes = 8 << 20;
   // Refusals on their way out, and answers, are there besides what was let in.
-  static constexpr uint64_t kMostRefused = 500;
-  static constexpr uint64_t kMostAnswers = 1 << 20;
+  static constexpr uint64_t kMaxRefused = 500;
+  static constexpr uint64_t kMaxAnswers = 1 << 20;
 
   // Whoever fills a queue looks at its length once a round, so that one round may come on top.
-  static constexpr uint64_t kMostRoundBytes = 1 << 20;
-  static constexpr uint64_t kMostMessages = 10'000;
+  static constexpr uint64_t kMaxRoundBytes = 1 << 20;
+  static constexpr uint64_t kMaxMessages = 10'000;
 
   static void CompareQueues(Cluster& cluster, StoreNode& node) {
     const multiraft::HostConfig& host = cluster.plan().store.core.host;
     const multiraft::QueueLengths queues = node.core().host().Queues();
-    Compare(cluster, node, "messages for a raft worker", queues.inbox_messages, kMostMessages);
+    Compare(cluster, node, "messages for a raft worker", queues.inbox_messages, kMaxMessages);
     Compare(cluster, node, "bytes for the log's disk", queues.log_bytes,
-            std::min(2 * host.max_log_queue_bytes, kMostLogBytes) + kMostRoundBytes);
-    Compare(cluster, node, "bytes to apply", queues.apply_bytes, kMostLogBytes);
+            std::min(2 * host.max_log_queue_bytes, kMaxLogBytes) + kMaxRoundBytes);
+    Compare(cluster, node, "bytes to apply", queues.apply_bytes, kMaxLogBytes);
   }
   static void Compare(Cluster& cluster, const StoreNode& node, std::string_view what,
-                      uint64_t present, uint64_t most) {
-    if (present <= most) return;
+                      uint64_t present, uint64_t max) {
+    if (present <= max) return;
     cluster.violations().Add(
-        fmt::format("resources: {} has {} {}, more than {}", node.host(), present, what, most));
+        fmt::format("resources: {} has {} {}, more than {}", node.host(), present, what, max));
   }
 
   uint64_t looks_ = 0;

@@ -191,12 +191,12 @@ bool ChangeMembers(Cluster& cluster, env::Random& random) {
 }
 
 // More regions than that show nothing new.
-constexpr size_t kMostRegions = 20;
+constexpr size_t kMaxRegions = 20;
 
 // At any key. Some are split again while the first split is under way, of some the leader or
 // another member dies right after.
 bool Split(Cluster& cluster, env::Random& random) {
-  if (cluster.Led().size() >= kMostRegions) return false;
+  if (cluster.Led().size() >= kMaxRegions) return false;
   const store::RegionViewPtr view = AnyRegion(cluster, random);
   if (view == nullptr || !SplitOnce(cluster, *view, random)) return false;
   if (random.Chance(0.3)) {

@@ -119,10 +119,10 @@ bool MergeAndStrike(Cluster& cluster, env::Random& random) {
 
 // As many as a split of any region takes, the first of them; 0: PD does not answer in time.
 uint64_t TakeIds(Cluster& cluster) {
-  constexpr uint32_t kMost = 10;
+  constexpr uint32_t kMaxIds = 10;
   const auto first = std::make_shared<uint64_t>(0);
   cluster.clients().front()->pd().AllocIds(
-      kMost, [first](absl::StatusOr<uint64_t> id) { *first = id.value_or(0); });
+      kMaxIds, [first](absl::StatusOr<uint64_t> id) { *first = id.value_or(0); });
   Await(
       cluster, [&] { return *first != 0; }, milliseconds(500));
   return *first;

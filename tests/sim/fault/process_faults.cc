@@ -140,9 +140,9 @@ bool Pause(Cluster& cluster, env::Random& random) {
 }
 
 bool JumpWallClock(Cluster& cluster, env::Random& random) {
-  const auto most = static_cast<uint64_t>(cluster.plan().max_wall_skew_ms);
+  const auto max = static_cast<uint64_t>(cluster.plan().max_wall_skew_ms);
   const int64_t skew =
-      static_cast<int64_t>(random.Uniform(2 * most + 1)) - static_cast<int64_t>(most);
+      static_cast<int64_t>(random.Uniform(2 * max + 1)) - static_cast<int64_t>(max);
   const size_t which = random.Uniform(cluster.stores().size() + cluster.pd().size());
   const bool is_store = which < cluster.stores().size();
   cluster.Note(fmt::format("the wall clock of process {} is {} ms off", which, skew));

@@ -19,7 +19,7 @@ namespace flotilla::sim {
 namespace {
 
 constexpr env::Duration kConnectPatience = std::chrono::seconds(30);
-constexpr int kMostRounds = 10'000;
+constexpr int kMaxRounds = 10'000;
 
 pdclient::GrpcPdClientOptions PdOptions(const client::ClientOptions& options,
                                         metrics::Registry* metrics) {
@@ -94,7 +94,7 @@ ClientNode::~ClientNode() {
   if (data_path_ != nullptr) {
     // What waits for a retry sees that the client is closing.
     for (int round = 0; data_path_->core.in_flight() > 0; ++round) {
-      CHECK(round < kMostRounds) << data_path_->core.in_flight() << " operations do not end";
+      CHECK(round < kMaxRounds) << data_path_->core.in_flight() << " operations do not end";
       data_path_->executor.ExpireAll();
       data_path_->executor.RunOnce();
       process_.loop.Stop();

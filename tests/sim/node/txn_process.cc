@@ -45,7 +45,7 @@ TxnProcess::TxnProcess(testing::SimWorld* world, Fabric* fabric, std::string hos
 }
 
 TxnProcess::~TxnProcess() {
-  constexpr int kMostClosingRounds = 10'000;
+  constexpr int kMaxClosingRounds = 10'000;
   Crash();
   std::optional<client::txn::Engine>& engine = library_->engine;
   if (engine.has_value()) engine->core().StartClosing();
@@ -55,7 +55,7 @@ TxnProcess::~TxnProcess() {
   for (int round = 0; library_->executor.next_deadline().has_value() ||
                       (engine.has_value() && engine->core().in_flight() > 0);
        ++round) {
-    CHECK(round < kMostClosingRounds) << "operations of " << host_ << " do not end";
+    CHECK(round < kMaxClosingRounds) << "operations of " << host_ << " do not end";
     library_->executor.ExpireAll();
     library_->executor.RunOnce();
     process_.loop.Stop();

@@ -52,8 +52,8 @@ class TxnCrashTest : public TxnClusterTest {
       run(txn.Commit({key}, sequence.commit_ts));
     } else if (sequence.mode == Mode::kAsync) {
       const Keys secondaries = is_primary ? Keys{sequence.secondary} : Keys{};
-      const Timestamp least = run(txn.AsyncPrewrite({key}, secondaries)).min_commit_ts();
-      sequence.commit_ts = std::max(sequence.commit_ts, least);
+      const Timestamp min = run(txn.AsyncPrewrite({key}, secondaries)).min_commit_ts();
+      sequence.commit_ts = std::max(sequence.commit_ts, min);
     } else {
       run(sequence.mode == Mode::kTwoPhase ? txn.Prewrite({key}) : txn.PessimisticPrewrite({key}));
       if (sequence.done == kFirstCommit) sequence.commit_ts = Now();

@@ -251,21 +251,21 @@ TEST_F(TxnClusterTest, S56_SafeTimestampOfAJoinedRegionIsBelowTheLocksOfItsSourc
 
 TEST_F(TxnClusterTest, FollowersOfAHibernatedRegionServeStaleReadsAndStayHibernated) {
   Put(left_, "old");
-  const auto all_rest = [&] {
+  const auto all_hibernated = [&] {
     return std::ranges::all_of(cluster_->stores(), [](const auto& store) {
       return Metric(*store, "flotilla_raft_groups_resting") == 3;
     });
   };
-  for (int second = 0; second < 60 && !all_rest(); ++second) RunFor(seconds(1));
+  for (int second = 0; second < 60 && !all_hibernated(); ++second) RunFor(seconds(1));
   for (int round = 0; round < 3; ++round) {
-    ASSERT_TRUE(all_rest());
+    ASSERT_TRUE(all_hibernated());
     const Timestamp version = Now();
     RunFor(milliseconds(2100));
     for (const auto& store : cluster_->stores()) {
       EXPECT_EQ(ValueIn(Ask(*store, StaleGet(left_, version))), "old");
     }
   }
-  EXPECT_TRUE(all_rest());
+  EXPECT_TRUE(all_hibernated());
 }
 
 TEST_F(TxnClusterTest, StoreSafeTimestampIsTheLeastOfTheRegionsInTheRange) {

@@ -24,7 +24,7 @@ class InspectionTest : public ::testing::Test {
  protected:
   static StoreClusterOptions Options() {
     StoreClusterOptions options;
-    options.host.rest_after_ticks = 5;
+    options.host.hibernate_after_ticks = 5;
     return options;
   }
   void SetUp() override {

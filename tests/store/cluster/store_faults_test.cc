@@ -55,10 +55,11 @@ StoreClusterOptions Options(uint64_t seed) {
   options.max_drift_ppm = random.Chance(0.5) ? 0 : 45'000;
   options.flush_at_bytes = random.Chance(0.6) ? 64 << 20 : random.Between(500, 10'000);
   // Drawn apart, so that the seeds keep their other options.
-  env::Random rest = env::Random(seed).Fork("rest");
-  constexpr uint32_t kRestAfterTicks[] = {0, 1, 1, 3, 10};
-  options.host.rest_after_ticks = kRestAfterTicks[rest.Uniform(std::size(kRestAfterTicks))];
-  options.host.max_rest_ticks = rest.Chance(0.5) ? 20 : 400;
+  env::Random hibernation = env::Random(seed).Fork("rest");
+  constexpr uint32_t kHibernateAfterTicks[] = {0, 1, 1, 3, 10};
+  options.host.hibernate_after_ticks =
+      kHibernateAfterTicks[hibernation.Uniform(std::size(kHibernateAfterTicks))];
+  options.host.max_hibernation_ticks = hibernation.Chance(0.5) ? 20 : 400;
   return options;
 }
 

@@ -59,7 +59,7 @@ TEST_F(SnapshotReadersTest, AFullListStillCoversEveryRead) {
     times.push_back(clock_.Now());
   }
   const std::vector<SnapshotReaders::Reader> list = readers_.List();
-  EXPECT_EQ(list.size(), SnapshotReaders::kMostReaders);
+  EXPECT_EQ(list.size(), SnapshotReaders::kMaxReaders);
   for (uint64_t version = 1; version <= 500; ++version) {
     EXPECT_TRUE(std::any_of(list.begin(), list.end(), [&](const auto& reader) {
       return reader.version <= version && reader.read_at >= times[version - 1];

@@ -158,12 +158,12 @@ TEST_F(GarbageCollectionTest, ReportsCoalescedRangesThatAreLedHereAndResolvedOrR
 }
 
 TEST_F(GarbageCollectionTest, AReportIsBounded) {
-  for (uint64_t id = 10'000; id < 10'010 + GarbageCollection::kMostRanges; ++id) {
+  for (uint64_t id = 10'000; id < 10'010 + GarbageCollection::kMaxRanges; ++id) {
     AddRegion(id, std::to_string(id), std::to_string(id) + "z");
     safe_ts_[id] = 100;
   }
   Resolved(100);
-  EXPECT_EQ(gc_.Report().resolved_size(), GarbageCollection::kMostRanges);
+  EXPECT_EQ(gc_.Report().resolved_size(), GarbageCollection::kMaxRanges);
 }
 
 TEST_F(GarbageCollectionTest, MostGarbageFirstAndOnlyWhereLedHere) {

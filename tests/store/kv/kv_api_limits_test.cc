@@ -196,15 +196,15 @@ TEST_P(KvApiLimitsTest, EntriesAreLimitedToTheByte) {
   const uint64_t besides = refused.raft_entry_too_large().entry_size() - kMaxEntryBytes;
   ASSERT_GT(besides, 0u);
   ASSERT_LT(besides, 100u);
-  const uint64_t most = kMaxEntryBytes - besides;
-  for (const uint64_t bytes : {most - 1, most}) {
+  const uint64_t max = kMaxEntryBytes - besides;
+  for (const uint64_t bytes : {max - 1, max}) {
     EXPECT_EQ(Put(Key("a"), std::string(bytes, 'v')).ByteSizeLong(), 0u);
     EXPECT_EQ(CallWithKey(Key("a"), &KvApi::RawGet).value().size(), bytes);
   }
-  const auto beyond = Put(Key("a"), std::string(most + 1, 'v')).region_error();
+  const auto beyond = Put(Key("a"), std::string(max + 1, 'v')).region_error();
   EXPECT_EQ(beyond.raft_entry_too_large().entry_size(), kMaxEntryBytes + 1);
   EXPECT_THAT(beyond.message(), HasSubstr(std::to_string(kMaxEntryBytes)));
-  EXPECT_EQ(CallWithKey(Key("a"), &KvApi::RawGet).value().size(), most) << "nothing was changed";
+  EXPECT_EQ(CallWithKey(Key("a"), &KvApi::RawGet).value().size(), max) << "nothing was changed";
 }
 
 TEST_P(KvApiLimitsTest, AnEntryOfAnySizeIsRefusedByItsSize) {

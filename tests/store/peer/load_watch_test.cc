@@ -146,7 +146,7 @@ TEST(LoadSamplesTest, ClientsThatReadInALoopAreSampledEvenly) {
 TEST(LoadSamplesTest, OnlySoManyAreKept) {
   LoadSamples samples;
   for (int i = 0; i < 1000; ++i) samples.Add({"k", "", 1});
-  EXPECT_EQ(samples.Take().size(), LoadSamples::kMost);
+  EXPECT_EQ(samples.Take().size(), LoadSamples::kMax);
   EXPECT_TRUE(samples.Take().empty());
 }
 

@@ -58,7 +58,7 @@ TEST(RegionPagesTest, WhatReplicasHaveAlikeIsToldByTheLeadersStoreAlone) {
 TEST(RegionPagesTest, OfManyReplicasThoseThatAreUsedHaveMetrics) {
   RegionIndex index;
   std::vector<RegionViewPtr> views;
-  for (uint64_t id = 1; id <= kMostMeasuredReplicas + 3; ++id) {
+  for (uint64_t id = 1; id <= kMaxMeasuredReplicas + 3; ++id) {
     views.push_back(MakeView(id, 1));
     if (id > 3) views.back()->peer->traffic.keys_read = 5;
   }

@@ -45,7 +45,7 @@ TEST_F(ClientLatencyTest, UsualIsWhatItWasBeforeTheSnapshots) {
   Serve(1000, 0.007);
   EXPECT_TRUE(latency_.IsUsual()) << "judged every kInterval";
   EXPECT_FALSE(IsUsualAfter(milliseconds(100)));
-  Serve(ClientLatency::kLeastRequests - 1, 0.003);
+  Serve(ClientLatency::kMinRequests - 1, 0.003);
   EXPECT_FALSE(IsUsualAfter(milliseconds(100))) << "too few to tell";
   Serve(1000, 0.003);
   EXPECT_TRUE(IsUsualAfter(milliseconds(100)));
@@ -126,7 +126,7 @@ TEST_F(PacerTest, GoesSlowerWhileClientsAreServedWorse) {
   are_clients_well_ = false;
   EXPECT_EQ(RateAfter(pacer, 1), 3000u);
   EXPECT_EQ(RateAfter(pacer, 30), 1000u);
-  pacer.SetMost(500);
+  pacer.SetMaxRate(500);
   EXPECT_EQ(RateAfter(pacer, 1), 500u) << "the limit holds";
   EXPECT_EQ(Pacer(3200, nullptr).RateAt(now_), 3200u);
 }
@@ -174,7 +174,7 @@ TEST(RateLimitTest, UnusedTimeIsNotSavedUp) {
   RateLimit limit(1000);
   now += seconds(60);
   limit.OnPassed(1000, now);
-  EXPECT_EQ(limit.next(), now + seconds(1) - RateLimit::kMostLate);
+  EXPECT_EQ(limit.next(), now + seconds(1) - RateLimit::kMaxLate);
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ class Divider final : public RegionSplitter {
  public:
   void Split(RegionViewPtr view, std::vector<std::string> keys, SplitCallback done) override {
     ++steps;
-    if (steps > most_steps) return std::move(done)(absl::UnavailableError("no PD"));
+    if (steps > max_steps) return std::move(done)(absl::UnavailableError("no PD"));
     metapb::Region rest = view->region.meta();
     std::vector<metapb::Region> pieces;
     for (const std::string& key : keys) {
@@ -33,7 +33,7 @@ class Divider final : public RegionSplitter {
   }
 
   int steps = 0;
-  int most_steps = 100;
+  int max_steps = 100;
   uint64_t next_id = 100;
 };
 
@@ -85,7 +85,7 @@ TEST_F(SplitStepsTest, FaultsAreTold) {
   EXPECT_TRUE(absl::IsInvalidArgument(Split({"b"}).status())) << "nothing to split";
   EXPECT_TRUE(
       absl::IsInvalidArgument(Split(std::vector<std::string>(kMaxSplitKeys + 1, "m")).status()));
-  divider_.most_steps = divider_.steps + 1;
+  divider_.max_steps = divider_.steps + 1;
   std::vector<std::string> keys;
   for (size_t i = 0; i <= kMaxStepKeys; ++i) keys.push_back(fmt::format("k{:05}", i));
   EXPECT_TRUE(absl::IsUnavailable(Split(std::move(keys)).status()));

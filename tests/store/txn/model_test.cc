@@ -56,10 +56,10 @@ class RandomHistory {
                    random_.Uniform(std::min<size_t>(starts_.size(), Seldom() ? 20 : 2))];
   }
   // Close to the timestamps of others, where comparisons go wrong.
-  Timestamp AnyTimeFrom(Timestamp least) {
+  Timestamp AnyTimeFrom(Timestamp min) {
     const Timestamp time =
-        Often() ? now_ : AtMillis(random_.Between(MillisOf(least), MillisOf(now_)));
-    return std::max(least, time + random_.Uniform(3) - 1);
+        Often() ? now_ : AtMillis(random_.Between(MillisOf(min), MillisOf(now_)));
+    return std::max(min, time + random_.Uniform(3) - 1);
   }
   // Mostly the transaction that holds the key.
   Timestamp StartFor(const std::string& name) {

@@ -141,9 +141,9 @@ kvrpcpb::PrewriteResponse TxnModel::Run(const kvrpcpb::PrewriteRequest& request)
 void TxnModel::WritePrewrite(const kvrpcpb::PrewriteRequest& request,
                              kvrpcpb::PrewriteResponse& response) {
   const uint64_t start_ts = request.start_version();
-  const uint64_t least =
+  const uint64_t min =
       std::max({request.min_commit_ts(), start_ts + 1, request.for_update_ts() + 1});
-  uint64_t commit_ts = std::max(least, max_ts.value_or(0) + 1);
+  uint64_t commit_ts = std::max(min, max_ts.value_or(0) + 1);
   bool is_one_phase = request.try_one_pc();
   bool is_async = request.use_async_commit();
   std::vector<kvrpcpb::Mutation> fresh;
@@ -185,7 +185,7 @@ void TxnModel::WritePrewrite(const kvrpcpb::PrewriteRequest& request,
     response.set_one_pc_commit_ts(commit_ts);
     response.set_min_commit_ts(commit_ts);
   } else if (is_async) {
-    response.set_min_commit_ts(greatest == 0 ? least : greatest);
+    response.set_min_commit_ts(greatest == 0 ? min : greatest);
   }
 }
 

@@ -15,8 +15,8 @@ import {
 /** @typedef {import("./key_editor.js").Entry} Entry */
 
 // More would make the page slow.
-const MOST_SHOWN = 16384;
-const MOST_EDITED = 1 << 20;
+const MAX_SHOWN = 16384;
+const MAX_EDITED = 1 << 20;
 const RETRY_MS = 1000;
 
 /**
@@ -48,12 +48,12 @@ async function locate({ keyspace, transactional, hex }) {
  */
 function formsOf(value) {
   const text = toText(value);
-  const json = text !== null && value.length <= MOST_EDITED ? indentJson(text) : null;
-  const asText = (/** @type {Uint8Array} */ bytes) => bytesToNodes(bytes, MOST_SHOWN, "\n\t");
+  const json = text !== null && value.length <= MAX_EDITED ? indentJson(text) : null;
+  const asText = (/** @type {Uint8Array} */ bytes) => bytesToNodes(bytes, MAX_SHOWN, "\n\t");
   /** @type {Map<string, Node[]>} */
   const forms = new Map();
   if (json && /^[[{]/.test(json)) forms.set("JSON", asText(new TextEncoder().encode(json)));
-  const dump = [new Text(hexDump(value.subarray(0, MOST_SHOWN)))];
+  const dump = [new Text(hexDump(value.subarray(0, MAX_SHOWN)))];
   if (text === null) forms.set("Hex", dump);
   return forms.set("Text", asText(value)).set("Hex", dump);
 }
@@ -86,7 +86,7 @@ function valueTabs(entry, form, choose, forms = formsOf(entry.value)) {
     "aria-pressed": String(name === shown),
     onclick: () => choose(name),
   }, name));
-  const isCut = entry.value.length > MOST_SHOWN;
+  const isCut = entry.value.length > MAX_SHOWN;
   return [
     h("div.row.tabs", {}, tabs, isCut && h("span.muted.small", {}, "Only the beginning is shown.")),
     h(`pre.value${shown === "Hex" ? ".dump" : ""}`, { tabindex: 0, "aria-label": "Value" },
@@ -96,8 +96,8 @@ function valueTabs(entry, form, choose, forms = formsOf(entry.value)) {
 
 /** @param {Key} key @param {Entry} entry @param {() => void} reload */
 function entryActions(key, entry, reload) {
-  const obstacle = entry.value.length > MOST_EDITED
-    ? `The console edits values of up to ${size(MOST_EDITED)}.` : undefined;
+  const obstacle = entry.value.length > MAX_EDITED
+    ? `The console edits values of up to ${size(MAX_EDITED)}.` : undefined;
   return [
     h("a", { href: dataUrl(key), download: "value" }, "Download"),
     h("button.compact", { type: "button", onclick: reload }, "Reload"),

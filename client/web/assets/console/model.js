@@ -35,8 +35,8 @@
  */
 
 const HISTORY_MS = 5 * 60 * 1000;
-const MOST_CHANGES = 50;
-const MOST_DROPPED = 1000;
+const MAX_CHANGES = 50;
+const MAX_DROPPED = 1000;
 
 /** When a new part of a region reports first, PD drops the region until it has reported again. */
 const dropped = new Set();
@@ -90,7 +90,7 @@ export const model = {
 function record(kind, region, from = 0, to = 0) {
   const serial = model.changes.length ? model.changes[0].serial + 1 : 1;
   model.changes.unshift({ kind, region, from, to, at: Date.now(), serial });
-  model.changes.length = Math.min(model.changes.length, MOST_CHANGES);
+  model.changes.length = Math.min(model.changes.length, MAX_CHANGES);
 }
 
 /** @param {Region} old @param {Region} now */
@@ -141,7 +141,7 @@ function applyRegions({ changed, removed }) {
   }
   for (const id of removed) byId.delete(id);
   const after = new Map([...byId.values()].map((region) => [region.previous, region]));
-  if (dropped.size > MOST_DROPPED) dropped.clear();
+  if (dropped.size > MAX_DROPPED) dropped.clear();
   for (const id of byId.size ? removed : []) {
     const successor = after.get(survivors.get(id));
     if (successor && added.has(successor.id)) dropped.add(id);

@@ -5,12 +5,12 @@ import { findStore, model, unavailable } from "./model.js";
 import { card, command, regionLinks } from "./widgets.js";
 
 const RANGES_IN_BANNER = 3;
-const MOST_STORES_NAMED = 5;
-const MOST_REGIONS_NAMED = 30;
+const MAX_STORES_NAMED = 5;
+const MAX_REGIONS_NAMED = 30;
 
 function causeText() {
   const { no_quorum: noQuorum, no_leader: noLeader, stores } = model.outage;
-  const names = stores.slice(0, MOST_STORES_NAMED).map((id) => {
+  const names = stores.slice(0, MAX_STORES_NAMED).map((id) => {
     const store = findStore(id);
     return `store ${id}${store ? ` (${store.address})` : ""}`;
   });
@@ -46,8 +46,8 @@ export function outageCard() {
   const ids = [...unavailable.keys()];
   return card("Unavailable data", isCut && `only the first ${ranges.length} ranges are listed`,
     h("ul.ranges", {}, ranges.map((range) => h("li", {}, sentence(range.text)))),
-    h("p.small.muted", {}, "Regions: ", regionLinks(ids.slice(0, MOST_REGIONS_NAMED)),
-      ids.length > MOST_REGIONS_NAMED && ` and ${whole(ids.length - MOST_REGIONS_NAMED)} more`));
+    h("p.small.muted", {}, "Regions: ", regionLinks(ids.slice(0, MAX_REGIONS_NAMED)),
+      ids.length > MAX_REGIONS_NAMED && ` and ${whole(ids.length - MAX_REGIONS_NAMED)} more`));
 }
 
 /**

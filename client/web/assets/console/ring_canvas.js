@@ -14,10 +14,10 @@ import { RingPainter, polar } from "./ring_painter.js";
  */
 
 const ANIMATION_MS = 1400;
-const MOST_ANIMATIONS = 24;
+const MAX_ANIMATIONS = 24;
 // With more stores, the centre has only those of the selected region.
-const MOST_NODES = 12;
-const LEAST_DRAG = 6;
+const MAX_NODES = 12;
+const MIN_DRAG = 6;
 const HELP = "Ring of regions. Left and right arrows select a region, Enter opens it, plus and " +
   "minus zoom. The table of regions has the same content.";
 
@@ -69,7 +69,7 @@ export class RingCanvas {
     const news = model.changes.filter((change) => change.serial > this.lastChange);
     if (news.length) this.lastChange = news[0].serial;
     if (animates) this.animations.push(...news.map((change) => ({ change, start: now })));
-    this.animations = this.animations.slice(-MOST_ANIMATIONS);
+    this.animations = this.animations.slice(-MAX_ANIMATIONS);
     this.painter.prepare(shown.store);
     this.placeStores();
     this.redraw();
@@ -78,7 +78,7 @@ export class RingCanvas {
   placeStores() {
     const region = model.regionsById.get(this.shown.region);
     const holds = (/** @type {number} */ id) => !!region && region.stores.includes(id);
-    const stores = model.stores.filter(({ id }) => model.stores.length <= MOST_NODES || holds(id));
+    const stores = model.stores.filter(({ id }) => model.stores.length <= MAX_NODES || holds(id));
     const radius = stores.length < 2 ? 0 : this.painter.inner * (stores.length > 6 ? 0.64 : 0.5);
     this.places = new Map(stores.map(({ id }, i) =>
       [id, polar((2 * Math.PI * i) / stores.length - Math.PI / 2, radius)]));
@@ -185,7 +185,7 @@ export class RingCanvas {
     const point = this.pointOf(event);
     const { drag } = this;
     const distance = drag ? Math.hypot(point.x - drag.start.x, point.y - drag.start.y) : 0;
-    if (drag && (drag.at || distance > LEAST_DRAG)) {
+    if (drag && (drag.at || distance > MIN_DRAG)) {
       drag.at = point;
       document.body.classList.add("dragging");
       const target = storeAt(event);

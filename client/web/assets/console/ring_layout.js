@@ -5,10 +5,10 @@
 
 const TRANSITION_MS = 600;
 // Of the average region, so that empty ones stay visible.
-const LEAST_SHARE = 0.12;
+const MIN_SHARE = 0.12;
 // Between the ends of a part that is zoomed in on.
 const ZOOM_GAP = 0.3;
-const LEAST_REGIONS_SHOWN = 4;
+const MIN_REGIONS_SHOWN = 4;
 
 export class RingLayout {
   constructor() {
@@ -35,7 +35,7 @@ export class RingLayout {
   setRegions(regions, bySize, now) {
     const average = regions.reduce((sum, region) => sum + region.bytes, 0) / regions.length;
     const weightOf = (/** @type {Region} */ region) =>
-      (bySize && average ? Math.max(region.bytes / average, LEAST_SHARE) : 1);
+      (bySize && average ? Math.max(region.bytes / average, MIN_SHARE) : 1);
     const total = regions.reduce((sum, region) => sum + weightOf(region), 0);
     const wanted = new Set(regions.map((region) => region.id));
     /** @type {[Region, number, number][]} */
@@ -139,7 +139,7 @@ export class RingLayout {
    * @param {number} position
    */
   zoomBy(factor, position) {
-    const least = Math.min(1, (LEAST_REGIONS_SHOWN * LEAST_SHARE) / this.regions.length);
+    const least = Math.min(1, (MIN_REGIONS_SHOWN * MIN_SHARE) / this.regions.length);
     const span = Math.max(least, Math.min(1, this.zoom.span / factor));
     this.show(position - ((position - this.zoom.start) * span) / this.zoom.span, span);
   }

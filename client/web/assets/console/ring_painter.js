@@ -8,9 +8,9 @@ import { colourOf, findSpace, model, spaceName, unavailable } from "./model.js";
 /** @typedef {{x: number, y: number}} Point From the centre. */
 
 // In pixels along the outer edge.
-const LEAST_REGION_WIDTH = 4;
+const MIN_REGION_WIDTH = 4;
 const GROUP_WIDTH = 18;
-const LEAST_NUMBERED_WIDTH = 17;
+const MIN_NUMBERED_WIDTH = 17;
 const THEME = ["surface", "surface-2", "border-strong", "text", "muted", "hot", "bad", "font"];
 const TAU = 2 * Math.PI;
 
@@ -171,7 +171,7 @@ export class RingPainter {
     const pixel = layout.zoom.span / (layout.sweep * this.outer);
     const first = layout.indexAt(layout.zoom.start);
     const last = layout.indexAt(layout.zoom.start + layout.zoom.span);
-    const isNarrow = (/** @type {number} */ i) => layout.shareOf(i) < LEAST_REGION_WIDTH * pixel;
+    const isNarrow = (/** @type {number} */ i) => layout.shareOf(i) < MIN_REGION_WIDTH * pixel;
     for (let i = first; i <= last;) {
       let end = i + 1;
       const limit = layout.starts[i] + GROUP_WIDTH * pixel;
@@ -194,7 +194,7 @@ export class RingPainter {
    */
   paintOutage(first, last) {
     const { regions, starts } = this.layout;
-    const least = LEAST_REGION_WIDTH / this.outer;
+    const least = MIN_REGION_WIDTH / this.outer;
     let painted = -Infinity;
     for (let begin = first, end = first; begin <= last; begin = end) {
       const fault = unavailable.get(regions[begin].id);
@@ -229,7 +229,7 @@ export class RingPainter {
         this.pen.lineWidth = 1;
         this.pen.stroke();
       }
-      if (width < LEAST_NUMBERED_WIDTH || radii[1] - radii[0] < 11) return;
+      if (width < MIN_NUMBERED_WIDTH || radii[1] - radii[0] < 11) return;
       const alpha = this.pen.globalAlpha;
       this.use(leads && alpha > 0.6 ? "surface" : "text", alpha > 0.2 ? 0.9 : 0.4);
       const hasRoom = Math.min(width, radii[1] - radii[0]) > 30;

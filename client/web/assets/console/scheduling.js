@@ -10,7 +10,7 @@ import {
 /** @typedef {import("./model.js").Operator} Operator */
 /** @typedef {import("./model.js").Scheduler} Scheduler */
 
-const MOST_OPERATORS_SHOWN = 100;
+const MAX_OPERATORS_SHOWN = 100;
 /** @type {Record<string, string>} */
 const TONES = { running: "info", done: "ok", "timed out": "bad", cancelled: "warn" };
 
@@ -34,7 +34,7 @@ function cancelButton({ id, region, name }) {
 /** @param {Operator[]} operators @param {number} nowMs By PD's clock. @param {string} ifEmpty */
 export function operatorTable(operators, nowMs, ifEmpty) {
   const titles = ["Region", "Operator", "Reason", "Steps", "State", ">Began"];
-  return table(titles, operators.slice(0, MOST_OPERATORS_SHOWN).map((op) => [
+  return table(titles, operators.slice(0, MAX_OPERATORS_SHOWN).map((op) => [
     op.id,
     regionLink(op.region),
     h("span.nowrap", {}, op.name === "steered" ? "manual" : op.name),
@@ -114,9 +114,9 @@ export function schedulingView() {
   function update() {
     const { running, ended } = model.scheduling;
     const now = model.status.pd_now_ms;
-    const more = running.length > MOST_OPERATORS_SHOWN;
+    const more = running.length > MAX_OPERATORS_SHOWN;
     patch(root, h("h1.visually-hidden", {}, "Scheduling"),
-      card("Running operators", more && `${MOST_OPERATORS_SHOWN} of ${whole(running.length)}`,
+      card("Running operators", more && `${MAX_OPERATORS_SHOWN} of ${whole(running.length)}`,
         operatorTable(running, now, "No operator is running.")),
       plannedCard(), schedulersCard(),
       card("Recent operators", "since the PD leader was elected",

@@ -24,7 +24,7 @@ import {
  *   collecting: {store: number, regions: number}[]}} Gc
  */
 
-const MOST_ROWS = 100;
+const MAX_ROWS = 100;
 const GC_INTERVAL_MS = 2000;
 // Most transactions hold their locks for milliseconds.
 const LONG_MS = 10000;
@@ -68,15 +68,15 @@ function lockCards(survey) {
   return [
     ...gapsOf(survey),
     card("Transactions with locks",
-      cutText(MOST_ROWS, transactions.length, "oldest") || "the oldest first",
+      cutText(MAX_ROWS, transactions.length, "oldest") || "the oldest first",
       table(["Start timestamp", ">Age", ">Locks", "Primary key", "State"],
-        transactions.slice(0, MOST_ROWS).map((one) => [one.start_ts, timestamp(one.start_ts),
+        transactions.slice(0, MAX_ROWS).map((one) => [one.start_ts, timestamp(one.start_ts),
           ago(one.age_ms), whole(one.locks), key(one.primary), stateOf(one)]), none),
       hasExpired && h("p.small.muted.remark", {}, "Readers and the stores roll expired ",
         "transactions back. To do it now, use ", h("code", {}, "flotilla lock resolve"), ".")),
-    card("Locks", cutText(MOST_ROWS, locks.length, "first") || counted(locks.length, "lock"),
+    card("Locks", cutText(MAX_ROWS, locks.length, "first") || counted(locks.length, "lock"),
       table(["Key", "Kind", "Transaction", ">Age", "Primary key"],
-        locks.slice(0, MOST_ROWS).map((lock, i) => [i, key(lock.key), lock.kind,
+        locks.slice(0, MAX_ROWS).map((lock, i) => [i, key(lock.key), lock.kind,
           timestamp(lock.start_ts), ago(lock.age_ms), key(lock.primary)]), none)),
   ];
 }

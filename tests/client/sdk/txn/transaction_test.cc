@@ -223,7 +223,7 @@ TEST_F(TxnTest, ALargeTransactionIsSentInBoundedRequestsAndReadInPages) {
   EXPECT_EQ(Write(keys, "1", {}, &client)->mode, CommitMode::kTwoPhase);
   EXPECT_EQ(world_.Sent<kvrpcpb::PrewriteRequest>().size(), 30u);
   world_.RunFor(100ms);
-  EXPECT_EQ(world_.most_in_flight, 4);
+  EXPECT_EQ(world_.max_in_flight, 4);
   EXPECT_EQ(world_.LockCount(), 0u);
   const Snapshot snapshot = Open().value();
   world_.max_answer_bytes = 1000;

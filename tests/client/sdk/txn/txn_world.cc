@@ -127,7 +127,7 @@ class WorldStore final : public StoreConnection, public std::enable_shared_from_
       world_.calls.push_back({name, store_id_, request});
       fault = world_.fault(name);
     }
-    world_.most_in_flight = std::max(world_.most_in_flight, ++world_.in_flight);
+    world_.max_in_flight = std::max(world_.max_in_flight, ++world_.in_flight);
     const auto serve = [self = shared_from_this(), request, command] {
       return self->Serve<Response>(*request, command);
     };

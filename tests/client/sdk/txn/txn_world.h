@@ -79,7 +79,7 @@ struct TxnBackend {
   // Of `calls` and the requests in flight, for ServeThreadsUntil.
   Mutex mutex;
   int in_flight = 0;
-  int most_in_flight = 0;
+  int max_in_flight = 0;
 };
 
 class TxnWorld : public TxnBackend {

@@ -128,7 +128,7 @@ TEST_F(AvailabilityTest, TheListOfRangesSaysThatItIsCut) {
   FailChecks(2, 5000);
   const Outage outage = LookAfterMs(0);
   EXPECT_EQ(outage.regions(), 100u);
-  EXPECT_EQ(outage.ranges.size(), Outage::kMostRanges);
+  EXPECT_EQ(outage.ranges.size(), Outage::kMaxRanges);
   EXPECT_TRUE(outage.has_more_ranges);
 }
 

@@ -311,7 +311,7 @@ TEST(FeedTest, ASlowViewerGetsASnapshotInsteadOfABacklog) {
             [] { return false; }});
   feed.Add({[&](std::string_view, std::string_view, const auto& done) { ++fast, done(); },
             [] { return false; }});
-  const std::string update(Feed::kMostUnsentBytes / 2, 'u');
+  const std::string update(Feed::kMaxUnsentBytes / 2, 'u');
   const auto snapshot = [] { return std::string("state"); };
   for (int i = 0; i < 100; ++i) feed.Publish(update, snapshot);
   EXPECT_THAT(slow, ::testing::ElementsAre("snapshot", "update", "update", "update"));
@@ -329,7 +329,7 @@ TEST(FeedTest, ALargeSnapshotThatIsStillUnsentDoesNotCauseAnotherOne) {
   std::vector<std::string> events;
   feed.Add({[&](std::string_view event, auto, const auto&) { events.emplace_back(event); },
             [] { return false; }});
-  const auto snapshot = [] { return std::string(3 * Feed::kMostUnsentBytes, 's'); };
+  const auto snapshot = [] { return std::string(3 * Feed::kMaxUnsentBytes, 's'); };
   for (int i = 0; i < 3; ++i) feed.Publish("u", snapshot);
   EXPECT_THAT(events, ::testing::ElementsAre("snapshot", "update", "update"));
 }

@@ -62,7 +62,7 @@ TEST_F(LockSurveyTest, SaysWhereItStopsAfterTooManyLocks) {
   EXPECT_FALSE(Survey({"15"}).contains("cut_at"));
   Lock("2000", "1000", kStart);
   toolkit::Json json = Survey({"15"});
-  EXPECT_EQ(json["locks"].size(), LockSurvey::kMostLocks);
+  EXPECT_EQ(json["locks"].size(), LockSurvey::kMaxLocks);
   EXPECT_EQ(json["cut_at"], "2000");
 }
 

@@ -36,13 +36,13 @@ TEST(LeaderBalanceTest, LeadersSpreadEvenlyAndThenStay) {
     FillInstruction(op->steps.at(0), *region, &instruction);
     built.Put(Obey(*region, instruction));
   }
-  int least = 30;
-  int most = 0;
+  int min = 30;
+  int max = 0;
   for (uint64_t store = 1; store <= 3; ++store) {
-    least = std::min(least, built.cluster.LeaderCount(StoreId(store)));
-    most = std::max(most, built.cluster.LeaderCount(StoreId(store)));
+    min = std::min(min, built.cluster.LeaderCount(StoreId(store)));
+    max = std::max(max, built.cluster.LeaderCount(StoreId(store)));
   }
-  EXPECT_LE(most - least, 1);
+  EXPECT_LE(max - min, 1);
   EXPECT_EQ(moves, 20);
 }
 

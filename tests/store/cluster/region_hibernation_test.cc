@@ -15,29 +15,29 @@ using std::chrono::seconds;
 
 constexpr char kKey[] = "key";
 
-class RegionRestTest : public ::testing::Test {
+class RegionHibernationTest : public ::testing::Test {
  protected:
   static StoreClusterOptions Options() {
     StoreClusterOptions options;
-    options.host.rest_after_ticks = 5;
+    options.host.hibernate_after_ticks = 5;
     options.peer.heartbeat_interval = seconds(2);
     return options;
   }
-  bool Rests(int store, int regions = 1) {
+  bool IsHibernated(int store, int regions = 1) {
     return cluster_.store(store).metrics().ToText().find(
                fmt::format("flotilla_raft_groups_resting {}\n", regions)) != std::string::npos;
   }
-  bool AllRest(int regions = 1) {
-    return Rests(1, regions) && Rests(2, regions) && Rests(3, regions);
+  bool AllHibernated(int regions = 1) {
+    return IsHibernated(1, regions) && IsHibernated(2, regions) && IsHibernated(3, regions);
   }
   int Leader() { return static_cast<int>(cluster_.WaitForLeader(kKey)->self.store_id()); }
 
   StoreCluster cluster_{Options()};
 };
 
-TEST_F(RegionRestTest, PdHearsOfARegionAtRestAndThatAllIsWell) {
+TEST_F(RegionHibernationTest, AHibernatedRegionIsReportedToPdAsHealthy) {
   ASSERT_TRUE(cluster_.Put(kKey, "v"));
-  ASSERT_TRUE(cluster_.RunUntil([this] { return AllRest(); }));
+  ASSERT_TRUE(cluster_.RunUntil([this] { return AllHibernated(); }));
   int reports = 0;
   cluster_.pd().on_heartbeat = [&](const pdpb::RegionHeartbeatRequest& report) {
     ++reports;
@@ -46,16 +46,16 @@ TEST_F(RegionRestTest, PdHearsOfARegionAtRestAndThatAllIsWell) {
   };
   cluster_.world().RunFor(seconds(30));
   EXPECT_GE(reports, 10);
-  EXPECT_TRUE(AllRest());
+  EXPECT_TRUE(AllHibernated());
   // Nor when it wakes.
   ASSERT_TRUE(cluster_.Put(kKey, "w"));
   cluster_.world().RunFor(seconds(3));
   cluster_.pd().on_heartbeat = nullptr;
 }
 
-TEST_F(RegionRestTest, ALostFollowerIsReportedThoughNobodyUsesTheRegion) {
+TEST_F(RegionHibernationTest, ALostFollowerIsReportedThoughNobodyUsesTheRegion) {
   ASSERT_TRUE(cluster_.Put(kKey, "v"));
-  ASSERT_TRUE(cluster_.RunUntil([this] { return AllRest(); }));
+  ASSERT_TRUE(cluster_.RunUntil([this] { return AllHibernated(); }));
   const int leader = Leader();
   const int lost = leader % 3 + 1;
   bool reported = false;
@@ -70,13 +70,13 @@ TEST_F(RegionRestTest, ALostFollowerIsReportedThoughNobodyUsesTheRegion) {
 }
 
 // A merge begins only when no follower is away, and at rest none is heard of.
-TEST_F(RegionRestTest, RegionsAtRestMerge) {
+TEST_F(RegionHibernationTest, HibernatedRegionsMerge) {
   ASSERT_TRUE(cluster_.Put("a", "1"));
   ASSERT_TRUE(cluster_.Put("m", "2"));
   ASSERT_TRUE(cluster_.Split("m"));
-  ASSERT_TRUE(cluster_.RunUntil([this] { return AllRest(2); }));
+  ASSERT_TRUE(cluster_.RunUntil([this] { return AllHibernated(2); }));
   cluster_.world().RunFor(seconds(10));
-  ASSERT_TRUE(AllRest(2));
+  ASSERT_TRUE(AllHibernated(2));
   pdpb::RegionHeartbeatResponse instruction;
   *instruction.mutable_merge()->mutable_target() = cluster_.WaitForLeader("m")->region.meta();
   cluster_.Instruct("a", instruction);
@@ -86,20 +86,20 @@ TEST_F(RegionRestTest, RegionsAtRestMerge) {
     return left != nullptr && right != nullptr && left->region.id() == right->region.id();
   };
   EXPECT_TRUE(cluster_.RunUntil(is_joined, seconds(20)));
-  EXPECT_TRUE(cluster_.RunUntil([this] { return AllRest(1); }));
+  EXPECT_TRUE(cluster_.RunUntil([this] { return AllHibernated(1); }));
   EXPECT_EQ(cluster_.Get("a"), "1");
   EXPECT_EQ(cluster_.Get("m"), "2");
 }
 
-TEST_F(RegionRestTest, ARegionThatIsOnlyReadDoesNotRest) {
+TEST_F(RegionHibernationTest, ARegionThatIsOnlyReadDoesNotHibernate) {
   ASSERT_TRUE(cluster_.Put(kKey, "v"));
   const int leader = Leader();
   for (int i = 0; i < 50; ++i) {
     ASSERT_EQ(cluster_.Get(kKey), "v");
     cluster_.world().RunFor(milliseconds(200));
-    ASSERT_FALSE(Rests(leader)) << i;
+    ASSERT_FALSE(IsHibernated(leader)) << i;
   }
-  EXPECT_TRUE(cluster_.RunUntil([this] { return AllRest(); }));
+  EXPECT_TRUE(cluster_.RunUntil([this] { return AllHibernated(); }));
 }
 
 }  // namespace

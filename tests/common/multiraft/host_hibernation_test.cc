@@ -24,19 +24,19 @@ using Kind = KvCommand::Kind;
 // may have met, and the votes.
 constexpr env::Duration kLongestElection = milliseconds(4200);
 
-class HostRestTest : public ::testing::Test {
+class HostHibernationTest : public ::testing::Test {
  protected:
-  explicit HostRestTest(int regions = 3) : regions_(regions) {}
+  explicit HostHibernationTest(int regions = 3) : regions_(regions) {}
 
-  void Start(uint64_t seed, uint32_t max_rest_ticks = 100'000) {
+  void Start(uint64_t seed, uint32_t max_hibernation_ticks = 100'000) {
     SimClusterOptions options{.seed = seed, .regions = regions_};
-    options.host.rest_after_ticks = 5;
-    options.host.max_rest_ticks = max_rest_ticks;
+    options.host.hibernate_after_ticks = 5;
+    options.host.max_hibernation_ticks = max_hibernation_ticks;
     cluster_ = std::make_unique<SimCluster>(options);
     for (int region = 1; region <= regions_; ++region) {
       ASSERT_TRUE(cluster_->Put(region, KeyOf(region), ValueOf(region, 1)));
     }
-    ASSERT_TRUE(AwaitRest());
+    ASSERT_TRUE(AwaitHibernation());
   }
 
   static std::string KeyOf(int region) { return fmt::format("r{}", region); }
@@ -54,13 +54,13 @@ class HostRestTest : public ::testing::Test {
                                            seconds(5)));
   }
 
-  bool Rests(int store) {
+  bool IsHibernated(int store) {
     return cluster_->store(store).metrics().ToText().find(
                fmt::format("flotilla_raft_groups_resting {}\n", regions_)) != std::string::npos;
   }
-  bool AwaitRest() {
-    return cluster_->world().RunUntil([this] { return Rests(1) && Rests(2) && Rests(3); },
-                                      seconds(20));
+  bool AwaitHibernation() {
+    return cluster_->world().RunUntil(
+        [this] { return IsHibernated(1) && IsHibernated(2) && IsHibernated(3); }, seconds(20));
   }
   // How long until the region is written again, from now on.
   env::Duration TimeToWrite(int region) {
@@ -79,7 +79,7 @@ class HostRestTest : public ::testing::Test {
   std::unique_ptr<SimCluster> cluster_;
 };
 
-TEST_F(HostRestTest, GroupsAtRestExchangeNothingAndStoresOnePulseAnInterval) {
+TEST_F(HostHibernationTest, HibernatedGroupsExchangeNothingAndStoresOnePulseAnInterval) {
   Start(1);
   int messages = 0;
   int pulses = 0;
@@ -92,12 +92,12 @@ TEST_F(HostRestTest, GroupsAtRestExchangeNothingAndStoresOnePulseAnInterval) {
   // 100 heartbeat intervals, three stores that tell two others at most; groups do not count.
   EXPECT_GT(pulses, 300);
   EXPECT_LE(pulses, 606);
-  EXPECT_TRUE(Rests(1) && Rests(2) && Rests(3));
+  EXPECT_TRUE(IsHibernated(1) && IsHibernated(2) && IsHibernated(3));
   for (int region = 1; region <= regions_; ++region) EXPECT_NE(cluster_->LeaderOf(region), 0);
   cluster_->network().SetFilter(nullptr);
 }
 
-TEST_F(HostRestTest, TheFirstWriteAndTheFirstReadDoNotWait) {
+TEST_F(HostHibernationTest, TheFirstWriteAndTheFirstReadDoNotWait) {
   Start(2);
   EXPECT_LT(TimeToWrite(1), milliseconds(20));
   const int leader = cluster_->LeaderOf(2);
@@ -105,11 +105,11 @@ TEST_F(HostRestTest, TheFirstWriteAndTheFirstReadDoNotWait) {
   EXPECT_TRUE(cluster_->Read(leader, 2).ok());
   EXPECT_TRUE(cluster_->Read(cluster_->LeaderOf(3) % 3 + 1, 3).ok()) << "of a follower";
   EXPECT_LT(cluster_->world().now() - start, milliseconds(20));
-  EXPECT_TRUE(AwaitRest()) << "they come to rest again";
+  EXPECT_TRUE(AwaitHibernation()) << "they come to rest again";
   EXPECT_THAT(cluster_->history().violations(), IsEmpty());
 }
 
-TEST_F(HostRestTest, RareWritesCostNoHeartbeatsAndReachAllMembers) {
+TEST_F(HostHibernationTest, RareWritesCostNoHeartbeatsAndReachAllMembers) {
   Start(10);
   int messages = 0;
   cluster_->network().SetFilter([&](const net::Envelope& envelope) {
@@ -119,7 +119,7 @@ TEST_F(HostRestTest, RareWritesCostNoHeartbeatsAndReachAllMembers) {
   for (int version = 2; version <= 21; ++version) {
     ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, version)));
     cluster_->world().RunFor(milliseconds(500));
-    ASSERT_TRUE(Rests(1) && Rests(2) && Rests(3)) << version;
+    ASSERT_TRUE(IsHibernated(1) && IsHibernated(2) && IsHibernated(3)) << version;
   }
   cluster_->world().RunFor(seconds(1));
   for (int store = 1; store <= 3; ++store) EXPECT_EQ(ValueOn(store), ValueOf(1, 21));
@@ -128,17 +128,17 @@ TEST_F(HostRestTest, RareWritesCostNoHeartbeatsAndReachAllMembers) {
   EXPECT_EQ(messages, (20 + 1) * 4) << "two appends and two responses each, and for the commit";
 }
 
-TEST_F(HostRestTest, ManyWritesWakeAGroup) {
+TEST_F(HostHibernationTest, ManyWritesWakeAGroup) {
   Start(11);
   for (int version = 2; version <= 50; ++version) {
     ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, version)));
     if (version % 10 == 0) cluster_->world().RunFor(milliseconds(100));
   }
-  EXPECT_FALSE(Rests(1) || Rests(2) || Rests(3));
+  EXPECT_FALSE(IsHibernated(1) || IsHibernated(2) || IsHibernated(3));
 }
 
 // The messages to a follower are the entry and, later, the commit index.
-TEST_F(HostRestTest, WhatIsLostOfAWriteAtRestIsMadeUpFor) {
+TEST_F(HostHibernationTest, LostMessagesOfAHibernatedWriteAreMadeUpFor) {
   for (const int lost : {1, 2}) {
     Start(12);
     const int follower = cluster_->LeaderOf(1) % 3 + 1;
@@ -150,19 +150,19 @@ TEST_F(HostRestTest, WhatIsLostOfAWriteAtRestIsMadeUpFor) {
     cluster_->world().RunFor(seconds(lost == 1 ? 1 : 3));
     EXPECT_EQ(ValueOn(follower), ValueOf(1, 2)) << lost;
     cluster_->network().SetFilter(nullptr);
-    EXPECT_TRUE(AwaitRest());
+    EXPECT_TRUE(AwaitHibernation());
   }
 }
 
 // As followers of releases before 0.3.0 do: without heartbeats they would elect another leader.
-TEST_F(HostRestTest, AFollowerThatWakesForAWriteWakesItsLeader) {
+TEST_F(HostHibernationTest, AFollowerThatWakesForAWriteWakesItsLeader) {
   Start(13);
   cluster_->world().RunFor(seconds(2));
   const int leader = cluster_->LeaderOf(1);
   const StoreId follower(leader % 3 + 1);
   std::optional<net::Envelope> append;
   cluster_->network().SetFilter([&](const net::Envelope& envelope) {
-    if (!envelope.stays_resting || envelope.to_store != follower) return true;
+    if (!envelope.stays_hibernated || envelope.to_store != follower) return true;
     append = envelope;
     return false;
   });
@@ -172,16 +172,16 @@ TEST_F(HostRestTest, AFollowerThatWakesForAWriteWakesItsLeader) {
     return envelope.from_store != follower ||
            std::holds_alternative<raft::AppendResponse>(envelope.message.body);
   });
-  ASSERT_TRUE(append.has_value() && Rests(leader));
+  ASSERT_TRUE(append.has_value() && IsHibernated(leader));
   ASSERT_FALSE(HasLease(leader, 1));
-  append->stays_resting = false;
+  append->stays_hibernated = false;
   cluster_->store(static_cast<int>(follower.value())).host().Step(*std::move(append));
   cluster_->world().RunFor(milliseconds(50));
   cluster_->network().SetFilter(nullptr);
   EXPECT_TRUE(HasLease(leader, 1));
 }
 
-TEST_F(HostRestTest, PulsesRenewNoLease) {
+TEST_F(HostHibernationTest, PulsesRenewNoLease) {
   Start(3);
   cluster_->world().RunFor(seconds(2));
   const int leader = cluster_->LeaderOf(1);
@@ -191,7 +191,7 @@ TEST_F(HostRestTest, PulsesRenewNoLease) {
   EXPECT_TRUE(HasLease(leader, 1)) << "it is awake";
 }
 
-TEST_F(HostRestTest, AGroupThatIsReadUnderTheLeaseStaysAwake) {
+TEST_F(HostHibernationTest, AGroupThatIsReadUnderTheLeaseStaysAwake) {
   Start(4);
   const int leader = cluster_->LeaderOf(1);
   ASSERT_TRUE(cluster_->Read(leader, 1).ok());
@@ -202,7 +202,7 @@ TEST_F(HostRestTest, AGroupThatIsReadUnderTheLeaseStaysAwake) {
   }
 }
 
-TEST_F(HostRestTest, AnotherLeaderComesAsSoonAsWithoutRest) {
+TEST_F(HostHibernationTest, AnotherLeaderComesAsSoonAsWithoutHibernation) {
   for (uint64_t seed = 1; seed <= 30; ++seed) {
     SCOPED_TRACE(seed);
     Start(seed);
@@ -215,7 +215,7 @@ TEST_F(HostRestTest, AnotherLeaderComesAsSoonAsWithoutRest) {
 }
 
 // Its network is well, but it would send no heartbeats.
-TEST_F(HostRestTest, AWorkerThatStandsStillLosesItsRegions) {
+TEST_F(HostHibernationTest, AWorkerThatStandsStillLosesItsRegions) {
   Start(5);
   const int victim = cluster_->LeaderOf(1);
   cluster_->process(victim).HoldStage("raft-0", true);
@@ -229,11 +229,11 @@ TEST_F(HostRestTest, AWorkerThatStandsStillLosesItsRegions) {
       kLongestElection));
   cluster_->process(victim).HoldStage("raft-0", false);
   EXPECT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, 2)));
-  EXPECT_TRUE(AwaitRest());
+  EXPECT_TRUE(AwaitHibernation());
 }
 
 // The store pulses again at once, for other groups, and leads this one no more.
-TEST_F(HostRestTest, ARestartedLeaderIsNotTakenForTheOneBefore) {
+TEST_F(HostHibernationTest, ARestartedLeaderIsNotTakenForTheOneBefore) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     SCOPED_TRACE(seed);
     Start(seed);
@@ -242,12 +242,12 @@ TEST_F(HostRestTest, ARestartedLeaderIsNotTakenForTheOneBefore) {
     cluster_->Restart(victim);
     EXPECT_TRUE(
         cluster_->world().RunUntil([&] { return cluster_->LeaderOf(1) != 0; }, kLongestElection));
-    EXPECT_TRUE(AwaitRest());
+    EXPECT_TRUE(AwaitHibernation());
     EXPECT_TRUE(cluster_->WaitForEqualApplied(1));
   }
 }
 
-TEST_F(HostRestTest, AGroupWithAMemberThatIsAwayStaysAwakeAndRestsWhenItIsBack) {
+TEST_F(HostHibernationTest, AGroupStaysAwakeWhileAMemberIsAwayAndThenHibernates) {
   Start(6);
   const int leader = cluster_->LeaderOf(1);
   const int away = leader % 3 + 1;
@@ -256,19 +256,19 @@ TEST_F(HostRestTest, AGroupWithAMemberThatIsAwayStaysAwakeAndRestsWhenItIsBack) 
   EXPECT_TRUE(HasLease(leader, 1));
   ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, 2)));
   cluster_->Restart(away);
-  EXPECT_TRUE(AwaitRest());
+  EXPECT_TRUE(AwaitHibernation());
   EXPECT_EQ(cluster_->store(away).Storage(RegionId(1)).Get(KeyOf(1)), ValueOf(1, 2));
 }
 
 // What should have woken it was lost: it looks by itself, in time.
-TEST_F(HostRestTest, AMemberThatWasForgottenAtRestWakesByItself) {
-  Start(7, /*max_rest_ticks=*/400);
+TEST_F(HostHibernationTest, AHibernatedMemberThatWasForgottenWakesByItself) {
+  Start(7, /*max_hibernation_ticks=*/400);
   const int leader = cluster_->LeaderOf(1);
   const StoreId deaf(leader % 3 + 1);
   const PeerId peer = PeerOf(RegionId(1), deaf);
   // Its leader's store goes on to pulse.
   TransferTo(leader, 2);
-  ASSERT_TRUE(AwaitRest());
+  ASSERT_TRUE(AwaitHibernation());
   // It hears pulses and not a word for its peer.
   cluster_->network().SetFilter([&](const net::Envelope& envelope) {
     return envelope.to_store != deaf || envelope.region_id != RegionId(1);
@@ -289,8 +289,8 @@ TEST_F(HostRestTest, AMemberThatWasForgottenAtRestWakesByItself) {
 }
 
 // In one round of heartbeats, after which all go on resting.
-TEST_F(HostRestTest, NowAndThenALeaderLooksAfterTheOthers) {
-  Start(9, /*max_rest_ticks=*/400);
+TEST_F(HostHibernationTest, NowAndThenALeaderLooksAfterTheOthers) {
+  Start(9, /*max_hibernation_ticks=*/400);
   int messages = 0;
   cluster_->network().SetFilter([&](const net::Envelope& envelope) {
     if (!net::IsPulse(envelope)) ++messages;
@@ -303,7 +303,7 @@ TEST_F(HostRestTest, NowAndThenALeaderLooksAfterTheOthers) {
   EXPECT_LE(messages, regions_ * 6 * 4);
 }
 
-TEST_F(HostRestTest, AnOldOfferLetsNobodyRestWhoLacksEntries) {
+TEST_F(HostHibernationTest, AMemberThatLacksEntriesIgnoresAnOldOffer) {
   Start(8);
   const int leader = cluster_->LeaderOf(1);
   const StoreId behind(leader % 3 + 1);
@@ -312,18 +312,18 @@ TEST_F(HostRestTest, AnOldOfferLetsNobodyRestWhoLacksEntries) {
   cluster_->network().SetFilter([&](const net::Envelope& envelope) {
     const bool is_heartbeat = std::holds_alternative<raft::Heartbeat>(envelope.message.body);
     if (envelope.to_store != behind || envelope.region_id != RegionId(1)) return true;
-    if (is_heartbeat && envelope.rest.at != Index()) offer = envelope;
+    if (is_heartbeat && envelope.hibernation.at != Index()) offer = envelope;
     return !deaf || is_heartbeat;
   });
   deaf = true;
   // Heartbeats get through, entries do not: the leader must go on until they are there.
   ASSERT_TRUE(cluster_->Put(1, KeyOf(1), ValueOf(1, 2)));
   cluster_->world().RunFor(seconds(10));
-  EXPECT_EQ(offer.rest.at, Index()) << "nothing is offered while a member lacks something";
+  EXPECT_EQ(offer.hibernation.at, Index()) << "nothing is offered while a member lacks something";
   EXPECT_TRUE(HasLease(leader, 1));
   deaf = false;
-  EXPECT_TRUE(AwaitRest());
-  EXPECT_NE(offer.rest.at, Index());
+  EXPECT_TRUE(AwaitHibernation());
+  EXPECT_NE(offer.hibernation.at, Index());
   EXPECT_EQ(cluster_->store(static_cast<int>(behind.value())).Storage(RegionId(1)).Get(KeyOf(1)),
             ValueOf(1, 2));
   cluster_->network().SetFilter(nullptr);

@@ -1,4 +1,4 @@
-#include "common/multiraft/rest_keeper.h"
+#include "common/multiraft/hibernation_keeper.h"
 
 #include <algorithm>
 
@@ -32,41 +32,41 @@ void PulseBook::LetGo(const Worker& worker) {
   if (--it->second.groups == 0) records_.erase(it);
 }
 
-RestKeeper::~RestKeeper() {
-  if (resting_) End();
+HibernationKeeper::~HibernationKeeper() {
+  if (hibernated_) End();
 }
 
-void RestKeeper::OnUse(uint32_t forget_after) {
+void HibernationKeeper::OnUse(uint32_t forget_after) {
   const uint64_t now = book_->now();
   if (!use_ || now - use_->last > forget_after) use_ = {now, now};
   use_->last = now;
 }
 
-uint32_t RestKeeper::QuietNeeded(uint32_t least, uint32_t most) const {
+uint32_t HibernationKeeper::QuietNeeded(uint32_t min, uint32_t max) const {
   const uint64_t in_use = use_ ? use_->last - use_->first : 0;
-  return static_cast<uint32_t>(std::min<uint64_t>(most, std::max<uint64_t>(in_use, least)));
+  return static_cast<uint32_t>(std::min<uint64_t>(max, std::max<uint64_t>(in_use, min)));
 }
 
-void RestKeeper::OnBusy() {
+void HibernationKeeper::OnBusy() {
   quiet_ticks_ = 0;
   offered_ = Index();
-  if (!resting_) others_.clear();
+  if (!hibernated_) others_.clear();
 }
 
-bool RestKeeper::OnQuietTick(uint32_t after) {
+bool HibernationKeeper::OnQuietTick(uint32_t after) {
   if (quiet_ticks_ < after) ++quiet_ticks_;
   return quiet_ticks_ >= after;
 }
 
-void RestKeeper::Offer(Index last, uint64_t round) {
-  CHECK(!resting_ && last != Index());
+void HibernationKeeper::Offer(Index last, uint64_t round) {
+  CHECK(!hibernated_ && last != Index());
   offered_ = last;
   offered_after_round_ = round;
   others_.clear();
 }
 
-void RestKeeper::OnAgreed(PeerId peer, const PulseBook::Worker& worker, uint64_t round) {
-  CHECK(!resting_);
+void HibernationKeeper::OnAgreed(PeerId peer, const PulseBook::Worker& worker, uint64_t round) {
+  CHECK(!hibernated_);
   if (offered_ == Index() || round <= offered_after_round_) return;
   const auto it = std::find_if(others_.begin(), others_.end(),
                                [peer](const Other& other) { return other.peer == peer; });
@@ -77,7 +77,7 @@ void RestKeeper::OnAgreed(PeerId peer, const PulseBook::Worker& worker, uint64_t
   }
 }
 
-bool RestKeeper::AllAgree(const raft::ConfState& members, PeerId self) const {
+bool HibernationKeeper::AllAgree(const raft::ConfState& members, PeerId self) const {
   const auto agrees = [this, self](PeerId peer) {
     return peer == self || std::any_of(others_.begin(), others_.end(),
                                        [peer](const Other& other) { return other.peer == peer; });
@@ -86,21 +86,21 @@ bool RestKeeper::AllAgree(const raft::ConfState& members, PeerId self) const {
          std::all_of(members.learners.begin(), members.learners.end(), agrees);
 }
 
-void RestKeeper::BeginAsFollower(PeerId leader, const PulseBook::Worker& worker,
-                                 uint64_t most_ticks) {
+void HibernationKeeper::BeginAsFollower(PeerId leader, const PulseBook::Worker& worker,
+                                        uint64_t max_ticks) {
   others_ = {{leader, worker}};
-  Begin(most_ticks);
+  Begin(max_ticks);
 }
 
-void RestKeeper::Begin(uint64_t most_ticks) {
-  CHECK(!resting_);
-  resting_ = true;
+void HibernationKeeper::Begin(uint64_t max_ticks) {
+  CHECK(!hibernated_);
+  hibernated_ = true;
   since_ = book_->now();
-  ends_at_ = book_->now() + most_ticks;
+  ends_at_ = book_->now() + max_ticks;
   for (Other& other : others_) other.record = book_->CountOn(other.worker);
 }
 
-uint64_t RestKeeper::Silence() const {
+uint64_t HibernationKeeper::Silence() const {
   uint64_t silence = 0;
   for (const Other& other : others_) {
     silence = std::max(silence, book_->now() - std::max(since_, other.record->heard_at));
@@ -108,9 +108,9 @@ uint64_t RestKeeper::Silence() const {
   return silence;
 }
 
-void RestKeeper::End() {
-  CHECK(resting_);
-  resting_ = false;
+void HibernationKeeper::End() {
+  CHECK(hibernated_);
+  hibernated_ = false;
   offered_ = Index();
   for (const Other& other : others_) book_->LetGo(other.worker);
   others_.clear();

@@ -21,7 +21,7 @@
 //  - many writes, or one that some member has not taken in time;
 //  - an election timeout without a pulse from a worker that it relies on: for a follower the
 //    leader's, for a leader each of its followers';
-//  - HostConfig::max_rest_ticks.
+//  - HostConfig::max_hibernation_ticks.
 // A leader that wakes sends heartbeats at once, which wake its followers. A follower that wakes
 // first notifies its leader.
 //
@@ -35,7 +35,7 @@
 //     hibernation. Ticks count from F's last response or later, never more than have really
 //     elapsed, so F ignores vote requests as long as the lease may hold.
 //
-// Stale state only causes a delay, of at most max_rest_ticks:
+// Stale state only causes a delay, of at most max_hibernation_ticks:
 //  1. F hibernates; the message that wakes the group is lost on its way to F, and F is removed from
 //     the group. F gets no more messages, while its former leader's store pulses for other groups.
 //  2. F wakes by itself, finds no leader, and asks whether it is still a member.
@@ -43,8 +43,8 @@
 // it.
 //
 // Thread: the raft worker that owns the group.
-#ifndef FLOTILLA_COMMON_MULTIRAFT_REST_KEEPER_H_
-#define FLOTILLA_COMMON_MULTIRAFT_REST_KEEPER_H_
+#ifndef FLOTILLA_COMMON_MULTIRAFT_HIBERNATION_KEEPER_H_
+#define FLOTILLA_COMMON_MULTIRAFT_HIBERNATION_KEEPER_H_
 
 #include <cstdint>
 #include <map>
@@ -101,13 +101,13 @@ class PulseBook {
   std::map<Worker, Record> records_;
 };
 
-class RestKeeper {
+class HibernationKeeper {
  public:
   // `book` is the worker's and must outlive this.
-  explicit RestKeeper(PulseBook* book) : book_(book) {}
-  ~RestKeeper();
-  RestKeeper(const RestKeeper&) = delete;
-  RestKeeper& operator=(const RestKeeper&) = delete;
+  explicit HibernationKeeper(PulseBook* book) : book_(book) {}
+  ~HibernationKeeper();
+  HibernationKeeper(const HibernationKeeper&) = delete;
+  HibernationKeeper& operator=(const HibernationKeeper&) = delete;
 
   // --- On a leader that is awake ----------------------------------------------------------------
   // Called for each read. After `forget_after` idle ticks a new period of use starts.
@@ -115,7 +115,7 @@ class RestKeeper {
   // Idle ticks required before the group hibernates: as many as it was in use, within these bounds.
   // A group that is used rarely, or was elected and never used, then costs little more than that
   // use, even with ten thousand such groups at once.
-  uint32_t QuietNeeded(uint32_t least, uint32_t most) const;
+  uint32_t QuietNeeded(uint32_t min, uint32_t max) const;
   // The group is in use: the idle time restarts, and the followers' earlier responses are void.
   void OnBusy();
   // A tick in which nothing was under way. True when there were `after` of them in a row.
@@ -130,11 +130,11 @@ class RestKeeper {
   bool AllAgree(const raft::ConfState& members, PeerId self) const;
 
   // --- Hibernation ------------------------------------------------------------------------------
-  bool resting() const { return resting_; }
-  // REQUIRES: !resting(). For at most so many ticks. A leader relies on peers that agreed, ...
-  void BeginAsLeader(uint64_t most_ticks) { Begin(most_ticks); }
+  bool hibernated() const { return hibernated_; }
+  // REQUIRES: !hibernated(). For at most so many ticks. A leader relies on peers that agreed, ...
+  void BeginAsLeader(uint64_t max_ticks) { Begin(max_ticks); }
   // ... a follower on its leader.
-  void BeginAsFollower(PeerId leader, const PulseBook::Worker& worker, uint64_t most_ticks);
+  void BeginAsFollower(PeerId leader, const PulseBook::Worker& worker, uint64_t max_ticks);
   // Returns the longest time, in ticks, since a pulse from a worker that this peer relies on.
   uint64_t Silence() const;
   bool IsOver() const { return book_->now() >= ends_at_; }
@@ -146,10 +146,10 @@ class RestKeeper {
     PulseBook::Worker worker;
     const PulseBook::Record* record = nullptr;  // While hibernated.
   };
-  void Begin(uint64_t most_ticks);
+  void Begin(uint64_t max_ticks);
 
   PulseBook* const book_;
-  bool resting_ = false;
+  bool hibernated_ = false;
   uint64_t since_ = 0;
   uint64_t ends_at_ = 0;
   std::vector<Other> others_;
@@ -166,4 +166,4 @@ class RestKeeper {
 
 }  // namespace flotilla::multiraft
 
-#endif  // FLOTILLA_COMMON_MULTIRAFT_REST_KEEPER_H_
+#endif  // FLOTILLA_COMMON_MULTIRAFT_HIBERNATION_KEEPER_H_
