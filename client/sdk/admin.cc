@@ -410,7 +410,7 @@ absl::StatusOr<std::vector<Checksum>> RegionAdmin::Count(const std::vector<KeyRa
 absl::Status RegionAdmin::StartCount(const KeyRange& range, pdclient::Callback<Checksum> done) {
   RETURN_IF_ERROR(core_->BeginOperation());
 
-  auto* whole = new Join<Checksum>(
+  auto* whole = new RangeFanout<Checksum>(
       OperationScope(core_, Operation::kChecksum), core_->options().batch_parallel,
       [done = std::move(done)](absl::Status status, Checksum checksum) mutable {
         if (!status.ok()) return std::move(done)(std::move(status));

@@ -18,9 +18,9 @@ namespace flotilla::client {
 
 // The fanout whose parts are RangeParts.
 template <typename Result>
-class Join final : public Fanout {
+class RangeFanout final : public Fanout {
  public:
-  Join(OperationScope scope, size_t parallel, typename RawCall<Result>::OnDone on_done)
+  RangeFanout(OperationScope scope, size_t parallel, typename RawCall<Result>::OnDone on_done)
       : Fanout(parallel), call_{scope, std::move(on_done)} {}
 
   template <typename Spec>
@@ -42,7 +42,7 @@ class Join final : public Fanout {
 template <typename Spec>
 class RangePart final : public TypedRegionOp<Spec::kMethod> {
  public:
-  using Whole = Join<typename Spec::Result>;
+  using Whole = RangeFanout<typename Spec::Result>;
 
   // `range`: of request keys, not empty.
   RangePart(Core* core, RetryBudget budget, Whole* whole, KeyRange range)

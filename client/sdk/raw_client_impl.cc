@@ -178,8 +178,8 @@ void CallOnRange(Core* core, Operation operation, const Range& range, CallOption
   absl::Status status = CheckRange(range);
   if (status.ok() && !IsEmpty(range)) status = core->BeginOperation();
   if (!status.ok() || IsEmpty(range)) return on_done(std::move(status), Result());
-  auto* whole =
-      new Join<Result>({core, operation}, core->options().batch_parallel, std::move(on_done));
+  auto* whole = new RangeFanout<Result>({core, operation}, core->options().batch_parallel,
+                                        std::move(on_done));
   const RetryBudget budget = core->RangeBudgetFor(options.timeout);
   std::vector<RegionOp*> parts;
   for (KeyRange& keys : core->codec().ToRequestRanges({range.start, range.end})) {
