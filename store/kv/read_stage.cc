@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -104,8 +105,9 @@ ReadStage::~ReadStage() {
   TakeInbox();
   const absl::Status stopping = absl::UnavailableError("the store is stopping");
   for (auto& [deadline, read] : queue_) std::move(read.work)(stopping);
-  for (Read& read : begun_) Finish(read, stopping);
-  for (Read& read : large_) Finish(read, stopping);
+  for (std::deque<Read>* line : {&begun_, &long_, &large_}) {
+    for (Read& read : *line) Finish(read, stopping);
+  }
 }
 
 void ReadStage::AddStages(env::Scheduler& scheduler) {
@@ -124,17 +126,29 @@ void ReadStage::Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work w
 
 bool ReadStage::RunOnce() {
   TakeInbox();
+  EndExpired(long_);
+  EndExpired(large_);
   if (MayLargeGoOn() && !TakeTurn(large_.front())) large_.pop_front();
-  if (!begun_.empty()) {
-    Read read = std::move(begun_.front());
-    begun_.pop_front();
-    if (TakeTurn(read)) Requeue(std::move(read));
+  TurnFirstOf(long_);
+  TurnFirstOf(begun_);
+  if (begun_.size() < kMaxBegun) BeginNext();
+  return !queue_.empty() || !begun_.empty() || !long_.empty() || MayLargeGoOn();
+}
+
+void ReadStage::EndExpired(std::deque<Read>& line) {
+  if (line.empty()) return;
+  const env::Instant now = clock_->Now();
+  for (auto read = line.begin(); read != line.end();) {
+    // Its turn ends it.
+    read = read->deadline <= now && !TakeTurn(*read) ? line.erase(read) : read + 1;
   }
-  const auto may_begin = [this] {
-    return !queue_.empty() && begun_.size() + large_.size() < kMaxBegun;
-  };
-  if (may_begin()) BeginNext();
-  return may_begin() || !begun_.empty() || MayLargeGoOn();
+}
+
+void ReadStage::TurnFirstOf(std::deque<Read>& line) {
+  if (line.empty()) return;
+  Read read = std::move(line.front());
+  line.pop_front();
+  if (TakeTurn(read)) Requeue(std::move(read), &line);
 }
 
 std::optional<env::Instant> ReadStage::next_deadline() const {
@@ -143,9 +157,7 @@ std::optional<env::Instant> ReadStage::next_deadline() const {
 }
 
 bool ReadStage::MayLargeGoOn() const {
-  if (large_.empty()) return false;
-  if (clock_->Now() >= large_.front().deadline) return true;
-  return (replier_ == nullptr || !replier_->is_busy()) &&
+  return !large_.empty() && (replier_ == nullptr || !replier_->is_busy()) &&
          in_flight_->HasRoomFor(large_.front().job->held_bytes());
 }
 
@@ -163,13 +175,14 @@ void ReadStage::BeginNext() {
     if (absl::Status room = in_flight_->CheckBytes(); !room.ok() || read.job == nullptr) {
       Finish(read, std::move(room));
     } else if (TakeTurn(read)) {
-      Requeue(std::move(read));
+      Requeue(std::move(read), nullptr);
     }
     return;
   }
 }
 
 bool ReadStage::TakeTurn(Read& read) {
+  ++read.turns;
   engine::Budget budget = kTurn;
   absl::Status status = clock_->Now() < read.deadline
                             ? read.job->Step(budget)
@@ -179,9 +192,15 @@ bool ReadStage::TakeTurn(Read& read) {
   return false;
 }
 
-void ReadStage::Requeue(Read read) {
-  std::deque<Read>& line = read.job->held_bytes() > kLargeAnswerBytes ? large_ : begun_;
-  line.push_back(std::move(read));
+void ReadStage::Requeue(Read read, const std::deque<Read>* from) {
+  const bool is_large = read.job->held_bytes() > kLargeAnswerBytes;
+  if (!is_large && read.turns < kShortTurns) return begun_.push_back(std::move(read));
+  if (long_.size() + large_.size() >= kMaxLong) {
+    return Finish(read, errors::ServerIsBusy("too many long reads are running", kBackoffMs));
+  }
+  if (is_large) return large_.push_back(std::move(read));
+  const size_t place = from == &long_ ? std::min(kMaxLongRunning - 1, long_.size()) : long_.size();
+  long_.insert(long_.begin() + static_cast<ptrdiff_t>(place), std::move(read));
 }
 
 void ReadStage::Finish(Read& read, absl::Status status) {

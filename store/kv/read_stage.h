@@ -58,8 +58,13 @@ class ReadStage final : public env::Stage, public ReadExecutor {
  public:
   // Reads that may wait; more are refused with ServerIsBusy.
   static constexpr size_t kMaxWaiting = 4096;
-  // Reads that have begun. Each holds a snapshot and a part of its answer.
-  static constexpr size_t kMaxBegun = 64;
+  // Reads in their first kShortTurns turns. Each holds a snapshot and a part of its answer.
+  static constexpr size_t kMaxBegun = 16;
+  static constexpr int kShortTurns = 32;
+  // Reads that have become long or large; one more is refused with ServerIsBusy.
+  static constexpr size_t kMaxLong = 64;
+  // Only so many long reads take turns. If all did, all could miss their deadlines together.
+  static constexpr size_t kMaxLongRunning = 4;
   // Only one read at a time lets its answer grow beyond this.
   static constexpr uint64_t kLargeAnswerBytes = 4 << 20;
   // About a millisecond.
@@ -78,7 +83,7 @@ class ReadStage final : public env::Stage, public ReadExecutor {
   void Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) override;
 
   std::string_view name() const override { return "read"; }
-  // Gives a turn to a new read, to one that has begun, and to the first with a large answer.
+  // Gives one turn each to a new read, a begun one, a long one, and the first large one.
   bool RunOnce() override;
   std::optional<env::Instant> next_deadline() const override;
 
@@ -90,15 +95,19 @@ class ReadStage final : public env::Stage, public ReadExecutor {
     env::Instant begun;
     std::unique_ptr<RangeJob> job;
     Work work;
+    int turns = 0;
   };
 
   void TakeInbox();
   // The first large answer grows only while it would fit beside those that are being sent.
   bool MayLargeGoOn() const;
+  void EndExpired(std::deque<Read>& line);
+  void TurnFirstOf(std::deque<Read>& line);
   void BeginNext();
   // True: the read needs another turn.
   bool TakeTurn(Read& read);
-  void Requeue(Read read);
+  // `from` is the line that the read was in, if any.
+  void Requeue(Read read, const std::deque<Read>* from);
   void Finish(Read& read, absl::Status status);
 
   const env::Clock* const clock_;
@@ -111,6 +120,7 @@ class ReadStage final : public env::Stage, public ReadExecutor {
   // By deadline; of one deadline, in the order in which they came.
   std::multimap<env::Instant, Read> queue_;
   std::deque<Read> begun_;
+  std::deque<Read> long_;
   std::deque<Read> large_;
   std::unique_ptr<Replier> replier_;
   metrics::Histogram wait_seconds_{metrics::LatencyBounds()};

@@ -37,18 +37,25 @@ class MeteredScan : public RangeJob {
     if (!engine::IsPaused(status)) Count();
     return status;
   }
+  uint64_t held_bytes() const final {
+    // About what a KvPair and its strings take on the heap.
+    constexpr uint64_t kPairBytes = 128;
+    return payload_bytes() + kPairBytes * static_cast<uint64_t>(pairs_->size());
+  }
 
  protected:
   virtual absl::Status AddPairs(engine::Budget& budget) = 0;
+  virtual uint64_t payload_bytes() const = 0;
   const ScanSetting& setting() const { return setting_; }
 
  private:
   void Count() {
     traffic_.scans.fetch_add(1, std::memory_order_relaxed);
     traffic_.keys_scanned.fetch_add(pairs_->size(), std::memory_order_relaxed);
-    traffic_.bytes_read.fetch_add(held_bytes(), std::memory_order_relaxed);
+    traffic_.bytes_read.fetch_add(payload_bytes(), std::memory_order_relaxed);
     if (!sampled_start_.has_value()) return;
-    LoadSample sample{.key = *sampled_start_, .last_key = *sampled_start_, .bytes = held_bytes()};
+    LoadSample sample{
+        .key = *sampled_start_, .last_key = *sampled_start_, .bytes = payload_bytes()};
     if (!pairs_->empty()) {
       sample.key = setting_.codec->Encode(pairs_->begin()->key());
       sample.last_key = setting_.codec->Encode(pairs_->rbegin()->key());
@@ -75,9 +82,8 @@ class RawScanJob final : public MeteredScan {
         pairs_(pairs),
         ttls_(ttls) {}
 
-  uint64_t held_bytes() const override { return bytes_; }
-
  private:
+  uint64_t payload_bytes() const override { return bytes_; }
   absl::Status AddPairs(engine::Budget& budget) override {
     for (; range_ < options_.ranges.size(); ++range_, found_ = 0, cursor_.reset()) {
       if (!cursor_.has_value()) {
@@ -132,9 +138,8 @@ class TxnScanJob final : public MeteredScan {
             {.reverse = request.reverse(), .fill_cache = true, .expected_rows = request.limit()})) {
   }
 
-  uint64_t held_bytes() const override { return progress_.bytes; }
-
  private:
+  uint64_t payload_bytes() const override { return progress_.bytes; }
   absl::Status AddPairs(engine::Budget& budget) override {
     return txn::Scan(cursor_, budget, request_, {setting().max_bytes}, progress_, response_);
   }

@@ -92,6 +92,9 @@ class TxnApi {
   absl::StatusOr<std::vector<KeyRange>> RangesOf(const kvrpcpb::Context& context,
                                                  const RegionView& view, std::string_view start,
                                                  std::string_view end) const;
+  // RangesOf for a read of versions, which must not ask for another keyspace only.
+  absl::Status SetScanRanges(const kvrpcpb::Context& context, const std::string& lower,
+                             const std::string& upper, TxnRead& read) const;
   // Checks the request, has `prepare(read)` fill in its keys, and has it served. `serve` is
   // TxnRead::serve or TxnRead::open.
   template <typename Request, typename Response, typename Prepare, typename Serve>

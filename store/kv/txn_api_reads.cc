@@ -59,6 +59,15 @@ absl::StatusOr<std::vector<KeyRange>> TxnApi::RangesOf(const kvrpcpb::Context& c
   return ranges;
 }
 
+absl::Status TxnApi::SetScanRanges(const kvrpcpb::Context& context, const std::string& lower,
+                                   const std::string& upper, TxnRead& read) const {
+  // Layers above turn conditions such as `a > 2 AND a < 1` into such bounds.
+  if (!upper.empty() && lower > upper) return absl::OkStatus();
+  ASSIGN_OR_RETURN(read.ranges, RangesOf(context, *read.view, lower, upper));
+  return read.ranges.empty() ? CheckScanKeyspace(*store_.codec, context, lower, upper)
+                             : absl::OkStatus();
+}
+
 void TxnApi::KvGet(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* response,
                    rpc::Done done) {
   const auto prepare = [&](TxnRead& read) {
@@ -104,11 +113,7 @@ void TxnApi::KvScan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* 
     read.is_heavy = request.limit() > limits_.max_inline_pairs;
     const std::string& lower = request.reverse() ? request.end_key() : request.start_key();
     const std::string& upper = request.reverse() ? request.start_key() : request.end_key();
-    // Layers above turn conditions such as `a > 2 AND a < 1` into such bounds.
-    if (!upper.empty() && lower > upper) return absl::OkStatus();
-    ASSIGN_OR_RETURN(read.ranges, RangesOf(request.context(), *read.view, lower, upper));
-    return read.ranges.empty() ? CheckScanKeyspace(*store_.codec, request.context(), lower, upper)
-                               : absl::OkStatus();
+    return SetScanRanges(request.context(), lower, upper, read);
   };
   const auto open = [this, &request, response](const TxnRead& read, RegionSnapshot& snapshot) {
     response->Clear();

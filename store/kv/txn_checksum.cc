@@ -49,9 +49,8 @@ void TxnApi::TxnChecksum(const dataset::v1::TxnChecksumRequest& request,
   const auto prepare = [&](TxnRead& read) -> absl::Status {
     read.version = request.version();
     read.is_heavy = true;
-    ASSIGN_OR_RETURN(read.ranges, RangesOf(request.context(), *read.view,
-                                           request.range().start_key(), request.range().end_key()));
-    return absl::OkStatus();
+    const kvrpcpb::KeyRange& range = request.range();
+    return SetScanRanges(request.context(), range.start_key(), range.end_key(), read);
   };
   const auto open = [&request, response](const TxnRead& read, RegionSnapshot& snapshot) {
     return std::make_unique<TxnChecksumJob>(snapshot, read.ranges, request, response);

@@ -36,7 +36,8 @@ multiraft::CommandResult ApplyWrite(multiraft::ApplyContext& context, std::strin
     CHECK_OK(operation.status());
     switch (operation->kind) {
       case WriteKind::kPut:
-        // Only a new lock or commit record can end a gap; deleting them cannot.
+        // Only a new lock or commit record can end a gap. Garbage collection writes records too,
+        // but only for keys that exist.
         if (operation->cf != engine::ColumnFamily::kDefault) {
           peer.gaps.OnWrite(operation->key, context.at().index.value());
         }

@@ -15,7 +15,7 @@ class RangeJob {
   virtual ~RangeJob() = default;
   // Returns engine::Paused() to be called again, as cursors do. Any other status ends the job.
   virtual absl::Status Step(engine::Budget& budget) = 0;
-  // The size of the result that the job has collected so far.
+  // The memory of the result that the job has collected so far.
   virtual uint64_t held_bytes() const { return 0; }
 };
 

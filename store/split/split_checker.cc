@@ -5,11 +5,19 @@
 #include <optional>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/mutex.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::store {
+namespace {
+
+std::pair<uint64_t, uint64_t> OrderOfEpoch(const RegionView& view) {
+  return {view.region.version(), view.region.meta().region_epoch().conf_ver()};
+}
+
+}  // namespace
 
 RegionMeasurer::RegionMeasurer(RegionSnapshot snapshot, const KeyGroups* groups,
                                const SplitLimits& limits, bool force)
@@ -174,9 +182,11 @@ void SplitChecker::TakeRequests() {
     const auto [at, is_new] = waiting_.try_emplace(request.view->region.id());
     if (is_new) order_.push_back(at->first);
     Request& kept = at->second;
-    const uint64_t version = request.view->region.version();
-    if (!is_new && kept.view->region.version() > version) continue;
-    request.force |= kept.force && kept.view->region.version() == version;
+    if (!is_new) {
+      // A split needs the newest epoch. An order to split holds only for the range that it meant.
+      if (OrderOfEpoch(*request.view) < OrderOfEpoch(*kept.view)) std::swap(request, kept);
+      request.force |= kept.force && kept.view->region.version() == request.view->region.version();
+    }
     kept = std::move(request);
   }
 }
@@ -202,6 +212,7 @@ void SplitChecker::EndJob(const absl::Status& status) {
   const RegionMeasure measure = measurer_->measure();
   measurer_.reset();
   if (!status.ok()) {
+    CHECK(!absl::IsDataLoss(status)) << status.ToString();
     LOG_DEBUG("region {}: split check ended: {}", request.view->region.id(), status.ToString());
     return;
   }

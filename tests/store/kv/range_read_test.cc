@@ -150,6 +150,16 @@ TEST_F(RangeReadTest, AChecksumIsOfTheKeysAtItsVersion) {
   EXPECT_THAT(Checksum(before).error(), testing::HasSubstr("SnapshotTooOld"));
 }
 
+TEST_F(RangeReadTest, AChecksumOfAnotherKeyspaceIsRefused) {
+  dataset::v1::TxnChecksumRequest request;
+  request.set_version(Now());
+  request.mutable_context()->set_keyspace_id(1);
+  request.mutable_range()->set_start_key(std::string("x\0\0\7a", 5));
+  request.mutable_range()->set_end_key(std::string("x\0\0\7b", 5));
+  EXPECT_NE(Ask(txns_.api, &TxnApi::TxnChecksum, request).ByteSizeLong(), 0u)
+      << "not an empty range";
+}
+
 TEST_F(RangeReadTest, ASnapshotNeedsAPermitThatHoldsAndThenOutlastsIt) {
   Write(0, 10, kvrpcpb::Put);
   const ReadPermit permit = ReadPermit::ForReplica(region_.index.All().front()).value();

@@ -97,9 +97,32 @@ TEST_F(ReadStageTest, OnlyOneAnswerAtATimeGrowsLarge) {
   for (int i = 0; i < 300; ++i) Run("large", seconds(1), 200, kStepBytes);
   uint64_t peak = 0;
   while (stage_.RunOnce()) peak = std::max(peak, held_bytes_);
-  EXPECT_EQ(log_, std::vector<std::string>(300, "large OK"));
-  EXPECT_LE(peak,
-            200 * kStepBytes + ReadStage::kMaxBegun * (ReadStage::kLargeAnswerBytes + kStepBytes));
+  EXPECT_EQ(log_.size(), 300u);
+  EXPECT_GE(std::ranges::count(log_, "large OK"), ptrdiff_t{ReadStage::kMaxLong});
+  EXPECT_LE(peak, 200 * kStepBytes + (ReadStage::kMaxBegun + ReadStage::kMaxLong) *
+                                         (ReadStage::kLargeAnswerBytes + kStepBytes));
+}
+
+TEST_F(ReadStageTest, LargeReadsThatCannotGoOnBlockNoShortOneAndEndAtTheirDeadlines) {
+  in_flight_.Grow(1, 900);
+  Run("first", seconds(60), 100, 1 << 20);
+  RunAll();
+  for (size_t i = 0; i < ReadStage::kMaxLong; ++i) Run("large", seconds(1), 100, 1 << 20);
+  RunAll();
+  Run("short", seconds(9), 3, 1);
+  RunAll();
+  EXPECT_EQ(log_, (std::vector<std::string>{"large RESOURCE_EXHAUSTED", "short OK"}));
+  clock_.Advance(seconds(2));
+  RunAll();
+  EXPECT_EQ(std::ranges::count(log_, "large DEADLINE_EXCEEDED"),
+            ptrdiff_t{ReadStage::kMaxLong - 1});
+}
+
+TEST_F(ReadStageTest, UnderOverloadMostLongReadsStillEndInTime) {
+  // Together they need 30 s.
+  for (int i = 0; i < 60; ++i) Run("sum", seconds(20), 500);
+  while (stage_.RunOnce()) clock_.Advance(std::chrono::milliseconds(1));
+  EXPECT_GE(std::ranges::count(log_, "sum OK"), 35);
 }
 
 TEST_F(ReadStageTest, ALargeAnswerWaitsForThoseThatAreBeingSent) {

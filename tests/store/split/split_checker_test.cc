@@ -146,12 +146,13 @@ class KeptSplits final : public RegionSplitter {
 
 class SplitCheckerTest : public MeasureTest {
  protected:
-  RegionViewPtr View(uint64_t id) {
+  RegionViewPtr View(uint64_t id, uint64_t conf_ver = 1) {
     metapb::Region meta;
     meta.set_id(id);
     meta.set_start_key("k");
     meta.set_end_key("l");
     meta.mutable_region_epoch()->set_version(1);
+    meta.mutable_region_epoch()->set_conf_ver(conf_ver);
     auto view = std::make_shared<const RegionView>(
         RegionView{Region(meta), metapb::Peer(), std::make_shared<PublishedPeer>()});
     view->peer->Publish(1);
@@ -233,6 +234,16 @@ TEST_F(SplitCheckerTest, ChecksThatWaitForOneRegionAreOneAndKeepTheirForce) {
   EXPECT_EQ(splitter_.splits[0].keys, std::vector<std::string>{"k1004"});
   // One reading measures the region, and one finds its middle.
   EXPECT_NE(metrics_.ToText().find("{work=\"split-check\"} 13\n"), std::string::npos);
+}
+
+TEST_F(SplitCheckerTest, AnOlderEpochDoesNotReplaceANewerOne) {
+  Fill(8, 5);
+  const RegionViewPtr newer = View(1, /*conf_ver=*/2);
+  checker_->Check(newer);
+  checker_->Check(View(1), /*force=*/true);
+  RunAll();
+  EXPECT_EQ(newer->peer->approximate_keys.load(), 8u);
+  EXPECT_EQ(splitter_.splits.size(), 1u);
 }
 
 TEST_F(SplitCheckerTest, ACheckEndsWhenItsRegionChanges) {

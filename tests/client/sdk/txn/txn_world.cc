@@ -5,6 +5,7 @@
 
 #include "common/base/coding.h"
 #include "store/txn/commands.h"
+#include "tests/store/txn/whole_scan.h"
 
 namespace flotilla::client::testing {
 namespace {
@@ -67,8 +68,8 @@ class WorldStore final : public StoreConnection, public std::enable_shared_from_
   FLOTILLA_SERVE(KvGet, Get, commands::Get(engine, request, response))
   FLOTILLA_SERVE(KvBatchGet, BatchGet, commands::BatchGet(engine, request, limits(), response))
   FLOTILLA_SERVE(KvScan, Scan,
-                 commands::Scan(engine, request, std::vector{EngineRange(request)}, limits(),
-                                response))
+                 commands::WholeScan(engine, request, std::vector{EngineRange(request)}, limits(),
+                                     response))
   FLOTILLA_SERVE(KvPrewrite, Prewrite, commands::Prewrite(engine, request, max_ts(), response, w))
   FLOTILLA_SERVE(KvCommit, Commit, commands::Commit(engine, request, response, w))
   FLOTILLA_SERVE(KvBatchRollback, BatchRollback, commands::Rollback(engine, request, response, w))
