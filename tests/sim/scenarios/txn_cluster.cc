@@ -181,6 +181,9 @@ void TxnClusterTest::Split(const std::string& key) {
 }
 
 void TxnClusterTest::BeginMerge(const std::string& source, const std::string& target) {
+  // A new leader refuses to merge until it has looked at its followers again. PD would repeat the
+  // instruction; this gives it once.
+  RunFor(std::chrono::milliseconds(1100));
   pdpb::RegionHeartbeatResponse instruction;
   *instruction.mutable_merge()->mutable_target() = ViewOn(Leader(target), target)->region.meta();
   Instruct(*cluster_, *ViewOn(Leader(source), source), std::move(instruction));
