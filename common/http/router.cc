@@ -15,7 +15,10 @@ std::string ExpandRanges(std::string_view ranges) {
   std::string characters;
   while (!ranges.empty()) {
     const size_t last = ranges.size() >= 3 && ranges[1] == '-' ? 2 : 0;
-    for (int c = ranges[0]; c <= ranges[last]; ++c) characters += static_cast<char>(c);
+    const auto end = static_cast<unsigned char>(ranges[last]);
+    for (int c = static_cast<unsigned char>(ranges[0]); c <= end; ++c) {
+      characters += static_cast<char>(c);
+    }
     ranges.remove_prefix(last + 1);
   }
   return characters;
