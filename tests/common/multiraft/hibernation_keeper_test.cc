@@ -67,7 +67,7 @@ TEST_F(HibernationKeeperTest, QuietIsCountedAnewAfterEachUse) {
 TEST_F(HibernationKeeperTest, AGroupIsQuietForAsLongAsItWasInUse) {
   constexpr uint32_t kMin = 3;
   constexpr uint32_t kMax = 100;
-  EXPECT_EQ(keeper_.QuietNeeded(kMin, kMax), kMin) << "nobody has used it";
+  EXPECT_EQ(keeper_.QuietNeeded(kMin, kMax), kMin) << "it has not been used";
   Tick(book_, 1000);
   keeper_.OnUse(kMax);
   EXPECT_EQ(keeper_.QuietNeeded(kMin, kMax), kMin) << "it was used once";

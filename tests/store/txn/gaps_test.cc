@@ -31,7 +31,7 @@ class GapsTest : public ::testing::Test {
 
   static std::string Job(uint64_t number) { return fmt::format("job{:07}", number); }
 
-  // As an apply worker does: the index hears of the write before the engine has it.
+  // Like an apply worker, this calls OnWrite before the write is visible in the engine.
   void Announce(uint64_t number, Kind kind, bool is_lock = false) {
     const std::string key = EncodeMemcomparable(Job(number));
     index_.OnWrite(key, ++announced_);
