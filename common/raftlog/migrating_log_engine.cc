@@ -22,6 +22,9 @@ absl::StatusOr<std::unique_ptr<MigratingLogEngine>> MigratingLogEngine::Open(
     MigratingLogOptions options) {
   auto engine = std::unique_ptr<MigratingLogEngine>(
       new MigratingLogEngine(files, clock, path, std::move(options)));
+  if (!files->Exists(path) && engine->options_.may_migrate()) {
+    RETURN_IF_ERROR(engine->CreateSegments());
+  }
   if (files->Exists(path + kSegments)) {
     // The last process may have died before it synced the rename, or before it emptied RocksDB.
     RETURN_IF_ERROR(files->SyncDir(path));
@@ -97,6 +100,15 @@ void MigratingLogEngine::Migrate() {
   }
   PassPreparationOn();
   LOG_INFO("raft log: migrated from RocksDB to {}{}", path_, kSegments);
+}
+
+// After a crash before the rename, the next start creates a log in RocksDB and migrates it.
+absl::Status MigratingLogEngine::CreateSegments() {
+  RETURN_IF_ERROR(SegmentLogEngine::Open(files_, path_ + kUnfinished, options_.segments).status());
+  RETURN_IF_ERROR(files_->Rename(path_ + kUnfinished, path_ + kSegments));
+  RETURN_IF_ERROR(files_->SyncDir(path_));
+  // Without an empty RocksDB, a later start would take the log for lost (disk::CheckDatabases).
+  return RocksLogEngine::Retire(path_);
 }
 
 absl::Status MigratingLogEngine::CopyTo(const std::string& path) {

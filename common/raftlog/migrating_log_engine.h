@@ -1,5 +1,6 @@
-// A store's log: in RocksDB, which release 0.1.0 can read, until the cluster's version allows
-// segments. As a stage it then moves the log, once (docs/internals/log_format.md, "Migration").
+// The log of a store or a PD member: in RocksDB, which older releases can read, until the cluster's
+// version allows segments. As a stage it then moves the log, once (docs/internals/log_format.md,
+// "Migration").
 //
 // Thread-safe, except for the methods that the stage's thread calls.
 #ifndef FLOTILLA_COMMON_RAFTLOG_MIGRATING_LOG_ENGINE_H_
@@ -19,7 +20,8 @@ namespace flotilla::raftlog {
 struct MigratingLogOptions {
   RocksLogOptions rocks;
   SegmentLogOptions segments;
-  // Asked on the stage's thread until it is true.
+  // Whether segments are allowed. Open asks before it creates a log, and the stage's thread asks
+  // until it is true.
   std::function<bool()> may_migrate;
   // Writes wait while the log is copied. A larger log is migrated after it was truncated.
   uint64_t max_copied_bytes = 64 * kMiB;
@@ -60,6 +62,7 @@ class MigratingLogEngine final : public LogEngine, public env::Stage {
   MigratingLogEngine(env::FileSystem* files, const env::Clock* clock, std::string path,
                      MigratingLogOptions options);
   std::shared_ptr<LogEngine> Current() const;
+  absl::Status CreateSegments();
   absl::Status CopyTo(const std::string& path) ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);
   void Migrate();
   absl::Status OpenSegments() ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);

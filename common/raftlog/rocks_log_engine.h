@@ -1,5 +1,5 @@
-// The log engine of PD, and of stores until they migrate to segments: a RocksDB of its own, one
-// synced write batch a Write.
+// The log engine of stores and PD until they migrate to segments: a RocksDB of its own, one synced
+// write batch a Write.
 //
 // Thread-safe.
 #ifndef FLOTILLA_COMMON_RAFTLOG_ROCKS_LOG_ENGINE_H_
@@ -65,8 +65,8 @@ class RocksLogEngine final : public LogEngine {
   static absl::StatusOr<std::unique_ptr<RocksLogEngine>> Open(const std::string& path,
                                                               const RocksLogOptions& options);
   ~RocksLogEngine() override;
-  // Permanently empties the closed database in `path`: Open fails from now on, in release
-  // 0.1.0 too, with a message that says why.
+  // Permanently empties the closed database in `path`, or creates an empty one: Open fails from now
+  // on, in release 0.1.0 too, with a message that says why.
   static absl::Status Retire(const std::string& path);
 
   absl::Status Write(const LogBatch& batch) override;

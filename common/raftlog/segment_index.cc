@@ -222,7 +222,10 @@ std::vector<SegmentIndex::Remainder> SegmentIndex::RemaindersOf(uint32_t segment
 
 uint64_t SegmentIndex::LiveBytes() const {
   uint64_t bytes = 0;
-  for (const auto& [region_id, group] : groups_) bytes += kGroupBytes + group.EntryBytes();
+  for (const auto& [region_id, group] : groups_) {
+    bytes += kGroupBytes + group.EntryBytes();
+    for (const auto& [name, value] : group.records) bytes += value.size();
+  }
   return bytes;
 }
 

@@ -56,13 +56,15 @@ bool IsTorn(const FrameReader& frame, std::string_view data, uint64_t salt) {
 // Runs the preparation whenever a segment is full.
 class SegmentLogEngine::Preparer final : public env::Stage {
  public:
-  explicit Preparer(FlushPreparation preparation)
-      : preparation_(std::move(preparation)), scheduler_(&clock_), waker_(scheduler_.Add(this)) {
+  Preparer(FlushPreparation preparation, bool has_thread) : preparation_(std::move(preparation)) {
+    if (!has_thread) return;
+    waker_ = scheduler_.Add(this);
     scheduler_.Start();
   }
   ~Preparer() override { scheduler_.Stop(); }
 
   void Ask() {
+    if (waker_ == nullptr) return preparation_([] {});
     asked_ = true;
     waker_->Wake();
   }
@@ -76,8 +78,8 @@ class SegmentLogEngine::Preparer final : public env::Stage {
   const env::SystemClock clock_;
   FlushPreparation preparation_;
   std::atomic<bool> asked_{false};
-  env::ThreadScheduler scheduler_;
-  env::Waker* const waker_;
+  env::ThreadScheduler scheduler_{&clock_};
+  env::Waker* waker_ = nullptr;
 };
 
 absl::StatusOr<std::unique_ptr<SegmentLogEngine>> SegmentLogEngine::Open(
@@ -329,6 +331,7 @@ absl::StatusOr<bool> SegmentLogEngine::GiveUpOldest(bool at_any_cost) {
     uint64_t bytes = 0;
     for (const SegmentIndex::Remainder& remainder : remainders) {
       for (const EntryPlace& place : remainder.places) bytes += place.bytes;
+      for (const auto& [name, value] : remainder.change.records) bytes += value.size();
     }
     // What does not fit in the newest segment is moved when the next one begins.
     const bool fits = offset_ == 0 || offset_ + bytes <= options_.segment_bytes;
@@ -435,7 +438,9 @@ absl::Status SegmentLogEngine::StopIfDamaged(const absl::Status& status) const {
 
 void SegmentLogEngine::SetFlushPreparation(FlushPreparation preparation) {
   std::unique_ptr<Preparer> next;
-  if (preparation) next = std::make_unique<Preparer>(std::move(preparation));
+  if (preparation) {
+    next = std::make_unique<Preparer>(std::move(preparation), !options_.prepares_in_write);
+  }
   {
     MutexLock writing(writing_);
     std::swap(preparer_, next);

@@ -37,6 +37,9 @@ struct SegmentLogOptions {
   bool create = true;
   // For tests: how segments are opened.
   env::UpdatableFileOpener open = env::OpenUpdatableFile;
+  // For simulations, which have no threads: the flush preparation runs in the Write that fills a
+  // segment.
+  bool prepares_in_write = false;
   // Notified of a damaged entry; if null, only the reader gets the error.
   env::FailStop* fail_stop = nullptr;
 };

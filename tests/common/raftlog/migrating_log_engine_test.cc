@@ -1,4 +1,4 @@
-// The move of a store's log from RocksDB to segments: what is kept, and what a crash leaves.
+// The move of a log from RocksDB to segments: what is kept, and what a crash leaves.
 #include "common/raftlog/migrating_log_engine.h"
 
 #include <gmock/gmock.h>
@@ -109,6 +109,38 @@ TEST_F(MigratingLogEngineTest, UntilItIsAllowedTheOlderReleaseCanReadTheLog) {
   engine_.reset();
   EXPECT_FALSE(IsMigrated());
   EXPECT_EQ(ContentsOf(*RocksLogEngine::Open(dir_, {}).value()), contents_);
+}
+
+TEST_F(MigratingLogEngineTest, ANewLogStartsInSegmentsIfThatIsAllowed) {
+  engine_.reset();
+  CHECK_OK(files_.RemoveAll(dir_));
+  allowed_ = true;
+  Reopen();
+  EXPECT_TRUE(IsMigrated());
+  EXPECT_FALSE(engine_->next_deadline().has_value());
+  EXPECT_EQ(engine_->DurablePosition(), 0u);
+  ASSERT_TRUE(engine_->Write({{Append(RegionId(5), 1, 1, 3)}}).ok());
+  contents_ = ContentsOf(*engine_);
+  allowed_ = false;
+  Reopen();
+  EXPECT_EQ(ContentsOf(*engine_), contents_);
+  engine_.reset();
+  EXPECT_THAT(RocksLogEngine::Open(dir_, {}).status().ToString(),
+              HasSubstr("release 0.2.0 or later"));
+}
+
+TEST_F(MigratingLogEngineTest, ANewLogThatCouldNotBeFinishedIsMadeByTheNextStart) {
+  engine_.reset();
+  CHECK_OK(files_.RemoveAll(dir_));
+  allowed_ = true;
+  options_.segments.open = [](const std::string&) {
+    return absl::InternalError("the process dies");
+  };
+  ASSERT_FALSE(Open().ok());
+  options_.segments.open = env::OpenUpdatableFile;
+  Reopen();
+  Migrate();
+  EXPECT_EQ(ContentsOf(*engine_), "");
 }
 
 TEST_F(MigratingLogEngineTest, EverythingIsKeptAndThePositionGrows) {

@@ -262,6 +262,21 @@ TEST_F(SegmentLogEngineTest, ALongLogTakesLittleMoreThanItHolds) {
   ExpectLog(*engine, 3000, kKept);
 }
 
+// PD keeps a whole snapshot in a record. Each copy of it is a frame of its own.
+TEST_F(SegmentLogEngineTest, ARecordLargerThanASegmentIsNotCopiedWithEachWrite) {
+  auto engine = Open().value();
+  LogChange large = Quiet();
+  large.records.emplace_back("snapshot", std::string(2 * kSegment, 's'));
+  ASSERT_TRUE(engine->Write({{large}}).ok());
+  const uint64_t before = engine->DurablePosition();
+  for (uint64_t index = 1; index <= 200; ++index) {
+    ASSERT_TRUE(engine->Write(AppendOne(index, 1, 1000)).ok());
+    ASSERT_LE(engine->ApproximateBytes(), 16 * kSegment);
+  }
+  EXPECT_LE(engine->DurablePosition() - before, 220u);
+  ExpectQuiet(*engine);
+}
+
 // Little is needed of each of many segments once a long log is truncated: what is moved must not
 // all go to one segment, which has 4 GiB at most.
 TEST_F(SegmentLogEngineTest, SegmentsStaySmallAfterALongLogIsTruncated) {
