@@ -13,10 +13,12 @@ engine::RocksKvOptions MetaEngineOptions() {
   return options;
 }
 
-raftlog::RocksLogOptions LogEngineOptions() {
-  raftlog::RocksLogOptions options;
-  options.memtable_bytes = 8 * kMiB;
-  options.block_cache_bytes = 8 * kMiB;
+raftlog::MigratingLogOptions LogEngineOptions() {
+  raftlog::MigratingLogOptions options;
+  options.rocks.memtable_bytes = 8 * kMiB;
+  options.rocks.block_cache_bytes = 8 * kMiB;
+  options.segments.segment_bytes = 4 * kMiB;
+  options.may_migrate = [] { return false; };
   return options;
 }
 

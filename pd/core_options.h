@@ -6,7 +6,7 @@
 
 #include "common/engine/rocks_options.h"
 #include "common/env/clock.h"
-#include "common/raftlog/rocks_log_engine.h"
+#include "common/raftlog/migrating_log_engine.h"
 #include "pd/meta/replica.h"
 #include "pd/pd_config.h"
 
@@ -16,7 +16,8 @@ namespace flotilla::pd {
 inline constexpr env::Duration kScrubInterval = std::chrono::days(1);
 
 engine::RocksKvOptions MetaEngineOptions();
-raftlog::RocksLogOptions LogEngineOptions();
+// With these options as they are, the log stays in the format that it has.
+raftlog::MigratingLogOptions LogEngineOptions();
 ReplicaOptions MakeReplicaOptions(const PdConfig& config);
 
 }  // namespace flotilla::pd

@@ -21,7 +21,7 @@
 #include "common/env/thread_scheduler.h"
 #include "common/http/server.h"
 #include "common/metrics/registry.h"
-#include "common/raftlog/rocks_log_engine.h"
+#include "common/raftlog/migrating_log_engine.h"
 #include "common/rpc/grpc_event_loop.h"
 #include "common/rpc/grpc_transport.h"
 #include "common/rpc/process.h"
@@ -65,7 +65,7 @@ constexpr size_t kMaxMetadataBytes = 512 * kMiB;
 struct Storage {
   std::unique_ptr<DataDir> dir;
   std::unique_ptr<disk::DiskReserve> disk;
-  std::unique_ptr<raftlog::RocksLogEngine> log_engine;
+  std::unique_ptr<raftlog::MigratingLogEngine> log_engine;
   std::unique_ptr<engine::RocksKvEngine> meta_engine;
   std::unique_ptr<engine::Scrubber> scrubber;
 };
@@ -263,11 +263,17 @@ absl::Status Pd::Impl::OpenFounding() {
 }
 
 absl::Status Pd::Impl::OpenEngines() {
-  raftlog::RocksLogOptions log = LogEngineOptions();
-  log.metrics = &metrics_;
-  log.fail_stop = &fail_stop_;
-  ASSIGN_OR_RETURN(storage_.log_engine,
-                   raftlog::RocksLogEngine::Open(storage_.dir->log_path(), log));
+  raftlog::MigratingLogOptions log = LogEngineOptions();
+  log.rocks.metrics = &metrics_;
+  log.rocks.fail_stop = log.segments.fail_stop = &fail_stop_;
+  log.segments.salt = env::Random(env::Random::SystemSeed()).Next();
+  // PD of release 0.2.0 cannot read segments, so the directory must refuse that release first.
+  log.may_migrate = [this] {
+    return replica_ && replica_->members().FloorOf(configured_.self().id) >= kRelease0_3;
+  };
+  ASSIGN_OR_RETURN(storage_.log_engine, raftlog::MigratingLogEngine::Open(
+                                            &files_, &clock_, storage_.dir->log_path(), log));
+  scheduler_.Add(storage_.log_engine.get());
   engine::RocksKvOptions meta = MetaEngineOptions();
   meta.metrics = &metrics_;
   meta.fail_stop = &fail_stop_;

@@ -11,8 +11,9 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/engine/rocks_kv_engine.h"
+#include "common/env/clock.h"
 #include "common/env/random.h"
-#include "common/raftlog/rocks_log_engine.h"
+#include "common/raftlog/migrating_log_engine.h"
 #include "pd/core_options.h"
 #include "pd/data_dir.h"
 #include "pd/founding/founding_record.h"
@@ -50,11 +51,13 @@ absl::StatusOr<std::unique_ptr<engine::RocksKvEngine>> OpenMetadata(const std::s
 }
 
 // The new state, from all that the disk has of the old one.
-absl::StatusOr<meta::v1::Snapshot> MakeState(const std::string& dir, const Order& order,
+absl::StatusOr<meta::v1::Snapshot> MakeState(env::FileSystem& files, const std::string& dir,
+                                             const Order& order,
                                              const membership::v1::Member& self) {
   if (!order.uses_disk()) return MakeRecoveredState(order, {}, {}, self);
-  ASSIGN_OR_RETURN(const auto log,
-                   raftlog::RocksLogEngine::Open(dir + "/log", raftlog::RocksLogOptions()));
+  const env::SystemClock clock;
+  ASSIGN_OR_RETURN(const auto log, raftlog::MigratingLogEngine::Open(&files, &clock, dir + "/log",
+                                                                     LogEngineOptions()));
   ASSIGN_OR_RETURN(const auto metadata, OpenMetadata(dir));
   return RecoverFromDisk(order, *metadata, *log, self);
 }
@@ -62,15 +65,16 @@ absl::StatusOr<meta::v1::Snapshot> MakeState(const std::string& dir, const Order
 absl::Status Begin(env::FileSystem& files, const std::string& dir, const Order& order,
                    const Member& self) {
   if (!files.Exists(StateIn(dir))) {
-    ASSIGN_OR_RETURN(const meta::v1::Snapshot made, MakeState(dir, order, ToProto(self)));
+    ASSIGN_OR_RETURN(const meta::v1::Snapshot made, MakeState(files, dir, order, ToProto(self)));
     RETURN_IF_ERROR(Write(files, StateIn(dir), made));
   }
   // From here on the old databases are not needed.
   RETURN_IF_ERROR(files.RemoveAll(dir + "/log"));
   RETURN_IF_ERROR(files.RemoveAll(dir + "/meta"));
   ASSIGN_OR_RETURN(const auto state, Read<meta::v1::Snapshot>(files, StateIn(dir)));
-  ASSIGN_OR_RETURN(const auto log,
-                   raftlog::RocksLogEngine::Open(dir + "/log", raftlog::RocksLogOptions()));
+  const env::SystemClock clock;
+  ASSIGN_OR_RETURN(const auto log, raftlog::MigratingLogEngine::Open(&files, &clock, dir + "/log",
+                                                                     LogEngineOptions()));
   ASSIGN_OR_RETURN(const auto metadata, OpenMetadata(dir));
   return WriteFirstState(*metadata, state, {self.id});
 }

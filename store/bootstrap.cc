@@ -20,6 +20,7 @@
 #include "common/env/clock.h"
 #include "common/pdclient/waiter.h"
 #include "flotilla/inspection.pb.h"
+#include "flotilla/membership.pb.h"
 #include "store/region/region_storage.h"
 
 namespace flotilla::store {
@@ -305,6 +306,15 @@ absl::StatusOr<std::unique_ptr<env::FileLock>> LockDataDir(env::FileSystem& file
         absl::StrCat("data directory ", dir, " is in use by another process"));
   }
   return lock;
+}
+
+Release AskClusterVersion(pdclient::PdClient& pd) {
+  pdclient::Waiter<membership::v1::GetMembersResponse> waiter;
+  pd.CallMethod<membership::v1::GetMembersRequest, membership::v1::GetMembersResponse>(
+      "flotilla.membership.v1.Membership/GetMembers", {}, waiter.callback());
+  const auto answer = waiter.Wait();
+  return answer.ok() ? Release::Parse(answer->cluster_version()).value_or(kRelease0_1)
+                     : kRelease0_1;
 }
 
 absl::StatusOr<ClusterId> WaitForPd(pdclient::PdClient& pd) {

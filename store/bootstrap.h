@@ -19,6 +19,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/base/ids.h"
+#include "common/base/release.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
 #include "common/env/file_system.h"
@@ -65,6 +66,9 @@ absl::StatusOr<StoreIdentity> EnsureIdentity(env::FileSystem& files, const std::
 // Makes sure that the cluster has its first region. `self` is this store as PD shall know it.
 absl::Status EnsureClusterBootstrapped(engine::KvEngine& engine, pdclient::PdClient& pd,
                                        const metapb::Store& self);
+
+// The cluster's version; 0.1.0, which allows nothing new, if PD does not tell it at the first try.
+Release AskClusterVersion(pdclient::PdClient& pd);
 
 // Calls of PD that start-up depends on: retried until PD answers.
 absl::StatusOr<ClusterId> WaitForPd(pdclient::PdClient& pd);

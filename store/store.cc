@@ -334,7 +334,9 @@ absl::Status Store::Impl::OpenEngines() {
   log.rocks.metrics = &base_.metrics;
   log.rocks.fail_stop = log.segments.fail_stop = &base_.fail_stop;
   log.segments.salt = base_.random.Fork("salt").Next();
-  log.may_migrate = [this] { return core_->cluster_version().AtLeast(kRelease0_2); };
+  log.may_migrate = [this] {
+    return (core_ ? core_->cluster_version().Get() : AskClusterVersion(base_.pd)) >= kRelease0_2;
+  };
   ASSIGN_OR_RETURN(storage_.log_engine,
                    raftlog::MigratingLogEngine::Open(&base_.files, &base_.clock,
                                                      config_.data_dir + "/log", log));

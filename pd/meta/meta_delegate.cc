@@ -105,6 +105,7 @@ absl::Status MetaDelegate::CheckSnapshot(const raft::Snapshot& snapshot) {
 
 std::vector<std::pair<std::string, std::string>> MetaDelegate::SnapshotRecords(
     const raft::Snapshot& snapshot) {
+  installing_ = snapshot.meta.index;
   return {{std::string(kInstallingRecord), EncodeInstalling(snapshot)}};
 }
 
@@ -139,6 +140,14 @@ void MetaDelegate::OnConfChanged(const raft::ConfState& conf_state) {
 void MetaDelegate::OnTick() {
   keeper_.Tick(*handle_);
   FollowFloor();
+  DropInstalledRecord();
+}
+
+// The log keeps its records in memory, and copies them whenever it recycles their segment.
+void MetaDelegate::DropInstalledRecord() {
+  if (installing_ == Index() || FlushedApplied() < installing_) return;
+  installing_ = Index();
+  handle_->PutRecords({{std::string(kInstallingRecord), ""}}, nullptr);
 }
 
 void MetaDelegate::FollowFloor() {

@@ -39,6 +39,8 @@ class MetaDelegate final : public multiraft::PeerDelegate {
     KeyHistory* keys = nullptr;
     // As ReplicaDependencies has it.
     std::function<absl::Status(Release)> refuse_older = {};
+    // If the log has a kInstallingRecord at the start: the log's first position, else 0.
+    Index installing = Index();
   };
   // `on_removed` is called when this member has applied its own removal.
   MetaDelegate(const Parts& parts, absl::AnyInvocable<void()> on_removed);
@@ -64,6 +66,7 @@ class MetaDelegate final : public multiraft::PeerDelegate {
  private:
   // Persists the release that this member's data now require.
   void FollowFloor();
+  void DropInstalledRecord();
 
   const Parts parts_;
   // Sent with each message, so that members that do not know this one yet can answer it.
@@ -73,6 +76,8 @@ class MetaDelegate final : public multiraft::PeerDelegate {
   MemberKeeper keeper_;
   multiraft::PeerHandle* handle_ = nullptr;
   Term ready_term_;
+  // The kInstallingRecord is needed until the metadata are flushed up to here; 0: there is none.
+  Index installing_ = parts_.installing;
 };
 
 }  // namespace flotilla::pd

@@ -107,8 +107,12 @@ absl::Status Replica::Join() {
   spec.campaign_at_start = spec.conf_state.voters.size() == 1;
   ASSIGN_OR_RETURN(const auto cluster, MetaReader(deps_.kv_engine).Cluster());
   keys_.Reset(cluster.etcd_revision());
-  const MetaDelegate::Parts parts{deps_.clock,       &members_, deps_.kv_engine,
-                                  leadership_.get(), &keys_,    deps_.refuse_older};
+  MetaDelegate::Parts parts{deps_.clock,       &members_, deps_.kv_engine,
+                            leadership_.get(), &keys_,    deps_.refuse_older};
+  if (const auto log = deps_.log_engine->Load(kMetaGroup);
+      log.ok() && log->records.contains(std::string(kInstallingRecord))) {
+    parts.installing = log->truncated.index;
+  }
   spec.delegate = std::make_unique<MetaDelegate>(parts, [on_removed = deps_.on_removed] {
     if (on_removed) on_removed();
   });

@@ -172,6 +172,16 @@ TEST(PdClusterTest, MemberFarBehindCatchesUpBySnapshot) {
   cluster.Crash(behind);
   cluster.Start(behind);
   EXPECT_TRUE(cluster.world().RunUntil(same, seconds(20)));
+  // Once it is flushed, the log no longer holds a copy.
+  const auto is_dropped = [&] {
+    return cluster.log_engine(behind).Load(kMetaGroup)->records.empty();
+  };
+  EXPECT_FALSE(is_dropped());
+  ASSERT_TRUE(cluster.kv_engine(behind).Flush().ok());
+  EXPECT_TRUE(cluster.world().RunUntil(is_dropped, seconds(5)));
+  cluster.Crash(behind);
+  cluster.Start(behind);
+  EXPECT_TRUE(same());
 }
 
 // A client asks whoever leads, one request after the other; members crash, restart, are cut off and
