@@ -1,6 +1,7 @@
 #include "tests/memory/memory_file_system.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "absl/strings/str_format.h"
@@ -14,6 +15,28 @@ struct File {
   std::string data;
   std::string synced;
   uint64_t allocated = 0;  // Without data.
+  // The offsets and sizes of the writes in place since the last sync.
+  std::vector<std::pair<size_t, size_t>> updates;
+
+  void SyncRange(size_t offset, size_t bytes) {
+    if (synced.size() < offset + bytes) synced.resize(offset + bytes);
+    synced.replace(offset, bytes, data, offset, bytes);
+  }
+  void DropUnsynced() {
+    data = synced;
+    updates.clear();
+  }
+  // Each sector reaches the disk whole or not at all, in any order.
+  void TearUpdates(Random& random) {
+    constexpr size_t kSector = 512;
+    const double share = std::array{0.0, 0.5, 0.9, 1.0}[random.Uniform(4)];
+    for (const auto& [offset, bytes] : updates) {
+      for (size_t at = offset / kSector * kSector; at < offset + bytes; at += kSector) {
+        if (random.Chance(share)) SyncRange(at, std::min(kSector, data.size() - at));
+      }
+    }
+    DropUnsynced();
+  }
 };
 
 // A directory has no file.
@@ -35,6 +58,7 @@ struct MemoryFileSystem::Shared {
   Names durable ABSL_GUARDED_BY(mutex);
   std::set<std::string> locks ABSL_GUARDED_BY(mutex);
   uint64_t capacity ABSL_GUARDED_BY(mutex) = UINT64_MAX;
+  absl::Status next_update_sync ABSL_GUARDED_BY(mutex);
 
   uint64_t TotalBytes() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
     uint64_t bytes = 0;
@@ -84,6 +108,34 @@ class MemoryFileSystem::Readable final : public ReadableFile {
     MutexLock lock(shared_->mutex);
     const std::string& data = file_->data;
     out = offset >= data.size() ? std::string() : data.substr(offset, max_bytes);
+    return absl::OkStatus();
+  }
+
+ private:
+  const std::shared_ptr<Shared> shared_;
+  const std::shared_ptr<File> file_;
+};
+
+class MemoryFileSystem::Updatable final : public UpdatableFile {
+ public:
+  Updatable(std::shared_ptr<Shared> shared, std::shared_ptr<File> file)
+      : shared_(std::move(shared)), file_(std::move(file)) {}
+
+  absl::Status ReadAt(uint64_t offset, size_t max_bytes, std::string& out) const override {
+    return Readable(shared_, file_).ReadAt(offset, max_bytes, out);
+  }
+  absl::Status WriteAt(uint64_t offset, std::string_view data) override {
+    MutexLock lock(shared_->mutex);
+    if (file_->data.size() < offset + data.size()) file_->data.resize(offset + data.size());
+    file_->data.replace(offset, data.size(), data);
+    file_->updates.emplace_back(offset, data.size());
+    return absl::OkStatus();
+  }
+  absl::Status Sync() override {
+    MutexLock lock(shared_->mutex);
+    RETURN_IF_ERROR(std::exchange(shared_->next_update_sync, absl::OkStatus()));
+    for (const auto& [offset, bytes] : file_->updates) file_->SyncRange(offset, bytes);
+    file_->updates.clear();
     return absl::OkStatus();
   }
 
@@ -149,6 +201,19 @@ absl::StatusOr<std::unique_ptr<ReadableFile>> MemoryFileSystem::NewReadableFile(
   const auto it = shared_->live.find(path);
   if (it == shared_->live.end() || it->second == nullptr) return NotFound(path);
   return std::make_unique<Readable>(shared_, it->second);
+}
+
+absl::StatusOr<std::unique_ptr<UpdatableFile>> MemoryFileSystem::OpenUpdatable(
+    const std::string& path) {
+  MutexLock lock(shared_->mutex);
+  if (!shared_->IsDir(ParentDir(path)) || shared_->IsDir(path)) return NotFound(path);
+  const auto [it, added] = shared_->live.try_emplace(path, std::make_shared<File>());
+  return std::make_unique<Updatable>(shared_, it->second);
+}
+
+void MemoryFileSystem::FailNextUpdateSync(absl::Status status) {
+  MutexLock lock(shared_->mutex);
+  shared_->next_update_sync = std::move(status);
 }
 
 absl::Status MemoryFileSystem::Link(const std::string& from, const std::string& to) {
@@ -285,7 +350,7 @@ void MemoryFileSystem::Crash() {
   CHECK(shared_->locks.empty()) << *shared_->locks.begin() << " is held over a crash";
   shared_->live = shared_->durable;
   for (auto& [path, file] : shared_->live) {
-    if (file != nullptr) file->data = file->synced;
+    if (file != nullptr) file->DropUnsynced();
   }
 }
 
@@ -302,7 +367,7 @@ void MemoryFileSystem::CopyDurable(const MemoryFileSystem& other) {
       }
       std::shared_ptr<File>& copied = copies[file.get()];
       if (copied == nullptr) copied = std::make_shared<File>(*file);
-      copied->data = copied->synced;
+      copied->DropUnsynced();
       copy.emplace(path, copied);
     }
   }
@@ -340,6 +405,7 @@ void MemoryFileSystem::CrashTorn(Random random) {
     take(shared_->durable, false);
   }
   for (auto& [path, file] : left) {
+    if (file != nullptr && !file->updates.empty()) file->TearUpdates(random);
     if (file == nullptr || file->data.size() <= file->synced.size()) continue;
     const size_t kept = random.Uniform(file->data.size() - file->synced.size() + 1);
     file->data.resize(file->synced.size() + kept);
@@ -360,7 +426,9 @@ void MemoryFileSystem::Corrupt(const std::string& path, uint64_t offset) {
   const auto it = shared_->live.find(path);
   CHECK(it != shared_->live.end() && it->second != nullptr) << path;
   CHECK_LT(offset, it->second->data.size()) << path;
-  it->second->data[offset] ^= 1;
+  File& file = *it->second;
+  file.data[offset] ^= 1;
+  if (offset < file.synced.size()) file.synced[offset] ^= 1;
 }
 
 uint64_t MemoryFileSystem::TotalBytes() const {

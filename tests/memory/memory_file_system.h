@@ -13,6 +13,7 @@
 #include "common/base/mutex.h"
 #include "common/env/file_system.h"
 #include "common/env/random.h"
+#include "common/env/updatable_file.h"
 
 namespace flotilla::env {
 
@@ -37,10 +38,17 @@ class MemoryFileSystem final : public FileSystem {
   absl::Status SyncDir(const std::string& dir) override;
   absl::StatusOr<std::unique_ptr<FileLock>> Lock(const std::string& path) override;
 
+  // An UpdatableFileOpener. The capacity does not limit what is written through it.
+  absl::StatusOr<std::unique_ptr<UpdatableFile>> OpenUpdatable(const std::string& path);
+  // The next Sync of an updatable file fails with `status`, and leaves its writes unsynced. OK
+  // takes it back.
+  void FailNextUpdateSync(absl::Status status);
+
   // Power is cut. Open files and locks of before must be gone.
   void Crash();
   // The same, but some of what was not synced may have got to the disk: a part of what was appended
-  // to a file, its last byte damaged perhaps, and the names of some directories.
+  // to a file, its last byte damaged perhaps, some sectors of what was written in place, and the
+  // names of some directories.
   void CrashTorn(Random random);
   // Holds what a power cut now would leave of `other`, as a copy of its disk does.
   void CopyDurable(const MemoryFileSystem& other);
@@ -54,6 +62,7 @@ class MemoryFileSystem final : public FileSystem {
   struct Shared;
   class Writable;
   class Readable;
+  class Updatable;
   class HeldLock;
 
   const std::shared_ptr<Shared> shared_;

@@ -21,15 +21,13 @@ absl::Status CorruptEntry(RegionId region_id, Index index) {
 absl::Status MemoryLogEngine::Write(const LogBatch& batch) {
   {
     MutexLock lock(mutex_);
-    absl::Status error = std::exchange(next_error_, absl::OkStatus());
-    if (!error.ok() && !failed_reaches_the_disk_) return error;
+    if (!next_error_.ok()) return std::exchange(next_error_, absl::OkStatus());
     for (const LogChange& change : batch.changes) Apply(change, visible_);
     if (hold_) {
       held_.push_back(batch);
     } else {
       ++position_;
     }
-    if (!error.ok()) return error;
   }
   unflushed_bytes_ += batch.ByteSize();
   if (unflushed_bytes_ >= flush_at_bytes_) {
@@ -200,25 +198,9 @@ void MemoryLogEngine::Crash(size_t kept) {
   visible_ = durable_;
 }
 
-void MemoryLogEngine::CopyDurable(const MemoryLogEngine& other) {
-  CHECK(&other != this);
-  Groups groups;
-  uint64_t position = 0;
-  {
-    MutexLock lock(other.mutex_);
-    groups = other.hold_ ? other.durable_ : other.visible_;
-    position = other.position_;
-  }
-  MutexLock lock(mutex_);
-  CHECK(!hold_);
-  visible_ = std::move(groups);
-  position_ = position;
-}
-
-void MemoryLogEngine::FailNextWrite(absl::Status status, bool reaches_the_disk) {
+void MemoryLogEngine::FailNextWrite(absl::Status status) {
   MutexLock lock(mutex_);
   next_error_ = std::move(status);
-  failed_reaches_the_disk_ = reaches_the_disk;
 }
 
 void MemoryLogEngine::Corrupt(RegionId region_id, Index index) {

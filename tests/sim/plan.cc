@@ -54,6 +54,9 @@ void DrawStore(env::Random& random, StoreNodeOptions& store) {
   store.core.expiry_interval = seconds(1);
   store.core.snapshot.registry.root = "snapshot";
   store.disk.flush_at_bytes = random.Chance(0.6) ? 64 << 20 : random.Between(500, 10'000);
+  // Small segments are recycled often, but the flush that each starts leaves little to replay.
+  env::Random segments = random.Fork("segments");
+  store.disk.segment_bytes = OneOf<uint64_t>(segments, {4 << 10, 32 << 10, 512 << 10, 512 << 10});
 }
 
 void DrawPd(env::Random& random, PdNodeOptions& pd) {

@@ -131,8 +131,8 @@ class Resources final : public Check {
     if (++looks_ % kEvery != 0) return;
     const rpc::InFlightLimits& limits = cluster.plan().store.core.in_flight;
     for (auto& node : cluster.stores()) {
-      Compare(cluster, *node, "bytes of logs", node->disk().log_engine.ApproximateBytes(),
-              kMaxLogBytes);
+      Compare(cluster, *node, "bytes of logs", node->disk().log.bytes(),
+              2 * kMaxLogBytes + 7 * node->disk().options.segment_bytes);
       Compare(cluster, *node, "bytes of files", node->disk().files.TotalBytes(), kMaxFileBytes);
       if (!node->IsServing()) continue;
       const rpc::InFlight& in_flight = node->core().in_flight();

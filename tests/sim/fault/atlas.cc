@@ -19,11 +19,12 @@ bool IsMember(const metapb::Region& region, StoreId store) {
 
 bool HasChange(const StoreNode& node, const store::PersistedRegion& region) {
   const RegionId id(region.state.region.id());
-  const auto state = node.disk().log_engine.Load(id);
+  const LogDisk& log = node.disk().log;
+  const auto state = log.status().ok() ? log.engine().Load(id) : log.status();
   if (!state.ok()) return false;
   const Index first = std::max(region.applied.index, state->truncated.index) + 1;
   if (first > state->last.index) return false;
-  const auto entries = node.disk().log_engine.Entries(id, first, state->last.index + 1, UINT64_MAX);
+  const auto entries = log.engine().Entries(id, first, state->last.index + 1, UINT64_MAX);
   return entries.ok() && std::any_of(entries->begin(), entries->end(), [](const auto& entry) {
            return entry.type == raft::EntryType::kConfChange;
          });

@@ -43,7 +43,8 @@ class OldCopies {
     PdNode* const leader = cluster.PdLeader();
     if (leader == nullptr) return false;
     const auto memory = leader->replica().store().reader().StoreMemory(copy.id.value());
-    return memory.ok() && memory->position() > copy.disk->log_engine.DurablePosition();
+    const LogDisk& log = copy.disk->log;
+    return memory.ok() && log.status().ok() && memory->position() > log.engine().DurablePosition();
   }
 
   static void PutBack(Cluster& cluster, StoreNode& node, const Copy& copy) {

@@ -11,36 +11,35 @@
 #include "common/env/random.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
-#include "tests/memory/memory_log_engine.h"
+#include "tests/sim/node/log_disk.h"
 
 namespace flotilla::sim {
 
 struct DiskOptions {
   uint64_t flush_at_bytes = 64 << 20;
-  // After so many bytes the log engine asks for truncation.
-  uint64_t log_flush_at_bytes = 48 << 20;
+  // Whenever a segment of the log is full, the data are flushed and all logs truncated.
+  uint64_t segment_bytes = 256 << 10;
 };
 
 struct Disk {
   explicit Disk(const DiskOptions& options)
       : options(options),
         engine(&files, engine::MemoryKvOptions{.flush_at_bytes = options.flush_at_bytes}),
-        log_engine(options.log_flush_at_bytes) {}
+        log(options.segment_bytes) {}
 
   // What a power cut now would leave, on another disk.
   std::unique_ptr<Disk> Copy() const {
     auto copy = std::make_unique<Disk>(options);
     copy->files.CopyDurable(files);
     copy->engine.CopyFlushed(engine);
-    copy->log_engine.CopyDurable(log_engine);
+    copy->log.CopyDurable(log);
     return copy;
   }
-  // The next write of the log, or the next flush of the data, fails, and the process with it. What
-  // the failed write of the log had to say is on the disk or not.
+  // The next write of the log, or the next flush of the data, fails, and the process with it. The
+  // failed write of the log is on the disk in whole, in part or not at all.
   void FailNextSync(env::Random& random) {
     if (random.Chance(0.3)) return engine.FailNextFlush(true);
-    log_engine.FailNextWrite(absl::InternalError("fdatasync: input/output error"),
-                             random.Chance(0.5));
+    log.FailNextSync(absl::InternalError("fdatasync: input/output error"));
   }
   // A bit flips in an entry of a log, or in a row of the data. Returns where; empty: there is
   // nothing on the disk yet.
@@ -48,7 +47,7 @@ struct Disk {
   // All is well again, but for damage.
   void Heal() {
     engine.FailNextFlush(false);
-    log_engine.FailNextWrite(absl::OkStatus());
+    log.FailNextSync(absl::OkStatus());
     files.SetCapacity(UINT64_MAX);
   }
   // Power is cut: what was not durable is lost, or some of it.
@@ -56,7 +55,7 @@ struct Disk {
     const size_t unflushed = engine.UnflushedWrites();
     const bool a_flush_had_ended = random.Chance(0.3);
     engine.Crash(a_flush_had_ended ? random.Uniform(unflushed + 1) : 0);
-    log_engine.Crash();
+    log.Crash(random.Fork("log"));
     files.CrashTorn(random);
     engine.SetFailStop(nullptr);
   }
@@ -64,7 +63,7 @@ struct Disk {
   const DiskOptions options;
   env::MemoryFileSystem files;
   engine::MemoryKvEngine engine;
-  raftlog::MemoryLogEngine log_engine;
+  LogDisk log;
 };
 
 }  // namespace flotilla::sim

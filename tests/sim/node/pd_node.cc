@@ -47,7 +47,8 @@ void PdNode::Start(env::Random random) {
   dependencies.clock = &process.scheduler;
   dependencies.random = random;
   dependencies.scheduler = &process.scheduler;
-  dependencies.log_engine = &disk_->log_engine;
+  CHECK_OK(disk_->log.status());
+  dependencies.log_engine = &disk_->log.engine();
   dependencies.kv_engine = &disk_->engine;
   dependencies.transport = place_.network->TransportOf(raft_id());
   dependencies.metrics = &process.metrics;

@@ -97,6 +97,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   Process& process = running.process;
   StartingPdClient pd(running.pd.get(), place_.world, kPatience);
   ASSIGN_OR_RETURN(running.lock, store::LockDataDir(disk_->files, kDataDir));
+  RETURN_IF_ERROR(disk_->log.status());
   ASSIGN_OR_RETURN(const store::StoreIdentity identity,
                    store::EnsureIdentity(disk_->files, kDataDir, pd, store::ApiVersion::kV2));
   id_ = identity.store_id;
@@ -109,7 +110,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   self.set_git_hash(release_);
   self.set_start_timestamp(process.scheduler.WallMillis() / 1000);
   RETURN_IF_ERROR(store::EnsureClusterBootstrapped(disk_->engine, pd, self));
-  const store::StartingData data{&disk_->files, kDataDir, disk_->log_engine.DurablePosition()};
+  const store::StartingData data{&disk_->files, kDataDir, disk_->log.engine().DurablePosition()};
   store::StoreCoreOptions core_options = options_.core;
   ASSIGN_OR_RETURN(core_options.generation,
                    store::RegisterStore(data, pd, self, random.Fork("generation")));
@@ -123,7 +124,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   dependencies.scheduler = &process.scheduler;
   dependencies.files = &disk_->files;
   dependencies.engine = &disk_->engine;
-  running.log.emplace(id_, &disk_->log_engine, place_.logs, &process, release_.empty());
+  running.log.emplace(id_, &disk_->log.engine(), place_.logs, &process, release_.empty());
   dependencies.log_engine = &*running.log;
   dependencies.transport = place_.network->TransportOf(id_);
   dependencies.connector = running.connector.get();
@@ -148,7 +149,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
 void StoreNode::CheckPromises() {
   for (const store::RegionViewPtr& view : core().index().All()) {
     const RegionId region = view->region.id();
-    const auto kept = disk_->log_engine.Load(region);
+    const auto kept = disk_->log.engine().Load(region);
     place_.promises->OnStart(region, PeerId(view->self.id()),
                              kept.ok() ? *kept : raftlog::GroupState{});
   }
