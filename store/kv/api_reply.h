@@ -67,7 +67,8 @@ void Reply(const absl::Status& status, Response* response, rpc::Done done) {
   // A store that cannot trust its disk must not answer.
   CHECK(!absl::IsDataLoss(status)) << status.ToString();
   errorpb::Error error;
-  response->Clear();
+  // Clear() would keep the memory of a partial answer in a response that is reused.
+  *response = Response();
   if (ToReplyError(status, &error)) {
     // This call goes to a store and not to a region, so client-go reads only its `error`.
     if constexpr (std::is_same_v<Response, kvrpcpb::UnsafeDestroyRangeResponse>) {

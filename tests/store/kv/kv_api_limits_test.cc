@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/errors/region_error.h"
+#include "store/kv/api_reply.h"
 #include "store/kv/kv_api.h"
 #include "tests/store/kv/direct_region.h"
 
@@ -261,6 +262,14 @@ TEST_P(KvApiLimitsTest, AReadThatIsTooLargeIsAFaultForEveryClient) {
   auto get = Make<kvrpcpb::RawBatchGetRequest>();
   for (const char* key : {"a", "b", "c"}) get.add_keys(Key(key));
   ExpectFault(Call(get, &KvApi::RawBatchGet).region_error(), "AnswerTooLarge");
+}
+
+// The server reuses responses that are small, and would not see what a cleared one still holds.
+TEST(ReplyTest, AnErrorFreesThePartialAnswer) {
+  kvrpcpb::RawScanResponse response;
+  response.add_kvs()->set_value(std::string(kMiB, 'v'));
+  Reply(absl::DeadlineExceededError("late"), &response, [](const absl::Status&) {});
+  EXPECT_LT(response.SpaceUsedLong(), 4 * kKiB);
 }
 
 TEST_P(KvApiLimitsTest, FaultsOfASplitAreRegionErrors) {
