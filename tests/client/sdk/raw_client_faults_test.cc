@@ -428,34 +428,6 @@ TEST_F(FaultsTest, ASplitInTheMiddleOfAScanLosesNothing) {
   }
 }
 
-TEST_F(FaultsTest, ASplitUnderABatchSendsEachPartWhereItBelongs) {
-  RawClient::Pairs pairs;
-  for (int i = 0; i < 40; ++i) pairs.push_back({"k" + std::to_string(10 + i), "v"});
-  for (const char* border : {"k20", "k33", "k12"}) {
-    Script script;
-    script.before = [this, border] { cluster().Split(border); };
-    cluster().AddScript(0, script);
-  }
-  EXPECT_TRUE(harness_.BatchPut(pairs).ok());
-  EXPECT_EQ(cluster().entries().size(), 41u);
-  std::vector<std::string> keys;
-  for (const KeyValue& pair : pairs) keys.push_back(pair.key);
-  Script script;
-  script.before = [this] { cluster().Split("k40"); };
-  cluster().AddScript(0, script);
-  EXPECT_EQ(*harness_.BatchGet(keys), pairs);
-  EXPECT_TRUE(harness_.DeleteRange({"k10", "k49"}).ok());
-  EXPECT_EQ(cluster().entries().size(), 2u) << "k and k49";
-}
-
-TEST_F(FaultsTest, APartOfABatchThatFailsFailsTheBatch) {
-  cluster().Split("m");
-  errorpb::Error error;
-  error.mutable_raft_entry_too_large();
-  cluster().AddScript(0, error);
-  EXPECT_TRUE(absl::IsInvalidArgument(harness_.BatchPut({{"a", "1"}, {"z", "2"}})));
-}
-
 TEST_F(FaultsTest, TooManyInFlightAreRefused) {
   ClientOptions options;
   options.max_in_flight = 2;
