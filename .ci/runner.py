@@ -4,7 +4,7 @@ The gate builds, runs the README's test command and upgrades from each release. 
 that changed since the step last passed on this machine, or else in the 24 hours before HEAD was committed.
 
 A step that lacks an input from outside the repository, such as Docker, is listed as "not run".
-The exit code is 1 if a step failed.
+The last lines of each failed step are repeated before the table. The exit code is 1 if a step failed.
 """
 import argparse
 import contextlib
@@ -17,6 +17,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Sequence
 
@@ -25,6 +26,7 @@ from steps import ROOT, STEPS, Command, Step
 
 # The exit code of a script that lacks an input from outside the repository.
 INPUT_MISSING = 77
+REPEATED_LINES = 40
 
 
 class Outcome(enum.Enum):
@@ -48,6 +50,8 @@ class Result:
     outcome: Outcome
     seconds: float = 0
     remark: str = ""
+    # The end of a failed step's output.
+    last_lines: Sequence[str] = ()
 
 
 class Background:
@@ -94,6 +98,22 @@ def plan(steps: Sequence[Step], history: History, full: bool, base: Change | Non
     return tasks
 
 
+def run_and_show(command: Command, root: pathlib.Path) -> tuple[int, str]:
+    """Returns the exit code and the output. A pipe would stay open for as long as a server that the step left behind."""
+    with tempfile.NamedTemporaryFile("ab") as log, open(log.name, "rb") as reader, \
+            subprocess.Popen(command, cwd=root, stdout=log, stderr=subprocess.STDOUT) as process:
+        try:
+            while True:
+                code = process.poll()
+                sys.stdout.buffer.write(reader.read())
+                sys.stdout.buffer.flush()
+                if code is not None:
+                    return code, pathlib.Path(log.name).read_text(errors="replace")
+                time.sleep(0.1)
+        finally:
+            process.kill()
+
+
 def run_command(root: pathlib.Path, task: Task, command: Command) -> Result:
     name, program = task.step.name, command[0]
     is_ours = "/" in program and not program.startswith("../")
@@ -101,12 +121,12 @@ def run_command(root: pathlib.Path, task: Task, command: Command) -> Result:
         return Result(name, Outcome.FAILED if is_ours else Outcome.NOT_RUN, remark=f"{program} is missing")
     print(f"=== {name}: {shlex.join(command)}", flush=True)
     started = time.monotonic()
-    code = subprocess.run(command, cwd=root, check=False).returncode
+    code, output = run_and_show(command, root)
     seconds = time.monotonic() - started
     if code == INPUT_MISSING:
         return Result(name, Outcome.NOT_RUN, seconds, "an input from outside the repository is missing; see above")
     if code != 0:
-        return Result(name, Outcome.FAILED, seconds, f"exit code {code}")
+        return Result(name, Outcome.FAILED, seconds, f"exit code {code}", output.splitlines()[-REPEATED_LINES:])
     return Result(name, Outcome.PASSED, seconds, task.remark)
 
 
@@ -190,6 +210,9 @@ def main() -> int:
         return 0
     # The full tier has tests that measure time, so it runs nothing beside them.
     results = execute(tasks, history, remember=base is None, overlap=not arguments.full)
+    for result in results:
+        if result.last_lines:
+            print(f"=== {result.name} failed with", *result.last_lines, sep="\n")
     print(f"=== {'full tier' if arguments.full else 'gate'}\n{table(results)}")
     return int(any(result.outcome is Outcome.FAILED for result in results))
 

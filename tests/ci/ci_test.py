@@ -91,6 +91,11 @@ class ExecutionTest(CheckoutTest):
         self.assertRegex(runner.table(results), r"outside +not run +../shared/check is missing\n(.*\n)*"
                                                 r"total +0:0\d  1 passed, 2 FAILED, 3 not run, 1 not needed$")
 
+    def test_the_end_of_a_failed_step_is_kept(self):
+        bad, good = self.execute(bad=["sh", "-c", "seq 50; echo the cause >&2; exit 1"], good=["echo", "fine"])
+        self.assertEqual(bad.last_lines, [*map(str, range(12, 51)), "the cause"])
+        self.assertFalse(good.last_lines)
+
     def test_nothing_runs_after_a_failed_build(self):
         results = self.execute(build=["false"], tests=["true"])
         self.assertEqual([result.outcome for result in results], [Outcome.FAILED, Outcome.NOT_RUN])
