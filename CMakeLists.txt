@@ -4,9 +4,10 @@ if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   include(cmake/FlotillaSubproject.cmake)
   return()
 endif()
-# Clang is the default because it builds faster. CXX=g++ or -DCMAKE_CXX_COMPILER=g++ selects GCC.
+# Clang, 14 in Debian 12 and 19 in Debian 13, is the default because it builds faster. CXX=g++ or
+# -DCMAKE_CXX_COMPILER=g++ selects GCC.
 if(NOT DEFINED CMAKE_CXX_COMPILER AND NOT DEFINED ENV{CXX} AND NOT DEFINED CMAKE_TOOLCHAIN_FILE)
-  find_program(FLOTILLA_CLANG clang++-14)
+  find_program(FLOTILLA_CLANG NAMES clang++-14 clang++-19)
   if(FLOTILLA_CLANG)
     set(CMAKE_CXX_COMPILER ${FLOTILLA_CLANG} CACHE FILEPATH "C++ compiler")
   endif()

@@ -86,6 +86,8 @@ STEPS = [
     step("fresh-machine", "the README's two commands where only git is installed",
          "tests/compose/fresh-machine --filter tidy|monitoring_files", when=PACKAGING + r"|deploy/quickstart|tests/run",
          needs_build=True, mostly_waits=True),
+    step("debian-13", "the README's two commands, the package and the image on Debian 13; data move to and from Debian 12",
+         "tests/compose/run debian13_test", needs_build=True),
     Step("clang-tidy", "static analysis; in the gate, of the changed files", ["tests/analyze/run"], analyze_changed,
          warm_up=[]),
     Step("asan", "AddressSanitizer and UBSan; in the gate, on the fast tests of the changed folders",

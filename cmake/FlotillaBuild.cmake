@@ -46,6 +46,11 @@ if(FLOTILLA_MOLD)
   add_link_options(-fuse-ld=mold)
 endif()
 
+# Since version 18, clang mangles some templates differently from the GCC that built the system's abseil.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 18)
+  add_compile_options(-fclang-abi-compat=17)
+endif()
+
 if(FLOTILLA_SANITIZE STREQUAL "address")
   set(FLOTILLA_SANITIZE_FLAGS -fsanitize=address,undefined -fno-sanitize-recover=undefined)
 elseif(FLOTILLA_SANITIZE STREQUAL "thread")
@@ -60,7 +65,7 @@ endif()
 
 if(FLOTILLA_FUZZ)
   if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-    message(FATAL_ERROR "FLOTILLA_FUZZ needs clang, for libFuzzer: -DCMAKE_CXX_COMPILER=clang++-14; this is "
+    message(FATAL_ERROR "FLOTILLA_FUZZ needs clang, for libFuzzer: CXX must not name another compiler; this is "
       "${CMAKE_CXX_COMPILER_ID}. Without it fuzz_corpus_test runs the same targets over what was kept")
   endif()
   if(FLOTILLA_SANITIZE OR NOT FLOTILLA_BUILD_TESTS)

@@ -1,4 +1,4 @@
-# Every library comes from Debian 12 by package; deploy/packages lists the package names. RocksDB is built from
+# Every library comes from Debian by package; deploy/packages lists the package names. RocksDB is built from
 # its source package.
 find_package(Threads REQUIRED)
 find_package(absl CONFIG REQUIRED)

@@ -27,7 +27,7 @@ execute_process(COMMAND ${isolated} ${CMAKE_COMMAND} -S ${CMAKE_CURRENT_SOURCE_D
   RESULT_VARIABLE result OUTPUT_VARIABLE output ERROR_VARIABLE output)
 if(NOT result EQUAL 0)
   message(FATAL_ERROR "Flotilla: the client library cannot be configured. Its build needs the packages that "
-    "${CMAKE_CURRENT_SOURCE_DIR}/deploy/install-packages installs (Debian 12).\n${output}")
+    "${CMAKE_CURRENT_SOURCE_DIR}/deploy/install-packages installs (Debian 12 and 13).\n${output}")
 endif()
 
 include(${build_dir}/sdk/FlotillaBuilt.cmake)

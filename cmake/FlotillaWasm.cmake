@@ -2,7 +2,7 @@
 # on the build type, so that all build folders of a checkout share the objects in the compiler cache.
 # Sets FLOTILLA_WASM_FOUND.
 option(FLOTILLA_WASM "Compile the Raft playground to WebAssembly if the toolchain is installed" ON)
-find_program(FLOTILLA_WASM_CXX clang++-14)
+find_program(FLOTILLA_WASM_CXX NAMES clang++-14 clang++-19)
 set(FLOTILLA_WASM_TARGET --target=wasm32-wasi -fno-exceptions)
 
 # Repeated until it succeeds, so that packages that are installed later are found.

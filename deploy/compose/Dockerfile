@@ -3,9 +3,11 @@
 #   docker build -f deploy/compose/Dockerfile -t flotilla .
 #
 # builds it from source. That takes BuildKit, which is the default since Docker 23; before, DOCKER_BUILDKIT=1 asks for
-# it. The target `from-package` takes a package that is there already, built on Debian 12: build/flotilla_*.deb.
+# it. The target `from-package` takes a package that is there already: build/flotilla_*.deb. It must have been built on
+# the image's release of Debian: `--build-arg DEBIAN=trixie` selects 13.
+ARG DEBIAN=bookworm
 
-FROM debian:bookworm-slim AS base
+FROM debian:${DEBIAN}-slim AS base
 COPY deploy/packages deploy/install-packages /deploy/
 RUN /deploy/install-packages library && rm -rf /var/cache/apt/* /var/lib/apt/lists/*
 COPY deploy/compose/flotilla-ready deploy/compose/flotilla-scaled-store /usr/local/bin/
@@ -20,7 +22,7 @@ COPY build/flotilla_*.deb /tmp/flotilla.deb
 RUN dpkg --install /tmp/flotilla.deb
 USER flotilla
 
-FROM debian:bookworm-slim AS build
+FROM debian:${DEBIAN}-slim AS build
 WORKDIR /flotilla
 COPY deploy/packages deploy/install-packages deploy/
 RUN deploy/install-packages build

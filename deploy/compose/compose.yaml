@@ -11,6 +11,7 @@ x-server: &server
     context: ../..
     dockerfile: deploy/compose/Dockerfile
     target: from-${FLOTILLA_FROM}
+    args: {DEBIAN: "${FLOTILLA_DEBIAN:-bookworm}"}
   # For `docker compose exec pd1 flotilla status`, and for the stores.
   environment: &environment
     FLOTILLA_PD: pd1:2379,pd2:2379,pd3:2379

@@ -27,6 +27,7 @@ services:
       context: ../..
       dockerfile: deploy/compose/Dockerfile
       target: from-${FLOTILLA_FROM}
+      args: {DEBIAN: "${FLOTILLA_DEBIAN:-bookworm}"}
     hostname: certs
     # It needs no network, and must not take an address there that a store had.
     network_mode: none

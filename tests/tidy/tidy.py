@@ -12,6 +12,7 @@ any more, or whose number is much too high, is an error too. Ends with 1 when so
 """
 import argparse
 import pathlib
+import shutil
 import sys
 
 import bans
@@ -80,7 +81,10 @@ def main():
     parser.add_argument("--build-dir", help="with compile_commands.json: finds sources that no target compiles")
     parser.add_argument("--no-format", action="store_true")
     arguments = parser.parse_args()
-    tree, problems = run(arguments.root, arguments.build_dir, not arguments.no_format)
+    has_formatter = shutil.which(hygiene.CLANG_FORMAT) is not None
+    if not has_formatter:
+        print(f"tidy: formatting is not checked without {hygiene.CLANG_FORMAT}, because other releases format differently")
+    tree, problems = run(arguments.root, arguments.build_dir, has_formatter and not arguments.no_format)
     for problem in sorted(problems, key=lambda p: (p.path, p.line, p.check)):
         print(f"{problem.path}: {problem.check}: {problem.text}")
     print(f"tidy: {len(tree.paths)} files, {len(problems)} problems")

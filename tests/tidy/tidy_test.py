@@ -219,6 +219,7 @@ class HygieneTest(TreeCase):
         self.assertEqual([], found(24, "store/b.cc", "tests/store/a_test.cc"), "a test of its own")
         self.assertEqual([], found(24, "store/kv/b.cc"), "another folder")
 
+    @unittest.skipUnless(shutil.which(hygiene.CLANG_FORMAT), "only Debian 12 has this release of the formatter")
     def test_format(self):
         tree = self.tree_of({".clang-format": "BasedOnStyle: Google\n", "store/a.cc": "int a;\n",
                              "store/b.cc": "int   b ;\n"})

@@ -10,7 +10,7 @@ endif()
 
 include(FlotillaWasm)
 if(NOT FLOTILLA_WASM_FOUND)
-  message(NOTICE "Flotilla: building without the Raft playground. It needs FLOTILLA_WASM=ON, clang-14, lld-14 and the "
+  message(NOTICE "Flotilla: building without the Raft playground. It needs FLOTILLA_WASM=ON, clang, lld and the "
     "wasm32 libraries, which `deploy/install-packages build` installs.")
   return()
 endif()

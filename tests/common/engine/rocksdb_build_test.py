@@ -77,6 +77,19 @@ class FetchTest(FolderTest):
         self.write("parts/vendor.list", f"deb [trusted=yes] copy:{self.folder}/vendor ./\n")
         self.expect_download()
 
+    def test_debian_13_takes_the_source_of_debian_12(self):
+        self.publish(ARCHIVE.read_bytes())
+        self.write("mirror/dists/bookworm/main/source/Sources", (self.folder / "mirror/Sources").read_text())
+        mirror = f"copy:{self.folder}/mirror"
+        for name, text in (("sources.list", f"deb [trusted=yes] {mirror} trixie main\n"),
+                           ("parts/debian.sources",
+                            f"Types: deb\nURIs: {mirror}\nSuites: stable stable-updates\nComponents: main\nTrusted: yes\n")):
+            with self.subTest(name):
+                sources = self.write(name, text)
+                self.expect_download()
+                sources.unlink()
+                shutil.rmtree(self.cache)
+
     def test_a_damaged_archive_in_the_cache_is_replaced(self):
         self.write("sources.list", self.one_line)
         self.write(self.cache / ARCHIVE.name, "damaged")
