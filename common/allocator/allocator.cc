@@ -10,7 +10,8 @@ namespace {
 // returned after half a second regardless.)
 constexpr long kKeepMs = 10'000;
 
-// Before main. MIMALLOC_PURGE_DELAY in the environment has precedence (before 2.1.2, MIMALLOC_DECOMMIT_DELAY).
+// This runs before main. MIMALLOC_PURGE_DELAY in the environment has precedence; before version
+// 2.1.2 its name is MIMALLOC_DECOMMIT_DELAY.
 [[maybe_unused]] const bool set = [] {
 #if MI_MALLOC_VERSION >= 212
   mi_option_set_default(mi_option_purge_delay, kKeepMs);
