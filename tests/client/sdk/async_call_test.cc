@@ -227,7 +227,7 @@ Task<int> Sum(AsyncClient client, int depth) {
 }
 Task<void> Fail(AsyncClient client) {
   (co_await client.Get("k")).IgnoreError();
-  std::string().at(1);
+  static_cast<void>(std::string().at(1));
 }
 Task<std::string> Catch(AsyncClient client) {
   try {

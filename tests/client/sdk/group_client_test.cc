@@ -20,8 +20,11 @@ using ::testing::HasSubstr;
 
 class GroupClientTest : public ::testing::TestWithParam<uint32_t> {
  protected:
+  // In a member's initializer, clang 19 omits a destructor that this expression needs.
+  GroupClientTest() : client_(new boundary::Client{nullptr, &harness_.client()}) {}
+
   testing::ClientHarness harness_{KeyCodec::V2(KeyspaceId(7), /*arcs=*/GetParam(), ":")};
-  internal::BoundClient client_{new boundary::Client{nullptr, &harness_.client()}};
+  internal::BoundClient client_;
 };
 
 TEST_P(GroupClientTest, WritesReadsAndSwaps) {
