@@ -1,20 +1,12 @@
 // `flotilla kv dump` and `kv checksum`: what reads all pairs of a range.
-#include <fcntl.h>
 #include <spdlog/fmt/fmt.h>
-#include <sys/file.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <CLI/App.hpp>
-#include <cerrno>
-#include <cstring>
-#include <filesystem>
 #include <iterator>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -22,6 +14,7 @@
 #include "client/cli/kv_keys.h"
 #include "client/cli/left_out.h"
 #include "client/cli/option_values.h"
+#include "client/cli/output_file.h"
 #include "client/toolkit/range_reader.h"
 #include "client/toolkit/record_reader.h"
 #include "client/toolkit/table.h"
@@ -29,132 +22,6 @@
 
 namespace flotilla::cli {
 namespace {
-
-constexpr mode_t kNewFile = 0666;  // Less the umask.
-constexpr int kMaxLinks = 40;      // As the system follows them.
-
-absl::Status Failed(const std::string& path) {
-  const int error = errno;
-  return absl::FailedPreconditionError(
-      fmt::format("cannot write {}: {}", path, std::generic_category().message(error)));
-}
-
-// Where the file is, behind symbolic links; also where it is not there yet.
-std::string Resolve(const std::string& path) {
-  namespace fs = std::filesystem;
-  std::error_code error;
-  fs::path file = path;
-  for (int links = 0; links < kMaxLinks && fs::is_symlink(file, error); ++links) {
-    // An absolute one replaces the directory.
-    file = file.parent_path() / fs::read_symlink(file, error);
-  }
-  const fs::path resolved = fs::weakly_canonical(file, error);
-  return error ? path : resolved.string();
-}
-
-// A name for a file that this process, or another one, has open.
-bool IsOpenFile(std::string_view path) {
-  return path.starts_with("/dev/fd/") || path.starts_with("/dev/std") || path.starts_with("/proc/");
-}
-
-// False: another process writes it, or has just put it into place.
-bool LockFile(int file, const std::string& path) {
-  struct stat opened {};
-  struct stat named {};
-  return flock(file, LOCK_EX | LOCK_NB) == 0 && fstat(file, &opened) == 0 &&
-         stat(path.c_str(), &named) == 0 && opened.st_ino == named.st_ino;
-}
-
-void KeepOwnerAndMode(int file, const struct stat& old) {
-  // Only root may change the owner of a file.
-  [[maybe_unused]] const int not_allowed = fchown(file, old.st_uid, old.st_gid);
-  fchmod(file, old.st_mode & 07777);
-}
-
-void SyncDirectoryOf(const std::string& path) {
-  const std::string directory = std::filesystem::path(path).parent_path();
-  const int handle = open(directory.empty() ? "." : directory.c_str(), O_RDONLY | O_DIRECTORY);
-  if (handle < 0) return;
-  fsync(handle);
-  close(handle);
-}
-
-// A file that is replaced atomically: the old one stays until the new one is complete on disk. Not
-// thread-safe.
-class OutputFile {
- public:
-  // Writes to PATH.part, which Commit renames; a symbolic link stays one. A device or a pipe, and a
-  // file in a directory that takes no new one, are written in place. Errors name the file.
-  static absl::StatusOr<std::unique_ptr<OutputFile>> Open(const std::string& path) {
-    struct stat old {};
-    const bool exists = stat(path.c_str(), &old) == 0;
-    // A rename would replace what is protected.
-    if (exists && faccessat(AT_FDCWD, path.c_str(), W_OK, AT_EACCESS) != 0) return Failed(path);
-    if (!exists || (S_ISREG(old.st_mode) && !IsOpenFile(path))) {
-      const std::string target = Resolve(path);
-      const std::string part = target + ".part";
-      const int file = open(part.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, kNewFile);
-      if (file >= 0 && !LockFile(file, part)) {
-        close(file);
-        return absl::FailedPreconditionError(
-            fmt::format("cannot write {}: another process is writing {}", path, part));
-      }
-      if (file >= 0) {
-        if (exists) KeepOwnerAndMode(file, old);
-        return std::unique_ptr<OutputFile>(new OutputFile(target, part, file));
-      }
-      if (!exists) return Failed(path);
-    }
-    const int file = open(path.c_str(), O_WRONLY | O_CLOEXEC);
-    if (file < 0) return Failed(path);
-    return std::unique_ptr<OutputFile>(new OutputFile(path, "", file));
-  }
-
-  // Removes PATH.part unless it was committed.
-  ~OutputFile() {
-    if (!part_path_.empty() && !is_committed_) unlink(part_path_.c_str());
-    close(file_);
-  }
-
-  OutputFile(const OutputFile&) = delete;
-  OutputFile& operator=(const OutputFile&) = delete;
-
-  absl::Status Write(std::string_view data) {
-    // What an earlier run left; a device has no length.
-    if (!std::exchange(is_begun_, true) && ftruncate(file_, 0) != 0 && errno != EINVAL) {
-      return Failed(path_);
-    }
-    while (!data.empty()) {
-      const ssize_t written = write(file_, data.data(), data.size());
-      if (written < 0 && errno == EINTR) continue;
-      if (written < 0) return Failed(path_);
-      data.remove_prefix(static_cast<size_t>(written));
-    }
-    return absl::OkStatus();
-  }
-
-  // Syncs it and puts it into place. Call once, at the end.
-  absl::Status Commit() {
-    if (absl::Status status = Write(""); !status.ok()) return status;
-    if (fsync(file_) != 0 && errno != EINVAL && errno != EROFS) return Failed(path_);
-    if (!part_path_.empty()) {
-      if (rename(part_path_.c_str(), path_.c_str()) != 0) return Failed(path_);
-      SyncDirectoryOf(path_);
-    }
-    is_committed_ = true;
-    return absl::OkStatus();
-  }
-
- private:
-  OutputFile(std::string path, std::string part_path, int file)
-      : path_(std::move(path)), part_path_(std::move(part_path)), file_(file) {}
-
-  const std::string path_;
-  const std::string part_path_;  // Empty: the file is written in place.
-  const int file_;
-  bool is_begun_ = false;
-  bool is_committed_ = false;
-};
 
 class DumpCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {

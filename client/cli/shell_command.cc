@@ -1,8 +1,5 @@
 // `flotilla kv shell`: one command line after another in one session.
-#include <signal.h>
-
 #include <CLI/App.hpp>
-#include <ctime>
 #include <iostream>
 #include <string>
 #include <vector>
@@ -20,34 +17,6 @@ constexpr char kHelp[] =
     "get KEY, put KEY VALUE, delete KEY..., scan, cas, ttl, load, dump, checksum as after\n"
     "`flotilla kv`; status, region, store, keyspace, bench as after `flotilla`; exit.\n"
     "Words may be quoted with ' or \". `COMMAND --help` explains a command.\n";
-
-// Some commands catch signals (ProcessControl::CatchInterrupts). After them Ctrl-C works as before.
-class SignalRestorer {
- public:
-  SignalRestorer() {
-    pthread_sigmask(SIG_SETMASK, nullptr, &mask_);
-    sigaction(SIGINT, nullptr, &on_interrupt_);
-    sigaction(SIGTERM, nullptr, &on_terminate_);
-  }
-  ~SignalRestorer() {
-    // A second Ctrl-C was meant for the command.
-    sigset_t interrupt;
-    sigemptyset(&interrupt);
-    sigaddset(&interrupt, SIGINT);
-    const timespec no_wait{0, 0};
-    sigtimedwait(&interrupt, nullptr, &no_wait);
-    sigaction(SIGINT, &on_interrupt_, nullptr);
-    sigaction(SIGTERM, &on_terminate_, nullptr);
-    pthread_sigmask(SIG_SETMASK, &mask_, nullptr);
-  }
-  SignalRestorer(const SignalRestorer&) = delete;
-  SignalRestorer& operator=(const SignalRestorer&) = delete;
-
- private:
-  sigset_t mask_;
-  struct sigaction on_interrupt_;
-  struct sigaction on_terminate_;
-};
 
 class ShellCommand final : public Command {
  public:

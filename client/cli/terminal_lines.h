@@ -3,6 +3,9 @@
 #ifndef FLOTILLA_CLIENT_CLI_TERMINAL_LINES_H_
 #define FLOTILLA_CLIENT_CLI_TERMINAL_LINES_H_
 
+#include <signal.h>
+
+#include <ctime>
 #include <deque>
 #include <functional>
 #include <string>
@@ -35,6 +38,34 @@ class TerminalLines {
   std::string history_file_;
   // Readline returns a paste as one text. Its further lines go to whichever object reads next.
   std::deque<std::string> pasted_;
+};
+
+// Some commands catch signals (ProcessControl::CatchInterrupts). After them Ctrl-C works as before.
+class SignalRestorer {
+ public:
+  SignalRestorer() {
+    pthread_sigmask(SIG_SETMASK, nullptr, &mask_);
+    sigaction(SIGINT, nullptr, &on_interrupt_);
+    sigaction(SIGTERM, nullptr, &on_terminate_);
+  }
+  ~SignalRestorer() {
+    // A second Ctrl-C was meant for the command.
+    sigset_t interrupt;
+    sigemptyset(&interrupt);
+    sigaddset(&interrupt, SIGINT);
+    const timespec no_wait{0, 0};
+    sigtimedwait(&interrupt, nullptr, &no_wait);
+    sigaction(SIGINT, &on_interrupt_, nullptr);
+    sigaction(SIGTERM, &on_terminate_, nullptr);
+    pthread_sigmask(SIG_SETMASK, &mask_, nullptr);
+  }
+  SignalRestorer(const SignalRestorer&) = delete;
+  SignalRestorer& operator=(const SignalRestorer&) = delete;
+
+ private:
+  sigset_t mask_;
+  struct sigaction on_interrupt_;
+  struct sigaction on_terminate_;
 };
 
 }  // namespace flotilla::cli
