@@ -1,5 +1,6 @@
 add_subdirectory(sdk)
 if(NOT FLOTILLA_SDK_ONLY)
+  add_subdirectory(sql)
   add_subdirectory(toolkit)
   add_subdirectory(web)
   add_subdirectory(cli)

@@ -32,7 +32,7 @@ RUN --mount=type=cache,id=flotilla-ccache,target=/ccache --mount=type=cache,id=f
   export CCACHE_DIR=/ccache XDG_CACHE_HOME=/cache \
   && rm -rf build \
   && cmake -S . -B build -G Ninja -DFLOTILLA_BUILD_TESTS=OFF \
-  && cmake --build build --target flotilla flotilla-pd flotilla-store \
+  && cmake --build build --target flotilla flotilla-pd flotilla-store flotilla-sqlite \
   && cd build && cpack -D 'CPACK_COMPONENTS_ALL=programs;service'
 
 FROM base AS from-source

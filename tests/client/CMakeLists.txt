@@ -4,6 +4,7 @@ target_link_libraries(flotilla_client_fakes PUBLIC flotilla::client PRIVATE flot
 
 add_subdirectory(cli)
 add_subdirectory(sdk)
+add_subdirectory(sql)
 add_subdirectory(web)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

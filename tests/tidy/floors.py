@@ -22,7 +22,7 @@ LAYERS = {
     "store": ["format snapshot", "txn", "region", "concurrency operation range", "split", "kv peer",
               "consistency expiry gc heartbeat quorum_loss resolve service"],
     "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "api founding recovery", "http service"],
-    "client": ["sdk", "example toolkit", "web", "cli"],
+    "client": ["sdk", "example sql toolkit", "web", "cli"],
 }
 LAYER_OF = {f"{folder}/{name}": number for folder, layers in LAYERS.items()
             for number, names in enumerate(layers, 1) for name in names.split()}

@@ -1,0 +1,15 @@
+pkg_check_modules(sqlite3 REQUIRED IMPORTED_TARGET sqlite3)
+
+# The extension must use the SQLite of its host program, so this part links none.
+flotilla_library(sql_vfs SOURCES catalog.cc database.cc database_file.cc draft.cc format.cc page_cache.cc vfs.cc writer.cc
+  DEPS flotilla::client)
+flotilla_library(sql SOURCES connection.cc dump.cc local_copy.cc DEPS flotilla::sql_vfs PkgConfig::sqlite3)
+
+include(GNUInstallDirs)
+add_library(flotilla-sqlite MODULE extension.cc)
+target_link_libraries(flotilla-sqlite PRIVATE flotilla::sql_vfs flotilla_warnings)
+target_link_options(flotilla-sqlite PRIVATE -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/extension.map
+  -Wl,--gc-sections -Wl,--as-needed)
+set_target_properties(flotilla-sqlite PROPERTIES LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/extension.map
+  LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib)
+install(TARGETS flotilla-sqlite LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT programs)

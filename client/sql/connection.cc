@@ -1,0 +1,134 @@
+#include "client/sql/connection.h"
+
+#include <fmt/format.h>
+
+#include <cmath>
+#include <utility>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/str_replace.h"
+#include "common/base/check.h"
+#include "common/base/status_macros.h"
+
+namespace flotilla::sql {
+namespace {
+
+constexpr char kResultCodeMark[] = "flotilla/sqlite-code";
+
+}  // namespace
+
+int ResultCodeOf(const absl::Status& status) {
+  const auto payload = status.GetPayload(kResultCodeMark);
+  return payload.has_value() ? std::stoi(std::string(*payload)) : 0;
+}
+
+absl::Status StatementError(int code, std::string_view message) {
+  absl::Status status = absl::FailedPreconditionError(ToAbsl(message));
+  status.SetPayload(kResultCodeMark, absl::Cord(std::to_string(code)));
+  return status;
+}
+
+std::string_view ColumnBytes(sqlite3_stmt* statement, int column) {
+  // A database may hold its text as UTF-16, which sqlite3_column_blob would not convert.
+  const void* const bytes = sqlite3_column_type(statement, column) == SQLITE_BLOB
+                                ? sqlite3_column_blob(statement, column)
+                                : sqlite3_column_text(statement, column);
+  if (bytes == nullptr) return "";
+  return {static_cast<const char*>(bytes),
+          static_cast<size_t>(sqlite3_column_bytes(statement, column))};
+}
+
+std::string RealText(double number) {
+  if (std::isinf(number)) return number > 0 ? "9e999" : "-9e999";
+  std::string text = fmt::format("{}", number);
+  return text.find_first_of(".e") == text.npos ? text + ".0" : text;
+}
+
+std::string QuoteName(std::string_view name) {
+  return '"' + absl::StrReplaceAll(ToAbsl(name), {{"\"", "\"\""}}) + '"';
+}
+
+absl::StatusOr<std::unique_ptr<Connection>> Connection::Open(DatabaseFile::Options options,
+                                                             uint64_t max_temp_file_bytes) {
+  std::unique_ptr<Connection> connection(new Connection());
+  options.format = &sqlite3_mprintf;
+  // Each connection has a VFS of its own, which serves its one file.
+  const std::string vfs = fmt::format("flotilla-{}", fmt::ptr(connection.get()));
+  const auto open = [self = connection.get(), options](const char*, int) {
+    if (self->file_ != nullptr) return std::unique_ptr<DatabaseFile>();
+    auto file = std::make_unique<DatabaseFile>(options);
+    self->file_ = file.get();
+    return file;
+  };
+  connection->vfs_ =
+      std::make_unique<Vfs>(vfs, sqlite3_vfs_find(nullptr), open, max_temp_file_bytes);
+  sqlite3_vfs_register(connection->vfs_->get(), /*makeDflt=*/0);
+  const int code = sqlite3_open_v2(
+      "main", &connection->db_,
+      SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_URI,
+      vfs.c_str());
+  if (code != SQLITE_OK) return StatementError(code, sqlite3_errstr(code));
+  return connection;
+}
+
+absl::StatusOr<std::unique_ptr<Connection>> Connection::OpenFile(const std::string& path,
+                                                                 int flags) {
+  std::unique_ptr<Connection> connection(new Connection());
+  // SQLite gives names such as ":memory:" and "file:x" a meaning.
+  const std::string plain = path.starts_with('/') ? path : "./" + path;
+  if (sqlite3_open_v2(plain.c_str(), &connection->db_, flags, nullptr) != SQLITE_OK) {
+    return connection->LastError();
+  }
+  return connection;
+}
+
+Connection::~Connection() {
+  const int code = sqlite3_close(db_);
+  CHECK(code == SQLITE_OK) << "a statement has outlived its connection";
+  if (vfs_ != nullptr) sqlite3_vfs_unregister(vfs_->get());
+}
+
+absl::Status Connection::LastError() {
+  const int code = sqlite3_extended_errcode(db_);
+  absl::Status cause = file_ == nullptr ? absl::OkStatus() : file_->TakeError();
+  if (cause.ok()) return StatementError(code, sqlite3_errmsg(db_));
+  return code == SQLITE_FULL ? StatementError(code, FromAbsl(cause.message())) : cause;
+}
+
+absl::StatusOr<Statement> Connection::Prepare(const char*& sql) {
+  if (file_ != nullptr) file_->TakeError().IgnoreError();
+  sqlite3_stmt* statement = nullptr;
+  while (statement == nullptr && *sql != '\0') {
+    const char* rest = nullptr;
+    if (sqlite3_prepare_v2(db_, sql, -1, &statement, &rest) != SQLITE_OK) return LastError();
+    sql = rest;
+  }
+  return Statement(statement);
+}
+
+absl::StatusOr<bool> Connection::Step(sqlite3_stmt* statement) {
+  const int code = sqlite3_step(statement);
+  if (code == SQLITE_ROW || code == SQLITE_DONE) return code == SQLITE_ROW;
+  // The busy handler may have overcome a conflict before the statement failed for its own reasons.
+  if (file_ != nullptr && code != SQLITE_BUSY && code != SQLITE_IOERR && code != SQLITE_FULL &&
+      code != SQLITE_CANTOPEN && code != SQLITE_CORRUPT) {
+    absl::Status cause = file_->TakeError();
+    if (!cause.ok() && !IsBusy(cause)) return cause;
+  }
+  return LastError();
+}
+
+absl::Status Connection::Execute(const std::string& sql,
+                                 absl::FunctionRef<absl::Status(sqlite3_stmt*)> on_row) {
+  for (const char* rest = sql.c_str();;) {
+    ASSIGN_OR_RETURN(const Statement statement, Prepare(rest));
+    if (statement == nullptr) return absl::OkStatus();
+    for (;;) {
+      ASSIGN_OR_RETURN(const bool has_row, Step(statement.get()));
+      if (!has_row) break;
+      RETURN_IF_ERROR(on_row(statement.get()));
+    }
+  }
+}
+
+}  // namespace flotilla::sql

@@ -1,0 +1,73 @@
+// A connection of the SQLite that this program links, with errors as statuses.
+//
+// Not thread-safe.
+#ifndef FLOTILLA_CLIENT_SQL_CONNECTION_H_
+#define FLOTILLA_CLIENT_SQL_CONNECTION_H_
+
+#include <sqlite3.h>
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "client/sql/database_file.h"
+#include "client/sql/vfs.h"
+
+namespace flotilla::sql {
+
+struct FinalizeStatement {
+  void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
+};
+using Statement = std::unique_ptr<sqlite3_stmt, FinalizeStatement>;
+
+// SQLite's extended result code, if the statement itself was at fault. Zero: the cluster was.
+int ResultCodeOf(const absl::Status& status);
+// A status for which ResultCodeOf returns `code`.
+absl::Status StatementError(int code, std::string_view message);
+
+// The bytes of a blob, or any other value as text. They are valid until the next step.
+std::string_view ColumnBytes(sqlite3_stmt* statement, int column);
+// The shortest text that SQL and JSON read as the same real number, and not as an integer.
+std::string RealText(double number);
+// In double quotes.
+std::string QuoteName(std::string_view name);
+
+class Connection {
+ public:
+  // A database in the cluster. `options.format` is set here.
+  static absl::StatusOr<std::unique_ptr<Connection>> Open(
+      DatabaseFile::Options options, uint64_t max_temp_file_bytes = UINT64_MAX);
+  // A local file. `flags` are those of sqlite3_open_v2.
+  static absl::StatusOr<std::unique_ptr<Connection>> OpenFile(const std::string& path, int flags);
+  ~Connection();
+
+  sqlite3* get() const { return db_; }
+  // REQUIRES: it comes from Open.
+  DatabaseFile& file() const { return *file_; }
+  bool is_in_transaction() const { return sqlite3_get_autocommit(db_) == 0; }
+
+  // Compiles the first statement of `sql`, which ends with a NUL, and moves `sql` past it. Null:
+  // there is none left.
+  absl::StatusOr<Statement> Prepare(const char*& sql);
+  // True: there is a row.
+  absl::StatusOr<bool> Step(sqlite3_stmt* statement);
+  // Runs all statements, and calls `on_row` for each row.
+  absl::Status Execute(
+      const std::string& sql, absl::FunctionRef<absl::Status(sqlite3_stmt*)> on_row =
+                                  [](sqlite3_stmt*) { return absl::OkStatus(); });
+  // Why the last call of SQLite on this connection failed.
+  absl::Status LastError();
+
+ private:
+  Connection() = default;
+
+  std::unique_ptr<Vfs> vfs_;
+  // SQLite owns it.
+  DatabaseFile* file_ = nullptr;
+  sqlite3* db_ = nullptr;
+};
+
+}  // namespace flotilla::sql
+
+#endif  // FLOTILLA_CLIENT_SQL_CONNECTION_H_

@@ -1,0 +1,196 @@
+#include "client/sql/database_file.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "common/base/status_macros.h"
+
+namespace flotilla::sql {
+namespace {
+
+// SQLite's busy handler does the waiting. This only covers a commit that is about to end.
+constexpr std::chrono::milliseconds kShortLockWait{100};
+
+// Places in the header of SQLite's file format. Before each transaction SQLite reads the change
+// counter, and keeps its cache if that is the same.
+constexpr uint64_t kFormatVersionsOffset = 18;
+constexpr uint64_t kChangeCounterOffset = 24;
+constexpr std::string_view kWithoutWal = "\1\1";
+
+}  // namespace
+
+void DatabaseFile::Lend(Draft* draft, bool is_writable) {
+  draft_ = draft;
+  may_write_lent_ = is_writable;
+}
+
+int DatabaseFile::Fail(absl::Status status, int code) {
+  error_ = std::move(status);
+  return code;
+}
+
+int DatabaseFile::Lock(int level) {
+  if (level == SQLITE_LOCK_SHARED) return draft_ == nullptr ? BeginReading() : SQLITE_OK;
+  if (is_writing_) return SQLITE_OK;
+  const bool is_lent = options_.client == nullptr;
+  if (is_lent ? !may_write_lent_ : options_.past != nullptr) return SQLITE_READONLY;
+  const int code = is_lent ? SQLITE_OK : BeginWriting();
+  is_writing_ = code == SQLITE_OK;
+  return code;
+}
+
+void DatabaseFile::Unlock(int level) {
+  is_writing_ = false;
+  writer_.reset();
+  if (draft_ != nullptr) draft_->Undo();
+  if (level != SQLITE_LOCK_NONE || !own_draft_.has_value()) return;
+  own_draft_.reset();
+  draft_ = nullptr;
+}
+
+absl::StatusOr<View> DatabaseFile::ReadNewest() {
+  ASSIGN_OR_RETURN(View view, options_.past != nullptr ? options_.database->Read(options_.past)
+                                                       : options_.database->Read(*options_.client));
+  is_replaced_ = is_replaced_ || (head_.exists() && view.head().generation != head_.generation);
+  if (is_replaced_) {
+    return options_.database->Named(
+        absl::FailedPreconditionError("it was dropped or replaced by an import: open it again"));
+  }
+  if (!options_.may_create) RETURN_IF_ERROR(view.CheckExists());
+  return view;
+}
+
+int DatabaseFile::BeginReading() {
+  if (options_.client == nullptr) return SQLITE_IOERR_RDLOCK;
+  if (std::exchange(locks_early_, false)) {
+    auto writer = Writer::Begin(*options_.client, options_.database, kShortLockWait);
+    if (writer.ok()) writer_ = *std::move(writer);
+  }
+  absl::StatusOr<View> view = ReadNewest();
+  if (!view.ok()) {
+    writer_.reset();
+    const bool is_gone = is_replaced_ || absl::IsNotFound(view.status());
+    return Fail(view.status(), is_gone ? SQLITE_CANTOPEN : SQLITE_IOERR_RDLOCK);
+  }
+  head_ = view->head();
+  draft_ = &own_draft_.emplace(*std::move(view), options_.max_changed_bytes);
+  return SQLITE_OK;
+}
+
+int DatabaseFile::BeginWriting() {
+  absl::StatusOr<std::unique_ptr<Writer>> writer = std::move(writer_);
+  if (*writer == nullptr)
+    writer = Writer::Begin(*options_.client, options_.database, kShortLockWait);
+  if (!writer.ok()) {
+    return Fail(writer.status(), IsBusy(writer.status()) ? SQLITE_BUSY : SQLITE_IOERR_LOCK);
+  }
+  const absl::StatusOr<Head> newest = options_.database->ReadHead((*writer)->txn());
+  if (!newest.ok()) return Fail(newest.status(), SQLITE_IOERR_LOCK);
+  // While a query is running, SQLite keeps its shared lock across commits, and so we the draft.
+  if (*newest == head_ && draft_->view().head() != head_) {
+    absl::StatusOr<View> view = ReadNewest();
+    if (!view.ok()) return Fail(view.status(), SQLITE_IOERR_LOCK);
+    if (view->head() == head_) own_draft_.emplace(*std::move(view), options_.max_changed_bytes);
+  }
+  if (*newest != head_ || draft_->view().head() != head_) {
+    locks_early_ = true;
+    return Fail(BusyError("another writer has committed since this transaction began to read: "
+                          "run it again, and use BEGIN IMMEDIATE to avoid this"),
+                SQLITE_BUSY_SNAPSHOT);
+  }
+  writer_ = *std::move(writer);
+  return SQLITE_OK;
+}
+
+int DatabaseFile::Read(uint64_t offset, std::span<char> out) {
+  // SQLite looks at the header without a lock when it opens the file, and again under a lock.
+  if (draft_ == nullptr) {
+    std::fill(out.begin(), out.end(), '\0');
+    return SQLITE_IOERR_SHORT_READ;
+  }
+  // A writer asks for its lock right after the first page, so this transaction is a reader.
+  if (!is_writing_ && offset > kChangeCounterOffset) writer_.reset();
+  if (absl::Status status = draft_->Read(offset, out); !status.ok()) {
+    const int code = absl::IsDataLoss(status) ? SQLITE_CORRUPT : SQLITE_IOERR_READ;
+    return Fail(std::move(status), code);
+  }
+  if (offset == kChangeCounterOffset && std::exchange(is_cache_wrong_, false)) {
+    for (char& byte : out) byte = static_cast<char>(~byte);
+  }
+  return offset + out.size() <= draft_->file_bytes() ? SQLITE_OK : SQLITE_IOERR_SHORT_READ;
+}
+
+int DatabaseFile::Write(uint64_t offset, std::string_view bytes) {
+  if (!is_writing_) return SQLITE_IOERR_WRITE;
+  absl::Status status = draft_->Write(offset, bytes);
+  // SQLite's backup API copies the header of a file in WAL mode, which could not be opened here.
+  if (status.ok() && offset == 0 && !bytes.substr(kFormatVersionsOffset).starts_with(kWithoutWal)) {
+    status = draft_->Write(kFormatVersionsOffset, kWithoutWal);
+    is_cache_wrong_ = true;
+  }
+  if (status.ok()) return SQLITE_OK;
+  const int code = absl::IsResourceExhausted(status) ? SQLITE_FULL : SQLITE_IOERR_WRITE;
+  return Fail(std::move(status), code);
+}
+
+int DatabaseFile::Truncate(uint64_t size) {
+  if (!is_writing_) return SQLITE_IOERR_TRUNCATE;
+  absl::Status status = draft_->Truncate(size);
+  return status.ok() ? SQLITE_OK : Fail(std::move(status), SQLITE_IOERR_TRUNCATE);
+}
+
+int DatabaseFile::GetSize(sqlite3_int64& size) {
+  size = draft_ == nullptr ? 0 : static_cast<sqlite3_int64>(draft_->file_bytes());
+  return SQLITE_OK;
+}
+
+int DatabaseFile::Control(int operation, void* argument) {
+  if (operation == SQLITE_FCNTL_COMMIT_PHASETWO) return Commit();
+  if (operation == SQLITE_FCNTL_PRAGMA) return OnPragma(static_cast<char**>(argument));
+  // The argument names a super-journal. With one, SQLite ignores a failure of the second phase.
+  if (operation == SQLITE_FCNTL_SYNC && argument != nullptr) {
+    return Fail(absl::FailedPreconditionError("a transaction can write to one database only"),
+                kNotCommitted);
+  }
+  return SQLITE_NOTFOUND;
+}
+
+int DatabaseFile::Commit() {
+  if (!is_writing_) return SQLITE_OK;
+  draft_->Keep();
+  if (writer_ == nullptr) return SQLITE_OK;
+  absl::StatusOr<Head> head = writer_->Commit(*draft_);
+  is_writing_ = false;
+  writer_.reset();
+  if (head.ok()) {
+    head_ = *head;
+    return SQLITE_OK;
+  }
+  own_draft_.emplace(View(draft_->view()), options_.max_changed_bytes);
+  return Fail(head.status(), client::IsUndetermined(head.status()) ? kUndetermined : kNotCommitted);
+}
+
+// SQLite passes the name and the value in words 1 and 2, and takes a result or an error from word
+// 0.
+int DatabaseFile::OnPragma(char** words) {
+  const std::string name = absl::AsciiStrToLower(words[1]);
+  const std::string value = absl::AsciiStrToLower(words[2] == nullptr ? "" : words[2]);
+  if (name == "flotilla_error") {
+    words[0] = options_.format("%s", std::string(error_.message()).c_str());
+    return SQLITE_OK;
+  }
+  const char* refusal = nullptr;
+  // SQLite takes any prefix of a journal mode.
+  if (name == "journal_mode" && !value.empty() && std::string_view("off").starts_with(value)) {
+    refusal = "journal_mode=OFF is not supported, because ROLLBACK TO would keep changes";
+  } else if (name == "locking_mode" && value == "exclusive") {
+    refusal = "locking_mode=EXCLUSIVE is not supported, because the database is shared";
+  }
+  if (refusal == nullptr) return SQLITE_NOTFOUND;
+  words[0] = options_.format("%s", refusal);
+  return SQLITE_ERROR;
+}
+
+}  // namespace flotilla::sql

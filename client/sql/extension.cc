@@ -1,0 +1,120 @@
+// libflotilla-sqlite: registers the VFS "flotilla" in any program that uses SQLite
+// (docs/using/sql.md).
+#include <fmt/format.h>
+#include <sqlite3.h>
+
+#include <cstdlib>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "client/sql/database_file.h"
+#include "common/base/status_macros.h"
+
+// It keeps the header from defining macros, which need a global variable.
+#define SQLITE_CORE
+#include <sqlite3ext.h>
+
+namespace flotilla::sql {
+namespace {
+
+constexpr char kVfsName[] = "flotilla";
+// Beyond this, databases without an open file forget their logs.
+constexpr size_t kMaxKnownDatabases = 64;
+
+// It lives as long as the process, so that programs which open a database for each request keep
+// their connections to the cluster and their cache.
+class Extension {
+ public:
+  explicit Extension(const sqlite3_api_routines* api)
+      : api_(*api),
+        vfs_(kVfsName, api->vfs_find(nullptr), std::bind_front(&Extension::Open, this),
+             /*max_temp_file_bytes=*/UINT64_MAX) {}
+
+  sqlite3_vfs* vfs() { return vfs_.get(); }
+
+ private:
+  std::unique_ptr<VfsFile> Open(const char* name, int flags) {
+    absl::StatusOr<DatabaseFile::Options> options = OptionsOf(name, flags);
+    if (options.ok()) return std::make_unique<DatabaseFile>(*std::move(options));
+    // SQLite can only report "unable to open database file", and few programs read its log.
+    const std::string message(options.status().message());
+    api_.log(SQLITE_CANTOPEN, "flotilla: %s", message.c_str());
+    fmt::print(stderr, "flotilla: {}\n", message);
+    return nullptr;
+  }
+
+  // A parameter of the URI, else a variable of the environment.
+  std::string Setting(const char* name, const char* parameter, const char* variable) const {
+    const char* value = api_.uri_parameter(name, parameter);
+    if (value == nullptr && variable != nullptr) value = std::getenv(variable);
+    return value == nullptr ? "" : value;
+  }
+
+  absl::StatusOr<DatabaseFile::Options> OptionsOf(const char* name, int flags) {
+    RETURN_IF_ERROR(CheckName(name));
+    if (api_.uri_boolean(name, "nolock", 0) != 0 || api_.uri_boolean(name, "immutable", 0) != 0) {
+      return absl::InvalidArgumentError("nolock and immutable are not supported: use mode=ro");
+    }
+    client::ClientOptions settings;
+    if (std::string pd = Setting(name, "pd", "FLOTILLA_PD"); !pd.empty()) {
+      settings.pd_addresses = {std::move(pd)};
+    }
+    if (std::string keyspace = Setting(name, "keyspace", nullptr); !keyspace.empty()) {
+      settings.keyspace = std::move(keyspace);
+    }
+    if (Setting(name, "api_version", nullptr) == "1")
+      settings.api_version = client::ApiVersion::kV1;
+    settings.tls = {Setting(name, "tls_ca", "FLOTILLA_CA"),
+                    Setting(name, "tls_cert", "FLOTILLA_CERT"),
+                    Setting(name, "tls_key", "FLOTILLA_KEY")};
+    DatabaseFile::Options options{.format = api_.mprintf,
+                                  .may_create = (flags & SQLITE_OPEN_CREATE) != 0};
+    RETURN_IF_ERROR(Connect(settings, name, options));
+    if (!options.may_create) {
+      ASSIGN_OR_RETURN(const View view, options.database->Read(*options.client));
+      RETURN_IF_ERROR(view.CheckExists());
+    }
+    return options;
+  }
+
+  absl::Status Connect(const client::ClientOptions& settings, const char* name,
+                       DatabaseFile::Options& options) {
+    const std::string key = fmt::format("{}\n{}\n{}\n{}\n{}\n{}", settings.pd_addresses.front(),
+                                        settings.keyspace, static_cast<int>(settings.api_version),
+                                        settings.tls.ca, settings.tls.cert, settings.tls.key);
+    MutexLock lock(mutex_);
+    if (!clients_.contains(key)) {
+      ASSIGN_OR_RETURN(auto client, client::ConnectTxn(settings));
+      clients_[key] = std::move(client);
+    }
+    options.client = clients_[key].get();
+    std::shared_ptr<Database>& database = databases_[{options.client, name}];
+    if (database == nullptr) database = std::make_shared<Database>(name, &cache_);
+    options.database = database;
+    if (databases_.size() > kMaxKnownDatabases) {
+      std::erase_if(databases_, [](const auto& known) { return known.second.use_count() == 1; });
+    }
+    return absl::OkStatus();
+  }
+
+  const sqlite3_api_routines& api_;
+  Vfs vfs_;
+  PageCache cache_;
+  Mutex mutex_;
+  std::map<std::string, std::unique_ptr<client::TxnClient>> clients_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::pair<client::TxnClient*, std::string>, std::shared_ptr<Database>> databases_
+      ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace
+}  // namespace flotilla::sql
+
+// NOLINTNEXTLINE(readability-identifier-naming): SQLite looks for this name.
+extern "C" int sqlite3_extension_init(sqlite3* /*db*/, char** /*error*/,
+                                      const sqlite3_api_routines* api) {
+  if (api->vfs_find(flotilla::sql::kVfsName) != nullptr) return SQLITE_OK_LOAD_PERMANENTLY;
+  const int code = api->vfs_register((new flotilla::sql::Extension(api))->vfs(), /*makeDflt=*/0);
+  return code == SQLITE_OK ? SQLITE_OK_LOAD_PERMANENTLY : code;
+}

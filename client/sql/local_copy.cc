@@ -1,0 +1,123 @@
+#include "client/sql/local_copy.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <utility>
+
+#include "common/base/status_macros.h"
+#include "common/base/text_input.h"
+
+namespace flotilla::sql {
+namespace {
+
+constexpr int kSourceBusyTimeoutMs = 10'000;
+
+std::string TempDirectory() {
+  const char* const directory = std::getenv("TMPDIR");
+  return directory != nullptr && *directory != '\0' ? directory : "/tmp";
+}
+
+absl::Status TempFileError(int error) {
+  return absl::ResourceExhaustedError(
+      fmt::format("cannot keep a copy of the database in {}: {}; TMPDIR selects another directory",
+                  TempDirectory(), std::strerror(error)));
+}
+
+absl::Status Unusable(std::string_view file, const absl::Status& status) {
+  return absl::InvalidArgumentError(fmt::format("{}: {}", file, FromAbsl(status.message())));
+}
+
+}  // namespace
+
+absl::StatusOr<LocalCopy> LocalCopy::Create() {
+  std::string path = TempDirectory() + "/flotilla-sql.XXXXXX";
+  LocalCopy copy;
+  copy.file_.Reset(mkostemp(path.data(), O_CLOEXEC));
+  if (!copy.file_.valid()) return TempFileError(errno);
+  auto connection = Connection::OpenFile(path, SQLITE_OPEN_READWRITE);
+  absl::Status status = connection.status();
+  // Without a journal, SQLite needs the name only to open the file.
+  if (status.ok())
+    status = (*connection)->Execute("PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF");
+  unlink(path.c_str());
+  RETURN_IF_ERROR(status);
+  copy.connection_ = *std::move(connection);
+  return copy;
+}
+
+absl::StatusOr<LocalCopy> LocalCopy::Of(const std::string& path) {
+  RETURN_IF_ERROR(CheckReadable(path));
+  const auto source = Connection::OpenFile(path, SQLITE_OPEN_READONLY);
+  if (!source.ok()) return Unusable(path, source.status());
+  sqlite3_busy_timeout((*source)->get(), kSourceBusyTimeoutMs);
+  const absl::Status readable = (*source)->Execute("BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1");
+  if (!readable.ok()) return Unusable(path, readable);
+  ASSIGN_OR_RETURN(LocalCopy copy, Create());
+  sqlite3_backup* const backup =
+      sqlite3_backup_init(copy.connection_->get(), "main", (*source)->get(), "main");
+  if (backup == nullptr) return copy.connection_->LastError();
+  const int code = sqlite3_backup_step(backup, /*nPage=*/-1);
+  sqlite3_backup_finish(backup);
+  if (code == SQLITE_FULL) return TempFileError(ENOSPC);
+  if (code != SQLITE_DONE) return Unusable(path, StatementError(code, sqlite3_errstr(code)));
+  return copy;
+}
+
+absl::Status LocalCopy::Append(std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t written = write(file_.get(), bytes.data(), bytes.size());
+    if (written < 0) return TempFileError(errno);
+    bytes.remove_prefix(written);
+  }
+  return absl::OkStatus();
+}
+
+// Bytes 18 and 19 of the header are 2 in WAL mode. Byte 27 ends the change counter, and byte 95
+// the counter at which the size in the header was valid; SQLite reads the header again if they
+// change.
+absl::Status LocalCopy::LeaveWalMode() {
+  std::string header(100, '\0');
+  if (size() < header.size()) return absl::OkStatus();
+  RETURN_IF_ERROR(Read(0, header));
+  if (header[18] != 2 && header[19] != 2) return absl::OkStatus();
+  header[18] = header[19] = 1;
+  ++header[27];
+  ++header[95];
+  if (pwrite(file_.get(), header.data(), header.size(), 0) < 0) return TempFileError(errno);
+  return absl::OkStatus();
+}
+
+absl::Status LocalCopy::Check() {
+  RETURN_IF_ERROR(LeaveWalMode());
+  // integrity_check would also compare indexes, but fails on the collations and functions that
+  // only the file's application has.
+  const absl::Status status = connection_->Execute(
+      "PRAGMA ignore_check_constraints=ON; PRAGMA quick_check(1)", [](sqlite3_stmt* row) {
+        const std::string_view finding = ColumnBytes(row, 0);
+        if (finding == "ok") return absl::OkStatus();
+        return StatementError(SQLITE_CORRUPT, finding.substr(finding.rfind('\n') + 1));
+      });
+  return status.ok() ? status : Unusable("the file is not a sound SQLite database", status);
+}
+
+absl::Status LocalCopy::Vacuum() { return connection_->Execute("VACUUM"); }
+
+uint64_t LocalCopy::size() const {
+  struct stat facts = {};
+  fstat(file_.get(), &facts);
+  return facts.st_size;
+}
+
+absl::Status LocalCopy::Read(uint64_t offset, std::span<char> out) const {
+  const ssize_t read = pread(file_.get(), out.data(), out.size(), static_cast<off_t>(offset));
+  if (read == static_cast<ssize_t>(out.size())) return absl::OkStatus();
+  return TempFileError(read < 0 ? errno : EIO);
+}
+
+}  // namespace flotilla::sql

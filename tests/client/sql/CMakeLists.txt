@@ -1,0 +1,5 @@
+add_library(flotilla_sql_world STATIC sql_world.cc)
+target_link_libraries(flotilla_sql_world PUBLIC flotilla::sql flotilla_client_txn_fakes PRIVATE flotilla_warnings)
+flotilla_compile_quickly(flotilla_sql_world)
+
+flotilla_test(client_sql_test DEPS flotilla_sql_world LABELS asan tsan)
