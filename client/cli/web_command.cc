@@ -12,6 +12,7 @@
 #include "client/toolkit/table.h"
 #include "client/web/cluster/routes.h"
 #include "client/web/data/routes.h"
+#include "client/web/sql/routes.h"
 #include "client/web/tokens.h"
 #include "client/web/web_server.h"
 #include "common/base/log.h"
@@ -25,8 +26,10 @@ namespace {
 constexpr size_t kWebOtherFiles = 1024;
 constexpr char kTokensVariable[] = "FLOTILLA_WEB_TOKENS";
 
-void AddAllRoutes(web::WebServer& server, const std::string& local_cluster) {
+void AddAllRoutes(web::WebServer& server, const web::SqlOptions& sql,
+                  const std::string& local_cluster) {
   web::AddDataRoutes(server.router(), server.services());
+  web::AddSqlRoutes(server.router(), server.services(), sql);
   web::AddClusterRoutes(server.router(), server.services(), local_cluster);
 }
 
@@ -59,6 +62,9 @@ class WebCommand final : public Command {
         ->delimiter(',');
     app.add_flag("--insecure", options_.insecure,
                  "Allow addresses that other machines can reach without TLS or without tokens");
+    app.add_option("--db", sql_.database, "SQL database of the requests that name none")
+        ->capture_default_str();
+    app.add_flag("--foreign-keys", sql_.enforces_foreign_keys, "Enforce foreign keys in SQL");
     app.add_option("--local-cluster", local_cluster_,
                    "Directory of the `flotilla up` that runs the cluster, for the restart command "
                    "that the console suggests");
@@ -83,7 +89,11 @@ class WebCommand final : public Command {
     options_.client = context.client_options;
     options_.max_connections = rpc::FitConnections(options_.max_connections, kWebOtherFiles);
     web::WebServer server(options_, context.open_session);
-    AddAllRoutes(server, local_cluster_);
+    if (const absl::Status status = sql::CheckName(sql_.database); !status.ok()) {
+      return console.Fail(status);
+    }
+    sql_.has_tls = !options_.https_cert.empty();
+    AddAllRoutes(server, sql_, local_cluster_);
     if (const absl::Status status = server.Start(); !status.ok()) return console.Fail(status);
     Print(console, {{{"url", server.url()}},
                     fmt::format("Serving the console and the HTTP API at {}\n", server.url())});
@@ -95,6 +105,7 @@ class WebCommand final : public Command {
 
  private:
   web::WebOptions options_;
+  web::SqlOptions sql_;
   std::string local_cluster_;
   std::string log_level_ = "info";
 };

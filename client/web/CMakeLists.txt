@@ -49,7 +49,7 @@ foreach(asset IN LISTS assets)
   flotilla_web_asset(${asset} ${CMAKE_CURRENT_SOURCE_DIR}/assets/${asset})
 endforeach()
 
-foreach(folder data cluster playground)
+foreach(folder data sql cluster playground)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})
   endif()

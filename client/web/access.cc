@@ -83,6 +83,17 @@ std::string TokenIn(const http::Message& request, bool takes_cookie) {
 
 }  // namespace
 
+std::pair<std::string, std::string> BasicCredentialsOf(const http::Message& request) {
+  constexpr std::string_view kBasic = "basic ";
+  const std::string_view authorization = request.Header("authorization").value_or("");
+  std::string decoded;
+  if (!absl::StartsWithIgnoreCase(ToAbsl(authorization), ToAbsl(kBasic)) ||
+      !absl::Base64Unescape(ToAbsl(Trimmed(authorization.substr(kBasic.size()), " ")), &decoded)) {
+    return {};
+  }
+  return absl::StrSplit(decoded, absl::MaxSplits(':', 1));
+}
+
 Access::Access(const TokenWatcher* tokens, const tls::Identity* identity,
                std::vector<std::string> hosts, const std::vector<std::string>& origins,
                const Services& services)
@@ -135,7 +146,7 @@ absl::StatusOr<Caller> Access::Authenticate(std::string_view token, const std::s
 }
 
 absl::StatusOr<Caller> Access::Authorize(const http::Message& request, const std::string& peer,
-                                         Role role) {
+                                         Role role, bool takes_basic) {
   const bool is_own = origins_.IsOwn(request);
   if (!is_own && !origins_.IsListed(request)) {
     return Refuse(bad_origins_, peer, ForeignOrigin(request));
@@ -143,7 +154,9 @@ absl::StatusOr<Caller> Access::Authorize(const http::Message& request, const std
   if (tokens_ == nullptr) return Caller{"", Role::kAdmin};
   if (role == Role::kNone) return Caller{};
   // A page of another origin must not act with the login of the console's user.
-  ASSIGN_OR_RETURN(Caller caller, Authenticate(TokenIn(request, /*takes_cookie=*/is_own), peer));
+  std::string token = TokenIn(request, /*takes_cookie=*/is_own);
+  if (token.empty() && takes_basic) token = BasicCredentialsOf(request).second;
+  ASSIGN_OR_RETURN(Caller caller, Authenticate(token, peer));
   if (caller.role >= role) return caller;
   return Refuse(bad_roles_, peer,
                 absl::PermissionDeniedError(fmt::format(

@@ -25,6 +25,9 @@
 
 namespace flotilla::web {
 
+// The user name and the password of HTTP Basic. Both are empty if the request has none.
+std::pair<std::string, std::string> BasicCredentialsOf(const http::Message& request);
+
 class Access {
  public:
   // Null `tokens`: every client has the role admin. Null `identity`: plaintext. All must outlive
@@ -36,8 +39,8 @@ class Access {
   absl::Status CheckHost(const http::Message& request, const std::string& peer);
   // Refuses what a browser sends for a page of an origin that is not listed, and callers without
   // the role. Unauthenticated or PermissionDenied.
-  absl::StatusOr<Caller> Authorize(const http::Message& request, const std::string& peer,
-                                   Role role);
+  absl::StatusOr<Caller> Authorize(const http::Message& request, const std::string& peer, Role role,
+                                   bool takes_basic = false);
 
   const http::Origins& origins() const { return origins_; }
 

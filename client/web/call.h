@@ -47,6 +47,7 @@ class Call final : public http::Exchange {
   const http::Parameters& query() const { return setup_.query; }
   // REQUIRES: the route has opens_keyspace. Its clients stay open as long as the call exists.
   const Keyspace& keyspace() const;
+  const std::shared_ptr<const Keyspace>& shared_keyspace() const { return keyspace_; }
 
   // These compress a large body if the client asks for it. Responses with an ETag use Respond, so
   // that the tag stays strong.

@@ -39,7 +39,9 @@ std::string JoinHeaders(const Headers& headers) {
 }
 
 // Load balancers send them with any Host.
-bool IsHealthCheck(std::string_view path) { return path == "/health" || path == "/ready"; }
+bool IsHealthCheck(std::string_view path) {
+  return path == "/health" || path == "/ready" || path == "/readyz";
+}
 
 bool IsRead(std::string_view method) { return method == "GET" || method == "HEAD"; }
 
@@ -213,7 +215,8 @@ absl::StatusOr<Call::Setup> Dispatcher::Prepare(const http::Message& head, const
                                                 Router::Match match) {
   Call::Setup setup;
   setup.entry = match.entry;
-  ASSIGN_OR_RETURN(setup.caller, access_->Authorize(head, peer, match.entry->route.role));
+  ASSIGN_OR_RETURN(setup.caller, access_->Authorize(head, peer, match.entry->route.role,
+                                                    match.entry->route.takes_basic));
   RETURN_IF_ERROR(http::CheckEscapes(head.RawQuery()));
   setup.query = http::ParseQuery(head.RawQuery());
   RETURN_IF_ERROR(CheckQuery(setup.query, match.entry->route));

@@ -53,6 +53,8 @@ struct Route {
   bool streams_response = false;
   // The handler evaluates If-Match and If-None-Match. Otherwise they are refused.
   bool takes_preconditions = false;
+  // The token may also come as the password of HTTP Basic.
+  bool takes_basic = false;
 };
 
 class Router {

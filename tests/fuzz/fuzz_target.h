@@ -36,6 +36,7 @@ std::unique_ptr<FuzzTarget> MakeCliTextTarget();
 std::unique_ptr<FuzzTarget> MakePlaygroundTarget();
 std::unique_ptr<FuzzTarget> MakeWebRequestTarget();
 std::unique_ptr<FuzzTarget> MakeDataApiTarget();
+std::unique_ptr<FuzzTarget> MakeSqlTarget();
 
 struct NamedTarget {
   std::string_view name;
@@ -61,6 +62,7 @@ inline constexpr NamedTarget kTargets[] = {
     {"playground", MakePlaygroundTarget},
     {"web_request", MakeWebRequestTarget},
     {"data_api", MakeDataApiTarget},
+    {"sql", MakeSqlTarget},
 };
 
 }  // namespace flotilla::fuzz

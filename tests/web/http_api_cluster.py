@@ -1,4 +1,4 @@
-"""A cluster with `flotilla web` for http_api_test.py, whose responses are validated against the OpenAPI description."""
+"""A cluster with `flotilla web` for the tests of its APIs, whose responses are validated against the OpenAPI description."""
 import gzip
 import http.client
 import json
@@ -17,12 +17,12 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 FLOTILLA = pathlib.Path(os.environ.get("FLOTILLA_BIN", ROOT / "build" / "bin")).resolve() / "flotilla"
 
 
-def free_port_base():
-    """For `flotilla up` with one store; below the ports that the system hands out."""
+def free_port_base(stores):
+    """For `flotilla up`; below the ports that the system hands out."""
     first = int(os.environ.get("FLOTILLA_PORT_BASE", 26000))
     for base in range(first, first + 100, 2):
         try:
-            for port in (base, base + 101, base + 201, base + 251):
+            for port in (base, *(base + offset + store for offset in (101, 201, 251) for store in range(stores))):
                 with socket.create_server(("127.0.0.1", port)):
                     pass
             return base
@@ -32,19 +32,24 @@ def free_port_base():
 
 
 class Cluster:
-    """One PD member, one store and `flotilla web`."""
+    """One PD member, stores and `flotilla web`."""
 
-    def __init__(self, add_cleanup, *options):
+    def __init__(self, add_cleanup, *options, stores=1):
         directory = tempfile.TemporaryDirectory(prefix="flotilla-http-api.")
         add_cleanup(directory.cleanup)
         self.directory = pathlib.Path(directory.name)
-        base = free_port_base()
+        base = free_port_base(stores)
         self.command = [FLOTILLA, "--pd", f"127.0.0.1:{base}", *options]
         add_cleanup(subprocess.run, [FLOTILLA, "down", "--data", self.directory / "data"], capture_output=True)
-        started = subprocess.check_output([FLOTILLA, *options, "--json", "up", "--stores", "1", "--pds", "1", "--no-web",
-                                           "--data", self.directory / "data", "--port-base", str(base), "--detach"])
-        (self.store_pid,) = (one["pid"] for one in json.loads(started)["processes"] if one["address"] != f"127.0.0.1:{base}")
+        self.starter = [FLOTILLA, *options, "--json", "up", "--stores", str(stores), "--pds", "1", "--no-web",
+                        "--data", self.directory / "data", "--port-base", str(base), "--detach"]
+        self.up()
         self.serve(add_cleanup)
+
+    def up(self):
+        """Starts the servers that are not running."""
+        processes = json.loads(subprocess.check_output(self.starter))["processes"]
+        self.store_pids = [one["pid"] for one in processes if one["address"] != self.command[2]]
 
     def serve(self, add_cleanup, *options):
         """Starts the web server that gets all further requests."""

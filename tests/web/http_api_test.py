@@ -95,7 +95,8 @@ class HttpApiTest(unittest.TestCase):
             self.expect(200, "POST", f"/import/{space}", self.expect(200, "GET", f"/export/{space}?prefix=all/").body)
             self.expect(204, "DELETE", f"/{space}/all/a")
         paths = self.cluster.description["paths"].values()
-        described = {operation["operationId"] for path in paths for operation in path.values()}
+        described = {operation["operationId"] for path in paths for operation in path.values()
+                     if operation["tags"] != ["sql"]}
         self.assertEqual(self.cluster.validated, described)
 
     def test_keys_and_values_are_any_bytes(self):
@@ -217,10 +218,10 @@ class HttpApiTest(unittest.TestCase):
         deadline = time.monotonic() + 30
         while self.cluster.send("PUT", "/raw/guarded", b"1", **writer).status != 204:
             self.assertLess(time.monotonic(), deadline)
-        os.kill(self.cluster.store_pid, signal.SIGSTOP)
-        self.addCleanup(os.kill, self.cluster.store_pid, signal.SIGCONT)
+        os.kill(self.cluster.store_pids[0], signal.SIGSTOP)
+        self.addCleanup(os.kill, self.cluster.store_pids[0], signal.SIGCONT)
         # The signal stops the threads one after the other.
-        while not is_stopped(self.cluster.store_pid):
+        while not is_stopped(self.cluster.store_pids[0]):
             self.assertLess(time.monotonic(), deadline)
         self.assertEqual(self.expect(504, "PUT", "/raw/guarded", b"2", **writer).json["error"]["code"], "UNDETERMINED")
         self.expect(503, "GET", "/raw/guarded", **reader)

@@ -3,7 +3,7 @@ target_link_libraries(flotilla_web_test_server PUBLIC flotilla::web flotilla_cli
 
 flotilla_test(client_web_test DEPS flotilla_web_test_server LABELS asan tsan)
 
-foreach(folder data cluster)
+foreach(folder data sql cluster)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
     add_subdirectory(${folder})
   endif()

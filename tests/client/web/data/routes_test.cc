@@ -14,6 +14,7 @@
 #include "client/toolkit/range_reader.h"
 #include "client/web/data/etag.h"
 #include "client/web/data/json_thread.h"
+#include "client/web/sql/routes.h"
 #include "common/pdclient/waiter.h"
 #include "tests/client/web/test_server.h"
 #include "tests/common/rpc/raw_connection.h"
@@ -73,6 +74,7 @@ TEST_F(DataRoutesTest, TheDescriptionHasExactlyTheRoutes) {
   metrics::Registry registry;
   Router router(&registry);
   AddDataRoutes(router, {nullptr, server_.web().services().clock, &registry});
+  AddSqlRoutes(router, {nullptr, server_.web().services().clock, &registry});
   std::set<std::string> routes;
   for (const Router::Entry& entry : router.entries()) {
     routes.insert(entry.route.method + " " + absl::StrReplaceAll(entry.route.path, {{"...", ""}}));

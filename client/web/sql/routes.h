@@ -1,0 +1,25 @@
+// rqlite's HTTP API for SQL: docs/using/sql.md, and client/web/data/openapi.json.
+#ifndef FLOTILLA_CLIENT_WEB_SQL_ROUTES_H_
+#define FLOTILLA_CLIENT_WEB_SQL_ROUTES_H_
+
+#include <string>
+
+#include "client/sql/format.h"
+#include "client/web/call.h"
+#include "client/web/router.h"
+
+namespace flotilla::web {
+
+struct SqlOptions {
+  // For requests that name none.
+  std::string database = sql::kDefaultDatabase;
+  bool enforces_foreign_keys = false;
+  // It decides the scheme of the address that /nodes reports.
+  bool has_tls = false;
+};
+
+void AddSqlRoutes(Router& router, const Services& services, const SqlOptions& options = {});
+
+}  // namespace flotilla::web
+
+#endif  // FLOTILLA_CLIENT_WEB_SQL_ROUTES_H_

@@ -1,0 +1,55 @@
+// A connection for the SQL of HTTP clients. It reaches no file of the server, changes nothing in
+// the process, and limits time and sizes.
+//
+// Not thread-safe.
+#ifndef FLOTILLA_CLIENT_WEB_SQL_SANDBOX_H_
+#define FLOTILLA_CLIENT_WEB_SQL_SANDBOX_H_
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "client/sql/connection.h"
+#include "common/base/units.h"
+
+namespace flotilla::web::rqlite {
+
+class Sandbox {
+ public:
+  // One call of a function cannot be interrupted, so this also bounds its time.
+  static constexpr int kMaxValueBytes = 4 * kMiB;
+  static constexpr uint64_t kMaxTempFileBytes = kGiB;
+  // For all connections of the process together.
+  static constexpr int64_t kMaxHeapBytes = 512 * kMiB;
+
+  static absl::StatusOr<std::unique_ptr<Sandbox>> Open(bool enforces_foreign_keys);
+
+  sql::Connection& connection() { return *connection_; }
+
+  // A running statement is interrupted once `should_stop` returns true. Null: never.
+  void StopWhen(std::function<bool()> should_stop) { should_stop_ = std::move(should_stop); }
+  // Refuses BEGIN, COMMIT and ROLLBACK, because the request is one transaction.
+  void set_is_one_transaction(bool value) { is_one_transaction_ = value; }
+  // A request has changed settings or made temporary tables, which the next one must not see.
+  bool is_altered() const { return is_altered_; }
+
+  // Adds the reason or the limit to an error that one of the guards has caused.
+  absl::Status Explain(const absl::Status& status);
+
+ private:
+  Sandbox() = default;
+
+  int Authorize(int action, std::string_view first, const char* second, std::string_view schema);
+  int AuthorizePragma(const std::string& name, bool has_argument);
+  int Deny(std::string reason);
+
+  std::unique_ptr<sql::Connection> connection_;
+  std::function<bool()> should_stop_;
+  bool is_one_transaction_ = false;
+  bool is_altered_ = false;
+  std::string refusal_;
+};
+
+}  // namespace flotilla::web::rqlite
+
+#endif  // FLOTILLA_CLIENT_WEB_SQL_SANDBOX_H_

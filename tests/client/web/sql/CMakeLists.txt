@@ -1,0 +1,1 @@
+flotilla_test(client_web_sql_test DEPS flotilla_web_test_server flotilla::web_sql flotilla_sql_world LABELS asan tsan)
