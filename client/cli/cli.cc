@@ -58,6 +58,8 @@ void DeclareAll(CommandTree& tree) {
   DeclareWebCommand(tree);
   DeclareKvCommands(tree);
   DeclareTxnCommand(tree);
+  DeclareSqlCommand(tree);
+  DeclareDbCommands(tree);
   DeclareLockCommands(tree);
   DeclareRegionCommands(tree);
   DeclareStoreCommands(tree);

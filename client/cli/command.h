@@ -171,6 +171,8 @@ void DeclareLoadCommand(CommandTree& tree, CLI::App& kv);
 void DeclareDumpCommands(CommandTree& tree, CLI::App& kv);
 void DeclareShellCommand(CommandTree& tree, CLI::App& kv);
 void DeclareTxnCommand(CommandTree& tree);
+void DeclareSqlCommand(CommandTree& tree);
+void DeclareDbCommands(CommandTree& tree);
 void DeclareLockCommands(CommandTree& tree);
 void DeclareRegionCommands(CommandTree& tree);
 void DeclareRepairCommands(CommandTree& tree, CLI::App& region);
