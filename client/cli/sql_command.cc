@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstring>
 #include <memory>
-#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,7 +29,7 @@ constexpr char kSqlShellHelp[] =
     "  .dump            print the database as SQL\n"
     "  .quit            leave, as Ctrl-D does; an open transaction is rolled back\n";
 constexpr char kOwnTables[] = "FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*'";
-constexpr int kInstructionsBetweenSignalChecks = 10'000;
+constexpr int kChecksBetweenSignals = 100;
 
 // Runs statements on one connection, and prints their results and errors.
 class SqlShell {
@@ -45,15 +44,24 @@ class SqlShell {
     return absl::OkStatus();
   }
 
-  // Stops at the first error. `names_lines`: errors say in which line their statement begins.
-  ExitCode RunScript(std::istream& source, bool names_lines) {
+  // Stops at the first error, and says in which line its statement begins.
+  ExitCode RunScript(std::istream& source) {
     toolkit::TextLines lines(&source, {});
     ExitCode code = ExitCode::kOk;
     for (std::string line; code == ExitCode::kOk && !has_quit_ && lines.Next(line);) {
-      if (names_lines && pending_.empty()) first_line_ = lines.number();
+      if (pending_.empty()) first_line_ = lines.number();
       code = AddLine(line);
     }
-    if (!lines.status().ok()) return context_.console.Fail(lines.status());
+    return lines.status().ok() ? EndScript(code) : context_.console.Fail(lines.status());
+  }
+
+  // The text stays as it is, also its line ends.
+  ExitCode RunArgument(const std::string& text) {
+    if (text.find('\n') != text.npos) first_line_ = 1;
+    return EndScript(AddLine(text));
+  }
+
+  ExitCode EndScript(ExitCode code) {
     if (code == ExitCode::kOk) code = RunPending();
     if (code != ExitCode::kOk || !connection_->is_in_transaction()) return code;
     return context_.console.Fail(absl::FailedPreconditionError(
@@ -70,14 +78,12 @@ class SqlShell {
       if (!lines.Next(line)) break;
       const SignalRestorer restorer;
       context_.processes.CatchInterrupts();
-      sqlite3_progress_handler(
-          connection_->get(), kInstructionsBetweenSignalChecks,
-          [](void* processes) {
-            return static_cast<ProcessControl*>(processes)->Pause({}) ? 1 : 0;
-          },
-          &context_.processes);
+      // Asking for a signal takes a system call.
+      connection_->StopWhen([this, checks = uint64_t{0}]() mutable {
+        return ++checks % kChecksBetweenSignals == 0 && context_.processes.Pause({});
+      });
       AddLine(line);
-      sqlite3_progress_handler(connection_->get(), 0, nullptr, nullptr);
+      connection_->StopWhen(nullptr);
     }
     if (connection_->is_in_transaction()) context_.console.err << "rolled back\n";
     return ExitCode::kOk;
@@ -90,7 +96,9 @@ class SqlShell {
           Located(absl::InvalidArgumentError("SQL cannot contain a NUL"), 0));
     }
     const std::string_view text = Trimmed(line, " \t");
-    if (pending_.empty() && (text.empty() || text.starts_with("--"))) return ExitCode::kOk;
+    if (pending_.empty() && text.empty()) return ExitCode::kOk;
+    if (pending_.empty() && text.starts_with("--") && text.find('\n') == text.npos)
+      return ExitCode::kOk;
     if (pending_.empty() && text.starts_with('.')) {
       const absl::Status status = RunDotCommand(Trimmed(text, "; "));
       return status.ok() ? ExitCode::kOk : context_.console.Fail(Located(status, 0));
@@ -167,7 +175,6 @@ class SqlShell {
       return absl::InvalidArgumentError("the statement has a parameter, which would be NULL here");
     }
     const int64_t changes_before = sqlite3_total_changes64(db);
-    const int64_t id_before = sqlite3_last_insert_rowid(db);
     for (;;) {
       ASSIGN_OR_RETURN(const bool has_row, connection_->Step(statement.get()));
       if (!has_row) break;
@@ -175,11 +182,10 @@ class SqlShell {
     }
     if (sqlite3_column_count(statement.get()) > 0) {
       output.End(statement.get());
+    } else if (sqlite3_total_changes64(db) == changes_before) {
+      output.EndWithChanges(0, 0);
     } else {
-      const int64_t id = sqlite3_last_insert_rowid(db);
-      output.EndWithChanges(
-          sqlite3_total_changes64(db) == changes_before ? 0 : sqlite3_changes64(db),
-          id == id_before ? 0 : id);
+      output.EndWithChanges(sqlite3_changes64(db), sqlite3_last_insert_rowid(db));
     }
     return absl::OkStatus();
   }
@@ -246,10 +252,9 @@ class SqlCommand final : public Command {
     SqlShell shell(context, *std::move(options), is_csv_);
     if (const absl::Status status = shell.Open(); !status.ok()) return console.Fail(status);
     if (sql_.empty() || sql_ == "-") {
-      return console.in_is_terminal ? shell.RunAtTerminal() : shell.RunScript(console.in, true);
+      return console.in_is_terminal ? shell.RunAtTerminal() : shell.RunScript(console.in);
     }
-    std::istringstream text(sql_);
-    return shell.RunScript(text, /*names_lines=*/sql_.find('\n') != sql_.npos);
+    return shell.RunArgument(sql_);
   }
 
  private:

@@ -23,7 +23,7 @@ class SqlOutput {
   absl::Status AddRow(sqlite3_stmt* statement);
   // For a statement that has columns.
   void End(sqlite3_stmt* statement);
-  // For the others. A number is zero if the statement has not set it.
+  // For the others. Both numbers are zero if the statement has changed no row.
   void EndWithChanges(int64_t rows, int64_t last_insert_id);
   ExitCode Fail(const absl::Status& status);
 

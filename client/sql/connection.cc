@@ -14,6 +14,7 @@ namespace flotilla::sql {
 namespace {
 
 constexpr char kResultCodeMark[] = "flotilla/sqlite-code";
+constexpr int kInstructionsBetweenChecks = 100;
 
 }  // namespace
 
@@ -68,6 +69,8 @@ absl::StatusOr<std::unique_ptr<Connection>> Connection::Open(DatabaseFile::Optio
       SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_URI,
       vfs.c_str());
   if (code != SQLITE_OK) return StatementError(code, sqlite3_errstr(code));
+  // Debian's SQLite overwrites freed pages, so a table could be too large to be dropped.
+  RETURN_IF_ERROR(connection->Execute("PRAGMA secure_delete=FAST"));
   return connection;
 }
 
@@ -86,6 +89,17 @@ Connection::~Connection() {
   const int code = sqlite3_close(db_);
   CHECK(code == SQLITE_OK) << "a statement has outlived its connection";
   if (vfs_ != nullptr) sqlite3_vfs_unregister(vfs_->get());
+}
+
+void Connection::StopWhen(std::function<bool()> should_stop) {
+  should_stop_ = std::move(should_stop);
+  const auto check = [](void* context) {
+    const auto& self = *static_cast<Connection*>(context);
+    // SQLite asks once more after a statement has committed, and would report that as interrupted.
+    if (self.stepping_ != nullptr && sqlite3_stmt_busy(self.stepping_) == 0) return 0;
+    return self.should_stop_() ? 1 : 0;
+  };
+  sqlite3_progress_handler(db_, should_stop_ ? kInstructionsBetweenChecks : 0, check, this);
 }
 
 absl::Status Connection::LastError() {
@@ -107,7 +121,9 @@ absl::StatusOr<Statement> Connection::Prepare(const char*& sql) {
 }
 
 absl::StatusOr<bool> Connection::Step(sqlite3_stmt* statement) {
+  stepping_ = statement;
   const int code = sqlite3_step(statement);
+  stepping_ = nullptr;
   if (code == SQLITE_ROW || code == SQLITE_DONE) return code == SQLITE_ROW;
   // The busy handler may have overcome a conflict before the statement failed for its own reasons.
   if (file_ != nullptr && code != SQLITE_BUSY && code != SQLITE_IOERR && code != SQLITE_FULL &&

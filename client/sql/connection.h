@@ -6,6 +6,7 @@
 
 #include <sqlite3.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -56,6 +57,8 @@ class Connection {
   absl::Status Execute(
       const std::string& sql, absl::FunctionRef<absl::Status(sqlite3_stmt*)> on_row =
                                   [](sqlite3_stmt*) { return absl::OkStatus(); });
+  // A running statement is interrupted once `should_stop` returns true. Null: never.
+  void StopWhen(std::function<bool()> should_stop);
   // Why the last call of SQLite on this connection failed.
   absl::Status LastError();
 
@@ -66,6 +69,8 @@ class Connection {
   // SQLite owns it.
   DatabaseFile* file_ = nullptr;
   sqlite3* db_ = nullptr;
+  std::function<bool()> should_stop_;
+  sqlite3_stmt* stepping_ = nullptr;
 };
 
 }  // namespace flotilla::sql

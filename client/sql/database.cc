@@ -235,6 +235,8 @@ View::View(std::shared_ptr<Database> database, std::shared_ptr<Database::Log> lo
       head_(head),
       snapshot_(std::move(snapshot)) {}
 
+uint64_t View::lineage() const { return log_->lineage; }
+
 absl::Status View::CheckExists() const {
   if (head_.exists() || database_->name() == kDefaultDatabase) return absl::OkStatus();
   return absl::NotFoundError(fmt::format(

@@ -92,6 +92,8 @@ class View {
 
   const Head& head() const { return head_; }
   Database::Log& log() const { return *log_; }
+  // Views with the same number show versions of one history of one file.
+  uint64_t lineage() const;
   // NotFound, unless the database exists or is the default one.
   absl::Status CheckExists() const;
 

@@ -40,7 +40,7 @@ class DatabaseFile final : public VfsFile {
 
   // From now on SQLite's commits go into `draft`, and the caller commits that. If this fails,
   // SQLite has cached what never happened, so the connection must be closed. REQUIRES: SQLite holds
-  // no lock, and all drafts are of one generation.
+  // no lock, and all drafts are of one lineage.
   void Lend(Draft* draft, bool is_writable);
 
   // Why the last call failed that did, or OK. SQLite only passes a result code on.

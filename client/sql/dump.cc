@@ -9,7 +9,6 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
-#include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "common/base/status_macros.h"
 
@@ -19,12 +18,16 @@ namespace {
 using Sink = absl::FunctionRef<absl::Status(std::string_view)>;
 
 std::string TextLiteral(std::string_view text) {
+  std::string literal = "'" + absl::StrReplaceAll(ToAbsl(text), {{"'", "''"}}) + "'";
   // SQL cannot hold a NUL, and programs that read scripts by lines lose a carriage return.
-  return absl::StrCat(
-      "'",
-      absl::StrReplaceAll(ToAbsl(text),
-                          {{"'", "''"}, {"\r", "'||char(13)||'"}, {{"\0", 1}, "'||char(0)||'"}}),
-      "'");
+  for (const auto& [byte, escape] : {std::pair('\r', "\\r"), std::pair('\0', "\\z")}) {
+    if (text.find(byte) == text.npos) continue;
+    std::string marker = escape;
+    for (int i = 0; text.find(marker) != text.npos; ++i) marker = escape + std::to_string(i);
+    literal = fmt::format("replace({},'{}',char({}))",
+                          absl::StrReplaceAll(literal, {{{&byte, 1}, marker}}), marker, int{byte});
+  }
+  return literal;
 }
 
 std::string LiteralOf(sqlite3_stmt* row, int column) {
@@ -93,7 +96,9 @@ absl::Status DumpAll(Connection& connection, Sink write) {
       "ORDER BY s.rowid",
       [&](sqlite3_stmt* table) { return DumpTable(connection, table, write); }));
   RETURN_IF_ERROR(connection.Execute(
-      "SELECT name FROM sqlite_schema WHERE name = 'sqlite_sequence'", [&](sqlite3_stmt*) {
+      "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence' AND EXISTS (SELECT 1 FROM "
+      "sqlite_schema WHERE type = 'table' AND sql LIKE '%autoincrement%')",
+      [&](sqlite3_stmt*) {
         RETURN_IF_ERROR(write("DELETE FROM sqlite_sequence;\n"));
         return DumpRows(connection, "sqlite_sequence", false, write);
       }));

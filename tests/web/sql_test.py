@@ -108,6 +108,10 @@ class SqlTest(SqlCase):
         self.assertEqual(self.sql("default", "--csv", select_all),
                          'n,r,z,e,t,b\n1,0.30000000000000004,,"","a,""b""\n\x1b",x\'00ff\'\n')
         self.assertEqual(self.rows("default", select_all), [[1, 0.1 + 0.2, None, "", 'a,"b"\n\x1b', {"hex": "00ff"}]])
+        self.assertEqual(self.rows("default", "SELECT 'a\r\nb'"), [["a\r\nb"]])
+        inserts = self.sql(self.create("CREATE TABLE a(x); CREATE TABLE b(x);"), "--json",
+                           "INSERT INTO a VALUES (0); INSERT INTO b VALUES (0)")
+        self.assertEqual(inserts, '{"rows_affected":1,"last_insert_id":1}\n' * 2)
         self.assertIn("exclude", self.sql("default", "--csv", "--json", "SELECT 1", code=2))
         self.assertIn("flotilla db create none", self.sql("none", "SELECT 1", code=3))
 

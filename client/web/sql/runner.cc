@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <optional>
+#include <cstring>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -51,19 +51,19 @@ class Runner {
 
   absl::StatusOr<Results> RunAll() {
     const bool is_transaction = request_.options.transaction;
-    sqlite3_set_last_insert_rowid(connection_.get(), 0);
+    RETURN_IF_ERROR(sandbox_.BeginRequest());
     if (is_transaction) RETURN_IF_ERROR(connection_.Execute("BEGIN"));
     sandbox_.set_is_one_transaction(is_transaction);
-    sandbox_.StopWhen([this] { return ShouldStop(); });
+    connection_.StopWhen([this] { return ShouldStop(); });
     absl::Status status;
     for (const Script& script : request_.scripts) {
       if (script.sql.empty()) continue;
       status = AddResultOf(script);
-      if (!status.ok() || results_.needs_writer) break;
+      if (!status.ok() || results_.needs_writer || is_over_) break;
       if (is_transaction && results_.has_error) break;
     }
     sandbox_.set_is_one_transaction(false);
-    sandbox_.StopWhen(nullptr);
+    connection_.StopWhen(nullptr);
     RETURN_IF_ERROR(status);
     RETURN_IF_ERROR(EndTransaction());
     results_.json = json_.text();
@@ -89,12 +89,14 @@ class Runner {
     const env::Instant start = options_.clock->Now();
     JsonWriter members;
     size_t next_value = 0;
-    for (const char* rest = script.sql.c_str();;) {
+    for (const char* rest = script.sql.c_str(); *rest != '\0';) {
       absl::StatusOr<sql::Statement> statement = connection_.Prepare(rest);
+      if (statement.ok() && *statement == nullptr) break;
+      if (ShouldStop()) return AddError(sql::StatementError(SQLITE_INTERRUPT, ""));
+      if (json_.text().size() > kMaxResultBytes) return AddError(TooManyResults());
       if (!statement.ok()) return AddError(statement.status());
-      if (*statement == nullptr) break;
       members = JsonWriter();
-      const bool is_last = Trimmed(rest, " \t\r\n;").empty();
+      const bool is_last = rest[std::strspn(rest, " \t\r\n;")] == '\0';
       absl::Status status = Bind(statement->get(), script, next_value, is_last);
       if (status.ok()) status = RunStatement(statement->get(), members);
       if (!status.ok()) return AddError(status);
@@ -131,7 +133,6 @@ class Runner {
     if (options_.on_write != OnWrite::kRun && sqlite3_stmt_readonly(statement) == 0) {
       return sql::StatementError(SQLITE_READONLY, "");
     }
-    if (ShouldStop()) return sql::StatementError(SQLITE_INTERRUPT, "");
     const int64_t changes_before = sqlite3_total_changes64(db);
     ASSIGN_OR_RETURN(bool has_row, connection_.Step(statement));
     Rows rows(statement, &request_.options);
@@ -140,9 +141,7 @@ class Runner {
         // Only resetting a statement with RETURNING would keep its changes.
         sqlite3_interrupt(db);
         connection_.Step(statement).IgnoreError();
-        return sql::StatementError(
-            SQLITE_ABORT, fmt::format("the results of a request can have {} MiB: use LIMIT",
-                                      kMaxResultBytes / kMiB));
+        return TooManyResults();
       }
       ASSIGN_OR_RETURN(has_row, connection_.Step(statement));
     }
@@ -160,6 +159,13 @@ class Runner {
     return absl::OkStatus();
   }
 
+  absl::Status TooManyResults() {
+    is_over_ = true;
+    return sql::StatementError(
+        SQLITE_ABORT,
+        fmt::format("the results of a request can have {} MiB: use LIMIT", kMaxResultBytes / kMiB));
+  }
+
   // Returns the error instead if it is not the statement's.
   absl::Status AddError(const absl::Status& error) {
     const int code = sql::ResultCodeOf(error);
@@ -167,6 +173,7 @@ class Runner {
     std::string message(sandbox_.Explain(error).message());
     if (code == SQLITE_INTERRUPT) {
       if (options_.is_cancelled()) return absl::CancelledError("the request was cancelled");
+      is_over_ = true;
       message = options_.on_write == OnWrite::kRun ? "execute timeout" : "query timeout";
     } else if (code == SQLITE_READONLY && options_.on_write != OnWrite::kRun) {
       results_.needs_writer = options_.on_write == OnWrite::kHandOver;
@@ -187,6 +194,8 @@ class Runner {
   const env::Instant deadline_;
   JsonWriter json_;
   Results results_;
+  // A limit of the whole request is reached, so its other statements do not run.
+  bool is_over_ = false;
 };
 
 }  // namespace

@@ -12,7 +12,6 @@
 namespace flotilla::web::rqlite {
 namespace {
 
-constexpr int kInstructionsBetweenChecks = 100;
 constexpr int kMaxLikePatternBytes = 1000;
 
 // These read or change only the database.
@@ -34,6 +33,11 @@ constexpr std::string_view kFixedPragmas[] = {
     "max_page_count", "read_uncommitted", "schema_version",    "synchronous",
     "temp_store",     "trusted_schema",   "wal_autocheckpoint"};
 
+int64_t ChangesOfRequest(sqlite3_context* call) {
+  return sqlite3_total_changes64(sqlite3_context_db_handle(call)) -
+         *static_cast<const int64_t*>(sqlite3_user_data(call));
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Sandbox>> Sandbox::Open(bool enforces_foreign_keys) {
@@ -51,13 +55,7 @@ absl::StatusOr<std::unique_ptr<Sandbox>> Sandbox::Open(bool enforces_foreign_key
   sqlite3_db_config(db, SQLITE_DBCONFIG_DQS_DDL, 1, nullptr);
   sqlite3_limit(db, SQLITE_LIMIT_LENGTH, kMaxValueBytes);
   sqlite3_limit(db, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, kMaxLikePatternBytes);
-  sqlite3_progress_handler(
-      db, kInstructionsBetweenChecks,
-      [](void* self) {
-        const auto& should_stop = static_cast<Sandbox*>(self)->should_stop_;
-        return should_stop != nullptr && should_stop() ? 1 : 0;
-      },
-      sandbox.get());
+  sandbox->HideEarlierChanges();
   sqlite3_set_authorizer(
       db,
       [](void* self, int action, const char* first, const char* second, const char* schema,
@@ -68,6 +66,34 @@ absl::StatusOr<std::unique_ptr<Sandbox>> Sandbox::Open(bool enforces_foreign_key
       },
       sandbox.get());
   return sandbox;
+}
+
+void Sandbox::HideEarlierChanges() {
+  using Function = void (*)(sqlite3_context*, int, sqlite3_value**);
+  const auto replace = [this](const char* name, Function function) {
+    sqlite3_create_function(connection_->get(), name, 0, SQLITE_UTF8, &earlier_changes_, function,
+                            nullptr, nullptr);
+  };
+  replace("total_changes", [](sqlite3_context* call, int, sqlite3_value**) {
+    sqlite3_result_int64(call, ChangesOfRequest(call));
+  });
+  replace("changes", [](sqlite3_context* call, int, sqlite3_value**) {
+    sqlite3_result_int64(call,
+                         std::min<int64_t>(ChangesOfRequest(call),
+                                           sqlite3_changes64(sqlite3_context_db_handle(call))));
+  });
+}
+
+absl::Status Sandbox::BeginRequest() {
+  sqlite3_set_last_insert_rowid(connection_->get(), 0);
+  earlier_changes_ = sqlite3_total_changes64(connection_->get());
+  if (schema_check_ == nullptr) {
+    const char* text = "SELECT 1 FROM sqlite_schema LIMIT 0";
+    ASSIGN_OR_RETURN(schema_check_, connection_->Prepare(text));
+  }
+  absl::Status status = connection_->Step(schema_check_.get()).status();
+  sqlite3_reset(schema_check_.get());
+  return status;
 }
 
 int Sandbox::Deny(std::string reason) {
@@ -84,6 +110,7 @@ int Sandbox::Authorize(int action, std::string_view first, const char* second,
       is_altered_ = true;
       return SQLITE_OK;
     case SQLITE_PRAGMA:
+      is_altered_ = is_altered_ || absl::EqualsIgnoreCase(ToAbsl(schema), "temp");
       return AuthorizePragma(absl::AsciiStrToLower(ToAbsl(first)), second != nullptr);
     case SQLITE_FUNCTION:
       if (absl::EqualsIgnoreCase(second, "load_extension") ||

@@ -5,7 +5,6 @@
 #ifndef FLOTILLA_CLIENT_WEB_SQL_SANDBOX_H_
 #define FLOTILLA_CLIENT_WEB_SQL_SANDBOX_H_
 
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -26,8 +25,9 @@ class Sandbox {
 
   sql::Connection& connection() { return *connection_; }
 
-  // A running statement is interrupted once `should_stop` returns true. Null: never.
-  void StopWhen(std::function<bool()> should_stop) { should_stop_ = std::move(should_stop); }
+  // Forgets what earlier requests have counted, and loads the schema if it has changed. SQLite
+  // would compile some statements with the old one, and report wrong errors or no rows.
+  absl::Status BeginRequest();
   // Refuses BEGIN, COMMIT and ROLLBACK, because the request is one transaction.
   void set_is_one_transaction(bool value) { is_one_transaction_ = value; }
   // A request has changed settings or made temporary tables, which the next one must not see.
@@ -42,9 +42,11 @@ class Sandbox {
   int Authorize(int action, std::string_view first, const char* second, std::string_view schema);
   int AuthorizePragma(const std::string& name, bool has_argument);
   int Deny(std::string reason);
+  void HideEarlierChanges();
 
   std::unique_ptr<sql::Connection> connection_;
-  std::function<bool()> should_stop_;
+  sql::Statement schema_check_;
+  int64_t earlier_changes_ = 0;
   bool is_one_transaction_ = false;
   bool is_altered_ = false;
   std::string refusal_;

@@ -43,8 +43,8 @@ void Refuse(Call& call, const absl::Status& status) {
   if (client::IsUndetermined(status)) {
     return Answer(call, {.body = FailureOf("undetermined: " + error.message)});
   }
-  Answer(call,
-         {sql::IsBusy(status) ? 503 : error.status, error.message, "text/plain; charset=utf-8"});
+  const bool is_passing = sql::IsBusy(status) || sql::ResultCodeOf(status) == SQLITE_NOMEM;
+  Answer(call, {is_passing ? 503 : error.status, error.message, "text/plain; charset=utf-8"});
 }
 
 struct Service::Entry {
@@ -209,9 +209,9 @@ absl::Status Service::Read(const EntryPtr& entry, Job& job) {
                                              job.arrival - staleness));
   const sql::Head head = held.view.head();
   sql::Draft draft(std::move(held.view));
-  ASSIGN_OR_RETURN(std::unique_ptr<Sandbox> sandbox, sandboxes_.Take(head));
+  ASSIGN_OR_RETURN(std::unique_ptr<Sandbox> sandbox, sandboxes_.Take(draft.view().lineage()));
   ASSIGN_OR_RETURN(const Results results, RunJob(job, *sandbox, draft));
-  sandboxes_.Return(std::move(sandbox), head);
+  sandboxes_.Return(std::move(sandbox), draft.view().lineage());
   if (results.needs_writer) {
     job.on_write = OnWrite::kRun;
     AddWrite(entry, std::move(job));
@@ -265,7 +265,8 @@ void Service::WriteGroup(const EntryPtr& entry) {
   } else if (is_conflict) {
     metrics_->conflicts.Increment();
     entry->locking_groups = kLockingGroups;
-  } else if (group.results.empty() && !absl::IsDataLoss(head.status())) {
+  } else if (sql::IsBusy(head.status()) ||
+             (group.results.empty() && ToApiError(head.status()).status == 503)) {
     // The cluster or the lock is unavailable, which the waiting requests need not find out again.
     for (size_t i = 0; i < kMaxWaitingJobs; ++i) {
       std::optional<Job> waiting = TakeWrite(*entry);
@@ -296,14 +297,13 @@ void Service::WriteGroup(const EntryPtr& entry) {
 absl::StatusOr<sql::Head> Service::RunAndCommit(Entry& entry, sql::Writer& writer, Group& group) {
   ASSIGN_OR_RETURN(sql::View view, writer.Read());
   RETURN_IF_ERROR(view.CheckExists());
-  const sql::Head before = view.head();
   // The requests before one do not count for its limit.
   sql::Draft draft(std::move(view), sql::Draft::kMaxChangedBytes + kMaxGroupBytes);
   const env::Instant deadline = clock_->Now() + kMaxGroupTime;
   std::unique_ptr<Sandbox> sandbox;
   for (uint64_t result_bytes = 0;;) {
     if (sandbox == nullptr || sandbox->is_altered()) {
-      ASSIGN_OR_RETURN(sandbox, sandboxes_.Take(before));
+      ASSIGN_OR_RETURN(sandbox, sandboxes_.Take(draft.view().lineage()));
     }
     ASSIGN_OR_RETURN(Results results, RunJob(group.jobs.back(), *sandbox, draft));
     result_bytes += results.json.size();
@@ -314,7 +314,7 @@ absl::StatusOr<sql::Head> Service::RunAndCommit(Entry& entry, sql::Writer& write
     group.jobs.push_back(*std::move(next));
   }
   ASSIGN_OR_RETURN(const sql::Head head, writer.Commit(draft));
-  sandboxes_.Return(std::move(sandbox), head);
+  sandboxes_.Return(std::move(sandbox), draft.view().lineage());
   return head;
 }
 

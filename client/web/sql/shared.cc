@@ -38,12 +38,11 @@ void SharedView::DropIfOld() {
   if (last_.has_value() && last_->ok() && clock_->Now() - began_ > kMaxAge) last_.reset();
 }
 
-absl::StatusOr<std::unique_ptr<Sandbox>> SandboxPool::Take(const sql::Head& head) {
+absl::StatusOr<std::unique_ptr<Sandbox>> SandboxPool::Take(uint64_t lineage) {
   {
     MutexLock lock(mutex_);
-    const auto found = std::find_if(idle_.rbegin(), idle_.rend(), [&head](const auto& idle) {
-      return idle.first == head.generation;
-    });
+    const auto found = std::find_if(idle_.rbegin(), idle_.rend(),
+                                    [lineage](const auto& idle) { return idle.first == lineage; });
     if (found != idle_.rend()) {
       std::unique_ptr<Sandbox> sandbox = std::move(found->second);
       idle_.erase(std::next(found).base());
@@ -53,10 +52,10 @@ absl::StatusOr<std::unique_ptr<Sandbox>> SandboxPool::Take(const sql::Head& head
   return Sandbox::Open(enforces_foreign_keys_);
 }
 
-void SandboxPool::Return(std::unique_ptr<Sandbox> sandbox, const sql::Head& head) {
+void SandboxPool::Return(std::unique_ptr<Sandbox> sandbox, uint64_t lineage) {
   if (sandbox == nullptr || sandbox->is_altered()) return;
   MutexLock lock(mutex_);
-  idle_.emplace_back(head.generation, std::move(sandbox));
+  idle_.emplace_back(lineage, std::move(sandbox));
   if (idle_.size() > kMaxIdle) idle_.pop_front();
 }
 

@@ -56,16 +56,16 @@ class SandboxPool {
   explicit SandboxPool(bool enforces_foreign_keys)
       : enforces_foreign_keys_(enforces_foreign_keys) {}
 
-  absl::StatusOr<std::unique_ptr<Sandbox>> Take(const sql::Head& head);
-  // REQUIRES: all that it has seen is committed, up to `head`.
-  void Return(std::unique_ptr<Sandbox> sandbox, const sql::Head& head);
+  absl::StatusOr<std::unique_ptr<Sandbox>> Take(uint64_t lineage);
+  // REQUIRES: all that it has seen is committed.
+  void Return(std::unique_ptr<Sandbox> sandbox, uint64_t lineage);
 
  private:
   static constexpr size_t kMaxIdle = 32;
 
   const bool enforces_foreign_keys_;
   Mutex mutex_;
-  // By the generation of their database; the last one is the most recent.
+  // By the lineage of the views that they have seen; the last one is the most recent.
   std::deque<std::pair<uint64_t, std::unique_ptr<Sandbox>>> idle_ ABSL_GUARDED_BY(mutex_);
 };
 

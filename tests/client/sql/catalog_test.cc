@@ -149,7 +149,7 @@ TEST_F(CatalogTest, ADumpCreatesTheSameDatabase) {
     CREATE VIEW w AS SELECT v FROM words -- a comment
     ;
     INSERT INTO "a ""b'"(v) VALUES ('it''s' || char(13, 10) || 'text'), (x'00ff'), (1.0), (0.1),
-      (9e999), (NULL), (-9223372036854775808), ('gone');
+      (replace(hex(zeroblob(600)), '00', '\r\' || char(13))), (9e999), (NULL), (-9223372036854775808), ('gone');
     DELETE FROM "a ""b'" WHERE v = 'gone'; PRAGMA user_version=3)"),
             "");
   std::string dump;
@@ -163,6 +163,12 @@ TEST_F(CatalogTest, ADumpCreatesTheSameDatabase) {
     SELECT rowid FROM words('text'); SELECT * FROM sqlite_sequence; PRAGMA user_version;
     SELECT name FROM sqlite_schema ORDER BY 1)";
   EXPECT_EQ(Query(*Local(dump), contents), A(contents));
+
+  ASSERT_EQ(A(R"(DROP TABLE "a ""b'")"), "");
+  EXPECT_TRUE(Dump(*a_, [](std::string_view text) {
+                EXPECT_EQ(text.find("sqlite_sequence"), text.npos);
+                return absl::OkStatus();
+              }).ok());
 
   ASSERT_EQ(A("CREATE VIRTUAL TABLE bare USING fts5(v, content='')"), "");
   EXPECT_THAT(Dump(*a_, [](auto) { return absl::OkStatus(); }).ToString(), HasSubstr("table bare"));

@@ -180,6 +180,12 @@ TEST_F(DatabaseFileTest, ATransactionThatIsTooLargeFailsWhole) {
   EXPECT_EQ(B("INSERT INTO t VALUES ('next')"), "");
 }
 
+TEST_F(DatabaseFileTest, ATableThatIsLargerThanATransactionCanBeDropped) {
+  ASSERT_EQ(A(Fill(2000)), "");
+  EXPECT_EQ(Query(*one_.Connect({.max_changed_bytes = 100 * kKiB}), "DROP TABLE t"), "");
+  EXPECT_EQ(B("PRAGMA integrity_check"), "ok");
+}
+
 TEST_F(DatabaseFileTest, ThePastIsReadOnly) {
   const auto past = std::make_shared<const client::Snapshot>(one_.client->OpenSnapshot().value());
   ASSERT_EQ(A("DELETE FROM t;" + Fill(2000)), "");

@@ -295,6 +295,35 @@ TEST_F(SqlRoutesTest, RunawayStatementsEndAtTheirLimitsWithoutEffect) {
   EXPECT_THAT(Execute({"INSERT INTO t DEFAULT VALUES"}), HasSubstr("rows_affected"));
 }
 
+TEST_F(SqlRoutesTest, AWriteThatEndsAfterItsDeadlineIsNotReportedAsTimedOut) {
+  std::string slow = "0";
+  for (int i = 0; i < 40; ++i) slow += " + length(randomblob(1e6))";
+  const std::string results =
+      Execute({"INSERT INTO t(name) VALUES(" + slow + ")"}, "?db_timeout=20ms");
+  EXPECT_EQ(Names(), results.find("timeout") == results.npos ? "40000000" : "") << results;
+}
+
+TEST_F(SqlRoutesTest, ARequestEndsAtItsLimitsHoweverManyStatementsItHas) {
+  EXPECT_EQ(Execute(std::vector<std::string>(100, "nonsense"), "?db_timeout=1ns"),
+            R"([{"error":"execute timeout"}])");
+  Execute({"CREATE TABLE wide(" + std::string(1'000'000, 'x') + ")"});
+  const Reply reply = Send("/db/query?db_timeout=10m",
+                           json(std::vector<std::string>(100, "SELECT * FROM wide")).dump());
+  EXPECT_LT(reply.body.size(), 70u << 20);
+  EXPECT_THAT(reply.body.substr(reply.body.size() - 300), HasSubstr("can have 64 MiB"));
+}
+
+TEST_F(SqlRoutesTest, ARequestSeesTheNewestSchemaButNothingOfEarlierRequests) {
+  ASSERT_EQ(Query(*other_.Connect(), "ALTER TABLE t ADD COLUMN more"), "");
+  EXPECT_THAT(Execute({"INSERT INTO t VALUES(1, 'a', 2)", "SELECT changes(), total_changes()"}),
+              HasSubstr("[[1,1]]"));
+  EXPECT_THAT(Select("SELECT changes(), total_changes()"), HasSubstr("[[0,0]]"));
+  ASSERT_EQ(Query(*other_.Connect(), "CREATE TABLE n(x UNIQUE)"), "");
+  EXPECT_THAT(Select("PRAGMA index_list(n)"), HasSubstr("sqlite_autoindex_n_1"));
+  Execute({"PRAGMA temp.user_version=7"});
+  EXPECT_THAT(Select("PRAGMA temp.user_version"), HasSubstr("[[0]]"));
+}
+
 TEST_F(SqlRoutesTest, TheServerStopsWhileAStatementRuns) {
   const int hits = Metric("flotilla_web_sql_cache_hits_total");
   auto reply = std::async(std::launch::async, [this] {
