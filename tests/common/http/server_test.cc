@@ -122,7 +122,8 @@ TEST_F(HttpServerTest, LargePagesAreCompressedForClientsThatAskForIt) {
   const std::string page(100'000, 'x');
   Make().Get("/large", [&](const Request&) { return Response{200, page}; });
   Start();
-  const auto plain = client_->Get("/large");
+  // Later versions of the client ask for compression by themselves.
+  const auto plain = client_->Get("/large", httplib::Headers{{"Accept-Encoding", "identity"}});
   EXPECT_EQ(plain->body, page);
   EXPECT_FALSE(plain->has_header("Content-Encoding"));
   EXPECT_EQ(plain->get_header_value("Vary"), "Accept-Encoding");
