@@ -12,6 +12,8 @@ namespace {
 
 // SQLite's busy handler does the waiting. This only covers a commit that is about to end.
 constexpr std::chrono::milliseconds kShortLockWait{100};
+// A writer that gives up loses its place in the queue, so among busy writers it must wait longer.
+constexpr std::chrono::milliseconds kQueueWait{2000};
 
 // Places in the header of SQLite's file format. Before each transaction SQLite reads the change
 // counter, and keeps its cache if that is the same.
@@ -65,7 +67,7 @@ absl::StatusOr<View> DatabaseFile::ReadNewest() {
 int DatabaseFile::BeginReading() {
   if (options_.client == nullptr) return SQLITE_IOERR_RDLOCK;
   if (std::exchange(locks_early_, false)) {
-    auto writer = Writer::Begin(*options_.client, options_.database, kShortLockWait);
+    auto writer = Writer::Begin(*options_.client, options_.database, kQueueWait);
     if (writer.ok()) writer_ = *std::move(writer);
   }
   absl::StatusOr<View> view = ReadNewest();
@@ -83,7 +85,9 @@ int DatabaseFile::BeginWriting() {
   absl::StatusOr<std::unique_ptr<Writer>> writer = std::move(writer_);
   if (*writer == nullptr)
     writer = Writer::Begin(*options_.client, options_.database, kShortLockWait);
+  const uint64_t refused_before = std::exchange(refused_at_, writer.ok() ? 0 : head_.id);
   if (!writer.ok()) {
+    locks_early_ = IsBusy(writer.status()) && refused_before != 0 && refused_before != head_.id;
     return Fail(writer.status(), IsBusy(writer.status()) ? SQLITE_BUSY : SQLITE_IOERR_LOCK);
   }
   const absl::StatusOr<Head> newest = options_.database->ReadHead((*writer)->txn());

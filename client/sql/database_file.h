@@ -74,8 +74,10 @@ class DatabaseFile final : public VfsFile {
   std::unique_ptr<Writer> writer_;
   bool may_write_lent_ = false;
   bool is_writing_ = false;
-  // Another writer came between snapshot and lock, so the next snapshot is taken under the lock.
+  // Other writers have passed this one, so the next snapshot is taken under the lock.
   bool locks_early_ = false;
+  // The commit that was the newest when the lock was last refused; zero after it was granted.
+  uint64_t refused_at_ = 0;
   // SQLite's cache differs from the file.
   bool is_cache_wrong_ = false;
   bool is_replaced_ = false;

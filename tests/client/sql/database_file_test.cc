@@ -52,6 +52,21 @@ TEST_F(DatabaseFileTest, AWriterThatLostARaceLocksEarlyButAReaderDoesNotKeepThat
   EXPECT_EQ(A("INSERT INTO t VALUES ('c')"), "");
 }
 
+TEST_F(DatabaseFileTest, AWriterQueuesEarlyOnlyIfOthersPassIt) {
+  for (const bool is_passed : {false, true}) {
+    ASSERT_EQ(A("BEGIN IMMEDIATE"), "");
+    ASSERT_THAT(B("DELETE FROM t"), HasSubstr("locked"));
+    if (is_passed) {
+      ASSERT_EQ(A("PRAGMA user_version=1; COMMIT; BEGIN IMMEDIATE"), "");
+    }
+    ASSERT_THAT(B("DELETE FROM t"), HasSubstr("locked"));
+    ASSERT_EQ(A("ROLLBACK"), "");
+    world_.TakeCount("");
+    ASSERT_EQ(B("SELECT x FROM t"), "first");
+    EXPECT_EQ(world_.TakeCount("PessimisticLock"), is_passed ? 1 : 0);
+  }
+}
+
 TEST_F(DatabaseFileTest, AWriterWithoutTheLockYieldsToOneWithIt) {
   ASSERT_EQ(A("BEGIN IMMEDIATE; INSERT INTO t VALUES ('a')"), "");
   const auto writer = Writer::Begin(*other_.client, other_.database, std::nullopt).value();
