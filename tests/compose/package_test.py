@@ -57,6 +57,9 @@ class PackageTest(unittest.TestCase):
                      "flotilla/monitoring/rules.yml", "flotilla/monitoring/grafana/dashboards/flotilla-overview.json"):
             self.assertEqual(inside("stat", "--format", "%U %a", f"/usr/share/{path}"), "root 644")
 
+    def test_it_contains_the_sqlite_extension_where_programs_look_for_it(self):
+        self.assertEqual(inside("sh", "-c", "LD_PRELOAD=libflotilla-sqlite.so env echo loaded 2>&1"), "loaded")
+
     def test_it_serves_restarts_and_goes(self):
         inside("systemctl", "enable", "--now", "flotilla-pd", "flotilla-store")
         put = ("flotilla", "kv", "put", "greeting", "hello")
