@@ -81,7 +81,7 @@ def main() -> None:
         finally:
             cluster.stop()
     medians = {name: sorted(one[name] for one in rounds)[len(rounds) // 2] for name, *_ in CASES}
-    print("| case | ops/s | ratio | servers' CPU, µs/op | written, bytes/op |\n|---|--:|---|--:|--:|")
+    print("| case | ops/s | ratio | servers' CPU, µs/op | dirtied file pages, bytes/op |\n|---|--:|---|--:|--:|")
     for name, *_, beside in CASES:
         rate, cpu, written = medians[name]
         ratio = "" if beside == name else f"{rate / medians[beside][0]:.2f} of {beside}"
