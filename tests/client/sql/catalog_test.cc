@@ -149,7 +149,8 @@ TEST_F(CatalogTest, ADumpCreatesTheSameDatabase) {
     CREATE VIEW w AS SELECT v FROM words -- a comment
     ;
     INSERT INTO "a ""b'"(v) VALUES ('it''s' || char(13, 10) || 'text'), (x'00ff'), (1.0), (0.1),
-      (replace(hex(zeroblob(600)), '00', '\r\' || char(13))), (9e999), (NULL), (-9223372036854775808), ('gone');
+      (replace(hex(zeroblob(600)), '00', '\r\' || char(13))),
+      (9e999), (NULL), (-9223372036854775808), ('gone');
     DELETE FROM "a ""b'" WHERE v = 'gone'; PRAGMA user_version=3)"),
             "");
   std::string dump;
