@@ -13,7 +13,9 @@ VOLUME = "flotilla-test-moved-data"
 VISIT = r"""
     export FLOTILLA_PD=127.0.0.1:12379
     flotilla up --stores 3 --pds 3 --data cluster --port-base 12379 --detach >/dev/null
-    checksums() { echo "$(flotilla kv checksum --prefix row/); $(flotilla kv --transactional checksum --prefix row/)"; }
+    checksums() {
+        echo "$(flotilla kv checksum --prefix row/); $(flotilla kv --transactional checksum --prefix row/)"
+    } 2>/dev/null
     checksums
     seq 5000 | sed "s|.*|row/$1/&\tvalue &|" >/tmp/rows.tsv
     printf 'row/%s/large\t%s\n' "$1" "$(seq -s ' ' 50000)" >>/tmp/rows.tsv
@@ -62,7 +64,7 @@ class Debian13Test(unittest.TestCase):
                                          self.images[release], "bash", "-ec", VISIT, "bash", number).splitlines()[-3:]
             if left:
                 self.assertEqual(found, left)
-            self.assertNotEqual(written, found)
+            self.assertEqual(written.count(f"{5001 * (number + 1):,} keys"), 2, written)
             self.assertGreater(int(tables), 0)
             left = written
 
