@@ -7,7 +7,7 @@
 
 #include <cerrno>
 #include <cstdlib>
-#include <cstring>
+#include <system_error>
 #include <utility>
 
 #include "common/base/status_macros.h"
@@ -26,7 +26,7 @@ std::string TempDirectory() {
 absl::Status TempFileError(int error) {
   return absl::ResourceExhaustedError(
       fmt::format("cannot keep a copy of the database in {}: {}; TMPDIR selects another directory",
-                  TempDirectory(), std::strerror(error)));
+                  TempDirectory(), std::generic_category().message(error)));
 }
 
 absl::Status Unusable(std::string_view file, const absl::Status& status) {
