@@ -38,7 +38,7 @@ SqlWorld::SqlWorld()
               stopped.wait_for(std::chrono::microseconds(20)) == std::future_status::ready) {
             return;
           }
-          world_.clock.Advance(kStep);
+          if (is_due || !is_patient_) world_.clock.Advance(kStep);
         }
       }) {}
 

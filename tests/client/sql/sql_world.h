@@ -2,6 +2,7 @@
 #ifndef FLOTILLA_TESTS_CLIENT_SQL_SQL_WORLD_H_
 #define FLOTILLA_TESTS_CLIENT_SQL_SQL_WORLD_H_
 
+#include <atomic>
 #include <functional>
 #include <future>
 #include <memory>
@@ -45,6 +46,8 @@ class SqlWorld {
                       uint64_t cache_bytes = PageCache::kDefaultBytes);
   // Runs `action` on the world's thread, and waits for it.
   void Do(const std::function<void(TxnWorld&)>& action);
+  // While it is set, time passes only for messages, so a wait for a lock lasts.
+  void set_is_patient(bool value) { is_patient_ = value; }
   // All prewrites of the next transaction that commits suffer `fault`, so that it is undetermined.
   void SpoilNextCommit(const TxnFault& fault);
   // The number of requests with this name since the last call.
@@ -56,6 +59,7 @@ class SqlWorld {
   TxnWorld world_;
   client::TxnClient& observer_ = world_.AddClient();
   std::vector<std::unique_ptr<Process>> processes_;
+  std::atomic<bool> is_patient_{false};
   std::promise<void> stop_;
   std::thread thread_;
 };

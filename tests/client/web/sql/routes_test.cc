@@ -176,12 +176,14 @@ TEST_F(SqlRoutesTest, TheRequestsOfAGroupShareACommitButNothingElse) {
 TEST_F(SqlRoutesTest, AfterAConflictTheGroupRunsAgainOnTheNewData) {
   const auto rival = other_.Connect();
   ASSERT_EQ(Query(*rival, "BEGIN; INSERT INTO t(name) VALUES('rival'); CREATE TABLE r(x)"), "");
+  world_.set_is_patient(true);
   auto reply = std::async(std::launch::async, [this] {
     return Execute({"INSERT INTO t(name) SELECT 'after ' || count(*) FROM t", "CREATE TABLE s(x)"});
   });
   ASSERT_TRUE(Await(std::chrono::minutes(1),
                     [&] { return Metric("flotilla_web_sql_conflicts_total") > 0; }));
-  ASSERT_EQ(Query(*rival, "COMMIT"), "");
+  EXPECT_EQ(Query(*rival, "COMMIT"), "");
+  world_.set_is_patient(false);
   EXPECT_EQ(reply.get(), R"([{"last_insert_id":2,"rows_affected":1},{}])");
   EXPECT_EQ(Names(), "after 1;rival");
 }
