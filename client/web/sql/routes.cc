@@ -133,7 +133,7 @@ void AddStatusRoutes(Router& router, Backend* backend, bool has_tls) {
 
 void AddSqlRoutes(Router& router, const Services& services, const SqlOptions& options) {
   using rqlite::OnWrite;
-  const auto service = std::make_shared<rqlite::Service>(services, options.enforces_foreign_keys);
+  const auto service = std::make_shared<rqlite::Service>(services, options);
   router.AtStop([service] { service->Stop(); });
   const auto add = [&router](Route route, Handler handler) {
     route.opens_keyspace = true;

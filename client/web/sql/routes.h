@@ -16,6 +16,8 @@ struct SqlOptions {
   bool enforces_foreign_keys = false;
   // It decides the scheme of the address that /nodes reports.
   bool has_tls = false;
+  // For all results of one request.
+  size_t max_result_bytes = 64 << 20;
 };
 
 void AddSqlRoutes(Router& router, const Services& services, const SqlOptions& options = {});

@@ -45,6 +45,7 @@ class Runner {
         sandbox_(sandbox),
         connection_(sandbox.connection()),
         options_(options),
+        max_bytes_(options.max_result_bytes),
         deadline_(options.clock->Now() + request.options.timeout) {}
 
   bool ShouldStop() const { return options_.clock->Now() >= deadline_ || options_.is_cancelled(); }
@@ -93,7 +94,7 @@ class Runner {
       absl::StatusOr<sql::Statement> statement = connection_.Prepare(rest);
       if (statement.ok() && *statement == nullptr) break;
       if (ShouldStop()) return AddError(sql::StatementError(SQLITE_INTERRUPT, ""));
-      if (json_.text().size() > kMaxResultBytes) return AddError(TooManyResults());
+      if (json_.text().size() > max_bytes_) return AddError(TooManyResults());
       if (!statement.ok()) return AddError(statement.status());
       members = JsonWriter();
       const bool is_last = rest[std::strspn(rest, " \t\r\n;")] == '\0';
@@ -137,7 +138,7 @@ class Runner {
     ASSIGN_OR_RETURN(bool has_row, connection_.Step(statement));
     Rows rows(statement, &request_.options);
     while (has_row) {
-      if (!rows.Add(kMaxResultBytes - std::min(kMaxResultBytes, json_.text().size()))) {
+      if (!rows.Add(max_bytes_ - std::min(max_bytes_, json_.text().size()))) {
         // Only resetting a statement with RETURNING would keep its changes.
         sqlite3_interrupt(db);
         connection_.Step(statement).IgnoreError();
@@ -163,7 +164,7 @@ class Runner {
     is_over_ = true;
     return sql::StatementError(
         SQLITE_ABORT,
-        fmt::format("the results of a request can have {} MiB: use LIMIT", kMaxResultBytes / kMiB));
+        fmt::format("the results of a request can have {} MiB: use LIMIT", max_bytes_ / kMiB));
   }
 
   // Returns the error instead if it is not the statement's.
@@ -191,6 +192,7 @@ class Runner {
   Sandbox& sandbox_;
   sql::Connection& connection_;
   const RunOptions& options_;
+  const size_t max_bytes_;
   const env::Instant deadline_;
   JsonWriter json_;
   Results results_;
@@ -218,7 +220,7 @@ std::string ResponseOf(const Options& options, std::string_view results, uint64_
   if (options.timings) json.Key("time").Real(env::Seconds(took));
   json.EndObject();
   // Indentation can make a result ten times as large.
-  const bool is_pretty = options.pretty && results.size() <= kMaxResultBytes / 16;
+  const bool is_pretty = options.pretty && results.size() <= 4 * kMiB;
   return is_pretty ? Indented(json.text()) : json.text();
 }
 

@@ -13,8 +13,6 @@
 
 namespace flotilla::web::rqlite {
 
-inline constexpr size_t kMaxResultBytes = 64 * kMiB;
-
 // What happens to a statement that would change the database.
 enum class OnWrite {
   kRun,
@@ -34,6 +32,7 @@ struct Results {
 struct RunOptions {
   OnWrite on_write = OnWrite::kRefuse;
   const env::Clock* clock = nullptr;
+  size_t max_result_bytes = 0;
   // True ends the request with Cancelled.
   std::function<bool()> is_cancelled;
 };

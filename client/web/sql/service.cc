@@ -101,10 +101,11 @@ struct Service::Metrics {
   metrics::Source source;
 };
 
-Service::Service(const Services& services, bool enforces_foreign_keys)
+Service::Service(const Services& services, const SqlOptions& options)
     : clock_(services.clock),
+      max_result_bytes_(options.max_result_bytes),
       metrics_(std::make_unique<Metrics>(services.metrics, &cache_)),
-      sandboxes_(enforces_foreign_keys),
+      sandboxes_(options.enforces_foreign_keys),
       readers_(kReaders, kMaxWaitingJobs),
       writers_(kWriters, kMaxOpenDatabases),
       scheduler_(clock_) {
@@ -187,7 +188,7 @@ absl::StatusOr<Results> Service::RunJob(const Job& job, Sandbox& sandbox, sql::D
   const auto is_cancelled = [this, &job] {
     return is_stopping_ || (job.on_write != OnWrite::kRun && job.call->is_closed());
   };
-  return Run(job.request, sandbox, draft, {job.on_write, clock_, is_cancelled});
+  return Run(job.request, sandbox, draft, {job.on_write, clock_, max_result_bytes_, is_cancelled});
 }
 
 void Service::Respond(const Job& job, const Results& results, const sql::Head& head) {

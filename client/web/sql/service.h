@@ -19,6 +19,7 @@
 
 #include "client/sql/writer.h"
 #include "client/web/call.h"
+#include "client/web/sql/routes.h"
 #include "client/web/sql/runner.h"
 #include "client/web/sql/shared.h"
 #include "common/env/thread_scheduler.h"
@@ -45,7 +46,7 @@ void Answer(Call& call, http::Response response);
 
 class Service final : private env::Stage {
  public:
-  Service(const Services& services, bool enforces_foreign_keys);
+  Service(const Services& services, const SqlOptions& options);
   ~Service() override;
 
   // Does not block. The job's call gets the response.
@@ -79,6 +80,7 @@ class Service final : private env::Stage {
   std::optional<Job> TakeWrite(Entry& entry);
 
   const env::Clock* const clock_;
+  const size_t max_result_bytes_;
   sql::PageCache cache_;
   const std::unique_ptr<Metrics> metrics_;
   SandboxPool sandboxes_;

@@ -80,9 +80,10 @@ class SqlRoutesTest : public ::testing::Test {
   sql::testing::SqlWorld world_;
   client::TxnClient* const client_ = world_.AddProcess().client;
   sql::testing::Process& other_ = world_.AddProcess();
-  TestServer server_{
-      [](Router& router, const Services& services) { AddSqlRoutes(router, services); },
-      {.login = true, .transactions = client_}};
+  TestServer server_{[](Router& router, const Services& services) {
+                       AddSqlRoutes(router, services, {.max_result_bytes = 1 << 20});
+                     },
+                     {.login = true, .transactions = client_}};
 };
 
 TEST_F(SqlRoutesTest, ResultsHaveRqlitesForm) {
@@ -284,12 +285,12 @@ TEST_F(SqlRoutesTest, RunawayStatementsEndAtTheirLimitsWithoutEffect) {
   EXPECT_THAT(Execute({endless + "INSERT INTO t SELECT i, i FROM n"}, "?db_timeout=20ms"),
               HasSubstr("execute timeout"));
   EXPECT_THAT(Select("SELECT length(randomblob(1e9))"), HasSubstr("can have 4 MiB"));
-  EXPECT_THAT(Select(endless + "SELECT hex(zeroblob(1e6)) FROM n", "?db_timeout=10m"),
-              HasSubstr("can have 64 MiB"));
+  EXPECT_THAT(Select(endless + "SELECT hex(zeroblob(1e5)) FROM n", "?db_timeout=10m"),
+              HasSubstr("can have 1 MiB"));
   EXPECT_THAT(Execute({endless + "INSERT INTO t SELECT i, i FROM n LIMIT 40 RETURNING "
-                                 "hex(zeroblob(1e6))"},
+                                 "hex(zeroblob(1e5))"},
                       "?db_timeout=10m"),
-              HasSubstr("can have 64 MiB"));
+              HasSubstr("can have 1 MiB"));
   std::string columns = "1";
   for (int i = 0; i < 200; ++i) columns += ", zeroblob(4e6 + " + std::to_string(i) + ") || ''";
   EXPECT_THAT(Select("SELECT " + columns, "?db_timeout=10m"), HasSubstr("can use 512 MiB"));
@@ -308,11 +309,11 @@ TEST_F(SqlRoutesTest, AWriteThatEndsAfterItsDeadlineIsNotReportedAsTimedOut) {
 TEST_F(SqlRoutesTest, ARequestEndsAtItsLimitsHoweverManyStatementsItHas) {
   EXPECT_EQ(Execute(std::vector<std::string>(100, "nonsense"), "?db_timeout=1ns"),
             R"([{"error":"execute timeout"}])");
-  Execute({"CREATE TABLE wide(" + std::string(1'000'000, 'x') + ")"});
+  Execute({"CREATE TABLE wide(" + std::string(100'000, 'x') + ")"});
   const Reply reply = Send("/db/query?db_timeout=10m",
                            json(std::vector<std::string>(100, "SELECT * FROM wide")).dump());
-  EXPECT_LT(reply.body.size(), 70u << 20);
-  EXPECT_THAT(reply.body.substr(reply.body.size() - 300), HasSubstr("can have 64 MiB"));
+  EXPECT_LT(reply.body.size(), 2u << 20);
+  EXPECT_THAT(reply.body.substr(reply.body.size() - 300), HasSubstr("can have 1 MiB"));
 }
 
 TEST_F(SqlRoutesTest, ARequestSeesTheNewestSchemaButNothingOfEarlierRequests) {
