@@ -64,8 +64,12 @@ class Extension {
     if (std::string keyspace = Setting(name, "keyspace", nullptr); !keyspace.empty()) {
       settings.keyspace = std::move(keyspace);
     }
-    if (Setting(name, "api_version", nullptr) == "1")
+    const std::string version = Setting(name, "api_version", nullptr);
+    if (version == "1" && Setting(name, "keyspace", nullptr).empty()) {
       settings.api_version = client::ApiVersion::kV1;
+    } else if (!version.empty() && version != "2") {
+      return absl::InvalidArgumentError("api_version must be 2, or 1 without a keyspace");
+    }
     settings.tls = {Setting(name, "tls_ca", "FLOTILLA_CA"),
                     Setting(name, "tls_cert", "FLOTILLA_CERT"),
                     Setting(name, "tls_key", "FLOTILLA_KEY")};

@@ -216,7 +216,8 @@ print(db.execute("SELECT name FROM words('17')").fetchall())"""), "[('item 17',)
 
     def test_the_extension_says_why_it_cannot_open(self):
         for uri, reason in (("none?mode=rw&", "no database none"), ("default?immutable=1&", "not supported"),
-                            ("default?keyspace=none&", "none"), ("a/b?", "cannot name")):
+                            ("default?keyspace=none&", "none"), ("a/b?", "cannot name"),
+                            ("default?api_version=v1&", "api_version"), ("default?api_version=1&keyspace=a&", "api_version")):
             opening = f'sqlite3.connect("file:{uri}vfs=flotilla", uri=True)'
             self.assertRegex(self.run_program(PYTHON, "-c", LOADER + opening, code=1), f"^flotilla: .*{reason}")
         symbols = self.run_program("nm", "--dynamic", LIBRARIES / "libflotilla-sqlite.so")
