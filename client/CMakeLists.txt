@@ -1,4 +1,6 @@
 add_subdirectory(sdk)
+add_subdirectory(query)
+include(FlotillaSdk)
 if(NOT FLOTILLA_SDK_ONLY)
   add_subdirectory(sql)
   add_subdirectory(toolkit)

@@ -57,7 +57,7 @@ set(CPACK_DEBIAN_SDK_DEV_PACKAGE_SECTION libdevel)
 set(CPACK_COMPONENT_SDK_DEV_DESCRIPTION "client library of the Flotilla key-value store: development files")
 # What FLOTILLA_SDK_LINK_FLAGS names, and an abseil for applications that have none.
 set(CPACK_DEBIAN_SDK_DEV_PACKAGE_DEPENDS "libflotilla${FLOTILLA_SDK_ABI} (= ${PROJECT_VERSION}), libabsl-dev, libssl-dev, \
-libspdlog-dev, prometheus-cpp-dev")
+libspdlog-dev, libsqlite3-dev, prometheus-cpp-dev")
 include(CPack)
 cpack_add_component_group(servers)
 cpack_add_component(programs GROUP servers)

@@ -1,24 +1,24 @@
 # What applications link, and the package that brings it (docs/using/client.md, "Installation"): the same client as an
 # archive, for programs, and as a shared library, for shared libraries. Both show the functions of
-# flotilla/client/internal/boundary.h and txn_boundary.h only. In the archive, gRPC, Protobuf and abseil are hidden as well;
+# flotilla/client/internal/*boundary.h only. In the archive, gRPC, Protobuf and abseil are hidden as well;
 # Debian's archives of these cannot be linked into a shared library, which therefore needs the shared ones.
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 
 set(sdk_lib_dir ${CMAKE_BINARY_DIR}/lib)
 set(sdk_archive ${sdk_lib_dir}/libflotilla_client.a)
-set(sdk_include_dir ${CMAKE_CURRENT_SOURCE_DIR}/include)
+set(sdk_include_dir ${PROJECT_SOURCE_DIR}/client/sdk/include)
 
-add_library(flotilla_sdk SHARED $<TARGET_OBJECTS:flotilla_client>)
+add_library(flotilla_sdk SHARED $<TARGET_OBJECTS:flotilla_client> $<TARGET_OBJECTS:flotilla_query>)
 target_link_libraries(flotilla_sdk PRIVATE flotilla::base flotilla::env flotilla::metrics flotilla::errors
-  flotilla::proto flotilla::tls flotilla::rpc flotilla::pdclient)
-target_link_options(flotilla_sdk PRIVATE -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/client.map
+  flotilla::proto flotilla::tls flotilla::rpc flotilla::pdclient flotilla::sqlite)
+target_link_options(flotilla_sdk PRIVATE -Wl,--version-script=${PROJECT_SOURCE_DIR}/client/sdk/client.map
   -Wl,--gc-sections -Wl,--as-needed)
 set_target_properties(flotilla_sdk PROPERTIES
   OUTPUT_NAME flotilla_client
   VERSION ${FLOTILLA_SDK_ABI}.${PROJECT_VERSION}
   SOVERSION ${FLOTILLA_SDK_ABI}
-  LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/client.map
+  LINK_DEPENDS ${PROJECT_SOURCE_DIR}/client/sdk/client.map
   LIBRARY_OUTPUT_DIRECTORY ${sdk_lib_dir})
 
 # Appends to `result` our libraries that `target` links, itself included.
@@ -41,7 +41,7 @@ function(flotilla_linked result target)
 endfunction()
 
 set(sdk_parts)
-flotilla_linked(sdk_parts flotilla_client)
+flotilla_linked(sdk_parts flotilla_query)
 set(sdk_libraries)
 foreach(part IN LISTS sdk_parts)
   get_target_property(type ${part} TYPE)
@@ -62,7 +62,7 @@ file(GLOB sdk_absl ${sdk_hidden_dir}/libabsl_*.a)
 list(APPEND sdk_libraries ${sdk_absl})
 
 set(sdk_exports)
-foreach(header boundary.h txn_boundary.h)
+foreach(header boundary.h txn_boundary.h query_boundary.h)
   file(STRINGS ${sdk_include_dir}/flotilla/client/internal/${header} declared REGEX "flotilla_client_v[0-9]+_[a-z_]+\\(")
   list(TRANSFORM declared REPLACE ".*(flotilla_client_v[0-9]+_[a-z_]+)\\(.*" "\\1")
   list(APPEND sdk_exports ${declared})
@@ -81,7 +81,7 @@ add_dependencies(flotilla_sdk flotilla_sdk_archive)
 
 # What the archive needs beside the C++ runtime. They are told as linker flags, so that a target of the
 # application by the same name is not taken for them.
-set(FLOTILLA_SDK_LINK_FLAGS -lprometheus-cpp-core -lspdlog -lfmt -lssl -lcrypto)
+set(FLOTILLA_SDK_LINK_FLAGS -lprometheus-cpp-core -lspdlog -lfmt -lssl -lcrypto -lsqlite3)
 
 set(sdk_package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/Flotilla)
 set(sdk_built_dir ${PROJECT_BINARY_DIR}/sdk)

@@ -74,6 +74,7 @@ StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
                    .region_keys = config.region.split_keys};
   options.kv = {.max_entry_bytes = config.raft.max_entry_bytes,
                 .max_scan_bytes = config.storage.max_scan_bytes};
+  options.query.is_enabled = config.serves_queries;
   options.in_flight = {.requests = config.admission.max_requests,
                        .bytes = config.admission.max_bytes};
   options.writes = WriteLimitsOf(config, options.host);

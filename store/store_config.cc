@@ -123,6 +123,10 @@ void AddStorage(config::OptionSet& options, StoreConfig& config) {
                    "Maximum response size of one read, keys and values. Larger reads are refused, "
                    "never truncated. Should be larger than a region."},
                   {kMiB, 1 * kGiB});
+  options.Add(&config.serves_queries,
+              {"query.enabled",
+               "Run the SQL of map/reduce queries, on one background thread. If false, queries "
+               "that reach this store fail."});
   options.AddSize(
       &config.storage.max_message_bytes,
       {"storage.max-message",

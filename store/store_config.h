@@ -52,6 +52,8 @@ struct StoreConfig {
     uint64_t max_message_bytes = 2047ull << 20;
   } storage;
 
+  bool serves_queries = true;
+
   struct {
     size_t max_requests = 100'000;
     uint64_t max_bytes = 0;

@@ -58,6 +58,14 @@ StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* 
       load(&for_load, &groups, deps.clock, LoadLimitsOf(options.live), deps.metrics,
            deps.cpu_times) {}
 
+StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& options, StoreCore& store)
+    : kv(deps, options.kv),
+      groups(deps, options.kv, &store.splits_.groups, &store.reports_.cluster_version),
+      queries(deps, {options.query, &store.in_flight_, store.deps_.metrics}),
+      survivors(store.PartsOfSurvivors()),
+      commands(std::make_shared<CommandMetrics>(deps.clock, store.deps_.metrics,
+                                                options.host.slow_after)) {}
+
 StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& identity,
                      const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes)
     : identity_(identity),
@@ -115,9 +123,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      .split_checker = &splits_.checker,
                      .heartbeat = &reports_.heartbeat,
                      .clock = deps_.clock}),
-      apis_(PartsOfRequests(), options.kv, PartsOfSurvivors(),
-            std::make_shared<CommandMetrics>(deps_.clock, deps_.metrics, options.host.slow_after),
-            &splits_.groups, &reports_.cluster_version),
+      apis_(PartsOfRequests(), options, *this),
       txns_(PartsOfRequests(), options.kv,
             {&index_, deps_.engine, &reports_.cluster_version, deps_.pd, deps_.loop, deps_.pool,
              deps_.background()}) {
@@ -127,6 +133,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
 void StoreCore::AddStages() {
   admission_.SetWaker(deps_.scheduler->Add(&admission_));
   reads_.AddStages(*deps_.scheduler);
+  apis_.queries.AddStages(*deps_.scheduler);
   splits_.checker.SetWaker(deps_.scheduler->Add(&splits_.checker));
   splits_.expiry.SetWaker(deps_.scheduler->Add(&splits_.expiry));
   txns_.AddStages(*deps_.scheduler);
@@ -271,6 +278,7 @@ void StoreCore::Bind(rpc::MethodBinder& binder) {
   txns_.Bind(binder);
   BindDataSetService(binder, &apis_.kv, &txns_.api());
   apis_.groups.Bind(binder);
+  apis_.queries.Bind(binder, &txns_.api());
   consistency_.Bind(binder);
   apis_.survivors.Bind(binder);
   binder.AddStream(kSnapshotMethod,

@@ -39,6 +39,7 @@
 #include "store/live_options.h"
 #include "store/peer/region_manager.h"
 #include "store/peer/snapshot_hub.h"
+#include "store/query/query_api.h"
 #include "store/quorum_loss/survivors_api.h"
 #include "store/region/disk_room.h"
 #include "store/service/batch_commands.h"
@@ -58,6 +59,7 @@ struct StoreCoreOptions {
   RegionPeerConfig peer;
   SplitLimits split;
   KvLimits kv;
+  QueryLimits query;
   WriteLimits writes;
   rpc::InFlightLimits in_flight;
   SnapshotOptions snapshot;
@@ -167,15 +169,10 @@ class StoreCore {
 
   // What is asked of the store by name of a method.
   struct Apis {
-    Apis(const KvDependencies& deps, const KvLimits& limits, SurvivorsApi::Parts of_survivors,
-         std::shared_ptr<CommandMetrics> metrics, KeyGroups* key_groups,
-         const ClusterVersion* version)
-        : kv(deps, limits),
-          groups(deps, limits, key_groups, version),
-          survivors(of_survivors),
-          commands(std::move(metrics)) {}
+    Apis(const KvDependencies& deps, const StoreCoreOptions& options, StoreCore& store);
     KvApi kv;
     GroupApi groups;
+    QueryApi queries;
     SurvivorsApi survivors;
     std::shared_ptr<CommandMetrics> commands;
   };

@@ -58,6 +58,7 @@ void DeclareAll(CommandTree& tree) {
   DeclareWebCommand(tree);
   DeclareKvCommands(tree);
   DeclareTxnCommand(tree);
+  DeclareQueryCommand(tree);
   DeclareSqlCommand(tree);
   DeclareDbCommands(tree);
   DeclareLockCommands(tree);

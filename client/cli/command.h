@@ -171,6 +171,7 @@ void DeclareLoadCommand(CommandTree& tree, CLI::App& kv);
 void DeclareDumpCommands(CommandTree& tree, CLI::App& kv);
 void DeclareShellCommand(CommandTree& tree, CLI::App& kv);
 void DeclareTxnCommand(CommandTree& tree);
+void DeclareQueryCommand(CommandTree& tree);
 void DeclareSqlCommand(CommandTree& tree);
 void DeclareDbCommands(CommandTree& tree);
 void DeclareLockCommands(CommandTree& tree);

@@ -57,8 +57,7 @@ Json ErrorToJson(const absl::Status& status) {
   const std::string code =
       client::IsUndetermined(status) ? "UNDETERMINED" : absl::StatusCodeToString(status.code());
   const std::string message(FromAbsl(status.message()));
-  Json error{{"code", code},
-             {"message", toolkit::IsUtf8(message) ? message : toolkit::ToText(message)}};
+  Json error{{"code", code}, {"message", IsUtf8(message) ? message : toolkit::ToText(message)}};
   if (const auto details = client::TxnErrorOf(status)) error["txn"] = TxnErrorToJson(*details);
   return {{"error", std::move(error)}};
 }

@@ -92,6 +92,7 @@ constexpr CommandScope kCommandScopes[] = {
     {"pd recover", kCluster | kProgress, "its own --keyspace ID=NAME belongs after `recover`"},
     {"placement", kCluster},
     {"placement rule set", kCluster | kTxnKeys, "--for names the keyspace of a rule"},
+    {"query", kKeys | kProgress},
     {"recover", kKeys | kProgress},
     {"region", kCluster | kProgress},
     {"region key", kKeys},

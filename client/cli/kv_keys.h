@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/cli/command.h"
+#include "client/query/map_stream.h"
 #include "client/toolkit/range_reader.h"
 #include "flotilla/client/scan_iterator.h"
 #include "flotilla/client/txn_client.h"
@@ -45,6 +46,9 @@ class KeyView {
   static absl::StatusOr<KeyView> Open(const CommandContext& context, Options options);
 
   bool is_transactional() const { return snapshot_ != nullptr; }
+  query::Source query_source() const {
+    return snapshot_ ? query::Source::Of(snapshot_->handle()) : query::Source::Of(raw_->core());
+  }
 
   absl::StatusOr<client::RawClient::Value> Get(const std::string& key) const;
   // Atomically, a value for each key. Raw keys must be of one group.

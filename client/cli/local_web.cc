@@ -157,7 +157,7 @@ std::vector<std::string> LocalWeb::CommandOf(const std::string& program, int por
       fmt::format("--pd={}", fmt::join(cluster_->pd_addresses(), ",")),
       fmt::format("--api-version={}", plan.api_version)};
   // web.json holds only UTF-8, and Load must find the same arguments there as in the process.
-  if (toolkit::IsUtf8(plan.directory)) command.push_back("--local-cluster=" + plan.directory);
+  if (IsUtf8(plan.directory)) command.push_back("--local-cluster=" + plan.directory);
   if (plan.transactional) command.emplace_back("--transactional");
   if (has_login()) {
     command.insert(command.end(), {"--tls-ca=" + tls_.ca, "--tls-cert=" + tls_.cert,

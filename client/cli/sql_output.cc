@@ -1,12 +1,12 @@
 #include "client/cli/sql_output.h"
 
-#include <cmath>
 #include <nlohmann/json.hpp>
 #include <utility>
 
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "client/sql/connection.h"
+#include "client/toolkit/sql_json.h"
 #include "common/base/bytes.h"
 
 namespace flotilla::cli {
@@ -35,18 +35,6 @@ std::string CellOf(sqlite3_stmt* row, int column, bool is_csv) {
   }
 }
 
-Json JsonValueOf(sqlite3_stmt* row, int column) {
-  const int type = sqlite3_column_type(row, column);
-  if (type == SQLITE_NULL) return nullptr;
-  if (type == SQLITE_INTEGER) return sqlite3_column_int64(row, column);
-  if (type == SQLITE_FLOAT && std::isfinite(sqlite3_column_double(row, column))) {
-    return sqlite3_column_double(row, column);
-  }
-  const std::string_view bytes = sql::ColumnBytes(row, column);
-  if (type != SQLITE_BLOB && toolkit::IsUtf8(bytes)) return bytes;
-  return {{"hex", toolkit::ToText(bytes, toolkit::ByteForm::kHex)}};
-}
-
 }  // namespace
 
 void SqlOutput::Begin(sqlite3_stmt* statement) {
@@ -54,7 +42,7 @@ void SqlOutput::Begin(sqlite3_stmt* statement) {
   for (int column = 0; column < sqlite3_column_count(statement); ++column) {
     const std::string name = sqlite3_column_name(statement, column);
     const std::string escaped = toolkit::ToText(name);
-    columns_.push_back(toolkit::IsUtf8(name) ? name : escaped);
+    columns_.push_back(IsUtf8(name) ? name : escaped);
     const int type = sqlite3_column_type(statement, column);
     const bool is_right = type == SQLITE_INTEGER || type == SQLITE_FLOAT || name.starts_with('>');
     titles.push_back(is_csv_ ? CsvField(name) : (is_right ? ">" : "") + escaped);
@@ -72,7 +60,7 @@ absl::Status SqlOutput::AddRow(sqlite3_stmt* statement) {
   std::vector<std::string> cells;
   for (int column = 0; column < std::ssize(columns_); ++column) {
     if (console_->json) {
-      values.push_back(JsonValueOf(statement, column));
+      values.push_back(toolkit::JsonValueOf(statement, column));
     } else {
       unprinted_bytes_ += cells.emplace_back(CellOf(statement, column, is_csv_)).size() + 2;
     }
@@ -91,9 +79,12 @@ absl::Status SqlOutput::AddRow(sqlite3_stmt* statement) {
   return console_->out ? absl::OkStatus() : console_->CheckOutput();
 }
 
-void SqlOutput::End(sqlite3_stmt* statement) {
+void SqlOutput::End(sqlite3_stmt* statement) { End(statement, Json::object()); }
+
+void SqlOutput::End(sqlite3_stmt* statement, Json rest) {
   if (rows_ == 0) Begin(statement);
-  if (console_->json) list_.End({{"columns", columns_}});
+  rest["columns"] = columns_;
+  if (console_->json) list_.End(std::move(rest));
   if (!table_.has_value()) return;
   console_->out << table_->Take();
   if (console_->in_is_terminal) console_->err << toolkit::Counted(rows_, "row") << '\n';

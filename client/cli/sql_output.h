@@ -23,6 +23,8 @@ class SqlOutput {
   absl::Status AddRow(sqlite3_stmt* statement);
   // For a statement that has columns.
   void End(sqlite3_stmt* statement);
+  // With --json, the object also gets the members of `rest`.
+  void End(sqlite3_stmt* statement, Json rest);
   // For the others. Both numbers are zero if the statement has changed no row.
   void EndWithChanges(int64_t rows, int64_t last_insert_id);
   ExitCode Fail(const absl::Status& status);

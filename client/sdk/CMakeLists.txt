@@ -4,5 +4,3 @@ flotilla_library(client SOURCES ${client_sources}
   flotilla::rpc flotilla::tls flotilla::pdclient absl::btree absl::flat_hash_map absl::flat_hash_set absl::any_invocable)
 flotilla_uses_coroutines(flotilla_client)
 target_include_directories(flotilla_client PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/include)
-
-include(FlotillaSdk)

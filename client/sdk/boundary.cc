@@ -269,6 +269,8 @@ void flotilla_client_v1_metrics(Client* client, Done done, void* context) {
   done(context, &answer);
 }
 
+RawCore* flotilla_client_v1_core(Client* client) { return client->raw->core(); }
+
 }  // extern "C"
 
 }  // namespace flotilla::client::boundary

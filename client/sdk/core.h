@@ -15,12 +15,16 @@
 #include "client/sdk/locator.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
+#include "flotilla/client/internal/boundary.h"
 #include "flotilla/client/options.h"
 
 namespace flotilla::client {
 
+// The base of Core, by which applications refer to it.
+struct boundary::RawCore {};
+
 // Thread-safe.
-class Core {
+class Core : public boundary::RawCore {
  public:
   struct Parts {
     const env::Clock* clock;

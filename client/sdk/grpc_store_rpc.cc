@@ -106,6 +106,10 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
                   env::Instant deadline, rpc::Done done) override {
     Unary("flotilla.group.v1.Groups/Write", request, response, deadline, std::move(done));
   }
+  void Map(const query::v1::MapRequest& request, query::v1::MapResponse* response,
+           env::Instant deadline, rpc::Done done) override {
+    CallMethod("flotilla.query.v1.Queries/Map", request, response, deadline, std::move(done));
+  }
 
   void Open() override {
     if (!uses_batch_) {

@@ -40,6 +40,7 @@ class RawClientImpl final : public RawClient, public DataSetClient {
   void ChecksumAsync(Range range, CallOptions options, Callback<Checksum> callback) override;
   Checksum ChecksumOf(const KeyValue& pair) const override;
   std::string MetricsText() const override;
+  boundary::RawCore* core() override { return core_; }
   // In group_op.cc.
   void GroupGetAsync(std::vector<std::string> keys, CallOptions options,
                      Callback<std::vector<Value>> callback) override;

@@ -14,6 +14,7 @@
 #include "common/rpc/store_commands.h"
 #include "flotilla/data_set.pb.h"
 #include "flotilla/group.pb.h"
+#include "flotilla/query.pb.h"
 #include "tikv/kvrpcpb.pb.h"
 #include "tikv/kvrpcpb_txn.pb.h"
 
@@ -60,6 +61,10 @@ class StoreConnection {
   virtual void GroupWrite(const group::v1::WriteRequest&, group::v1::WriteResponse*, env::Instant,
                           rpc::Done done) {
     std::move(done)(absl::UnimplementedError("the store does not know Groups/Write"));
+  }
+  virtual void Map(const query::v1::MapRequest&, query::v1::MapResponse*, env::Instant,
+                   rpc::Done done) {
+    std::move(done)(absl::UnimplementedError("the store does not know Queries/Map"));
   }
 };
 

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
-#include "absl/strings/str_replace.h"
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 
@@ -29,24 +28,10 @@ absl::Status StatementError(int code, std::string_view message) {
   return status;
 }
 
-std::string_view ColumnBytes(sqlite3_stmt* statement, int column) {
-  // A database may hold its text as UTF-16, which sqlite3_column_blob would not convert.
-  const void* const bytes = sqlite3_column_type(statement, column) == SQLITE_BLOB
-                                ? sqlite3_column_blob(statement, column)
-                                : sqlite3_column_text(statement, column);
-  if (bytes == nullptr) return "";
-  return {static_cast<const char*>(bytes),
-          static_cast<size_t>(sqlite3_column_bytes(statement, column))};
-}
-
 std::string RealText(double number) {
   if (std::isinf(number)) return number > 0 ? "9e999" : "-9e999";
   std::string text = fmt::format("{}", number);
   return text.find_first_of(".e") == text.npos ? text + ".0" : text;
-}
-
-std::string QuoteName(std::string_view name) {
-  return '"' + absl::StrReplaceAll(ToAbsl(name), {{"\"", "\"\""}}) + '"';
 }
 
 absl::StatusOr<std::unique_ptr<Connection>> Connection::Open(DatabaseFile::Options options,
@@ -112,9 +97,13 @@ absl::Status Connection::LastError() {
 absl::StatusOr<Statement> Connection::Prepare(const char*& sql) {
   if (file_ != nullptr) file_->TakeError().IgnoreError();
   sqlite3_stmt* statement = nullptr;
+  const char* const begin = sql;
   while (statement == nullptr && *sql != '\0') {
     const char* rest = nullptr;
-    if (sqlite3_prepare_v2(db_, sql, -1, &statement, &rest) != SQLITE_OK) return LastError();
+    if (sqlite3_prepare_v2(db_, sql, -1, &statement, &rest) != SQLITE_OK) {
+      const int offset = sqlite3_error_offset(db_);
+      return WithOffset(LastError(), offset < 0 ? offset : sql - begin + offset);
+    }
     sql = rest;
   }
   return Statement(statement);

@@ -14,25 +14,17 @@
 #include "absl/status/statusor.h"
 #include "client/sql/database_file.h"
 #include "client/sql/vfs.h"
+#include "common/sqlite/statement.h"
 
 namespace flotilla::sql {
-
-struct FinalizeStatement {
-  void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
-};
-using Statement = std::unique_ptr<sqlite3_stmt, FinalizeStatement>;
 
 // SQLite's extended result code, if the statement itself was at fault. Zero: the cluster was.
 int ResultCodeOf(const absl::Status& status);
 // A status for which ResultCodeOf returns `code`.
 absl::Status StatementError(int code, std::string_view message);
 
-// The bytes of a blob, or any other value as text. They are valid until the next step.
-std::string_view ColumnBytes(sqlite3_stmt* statement, int column);
 // The shortest text that SQL and JSON read as the same real number, and not as an integer.
 std::string RealText(double number);
-// In double quotes.
-std::string QuoteName(std::string_view name);
 
 class Connection {
  public:
@@ -49,7 +41,7 @@ class Connection {
   bool is_in_transaction() const { return sqlite3_get_autocommit(db_) == 0; }
 
   // Compiles the first statement of `sql`, which ends with a NUL, and moves `sql` past it. Null:
-  // there is none left.
+  // there is none left. An error may have an offset (OffsetOf).
   absl::StatusOr<Statement> Prepare(const char*& sql);
   // True: there is a row.
   absl::StatusOr<bool> Step(sqlite3_stmt* statement);

@@ -15,6 +15,7 @@
 
 #include "absl/status/statusor.h"
 #include "client/toolkit/json.h"
+#include "common/base/utf8.h"
 
 namespace flotilla::toolkit {
 
@@ -28,8 +29,6 @@ absl::StatusOr<std::string> FromText(std::string_view text, ByteForm form = Byte
 // Like ToText and FromText, for the fields of tsv files.
 std::string ToField(std::string_view bytes, ByteForm form);
 absl::StatusOr<std::string> FromField(std::string_view text, ByteForm form);
-
-bool IsUtf8(std::string_view bytes);
 
 // Adds `bytes` to a JSON object as `name` or `name`_hex; always the latter when `form` is kHex.
 void AddBytes(Json& object, std::string_view name, std::string_view bytes,

@@ -57,6 +57,14 @@ void Call::Fail(const ApiError& error) {
   Respond(error.ToResponse());
 }
 
+bool Call::HasClientLeft() {
+  if (!watches_client_ && clock_->Now() - start_ > std::chrono::seconds(1)) {
+    watches_client_ = true;
+    WatchClient();
+  }
+  return is_closed();
+}
+
 void Call::BeginEvents() {
   BeginStream({.body = "retry: 1000\n\n", .content_type = "text/event-stream"});
 }

@@ -5,6 +5,7 @@
 #ifndef FLOTILLA_CLIENT_WEB_CALL_H_
 #define FLOTILLA_CLIENT_WEB_CALL_H_
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <string>
@@ -57,6 +58,10 @@ class Call final : public http::Exchange {
   void Fail(const absl::Status& status) { Fail(ToApiError(status)); }
   void Fail(const ApiError& error);
 
+  // For long work without a stream. A client that closes its half of the connection after the
+  // request counts as gone only after a second.
+  bool HasClientLeft();
+
   // Begins a stream of server-sent events. The browser reconnects a second after it ends.
   void BeginEvents();
   // `data` may have several lines. See Write for `done`.
@@ -74,6 +79,7 @@ class Call final : public http::Exchange {
   const Setup setup_;
   const env::Clock* const clock_;
   const env::Instant start_;
+  std::atomic<bool> watches_client_{false};
   std::shared_ptr<const Keyspace> keyspace_;
   std::optional<MemoryBudget::Share> body_share_;
 };

@@ -91,6 +91,8 @@ void Exchange::Abort() {
   if (state_.exchange(State::kComplete) != State::kComplete) Post({.kind = Mail::Kind::kAbort});
 }
 
+void Exchange::WatchClient() { Post({.kind = Mail::Kind::kWatchClient}); }
+
 void Exchange::WhenClosed(OnClosed callback) {
   Post({.kind = Mail::Kind::kWhenClosed, .on_closed = std::move(callback)});
 }

@@ -68,6 +68,8 @@ class Exchange {
   // Runs when the exchange is over: the response is complete, the client of a stream has
   // disconnected, or the server stops.
   void WhenClosed(OnClosed callback);
+  // From now on a client that closes its half of the connection counts as gone, as in a stream.
+  void WatchClient();
   // True once nothing more can be sent.
   bool is_closed() const;
   // Respond, BeginStream or Abort was called.

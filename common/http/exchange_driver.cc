@@ -31,7 +31,7 @@ void ExchangeDriver::Apply(Mail& mail, Connection& connection) {
   if (mail.serial != link_->open_serial.load()) return mail.Cancel();
   switch (mail.kind) {
     case Mail::Kind::kPart:
-      is_streaming_ = true;
+      watches_client_ = true;
       if (mail.ends_with_connection) connection.ResetIfIncomplete();
       if (mail.on_written) on_written_.push_back(std::move(mail.on_written));
       if (connection.unsent_bytes() > Exchange::kMaxStreamBacklog) return connection.Close();
@@ -44,6 +44,9 @@ void ExchangeDriver::Apply(Mail& mail, Connection& connection) {
     case Mail::Kind::kReadBody:
       CHECK(!on_body_) << "only one ReadBody may be pending";
       on_body_ = std::move(mail.on_body);
+      return;
+    case Mail::Kind::kWatchClient:
+      watches_client_ = true;
       return;
     case Mail::Kind::kWhenClosed:
       return on_closed_.push_back(std::move(mail.on_closed));
@@ -61,7 +64,7 @@ void ExchangeDriver::Notify(Connection& connection) {
 
 void ExchangeDriver::CloseExchange() {
   if (link_ != nullptr) link_->open_serial.store(0);
-  is_streaming_ = false;
+  watches_client_ = false;
   if (on_body_) {
     Mail{.kind = Mail::Kind::kReadBody, .on_body = std::exchange(on_body_, nullptr)}.Cancel();
   }

@@ -33,8 +33,8 @@ class ExchangeDriver {
   // After each step of the connection: runs the callbacks that are due.
   void Notify(Connection& connection);
 
-  // A streamed response has begun and is not complete.
-  bool is_streaming() const { return is_streaming_; }
+  // The response is not complete, and it is streamed or the exchange has called WatchClient.
+  bool watches_client() const { return watches_client_; }
 
  private:
   void CloseExchange();
@@ -47,7 +47,7 @@ class ExchangeDriver {
   uint64_t last_serial_ = 0;
   // Waits for its body.
   std::shared_ptr<Exchange> admitted_;
-  bool is_streaming_ = false;
+  bool watches_client_ = false;
   std::vector<Exchange::OnWritten> on_written_;
   std::vector<Exchange::OnClosed> on_closed_;
   Exchange::OnBody on_body_;

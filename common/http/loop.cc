@@ -334,9 +334,9 @@ void Loop::Watch(Id id, Client& client) {
   const Connection& connection = *client.connection;
   uint32_t events =
       (connection.wants_read() ? EPOLLIN : 0u) | (connection.wants_write() ? EPOLLOUT : 0u);
-  // Only the client of a stream counts as gone when it stops sending: others may close their half
+  // Only a watched client counts as gone when it stops sending: others may close their half
   // of the connection after the request, or have sent a body that is still unread.
-  if (client.driver != nullptr && client.driver->is_streaming() && !connection.streams_body()) {
+  if (client.driver != nullptr && client.driver->watches_client() && !connection.streams_body()) {
     events |= EPOLLRDHUP;
   }
   if (events == client.events) return;
@@ -381,8 +381,8 @@ void Loop::DropIdle() {
   for (auto at = clients_.begin(); at != clients_.end();) {
     const auto client = at++;
     const auto& driver = client->second.driver;
-    const bool is_streaming = driver != nullptr && driver->is_streaming();
-    if (is_streaming || !IsAnswered(client->second.phase)) Remove(client);
+    const bool may_be_endless = driver != nullptr && driver->watches_client();
+    if (may_be_endless || !IsAnswered(client->second.phase)) Remove(client);
   }
 }
 

@@ -21,7 +21,7 @@ namespace flotilla::http {
 
 // A call of an Exchange, or the response of a route.
 struct Mail {
-  enum class Kind { kPart, kLastPart, kAbort, kReadBody, kWhenClosed };
+  enum class Kind { kPart, kLastPart, kAbort, kReadBody, kWhenClosed, kWatchClient };
 
   // The exchange is over: runs the callbacks with that result.
   void Cancel();

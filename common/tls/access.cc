@@ -37,6 +37,7 @@ constexpr Rule kRules[] = {
     {"flotilla.txn.v1.TxnPeers/", Role::kStore},
     {"flotilla.dataset.v1.DataSets/", kClients},
     {"flotilla.group.v1.Groups/", kClients},
+    {"flotilla.query.v1.Queries/", kClients},
     {"flotilla.inspection.v1.Inspection/", kEverybody},
     {"flotilla.raft.v1.RaftTransport/", std::nullopt},
     {"flotilla.snapshot.v1.SnapshotTransport/", std::nullopt},

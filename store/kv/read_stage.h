@@ -70,19 +70,23 @@ class ReadStage final : public env::Stage, public ReadExecutor {
   // About a millisecond.
   static constexpr engine::Budget kTurn{2048, 512 << 10};
 
+  // A store has one stage for each.
+  enum class Purpose { kReads, kQueries };
+
   // All must outlive the stage. Reads that took `slow_after` or longer are logged; 0: none.
   // `registry` may be null.
   ReadStage(const env::Clock* clock, const rpc::InFlight* in_flight, env::Duration slow_after = {},
-            metrics::Registry* registry = nullptr);
+            metrics::Registry* registry = nullptr, Purpose purpose = Purpose::kReads);
   // Unfinished reads fail with Unavailable.
   ~ReadStage() override;
 
-  // Adds this stage, and one that hands large answers over: they are serialized on that thread.
+  // Adds this stage and, for reads, one that hands large answers over: they are serialized there.
   void AddStages(env::Scheduler& scheduler);
 
   void Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) override;
 
-  std::string_view name() const override { return "read"; }
+  std::string_view name() const override { return is_for_queries_ ? "query" : "read"; }
+  bool in_background() const override { return is_for_queries_; }
   // Gives one turn each to a new read, a begun one, a long one, and the first large one.
   bool RunOnce() override;
   std::optional<env::Instant> next_deadline() const override;
@@ -110,6 +114,7 @@ class ReadStage final : public env::Stage, public ReadExecutor {
   void Requeue(Read read, const std::deque<Read>* from);
   void Finish(Read& read, absl::Status status);
 
+  const bool is_for_queries_;
   const env::Clock* const clock_;
   const rpc::InFlight* const in_flight_;
   env::SlowLog slow_;

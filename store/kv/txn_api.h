@@ -71,6 +71,16 @@ class TxnApi {
   FLOTILLA_HANDLER(KVPessimisticRollback, PessimisticRollback, rpc::Done done);
 #undef FLOTILLA_HANDLER
 
+  // For reads of other services too. Sets the engine ranges of a read of versions, which must not
+  // ask for another keyspace only.
+  absl::Status SetScanRanges(const kvrpcpb::Context& context, const std::string& lower,
+                             const std::string& upper, TxnRead& read) const;
+  // Checks the request, has `prepare(read)` fill in its keys, and has it served. `serve` is
+  // TxnRead::serve or TxnRead::open.
+  template <typename Request, typename Response, typename Prepare, typename Serve>
+  void Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,
+            Serve serve);
+
  private:
   struct Metrics {
     explicit Metrics(metrics::Registry& registry);
@@ -92,14 +102,6 @@ class TxnApi {
   absl::StatusOr<std::vector<KeyRange>> RangesOf(const kvrpcpb::Context& context,
                                                  const RegionView& view, std::string_view start,
                                                  std::string_view end) const;
-  // RangesOf for a read of versions, which must not ask for another keyspace only.
-  absl::Status SetScanRanges(const kvrpcpb::Context& context, const std::string& lower,
-                             const std::string& upper, TxnRead& read) const;
-  // Checks the request, has `prepare(read)` fill in its keys, and has it served. `serve` is
-  // TxnRead::serve or TxnRead::open.
-  template <typename Request, typename Response, typename Prepare, typename Serve>
-  void Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,
-            Serve serve);
 
   // Checks a command on `keys` and prepares it. None: it was answered.
   template <typename Request, typename Response, typename Keys>

@@ -105,13 +105,14 @@ void TxnReader::Serve(TxnRead read, absl::StatusOr<ReadPermit> permit) {
     };
     return store_.executor->Run(deadline, nullptr, std::move(work));
   }
+  ReadExecutor* const executor = read.executor == nullptr ? store_.executor : read.executor;
   RangeRead range{*std::move(permit), deadline, read.is_heavy, nullptr, std::move(read.done)};
   range.open = [this, read = std::move(read)](
                    RegionSnapshot& snapshot) mutable -> absl::StatusOr<std::unique_ptr<RangeJob>> {
     RETURN_IF_ERROR(CheckSafePoint(read));
     return read.open(read, snapshot);
   };
-  ReadRange(store_.engine, store_.executor, std::move(range));
+  ReadRange(store_.engine, executor, std::move(range));
 }
 
 absl::Status TxnReader::ServeNow(TxnRead& read, const ReadPermit& permit) const {

@@ -33,6 +33,8 @@ struct TxnRead {
   std::vector<KeyRange> ranges;
   // It runs on the executor.
   bool is_heavy = false;
+  // For `open`. Null: that of the store.
+  ReadExecutor* executor = nullptr;
   // One of these two fills in the response: at once, or as a job over `ranges`.
   absl::AnyInvocable<absl::Status(const TxnRead&, const txn::ReadLimits&)> serve;
   absl::AnyInvocable<std::unique_ptr<RangeJob>(const TxnRead&, RegionSnapshot&)> open;

@@ -3,6 +3,7 @@ add_library(flotilla_client_fakes STATIC fake/fake_cluster.cc fake/fake_cluster_
 target_link_libraries(flotilla_client_fakes PUBLIC flotilla::client PRIVATE flotilla_warnings)
 
 add_subdirectory(cli)
+add_subdirectory(query)
 add_subdirectory(sdk)
 add_subdirectory(sql)
 add_subdirectory(web)

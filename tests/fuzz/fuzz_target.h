@@ -37,6 +37,7 @@ std::unique_ptr<FuzzTarget> MakePlaygroundTarget();
 std::unique_ptr<FuzzTarget> MakeWebRequestTarget();
 std::unique_ptr<FuzzTarget> MakeDataApiTarget();
 std::unique_ptr<FuzzTarget> MakeSqlTarget();
+std::unique_ptr<FuzzTarget> MakeQueryTarget();
 
 struct NamedTarget {
   std::string_view name;
@@ -63,6 +64,7 @@ inline constexpr NamedTarget kTargets[] = {
     {"web_request", MakeWebRequestTarget},
     {"data_api", MakeDataApiTarget},
     {"sql", MakeSqlTarget},
+    {"query", MakeQueryTarget},
 };
 
 }  // namespace flotilla::fuzz

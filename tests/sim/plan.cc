@@ -299,6 +299,7 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   if (edition >= 8) FitMergesToSplits(plan);
   if (edition >= 9) DrawNinthEdition(env::Random(seed).Fork("plan 9"), profile, plan);
   if (edition >= 10) DrawTenthEdition(env::Random(seed).Fork("plan 10"), plan.store.core.host);
+  if (edition >= 11) plan.query_share = 0.5;
   return plan;
 }
 

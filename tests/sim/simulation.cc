@@ -40,7 +40,8 @@ Report Simulation::Run() {
                                        .max_wall_skew = milliseconds(plan_.max_wall_skew_ms),
                                        .clock = &cluster_.world().clock(),
                                        .violations = &cluster_.violations(),
-                                       .tallies = &report_.operations});
+                                       .tallies = &report_.operations,
+                                       .query_share = plan_.query_share});
   const absl::Status started = cluster_.Start();
   if (!started.ok()) {
     cluster_.violations().Add("the cluster does not start: " + started.ToString());

@@ -37,7 +37,8 @@ TxnClients::TxnClients(Cluster* cluster, testing::Tallies* tallies)
       workload_({.keys = plan_.keys,
                  .clock = &cluster->world().clock(),
                  .violations = &cluster->violations(),
-                 .tallies = tallies},
+                 .tallies = tallies,
+                 .query_share = cluster->plan().query_share},
                 &cluster->transactions()) {}
 
 std::string TxnClients::WhoIsNotReady() {

@@ -16,8 +16,9 @@ flotilla_browser_test(web_console_test console_test.py DEPENDS flotilla flotilla
 flotilla_browser_test(web_console_size_test console_size_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_console_outage_test console_outage_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_tutorial_test tutorial_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
+flotilla_browser_test(web_query_test query_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 # They look for free ports in the same range.
-set_tests_properties(web_console_test web_console_size_test web_console_outage_test web_tutorial_test
+set_tests_properties(web_query_test web_console_test web_console_size_test web_console_outage_test web_tutorial_test
   PROPERTIES RESOURCE_LOCK console_ports)
 flotilla_browser_test(web_http_api_test http_api_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 # The label keeps it from sanitized builds, whose extension the system's programs cannot load.

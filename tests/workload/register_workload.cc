@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "tests/workload/query_scan.h"
+
 namespace flotilla::testing {
 namespace {
 
@@ -175,24 +177,28 @@ void RegisterWorkload::Scan(const Caller& caller, const client::Range& range, Op
   const Handles handles = BeginReads(caller, range);
   client::ScanOptions options;
   options.reverse = caller.random->Chance(0.3);
-  caller.raw->ScanAsync(
-      range, options,
-      [this, handles, reverse = options.reverse,
-       done = std::move(done)](absl::StatusOr<RawClient::Pairs> pairs) mutable {
-        const Outcome outcome = ReadOutcome(pairs.ok(), (*context_.tallies)["scan"]);
-        if (pairs.ok()) {
-          const auto in_order = [reverse](const client::KeyValue& a, const client::KeyValue& b) {
-            return reverse ? a.key > b.key : a.key < b.key;
-          };
-          if (!std::is_sorted(pairs->begin(), pairs->end(), in_order)) {
-            context_.violations->Add("a scan is out of order");
-          }
-          EndReads(handles, *pairs);
-        } else {
-          for (const auto& handle : handles) history_.End(handle, outcome);
-        }
-        std::move(done)();
-      });
+  const bool is_query =
+      !options.reverse && context_.query_share > 0 && caller.random->Chance(context_.query_share);
+  auto on_read = [this, handles, is_query, reverse = options.reverse,
+                  done = std::move(done)](absl::StatusOr<RawClient::Pairs> pairs) mutable {
+    const Outcome outcome =
+        ReadOutcome(pairs.ok(), (*context_.tallies)[is_query ? "query" : "scan"]);
+    if (pairs.ok()) {
+      const auto in_order = [reverse](const client::KeyValue& a, const client::KeyValue& b) {
+        return reverse ? a.key > b.key : a.key < b.key;
+      };
+      if (!std::is_sorted(pairs->begin(), pairs->end(), in_order)) {
+        context_.violations->Add("a scan is out of order");
+      }
+      EndReads(handles, *pairs);
+    } else {
+      for (const auto& handle : handles) history_.End(handle, outcome);
+    }
+    std::move(done)();
+  };
+  if (!is_query) return caller.raw->ScanAsync(range, options, std::move(on_read));
+  ScanByQuery(query::Source::Of(caller.raw->core()), range, /*limit=*/0, *caller.random,
+              std::move(on_read));
 }
 
 void RegisterWorkload::EndWrites(const Handles& handles, const absl::Status& status, Tally& tally) {

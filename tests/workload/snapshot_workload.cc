@@ -10,6 +10,8 @@
 #include <set>
 #include <utility>
 
+#include "tests/workload/query_scan.h"
+
 namespace flotilla::testing {
 namespace {
 
@@ -199,11 +201,15 @@ class SnapshotWorkload::Script : public std::enable_shared_from_this<Script> {
     client::ScanOptions options;
     options.limit = range.limit;
     options.reverse = range.reverse;
-    view().ScanAsync({range.start, range.end}, options,
-                     Then<Pairs>("txn scan", [this, range](const Pairs& pairs) {
-                       history_.OnScan(id_, range, HistoryPairsOf(pairs));
-                       Next();
-                     }));
+    const double share = workload_.context_.query_share;
+    const bool is_query = snapshot_ && !range.reverse && share > 0 && random_.Chance(share);
+    auto then = Then<Pairs>(is_query ? "txn query" : "txn scan", [this, range](const Pairs& pairs) {
+      history_.OnScan(id_, range, HistoryPairsOf(pairs));
+      Next();
+    });
+    if (!is_query) return view().ScanAsync({range.start, range.end}, options, std::move(then));
+    ScanByQuery(query::Source::Of(view().handle()), {range.start, range.end}, range.limit, random_,
+                std::move(then));
   }
 
   void Lock(const Keys& keys) {

@@ -42,6 +42,8 @@ struct WorkloadContext {
   const env::Clock* clock = nullptr;
   Violations* violations = nullptr;
   Tallies* tallies = nullptr;
+  // The share of forward scans that are done as queries.
+  double query_share = 0;
 };
 
 // The client of one operation.

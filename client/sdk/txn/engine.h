@@ -24,6 +24,10 @@ namespace flotilla::client::boundary {
 // The base of txn::Engine, by which applications refer to it.
 struct TxnEngine {};
 
+struct TxnHandle {
+  std::shared_ptr<txn::Session> session;
+};
+
 }  // namespace flotilla::client::boundary
 
 namespace flotilla::client::txn {

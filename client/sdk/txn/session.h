@@ -47,6 +47,7 @@ class Session : public std::enable_shared_from_this<Session> {
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
 
+  Services* services() const { return services_; }
   Timestamp start_ts() const { return txn_.start_ts; }
   const TxnOptions& options() const { return txn_.options; }
   const Attempt& attempt() const { return attempt_; }

@@ -20,14 +20,6 @@
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 
-namespace flotilla::client::boundary {
-
-struct TxnHandle {
-  txn::Engine::SessionRef session;
-};
-
-}  // namespace flotilla::client::boundary
-
 namespace flotilla::client::txn {
 namespace {
 

@@ -55,7 +55,7 @@ class TxnOpBase : public RegionOp {
   std::string_view command_error() const override { return {}; }
 
  private:
-  PeerRoute ChooseTarget(const CachedRegion& region) final;
+  PeerRoute ChooseTarget(const CachedRegion& region) override;
   Reaction ReactTo(const errorpb::Error& error) const final;
 
   Services* const services_;

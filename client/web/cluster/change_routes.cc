@@ -183,7 +183,7 @@ absl::StatusOr<Json> CancelOperator(const AdminCall& in) {
 // Protobuf's strings hold only UTF-8.
 absl::StatusOr<std::string> NameIn(const Call& call) {
   const std::string& name = call.Parameter("name");
-  if (toolkit::IsUtf8(name)) return name;
+  if (IsUtf8(name)) return name;
   return absl::InvalidArgumentError("the name is not UTF-8");
 }
 

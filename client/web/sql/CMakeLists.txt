@@ -1,1 +1,1 @@
-flotilla_library(web_sql DEPS flotilla::web flotilla::sql flotilla::toolkit absl::time absl::cleanup)
+flotilla_library(web_sql DEPS flotilla::web flotilla::web_data flotilla::query flotilla::sql flotilla::toolkit absl::time absl::cleanup)

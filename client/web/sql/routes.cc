@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "client/sql/catalog.h"
 #include "client/toolkit/json.h"
 #include "client/web/access.h"
 #include "client/web/sql/service.h"
@@ -74,6 +75,15 @@ void ServeStatements(Service& service, const Job& job) {
   // Parsing a large body would delay all connections.
   if (job.call->request().body.size() <= MemoryBudget::kFreeBytes) return submit();
   service.Offload(job.call, submit);
+}
+
+absl::Status SendDatabases(Call& call) {
+  ASSIGN_OR_RETURN(client::TxnClient* const client, call.keyspace().transactions);
+  ASSIGN_OR_RETURN(const std::vector<sql::Listed> databases, sql::ListDatabases(*client));
+  Json names = Json::array();
+  for (const sql::Listed& database : databases) names.push_back(database.name);
+  call.RespondJson(toolkit::DumpJson({{"databases", std::move(names)}}));
+  return absl::OkStatus();
 }
 
 // Clients connect to this address, so it is the one by which the caller has reached the server.
@@ -172,7 +182,14 @@ void AddSqlRoutes(Router& router, const Services& services, const SqlOptions& op
          .streams_body = true},
         transfer(rqlite::Load));
   }
+  // For the console.
+  add({.method = "GET", .path = "/api/databases", .role = Role::kRead, .run_on = RunOn::kWorker},
+      [](const CallPtr& call) {
+        const absl::Status status = rqlite::SendDatabases(*call);
+        if (!status.ok()) call->Fail(status);
+      });
   rqlite::AddStatusRoutes(router, services.backend, options.has_tls);
+  AddQueryRoute(router, services, options.max_result_bytes);
 }
 
 }  // namespace flotilla::web

@@ -18,9 +18,13 @@ struct SqlOptions {
   bool has_tls = false;
   // For all results of one request.
   size_t max_result_bytes = 64 << 20;
+  // For all scripts of /db/load together.
+  size_t max_loaded_script_bytes = 256 << 20;
 };
 
 void AddSqlRoutes(Router& router, const Services& services, const SqlOptions& options = {});
+// POST /query, in query_route.cc. AddSqlRoutes calls it.
+void AddQueryRoute(Router& router, const Services& services, size_t max_result_bytes);
 
 }  // namespace flotilla::web
 

@@ -49,7 +49,7 @@ const char* TypeOfValue(sqlite3_stmt* statement, int column) {
     case SQLITE_TEXT:
       return "text";
     case SQLITE_BLOB:
-      return toolkit::IsUtf8(sql::ColumnBytes(statement, column)) ? "text" : "blob";
+      return IsUtf8(sql::ColumnBytes(statement, column)) ? "text" : "blob";
     default:
       return "";
   }
@@ -60,7 +60,7 @@ std::string OrEmpty(const char* text) { return text == nullptr ? "" : text; }
 }  // namespace
 
 void WriteText(JsonWriter& json, std::string_view text) {
-  if (toolkit::IsUtf8(text)) {
+  if (IsUtf8(text)) {
     json.String(text);
   } else {
     json.Json(QuoteJson(text));
@@ -99,7 +99,7 @@ Rows::Rows(sqlite3_stmt* statement, const Options* options)
     std::string name = OrEmpty(sqlite3_column_name(statement, column));
     const char* const table = sqlite3_column_table_name(statement, column);
     if (options->qualify_columns && table != nullptr) name = fmt::format("{}.{}", table, name);
-    names_.push_back(toolkit::IsUtf8(name) ? name : toolkit::ToText(name));
+    names_.push_back(IsUtf8(name) ? name : toolkit::ToText(name));
     declared_.push_back(absl::AsciiStrToLower(OrEmpty(sqlite3_column_decltype(statement, column))));
   }
   types_ = declared_;
@@ -150,7 +150,7 @@ void Rows::AddValue(int column) {
 }
 
 void Rows::AddBlob(std::string_view bytes, bool is_text_column) {
-  if (is_text_column && toolkit::IsUtf8(bytes)) {
+  if (is_text_column && IsUtf8(bytes)) {
     rows_.String(bytes);
   } else if (options_->blob_array) {
     rows_.BeginArray();

@@ -91,16 +91,19 @@ class Runner {
     JsonWriter members;
     size_t next_value = 0;
     for (const char* rest = script.sql.c_str(); *rest != '\0';) {
+      const ptrdiff_t begin = rest - script.sql.c_str();
       absl::StatusOr<sql::Statement> statement = connection_.Prepare(rest);
       if (statement.ok() && *statement == nullptr) break;
       if (ShouldStop()) return AddError(sql::StatementError(SQLITE_INTERRUPT, ""));
       if (json_.text().size() > max_bytes_) return AddError(TooManyResults());
-      if (!statement.ok()) return AddError(statement.status());
+      // The offset of the error, or else of its statement.
+      const ptrdiff_t offset = begin + sql::OffsetOf(statement.status()).value_or(0);
+      if (!statement.ok()) return AddError(statement.status(), offset);
       members = JsonWriter();
       const bool is_last = rest[std::strspn(rest, " \t\r\n;")] == '\0';
       absl::Status status = Bind(statement->get(), script, next_value, is_last);
       if (status.ok()) status = RunStatement(statement->get(), members);
-      if (!status.ok()) return AddError(status);
+      if (!status.ok()) return AddError(status, offset);
     }
     if (request_.options.timings) {
       members.Key("time").Real(env::Seconds(options_.clock->Now() - start));
@@ -168,7 +171,7 @@ class Runner {
   }
 
   // Returns the error instead if it is not the statement's.
-  absl::Status AddError(const absl::Status& error) {
+  absl::Status AddError(const absl::Status& error, std::optional<ptrdiff_t> offset = {}) {
     const int code = sql::ResultCodeOf(error);
     if (code == 0) return error;
     std::string message(sandbox_.Explain(error).message());
@@ -182,6 +185,7 @@ class Runner {
     }
     WriteText(json_.BeginObject().Key("error"), message);
     WriteText(json_.Key("error_v2").BeginObject().Key("message"), message);
+    if (offset.has_value()) json_.Key("offset").Signed(*offset);
     json_.Key("sqlite").BeginObject().Key("code").Signed(code & 0xff);
     json_.Key("extended_code").Signed(code).EndObject().EndObject().EndObject();
     results_.has_error = true;

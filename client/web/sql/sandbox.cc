@@ -55,6 +55,7 @@ absl::StatusOr<std::unique_ptr<Sandbox>> Sandbox::Open(bool enforces_foreign_key
   sqlite3_db_config(db, SQLITE_DBCONFIG_DQS_DDL, 1, nullptr);
   sqlite3_limit(db, SQLITE_LIMIT_LENGTH, kMaxValueBytes);
   sqlite3_limit(db, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, kMaxLikePatternBytes);
+  sandbox->builtins_.RefuseLongCalls(db);
   sandbox->HideEarlierChanges();
   sqlite3_set_authorizer(
       db,

@@ -10,12 +10,12 @@
 
 #include "client/sql/connection.h"
 #include "common/base/units.h"
+#include "common/sqlite/builtins.h"
 
 namespace flotilla::web::rqlite {
 
 class Sandbox {
  public:
-  // One call of a function cannot be interrupted, so this also bounds its time.
   static constexpr int kMaxValueBytes = 4 * kMiB;
   static constexpr uint64_t kMaxTempFileBytes = kGiB;
   // For all connections of the process together.
@@ -44,6 +44,7 @@ class Sandbox {
   int Deny(std::string reason);
   void HideEarlierChanges();
 
+  sql::Builtins builtins_{kMaxValueBytes};
   std::unique_ptr<sql::Connection> connection_;
   sql::Statement schema_check_;
   int64_t earlier_changes_ = 0;

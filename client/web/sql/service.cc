@@ -105,6 +105,10 @@ Service::Service(const Services& services, const SqlOptions& options)
     : clock_(services.clock),
       max_result_bytes_(options.max_result_bytes),
       metrics_(std::make_unique<Metrics>(services.metrics, &cache_)),
+      scripts_(std::make_shared<MemoryBudget>(
+          options.max_loaded_script_bytes, "scripts",
+          &services.metrics->AddGauge("flotilla_web_sql_script_bytes",
+                                      "Loaded SQL scripts that wait or run"))),
       sandboxes_(options.enforces_foreign_keys),
       readers_(kReaders, kMaxWaitingJobs),
       writers_(kWriters, kMaxOpenDatabases),
@@ -186,7 +190,7 @@ void Service::Submit(Job job) {
 absl::StatusOr<Results> Service::RunJob(const Job& job, Sandbox& sandbox, sql::Draft& draft) {
   // Cancelling a write would give up its whole group.
   const auto is_cancelled = [this, &job] {
-    return is_stopping_ || (job.on_write != OnWrite::kRun && job.call->is_closed());
+    return is_stopping_ || (job.on_write != OnWrite::kRun && job.call->HasClientLeft());
   };
   return Run(job.request, sandbox, draft, {job.on_write, clock_, max_result_bytes_, is_cancelled});
 }

@@ -55,6 +55,8 @@ class Service final : private env::Stage {
   void Offload(const CallPtr& call, std::function<void()> task);
   // For transfers, which read and write on their own threads.
   absl::StatusOr<std::shared_ptr<sql::Database>> Find(const Call& call, const std::string& name);
+  // For the scripts of loads, which wait for a writer after their transfer has ended.
+  MemoryBudget& scripts() { return *scripts_; }
   // Interrupts running statements, and drops waiting jobs. Idempotent.
   void Stop();
 
@@ -83,6 +85,7 @@ class Service final : private env::Stage {
   const size_t max_result_bytes_;
   sql::PageCache cache_;
   const std::unique_ptr<Metrics> metrics_;
+  const std::shared_ptr<MemoryBudget> scripts_;
   SandboxPool sandboxes_;
   std::atomic<bool> is_stopping_{false};
   Mutex mutex_;

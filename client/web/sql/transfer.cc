@@ -166,6 +166,9 @@ absl::Status Load(Service& service, const CallPtr& call, const std::string& data
   ASSIGN_OR_RETURN(std::string text, DecodeText(std::move(upload.script)));
   if (text.empty()) return absl::InvalidArgumentError("the body must be a SQLite file or SQL");
   if (!call->Query("db_timeout")) options.timeout = kMaxTimeout;
+  MemoryBudget::Share share(service.scripts());
+  RETURN_IF_ERROR(share.Resize(text.size()));
+  call->Hold(std::move(share));
   Job job{call, database, {options, {}}, OnWrite::kRun};
   ASSIGN_OR_RETURN(job.request.scripts.emplace_back(), ScriptOf(std::move(text)));
   service.Submit(std::move(job));

@@ -27,7 +27,7 @@ TEST(ByteTextTest, ReadsWhatItWrites) {
     for (const toolkit::ByteForm form : {toolkit::ByteForm::kEscaped, toolkit::ByteForm::kHex}) {
       const std::string text = toolkit::ToText(bytes, form);
       EXPECT_EQ(*toolkit::FromText(text, form), bytes);
-      EXPECT_TRUE(toolkit::IsUtf8(text));
+      EXPECT_TRUE(IsUtf8(text));
     }
     Json json = Json::object();
     toolkit::AddBytes(json, "key", bytes);

@@ -82,6 +82,7 @@ constexpr CommandRow kCommandRows[] = {
     {"placement rule delete", "none", "cj"},
     {"placement rule list", "", "cj"},
     {"placement rule set", "x --for none", "cjt"},
+    {"query", "--explain", "cjktbp"},
     {"recover", "--lost-stores 99", "cjktbp"},
     {"region add-peer", "99 1", "cjp"},
     {"region check", "99", "cjp"},

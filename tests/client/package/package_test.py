@@ -110,6 +110,11 @@ class InstalledTest(unittest.TestCase):
     def test_the_example_of_transactions_works(self):
         self.assertRegex(run(self.example / "flotilla_bank", Cluster.pd), r"10 accounts hold 1000$")
 
+    def test_the_example_of_queries_works(self):
+        self.assertEqual(run(self.example / "flotilla_query", Cluster.pd).splitlines(),
+                         ["DE: 2 orders, on average 25.5", "FR: 1 orders, on average 12",
+                          "1 of 4 values are not JSON, such as order/4", "FR: 1 orders, on average 12"])
+
     def test_a_keyspace_partitioned_by_hash_has_no_transactions(self):
         run(BIN / "flotilla", "--pd", Cluster.pd, "keyspace", "create", "hashed", "--partitioning", "hash")
         self.assertIn("partitioned by hash", run(self.example / "flotilla_bank", Cluster.pd, "hashed", fails=True))

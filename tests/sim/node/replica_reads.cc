@@ -29,6 +29,10 @@ class ReplicaReads::Connection final : public client::StoreConnection {
   }
   FLOTILLA_COMMANDS(FLOTILLA_SEND)
 #undef FLOTILLA_SEND
+  void Map(const query::v1::MapRequest& request, query::v1::MapResponse* response,
+           env::Instant deadline, rpc::Done done) override {
+    store_->Map(request, response, deadline, std::move(done));
+  }
 
  private:
   template <typename Request, typename Response>

@@ -44,18 +44,19 @@ export const hasRole = (role) => ROLES.indexOf(session.role) >= ROLES.indexOf(ro
  * @param {string} url
  * @param {object} [body] Bytes, or a value to send as JSON.
  * @param {Record<string, string>} [headers]
+ * @param {{abort?: AbortController, parse?: (text: string) => any}} [more]
  * @returns {Promise<any>}
  */
-export async function request(method, url, body, headers) {
-  const abort = new AbortController();
+export async function request(method, url, body, headers, more = {}) {
+  const { abort = new AbortController(), parse = JSON.parse } = more;
   const timer = setTimeout(() => abort.abort(), REQUEST_TIMEOUT_MS);
-  const isChange = method !== "GET" && !/\/preview(\?|$)|^api\/session/.test(url);
+  const isChange = method !== "GET" && !/\/preview(\?|$)|^(api\/session|query|db\/query)/.test(url);
   let response;
   let json;
   try {
     const payload = body instanceof Uint8Array ? body : JSON.stringify(body);
     response = await fetch(url, { method, body: payload, headers, signal: abort.signal });
-    json = response.status === 204 ? null : await response.json();
+    json = response.status === 204 ? null : parse(await response.text());
   } catch (error) {
     // A proxy's error page is not JSON, and says as little about the outcome as no response.
     const code = isChange ? "UNDETERMINED" : "UNAVAILABLE";

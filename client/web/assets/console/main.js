@@ -10,6 +10,7 @@ import { regionView } from "./region.js";
 import { ringView } from "./ring.js";
 import { schedulingView } from "./scheduling.js";
 import { settingsView } from "./settings.js";
+import { sqlView } from "./sql.js";
 import { storeView } from "./store.js";
 import { transactionsView } from "./transactions.js";
 import { badge, errorNote, errorText, field, toast } from "./widgets.js";
@@ -21,6 +22,7 @@ const VIEWS = new Map(Object.entries({
   overview: overviewView,
   ring: ringView,
   keys: keysView,
+  sql: sqlView,
   region: regionView,
   store: storeView,
   transactions: transactionsView,

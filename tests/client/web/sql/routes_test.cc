@@ -81,7 +81,9 @@ class SqlRoutesTest : public ::testing::Test {
   client::TxnClient* const client_ = world_.AddProcess().client;
   sql::testing::Process& other_ = world_.AddProcess();
   TestServer server_{[](Router& router, const Services& services) {
-                       AddSqlRoutes(router, services, {.max_result_bytes = 1 << 20});
+                       AddSqlRoutes(
+                           router, services,
+                           {.max_result_bytes = 1 << 20, .max_loaded_script_bytes = 1 << 20});
                      },
                      {.login = true, .transactions = client_}};
 };
@@ -296,6 +298,30 @@ TEST_F(SqlRoutesTest, RunawayStatementsEndAtTheirLimitsWithoutEffect) {
   EXPECT_THAT(Select("SELECT " + columns, "?db_timeout=10m"), HasSubstr("can use 512 MiB"));
   EXPECT_EQ(Names(), "");
   EXPECT_THAT(Execute({"INSERT INTO t DEFAULT VALUES"}), HasSubstr("rows_affected"));
+}
+
+TEST_F(SqlRoutesTest, CallsThatCouldNotBeInterruptedAreRefused) {
+  EXPECT_THAT(Select("SELECT trim(hex(zeroblob(1e6)), hex(zeroblob(1e6)))"), HasSubstr("too long"));
+  EXPECT_THAT(
+      Execute({"CREATE INDEX trimmed ON t(trim(name, 'x'))", "INSERT INTO t VALUES(1, 'xa')",
+               "SELECT instr(name, 'a') FROM t WHERE trim(name, 'x') = 'a'"}),
+      HasSubstr("[[2]]"));
+}
+
+TEST_F(SqlRoutesTest, AnErrorHasItsOffsetOrThatOfItsStatement) {
+  const json results =
+      Send("/db/execute", R"j(["SELECT 1; SELECT 2 + nope", "SELECT 1;SELECT json('{')"])j").Json();
+  EXPECT_EQ(results["results"][0]["error_v2"]["offset"], 21);
+  EXPECT_EQ(results["results"][1]["error_v2"]["offset"], 9);
+}
+
+TEST_F(SqlRoutesTest, LoadedScriptsShareABudget) {
+  const auto load = [this](size_t bytes) {
+    return Send("/db/load", "INSERT INTO t DEFAULT VALUES; --" + std::string(bytes, '.')).status;
+  };
+  EXPECT_EQ(load(1 << 20), 503);
+  EXPECT_EQ(load(1 << 19), 200);
+  EXPECT_THAT(Select("SELECT count(*) FROM t"), HasSubstr("[[1]]"));
 }
 
 TEST_F(SqlRoutesTest, AWriteThatEndsAfterItsDeadlineIsNotReportedAsTimedOut) {

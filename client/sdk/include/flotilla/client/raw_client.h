@@ -39,6 +39,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "flotilla/client/group.h"
+#include "flotilla/client/internal/boundary.h"
 #include "flotilla/client/internal/undetermined.h"
 #include "flotilla/client/internal/wait.h"
 #include "flotilla/client/options.h"
@@ -180,6 +181,9 @@ class RawClient {
   absl::Status GroupWrite(std::vector<GroupMutation> mutations, CallOptions options = {}) {
     return GroupCompareAndSwap({}, std::move(mutations), options).status();
   }
+
+  // For RunQuery (query.h). Null: this RawClient runs no queries.
+  virtual boundary::RawCore* core() { return nullptr; }
 };
 
 // Reaches PD and learns the keyspace. Unavailable when no PD member answers within

@@ -37,6 +37,8 @@ class Snapshot {
       : engine_(engine), handle_(answer.handle), timestamp_(answer.timestamp) {}
 
   Timestamp timestamp() const { return timestamp_; }
+  // For RunQuery (query.h).
+  boundary::TxnHandle* handle() const { return handle_.get(); }
 
   void GetAsync(std::string_view key, CallOptions options, Callback<Value> callback) const {
     Call(Command::kGet, options)

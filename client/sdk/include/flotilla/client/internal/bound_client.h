@@ -118,6 +118,7 @@ class BoundClient final : public RawClient {
     GroupCall(conditions, mutations)
         .Start(client_, options.timeout, AnswerTo(std::move(callback), GroupCall::ResultIn));
   }
+  boundary::RawCore* core() override { return boundary::flotilla_client_v1_core(client_); }
 
  private:
   static Value ValueIn(const boundary::Answer& answer) {

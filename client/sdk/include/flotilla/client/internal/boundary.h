@@ -109,6 +109,8 @@ struct Answer {
 };
 
 struct Client;
+// What the operations on raw keys of a client share.
+struct RawCore;
 using Done = void (*)(void* context, const Answer* answer);
 
 extern "C" {
@@ -126,6 +128,8 @@ void flotilla_client_v1_start_group(Client* client, const GroupRequest* request,
 void flotilla_client_v1_checksum_of(Client* client, const Pair* pair, Answer* answer);
 // Calls `done` with the text as the answer's message, before it returns.
 void flotilla_client_v1_metrics(Client* client, Done done, void* context);
+// Lives as long as `client`.
+RawCore* flotilla_client_v1_core(Client* client);
 
 }  // extern "C"
 

@@ -1,0 +1,1 @@
+flotilla_library(query DEPS flotilla::client flotilla::sqlite)

@@ -1,0 +1,137 @@
+#include "client/query/execution.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <utility>
+#include <vector>
+
+#include "common/base/status_macros.h"
+#include "flotilla/client/internal/wait.h"
+
+namespace flotilla::query {
+namespace {
+
+int Bind(sqlite3_stmt* statement, int number, const v1::Value& value) {
+  switch (value.kind_case()) {
+    case v1::Value::kInteger:
+      return sqlite3_bind_int64(statement, number, value.integer());
+    case v1::Value::kReal:
+      return sqlite3_bind_double(statement, number, value.real());
+    case v1::Value::kText:
+      return sqlite3_bind_text64(statement, number, value.text().data(), value.text().size(),
+                                 SQLITE_STATIC, SQLITE_UTF8);
+    case v1::Value::kBlob:
+      return sqlite3_bind_blob64(statement, number, value.blob().data(), value.blob().size(),
+                                 SQLITE_STATIC);
+    default:
+      return sqlite3_bind_null(statement, number);
+  }
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<Execution>> Execution::Open(const client::Query& query,
+                                                           Options options) {
+  std::unique_ptr<Execution> self(new Execution());
+  ASSIGN_OR_RETURN(self->plan_, MakePlan(query));
+  self->map_options_ = {.range = {query.range.start, query.range.end},
+                        .sql = self->plan_.map,
+                        .read_from = query.read_from,
+                        .is_in_order = self->plan_.enough_rows.has_value(),
+                        .piece_keys = options.piece_keys};
+  self->options_ = std::move(options);
+  RETURN_IF_ERROR(self->Prepare());
+  return self;
+}
+
+Execution::~Execution() {
+  if (stream_ != nullptr) stream_->Cancel();
+}
+
+absl::Status Execution::Prepare() {
+  ASSIGN_OR_RETURN(connection_, sql::SelectConnection::Open(
+                                    sql::SelectConnection::Storage::kTemporaryFiles, options_.vfs));
+  std::vector<std::string> names;
+  names.reserve(plan_.columns.size());
+  for (const std::string& name : plan_.columns) names.push_back(sql::QuoteName(name));
+  // The transaction is never committed. The cache, in KiB, also bounds the memory of a sort.
+  const absl::Status created = connection_->Execute(fmt::format(
+      "PRAGMA journal_mode=OFF; PRAGMA cache_size=-8192; CREATE TABLE mapped({}); BEGIN",
+      fmt::join(names, ",")));
+  if (!created.ok()) return InField("map", created);
+  names.assign(names.size(), "?");
+  ASSIGN_OR_RETURN(insert_, connection_->Prepare(fmt::format("INSERT INTO mapped VALUES({})",
+                                                             fmt::join(names, ","))));
+  absl::StatusOr<sql::Statement> reduce = connection_->PrepareSelect(plan_.reduce);
+  if (!reduce.ok()) return InField("reduce", reduce.status());
+  reduce_ = *std::move(reduce);
+  for (int column = 0; column < sqlite3_column_count(row()); ++column) {
+    summary_.columns.emplace_back(sqlite3_column_name(row(), column));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Execution::Map(const Source& source) {
+  if (source.core == nullptr) {
+    return absl::FailedPreconditionError("this client or snapshot cannot run queries");
+  }
+  MapStream& stream = BeginMap(source);
+  for (bool needs_more = true; needs_more;) {
+    ASSIGN_OR_RETURN(needs_more, Add(client::internal::WaitFor<absl::StatusOr<MapStream::Piece>>(
+                                     [&stream](auto done) { stream.Next(std::move(done)); })));
+  }
+  return absl::OkStatus();
+}
+
+MapStream& Execution::BeginMap(const Source& source) {
+  stream_ = std::make_shared<MapStream>(source, map_options_);
+  return *stream_;
+}
+
+absl::Status Execution::Insert(const v1::MapResponse& piece) {
+  const int columns = static_cast<int>(plan_.columns.size());
+  if (piece.columns() != plan_.columns.size() || piece.values_size() % columns != 0) {
+    return absl::DataLossError("a store has returned other columns than the map statement has");
+  }
+  for (int i = 0; i < piece.values_size(); ++mapped_rows_) {
+    for (int number = 1; number <= columns; ++number) {
+      const int code = Bind(insert_.get(), number, piece.values(i++));
+      if (code != SQLITE_OK) return absl::ResourceExhaustedError(sqlite3_errstr(code));
+    }
+    const absl::Status status = connection_->Step(insert_.get()).status();
+    sqlite3_reset(insert_.get());
+    RETURN_IF_ERROR(status);
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<bool> Execution::Add(const absl::StatusOr<MapStream::Piece>& piece) {
+  RETURN_IF_ERROR(piece.status());
+  if (piece->has_value()) {
+    const v1::MapResponse& response = **piece;
+    RETURN_IF_ERROR(Insert(response));
+    summary_.keys += response.keys();
+    summary_.bytes += response.bytes();
+    summary_.received_bytes += response.ByteSizeLong();
+    if (response.not_json() > 0 &&
+        (summary_.not_json == 0 || response.not_json_key() < summary_.not_json_key)) {
+      summary_.not_json_key = response.not_json_key();
+    }
+    summary_.not_json += response.not_json();
+    if (options_.check) RETURN_IF_ERROR(options_.check(summary_));
+    if (mapped_rows_ < plan_.enough_rows.value_or(UINT64_MAX)) return true;
+  }
+  if (stream_ != nullptr) stream_->Cancel();
+  if (options_.check) connection_->CheckWith([this] { return options_.check(summary_); });
+  return false;
+}
+
+absl::StatusOr<bool> Execution::Next() {
+  absl::StatusOr<bool> has_row = connection_->Step(row());
+  if (absl::IsInvalidArgument(has_row.status()) || absl::IsResourceExhausted(has_row.status())) {
+    return InField("reduce", has_row.status());
+  }
+  return has_row;
+}
+
+}  // namespace flotilla::query

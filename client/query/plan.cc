@@ -1,0 +1,282 @@
+#include "client/query/plan.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "client/query/sql_list.h"
+#include "common/base/bytes.h"
+#include "common/base/status_macros.h"
+#include "common/sqlite/select_connection.h"
+
+namespace flotilla::query {
+namespace {
+
+using Texts = std::vector<std::string>;
+
+absl::Status Wrong(std::string_view field, std::string_view what) {
+  return InField(field, absl::InvalidArgumentError(ToAbsl(what)));
+}
+
+// Begins with `keyword`; empty without items.
+std::string Clause(std::string_view keyword, const Texts& items) {
+  return items.empty() ? "" : fmt::format("{}{}", keyword, fmt::join(items, ", "));
+}
+
+class Planner {
+ public:
+  Planner(const client::Query& query, sql::SelectConnection* checker)
+      : query_(query), checker_(checker) {}
+
+  absl::StatusOr<Plan> Make() {
+    ASSIGN_OR_RETURN(const Items where, Read("where", query_.where));
+    if (where.size() > 1) return Wrong("where", "join conditions with AND or OR, not with commas");
+    from_ = where.empty() ? " FROM kv" : fmt::format(" FROM kv WHERE ({})", where[0].expression);
+    if (query_.limit.has_value()) {
+      limit_ = fmt::format(" LIMIT {}", std::min<uint64_t>(*query_.limit, INT64_MAX));
+    }
+    const bool has_groups =
+        query_.count ||
+        !(query_.group_by + query_.sum + query_.avg + query_.min + query_.max).empty();
+    return has_groups ? MakeForGroups() : MakeForRows();
+  }
+
+ private:
+  using Items = std::vector<Item>;
+  struct Column {
+    std::string name;
+    // In the reduce statement.
+    std::string expression;
+    // By which order_by can refer to it, besides its name; as in Item::normal.
+    Texts spellings;
+  };
+
+  // A condition of the check fails for aggregates, and its table has no name that a subquery could
+  // use. Both would see one piece only, and so give wrong results. Text gets single quotes.
+  absl::Status Check(std::string_view field, Item& item) const {
+    constexpr std::string_view kBefore = "SELECT 1 FROM pairs AS kv WHERE (";
+    if (item.expression.empty()) return Wrong(field, "an item of the list is empty");
+    if (item.has_collation) return Wrong(field, "COLLATE is not available; use lower()");
+    if (item.has_quoted_column) {
+      return Wrong(field, "write a column without quotes, and such a text in single quotes");
+    }
+    item.expression = WithSingleQuotes(item.expression, /*everywhere=*/true);
+    const absl::Status status =
+        checker_->PrepareSelect(fmt::format("{}{})", kBefore, item.expression)).status();
+    if (status.ok() && !item.has_column && field.ends_with("_by")) {
+      return Wrong(field, fmt::format("{} is the same for all keys", item.expression));
+    }
+    if (status.ok()) return status;
+    std::string message(status.message());
+    if (message.starts_with("misuse of") || message == "no such table: kv") {
+      message += "; an expression sees one pair, and count, sum, avg, min and max aggregate them";
+    }
+    const ptrdiff_t offset = sql::OffsetOf(status).value_or(0) - std::ssize(kBefore);
+    if (offset == std::ssize(item.expression)) message = "the expression is incomplete";
+    return sql::WithOffset(Wrong(field, message), item.offset + std::max<ptrdiff_t>(offset, 0));
+  }
+
+  absl::StatusOr<Items> Read(std::string_view field, std::string_view list) const {
+    Items items;
+    for (Item& item : SplitList(list, field == "where" ? Suffix::kNone : Suffix::kName)) {
+      if (field == "select" && item.expression == "*") {
+        items.push_back({"key", "key", "KEY"});
+        items.push_back({"value", "value", "VALUE"});
+        continue;
+      }
+      RETURN_IF_ERROR(Check(field, item));
+      items.push_back(item);
+    }
+    if (items.empty() && !list.empty()) return Wrong(field, "it has no expression");
+    return items;
+  }
+
+  // Returns the name of a new column of `list`.
+  static std::string Add(Texts& list, char letter, std::string_view expression) {
+    std::string name = fmt::format("{}{}", letter, list.size() + 1);
+    list.push_back(fmt::format("{} AS {}", expression, name));
+    return name;
+  }
+
+  // The position of the column that an item of order_by names, from 1; 0: none.
+  absl::StatusOr<size_t> PositionOf(const Item& item) const {
+    if (int64_t number = 0; absl::SimpleAtoi(item.expression, &number)) {
+      if (number > 0 && number <= std::ssize(columns_)) return number;
+      return Wrong("order_by", fmt::format("there are columns 1 to {}", columns_.size()));
+    }
+    const std::string wanted = Unquoted(item.expression);
+    for (size_t i = 0; i < columns_.size(); ++i) {
+      if (absl::EqualsIgnoreCase(columns_[i].name, wanted)) return i + 1;
+    }
+    size_t found = 0;
+    for (size_t i = 0; i < columns_.size(); ++i) {
+      if (std::ranges::count(columns_[i].spellings, item.normal) == 0) continue;
+      if (found != 0) return Wrong("order_by", fmt::format("{} means several columns", wanted));
+      found = i + 1;
+    }
+    return found;
+  }
+
+  std::string Reduce(std::string_view rest) const {
+    Texts list;
+    for (const Column& column : columns_) {
+      list.push_back(absl::StrCat(column.expression, " AS ", sql::QuoteName(column.name)));
+    }
+    return fmt::format("{} FROM mapped{}{}", Clause("SELECT ", list), rest, limit_);
+  }
+
+  absl::StatusOr<Plan> MakeForRows() {
+    ASSIGN_OR_RETURN(const Items items,
+                     Read("select", query_.select.empty() ? std::string_view("*") : query_.select));
+    Texts mapped;
+    for (const Item& item : items) {
+      columns_.push_back({item.name, Add(mapped, 'c', item.expression), {item.normal}});
+    }
+    Texts order;
+    for (Item& item : SplitList(query_.order_by, Suffix::kDirection)) {
+      ASSIGN_OR_RETURN(size_t position, PositionOf(item));
+      if (position == 0) {
+        RETURN_IF_ERROR(Check("order_by", item));
+        Add(mapped, 'c', item.expression);
+        position = mapped.size();
+      }
+      order.push_back(fmt::format("c{}{}", position, item.direction));
+    }
+    // A piece is in the order of its keys already. Ties are decided by the key.
+    const auto key = std::ranges::find(items, "KEY", &Item::normal);
+    const std::string key_column =
+        key == items.end() ? Add(mapped, 'c', "key") : fmt::format("c{}", key - items.begin() + 1);
+    // In the reduce, a name without its table would mean a column of the result.
+    const auto order_by = [&](const std::string& table) {
+      Texts terms;
+      for (const std::string& term : order) terms.push_back(table + term);
+      // SQLite would sort all text before all blobs.
+      terms.push_back(fmt::format("CAST({}{} AS BLOB)", table, key_column));
+      return Clause(" ORDER BY ", terms);
+    };
+    Plan plan{Clause("SELECT ", mapped) + from_, Reduce(order_by("mapped."))};
+    if (!limit_.empty()) plan.map += (order.empty() ? "" : order_by("")) + limit_;
+    if (order.empty()) plan.enough_rows = query_.limit;
+    return plan;
+  }
+
+  absl::Status AddAggregates(std::string_view function, std::string_view list, Texts& inputs,
+                             Texts& mapped) {
+    ASSIGN_OR_RETURN(const Items items, Read(function, list));
+    const auto call = [](std::string_view name, std::string_view argument) {
+      return fmt::format("{}({})", name, argument);
+    };
+    const std::string upper = absl::AsciiStrToUpper(ToAbsl(function));
+    for (const Item& item : items) {
+      const std::string input = Add(inputs, 'x', item.expression);
+      std::string total;
+      if (function == "avg") {
+        total = call("total", Add(mapped, 'c', call("total", input)));
+        total += " / " + call("sum", Add(mapped, 'c', call("count", input)));
+      } else {
+        total = call(function, Add(mapped, 'c', call(function, input)));
+      }
+      columns_.push_back({item.has_alias ? item.name : call(function, item.name),
+                          total,
+                          {upper, call(upper, item.normal)}});
+    }
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<Plan> MakeForGroups() {
+    if (!query_.select.empty()) {
+      return Wrong("select", "with groups or aggregates, these are the columns of the result");
+    }
+    ASSIGN_OR_RETURN(const Items items, Read("group_by", query_.group_by));
+    Texts inputs, mapped, groups;
+    for (const Item& item : items) {
+      const std::string name = Add(mapped, 'c', Add(inputs, 'x', item.expression));
+      columns_.push_back({item.name, name, {item.normal}});
+      groups.push_back(std::to_string(columns_.size()));
+    }
+    if (query_.count) {
+      const std::string total = fmt::format("ifnull(sum({}), 0)", Add(mapped, 'c', "count(*)"));
+      columns_.push_back({"count", total, {"COUNT(*)", "COUNT()"}});
+    }
+    RETURN_IF_ERROR(AddAggregates("sum", query_.sum, inputs, mapped));
+    RETURN_IF_ERROR(AddAggregates("avg", query_.avg, inputs, mapped));
+    RETURN_IF_ERROR(AddAggregates("min", query_.min, inputs, mapped));
+    RETURN_IF_ERROR(AddAggregates("max", query_.max, inputs, mapped));
+    Texts order;
+    for (const Item& item : SplitList(query_.order_by, Suffix::kDirection)) {
+      ASSIGN_OR_RETURN(const size_t position, PositionOf(item));
+      order.push_back(fmt::format("{}{}", position, item.direction));
+      if (position != 0) continue;
+      Texts names;
+      for (const Column& column : columns_) names.push_back(column.name);
+      return sql::WithOffset(Wrong("order_by", Clause("it must name one of the columns ", names)),
+                             item.offset);
+    }
+    order.insert(order.end(), groups.begin(), groups.end());
+    // The LIMIT keeps SQLite from merging the two statements, after which it would sort whole
+    // values.
+    const std::string from =
+        inputs.empty() ? from_
+                       : fmt::format(" FROM ({}{} LIMIT -1)", Clause("SELECT ", inputs), from_);
+    const std::string group_by = Clause(" GROUP BY ", groups);
+    return Plan{Clause("SELECT ", mapped) + from + group_by,
+                Reduce(group_by + Clause(" ORDER BY ", order))};
+  }
+
+  const client::Query& query_;
+  sql::SelectConnection* const checker_;
+  std::string from_;
+  std::string limit_;
+  std::vector<Column> columns_;
+};
+
+absl::StatusOr<Plan> ChooseStatements(const client::Query& query, sql::SelectConnection& checker) {
+  if (query.map.empty()) {
+    if (!query.reduce.empty()) return Wrong("reduce", "it needs a map statement");
+    RETURN_IF_ERROR(checker.Execute(absl::StrCat("CREATE TABLE pairs", sql::kKvColumns)));
+    ASSIGN_OR_RETURN(Plan plan, Planner(query, &checker).Make());
+    RETURN_IF_ERROR(checker.Execute("DROP TABLE pairs"));
+    return plan;
+  }
+  const bool has_parts = query.count || query.limit.has_value() ||
+                         !absl::StrCat(query.where, query.select, query.group_by, query.sum,
+                                       query.avg, query.min, query.max, query.order_by)
+                              .empty();
+  if (has_parts) {
+    return Wrong("map", "conditions, columns, groups, order and limit belong into the statements");
+  }
+  return Plan{WithSingleQuotes(query.map, /*everywhere=*/false),
+              query.reduce.empty() ? "SELECT * FROM mapped"
+                                   : WithSingleQuotes(query.reduce, /*everywhere=*/false)};
+}
+
+}  // namespace
+
+absl::Status InField(std::string_view field, const absl::Status& status) {
+  return sql::WithOffset({status.code(), absl::StrCat(ToAbsl(field), ": ", status.message())},
+                         sql::OffsetOf(status).value_or(-1));
+}
+
+absl::StatusOr<Plan> MakePlan(const client::Query& query) {
+  if (!query.range.end.empty() && query.range.start > query.range.end) {
+    return Wrong("start", "the range's start is greater than its end");
+  }
+  ASSIGN_OR_RETURN(const auto checker,
+                   sql::SelectConnection::Open(sql::SelectConnection::Storage::kMemory));
+  ASSIGN_OR_RETURN(Plan plan, ChooseStatements(query, *checker));
+  RETURN_IF_ERROR(checker->Execute(absl::StrCat("CREATE TABLE kv", sql::kKvColumns)));
+  const absl::StatusOr<sql::Statement> map = checker->PrepareSelect(plan.map);
+  if (!map.ok()) return InField("map", map.status());
+  for (int column = 0; column < sqlite3_column_count(map->get()); ++column) {
+    plan.columns.emplace_back(sqlite3_column_name(map->get(), column));
+  }
+  return plan;
+}
+
+}  // namespace flotilla::query

@@ -1,0 +1,217 @@
+// Generated statements, run over pieces of several sizes, against one statement over all pairs.
+#include "client/query/execution.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <spdlog/fmt/fmt.h>
+
+#include <string>
+#include <vector>
+
+#include "common/base/check.h"
+#include "common/env/random.h"
+#include "store/query/mapper.h"
+
+namespace flotilla::query {
+namespace {
+
+using client::Query;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
+
+// A designated initializer would have to name all fields.
+struct Make : Query {
+  Make& With(std::string Query::*field, std::string text) {
+    this->*field = std::move(text);
+    return *this;
+  }
+  Make& Count() {
+    count = true;
+    return *this;
+  }
+  Make& Limit(uint64_t rows) {
+    limit = rows;
+    return *this;
+  }
+};
+
+class ExecutionTest : public ::testing::Test {
+ protected:
+  ExecutionTest() {
+    env::Random random(7);
+    const std::vector<std::string> countries = {"\"DE\"", "\"de\"", "\"FR\"", "null", "5", "\"5\""};
+    for (int i = 0; i < 300; ++i) {
+      const std::string total = i % 9 == 0 ? "null" : fmt::format("{}", random.Uniform(400) / 4.0);
+      pairs_.push_back({fmt::format("k{:03}", i),
+                        fmt::format(R"({{"country":{},"total":{},"n":{}}})",
+                                    countries[random.Uniform(countries.size())], total, i % 7)});
+    }
+  }
+
+  std::string Run(const Query& query, size_t piece_keys) {
+    const absl::StatusOr<std::unique_ptr<Execution>> opened = Execution::Open(query, {});
+    if (!opened.ok()) return std::string(opened.status().message());
+    Execution& execution = **opened;
+    bool needs_more = true;
+    for (size_t first = 0; needs_more && first <= pairs_.size(); first += piece_keys) {
+      store::Piece piece;
+      for (size_t i = first; i < std::min(first + piece_keys, pairs_.size()); ++i) {
+        piece.Add({pairs_[i].key, pairs_[i].value});
+      }
+      v1::MapResponse response;
+      CHECK_OK(mapper_.Run(execution.plan().map, piece, response));
+      needs_more = execution.Add(MapStream::Piece(std::move(response))).value();
+    }
+    summary_ = execution.summary();
+    std::string text;
+    while (execution.Next().value()) {
+      for (int column = 0; column < std::ssize(summary_.columns); ++column) {
+        const int type = sqlite3_column_type(execution.row(), column);
+        text += fmt::format("{}:{} ", type, sql::ColumnBytes(execution.row(), column));
+      }
+      text += '\n';
+    }
+    return text;
+  }
+
+  void ExpectSame(const Query& query, const std::string& sql) {
+    const std::string expected = Run(Make().With(&Query::map, sql), SIZE_MAX / 2);
+    ASSERT_THAT(expected, ::testing::Not(StartsWith("map"))) << sql;
+    for (const size_t piece_keys : {1000, 37, 2})
+      EXPECT_EQ(Run(query, piece_keys), expected) << sql;
+  }
+
+  std::vector<client::KeyValue> pairs_;
+  env::ManualClock clock_;
+  store::Mapper mapper_{{.heap_bytes = 0}, &clock_, nullptr};
+  client::QuerySummary summary_;
+};
+
+TEST_F(ExecutionTest, AggregatesOfPiecesEqualThoseOfAllKeys) {
+  Make all;
+  for (auto field : {&Query::sum, &Query::avg, &Query::min, &Query::max}) {
+    all.Count().With(field, "value->>'total'");
+  }
+  const std::string list =
+      "count(*), sum(value->>'total'), avg(value->>'total'), min(value->>'total'), "
+      "max(value->>'total') FROM kv";
+  ExpectSame(all, "SELECT " + list);
+  ExpectSame(Make(all).With(&Query::where, "0"), "SELECT " + list + " WHERE 0");
+  ExpectSame(all.With(&Query::group_by, "value->>'country'"),
+             "SELECT value->>'country', " + list + " GROUP BY 1");
+  EXPECT_THAT(summary_.columns, ElementsAre("country", "count", "sum(total)", "avg(total)",
+                                            "min(total)", "max(total)"));
+  ExpectSame(Make().Count(), "SELECT count(*) FROM kv");
+  ExpectSame(Make().With(&Query::avg, "value->>'n', size"),
+             "SELECT avg(value->>'n'), avg(size) FROM kv");
+  ExpectSame(Make().With(&Query::group_by, "value->>'n' % 2 AS c2, lower(value->>'country') AS c1"),
+             "SELECT DISTINCT value->>'n' % 2, lower(value->>'country') FROM kv ORDER BY 1, 2");
+}
+
+TEST_F(ExecutionTest, GroupsAreSortedAndLimitedOnlyInTheEnd) {
+  const Make sums = Make()
+                        .With(&Query::group_by, "value->>'country'")
+                        .With(&Query::sum, "value->>'total'")
+                        .Limit(3);
+  for (const char* order : {"2 desc", "sum DESC", "sum(total) DESC", "\"SUM(total)\" DESC",
+                            "sum(value->>'total') DESC NULLS LAST, country"}) {
+    ExpectSame(Make(sums).With(&Query::order_by, order),
+               "SELECT value->>'country', sum(value->>'total') FROM kv GROUP BY 1 "
+               "ORDER BY 2 DESC LIMIT 3");
+  }
+}
+
+TEST_F(ExecutionTest, RowsAreInTheOrderOfKeysUnlessAnotherIsGiven) {
+  ExpectSame(Make(), "SELECT key, value FROM kv");
+  ExpectSame(Make().With(&Query::select, "size AS c2, substr(key, 2, 2) AS c1 -- a, b").Limit(0),
+             "SELECT 1 WHERE 0");
+  ExpectSame(Make().With(&Query::select, "-size AS c2, *, 'a, (b' || \"c\" /* , */"),
+             "SELECT -size, key, value, 'a, (bc' FROM kv");
+  ExpectSame(Make()
+                 .With(&Query::select, "value->>'$.n'")
+                 .With(&Query::where, "value->>'n' = 1 OR size > 40 -- a comment")
+                 .With(&Query::order_by, "n DESC, value->>'total' NULLS LAST")
+                 .Limit(70),
+             "SELECT value->>'n' FROM kv WHERE value->>'n' = 1 OR size > 40 "
+             "ORDER BY 1 DESC, value->>'total' NULLS LAST, key LIMIT 70");
+  ExpectSame(Make().With(&Query::select, "key").With(&Query::order_by, "size DESC").Limit(9),
+             "SELECT key FROM kv ORDER BY size DESC, key LIMIT 9");
+}
+
+TEST_F(ExecutionTest, ALimitInTheOrderOfKeysEndsTheMapEarly) {
+  ExpectSame(Make().With(&Query::where, "value->>'n' = 6").Limit(2),
+             "SELECT key, value FROM kv WHERE key IN ('k006', 'k013')");
+  EXPECT_EQ(summary_.keys, 14u);
+}
+
+TEST_F(ExecutionTest, ALimitKeepsTheOrderOfBinaryKeys) {
+  pairs_ = {{"a\xff", "1"}, {"b", "1"}, {"c\xff", "1"}};
+  ExpectSame(Make(), "SELECT key, value FROM kv");
+  ExpectSame(Make().With(&Query::order_by, "value").Limit(2), "SELECT key, value FROM kv LIMIT 2");
+}
+
+TEST_F(ExecutionTest, TextInDoubleQuotesIsNeverTakenForAColumn) {
+  pairs_ = {{"a", R"({"size":3,"seat":"c1","x1":"it's"})"}};
+  const Make query = Make()
+                         .With(&Query::sum, "value ->> \"size\"")
+                         .With(&Query::where, R"(value->>"seat" = "c1" AND value->>"x1" = "it's")")
+                         .With(&Query::order_by, "SUM( value->>'size' )");
+  EXPECT_EQ(Run(query, 9), "1:3 \n");
+  EXPECT_EQ(Run(Make().With(&Query::map, R"(SELECT "value"->>"size" AS n FROM kv)"), 9), "1:3 \n");
+  EXPECT_THAT(Run(Make().With(&Query::where, "key = \"size\""), 9), HasSubstr("single quotes"));
+  for (auto field : {&Query::group_by, &Query::order_by}) {
+    EXPECT_THAT(Run(Make().With(field, "-\"s\""), 9), HasSubstr("is the same for all keys"));
+  }
+}
+
+TEST_F(ExecutionTest, TheSummaryNamesTheLeastKeyThatIsNotJson) {
+  pairs_.push_back({"z", "text"});
+  pairs_.push_back({"a", ""});
+  EXPECT_EQ(Run(Make().With(&Query::max, "value->>'n'"), 1), "1:6 \n");
+  EXPECT_EQ(summary_.not_json, 2u);
+  EXPECT_EQ(summary_.not_json_key, "a");
+}
+
+TEST_F(ExecutionTest, WhatWouldSeeOnlyOnePieceIsRefused) {
+  for (const char* expression :
+       {"count(*)", "row_number() OVER ()", "(SELECT max(size) FROM kv)", "1 + max(size)"}) {
+    for (auto field : {&Query::select, &Query::where, &Query::group_by, &Query::order_by}) {
+      EXPECT_THAT(Run(Make().With(field, expression), 9), HasSubstr("an expression sees one pair"))
+          << expression;
+    }
+  }
+  EXPECT_THAT(Run(Make().With(&Query::group_by, "key collate nocase"), 9), HasSubstr("COLLATE"));
+}
+
+TEST_F(ExecutionTest, AnErrorNamesItsFieldAndItsOffset) {
+  const Make map = Make().With(&Query::map, "SELECT key FROM kv");
+  const std::pair<Make, std::string> cases[] = {
+      {Make().With(&Query::select, "key,  1 + sise"), "10 select: no such column: sise"},
+      {Make().With(&Query::where, "size >"), "6 where: the expression is incomplete"},
+      {Make().With(&Query::where, "size, key"), "-1 where: join conditions with AND or OR"},
+      {Make().With(&Query::where, " "), "-1 where: it has no expression"},
+      {Make().With(&Query::sum, "size,"), "-1 sum: an item of the list is empty"},
+      {Make().With(&Query::order_by, "3"), "-1 order_by: there are columns 1 to 2"},
+      {Make().Count().With(&Query::order_by, "size"),
+       "0 order_by: it must name one of the columns"},
+      {Make().With(&Query::sum, "size, ttl").With(&Query::order_by, "sum"),
+       "-1 order_by: sum means"},
+      {Make().Count().With(&Query::select, "key"), "-1 select: with groups or aggregates"},
+      {Make(map).Limit(1), "-1 map: conditions, columns"},
+      {Make().With(&Query::map, "SELECT key FORM kv"), "16 map: near \"kv\": syntax error"},
+      {Make().With(&Query::map, "SELECT key, key FROM kv"), "-1 map: duplicate column name"},
+      {Make().With(&Query::reduce, "SELECT 1"), "-1 reduce: it needs a map statement"},
+      {Make(map).With(&Query::reduce, "SELECT \"kye\" FROM mapped"), "7 reduce: no such column"},
+      {Make(map).With(&Query::reduce, "DELETE FROM mapped"), "-1 reduce: it must be one SELECT"}};
+  for (const auto& [query, error] : cases) {
+    const absl::Status status = Execution::Open(query, {}).status();
+    EXPECT_TRUE(absl::IsInvalidArgument(status)) << error;
+    EXPECT_THAT(
+        fmt::format("{} {}", sql::OffsetOf(status).value_or(-1), std::string(status.message())),
+        StartsWith(error));
+  }
+}
+
+}  // namespace
+}  // namespace flotilla::query
