@@ -51,6 +51,9 @@ class QueryCommand final : public Command {
                    "Replicas that do the work; learners count as followers")
         ->check(CLI::IsMember({"follower", "leader", "any"}))
         ->capture_default_str();
+    app.add_option("--concurrency", query_.concurrency,
+                   "Maximum number of pieces at a time; default: two for each store, up to 16")
+        ->check(CLI::Range(1, 1024));
     app.add_flag("--csv", is_csv_, "Print rows as CSV");
     DeclareAtOption(app, at_);
     hint_.Declare(app);

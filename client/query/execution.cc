@@ -37,7 +37,7 @@ absl::StatusOr<std::unique_ptr<Execution>> Execution::Open(const client::Query& 
   self->map_options_ = {.range = {query.range.start, query.range.end},
                         .sql = self->plan_.map,
                         .read_from = query.read_from,
-                        .is_in_order = self->plan_.enough_rows.has_value(),
+                        .concurrency = self->plan_.enough_rows.has_value() ? 1 : query.concurrency,
                         .piece_keys = options.piece_keys};
   self->options_ = std::move(options);
   RETURN_IF_ERROR(self->Prepare());

@@ -170,12 +170,11 @@ void MapStream::Advance() {
       piece = std::move(ready_.front());
       ready_.pop_front();
     }
+    size_t room = std::min<size_t>(
+        options_.concurrency == 0 ? source_.core->options().batch_parallel : options_.concurrency,
+        kPiecesPerStore * stores_.size());
     // The first piece runs alone, so that a statement which fails costs the cluster little.
-    const size_t room =
-        options_.is_in_order || completed_ == 0
-            ? 1
-            : std::clamp<size_t>(source_.core->options().batch_parallel, 1,
-                                 kPiecesPerStore * std::max<size_t>(stores_.size(), 1));
+    if (completed_ == 0 || room == 0) room = 1;
     for (; status_.ok() && !spans_.empty() && in_flight_ + ready_.size() < room; ++in_flight_) {
       spans.push_back(std::move(spans_.back()));
       spans_.pop_back();

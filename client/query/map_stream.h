@@ -42,8 +42,8 @@ class MapStream : public std::enable_shared_from_this<MapStream> {
     KeyRange range;
     std::string sql;
     client::ReadFrom read_from = client::ReadFrom::kFollower;
-    // One piece at a time, in the order of request keys.
-    bool is_in_order = false;
+    // As in client::Query. With 1, pieces come in the order of request keys.
+    uint32_t concurrency = 0;
     // 0: as many as a store allows.
     uint32_t piece_keys = 0;
   };

@@ -28,6 +28,7 @@ Query QueryOf(const QueryRequest& request) {
           .map = Copy(request.map),
           .reduce = Copy(request.reduce),
           .read_from = static_cast<ReadFrom>(request.read_from),
+          .concurrency = request.concurrency,
           .on_progress = nullptr};
 }
 

@@ -25,9 +25,10 @@ from processes import Flotilla, run_client, usage_of, wait_until_quiet  # noqa: 
 
 HERE = pathlib.Path(__file__).resolve().parent
 GROUP_BY = """query --prefix order/ --group-by "value->>'country'" --count --sum "value->>'total'" """
-DUMP = "kv dump --no-hints --literal --prefix order/"
+DUMP = "kv dump --no-hints --prefix order/"
 JQ = " | cut -f2 | jq -n 'reduce inputs as $o ({}; .[$o.country] |= [.[0] + 1, .[1] + $o.total])'"
-CASES = {"query": GROUP_BY, "kv dump": DUMP, "kv dump \\| jq": DUMP + JQ}
+GENTLE = GROUP_BY + "--concurrency 1"
+CASES = {"query": GROUP_BY, "query, one piece at a time": GENTLE, "kv dump": DUMP, "kv dump \\| jq": DUMP + JQ}
 COUNTRIES = [chr(65 + i % 26) + chr(65 + i // 2) for i in range(50)]
 GETS = ["bench", "--workload", "read", "--no-load", "--rate", 2000, "--concurrency", 4, "--duration", "5s"]
 
@@ -71,12 +72,22 @@ def measure(cluster: Flotilla, cli: list[str], case: str) -> Cost:
                 own.ru_maxrss * 1024, used.resident_bytes)
 
 
-def p99_of_gets(cluster: Flotilla, cli: list[str], with_queries: bool) -> Any:
+def p99_of_gets(cluster: Flotilla, beside: str) -> Any:
     with concurrent.futures.ThreadPoolExecutor() as pool:
         gets = pool.submit(run_client, [*cluster.cli, *GETS])
-        while with_queries and not gets.done():
-            measure(cluster, cli, GROUP_BY)
+        while beside and not gets.done():
+            subprocess.run(beside, shell=True, check=True, stdout=subprocess.DEVNULL)
     return gets.result()["p99_us"] / 1000
+
+
+def report_latency(cluster: Flotilla, cli: list[str], rounds: int) -> None:
+    loop = "nice -n 10 timeout 1 sh -c 'while :; do :; done'"
+    loads = {"nothing": "", "a query": f"{shlex.join(cli)} {GROUP_BY}", "one piece at a time": f"{shlex.join(cli)} {GENTLE}",
+             "two unrelated busy loops": f"{loop} & {loop}; wait"}
+    times = [{name: p99_of_gets(cluster, beside) for name, beside in loads.items()} for _ in range(rounds)]
+    print("\n| 2,000 gets a second beside | p99, ms |\n|---|--:|")
+    for name in loads:
+        print(f"| {name} | {sorted(one[name] for one in times)[rounds // 2]:.2f} |")
 
 
 def report(cluster: Flotilla, cli: list[str], values: int, cases: dict[str, str], rounds: int) -> None:
@@ -109,10 +120,11 @@ def main() -> None:
             load(cluster, cli, 0, options.values)
             report(cluster, cli, options.values, CASES, options.rounds)
             load(cluster, cli, options.values, 10 * options.values)
-            report(cluster, cli, 10 * options.values, {name: CASES[name] for name in ("query", "kv dump")}, options.rounds)
-            pairs = [[p99_of_gets(cluster, cli, busy) for busy in (False, True)] for _ in range(options.rounds)]
-            alone, beside = (sorted(times)[options.rounds // 2] for times in zip(*pairs))
-            print(f"\np99 of 2,000 gets a second: {alone:.2f} ms alone, {beside:.2f} ms beside queries")
+            report(cluster, cli, 10 * options.values, {"query": GROUP_BY}, options.rounds)
+            report_latency(cluster, cli, options.rounds)
+            # It comes last, because it fills the block caches.
+            print()
+            report(cluster, cli, 10 * options.values, {"kv dump": DUMP}, options.rounds)
         finally:
             cluster.stop()
 

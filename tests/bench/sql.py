@@ -5,9 +5,12 @@ usage: tests/bench/sql.py [--build-dir DIR] [--rows N] [--seconds S] [--rounds N
 
 One PD member, three stores and the web server run with default options. The cases take turns, each after a warm-up, and
 the table has the round with the median rate. Values have 128 bytes. It needs wrk (deploy/install-packages bench).
+If dqlite-benchmark is installed, three nodes of dqlite run its inserts in the same rounds; those that fail do not count.
 """
 import argparse
 import pathlib
+import resource
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -27,6 +30,8 @@ CASES = [
     ("transfers, one client", "bank", 1, "small", "transfers, one client"),
     ("inserts, one client", "inserts", 1, "small", "transfers, one client"),
 ]
+if shutil.which("dqlite-benchmark"):
+    CASES += [("dqlite's inserts", "dqlite", 64, "", "inserts"), ("dqlite, one client", "dqlite", 1, "", "inserts, one client")]
 
 
 def prepare(cluster: Flotilla, rows: int) -> None:
@@ -48,10 +53,33 @@ def command(cluster: Flotilla, load: str, connections: int, database: str, rows:
             f"http://127.0.0.1:{cluster.port + 100}", "--", load, database, rows * (10 if database == "large" else 1)]
 
 
+def measure_dqlite(workers: int, options: argparse.Namespace) -> tuple[float, ...]:
+    """Its CPU time includes that of its start, and of its clients, which run in the first node."""
+    nodes = [f"127.0.0.1:{options.port_base + 200 + i}" for i in range(3)]
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    with tempfile.TemporaryDirectory(dir=options.work) as directory:
+        def start(*words: object) -> "subprocess.Popen[bytes]":
+            return subprocess.Popen(["dqlite-benchmark", "--dir", directory, *map(str, words)], stdout=subprocess.DEVNULL)
+
+        driver = start("--db", nodes[0], "--driver", "--cluster", ",".join(nodes), "--duration", options.seconds,
+                       "--workers", workers, "--value-size", 128)
+        others = [start("--db", node, "--join", nodes[0]) for node in nodes[1:]]
+        driver.wait()
+        for node in others:
+            node.kill()
+            node.wait()
+        count = sum(int(path.read_text().split()[1]) for path in pathlib.Path(directory).glob("*/results/*-exec-*"))
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    cpu = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+    return count / options.seconds, 1e6 * cpu / count, 512 * (after.ru_oublock - before.ru_oublock) / count
+
+
 def measure(cluster: Flotilla, load: str, connections: int, database: str, options: argparse.Namespace) -> tuple[float, ...]:
     """Operations a second, and the servers' CPU in microseconds and written bytes for each."""
     pids = cluster.pids() + pids_of("flotilla", cluster.data)
-    wait_until_quiet(pids, 0.2)
+    wait_until_quiet(pids)
+    if load == "dqlite":
+        return measure_dqlite(connections, options)
     run_client(command(cluster, load, connections, database, options.rows, options.warm_up))
     before = usage_of(pids)
     result = run_client(command(cluster, load, connections, database, options.rows, options.seconds))

@@ -45,6 +45,7 @@ absl::StatusOr<client::ReadFrom> ReadFromIn(const Json& value) {
 absl::Status TakeMember(const std::string& name, const Json& value, QueryRequest& request,
                         http::Parameters& range) {
   constexpr int64_t kMaxTimeoutSeconds = 3600;
+  constexpr int64_t kMaxConcurrency = 16;
   client::Query& query = request.query;
   const std::pair<const char*, std::string*> lists[] = {
       {"select", &query.select}, {"group_by", &query.group_by}, {"order_by", &query.order_by},
@@ -62,6 +63,8 @@ absl::Status TakeMember(const std::string& name, const Json& value, QueryRequest
   } else if (name == "timeout_seconds") {
     ASSIGN_OR_RETURN(request.timeout_seconds,
                      toolkit::IntegerIn(name, value, 1, kMaxTimeoutSeconds));
+  } else if (name == "concurrency") {
+    ASSIGN_OR_RETURN(query.concurrency, toolkit::IntegerIn(name, value, 1, kMaxConcurrency));
   } else if (name == "read_from") {
     ASSIGN_OR_RETURN(query.read_from, ReadFromIn(value));
   } else if (name == "count" || name == "explain" || name == "transactional") {
@@ -84,9 +87,10 @@ absl::StatusOr<QueryRequest> ParseQueryRequest(Call& call) {
   ASSIGN_OR_RETURN(const std::string text, DecodeText(call.TakeBody()));
   ASSIGN_OR_RETURN(const Json body, toolkit::ParseJson(text));
   RETURN_IF_ERROR(toolkit::CheckObject(
-      body, {"prefix", "start", "end", "transactional", "where", "select", "group_by", "count",
-             "sum", "avg", "min", "max", "order_by", "limit", "map", "reduce", "read_from",
-             "explain", "timeout_seconds"}));
+      body,
+      {"prefix", "start",  "end",       "transactional", "where",   "select",         "group_by",
+       "count",  "sum",    "avg",       "min",           "max",     "order_by",       "limit",
+       "map",    "reduce", "read_from", "concurrency",   "explain", "timeout_seconds"}));
   QueryRequest request;
   http::Parameters range = call.query();
   for (const auto& member : body.items()) {

@@ -138,6 +138,13 @@ TEST_F(QueryTest, AStreamThatIsNotReadHoldsAFewPieces) {
   RunFor(std::chrono::seconds(5));
   EXPECT_GT(KeysRead(), 2);
   EXPECT_LE(KeysRead(), 7);
+  const int before = KeysRead();
+  stream = std::make_shared<query::MapStream>(
+      query::Source::Of(raw().core()),
+      query::MapStream::Options{.range = {}, .sql = "SELECT 1", .concurrency = 1, .piece_keys = 1});
+  stream->Next([](const auto&) {});
+  RunFor(std::chrono::seconds(5));
+  EXPECT_EQ(KeysRead() - before, 2);
 }
 
 TEST_F(QueryTest, AnEmptyRangeHasACountOfZero) {

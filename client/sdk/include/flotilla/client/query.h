@@ -63,6 +63,8 @@ struct Query {
 
   // kFollower includes learners. All three choices read the latest data.
   ReadFrom read_from = ReadFrom::kFollower;
+  // The most pieces at a time. 0: two for each store, up to ClientOptions::batch_parallel.
+  uint32_t concurrency = 0;
   // Called after each piece and during a long reduce. False cancels the query.
   std::function<bool(const QuerySummary&)> on_progress;
 };
@@ -148,6 +150,7 @@ inline absl::StatusOr<QuerySummary> CallQuery(boundary::RawCore* raw, boundary::
                                        View(query.reduce),
                                        query.limit ? &*query.limit : nullptr,
                                        static_cast<int32_t>(query.read_from),
+                                       query.concurrency,
                                        query.count};
   boundary::flotilla_client_v1_query(&request, &callbacks, &caller);
   return std::move(caller.result);

@@ -28,6 +28,7 @@ struct QueryRequest {
   Bytes reduce;
   const uint64_t* limit = nullptr;
   int32_t read_from = 0;
+  uint32_t concurrency = 0;
   bool count = false;
 };
 
