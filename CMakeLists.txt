@@ -24,7 +24,7 @@ enable_testing()
 add_subdirectory(proto)
 foreach(folder
     common/base common/allocator
-    common/env common/config common/metrics common/raft common/locks common/sqlite
+    common/env common/config common/metrics common/raft common/locks common/sqlite common/backup
     common/net common/engine common/errors common/disk common/tls
     common/raftlog common/tcp
     common/http

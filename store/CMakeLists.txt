@@ -6,7 +6,7 @@ endif()
 add_subdirectory(txn)
 set(store_sources)
 foreach(folder . format kv range region operation peer split consistency expiry heartbeat quorum_loss service
-    concurrency gc resolve query)
+    concurrency gc resolve query backup)
   file(GLOB folder_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.cc)
   list(FILTER folder_sources EXCLUDE REGEX "/main\\.cc$")
   list(APPEND store_sources ${folder_sources})
@@ -14,7 +14,7 @@ endforeach()
 flotilla_library(store_core SOURCES ${store_sources} DEPS flotilla::base flotilla::env flotilla::metrics
   flotilla::raft flotilla::net flotilla::engine flotilla::disk flotilla::errors flotilla::tls flotilla::multiraft flotilla::proto
   flotilla::raftlog flotilla::config flotilla::tcp flotilla::http flotilla::rpc flotilla::pdclient flotilla::store_snapshot
-  flotilla::store_snapshot_grpc flotilla::store_txn flotilla::sqlite ${FLOTILLA_FARMHASH})
+  flotilla::store_snapshot_grpc flotilla::store_txn flotilla::sqlite flotilla::backup_format ${FLOTILLA_FARMHASH})
 
 add_executable(flotilla-store main.cc)
 target_link_libraries(flotilla-store PRIVATE flotilla::store_core flotilla_warnings flotilla_allocator)

@@ -61,7 +61,9 @@ StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* 
 StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& options, StoreCore& store)
     : kv(deps, options.kv),
       groups(deps, options.kv, &store.splits_.groups, &store.reports_.cluster_version),
-      queries(deps, {options.query, &store.in_flight_, store.deps_.metrics}),
+      pieces(deps, &store.in_flight_, store.deps_.metrics),
+      queries(deps, options.query, &pieces, store.deps_.metrics),
+      backups(deps, options.kv, &pieces, &store.reports_.cluster_version, store.deps_.metrics),
       survivors(store.PartsOfSurvivors()),
       commands(std::make_shared<CommandMetrics>(deps.clock, store.deps_.metrics,
                                                 options.host.slow_after)) {}
@@ -133,7 +135,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
 void StoreCore::AddStages() {
   admission_.SetWaker(deps_.scheduler->Add(&admission_));
   reads_.AddStages(*deps_.scheduler);
-  apis_.queries.AddStages(*deps_.scheduler);
+  apis_.pieces.AddStages(*deps_.scheduler);
   splits_.checker.SetWaker(deps_.scheduler->Add(&splits_.checker));
   splits_.expiry.SetWaker(deps_.scheduler->Add(&splits_.expiry));
   txns_.AddStages(*deps_.scheduler);
@@ -278,7 +280,9 @@ void StoreCore::Bind(rpc::MethodBinder& binder) {
   txns_.Bind(binder);
   BindDataSetService(binder, &apis_.kv, &txns_.api());
   apis_.groups.Bind(binder);
-  apis_.queries.Bind(binder, &txns_.api());
+  apis_.pieces.Connect(&txns_.api());
+  apis_.queries.Bind(binder);
+  apis_.backups.Bind(binder);
   consistency_.Bind(binder);
   apis_.survivors.Bind(binder);
   binder.AddStream(kSnapshotMethod,

@@ -24,6 +24,7 @@
 #include "common/raftlog/log_engine.h"
 #include "common/rpc/in_flight.h"
 #include "common/rpc/method_binder.h"
+#include "store/backup/backup_api.h"
 #include "store/bootstrap.h"
 #include "store/consistency/service.h"
 #include "store/expiry/expiry_sweeper.h"
@@ -140,6 +141,7 @@ class StoreCore {
   RegionIndex& index() { return index_; }
   rpc::InFlight& in_flight() { return in_flight_; }
   Transactions& txns() { return txns_; }
+  BackupApi& backups() { return apis_.backups; }
   multiraft::Host& host() { return host_; }
   RegionManager& manager() { return manager_; }
   ConsistencyChecker& checker() { return consistency_.checker(); }
@@ -172,7 +174,9 @@ class StoreCore {
     Apis(const KvDependencies& deps, const StoreCoreOptions& options, StoreCore& store);
     KvApi kv;
     GroupApi groups;
+    PieceReader pieces;
     QueryApi queries;
+    BackupApi backups;
     SurvivorsApi survivors;
     std::shared_ptr<CommandMetrics> commands;
   };

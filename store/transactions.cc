@@ -3,6 +3,8 @@
 #include <functional>
 #include <utility>
 
+#include "common/backup/fence.h"
+
 namespace flotilla::store {
 namespace {
 
@@ -81,7 +83,10 @@ void Transactions::Bind(rpc::MethodBinder& binder) {
 void Transactions::Detect(const txnpb::DetectRequest& request, txnpb::DetectResponse* response,
                           rpc::Done done) {
   if (!runner_.IsOfCluster(request.context(), done)) return;
-  const absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(request.context());
+  // The detector serves all keys, also while those of its region are being restored.
+  kvrpcpb::Context context = request.context();
+  context.set_request_source(backup::kRestoreSource);
+  const absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(context);
   absl::Status status = view.status();
   if (status.ok()) status = (*view)->region.CheckKey("");
   if (status.ok() && !(*view)->IsLedHere())

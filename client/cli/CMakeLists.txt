@@ -5,7 +5,7 @@ set_target_properties(PkgConfig::readline PROPERTIES INTERFACE_COMPILE_OPTIONS "
 file(GLOB cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc ${CMAKE_CURRENT_SOURCE_DIR}/bench/*.cc)
 list(FILTER cli_sources EXCLUDE REGEX "/main\\.cc$")
 flotilla_library(cli SOURCES ${cli_sources} DEPS flotilla::client flotilla::toolkit flotilla::web flotilla::web_cluster flotilla::tls CLI11::CLI11
-    flotilla::query flotilla::web_data flotilla::web_sql nlohmann_json::nlohmann_json PkgConfig::readline)
+    flotilla::backup flotilla::query flotilla::web_data flotilla::web_sql nlohmann_json::nlohmann_json PkgConfig::readline)
 target_compile_definitions(flotilla_cli PRIVATE FLOTILLA_VERSION="${PROJECT_VERSION}")
 
 add_executable(flotilla main.cc)

@@ -61,6 +61,7 @@ void DeclareAll(CommandTree& tree) {
   DeclareQueryCommand(tree);
   DeclareSqlCommand(tree);
   DeclareDbCommands(tree);
+  DeclareBackupCommands(tree);
   DeclareLockCommands(tree);
   DeclareRegionCommands(tree);
   DeclareStoreCommands(tree);
@@ -166,7 +167,9 @@ ExitCode RunLine(const std::vector<std::string>& arguments, const CliEnvironment
                          [&](const std::vector<std::string>& line) {
                            return RunCheckedLine(line, environment, global, used);
                          },
-                         global.transactional};
+                         global.transactional,
+                         app.count("--keyspace") > 0,
+                         environment.get_variable};
   return command->Run(context);
 }
 

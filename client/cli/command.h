@@ -46,6 +46,9 @@ struct CommandContext {
   std::function<ExitCode(const std::vector<std::string>&)> run;
   // --transactional. global_options.cc lists the global options that each command honours.
   bool transactional = false;
+  // --keyspace was given.
+  bool names_keyspace = false;
+  std::function<std::optional<std::string>(const std::string&)> get_variable = nullptr;
 
   absl::StatusOr<client::RegionAdmin*> regions() const {
     return transactional ? session.txn_regions() : session.regions();
@@ -174,6 +177,7 @@ void DeclareTxnCommand(CommandTree& tree);
 void DeclareQueryCommand(CommandTree& tree);
 void DeclareSqlCommand(CommandTree& tree);
 void DeclareDbCommands(CommandTree& tree);
+void DeclareBackupCommands(CommandTree& tree);
 void DeclareLockCommands(CommandTree& tree);
 void DeclareRegionCommands(CommandTree& tree);
 void DeclareRepairCommands(CommandTree& tree, CLI::App& region);

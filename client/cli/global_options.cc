@@ -65,6 +65,10 @@ constexpr char kNamedKeyspace[] = "its argument names the keyspace";
 
 constexpr CommandScope kCommandScopes[] = {
     {"audit", kCluster},
+    {"backup", kLocal},
+    {"backup create", kCluster | kKeyspace | kProgress},
+    {"backup delete", kCluster},
+    {"backup verify", kLocal | kProgress},
     {"bench", kCluster | kKeyspace | kTxnKeys},
     {"cert", kLocal},
     {"completion", kAddress},
@@ -100,6 +104,7 @@ constexpr CommandScope kCommandScopes[] = {
     {"region repair", kCluster},
     {"region show", kKeys},
     {"region split", kKeys},
+    {"restore", kCluster | kKeyspace | kBytes | kProgress},
     {"ring", kCluster, kNamedKeyspace},
     {"scheduler", kCluster},
     {"sql", kCluster | kKeyspace},

@@ -110,6 +110,19 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
            env::Instant deadline, rpc::Done done) override {
     CallMethod("flotilla.query.v1.Queries/Map", request, response, deadline, std::move(done));
   }
+  void Export(const backup::v1::ExportRequest& request, backup::v1::ExportResponse* response,
+              env::Instant deadline, rpc::Done done) override {
+    CallMethod("flotilla.backup.v1.Backups/Export", request, response, deadline, std::move(done));
+  }
+  void ChangeFence(const backup::v1::FenceRequest& request, backup::v1::FenceResponse* response,
+                   env::Instant deadline, rpc::Done done) override {
+    CallMethod("flotilla.backup.v1.Backups/ChangeFence", request, response, deadline,
+               std::move(done));
+  }
+  void Import(const backup::v1::ImportRequest& request, backup::v1::ImportResponse* response,
+              env::Instant deadline, rpc::Done done) override {
+    CallMethod("flotilla.backup.v1.Backups/Import", request, response, deadline, std::move(done));
+  }
 
   void Open() override {
     if (!uses_batch_) {

@@ -12,6 +12,7 @@
 #include "common/rpc/channel.h"
 #include "common/rpc/done.h"
 #include "common/rpc/store_commands.h"
+#include "flotilla/backup.pb.h"
 #include "flotilla/data_set.pb.h"
 #include "flotilla/group.pb.h"
 #include "flotilla/query.pb.h"
@@ -65,6 +66,18 @@ class StoreConnection {
   virtual void Map(const query::v1::MapRequest&, query::v1::MapResponse*, env::Instant,
                    rpc::Done done) {
     std::move(done)(absl::UnimplementedError("the store does not know Queries/Map"));
+  }
+  virtual void Export(const backup::v1::ExportRequest&, backup::v1::ExportResponse*, env::Instant,
+                      rpc::Done done) {
+    std::move(done)(absl::UnimplementedError("the store does not know Backups/Export"));
+  }
+  virtual void ChangeFence(const backup::v1::FenceRequest&, backup::v1::FenceResponse*,
+                           env::Instant, rpc::Done done) {
+    std::move(done)(absl::UnimplementedError("the store does not know Backups/ChangeFence"));
+  }
+  virtual void Import(const backup::v1::ImportRequest&, backup::v1::ImportResponse*, env::Instant,
+                      rpc::Done done) {
+    std::move(done)(absl::UnimplementedError("the store does not know Backups/Import"));
   }
 };
 

@@ -38,6 +38,7 @@ constexpr Rule kRules[] = {
     {"flotilla.dataset.v1.DataSets/", kClients},
     {"flotilla.group.v1.Groups/", kClients},
     {"flotilla.query.v1.Queries/", kClients},
+    {"flotilla.backup.v1.Backups/Export", kClients},
     {"flotilla.inspection.v1.Inspection/", kEverybody},
     {"flotilla.raft.v1.RaftTransport/", std::nullopt},
     {"flotilla.snapshot.v1.SnapshotTransport/", std::nullopt},

@@ -30,6 +30,8 @@ enum class CommandKind : uint8_t {
   kRemoveExpired = 6,
   kCollect = 7,
   kGroupSwap = 8,
+  // Only where it is 0.3.0 or later.
+  kFence = 9,
 };
 
 struct CommandHeader {

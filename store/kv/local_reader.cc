@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "common/backup/fence.h"
 #include "common/base/status_macros.h"
 #include "common/errors/region_error.h"
 #include "store/format/command.h"
@@ -24,6 +25,16 @@ absl::Status DataIsNotReady(const RegionView& view) {
   error.set_message("stale reads need resolved timestamps, which raw keys do not have");
   error.mutable_data_is_not_ready()->set_region_id(view.region.id().value());
   error.mutable_data_is_not_ready()->set_peer_id(view.self.id());
+  return errors::FromRegionError(error);
+}
+
+// Clients of the public protocol know this error, and report it without retries.
+absl::Status BeingRestored(const Region& region) {
+  errorpb::Error error;
+  error.set_message(absl::StrCat("region ", region.id().value(), " is being restored from backup ",
+                                 backup::FenceOf(region.meta()).backup_id(),
+                                 "; if `flotilla restore` has stopped, run it again"));
+  error.mutable_flashbackinprogress()->set_region_id(region.id().value());
   return errors::FromRegionError(error);
 }
 
@@ -54,8 +65,11 @@ absl::StatusOr<RegionViewPtr> LocalReader::Admit(const kvrpcpb::Context& context
     return errors::StaleCommand();
   }
   const uint64_t version = context.region_epoch().version();
-  if (version == view->region.version()) [[likely]]
-    return view;
+  if (version == view->region.version()) [[likely]] {
+    if (!view->region.is_fenced() || context.request_source() == backup::kRestoreSource)
+      return view;
+    return BeingRestored(view->region);
+  }
   return errors::EpochNotMatch(absl::StrCat("region ", context.region_id(), " is at version ",
                                             view->region.version(), ", the request at ", version),
                                index_->WithSiblings(*view));

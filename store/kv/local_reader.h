@@ -31,7 +31,7 @@ class LocalReader {
               const env::Clock* clock, env::Duration slow_after = {});
 
   // The region that the request is for, if the request fits it: StoreNotMatch, RegionNotFound,
-  // MismatchPeerId, StaleCommand, EpochNotMatch otherwise.
+  // MismatchPeerId, StaleCommand, EpochNotMatch, FlashbackInProgress otherwise.
   absl::StatusOr<RegionViewPtr> Admit(const kvrpcpb::Context& context) const;
   // How long the request's client waits, and when that is over.
   static env::Duration TimeOf(const kvrpcpb::Context& context);

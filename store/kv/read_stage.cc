@@ -90,16 +90,16 @@ class ReadStage::Replier final : public env::Stage {
 
 ReadStage::ReadStage(const env::Clock* clock, const rpc::InFlight* in_flight,
                      env::Duration slow_after, metrics::Registry* registry, Purpose purpose)
-    : is_for_queries_(purpose == Purpose::kQueries),
+    : is_for_pieces_(purpose == Purpose::kPieces),
       clock_(clock),
       in_flight_(in_flight),
       slow_(slow_after),
       inbox_(0),
       figures_(registry, [this](metrics::Samples& samples) {
         const auto waiting = static_cast<double>(waiting_.load(std::memory_order_relaxed));
-        if (is_for_queries_) {
-          return samples.AddGauge("flotilla_store_query_pieces_waiting", "Queued pieces of queries",
-                                  waiting);
+        if (is_for_pieces_) {
+          return samples.AddGauge("flotilla_store_pieces_waiting",
+                                  "Queued pieces of queries and backups", waiting);
         }
         samples.AddGauge("flotilla_store_reads_waiting", "Queued long reads", waiting);
         samples.AddHistogram("flotilla_store_read_wait_seconds", "Queueing time of long reads",
@@ -117,7 +117,7 @@ ReadStage::~ReadStage() {
 
 void ReadStage::AddStages(env::Scheduler& scheduler) {
   inbox_.SetWaker(scheduler.Add(this));
-  if (!is_for_queries_) replier_ = std::make_unique<Replier>(scheduler);
+  if (!is_for_pieces_) replier_ = std::make_unique<Replier>(scheduler);
 }
 
 void ReadStage::Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) {

@@ -71,7 +71,7 @@ class ReadStage final : public env::Stage, public ReadExecutor {
   static constexpr engine::Budget kTurn{2048, 512 << 10};
 
   // A store has one stage for each.
-  enum class Purpose { kReads, kQueries };
+  enum class Purpose { kReads, kPieces };
 
   // All must outlive the stage. Reads that took `slow_after` or longer are logged; 0: none.
   // `registry` may be null.
@@ -85,8 +85,8 @@ class ReadStage final : public env::Stage, public ReadExecutor {
 
   void Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) override;
 
-  std::string_view name() const override { return is_for_queries_ ? "query" : "read"; }
-  bool in_background() const override { return is_for_queries_; }
+  std::string_view name() const override { return is_for_pieces_ ? "pieces" : "read"; }
+  bool in_background() const override { return is_for_pieces_; }
   // Gives one turn each to a new read, a begun one, a long one, and the first large one.
   bool RunOnce() override;
   std::optional<env::Instant> next_deadline() const override;
@@ -114,7 +114,7 @@ class ReadStage final : public env::Stage, public ReadExecutor {
   void Requeue(Read read, const std::deque<Read>* from);
   void Finish(Read& read, absl::Status status);
 
-  const bool is_for_queries_;
+  const bool is_for_pieces_;
   const env::Clock* const clock_;
   const rpc::InFlight* const in_flight_;
   env::SlowLog slow_;

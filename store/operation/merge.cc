@@ -45,6 +45,7 @@ absl::Status CheckPair(const Region& region, const Region& other) {
   };
   if (!AreNeighbours(region.range(), other.range())) return unfit("they are not adjacent");
   if (region.InJointState() || other.InJointState()) return unfit("members are being changed");
+  if (region.is_fenced() || other.is_fenced()) return unfit("a restore is under way");
   if (!LiveTogether(region, other)) return unfit("their replicas are on different stores");
   return absl::OkStatus();
 }

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "common/backup/fence.h"
 #include "common/base/check.h"
 #include "common/base/coding.h"
 #include "common/base/log.h"
@@ -132,11 +133,13 @@ SplitOutcome DivideRegion(const Region& region, const SplitCommand& command) {
       child.mutable_peers(i)->set_id(piece.peer_ids[static_cast<size_t>(i)].value());
     }
     start = piece.key;
+    backup::DropFenceIfOutside(child);
     children.emplace_back(std::move(child));
   }
   metapb::Region parent = region.meta();
   parent.set_start_key(start);
   parent.mutable_region_epoch()->set_version(version);
+  backup::DropFenceIfOutside(parent);
   return {std::move(children), Region(std::move(parent))};
 }
 

@@ -12,6 +12,7 @@
 #include "common/multiraft/transferee.h"
 #include "store/format/command.h"
 #include "store/operation/conf_change.h"
+#include "store/operation/fence.h"
 #include "store/operation/merge.h"
 #include "store/operation/split.h"
 #include "store/peer/member_finder.h"
@@ -260,6 +261,11 @@ void RegionPeer::OnApplied(std::unique_ptr<multiraft::AppliedEffect> effect) {
     OnMergeStep(*merge);
   } else if (const auto* change = dynamic_cast<const ConfChangeEffect*>(effect.get())) {
     OnMembersChanged(*change);
+  } else if (const auto* fence = dynamic_cast<const FenceEffect*>(effect.get())) {
+    Publish(fence->region);
+    snapshots_.RaiseFloor(handle_->node().commit());
+    env_.index->Put({view_});
+    Report();
   } else if (const auto* installed = dynamic_cast<const SnapshotInstalledEffect*>(effect.get())) {
     OnInstalled(installed->region, installed->at);
   } else {

@@ -7,6 +7,7 @@
 #include "store/format/command.h"
 #include "store/operation/collect.h"
 #include "store/operation/conf_change.h"
+#include "store/operation/fence.h"
 #include "store/operation/group_swap.h"
 #include "store/operation/merge.h"
 #include "store/operation/remove_expired.h"
@@ -81,6 +82,11 @@ multiraft::CommandResult RegionStateMachine::Apply(multiraft::ApplyContext& cont
       result = ApplyMerge(context, *engine_, self_.peer_id, *merge, *region_);
       if (region_->served_version() != served) published_->Publish(region_->served_version());
       return result;
+    }
+    case CommandKind::kFence: {
+      const auto fence = DecodeFence(command);
+      CHECK_OK(fence.status());
+      return ApplyFence(context, self_.peer_id, *fence, *region_, *published_);
     }
     case CommandKind::kComputeHash: {
       const auto compute = DecodeComputeHash(command);

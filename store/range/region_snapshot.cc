@@ -36,7 +36,7 @@ absl::StatusOr<const RawCursor::Row*> RawCursor::Next(engine::Budget& budget) {
     if (record == nullptr) return nullptr;
     ASSIGN_OR_RETURN(const StoredValue stored, ParseStoredValue(record->value));
     if (stored.ExpiredAt(now_ms_)) continue;
-    row_ = {record->key, stored.value, stored.TtlSeconds(now_ms_)};
+    row_ = {record->key, stored.value, stored.TtlSeconds(now_ms_), stored.expire_at_ms};
     return &row_;
   }
 }

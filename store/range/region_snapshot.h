@@ -47,6 +47,7 @@ class RawCursor {
     std::string_view engine_key;
     std::string_view value;
     uint64_t ttl_seconds = 0;  // 0: it never expires.
+    uint64_t expire_at_ms = 0;
   };
 
   RawCursor(engine::Cursor records, int64_t now_ms)

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/backup/fence.h"
 #include "common/errors/region_error.h"
 
 namespace flotilla::store {
@@ -11,6 +12,7 @@ namespace flotilla::store {
 Region::Region(metapb::Region meta, MergeState merge)
     : id_(meta.id()),
       epoch_(EpochOf(meta)),
+      is_fenced_(backup::IsFenced(meta)),
       meta_(std::move(meta)),
       merge_(std::move(merge)),
       range_{meta_.start_key(), meta_.end_key()} {

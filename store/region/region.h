@@ -63,6 +63,8 @@ class Region {
   net::Epoch epoch() const { return epoch_; }
   uint64_t version() const { return epoch_.version; }
   const MergeState& merge() const { return merge_; }
+  // A restore is under way (store/operation/fence.h).
+  bool is_fenced() const { return is_fenced_; }
   bool MergesInto(RegionId target) const {
     return merge_.IsSource() && merge_.other_id() == target;
   }
@@ -111,6 +113,7 @@ class Region {
   // Every message needs these fields. They are copied from meta_, which is scattered in memory.
   RegionId id_;
   net::Epoch epoch_;
+  bool is_fenced_;
   absl::InlinedVector<std::pair<PeerId, StoreId>, 3> stores_;
   metapb::Region meta_;
   MergeState merge_;

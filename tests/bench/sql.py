@@ -55,7 +55,7 @@ def command(cluster: Flotilla, load: str, connections: int, database: str, rows:
 
 def measure_dqlite(workers: int, options: argparse.Namespace) -> tuple[float, ...]:
     """Its CPU time includes that of its start, and of its clients, which run in the first node."""
-    nodes = [f"127.0.0.1:{options.port_base + 200 + i}" for i in range(3)]
+    nodes = [f"127.0.0.1:{options.port_base + 700 + i}" for i in range(3)]
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     with tempfile.TemporaryDirectory(dir=options.work) as directory:
         def start(*words: object) -> "subprocess.Popen[bytes]":

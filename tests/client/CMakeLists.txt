@@ -2,6 +2,7 @@ add_library(flotilla_client_fakes STATIC fake/fake_cluster.cc fake/fake_cluster_
   fake/fake_membership.cc fake/fake_steering.cc)
 target_link_libraries(flotilla_client_fakes PUBLIC flotilla::client PRIVATE flotilla_warnings)
 
+add_subdirectory(backup)
 add_subdirectory(cli)
 add_subdirectory(query)
 add_subdirectory(sdk)

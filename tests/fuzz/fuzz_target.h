@@ -38,6 +38,7 @@ std::unique_ptr<FuzzTarget> MakeWebRequestTarget();
 std::unique_ptr<FuzzTarget> MakeDataApiTarget();
 std::unique_ptr<FuzzTarget> MakeSqlTarget();
 std::unique_ptr<FuzzTarget> MakeQueryTarget();
+std::unique_ptr<FuzzTarget> MakeBackupRowsTarget();
 
 struct NamedTarget {
   std::string_view name;
@@ -65,6 +66,7 @@ inline constexpr NamedTarget kTargets[] = {
     {"data_api", MakeDataApiTarget},
     {"sql", MakeSqlTarget},
     {"query", MakeQueryTarget},
+    {"backup_rows", MakeBackupRowsTarget},
 };
 
 }  // namespace flotilla::fuzz

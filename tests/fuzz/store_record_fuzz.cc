@@ -5,6 +5,7 @@
 #include "store/format/value_format.h"
 #include "store/operation/collect.h"
 #include "store/operation/conf_change.h"
+#include "store/operation/fence.h"
 #include "store/operation/group_swap.h"
 #include "store/operation/merge.h"
 #include "store/operation/remove_expired.h"
@@ -85,6 +86,7 @@ bool Decodes(std::string_view command) {
     return store::DecodeRemoveExpired(command).ok();
   }
   if (header->kind == store::CommandKind::kCollect) return store::DecodeCollect(command).ok();
+  if (header->kind == store::CommandKind::kFence) return store::DecodeFence(command).ok();
   if (header->kind == store::CommandKind::kGroupSwap) return store::DecodeGroupSwap(command).ok();
   if (header->kind == store::CommandKind::kSplit) {
     return store::DecodeSplit(header->version, command).ok();

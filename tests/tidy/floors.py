@@ -6,7 +6,7 @@ from source import Problem
 FLOORS = [
     ("proto", 0), ("common/base", 0), ("common/allocator", 0),
     ("common/env", 1), ("common/config", 1), ("common/metrics", 1), ("common/raft", 1), ("common/locks", 1),
-    ("common/sqlite", 1),
+    ("common/sqlite", 1), ("common/backup", 1),
     ("common/net", 2), ("common/engine", 2), ("common/errors", 2), ("common/disk", 2), ("common/tls", 2),
     ("common/raftlog", 3), ("common/tcp", 3),
     ("common/http", 4),
@@ -21,9 +21,9 @@ FLOOR_OF = dict(FLOORS)
 # them and is above all.
 LAYERS = {
     "store": ["format snapshot", "txn", "region", "concurrency operation range", "split", "kv peer",
-              "consistency expiry gc heartbeat query quorum_loss resolve service"],
+              "backup consistency expiry gc heartbeat query quorum_loss resolve service"],
     "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "api founding recovery", "http service"],
-    "client": ["sdk", "example query sql toolkit", "web", "cli"],
+    "client": ["sdk", "example query sql toolkit", "backup web", "cli"],
 }
 LAYER_OF = {f"{folder}/{name}": number for folder, layers in LAYERS.items()
             for number, names in enumerate(layers, 1) for name in names.split()}

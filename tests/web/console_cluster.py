@@ -52,14 +52,14 @@ class Web:
 class Cluster:
     """One PD member and some stores. It merges no regions by itself."""
 
-    def __init__(self, stores: int) -> None:
+    def __init__(self, stores: int, *options: str) -> None:
         self._directory = tempfile.TemporaryDirectory(prefix="flotilla-console.")
         self.directory = pathlib.Path(self._directory.name)
         self.base = free_port_base(stores)
         self.command = [str(FLOTILLA), "--pd", f"127.0.0.1:{self.base}", "--json"]
         self.webs: list[Web] = []
         try:
-            self.up("--pds", "1", "--stores", str(stores), "--port-base", str(self.base), "--no-web")
+            self.up("--pds", "1", "--stores", str(stores), "--port-base", str(self.base), "--no-web", *options)
             self.cli("config", "set", "schedule.merge-regions=false")
             self.web = self.serve(port=self.base + 100)
         except BaseException:

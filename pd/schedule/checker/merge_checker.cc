@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/backup/fence.h"
 #include "pd/schedule/checker/checker.h"
 #include "pd/schedule/operator_builder.h"
 
@@ -13,6 +14,7 @@ namespace {
 // `is_unused`: one of the two regions belongs to a deleted keyspace, which will not be filled
 // again.
 std::string WhyKept(const ScheduleView& view, const RegionInfo& region, bool is_unused) {
+  if (backup::IsFenced(region.meta)) return "is being restored";
   const RegionPast* const past = view.cluster.regions.PastOf(region.id());
   const bool is_new =
       past == nullptr || view.now() - past->range_since < view.config().merge.interval;

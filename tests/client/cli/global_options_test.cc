@@ -36,6 +36,11 @@ constexpr std::pair<char, const char*> kOptionLetters[] = {
 
 constexpr CommandRow kCommandRows[] = {
     {"audit", "", "cj"},
+    {"backup create", "ftp://x", "cjkp"},
+    {"backup delete", "ftp://x none", "cj"},
+    {"backup list", "ftp://x", "j"},
+    {"backup show", "ftp://x", "j"},
+    {"backup verify", "ftp://x", "jp"},
     {"bench", "--interval 1ms", "cjkt"},
     {"cert", "--dir /dev/null/x", "j"},
     {"completion", "bash", ""},
@@ -96,6 +101,7 @@ constexpr CommandRow kCommandRows[] = {
     {"region show", "99", "cjktb"},
     {"region split", "''", "cjktb"},
     {"region transfer-leader", "99 1", "cjp"},
+    {"restore", "ftp://x", "cjkbp"},
     {"ring", "none", "cj"},
     {"scheduler list", "", "cj"},
     {"scheduler pause", "none", "cj"},

@@ -33,6 +33,9 @@ TEST_F(AccessTest, AtStores) {
   EXPECT_EQ(CallersOf(store_, "tikvpb.Tikv/RawPut"), "client admin");
   EXPECT_EQ(CallersOf(store_, "tikvpb.Tikv/BatchCommands"), "client admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.group.v1.Groups/Write"), "client admin");
+  EXPECT_EQ(CallersOf(store_, "flotilla.backup.v1.Backups/Export"), "client admin");
+  EXPECT_EQ(CallersOf(store_, "flotilla.backup.v1.Backups/ChangeFence"), "admin");
+  EXPECT_EQ(CallersOf(store_, "flotilla.backup.v1.Backups/Import"), "admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.inspection.v1.Inspection/GetReplica"),
             "client store pd admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.raft.v1.RaftTransport/Exchange"), "store");

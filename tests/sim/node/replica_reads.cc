@@ -33,6 +33,18 @@ class ReplicaReads::Connection final : public client::StoreConnection {
            env::Instant deadline, rpc::Done done) override {
     store_->Map(request, response, deadline, std::move(done));
   }
+  void Export(const backup::v1::ExportRequest& request, backup::v1::ExportResponse* response,
+              env::Instant deadline, rpc::Done done) override {
+    store_->Export(request, response, deadline, std::move(done));
+  }
+  void ChangeFence(const backup::v1::FenceRequest& request, backup::v1::FenceResponse* response,
+                   env::Instant deadline, rpc::Done done) override {
+    store_->ChangeFence(request, response, deadline, std::move(done));
+  }
+  void Import(const backup::v1::ImportRequest& request, backup::v1::ImportResponse* response,
+              env::Instant deadline, rpc::Done done) override {
+    store_->Import(request, response, deadline, std::move(done));
+  }
 
  private:
   template <typename Request, typename Response>

@@ -1,0 +1,98 @@
+// The backups in one location, and their format (docs/internals/backup_internals.md). Whatever it
+// returns has passed its checksums; otherwise the status is DataLoss, and names the file.
+//
+// Thread-safe. All calls block.
+#ifndef FLOTILLA_CLIENT_BACKUP_ARCHIVE_H_
+#define FLOTILLA_CLIENT_BACKUP_ARCHIVE_H_
+
+#include <atomic>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/backup/cipher.h"
+#include "client/backup/location.h"
+#include "client/backup/parallel.h"
+#include "common/backup/rows.h"
+#include "common/base/key_range.h"
+#include "flotilla/backup_manifest.pb.h"
+
+namespace flotilla::backup {
+
+inline constexpr uint32_t kFormat = 1;
+
+struct Manifest {
+  v1::Summary summary;
+  v1::Contents contents;
+};
+
+struct Listed {
+  std::string id;
+  // Otherwise it is being created, or was interrupted.
+  bool is_complete = false;
+  // NotFound: a deletion was interrupted.
+  absl::StatusOr<v1::Summary> summary;
+};
+
+// The rows of a part, with the memory that they point into.
+struct PartRows {
+  std::deque<std::string> files;
+  std::vector<Row> rows;
+};
+
+// "raw keys of keyspace shop".
+std::string NameOf(const v1::KeySet& set);
+// The bytes of its keys that are an arc.
+size_t ArcBytesOf(const v1::KeySet& set);
+v1::Sums SumsOf(const v1::KeySet& set);
+// The UTC time and `random`, so that ids sort by age.
+std::string NewBackupId(int64_t wall_ms, uint64_t random);
+
+class Archive {
+ public:
+  // `name` is for messages.
+  Archive(std::string name, std::unique_ptr<Location> location, std::optional<Cipher> cipher)
+      : name_(std::move(name)), location_(std::move(location)), cipher_(std::move(cipher)) {}
+
+  std::string key_id() const { return cipher_ ? cipher_->key_id() : ""; }
+
+  // The oldest first. It needs no key.
+  absl::StatusOr<std::vector<Listed>> List() const;
+  // A complete backup; with an empty `id`, the newest. NotFound: there is none.
+  absl::StatusOr<Manifest> Read(const std::string& id) const;
+  absl::StatusOr<Manifest> ReadUnfinished(const std::string& id) const;
+  absl::Status SaveUnfinished(const Manifest& manifest) const;
+  // Makes the backup complete, and deletes the files of abandoned attempts.
+  absl::Status Finish(const Manifest& manifest) const;
+  // FailedPrecondition: another backup needs it. It needs no key.
+  absl::Status CheckDeletable(const std::string& id) const;
+  absl::Status Delete(const std::string& id) const;
+
+  // `frame` is as Compress returns it. The file gets a new name in the folder of backup `id`.
+  absl::StatusOr<v1::File> WriteFile(const std::string& id, std::string_view frame) const;
+  absl::StatusOr<PartRows> ReadPart(const v1::KeySet& set, const v1::Part& part) const;
+  // Checks by listing that all files are there, with their sizes.
+  absl::Status CheckFiles(const Manifest& manifest) const;
+  // Reads all parts, and adds their rows to `rows` meanwhile.
+  absl::Status Verify(const Manifest& manifest, int threads, std::atomic<uint64_t>& rows,
+                      const Tick& tick) const;
+
+ private:
+  std::string Encode(const Manifest& manifest) const;
+  absl::StatusOr<Manifest> Load(const std::string& id, const char* file, bool needs_contents) const;
+  absl::Status DecodeContents(std::string_view summary_line, std::string_view line,
+                              Manifest& manifest) const;
+  absl::StatusOr<std::string> ReadFile(const v1::File& file) const;
+  absl::Status Damaged(std::string_view path, std::string_view how) const;
+
+  const std::string name_;
+  const std::unique_ptr<Location> location_;
+  const std::optional<Cipher> cipher_;
+};
+
+}  // namespace flotilla::backup
+
+#endif  // FLOTILLA_CLIENT_BACKUP_ARCHIVE_H_

@@ -1,0 +1,51 @@
+// Restores a backup. It fences all regions of its ranges, clears them, writes and compares the
+// rows, and only then lets clients in again (proto/flotilla/backup.proto has the phases). The
+// fences are its only state, so the same call continues a restore that was interrupted anywhere.
+#ifndef FLOTILLA_CLIENT_BACKUP_RESTORE_H_
+#define FLOTILLA_CLIENT_BACKUP_RESTORE_H_
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/backup/archive.h"
+#include "client/backup/cluster_keys.h"
+#include "client/backup/create.h"
+#include "common/env/clock.h"
+
+namespace flotilla::backup {
+
+struct RestoreOptions {
+  // Unset: everything. Empty: the plain keys.
+  std::optional<std::string> keyspace;
+  // With `keyspace`: the keyspace that gets its keys. Empty: the one of the same name.
+  std::string new_name;
+  // Only the keys that begin with it.
+  std::string prefix;
+  // The keys that exist there are deleted. Otherwise they make it fail with AlreadyExists.
+  bool replaces = false;
+  int threads = 8;
+};
+
+struct Restored {
+  // Names as by NameOf, with the rows that each has got.
+  std::vector<std::pair<std::string, uint64_t>> sets;
+  // The rows that have expired since the backup.
+  uint64_t expired = 0;
+  // An earlier call has written the rows, so there are no counts.
+  bool was_complete = false;
+};
+
+// It blocks. `progress.backup_id` is set while regions may be fenced.
+absl::StatusOr<Restored> Restore(const Cluster& cluster, const Archive& archive,
+                                 const Manifest& manifest, const RestoreOptions& options,
+                                 const env::Clock& clock, Progress& progress, const Tick& tick);
+
+// Removes the fences of an interrupted restore with the same options. True: it had begun to clear
+// its ranges, which are empty now. NotFound: there is no such restore.
+absl::StatusOr<bool> CancelRestore(const Cluster& cluster, const Manifest& manifest,
+                                   const RestoreOptions& options);
+
+}  // namespace flotilla::backup
+
+#endif  // FLOTILLA_CLIENT_BACKUP_RESTORE_H_

@@ -1,0 +1,237 @@
+#include "store/backup/backup_api.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "common/backup/fence.h"
+#include "common/backup/rows.h"
+#include "common/base/status_macros.h"
+#include "common/base/units.h"
+#include "store/operation/fence.h"
+#include "store/txn/records.h"
+
+namespace flotilla::store {
+namespace {
+
+class ExportSink final : public PieceSink {
+ public:
+  ExportSink(const backup::v1::ExportRequest& request, backup::v1::ExportResponse* response,
+             metrics::Counter* exported)
+      : request_(request), response_(response), exported_(exported) {}
+
+  bool Add(std::string_view key, const RawCursor::Row& stored) override {
+    constexpr uint64_t kMaxPieceBytes = 16 * kMiB;
+    // So that pieces of tiny rows take no longer than others.
+    constexpr uint64_t kMinRowBytes = 32;
+    if (stored.expire_at_ms != 0 && stored.expire_at_ms <= request_.expired_at_ms()) return true;
+    const backup::Row row{key, stored.value, stored.expire_at_ms};
+    backup::AddRow(sums_, row, request_.arc_bytes());
+    if (!request_.omits_rows()) backup::PutRow(rows_, row);
+    return std::max(sums_.bytes(), kMinRowBytes * sums_.rows()) <
+           std::min(request_.max_bytes(), kMaxPieceBytes);
+  }
+  absl::Status Finish() override {
+    *response_->mutable_sums() = sums_;
+    if (!rows_.empty()) response_->set_rows(backup::Compress(rows_));
+    exported_->Increment(static_cast<double>(rows_.size()));
+    return absl::OkStatus();
+  }
+  uint64_t held_bytes() const override { return rows_.size(); }
+
+ private:
+  const backup::v1::ExportRequest& request_;
+  backup::v1::ExportResponse* const response_;
+  metrics::Counter* const exported_;
+  backup::v1::Sums sums_;
+  std::string rows_;
+};
+
+// The key has no other records, because the fence has cleared its range.
+void PutCommitted(WriteCommand& command, const std::string& engine_key, std::string_view value,
+                  const backup::v1::Fence& fence) {
+  txn::CommitRecord record{.start_ts = fence.start_ts(), .commit_ts = fence.commit_ts()};
+  record.has_long_value = value.size() > txn::kMaxShortValueBytes;
+  if (record.has_long_value) {
+    command.Put(engine::ColumnFamily::kDefault,
+                txn::TaggedKey(engine_key, txn::Tag::kValue, fence.start_ts()), value);
+  } else {
+    record.short_value = value;
+  }
+  command.Put(engine::ColumnFamily::kWrite, engine_key, txn::EncodeRecord(record));
+}
+
+// The engine keys of the request in the region.
+absl::StatusOr<std::vector<KeyRange>> RangesOf(const KeyCodec& codec,
+                                               const backup::v1::FenceRequest& request,
+                                               const Region& region) {
+  const std::string& start = request.range().start_key();
+  const std::string& end = request.range().end_key();
+  std::vector<KeyRange> ranges;
+  if (request.transactional()) {
+    ASSIGN_OR_RETURN(ranges, TxnRangesToDelete(codec, request.context(), start, end));
+  } else {
+    RETURN_IF_ERROR(codec.CheckRawRange(request.context(), start, end));
+    ranges = {codec.EncodeRange(start, end)};
+  }
+  for (KeyRange& range : ranges) range = region.Clip(range);
+  std::erase_if(ranges, [](const KeyRange& range) { return range.IsEmpty(); });
+  return ranges;
+}
+
+// False: it covers the range already.
+bool Cover(backup::v1::Fence& fence, const KeyRange& range) {
+  for (const kvrpcpb::KeyRange& one : fence.covered()) {
+    if (Intersection({one.start_key(), one.end_key()}, range) == range) return false;
+  }
+  kvrpcpb::KeyRange& added = *fence.add_covered();
+  added.set_start_key(range.start);
+  added.set_end_key(range.end);
+  return true;
+}
+
+multiraft::Proposal ProposalOf(std::string command, bool adds_data) {
+  multiraft::Proposal proposal;
+  proposal.command = std::move(command);
+  proposal.adds_data = adds_data;
+  return proposal;
+}
+
+}  // namespace
+
+BackupApi::BackupApi(const KvDependencies& store, const KvLimits& limits, PieceReader* pieces,
+                     const ClusterVersion* version, metrics::Registry* metrics)
+    : store_(store),
+      runner_(store, limits),
+      pieces_(pieces),
+      version_(version),
+      exported_(metrics->AddCounter("flotilla_store_backup_bytes_total",
+                                    "Rows exported for backups, before compression")),
+      imported_(metrics->AddCounter("flotilla_store_restore_bytes_total",
+                                    "Rows that this store has proposed for restores")) {}
+
+void BackupApi::Bind(rpc::MethodBinder& binder) {
+  binder.Bind("flotilla.backup.v1.Backups/Export", &BackupApi::Export, this);
+  binder.Bind("flotilla.backup.v1.Backups/ChangeFence", &BackupApi::ChangeFence, this);
+  binder.Bind("flotilla.backup.v1.Backups/Import", &BackupApi::Import, this);
+}
+
+void BackupApi::Export(const backup::v1::ExportRequest& request,
+                       backup::v1::ExportResponse* response, rpc::Done done) {
+  pieces_->Read(request, response, std::move(done), [this, &request, response] {
+    return std::make_unique<ExportSink>(request, response, &exported_);
+  });
+}
+
+absl::Status BackupApi::CheckContext(const kvrpcpb::Context& context, bool is_transactional) const {
+  return is_transactional ? store_.codec->CheckTxnContext(context)
+                          : store_.codec->CheckContext(context);
+}
+
+absl::StatusOr<std::string> BackupApi::FenceCommandFor(const backup::v1::FenceRequest& request,
+                                                       const Region& region) const {
+  constexpr size_t kMaxFenceBytes = 256;
+  constexpr int kMaxCoveredRanges = 64;
+  const backup::v1::Fence& wanted = request.wanted();
+  if (!request.has_wanted()) return "";
+  if (wanted.ByteSizeLong() > kMaxFenceBytes ||
+      (wanted.phase() == wanted.WRITING &&
+       (wanted.start_ts() == 0 || wanted.start_ts() >= wanted.commit_ts()))) {
+    return absl::InvalidArgumentError("InvalidFence: it is too large, or lacks its timestamps");
+  }
+  const backup::v1::Fence present = backup::FenceOf(region.meta());
+  ASSIGN_OR_RETURN(bool changes, CheckFenceChange(present, request));
+  ASSIGN_OR_RETURN(const std::vector<KeyRange> ranges, RangesOf(*store_.codec, request, region));
+  FenceCommand command{wanted, {}};
+  *command.fence.mutable_covered() = present.covered();
+  if (wanted.phase() == wanted.CLEARING) command.cleared = ranges;
+  if (wanted.phase() == wanted.CHECKING && present.phase() <= wanted.CHECKING) {
+    for (const KeyRange& range : ranges) changes |= Cover(command.fence, range);
+  }
+  if (!changes) return "";
+  if (command.fence.covered_size() > kMaxCoveredRanges) {
+    return absl::UnavailableError("PD has yet to cut the region into keyspaces and arcs");
+  }
+  if (!version_->AtLeast(kRelease0_3)) {
+    if (!version_->IsConfirmed()) return absl::UnavailableError("the cluster version is not known");
+    return absl::InvalidArgumentError(
+        "ClusterVersionTooOld: a restore needs cluster version 0.3.0; see `flotilla status`");
+  }
+  return EncodeFence(region.version(), command);
+}
+
+void BackupApi::ChangeFence(const backup::v1::FenceRequest& request,
+                            backup::v1::FenceResponse* response, rpc::Done done) {
+  if (!runner_.IsOfCluster(request.context(), done)) return;
+  if (absl::Status status = CheckContext(request.context(), request.transactional());
+      !status.ok()) {
+    return Reply(status, response, std::move(done));
+  }
+  // The permit shows that the view has the newest fence, also if nothing is proposed.
+  auto serve = [this, &request, response,
+                done = std::move(done)](const absl::StatusOr<ReadPermit>& permit) mutable {
+    if (!permit.ok()) return Reply(permit.status(), response, std::move(done));
+    const Region& region = permit->view->region;
+    *response->mutable_fence() = backup::FenceOf(region.meta());
+    absl::StatusOr<std::string> command = FenceCommandFor(request, region);
+    if (!command.ok() || command->empty())
+      return Reply(command.status(), response, std::move(done));
+    runner_.Propose(request.context(), *permit->view, ProposalOf(*std::move(command), false),
+                    response, {std::move(done)}, [&request, response](const multiraft::Applied&) {
+                      *response->mutable_fence() = request.wanted();
+                    });
+  };
+  store_.reader->Read(request.context(), std::move(serve));
+}
+
+absl::StatusOr<std::string> BackupApi::WriteFor(const backup::v1::ImportRequest& request,
+                                                const Region& region) const {
+  RETURN_IF_ERROR(CheckContext(request.context(), request.transactional()));
+  const backup::v1::Fence fence = backup::FenceOf(region.meta());
+  if (fence.phase() != fence.WRITING || fence.restore_id() != request.fence().restore_id() ||
+      fence.commit_ts() != request.fence().commit_ts()) {
+    return absl::InvalidArgumentError(
+        "FenceChanged: another process has finished, cancelled or begun again this restore");
+  }
+  const absl::StatusOr<std::vector<backup::Row>> rows = backup::DecodeRows(request.rows());
+  if (!rows.ok()) return absl::InvalidArgumentError(rows.status().message());
+  const KeyCodec& codec = *store_.codec;
+  WriteCommand command(region.version(), 2 * request.rows().size());
+  std::string key, engine_key;
+  for (const backup::Row& row : *rows) {
+    key.assign(request.key_prefix()).append(row.key);
+    if (row.is_deleted || row.expire_at_ms > (request.transactional() ? 0 : INT64_MAX)) {
+      return absl::InvalidArgumentError("InvalidRow: it is a deletion, or cannot have this expiry");
+    }
+    if (request.transactional()) {
+      RETURN_IF_ERROR(codec.CheckTxnKey(request.context(), key));
+      engine_key.clear();
+      codec.Encode(key, engine_key);
+      RETURN_IF_ERROR(region.CheckKey(engine_key));
+      PutCommitted(command, engine_key, row.value, fence);
+    } else {
+      RETURN_IF_ERROR(codec.CheckRawKey(request.context(), key));
+      RETURN_IF_ERROR(region.CheckKey(command.Put(codec, key, row.value, row.expire_at_ms)));
+    }
+  }
+  return std::move(command).Take();
+}
+
+void BackupApi::Import(const backup::v1::ImportRequest& request,
+                       backup::v1::ImportResponse* response, rpc::Done done) {
+  if (!runner_.IsOfCluster(request.context(), done)) return;
+  // Without a permit, the view may have an older fence than the client has set.
+  auto serve = [this, &request, response,
+                done = std::move(done)](const absl::StatusOr<ReadPermit>& permit) mutable {
+    if (!permit.ok()) return Reply(permit.status(), response, std::move(done));
+    absl::StatusOr<std::string> command = WriteFor(request, permit->view->region);
+    if (!command.ok()) return Reply(command.status(), response, std::move(done));
+    imported_.Increment(static_cast<double>(request.rows().size()));
+    runner_.Propose(request.context(), *permit->view, ProposalOf(*std::move(command), true),
+                    response, {std::move(done)}, [](const multiraft::Applied&) {});
+  };
+  store_.reader->Read(request.context(), std::move(serve));
+}
+
+}  // namespace flotilla::store

@@ -1,0 +1,48 @@
+// The service Backups (proto/flotilla/backup.proto). A store never sees a backup's location, its
+// credentials or its key: it returns compressed pieces, and takes rows that it proposes as writes.
+//
+// Thread-safe. Handlers never block.
+#ifndef FLOTILLA_STORE_BACKUP_BACKUP_API_H_
+#define FLOTILLA_STORE_BACKUP_BACKUP_API_H_
+
+#include "common/metrics/registry.h"
+#include "common/rpc/method_binder.h"
+#include "flotilla/backup.pb.h"
+#include "store/format/cluster_version.h"
+#include "store/kv/piece_reader.h"
+
+namespace flotilla::store {
+
+class BackupApi {
+ public:
+  // All must outlive it.
+  BackupApi(const KvDependencies& store, const KvLimits& limits, PieceReader* pieces,
+            const ClusterVersion* version, metrics::Registry* metrics);
+
+  void Bind(rpc::MethodBinder& binder);
+  void Export(const backup::v1::ExportRequest& request, backup::v1::ExportResponse* response,
+              rpc::Done done);
+  void ChangeFence(const backup::v1::FenceRequest& request, backup::v1::FenceResponse* response,
+                   rpc::Done done);
+  void Import(const backup::v1::ImportRequest& request, backup::v1::ImportResponse* response,
+              rpc::Done done);
+
+ private:
+  absl::Status CheckContext(const kvrpcpb::Context& context, bool is_transactional) const;
+  // Empty: nothing is to be done.
+  absl::StatusOr<std::string> FenceCommandFor(const backup::v1::FenceRequest& request,
+                                              const Region& region) const;
+  absl::StatusOr<std::string> WriteFor(const backup::v1::ImportRequest& request,
+                                       const Region& region) const;
+
+  const KvDependencies store_;
+  const RequestRunner runner_;
+  PieceReader* const pieces_;
+  const ClusterVersion* const version_;
+  metrics::Counter& exported_;
+  metrics::Counter& imported_;
+};
+
+}  // namespace flotilla::store
+
+#endif  // FLOTILLA_STORE_BACKUP_BACKUP_API_H_

@@ -1,0 +1,130 @@
+#include "store/kv/piece_reader.h"
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "common/base/status_macros.h"
+#include "store/txn/scan.h"
+
+namespace flotilla::store {
+namespace {
+
+KvDependencies WithExecutor(KvDependencies store, ReadExecutor* executor) {
+  store.executor = executor;
+  return store;
+}
+
+}  // namespace
+
+class PieceReader::Job final : public RangeJob {
+ public:
+  // `ranges` are of engine keys.
+  Job(const KvDependencies& store, const Call& call, RegionSnapshot& snapshot,
+      const std::vector<KeyRange>& ranges)
+      : store_(store),
+        call_(call),
+        snapshot_(snapshot),
+        sink_(call.make_sink()),
+        txn_rows_(snapshot.TxnRows(call.version == 0 ? std::vector<KeyRange>() : ranges,
+                                   txn::RulesOf(*call.context, call.version))),
+        raw_ranges_(ranges.rbegin(), ranges.rend()) {}
+
+  absl::Status Step(engine::Budget& budget) override {
+    RETURN_IF_ERROR(call_.version == 0 ? CollectRaw(budget) : CollectTxn(budget));
+    if (call_.locks->empty()) return sink_->Finish();
+    call_.resume_key->clear();
+    return absl::OkStatus();
+  }
+  uint64_t held_bytes() const override { return sink_->held_bytes(); }
+
+ private:
+  // The client resolves them together, and asks again.
+  static constexpr int kMaxLocks = 256;
+
+  // `key` is in request form. False: the piece is full.
+  bool Add(std::string_view key, const RawCursor::Row& row) {
+    if (sink_->Add(key.substr(std::min(call_.key_prefix_bytes, key.size())), row)) return true;
+    *call_.resume_key = std::string(key) + '\0';
+    return false;
+  }
+
+  absl::Status CollectRaw(engine::Budget& budget) {
+    for (; !raw_ranges_.empty(); raw_ranges_.pop_back(), raw_rows_.reset()) {
+      if (!raw_rows_.has_value()) {
+        raw_rows_ = snapshot_.RawRows(raw_ranges_.back(), store_.clock->WallMillis());
+      }
+      while (true) {
+        ASSIGN_OR_RETURN(const RawCursor::Row* const row, raw_rows_->Next(budget));
+        if (row == nullptr) break;
+        RETURN_IF_ERROR(store_.codec->Decode(row->engine_key, key_));
+        if (!Add(key_, *row)) return absl::OkStatus();
+      }
+      budget.Spend(1, 0);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status CollectTxn(engine::Budget& budget) {
+    while (call_.locks->size() < kMaxLocks) {
+      ASSIGN_OR_RETURN(const txn::Row* const row, txn_rows_.Next(budget));
+      if (row == nullptr) break;
+      if (row->IsBlocked()) {
+        kvrpcpb::KeyError error;
+        txn::DescribeBlock(txn_rows_.rules(), *row, &error);
+        *call_.locks->Add() = error.locked();
+      } else if (!Add(row->key, {.engine_key = {}, .value = row->value})) {
+        break;
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  const KvDependencies& store_;
+  const Call call_;
+  const RegionSnapshot& snapshot_;
+  const std::unique_ptr<PieceSink> sink_;
+  txn::Cursor txn_rows_;
+  // The last one is being read.
+  std::vector<KeyRange> raw_ranges_;
+  std::optional<RawCursor> raw_rows_;
+  std::string key_;
+};
+
+PieceReader::PieceReader(const KvDependencies& store, const rpc::InFlight* in_flight,
+                         metrics::Registry* metrics)
+    : store_(store),
+      stage_(store.clock, in_flight, {}, metrics, ReadStage::Purpose::kPieces),
+      runner_(WithExecutor(store, &stage_), {}) {}
+
+absl::StatusOr<std::vector<KeyRange>> PieceReader::RawRangesOf(const Call& call,
+                                                               const Ranges& ranges) const {
+  std::vector<KeyRange> encoded;
+  for (const kvrpcpb::KeyRange& range : ranges) {
+    RETURN_IF_ERROR(store_.codec->CheckRawRange(*call.context, range.start_key(), range.end_key()));
+    KeyRange next = store_.codec->EncodeRange(range.start_key(), range.end_key());
+    if (!encoded.empty() && (encoded.back().end.empty() || encoded.back().end > next.start)) {
+      return absl::InvalidArgumentError("InvalidRange: the ranges must ascend");
+    }
+    encoded.push_back(std::move(next));
+  }
+  return encoded;
+}
+
+absl::Status PieceReader::Prepare(const Call& call, const Ranges& ranges, TxnRead& read) {
+  if (call.context->isolation_level() != kvrpcpb::SI || ranges.size() != 1) {
+    return absl::InvalidArgumentError(
+        "Unsupported: a piece of transactional keys has one range and the isolation level SI");
+  }
+  read.version = call.version;
+  read.is_heavy = true;
+  read.executor = &stage_;
+  return txn_->SetScanRanges(*call.context, ranges[0].start_key(), ranges[0].end_key(), read);
+}
+
+std::unique_ptr<RangeJob> PieceReader::Open(const Call& call, RegionSnapshot& snapshot,
+                                            const std::vector<KeyRange>& ranges) const {
+  return std::make_unique<Job>(store_, call, snapshot, ranges);
+}
+
+}  // namespace flotilla::store

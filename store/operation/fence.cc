@@ -1,0 +1,103 @@
+#include "store/operation/fence.h"
+
+#include <memory>
+
+#include "absl/strings/str_cat.h"
+#include "common/backup/fence.h"
+#include "common/base/coding.h"
+#include "store/format/command.h"
+#include "store/region/region_storage.h"
+
+namespace flotilla::store {
+namespace {
+
+absl::Status Changed(backup::v1::Fence::Phase from, backup::v1::Fence::Phase to) {
+  using Fence = backup::v1::Fence;
+  return absl::InvalidArgumentError(absl::StrCat(
+      "FenceChanged: the phase ", Fence::Phase_Name(to), " does not follow ",
+      Fence::Phase_Name(from), "; another process runs or has cancelled this restore"));
+}
+
+}  // namespace
+
+std::string EncodeFence(uint64_t version, const FenceCommand& command) {
+  std::string out;
+  PutCommandHeader(out, {CommandKind::kFence, version});
+  PutLengthPrefixed(out, command.fence.SerializeAsString());
+  for (const KeyRange& range : command.cleared) {
+    PutLengthPrefixed(out, range.start);
+    PutLengthPrefixed(out, range.end);
+  }
+  return out;
+}
+
+absl::StatusOr<FenceCommand> DecodeFence(std::string_view body) {
+  FenceCommand command;
+  std::string_view fence, start, end;
+  bool is_valid = GetLengthPrefixed(body, fence) &&
+                  command.fence.ParseFromArray(fence.data(), static_cast<int>(fence.size()));
+  while (is_valid && !body.empty()) {
+    is_valid =
+        GetLengthPrefixed(body, start) && GetLengthPrefixed(body, end) &&
+        !command.cleared.emplace_back(KeyRange{std::string(start), std::string(end)}).IsEmpty();
+  }
+  if (!is_valid) return absl::DataLossError("malformed fence command");
+  return command;
+}
+
+absl::StatusOr<bool> CheckFenceChange(const backup::v1::Fence& present,
+                                      const backup::v1::FenceRequest& request) {
+  using Fence = backup::v1::Fence;
+  const Fence& wanted = request.wanted();
+  const Fence::Phase from = present.phase();
+  if (from != Fence::NONE && present.restore_id() != wanted.restore_id()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("Fenced: another restore of backup ", present.backup_id(),
+                     " has not ended; repeat its command, or end it with --cancel"));
+  }
+  if (from != request.seen() && from != wanted.phase()) return Changed(from, wanted.phase());
+  const bool has_same_rows = present.commit_ts() == wanted.commit_ts();
+  switch (wanted.phase()) {
+    case Fence::CHECKING:
+      return from == Fence::NONE;
+    case Fence::CLEARING:
+      if (from != Fence::NONE) return true;
+      break;
+    case Fence::WRITING:
+      if (from == Fence::CLEARING) return true;
+      if (from == Fence::WRITING && has_same_rows) return false;
+      break;
+    case Fence::COMPLETE:
+      if (from == Fence::NONE || (from >= Fence::WRITING && has_same_rows)) {
+        return from == Fence::WRITING;
+      }
+      break;
+    case Fence::NONE:
+      if (from != Fence::WRITING) return from != Fence::NONE;
+      break;
+    default:
+      break;
+  }
+  return Changed(from, wanted.phase());
+}
+
+multiraft::CommandResult ApplyFence(multiraft::ApplyContext& context, PeerId self,
+                                    const FenceCommand& command, Region& region,
+                                    PublishedPeer& peer) {
+  multiraft::CommandResult result;
+  // The target of a merge has promised to keep its version.
+  result.status = region.CheckNotMerging();
+  if (!result.status.ok()) return result;
+  metapb::Region meta = region.meta();
+  meta.mutable_region_epoch()->set_version(region.version() + 1);
+  backup::SetFence(meta, command.fence);
+  region = Region(std::move(meta));
+  peer.Publish(region.served_version());
+  PutRegionState(context.batch(), StateOf(region, self));
+  for (const KeyRange& range : command.cleared) DeleteData(context.batch(), range);
+  if (!command.cleared.empty()) peer.traffic.range_deleted = true;
+  result.effect = std::make_unique<FenceEffect>(region);
+  return result;
+}
+
+}  // namespace flotilla::store

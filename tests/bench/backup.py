@@ -1,0 +1,85 @@
+#!/usr/bin/env python3
+"""Measures backup and restore beside `kv dump` and `kv load`, an increment, and the latency of gets during backups.
+
+usage: tests/bench/backup.py [--build-dir DIR] [--values N] [--rounds N] [--transactional]
+
+The cluster and the values are those of queries.py. The cases take turns after a warm-up, each load and restore into a new
+keyspace, and the table has the round with the median time. Then the data grow tenfold, for one round.
+"""
+import argparse
+import pathlib
+import shlex
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+from processes import Flotilla, run_client, wait_until_quiet  # noqa: E402
+from queries import HERE, Cost, load, measure, p99_of_gets  # noqa: E402
+
+CASES = {"backup create": "backup create {work}/{name} --keyspace DEFAULT",
+         "restore": "restore {work}/{name} --keyspace DEFAULT --as restored_{name}",
+         "kv dump": "kv dump {kind} --no-hints --output {work}/dump.tsv",
+         "kv load": "kv load {kind} --keyspace loaded_{name} {work}/dump.tsv"}
+
+
+def run_round(cluster: Flotilla, options: argparse.Namespace, name: str, cases: list[str]) -> dict[str, Cost]:
+    run_client([*cluster.cli, "keyspace", "create", f"loaded_{name}"])
+    costs = {}
+    for case in cases:
+        line = CASES[case].format(work=options.work, name=name, kind="--transactional" * options.transactional)
+        costs[case] = measure(cluster, [word for word in cluster.cli if word != "--json"], line)
+        wait_until_quiet(cluster.pids())
+    return costs
+
+
+def report(rounds: list[dict[str, Cost]], values: int) -> None:
+    for case in rounds[0]:
+        cost = sorted(one[case] for one in rounds)[len(rounds) // 2]
+        print(f"| {case} | {values:,} | {cost.seconds:.2f} | {1e6 * cost.cpu_seconds / values:.2f} | "
+              f"{cost.network_bytes / values:.0f} | {cost.client_bytes >> 20} | {cost.server_bytes >> 20} |", flush=True)
+
+
+def measure_increment(cluster: Flotilla, cli: list[str], options: argparse.Namespace) -> float:
+    create = [*cluster.cli, "backup", "create", options.work / "increments", "--keyspace", "DEFAULT", "--incremental"]
+    full = run_client(create)
+    changes = options.work / "changes.tsv"
+    lines = (options.work / "dump.tsv").read_text().splitlines(keepends=True)[::100]
+    changes.write_text("".join(lines).replace("shipped", "returned"))
+    run_client([*cli, "--json", "kv", "load", changes])
+    return float(run_client(create)["stored_bytes"] / full["stored_bytes"])
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build-dir", type=pathlib.Path, default=HERE.parents[1] / "build")
+    parser.add_argument("--port-base", type=int, default=28379)
+    parser.add_argument("--values", type=int, default=1_000_000)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--transactional", action="store_true")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory(prefix="flotilla-backup-bench.") as work:
+        options.work = pathlib.Path(work)
+        cluster = Flotilla(options)
+        plain = [word for word in cluster.cli if word != "--json"]
+        cli = plain + ["--transactional"] * options.transactional
+        try:
+            cluster.start()
+            load(cluster, cli, 0, options.values)
+            run_round(cluster, options, "warm", ["backup create"])
+            print("| case | values | seconds | CPU, µs/value | network, bytes/value | client, MiB | servers, MiB |\n"
+                  "|---|--:|--:|--:|--:|--:|--:|")
+            report([run_round(cluster, options, str(i), list(CASES)) for i in range(options.rounds)], options.values)
+            increment = measure_increment(cluster, cli, options)
+            load(cluster, cli, options.values, 10 * options.values)
+            report([run_round(cluster, options, "large", ["backup create", "restore"])], 10 * options.values)
+            print(f"\nAn increment after 1 % of the values changed: {100 * increment:.1f} % of the full backup")
+            run_client([*cluster.cli, "bench", "--workload", "load"])
+            backup = f"{shlex.join(plain)} backup create {work}/more --keyspace DEFAULT"
+            for name, beside in ("nothing", ""), ("a backup", backup), ("--concurrency 1", backup + " --concurrency 1"):
+                print(f"p99 of 2,000 gets a second beside {name}: {p99_of_gets(cluster, beside):.2f} ms")
+        finally:
+            cluster.stop()
+
+
+if __name__ == "__main__":
+    main()

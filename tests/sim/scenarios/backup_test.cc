@@ -1,0 +1,233 @@
+// What stores do for backups and restores, in the races that tests/client/backup cannot arrange.
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/backup/fence.h"
+#include "common/backup/rows.h"
+#include "tests/sim/scenarios/txn_cluster.h"
+
+namespace flotilla::sim {
+namespace {
+
+using backup::v1::Fence;
+using ::testing::HasSubstr;
+
+class BackupTest : public TxnClusterTest {
+ protected:
+  void SetUp() override {
+    TxnClusterTest::SetUp();
+    fence_.set_restore_id(1);
+    fence_.set_backup_id("first");
+  }
+
+  template <typename Request, typename Response>
+  using Handler = void (store::BackupApi::*)(const Request&, Response*, rpc::Done);
+
+  // `meanwhile` runs after the request has arrived.
+  template <typename Request, typename Response>
+  Response Invoke(
+      StoreNode& store, const std::string& key, Handler<Request, Response> handler, Request request,
+      const std::function<void()>& meanwhile = [] {}) {
+    Address(store, key, *request.mutable_context());
+    Response response;
+    bool is_done = false;
+    (store.core().backups().*handler)(request, &response,
+                                      [&](const absl::Status&) { is_done = true; });
+    meanwhile();
+    CHECK(RunUntil([&] { return is_done; }));
+    return response;
+  }
+  // At the leader, and again after region errors.
+  template <typename Request, typename Response>
+  Response AsRestore(const std::string& key, Handler<Request, Response> handler, Request request) {
+    request.mutable_context()->set_request_source(backup::kRestoreSource);
+    request.set_transactional(true);
+    for (int attempt = 0;; ++attempt) {
+      Response response = Invoke(Leader(key), key, handler, request);
+      if (!response.has_region_error() || attempt == 200) return response;
+      RunFor(std::chrono::milliseconds(50));
+    }
+  }
+
+  backup::v1::FenceResponse SetPhase(Fence::Phase phase, const std::string& key,
+                                     std::optional<Fence::Phase> seen = std::nullopt) {
+    backup::v1::FenceRequest request;
+    *request.mutable_wanted() = fence_;
+    request.mutable_wanted()->set_phase(phase);
+    request.set_seen(
+        seen.value_or(backup::FenceOf(ViewOn(Leader(key), key)->region.meta()).phase()));
+    request.mutable_range()->set_start_key(Key(""));
+    request.mutable_range()->set_end_key(Key("z"));
+    backup::v1::FenceResponse response = AsRestore(key, &store::BackupApi::ChangeFence, request);
+    // The new view is published after the response.
+    RunFor(std::chrono::milliseconds(10));
+    return response;
+  }
+  void BeginWriting() {
+    ASSERT_TRUE(IsOk(SetPhase(Fence::CHECKING, left_)));
+    ASSERT_TRUE(IsOk(SetPhase(Fence::CLEARING, left_)));
+    fence_.set_start_ts(Now());
+    fence_.set_commit_ts(Now());
+    ASSERT_TRUE(IsOk(SetPhase(Fence::WRITING, left_)));
+  }
+  void Release(const std::string& key) {
+    ASSERT_TRUE(IsOk(SetPhase(Fence::COMPLETE, key)));
+    ASSERT_TRUE(IsOk(SetPhase(Fence::NONE, key)));
+  }
+  backup::v1::ImportResponse Import(const std::string& name, const std::string& value,
+                                    const Fence& fence) {
+    backup::v1::ImportRequest request;
+    *request.mutable_fence() = fence;
+    request.set_key_prefix(Key(""));
+    backup::PutRow(*request.mutable_rows(), {name, value});
+    return AsRestore(Key(name), &store::BackupApi::Import, request);
+  }
+  bool IsFenced(const std::string& key) {
+    return Do(Get(key, Now())).region_error().has_flashbackinprogress();
+  }
+
+  backup::v1::ExportResponse Export(
+      StoreNode& store, Timestamp version, const std::function<void()>& meanwhile = [] {}) {
+    backup::v1::ExportRequest request;
+    request.mutable_context()->set_replica_read(&store != &Leader(left_));
+    request.add_ranges()->set_start_key(Key(""));
+    request.mutable_ranges(0)->set_end_key(Key("m"));
+    request.set_key_prefix_bytes(4);
+    request.set_version(version);
+    request.set_max_bytes(1000);
+    return Invoke(store, left_, &store::BackupApi::Export, request, meanwhile);
+  }
+
+  Fence fence_;
+};
+
+TEST_F(BackupTest, Failure1NothingCommitsBelowAnExportAfterIt) {
+  for (const size_t reader : {0, 1}) {
+    const Txn txn = Begin(left_);
+    const Timestamp version = Now();
+    ASSERT_TRUE(IsOk(Export(node(reader), version)));
+    EXPECT_GT(Do(txn.OnePhase({left_})).one_pc_commit_ts(), version);
+  }
+}
+
+TEST_F(BackupTest, AnExportReturnsLocksInsteadOfRows) {
+  Put(Key("b"), "old");
+  ASSERT_TRUE(IsOk(Do(Begin(left_).Prewrite({left_}))));
+  const backup::v1::ExportResponse response = Export(node(0), Now());
+  EXPECT_EQ(response.locks_size(), 1);
+  EXPECT_EQ(response.rows(), "");
+}
+
+TEST_F(BackupTest, AFollowerThatLagsExportsEveryAcknowledgedRow) {
+  HoldApply(node(0), true);
+  Put(left_, "late");
+  const backup::v1::ExportResponse response = Export(node(0), Now(), [this] {
+    RunFor(std::chrono::milliseconds(100));
+    HoldApply(node(0), false);
+  });
+  const std::string rows = backup::Decompress(response.rows()).value();
+  EXPECT_TRUE((backup::DecodeRows(rows).value() == std::vector<backup::Row>{{"a", "late"}}));
+}
+
+TEST_F(BackupTest, Failure8NoOlderDeletionOrLockHidesARestoredRow) {
+  Put(left_, "old");
+  Put(Key("b"), "old");
+  const Txn stale = Begin(left_);
+  ASSERT_TRUE(IsOk(Do(stale.Prewrite({left_}))));
+  const Txn earlier = Begin(left_);
+  BeginWriting();
+  const std::string long_value(1000, 'v');
+  // A client repeats a request whose answer is lost.
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(IsOk(Import("a", long_value, fence_)));
+  Release(left_);
+  EXPECT_FALSE(IsOk(Do(stale.Commit({left_}, Now()))));
+  EXPECT_TRUE(ErrorOf(Do(earlier.Prewrite({left_}))).has_conflict());
+  EXPECT_EQ(Read(left_), long_value);
+  EXPECT_EQ(Read(Key("b")), kAbsent);
+}
+
+TEST_F(BackupTest, AFenceOutlivesSplitsLeadersAndRestarts) {
+  Put(right_, "other region");
+  BeginWriting();
+  Split(Key("f"));
+  for (size_t i = 0; i < 3; ++i) Kill(node(i));
+  for (size_t i = 0; i < 3; ++i) Restart(node(i));
+  EXPECT_TRUE(IsFenced(left_));
+  EXPECT_TRUE(IsFenced(Key("g")));
+  EXPECT_EQ(Read(right_), "other region");
+  ASSERT_TRUE(IsOk(Import("g", "restored", fence_)));
+  Release(Key("g"));
+  EXPECT_EQ(Read(Key("g")), "restored");
+  EXPECT_TRUE(IsFenced(left_));
+}
+
+TEST_F(BackupTest, ASplitLeavesNoFenceOutsideTheRestoredKeys) {
+  ASSERT_TRUE(IsOk(SetPhase(Fence::CHECKING, right_)));
+  Split(Key("z"));
+  EXPECT_TRUE(IsFenced(right_));
+  EXPECT_EQ(Read(Key("zz")), kAbsent);
+}
+
+TEST_F(BackupTest, AFollowerThatLagsShowsNoRowOfAnUnfinishedRestore) {
+  Put(left_, "old");
+  RunFor(std::chrono::seconds(1));
+  HoldApply(node(0), true);
+  BeginWriting();
+  ASSERT_TRUE(IsOk(Import("a", "restored", fence_)));
+  const auto read = Send(node(0), FollowerGet(left_, Now()));
+  RunFor(std::chrono::milliseconds(100));
+  HoldApply(node(0), false);
+  EXPECT_TRUE(Await(read).has_region_error());
+  EXPECT_TRUE(Ask(node(0), FollowerGet(left_, Now())).region_error().has_flashbackinprogress());
+}
+
+TEST_F(BackupTest, Failure9AFencedRegionDoesNotMerge) {
+  MoveLeader(right_, Leader(left_));
+  ASSERT_TRUE(IsOk(SetPhase(Fence::CHECKING, left_)));
+  BeginMerge(left_, right_);
+  BeginMerge(right_, left_);
+  RunFor(std::chrono::seconds(5));
+  EXPECT_FALSE(IsOneRegion(left_, right_));
+  ASSERT_TRUE(IsOk(SetPhase(Fence::NONE, left_)));
+  BeginMerge(left_, right_);
+  EXPECT_TRUE(RunUntil([&] { return IsOneRegion(left_, right_); }));
+}
+
+TEST_F(BackupTest, AReplicaWithAnOlderFenceSendsAnImportToTheLeader) {
+  ASSERT_TRUE(IsOk(SetPhase(Fence::CHECKING, left_)));
+  backup::v1::ImportRequest request;
+  request.mutable_context()->set_request_source(backup::kRestoreSource);
+  request.set_transactional(true);
+  RunFor(std::chrono::seconds(1));
+  EXPECT_TRUE(
+      Invoke(node(0), left_, &store::BackupApi::Import, request).region_error().has_not_leader());
+}
+
+TEST_F(BackupTest, ALateRequestOfARestoreChangesNothing) {
+  BeginWriting();
+  const Fence first_attempt = fence_;
+  BeginWriting();
+  EXPECT_THAT(Import("a", "late", first_attempt).error(), HasSubstr("FenceChanged"));
+  ASSERT_TRUE(IsOk(SetPhase(Fence::COMPLETE, left_)));
+  EXPECT_THAT(SetPhase(Fence::CLEARING, left_, Fence::WRITING).error(), HasSubstr("FenceChanged"));
+  EXPECT_THAT(SetPhase(Fence::NONE, left_, Fence::CHECKING).error(), HasSubstr("FenceChanged"));
+  Release(left_);
+  Put(left_, "new");
+  EXPECT_THAT(Import("a", "late", fence_).error(), HasSubstr("FenceChanged"));
+  EXPECT_THAT(SetPhase(Fence::CLEARING, left_).error(), HasSubstr("FenceChanged"));
+  EXPECT_EQ(Read(left_), "new");
+}
+
+TEST_F(BackupTest, ARegionBelongsToOneRestoreAndIsNotReleasedHalfWritten) {
+  BeginWriting();
+  EXPECT_THAT(SetPhase(Fence::NONE, left_).error(), HasSubstr("does not follow WRITING"));
+  fence_.set_restore_id(2);
+  for (const Fence::Phase phase : {Fence::CHECKING, Fence::CLEARING, Fence::NONE}) {
+    EXPECT_THAT(SetPhase(phase, left_).error(), HasSubstr("another restore of backup first"));
+  }
+  EXPECT_TRUE(Export(Leader(left_), Now()).region_error().has_flashbackinprogress());
+}
+
+}  // namespace
+}  // namespace flotilla::sim
