@@ -168,8 +168,8 @@ absl::StatusOr<bool> Database::CatchUp(Log& log, const Head& head,
   }
   if (values.size() != keys.size()) return false;
   MutexLock lock(mutex_);
-  for (const client::KeyValue& pair : values) {
-    absl::StatusOr<Record> record = DecodeRecord(pair.value);
+  for (auto pair = values.rbegin(); pair != values.rend(); ++pair) {
+    absl::StatusOr<Record> record = DecodeRecord(pair->value);
     if (!record.ok()) return Named(record.status());
     if (!log.Append(++version, *std::move(record))) return false;
   }

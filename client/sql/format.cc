@@ -51,7 +51,7 @@ absl::Status CheckName(std::string_view name) {
 Keys::Keys(std::string_view name) : prefix_(fmt::format("{}{}/", kKeyPrefix, name)) {}
 
 std::string Keys::Record(uint64_t version) const {
-  return fmt::format("{}log/{:016x}", prefix_, version);
+  return fmt::format("{}log/{:016x}", prefix_, ~version);
 }
 
 std::string Keys::PagesOf(uint64_t generation) const {

@@ -37,6 +37,7 @@ class Keys {
   std::string import() const { return prefix_ + "import"; }
   std::string lock() const { return prefix_ + "lock"; }
   std::string pages() const { return prefix_ + "page/"; }
+  // The newest comes first. After a split within the log, a commit then still has one region.
   std::string Record(uint64_t version) const;
   std::string PagesOf(uint64_t generation) const;
   std::string Page(uint64_t generation, uint64_t number) const;

@@ -7,6 +7,7 @@ The cluster and the values are those of queries.py. The cases take turns after a
 keyspace, and the table has the round with the median time. Then the data grow tenfold, for one round.
 """
 import argparse
+import itertools
 import pathlib
 import shlex
 import sys
@@ -43,8 +44,8 @@ def measure_increment(cluster: Flotilla, cli: list[str], options: argparse.Names
     create = [*cluster.cli, "backup", "create", options.work / "increments", "--keyspace", "DEFAULT", "--incremental"]
     full = run_client(create)
     changes = options.work / "changes.tsv"
-    lines = (options.work / "dump.tsv").read_text().splitlines(keepends=True)[::100]
-    changes.write_text("".join(lines).replace("shipped", "returned"))
+    with (options.work / "dump.tsv").open() as dump:
+        changes.write_text("".join(itertools.islice(dump, 0, None, 100)).replace("shipped", "returned"))
     run_client([*cli, "--json", "kv", "load", changes])
     return float(run_client(create)["stored_bytes"] / full["stored_bytes"])
 

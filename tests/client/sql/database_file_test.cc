@@ -245,9 +245,9 @@ TEST_F(DatabaseFileTest, LostOrOverwrittenKeysAreReported) {
   };
   put(world_.Keys("_sql/default/page/").back(), nullptr);
   EXPECT_THAT(Rows(), HasSubstr("is lost"));
-  put(world_.Keys("_sql/default/log/").back(), "junk");
+  put(world_.Keys("_sql/default/log/").front(), "junk");
   EXPECT_THAT(Rows(), HasSubstr("log is damaged"));
-  put(world_.Keys("_sql/default/log/").back(), nullptr);
+  put(world_.Keys("_sql/default/log/").front(), nullptr);
   EXPECT_THAT(Rows(), HasSubstr("does not lead to its head"));
   put("_sql/default/head", "");
   EXPECT_THAT(Rows(), HasSubstr("head is damaged"));

@@ -35,7 +35,13 @@ TEST(SqlFormatTest, TheEncodingsAreStable) {
             std::string("\0\0\0\0\0\0\0\1\0\0\0\0\0\0\0\2\3\3\x08\1z\1\0", 23));
   EXPECT_EQ(DecodeRecord(EncodeRecord(record)).value(), record);
   EXPECT_EQ(Keys("a").Page(1, 255), "_sql/a/page/0000000000000001/000000ff");
-  EXPECT_EQ(Keys("a").Record(16), "_sql/a/log/0000000000000010");
+  EXPECT_EQ(Keys("a").Record(16), "_sql/a/log/ffffffffffffffef");
+}
+
+TEST(SqlFormatTest, ASplitWithinTheLogLeavesLaterRecordsInTheRegionOfTheHead) {
+  const Keys keys("a");
+  EXPECT_LT(keys.head(), keys.Record(17));
+  EXPECT_LT(keys.Record(17), keys.Record(16));
 }
 
 TEST(SqlFormatTest, DamageIsRefused) {
