@@ -9,7 +9,7 @@ DAY_SECONDS = 24 * 3600
 MAX_REMEMBERED = 200
 # Folders whose tests are not at the same path below tests/.
 TESTED_IN = {"client/example": "client/sdk", "client/toolkit": "client/cli", "common/net": "common/rpc",
-             "common/tcp": "common/rpc"}
+             "common/sqlite": "store", "common/tcp": "common/rpc"}
 
 
 @dataclasses.dataclass(frozen=True)

@@ -1,0 +1,1 @@
+flotilla_test(common_backup_test DEPS flotilla::backup_format)
