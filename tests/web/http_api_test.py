@@ -94,6 +94,7 @@ class HttpApiTest(unittest.TestCase):
             self.expect(200, "GET", f"/{space}?prefix=all/&limit=1")
             self.expect(200, "POST", f"/import/{space}", self.expect(200, "GET", f"/export/{space}?prefix=all/").body)
             self.expect(204, "DELETE", f"/{space}/all/a")
+        self.expect(200, "POST", "/query", {"prefix": "all/", "count": True})
         paths = self.cluster.description["paths"].values()
         described = {operation["operationId"] for path in paths for operation in path.values()
                      if operation["tags"] != ["sql"]}
