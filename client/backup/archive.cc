@@ -232,7 +232,8 @@ absl::Status Archive::Finish(const Manifest& manifest) const {
       location_->Put(id + '/' + kManifestFile, Encode(manifest), Location::IfExists::kFail));
   // The backup is complete also if the location lets nothing be deleted.
   for (const auto& [name, size] : location_->FilesIn(id).value_or(Location::Sizes())) {
-    if (!kept.contains(id + '/' + name)) location_->Delete(id + '/' + name).IgnoreError();
+    const std::string path = fmt::format("{}/{}", id, name);
+    if (!kept.contains(path)) location_->Delete(path).IgnoreError();
   }
   return absl::OkStatus();
 }
@@ -258,7 +259,9 @@ absl::Status Archive::Delete(const std::string& id) const {
   RETURN_IF_ERROR(location_->Delete(id + '/' + kUnfinishedFile));
   RETURN_IF_ERROR(location_->Delete(id + '/' + kManifestFile));
   ASSIGN_OR_RETURN(const Location::Sizes files, location_->FilesIn(id));
-  for (const auto& [name, size] : files) RETURN_IF_ERROR(location_->Delete(id + '/' + name));
+  for (const auto& [name, size] : files) {
+    RETURN_IF_ERROR(location_->Delete(fmt::format("{}/{}", id, name)));
+  }
   return absl::OkStatus();
 }
 
