@@ -289,10 +289,11 @@ class RestoreCommand final : public ArchiveCommand {
         ->check(NotEmpty());
     app.add_flag("--replace", options_.replaces,
                  "First delete the keys that exist where it restores");
-    app.add_flag("--yes", yes_, "With --replace: do not ask");
+    app.add_flag("--yes", yes_, "With --replace: do not ask")->needs("--replace");
     app.add_flag("--cancel", cancels_, "End an interrupted restore that had the same arguments");
     DeclareKey(app);
     DeclareConcurrency(app, options_.threads);
+    app.get_option("--cancel")->excludes("--concurrency");
     AddExamples(app,
                 {"restore s3://bucket/prod", "restore /mnt/backups --keyspace shop --as old_shop",
                  "restore /mnt/backups --keyspace DEFAULT --prefix order/ --replace"});

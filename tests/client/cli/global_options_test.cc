@@ -175,6 +175,8 @@ TEST(GlobalOptionsTest, OptionsThatWouldHaveNoEffectAreRefused) {
       {"placement rule set --file - --count 5", "excludes"},
       {"placement rule set r --for ''", "--for: the value is empty"},
       {"placement rule set r --transactional", "needs --for"},
+      {"restore /dev/null/x --yes", "requires --replace"},
+      {"restore /dev/null/x --cancel --concurrency 2", "excludes"},
       {"bench --count 5 --duration 1s", "excludes"},
       {"bench --workload load --keys 1 --duration 1s", "--duration does not apply"},
       {"bench --workload load --keys 1 --distribution latest", "--distribution does not apply"},
