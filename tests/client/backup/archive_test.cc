@@ -143,7 +143,7 @@ TEST_F(ArchiveTest, AnEncryptedBackupIsListedWithoutItsKeyAndShowsNothingElse) {
   EXPECT_TRUE(Open().List().value().at(0).summary.ok());
   EXPECT_THAT(Verify(Open()).ToString(), HasSubstr("give its key with --key-file"));
   EXPECT_THAT(Verify(Open('w')).ToString(), HasSubstr("is encrypted with another key"));
-  // Otherwise whoever can write there could replace an encrypted backup.
+  // Otherwise write access to the location would be enough to forge a backup.
   Store(Open());
   EXPECT_THAT(Verify(Open('k')).ToString(), HasSubstr("is not encrypted"));
 }
