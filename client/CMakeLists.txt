@@ -1,5 +1,6 @@
 add_subdirectory(sdk)
 add_subdirectory(query)
+add_subdirectory(feed)
 include(FlotillaSdk)
 if(NOT FLOTILLA_SDK_ONLY)
   add_subdirectory(sql)

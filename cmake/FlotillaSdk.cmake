@@ -9,7 +9,8 @@ set(sdk_lib_dir ${CMAKE_BINARY_DIR}/lib)
 set(sdk_archive ${sdk_lib_dir}/libflotilla_client.a)
 set(sdk_include_dir ${PROJECT_SOURCE_DIR}/client/sdk/include)
 
-add_library(flotilla_sdk SHARED $<TARGET_OBJECTS:flotilla_client> $<TARGET_OBJECTS:flotilla_query>)
+add_library(flotilla_sdk SHARED $<TARGET_OBJECTS:flotilla_client> $<TARGET_OBJECTS:flotilla_query>
+  $<TARGET_OBJECTS:flotilla_feed>)
 target_link_libraries(flotilla_sdk PRIVATE flotilla::base flotilla::env flotilla::metrics flotilla::errors
   flotilla::proto flotilla::tls flotilla::rpc flotilla::pdclient flotilla::sqlite)
 target_link_options(flotilla_sdk PRIVATE -Wl,--version-script=${PROJECT_SOURCE_DIR}/client/sdk/client.map
@@ -42,6 +43,7 @@ endfunction()
 
 set(sdk_parts)
 flotilla_linked(sdk_parts flotilla_query)
+flotilla_linked(sdk_parts flotilla_feed)
 set(sdk_libraries)
 foreach(part IN LISTS sdk_parts)
   get_target_property(type ${part} TYPE)
@@ -62,7 +64,7 @@ file(GLOB sdk_absl ${sdk_hidden_dir}/libabsl_*.a)
 list(APPEND sdk_libraries ${sdk_absl})
 
 set(sdk_exports)
-foreach(header boundary.h txn_boundary.h query_boundary.h)
+foreach(header boundary.h txn_boundary.h query_boundary.h watch_boundary.h)
   file(STRINGS ${sdk_include_dir}/flotilla/client/internal/${header} declared REGEX "flotilla_client_v[0-9]+_[a-z_]+\\(")
   list(TRANSFORM declared REPLACE ".*(flotilla_client_v[0-9]+_[a-z_]+)\\(.*" "\\1")
   list(APPEND sdk_exports ${declared})

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -29,6 +30,7 @@
 #include "common/rpc/server.h"
 #include "common/tcp/listen_socket.h"
 #include "common/tls/guard.h"
+#include "pd/backup_process.h"
 #include "pd/core_options.h"
 #include "pd/data_dir.h"
 #include "pd/founding/enrolment.h"
@@ -144,7 +146,10 @@ class Pd::Impl {
   env::ThreadScheduler scheduler_{&clock_};
   std::unique_ptr<Replica> replica_;
   std::unique_ptr<rpc::RaftReceiver> receiver_;
-  std::unique_ptr<PdService> service_;
+  struct {
+    std::unique_ptr<PdService> service;
+    std::unique_ptr<BackupScheduler> backups;
+  } leading_;
   std::unique_ptr<HttpApi> http_api_;
   std::unique_ptr<http::Server> http_;
   std::unique_ptr<rpc::Server> server_;
@@ -346,7 +351,11 @@ absl::Status Pd::Impl::StartServer() {
   parts.keys = &replica_->keys();
   parts.metrics = &metrics_;
   parts.has_tls = config_.security.has_tls();
-  service_ = std::make_unique<PdService>(parts);
+  leading_.service = std::make_unique<PdService>(parts);
+  leading_.backups = std::make_unique<BackupScheduler>(BackupScheduler::Parts{
+      &clock_, parts.store, config_.name, std::bind_front(&Leadership::Current, parts.leadership),
+      std::bind_front(&StartBackupProcess, BackupProgram(), config_)});
+  scheduler_.Add(leading_.backups.get());
 
   rpc::ServerOptions options;
   options.listen_address = config_.listen;
@@ -361,7 +370,7 @@ absl::Status Pd::Impl::StartServer() {
   options.max_streams = 2 * options.max_connections;
   server_ = std::make_unique<rpc::Server>(options, &loop_, &metrics_);
   server_->ShareWith(http_.get());
-  service_->Bind(*server_);
+  leading_.service->Bind(*server_);
   entry_.founding->Bind(*server_);
   OpenRecovery();
   entry_.recovery->Bind(*server_);

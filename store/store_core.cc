@@ -125,10 +125,10 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      .split_checker = &splits_.checker,
                      .heartbeat = &reports_.heartbeat,
                      .clock = deps_.clock}),
-      apis_(PartsOfRequests(), options, *this),
-      txns_(PartsOfRequests(), options.kv,
+      txns_(PartsOfRequests(nullptr), options.kv,
             {&index_, deps_.engine, &reports_.cluster_version, deps_.pd, deps_.loop, deps_.pool,
-             deps_.background()}) {
+             deps_.background()}),
+      apis_(PartsOfRequests(&txns_.history()), options, *this) {
   AddStages();
 }
 
@@ -148,7 +148,7 @@ void StoreCore::AddStages() {
 
 StoreCore::~StoreCore() { StopGroups(); }
 
-KvDependencies StoreCore::PartsOfRequests() {
+KvDependencies StoreCore::PartsOfRequests(HistoryWrites* history) {
   return {.store_id = identity_.store_id,
           .cluster_id = identity_.cluster_id,
           .codec = deps_.codec,
@@ -160,7 +160,8 @@ KvDependencies StoreCore::PartsOfRequests() {
           .executor = &reads_,
           .splitter = &splits_.for_clients,
           .slow_score = [host = &host_] { return host->SlowScore(); },
-          .thread_cpu = deps_.thread_cpu};
+          .thread_cpu = deps_.thread_cpu,
+          .history = history};
 }
 
 SurvivorsApi::Parts StoreCore::PartsOfSurvivors() {

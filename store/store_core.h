@@ -184,7 +184,7 @@ class StoreCore {
   StoreCore(const StoreCoreOptions& options, const StoreIdentity& identity,
             const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes);
   void AddStages();
-  KvDependencies PartsOfRequests();
+  KvDependencies PartsOfRequests(HistoryWrites* history);
   SurvivorsApi::Parts PartsOfSurvivors();
   ExpirySweeper::Parts PartsOfExpiry(env::Duration interval);
   PdSync::Parts PartsOfSync();
@@ -212,8 +212,8 @@ class StoreCore {
   Splits splits_;
   Reports reports_;
   InstructionHandler instructions_;
-  Apis apis_;
   Transactions txns_;
+  Apis apis_;
 };
 
 }  // namespace flotilla::store

@@ -56,7 +56,11 @@ Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, 
            .safe_points = &safe_points_,
            .max_entry_bytes = limits.max_entry_bytes,
            .run_latched = std::bind_front(&TxnScheduler::RunInternal, &scheduler_)},
-          &safe_points_, &readers_, std::bind_front(&ResolvedTimestamps::SafeTs, &resolved_)) {}
+          &safe_points_, &readers_, std::bind_front(&ResolvedTimestamps::SafeTs, &resolved_)),
+      history_(store, {&scheduler_, parts.index, parts.cluster_version, &safe_points_}),
+      feeds_(store,
+             {&api_, parts.index, parts.cluster_version, &safe_points_, parts.background.metrics,
+              std::bind_front(&ResolvedTimestamps::SafeTs, &resolved_)}) {}
 
 void Transactions::AddStages(env::Scheduler& stages) {
   scheduler_.SetWaker(stages.Add(&scheduler_));
@@ -65,11 +69,13 @@ void Transactions::AddStages(env::Scheduler& stages) {
   scheduler_.SetDetector(reporter);
   resolved_.SetWaker(stages.Add(&resolved_));
   gc_.collector().SetWaker(stages.Add(&gc_.collector()));
+  feeds_.SetWaker(stages.Add(&feeds_));
 }
 
 void Transactions::Stop() {
   caller_.Stop();
   scheduler_.Stop();
+  feeds_.Stop();
 }
 
 void Transactions::Bind(rpc::MethodBinder& binder) {
@@ -77,6 +83,7 @@ void Transactions::Bind(rpc::MethodBinder& binder) {
   binder.Bind("flotilla.txn.v1.TxnPeers/PrepareRead", &Transactions::PrepareRead, this);
   binder.Bind("flotilla.txn.v1.TxnPeers/CheckLeaders", &ResolvedTimestamps::OnCheck, &resolved_);
   binder.Bind("flotilla.txn.v1.Locks/ListWaiters", &Transactions::ListWaiters, this);
+  feeds_.Bind(binder);
 }
 
 // It needs no lease: with two detectors, a deadlock is only found later.

@@ -9,7 +9,9 @@
 
 #include "common/env/stage.h"
 #include "common/rpc/method_binder.h"
+#include "store/feed/feed_api.h"
 #include "store/gc/garbage_collection.h"
+#include "store/kv/history_writer.h"
 #include "store/kv/txn_api.h"
 #include "store/resolve/deadlock_detector.h"
 #include "store/resolve/lock_resolver.h"
@@ -39,6 +41,8 @@ class Transactions {
   void Bind(rpc::MethodBinder& binder);
 
   TxnApi& api() { return api_; }
+  FeedApi& feeds() { return feeds_; }
+  HistoryWriter& history() { return history_; }
   TxnScheduler& scheduler() { return scheduler_; }
   SafePoints& safe_points() { return safe_points_; }
   GarbageCollection& gc() { return gc_; }
@@ -69,6 +73,8 @@ class Transactions {
   TxnReader reader_;
   TxnApi api_;
   GarbageCollection gc_;
+  HistoryWriter history_;
+  FeedApi feeds_;
 };
 
 }  // namespace flotilla::store

@@ -72,7 +72,8 @@ bool IsWellFormed(const v1::KeySet& set, bool is_complete) {
   return !is_complete || (end != nullptr && end->empty());
 }
 
-// The rows of `newer` in `range` replace or delete those of `older`.
+}  // namespace
+
 std::vector<Row> Overlay(const std::vector<Row>& older, const std::vector<Row>& newer,
                          const KeyRange& range) {
   std::vector<Row> rows;
@@ -89,7 +90,11 @@ std::vector<Row> Overlay(const std::vector<Row>& older, const std::vector<Row>& 
   return rows;
 }
 
-}  // namespace
+absl::Status CheckFormat(std::string_view what, uint32_t format) {
+  if (format == kFormat) return absl::OkStatus();
+  return absl::FailedPreconditionError(fmt::format(
+      "{} has the format {}, but this release reads {}: use a later one", what, format, kFormat));
+}
 
 std::string NameOf(const v1::KeySet& set) {
   const char* const kind = set.transactional() ? "transactional" : "raw";
@@ -119,6 +124,15 @@ absl::Status Archive::Damaged(std::string_view path, std::string_view how) const
   return absl::DataLossError(fmt::format("{}/{} is damaged: {}", name_, path, how));
 }
 
+absl::Status Archive::CheckKey(std::string_view what, const std::string& its_key_id) const {
+  if (its_key_id == key_id()) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      fmt::format("{} {}", what,
+                  !cipher_             ? "is encrypted: give its key with --key-file"
+                  : its_key_id.empty() ? "is not encrypted, but a key was given"
+                                       : "is encrypted with another key"));
+}
+
 std::string Archive::Encode(const Manifest& manifest) const {
   const std::string summary = JsonOf(manifest.summary);
   std::string contents = JsonOf(manifest.contents);
@@ -130,14 +144,7 @@ std::string Archive::Encode(const Manifest& manifest) const {
 
 absl::Status Archive::DecodeContents(std::string_view summary_line, std::string_view line,
                                      Manifest& manifest) const {
-  const v1::Summary& summary = manifest.summary;
-  if (summary.key_id() != key_id()) {
-    return absl::FailedPreconditionError(
-        fmt::format("backup {} {}", summary.id(),
-                    !cipher_                   ? "is encrypted: give its key with --key-file"
-                    : summary.key_id().empty() ? "is not encrypted, but a key was given"
-                                               : "is encrypted with another key"));
-  }
+  RETURN_IF_ERROR(CheckKey("backup " + manifest.summary.id(), manifest.summary.key_id()));
   std::string json(line);
   if (cipher_) {
     std::string sealed;
@@ -161,11 +168,7 @@ absl::StatusOr<Manifest> Archive::Load(const std::string& id, const char* file,
   if (!ParseInto(FromAbsl(lines[0]), manifest.summary) || manifest.summary.id() != id) {
     return Damaged(path, "it is not the manifest of this folder");
   }
-  if (manifest.summary.format() != kFormat) {
-    return absl::FailedPreconditionError(
-        fmt::format("backup {} has the format {}, but this release reads {}: use a later one", id,
-                    manifest.summary.format(), kFormat));
-  }
+  RETURN_IF_ERROR(CheckFormat("backup " + id, manifest.summary.format()));
   if (!needs_contents) return manifest;
   const absl::Status status = DecodeContents(FromAbsl(lines[0]), FromAbsl(lines[1]), manifest);
   if (absl::IsDataLoss(status)) return Damaged(path, FromAbsl(status.message()));

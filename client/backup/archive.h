@@ -51,12 +51,22 @@ v1::Sums SumsOf(const v1::KeySet& set);
 // The UTC time and `random`, so that ids sort by age.
 std::string NewBackupId(int64_t wall_ms, uint64_t random);
 
+// FailedPrecondition: this release cannot read `what`.
+absl::Status CheckFormat(std::string_view what, uint32_t format);
+// The rows of `newer` in `range` replace or delete those of `older`.
+std::vector<Row> Overlay(const std::vector<Row>& older, const std::vector<Row>& newer,
+                         const KeyRange& range);
+
 class Archive {
  public:
   // `name` is for messages.
   Archive(std::string name, std::unique_ptr<Location> location, std::optional<Cipher> cipher)
       : name_(std::move(name)), location_(std::move(location)), cipher_(std::move(cipher)) {}
 
+  const std::string& name() const { return name_; }
+  // For the files beside the backups: logs, and the marks of schedules.
+  Location& location() const { return *location_; }
+  const std::optional<Cipher>& cipher() const { return cipher_; }
   std::string key_id() const { return cipher_ ? cipher_->key_id() : ""; }
 
   // The oldest first. It needs no key.
@@ -80,13 +90,16 @@ class Archive {
   absl::Status Verify(const Manifest& manifest, int threads, std::atomic<uint64_t>& rows,
                       const Tick& tick) const;
 
+  absl::Status Damaged(std::string_view path, std::string_view how) const;
+  // FailedPrecondition unless `what` has the key of this archive.
+  absl::Status CheckKey(std::string_view what, const std::string& its_key_id) const;
+
  private:
   std::string Encode(const Manifest& manifest) const;
   absl::StatusOr<Manifest> Load(const std::string& id, const char* file, bool needs_contents) const;
   absl::Status DecodeContents(std::string_view summary_line, std::string_view line,
                               Manifest& manifest) const;
   absl::StatusOr<std::string> ReadFile(const v1::File& file) const;
-  absl::Status Damaged(std::string_view path, std::string_view how) const;
 
   const std::string name_;
   const std::unique_ptr<Location> location_;

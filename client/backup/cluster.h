@@ -3,6 +3,7 @@
 #define FLOTILLA_CLIENT_BACKUP_CLUSTER_H_
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "client/sdk/session.h"
@@ -21,12 +22,24 @@ absl::StatusOr<uint64_t> NewTimestamp(client::Admin& admin);
 // False: the stores serve API V1.
 absl::StatusOr<bool> HasKeyspaces(const Cluster& cluster);
 
-// A restore that replaces transactional keys deletes their old versions, so a backup with an older
-// timestamp would find none. PD keeps the time of the last such restore of each keyspace.
-absl::Status NoteReplacement(client::Admin& admin, const std::string& keyspace);
-// FailedPrecondition: keys of `contents` were replaced after `timestamp`.
-absl::Status CheckNotReplaced(client::Admin& admin, const v1::Contents& contents,
-                              uint64_t timestamp);
+// The options of a client for that keyspace; empty: for the plain keys.
+client::ClientOptions OptionsFor(const Cluster& cluster, const std::string& keyspace);
+
+// Which keys a command works on.
+struct Scope {
+  // Unset: everything. Empty: the plain keys.
+  std::optional<std::string> keyspace;
+  // With API V1: the plain keys are transactional.
+  bool is_transactional = false;
+};
+
+// The sets of keys that the cluster has now. The only parts are those that can have no keys.
+absl::StatusOr<v1::Contents> ListSets(client::Admin& admin, const Scope& scope, bool has_keyspaces);
+// Transactional keys, and raw keys with history.
+bool HasFeed(const v1::KeySet& set);
+// Creates the set's keyspace with its config, if `creates` and there is none. FailedPrecondition:
+// the keyspace of that name orders its keys differently.
+absl::Status PrepareKeyspace(client::Admin& admin, const v1::KeySet& set, bool creates);
 
 }  // namespace flotilla::backup
 

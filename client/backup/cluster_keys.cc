@@ -11,6 +11,7 @@
 #include "client/sdk/txn/txn_op.h"
 #include "common/backup/fence.h"
 #include "common/base/bytes.h"
+#include "common/base/history_keyspace.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
 #include "flotilla/client/txn_client.h"
@@ -122,11 +123,8 @@ absl::StatusOr<std::unique_ptr<ClusterKeys>> ClusterKeys::Open(const Cluster& cl
                                                                const std::string& keyspace,
                                                                bool is_transactional,
                                                                uint64_t timestamp) {
-  client::ClientOptions options = cluster.options;
-  options.api_version = keyspace.empty() ? client::ApiVersion::kV1 : client::ApiVersion::kV2;
-  if (!keyspace.empty()) options.keyspace = keyspace;
   std::unique_ptr<ClusterKeys> keys(new ClusterKeys());
-  keys->session_ = cluster.open_session(options);
+  keys->session_ = cluster.open_session(OptionsFor(cluster, keyspace));
   client::Session& session = *keys->session_;
   if (is_transactional) {
     ASSIGN_OR_RETURN(client::TxnClient* const client, session.transactions());
@@ -135,9 +133,14 @@ absl::StatusOr<std::unique_ptr<ClusterKeys>> ClusterKeys::Open(const Cluster& cl
   } else {
     ASSIGN_OR_RETURN(client::RawClient* const client, session.raw());
     keys->source_ = query::Source::Of(client->core());
+    if (keys->has_versions()) keys->source_.version = timestamp;
   }
   ASSIGN_OR_RETURN(keys->regions_, is_transactional ? session.txn_regions() : session.regions());
   return keys;
+}
+
+bool ClusterKeys::has_versions() const {
+  return snapshot_.has_value() || (codec().is_v2() && HasHistory(codec().keyspace().value()));
 }
 
 KeyRange ClusterKeys::ToRequestRange(const KeyRange& range) const {
@@ -232,6 +235,7 @@ absl::StatusOr<std::vector<std::pair<KeyRange, v1::Fence>>> ClusterKeys::ChangeF
   v1::FenceRequest request;
   request.set_seen(seen);
   if (wanted.has_value()) *request.mutable_wanted() = *wanted;
+  if (wanted.has_value() && !has_versions()) request.mutable_wanted()->clear_cleared_ts();
   request.set_transactional(snapshot_.has_value());
   const auto fit = [](const KeyRange& part, auto& fitted) {
     SetRange(part, *fitted.mutable_range());

@@ -63,6 +63,7 @@ class ClusterKeys {
             Fit fit);
   absl::StatusOr<Piece> ReadPiece(const KeyRange& range, v1::ExportRequest request,
                                   bool is_restore);
+  bool has_versions() const;
   KeyRange ToRequestRange(const KeyRange& range) const;
   std::string FromRequestKey(const std::string& key) const;
 

@@ -7,8 +7,10 @@
 #include <set>
 #include <utility>
 
+#include "client/sdk/backup_jobs.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/base/utf8.h"
 #include "common/env/random.h"
 
 namespace flotilla::backup {
@@ -107,13 +109,7 @@ class Creator {
     for (int i = 0; i < planned.sets_size() && status.ok(); ++i) {
       status = CopySet(i, planned.sets(i), tick);
     }
-    // A restore leaves its note before any of its ranges can be read.
-    if (status.ok()) status = CheckNotReplaced(*admin_, planned, summary_.timestamp());
-    if (status.ok()) {
-      manifest = Current();
-      KeepOnlyNeeded(manifest);
-      status = archive_.Finish(manifest);
-    }
+    if (status.ok()) status = Finish(manifest);
     if (status.ok() || progress_.backup_id.empty()) {
       // It expires if this fails.
       admin_->gc().DeleteBarrier(BarrierOf(summary_.id())).IgnoreError();
@@ -125,17 +121,34 @@ class Creator {
   }
 
  private:
+  absl::Status Finish(Manifest& manifest) {
+    manifest = Current();
+    KeepOnlyNeeded(manifest);
+    ASSIGN_OR_RETURN(const uint64_t finished, NewTimestamp(*admin_));
+    manifest.summary.set_finished(finished);
+    RETURN_IF_ERROR(archive_.Finish(manifest));
+    v1::JobsChange change;
+    v1::LastBackup& last = *change.mutable_record_backup();
+    last.set_id(summary_.id());
+    last.set_location(IsUtf8(archive_.name()) ? archive_.name() : "");
+    last.set_time_ms(client::UnixTimeOf(summary_.timestamp()).count());
+    last.set_has_everything(!manifest.contents.has_only());
+    // The backup is complete without it, and `flotilla status` then errs on the safe side.
+    client::ChangeBackupJobs(admin_->pd(), std::move(change)).IgnoreError();
+    return absl::OkStatus();
+  }
+
   absl::StatusOr<Manifest> Resume() {
     ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive_.List());
     const auto last = std::find_if(backups.rbegin(), backups.rend(), [this](const Listed& one) {
       return !one.is_complete && one.summary.ok() &&
-             one.summary->cluster_id() == admin_->cluster_id();
+             one.summary->cluster_id() == admin_->cluster_id() &&
+             one.summary->schedule() == options_.schedule;
     });
     if (last == backups.rend()) {
       return absl::NotFoundError("the location has no unfinished backup of this cluster");
     }
     ASSIGN_OR_RETURN(Manifest manifest, archive_.ReadUnfinished(last->id));
-    RETURN_IF_ERROR(CheckNotReplaced(*admin_, manifest.contents, manifest.summary.timestamp()));
     if (!manifest.summary.parent().empty()) {
       ASSIGN_OR_RETURN(parent_, archive_.Read(manifest.summary.parent()));
     }
@@ -157,14 +170,16 @@ class Creator {
     summary.set_cluster_id(admin_->cluster_id());
     summary.set_timestamp(timestamp);
     summary.set_key_id(archive_.key_id());
+    summary.set_schedule(options_.schedule);
     // A keyspace that is created after this listing has no transactional keys at the timestamp.
-    RETURN_IF_ERROR(ChooseSets(manifest.contents));
+    ASSIGN_OR_RETURN(const bool has_keyspaces, HasKeyspaces(cluster_));
+    ASSIGN_OR_RETURN(manifest.contents, ListSets(*admin_, options_.scope, has_keyspaces));
     RETURN_IF_ERROR(HoldBackGc(summary));
     return manifest;
   }
 
   absl::Status ChooseParent(v1::Summary& summary) {
-    absl::StatusOr<Manifest> newest = archive_.Read("");
+    absl::StatusOr<Manifest> newest = archive_.Read(options_.parent);
     // The first backup of a location is a full one.
     if (absl::IsNotFound(newest.status())) return absl::OkStatus();
     ASSIGN_OR_RETURN(parent_, std::move(newest));
@@ -172,44 +187,6 @@ class Creator {
     summary.set_parent(parent_.summary.id());
     *summary.mutable_needs() = parent_.summary.needs();
     summary.add_needs(summary.parent());
-    return absl::OkStatus();
-  }
-
-  absl::Status ChooseSets(v1::Contents& contents) const {
-    ASSIGN_OR_RETURN(const bool has_keyspaces, HasKeyspaces(cluster_));
-    const std::optional<std::string>& only = options_.keyspace;
-    if (only.value_or("").empty()) {
-      v1::KeySet& plain = *contents.add_sets();
-      plain.set_transactional(has_keyspaces || options_.is_transactional);
-      for (const char* bounds : {"rs", "xy"}) {
-        if (!has_keyspaces) break;
-        v1::Part& none = *plain.add_parts();
-        none.set_start(bounds, 1);
-        none.set_end(bounds + 1, 1);
-      }
-    } else {
-      RETURN_IF_ERROR(admin_->KeyspaceByName(*only).status());
-      contents.add_left_out("plain keys of API V1, which were not chosen");
-    }
-    if (!has_keyspaces) return absl::OkStatus();
-    ASSIGN_OR_RETURN(const std::vector<keyspacepb::KeyspaceMeta> keyspaces, admin_->Keyspaces());
-    size_t unchosen = 0;
-    for (const keyspacepb::KeyspaceMeta& keyspace : keyspaces) {
-      if (only.has_value() && *only != keyspace.name()) {
-        ++unchosen;
-      } else if (keyspace.state() != keyspacepb::ENABLED && !only.has_value()) {
-        contents.add_left_out(fmt::format("keyspace {}, which is not enabled", keyspace.name()));
-      } else {
-        v1::KeySet set;
-        set.set_keyspace(keyspace.name());
-        *set.mutable_config() = keyspace.config();
-        *contents.add_sets() = set;
-        set.set_transactional(true);
-        if (ArcBytesOf(set) == 0) *contents.add_sets() = set;
-      }
-    }
-    if (unchosen > 0)
-      contents.add_left_out(fmt::format("keyspaces that were not chosen: {}", unchosen));
     return absl::OkStatus();
   }
 

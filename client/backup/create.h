@@ -14,12 +14,13 @@
 namespace flotilla::backup {
 
 struct CreateOptions {
-  // Unset: everything. Empty: the plain keys.
-  std::optional<std::string> keyspace;
-  // With API V1: the plain keys are transactional.
-  bool is_transactional = false;
+  Scope scope;
+  // The name of the schedule that makes it; empty: it is made by hand.
+  std::string schedule = "";
   // It stores only what differs from the newest complete backup.
   bool is_incremental = false;
+  // Or from this one.
+  std::string parent = "";
   // It continues the newest unfinished backup, with that one's options.
   bool resumes = false;
   int threads = 8;

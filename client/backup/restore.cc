@@ -7,7 +7,6 @@
 #include <memory>
 #include <utility>
 
-#include "client/sdk/partitioning.h"
 #include "common/base/checksum.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
@@ -32,38 +31,23 @@ struct Target {
   std::vector<KeyRange> ranges = {};
 };
 
-absl::Status CheckSameLayout(const v1::KeySet& set, const keyspacepb::KeyspaceMeta& present) {
-  keyspacepb::KeyspaceMeta stored = present;
-  *stored.mutable_config() = set.config();
-  ASSIGN_OR_RETURN(const client::KeyCodec theirs, client::CodecOf(present));
-  ASSIGN_OR_RETURN(const client::KeyCodec ours, client::CodecOf(stored));
-  if (theirs.arcs() == ours.arcs() && theirs.group_separator() == ours.group_separator()) {
-    return absl::OkStatus();
-  }
-  return absl::FailedPreconditionError(
-      fmt::format("keyspace {} has other arcs or groups than in the backup; delete it, or restore "
-                  "under another name with --as",
-                  present.name()));
-}
-
 class Restorer {
  public:
-  Restorer(const Cluster& cluster, const Manifest& manifest, const RestoreOptions& options)
-      : cluster_(cluster), manifest_(manifest), options_(options) {
+  Restorer(const Cluster& cluster, const Original& original, const RestoreOptions& options)
+      : cluster_(cluster), original_(original), manifest_(original.manifest), options_(options) {
     const std::string choice =
-        fmt::format("{} {} {} {} {}", manifest.summary.id(), options.keyspace.value_or("*"),
-                    options.new_name, options.replaces, options.prefix);
+        fmt::format("{} {} {} {} {}", original.id, options.keyspace.value_or("*"), options.new_name,
+                    options.replaces, options.prefix);
     fence_.set_restore_id(Xxh3(choice));
-    fence_.set_backup_id(manifest.summary.id());
+    fence_.set_backup_id(original.id);
   }
 
-  absl::StatusOr<Restored> Run(const Archive& archive, const env::Clock& clock, Progress& progress,
-                               const Tick& tick) {
-    RETURN_IF_ERROR(Plan(/*creates=*/true, [&] { return archive.CheckFiles(manifest_); }));
+  absl::StatusOr<Restored> Run(const env::Clock& clock, Progress& progress, const Tick& tick) {
+    RETURN_IF_ERROR(Plan(/*creates=*/true, original_.check_files));
     Restored restored;
     restored.was_complete = IsComplete();
     if (HasOnly(Fence::NONE)) {
-      RETURN_IF_ERROR(options_.replaces ? Verify(archive, tick) : CheckEmpty(Fence::NONE));
+      RETURN_IF_ERROR(options_.replaces ? Verify(tick) : CheckEmpty(Fence::NONE));
       RETURN_IF_ERROR(PrepareRegions());
     }
     progress.backup_id = manifest_.summary.id();
@@ -72,7 +56,7 @@ class Restorer {
     for (const Target& target : targets_) {
       if (restored.was_complete) break;
       const uint64_t before = progress.rows;
-      RETURN_IF_ERROR(Write(target, {archive, clock, progress, continues}, tick));
+      RETURN_IF_ERROR(Write(target, {clock, progress, continues}, tick));
       restored.sets.emplace_back(NameOf(target.set), progress.rows - before);
     }
     RETURN_IF_ERROR(SetPhase(Fence::COMPLETE, {Fence::WRITING}));
@@ -103,7 +87,6 @@ class Restorer {
 
  private:
   struct Writing {
-    const Archive& archive;
     const env::Clock& clock;
     Progress& progress;
     // Some parts may have been written already.
@@ -135,8 +118,10 @@ class Restorer {
     }
     RETURN_IF_ERROR(check());
     // All keyspaces are checked before any is created.
-    for (const Target& target : targets_) RETURN_IF_ERROR(FindKeyspace(target.set, false));
-    for (const Target& target : targets_) RETURN_IF_ERROR(FindKeyspace(target.set, creates));
+    for (const Target& target : targets_)
+      RETURN_IF_ERROR(PrepareKeyspace(*admin_, target.set, false));
+    for (const Target& target : targets_)
+      RETURN_IF_ERROR(PrepareKeyspace(*admin_, target.set, creates));
     // Without rows to write or to replace, a set is left alone.
     std::erase_if(targets_, [this](const Target& target) {
       return !options_.replaces && SumsOf(*target.source).rows() == 0;
@@ -148,16 +133,6 @@ class Restorer {
       }
     }
     return absl::OkStatus();
-  }
-
-  absl::Status FindKeyspace(const v1::KeySet& set, bool creates) {
-    if (set.keyspace().empty()) return absl::OkStatus();
-    const absl::StatusOr<keyspacepb::KeyspaceMeta> present = admin_->KeyspaceByName(set.keyspace());
-    if (present.ok()) return CheckSameLayout(set, *present);
-    if (!absl::IsNotFound(present.status())) return present.status();
-    if (!creates) return absl::OkStatus();
-    return admin_->CreateKeyspace(set.keyspace(), {set.config().begin(), set.config().end()})
-        .status();
   }
 
   // A connection for each of thousands of keyspaces would be too many, so only the last is kept.
@@ -179,7 +154,7 @@ class Restorer {
     if (!has_keyspaces) return absl::OkStatus();
     const bool collides = std::ranges::any_of(target.source->parts(), [](const v1::Part& part) {
       const KeyRange range{part.start(), part.end()};
-      return !part.files().empty() && (range.Overlaps({"r", "s"}) || range.Overlaps({"x", "y"}));
+      return part.sums().rows() > 0 && (range.Overlaps({"r", "s"}) || range.Overlaps({"x", "y"}));
     });
     if (collides || !target.set.transactional()) {
       return absl::FailedPreconditionError(
@@ -198,6 +173,10 @@ class Restorer {
   absl::Status SetPhase(Fence::Phase phase, std::initializer_list<Fence::Phase> from) {
     Fence wanted = fence_;
     wanted.set_phase(phase);
+    if (phase == Fence::CLEARING) {
+      ASSIGN_OR_RETURN(const uint64_t now, NewTimestamp(*admin_));
+      wanted.set_cleared_ts(now);
+    }
     for (const Fence::Phase seen : from) {
       const auto regions = phases_.extract(seen);
       if (regions.empty()) continue;
@@ -217,10 +196,6 @@ class Restorer {
   }
 
   absl::Status Release() {
-    for (const Target& target : targets_) {
-      if (!options_.replaces || !target.set.transactional() || HasOnly(Fence::CHECKING)) continue;
-      RETURN_IF_ERROR(NoteReplacement(*admin_, target.set.keyspace()));
-    }
     return SetPhase(Fence::NONE, {Fence::CHECKING, Fence::CLEARING, Fence::COMPLETE});
   }
 
@@ -240,16 +215,16 @@ class Restorer {
   }
 
   // Old keys are deleted only for a backup that can be read.
-  absl::Status Verify(const Archive& archive, const Tick& tick) const {
-    Manifest chosen{manifest_.summary, {}};
+  absl::Status Verify(const Tick& tick) const {
+    Parallel parallel(options_.threads);
     for (const Target& target : targets_) {
-      v1::KeySet& set = *chosen.contents.add_sets() = target.set;
       for (const v1::Part& part : target.source->parts()) {
-        if (!RangesIn(target, part).empty()) *set.add_parts() = part;
+        if (RangesIn(target, part).empty()) continue;
+        parallel.Add(
+            [this, &target, &part] { return original_.read_part(*target.source, part).status(); });
       }
     }
-    std::atomic<uint64_t> rows{0};
-    return archive.Verify(chosen, options_.threads, rows, tick);
+    return parallel.Wait(tick);
   }
 
   absl::Status CheckEmpty(Fence::Phase phase) {
@@ -328,7 +303,7 @@ class Restorer {
     std::vector<KeyRange> ranges;
     const KeyRange own{part.start(), part.end()};
     for (const KeyRange& range : target.ranges) {
-      if (!part.files().empty() && own.Overlaps(range)) ranges.push_back(Intersection(range, own));
+      if (part.sums().rows() > 0 && own.Overlaps(range)) ranges.push_back(Intersection(range, own));
     }
     return ranges;
   }
@@ -344,7 +319,7 @@ class Restorer {
         parallel.Add([&, &part = target.source->parts(i)]() -> absl::Status {
           const std::vector<KeyRange> ranges = RangesIn(target, part);
           if (ranges.empty()) return absl::OkStatus();
-          ASSIGN_OR_RETURN(const PartRows read, writing.archive.ReadPart(*target.source, part));
+          ASSIGN_OR_RETURN(const PartRows read, original_.read_part(*target.source, part));
           for (const KeyRange& range : ranges) {
             RETURN_IF_ERROR(WriteRange(target, *keys, range, read.rows, writing));
           }
@@ -390,6 +365,7 @@ class Restorer {
   }
 
   const Cluster& cluster_;
+  const Original& original_;
   const Manifest& manifest_;
   const RestoreOptions& options_;
   std::unique_ptr<client::Session> session_;
@@ -409,15 +385,21 @@ class Restorer {
 
 }  // namespace
 
-absl::StatusOr<Restored> Restore(const Cluster& cluster, const Archive& archive,
-                                 const Manifest& manifest, const RestoreOptions& options,
-                                 const env::Clock& clock, Progress& progress, const Tick& tick) {
-  return Restorer(cluster, manifest, options).Run(archive, clock, progress, tick);
+Original Original::Of(const Archive& archive, Manifest manifest) {
+  return {manifest, manifest.summary.id(),
+          [&archive, manifest] { return archive.CheckFiles(manifest); },
+          std::bind_front(&Archive::ReadPart, &archive)};
 }
 
-absl::StatusOr<bool> CancelRestore(const Cluster& cluster, const Manifest& manifest,
+absl::StatusOr<Restored> Restore(const Cluster& cluster, const Original& original,
+                                 const RestoreOptions& options, const env::Clock& clock,
+                                 Progress& progress, const Tick& tick) {
+  return Restorer(cluster, original, options).Run(clock, progress, tick);
+}
+
+absl::StatusOr<bool> CancelRestore(const Cluster& cluster, const Original& original,
                                    const RestoreOptions& options) {
-  return Restorer(cluster, manifest, options).Cancel();
+  return Restorer(cluster, original, options).Cancel();
 }
 
 }  // namespace flotilla::backup

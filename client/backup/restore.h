@@ -4,6 +4,7 @@
 #ifndef FLOTILLA_CLIENT_BACKUP_RESTORE_H_
 #define FLOTILLA_CLIENT_BACKUP_RESTORE_H_
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -27,6 +28,20 @@ struct RestoreOptions {
   int threads = 8;
 };
 
+// What is restored: a backup, or one with a log replayed over it (replay.h).
+struct Original {
+  // `archive` must outlive it.
+  static Original Of(const Archive& archive, Manifest manifest);
+
+  Manifest manifest;
+  // The same restore has the same one when it is continued.
+  std::string id;
+  // It finds missing files without reading them.
+  std::function<absl::Status()> check_files;
+  // It is called on several threads.
+  std::function<absl::StatusOr<PartRows>(const v1::KeySet&, const v1::Part&)> read_part;
+};
+
 struct Restored {
   // Names as by NameOf, with the rows that each has got.
   std::vector<std::pair<std::string, uint64_t>> sets;
@@ -37,13 +52,13 @@ struct Restored {
 };
 
 // It blocks. `progress.backup_id` is set while regions may be fenced.
-absl::StatusOr<Restored> Restore(const Cluster& cluster, const Archive& archive,
-                                 const Manifest& manifest, const RestoreOptions& options,
-                                 const env::Clock& clock, Progress& progress, const Tick& tick);
+absl::StatusOr<Restored> Restore(const Cluster& cluster, const Original& original,
+                                 const RestoreOptions& options, const env::Clock& clock,
+                                 Progress& progress, const Tick& tick);
 
 // Removes the fences of an interrupted restore with the same options. True: it had begun to clear
 // its ranges, which are empty now. NotFound: there is no such restore.
-absl::StatusOr<bool> CancelRestore(const Cluster& cluster, const Manifest& manifest,
+absl::StatusOr<bool> CancelRestore(const Cluster& cluster, const Original& original,
                                    const RestoreOptions& options);
 
 }  // namespace flotilla::backup

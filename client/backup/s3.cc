@@ -59,7 +59,9 @@ class S3 final : public Location {
         Send({"PUT", settings_.prefix + path, "", data, if_exists == IfExists::kFail}).status();
     if (!absl::IsAlreadyExists(status)) return status;
     // An attempt whose response was lost may have written it.
-    return Get(path, data.size()).value_or("") == data ? absl::OkStatus() : status;
+    const absl::StatusOr<std::string> stored = Get(path, data.size());
+    if (absl::IsUnavailable(stored.status())) return stored.status();
+    return stored.value_or("") == data ? absl::OkStatus() : status;
   }
 
   absl::StatusOr<std::string> Get(const std::string& path, uint64_t max_bytes) override {

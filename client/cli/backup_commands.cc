@@ -1,4 +1,4 @@
-// `flotilla backup` and `flotilla restore`.
+// `flotilla backup`, without its logs and schedules.
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
@@ -9,15 +9,13 @@
 #include <utility>
 
 #include "client/backup/create.h"
-#include "client/backup/restore.h"
-#include "client/cli/command.h"
+#include "client/backup/replay.h"
+#include "client/cli/archive_command.h"
 #include "client/cli/kv_keys.h"
 #include "client/cli/option_values.h"
-#include "client/cli/terminal_lines.h"
 #include "client/toolkit/table.h"
+#include "client/toolkit/time_text.h"
 #include "common/base/status_macros.h"
-#include "common/base/units.h"
-#include "common/env/posix_file_system.h"
 
 namespace flotilla::cli {
 namespace {
@@ -74,82 +72,6 @@ Result Describe(const Manifest& manifest) {
   return result;
 }
 
-// A command on the backups of the location that its first argument names.
-class ArchiveCommand : public ResultCommand {
- public:
-  void Declare(CLI::App& app) final {
-    app.add_option("location", location_, "A directory, or s3://BUCKET/PREFIX")
-        ->required()
-        ->check(NotEmpty())
-        ->type_name(kFileType);
-    DeclareMore(app);
-  }
-
- protected:
-  void DeclareId(CLI::App& app) {
-    app.add_option("id", id_, "Id of the backup; default: the newest complete one")
-        ->check(NotEmpty());
-  }
-  void DeclareKey(CLI::App& app,
-                  const std::string& help = "File with the key of an encrypted backup") {
-    app.add_option("--key-file", key_file_, help)->check(NotEmpty())->type_name(kFileType);
-  }
-  void DeclareConcurrency(CLI::App& app, int& threads) {
-    app.add_option("--concurrency", threads, "Number of parts of about 8 MiB handled at a time")
-        ->check(CLI::Range(1, 256))
-        ->capture_default_str();
-  }
-
-  // With --api-version 1 only the plain keys are meant.
-  static std::optional<std::string> ChosenKeyspace(const CommandContext& context) {
-    if (context.client_options.api_version == client::ApiVersion::kV1) return "";
-    return context.names_keyspace ? std::optional(context.client_options.keyspace) : std::nullopt;
-  }
-
-  // Calls `work(tick)`, with progress, until it ends or the user interrupts it.
-  template <typename Work>
-  static auto WithProgressBar(CommandContext& context, const char* what, uint64_t total,
-                              const std::atomic<uint64_t>& rows, Work work) {
-    const SignalRestorer restorer;
-    context.processes.CatchInterrupts();
-    ProgressBar bar(context.console, context.clock, what, total);
-    auto result = work([&] {
-      bar.Update(rows, rows);
-      return context.processes.Pause({}) ? absl::CancelledError("interrupted") : absl::OkStatus();
-    });
-    if (result.ok()) bar.Finish(rows);
-    return result;
-  }
-
-  std::string id_;
-
- private:
-  virtual void DeclareMore(CLI::App& app) = 0;
-  virtual absl::StatusOr<Result> Use(CommandContext& context, const Archive& archive) = 0;
-
-  absl::StatusOr<Result> Execute(CommandContext& context) final {
-    std::optional<backup::Cipher> cipher;
-    if (!key_file_.empty()) {
-      ASSIGN_OR_RETURN(std::string content, env::ReadFile(files_, key_file_, 4 * kKiB));
-      ASSIGN_OR_RETURN(cipher, backup::Cipher::FromKeyFile(std::move(content)));
-    }
-    std::unique_ptr<backup::Location> location;
-    if (location_.starts_with("s3://")) {
-      ASSIGN_OR_RETURN(location, backup::OpenS3(location_, context.get_variable));
-    } else if (location_.find("://") != location_.npos || location_.starts_with("s3:")) {
-      return Misuse("a location is a directory, or s3://BUCKET/PREFIX");
-    } else {
-      location = backup::OpenDirectory(&files_, location_);
-    }
-    while (location_.size() > 1 && location_.ends_with('/')) location_.pop_back();
-    return Use(context, Archive(location_, std::move(location), std::move(cipher)));
-  }
-
-  std::string location_;
-  std::string key_file_;
-  env::PosixFileSystem files_;
-};
-
 class CreateBackupCommand final : public ArchiveCommand {
   void DeclareMore(CLI::App& app) override {
     auto* incremental =
@@ -167,8 +89,7 @@ class CreateBackupCommand final : public ArchiveCommand {
     if (options_.resumes && context.names_keyspace) {
       return Misuse("--resume continues with the keyspaces that the backup began with");
     }
-    options_.keyspace = ChosenKeyspace(context);
-    options_.is_transactional = context.transactional;
+    options_.scope = ScopeOf(context);
     backup::Progress progress;
     const absl::StatusOr<Manifest> manifest =
         WithProgressBar(context, "saved", 0, progress.rows, [&](const backup::Tick& tick) {
@@ -216,7 +137,35 @@ class ListBackupsCommand final : public ArchiveCommand {
       result.json["backups"].push_back(std::move(json));
     }
     result.text = table.Take();
+    RETURN_IF_ERROR(AddLogs(archive, backups, result));
     return result;
+  }
+
+  static absl::Status AddLogs(const Archive& archive, const std::vector<backup::Listed>& backups,
+                              Result& result) {
+    const absl::StatusOr<std::vector<backup::Log>> logs = backup::ListLogs(archive);
+    if (absl::IsUnavailable(logs.status())) return logs.status();
+    if (!logs.ok()) {
+      result.complaint = std::string(logs.status().message());
+      result.code = ExitCode::kMismatch;
+    }
+    result.json["logs"] = Json::array();
+    for (const backup::Log& log : logs.value_or(std::vector<backup::Log>())) {
+      Json json{{"name", log.last.log()}};
+      const auto reach = backup::ReachOf(log, backups);
+      if (reach) {
+        json["from"] = toolkit::TimestampText(reach->first);
+        json["to"] = toolkit::TimestampText(reach->second);
+        toolkit::AddUint64(json, "from_timestamp", reach->first);
+        toolkit::AddUint64(json, "to_timestamp", reach->second);
+      }
+      result.text += !reach ? fmt::format("{} has no backup to continue\n", log.last.log())
+                            : fmt::format("{} restores any time from {} to {}\n", log.last.log(),
+                                          toolkit::TimestampText(reach->first),
+                                          toolkit::TimestampText(reach->second));
+      result.json["logs"].push_back(std::move(json));
+    }
+    return absl::OkStatus();
   }
 };
 
@@ -245,9 +194,22 @@ class VerifyBackupCommand final : public ArchiveCommand {
     RETURN_IF_ERROR(WithProgressBar(
         context, "verified", manifest.summary.rows(), rows,
         [&](const backup::Tick& tick) { return archive.Verify(manifest, threads_, rows, tick); }));
-    return Result{
+    Result result{
         SummaryJson(manifest.summary),
         fmt::format("backup {} is intact: {}\n", manifest.summary.id(), Counted(rows, "key"))};
+    ASSIGN_OR_RETURN(const std::vector<backup::Log> logs, backup::ListLogs(archive));
+    for (const backup::Log& log : logs) {
+      if (!backup::CanContinue(log.last, manifest.summary)) continue;
+      const uint64_t end = log.last.resolved();
+      if (end < manifest.summary.finished()) continue;
+      RETURN_IF_ERROR(backup::VisitSegments(archive, log, manifest.summary.timestamp(), end,
+                                            [](backup::Segment&) { return absl::OkStatus(); }));
+      result.json["logs"].push_back(
+          {{"name", log.last.log()}, {"to", toolkit::TimestampText(end)}});
+      result.text += fmt::format("{} is intact from there to {}\n", log.last.log(),
+                                 toolkit::TimestampText(end));
+    }
+    return result;
   }
 
   int threads_ = 8;
@@ -265,6 +227,7 @@ class DeleteBackupCommand final : public ArchiveCommand {
     RETURN_IF_ERROR(
         Confirm(context.console, yes_, fmt::format("Backup {} will be deleted permanently.", id_)));
     RETURN_IF_ERROR(archive.Delete(id_));
+    RETURN_IF_ERROR(backup::PruneLogs(archive));
     Result result{{{"id", id_}}, fmt::format("deleted backup {}\n", id_)};
     const auto deleted = std::ranges::find(backups, id_, &backup::Listed::id);
     if (deleted == backups.end() || deleted->is_complete || !deleted->summary.ok()) return result;
@@ -280,94 +243,6 @@ class DeleteBackupCommand final : public ArchiveCommand {
   bool yes_ = false;
 };
 
-class RestoreCommand final : public ArchiveCommand {
-  void DeclareMore(CLI::App& app) override {
-    DeclareId(app);
-    app.add_option("--as", options_.new_name, "With --keyspace: restore it under this name")
-        ->check(NotEmpty());
-    app.add_option("--prefix", prefix_, "With --keyspace: restore only the keys with this prefix")
-        ->check(NotEmpty());
-    app.add_flag("--replace", options_.replaces,
-                 "First delete the keys that exist where it restores");
-    app.add_flag("--yes", yes_, "With --replace: do not ask")->needs("--replace");
-    app.add_flag("--cancel", cancels_, "End an interrupted restore that had the same arguments");
-    DeclareKey(app);
-    DeclareConcurrency(app, options_.threads);
-    app.get_option("--cancel")->excludes("--concurrency");
-    AddExamples(app,
-                {"restore s3://bucket/prod", "restore /mnt/backups --keyspace shop --as old_shop",
-                 "restore /mnt/backups --keyspace DEFAULT --prefix order/ --replace"});
-  }
-
-  absl::StatusOr<Result> Use(CommandContext& context, const Archive& archive) override {
-    options_.keyspace = ChosenKeyspace(context);
-    if (!options_.keyspace.has_value() && !(prefix_ + options_.new_name).empty()) {
-      return Misuse("--as and --prefix need --keyspace; the default one is called DEFAULT");
-    }
-    ASSIGN_OR_RETURN(options_.prefix, toolkit::FromText(prefix_, context.console.form));
-    ASSIGN_OR_RETURN(const Manifest manifest, archive.Read(id_));
-    const std::string& id = manifest.summary.id();
-    const backup::Cluster cluster{context.open_session, context.client_options};
-    if (cancels_) {
-      ASSIGN_OR_RETURN(const bool is_empty, backup::CancelRestore(cluster, manifest, options_));
-      return Result{{{"id", id}, {"cancelled", true}, {"cleared", is_empty}},
-                    fmt::format("cancelled the restore of backup {}; its ranges are {}\n", id,
-                                is_empty ? "empty" : "as they were")};
-    }
-    if (options_.replaces) RETURN_IF_ERROR(Confirm(context.console, yes_, Warning(manifest)));
-    backup::Progress progress;
-    const absl::StatusOr<backup::Restored> restored =
-        WithProgressBar(context, "restored", options_.keyspace ? 0 : manifest.summary.rows(),
-                        progress.rows, [&](const backup::Tick& tick) {
-                          return backup::Restore(cluster, archive, manifest, options_,
-                                                 context.clock, progress, tick);
-                        });
-    if (restored.ok()) return Report(manifest, *restored, progress.rows);
-    if (progress.backup_id.empty()) return restored.status();
-    return WithProgress(
-        restored.status(),
-        fmt::format("the ranges of backup {} stay unavailable until the same command "
-                    "continues the restore, or ends it with --cancel",
-                    id));
-  }
-
-  std::string Warning(const Manifest& manifest) const {
-    const std::string keyspace =
-        options_.new_name.empty() ? options_.keyspace.value_or("") : options_.new_name;
-    return fmt::format("The keys{} of {} will be replaced by those of {} UTC.",
-                       prefix_.empty() ? "" : " with the prefix " + prefix_,
-                       !keyspace.empty()   ? "keyspace " + keyspace
-                       : options_.keyspace ? "API V1"
-                                           : "all keyspaces in the backup",
-                       TimeOf(manifest.summary));
-  }
-
-  static Result Report(const Manifest& manifest, const backup::Restored& restored, uint64_t rows) {
-    Result result{{{"id", manifest.summary.id()}, {"time", TimeOf(manifest.summary)}},
-                  fmt::format("restored backup {} of {} UTC", manifest.summary.id(),
-                              TimeOf(manifest.summary))};
-    if (restored.was_complete) {
-      result.text += '\n';
-      return result;
-    }
-    result.json.update({{"keys", rows}, {"expired", restored.expired}});
-    result.text += fmt::format(": {}\n", Counted(rows, "key"));
-    for (const auto& [name, count] : restored.sets) {
-      if (count > 0) result.text += fmt::format("  {} {}\n", toolkit::WithCommas(count), name);
-    }
-    if (restored.expired > 0) {
-      result.text +=
-          fmt::format("left out: {} that expired since then\n", Counted(restored.expired, "key"));
-    }
-    return result;
-  }
-
-  backup::RestoreOptions options_;
-  std::string prefix_;
-  bool yes_ = false;
-  bool cancels_ = false;
-};
-
 }  // namespace
 
 void DeclareBackupCommands(CommandTree& tree) {
@@ -375,9 +250,11 @@ void DeclareBackupCommands(CommandTree& tree) {
   tree.Add<CreateBackupCommand>(group, "create", "Back up all keys, or those of one keyspace");
   tree.Add<ListBackupsCommand>(group, "list", "List the backups of a location");
   tree.Add<ShowBackupCommand>(group, "show", "Show what a backup holds");
-  tree.Add<VerifyBackupCommand>(group, "verify", "Read a backup and check it, without a cluster");
+  tree.Add<VerifyBackupCommand>(group, "verify",
+                                "Check a backup and the log after it, without a cluster");
   tree.Add<DeleteBackupCommand>(group, "delete", "Delete a backup that no other one needs");
-  tree.Add<RestoreCommand>(tree.root(), "restore", "Restore a backup, or a part of it");
+  DeclareBackupJobCommands(tree, group);
+  DeclareRestoreCommand(tree);
 }
 
 }  // namespace flotilla::cli

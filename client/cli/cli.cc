@@ -62,6 +62,7 @@ void DeclareAll(CommandTree& tree) {
   DeclareSqlCommand(tree);
   DeclareDbCommands(tree);
   DeclareBackupCommands(tree);
+  DeclareFeedCommands(tree);
   DeclareLockCommands(tree);
   DeclareRegionCommands(tree);
   DeclareStoreCommands(tree);

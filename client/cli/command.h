@@ -178,6 +178,7 @@ void DeclareQueryCommand(CommandTree& tree);
 void DeclareSqlCommand(CommandTree& tree);
 void DeclareDbCommands(CommandTree& tree);
 void DeclareBackupCommands(CommandTree& tree);
+void DeclareFeedCommands(CommandTree& tree);
 void DeclareLockCommands(CommandTree& tree);
 void DeclareRegionCommands(CommandTree& tree);
 void DeclareRepairCommands(CommandTree& tree, CLI::App& region);

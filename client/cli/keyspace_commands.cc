@@ -17,6 +17,7 @@
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
+#include "common/base/history_keyspace.h"
 #include "common/base/key_group.h"
 #include "common/base/status_macros.h"
 #include "flotilla/client/scan_iterator.h"
@@ -46,6 +47,7 @@ std::string PartitioningText(const keyspacepb::KeyspaceMeta& keyspace) {
   if (!codec.ok()) return "not known here";
   std::string text =
       codec->is_hashed() ? "hash, " + toolkit::Counted(codec->arcs(), "arc") : kRange;
+  if (HasHistory(keyspace.id())) text += ", with history";
   if (codec->group_separator().empty()) return text;
   return fmt::format("{}, groups up to \"{}\"", text, toolkit::ToText(codec->group_separator()));
 }
@@ -104,6 +106,10 @@ class KeyspaceCreateCommand final : public ResultCommand {
         "--group-separator", separator_,
         "Keys that are equal up to their first separator form a group, which stays in one "
         "region and can be changed atomically; cannot be changed later");
+    app.add_flag(
+        "--history", has_history_,
+        "Keep the changes of raw keys for feeds, logs and mirrors; writes cost more, and need "
+        "PD; cannot be changed later");
     AddExamples(app,
                 {"keyspace create orders", "keyspace create events --partitioning hash --arcs 256",
                  "keyspace create carts --group-separator :"});
@@ -132,6 +138,7 @@ class KeyspaceCreateCommand final : public ResultCommand {
       config[kArcs] = std::to_string(arcs_.value_or(client::kDefaultArcs));
     }
     if (!separator.empty()) config[kGroupSeparatorEntry] = separator;
+    if (has_history_) config[kHistoryEntry] = "true";
     if (replicas_) config[kReplicas] = std::to_string(*replicas_);
     return config;
   }
@@ -141,6 +148,7 @@ class KeyspaceCreateCommand final : public ResultCommand {
   std::optional<uint32_t> arcs_;
   std::optional<uint32_t> replicas_;
   std::optional<std::string> separator_;
+  bool has_history_ = false;
 };
 
 class KeyspaceDeleteCommand final : public ResultCommand {

@@ -16,6 +16,7 @@
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/availability.h"
+#include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -196,6 +197,10 @@ Result DescribeCluster(const toolkit::ClusterState& state, const toolkit::Outage
                                  toolkit::Counted(state.regions.size(), "region"), state.version,
                                  members_text, StoresText(state));
   text += OutageText(outage, state.regions.size());
+  if (state.backups) {
+    json["last_backup"] = toolkit::JobsToJson(*state.backups)["last_backup"];
+    text += toolkit::LastBackupText(*state.backups) + "\n";
+  }
   if (problems.empty()) text += "all is well\n";
   for (const std::string& problem : problems) text += "! " + problem + "\n";
   for (const std::string& note : notes) text += "note: " + note + "\n";

@@ -124,6 +124,14 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
     CallMethod("flotilla.backup.v1.Backups/Import", request, response, deadline, std::move(done));
   }
 
+  void ReadChanges(const feed::v1::ReadRequest& request, feed::v1::ReadResponse* response,
+                   env::Instant deadline, rpc::Done done) override {
+    CallMethod("flotilla.feed.v1.Feeds/Read", request, response, deadline, std::move(done));
+  }
+  void AwaitChanges(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response,
+                    env::Instant deadline, rpc::Done done) override {
+    CallMethod("flotilla.feed.v1.Feeds/Wait", request, response, deadline, std::move(done));
+  }
   void Open() override {
     if (!uses_batch_) {
       return rpc::CallUnary<grpc::health::v1::HealthCheckResponse>(

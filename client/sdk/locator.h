@@ -54,6 +54,7 @@ class Locator {
 
   const KeyCodec& codec() const { return codec_; }
   RegionCache& cache() { return *cache_; }
+  pdclient::PdClient& pd() { return *pd_; }
 
   // From the cache, or null.
   RegionRef Find(Position position) const;

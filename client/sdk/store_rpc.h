@@ -14,6 +14,7 @@
 #include "common/rpc/store_commands.h"
 #include "flotilla/backup.pb.h"
 #include "flotilla/data_set.pb.h"
+#include "flotilla/feed.pb.h"
 #include "flotilla/group.pb.h"
 #include "flotilla/query.pb.h"
 #include "tikv/kvrpcpb.pb.h"
@@ -78,6 +79,14 @@ class StoreConnection {
   virtual void Import(const backup::v1::ImportRequest&, backup::v1::ImportResponse*, env::Instant,
                       rpc::Done done) {
     std::move(done)(absl::UnimplementedError("the store does not know Backups/Import"));
+  }
+  virtual void ReadChanges(const feed::v1::ReadRequest&, feed::v1::ReadResponse*, env::Instant,
+                           rpc::Done done) {
+    std::move(done)(absl::UnimplementedError("the store does not know Feeds/Read"));
+  }
+  virtual void AwaitChanges(const feed::v1::WaitRequest&, feed::v1::WaitResponse*, env::Instant,
+                            rpc::Done done) {
+    std::move(done)(absl::UnimplementedError("the store does not know Feeds/Wait"));
   }
 };
 

@@ -11,6 +11,8 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_join.h"
 #include "absl/types/span.h"
+#include "client/sdk/backup_jobs.h"
+#include "client/toolkit/feed_text.h"
 #include "client/toolkit/gc_notes.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
@@ -333,6 +335,7 @@ absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_
   ASSIGN_OR_RETURN(state.figures, LoadFigures(admin, {}));
   ASSIGN_OR_RETURN(state.hot_keys, LoadHotKeys(admin));
   state.gc_notes = LoadGcNotes(admin);
+  if (auto jobs = client::GetBackupJobs(admin.pd()); jobs.ok()) state.backups = *std::move(jobs);
   std::map<uint64_t, uint64_t> peers;
   std::map<uint64_t, uint64_t> leaders;
   for (const pdpb::Region& region : state.regions) {
@@ -392,6 +395,7 @@ std::vector<std::string> FindNotes(const ClusterState& state) {
                     ahead > 0 ? "ahead of" : "behind"));
   }
   notes.insert(notes.end(), state.gc_notes.begin(), state.gc_notes.end());
+  if (state.backups) std::ranges::move(BackupNotes(*state.backups), std::back_inserter(notes));
   if (std::string upgrade = DescribeUpgrade(state); !upgrade.empty()) {
     notes.push_back(std::move(upgrade));
   }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -15,6 +16,7 @@
 #include "client/sdk/session.h"
 #include "client/toolkit/json.h"
 #include "client/toolkit/region_facts.h"
+#include "flotilla/backup_jobs.pb.h"
 #include "flotilla/steering.pb.h"
 #include "tikv/metapb.pb.h"
 #include "tikv/pdpb.pb.h"
@@ -79,6 +81,8 @@ struct ClusterState {
   bool is_version_held = false;
   // What holds garbage collection back for longer than usual.
   std::vector<std::string> gc_notes;
+  // None: PD is older than release 0.3.0.
+  std::optional<backup::v1::GetJobsResponse> backups;
   std::vector<MemberState> members;
   std::vector<StoreState> stores;
   std::vector<pdpb::Region> regions;

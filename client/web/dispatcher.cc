@@ -187,10 +187,10 @@ std::vector<std::pair<std::string, std::string>> Dispatcher::CorsHeaders(
     const http::Message& head) const {
   if (!access_->origins().has_listed()) return {};
   if (!access_->origins().IsListed(head)) return {{"Vary", "Origin"}};
-  return {
-      {"Vary", "Origin"},
-      {"Access-Control-Allow-Origin", std::string(head.Header("origin").value_or(""))},
-      {"Access-Control-Expose-Headers", "ETag, Flotilla-Timestamp, Retry-After, WWW-Authenticate"}};
+  return {{"Vary", "Origin"},
+          {"Access-Control-Allow-Origin", std::string(head.Header("origin").value_or(""))},
+          {"Access-Control-Expose-Headers",
+           "ETag, Flotilla-Revision, Flotilla-Timestamp, Retry-After, WWW-Authenticate"}};
 }
 
 // It allows any path, so that the page can read the error of a wrong one.

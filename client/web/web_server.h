@@ -40,8 +40,8 @@ struct WebOptions {
   bool insecure = false;
   client::ClientOptions client;
 
-  size_t max_connections = 1024;
-  size_t max_streams = 256;
+  size_t max_connections = 2048;
+  size_t max_streams = 1280;
   size_t max_keyspaces = 32;
   // Limits the total size of large bodies being served. It must cover a route's largest body.
   size_t max_served_body_bytes = 48 << 20;

@@ -209,7 +209,8 @@ void UnaryCall::Measure(const absl::Status& status) {
     outcome = HasKeyError(*response_) ? Outcome::kKeyError : Outcome::kSuccess;
   }
   method_->metrics().OnEnded(outcome, env::Seconds(now - started_));
-  if (core->slow.IsSlow(now - started_)) [[unlikely]] {
+  // A feed's Wait is slow by design.
+  if (core->slow.IsSlow(now - started_) && !method_->name().ends_with("Wait")) [[unlikely]] {
     core->slow.Write(now, [&] {
       return fmt::format("{} of {} took {:.3f} s", method_->name(), context_->peer(),
                          env::Seconds(now - started_));

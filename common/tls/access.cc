@@ -28,17 +28,18 @@ constexpr Rule kRules[] = {
     {"grpc.health.v1.Health/", Role::kAnybody},
 
     // Stores.
-    // Stores resolve expired locks with these.
-    {"tikvpb.Tikv/KvCheck", kClients | Role::kStore},
-    {"tikvpb.Tikv/KvResolveLock", kClients | Role::kStore},
-    {"tikvpb.Tikv/KVPessimisticRollback", kClients | Role::kStore},
+    // Stores resolve expired locks with these, and so do the backups that PD runs.
+    {"tikvpb.Tikv/KvCheck", kEverybody},
+    {"tikvpb.Tikv/KvResolveLock", kEverybody},
+    {"tikvpb.Tikv/KVPessimisticRollback", kEverybody},
     {"tikvpb.Tikv/", kClients},
     {"flotilla.txn.v1.Locks/", kClients},
     {"flotilla.txn.v1.TxnPeers/", Role::kStore},
     {"flotilla.dataset.v1.DataSets/", kClients},
     {"flotilla.group.v1.Groups/", kClients},
     {"flotilla.query.v1.Queries/", kClients},
-    {"flotilla.backup.v1.Backups/Export", kClients},
+    {"flotilla.backup.v1.Backups/Export", kClients | Role::kPd},
+    {"flotilla.feed.v1.Feeds/", kClients},
     {"flotilla.inspection.v1.Inspection/", kEverybody},
     {"flotilla.raft.v1.RaftTransport/", std::nullopt},
     {"flotilla.snapshot.v1.SnapshotTransport/", std::nullopt},
@@ -66,6 +67,7 @@ constexpr Rule kRules[] = {
     {"flotilla.membership.v1.Membership/GetMembers", kEverybody},
     {"flotilla.repair.v1.Repair/GetChecks", kEverybody},
     {"flotilla.gc.v1.GcAdmin/GetStatus", kEverybody},
+    {"flotilla.backup.v1.BackupJobs/GetJobs", kEverybody},
     // Keys of users: for roles that may read them.
     {"flotilla.steering.v1.Steering/GetHotKeys", kClients},
     {"flotilla.steering.v1.Steering/Get", kEverybody},
@@ -75,8 +77,9 @@ constexpr Rule kRules[] = {
     // while.
     {"pdpb.PD/ScatterRegion", kClients},
     {"pdpb.PD/UpdateServiceGCSafePoint", kClients},
-    {"pdpb.PD/SetGCBarrier", kClients},
-    {"pdpb.PD/DeleteGCBarrier", kClients},
+    {"pdpb.PD/SetGCBarrier", kClients | Role::kPd},
+    {"pdpb.PD/DeleteGCBarrier", kClients | Role::kPd},
+    {"flotilla.backup.v1.BackupJobs/RecordBackup", kClients | Role::kPd},
 
     // PD, what stores report and ask for.
     // `flotilla recover` makes regions, too.

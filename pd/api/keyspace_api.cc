@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
+#include "common/base/history_keyspace.h"
 #include "common/base/key_group.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
@@ -61,6 +62,22 @@ absl::Status CheckConfig(const google::protobuf::Map<std::string, std::string>& 
   return absl::InvalidArgumentError(absl::StrCat(
       "keyspace configuration of ", config.size(), " entries and ", bytes,
       " bytes, the limits are ", kMaxKeyspaceConfigEntries, " and ", kMaxKeyspaceConfigBytes));
+}
+
+absl::Status CheckHistory(const google::protobuf::Map<std::string, std::string>& config,
+                          Release version) {
+  if (!config.contains(kHistoryEntry)) return absl::OkStatus();
+  if (config.at(kHistoryEntry) != "true") {
+    return absl::InvalidArgumentError("keyspace configuration: history is true, or is left out");
+  }
+  // Each arc would delete a range at another time, which no event of user keys can express.
+  if (config.contains("partitioning") && config.at("partitioning") != "range") {
+    return absl::InvalidArgumentError("a keyspace with history must be partitioned by range");
+  }
+  if (version >= kRelease0_3) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "a keyspace with history needs cluster version 0.3.0; `flotilla status` shows what holds the "
+      "version back");
 }
 
 }  // namespace
@@ -127,6 +144,7 @@ void KeyspaceApi::CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& requ
   if (state == nullptr) return;
   absl::Status status = CheckKeyspaceName(request.name());
   if (status.ok()) status = CheckConfig(request.config());
+  if (status.ok()) status = CheckHistory(request.config(), state->version.load());
   if (status.ok() && request.config().contains(kGroupSeparatorEntry) &&
       state->version.load() < kRelease0_2) {
     status = absl::FailedPreconditionError(
@@ -138,6 +156,7 @@ void KeyspaceApi::CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& requ
   meta::v1::Command command;
   command.mutable_create_keyspace()->set_name(request.name());
   *command.mutable_create_keyspace()->mutable_config() = request.config();
+  command.mutable_create_keyspace()->set_has_history(request.config().contains(kHistoryEntry));
   AuditNote note(request.header(), "create", absl::StrCat("keyspace ", request.name()));
   note.Add("keyspace", "", request.name());
   for (const auto& [name, value] : request.config()) note.Add(name, "", value);

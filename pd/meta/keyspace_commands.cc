@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/coding.h"
+#include "common/base/history_keyspace.h"
 #include "common/base/status_macros.h"
 #include "pd/keyspace/keyspace_rules.h"
 #include "pd/meta/meta_commands.h"
@@ -62,14 +63,16 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::CreateKeyspace& command)
   meta::v1::ClusterMeta cluster = Cluster();
   const uint32_t id = cluster.next_keyspace_id();
   if (id == 0) return absl::FailedPreconditionError("the cluster has no id yet");
-  if (id > kMaxKeyspaceId) {
-    return absl::ResourceExhaustedError(absl::StrCat("all ", kMaxKeyspaceId, " keyspaces exist"));
+  if (id > KeyspaceNumber(kMaxKeyspaceId)) {
+    return absl::ResourceExhaustedError(
+        absl::StrCat("all ", KeyspaceNumber(kMaxKeyspaceId), " keyspaces exist"));
   }
   cluster.set_next_keyspace_id(id + 1);
   Put(kClusterKey, cluster);
-  keyspacepb::KeyspaceMeta keyspace = AddKeyspace(id, command.name());
+  keyspacepb::KeyspaceMeta keyspace =
+      AddKeyspace(command.has_history() ? id | kHistoryBit : id, command.name());
   *keyspace.mutable_config() = command.config();
-  Put(KeyspaceKey(id), keyspace);
+  Put(KeyspaceKey(keyspace.id()), keyspace);
   meta::v1::Result result;
   *result.mutable_keyspace() = std::move(keyspace);
   return result;

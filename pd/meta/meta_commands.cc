@@ -107,6 +107,8 @@ MetaCommands::ResultOr MetaCommands::Carry(const meta::v1::Command& command) {
       return Do(command.set_external_timestamp());
     case meta::v1::Command::kRaiseClusterVersion:
       return Do(command.raise_cluster_version());
+    case meta::v1::Command::kChangeBackupJobs:
+      return Do(command.change_backup_jobs());
     case meta::v1::Command::BODY_NOT_SET:
       break;
   }

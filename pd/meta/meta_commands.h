@@ -59,6 +59,8 @@ class MetaCommands {
   ResultOr Do(const meta::v1::CreateKeyspace& command);
   ResultOr Do(const meta::v1::UpdateKeyspaceState& command);
   keyspacepb::KeyspaceMeta AddKeyspace(uint32_t id, std::string_view name);
+  // In backup_jobs.cc.
+  ResultOr Do(const backup::v1::JobsChange& command);
   // In etcd_commands.cc.
   ResultOr Do(const meta::v1::PutEtcd& command);
   ResultOr Do(const meta::v1::ChangeEtcd& command);

@@ -23,6 +23,7 @@ inline constexpr std::string_view kLastChangeKey = "last_change";
 inline constexpr std::string_view kStatePrefix = "m/";
 inline constexpr std::string_view kClusterKey = "m/cluster";
 inline constexpr std::string_view kGcStateKey = "m/gc";
+inline constexpr std::string_view kBackupJobsKey = "m/backup_jobs";
 inline constexpr std::string_view kStorePrefix = "m/store/";
 inline constexpr std::string_view kStoreMemoryPrefix = "m/store_memory/";
 inline constexpr std::string_view kStoreSettingsPrefix = "m/store_settings/";

@@ -178,6 +178,11 @@ absl::StatusOr<keyspace::v1::DeletedKeyspaces> MetaReader::DeletedKeyspaces() co
   return std::move(deleted).value_or(keyspace::v1::DeletedKeyspaces());
 }
 
+absl::StatusOr<backup::v1::Jobs> MetaReader::BackupJobs() const {
+  ASSIGN_OR_RETURN(auto jobs, Load<backup::v1::Jobs>(kBackupJobsKey));
+  return std::move(jobs).value_or(backup::v1::Jobs());
+}
+
 absl::StatusOr<meta::v1::GcState> MetaReader::Gc() const {
   ASSIGN_OR_RETURN(auto state, Load<meta::v1::GcState>(kGcStateKey));
   return std::move(state).value_or(meta::v1::GcState());

@@ -70,6 +70,7 @@ class MetaReader {
   absl::StatusOr<std::vector<keyspacepb::KeyspaceMeta>> Keyspaces(uint32_t first,
                                                                   size_t limit) const;
   absl::StatusOr<keyspace::v1::DeletedKeyspaces> DeletedKeyspaces() const;
+  absl::StatusOr<backup::v1::Jobs> BackupJobs() const;
   absl::StatusOr<meta::v1::GcState> Gc() const;
   absl::StatusOr<std::vector<meta::v1::GcBarrier>> Barriers() const;
   absl::StatusOr<std::optional<mvccpb::KeyValue>> Etcd(std::string_view key) const;

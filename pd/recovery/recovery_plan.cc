@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "common/base/bytes.h"
+#include "common/base/history_keyspace.h"
 #include "pd/keyspace/keyspace_rules.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/recovery/metadata_copy.h"
@@ -117,11 +118,12 @@ class Planner {
       limits.set_next_id(
           std::max({limits.next_id(), report.store().id() + 1, report.findings().max_id() + 1}));
       for (const uint32_t id : report.findings().keyspaces()) {
-        limits.set_next_keyspace_id(std::max(limits.next_keyspace_id(), id + 1));
+        limits.set_next_keyspace_id(std::max(limits.next_keyspace_id(), KeyspaceNumber(id) + 1));
       }
     }
     for (const auto& keyspace : plan_.keyspaces()) {
-      limits.set_next_keyspace_id(std::max(limits.next_keyspace_id(), keyspace.id() + 1));
+      limits.set_next_keyspace_id(
+          std::max(limits.next_keyspace_id(), KeyspaceNumber(keyspace.id()) + 1));
     }
     limits.set_next_id(limits.next_id() + kIdMargin);
     limits.set_timestamp_ms(

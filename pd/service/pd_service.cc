@@ -80,7 +80,8 @@ PdService::PdService(const Parts& parts)
       policies_(&guard_, parts.store, parts.clock),
       shared_keys_(parts.clock, parts.members, parts.leadership, parts.store, parts.keys),
       external_timestamp_(&guard_, parts.store),
-      audit_(&guard_, parts.store) {}
+      audit_(&guard_, parts.store),
+      backups_(&guard_, parts.store, parts.clock, parts.metrics) {}
 
 void PdService::Bind(rpc::MethodBinder& binder) {
   BindCluster(binder);
@@ -205,6 +206,10 @@ void PdService::BindOthers(rpc::MethodBinder& binder) {
   binder.Bind("flotilla.liveness.v1.Liveness/Ping", &ClusterApi::Ping, &cluster_);
   binder.Bind("flotilla.registry.v1.StoreRegistry/Sync", &KeyspaceApi::Sync, &keyspaces_);
   binder.Bind("flotilla.audit.v1.AuditLog/GetEntries", &AuditApi::GetEntries, &audit_);
+  binder.Bind("flotilla.backup.v1.BackupJobs/GetJobs", &BackupJobsApi::GetJobs, &backups_);
+  binder.Bind("flotilla.backup.v1.BackupJobs/ChangeJobs", &BackupJobsApi::ChangeJobs, &backups_);
+  binder.Bind("flotilla.backup.v1.BackupJobs/RecordBackup", &BackupJobsApi::RecordBackup,
+              &backups_);
   binder.Bind("flotilla.repair.v1.Repair/DeclareLost", &RepairApi::DeclareLost, &repairs_);
   binder.Bind("flotilla.recovery.v1.StoreLoss/GiveUpStores", &RepairApi::GiveUpStores, &repairs_);
   binder.Bind("flotilla.repair.v1.Repair/RebuildReplica", &RepairApi::RebuildReplica, &repairs_);

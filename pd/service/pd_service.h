@@ -6,6 +6,7 @@
 #include "common/metrics/registry.h"
 #include "common/rpc/method_binder.h"
 #include "pd/api/audit.h"
+#include "pd/api/backup_jobs_api.h"
 #include "pd/api/cluster_api.h"
 #include "pd/api/etcd_api.h"
 #include "pd/api/gc_api.h"
@@ -92,6 +93,7 @@ class PdService {
   SharedKeyService shared_keys_;
   ExternalTimestampApi external_timestamp_;
   AuditApi audit_;
+  BackupJobsApi backups_;
 };
 
 }  // namespace flotilla::pd

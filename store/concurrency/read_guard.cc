@@ -53,6 +53,7 @@ void ReadGuard::Sync(pdclient::Callback<txn::Timestamp> done) {
 txn::Timestamp ReadGuard::Lock(MemoryLock& lock) {
   MutexLock guard(mutex_);
   for (const std::string& key : lock.keys) locks_.emplace(key, &lock);
+  if (lock.range.has_value()) range_locks_.push_back(&lock);
   const txn::Timestamp max_ts = max_ts_.load();
   lock.min_commit_ts = std::max(lock.min_commit_ts, max_ts + 1);
   return max_ts;
@@ -61,6 +62,7 @@ txn::Timestamp ReadGuard::Lock(MemoryLock& lock) {
 std::vector<ReadGuard::Reader> ReadGuard::Unlock(MemoryLock& lock) {
   MutexLock guard(mutex_);
   for (const std::string& key : std::exchange(lock.keys, {})) locks_.erase(key);
+  if (std::exchange(lock.range, std::nullopt).has_value()) std::erase(range_locks_, &lock);
   readers_ -= lock.readers.size();
   return std::exchange(lock.readers, {});
 }
@@ -74,6 +76,15 @@ ReadGuard::MemoryLock* ReadGuard::FindLock(const ReadSpan& span, txn::Timestamp 
     for (auto at = locks_.lower_bound(range.start); at != locks_.end() && range.Contains(at->first);
          ++at) {
       if (at->second->min_commit_ts <= version) return at->second;
+    }
+  }
+  for (MemoryLock* const lock : range_locks_) {
+    const KeyRange& locked = *lock->range;
+    const auto has_key = [&](const std::string& key) { return locked.Contains(key); };
+    const auto overlaps = [&](const KeyRange& range) { return locked.Overlaps(range); };
+    if (lock->min_commit_ts > version) continue;
+    if (std::ranges::any_of(span.keys, has_key) || std::ranges::any_of(span.ranges, overlaps)) {
+      return lock;
     }
   }
   return nullptr;
@@ -95,8 +106,11 @@ std::vector<ReadGuard::Reader> ReadGuard::TakeExpired(env::Instant now) {
   std::vector<Reader> expired;
   if (!has_readers()) return expired;
   MutexLock guard(mutex_);
+  std::vector<MemoryLock*> all = range_locks_;
   for (const auto& [key, lock] : locks_) {
-    if (key != lock->keys.front()) continue;
+    if (key == lock->keys.front()) all.push_back(lock);
+  }
+  for (MemoryLock* const lock : all) {
     auto& readers = lock->readers;
     const auto late = std::partition(readers.begin(), readers.end(),
                                      [now](const Reader& reader) { return reader.deadline > now; });
@@ -113,6 +127,9 @@ txn::Timestamp ReadGuard::OldestStartIn(const KeyRange& range) const {
   for (auto at = locks_.lower_bound(range.start); at != locks_.end() && range.Contains(at->first);
        ++at) {
     oldest = std::min(oldest, at->second->start_ts);
+  }
+  for (const MemoryLock* const lock : range_locks_) {
+    if (lock->range->Overlaps(range)) oldest = std::min(oldest, lock->start_ts);
   }
   return oldest;
 }

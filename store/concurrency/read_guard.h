@@ -14,6 +14,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -54,6 +55,10 @@ class ReadGuard {
     // A lower bound of the commit timestamp.
     txn::Timestamp min_commit_ts = 0;
     std::vector<Reader> readers;
+    // Instead of keys.
+    std::optional<KeyRange> range = {};
+
+    bool is_held() const { return !keys.empty() || range.has_value(); }
   };
 
   // Both must outlive it, and it the calls to PD.
@@ -94,6 +99,7 @@ class ReadGuard {
   std::atomic<size_t> readers_{0};
   mutable Mutex mutex_;
   absl::btree_map<std::string_view, MemoryLock*> locks_ ABSL_GUARDED_BY(mutex_);
+  std::vector<MemoryLock*> range_locks_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::store

@@ -32,6 +32,7 @@ enum class CommandKind : uint8_t {
   kGroupSwap = 8,
   // Only where it is 0.3.0 or later.
   kFence = 9,
+  kErase = 10,
 };
 
 struct CommandHeader {

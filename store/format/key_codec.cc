@@ -278,6 +278,15 @@ KeyRange KeyCodec::RawPartOf(const KeyRange& engine_range) const {
   return Intersection(engine_range, raw);
 }
 
+// Engine keys compare with these bounds as request keys do.
+KeyRange KeyCodec::HistoryPartOf(const KeyRange& engine_range) const {
+  return Intersection(engine_range, {version_ == ApiVersion::kV2 ? "r\x80" : "s", "s"});
+}
+
+bool KeyCodec::MayHaveHistory(const KeyRange& engine_range) const {
+  return version_ == ApiVersion::kV2 && engine_range.Overlaps({"r\x80", "s"});
+}
+
 std::vector<KeyRange> KeyCodec::TxnSpace() const {
   if (version_ == ApiVersion::kV1) return {};
   if (version_ == ApiVersion::kV1Transactional) return {KeyRange()};

@@ -25,6 +25,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/base/history_keyspace.h"
 #include "common/base/key_range.h"
 #include "common/base/mutex.h"
 #include "flotilla/keyspace.pb.h"
@@ -108,6 +109,12 @@ class KeyCodec {
   std::vector<KeyRange> TxnSpace() const;
   // None: the key is of API V1.
   std::optional<uint32_t> KeyspaceOfTxnKey(std::string_view key) const;
+  // The part of an engine range that holds raw keys of keyspaces with history; it may be empty.
+  KeyRange HistoryPartOf(const KeyRange& engine_range) const;
+  bool MayHaveHistory(const KeyRange& engine_range) const;
+  bool HasHistory(std::string_view key) const {
+    return version_ == ApiVersion::kV2 && IsRawKeyWithHistory(key);
+  }
   // False: all its keys are raw.
   bool MayHoldTxnKeys(const KeyRange& engine_range) const;
 

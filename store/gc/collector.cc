@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "store/format/raw_history.h"
 #include "store/operation/collect.h"
 #include "store/range/region_snapshot.h"
 
@@ -16,13 +17,42 @@ constexpr uint64_t kCheapRegionBytes = 1 << 20;
 constexpr uint64_t kSampledRecords = 32;
 constexpr uint64_t kSampledBytes = 1 << 20;
 
-std::deque<KeyRange> TxnPartsOf(const KeyCodec& codec, const KeyRange& range) {
+// The transactional keys of a range, and its raw keys with history.
+std::deque<KeyRange> PartsWithVersions(const KeyCodec& codec, const KeyRange& range) {
   const KeyRange raw = codec.RawPartOf(range);
   if (raw.IsEmpty()) return {range};
   std::deque<KeyRange> parts;
   if (range.start < raw.start) parts.push_back({range.start, raw.start});
+  if (codec.MayHaveHistory(range)) parts.push_back(codec.HistoryPartOf(range));
   if (raw.end != range.end) parts.push_back({raw.end, range.end});
   return parts;
+}
+
+// As txn::FindGarbage, for either kind of keys. Changes of raw keys are never written again, so it
+// does not matter which keys are latched.
+absl::StatusOr<txn::Garbage> FindAnyGarbage(const engine::KvEngine& engine, const KeyCodec& codec,
+                                            const KeyRange& range, txn::Timestamp point,
+                                            const std::vector<std::string>* latched,
+                                            uint64_t max_bytes) {
+  constexpr uint64_t kRecords = GarbageCollector::kPieceRecords;
+  if (!codec.HasHistory(range.start)) {
+    return txn::FindGarbage(engine, range, point, kRecords, latched, max_bytes);
+  }
+  txn::Garbage garbage;
+  engine::Cursor records(engine, engine::ColumnFamily::kWrite, {nullptr, range, false});
+  engine::Budget budget(kRecords, max_bytes);
+  const absl::Status status =
+      engine::ForEach(records, budget, [&](const auto& record) -> absl::Status {
+        ASSIGN_OR_RETURN(const RawChange change, ParseRawChange(record.key, record.value));
+        if (change.timestamp > point) return absl::OkStatus();
+        garbage.writes.operations.push_back(
+            {engine::ColumnFamily::kWrite, std::string(record.key), std::nullopt});
+        if (garbage.keys.empty()) garbage.keys.emplace_back(change.engine_key);
+        return absl::OkStatus();
+      });
+  if (engine::IsPaused(status)) garbage.resume = records.ResumeKey();
+  if (!status.ok() && !garbage.resume.has_value()) return status;
+  return garbage;
 }
 
 // Only the first records that `writes` delete are sampled: reading all long values would cost more
@@ -84,7 +114,7 @@ bool GarbageCollector::BeginJob(env::Instant now) {
   if (due_.empty()) return false;
   RegionViewPtr view = std::move(due_.back());
   due_.pop_back();
-  std::deque<KeyRange> ranges = TxnPartsOf(*parts_.codec, view->region.range());
+  std::deque<KeyRange> ranges = PartsWithVersions(*parts_.codec, view->region.range());
   sweep_.emplace(Sweep{.view = std::move(view), .ranges = std::move(ranges)});
   return true;
 }
@@ -105,7 +135,9 @@ void GarbageCollector::BeginPass(env::Instant now) {
   absl::btree_map<RegionId, Known> led;
   std::vector<std::pair<uint64_t, RegionViewPtr>> due;
   for (RegionViewPtr& view : parts_.index->All()) {
-    if (!view->IsLedHere() || !parts_.codec->MayHoldTxnKeys(view->region.range())) continue;
+    const KeyRange& range = view->region.range();
+    if (!view->IsLedHere()) continue;
+    if (!parts_.codec->MayHoldTxnKeys(range) && !parts_.codec->MayHaveHistory(range)) continue;
     Known known{.peer = view->peer, .generation = view->peer->generation.load()};
     const auto before = known_.find(view->region.id());
     if (before != known_.end() && before->second.generation == known.generation &&
@@ -144,15 +176,15 @@ absl::Status GarbageCollector::Step(engine::Budget& budget) {
   RETURN_IF_ERROR(ReadPermit::ForReplica(sweep_->view).status());
   if (sweep_->ranges.empty()) {
     if (std::exchange(sweep_->is_counting, true)) return absl::OkStatus();
-    sweep_->ranges = TxnPartsOf(*parts_.codec, view.region.range());
+    sweep_->ranges = PartsWithVersions(*parts_.codec, view.region.range());
     return engine::Paused();
   }
   budget.Spend(kPieceRecords, 0);
   // The two readings share no position: where a search resumes holds for its own safe point only.
   const txn::Timestamp point = sweep_->is_counting ? txn::kMaxTimestamp - 1 : point_;
   ASSIGN_OR_RETURN(txn::Garbage garbage,
-                   txn::FindGarbage(*parts_.engine, sweep_->ranges.front(), point, kPieceRecords,
-                                    nullptr, parts_.max_entry_bytes / 2));
+                   FindAnyGarbage(*parts_.engine, *parts_.codec, sweep_->ranges.front(), point,
+                                  nullptr, parts_.max_entry_bytes / 2));
   if (!sweep_->is_counting && !garbage.keys.empty()) {
     Propose(std::move(garbage));
     return engine::Paused();
@@ -169,13 +201,13 @@ absl::Status GarbageCollector::Step(engine::Budget& budget) {
 void GarbageCollector::Propose(txn::Garbage candidates) {
   const auto outcome = std::make_shared<Outcome>();
   outcome->resume = std::move(candidates.resume);
-  Decide decide = [outcome, keys = candidates.keys, engine = parts_.engine,
+  Decide decide = [outcome, keys = candidates.keys, engine = parts_.engine, codec = parts_.codec,
                    mean_bytes = MeanDeletedBytes(*parts_.engine, candidates.writes),
                    range = sweep_->ranges.front(), version = sweep_->view->region.version(),
                    point = point_,
                    max_bytes = parts_.max_entry_bytes / 2]() -> absl::StatusOr<std::string> {
     ASSIGN_OR_RETURN(txn::Garbage garbage,
-                     txn::FindGarbage(*engine, range, point, kPieceRecords, &keys, max_bytes));
+                     FindAnyGarbage(*engine, *codec, range, point, &keys, max_bytes));
     // New records may have ended this search before the first one.
     if (garbage.resume.has_value() &&
         (!outcome->resume.has_value() || *garbage.resume < *outcome->resume)) {

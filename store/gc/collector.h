@@ -88,7 +88,7 @@ class GarbageCollector final : public PacedStage {
   };
   struct Sweep {
     RegionViewPtr view;
-    // The transactional keys that have not been read.
+    // The keys with versions that have not been read.
     std::deque<KeyRange> ranges;
     // The second reading, which counts what is left.
     bool is_counting = false;

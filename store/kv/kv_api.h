@@ -90,6 +90,8 @@ class KvApi {
             const absl::Status& fault, rpc::Done done);
   template <typename Response>
   void ScanOne(const kvrpcpb::RawScanRequest& request, Response* response, rpc::Done done);
+  // Deletes the engine ranges, if there are any, and flushes.
+  void Destroy(std::vector<KeyRange> ranges, env::Instant deadline, rpc::Done done);
 
   const KvDependencies store_;
   const KvLimits limits_;

@@ -26,12 +26,12 @@ class PieceReader::Job final : public RangeJob {
         call_(call),
         snapshot_(snapshot),
         sink_(call.make_sink()),
-        txn_rows_(snapshot.TxnRows(call.version == 0 ? std::vector<KeyRange>() : ranges,
+        txn_rows_(snapshot.TxnRows(call.is_raw ? std::vector<KeyRange>() : ranges,
                                    txn::RulesOf(*call.context, call.version))),
         raw_ranges_(ranges.rbegin(), ranges.rend()) {}
 
   absl::Status Step(engine::Budget& budget) override {
-    RETURN_IF_ERROR(call_.version == 0 ? CollectRaw(budget) : CollectTxn(budget));
+    RETURN_IF_ERROR(call_.is_raw ? CollectRaw(budget) : CollectTxn(budget));
     if (call_.locks->empty()) return sink_->Finish();
     call_.resume_key->clear();
     return absl::OkStatus();
@@ -119,12 +119,28 @@ absl::Status PieceReader::Prepare(const Call& call, const Ranges& ranges, TxnRea
   read.version = call.version;
   read.is_heavy = true;
   read.executor = &stage_;
+  if (call.is_raw) {
+    ASSIGN_OR_RETURN(read.ranges, RawRangesOf(call, ranges));
+    return absl::OkStatus();
+  }
   return txn_->SetScanRanges(*call.context, ranges[0].start_key(), ranges[0].end_key(), read);
 }
 
 std::unique_ptr<RangeJob> PieceReader::Open(const Call& call, RegionSnapshot& snapshot,
                                             const std::vector<KeyRange>& ranges) const {
   return std::make_unique<Job>(store_, call, snapshot, ranges);
+}
+
+absl::StatusOr<std::unique_ptr<RangeJob>> PieceReader::OpenAtVersion(
+    const Call& call, RegionSnapshot& snapshot, const std::vector<KeyRange>& ranges) const {
+  for (size_t i = 0; i < ranges.size() && !call.is_raw; ++i) {
+    ASSIGN_OR_RETURN(const Erasures erasures, snapshot.ErasuresAfter(ranges[i], call.version));
+    if (std::ranges::count(erasures, Erasure::Kind::kRestore, &Erasure::kind) == 0) continue;
+    return absl::OutOfRangeError(
+        "Replaced: a restore has replaced these keys since the timestamp of this backup or query; "
+        "begin a new one");
+  }
+  return Open(call, snapshot, ranges);
 }
 
 }  // namespace flotilla::store

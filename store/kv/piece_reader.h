@@ -56,12 +56,15 @@ class PieceReader {
     google::protobuf::RepeatedPtrField<kvrpcpb::LockInfo>* locks;
     std::string* resume_key;
     MakeSink make_sink;
+    bool is_raw;
   };
 
   absl::StatusOr<std::vector<KeyRange>> RawRangesOf(const Call& call, const Ranges& ranges) const;
   absl::Status Prepare(const Call& call, const Ranges& ranges, TxnRead& read);
   std::unique_ptr<RangeJob> Open(const Call& call, RegionSnapshot& snapshot,
                                  const std::vector<KeyRange>& ranges) const;
+  absl::StatusOr<std::unique_ptr<RangeJob>> OpenAtVersion(
+      const Call& call, RegionSnapshot& snapshot, const std::vector<KeyRange>& ranges) const;
 
   const KvDependencies store_;
   TxnApi* txn_ = nullptr;
@@ -72,18 +75,22 @@ class PieceReader {
 template <typename Request, typename Response>
 void PieceReader::Read(const Request& request, Response* response, rpc::Done done,
                        MakeSink make_sink) {
-  const Call call{&request.context(),
-                  request.version(),
-                  request.key_prefix_bytes(),
-                  response->mutable_locks(),
-                  response->mutable_resume_key(),
-                  std::move(make_sink)};
+  const Call call{
+      &request.context(),
+      request.version(),
+      request.key_prefix_bytes(),
+      response->mutable_locks(),
+      response->mutable_resume_key(),
+      std::move(make_sink),
+      request.version() == 0 ||
+          (!request.ranges().empty() && request.context().api_version() == kvrpcpb::V2 &&
+           store_.codec->HasHistory(request.ranges(0).start_key()))};
   if (call.version != 0) {
     return txn_->Read(
         request, response, std::move(done),
         [&](TxnRead& read) { return Prepare(call, request.ranges(), read); },
         [this, call](const TxnRead& read, RegionSnapshot& snapshot) {
-          return Open(call, snapshot, read.ranges);
+          return OpenAtVersion(call, snapshot, read.ranges);
         });
   }
   const absl::StatusOr<std::vector<KeyRange>> ranges = RawRangesOf(call, request.ranges());

@@ -56,6 +56,20 @@ struct KvLimits {
   uint32_t max_inline_pairs = 64;
 };
 
+// The writes that feeds need to know of (history_writer.h). Thread-safe.
+class HistoryWrites {
+ public:
+  virtual ~HistoryWrites() = default;
+  // True: the command writes raw keys with history, and `proposal` was taken. `context` and
+  // `permit` live until its callback.
+  virtual bool Takes(const kvrpcpb::Context& context, const RegionView& view,
+                     multiraft::Proposal& proposal, rpc::Permit* permit) = 0;
+  // These take engine ranges that ascend, and at least one. Destroy deletes them from this store,
+  // without a flush.
+  virtual bool MayHaveFeeds(const std::vector<KeyRange>& ranges) const = 0;
+  virtual void Destroy(const std::vector<KeyRange>& ranges, rpc::Done done) = 0;
+};
+
 // What handlers need of the store. All must outlive them.
 struct KvDependencies {
   StoreId store_id;
@@ -73,6 +87,8 @@ struct KvDependencies {
   std::function<double()> slow_score;
   // Null: the CPU time of scans is not measured.
   env::ThreadCpuClock thread_cpu = nullptr;
+  // Null: no keys have feeds.
+  HistoryWrites* history = nullptr;
 };
 
 // May the write make the data grow? Then it needs room on the disks when it is proposed.
@@ -227,6 +243,7 @@ void RequestRunner::Propose(const kvrpcpb::Context& context, const RegionView& v
     call.permit.reset();
     Reply(applied.status(), response, std::move(call.done));
   };
+  if (store_.history != nullptr && store_.history->Takes(context, view, proposal, permit)) return;
   Send(region_id, std::move(proposal), permit);
 }
 

@@ -8,6 +8,7 @@
 #include "common/base/status_macros.h"
 #include "store/kv/txn_api.h"
 #include "store/kv/txn_request_checks.h"
+#include "store/operation/erase.h"
 #include "store/txn/collected.h"
 
 namespace flotilla::store {
@@ -417,9 +418,21 @@ void TxnApi::KvDeleteRange(const kvrpcpb::DeleteRangeRequest& request,
     }
     for (const auto cf : engine::kDataColumnFamilies) deletion.DeleteRange(range, cf);
   }
+  // A store that knows an older version than the one that serves a feed would hide it from that.
+  command->takes_timestamp = parts_.cluster_version->AtLeast(kRelease0_3);
+  if (!command->takes_timestamp && !parts_.cluster_version->IsConfirmed()) {
+    return std::move(command->done)(absl::UnavailableError("the cluster version is not known"));
+  }
+  command->erased = KeyRange{ranges->front().start, ranges->back().end};
   command->permit = std::move(call.permit);
-  command->decide = [entry = std::move(deletion).Take()](auto, TxnDecision& decision) {
-    decision.command = entry;
+  command->decide = [plain = std::move(deletion).Take(), ranges = *ranges,
+                     version = region.version()](std::optional<txn::Timestamp> timestamp,
+                                                 TxnDecision& decision) {
+    Erasures erasures;
+    for (const KeyRange& range : ranges) {
+      erasures.push_back({Erasure::Kind::kAllVersions, timestamp.value_or(0), range});
+    }
+    decision.command = timestamp.has_value() ? EncodeErase(version, erasures) : plain;
     return absl::OkStatus();
   };
   parts_.scheduler->Run(*std::move(command));

@@ -37,7 +37,8 @@ struct TxnRead {
   ReadExecutor* executor = nullptr;
   // One of these two fills in the response: at once, or as a job over `ranges`.
   absl::AnyInvocable<absl::Status(const TxnRead&, const txn::ReadLimits&)> serve;
-  absl::AnyInvocable<std::unique_ptr<RangeJob>(const TxnRead&, RegionSnapshot&)> open;
+  absl::AnyInvocable<absl::StatusOr<std::unique_ptr<RangeJob>>(const TxnRead&, RegionSnapshot&)>
+      open;
   rpc::Done done;
 };
 

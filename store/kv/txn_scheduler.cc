@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/coding.h"
+#include "store/kv/txn_task.h"
 
 namespace flotilla::store {
 namespace {
@@ -23,31 +24,6 @@ bool HasMoved(const RegionView& view) {
 }
 
 }  // namespace
-
-// What a command holds from its latches on, until it is settled.
-struct TxnScheduler::Claim final : multiraft::Settlement, Latches::Ticket {
-  explicit Claim(TxnScheduler* owner) : scheduler(owner) {}
-  ~Claim() override { scheduler->Release(*this); }
-
-  TxnScheduler* const scheduler;
-  // In `unlatched_`.
-  uint64_t arrival = 0;
-  ReadGuard::MemoryLock memory;
-  std::vector<std::string> memory_keys;
-  txn::Timestamp start_ts = 0;
-  std::vector<std::string> locked;
-  std::vector<std::string> unlocked;
-};
-
-struct TxnScheduler::Task : LockWaits::Waiter {
-  TxnCommand command;
-  env::Instant deadline;
-  std::unique_ptr<Claim> claim;
-  bool has_synced = false;
-  // It has left the queue of `engine_key` because the lock was released.
-  bool has_turn = false;
-  kvrpcpb::KeyError* blocked = nullptr;
-};
 
 TxnScheduler::TxnScheduler(const KvDependencies& store, const KvLimits& limits, ReadGuard* guard,
                            metrics::Registry* metrics)
@@ -191,8 +167,11 @@ void TxnScheduler::Decide(TaskPtr task, const ReadPermit& permit) {
   const Term term(view.peer->ready_term.load());
   if (term == Term()) return Finish(std::move(task), NotLeaderOf(view));
   if (task->keeps_place && WaitForTurn(task)) return;
-  std::optional<txn::Timestamp> max_ts;
-  if (command.min_commit_ts.has_value()) {
+  std::optional<txn::Timestamp> max_ts = task->timestamp;
+  if (command.takes_timestamp) {
+    if (!max_ts.has_value()) return FetchTimestamp(std::move(task), term);
+    if (term != task->timestamp_term) return Finish(std::move(task), NotLeaderOf(view));
+  } else if (command.min_commit_ts.has_value()) {
     // A merge changes the version and not the term.
     const uint64_t key = term.value() << 32 ^ view.region.version();
     if (view.peer->max_ts_synced.load() == key) {
@@ -327,7 +306,7 @@ void TxnScheduler::WakeFirst(const std::string& key, Wakeups& wakeups) {
 // Whether the proposal took effect is not known here. If it did not, a waiter is woken in vain, or
 // later than it could be.
 void TxnScheduler::Release(Claim& claim) {
-  if (!claim.memory.keys.empty()) {
+  if (claim.memory.is_held()) {
     for (ReadGuard::Reader& reader : guard_->Unlock(claim.memory)) Post(std::move(reader.resume));
   }
   Wakeups wakeups;

@@ -46,6 +46,11 @@ struct TxnCommand {
   txn::Timestamp reads_at = 0;
   // Set if the store chooses the commit timestamp: its lower bound.
   std::optional<txn::Timestamp> min_commit_ts;
+  // It needs a timestamp of its own, which `decide` gets instead of the max-read timestamp. That is
+  // fetched from PD while reads of its keys wait, or of `erased` if it has none. So it is above all
+  // earlier reads and writes of them, under any leader.
+  bool takes_timestamp = false;
+  std::optional<KeyRange> erased;
   // How long it waits for another transaction's lock.
   env::Duration lock_wait = {};
   // After a wait it takes the lock in spite of a conflict.
@@ -81,6 +86,9 @@ class TxnScheduler final : public env::Stage {
   // empty string.
   void RunInternal(RegionViewPtr view, std::vector<std::string> engine_keys,
                    absl::AnyInvocable<absl::StatusOr<std::string>()> decide, rpc::Done done);
+  // For a deletion that bypasses the log. Calls `erase` on this stage while reads of `range` wait,
+  // with a timestamp as for takes_timestamp, or without PD with one above all reads.
+  void RunUnreplicated(KeyRange range, pdclient::Callback<txn::Timestamp> erase);
   // As ReadGuard::MustWait; the reader resumes on this stage.
   bool MustWait(const ReadSpan& span, txn::Timestamp version,
                 absl::FunctionRef<ReadGuard::Reader()> reader);
@@ -117,6 +125,7 @@ class TxnScheduler final : public env::Stage {
   void ConfirmLeader(TaskPtr task);
   void Decide(TaskPtr task, const ReadPermit& permit);
   void SyncMaxTs(TaskPtr task, uint64_t key);
+  void FetchTimestamp(TaskPtr task, Term term);
   // False: it does not wait, and `task` is still the caller's.
   bool WaitForTurn(TaskPtr& task);
   bool WaitForLock(TaskPtr& task, kvrpcpb::KeyError& error);

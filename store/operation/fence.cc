@@ -94,7 +94,11 @@ multiraft::CommandResult ApplyFence(multiraft::ApplyContext& context, PeerId sel
   region = Region(std::move(meta));
   peer.Publish(region.served_version());
   PutRegionState(context.batch(), StateOf(region, self));
-  for (const KeyRange& range : command.cleared) DeleteData(context.batch(), range);
+  for (const KeyRange& range : command.cleared) {
+    DeleteData(context.batch(), range);
+    if (command.fence.cleared_ts() == 0) continue;
+    PutErasure(context.batch(), {Erasure::Kind::kRestore, command.fence.cleared_ts(), range});
+  }
   if (!command.cleared.empty()) peer.traffic.range_deleted = true;
   result.effect = std::make_unique<FenceEffect>(region);
   return result;

@@ -2,8 +2,7 @@
 //
 //   1. The leader checks the change against the fence that the region has (CheckFenceChange).
 //   2. Apply: the region's version grows, so that no request which was admitted before takes
-//   effect,
-//      and no replica answers one. The same entry deletes the keys that a restore replaces.
+//      effect, and no replica answers one. The same entry deletes the keys that a restore replaces.
 //   3. OnApplied: the index shows the new fence, by which LocalReader::Admit refuses requests.
 //
 // A delayed copy of any request of a restore has an old version, and so has no effect.

@@ -67,11 +67,8 @@ absl::StatusOr<GroupSwapOutcome> DecodeGroupSwapOutcome(std::string_view payload
   return outcome;
 }
 
-multiraft::CommandResult ApplyGroupSwap(multiraft::ApplyContext& context,
-                                        const engine::KvEngine& engine, const GroupSwap& command,
-                                        PublishedPeer& peer) {
-  // Entries before this one may wait in the batch.
-  context.WriteOut();
+std::optional<multiraft::CommandResult> RefusalOf(const engine::KvEngine& engine,
+                                                  const GroupSwap& command, PublishedPeer& peer) {
   multiraft::CommandResult refusal;
   bool holds = true;
   std::string stored;
@@ -96,7 +93,16 @@ multiraft::CommandResult ApplyGroupSwap(multiraft::ApplyContext& context,
         kMaxGroupOutcomeBytes, " bytes, so read them separately"));
     break;
   }
-  if (!holds) return refusal;
+  if (holds) return std::nullopt;
+  return refusal;
+}
+
+multiraft::CommandResult ApplyGroupSwap(multiraft::ApplyContext& context,
+                                        const engine::KvEngine& engine, const GroupSwap& command,
+                                        PublishedPeer& peer) {
+  // Entries before this one may wait in the batch.
+  context.WriteOut();
+  if (auto refusal = RefusalOf(engine, command, peer)) return *std::move(refusal);
   return ApplyWrite(context, command.operations, peer);
 }
 

@@ -53,6 +53,9 @@ inline constexpr uint64_t kMaxGroupOutcomeBytes = 32 << 20;
 multiraft::CommandResult ApplyGroupSwap(multiraft::ApplyContext& context,
                                         const engine::KvEngine& engine, const GroupSwap& command,
                                         PublishedPeer& peer);
+// The result of the command if a condition does not hold in the engine.
+std::optional<multiraft::CommandResult> RefusalOf(const engine::KvEngine& engine,
+                                                  const GroupSwap& command, PublishedPeer& peer);
 
 }  // namespace flotilla::store
 

@@ -40,10 +40,13 @@ multiraft::CommandResult ApplyWrite(multiraft::ApplyContext& context, std::strin
         // but only for keys that exist.
         if (operation->cf != engine::ColumnFamily::kDefault) {
           peer.gaps.OnWrite(operation->key, context.at().index.value());
+          peer.recent.OnWrite(operation->key, context.at().index.value());
         }
         batch.Put(operation->cf, operation->key, operation->value);
         bytes += operation->key.size() + operation->value.size();
-        NoteExpiry(peer, operation->key, operation->value);
+        if (operation->cf == engine::ColumnFamily::kDefault) {
+          NoteExpiry(peer, operation->key, operation->value);
+        }
         Sample(peer.traffic, operation->key, operation->key.size() + operation->value.size());
         break;
       case WriteKind::kDelete:
@@ -64,25 +67,30 @@ multiraft::CommandResult ApplyWrite(multiraft::ApplyContext& context, std::strin
   return {};
 }
 
+CompareAndSwapOutcome Compare(const engine::KvEngine& engine, const CompareAndSwap& command,
+                              std::string& stored) {
+  const auto found = engine.GetTo(engine::ColumnFamily::kDefault, command.key, stored);
+  CHECK_OK(found.status());
+  CompareAndSwapOutcome outcome;
+  if (*found) {
+    const auto present = ParseStoredValue(stored);
+    CHECK_OK(present.status());
+    outcome.existed = !present->ExpiredAt(static_cast<int64_t>(command.now_ms));
+    if (outcome.existed) outcome.previous = present->value;
+  }
+  outcome.swapped = command.expect_absent ? !outcome.existed
+                                          : outcome.existed && outcome.previous == command.expected;
+  return outcome;
+}
+
 multiraft::CommandResult ApplyCompareAndSwap(multiraft::ApplyContext& context,
                                              const engine::KvEngine& engine, std::string_view body,
                                              PublishedPeer& peer) {
   const auto command = DecodeCompareAndSwap(body);
   CHECK_OK(command.status());
   context.WriteOut();
-  const auto stored = engine.Get(engine::ColumnFamily::kDefault, command->key);
-  CHECK_OK(stored.status());
-
-  CompareAndSwapOutcome outcome;
-  if (stored->has_value()) {
-    const auto present = ParseStoredValue(**stored);
-    CHECK_OK(present.status());
-    outcome.existed = !present->ExpiredAt(static_cast<int64_t>(command->now_ms));
-    if (outcome.existed) outcome.previous = present->value;
-  }
-  outcome.swapped = command->expect_absent
-                        ? !outcome.existed
-                        : outcome.existed && outcome.previous == command->expected;
+  std::string stored;
+  const CompareAndSwapOutcome outcome = Compare(engine, *command, stored);
   Sample(peer.traffic, command->key, command->key.size() + command->replacement.size());
   if (outcome.swapped) {
     if (command->remove) {

@@ -7,6 +7,7 @@
 #include "store/format/command.h"
 #include "store/operation/collect.h"
 #include "store/operation/conf_change.h"
+#include "store/operation/erase.h"
 #include "store/operation/fence.h"
 #include "store/operation/group_swap.h"
 #include "store/operation/merge.h"
@@ -58,7 +59,15 @@ multiraft::CommandResult RegionStateMachine::Apply(multiraft::ApplyContext& cont
     result.status = region_->CheckNotMerging();
   }
   if (!result.status.ok()) return result;
-  switch (header->kind) {
+  return Execute(context, *header, command);
+}
+
+multiraft::CommandResult RegionStateMachine::Execute(multiraft::ApplyContext& context,
+                                                     CommandHeader header,
+                                                     std::string_view command) {
+  CHECK(region_.has_value());
+  multiraft::CommandResult result;
+  switch (header.kind) {
     case CommandKind::kWrite:
       return ApplyWrite(context, command, *published_);
     case CommandKind::kCompareAndSwap:
@@ -69,14 +78,14 @@ multiraft::CommandResult RegionStateMachine::Apply(multiraft::ApplyContext& cont
       return ApplyGroupSwap(context, *engine_, *swap, *published_);
     }
     case CommandKind::kSplit: {
-      const auto split = DecodeSplit(header->version, command);
+      const auto split = DecodeSplit(header.version, command);
       CHECK_OK(split.status());
       result = ApplySplit(context, self_.store_id, *split, *region_);
       if (result.status.ok()) published_->Publish(region_->version());
       return result;
     }
     case CommandKind::kMerge: {
-      const auto merge = DecodeMerge(header->version, command);
+      const auto merge = DecodeMerge(header.version, command);
       CHECK_OK(merge.status());
       const uint64_t served = region_->served_version();
       result = ApplyMerge(context, *engine_, self_.peer_id, *merge, *region_);
@@ -87,6 +96,14 @@ multiraft::CommandResult RegionStateMachine::Apply(multiraft::ApplyContext& cont
       const auto fence = DecodeFence(command);
       CHECK_OK(fence.status());
       return ApplyFence(context, self_.peer_id, *fence, *region_, *published_);
+    }
+    case CommandKind::kErase: {
+      const auto erasures = DecodeErasures(command);
+      CHECK_OK(erasures.status());
+      Erase(context.batch(), *engine_, *erasures, safe_points_);
+      published_->traffic.range_deleted = true;
+      published_->recent.OnErase();
+      return result;
     }
     case CommandKind::kComputeHash: {
       const auto compute = DecodeComputeHash(command);

@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "common/engine/kv_engine.h"
 #include "common/multiraft/state_machine.h"
+#include "store/format/command.h"
 #include "store/format/safe_points.h"
 #include "store/operation/hash.h"
 #include "store/region/region.h"
@@ -56,6 +57,10 @@ class RegionStateMachine final : public multiraft::StateMachine {
   absl::Status PrepareForLossOfLog() override;
 
  private:
+  // `command` is without its header, whose version is the region's.
+  multiraft::CommandResult Execute(multiraft::ApplyContext& context, CommandHeader header,
+                                   std::string_view command);
+
   const PeerIdentity self_;
   engine::KvEngine* const engine_;
   StateInstaller* const installer_;

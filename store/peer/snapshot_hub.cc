@@ -53,6 +53,7 @@ absl::StatusOr<RegionInView> ReadRegionInView(const engine::KvEngine& engine,
   ASSIGN_OR_RETURN(region.applied, DecodeApplied(*applied));
   region.range = {state.region.start_key(), state.region.end_key()};
   ASSIGN_OR_RETURN(state.gc_point, LoadGcPoint(engine, &view));
+  ASSIGN_OR_RETURN(state.erasures, ErasuresForSnapshot(engine, region.range, view));
   region.state = EncodeRegionState(state);
   return region;
 }
@@ -139,10 +140,11 @@ absl::StatusOr<metapb::Region> SnapshotHub::Install(const raft::Snapshot& snapsh
       ASSIGN_OR_RETURN(taken_in, FindTakenIn(*engine_, region, held));
     }
   }
-  if (received.gc_point != 0) {
-    // Before the state, so that no crash leaves the region without it.
+  if (received.gc_point != 0 || !received.erasures.empty()) {
+    // Before the state, so that no crash leaves the region without them.
     const auto batch = engine_->NewBatch();
-    RETURN_IF_ERROR(RaiseGcPoint(*batch, *engine_, received.gc_point));
+    if (received.gc_point != 0) RETURN_IF_ERROR(RaiseGcPoint(*batch, *engine_, received.gc_point));
+    for (const Erasure& erasure : received.erasures) PutErasure(*batch, erasure);
     if (!batch->empty()) RETURN_IF_ERROR(engine_->Write(*batch));
   }
   RETURN_IF_ERROR(service_->installer()

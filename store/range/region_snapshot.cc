@@ -81,17 +81,31 @@ txn::Cursor RegionSnapshot::TxnRows(std::vector<KeyRange> ranges, const txn::Rea
   return {*engine_, std::move(ranges), rules, all};
 }
 
-absl::Status RegionSnapshot::ShareGaps() {
-  if (found_gaps_.empty()) [[likely]]
-    return absl::OkStatus();
+std::unique_ptr<txn::KeyCursor> RegionSnapshot::TxnKeys(const KeyRange& range) const {
+  engine::ReadOptions options{data_.snapshot.get(), Intersection(range, this->range()), false};
+  return std::make_unique<txn::KeyCursor>(*engine_, std::move(options), /*reverse=*/false,
+                                          /*with_locks=*/true);
+}
+
+absl::StatusOr<Erasures> RegionSnapshot::ErasuresAfter(const KeyRange& range,
+                                                       uint64_t after) const {
+  return LoadErasures(*engine_, Intersection(range, this->range()), after, data_.snapshot.get());
+}
+
+absl::StatusOr<uint64_t> RegionSnapshot::AppliedIndex() const {
   ASSIGN_OR_RETURN(const auto stored,
                    engine_->Get(engine::ColumnFamily::kMeta, AppliedKey(view().region.id()),
                                 {.snapshot = data_.snapshot.get(), .bounds = {}}));
-  raft::EntryId applied{};
-  if (stored.has_value()) {
-    ASSIGN_OR_RETURN(applied, DecodeApplied(*stored));
-  }
-  view().peer->gaps.Add(std::exchange(found_gaps_, {}), permit_.generation, applied.index.value());
+  if (!stored.has_value()) return uint64_t{0};
+  ASSIGN_OR_RETURN(const raft::EntryId applied, DecodeApplied(*stored));
+  return applied.index.value();
+}
+
+absl::Status RegionSnapshot::ShareGaps() {
+  if (found_gaps_.empty()) [[likely]]
+    return absl::OkStatus();
+  ASSIGN_OR_RETURN(const uint64_t applied, AppliedIndex());
+  view().peer->gaps.Add(std::exchange(found_gaps_, {}), permit_.generation, applied);
   return absl::OkStatus();
 }
 

@@ -14,6 +14,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "common/engine/cursor.h"
+#include "store/region/erasures.h"
 #include "store/region/region_index.h"
 #include "store/txn/cursor.h"
 
@@ -83,6 +84,14 @@ class RegionSnapshot {
   txn::Cursor TxnRows(std::vector<KeyRange> ranges, const txn::ReadRules& rules,
                       const CursorOptions& options = {});
 
+  txn::Reader TxnReader() const { return txn::Reader(*engine_, data_.snapshot.get()); }
+  std::unique_ptr<txn::KeyCursor> TxnKeys(const KeyRange& range) const;
+  // Those of `range` with a timestamp above `after`.
+  absl::StatusOr<Erasures> ErasuresAfter(const KeyRange& range, uint64_t after) const;
+
+  // These three require a permit too. The index of the last entry that the snapshot includes.
+  absl::StatusOr<uint64_t> AppliedIndex() const;
+  uint64_t generation() const { return permit_.generation; }
   // Passes the gaps that TxnRows has found on to later snapshots of the replica.
   absl::Status ShareGaps();
 

@@ -23,6 +23,7 @@
 #include "common/base/mutex.h"
 #include "common/multiraft/lease.h"
 #include "store/region/load_samples.h"
+#include "store/region/recent_writes.h"
 #include "store/region/region.h"
 #include "store/txn/gaps.h"
 
@@ -125,6 +126,7 @@ struct PublishedPeer {
   PeerTraffic traffic;
   PeerExpiry expiry;
   txn::GapIndex gaps;
+  RecentWrites recent;
   // As of the last split check; 0 before it.
   std::atomic<uint64_t> approximate_bytes{0};
   std::atomic<uint64_t> approximate_keys{0};

@@ -20,6 +20,8 @@ constexpr char kTombstoneFormat = 2;
 constexpr char kMergeFormat = 3;
 // A GC point, followed by a state of another format.
 constexpr char kGcPointFormat = 4;
+// The same for erasures, which only clusters of version 0.3.0 have.
+constexpr char kErasuresFormat = 5;
 
 std::string MetaKey(char prefix, RegionId region_id) {
   std::string key(1, prefix);
@@ -74,6 +76,10 @@ std::string AppliedKey(RegionId region_id) { return MetaKey(kAppliedPrefix, regi
 
 std::string EncodeRegionState(const RegionState& state) {
   std::string out;
+  if (!state.erasures.empty()) {
+    out.push_back(kErasuresFormat);
+    PutLengthPrefixed(out, EncodeErasures(state.erasures));
+  }
   if (state.gc_point != 0) {
     out.push_back(kGcPointFormat);
     PutVarint64(out, state.gc_point);
@@ -97,6 +103,12 @@ std::string EncodeRegionState(const RegionState& state) {
 
 absl::StatusOr<RegionState> DecodeRegionState(std::string_view data) {
   RegionState state;
+  if (data.starts_with(kErasuresFormat)) {
+    data.remove_prefix(1);
+    std::string_view erasures;
+    if (!GetLengthPrefixed(data, erasures)) return absl::DataLossError("a malformed region state");
+    ASSIGN_OR_RETURN(state.erasures, DecodeErasures(erasures));
+  }
   if (data.starts_with(kGcPointFormat)) {
     data.remove_prefix(1);
     if (!GetVarint64(data, state.gc_point)) return absl::DataLossError("a malformed region state");
@@ -167,7 +179,8 @@ absl::Status RaiseGcPoint(engine::WriteBatch& batch, const engine::KvEngine& eng
     batch.Delete(ColumnFamily::kMeta, iterator->key());
   }
   batch.Put(ColumnFamily::kMeta, key, "");
-  return iterator->status();
+  RETURN_IF_ERROR(iterator->status());
+  return ForgetErasures(batch, engine, timestamp);
 }
 
 absl::StatusOr<uint64_t> LoadGcPoint(const engine::KvEngine& engine, const engine::Snapshot* view) {

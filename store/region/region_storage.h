@@ -11,6 +11,7 @@
 //                                other records are to be deleted, its keys are not
 //   'g' timestamp (big-endian)   of the store as a whole: garbage may have been collected up to the
 //                                highest of these
+//   'd' ...                      of the store as a whole: deletions of ranges (erasures.h)
 //
 // All are part of the consistent prefix that a crash leaves (docs/internals/durability.md), so a
 // replayed split or merge finds either none of its records or all of them. The first two are
@@ -25,6 +26,7 @@
 #include "absl/status/statusor.h"
 #include "common/engine/kv_engine.h"
 #include "common/raft/types.h"
+#include "store/region/erasures.h"
 #include "store/region/region.h"
 #include "tikv/metapb.pb.h"
 
@@ -47,8 +49,9 @@ struct RegionState {
   // if the peer learned of its removal from others.
   raft::EntryId removed_at = {};
   MergeState merge = {};
-  // Only in a snapshot: the GC point of the store that made it.
+  // Only in a snapshot: the GC point of the store that made it, and its erasures of the range.
   uint64_t gc_point = 0;
+  Erasures erasures = {};
 };
 
 struct PersistedRegion {
@@ -70,7 +73,8 @@ absl::StatusOr<raft::EntryId> DecodeApplied(std::string_view data);
 void PutRegionState(engine::WriteBatch& batch, const RegionState& state);
 void PutApplied(engine::WriteBatch& batch, RegionId region_id, raft::EntryId applied);
 void PutTakenIn(engine::WriteBatch& batch, RegionId region_id);
-// Records that garbage is collected up to `timestamp`, unless a higher one is recorded.
+// Records that garbage is collected up to `timestamp`, unless a higher one is recorded, and
+// forgets the erasures up to it.
 absl::Status RaiseGcPoint(engine::WriteBatch& batch, const engine::KvEngine& engine,
                           uint64_t timestamp);
 // 0: nothing was collected. Null `view`: the latest state.

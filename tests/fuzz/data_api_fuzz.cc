@@ -25,9 +25,12 @@ void ReadBatch(std::string_view text) {
   CHECK_EQ(batch->operations.size(), json.value("operations", toolkit::Json::array()).size());
   CHECK_EQ(batch->conditions.size(), json.value("conditions", toolkit::Json::array()).size());
   data::Values values;
-  for (const std::string& key : batch->KeysToRead()) values[key] = key;
+  for (const std::string& key : batch->KeysToRead()) values[key] = {key, 1};
+  const data::Operations* const branch = batch->Branch(values);
+  CHECK_LE(batch->Writes(values).size(), values.size() + (branch == nullptr ? 0 : branch->size()));
   CHECK_EQ(batch->ResultsToJson(values, toolkit::ByteForm::kLiteral).size(),
-           batch->operations.size());
+           branch == nullptr ? 0 : branch->size());
+  CHECK(batch->MayWrite() || batch->Writes(values).empty());
   CHECK_EQ(batch->FailedToJson(values, toolkit::ByteForm::kHex).size(),
            batch->Failed(values).size());
 }
@@ -35,7 +38,8 @@ void ReadBatch(std::string_view text) {
 void ReadScan(std::string_view query) {
   const http::Parameters parameters = http::ParseQuery(query);
   auto arguments = data::ParseArguments(
-      parameters, {"hex", "ttl", "format", "prefix", "start", "end", "limit", "reverse", "cursor"});
+      parameters, {"hex", "ttl", "format", "prefix", "start", "end", "limit", "reverse", "cursor",
+                   "revisions", "after", "contents", "old_values", "order"});
   if (!arguments.ok()) return;
   const auto cursor = data::CursorOf(*arguments, data::Space::kRaw, "DEFAULT");
   if (!cursor.ok()) return;
@@ -73,9 +77,15 @@ class DataApiTarget final : public FuzzTarget {
                 {"key_hex": "ff", "exists": true}, {"key": "c", "etag": "1f"}],
                 "operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "a", "value": 5},
                 {"op": "delete", "key": "c"}]})",
+            std::string(1, '\0') + R"({"conditions": [{"key": "a", "revision": "2"}],
+                "operations": [{"op": "scan", "start_hex": "00", "end": "c", "limit": 1}],
+                "else": [{"op": "get", "key": "ab"}, {"op": "put", "key": "ac", "value": ""},
+                {"op": "scan"}, {"op": "delete_range", "prefix": "a"}]})",
+            "\1after=5&contents&old_values=0&order=key&revisions",
             "\4{\"key\":\"a\",\"value\":[1,{\"b\":2}],\"ttl_seconds\":5}\n \t\n",
             "\1hex&prefix=61&start=6162&end=62&limit=5&reverse=true&ttl=1h30m&format=json",
-            "\2" + std::string(16, 'h') + "\5\1\1ab", "\3\"a\", W/\"b\", c"};
+            "\2" + std::string(16, 'h') + "\5\1\1ab",
+            "\3\"a\", W/\"b\", c"};
   }
 };
 

@@ -21,9 +21,9 @@ FLOOR_OF = dict(FLOORS)
 # them and is above all.
 LAYERS = {
     "store": ["format snapshot", "txn", "region", "concurrency operation range", "split", "kv peer",
-              "backup consistency expiry gc heartbeat query quorum_loss resolve service"],
+              "backup consistency expiry feed gc heartbeat query quorum_loss resolve service"],
     "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "api founding recovery", "http service"],
-    "client": ["sdk", "example query sql toolkit", "backup web", "cli"],
+    "client": ["sdk", "example feed query sql toolkit", "backup web", "cli"],
 }
 LAYER_OF = {f"{folder}/{name}": number for folder, layers in LAYERS.items()
             for number, names in enumerate(layers, 1) for name in names.split()}

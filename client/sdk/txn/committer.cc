@@ -65,7 +65,7 @@ class PrimaryCommit final : public TxnFanout<&StoreConnection::KvCommit> {
       return part.Done(ToStatus(services().codec(), start_ts_, error, key(part.begin())));
     }
     // A reader has passed the lock on the condition that the commit is above its version.
-    if (!plan_.expected.empty()) {
+    if (plan_.has_expectations()) {
       // The expectations were checked only for this timestamp, at which no copy can commit now.
       cannot_commit_ = true;
       const std::string primary = UserKeyOf(services().codec(), key(part.begin()));
@@ -107,7 +107,7 @@ PrewriteOptions ChooseModes(const CommitPlan& plan, size_t keys_per_request) {
   }
   // Expectations are checked at the commit timestamp, so the stores must not choose it, and readers
   // must not raise it.
-  if (!plan.expected.empty()) return options;
+  if (plan.has_expectations()) return options;
   const CommitMode mode = plan.txn->options.commit_mode;
   const size_t count = plan.items.size();
   options.tries_one_phase =
@@ -196,7 +196,7 @@ Task<absl::StatusOr<CommitResult>> CommitSteps(Services* services, CommitPlan pl
   }
   if (!commit_ts.ok()) co_return fail(commit_ts.status());
 
-  if (!plan.expected.empty()) {
+  if (plan.has_expectations()) {
     const auto valid = co_await Await<absl::Status>(&Validate, services, plan, *commit_ts, budget);
     if (!valid.ok()) co_return fail(valid);
     if (plan.items.empty()) co_return CommitResult{.start_ts = txn.start_ts};

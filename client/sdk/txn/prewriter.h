@@ -21,15 +21,18 @@ struct CommitPlan {
     for (const WriteBuffer::Item* item : items) all.views.emplace_back(item->first);
     return all;
   }
+  bool has_expectations() const { return !expected.empty() || !unchanged.empty(); }
 
   const TxnIdentity* txn = nullptr;
-  // The writes and locks, in key order. They may be empty if `expected` is not. In pessimistic mode
-  // all are locked already.
+  // The writes and locks, in key order. They may be empty if it has expectations. In pessimistic
+  // mode all are locked already.
   std::vector<const WriteBuffer::Item*> items;
   // Keeps alive what the other members point to.
   std::shared_ptr<const void> owner;
   // The values that the transaction expects, in key order.
   std::vector<const WriteBuffer::Expectation*> expected = {};
+  // No other transaction may have committed there since the start.
+  std::vector<KeyRange> unchanged = {};
 };
 
 struct PrewriteOptions {

@@ -15,7 +15,9 @@ class KeyRead final : public TxnOp<&StoreConnection::KvGet> {
   KeyRead(const ReadView& view, std::string key, Callback<RawClient::Pairs> callback)
       : TxnOp(view.services, view.budget, view.read_from),
         key_(std::move(key)),
+        revisions_(view.revisions),
         callback_(std::move(callback)) {
+    request().set_need_commit_ts(revisions_ != nullptr);
     request().set_key(key_);
     request().set_version(view.version);
     // Otherwise the read passes the lock of every two-phase commit, also of one that has validated
@@ -53,12 +55,14 @@ class KeyRead final : public TxnOp<&StoreConnection::KvGet> {
         status = ToStatus(codec, request().version(), *obstacles.error, key_);
       } else if (!response().not_found()) {
         pairs.push_back({UserKeyOf(codec, key_), std::move(*response().mutable_value())});
+        if (revisions_ != nullptr) (*revisions_)[pairs.back().key] = response().commit_ts();
       }
     }
     End(std::move(callback_), std::move(status), std::move(pairs));
   }
 
   const std::string key_;
+  Revisions* const revisions_;
   Callback<RawClient::Pairs> callback_;
 };
 
@@ -67,11 +71,13 @@ class BatchRead final : public TxnFanout<&StoreConnection::KvBatchGet> {
   BatchRead(const ReadView& view, Keys keys, Callback<RawClient::Pairs> callback)
       : TxnFanout(view.services, std::move(keys), {}, view.read_from),
         version_(view.version),
+        revisions_(view.revisions),
         callback_(std::move(callback)) {}
 
  private:
   void Fill(Part& part) override {
     part.request().set_version(version_);
+    part.request().set_need_commit_ts(revisions_ != nullptr);
     FillKeys(part);
   }
 
@@ -88,6 +94,7 @@ class BatchRead final : public TxnFanout<&StoreConnection::KvBatchGet> {
       MutexLock lock(mutex_);
       for (kvrpcpb::KvPair& pair : *part.response().mutable_pairs()) {
         pairs_.push_back({UserKeyOf(codec, pair.key()), std::move(*pair.mutable_value())});
+        if (revisions_ != nullptr) (*revisions_)[pairs_.back().key] = pair.commit_ts();
       }
     }
     part.Done(absl::OkStatus());
@@ -99,6 +106,7 @@ class BatchRead final : public TxnFanout<&StoreConnection::KvBatchGet> {
   }
 
   const Timestamp version_;
+  Revisions* const revisions_;
   Callback<RawClient::Pairs> callback_;
   RawClient::Pairs pairs_;
 };

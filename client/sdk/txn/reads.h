@@ -3,6 +3,8 @@
 #ifndef FLOTILLA_CLIENT_SDK_TXN_READS_H_
 #define FLOTILLA_CLIENT_SDK_TXN_READS_H_
 
+#include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,11 +16,16 @@
 
 namespace flotilla::client::txn {
 
+// By user key, the commit timestamp of its value.
+using Revisions = std::map<std::string, Timestamp, std::less<>>;
+
 struct ReadView {
   Services* services;
   Timestamp version;
   ReadFrom read_from;
   RetryBudget budget;
+  // If not null, ReadKeys adds those of the pairs that it returns.
+  Revisions* revisions = nullptr;
 };
 
 // Returns the pairs that exist, in any order.

@@ -142,6 +142,13 @@ absl::Status Session::Expect(std::string key, std::optional<std::string> value) 
   return status;
 }
 
+absl::Status Session::ExpectUnchanged(KeyRange range) {
+  MutexLock lock(mutex_);
+  RETURN_IF_ERROR(CheckOpen());
+  if (!range.IsEmpty()) unchanged_.push_back(std::move(range));
+  return absl::OkStatus();
+}
+
 absl::StatusOr<Savepoint> Session::SetSavepoint() {
   MutexLock lock(mutex_);
   RETURN_IF_ERROR(CheckOpen());
@@ -290,7 +297,8 @@ void Session::Commit(Timeout timeout, Callback<CommitResult> callback) {
   Items unlocked;
   {
     MutexLock lock(mutex_);
-    if (state_ == State::kOpen && buffer_.items().empty() && buffer_.expected().empty()) {
+    if (state_ == State::kOpen && buffer_.items().empty() && buffer_.expected().empty() &&
+        unchanged_.empty()) {
       End(CommitResult{.start_ts = txn_.start_ts, .attempts = attempt_.number});
     }
     result = outcome_;
@@ -320,6 +328,7 @@ void Session::CommitLocked(Timeout timeout, Callback<CommitResult> callback) {
     plan.items.reserve(buffer_.items().size());
     for (const WriteBuffer::Item& item : buffer_.items()) plan.items.push_back(&item);
     for (const WriteBuffer::Expectation& each : buffer_.expected()) plan.expected.push_back(&each);
+    plan.unchanged = unchanged_;
     if (!plan.items.empty()) ChoosePrimary(plan.items.front()->first);
   }
   CommitTransaction(services_, std::move(plan), timeout,

@@ -56,6 +56,7 @@ class Session : public std::enable_shared_from_this<Session> {
   absl::Status Write(std::string key, std::optional<std::string> value, bool is_insert);
   // Without a `value` the key must not exist.
   absl::Status Expect(std::string key, std::optional<std::string> value);
+  absl::Status ExpectUnchanged(KeyRange range);
   absl::StatusOr<Savepoint> SetSavepoint();
   absl::Status RollbackTo(Savepoint savepoint);
   // Ends an open transaction with `cause`, and releases its locks in the background. Returns false
@@ -105,6 +106,7 @@ class Session : public std::enable_shared_from_this<Session> {
   std::optional<absl::StatusOr<CommitResult>> outcome_ ABSL_GUARDED_BY(mutex_);
   absl::Status aborted_while_busy_ ABSL_GUARDED_BY(mutex_);
   WriteBuffer buffer_ ABSL_GUARDED_BY(mutex_);
+  std::vector<KeyRange> unchanged_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::client::txn

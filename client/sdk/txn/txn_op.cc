@@ -20,9 +20,14 @@ constexpr int kMaxPassedTxns = 1024;
 void TxnOpBase::ReadPast(Timestamp version, Locks locks) {
   auto on_resolved = [this, version](absl::StatusOr<Resolution> resolution) {
     if (!resolution.ok()) return Finish(resolution.status());
+    // A read of commit timestamps cannot pass a committed lock, which is being released.
+    const auto& passed = mutable_context()->committed_locks();
+    const bool met_again = std::ranges::any_of(resolution->decided, [&](const auto& decided) {
+      return std::find(passed.begin(), passed.end(), decided.first) != passed.end();
+    });
     PassLocks(version, *resolution);
+    if ((resolution->live || met_again) && ResendAfterLock(env::Duration::max())) return;
     if (!resolution->live) return Start();
-    if (ResendAfterLock(env::Duration::max())) return;
     Finish(BlockedBy(services_->codec(), TxnError::Kind::kLockWaitTimeout, version,
                      *resolution->live));
   };

@@ -1,6 +1,7 @@
 #include "client/sdk/txn/validator.h"
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -18,6 +19,95 @@ Keys ExpectedKeys(const CommitPlan& plan) {
   for (const WriteBuffer::Expectation* each : plan.expected) keys.views.emplace_back(each->first);
   return keys;
 }
+
+// This transaction holds locks. As in the prewrite, it waits only for an older one, so that two
+// that each expect what the other writes do not deadlock.
+template <typename Resend, typename Fail>
+void PassOrGiveWay(Services* services, const TxnIdentity& txn, Timestamp commit_ts, TxnOpBase& op,
+                   Locks locks, Resend resend, Fail fail) {
+  auto on_resolved = [=, &txn, &op](absl::StatusOr<Resolution> resolution) {
+    if (!resolution.ok()) return fail(resolution.status());
+    op.PassLocks(commit_ts, *resolution);
+    if (!resolution->live) return resend();
+    const kvrpcpb::LockInfo& lock = *resolution->live;
+    const bool is_older = lock.lock_version() < txn.start_ts;
+    if (is_older && op.ResendAfterLock(txn.options.lock_wait_timeout)) return;
+    fail(BlockedBy(services->codec(), TxnError::Kind::kConflict, txn.start_ts, lock));
+  };
+  ResolveLocks(services, std::move(locks), {.reader = commit_ts}, op.budget(),
+               std::move(on_resolved));
+}
+
+// Asks for the first change of a range since the start, as a feed would.
+class RangeValidator final : public TxnOp<&StoreConnection::ReadChanges> {
+ public:
+  RangeValidator(Services* services, const TxnIdentity& txn, KeyRange range, Timestamp commit_ts,
+                 RetryBudget budget, StatusCallback callback)
+      : TxnOp(services, budget),
+        txn_(txn),
+        rest_(std::move(range)),
+        callback_(std::move(callback)) {
+    request().set_transactional(true);
+    request().set_after(txn.start_ts);
+    request().set_version(commit_ts);
+    request().mutable_context()->add_resolved_locks(txn.start_ts);
+  }
+
+ private:
+  Locator::Position position() const override { return {rest_.start}; }
+  void FitTo(const CachedRegion& region) override {
+    request().mutable_range()->set_start_key(rest_.start);
+    request().mutable_range()->set_end_key(Intersection(rest_, region.range()).end);
+  }
+  std::string_view command_error() const override { return response_.error(); }
+
+  absl::StatusOr<bool> Accept() override {
+    if (!response().locks().empty()) return true;
+    if (!response().events().empty()) {
+      return UnexpectedValue(services().codec(), txn_.start_ts, response().events(0).key());
+    }
+    const std::string& resume = response().resume_key();
+    rest_.start = resume.empty() ? request().range().end_key() : resume + '\0';
+    return rest_.start.empty() || rest_.IsEmpty();
+  }
+
+  void Finish(absl::Status status) override {
+    if (const auto& locks = response().locks(); status.ok() && !locks.empty()) {
+      return PassOrGiveWay(
+          &services(), txn_, request().version(), *this, {locks.begin(), locks.end()},
+          [this] { ResendAfterLock(env::Duration::max()) ? void() : Start(); },
+          [this](absl::Status failure) { Finish(std::move(failure)); });
+    }
+    StatusCallback callback = std::move(callback_);
+    delete this;
+    std::move(callback)(std::move(status));
+  }
+
+  const TxnIdentity& txn_;
+  KeyRange rest_;
+  StatusCallback callback_;
+};
+
+// Calls back with the first failure once all parts have ended.
+struct Validation {
+  explicit Validation(size_t parts, StatusCallback done) : left(parts), callback(std::move(done)) {}
+
+  void OnPart(const absl::Status& outcome) {
+    absl::Status all;
+    {
+      MutexLock lock(mutex);
+      status.Update(outcome);
+      if (--left > 0) return;
+      all = status;
+    }
+    std::move(callback)(std::move(all));
+  }
+
+  Mutex mutex;
+  size_t left ABSL_GUARDED_BY(mutex);
+  absl::Status status ABSL_GUARDED_BY(mutex);
+  StatusCallback callback;
+};
 
 class Validator final : public TxnFanout<&StoreConnection::KvBatchGet> {
  public:
@@ -47,7 +137,12 @@ class Validator final : public TxnFanout<&StoreConnection::KvBatchGet> {
     if (obstacles.error != nullptr) {
       return part.Done(ToStatus(services().codec(), txn_.start_ts, *obstacles.error));
     }
-    if (!obstacles.locks.empty()) return OnLocks(part, std::move(obstacles.locks));
+    if (!obstacles.locks.empty()) {
+      return PassOrGiveWay(
+          &services(), txn_, commit_ts_, part, std::move(obstacles.locks),
+          [&part] { part.Resend(); },
+          [&part](absl::Status status) { part.Done(std::move(status)); });
+    }
     part.Done(Compare(part));
   }
 
@@ -63,22 +158,6 @@ class Validator final : public TxnFanout<&StoreConnection::KvBatchGet> {
     return absl::OkStatus();
   }
 
-  // This transaction holds locks. As in the prewrite, it waits only for an older one, so that two
-  // that each expect what the other writes do not deadlock.
-  void OnLocks(Part& part, Locks locks) {
-    auto on_resolved = [this, &part](absl::StatusOr<Resolution> resolution) {
-      if (!resolution.ok()) return part.Done(resolution.status());
-      part.PassLocks(commit_ts_, *resolution);
-      if (!resolution->live) return part.Resend();
-      const kvrpcpb::LockInfo& lock = *resolution->live;
-      const bool is_older = lock.lock_version() < txn_.start_ts;
-      if (is_older && part.ResendAfterLock(txn_.options.lock_wait_timeout)) return;
-      part.Done(BlockedBy(services().codec(), TxnError::Kind::kConflict, txn_.start_ts, lock));
-    };
-    ResolveLocks(&services(), std::move(locks), {.reader = commit_ts_}, part.budget(),
-                 std::move(on_resolved));
-  }
-
   void Finish(absl::Status status) override { std::move(callback_)(std::move(status)); }
 
   const CommitPlan& plan_;
@@ -91,7 +170,15 @@ class Validator final : public TxnFanout<&StoreConnection::KvBatchGet> {
 
 void Validate(Services* services, const CommitPlan& plan, Timestamp commit_ts, RetryBudget budget,
               StatusCallback callback) {
-  (new Validator(services, plan, commit_ts, std::move(callback)))->Start(budget);
+  // The callback may destroy the plan, so this call counts as a part too.
+  const auto all = std::make_shared<Validation>(
+      1 + plan.unchanged.size() + (plan.expected.empty() ? 0 : 1), std::move(callback));
+  const auto on_part = [all](const absl::Status& status) { all->OnPart(status); };
+  if (!plan.expected.empty()) (new Validator(services, plan, commit_ts, on_part))->Start(budget);
+  for (const KeyRange& range : plan.unchanged) {
+    (new RangeValidator(services, *plan.txn, range, commit_ts, budget, on_part))->Start();
+  }
+  on_part(absl::OkStatus());
 }
 
 }  // namespace flotilla::client::txn

@@ -13,8 +13,8 @@
 
 namespace flotilla::client::txn {
 
-// Fails with a conflict if a key has another value at `commit_ts`, or if a younger transaction is
-// writing it.
+// Fails with a conflict if a key has another value at `commit_ts` or a range has changed, or if a
+// younger transaction is writing there.
 // REQUIRES: `plan` lives until the callback.
 void Validate(Services* services, const CommitPlan& plan, Timestamp commit_ts, RetryBudget budget,
               StatusCallback callback);

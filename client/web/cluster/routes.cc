@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "absl/strings/numbers.h"
+#include "client/sdk/backup_jobs.h"
 #include "client/toolkit/byte_text.h"
+#include "client/toolkit/feed_text.h"
 #include "client/web/cluster/advice.h"
 #include "client/web/cluster/monitor.h"
 #include "client/web/cluster/transactions.h"
@@ -76,6 +78,12 @@ absl::StatusOr<toolkit::Json> DescribeGc(Backend& backend) {
   ASSIGN_OR_RETURN(const auto regions, admin->Regions({}, /*limit=*/8));
   ASSIGN_OR_RETURN(const KeySpaces spaces, toolkit::LoadKeySpaces(*admin, has_keyspaces, regions));
   return GcToJson(status, spaces);
+}
+
+absl::StatusOr<toolkit::Json> DescribeBackups(Backend& backend) {
+  ASSIGN_OR_RETURN(client::Admin* const admin, backend.admin());
+  ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse status, client::GetBackupJobs(admin->pd()));
+  return toolkit::JobsToJson(status);
 }
 
 void Respond(Call& call, absl::StatusOr<toolkit::Json> json) {
@@ -151,6 +159,9 @@ void AddClusterRoutes(Router& router, const Services& services, const std::strin
       [clock = services.clock](const CallPtr& call) { Respond(*call, ListLocks(*call, *clock)); });
   router.Add({.method = "GET", .path = "/api/gc", .role = Role::kRead, .run_on = RunOn::kWorker},
              [backend](const CallPtr& call) { Respond(*call, DescribeGc(*backend)); });
+  router.Add(
+      {.method = "GET", .path = "/api/backups", .role = Role::kRead, .run_on = RunOn::kWorker},
+      [backend](const CallPtr& call) { Respond(*call, DescribeBackups(*backend)); });
   AddChangeRoutes(router, backend, [running] { running->monitor.Refresh(); });
 }
 

@@ -71,6 +71,17 @@ absl::Status TakeParameter(std::string_view name, const std::string& text, Argum
     ASSIGN_OR_RETURN(arguments.keys_only, ParseFlag(name, text));
   } else if (name == "cursor") {
     arguments.cursor = text;
+  } else if (name == "revisions") {
+    ASSIGN_OR_RETURN(arguments.revisions, ParseFlag(name, text));
+  } else if (name == "after") {
+    ASSIGN_OR_RETURN(arguments.after, ParseRevision(name, text));
+  } else if (name == "contents") {
+    ASSIGN_OR_RETURN(arguments.contents, ParseFlag(name, text));
+  } else if (name == "old_values") {
+    ASSIGN_OR_RETURN(arguments.old_values, ParseFlag(name, text));
+  } else if (name == "order") {
+    if (text != "commit" && text != "key") return WrongParameter(name, text, "commit or key");
+    arguments.by_commit = text == "commit";
   }
   return absl::OkStatus();
 }
@@ -93,6 +104,19 @@ absl::StatusOr<std::optional<client::Range>> RangeOf(const http::Parameters& que
     is_given = true;
   }
   if (!is_given) return std::nullopt;
+  ASSIGN_OR_RETURN(range, JoinBounds(std::move(prefix), std::move(range)));
+  return std::optional(std::move(range));
+}
+
+}  // namespace
+
+absl::StatusOr<uint64_t> ParseRevision(std::string_view name, std::string_view text) {
+  const uint64_t revision = WholeNumberOf(text).value_or(0);
+  if (revision != 0) return revision;
+  return WrongParameter(name, text, "the digits of a revision");
+}
+
+absl::StatusOr<client::Range> JoinBounds(std::string prefix, client::Range range) {
   if (!range.end.empty() && range.start > range.end) {
     return absl::InvalidArgumentError(
         "start is greater than end; it is the lower bound, also with reverse");
@@ -103,10 +127,8 @@ absl::StatusOr<std::optional<client::Range>> RangeOf(const http::Parameters& que
     range.end = prefixed.end;
   }
   if (!range.end.empty()) range.start = std::min(range.start, range.end);
-  return std::optional(std::move(range));
+  return range;
 }
-
-}  // namespace
 
 absl::Status KeyRules::CheckKey(std::string_view key) const {
   if (key.empty()) return absl::InvalidArgumentError("the key is empty");

@@ -40,11 +40,22 @@ struct Arguments {
   std::optional<bool> reverse;
   bool keys_only = false;
   std::string cursor;
+  bool revisions = false;
+  // These are for feeds. 0: from now on.
+  uint64_t after = 0;
+  bool contents = false;
+  bool old_values = false;
+  bool by_commit = true;
 };
 
 // InvalidArgument: a parameter is malformed, given twice, or neither `known` nor `keyspace`.
 absl::StatusOr<Arguments> ParseArguments(const http::Parameters& query,
                                          std::initializer_list<std::string_view> known);
+
+// InvalidArgument, which names `name`, unless `text` is a timestamp in decimal.
+absl::StatusOr<uint64_t> ParseRevision(std::string_view name, std::string_view text);
+// The range that these select together. InvalidArgument: `start` is greater than `end`.
+absl::StatusOr<client::Range> JoinBounds(std::string prefix, client::Range range);
 
 // For messages: the start of a text that may be long.
 std::string Excerpt(std::string_view text);

@@ -15,7 +15,7 @@ namespace {
 
 void RespondOutcome(Call& call, const Outcome& outcome, toolkit::ByteForm form) {
   const Batch& batch = outcome.batch;
-  if (!outcome.is_applied) {
+  if (!outcome.is_applied && !batch.otherwise) {
     toolkit::Json failed = batch.FailedToJson(outcome.values, form);
     ApiError error = ToApiError(412, fmt::format("{} of {} conditions failed; nothing was written",
                                                  failed.size(), batch.conditions.size()));
@@ -23,7 +23,8 @@ void RespondOutcome(Call& call, const Outcome& outcome, toolkit::ByteForm form) 
     return call.Fail(error);
   }
   toolkit::Json json = toolkit::Json::object();
-  json["results"] = batch.ResultsToJson(outcome.values, form);
+  if (batch.otherwise) json["succeeded"] = outcome.is_applied;
+  json["results"] = batch.ResultsToJson(outcome.values, form, outcome.timestamp);
   if (outcome.timestamp != 0) json["timestamp"] = std::to_string(outcome.timestamp);
   call.RespondJson(toolkit::DumpJson(std::move(json)));
 }
@@ -33,14 +34,15 @@ absl::Status StartBatch(const Request& request, std::string body, toolkit::ByteF
   if (!text.ok()) return InvalidAt("the body", text.status());
   ASSIGN_OR_RETURN(Batch batch, ParseBatch(*text, request.keys));
   const Caller& caller = request.call->caller();
-  if (caller.role < Role::kWrite && !batch.Writes().empty()) {
+  if (caller.role < Role::kWrite && batch.MayWrite()) {
     return absl::PermissionDeniedError(fmt::format(
-        "put and delete need the role write; the token {} has the role read", caller.name));
+        "put, delete and delete_range need the role write; the token {} has the role read",
+        caller.name));
   }
   auto done = [request, form, request_bytes = text->size()](absl::StatusOr<Outcome> outcome) {
     if (!outcome.ok()) return request.call->Fail(outcome.status());
     const size_t bytes = request_bytes + outcome->batch.ResponseBytes(outcome->values);
-    const bool has_written = outcome->is_applied && !outcome->batch.Writes().empty();
+    const bool has_written = outcome->has_written;
     auto respond = [call = request.call, outcome = *std::move(outcome), form] {
       RespondOutcome(*call, outcome, form);
     };

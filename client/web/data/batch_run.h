@@ -16,10 +16,11 @@ struct Outcome {
   Batch batch;
   // For `values`.
   MemoryBudget::Share share;
-  // The values that batch.KeysToRead() had before the writes.
+  // The values that batch.KeysToRead() and the keys of its ranges had before the writes.
   Values values = {};
-  // False: a condition failed, and nothing was written.
+  // False: a condition failed, so nothing was done, or the other branch.
   bool is_applied = false;
+  bool has_written = false;
   // A transaction's commit timestamp, or that of its snapshot if it wrote nothing.
   client::Timestamp timestamp = 0;
 };

@@ -3,6 +3,9 @@
 #ifndef FLOTILLA_CLIENT_WEB_DATA_HANDLERS_H_
 #define FLOTILLA_CLIENT_WEB_DATA_HANDLERS_H_
 
+#include <atomic>
+#include <memory>
+
 #include "absl/status/status.h"
 #include "client/web/call.h"
 #include "client/web/data/arguments.h"
@@ -23,6 +26,8 @@ struct Request {
   MemoryBudget* values;
   // For long lines of imports.
   MemoryBudget* lines;
+  // The events that all feeds hold to put them in order, or until they are sent.
+  std::shared_ptr<std::atomic<size_t>> feed_bytes;
 };
 
 // These do not block.
@@ -31,6 +36,7 @@ absl::Status PutKey(const Request& request);
 absl::Status DeleteKey(const Request& request);
 absl::Status ScanKeys(const Request& request);
 absl::Status PostBatch(const Request& request);
+absl::Status WatchKeys(const Request& request);
 
 // These block until the transfer ends.
 absl::Status ExportRecords(const Request& request);

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "client/sdk/txn/revisions.h"
 #include "client/toolkit/record_reader.h"
 #include "client/web/data/batch_run.h"
 #include "client/web/data/etag.h"
@@ -27,6 +28,8 @@ struct KeyRequest {
   Arguments arguments;
   std::string key;
   Preconditions preconditions;
+  // Of the value that was found, if the key is transactional.
+  uint64_t revision = 0;
 };
 
 absl::StatusOr<KeyRequest> ParseKeyRequest(const Request& request,
@@ -58,6 +61,10 @@ void AddETag(http::Response& response, std::string_view value) {
   response.headers.emplace_back("ETag", '"' + ETagOf(value) + '"');
 }
 
+void AddRevision(http::Response& response, uint64_t revision) {
+  if (revision != 0) response.headers.emplace_back("Flotilla-Revision", std::to_string(revision));
+}
+
 // REQUIRES: the preconditions do not hold for `value`, which is null if the key does not exist.
 void FailPreconditions(Call& call, const Preconditions& preconditions, const std::string* value) {
   const bool is_if_match = preconditions.Evaluate(value) == Preconditions::Result::kIfMatchFails;
@@ -80,13 +87,16 @@ void FailMissing(Call& call, const KeyRequest& get) {
   call.Fail(error);
 }
 
-void RespondRecord(const Request& request, client::TimedPair pair, toolkit::ByteForm form) {
+void RespondRecord(const Request& request, client::TimedPair pair, toolkit::ByteForm form,
+                   uint64_t revision) {
   const size_t bytes = pair.value.size();
-  auto respond = [call = request.call, pair = std::move(pair), form] {
+  auto respond = [call = request.call, pair = std::move(pair), form, revision] {
     toolkit::Json json = toolkit::RecordToJson(pair, form);
     json["etag"] = ETagOf(pair.value);
+    if (revision != 0) json["revision"] = std::to_string(revision);
     http::Response response{.body = toolkit::DumpJson(std::move(json)) + '\n'};
     AddETag(response, pair.value);
+    AddRevision(response, revision);
     call->Respond(response);
   };
   const absl::Status status = request.json_thread->TryRun(bytes, std::move(respond));
@@ -101,11 +111,13 @@ void RespondValue(const Request& request, const KeyRequest& get, std::string val
   }
   const bool is_modified = result == Preconditions::Result::kHold;
   if (is_modified && get.arguments.as_json) {
-    return RespondRecord(request, {get.key, std::move(value), ttl_seconds}, get.arguments.form);
+    return RespondRecord(request, {get.key, std::move(value), ttl_seconds}, get.arguments.form,
+                         get.revision);
   }
   http::Response response{
       .status = is_modified ? 200 : 304, .body = "", .content_type = "application/octet-stream"};
   AddETag(response, value);
+  AddRevision(response, get.revision);
   if (is_modified) response.body = std::move(value);
   request.call->Respond(response);
 }
@@ -120,6 +132,19 @@ void GetRawRecord(const Request& request, KeyRequest get) {
   };
   request.call->keyspace().data_sets->ScanTimedAsync(std::move(range), {.limit = 1},
                                                      /*needs_ttls=*/true, std::move(done));
+}
+
+void GetTxnKey(const Request& request, KeyRequest get) {
+  const std::vector<std::string> keys = {get.key};
+  auto done = [request,
+               get = std::move(get)](absl::StatusOr<client::txn::RevisedPairs> read) mutable {
+    if (!read.ok()) return request.call->Fail(read.status());
+    if (read->pairs.empty()) return FailMissing(*request.call, get);
+    get.revision = read->revisions[get.key];
+    RespondValue(request, get, std::move(read->pairs.front().value));
+  };
+  client::txn::ReadRevised(**request.call->keyspace().transactions, client::txn::kMaxTimestamp,
+                           keys, std::move(done));
 }
 
 // The response to `write` if it succeeds.
@@ -217,7 +242,11 @@ void WriteTxnKey(const Request& request, Preconditions preconditions, Operation 
   batch.operations.push_back(std::move(write));
   auto done = [call = request.call](absl::StatusOr<Outcome> run) {
     if (!run.ok()) return call->Fail(run.status());
-    if (run->is_applied) return call->Respond(WrittenResponse(run->batch.operations.front()));
+    if (run->is_applied) {
+      http::Response response = WrittenResponse(run->batch.operations.front());
+      AddRevision(response, run->timestamp);
+      return call->Respond(response);
+    }
     const Condition& condition = run->batch.conditions.front();
     FailPreconditions(*call, condition.tags, ValueIn(run->values, condition.key));
   };
@@ -238,8 +267,8 @@ void WriteKey(const Request& request, Preconditions preconditions, Operation wri
 
 absl::Status GetKey(const Request& request) {
   ASSIGN_OR_RETURN(KeyRequest get, ParseKeyRequest(request, {"hex", "format"}));
-  if (request.keys.space == Space::kRaw && get.arguments.as_json) {
-    GetRawRecord(request, std::move(get));
+  if (request.keys.space == Space::kTxn || get.arguments.as_json) {
+    (request.keys.space == Space::kTxn ? GetTxnKey : GetRawRecord)(request, std::move(get));
     return absl::OkStatus();
   }
   std::string key = get.key;
@@ -248,12 +277,7 @@ absl::Status GetKey(const Request& request) {
     if (!value->has_value()) return FailMissing(*request.call, get);
     RespondValue(request, get, **std::move(value));
   };
-  const Keyspace& keyspace = request.call->keyspace();
-  if (request.keys.space == Space::kRaw) {
-    keyspace.raw->GetAsync(std::move(key), {}, std::move(done));
-  } else {
-    (*keyspace.transactions)->GetAsync(key, {}, std::move(done));
-  }
+  request.call->keyspace().raw->GetAsync(std::move(key), {}, std::move(done));
   return absl::OkStatus();
 }
 

@@ -30,11 +30,18 @@ struct DataResources {
         lines(std::make_shared<MemoryBudget>(
             data::kMaxImportLineBytes, "long lines",
             &services.metrics->AddGauge("flotilla_web_import_line_bytes",
-                                        "Bytes reserved for long lines of imports"))) {}
+                                        "Bytes reserved for long lines of imports"))),
+        figures(services.metrics, [this](metrics::Samples& samples) {
+          samples.AddGauge("flotilla_web_feed_bytes",
+                           "Events that feeds hold to put them in order, or for slow clients",
+                           static_cast<double>(feed_bytes->load()));
+        }) {}
 
   data::JsonThread json_thread;
   const std::shared_ptr<MemoryBudget> values;
   const std::shared_ptr<MemoryBudget> lines;
+  const std::shared_ptr<std::atomic<size_t>> feed_bytes = std::make_shared<std::atomic<size_t>>(0);
+  const metrics::Source figures;
 };
 
 void ServeData(const CallPtr& call, Space space, DataHandler handler, DataResources& resources) {
@@ -53,7 +60,8 @@ void ServeData(const CallPtr& call, Space space, DataHandler handler, DataResour
                                        {space, client::kMaxKeyBytes - prefix_bytes},
                                        &resources.json_thread,
                                        resources.values.get(),
-                                       resources.lines.get()});
+                                       resources.lines.get(),
+                                       resources.feed_bytes});
   if (!status.ok()) call->Fail(status);
 }
 
@@ -80,6 +88,8 @@ void AddDataRoutes(Router& router, const Services& services) {
     add({.method = "PUT", .path = key, .role = Role::kWrite, .max_body_bytes = kMaxPutBytes},
         data::PutKey);
     add({.method = "DELETE", .path = key, .role = Role::kWrite}, data::DeleteKey);
+    add({.method = "GET", .path = "/watch" + keys, .role = Role::kRead, .streams_response = true},
+        data::WatchKeys);
     add({.method = "GET",
          .path = "/export" + keys,
          .role = Role::kRead,

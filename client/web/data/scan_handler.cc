@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "client/sdk/txn/revisions.h"
 #include "client/toolkit/record_reader.h"
 #include "client/web/data/cursor.h"
 #include "client/web/data/handlers.h"
@@ -111,14 +112,37 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
   }
 
   void End(bool has_more) {
-    snapshot_.reset();
+    has_more_ = has_more;
     if (!HoldPage()) return;
-    const absl::Status status = request_.json_thread->TryRun(
-        PageCost(), [self = shared_from_this(), has_more] { self->Respond(has_more); });
+    ReadRevisions();
+  }
+
+  // The protocol has commit timestamps only for gets.
+  void ReadRevisions() {
+    constexpr size_t kKeysPerGet = 256;
+    // With keys_only the sizes of the values are unknown.
+    const size_t count = arguments_.keys_only ? kFirstRows : kKeysPerGet;
+    std::vector<std::string> keys;
+    for (; arguments_.revisions && revised_ < page_.size() && keys.size() < count; ++revised_) {
+      keys.push_back(page_[revised_].key);
+    }
+    if (keys.empty()) return Format();
+    client::txn::ReadRevised(transactions(), cursor_.timestamp, keys, Then(&PageScan::OnRevisions));
+  }
+
+  void OnRevisions(client::txn::RevisedPairs read) {
+    revisions_.merge(read.revisions);
+    ReadRevisions();
+  }
+
+  void Format() {
+    snapshot_.reset();
+    const absl::Status status =
+        request_.json_thread->TryRun(PageCost(), [self = shared_from_this()] { self->Respond(); });
     if (!status.ok()) request_.call->Fail(status);
   }
 
-  void Respond(bool has_more) const {
+  void Respond() const {
     std::string body = R"({"items":[)";
     for (const client::TimedPair& pair : page_) {
       toolkit::Json item = toolkit::RecordToJson(pair, arguments_.form);
@@ -126,10 +150,13 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
         item.erase("value");
         item.erase("value_hex");
       }
+      if (const auto found = revisions_.find(pair.key); found != revisions_.end()) {
+        item["revision"] = std::to_string(found->second);
+      }
       if (&pair != &page_.front()) body += ',';
       body += toolkit::DumpJson(std::move(item));
     }
-    body += has_more ? R"(],"cursor":")" + cursor_.Encode() + "\"}\n" : "]}\n";
+    body += has_more_ ? R"(],"cursor":")" + cursor_.Encode() + "\"}\n" : "]}\n";
     request_.call->RespondJson(std::move(body));
   }
 
@@ -143,14 +170,22 @@ class PageScan : public std::enable_shared_from_this<PageScan> {
   size_t bytes_ = 0;
   // Rows of the read in flight.
   uint64_t asked_ = 0;
+  bool has_more_ = false;
+  // Of the first `revised_` records.
+  client::txn::Revisions revisions_;
+  size_t revised_ = 0;
 };
 
 }  // namespace
 
 absl::Status ScanKeys(const Request& request) {
-  ASSIGN_OR_RETURN(Arguments arguments,
-                   ParseArguments(request.call->query(), {"hex", "prefix", "start", "end", "limit",
-                                                          "reverse", "keys_only", "cursor"}));
+  ASSIGN_OR_RETURN(
+      Arguments arguments,
+      ParseArguments(request.call->query(), {"hex", "prefix", "start", "end", "limit", "reverse",
+                                             "keys_only", "cursor", "revisions"}));
+  if (arguments.revisions && request.keys.space == Space::kRaw) {
+    return absl::InvalidArgumentError("only transactional keys have revisions");
+  }
   ASSIGN_OR_RETURN(Cursor cursor,
                    CursorOf(arguments, request.keys.space, request.call->keyspace().name));
   std::make_shared<PageScan>(request, std::move(arguments), std::move(cursor))->Start();

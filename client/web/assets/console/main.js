@@ -1,5 +1,6 @@
 // The frame of the console: login, the stream of events, banners, and the choice of the view.
 import { ApiError, follow, loadSession, request, session } from "./api.js";
+import { backupsView } from "./backups.js";
 import { byId, h, input, patch } from "./dom.js";
 import { clock, counted } from "./format.js";
 import { keysView } from "./keys.js";
@@ -26,6 +27,7 @@ const VIEWS = new Map(Object.entries({
   region: regionView,
   store: storeView,
   transactions: transactionsView,
+  backups: backupsView,
   scheduling: schedulingView,
   settings: settingsView,
 }));

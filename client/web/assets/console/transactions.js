@@ -1,11 +1,10 @@
 // The view Transactions: the locks of a keyspace, the transactions that hold them, and garbage
 // collection.
-import { request } from "./api.js";
 import { h, options, patch, select } from "./dom.js";
 import { NONE, clock, counted, duration, sentence, whole } from "./format.js";
 import { model } from "./model.js";
 import {
-  badge, card, empty, errorNote, errorText, facts, field, linkTo, storeChip, table,
+  badge, card, empty, errorNote, facts, field, linkTo, resource, storeChip, table,
 } from "./widgets.js";
 
 /**
@@ -118,30 +117,6 @@ function gcCards(gc) {
         one.ttl_seconds === undefined ? "never" : `in ${duration(1000 * one.ttl_seconds)}`,
       ]), "None.")),
   ];
-}
-
-/**
- * The latest answer to a request. An earlier request that ends later is ignored.
- * @param {() => void} update
- */
-function resource(update) {
-  let serial = 0;
-  const state = {
-    value: /** @type {any} */ (null),
-    error: "",
-    isLoading: false,
-    /** @param {string} url */
-    async load(url) {
-      const own = ++serial;
-      state.isLoading = true;
-      const result = await request("GET", url).then((value) => ({ value, error: "" }),
-        (error) => ({ value: null, error: errorText(error) }));
-      if (own !== serial) return;
-      Object.assign(state, result, { isLoading: false });
-      update();
-    },
-  };
-  return state;
 }
 
 /** @returns {import("./widgets.js").View} */

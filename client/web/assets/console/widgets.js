@@ -1,5 +1,5 @@
 // The parts that views are made of.
-import { ApiError, hasRole, loadSession, session } from "./api.js";
+import { ApiError, hasRole, loadSession, request, session } from "./api.js";
 import { byId, h, patch } from "./dom.js";
 import { sentence } from "./format.js";
 import { colourOf, findStore, model, unavailable } from "./model.js";
@@ -245,4 +245,28 @@ export function openDialog(title, content, confirm, submit) {
   document.body.append(dialog);
   dialog.showModal();
   return button;
+}
+
+/**
+ * The latest answer to a request. An earlier request that ends later is ignored.
+ * @param {() => void} update
+ */
+export function resource(update) {
+  let serial = 0;
+  const state = {
+    value: /** @type {any} */ (null),
+    error: "",
+    isLoading: false,
+    /** @param {string} url */
+    async load(url) {
+      const own = ++serial;
+      state.isLoading = true;
+      const result = await request("GET", url).then((value) => ({ value, error: "" }),
+        (error) => ({ value: null, error: errorText(error) }));
+      if (own !== serial) return;
+      Object.assign(state, result, { isLoading: false });
+      update();
+    },
+  };
+  return state;
 }

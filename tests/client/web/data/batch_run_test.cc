@@ -80,7 +80,7 @@ TEST_F(TransactionRunTest, AKeyThatChangesDuringEveryCommitIsLockedInTheEnd) {
   };
   const auto outcomes = RunAll(
       {R"({"operations": [{"op": "get", "key": "a"}, {"op": "put", "key": "b", "value": "1"}]})"});
-  EXPECT_EQ(outcomes[0].value().values.at("a"), "3");
+  EXPECT_EQ(outcomes[0].value().values.at("a").value, "3");
 }
 
 TEST_F(TransactionRunTest, GetsAreSerializedToo) {
@@ -107,6 +107,59 @@ TEST_F(TransactionRunTest, ValuesBeyondTheBudgetAreRefusedBeforeAnyWrite) {
                   .is_applied);
   held.pop_back();
   EXPECT_TRUE(RunAll({copy})[0].value().is_applied);
+}
+
+TEST_F(TransactionRunTest, AnEqualValueHasANewRevision) {
+  const std::string put = R"({"operations": [{"op": "put", "key": "a", "value": "1"}]})";
+  const auto if_revision = [](client::Timestamp revision) {
+    return R"({"conditions": [{"key": "a", "revision": ")" + std::to_string(revision) +
+           R"("}], "operations": [{"op": "put", "key": "a", "value": "1"}]})";
+  };
+  const client::Timestamp first = RunAll({put})[0].value().timestamp;
+  const auto rivals = RunAll({if_revision(first), if_revision(first)});
+  ASSERT_TRUE(rivals[0].value().is_applied);
+  ASSERT_FALSE(rivals[1].value().is_applied);
+  EXPECT_EQ(rivals[1]->values.at("a").revision, rivals[0]->timestamp);
+}
+
+TEST_F(TransactionRunTest, TheOtherBranchIsSerializedToo) {
+  const auto outcomes = RunAll({R"({"conditions": [{"key": "a", "exists": true}],
+                                    "else": [{"op": "put", "key": "b", "value": "1"}]})",
+                                R"({"conditions": [{"key": "b", "exists": true}],
+                                    "else": [{"op": "put", "key": "a", "value": "1"}]})"});
+  EXPECT_NE(outcomes[0].value().has_written, outcomes[1].value().has_written);
+  for (const auto& outcome : outcomes) EXPECT_NE(outcome->is_applied, outcome->has_written);
+}
+
+TEST_F(TransactionRunTest, AScanReadsOneKeyMoreThanItsLimitAndTakesNoLock) {
+  const client::Timestamp revision = RunAll({R"({"operations": [
+      {"op": "put", "key": "a", "value": "1"}, {"op": "put", "key": "b", "value": "2"},
+      {"op": "put", "key": "c", "value": "3"}, {"op": "put", "key": "d", "value": "4"}]})"})[0]
+                                         .value()
+                                         .timestamp;
+  world_.TakeCalls();
+  const auto outcomes = RunAll({R"({"operations": [{"op": "scan", "limit": 2}]})"});
+  EXPECT_EQ(outcomes[0].value().values.size(), 3u);
+  EXPECT_EQ(outcomes[0]->values.at("b").value, "2");
+  EXPECT_EQ(outcomes[0]->values.at("b").revision, revision);
+  EXPECT_TRUE(world_.Sent<kvrpcpb::PrewriteRequest>().empty());
+}
+
+TEST_F(TransactionRunTest, TheKeysOfAllRangesCountTowardsOneLimit) {
+  const auto repeat = [](int count, const std::string& before, const std::string& after) {
+    std::string list;
+    for (int i = 0; i < count; ++i) list.append(before).append(std::to_string(i)).append(after);
+    return R"({"operations": [)" + list;
+  };
+  RunAll({repeat(99, R"({"op": "put", "value": "", "key": "a)", R"("},)") +
+          R"({"op": "put", "value": "", "key": "b"}]})"});
+  const std::string scans = repeat(100, R"({"op": "scan", "end": "z)", R"("},)");
+  EXPECT_TRUE(RunAll({scans + R"({"op": "scan", "prefix": "c"}]})"})[0].ok());
+  world_.TakeCalls();
+  const absl::Status status =
+      RunAll({scans + R"({"op": "delete_range", "prefix": "b"}]})"})[0].status();
+  EXPECT_THAT(std::string(status.message()), ::testing::HasSubstr("more than 10000 keys"));
+  EXPECT_TRUE(world_.Sent<kvrpcpb::PrewriteRequest>().empty());
 }
 
 TEST_F(TransactionRunTest, ACommitWithoutAResponseIsUndeterminedAndDoesNotRunAgain) {

@@ -181,6 +181,9 @@ class TxnClient {
         [&](auto done) { DeleteRangeAsync(range, options, std::move(done)); });
   }
 
+  // For Watch (watch.h).
+  boundary::TxnEngine* engine() const { return engine_; }
+
   // The client's metrics in Prometheus' text format.
   std::string MetricsText() const {
     return Call(Command::kMetrics, {}).Now([](const Answer& answer) {

@@ -1,0 +1,167 @@
+#include "client/backup/log_files.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_split.h"
+#include "common/base/bytes.h"
+#include "common/base/checksum.h"
+#include "common/base/coding.h"
+#include "common/base/status_macros.h"
+#include "common/base/units.h"
+
+namespace flotilla::backup {
+namespace {
+
+constexpr std::string_view kLogPrefix = "log-";
+
+// Two processes that continue a log choose the same name, so that only one succeeds.
+std::string PathOf(const SegmentName& name) {
+  return fmt::format("{}/{:010}-{}.changes", name.log, name.number, name.after);
+}
+
+absl::Status LoadSegment(const Archive& archive, const SegmentName& name, v1::SegmentHeader& header,
+                         v1::SegmentBody* body) {
+  const std::string path = PathOf(name);
+  ASSIGN_OR_RETURN(const std::string bytes, archive.location().Get(path, kGiB));
+  absl::Status status = DecodeSegment(bytes, std::nullopt, header, nullptr);
+  if (status.ok()) RETURN_IF_ERROR(CheckFormat(name.log, header.format()));
+  if (status.ok() && PathOf({header.log(), header.number(), header.after()}) != path) {
+    status = absl::DataLossError("it is not the segment of this name");
+  }
+  if (status.ok() && body != nullptr) {
+    RETURN_IF_ERROR(archive.CheckKey(name.log, header.key_id()));
+    status = DecodeSegment(bytes, archive.cipher(), header, body);
+  }
+  return status.ok() ? status : archive.Damaged(path, FromAbsl(status.message()));
+}
+
+absl::Status PruneLog(const Archive& archive, const Log& log, const std::vector<Listed>& backups) {
+  uint64_t oldest = UINT64_MAX;
+  for (const Listed& backup : backups) {
+    // It may need anything.
+    if (!backup.summary.ok() && !absl::IsNotFound(backup.summary.status())) return absl::OkStatus();
+    if (backup.summary.ok() && backup.summary->cluster_id() == log.last.cluster_id()) {
+      oldest = std::min(oldest, backup.summary->timestamp());
+    }
+  }
+  if (oldest == UINT64_MAX) return absl::OkStatus();
+  // The last segment that is not needed stays, because a restore reads back until it finds one, and
+  // the log may continue from it.
+  size_t kept = 0;
+  for (size_t needed = log.segments.size(); kept + 1 < needed;) {
+    const size_t middle = (kept + needed) / 2;
+    v1::SegmentHeader header;
+    RETURN_IF_ERROR(LoadSegment(archive, log.segments[middle], header, nullptr));
+    (header.newest() > oldest ? needed : kept) = middle;
+  }
+  for (size_t i = 0; i < kept; ++i) {
+    RETURN_IF_ERROR(archive.location().Delete(PathOf(log.segments[i])));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+std::string NewLogName(int64_t wall_ms, uint64_t random) {
+  return std::string(kLogPrefix) + NewBackupId(wall_ms, random);
+}
+
+std::string EncodeSegment(const Segment& segment, const std::optional<Cipher>& cipher) {
+  const std::string header = segment.header.SerializeAsString();
+  const std::string body = Compress(segment.body.SerializeAsString());
+  std::string bytes;
+  PutLengthPrefixed(bytes, header);
+  bytes += cipher ? cipher->Encrypt(body, header) : body;
+  PutBigEndian64(bytes, Xxh3(bytes));
+  return bytes;
+}
+
+absl::Status DecodeSegment(std::string_view bytes, const std::optional<Cipher>& cipher,
+                           v1::SegmentHeader& header, v1::SegmentBody* body) {
+  std::string_view tail = bytes.substr(bytes.size() - std::min(bytes.size(), sizeof(uint64_t)));
+  bytes.remove_suffix(tail.size());
+  uint64_t checksum = 0;
+  if (!GetBigEndian64(tail, checksum) || checksum != Xxh3(bytes)) {
+    return absl::DataLossError("its checksum is wrong");
+  }
+  std::string_view head;
+  if (!GetLengthPrefixed(bytes, head) || !header.ParseFromString(std::string(head))) {
+    return absl::DataLossError("its header is malformed");
+  }
+  if (body == nullptr) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const std::string frame, cipher
+                                                ? cipher->Decrypt(bytes, head)
+                                                : absl::StatusOr<std::string>(std::string(bytes)));
+  ASSIGN_OR_RETURN(const std::string plain, Decompress(frame));
+  return body->ParseFromString(plain) ? absl::OkStatus()
+                                      : absl::DataLossError("its changes are malformed");
+}
+
+absl::Status WriteSegment(const Archive& archive, const v1::SegmentHeader& header,
+                          std::string_view encoded) {
+  return archive.location().Put(PathOf({header.log(), header.number(), header.after()}), encoded,
+                                Location::IfExists::kFail);
+}
+
+absl::StatusOr<Segment> ReadSegment(const Archive& archive, const SegmentName& name) {
+  Segment segment;
+  RETURN_IF_ERROR(LoadSegment(archive, name, segment.header, &segment.body));
+  return segment;
+}
+
+absl::StatusOr<std::vector<Log>> ListLogs(const Archive& archive) {
+  ASSIGN_OR_RETURN(std::vector<std::string> folders, archive.location().Folders());
+  std::ranges::sort(folders);
+  std::vector<Log> logs;
+  for (const std::string& folder : folders) {
+    if (!folder.starts_with(kLogPrefix) || folder.size() != NewLogName(0, 0).size()) continue;
+    ASSIGN_OR_RETURN(const Location::Sizes files, archive.location().FilesIn(folder));
+    Log log;
+    for (const auto& [file, size] : files) {
+      const std::vector<absl::string_view> parts = absl::StrSplit(file, absl::ByAnyChar("-."));
+      SegmentName name{folder};
+      if (parts.size() == 3 && absl::SimpleAtoi(parts[0], &name.number) &&
+          absl::SimpleAtoi(parts[1], &name.after) && PathOf(name).ends_with('/' + file)) {
+        log.segments.push_back(std::move(name));
+      }
+    }
+    if (log.segments.empty()) continue;
+    RETURN_IF_ERROR(LoadSegment(archive, log.segments.back(), log.last, nullptr));
+    logs.push_back(std::move(log));
+  }
+  return logs;
+}
+
+absl::Status VisitSegments(const Archive& archive, const Log& log, uint64_t backup_timestamp,
+                           uint64_t until, const std::function<absl::Status(Segment&)>& visit) {
+  auto name = std::ranges::partition_point(
+      log.segments, [until](const SegmentName& one) { return one.after < until; });
+  // What the next segment that is read must reach, and its number if that is known.
+  uint64_t reach = until;
+  std::optional<uint64_t> number;
+  while (name != log.segments.begin()) {
+    ASSIGN_OR_RETURN(Segment segment, ReadSegment(archive, *--name));
+    const v1::SegmentHeader header = segment.header;
+    if (header.resolved() < reach || header.number() != number.value_or(header.number())) break;
+    if (header.newest() <= backup_timestamp) return absl::OkStatus();
+    RETURN_IF_ERROR(visit(segment));
+    if (header.number() == 0) return absl::OkStatus();
+    reach = header.after();
+    number = header.number() - 1;
+  }
+  return archive.Damaged(log.last.log(),
+                         fmt::format("the segment that reaches timestamp {} is missing", reach));
+}
+
+absl::Status PruneLogs(const Archive& archive) {
+  ASSIGN_OR_RETURN(const std::vector<Log> logs, ListLogs(archive));
+  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
+  for (const Log& log : logs) RETURN_IF_ERROR(PruneLog(archive, log, backups));
+  return absl::OkStatus();
+}
+
+}  // namespace flotilla::backup

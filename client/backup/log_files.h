@@ -1,0 +1,57 @@
+// The files of continuous logs (docs/internals/backup_internals.md). A log is a folder of segments.
+// Each says how far the log reaches with it, so there is no checkpoint that could be ahead of them.
+//
+// Thread-safe. All calls block.
+#ifndef FLOTILLA_CLIENT_BACKUP_LOG_FILES_H_
+#define FLOTILLA_CLIENT_BACKUP_LOG_FILES_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "client/backup/archive.h"
+
+namespace flotilla::backup {
+
+// What the name of a segment's file says.
+struct SegmentName {
+  std::string log;
+  uint64_t number = 0;
+  uint64_t after = 0;
+};
+
+struct Segment {
+  v1::SegmentHeader header;
+  v1::SegmentBody body;
+};
+
+struct Log {
+  // In order, and at least one.
+  std::vector<SegmentName> segments;
+  v1::SegmentHeader last;
+};
+
+// The oldest first. It needs no key.
+absl::StatusOr<std::vector<Log>> ListLogs(const Archive& archive);
+std::string NewLogName(int64_t wall_ms, uint64_t random);
+
+// AlreadyExists: another process has written the segment of that number.
+absl::Status WriteSegment(const Archive& archive, const v1::SegmentHeader& header,
+                          std::string_view encoded);
+absl::StatusOr<Segment> ReadSegment(const Archive& archive, const SegmentName& name);
+// The segments that a backup with that timestamp needs to reach `until`, from the newest back.
+// DataLoss: one is missing. REQUIRES: the log reaches `until`.
+absl::Status VisitSegments(const Archive& archive, const Log& log, uint64_t backup_timestamp,
+                           uint64_t until, const std::function<absl::Status(Segment&)>& visit);
+
+// Deletes the segments that no backup needs. It needs no key.
+absl::Status PruneLogs(const Archive& archive);
+
+// The bytes of a segment's file, and back. For the second, `body` may be null.
+std::string EncodeSegment(const Segment& segment, const std::optional<Cipher>& cipher);
+absl::Status DecodeSegment(std::string_view bytes, const std::optional<Cipher>& cipher,
+                           v1::SegmentHeader& header, v1::SegmentBody* body);
+
+}  // namespace flotilla::backup
+
+#endif  // FLOTILLA_CLIENT_BACKUP_LOG_FILES_H_

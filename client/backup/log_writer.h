@@ -1,0 +1,21 @@
+// Keeps a continuous log: a named feed whose changes go to a location every few seconds.
+#ifndef FLOTILLA_CLIENT_BACKUP_LOG_WRITER_H_
+#define FLOTILLA_CLIENT_BACKUP_LOG_WRITER_H_
+
+#include <functional>
+
+#include "client/backup/archive.h"
+#include "client/backup/cluster_feed.h"
+
+namespace flotilla::backup {
+
+// It continues the newest log of these keys, or begins one, and makes the backup that the log needs
+// if there is none. It waits out outages, and returns only with an error, such as that of `tick`.
+// `on_written` gets the header of each segment once it is durable.
+absl::Status KeepLog(const Cluster& cluster, const Archive& archive, const Scope& scope,
+                     const env::Clock& clock, const Tick& tick, const Notice& notice,
+                     const std::function<void(const v1::SegmentHeader&)>& on_written);
+
+}  // namespace flotilla::backup
+
+#endif  // FLOTILLA_CLIENT_BACKUP_LOG_WRITER_H_

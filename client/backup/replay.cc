@@ -1,0 +1,376 @@
+#include "client/backup/replay.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "client/backup/changed_keys.h"
+#include "client/backup/cluster_feed.h"
+#include "client/toolkit/time_text.h"
+#include "common/base/history_keyspace.h"
+#include "common/base/status_macros.h"
+#include "common/base/units.h"
+#include "flotilla/client/prefix_range.h"
+
+namespace flotilla::backup {
+namespace {
+
+using feed::v1::Event;
+using toolkit::TimestampText;
+
+bool CanBeContinued(const Listed& backup, const v1::SegmentHeader& log) {
+  return backup.is_complete && backup.summary.ok() && CanContinue(log, *backup.summary);
+}
+
+// The parts of `base`, which may be null. A restore takes plain keys for those of API V1 if a part
+// with rows overlaps the keys of keyspaces, so the empty parts are cut at those.
+std::vector<v1::Part> PartsToFill(const v1::KeySet& set, const v1::KeySet* base) {
+  std::vector<v1::Part> wholes(1);
+  if (base != nullptr) wholes.assign(base->parts().begin(), base->parts().end());
+  std::vector<v1::Part> parts;
+  for (v1::Part& part : wholes) {
+    for (const char* const cut : {"r", "s", "x", "y"}) {
+      if (!set.keyspace().empty() || part.sums().rows() > 0 || part.start() == cut ||
+          !KeyRange{part.start(), part.end()}.Contains(cut)) {
+        continue;
+      }
+      parts.emplace_back(part).set_end(cut);
+      part.set_start(cut);
+    }
+    parts.push_back(std::move(part));
+  }
+  return parts;
+}
+
+class Replayer {
+ public:
+  Replayer(const Archive& archive, Manifest base, uint64_t timestamp, RestoreOptions options,
+           std::unique_ptr<ChangedKeys> keys)
+      : archive_(archive),
+        base_(std::move(base)),
+        timestamp_(timestamp),
+        options_(std::move(options)),
+        keys_(std::move(keys)) {}
+
+  const Manifest& base() const { return base_; }
+
+  // From the newest segment back.
+  absl::Status Add(Segment& segment) {
+    for (v1::SegmentBody::Changes& changes : *segment.body.mutable_sets()) {
+      if (!IsChosen(changes.set())) continue;
+      Replayed& replayed = Find(changes.set());
+      replayed.resolved = std::max(replayed.resolved, changes.resolved());
+      replayed.segment = segment.header.number();
+      replayed.is_interrupted |= replayed.absent_at != 0;
+      for (Event& event : *changes.mutable_events()) RETURN_IF_ERROR(Add(replayed, event));
+    }
+    for (auto& [id, replayed] : sets_) {
+      if (replayed.segment == segment.header.number()) continue;
+      replayed.absent_at = std::max(replayed.absent_at, segment.header.resolved());
+    }
+    return absl::OkStatus();
+  }
+
+  // After all segments.
+  absl::StatusOr<Manifest> Plan() {
+    for (const v1::KeySet& set : base_.contents.sets()) {
+      if (IsChosen(set)) Find(set).base = &set;
+    }
+    Manifest manifest{base_.summary, {}};
+    manifest.summary.set_timestamp(timestamp_);
+    std::vector<Replayed*> by_age;
+    by_age.reserve(sets_.size());
+    for (auto& [id, replayed] : sets_) by_age.push_back(&replayed);
+    std::ranges::stable_sort(
+        by_age, {}, [](const Replayed* one) { return KeyspaceNumber(one->set.keyspace_id()); });
+    // A name may have been used again, and then the older keyspace has it until its deletion.
+    std::map<std::string, uint32_t> owners;
+    for (Replayed* const replayed : by_age) {
+      const v1::KeySet& set = replayed->set;
+      const auto owner = owners.find(set.keyspace());
+      if (owner != owners.end() && owner->second != set.keyspace_id()) continue;
+      const auto [is_restored, remark] = Judge(*replayed);
+      if (!remark.empty()) manifest.contents.add_left_out(remark);
+      if (!is_restored) continue;
+      owners[set.keyspace()] = set.keyspace_id();
+      RETURN_IF_ERROR(AddParts(*replayed, *manifest.contents.add_sets() = set));
+    }
+    return manifest;
+  }
+
+  absl::StatusOr<PartRows> Read(const v1::KeySet& set, const v1::Part& part) const {
+    const Replayed& replayed = sets_.at(IdOf(set));
+    const KeyRange range{part.start(), part.end()};
+    PartRows result;
+    if (replayed.base != nullptr) {
+      const auto& parts = replayed.base->parts();
+      const auto base =
+          std::prev(std::ranges::upper_bound(parts, range.start, {}, &v1::Part::start));
+      ASSIGN_OR_RETURN(result, archive_.ReadPart(*replayed.base, *base));
+    }
+    std::erase_if(result.rows, [&](const Row& row) {
+      const auto next = replayed.deleted.upper_bound(row.key);
+      if (next == replayed.deleted.begin()) return !range.Contains(row.key);
+      const std::string& end = std::prev(next)->second;
+      return !range.Contains(row.key) || end.empty() || row.key < end;
+    });
+    std::string& bytes = result.files.emplace_back();
+    RETURN_IF_ERROR(
+        keys_->Visit(replayed.number, range, [&](const Row& row) { PutRow(bytes, row); }));
+    ASSIGN_OR_RETURN(const std::vector<Row> changes, DecodeRows(bytes));
+    result.rows = Overlay(result.rows, changes, range);
+    return result;
+  }
+
+ private:
+  struct Replayed {
+    v1::KeySet set;
+    int number = 0;
+    const v1::KeySet* base = nullptr;
+    uint64_t resolved = 0;
+    // The number of the oldest segment that has the set, and the reach of the newest one that lacks
+    // it although a later one has it. The log does not follow a keyspace while it is disabled.
+    uint64_t segment = 0;
+    uint64_t absent_at = 0;
+    bool is_interrupted = false;
+    std::vector<std::pair<KeyRange, uint64_t>> deletions = {};
+    // The same without overlaps, from start to end.
+    std::map<std::string, std::string, std::less<>> deleted = {};
+  };
+
+  bool IsChosen(const v1::KeySet& set) const {
+    return options_.keyspace.value_or(set.keyspace()) == set.keyspace();
+  }
+
+  Replayed& Find(const v1::KeySet& set) {
+    const auto [found, is_new] = sets_.try_emplace(IdOf(set));
+    if (is_new) {
+      found->second = {set, static_cast<int>(sets_.size())};
+      found->second.set.clear_parts();
+    }
+    return found->second;
+  }
+
+  absl::Status Add(Replayed& replayed, Event& event) {
+    if (event.timestamp() > timestamp_) return absl::OkStatus();
+    if (event.kind() == Event::GAP) {
+      const client::PrefixRange chosen(options_.prefix);
+      const KeyRange keys{event.key(), event.end_key()};
+      if (event.until() <= timestamp_ || !keys.Overlaps({chosen.start, chosen.end})) {
+        return absl::OkStatus();
+      }
+      return absl::OutOfRangeError(fmt::format(
+          "a range of the {} was deleted or restored at {}, before the log had read it beyond {}; "
+          "the last time before that is --at {}",
+          NameOf(replayed.set), TimestampText(event.until()), TimestampText(event.timestamp()),
+          event.timestamp() - 1));
+    }
+    if (event.timestamp() <= base_.summary.timestamp()) return absl::OkStatus();
+    if (event.kind() == Event::PUT || event.kind() == Event::DELETE) {
+      return keys_->Add(replayed.number, event);
+    }
+    if (event.kind() != Event::DELETE_RANGE) {
+      return absl::FailedPreconditionError(
+          fmt::format("the log has a change of kind {}, which needs a later release",
+                      static_cast<int>(event.kind())));
+    }
+    replayed.deletions.emplace_back(KeyRange{event.key(), event.end_key()}, event.timestamp());
+    return absl::OkStatus();
+  }
+
+  // Whether the set is restored, and what the user must know of it.
+  std::pair<bool, std::string> Judge(const Replayed& replayed) const {
+    const v1::KeySet& set = replayed.set;
+    if (!HasFeed(set)) {
+      if (SumsOf(*replayed.base).rows() == 0) return {false, ""};
+      return {
+          !options_.replaces,
+          fmt::format("the {} have no history, so they {}", NameOf(set),
+                      options_.replaces ? "stay as they are"
+                                        : "are as of " + TimestampText(base_.summary.timestamp()))};
+    }
+    if (replayed.resolved < timestamp_) {
+      return {false,
+              fmt::format("the {} were deleted; the log has them until {}", NameOf(set),
+                          TimestampText(std::max(replayed.resolved, base_.summary.timestamp())))};
+    }
+    if (replayed.is_interrupted ||
+        (replayed.base != nullptr && replayed.absent_at >= base_.summary.finished())) {
+      return {false, fmt::format("the {} were disabled after backup {}, and the log may lack "
+                                 "changes from then",
+                                 NameOf(set), base_.summary.id())};
+    }
+    if (replayed.base == nullptr &&
+        KeyspaceNumber(set.keyspace_id()) <= base_.contents.last_keyspace_number()) {
+      return {false, fmt::format("the {} are not in backup {}", NameOf(set), base_.summary.id())};
+    }
+    return {true, ""};
+  }
+
+  absl::Status ApplyDeletions(Replayed& replayed) const {
+    std::ranges::sort(replayed.deletions, {}, [](const auto& one) { return one.first.start; });
+    std::string* end = nullptr;
+    for (const auto& [range, timestamp] : replayed.deletions) {
+      RETURN_IF_ERROR(keys_->Drop(replayed.number, range, timestamp));
+      if (end == nullptr || (!end->empty() && *end < range.start)) {
+        end = &(replayed.deleted[range.start] = range.end);
+      } else if (!end->empty()) {
+        *end = range.end.empty() ? "" : std::max(*end, range.end);
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  // The backup's parts, cut where they have many changes. Their sums are upper bounds.
+  absl::Status AddParts(Replayed& replayed, v1::KeySet& set) const {
+    constexpr uint64_t kChangedBytesOfPart = 8 * kMiB;
+    RETURN_IF_ERROR(ApplyDeletions(replayed));
+    for (const v1::Part& base : PartsToFill(replayed.set, replayed.base)) {
+      v1::Part* part = &(*set.add_parts() = base);
+      uint64_t bytes = 0;
+      RETURN_IF_ERROR(
+          keys_->Visit(replayed.number, {base.start(), base.end()}, [&](const Row& row) {
+            if (bytes >= kChangedBytesOfPart) {
+              part->set_end(std::string(row.key));
+              part = set.add_parts();
+              part->set_start(std::string(row.key));
+              part->set_end(base.end());
+              bytes = 0;
+            }
+            bytes += sizeof(Row) + row.key.size() + row.value.size();
+            AddRow(*part->mutable_sums(), row, 0);
+          }));
+    }
+    return absl::OkStatus();
+  }
+
+  const Archive& archive_;
+  const Manifest base_;
+  const uint64_t timestamp_;
+  const RestoreOptions options_;
+  const std::unique_ptr<ChangedKeys> keys_;
+  // By IdOf.
+  std::map<std::string, Replayed> sets_;
+};
+
+absl::Status NotReached(const Archive& archive, const std::vector<Log>& logs, uint64_t timestamp) {
+  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
+  std::vector<std::string> spans;
+  for (const Log& log : logs) {
+    if (const auto reach = ReachOf(log, backups)) {
+      spans.push_back(
+          fmt::format("from {} to {}", TimestampText(reach->first), TimestampText(reach->second)));
+    }
+  }
+  if (spans.empty()) {
+    return absl::NotFoundError(fmt::format(
+        "{} has no continuous log with a backup; `flotilla backup log` keeps one", archive.name()));
+  }
+  return absl::OutOfRangeError(
+      fmt::format("no log of these keys {}; {} has logs {}",
+                  timestamp == kLatest ? "has a backup" : "reaches " + TimestampText(timestamp),
+                  archive.name(), fmt::join(spans, ", and ")));
+}
+
+// A log that can be restored up to `until`.
+struct Candidate {
+  const Log* log;
+  uint64_t until;
+  // As in Scope.
+  std::optional<std::string> only;
+  Manifest base;
+};
+
+absl::StatusOr<Candidate> ChooseLog(const Archive& archive, const std::vector<Log>& logs,
+                                    uint64_t timestamp,
+                                    const std::optional<std::string>& keyspace) {
+  std::vector<Candidate> all;
+  for (const Log& log : logs) {
+    const uint64_t until = timestamp == kLatest ? log.last.resolved() : timestamp;
+    if (log.last.start() >= until || log.last.resolved() < until) continue;
+    ASSIGN_OR_RETURN(const Segment last, ReadSegment(archive, log.segments.back()));
+    const auto only = last.body.has_only() ? std::optional(last.body.only()) : std::nullopt;
+    if (only.has_value() && keyspace.value_or(*only) != *only) continue;
+    absl::StatusOr<Manifest> base = FindBase(archive, log.last, only ? only : keyspace, until);
+    if (absl::IsNotFound(base.status())) continue;
+    RETURN_IF_ERROR(base.status());
+    all.push_back({&log, until, only, *std::move(base)});
+  }
+  if (all.empty()) return NotReached(archive, logs, timestamp);
+  const auto is_partial = [](const Candidate& one) { return one.only.has_value(); };
+  if (!keyspace.has_value() && !std::ranges::all_of(all, is_partial))
+    std::erase_if(all, is_partial);
+  const auto best = std::ranges::max_element(all, {}, &Candidate::until);
+  const v1::SegmentHeader& chosen = best->log->last;
+  for (const Candidate& other : all) {
+    // The log of a restored cluster may follow that of the lost one.
+    const bool is_foreign =
+        other.log->last.cluster_id() != chosen.cluster_id() && other.until > chosen.start();
+    if (!is_foreign && (keyspace.has_value() || other.only == best->only)) continue;
+    return absl::FailedPreconditionError(
+        fmt::format("both {} and {} reach that time; {}", chosen.log(), other.log->last.log(),
+                    is_foreign ? "they are of two clusters, which need a location each"
+                               : "choose one with --keyspace"));
+  }
+  return std::move(*best);
+}
+
+}  // namespace
+
+bool CanContinue(const v1::SegmentHeader& log, const v1::Summary& backup) {
+  return backup.finished() != 0 && backup.cluster_id() == log.cluster_id() &&
+         backup.key_id() == log.key_id() && backup.timestamp() >= log.start();
+}
+
+absl::StatusOr<Manifest> FindBase(const Archive& archive, const v1::SegmentHeader& log,
+                                  const std::optional<std::string>& keyspace, uint64_t until) {
+  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
+  for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
+    if (!CanBeContinued(*backup, log) || backup->summary->finished() > until) continue;
+    ASSIGN_OR_RETURN(Manifest manifest, archive.Read(backup->id));
+    if (!manifest.contents.has_only() || manifest.contents.only() == keyspace) return manifest;
+  }
+  return absl::NotFoundError("the log has no backup");
+}
+
+std::optional<std::pair<uint64_t, uint64_t>> ReachOf(const Log& log,
+                                                     const std::vector<Listed>& backups) {
+  uint64_t first = UINT64_MAX;
+  for (const Listed& backup : backups) {
+    if (CanBeContinued(backup, log.last)) first = std::min(first, backup.summary->finished());
+  }
+  if (first > log.last.resolved()) return std::nullopt;
+  return std::pair(first, log.last.resolved());
+}
+
+absl::StatusOr<Original> Replay(const Archive& archive, uint64_t timestamp,
+                                const RestoreOptions& options, const Tick& tick) {
+  ASSIGN_OR_RETURN(const std::vector<Log> logs, ListLogs(archive));
+  ASSIGN_OR_RETURN(Candidate chosen, ChooseLog(archive, logs, timestamp, options.keyspace));
+  timestamp = chosen.until;
+  RestoreOptions scope = options;
+  if (chosen.only.has_value()) scope.keyspace = chosen.only;
+  ASSIGN_OR_RETURN(std::unique_ptr<ChangedKeys> keys, ChangedKeys::Open());
+  const uint64_t from = chosen.base.summary.timestamp();
+  const auto replayer = std::make_shared<Replayer>(archive, std::move(chosen.base), timestamp,
+                                                   scope, std::move(keys));
+  RETURN_IF_ERROR(VisitSegments(archive, *chosen.log, from, timestamp, [&](Segment& segment) {
+    RETURN_IF_ERROR(tick());
+    return replayer->Add(segment);
+  }));
+  ASSIGN_OR_RETURN(Manifest manifest, replayer->Plan());
+  if (const auto& remarks = manifest.contents.left_out(); manifest.contents.sets().empty()) {
+    return absl::NotFoundError(fmt::format("{} has no such keys as of {}{}{}",
+                                           chosen.log->last.log(), TimestampText(timestamp),
+                                           remarks.empty() ? "" : ": ", fmt::join(remarks, "; ")));
+  }
+  return Original{std::move(manifest), fmt::format("--at {}", timestamp),
+                  [&archive, replayer] { return archive.CheckFiles(replayer->base()); },
+                  std::bind_front(&Replayer::Read, replayer)};
+}
+
+}  // namespace flotilla::backup

@@ -1,0 +1,40 @@
+// The keys as of a timestamp: a backup that had ended by then, with the later changes of a log. The
+// last change of each key waits in a temporary database, so memory does not grow with the log.
+//
+// All calls block.
+#ifndef FLOTILLA_CLIENT_BACKUP_REPLAY_H_
+#define FLOTILLA_CLIENT_BACKUP_REPLAY_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "client/backup/log_files.h"
+#include "client/backup/restore.h"
+
+namespace flotilla::backup {
+
+// As a timestamp for Replay: the last one that can be restored.
+inline constexpr uint64_t kLatest = 0;
+
+// The log has all changes since that backup.
+bool CanContinue(const v1::SegmentHeader& log, const v1::Summary& backup);
+
+// The newest complete backup that the log can continue up to `until`, and that has `keyspace` (as
+// in Scope). NotFound: there is none.
+absl::StatusOr<Manifest> FindBase(const Archive& archive, const v1::SegmentHeader& log,
+                                  const std::optional<std::string>& keyspace, uint64_t until);
+
+// The first and the last timestamp that can be restored from the log. None: it has no backup.
+std::optional<std::pair<uint64_t, uint64_t>> ReachOf(const Log& log,
+                                                     const std::vector<Listed>& backups);
+
+// `archive` must outlive the result, whose manifest lists as left out what is not of that time. Raw
+// keys without history are those of the backup, unless the restore replaces keys: then it has none.
+// OutOfRange: no log reaches that time, or one has a gap there.
+absl::StatusOr<Original> Replay(const Archive& archive, uint64_t timestamp,
+                                const RestoreOptions& options, const Tick& tick);
+
+}  // namespace flotilla::backup
+
+#endif  // FLOTILLA_CLIENT_BACKUP_REPLAY_H_

@@ -1,0 +1,109 @@
+#include "client/backup/schedule.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <set>
+
+#include "client/backup/log_files.h"
+#include "common/base/status_macros.h"
+
+namespace flotilla::backup {
+namespace {
+
+std::string MarkOf(const v1::Schedule& schedule) { return "schedules/" + schedule.token(); }
+
+bool IsOf(const Listed& backup, const v1::Schedule& schedule, uint64_t cluster_id) {
+  return backup.summary.ok() && backup.summary->schedule() == schedule.name() &&
+         backup.summary->cluster_id() == cluster_id;
+}
+
+}  // namespace
+
+std::string ParentFor(const std::vector<Listed>& own, const v1::Schedule& schedule,
+                      const std::string& key_id, int64_t now_ms) {
+  const auto full = std::find_if(own.rbegin(), own.rend(),
+                                 [](const Listed& one) { return one.summary->parent().empty(); });
+  if (full == own.rend() || own.back().summary->key_id() != key_id) return "";
+  // Retention deletes increments that no later one needs, so their number may be too low.
+  const int64_t age_ms = now_ms - client::UnixTimeOf(full->summary->timestamp()).count();
+  const int64_t runs = std::max<int64_t>(full - own.rbegin() + 1,
+                                         (age_ms + schedule.every_ms() / 2) / schedule.every_ms());
+  return runs >= schedule.full_every() ? "" : own.back().id;
+}
+
+absl::Status MarkLocation(const Archive& archive, const v1::Schedule& schedule) {
+  return archive.location().Put(MarkOf(schedule), "A schedule of backups writes here.\n",
+                                Location::IfExists::kReplace);
+}
+
+std::vector<std::string> ExpiredBackups(const std::vector<Listed>& backups,
+                                        const v1::Schedule& schedule, uint64_t cluster_id) {
+  std::vector<std::string> expired;
+  std::set<std::string> needed;
+  uint32_t kept = 0;
+  for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
+    if (absl::IsNotFound(backup->summary.status())) continue;
+    // It may need any older one.
+    if (!backup->summary.ok()) break;
+    if (IsOf(*backup, schedule, cluster_id)) {
+      const bool is_kept = backup->is_complete ? ++kept <= schedule.keep() : kept == 0;
+      if (!is_kept && !needed.contains(backup->id)) {
+        expired.push_back(backup->id);
+        continue;
+      }
+    }
+    needed.insert(backup->summary->needs().begin(), backup->summary->needs().end());
+  }
+  return expired;
+}
+
+absl::StatusOr<Manifest> RunSchedule(const Cluster& cluster, const Archive& archive,
+                                     const v1::Schedule& schedule, const env::Clock& clock,
+                                     Progress& progress, const Tick& tick) {
+  const absl::Status marked = archive.location().Get(MarkOf(schedule), 1024).status();
+  if (absl::IsNotFound(marked)) {
+    return absl::FailedPreconditionError(fmt::format(
+        "{} here is not the location that the schedule was set with, because it lacks {}; all PD "
+        "members need the same directory, or S3",
+        archive.name(), MarkOf(schedule)));
+  }
+  RETURN_IF_ERROR(marked);
+  const std::unique_ptr<client::Session> session = cluster.open_session(cluster.options);
+  ASSIGN_OR_RETURN(client::Admin* const admin, session->admin());
+  ASSIGN_OR_RETURN(std::vector<Listed> own, archive.List());
+  std::erase_if(own, [&](const Listed& one) { return !IsOf(one, schedule, admin->cluster_id()); });
+  CreateOptions options{.scope = {std::nullopt, schedule.transactional()},
+                        .schedule = schedule.name()};
+  if (schedule.has_keyspace()) options.scope.keyspace = schedule.keyspace();
+  absl::StatusOr<Manifest> manifest = absl::NotFoundError("");
+  options.resumes = !own.empty() && !own.back().is_complete;
+  if (options.resumes) manifest = CreateBackup(cluster, archive, options, clock, progress, tick);
+  if (absl::IsCancelled(manifest.status())) return manifest;
+  if (!manifest.ok()) {
+    // Unfinished backups would pile up, and hold garbage collection back, while runs fail.
+    for (const Listed& one : own) {
+      if (one.is_complete) continue;
+      RETURN_IF_ERROR(archive.Delete(one.id));
+      admin->gc().DeleteBarrier(BarrierOf(one.id)).IgnoreError();
+    }
+    std::erase_if(own, [](const Listed& one) { return !one.is_complete; });
+    options.resumes = false;
+    options.parent = ParentFor(own, schedule, archive.key_id(), clock.WallMillis());
+    options.is_incremental = !options.parent.empty();
+    manifest = CreateBackup(cluster, archive, options, clock, progress, tick);
+  }
+  // A damaged parent must not stop all later backups.
+  if (absl::IsDataLoss(manifest.status()) && std::exchange(options.is_incremental, false)) {
+    manifest = CreateBackup(cluster, archive, options, clock, progress, tick);
+  }
+  RETURN_IF_ERROR(manifest.status());
+  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
+  for (const std::string& id : ExpiredBackups(backups, schedule, admin->cluster_id())) {
+    RETURN_IF_ERROR(archive.Delete(id));
+  }
+  RETURN_IF_ERROR(PruneLogs(archive));
+  return manifest;
+}
+
+}  // namespace flotilla::backup

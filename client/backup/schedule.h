@@ -1,0 +1,32 @@
+// One run of a schedule, which PD's leader starts (pd/meta/backup_scheduler.h). All calls block.
+#ifndef FLOTILLA_CLIENT_BACKUP_SCHEDULE_H_
+#define FLOTILLA_CLIENT_BACKUP_SCHEDULE_H_
+
+#include <string>
+#include <vector>
+
+#include "client/backup/create.h"
+#include "flotilla/backup_jobs.pb.h"
+
+namespace flotilla::backup {
+
+// Leaves the schedule's token in the location, without which no run writes there.
+absl::Status MarkLocation(const Archive& archive, const v1::Schedule& schedule);
+
+// Resumes the schedule's interrupted backup or makes a new one, and then deletes what has expired.
+absl::StatusOr<Manifest> RunSchedule(const Cluster& cluster, const Archive& archive,
+                                     const v1::Schedule& schedule, const env::Clock& clock,
+                                     Progress& progress, const Tick& tick);
+
+// `own` are the schedule's complete backups. Empty: the next one is a full one. Pure.
+std::string ParentFor(const std::vector<Listed>& own, const v1::Schedule& schedule,
+                      const std::string& key_id, int64_t now_ms);
+
+// The schedule's backups beyond its newest `keep` complete ones, except those that any remaining
+// backup needs. They are in an order in which they can be deleted. Pure.
+std::vector<std::string> ExpiredBackups(const std::vector<Listed>& backups,
+                                        const v1::Schedule& schedule, uint64_t cluster_id);
+
+}  // namespace flotilla::backup
+
+#endif  // FLOTILLA_CLIENT_BACKUP_SCHEDULE_H_

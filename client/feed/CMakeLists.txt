@@ -1,0 +1,1 @@
+flotilla_library(feed DEPS flotilla::client)

@@ -1,0 +1,203 @@
+#include "client/feed/feed.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "common/base/bytes.h"
+#include "common/base/history_keyspace.h"
+
+namespace flotilla::feed {
+namespace {
+
+constexpr size_t kMaxReads = 16;
+constexpr env::Duration kRetryPause = std::chrono::milliseconds(500);
+// The pause between rounds grows with the number of requests, so that a feed of many busy regions
+// sends about a thousand a second.
+constexpr env::Duration kShortestPause = std::chrono::milliseconds(25);
+constexpr env::Duration kPausePerRound = std::chrono::milliseconds(1);
+constexpr env::Duration kLongestPause = std::chrono::milliseconds(500);
+
+bool IsTemporary(const absl::Status& status) {
+  // The last one is a restore.
+  return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
+         absl::IsResourceExhausted(status) || absl::IsAborted(status) ||
+         absl::StartsWith(status.message(), "flashback_in_progress");
+}
+
+absl::Status Explained(const absl::Status& status) {
+  if (absl::IsUnimplemented(status)) {
+    return absl::UnimplementedError("feeds need stores of release 0.3.0");
+  }
+  if (!absl::StrContains(status.message(), "HistoryLost") &&
+      !absl::StrContains(status.message(), "SnapshotTooOld")) {
+    return status;
+  }
+  absl::Status lost = absl::OutOfRangeError(
+      fmt::format("the feed has lost changes, so begin a new one with the contents: {}",
+                  FromAbsl(status.message())));
+  lost.SetPayload(client::internal::kTxnErrorMark,
+                  absl::Cord(client::internal::EncodeTxnError(
+                      {.kind = client::TxnError::Kind::kSnapshotTooOld})));
+  return lost;
+}
+
+}  // namespace
+
+absl::StatusOr<std::shared_ptr<Feed>> Feed::Open(const Source& source, Options options) {
+  if (source.core == nullptr) return absl::FailedPreconditionError("this client has no feeds");
+  const client::KeyCodec& codec = source.core->codec();
+  if (source.transactions == nullptr && !(codec.is_v2() && HasHistory(codec.keyspace().value()))) {
+    return absl::FailedPreconditionError(
+        "raw keys have feeds only in a keyspace that was created with `flotilla keyspace create "
+        "NAME --history`; transactional keys always have");
+  }
+  std::vector<KeyRange> ranges;
+  for (const KeyRange& range : options.ranges) {
+    if (range.IsEmpty()) return absl::InvalidArgumentError("the range has no keys to watch");
+    ranges.push_back(codec.ToRequestRange(range));
+  }
+  auto feed = std::make_shared<Feed>(source, options, ranges);
+  feed->Advance([] {});
+  return feed;
+}
+
+Feed::Feed(const Source& source, const Options& options, const std::vector<KeyRange>& ranges)
+    : source_(source), first_after_(options.after), progress_(options, ranges) {}
+
+bool Feed::HasNews() const {
+  return !end_.ok() || is_delay_new_ ||
+         (has_piece_ && (progress_.has_events() || progress_.resolved() > taken_resolved_));
+}
+
+absl::StatusOr<std::optional<Batch>> Feed::Take() {
+  absl::StatusOr<std::optional<Batch>> taken = std::nullopt;
+  Advance([&] {
+    if (!HasNews()) return;
+    if (!end_.ok() && !progress_.has_events()) {
+      taken = end_;
+      return;
+    }
+    is_delay_new_ = false;
+    if (has_piece_) taken_resolved_ = progress_.resolved();
+    taken = Batch{progress_.TakeEvents(), taken_resolved_, delay_};
+  });
+  if (!taken.ok() || !taken->has_value()) return taken;
+  const KeyRange whole = source_.core->codec().WholeRange();
+  for (v1::Event& event : (*taken)->events) {
+    event.mutable_key()->erase(0, whole.start.size());
+    if (event.end_key().empty()) continue;
+    event.mutable_end_key()->erase(0, event.end_key() == whole.end ? SIZE_MAX : whole.start.size());
+  }
+  return taken;
+}
+
+void Feed::WhenReady(absl::AnyInvocable<void() &&> callback) {
+  Advance([&] { on_ready_ = std::move(callback); });
+}
+
+void Feed::Await(env::Duration timeout) {
+  MutexLock lock(mutex_);
+  if (!HasNews()) has_news_.WaitFor(mutex_, timeout);
+}
+
+void Feed::Cancel() {
+  Advance([this] { end_.Update(absl::CancelledError("the feed was cancelled")); });
+}
+
+void Feed::Advance(absl::FunctionRef<void()> change) {
+  const std::shared_ptr<Feed> self = shared_from_this();
+  std::vector<Progress::Order<v1::ReadRequest>> reads;
+  std::vector<Progress::Order<v1::WaitRequest>> waits;
+  std::optional<env::Instant> timer;
+  absl::AnyInvocable<void() &&> on_ready;
+  {
+    MutexLock lock(mutex_);
+    change();
+    if (end_.ok() && source_.core->closing()) end_ = absl::CancelledError("the client is closed");
+    if (end_.ok()) {
+      reads = progress_.TakeReads(kMaxReads - reads_, source_.core->clock().Now());
+      reads_ += reads.size();
+      waits = progress_.TakeWaits();
+      const env::Instant next = std::max(progress_.NextRound(), pause_until_);
+      if (!asks_pd_ && next < timer_) timer = timer_ = next;
+    }
+    if (HasNews()) {
+      on_ready = std::exchange(on_ready_, nullptr);
+      has_news_.NotifyAll();
+    }
+  }
+  for (auto& read : reads) {
+    ReadPiece(source_, std::move(read.request),
+              [self, ticket = read.ticket](absl::StatusOr<Piece> piece) {
+                self->Advance([&] { self->OnPiece(ticket, std::move(piece)); });
+              });
+  }
+  for (auto& wait : waits) {
+    AwaitChange(source_.core, std::move(wait.request),
+                [self, ticket = wait.ticket](const v1::WaitResponse& response) {
+                  self->Advance([&] { self->progress_.OnWaited(ticket, response); });
+                });
+  }
+  if (timer.has_value()) ScheduleRounds(*timer);
+  if (on_ready != nullptr) std::move(on_ready)();
+}
+
+// The timer and the call to PD count as an operation, so that the client outlives them.
+void Feed::ScheduleRounds(env::Instant at) {
+  client::Core* const core = source_.core;
+  if (const absl::Status status = core->BeginOperation(); !status.ok()) {
+    return Advance([&] { end_.Update(status); });
+  }
+  const env::Instant now = core->clock().Now();
+  core->executor().PostAfter(std::max(at, now) - now, [self = shared_from_this(), at, core] {
+    bool is_due = false;
+    self->Advance([&] {
+      if (self->timer_ != at) return;
+      self->timer_ = env::Instant::max();
+      is_due = self->asks_pd_ = self->end_.ok() && !core->closing();
+    });
+    if (!is_due) return core->EndOperation();
+    core->locator().pd().GetTimestamps(1, [self, core](const absl::StatusOr<Timestamp>& present) {
+      self->Advance([&] { self->OnPresent(present); });
+      core->EndOperation();
+    });
+  });
+}
+
+void Feed::OnPresent(const absl::StatusOr<Timestamp>& present) {
+  const env::Instant now = source_.core->clock().Now();
+  asks_pd_ = false;
+  pause_until_ = now + kRetryPause;
+  if (!present.ok()) return NoteFailure(present.status());
+  if (client::UnixTimeOf(first_after_) > client::UnixTimeOf(*present) + std::chrono::seconds(1)) {
+    return NoteFailure(absl::InvalidArgumentError(
+        fmt::format("timestamp {} is in the future; the present is {}", first_after_, *present)));
+  }
+  if (first_after_ > *present) return;
+  const auto rounds = static_cast<int64_t>(progress_.BeginRounds(*present, now));
+  pause_until_ = now + std::clamp(rounds * kPausePerRound, kShortestPause, kLongestPause);
+}
+
+void Feed::OnPiece(const Progress::Ticket& ticket, absl::StatusOr<Piece> piece) {
+  const env::Instant now = source_.core->clock().Now();
+  --reads_;
+  if (!piece.ok()) {
+    progress_.OnFailure(ticket, now + kRetryPause);
+    return NoteFailure(piece.status());
+  }
+  has_piece_ = true;
+  const Timestamp before = progress_.resolved();
+  progress_.OnPiece(ticket, *std::move(piece), now);
+  if (progress_.resolved() > before) delay_ = absl::OkStatus();
+}
+
+void Feed::NoteFailure(const absl::Status& status) {
+  if (!IsTemporary(status)) return end_.Update(Explained(status));
+  is_delay_new_ |= delay_.ok();
+  delay_ = status;
+}
+
+}  // namespace flotilla::feed

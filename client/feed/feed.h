@@ -1,0 +1,75 @@
+// A change feed (docs/using/feeds.md): it reads ahead of its reader by a few pieces, and goes on
+// through any outage. It ends only if it is cancelled, or with an error that no retry can mend.
+//
+// Thread-safe. Only Await blocks.
+#ifndef FLOTILLA_CLIENT_FEED_FEED_H_
+#define FLOTILLA_CLIENT_FEED_FEED_H_
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "client/feed/progress.h"
+#include "common/base/mutex.h"
+
+namespace flotilla::feed {
+
+struct Batch {
+  // They have user keys.
+  std::vector<v1::Event> events;
+  // All changes up to it are in this batch or an earlier one. 0 until the contents are complete.
+  Timestamp resolved = 0;
+  // Why some keys have not been readable for a while.
+  absl::Status delay;
+};
+
+class Feed : public std::enable_shared_from_this<Feed> {
+ public:
+  // FailedPrecondition: these keys have no feeds. InvalidArgument: a range is empty.
+  static absl::StatusOr<std::shared_ptr<Feed>> Open(const Source& source, Options options);
+  // Use Open.
+  Feed(const Source& source, const Options& options, const std::vector<KeyRange>& ranges);
+
+  // None: nothing is new. IsSnapshotTooOld: changes were lost before they were read.
+  absl::StatusOr<std::optional<Batch>> Take();
+  // Calls back once, maybe before it returns, when Take has something. One callback at a time.
+  void WhenReady(absl::AnyInvocable<void() &&> callback);
+  // Returns when Take has something, or after `timeout`.
+  void Await(env::Duration timeout);
+  // It sends no more requests. Those under way keep it alive.
+  void Cancel();
+
+ private:
+  // Sends what is due, and tells the reader what is ready. `change` runs first, under the mutex.
+  void Advance(absl::FunctionRef<void()> change);
+  void ScheduleRounds(env::Instant at);
+  // These four run under the mutex.
+  void OnPiece(const Progress::Ticket& ticket, absl::StatusOr<Piece> piece);
+  void OnPresent(const absl::StatusOr<Timestamp>& present);
+  void NoteFailure(const absl::Status& status);
+  bool HasNews() const;
+
+  const Source source_;
+  const Timestamp first_after_;
+  // It guards all that follows.
+  Mutex mutex_;
+  CondVar has_news_;
+  Progress progress_;
+  absl::Status end_;
+  absl::Status delay_;
+  bool is_delay_new_ = false;
+  // The reader hears nothing before a store has accepted the feed.
+  bool has_piece_ = false;
+  Timestamp taken_resolved_ = 0;
+  size_t reads_ = 0;
+  // The time of the earliest timer, and whether PD is being asked.
+  env::Instant timer_ = env::Instant::max();
+  bool asks_pd_ = false;
+  // Rounds begin no sooner, so that each has many changes of a busy range.
+  env::Instant pause_until_;
+  absl::AnyInvocable<void() &&> on_ready_;
+};
+
+}  // namespace flotilla::feed
+
+#endif  // FLOTILLA_CLIENT_FEED_FEED_H_

@@ -1,0 +1,74 @@
+#include "client/feed/follow.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "common/base/feed_name.h"
+#include "common/base/status_macros.h"
+
+namespace flotilla::feed {
+
+absl::StatusOr<Timestamp> LoadPosition(client::GcAdmin& gc, const std::string& name) {
+  ASSIGN_OR_RETURN(const gc::v1::GetStatusResponse status, gc.Status());
+  for (const pdpb::GCBarrierInfo& barrier : status.barriers()) {
+    if (barrier.barrier_id() == BarrierOfFeed(name)) return barrier.barrier_ts();
+  }
+  return absl::NotFoundError(fmt::format(
+      "there is no feed {}: create it with `flotilla feed create`; one that was not read for a day "
+      "has expired, and lost changes",
+      name));
+}
+
+absl::Status SavePosition(client::GcAdmin& gc, const std::string& name, Timestamp position) {
+  pdpb::GCBarrierInfo barrier;
+  barrier.set_barrier_id(BarrierOfFeed(name));
+  barrier.set_barrier_ts(position);
+  barrier.set_ttl_seconds(kPositionTtl.count());
+  return gc.SetBarrier(barrier).status();
+}
+
+absl::Status Follow(const Source& source, Options options, const std::string& name,
+                    const std::function<bool(Batch&)>& on_batch) {
+  constexpr env::Duration kLongestSilence = std::chrono::milliseconds(200);
+  constexpr env::Duration kSaveInterval = std::chrono::seconds(1);
+  if (source.core == nullptr) return absl::FailedPreconditionError("this client has no feeds");
+  client::GcAdmin gc(&source.core->locator().pd());
+  if (!name.empty()) {
+    if (options.after != 0) {
+      return absl::InvalidArgumentError("a named feed begins at its position, not at a timestamp");
+    }
+    ASSIGN_OR_RETURN(options.after, LoadPosition(gc, name));
+  }
+  Timestamp saved = options.after;
+  ASSIGN_OR_RETURN(const std::shared_ptr<Feed> feed, Feed::Open(source, std::move(options)));
+  const absl::Cleanup cancel = [&feed] { feed->Cancel(); };
+  const env::Clock& clock = source.core->clock();
+  env::Instant next_save = clock.Now() + kSaveInterval;
+  // What the reader has accepted, without its events.
+  Batch last;
+  const auto save = [&]() -> absl::Status {
+    if (name.empty() || last.resolved <= saved) return absl::OkStatus();
+    RETURN_IF_ERROR(SavePosition(gc, name, last.resolved));
+    saved = last.resolved;
+    return absl::OkStatus();
+  };
+  while (true) {
+    feed->Await(kLongestSilence);
+    absl::StatusOr<std::optional<Batch>> taken = feed->Take();
+    if (!taken.ok()) {
+      save().IgnoreError();
+      return taken.status();
+    }
+    Batch& batch = taken->has_value() ? **taken : last;
+    if (!on_batch(batch)) return save();
+    last = {{}, batch.resolved, batch.delay};
+    if (clock.Now() < next_save) continue;
+    // After a failure the next attempt follows, and until then more is repeated after a crash.
+    save().IgnoreError();
+    next_save = clock.Now() + kSaveInterval;
+  }
+}
+
+}  // namespace flotilla::feed

@@ -1,0 +1,135 @@
+// How far a feed has come: a timestamp for each span of its keys, and the events that its reader
+// has not taken. It decides what to ask for and when; feed.h sends the requests.
+//
+// Spans are ranges of keys and not regions, so no split or merge can lose or repeat a change. A
+// span reads in rounds, each up to one timestamp and piece by piece, and between them waits at its
+// store.
+//
+// Not thread-safe. It does no I/O.
+#ifndef FLOTILLA_CLIENT_FEED_PROGRESS_H_
+#define FLOTILLA_CLIENT_FEED_PROGRESS_H_
+
+#include <atomic>
+#include <chrono>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "client/feed/requests.h"
+
+namespace flotilla::feed {
+
+using client::Timestamp;
+
+struct Options {
+  // Of user keys; they do not overlap.
+  std::vector<KeyRange> ranges = {KeyRange()};
+  // The changes above this timestamp. 0: from now on.
+  Timestamp after = 0;
+  bool with_contents = false;
+  bool with_old_values = false;
+  // Otherwise they are in order only for each key.
+  bool by_commit = true;
+  // How often the resolved timestamp advances while nothing is written.
+  env::Duration progress_interval = std::chrono::seconds(10);
+  uint64_t piece_bytes = 1 << 20;
+  // Of the events that wait for their turn in the order of commits. Later ones are read again.
+  size_t max_held_bytes = 64 << 20;
+  // If set, all feeds that share it count here, and above kMaxSharedBytes each holds only a piece.
+  std::shared_ptr<std::atomic<size_t>> shared_bytes = nullptr;
+};
+
+class Progress {
+ public:
+  static constexpr size_t kMaxSharedBytes = 256 << 20;
+
+  // Names a request. Its response is ignored if the span has changed meanwhile.
+  struct Ticket {
+    std::string start;
+    uint64_t generation = 0;
+  };
+  template <typename Request>
+  struct Order {
+    Ticket ticket;
+    Request request;
+  };
+
+  // `ranges` are of request keys.
+  Progress(Options options, const std::vector<KeyRange>& ranges);
+  ~Progress();
+
+  // All changes up to it have become ready. 0 while the contents are being read.
+  Timestamp resolved() const { return resolved_; }
+  bool has_events() const { return !ready_.empty(); }
+  // They have request keys.
+  std::vector<v1::Event> TakeEvents();
+
+  // When BeginRounds has something to do next. max(): not before a response.
+  env::Instant NextRound() const;
+  // `present` is a new timestamp from PD. Returns their number.
+  size_t BeginRounds(Timestamp present, env::Instant now);
+  std::vector<Order<v1::ReadRequest>> TakeReads(size_t most, env::Instant now);
+  std::vector<Order<v1::WaitRequest>> TakeWaits();
+
+  void OnPiece(const Ticket& ticket, Piece piece, env::Instant now);
+  void OnFailure(const Ticket& ticket, env::Instant retry_at);
+  void OnWaited(const Ticket& ticket, const v1::WaitResponse& response);
+
+ private:
+  struct Round {
+    Timestamp version = 0;
+    // Empty: the first piece is next.
+    std::string resume_key = {};
+    Timestamp resume_timestamp = 0;
+    // Of all pieces so far; none if one of them had none.
+    std::optional<v1::Bookmark> bookmark = {};
+    bool has_events = false;
+    bool is_asked = false;
+  };
+  struct Span {
+    std::string end;
+    Timestamp after = 0;
+    uint64_t generation = 0;
+    bool needs_contents = false;
+    std::optional<v1::Bookmark> bookmark = {};
+    std::optional<Round> round = {};
+    // Of the next round or, after a failure, the next piece.
+    env::Instant due = {};
+    // The rounds in a row that have found nothing but locks.
+    int stalls = 0;
+    bool is_waiting = false;
+    // Its wait began without pending keys, so a quiet end shows that nothing has committed.
+    bool wait_covers_all = false;
+    // A wait has ended during this round.
+    bool is_outdated = false;
+  };
+  using Spans = std::map<std::string, Span>;
+
+  Spans::iterator Find(const Ticket& ticket);
+  bool MayBeginRound(const Span& span) const;
+  void EndRound(Spans::iterator span, env::Instant now);
+  void MaybeJoinNext(Spans::iterator span);
+  void Accept(v1::Event event);
+  // Makes ready what all spans have passed.
+  void Release();
+  void DropLaterHalf();
+  void SetHeldBytes(size_t bytes);
+
+  const Options options_;
+  Spans spans_;
+  uint64_t generations_ = 0;
+  size_t spans_without_contents_ = 0;
+  Timestamp resolved_ = 0;
+  // No round goes beyond it until all spans have reached it.
+  Timestamp ceiling_ = UINT64_MAX;
+  std::multimap<Timestamp, v1::Event> held_;
+  size_t held_bytes_ = 0;
+  std::vector<v1::Event> ready_;
+  size_t ready_bytes_ = 0;
+};
+
+}  // namespace flotilla::feed
+
+#endif  // FLOTILLA_CLIENT_FEED_PROGRESS_H_

@@ -1,0 +1,131 @@
+#include "client/toolkit/feed_text.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "client/toolkit/table.h"
+#include "flotilla/client/txn_types.h"
+
+namespace flotilla::toolkit {
+namespace {
+
+using feed::v1::Event;
+
+Json ScheduleToJson(const backup::v1::ScheduleState& state,
+                    const backup::v1::GetJobsResponse::Plan& plan) {
+  const backup::v1::Schedule& schedule = state.schedule();
+  Json json{{"name", schedule.name()},
+            {"location", schedule.location()},
+            {"keyspace", schedule.has_keyspace() ? Json(schedule.keyspace()) : Json()},
+            {"every_ms", schedule.every_ms()},
+            {"keep", schedule.keep()},
+            {"full_every", schedule.full_every()},
+            {"encrypted", !schedule.key_file().empty()},
+            {"due_ms", plan.due_ms()},
+            {"late", plan.is_late()},
+            {"succeeded_ms", state.succeeded_ms() == 0 ? Json() : Json(state.succeeded_ms())},
+            {"last_run", Json()}};
+  if (!state.has_last_run()) return json;
+  const backup::v1::Run& run = state.last_run();
+  json["last_run"] = {{"started_ms", run.started_ms()},
+                      {"ended_ms", run.ended_ms()},
+                      {"member", run.member()},
+                      {"error", run.error()}};
+  return json;
+}
+
+}  // namespace
+
+const char* EventType(const Event& event) {
+  constexpr const char* kTypes[] = {"put", "delete", "delete_range", "gap", "current"};
+  static_assert(std::size(kTypes) == Event::Kind_ARRAYSIZE);
+  return Event::Kind_IsValid(event.kind()) ? kTypes[event.kind()] : "unknown";
+}
+
+std::string EventToJson(const Event& event, ByteForm form) {
+  Json json = Json::object();
+  json["type"] = EventType(event);
+  if (event.kind() == Event::DELETE_RANGE || event.kind() == Event::GAP) {
+    AddBytes(json, "start", event.key(), form);
+    if (!event.end_key().empty()) AddBytes(json, "end", event.end_key(), form);
+  } else {
+    AddBytes(json, "key", event.key(), form);
+    if (event.kind() != Event::DELETE) AddBytes(json, "value", event.value(), form);
+  }
+  if (event.has_old_value()) AddBytes(json, "old_value", event.old_value(), form);
+  if (event.expire_at_ms() != 0) json["expires_at_ms"] = event.expire_at_ms();
+  if (event.timestamp() != 0) json["revision"] = std::to_string(event.timestamp());
+  if (event.until() != 0) json["until"] = std::to_string(event.until());
+  return json.dump();
+}
+
+std::string ResolvedToJson(uint64_t timestamp) {
+  return fmt::format(R"({{"type":"resolved","revision":"{}"}})", timestamp);
+}
+
+Json JobsToJson(const backup::v1::GetJobsResponse& status) {
+  const backup::v1::Jobs& jobs = status.jobs();
+  Json json{{"now_ms", status.now_ms()},
+            {"last_backup", Json()},
+            {"schedules", Json::array()},
+            {"feeds", Json::array()},
+            {"mirrors", Json::array()}};
+  if (const backup::v1::LastBackup& last = jobs.last_backup(); jobs.has_last_backup()) {
+    json["last_backup"] = {{"id", last.id()},
+                           {"location", last.location()},
+                           {"age_ms", std::max<int64_t>(status.now_ms() - last.time_ms(), 0)},
+                           {"everything", last.has_everything()}};
+  }
+  for (int i = 0; i < std::min(jobs.schedules_size(), status.plans_size()); ++i) {
+    json["schedules"].push_back(ScheduleToJson(jobs.schedules(i), status.plans(i)));
+  }
+  for (const auto& feed : status.feeds()) {
+    json["feeds"].push_back({{"name", feed.name()},
+                             {"revision", std::to_string(feed.position())},
+                             {"lag_ms", feed.lag_ms()},
+                             {"expires_in_ms", feed.expires_in_ms()}});
+  }
+  for (const backup::v1::Mirror& mirror : jobs.mirrors()) {
+    json["mirrors"].push_back(
+        {{"source", mirror.name()},
+         {"copying", mirror.is_copying()},
+         {"lag_ms", status.now_ms() - client::UnixTimeOf(mirror.position()).count()}});
+  }
+  return json;
+}
+
+std::string LastBackupText(const backup::v1::GetJobsResponse& status) {
+  if (!status.jobs().has_last_backup()) return "no backup yet; see `flotilla backup --help`";
+  const backup::v1::LastBackup& last = status.jobs().last_backup();
+  return fmt::format("last backup {} ago, {}to {}",
+                     HumanSeconds(std::max<int64_t>(status.now_ms() - last.time_ms(), 0) / 1000),
+                     last.has_everything() ? "" : "of a part of the keys, ",
+                     ToText(last.location()));
+}
+
+std::vector<std::string> BackupNotes(const backup::v1::GetJobsResponse& status) {
+  constexpr int64_t kFarBehindMs = 600'000;
+  std::vector<std::string> notes;
+  for (int i = 0; i < std::min(status.jobs().schedules_size(), status.plans_size()); ++i) {
+    const backup::v1::ScheduleState& state = status.jobs().schedules(i);
+    const backup::v1::Run& run = state.last_run();
+    if (!run.error().empty()) {
+      notes.push_back(fmt::format("the backup of schedule {} has failed on PD member {}: {}",
+                                  state.schedule().name(), run.member(), run.error()));
+    } else if (status.plans(i).is_late()) {
+      notes.push_back(fmt::format("the backup of schedule {} is late", state.schedule().name()));
+    }
+  }
+  for (const auto& feed : status.feeds()) {
+    if (feed.lag_ms() < kFarBehindMs) continue;
+    notes.push_back(
+        fmt::format("feed {} is {} behind: start its reader, or end it with `flotilla feed delete`",
+                    ToText(feed.name()), HumanSeconds(feed.lag_ms() / 1000)));
+  }
+  return notes;
+}
+
+}  // namespace flotilla::toolkit

@@ -1,0 +1,33 @@
+// Events of feeds and the state of backups, as the command and the web server show them. Pure
+// functions.
+#ifndef FLOTILLA_CLIENT_TOOLKIT_FEED_TEXT_H_
+#define FLOTILLA_CLIENT_TOOLKIT_FEED_TEXT_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "client/toolkit/byte_text.h"
+#include "flotilla/backup_jobs.pb.h"
+#include "flotilla/feed.pb.h"
+
+namespace flotilla::toolkit {
+
+// Such as "put" or "delete_range".
+const char* EventType(const feed::v1::Event& event);
+// One line of JSON without its line break. Revisions are strings, because JavaScript's numbers
+// cannot hold them.
+std::string EventToJson(const feed::v1::Event& event, ByteForm form);
+std::string ResolvedToJson(uint64_t timestamp);
+
+// The last backup, the schedules, the named feeds, and the mirrors that write to the cluster.
+Json JobsToJson(const backup::v1::GetJobsResponse& status);
+// "last backup 3 h ago, to s3://bucket/prod", or that there is none.
+std::string LastBackupText(const backup::v1::GetJobsResponse& status);
+// Schedules that fail or are late, and feeds that are far behind.
+std::vector<std::string> BackupNotes(const backup::v1::GetJobsResponse& status);
+
+}  // namespace flotilla::toolkit
+
+#endif  // FLOTILLA_CLIENT_TOOLKIT_FEED_TEXT_H_

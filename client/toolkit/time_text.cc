@@ -1,0 +1,105 @@
+#include "client/toolkit/time_text.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
+#include "common/base/bytes.h"
+#include "common/config/value.h"
+#include "flotilla/client/txn_types.h"
+
+namespace flotilla::toolkit {
+namespace {
+
+// "10 minutes", "1h30m".
+std::optional<absl::Duration> ParseAge(absl::string_view text) {
+  const auto age = config::ParseDuration(absl::StrReplaceAll(text, {{" ", ""},
+                                                                    {"seconds", "s"},
+                                                                    {"second", "s"},
+                                                                    {"secs", "s"},
+                                                                    {"sec", "s"},
+                                                                    {"minutes", "m"},
+                                                                    {"minute", "m"},
+                                                                    {"mins", "m"},
+                                                                    {"min", "m"},
+                                                                    {"hours", "h"},
+                                                                    {"hour", "h"},
+                                                                    {"days", "d"},
+                                                                    {"day", "d"}}));
+  return age.ok() ? std::optional(absl::FromChrono(*age)) : std::nullopt;
+}
+
+// `text` is in lower case. Infinite: it is ambiguous.
+std::optional<absl::Time> ParseDate(absl::string_view text, absl::Time now, absl::TimeZone zone) {
+  if (absl::ConsumeSuffix(&text, "utc") || absl::ConsumeSuffix(&text, "gmt") ||
+      absl::ConsumeSuffix(&text, "z")) {
+    zone = absl::UTCTimeZone();
+  }
+  std::string whole = absl::StrReplaceAll(text, {{"t", " "}, {",", "."}});
+  const bool has_day = whole.find_first_of(":-") == whole.find('-');
+  if (!has_day) whole.insert(0, absl::FormatTime("%Y-%m-%d ", now, zone));
+  for (const char* form : {"%Y-%m-%d %H:%M:%E*S", "%Y-%m-%d %H:%M", "%Y-%m-%d"}) {
+    absl::Time time;
+    if (absl::ParseTime(fmt::format("{} %Ez", form), whole, &time, nullptr) && form[8] != '\0') {
+      if (has_day) return time;
+      // At that offset it may be another day than here.
+      return time + absl::Floor(now - time, absl::Hours(24));
+    }
+    if (!absl::ParseTime(form, whole, &time, nullptr) || time == absl::InfiniteFuture()) continue;
+    absl::CivilSecond civil = absl::ToCivilSecond(time, absl::UTCTimeZone());
+    const absl::Duration fraction = time - absl::FromCivil(civil, absl::UTCTimeZone());
+    if (!has_day && zone.At(civil).pre + fraction > now) civil -= int64_t{24} * 3600;
+    const absl::TimeZone::TimeInfo info = zone.At(civil);
+    return info.kind == info.UNIQUE ? info.pre + fraction : absl::InfiniteFuture();
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::TimeZone local) {
+  // Unix times have fewer digits, also in microseconds.
+  constexpr size_t kTimestampDigits = 18;
+  constexpr int64_t kLastMs = int64_t{1} << 45;
+  const std::string lower = absl::AsciiStrToLower(absl::StripAsciiWhitespace(ToAbsl(text)));
+  const bool is_number = std::ranges::all_of(lower, absl::ascii_isdigit);
+  if (uint64_t timestamp = 0; is_number && lower.size() == kTimestampDigits && lower[0] != '0' &&
+                              absl::SimpleAtoi(lower, &timestamp)) {
+    return timestamp;
+  }
+  const absl::Time now = absl::FromUnixMillis(now_ms);
+  std::optional<absl::Time> time;
+  absl::string_view rest = lower;
+  if (absl::ConsumePrefix(&rest, "@")) {
+    if (int64_t seconds = 0; absl::SimpleAtoi(rest, &seconds))
+      time = absl::FromUnixSeconds(seconds);
+  } else if (absl::ConsumeSuffix(&rest, "ago")) {
+    if (const std::optional<absl::Duration> age = ParseAge(rest)) time = now - *age;
+  } else if (!is_number) {
+    time = lower == "now" ? now : ParseDate(lower, now, local);
+  }
+  if (time == absl::InfiniteFuture()) {
+    return absl::InvalidArgumentError(
+        fmt::format("the clocks were changed at '{}'; add UTC or an offset such as +01:00", text));
+  }
+  const int64_t ms = time ? absl::ToUnixMillis(*time) : 0;
+  if (ms <= 0 || ms >= kLastMs) {
+    return absl::InvalidArgumentError(
+        fmt::format("'{}' is not a time; write {}", text, kTimeForms));
+  }
+  return client::TimestampAt(std::chrono::milliseconds(ms + 1)) - 1;
+}
+
+std::string TimestampText(uint64_t timestamp) {
+  return absl::FormatTime("%Y-%m-%d %H:%M:%E3S UTC",
+                          absl::FromUnixMillis(client::UnixTimeOf(timestamp).count()),
+                          absl::UTCTimeZone());
+}
+
+}  // namespace flotilla::toolkit

@@ -1,0 +1,91 @@
+#include "pd/api/backup_jobs_api.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "pd/api/audit.h"
+#include "pd/meta/backup_jobs.h"
+
+namespace flotilla::pd {
+
+BackupJobsApi::BackupJobsApi(const RequestGuard* guard, MetaStore* store, const env::Clock* clock,
+                             metrics::Registry* metrics)
+    : guard_(guard),
+      store_(store),
+      clock_(clock),
+      figures_(metrics, [this](metrics::Samples& samples) { AddSamples(samples); }) {}
+
+void BackupJobsApi::GetJobs(const backup::v1::GetJobsRequest& request,
+                            backup::v1::GetJobsResponse* response, rpc::Done done) {
+  if (guard_->Enter(request.header(), response->mutable_header(), done) == nullptr) return;
+  DescribeJobs(store_->reader(), clock_->WallMillis(), *response);
+  std::move(done)(absl::OkStatus());
+}
+
+void BackupJobsApi::ChangeJobs(const backup::v1::ChangeJobsRequest& request,
+                               backup::v1::ChangeJobsResponse* response, rpc::Done done) {
+  auto state = guard_->Enter(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  const backup::v1::JobsChange& change = request.change();
+  absl::Status status = CheckJobsChange(change);
+  if (status.ok() && state->version.load() < kRelease0_3) {
+    status = absl::FailedPreconditionError(
+        "PD keeps schedules and mirrors from cluster version 0.3.0 on; see `flotilla status`");
+  }
+  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
+  meta::v1::Command command;
+  *command.mutable_change_backup_jobs() = change;
+  if (change.has_set_schedule()) {
+    const backup::v1::Schedule& schedule = change.set_schedule();
+    *command.mutable_audit() =
+        AuditNote(request.header(), "set", "backup schedule " + schedule.name())
+            .Add("location", "", schedule.location())
+            .Add("every", "", absl::StrCat(schedule.every_ms() / 1000, " s"))
+            .Add("keep", "", absl::StrCat(schedule.keep()))
+            .Take();
+  } else if (change.has_delete_schedule()) {
+    const std::string& name = change.delete_schedule();
+    *command.mutable_audit() = AuditNote(request.header(), "delete", "backup schedule " + name)
+                                   .Add("schedule", name, "")
+                                   .Take();
+  }
+  ProposeThen(store_, std::move(state), std::move(command), response->mutable_header(),
+              std::move(done), [](const meta::v1::Result&) {});
+}
+
+void BackupJobsApi::RecordBackup(const backup::v1::ChangeJobsRequest& request,
+                                 backup::v1::ChangeJobsResponse* response, rpc::Done done) {
+  // A backup from the future would hide that none follows.
+  const int64_t time_ms = request.change().record_backup().time_ms();
+  if (time_ms > 0 && !IsInFuture(time_ms, clock_->WallMillis())) {
+    return ChangeJobs(request, response, std::move(done));
+  }
+  FinishWithError(absl::InvalidArgumentError("the request has no backup of the past"),
+                  response->mutable_header(), std::move(done));
+}
+
+void BackupJobsApi::AddSamples(metrics::Samples& samples) const {
+  if (guard_->leadership().Current() == nullptr) return;
+  backup::v1::GetJobsResponse status;
+  DescribeJobs(store_->reader(), clock_->WallMillis(), status);
+  const backup::v1::Jobs& jobs = status.jobs();
+  if (jobs.has_last_backup()) {
+    samples.AddGauge("flotilla_pd_backup_age_seconds", "Age of the newest backup",
+                     static_cast<double>(status.now_ms() - jobs.last_backup().time_ms()) / 1000);
+  }
+  for (int i = 0; i < jobs.schedules_size(); ++i) {
+    const metrics::Labels labels = {{"schedule", jobs.schedules(i).schedule().name()}};
+    samples.AddGauge("flotilla_pd_backup_late",
+                     "1 if no backup of the schedule has succeeded for twice its interval",
+                     status.plans(i).is_late() ? 1 : 0, labels);
+    samples.AddGauge("flotilla_pd_backup_failed", "1 if the schedule's last run has failed",
+                     jobs.schedules(i).last_run().error().empty() ? 0 : 1, labels);
+  }
+  for (const auto& feed : status.feeds()) {
+    samples.AddGauge("flotilla_pd_feed_lag_seconds",
+                     "Age of the position of a named feed, a continuous log or a mirror",
+                     static_cast<double>(feed.lag_ms()) / 1000, {{"feed", feed.name()}});
+  }
+}
+
+}  // namespace flotilla::pd

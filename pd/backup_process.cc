@@ -1,0 +1,146 @@
+#include "pd/backup_process.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <filesystem>
+#include <string>
+#include <system_error>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
+#include "common/base/file_descriptor.h"
+#include "common/base/utf8.h"
+
+namespace flotilla::pd {
+namespace {
+
+// A server ignores SIGCHLD, so the kernel would discard the child's exit status and reuse its id.
+class ExitStatusKeeper {
+ public:
+  ExitStatusKeeper() : before_(signal(SIGCHLD, SIG_DFL)) {}
+  ~ExitStatusKeeper() {
+    signal(SIGCHLD, before_);
+    // Process 1 of a container may have inherited orphans meanwhile.
+    while (before_ == SIG_IGN && waitpid(-1, nullptr, WNOHANG) > 0) {
+    }
+  }
+  ExitStatusKeeper(const ExitStatusKeeper&) = delete;
+  ExitStatusKeeper& operator=(const ExitStatusKeeper&) = delete;
+
+ private:
+  const sighandler_t before_;
+};
+
+class BackupProcess final : public BackupRun {
+ public:
+  explicit BackupProcess(std::vector<std::string> arguments) {
+    const int error = Spawn(arguments);
+    if (error == 0) return;
+    pid_ = 0;
+    message_ = absl::StrCat("cannot start ", arguments.front(), ": ",
+                            std::generic_category().message(error),
+                            error == ENOENT ? "; install it beside flotilla-pd" : "");
+  }
+  // A backup can be resumed after a kill at any moment.
+  ~BackupProcess() override {
+    if (pid_ == 0) return;
+    kill(pid_, SIGKILL);
+    waitpid(pid_, nullptr, 0);
+  }
+
+  std::optional<absl::Status> Outcome() override {
+    if (pid_ == 0) return absl::UnknownError(message_);
+    int status = 0;
+    const pid_t ended = waitpid(pid_, &status, WNOHANG);
+    ReadErrors();
+    if (ended == 0) return std::nullopt;
+    pid_ = 0;
+    if (ended > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0) return absl::OkStatus();
+    if (WIFSIGNALED(status)) {
+      absl::StrAppend(&message_, "the program was ended by signal ", WTERMSIG(status));
+    }
+    // It becomes one line of the log and of `flotilla status`.
+    const std::string text =
+        absl::StrReplaceAll(absl::StripPrefix(absl::StripAsciiWhitespace(message_), "flotilla: "),
+                            {{"\nflotilla: ", "; "}, {"\n", "; "}});
+    if (text.empty()) return absl::UnknownError("the program has failed without a message");
+    return absl::UnknownError(IsUtf8(text) ? text : absl::CHexEscape(text));
+  }
+
+ private:
+  // Returns an errno.
+  int Spawn(std::vector<std::string>& arguments) {
+    std::array<int, 2> ends{};
+    if (pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) return errno;
+    errors_ = FileDescriptor(ends[0]);
+    const FileDescriptor theirs(ends[1]);
+    std::vector<char*> pointers(arguments.size() + 1);
+    for (size_t i = 0; i < arguments.size(); ++i) pointers[i] = arguments[i].data();
+    posix_spawn_file_actions_t actions;
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+    posix_spawn_file_actions_adddup2(&actions, theirs.get(), STDERR_FILENO);
+    // It must keep neither PD's ports nor the lock of its data directory.
+    posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
+    posix_spawnattr_t attributes;
+    posix_spawnattr_init(&attributes);
+    sigset_t none;
+    sigemptyset(&none);
+    posix_spawnattr_setsigmask(&attributes, &none);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+    const int error =
+        posix_spawn(&pid_, pointers[0], &actions, &attributes, pointers.data(), environ);
+    posix_spawn_file_actions_destroy(&actions);
+    posix_spawnattr_destroy(&attributes);
+    return error;
+  }
+
+  // The end of the output says why it has failed.
+  void ReadErrors() {
+    std::array<char, 1024> buffer{};
+    for (ssize_t count = 0; (count = read(errors_.get(), buffer.data(), buffer.size())) > 0;) {
+      message_.append(buffer.data(), static_cast<size_t>(count));
+      message_.erase(0, message_.size() - std::min(message_.size(), buffer.size()));
+    }
+  }
+
+  const ExitStatusKeeper keeper_;
+  pid_t pid_ = 0;
+  FileDescriptor errors_;
+  std::string message_;
+};
+
+}  // namespace
+
+std::string BackupProgram() {
+  std::error_code ignored;
+  return std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path() / "flotilla";
+}
+
+std::unique_ptr<BackupRun> StartBackupProcess(const std::string& program, const PdConfig& config,
+                                              const backup::v1::Schedule& schedule) {
+  // PD's role may not open the stream that carries all commands of clients.
+  std::vector<std::string> arguments = {program, "--unary", "--pd=" + config.reachable};
+  if (config.security.has_tls()) {
+    arguments.insert(arguments.end(),
+                     {"--tls-ca=" + config.security.ca, "--tls-cert=" + config.security.cert,
+                      "--tls-key=" + config.security.key});
+  }
+  arguments.insert(arguments.end(),
+                   {"backup", "schedule", "run", "--end-with-parent", schedule.name()});
+  return std::make_unique<BackupProcess>(std::move(arguments));
+}
+
+}  // namespace flotilla::pd

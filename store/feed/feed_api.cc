@@ -1,0 +1,241 @@
+#include "store/feed/feed_api.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "common/base/status_macros.h"
+#include "store/feed/change_job.h"
+
+namespace flotilla::store {
+namespace {
+
+// A busy region's waiters are looked at no more often than this.
+constexpr env::Duration kExaminationInterval = std::chrono::milliseconds(2);
+// The resolution of timeouts, and the time in which a waiter learns of a new leader or version.
+constexpr env::Duration kWaitSweepInterval = std::chrono::milliseconds(50);
+constexpr env::Duration kAgingInterval = std::chrono::seconds(5);
+
+}  // namespace
+
+FeedApi::FeedApi(const KvDependencies& store, Parts parts)
+    : store_(store),
+      parts_(std::move(parts)),
+      recent_bytes_(std::make_shared<RecentWrites::StoreBytes>(0)),
+      events_(parts_.metrics->AddCounter("flotilla_store_feed_events_total",
+                                         "Events that change feeds have read")),
+      figures_(parts_.metrics, [this](metrics::Samples& samples) {
+        samples.AddGauge("flotilla_store_feed_waiters", "Ranges for whose changes feeds wait",
+                         static_cast<double>(waiter_count_.load()));
+        samples.AddGauge("flotilla_store_feed_bytes",
+                         "Memory of the recently written keys that are kept for feeds",
+                         static_cast<double>(recent_bytes_->load()));
+      }) {}
+
+void FeedApi::SetWaker(env::Waker* waker) {
+  waker_ = waker;
+  arrived_.SetWaker(waker);
+  written_.SetWaker(waker);
+}
+
+void FeedApi::Bind(rpc::MethodBinder& binder) {
+  binder.Bind("flotilla.feed.v1.Feeds/Read", &FeedApi::Read, this);
+  binder.Bind("flotilla.feed.v1.Feeds/Wait", &FeedApi::Wait, this);
+}
+
+absl::Status FeedApi::Prepare(const feed::v1::ReadRequest& request, TxnRead& read) const {
+  // Older stores delete ranges without a record.
+  if (!parts_.cluster_version->AtLeast(kRelease0_3)) {
+    if (!parts_.cluster_version->IsConfirmed()) {
+      return absl::UnavailableError("the cluster version is not known");
+    }
+    return absl::InvalidArgumentError(
+        "ClusterVersionTooOld: feeds need cluster version 0.3.0; see `flotilla status`");
+  }
+  const kvrpcpb::Context& context = request.context();
+  if (request.after() > request.version() || request.version() == txn::kMaxTimestamp ||
+      context.isolation_level() != kvrpcpb::SI ||
+      (request.contents() && request.after() != request.version())) {
+    return absl::InvalidArgumentError(
+        "InvalidFeed: it needs the isolation level SI, and two timestamps in order");
+  }
+  read.version = request.version();
+  read.is_heavy = true;
+  const std::string& start = request.range().start_key();
+  const std::string& end = request.range().end_key();
+  if (request.transactional()) return parts_.txn->SetScanRanges(context, start, end, read);
+  RETURN_IF_ERROR(store_.codec->CheckContext(context));
+  RETURN_IF_ERROR(store_.codec->CheckRawRange(context, start, end));
+  if (!store_.codec->HasHistory(start)) {
+    return absl::InvalidArgumentError(
+        "NoHistory: raw keys have feeds only in keyspaces that were created with --history");
+  }
+  read.ranges = {read.view->region.Clip(store_.codec->EncodeRange(start, end))};
+  if (read.ranges.front().IsEmpty()) read.ranges.clear();
+  return absl::OkStatus();
+}
+
+void FeedApi::Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse* response,
+                   rpc::Done done) {
+  // A feed that is catching up keeps the versions that it still needs, as a snapshot does.
+  if (SnapshotReaders* const readers = parts_.txn->readers()) readers->OnRead(request.after());
+  auto count = [&events = events_, response, done = std::move(done)](absl::Status status) mutable {
+    events.Increment(response->events_size());
+    std::move(done)(std::move(status));
+  };
+  const auto open = [this, &request, response](
+                        const TxnRead& read,
+                        RegionSnapshot& snapshot) -> absl::StatusOr<std::unique_ptr<RangeJob>> {
+    // The point is raised before versions go, and the snapshot is taken already.
+    if (const txn::Timestamp collected = parts_.safe_points->gc(); request.after() < collected) {
+      return absl::OutOfRangeError(absl::StrCat("HistoryLost: timestamp ", request.after(),
+                                                " is below the GC safe point ", collected));
+    }
+    const bool had_none = recent_bytes_->load() == 0;
+    auto job = ChangeJob::Open({&request, response, &snapshot, &read.ranges, store_.codec,
+                                store_.clock->WallMillis(), recent_bytes_});
+    if (had_none && waker_ != nullptr) waker_->Wake();
+    return job;
+  };
+  parts_.txn->Read(
+      request, response, std::move(count), [&](TxnRead& read) { return Prepare(request, read); },
+      open);
+}
+
+void FeedApi::Wait(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response,
+                   rpc::Done done) {
+  // Whatever is wrong, the Read that follows an empty response names it.
+  const absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(request.context());
+  if (!view.ok() || request.context().cluster_id() != store_.cluster_id.value() ||
+      !IsBookmarkOf(request.bookmark(), (*view)->region)) {
+    return std::move(done)(absl::OkStatus());
+  }
+  if (++waiter_count_ > kMaxWaiters) {
+    --waiter_count_;
+    return std::move(done)(absl::ResourceExhaustedError(
+        absl::StrCat("feeds wait for ", kMaxWaiters, " ranges here, which is the limit")));
+  }
+  const PublishedPeer& peer = *(*view)->peer;
+  const uint64_t wait_ms = std::min<uint64_t>(request.wait_ms(), env::Millis(kLongestWait));
+  arrived_.PushCompletion(
+      {*view, store_.codec->EncodeRange(request.range().start_key(), request.range().end_key()),
+       request.after(), request.bookmark().index(), peer.generation.load(), peer.recent.erasures(),
+       store_.clock->Now() + std::chrono::milliseconds(wait_ms), response, std::move(done)});
+  if (is_stopped_) Stop();
+}
+
+std::function<void()> FeedApi::CallBackFor(RegionId region_id) {
+  return [this, region_id] { written_.PushCompletion(RegionId(region_id)); };
+}
+
+bool FeedApi::IsQuiet(Waiter& waiter) {
+  PublishedPeer& peer = *waiter.view->peer;
+  // Read first: the keys of all entries up to it are noted already.
+  const uint64_t index = peer.applying.load();
+  const auto keys = peer.recent.KeysAfter(waiter.generation, waiter.index, waiter.range,
+                                          CallBackFor(waiter.view->region.id()));
+  if (!keys.has_value() || !keys->empty()) return false;
+  const absl::StatusOr<Erasures> erasures =
+      LoadErasures(*store_.engine, waiter.range, waiter.after);
+  if (!erasures.ok() || !erasures->empty()) return false;
+  waiter.index = std::max(waiter.index, index);
+  // A split or a snapshot changes the data without a write.
+  return peer.generation.load() == waiter.generation &&
+         peer.applied_version.load() == waiter.view->region.version();
+}
+
+void FeedApi::End(Waiter& waiter) {
+  --waiter_count_;
+  std::exchange(waiter.done, nullptr)(absl::OkStatus());
+}
+
+void FeedApi::Examine(RegionId region_id) {
+  const auto found = waiters_.find(region_id);
+  if (found == waiters_.end()) return;
+  std::vector<Waiter>& waiters = found->second;
+  const Waiter& oldest = *std::ranges::min_element(waiters, {}, &Waiter::index);
+  const std::shared_ptr<PublishedPeer> peer = oldest.view->peer;
+  const uint64_t index = peer->applying.load();
+  const auto keys =
+      peer->recent.KeysAfter(oldest.generation, oldest.index, {}, CallBackFor(region_id));
+  for (Waiter& waiter : waiters) {
+    if (!keys || waiter.view->peer != peer || waiter.erasures != peer->recent.erasures()) {
+      End(waiter);
+    } else if (const auto key = std::ranges::lower_bound(*keys, waiter.range.start);
+               key != keys->end() && waiter.range.Contains(*key)) {
+      End(waiter);
+    } else {
+      waiter.index = std::max(waiter.index, index);
+    }
+  }
+  std::erase_if(waiters, [](const Waiter& waiter) { return waiter.done == nullptr; });
+  if (waiters.empty()) waiters_.erase(found);
+}
+
+void FeedApi::Sweep(env::Instant now) {
+  for (auto& [region_id, waiters] : waiters_) {
+    for (Waiter& waiter : waiters) {
+      const RegionView& view = *waiter.view;
+      if (!view.IsLedHere() || view.peer->generation.load() != waiter.generation) {
+        End(waiter);
+      } else if (waiter.until <= now) {
+        // Read first: all commits up to it are applied, so IsQuiet sees them.
+        waiter.response->set_safe_ts(parts_.safe_ts(view));
+        waiter.response->set_is_quiet(IsQuiet(waiter));
+        waiter.response->set_index(waiter.index);
+        End(waiter);
+      }
+    }
+    std::erase_if(waiters, [](const Waiter& waiter) { return waiter.done == nullptr; });
+  }
+  std::erase_if(waiters_, [](const auto& entry) { return entry.second.empty(); });
+}
+
+bool FeedApi::RunOnce() {
+  std::vector<Waiter> arrived;
+  arrived_.TakeAll(arrived);
+  for (Waiter& waiter : arrived) {
+    if (!IsQuiet(waiter)) {
+      End(waiter);
+      continue;
+    }
+    const RegionId region_id = waiter.view->region.id();
+    waiters_[region_id].push_back(std::move(waiter));
+  }
+  std::vector<RegionId> written;
+  written_.TakeAll(written);
+  unexamined_.insert(written.begin(), written.end());
+  const env::Instant now = store_.clock->Now();
+  if (!unexamined_.empty() && now >= next_examination_) {
+    next_examination_ = now + kExaminationInterval;
+    for (const RegionId region_id : std::exchange(unexamined_, {})) Examine(region_id);
+  }
+  if (now >= next_sweep_) {
+    next_sweep_ = now + kWaitSweepInterval;
+    Sweep(now);
+  }
+  if (now >= next_aging_ && recent_bytes_->load() != 0) {
+    next_aging_ = now + kAgingInterval;
+    for (const RegionViewPtr& view : parts_.index->All()) view->peer->recent.Age();
+  }
+  return false;
+}
+
+std::optional<env::Instant> FeedApi::next_deadline() const {
+  if (!unexamined_.empty()) return next_examination_;
+  if (!waiters_.empty()) return next_sweep_;
+  return recent_bytes_->load() == 0 ? std::nullopt : std::optional(next_aging_);
+}
+
+void FeedApi::Stop() {
+  std::vector<Waiter> waiters;
+  if (!is_stopped_.exchange(true)) {
+    for (auto& [region_id, of_region] : std::exchange(waiters_, {})) {
+      for (Waiter& waiter : of_region) End(waiter);
+    }
+  }
+  arrived_.TakeAll(waiters);
+  for (Waiter& waiter : waiters) End(waiter);
+}
+
+}  // namespace flotilla::store

@@ -1,0 +1,170 @@
+#include "store/kv/history_writer.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "common/base/check.h"
+#include "common/base/status_macros.h"
+#include "store/format/raw_history.h"
+#include "store/operation/erase.h"
+#include "store/operation/group_swap.h"
+#include "store/operation/write.h"
+
+namespace flotilla::store {
+
+// A raw command, taken apart. The views point into the proposal.
+struct HistoryWriter::Write {
+  explicit Write(multiraft::Proposal proposed) : proposal(std::move(proposed)) {}
+
+  // The command was built by this store a moment ago.
+  void Parse() {
+    std::string_view body = proposal.command;
+    const CommandKind kind = TakeCommandHeader(body).value().kind;
+    if (kind == CommandKind::kCompareAndSwap) {
+      swap = DecodeCompareAndSwap(body).value();
+      values[swap->key] = swap->remove ? "" : swap->replacement;
+      keys.insert(swap->key);
+      return;
+    }
+    if (kind == CommandKind::kGroupSwap) {
+      group = DecodeGroupSwap(body).value();
+      for (const GroupSwap::Condition& condition : group->conditions) keys.insert(condition.key);
+      body = group->operations;
+    } else if (kind != CommandKind::kWrite) {
+      return;
+    }
+    while (!body.empty()) {
+      const WriteOperation operation = TakeWriteOperation(body).value();
+      if (operation.kind == WriteKind::kDeleteRange) {
+        erased = KeyRange{std::string(operation.key), std::string(operation.value)};
+      } else {
+        values[operation.key] = operation.value;
+      }
+      keys.insert(operation.key);
+    }
+  }
+
+  multiraft::Proposal proposal;
+  RegionViewPtr view;
+  std::set<std::string_view> keys;
+  // The stored form of each key's last value; empty: it is deleted.
+  std::map<std::string_view, std::string_view> values;
+  std::optional<KeyRange> erased;
+  std::optional<CompareAndSwap> swap;
+  std::optional<GroupSwap> group;
+  // As the command would have had it from apply.
+  std::string payload;
+};
+
+bool HistoryWriter::Takes(const kvrpcpb::Context& context, const RegionView& view,
+                          multiraft::Proposal& proposal, rpc::Permit* permit) {
+  const KeyCodec& codec = *store_.codec;
+  if (!codec.MayHaveHistory(view.region.range())) [[likely]]
+    return false;
+  auto write = std::make_shared<Write>(std::move(proposal));
+  write->Parse();
+  // Until PD has cut it, a region has the keys of several keyspaces.
+  if (std::ranges::none_of(write->keys, [&](auto key) { return codec.HasHistory(key); })) {
+    proposal = std::move(write->proposal);
+    return false;
+  }
+  write->view = std::make_shared<RegionView>(view);
+  if (permit == nullptr || permit->is_due()) {
+    Run(context, write);
+  } else {
+    // The turn comes on an apply worker, which must not read the engine for others.
+    permit->AwaitTurn([this, &context, write] {
+      parts_.scheduler->Post([this, &context, write](const absl::Status&) { Run(context, write); });
+    });
+  }
+  return true;
+}
+
+void HistoryWriter::Run(const kvrpcpb::Context& context, const std::shared_ptr<Write>& write) {
+  TxnCommand command;
+  command.context = &context;
+  command.view = write->view;
+  command.takes_timestamp = true;
+  command.erased = write->erased;
+  if (!write->erased) command.keys.assign(write->keys.begin(), write->keys.end());
+  command.adds_data = write->proposal.adds_data;
+  command.decide = [this, write](std::optional<txn::Timestamp> timestamp, TxnDecision& decision) {
+    return Decide(*write, timestamp.value(), decision);
+  };
+  command.done = [write](absl::Status status) {
+    multiraft::ProposalCallback callback = std::move(write->proposal.callback);
+    if (!status.ok()) return std::move(callback)(std::move(status));
+    std::move(callback)(multiraft::Applied{{}, std::move(write->payload)});
+  };
+  parts_.scheduler->Run(std::move(command));
+}
+
+absl::Status HistoryWriter::Decide(Write& write, txn::Timestamp timestamp,
+                                   TxnDecision& decision) const {
+  using engine::ColumnFamily;
+  const engine::KvEngine& engine = *store_.engine;
+  const uint64_t version = write.view->region.version();
+  if (write.erased) {
+    decision.command = EncodeErase(version, {{Erasure::Kind::kValues, timestamp, *write.erased}});
+    return absl::OkStatus();
+  }
+  std::string before;
+  if (write.swap) {
+    const CompareAndSwapOutcome outcome = Compare(engine, *write.swap, before);
+    write.payload = EncodeOutcome(outcome);
+    if (!outcome.swapped) return absl::OkStatus();
+  }
+  if (auto refusal =
+          write.group ? RefusalOf(engine, *write.group, *write.view->peer) : std::nullopt) {
+    write.payload = std::move(refusal->payload);
+    return refusal->status;
+  }
+  WriteCommand command(version, 3 * write.proposal.command.size());
+  const int64_t now_ms = store_.clock->WallMillis();
+  for (const auto& [key, after] : write.values) {
+    before.clear();
+    ASSIGN_OR_RETURN(const bool found, engine.GetTo(ColumnFamily::kDefault, key, before));
+    if (!found && after.empty()) continue;
+    if (found) {
+      ASSIGN_OR_RETURN(const StoredValue old, ParseStoredValue(before));
+      if (old.ExpiredAt(now_ms)) before.clear();
+    }
+    after.empty() ? command.Delete(ColumnFamily::kDefault, key)
+                  : command.Put(ColumnFamily::kDefault, key, after);
+    if (!store_.codec->HasHistory(key)) continue;
+    command.Put(ColumnFamily::kWrite, RawChangeKey(key, timestamp), EncodeRawChange(after, before));
+  }
+  decision.command = std::move(command).Take();
+  return absl::OkStatus();
+}
+
+bool HistoryWriter::MayHaveFeeds(const std::vector<KeyRange>& ranges) const {
+  const KeyRange& first = ranges.front();
+  return parts_.cluster_version->AtLeast(kRelease0_3) &&
+         (store_.codec->MayHoldTxnKeys(first) || store_.codec->MayHaveHistory(first));
+}
+
+void HistoryWriter::Destroy(const std::vector<KeyRange>& ranges, rpc::Done done) {
+  const KeyRange all{ranges.front().start, ranges.back().end};
+  auto erase = [this, all, ranges,
+                done = std::move(done)](const absl::StatusOr<txn::Timestamp>& timestamp) mutable {
+    if (!timestamp.ok()) return std::move(done)(timestamp.status());
+    Erasures erasures;
+    for (const KeyRange& range : ranges) {
+      erasures.push_back({Erasure::Kind::kAllVersions, *timestamp, range});
+    }
+    const auto batch = store_.engine->NewBatch();
+    Erase(*batch, *store_.engine, erasures, parts_.safe_points);
+    CHECK_OK(store_.engine->Write(*batch));
+    for (const RegionViewPtr& view : parts_.index->Overlapping(all)) view->peer->recent.OnErase();
+    std::move(done)(absl::OkStatus());
+  };
+  parts_.scheduler->RunUnreplicated(all, std::move(erase));
+}
+
+}  // namespace flotilla::store

@@ -1,0 +1,49 @@
+// The writes that feeds need to know of, besides those of transactions: all of raw keys with
+// history, and deletions that bypass the log.
+//
+// A raw write is decided here on the leader, like a commit in one phase: under latches it gets a
+// timestamp, reads the old values, and becomes plain writes with records of its changes
+// (format/raw_history.h).
+//
+// Thread-safe, and never blocks.
+#ifndef FLOTILLA_STORE_KV_HISTORY_WRITER_H_
+#define FLOTILLA_STORE_KV_HISTORY_WRITER_H_
+
+#include <memory>
+#include <vector>
+
+#include "store/format/cluster_version.h"
+#include "store/format/safe_points.h"
+#include "store/kv/txn_scheduler.h"
+
+namespace flotilla::store {
+
+class HistoryWriter final : public HistoryWrites {
+ public:
+  // All must outlive it.
+  struct Parts {
+    TxnScheduler* scheduler = nullptr;
+    const RegionIndex* index = nullptr;
+    const ClusterVersion* cluster_version = nullptr;
+    const SafePoints* safe_points = nullptr;
+  };
+  HistoryWriter(const KvDependencies& store, const Parts& parts) : store_(store), parts_(parts) {}
+
+  bool Takes(const kvrpcpb::Context& context, const RegionView& view, multiraft::Proposal& proposal,
+             rpc::Permit* permit) override;
+  bool MayHaveFeeds(const std::vector<KeyRange>& ranges) const override;
+  void Destroy(const std::vector<KeyRange>& ranges, rpc::Done done) override;
+
+ private:
+  struct Write;
+
+  void Run(const kvrpcpb::Context& context, const std::shared_ptr<Write>& write);
+  absl::Status Decide(Write& write, txn::Timestamp timestamp, TxnDecision& decision) const;
+
+  const KvDependencies store_;
+  const Parts parts_;
+};
+
+}  // namespace flotilla::store
+
+#endif  // FLOTILLA_STORE_KV_HISTORY_WRITER_H_

@@ -1,0 +1,44 @@
+// A command on its way through the TxnScheduler. Only the scheduler's own files include it.
+#ifndef FLOTILLA_STORE_KV_TXN_TASK_H_
+#define FLOTILLA_STORE_KV_TXN_TASK_H_
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "store/kv/txn_scheduler.h"
+
+namespace flotilla::store {
+
+// What a command holds from its latches on, until it is settled.
+struct TxnScheduler::Claim final : multiraft::Settlement, Latches::Ticket {
+  explicit Claim(TxnScheduler* owner) : scheduler(owner) {}
+  ~Claim() override { scheduler->Release(*this); }
+
+  TxnScheduler* const scheduler;
+  // In `unlatched_`.
+  uint64_t arrival = 0;
+  ReadGuard::MemoryLock memory;
+  std::vector<std::string> memory_keys;
+  txn::Timestamp start_ts = 0;
+  std::vector<std::string> locked;
+  std::vector<std::string> unlocked;
+};
+
+struct TxnScheduler::Task : LockWaits::Waiter {
+  TxnCommand command;
+  env::Instant deadline;
+  std::unique_ptr<Claim> claim;
+  bool has_synced = false;
+  // For takes_timestamp, with the term in which it was fetched.
+  std::optional<txn::Timestamp> timestamp;
+  Term timestamp_term;
+  // It has left the queue of `engine_key` because the lock was released.
+  bool has_turn = false;
+  kvrpcpb::KeyError* blocked = nullptr;
+};
+
+}  // namespace flotilla::store
+
+#endif  // FLOTILLA_STORE_KV_TXN_TASK_H_
