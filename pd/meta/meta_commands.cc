@@ -109,8 +109,7 @@ MetaCommands::ResultOr MetaCommands::Carry(const meta::v1::Command& command) {
       return Do(command.raise_cluster_version());
     case meta::v1::Command::kChangeBackupJobs:
       return Do(command.change_backup_jobs());
-    case meta::v1::Command::BODY_NOT_SET:
-      break;
+    case meta::v1::Command::BODY_NOT_SET:;
   }
   return absl::InvalidArgumentError("metadata command without a known body");
 }

@@ -33,7 +33,9 @@ TEST_F(AccessTest, AtStores) {
   EXPECT_EQ(CallersOf(store_, "tikvpb.Tikv/RawPut"), "client admin");
   EXPECT_EQ(CallersOf(store_, "tikvpb.Tikv/BatchCommands"), "client admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.group.v1.Groups/Write"), "client admin");
-  EXPECT_EQ(CallersOf(store_, "flotilla.backup.v1.Backups/Export"), "client admin");
+  EXPECT_EQ(CallersOf(store_, "flotilla.backup.v1.Backups/Export"), "client pd admin");
+  EXPECT_EQ(CallersOf(store_, "flotilla.feed.v1.Feeds/Read"), "client admin");
+  EXPECT_EQ(CallersOf(store_, "flotilla.feed.v1.Feeds/Wait"), "client admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.backup.v1.Backups/ChangeFence"), "admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.backup.v1.Backups/Import"), "admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.inspection.v1.Inspection/GetReplica"),
@@ -67,7 +69,7 @@ TEST_F(AccessTest, ClientsSeeTheWholeStatus) {
        {"pdpb.PD/GetMembers", "pdpb.PD/GetAllStores", "pdpb.PD/ScanRegions", "pdpb.PD/GetStore",
         "flotilla.repair.v1.Repair/GetChecks", "flotilla.steering.v1.Steering/GetStores",
         "flotilla.steering.v1.Steering/GetOptions", "flotilla.gc.v1.GcAdmin/GetStatus",
-        "flotilla.membership.v1.Membership/GetMembers",
+        "flotilla.membership.v1.Membership/GetMembers", "flotilla.backup.v1.BackupJobs/GetJobs",
         "flotilla.steering.v1.Steering/GetOperatorPreview"}) {
     EXPECT_EQ(CallersOf(pd_, method), "client store pd admin") << method;
   }
@@ -83,12 +85,26 @@ TEST_F(AccessTest, WhatChangesTheClusterIsForAdministratorsUnlessAClientNeedsIt)
         "resource_manager.ResourceManager/DeleteResourceGroup",
         "resource_manager.ResourceManager/AddResourceGroup",
         "flotilla.steering.v1.Steering/SetOptions", "flotilla.repair.v1.Repair/RebuildReplica",
-        "flotilla.gc.v1.GcAdmin/Run"}) {
+        "flotilla.gc.v1.GcAdmin/Run", "flotilla.backup.v1.BackupJobs/ChangeJobs"}) {
     EXPECT_EQ(CallersOf(pd_, method), "admin") << method;
   }
-  for (const char* method : {"pdpb.PD/ScatterRegion", "pdpb.PD/UpdateServiceGCSafePoint",
-                             "pdpb.PD/SetGCBarrier", "pdpb.PD/DeleteGCBarrier"}) {
+  for (const char* method : {"pdpb.PD/ScatterRegion", "pdpb.PD/UpdateServiceGCSafePoint"}) {
     EXPECT_EQ(CallersOf(pd_, method), "client admin") << method;
+  }
+}
+
+TEST_F(AccessTest, PdMayMakeBackupsButNotWriteKeys) {
+  for (const char* method : {"pdpb.PD/SetGCBarrier", "pdpb.PD/DeleteGCBarrier",
+                             "flotilla.backup.v1.BackupJobs/RecordBackup"}) {
+    EXPECT_EQ(CallersOf(pd_, method), "client pd admin") << method;
+  }
+  for (const char* method : {"tikvpb.Tikv/KvCheckTxnStatus", "tikvpb.Tikv/KvCheckSecondaryLocks",
+                             "tikvpb.Tikv/KvResolveLock", "tikvpb.Tikv/KVPessimisticRollback"}) {
+    EXPECT_EQ(CallersOf(store_, method), "client store pd admin") << method;
+  }
+  for (const char* method : {"tikvpb.Tikv/KvPrewrite", "tikvpb.Tikv/KvCommit",
+                             "tikvpb.Tikv/KvDeleteRange", "tikvpb.Tikv/RawDeleteRange"}) {
+    EXPECT_EQ(CallersOf(store_, method), "client admin") << method;
   }
 }
 

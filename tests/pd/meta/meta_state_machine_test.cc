@@ -296,6 +296,9 @@ TEST_F(MetaStateMachineTest, SnapshotCarriesTheWholeStateAndReplacesAnother) {
   ASSERT_TRUE(CreateKeyspace("a").ok());
   ASSERT_TRUE(PutRegion(5, 1, 1).ok());
   ASSERT_TRUE(store_.Apply(MakeAddition({"b", "b:1", PeerId(2)})).ok());
+  meta::v1::Command schedule;
+  schedule.mutable_change_backup_jobs()->mutable_set_schedule()->set_name("daily");
+  ASSERT_TRUE(store_.Apply(schedule).ok());
   const auto snapshot = MakeMetaSnapshot(store_.engine());
   ASSERT_TRUE(snapshot.ok());
   EXPECT_EQ(snapshot->meta.index, store_.index());
@@ -312,6 +315,7 @@ TEST_F(MetaStateMachineTest, SnapshotCarriesTheWholeStateAndReplacesAnother) {
   EXPECT_EQ(other.reader().Dump()->SerializeAsString(),
             store_.reader().Dump()->SerializeAsString());
   EXPECT_FALSE(other.reader().Store(9)->has_value());
+  EXPECT_EQ(other.reader().BackupJobs()->schedules_size(), 1);
   EXPECT_EQ((*other.reader().Applied())->index(), store_.index().value());
   EXPECT_EQ((*other.reader().Applied())->voters_size(), 1);
   EXPECT_EQ((*other.reader().Applied())->learners_size(), 1);

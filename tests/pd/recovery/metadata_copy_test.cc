@@ -6,6 +6,7 @@
 
 #include "pd/meta/member_commands.h"
 #include "pd/meta/meta_keys.h"
+#include "pd/recovery/recovered_state.h"
 #include "tests/pd/leader_fixture.h"
 
 namespace flotilla::pd {
@@ -57,6 +58,25 @@ TEST_F(CopySourceTest, TheMetadataAreReadOnlyAfterAChange) {
   const Copy third = Ask(first.checksum());
   EXPECT_TRUE(Has(third, OptionKey("real")));
   EXPECT_TRUE(Has(third, OptionKey("planted")));
+}
+
+TEST_F(CopySourceTest, SchedulesOfBackupsSurviveTheLossOfAllDisks) {
+  Bootstrap();
+  const uint64_t checksum = Ask(0).checksum();
+  meta::v1::Command command;
+  command.mutable_change_backup_jobs()->mutable_set_schedule()->set_name("daily");
+  Apply(command);
+  clock_.Advance(CopySource::kInterval);
+  pdrecovery::v1::Order order;
+  *order.mutable_copy() = Ask(checksum);
+  const meta::v1::Snapshot state = MakeRecoveredState(order, {}, {}, {});
+  backup::v1::Jobs jobs;
+  for (const auto& pair : state.pairs()) {
+    if (pair.key() != kBackupJobsKey) continue;
+    ASSERT_TRUE(jobs.ParseFromString(pair.value()));
+  }
+  ASSERT_EQ(jobs.schedules_size(), 1);
+  EXPECT_EQ(jobs.schedules(0).schedule().name(), "daily");
 }
 
 TEST_F(CopySourceTest, EachKindOfChangeIsNoticed) {

@@ -6,6 +6,7 @@
 #include <map>
 #include <string>
 
+#include "common/base/history_keyspace.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/recovery/metadata_copy.h"
 #include "pd/recovery/recovered_state.h"
@@ -124,6 +125,21 @@ TEST_F(RecoveryPlanTest, TheLaterStateCounts) {
   EXPECT_EQ(Plan().source(), PlanResponse::DISK);
   view_.copy->mutable_position()->set_recovered_at_ms(1);
   EXPECT_EQ(Plan().source(), PlanResponse::STORE) << "PD was recovered since";
+}
+
+TEST_F(RecoveryPlanTest, AKeyspaceWithHistoryKeepsItAndUsesUpOneId) {
+  Copy nothing;
+  nothing.set_cluster_id(kCluster);
+  Report(7, nothing).mutable_findings()->add_keyspaces(41 | kHistoryBit);
+  keyspacepb::KeyspaceMeta& named = *view_.request.add_keyspaces();
+  named.set_id(41 | kHistoryBit);
+  named.set_name("events");
+  view_.request.set_timestamp_floor_ms(kNowMs);
+  EXPECT_EQ(Plan().limits().next_keyspace_id(), 42 + kKeyspaceIdMargin);
+  EXPECT_TRUE(Get<keyspacepb::KeyspaceMeta>(State(), KeyspaceKey(named.id()))
+                  .config()
+                  .contains(kHistoryEntry))
+      << "a backup takes the setting from there";
 }
 
 TEST_F(RecoveryPlanTest, IdsAndTimestampsBeginBeyondAllThatWasGivenOut) {
