@@ -102,7 +102,8 @@ class WatchCommand final : public ResultCommand {
       is_interrupted = context.processes.Pause({});
       if (is_interrupted) return false;
       if (!batch.delay.ok()) notice("waiting: " + std::string(batch.delay.message()));
-      return Show(batch, context.console);
+      // A named feed's position advances only with a batch that is accepted.
+      return Show(batch, context.console) && (printed_ < end_ || !name_.empty());
     }));
     if (is_interrupted && !until_.empty())
       return absl::CancelledError("interrupted before --until");

@@ -1,5 +1,5 @@
-// What the command line tool reads: JSON, escaped and hexadecimal bytes, shell lines, and the
-// records of `kv load` in each format.
+// What the command line tool reads: JSON, escaped and hexadecimal bytes, shell lines, times, and
+// the records of `kv load` in each format.
 #include <cmath>
 #include <map>
 #include <nlohmann/json.hpp>
@@ -11,7 +11,9 @@
 #include "client/toolkit/json.h"
 #include "client/toolkit/record_reader.h"
 #include "client/toolkit/text_lines.h"
+#include "client/toolkit/time_text.h"
 #include "common/base/check.h"
+#include "flotilla/client/txn_types.h"
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"
 
@@ -40,6 +42,16 @@ void ReadJson(std::string_view text) {
   ReadPlacementRules(text);
 }
 
+void ReadTime(std::string_view text) {
+  constexpr int64_t kNowMs = 1'800'000'000'000;
+  const absl::TimeZone zone = absl::FixedTimeZone(5 * 3600);
+  const auto timestamp = toolkit::ParseTime(text, kNowMs, zone);
+  if (!timestamp.ok()) return;
+  const auto again = toolkit::ParseTime(toolkit::TimestampText(*timestamp), kNowMs, zone);
+  CHECK_OK(again.status()) << *timestamp;
+  CHECK_EQ(client::UnixTimeOf(*again).count(), client::UnixTimeOf(*timestamp).count());
+}
+
 void ReadBytes(std::string_view text) {
   for (const auto form : {toolkit::ByteForm::kEscaped, toolkit::ByteForm::kHex}) {
     toolkit::FromText(text, form).status().IgnoreError();
@@ -55,6 +67,7 @@ void ReadBytes(std::string_view text) {
     CHECK(*taken == text);
   }
   toolkit::SplitWords(text).status().IgnoreError();
+  ReadTime(text);
 }
 
 // `format` none: it is inferred.
@@ -108,6 +121,11 @@ class CliTextTarget final : public FuzzTarget {
             zero + "18446744073709551615",
             "\1\\x00\\n'two words' \"three\"",
             "\1" + std::string("\0\xff\xc3\xa9", 4),
+            "\1 2027-01-05T14:03:20.5+01:00",
+            "\1 14:03 UTC",
+            "\1 1 hour 30 min ago",
+            "\1@1800000000",
+            "\1 471352118345138178",
             "\2" + zero + "key\\t\tvalue\nsecond\t\n",
             "\2\1"
             "6b\t76\n",

@@ -5,3 +5,9 @@ flotilla_test(client_cli_test DEPS flotilla_cli_harness flotilla_client_txn_fake
 # The shell is tested as a program at a terminal.
 target_compile_definitions(client_cli_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 add_dependencies(client_cli_test flotilla)
+
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+add_custom_target(client_cli_watch_test DEPENDS flotilla flotilla-pd flotilla-store)
+add_test(NAME client_cli_watch_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/watch_test.py)
+set_tests_properties(client_cli_watch_test PROPERTIES TIMEOUT 600 LABELS slow RESOURCE_LOCK console_ports
+  ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;FLOTILLA_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")

@@ -50,6 +50,37 @@ TEST(StatusCommandTest, AHotKeyIsShownAsItsUserKnowsIt) {
   EXPECT_EQ(shown.at("region").get<int64_t>(), 4);
 }
 
+TEST(StatusCommandTest, ItShowsTheLastBackupAndFailedSchedules) {
+  CliHarness cli;
+  EXPECT_THAT(cli.Run({"status"}).out, HasSubstr("\nno backup yet; "));
+  EXPECT_TRUE(cli.RunJson({"status"}).at("last_backup").is_null());
+  backup::v1::GetJobsResponse& backups = *cli.steering().backups;
+  backups.set_now_ms(4 * 3'600'000);
+  backup::v1::LastBackup& last = *backups.mutable_jobs()->mutable_last_backup();
+  last.set_location("s3://b/prod");
+  last.set_time_ms(3'600'000);
+  last.set_has_everything(true);
+  backup::v1::ScheduleState& state = *backups.mutable_jobs()->add_schedules();
+  state.mutable_schedule()->set_name("daily");
+  state.mutable_last_run()->set_member("pd-1");
+  state.mutable_last_run()->set_error("no space");
+  backups.add_plans();
+  const CliResult result = cli.Run({"status"});
+  EXPECT_EQ(result.code, ExitCode::kOk) << "the cluster itself is healthy";
+  EXPECT_THAT(result.out, HasSubstr("\nlast backup 3 h ago, to s3://b/prod\n"));
+  EXPECT_THAT(result.out, HasSubstr("note: the backup of schedule daily has failed on PD member "
+                                    "pd-1: no space\n"));
+  EXPECT_EQ(cli.RunJson({"status"}).at("last_backup").at("age_ms"), 3 * 3'600'000);
+}
+
+TEST(StatusCommandTest, AnOlderPdReportsNothingAboutBackups) {
+  CliHarness cli;
+  cli.steering().backups.reset();
+  EXPECT_THAT(cli.Run({"status"}).out, Not(HasSubstr("backup")));
+  EXPECT_FALSE(cli.RunJson({"status"}).contains("last_backup"));
+  EXPECT_THAT(cli.Run({"feed", "list"}).err, HasSubstr("older than release 0.3.0"));
+}
+
 // As with the certificate of a store.
 TEST(StatusCommandTest, WithoutTheRightToReadKeysThereAreNoHotKeys) {
   CliHarness cli;

@@ -93,6 +93,13 @@ absl::Status FakeCluster::CallPd(std::string_view method, const google::protobuf
                               As<audit::v1::GetEntriesResponse>(response));
     return absl::OkStatus();
   }
+  if (method == "flotilla.backup.v1.BackupJobs/GetJobs") {
+    if (steering == nullptr || !steering->backups) {
+      return absl::UnimplementedError(std::string(method));
+    }
+    response->CopyFrom(*steering->backups);
+    return absl::OkStatus();
+  }
   if (method.starts_with("flotilla.membership")) {
     if (steering == nullptr) return absl::UnimplementedError(std::string(method));
     return steering->membership.Call(method, request, response);

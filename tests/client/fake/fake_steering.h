@@ -18,6 +18,7 @@
 
 #include "absl/status/statusor.h"
 #include "flotilla/audit.pb.h"
+#include "flotilla/backup_jobs.pb.h"
 #include "flotilla/steering.pb.h"
 #include "tests/client/fake/fake_cluster.h"
 #include "tests/client/fake/fake_membership.h"
@@ -72,6 +73,9 @@ class FakeSteering {
 
   // Answers the calls about garbage collection.
   std::function<absl::Status(std::string_view method, const Message&, Message*)> on_gc;
+
+  // The answer to GetJobs. None: this PD is too old for it.
+  std::optional<backup::v1::GetJobsResponse> backups{std::in_place};
 
   // The oldest first.
   std::vector<audit::v1::Entry> audit_log;

@@ -115,6 +115,9 @@ class InstalledTest(unittest.TestCase):
                          ["DE: 2 orders, on average 25.5", "FR: 1 orders, on average 12",
                           "1 of 4 values are not JSON, such as order/4", "FR: 1 orders, on average 12"])
 
+    def test_a_program_watches_keys(self):
+        self.assertEqual(run(self.build / "watch", Cluster.pd).splitlines(), ["watched: - 1", "watched: 1 2"])
+
     def test_a_keyspace_partitioned_by_hash_has_no_transactions(self):
         run(BIN / "flotilla", "--pd", Cluster.pd, "keyspace", "create", "hashed", "--partitioning", "hash")
         self.assertIn("partitioned by hash", run(self.example / "flotilla_bank", Cluster.pd, "hashed", fails=True))
@@ -143,6 +146,7 @@ class InstalledTest(unittest.TestCase):
         shown = {line.split()[-1] for line in run("nm", "--dynamic", "--defined-only", library).splitlines()}
         self.assertEqual({name for name in shown if not name.startswith("flotilla_client_v1_")}, set())
         self.assertGreater(len(shown), 3)
+        self.assertIn("flotilla_client_v1_watch", shown)
         lines = [line.split() for line in run("nm", "--extern-only", "--defined-only", archive).splitlines()]
         names = {line[2] for line in lines if len(line) == 3 and line[1] != "u"}
         self.assertEqual(names, shown)

@@ -10,6 +10,9 @@ target_link_libraries(between PUBLIC Flotilla::client)
 add_executable(old_example example_mock.cc)
 target_link_libraries(old_example PRIVATE between)
 
+add_executable(watch example_watch.cc)
+target_link_libraries(watch PRIVATE Flotilla::client)
+
 # A plug-in, which needs position-independent code.
 add_library(plugin MODULE example_plugin.cc)
 target_link_libraries(plugin PRIVATE Flotilla::client)
