@@ -54,6 +54,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: DOMAIN
               value: pd.flotilla.svc
+          # For scheduled backups to S3: AWS_ACCESS_KEY_ID and the other variables of docs/operating/backup.md.
+          envFrom:
+            - secretRef: {name: flotilla-backup, optional: true}
           command:
             - flotilla-pd
             - --name=$(NAME)

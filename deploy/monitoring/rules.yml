@@ -163,3 +163,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanize }} transactions per second fail with a deadlock"
+
+      # --- Backups and feeds ------------------------------------------------------------------------------------------
+      - alert: FlotillaBackupLate
+        expr: max by (schedule) (flotilla_pd_backup_late) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No backup of schedule {{ $labels.schedule }} has succeeded for twice its interval"
+      - alert: FlotillaBackupFailed
+        # PD retries after five minutes.
+        expr: max by (schedule) (flotilla_pd_backup_failed) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup of schedule {{ $labels.schedule }} has failed"
+      - alert: FlotillaFeedBehind
+        expr: max by (feed) (flotilla_pd_feed_lag_seconds) > 600
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Feed {{ $labels.feed }} is {{ $value | humanizeDuration }} behind"

@@ -79,6 +79,8 @@ class Cluster:
         self.run("up", "--data", str(self.folder / "data"), "--stores", "3", "--pds", "1", "--port-base",
                  str(self.port_base), "--certs", str(self.certs), "--detach", "--store-flag=--log.slow-requests=1ms")
         self.run("region", "split", "bench", "m")
+        self.run("feed", "create", "indexer")
+        self.run("backup", "schedule", "set", str(self.folder / "backups"))
         self.spawn(self.flotilla, "--pd", self.pd, "bench", "--workload", "mixed", "--keys", "5000", "--rate", "400",
                    "--duration", "10m")
         self.watch()
@@ -224,6 +226,14 @@ class ClusterTest(unittest.TestCase):
         exported.update(name for name in named if self.cluster.query(f'{name}{{job="flotilla-web"}}'))
         self.assertGreater(len(named), 50)
         self.assertEqual(named - exported, set())
+
+    def test_pd_makes_a_scheduled_backup_with_its_own_certificate(self):
+        def last_run():
+            return json.loads(self.cluster.run("backup", "schedule", "list", "--json"))["schedules"][0]["last_run"]
+
+        self.assertEqual(await_that(last_run)["error"], "")
+        self.assertTrue(await_that(lambda: self.cluster.query("flotilla_pd_backup_age_seconds")))
+        self.assertIn("last backup", self.cluster.run("status"))
 
     def test_no_alert_is_pending_on_a_healthy_cluster(self):
         def alerts():

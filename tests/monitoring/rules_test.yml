@@ -33,6 +33,9 @@ tests:
       - {series: 'flotilla_scrub_interval_seconds{instance="s2"}', values: 0x120}
       - {series: 'flotilla_pd_gc_lag_seconds{instance="pd1"}', values: 60x50 7200x4 60x65}
       - {series: 'flotilla_store_writes_refused_total{instance="s1"}', values: 0x10 3000x110}
+      - {series: 'flotilla_pd_backup_late{instance="p1",schedule="daily"}', values: 0x10 1x2 0x108}
+      - {series: 'flotilla_pd_backup_failed{instance="p1",schedule="daily"}', values: 0x5 1x9 0x105}
+      - {series: 'flotilla_pd_feed_lag_seconds{instance="p1",feed="indexer"}', values: 590x120}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m, exp_samples: []}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 13m, exp_samples: []}
@@ -233,3 +236,29 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations: {summary: "2 transactions per second fail with a deadlock"}
+
+  - name: backups and feeds in trouble, while PD's leader changes
+    interval: 1m
+    input_series:
+      - {series: 'flotilla_pd_backup_late{instance="p1",schedule="daily"}', values: 1x57 stale}
+      - {series: 'flotilla_pd_backup_late{instance="p2",schedule="daily"}', values: _x58 1x2}
+      - {series: 'flotilla_pd_backup_late{instance="p2",schedule="shop"}', values: _x58 0x2}
+      - {series: 'flotilla_pd_backup_failed{instance="p1",schedule="daily"}', values: 1x57 stale}
+      - {series: 'flotilla_pd_backup_failed{instance="p2",schedule="daily"}', values: _x58 1x2}
+      - {series: 'flotilla_pd_feed_lag_seconds{instance="p2",feed="indexer"}', values: _x58 660x2}
+    alert_rule_test:
+      - alertname: FlotillaBackupLate
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {schedule: daily, severity: warning}
+            exp_annotations: {summary: "No backup of schedule daily has succeeded for twice its interval"}
+      - alertname: FlotillaBackupFailed
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {schedule: daily, severity: warning}
+            exp_annotations: {summary: "The last backup of schedule daily has failed"}
+      - alertname: FlotillaFeedBehind
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {feed: indexer, severity: warning}
+            exp_annotations: {summary: "Feed indexer is 11m 0s behind"}
