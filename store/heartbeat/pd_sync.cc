@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/history_keyspace.h"
 #include "common/base/log.h"
 #include "store/format/command.h"
 #include "store/format/key_codec.h"
@@ -57,7 +58,8 @@ bool PdSync::PurgeRange(const KeyRange& keys) {
     WriteCommand command(view->region.version(), 2 * kMaxKeyBytes);
     // In one entry, so that no reader finds a commit record without its value.
     for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
-      if (cf == engine::ColumnFamily::kDefault || parts_.codec->MayHoldTxnKeys(range)) {
+      if (cf == engine::ColumnFamily::kDefault || parts_.codec->MayHoldTxnKeys(range) ||
+          IsRawKeyWithHistory(range.start)) {
         command.DeleteRange(range, cf);
       }
     }

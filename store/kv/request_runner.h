@@ -60,12 +60,10 @@ struct KvLimits {
 class HistoryWrites {
  public:
   virtual ~HistoryWrites() = default;
-  // True: the command writes raw keys with history, and `proposal` was taken. `context` and
-  // `permit` live until its callback.
+  // True: it has taken a write with history. `context` and `permit` live until its callback.
   virtual bool Takes(const kvrpcpb::Context& context, const RegionView& view,
                      multiraft::Proposal& proposal, rpc::Permit* permit) = 0;
-  // These take engine ranges that ascend, and at least one. Destroy deletes them from this store,
-  // without a flush.
+  // Both take ascending engine ranges, at least one. Destroy deletes them here, without a flush.
   virtual bool MayHaveFeeds(const std::vector<KeyRange>& ranges) const = 0;
   virtual void Destroy(const std::vector<KeyRange>& ranges, rpc::Done done) = 0;
 };

@@ -1,5 +1,7 @@
 #include "store/region/erasures.h"
 
+#include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "common/base/coding.h"
@@ -18,6 +20,24 @@ std::string ErasuresEnd(uint64_t timestamp) {
   std::string key(1, kErasurePrefix);
   PutBigEndian64(key, timestamp);
   return key + '\xff';
+}
+
+// A snapshot brings a part of an erasure of which the store may have another part, or all.
+Erasures Joined(Erasures parts) {
+  std::ranges::sort(parts, {}, [](const Erasure& part) {
+    return std::tie(part.timestamp, part.kind, part.range.start);
+  });
+  Erasures joined;
+  for (Erasure& part : parts) {
+    Erasure* const last = joined.empty() ? nullptr : &joined.back();
+    if (last == nullptr || last->timestamp != part.timestamp || last->kind != part.kind ||
+        (!last->range.end.empty() && last->range.end < part.range.start)) {
+      joined.push_back(std::move(part));
+    } else if (part.range.end.empty() || !last->range.Contains(part.range.end)) {
+      last->range.end = std::move(part.range.end);
+    }
+  }
+  return joined;
 }
 
 }  // namespace
@@ -69,7 +89,7 @@ absl::StatusOr<Erasures> LoadErasures(const engine::KvEngine& engine, const KeyR
     }
     return absl::OkStatus();
   }));
-  return found;
+  return Joined(std::move(found));
 }
 
 absl::StatusOr<Erasures> ErasuresForSnapshot(const engine::KvEngine& engine, const KeyRange& range,

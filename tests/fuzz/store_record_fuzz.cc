@@ -2,6 +2,7 @@
 // message. What decodes is encoded and decoded again; commands are also applied to a region.
 #include "common/base/check.h"
 #include "store/format/command.h"
+#include "store/format/raw_history.h"
 #include "store/format/value_format.h"
 #include "store/operation/collect.h"
 #include "store/operation/conf_change.h"
@@ -36,6 +37,8 @@ void ReadRegionRecords(std::string_view data) {
   RoundTrip(data, store::DecodeApplied, store::EncodeApplied);
   RoundTrip(data, store::DecodeInstallRecord, store::EncodeInstallRecord);
   RoundTrip(data, store::DecodeRegions, store::EncodeRegions);
+  RoundTrip(data, store::DecodeErasures, store::EncodeErasures);
+  store::ParseRawChange(data.substr(0, 20), data).IgnoreError();
   const auto state = store::DecodeRegionState(data);
   if (state.ok()) store::Region(state->region).conf_state();
 }
@@ -87,6 +90,7 @@ bool Decodes(std::string_view command) {
   }
   if (header->kind == store::CommandKind::kCollect) return store::DecodeCollect(command).ok();
   if (header->kind == store::CommandKind::kFence) return store::DecodeFence(command).ok();
+  if (header->kind == store::CommandKind::kErase) return store::DecodeErasures(command).ok();
   if (header->kind == store::CommandKind::kGroupSwap) return store::DecodeGroupSwap(command).ok();
   if (header->kind == store::CommandKind::kSplit) {
     return store::DecodeSplit(header->version, command).ok();

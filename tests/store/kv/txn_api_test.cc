@@ -379,7 +379,11 @@ TEST_F(TxnApiTest, DeleteRangeNeedsBothBoundsInItsKeyspace) {
     EXPECT_THAT(error, StartsWith("InvalidRange"));
   }
   EXPECT_EQ(error_of(Key("k"), Key("k")), "");
+  // A store that has just started may not know yet that feeds need a record of it.
+  error_of(Key(""), next_keyspace);
   EXPECT_TRUE(Exists("k"));
+  txns_.version.Raise(kRelease0_2);
+  txns_.version.Raise(kRelease0_2);
   EXPECT_EQ(error_of(Key(""), next_keyspace), "");
   EXPECT_FALSE(Exists("k"));
 }
