@@ -54,6 +54,8 @@ absl::StatusOr<std::shared_ptr<Feed>> Feed::Open(const Source& source, Options o
         "raw keys have feeds only in a keyspace that was created with `flotilla keyspace create "
         "NAME --history`; transactional keys always have");
   }
+  if (options.after == UINT64_MAX)
+    return absl::InvalidArgumentError("the timestamp is in the future");
   std::vector<KeyRange> ranges;
   for (const KeyRange& range : options.ranges) {
     if (range.IsEmpty()) return absl::InvalidArgumentError("the range has no keys to watch");

@@ -50,6 +50,8 @@ absl::Status Follow(const Source& source, Options options, const std::string& na
   Batch last;
   const auto save = [&]() -> absl::Status {
     if (name.empty() || last.resolved <= saved) return absl::OkStatus();
+    // Saving would create a feed again that somebody has deleted.
+    RETURN_IF_ERROR(LoadPosition(gc, name).status());
     RETURN_IF_ERROR(SavePosition(gc, name, last.resolved));
     saved = last.resolved;
     return absl::OkStatus();
@@ -65,8 +67,8 @@ absl::Status Follow(const Source& source, Options options, const std::string& na
     if (!on_batch(batch)) return save();
     last = {{}, batch.resolved, batch.delay};
     if (clock.Now() < next_save) continue;
-    // After a failure the next attempt follows, and until then more is repeated after a crash.
-    save().IgnoreError();
+    // After another failure the next attempt follows. Until then more is repeated after a crash.
+    if (absl::Status status = save(); absl::IsNotFound(status)) return status;
     next_save = clock.Now() + kSaveInterval;
   }
 }

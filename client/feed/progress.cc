@@ -79,6 +79,7 @@ env::Instant Progress::NextRound() const {
 
 size_t Progress::BeginRounds(Timestamp present, env::Instant now) {
   size_t rounds = 0;
+  if (ceiling_ > present) ceiling_ = UINT64_MAX;
   const Timestamp awaited = held_.empty() ? 0 : held_.rbegin()->first;
   for (auto& [start, span] : spans_) {
     if (span.after == 0) span.after = present;
@@ -267,21 +268,32 @@ void Progress::Release() {
     ready_.push_back(std::move(event));
     held_.erase(held_.begin());
   }
-  if (resolved_ >= ceiling_) {
-    ceiling_ = UINT64_MAX;
-    for (auto& [start, span] : spans_) span.due = {};
-  }
+  if (resolved_ >= ceiling_) RaiseCeiling();
   const bool is_scarce = options_.shared_bytes && *options_.shared_bytes > kMaxSharedBytes;
   while (held_bytes_ > (is_scarce ? options_.piece_bytes : options_.max_held_bytes)) {
     DropLaterHalf();
   }
 }
 
+// A backlog is read in passes, each about as long in time as fits into memory.
+void Progress::RaiseCeiling() {
+  constexpr double kMaxGrowth = 16;
+  constexpr double kLongestPass = 1e18;
+  const double room = 0.8 * static_cast<double>(options_.max_held_bytes) /
+                      static_cast<double>(std::exchange(most_held_bytes_, 0) + 1);
+  const double pass = static_cast<double>(resolved_ - floor_) * std::clamp(room, 1.0, kMaxGrowth);
+  floor_ = resolved_;
+  ceiling_ = resolved_ + 1 + static_cast<Timestamp>(std::min(pass, kLongestPass));
+  for (auto& [start, span] : spans_) span.due = {};
+}
+
 void Progress::DropLaterHalf() {
+  if (ceiling_ == UINT64_MAX) floor_ = resolved_;
   ceiling_ = std::next(held_.begin(), std::ssize(held_) / 2)->first - 1;
   for (auto event = held_.upper_bound(ceiling_); event != held_.end(); event = held_.erase(event)) {
     SetHeldBytes(held_bytes_ - BytesOf(event->second));
   }
+  most_held_bytes_ = held_bytes_;
   for (auto& [start, span] : spans_) {
     if (std::max(span.after, span.round ? span.round->version : 0) <= ceiling_) continue;
     // Neither bookmarks nor responses under way know of the dropped events.
@@ -300,6 +312,7 @@ void Progress::DropLaterHalf() {
 void Progress::SetHeldBytes(size_t bytes) {
   if (options_.shared_bytes) *options_.shared_bytes += bytes - held_bytes_;
   held_bytes_ = bytes;
+  most_held_bytes_ = std::max(most_held_bytes_, bytes);
 }
 
 }  // namespace flotilla::feed

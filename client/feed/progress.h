@@ -115,6 +115,7 @@ class Progress {
   // Makes ready what all spans have passed.
   void Release();
   void DropLaterHalf();
+  void RaiseCeiling();
   void SetHeldBytes(size_t bytes);
 
   const Options options_;
@@ -124,6 +125,9 @@ class Progress {
   Timestamp resolved_ = 0;
   // No round goes beyond it until all spans have reached it.
   Timestamp ceiling_ = UINT64_MAX;
+  // What was resolved when the rounds up to the ceiling began, and the most bytes held since.
+  Timestamp floor_ = 0;
+  size_t most_held_bytes_ = 0;
   std::multimap<Timestamp, v1::Event> held_;
   size_t held_bytes_ = 0;
   std::vector<v1::Event> ready_;

@@ -190,6 +190,17 @@ class WatchTest(unittest.TestCase):
         self.assertEqual(self.position("indexer"), int(between))
         self.assert_changes(self.past(*TXN, "--feed", "indexer"), "put c 3")
 
+    def test_deleting_a_feed_ends_its_reader(self):
+        self.cli("feed", "create", "brief")
+        watcher = self.start(*TXN, "--feed", "brief")
+        self.put(TXN, "a", 1)
+        revision = int(watcher.read(1)[-1]["revision"])
+        self.await_that(lambda: self.position("brief") >= revision)
+        self.cli("feed", "delete", "brief")
+        self.put(TXN, "b", 2)
+        self.assertEqual(watcher.process.wait(PATIENCE), NOT_FOUND)
+        self.assertNotIn("brief", self.text("feed", "list"))
+
     def test_feeds_are_created_listed_and_deleted(self):
         begun = self.now()
         self.assertEqual(self.create_feed("a-1", "--after", begun), {"name": "a-1", "revision": begun})
