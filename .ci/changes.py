@@ -8,8 +8,8 @@ DAY_SECONDS = 24 * 3600
 # Commits remembered for each step; several branches may take turns on one machine.
 MAX_REMEMBERED = 200
 # Folders whose tests are not at the same path below tests/.
-TESTED_IN = {"client/example": "client/sdk", "client/toolkit": "client/cli", "common/net": "common/rpc",
-             "common/sqlite": "store", "common/tcp": "common/rpc"}
+TESTED_IN = {"client/example": "client/sdk", "client/feed": "sim", "client/toolkit": "client/cli",
+             "common/net": "common/rpc", "common/sqlite": "store", "common/tcp": "common/rpc"}
 
 
 @dataclasses.dataclass(frozen=True)

@@ -130,6 +130,16 @@ void SnapshotHistory::Check() {
   for (const NewestRead& read : newest_reads_) CheckNewest(read);
 }
 
+SnapshotHistory::Changes SnapshotHistory::CommittedChanges() const {
+  Changes changes;
+  for (const auto& [key, versions] : versions_) {
+    for (const auto& [timestamp, version] : versions) {
+      if (version.intent->kind != Kind::kLock) changes[key][timestamp] = *version.intent->visible;
+    }
+  }
+  return changes;
+}
+
 void SnapshotHistory::CheckAtomic(const Txn& txn, const std::vector<Record>& records) {
   const auto report = [&](const std::string& what) {
     violations_->Add(fmt::format("atomicity: transaction {} {}", txn.start_ts, what));

@@ -28,6 +28,8 @@ class SnapshotHistory {
   using Timestamp = uint64_t;
   using Value = std::optional<std::string>;
   using Pairs = std::vector<std::pair<std::string, std::string>>;
+  // By key and commit timestamp.
+  using Changes = std::map<std::string, std::map<Timestamp, Value>>;
 
   enum class Kind : char { kPut = 'P', kDelete = 'D', kLock = 'L' };
   struct Range {
@@ -74,6 +76,8 @@ class SnapshotHistory {
                      Timestamp next_commit_ts);
   // REQUIRES: no lock is left, so that all transactions are decided.
   void Check();
+  // REQUIRES: Check has run.
+  Changes CommittedChanges() const;
 
  private:
   using Moment = uint64_t;

@@ -300,6 +300,8 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   if (edition >= 9) DrawNinthEdition(env::Random(seed).Fork("plan 9"), profile, plan);
   if (edition >= 10) DrawTenthEdition(env::Random(seed).Fork("plan 10"), plan.store.core.host);
   if (edition >= 11) plan.query_share = 0.5;
+  // Feeds resolve locks and keep regions awake, which would hide faults if all runs had them.
+  if (edition >= 12) plan.txn.has_feeds = seed % 2 == 1;
   return plan;
 }
 
@@ -350,9 +352,9 @@ std::string Plan::Describe() const {
   if (txn.clients > 0) {
     text += fmt::format(
         "transactions: {} clients of {}, {} keys, pauses {} ms, struck in {:.2f} of locking calls; "
-        "retention {} ms\n",
+        "retention {} ms{}\n",
         txn.clients, txn.slots, txn.keys, ms(txn.max_pause), txn.strike_chance,
-        ms(schedule.gc.retention));
+        ms(schedule.gc.retention), txn.has_feeds ? "; feeds and backups" : "");
   }
   text += fmt::format(
       "raft messages: drop {:.3f}, double {:.3f}, repeat {:.3f}, delay {} us, {} bytes/s; rpc: "

@@ -47,6 +47,8 @@ struct TxnPlan {
   env::Duration max_pause = std::chrono::milliseconds(100);
   // That a client crashes or is paused during a call that takes locks.
   double strike_chance = 0;
+  // Feeds, backups and restores run beside them (feed_clients.h).
+  bool has_feeds = false;
 };
 
 struct Plan {
@@ -77,7 +79,7 @@ struct Plan {
 
   // Plans have editions: what a later one has added is drawn apart, so that a seed of an earlier
   // edition still has the plan that it had.
-  static constexpr int kEdition = 11;
+  static constexpr int kEdition = 12;
   static Plan Draw(uint64_t seed, Profile profile, int edition = kEdition);
   // In a few lines, for people.
   std::string Describe() const;

@@ -69,7 +69,10 @@ Report Simulation::Run() {
 void Simulation::StartTransactions() {
   txn_clients_ = std::make_unique<TxnClients>(&cluster_, &report_.operations);
   const auto unready = [this] { return txn_clients_->WhoIsNotReady(); };
-  if (Await("the cluster version", unready, kAnswerLimit)) txn_clients_->Start();
+  if (!Await("the cluster version", unready, kAnswerLimit)) return;
+  if (plan_.txn.has_feeds)
+    feed_clients_ = std::make_unique<FeedClients>(&cluster_, &report_.operations);
+  txn_clients_->Start();
 }
 
 void Simulation::Safety() {
@@ -137,6 +140,7 @@ void Simulation::Liveness() {
     return;
   }
   if (txn_clients_ != nullptr) txn_clients_->Finish();
+  if (feed_clients_ != nullptr) feed_clients_->Finish();
   const auto unanswered = [this] {
     const auto busy = std::count_if(drivers_.begin(), drivers_.end(),
                                     [](const auto& driver) { return !driver->IsIdle(); });
@@ -144,6 +148,8 @@ void Simulation::Liveness() {
     return txn_clients_ == nullptr ? std::string() : txn_clients_->WhoIsBusy();
   };
   if (!Await("operations", unanswered, kAnswerLimit)) return;
+  const auto behind = [this] { return feed_clients_->WhoIsBusy(); };
+  if (feed_clients_ != nullptr && !Await("feeds and backups", behind, kAnswerLimit)) return;
   if (txn_clients_ != nullptr) txn_clients_->CrashAll();
   const env::Instant half_time = cluster_.world().now() + kSettleLimit / 2;
   AppliedIndexes at_half_time;
@@ -170,7 +176,9 @@ void Simulation::CheckTransactions() {
   if (!Await("a write after a client's crash", busy, kAnswerLimit)) return;
   txn_clients_->BeginLastRead();
   if (!Await("the last scan", busy, kAnswerLimit)) return;
-  if (Await("the last locks", locked, kAnswerLimit)) cluster_.transactions().Check();
+  if (!Await("the last locks", locked, kAnswerLimit)) return;
+  cluster_.transactions().Check();
+  if (feed_clients_ != nullptr) feed_clients_->Check();
 }
 
 void Simulation::CheckNothingWaits() {

@@ -16,6 +16,7 @@
 #include "tests/sim/cluster.h"
 #include "tests/sim/driver.h"
 #include "tests/sim/fault/fault.h"
+#include "tests/sim/feed_clients.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/txn_clients.h"
 #include "tests/workload/workload.h"
@@ -79,6 +80,7 @@ class Simulation {
   Cluster cluster_;
   // Null: the plan has none.
   std::unique_ptr<TxnClients> txn_clients_;
+  std::unique_ptr<FeedClients> feed_clients_;
 };
 
 }  // namespace flotilla::sim

@@ -68,6 +68,7 @@ struct FormerFailure {
 };
 
 constexpr FormerFailure kFormerFailures[] = {
+    {99, Profile::kSwarm, 20, 12, "after a snapshot, a feed had a range deletion twice"},
     {453, Profile::kSwarm, 20, 1, "a soak stopped at it; what it broke is not recorded"},
     {878, Profile::kSwarm, 20, 1, "replicas of a new region differed before its first entry"},
     {11, Profile::kSwarm, 20, 2, "a region waited for a replica on a store that had lost its disk"},

@@ -13,7 +13,11 @@ void WatchCommitRecords(engine::MemoryKvEngine& engine, testing::SnapshotHistory
   engine.SetPutListener(
       [history](engine::ColumnFamily cf, std::string_view engine_key, std::string_view bytes) {
         constexpr size_t kKeyspacePrefixBytes = 4;
-        if (cf != engine::ColumnFamily::kWrite) return;
+        // The other keyspaces have restored rows and the history of raw keys.
+        if (cf != engine::ColumnFamily::kWrite || engine_key.starts_with('r') ||
+            engine_key.starts_with(std::string_view("x\0\0\7", 4))) {
+          return;
+        }
         const auto record = store::txn::ParseRecord(engine_key, bytes);
         CHECK_OK(record.status());
         std::string key;

@@ -82,6 +82,7 @@ ClientNode::ClientNode(testing::SimWorld* world, Fabric* fabric, std::string hos
     : world_(world),
       host_(std::move(host)),
       replica_reads_(options.replica_reads),
+      keyspace_(options.keyspace),
       process_(host_, ClockError(), world, fabric),
       library_(std::make_unique<Library>(&process_, options.library, random)) {}
 
@@ -119,9 +120,9 @@ absl::Status ClientNode::Connect() {
   }
   if (!keyspace.has_value()) return absl::DeadlineExceededError("PD does not answer");
   RETURN_IF_ERROR(keyspace->status());
-  data_path_ = std::make_unique<DataPath>(&process_, library_.get(),
-                                          client::KeyCodec::V2(KeyspaceId((*keyspace)->id())),
-                                          replica_reads_);
+  data_path_ = std::make_unique<DataPath>(
+      &process_, library_.get(),
+      client::KeyCodec::V2(keyspace_.value_or(KeyspaceId((*keyspace)->id()))), replica_reads_);
   return absl::OkStatus();
 }
 

@@ -6,6 +6,7 @@
 #define FLOTILLA_TESTS_SIM_NODE_CLIENT_NODE_H_
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,8 @@ struct ClientNodeOptions {
   client::ClientOptions library;
   // The share of reads that any replica is asked for.
   double replica_reads = 0;
+  // Instead of the library's keyspace. Stores serve it also if PD does not know it.
+  std::optional<KeyspaceId> keyspace = std::nullopt;
 };
 
 class ClientNode {
@@ -44,6 +47,7 @@ class ClientNode {
   testing::SimWorld* const world_;
   const std::string host_;
   const double replica_reads_;
+  const std::optional<KeyspaceId> keyspace_;
   Process process_;
   std::unique_ptr<Library> library_;
   std::unique_ptr<DataPath> data_path_;

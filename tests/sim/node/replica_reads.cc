@@ -45,6 +45,14 @@ class ReplicaReads::Connection final : public client::StoreConnection {
               env::Instant deadline, rpc::Done done) override {
     store_->Import(request, response, deadline, std::move(done));
   }
+  void ReadChanges(const feed::v1::ReadRequest& request, feed::v1::ReadResponse* response,
+                   env::Instant deadline, rpc::Done done) override {
+    store_->ReadChanges(request, response, deadline, std::move(done));
+  }
+  void AwaitChanges(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response,
+                    env::Instant deadline, rpc::Done done) override {
+    store_->AwaitChanges(request, response, deadline, std::move(done));
+  }
 
  private:
   template <typename Request, typename Response>

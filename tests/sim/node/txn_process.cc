@@ -74,7 +74,8 @@ void TxnProcess::Connect() {
         library.engine.emplace(
             client::txn::Engine::Parts{&process_.scheduler, &library.executor, library.pd.get(),
                                        &library.connector, &library.metrics, &process_.metrics},
-            client::KeyCodec::TxnV2(KeyspaceId(keyspace->id())), options_, random_.Fork("engine"));
+            client::KeyCodec::TxnV2(keyspace_.value_or(KeyspaceId(keyspace->id()))), options_,
+            random_.Fork("engine"));
         on_connected_(*this);
       });
 }

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -29,6 +30,8 @@ class TxnProcess final : public testing::SnapshotWorkload::Client {
   const std::string& host() const { return host_; }
   testing::SimScheduler& scheduler() { return process_.scheduler; }
   void SetLockingHook(Hook hook) { on_locking_ = std::move(hook); }
+  // Instead of that of the options. Stores serve it also if PD does not know it.
+  void UseKeyspace(std::optional<KeyspaceId> keyspace) { keyspace_ = keyspace; }
   // It sends and receives nothing from now on.
   void Crash();
 
@@ -49,6 +52,7 @@ class TxnProcess final : public testing::SnapshotWorkload::Client {
   env::Random random_;
   const Hook on_connected_;
   Hook on_locking_;
+  std::optional<KeyspaceId> keyspace_;
   Process process_;
   std::unique_ptr<Library> library_;
 };

@@ -1,0 +1,176 @@
+#include "tests/sim/feed_clients.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/check.h"
+#include "common/base/coding.h"
+#include "common/base/history_keyspace.h"
+
+namespace flotilla::sim {
+namespace {
+
+constexpr int kRawWriters = 3;
+
+std::vector<std::string> NumberedKeys(char letter, uint64_t count) {
+  std::vector<std::string> keys(count);
+  for (uint64_t i = 0; i < count; ++i) keys[i] = fmt::format("{}{:02}", letter, i);
+  return keys;
+}
+
+client::ClientOptions LibraryOptionsIn(Cluster& cluster) {
+  client::ClientOptions options = cluster.plan().client.library;
+  options.pd_addresses.clear();
+  for (auto& member : cluster.pd()) options.pd_addresses.push_back(member->host());
+  return options;
+}
+
+}  // namespace
+
+FeedClients::FeedClients(Cluster* cluster, testing::Tallies* tallies)
+    : cluster_(*cluster),
+      context_{.violations = &cluster->violations(), .tallies = tallies},
+      random_(env::Random(cluster->plan().seed).Fork("feeds")),
+      raw_keys_(NumberedKeys('h', 8)),
+      reader_(Connect("reader", std::nullopt)),
+      restorer_(Connect("restorer", KeyspaceId(7))) {
+  const ClientNodeOptions options{LibraryOptionsIn(cluster_), 0, KeyspaceId(kHistoryBit + 1)};
+  raw_ = std::make_unique<ClientNode>(&cluster_.world(), &cluster_.fabric(), "historian", options,
+                                      env::Random(random_.Next()));
+  CHECK_OK(raw_->Connect());
+  // PD would do so for a keyspace that it knows. After a merge, fences also stop other clients.
+  const auto is_cut = std::make_shared<bool>(false);
+  raw_->pd().SplitRegions({EncodeMemcomparable(std::string("x\0\0\7", 4))},
+                          [is_cut](const auto&) { *is_cut = true; });
+  cluster_.world().RunUntil([&] { return *is_cut; }, std::chrono::minutes(1));
+  const feed::Source raw = feed::Source::Of(raw_->raw().core());
+  const feed::Source transactional = feed::Source::Of(reader_->txn().engine());
+  Watch(raw, raw_keys_, /*is_reference=*/true);
+  Watch(raw, raw_keys_, /*is_reference=*/false);
+  for (int i = 0; i < 2; ++i) {
+    Watch(transactional, NumberedKeys('t', cluster_.plan().txn.keys), /*is_reference=*/false);
+  }
+  backups_.emplace(transactional, feed::Source::Of(restorer_->txn().engine()), context_,
+                   &cluster_.transactions(), env::Random(random_.Next()));
+  backups_->Begin();
+  for (; writers_ < kRawWriters; ++writers_) Write();
+}
+
+// The clients' last callbacks use the other members.
+FeedClients::~FeedClients() {
+  raw_.reset();
+  reader_.reset();
+  restorer_.reset();
+}
+
+std::unique_ptr<TxnProcess> FeedClients::Connect(const std::string& host,
+                                                 std::optional<KeyspaceId> keyspace) {
+  bool is_connected = false;
+  auto process = std::make_unique<TxnProcess>(
+      &cluster_.world(), &cluster_.fabric(), host, LibraryOptionsIn(cluster_),
+      env::Random(random_.Next()), [&is_connected](TxnProcess&) { is_connected = true; });
+  process->UseKeyspace(keyspace);
+  CHECK(cluster_.world().RunUntil([&] { return is_connected; }, std::chrono::minutes(2)));
+  return process;
+}
+
+void FeedClients::Watch(const feed::Source& source, const std::vector<std::string>& keys,
+                        bool is_reference) {
+  Watcher& watcher = *watchers_.emplace_back(
+      std::make_unique<Watcher>(source, keys, is_reference, context_, env::Random(random_.Next())));
+  WithTimestamp(*source.core, [&watcher](uint64_t now) { watcher.Begin(now); });
+  CHECK(
+      cluster_.world().RunUntil([&] { return watcher.resolved() != 0; }, std::chrono::minutes(2)));
+}
+
+void FeedClients::Write() {
+  client::RawClient& raw = raw_->raw();
+  client::Core& core = *feed::Source::Of(raw.core()).core;
+  if (core.closing()) return;
+  if (is_finishing_) return --writers_ == 0 ? ReadLast() : void();
+  const std::string& key = raw_keys_[random_.Uniform(raw_keys_.size())];
+  const Put put{key, fmt::format("v{}", ++values_), cluster_.world().now(), {}};
+  // `puts`: it was acknowledged, and has stored the value.
+  const auto done = [this, &core, put](const absl::Status& status, bool puts) {
+    testing::OutcomeOf(status, (*context_.tallies)["raw write with history"]);
+    if (puts) puts_.push_back({put.key, put.value, put.began, cluster_.world().now()});
+    core.executor().PostAfter(std::chrono::milliseconds(random_.Uniform(400)), [this] { Write(); });
+  };
+  const auto removed = [done](const absl::Status& status) { done(status, false); };
+  const uint64_t kind = random_.Uniform(20);
+  if (kind == 0) {
+    raw.DeleteRangeAsync({key, random_.Chance(0.5) ? "" : key + "z"}, {}, removed);
+  } else if (kind < 4) {
+    raw.DeleteAsync(key, {}, removed);
+  } else if (kind < 7) {
+    raw.CompareAndSwapAsync(key, std::nullopt, put.value, {}, [done](const auto& result) {
+      done(result.status(), result.ok() && result->swapped);
+    });
+  } else {
+    raw.PutAsync(key, put.value, {},
+                 [done](const absl::Status& status) { done(status, status.ok()); });
+  }
+}
+
+void FeedClients::ReadLast() {
+  raw_->raw().ScanAsync({}, {}, [this](absl::StatusOr<client::RawClient::Pairs> pairs) {
+    if (feed::Source::Of(raw_->raw().core()).core->closing()) return;
+    if (!pairs.ok()) return ReadLast();
+    last_read_ = *std::move(pairs);
+    for (const auto& watcher : watchers_) watcher->Finish();
+  });
+}
+
+void FeedClients::Finish() {
+  is_finishing_ = true;
+  backups_->Finish();
+}
+
+std::string FeedClients::WhoIsBusy() const {
+  if (writers_ > 0) return "a writer of raw keys with history waits for answers";
+  for (size_t i = 0; i < watchers_.size(); ++i) {
+    if (!watchers_[i]->is_busy()) continue;
+    return fmt::format("feed {} stays at {}", i, watchers_[i]->resolved());
+  }
+  return backups_->is_busy() ? "a backup or restore does not end" : "";
+}
+
+void FeedClients::Check() const {
+  const Watcher& reference = *watchers_.front();
+  const Watcher::Changes raw = reference.FirstChanges();
+  const Watcher::Changes transactional = cluster_.transactions().CommittedChanges();
+  for (size_t i = 0; i < watchers_.size(); ++i) {
+    watchers_[i]->Check(i < 2 ? raw : transactional, i < 2 ? reference.resolved() : UINT64_MAX);
+  }
+  if (!reference.has_lost_history()) CheckRawChanges(raw);
+}
+
+// Clients do not learn the timestamps of raw writes, so these are checked by their order.
+void FeedClients::CheckRawChanges(const Watcher::Changes& changes) const {
+  client::RawClient::Pairs replayed;
+  // A put that was repeated after an unknown outcome has several.
+  std::map<std::string, std::vector<uint64_t>> timestamps;
+  for (const auto& [key, versions] : changes) {
+    if (const auto& last = versions.rbegin()->second) replayed.push_back({key, *last});
+    for (const auto& [timestamp, value] : versions) {
+      if (value) timestamps[*value].push_back(timestamp);
+    }
+  }
+  testing::Violations& violations = *context_.violations;
+  if (replayed != last_read_) violations.Add("feed: the raw changes do not lead to the keys");
+  for (const Put& put : puts_) {
+    if (!timestamps.contains(put.value)) return violations.Add("feed: it skips " + put.value);
+  }
+  for (const Put& first : puts_) {
+    for (const Put& second : puts_) {
+      if (first.key == second.key && first.ended < second.began &&
+          timestamps[first.value].front() >= timestamps[second.value].back()) {
+        violations.Add(fmt::format("feed: {} precedes {}", second.value, first.value));
+      }
+    }
+  }
+}
+
+}  // namespace flotilla::sim

@@ -1,0 +1,334 @@
+// What stores and the client do for feeds, in chosen races. "Failure N" is a line of the table in
+// docs/internals/feed_internals.md.
+#include "client/feed/feed.h"
+
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "common/base/history_keyspace.h"
+#include "tests/sim/node/txn_process.h"
+#include "tests/sim/scenarios/txn_cluster.h"
+
+namespace flotilla::sim {
+namespace {
+
+using feed::v1::Event;
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+using ::testing::StartsWith;
+
+template <typename Events>
+std::vector<std::string> TextsOf(const Events& events, size_t prefix_bytes) {
+  std::vector<std::string> texts;
+  for (const Event& event : events) {
+    const std::string& rest = event.end_key().empty() ? event.value() : event.end_key();
+    texts.push_back(absl::StrCat(Event::Kind_Name(event.kind()), " ",
+                                 event.key().substr(prefix_bytes), " ",
+                                 rest.substr(event.end_key().empty() ? 0 : prefix_bytes)));
+  }
+  return texts;
+}
+
+class FeedTest : public TxnClusterTest {
+ protected:
+  template <typename Request, typename Response>
+  struct FeedCall {
+    Request request;
+    Response response;
+    bool is_done = false;
+  };
+  using ReadCall = FeedCall<feed::v1::ReadRequest, feed::v1::ReadResponse>;
+  using WaitCall = FeedCall<feed::v1::WaitRequest, feed::v1::WaitResponse>;
+
+  void TearDown() override {
+    process_.reset();
+    raw_.reset();
+    TxnClusterTest::TearDown();
+  }
+
+  // --- Single requests for the keys below "m" ---------------------------------------------------
+  std::shared_ptr<ReadCall> BeginRead(StoreNode& store, Timestamp after,
+                                      const feed::v1::Bookmark& bookmark = {}) {
+    auto call = std::make_shared<ReadCall>();
+    feed::v1::ReadRequest& request = call->request;
+    Address(store, left_, *request.mutable_context());
+    request.mutable_context()->set_replica_read(!ViewOn(store, left_)->IsLedHere());
+    request.mutable_range()->set_start_key(Key(""));
+    request.mutable_range()->set_end_key(Key("m"));
+    request.set_transactional(true);
+    request.set_after(after);
+    request.set_version(Now());
+    request.set_may_resolve_less(true);
+    request.set_max_bytes(1 << 20);
+    *request.mutable_bookmark() = bookmark;
+    store.core().txns().feeds().Read(request, &call->response,
+                                     [call](const absl::Status&) { call->is_done = true; });
+    return call;
+  }
+  feed::v1::ReadResponse ReadAfter(Timestamp after, const feed::v1::Bookmark& bookmark = {}) {
+    const auto call = BeginRead(Leader(left_), after, bookmark);
+    EXPECT_TRUE(RunUntil([&] { return call->is_done; }));
+    return call->response;
+  }
+  static std::vector<std::string> In(const feed::v1::ReadResponse& response) {
+    EXPECT_TRUE(IsOk(response));
+    return TextsOf(response.events(), 4);
+  }
+  // For the keys below "c".
+  std::shared_ptr<WaitCall> BeginWait(const feed::v1::ReadResponse& last, uint64_t ms) {
+    auto call = std::make_shared<WaitCall>();
+    feed::v1::WaitRequest& request = call->request;
+    Address(Leader(left_), left_, *request.mutable_context());
+    request.mutable_context()->set_cluster_id(cluster_->clients()[0]->pd().cluster_id().value());
+    request.mutable_range()->set_start_key(Key(""));
+    request.mutable_range()->set_end_key(Key("c"));
+    *request.mutable_bookmark() = last.bookmark();
+    request.set_after(last.resolved());
+    request.set_wait_ms(ms);
+    Leader(left_).core().txns().feeds().Wait(request, &call->response,
+                                             [call](const absl::Status&) { call->is_done = true; });
+    return call;
+  }
+
+  // --- A client's feed of the whole keyspace ----------------------------------------------------
+  client::ClientOptions ClientOptions() {
+    client::ClientOptions options;
+    options.pd_addresses = {cluster_->pd().front()->host()};
+    return options;
+  }
+  void Open(feed::Options options) {
+    bool is_connected = false;
+    process_ = std::make_unique<TxnProcess>(&cluster_->world(), &cluster_->fabric(), "reader",
+                                            ClientOptions(), env::Random(1),
+                                            [&](TxnProcess&) { is_connected = true; });
+    process_->UseKeyspace(KeyspaceId(1));
+    ASSERT_TRUE(RunUntil([&] { return is_connected; }));
+    options.progress_interval = std::chrono::milliseconds(500);
+    feed_ = feed::Feed::Open(feed::Source::Of(process_->txn().engine()), options).value();
+  }
+  void TakeBatch() {
+    const std::optional<feed::Batch> batch = feed_->Take().value();
+    if (!batch.has_value()) return;
+    for (const Event& event : batch->events) {
+      EXPECT_TRUE(event.kind() == Event::CURRENT || event.timestamp() > resolved_);
+      events_.push_back(event);
+    }
+    EXPECT_GE(batch->resolved, resolved_);
+    resolved_ = batch->resolved;
+  }
+  // What the feed has delivered since the last call, when it has resolved the present.
+  std::vector<std::string> CatchUp() {
+    const Timestamp present = Now();
+    for (int look = 0; look < 1000 && resolved_ < present; ++look) {
+      RunFor(std::chrono::milliseconds(10));
+      TakeBatch();
+    }
+    EXPECT_GE(resolved_, present);
+    return TextsOf(std::exchange(events_, {}), 0);
+  }
+  client::RawClient& RawClient(uint32_t keyspace) {
+    raw_ = std::make_unique<ClientNode>(&cluster_->world(), &cluster_->fabric(), "raw",
+                                        ClientNodeOptions{ClientOptions(), 0, KeyspaceId(keyspace)},
+                                        env::Random(1));
+    CHECK_OK(raw_->Connect());
+    return raw_->raw();
+  }
+
+  std::unique_ptr<TxnProcess> process_;
+  std::unique_ptr<ClientNode> raw_;
+  std::shared_ptr<feed::Feed> feed_;
+  std::vector<Event> events_;
+  Timestamp resolved_ = 0;
+};
+
+TEST_F(FeedTest, Failure12AMergeDuringTheFirstScanLosesNothing) {
+  for (const char* name : {"a", "b", "c", "d", "p", "q", "r", "s"}) Put(Key(name), "1");
+  // It reads ahead by only a few keys.
+  Open({.after = Now(), .with_contents = true, .piece_bytes = 1});
+  RunFor(std::chrono::milliseconds(200));
+  Put(Key("d"), "2");
+  BeginMerge(left_, right_);
+  ASSERT_TRUE(RunUntil([&] { return IsOneRegion(left_, right_); }));
+  Put(Key("s"), "3");
+  Put(left_, "4");
+  std::vector<std::string> events = CatchUp();
+  ASSERT_EQ(events.size(), 11u);
+  EXPECT_THAT(std::vector(events.begin(), events.begin() + 8),
+              ::testing::Each(::testing::MatchesRegex("CURRENT . 1")));
+  events.erase(events.begin(), events.begin() + 8);
+  EXPECT_THAT(events, ElementsAre("PUT d 2", "PUT s 3", "PUT a 4"));
+}
+
+TEST_F(FeedTest, Failure13ResolvedNeverGoesBackAfterAMergeAndASplit) {
+  Open({.after = Now()});
+  EXPECT_THAT(CatchUp(), IsEmpty());
+  // The merged region has the keys of both, and this one was never written in its log.
+  Put(left_, "1");
+  BeginMerge(left_, right_);
+  ASSERT_TRUE(RunUntil([&] { return IsOneRegion(left_, right_); }));
+  Put(right_, "2");
+  EXPECT_THAT(CatchUp(), ElementsAre("PUT a 1", "PUT p 2"));
+  Split(Key("c"));
+  Put(right_, "3");
+  Put(left_, "4");
+  EXPECT_THAT(CatchUp(), ElementsAre("PUT p 3", "PUT a 4"));
+}
+
+TEST_F(FeedTest, Failure14ADeposedLeaderResolvesNothing) {
+  const feed::v1::ReadResponse first = ReadAfter(Now());
+  const auto wait = BeginWait(first, 20'000);
+  CutOff(node(1));
+  Leader(left_, &node(1));
+  const Timestamp written = Put(left_, "new");
+  const auto read = BeginRead(node(1), first.resolved(), first.bookmark());
+  ASSERT_TRUE(RunUntil([&] { return read->is_done && wait->is_done; }));
+  EXPECT_TRUE(read->response.has_region_error());
+  EXPECT_LT(wait->response.safe_ts(), written);
+}
+
+TEST_F(FeedTest, Failure14AFollowerThatLagsResolvesOnlyWhatItHas) {
+  const Timestamp before = Now();
+  HoldApply(node(0), true);
+  Put(left_, "late");
+  const auto read = BeginRead(node(0), before);
+  RunFor(std::chrono::milliseconds(100));
+  HoldApply(node(0), false);
+  ASSERT_TRUE(RunUntil([&] { return read->is_done; }));
+  EXPECT_THAT(In(read->response), ElementsAre("PUT a late"));
+}
+
+TEST_F(FeedTest, Failure15ResolvedStaysBelowACommitThatIsUnderWay) {
+  const Timestamp before = Now();
+  const Txn txn = Begin(left_);
+  ASSERT_TRUE(IsOk(Do(txn.Prewrite({left_}))));
+  const Timestamp commit_ts = Now();
+  Put(Key("b"), "later");
+  const feed::v1::ReadResponse first = ReadAfter(before);
+  EXPECT_THAT(In(first), IsEmpty());
+  EXPECT_LT(first.resolved(), commit_ts);
+  ASSERT_TRUE(IsOk(Do(txn.Commit({left_}, commit_ts))));
+  EXPECT_THAT(In(ReadAfter(first.resolved(), first.bookmark())),
+              ElementsAre("PUT a new", "PUT b later"));
+}
+
+TEST_F(FeedTest, Failure16AFeedBehindGcSaysSoAndOneAtItsPointHasTheDeletion) {
+  const Timestamp first = Put(left_, "old");
+  kvrpcpb::PrewriteRequest deletion = Begin(left_).OnePhase({left_}, "");
+  deletion.mutable_mutations(0)->set_op(kvrpcpb::Del);
+  const Timestamp deleted = Do(deletion).one_pc_commit_ts();
+  node(1).core().txns().safe_points().RaiseGc(deleted - 1);
+  EXPECT_THAT(In(ReadAfter(deleted - 1)), ElementsAre("DELETE a "));
+  node(1).core().txns().safe_points().RaiseGc(deleted);
+  EXPECT_THAT(ReadAfter(deleted - 1).error(), StartsWith("HistoryLost"));
+  Open({.after = first});
+  RunFor(std::chrono::seconds(1));
+  EXPECT_TRUE(client::IsSnapshotTooOld(feed_->Take().status()));
+}
+
+TEST_F(FeedTest, Failure17AReaderThatHasStoppedIsSentOnlyAFewPieces) {
+  const Timestamp before = Now();
+  for (int i = 0; i < 100; ++i) Put(Key(absl::StrCat("a", i)), std::string(1000, 'v'));
+  Open({.after = before, .by_commit = false, .piece_bytes = 2000});
+  RunFor(std::chrono::seconds(5));
+  EXPECT_LE(Metric(node(1), "flotilla_store_feed_events_total"), 10);
+  EXPECT_EQ(CatchUp().size(), 100u);
+}
+
+TEST_F(FeedTest, Failure18ALongTransactionDoesNotHoldAFeedBack) {
+  Open({.after = Now()});
+  const Txn txn = Begin(left_);
+  ASSERT_TRUE(IsOk(Do(txn.Prewrite({left_, Key("b")}))));
+  Put(Key("c"), "meanwhile");
+  EXPECT_THAT(CatchUp(), ElementsAre("PUT c meanwhile"));
+  // The feed has pushed its commit above what it has resolved.
+  EXPECT_FALSE(IsOk(Do(txn.Commit({left_}, resolved_))));
+  ASSERT_TRUE(IsOk(Do(txn.Commit({left_, Key("b")}, Now()))));
+  EXPECT_THAT(CatchUp(), ElementsAre("PUT a new", "PUT b new"));
+}
+
+TEST_F(FeedTest, ARangeDeletionIsAnEventAndAGapOnlyIfItHasErasedUnreadChanges) {
+  const Timestamp before = Now();
+  Put(Key("b"), "erased");
+  const feed::v1::ReadResponse first = ReadAfter(before);
+  ASSERT_TRUE(IsOk(Do(DeleteRange(Key("b"), Key("c")))));
+  Put(Key("d"), "after");
+  EXPECT_THAT(In(ReadAfter(first.resolved(), first.bookmark())),
+              ElementsAre("DELETE_RANGE b c", "PUT d after"));
+  EXPECT_THAT(In(ReadAfter(before)), ElementsAre("GAP b c", "DELETE_RANGE b c", "PUT d after"));
+}
+
+TEST_F(FeedTest, ARangeDeletionTravelsWithASnapshot) {
+  const Timestamp before = Now();
+  Kill(node(0));
+  ASSERT_TRUE(IsOk(Do(DeleteRange(Key("b"), Key("c")))));
+  Put(left_, "1");
+  for (StoreNode* const store : {&node(1), &node(2)}) {
+    RunFor(std::chrono::milliseconds(100));
+    ASSERT_TRUE(store->disk().engine.Flush().ok());
+    store->core().host().TruncateLog(ViewOn(*store, left_)->region.id(), Index(UINT64_MAX));
+  }
+  RunFor(std::chrono::seconds(1));
+  Restart(node(0));
+  RunFor(std::chrono::seconds(5));
+  MoveLeader(left_, node(0));
+  EXPECT_THAT(In(ReadAfter(before)), ElementsAre("GAP b c", "DELETE_RANGE b c", "PUT a 1"));
+}
+
+TEST_F(FeedTest, AWaitEndsOnlyWithAWriteToItsRangeOrQuietly) {
+  const feed::v1::ReadResponse first = ReadAfter(Now());
+  const auto quiet = BeginWait(first, 3000);
+  const Timestamp elsewhere = Put(Key("d"), "elsewhere");
+  RunFor(std::chrono::milliseconds(2500));
+  EXPECT_FALSE(quiet->is_done);
+  ASSERT_TRUE(RunUntil([&] { return quiet->is_done; }));
+  EXPECT_TRUE(quiet->response.is_quiet());
+  EXPECT_GT(quiet->response.safe_ts(), elsewhere);
+  const auto woken = BeginWait(first, 20'000);
+  RunFor(std::chrono::milliseconds(100));
+  EXPECT_EQ(Metric(node(1), "flotilla_store_feed_waiters"), 1);
+  Put(left_, "here");
+  EXPECT_TRUE(RunUntil([&] { return woken->is_done; }, std::chrono::milliseconds(10)));
+  EXPECT_FALSE(woken->response.is_quiet());
+  // The write has preceded this one.
+  const auto late = BeginWait(first, 20'000);
+  EXPECT_TRUE(RunUntil([&] { return late->is_done; }, std::chrono::milliseconds(10)));
+  RunFor(std::chrono::seconds(80));
+  EXPECT_EQ(Metric(node(1), "flotilla_store_feed_bytes"), 0);
+}
+
+TEST_F(FeedTest, RawKeysWithoutHistoryHaveNoFeed) {
+  const auto feed = feed::Feed::Open(feed::Source::Of(RawClient(1).core()), {});
+  EXPECT_THAT(std::string(feed.status().message()), ::testing::HasSubstr("--history"));
+}
+
+class RawHistoryTest : public FeedTest {
+  void Adjust(Plan& plan) override {
+    plan.pd.replica.schedule.gc.retention = std::chrono::seconds(20);
+    plan.pd.replica.schedule.gc.reader_limit = std::chrono::seconds(0);
+    plan.store.core.heartbeat_interval = std::chrono::seconds(1);
+  }
+};
+
+TEST_F(RawHistoryTest, ABatchHasOneTimestampAndGcRemovesOnlyItsHistory) {
+  client::RawClient& raw = RawClient(kHistoryBit + 1);
+  feed_ = feed::Feed::Open(feed::Source::Of(raw.core()), {.after = Now()}).value();
+  raw.BatchPutAsync({{"a", "1"}, {"b", "2"}}, {}, [](const absl::Status& put) { CHECK_OK(put); });
+  RunFor(std::chrono::seconds(1));
+  TakeBatch();
+  ASSERT_THAT(TextsOf(events_, 0), ElementsAre("PUT a 1", "PUT b 2"));
+  EXPECT_EQ(events_[0].timestamp(), events_[1].timestamp());
+  feed_->Cancel();
+  const auto has = [this](engine::ColumnFamily family) {
+    const auto records = node(0).disk().engine.NewIterator(family);
+    records->SeekToFirst();
+    return records->Valid();
+  };
+  EXPECT_TRUE(has(engine::ColumnFamily::kWrite));
+  EXPECT_TRUE(
+      RunUntil([&] { return !has(engine::ColumnFamily::kWrite); }, std::chrono::minutes(3)));
+  EXPECT_TRUE(has(engine::ColumnFamily::kDefault));
+}
+
+}  // namespace
+}  // namespace flotilla::sim
