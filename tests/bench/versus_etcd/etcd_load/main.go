@@ -1,11 +1,12 @@
 // A load generator for etcd on its own Go client: one process, a fixed number of operations in flight.
 //
-//	etcd_load --endpoints A,B,C --workload wait|fill|write|read|mixed|fill-bank|bank [--clients N]
+//	etcd_load --endpoints A,B,C --workload wait|fill|write|read|mixed|fill-bank|bank|watch [--clients N]
 //	          [--value-size B] [--keys N] [--seconds S] [--connections N]
 //
 // write and read choose keys uniformly; mixed does half of each; reads are linearizable. Prints one
 // line of JSON: operations, errors, seconds, and percentiles of latency in microseconds.
 // bank transfers money between the accounts that fill-bank creates (bank.go).
+// watch receives the first --keys events since the first revision.
 package main
 
 import (
@@ -48,7 +49,7 @@ type load struct {
 
 func main() {
 	endpoints := flag.String("endpoints", "127.0.0.1:2379", "addresses of members, separated by commas")
-	workload := flag.String("workload", "write", "wait, fill, write, read, mixed, fill-bank or bank")
+	workload := flag.String("workload", "write", "wait, fill, write, read, mixed, fill-bank, bank or watch")
 	inFlight := flag.Int("clients", 1, "operations in flight")
 	valueSize := flag.Int("value-size", 128, "bytes of a value")
 	keys := flag.Int("keys", 100000, "number of keys")
@@ -72,6 +73,13 @@ func main() {
 	}
 	if *workload == "wait" {
 		if err := l.wait(60 * time.Second); err != nil {
+			fmt.Fprintf(os.Stderr, "etcd_load: %v\n", err)
+			os.Exit(1)
+		}
+		return
+	}
+	if *workload == "watch" {
+		if err := l.watch(); err != nil {
 			fmt.Fprintf(os.Stderr, "etcd_load: %v\n", err)
 			os.Exit(1)
 		}
@@ -117,6 +125,16 @@ func (l *load) wait(patience time.Duration) error {
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
+}
+
+func (l *load) watch() error {
+	events := 0
+	for response := range l.clients[0].Watch(context.Background(), "key-", clientv3.WithPrefix(), clientv3.WithRev(1)) {
+		if events += len(response.Events); events >= l.keys {
+			return nil
+		}
+	}
+	return fmt.Errorf("the watch has ended after %d events", events)
 }
 
 func (l *load) run(inFlight int, duration time.Duration) result {
