@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The HTTP API for data against a real cluster. Every response is validated against the OpenAPI description that the
-server serves, and the examples of docs/using/http_api.md are run. tests/client/web/data has the races and failures."""
+server serves, and the examples of docs/using/http_api.md are run. tests/client/web/data has the races and failures,
+and watch_test.py the feeds and revisions."""
 import base64
 import concurrent.futures
 import copy
@@ -61,6 +62,7 @@ class HttpApiTest(unittest.TestCase):
         cls.cluster = Cluster(cls.addClassCleanup)
         cls.cluster.cli("keyspace", "create", "ring", "--partitioning", "hash", "--arcs", "4")
         cls.cluster.cli("keyspace", "create", "copy")
+        cls.cluster.cli("keyspace", "create", "past", "--history")
         cls.cluster.cli("region", "split", "scan/3")
         cls.cluster.cli("--transactional", "region", "split", "account/2", "scan/3")
 
@@ -94,6 +96,7 @@ class HttpApiTest(unittest.TestCase):
             self.expect(200, "GET", f"/{space}?prefix=all/&limit=1")
             self.expect(200, "POST", f"/import/{space}", self.expect(200, "GET", f"/export/{space}?prefix=all/").body)
             self.expect(204, "DELETE", f"/{space}/all/a")
+            self.cluster.watch(self.addCleanup, f"/watch/{space}?keyspace=past&prefix=all/").until_resolved()
         self.expect(200, "POST", "/query", {"prefix": "all/", "count": True})
         paths = self.cluster.description["paths"].values()
         described = {operation["operationId"] for path in paths for operation in path.values()

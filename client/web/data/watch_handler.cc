@@ -61,7 +61,6 @@ class EventStream : public std::enable_shared_from_this<EventStream> {
     if (!call.has_responded()) {
       if (!batch_.delay.ok()) return Fail(batch_.delay);
       call.BeginEvents();
-      call.WhenClosed([feed = feed_] { feed->Cancel(); });
     }
     Send();
   }
@@ -133,7 +132,7 @@ absl::Status WatchKeys(const Request& request) {
   ASSIGN_OR_RETURN(Arguments arguments,
                    ParseArguments(call.query(), {"hex", "prefix", "start", "end", "after",
                                                  "contents", "old_values", "order"}));
-  if (const auto id = call.request().Header("Last-Event-ID"); id && !id->empty()) {
+  if (const auto id = call.request().Header("last-event-id"); id && !id->empty()) {
     ASSIGN_OR_RETURN(arguments.after, ParseRevision("Last-Event-ID", *id));
     arguments.contents = false;
   }
@@ -151,6 +150,9 @@ absl::Status WatchKeys(const Request& request) {
                                      .by_commit = arguments.by_commit,
                                      .piece_bytes = 256 << 10,
                                      .shared_bytes = request.feed_bytes}));
+  // The client may leave before a store has accepted the feed.
+  request.call->WatchClient();
+  request.call->WhenClosed([feed] { feed->Cancel(); });
   std::make_shared<EventStream>(request, arguments, std::move(feed))->Next();
   return absl::OkStatus();
 }

@@ -299,7 +299,8 @@ TEST(AccessTest, PagesOfListedOriginsUseTheApiWithATokenButNotWithTheCookie) {
     for (const auto& [reply, status] : replies) {
       EXPECT_EQ(reply.status, status);
       EXPECT_EQ(reply.Header("access-control-allow-origin"), origin);
-      EXPECT_THAT(reply.Header("access-control-expose-headers"), HasSubstr("ETag"));
+      EXPECT_THAT(reply.Header("access-control-expose-headers"),
+                  HasSubstr("ETag, Flotilla-Revision"));
       EXPECT_EQ(reply.Header("access-control-allow-credentials"), "");
       EXPECT_EQ(reply.Header("vary"), "Origin");
     }

@@ -34,7 +34,7 @@ function cardsOf({ now_ms: now, last_backup: last, schedules, feeds, mirrors }) 
     card("Last backup", null, last ? facts([
       ["Age", duration(last.age_ms)],
       ["Keys", last.everything ? "all" : "one keyspace, or the plain keys"],
-      ["Location", code(last.location)],
+      ["Location", h("code", {}, last.location)],
       ["Id", code(last.id)],
     ]) : h("div.stack", {}, h("p.note.warn", {}, "This cluster has no backup yet."),
       command("flotilla backup create s3://BUCKET/PREFIX"))),

@@ -146,6 +146,8 @@ TEST_F(TransactionRunTest, AScanReadsOneKeyMoreThanItsLimitAndTakesNoLock) {
 }
 
 TEST_F(TransactionRunTest, TheKeysOfAllRangesCountTowardsOneLimit) {
+  budget_ = std::make_shared<MemoryBudget>(
+      4 << 20, "values", &registry_.AddGauge("flotilla_test_more_bytes", "Bytes"));
   const auto repeat = [](int count, const std::string& before, const std::string& after) {
     std::string list;
     for (int i = 0; i < count; ++i) list.append(before).append(std::to_string(i)).append(after);
