@@ -11,6 +11,7 @@
 #include "client/backup/replay.h"
 #include "client/feed/follow.h"
 #include "common/base/bytes.h"
+#include "common/base/feed_name.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
 #include "common/env/random.h"
@@ -32,26 +33,33 @@ class LogWriter {
         tick_(tick),
         notice_(notice) {}
 
-  absl::Status Run(const std::function<void(const v1::SegmentHeader&)>& on_written) {
+  absl::Status Run(bool may_continue,
+                   const std::function<void(const v1::SegmentHeader&)>& on_written) {
     on_written_ = on_written;
     const std::unique_ptr<client::Session> session = cluster_.open_session(cluster_.options);
     ASSIGN_OR_RETURN(admin_, session->admin());
-    ASSIGN_OR_RETURN(const bool continues, Continue());
+    ASSIGN_OR_RETURN(const bool continues, may_continue ? Continue() : false);
     if (!continues) RETURN_IF_ERROR(Begin());
     ClusterFeed feeds(cluster_, admin_, scope_,
                       {.after = header_.after(),
                        .by_commit = false,
                        .progress_interval = std::chrono::seconds(2)},
                       &clock_, notice_);
-    RETURN_IF_ERROR(Poll(feeds));
     if (!continues) {
+      RETURN_IF_ERROR(Poll(feeds));
       RETURN_IF_ERROR(feed::SavePosition(admin_->gc(), header_.log(), header_.after()));
       RETURN_IF_ERROR(Flush(feeds));
     }
     RETURN_IF_ERROR(EnsureBackup());
     const absl::Status ended = Follow(feeds);
     // A deleted keyspace ends its log, and the last changes cannot be read again.
-    if (!absl::IsCancelled(ended) && !is_flushing_) Flush(feeds).IgnoreError();
+    if (!absl::IsCancelled(ended) && !is_flushing_ && !changes_.empty()) Flush(feeds).IgnoreError();
+    if (client::IsSnapshotTooOld(ended)) {
+      // It expires if this fails.
+      admin_->gc().DeleteBarrier(BarrierOfFeed(header_.log())).IgnoreError();
+      notice_(fmt::format("the stores have lost changes that {} needs, so a new log begins",
+                          header_.log()));
+    }
     return ended;
   }
 
@@ -213,7 +221,11 @@ class LogWriter {
 absl::Status KeepLog(const Cluster& cluster, const Archive& archive, const Scope& scope,
                      const env::Clock& clock, const Tick& tick, const Notice& notice,
                      const std::function<void(const v1::SegmentHeader&)>& on_written) {
-  return LogWriter(cluster, archive, scope, clock, tick, notice).Run(on_written);
+  for (bool may_continue = true;; may_continue = false) {
+    const absl::Status ended =
+        LogWriter(cluster, archive, scope, clock, tick, notice).Run(may_continue, on_written);
+    if (!client::IsSnapshotTooOld(ended)) return ended;
+  }
 }
 
 }  // namespace flotilla::backup

@@ -186,7 +186,7 @@ class Replayer {
   std::pair<bool, std::string> Judge(const Replayed& replayed) const {
     const v1::KeySet& set = replayed.set;
     if (!HasFeed(set)) {
-      if (SumsOf(*replayed.base).rows() == 0) return {false, ""};
+      if (replayed.base == nullptr || SumsOf(*replayed.base).rows() == 0) return {false, ""};
       return {
           !options_.replaces,
           fmt::format("the {} have no history, so they {}", NameOf(set),
@@ -268,7 +268,8 @@ absl::Status NotReached(const Archive& archive, const std::vector<Log>& logs, ui
   }
   if (spans.empty()) {
     return absl::NotFoundError(fmt::format(
-        "{} has no continuous log with a backup; `flotilla backup log` keeps one", archive.name()));
+        "{} has no continuous log that reaches past a backup; `flotilla backup log` keeps one",
+        archive.name()));
   }
   return absl::OutOfRangeError(
       fmt::format("no log of these keys {}; {} has logs {}",

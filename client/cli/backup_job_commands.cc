@@ -51,7 +51,7 @@ class BackupLogCommand final : public ArchiveCommand {
         Json json{{"log", header.log()}, {"to", to}, {"lag_ms", lag_ms}};
         toolkit::AddUint64(json, "timestamp", header.resolved());
         console.out << toolkit::DumpJson(std::move(json)) << '\n' << std::flush;
-      } else if (name.empty()) {
+      } else if (name != header.log()) {
         console.out << fmt::format("writing {}/{}; Ctrl-C ends it", archive.name(), header.log())
                     << '\n'
                     << std::flush;
