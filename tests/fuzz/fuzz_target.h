@@ -39,6 +39,7 @@ std::unique_ptr<FuzzTarget> MakeDataApiTarget();
 std::unique_ptr<FuzzTarget> MakeSqlTarget();
 std::unique_ptr<FuzzTarget> MakeQueryTarget();
 std::unique_ptr<FuzzTarget> MakeBackupRowsTarget();
+std::unique_ptr<FuzzTarget> MakeLogSegmentTarget();
 
 struct NamedTarget {
   std::string_view name;
@@ -67,6 +68,7 @@ inline constexpr NamedTarget kTargets[] = {
     {"sql", MakeSqlTarget},
     {"query", MakeQueryTarget},
     {"backup_rows", MakeBackupRowsTarget},
+    {"log_segment", MakeLogSegmentTarget},
 };
 
 }  // namespace flotilla::fuzz

@@ -129,7 +129,7 @@ class BackupTest(BackupCase):
     def test_the_examples_of_the_manual(self):
         page = (transcript.DOCS / "operating/backup.md").read_text()
         self.assertEqual(transcript.check(self, page, self.old.directory, PATH=f"{FLOTILLA.parent}:{os.environ['PATH']}",
-                                          FLOTILLA_PD=self.old.command[2]), 8)
+                                          FLOTILLA_PD=self.old.command[2]), 10)
 
     def test_a_backup_of_format_1_is_restored(self):
         words = ["restore", HERE / "format1", "--key-file", HERE / "format1/key", "--keyspace", "shop", "--as", self.name]
@@ -250,7 +250,8 @@ class BackupTest(BackupCase):
         self.cli("backup", "create", self.folder, *keys)
         self.interrupt("PUT", signal.SIGKILL, "backup", "create", self.bucket, *keys)
         self.cli("restore", self.folder, *keys, "--replace", "--yes")
-        self.assertIn("a restore has replaced", self.cli("backup", "create", self.bucket, "--resume", code=1))
+        self.assertIn("a restore has replaced these keys since the timestamp of this backup",
+                      self.cli("backup", "create", self.bucket, "--resume", code=1))
         self.cli("backup", "delete", self.bucket, self.cli("backup", "list", self.bucket)["backups"][0]["id"], "--yes")
         self.cli("backup", "create", self.bucket, *keys)
 

@@ -1,0 +1,343 @@
+#!/usr/bin/env python3
+"""Continuous logs, schedules and mirrors between real clusters. "failure N" in a name is a line of the table in
+docs/internals/backup_internals.md."""
+import concurrent.futures
+import datetime
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import unittest
+
+from fake_s3 import FakeS3
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(HERE.parents[1] / "web"))
+from console_cluster import FLOTILLA, free_port_base  # noqa: E402
+
+DEADLINE = 120
+NOT_FOUND, MISMATCH = 3, 8
+TXN, EVENTS, PLAIN = ["--transactional"], ["--keyspace", "events"], ["--api-version", 1, "--transactional"]
+
+
+def until(condition):
+    """Returns its first true result."""
+    deadline = time.monotonic() + DEADLINE
+    while not (result := condition()):
+        assert time.monotonic() < deadline, "the condition was not met"
+        time.sleep(0.05)
+    return result
+
+
+class Site:
+    """A cluster of one store, whose programs all have the variables."""
+
+    def __init__(self, cleanup, pds=1, tls=False, **variables):
+        directory = tempfile.TemporaryDirectory(prefix="flotilla-jobs.")
+        cleanup(directory.cleanup)
+        self.directory, base = pathlib.Path(directory.name), free_port_base(1, pds)
+        self.pd = ",".join(f"127.0.0.1:{base + i}" for i in range(pds))
+        self.variables, certs = {"FLOTILLA_PD": self.pd, **variables}, self.directory / "certs"
+        if tls:
+            self.cli("cert", "--dir", certs)
+            self.variables.update(FLOTILLA_CA=certs / "ca.pem", FLOTILLA_CERT=certs / "admin.pem",
+                                  FLOTILLA_KEY=certs / "admin-key.pem")
+        data = ["--data", self.directory / "data"]
+        cleanup(lambda: self.start("down", *data).communicate())
+        started = self.cli("up", *data, "--detach", "--no-web", "--stores", 1, "--pds", pds, "--port-base", base,
+                           *(["--certs", certs] if tls else []))
+        self.pids = {one["address"]: one["pid"] for one in started["processes"]}
+
+    def start(self, *words):
+        return subprocess.Popen([FLOTILLA, "--json", *map(str, words)], env=self.variables, stdin=subprocess.PIPE,
+                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+
+    def cli(self, *words, code=0, text=""):
+        """Returns the result, or all that a failure prints."""
+        process = self.start(*words)
+        out, err = process.communicate(text)
+        assert process.returncode == code, f"{words}: exit code {process.returncode}: {out}{err}"
+        return out + err if code else json.loads(out.splitlines()[-1]) if out else None
+
+    def checksum(self, *keys):
+        result = self.cli(*keys, "kv", "checksum", "--no-hints")
+        return result["keys"], result["checksum"]
+
+    def load(self, keys, prefix, value):
+        self.cli(*keys, "kv", "load", "-", text="".join(f"{prefix}{i}\t{value}\n" for i in range(300)))
+
+    def now(self):
+        """A timestamp after all writes so far. All later ones are in a later millisecond."""
+        def timestamp():
+            return int(self.cli(*TXN, "watch", "--prefix", "none", "--until", "now")["revision"])
+        first = timestamp()
+        until(lambda: timestamp() >> 18 > first >> 18)
+        return first | (1 << 18) - 1
+
+    def feeds(self):
+        return {one["name"]: int(one["revision"]) for one in self.cli("feed", "list")["feeds"]}
+
+
+class Job:
+    """A command that runs until it is ended, and reports its position in lines."""
+
+    def __init__(self, site, cleanup, *words):
+        self.process, self.lines = site.start(*words), []
+        self.reader = threading.Thread(target=lambda: self.lines.extend(map(json.loads, self.process.stdout)))
+        self.reader.start()
+        cleanup(self.end, signal.SIGKILL)
+
+    def reach(self, timestamp):
+        def has_reached():
+            assert self.process.poll() is None, self.process.stderr.read()
+            last = self.lines[-1] if self.lines else {}
+            return int(last.get("timestamp", last.get("revision", 0))) >= timestamp and last
+        return until(has_reached)
+
+    def end(self, number=None):
+        """Returns the exit code and the errors."""
+        if number:
+            self.process.send_signal(number)
+        if not self.process.stderr.closed:
+            self.process.wait(DEADLINE)
+            self.reader.join()
+            with self.process:
+                self.errors = self.process.stderr.read()
+        return self.process.returncode, self.errors
+
+
+def time_text(timestamp):
+    """As a user east of Greenwich writes it."""
+    zone = datetime.timezone(datetime.timedelta(hours=2))
+    moment = datetime.datetime.fromtimestamp(0, zone) + datetime.timedelta(milliseconds=timestamp >> 18)
+    return moment.isoformat(" ", "milliseconds")
+
+
+class JobsTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.s3 = FakeS3()
+        cls.addClassCleanup(cls.s3.close)
+        cls.site = site = Site(cls.addClassCleanup, **cls.s3.variables)
+        site.cli("keyspace", "create", "events", "--history")
+        for keys in TXN, EVENTS:
+            site.cli(*keys, "region", "split", "order/2")
+            site.load(keys, "order/", "first")
+        site.cli("kv", "put", "without history", "first")
+        site.cli("sql", "CREATE TABLE t(x); CREATE INDEX i ON t(x); INSERT INTO t VALUES (1)")
+        # GC keeps at least 10 seconds, and takes longer to pass a stopped log. It does so during the other tests.
+        cls.stopped_log = cls.begin_log(cls.addClassCleanup, site.directory / "lost", *EVENTS)
+        cls.stopped_log.process.send_signal(signal.SIGSTOP)
+        site.cli(*EVENTS, "kv", "put", "lost", "1")
+        cls.after_the_stop = lost = site.now()
+        site.cli("feed", "delete", cls.stopped_log.lines[0]["log"])
+
+        def collect():
+            until(lambda: time.time() - 10.1 > (lost >> 18) / 1000)
+            until(lambda: int(site.cli("gc", "run", "--retention", "10s")["safe_point"]) > lost)
+        cls.collection = cls.enterClassContext(concurrent.futures.ThreadPoolExecutor()).submit(collect)
+
+    def job(self, *words):
+        return Job(self.site, self.addCleanup, *words)
+
+    @classmethod
+    def begin_log(cls, cleanup, location, *options):
+        log = Job(cls.site, cleanup, "backup", "log", location, *options)
+        log.reach(1)
+        until(lambda: any(one["state"] == "complete" for one in cls.site.cli("backup", "list", location)["backups"]))
+        until(lambda: "backup-" not in str(cls.site.cli("gc", "barrier", "list")))
+        return log
+
+    def test_a_mistake_is_undone_to_the_moment_before(self):
+        site, folder = self.site, self.site.directory / "mistake"
+        log = self.begin_log(self.addCleanup, folder)
+        site.cli("keyspace", "create", "later", "--history")
+        sets = [TXN, EVENTS, PLAIN, ["--keyspace", "later"]]
+        for keys in sets:
+            site.load(keys, "order/1", "second")
+            site.cli(*keys, "kv", "delete", "--prefix", "order/11", "--yes")
+        log.end(signal.SIGKILL)
+        for keys in sets:
+            site.cli(*keys, "kv", "put", "order/110", "while the log was down")
+            site.cli(*keys, "kv", "delete", "order/12")
+        site.cli(*EVENTS, "kv", "put", "lease", "1", "--ttl", "10h")
+        site.cli("sql", "INSERT INTO t VALUES (2)")
+        site.cli("kv", "put", "without history", "second")
+        before, moment = [site.checksum(*keys) for keys in sets], site.now()
+        log = self.job("backup", "log", folder)
+        log.reach(moment)
+        for keys in sets[:3]:
+            site.cli(*keys, "kv", "delete", "--prefix", "order/", "--yes")
+        site.cli("sql", "DROP TABLE t")
+        deletion = site.start("keyspace", "delete", "later", "--yes")
+        until(lambda: "later" not in str(site.cli("keyspace", "list")))
+        after, end = [site.checksum(*keys) for keys in sets[:3]], site.now()
+
+        new = Site(self.addCleanup)
+        restored = new.cli("restore", folder, "--at", time_text(moment))
+        self.assertEqual([new.checksum(*keys) for keys in sets], before)
+        self.assertEqual(new.cli("sql", "SELECT sum(x) FROM t INDEXED BY i")["rows"], [[3]])
+        self.assertAlmostEqual(new.cli(*EVENTS, "kv", "ttl", "lease")["ttl_seconds"], 36000, delta=900)
+        self.assertEqual(new.cli("kv", "get", "without history")["value"], "first")
+        self.assertIn("raw keys of keyspace DEFAULT have no history", str(restored["not_of_that_time"]))
+        self.assertIn("has logs from", new.cli("restore", folder, "--at", "1 hour ago", code=1))
+        self.assertIn("has logs from", new.cli("restore", folder, "--at", "2099-01-01", code=1))
+        self.assertIn("is not a time", new.cli("restore", folder, "--at", "teatime", code=2))
+
+        log.reach(end)
+        restored = new.cli("restore", folder, "--at", "latest", "--replace", "--yes")
+        self.assertEqual([new.checksum(*keys) for keys in sets[:3]], after)
+        self.assertIn("keyspace later were deleted", str(restored["not_of_that_time"]))
+
+        with self.subTest("failure 21: the log has what a restore has written"):
+            for keyspace in "DEFAULT", "events":
+                site.cli("restore", folder, "--at", moment, "--keyspace", keyspace, "--prefix", "order/", "--replace", "--yes")
+            self.assertEqual(site.checksum(*EVENTS), before[1])
+            self.assertEqual(site.cli("kv", "get", "without history")["value"], "second")
+            new.cli("restore", folder, "--at", site.now(), "--replace", "--yes")
+            self.assertEqual([new.checksum(*keys) for keys in sets[:3]], [site.checksum(*keys) for keys in sets[:3]])
+        # It waits until the stores have removed the keys and their history.
+        self.assertEqual((deletion.communicate()[1], deletion.returncode), ("", 0))
+        self.assertEqual(log.end(signal.SIGINT)[0], 0)
+        self.assertEqual(len(site.cli("backup", "verify", folder)["logs"]), 1)
+        site.cli("feed", "delete", log.lines[0]["log"])
+        segment = sorted(folder.glob("log-*/*.changes"))[2]
+        segment.write_bytes(segment.read_bytes()[:-1])
+        self.assertIn(segment.name, site.cli("backup", "verify", folder, code=MISMATCH))
+
+    def test_failures_19_and_20_a_log_is_never_ahead_of_its_files_and_has_one_writer(self):
+        site, bucket, keys = self.site, "s3://bucket/log", ["--keyspace", "uploads", *TXN]
+        site.cli("keyspace", "create", "uploads")
+        (key := site.directory / "key").write_text("ab" * 32)
+        options = ["--keyspace", "uploads", "--key-file", key]
+        first = self.begin_log(self.addCleanup, bucket, *options)
+        site.cli(*keys, "kv", "put", "k", "written")
+        moment, held, may_pass = site.now(), [], threading.Event()
+
+        def hold_the_next_upload(method, path):
+            if method != "PUT" or not path.endswith(".changes") or held:
+                return None
+            held.append(path)
+            may_pass.wait()
+            return 503
+        self.s3.fault = hold_the_next_upload
+        self.addCleanup(self.s3.heal)
+        self.addCleanup(may_pass.set)
+        until(lambda: held)
+        stored = first.lines[-1]
+        self.assertEqual(site.feeds()[stored["log"]], int(stored["timestamp"]))
+        self.assertTrue(held[0].endswith(f"-{stored['timestamp']}.changes"))
+        second = self.job("backup", "log", bucket, *options)
+        second.reach(moment)
+        may_pass.set()
+        self.assertEqual(first.end()[0], 1)
+        self.assertIn("another process continues", first.end()[1])
+        site.cli("keyspace", "delete", "uploads", "--yes", "--no-wait")
+        self.assertIn("uploads", second.end()[1])
+        self.assertNotEqual(second.end()[0], 0)
+        self.assertIn("--key-file", site.cli("restore", bucket, "--at", "latest", code=1))
+        site.cli("restore", bucket, "--at", moment, "--key-file", key)
+        self.assertEqual(site.cli(*keys, "kv", "get", "k")["value"], "written")
+        site.cli("feed", "delete", stored["log"])
+
+    def test_lost_changes_are_reported_and_a_new_log_begins_failure_20(self):
+        site, folder, log, lost = self.site, self.site.directory / "lost", self.stopped_log, self.after_the_stop
+        self.collection.result()
+        log.process.send_signal(signal.SIGCONT)
+        until(lambda: len(site.cli("backup", "list", folder)["backups"]) == 2)
+        old, new = site.cli("backup", "list", folder)["logs"]
+        self.assertLess(int(old.get("to_timestamp", 0)), lost)
+        self.assertIn("so a new log begins", log.end(signal.SIGINT)[1])
+        self.assertEqual([one["name"] in site.feeds() for one in (old, new)], [False, True])
+        site.cli("feed", "delete", new["name"])
+
+    def test_a_mirror_ends_equal_after_a_kill(self):
+        site, target = self.site, Site(self.addCleanup)
+        mirror, sets = ["mirror", "--to", target.pd], [TXN, EVENTS, PLAIN]
+        self.assertIn("--to names the cluster", site.cli("mirror", "--to", site.pd, code=1))
+        target.cli(*TXN, "kv", "put", "own", "1")
+        self.assertIn("not this mirror's", site.cli(*mirror, code=1))
+        target.cli(*TXN, "kv", "delete", "own")
+        job = self.job(*mirror)
+        self.assertGreaterEqual(job.reach(1)["lag_ms"], 0)
+        self.assertEqual([target.checksum(*keys) for keys in sets], [site.checksum(*keys) for keys in sets])
+        self.assertEqual([one["copying"] for one in target.cli("backup", "schedule", "list")["mirrors"]], [False])
+        site.cli("keyspace", "create", "mirrored", "--history")
+        sets.append(["--keyspace", "mirrored"])
+        for keys in sets:
+            site.load(keys, "m/", "first")
+            site.cli(*keys, "kv", "delete", "--prefix", "m/1", "--yes")
+        self.assertIn("no history: DEFAULT", job.end(signal.SIGKILL)[1])
+        for keys in sets:
+            site.cli(*keys, "kv", "put", "m/200", "erased before it was read")
+            site.cli(*keys, "kv", "delete", "--prefix", "m/2", "--yes")
+            site.load(keys, "m/21", "second")
+            site.cli(*keys, "kv", "delete", "m/3")
+        site.cli(*EVENTS, "kv", "put", "m/lease", "1", "--ttl", "10h")
+        self.assertFalse(site.cli(*mirror, "--once")["copying"])
+        self.assertEqual([target.checksum(*keys) for keys in sets], [site.checksum(*keys) for keys in sets])
+        self.assertAlmostEqual(target.cli(*EVENTS, "kv", "ttl", "m/lease")["ttl_seconds"], 36000, delta=900)
+        self.assertEqual(sum(name.startswith("mirror-") for name in site.feeds()), 1)
+        site.cli(*mirror, "--forget")
+        self.assertEqual(sum(name.startswith("mirror-") for name in site.feeds()), 0)
+        site.cli(*mirror, "--forget", code=NOT_FOUND)
+
+    def test_a_log_of_format_1_is_restored(self):
+        words = ["restore", HERE / "format1_log", "--key-file", HERE / "format1/key", "--keyspace", "shop"]
+        last = {"b": "logged"}
+        for name, at, expected in ("earlier", 471473580008013825, {**last, "gone/1": "base"}), ("last", "latest", last):
+            self.site.cli(*words, "--at", at, "--as", name)
+            for kind in [], TXN:
+                rows = self.site.cli("--keyspace", name, *kind, "kv", "scan")["rows"]
+                self.assertEqual({row["key"]: row["value"] for row in rows}, expected)
+
+
+class ScheduleTest(unittest.TestCase):
+    def test_pd_makes_and_expires_backups_with_tls_also_after_its_leader_is_killed(self):
+        s3, bucket = FakeS3(), "s3://bucket/scheduled"
+        self.addCleanup(s3.close)
+        site = Site(self.addCleanup, pds=3, tls=True, **s3.variables)
+
+        def last_run(name):
+            return {one["name"]: one["last_run"] for one in site.cli("backup", "schedule", "list")["schedules"]}[name] or {}
+
+        def backups():
+            return [one["id"] for one in site.cli("backup", "list", bucket)["backups"] if one["state"] == "complete"]
+        site.cli(*TXN, "kv", "put", "k", "first")
+        self.assertIn("nowhere", site.cli("backup", "schedule", "set", bucket, "--keyspace", "nowhere", code=NOT_FOUND))
+        site.cli("backup", "schedule", "set", bucket, "--every", "1s", "--keep", 1, "--full-every", 1)
+        first = until(lambda: last_run("default"))
+        self.assertEqual(first["error"], "")
+        oldest, arrived, may_pass = until(backups)[0], threading.Event(), threading.Event()
+        self.addCleanup(may_pass.set)
+
+        def hold_the_next_rows(method, path):
+            if method == "PUT" and path.endswith(".rows") and not arrived.is_set():
+                arrived.set()
+                may_pass.wait()
+        s3.fault = hold_the_next_rows
+        self.assertTrue(arrived.wait(DEADLINE))
+        interrupted = site.cli("backup", "list", bucket)["backups"][-1]["id"]
+        leader = next(one for one in site.cli("pd", "member", "list")["members"] if one["is_leader"])
+        os.kill(site.pids[leader["address"]], signal.SIGKILL)
+        until(lambda: f"scheduled/{interrupted}/manifest.jsonl" in s3.files)
+        run = until(lambda: (run := last_run("default"))["member"] != leader["name"] and run)
+        self.assertEqual(run["error"], "")
+        self.assertNotIn(oldest, backups())
+        self.assertIn(bucket, json.dumps(site.cli("backup", "schedule", "list")["last_backup"]))
+
+        s3.files.pop(next(path for path in list(s3.files) if "/schedules/" in path))
+        self.assertIn("is not the location that the schedule was set with", until(lambda: last_run("default")["error"]))
+        site.cli("backup", "schedule", "delete")
+        self.assertEqual(len(backups()), 1)
+        site.cli("restore", bucket, "--keyspace", "DEFAULT", "--as", "restored")
+        self.assertEqual(site.cli("--keyspace", "restored", *TXN, "kv", "get", "k")["value"], "first")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,452 @@
+// Continuous logs and their replay. "FailureN" is a line of docs/internals/backup_internals.md.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/backup/replay.h"
+#include "common/base/history_keyspace.h"
+#include "common/base/status_macros.h"
+#include "common/env/random.h"
+#include "tests/client/backup/memory_location.h"
+
+namespace flotilla::backup {
+namespace {
+
+using feed::v1::Event;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using Keys = std::map<std::string, std::string>;
+
+Event Change(Event::Kind kind, uint64_t timestamp, std::string key, std::string value_or_end = "",
+             uint64_t until = 0) {
+  Event event;
+  event.set_kind(kind);
+  event.set_timestamp(timestamp);
+  event.set_key(std::move(key));
+  *(kind == Event::PUT ? event.mutable_value() : event.mutable_end_key()) = std::move(value_or_end);
+  event.set_until(until);
+  return event;
+}
+
+Event PutAt(uint64_t timestamp, std::string key, std::string value) {
+  return Change(Event::PUT, timestamp, std::move(key), std::move(value));
+}
+
+// A log of one set of keys, from timestamp 1 on.
+class LogTest : public ::testing::Test {
+ protected:
+  LogTest() {
+    set_.set_keyspace("shop");
+    set_.set_keyspace_id(kHistoryBit | 1);
+    Reset();
+  }
+
+  // `key` fills a key; 0: none.
+  void Open(char key) {
+    std::optional<Cipher> cipher;
+    if (key != 0) cipher = Cipher::FromKeyFile(std::string(32, key)).value();
+    archive_ = std::make_unique<Archive>(
+        "there", std::make_unique<MemoryLocation>(&files_, &deletions_left_), cipher);
+  }
+  void Reset(char key = 0) {
+    files_.clear();
+    Open(key);
+    BeginLog(1);
+  }
+  void BeginLog(uint64_t start, uint64_t cluster_id = 0) {
+    next_.Clear();
+    next_.set_format(kFormat);
+    next_.set_log(NewLogName(static_cast<int64_t>(start), ++logs_));
+    next_.set_cluster_id(cluster_id);
+    next_.set_key_id(archive_->key_id());
+    next_.set_start(start);
+    next_.set_after(start);
+  }
+
+  Segment Next(uint64_t resolved, const std::vector<Event>& events) const {
+    Segment segment{next_, {}};
+    segment.header.set_resolved(resolved);
+    if (is_partial_) segment.body.set_only(set_.keyspace());
+    v1::SegmentBody::Changes& changes = *segment.body.add_sets();
+    *changes.mutable_set() = set_;
+    changes.set_resolved(resolved);
+    uint64_t newest = std::max(next_.newest(), resolved);
+    for (const Event& event : events) {
+      newest = std::max({newest, event.timestamp(), event.until()});
+      *changes.add_events() = event;
+    }
+    segment.header.set_newest(newest);
+    return segment;
+  }
+  absl::Status Write(const Segment& segment) {
+    RETURN_IF_ERROR(
+        WriteSegment(*archive_, segment.header, EncodeSegment(segment, archive_->cipher())));
+    next_ = segment.header;
+    next_.set_number(next_.number() + 1);
+    next_.set_after(next_.resolved());
+    return absl::OkStatus();
+  }
+  void Append(uint64_t resolved, const std::vector<Event>& events = {}) {
+    ASSERT_EQ(Write(Next(resolved, events)), absl::OkStatus());
+  }
+  void AppendWithoutSet(uint64_t resolved) {
+    Segment segment = Next(resolved, {});
+    segment.body.clear_sets();
+    ASSERT_EQ(Write(segment), absl::OkStatus());
+  }
+
+  // It has two parts, which meet at "k4".
+  std::string Backup(uint64_t timestamp, uint64_t finished, const Keys& keys) {
+    Manifest manifest;
+    manifest.summary.set_format(kFormat);
+    manifest.summary.set_id(NewBackupId(static_cast<int64_t>(timestamp), logs_));
+    manifest.summary.set_cluster_id(next_.cluster_id());
+    manifest.summary.set_key_id(archive_->key_id());
+    manifest.summary.set_timestamp(timestamp);
+    manifest.summary.set_finished(finished);
+    manifest.contents.set_last_keyspace_number(1);
+    if (is_partial_) manifest.contents.set_only(set_.keyspace());
+    v1::KeySet& set = *manifest.contents.add_sets() = set_;
+    for (const KeyRange& range : {KeyRange{"", "k4"}, KeyRange{"k4", ""}}) {
+      v1::Part& part = *set.add_parts();
+      part.set_start(range.start);
+      part.set_end(range.end);
+      std::string bytes;
+      for (const auto& [key, value] : keys) {
+        if (!range.Contains(key)) continue;
+        PutRow(bytes, {key, value});
+        AddRow(*part.mutable_sums(), {key, value}, 0);
+      }
+      if (bytes.empty()) continue;
+      *part.add_files() = archive_->WriteFile(manifest.summary.id(), Compress(bytes)).value();
+    }
+    EXPECT_EQ(archive_->Finish(manifest), absl::OkStatus());
+    return manifest.summary.id();
+  }
+
+  absl::StatusOr<Original> Plan(uint64_t timestamp) const {
+    return Replay(*archive_, timestamp, options_, [] { return absl::OkStatus(); });
+  }
+  // As a restore reads them.
+  absl::StatusOr<Keys> KeysAt(uint64_t timestamp) const {
+    ASSIGN_OR_RETURN(const Original original, Plan(timestamp));
+    Keys keys;
+    for (const v1::KeySet& set : original.manifest.contents.sets()) {
+      for (const v1::Part& part : set.parts()) {
+        if (part.sums().rows() == 0) continue;
+        ASSIGN_OR_RETURN(const PartRows read, original.read_part(set, part));
+        for (const Row& row : read.rows) EXPECT_TRUE(keys.emplace(row.key, row.value).second);
+      }
+    }
+    return keys;
+  }
+  // "a=1 b=2 ", or the error.
+  std::string At(uint64_t timestamp) const {
+    const absl::StatusOr<Keys> keys = KeysAt(timestamp);
+    if (!keys.ok()) return keys.status().ToString();
+    std::string text;
+    for (const auto& [key, value] : *keys) text.append(key).append("=").append(value).append(" ");
+    return text;
+  }
+
+  std::vector<std::string> SegmentPaths() const {
+    std::vector<std::string> paths;
+    for (const auto& [path, data] : files_) {
+      if (path.ends_with(".changes")) paths.push_back(path);
+    }
+    return paths;
+  }
+  void WriteSample() {
+    Append(10, {PutAt(5, "a", "secret")});
+    Backup(2, 3, {{"b", "0"}});
+    Append(20, {PutAt(15, "b", "1")});
+    Append(30, {PutAt(25, "c", "2")});
+  }
+
+  Files files_;
+  int deletions_left_ = 1 << 30;
+  std::unique_ptr<Archive> archive_;
+  v1::KeySet set_;
+  bool is_partial_ = false;
+  v1::SegmentHeader next_;
+  uint64_t logs_ = 0;
+  RestoreOptions options_;
+};
+
+TEST_F(LogTest, EveryFlippedBitAndEveryTruncationIsNamed) {
+  for (const char key : {'\0', 'k'}) {
+    Reset(key);
+    WriteSample();
+    ASSERT_EQ(At(30), "a=secret b=1 c=2 ");
+    for (const std::string& path : SegmentPaths()) {
+      std::string& data = files_[path];
+      const std::string whole = data;
+      for (size_t i = 0; i < whole.size(); ++i) {
+        data[i] = static_cast<char>(data[i] ^ (1 << i % 8));
+        ASSERT_THAT(At(30), HasSubstr("DATA_LOSS: there/" + path)) << i;
+        data.resize(i);
+        ASSERT_THAT(At(30), HasSubstr("DATA_LOSS: there/" + path)) << i;
+        data = whole;
+      }
+    }
+  }
+}
+
+TEST_F(LogTest, AMissingSegmentIsNamedAndEarlierTimesStay) {
+  WriteSample();
+  const std::vector<std::string> paths = SegmentPaths();
+  const Files whole = files_;
+  files_.erase(paths[0]);
+  EXPECT_THAT(At(30), HasSubstr("the segment that reaches timestamp 10 is missing"));
+  files_ = whole;
+  files_.erase(paths[1]);
+  EXPECT_THAT(At(30), HasSubstr("the segment that reaches timestamp 20 is missing"));
+  EXPECT_THAT(At(15), HasSubstr("the segment that reaches timestamp 15 is missing"));
+  EXPECT_EQ(At(10), "a=secret b=0 ");
+  files_[paths[1]] = whole.at(paths[0]);
+  EXPECT_THAT(At(30), HasSubstr(paths[1] + " is damaged: it is not the segment of this name"));
+}
+
+TEST_F(LogTest, ASegmentThatReachesNoFurtherIsMissedToo) {
+  Backup(2, 3, {});
+  Append(10);
+  Append(10, {PutAt(12, "early", "1")});
+  Append(20);
+  EXPECT_EQ(At(20), "early=1 ");
+  files_.erase(SegmentPaths()[1]);
+  EXPECT_THAT(At(20), HasSubstr("is missing"));
+}
+
+TEST_F(LogTest, AnEncryptedLogIsListedWithoutItsKeyAndShowsNothingElse) {
+  Reset('k');
+  WriteSample();
+  for (const auto& [path, data] : files_) {
+    for (const char* word : {"secret", "shop"}) EXPECT_EQ(data.find(word), data.npos) << path;
+  }
+  Open('w');
+  EXPECT_THAT(At(30), HasSubstr("is encrypted with another key"));
+  Open(0);
+  EXPECT_THAT(At(kLatest), HasSubstr("give its key with --key-file"));
+  EXPECT_EQ(ListLogs(*archive_).value().at(0).last.resolved(), 30u);
+}
+
+TEST_F(LogTest, WhatALaterReleaseWritesIsRefused) {
+  WriteSample();
+  Append(40, {Change(static_cast<Event::Kind>(9), 35, "a")});
+  EXPECT_THAT(At(40), HasSubstr("needs a later release"));
+  next_.set_format(kFormat + 1);
+  Append(50);
+  EXPECT_THAT(At(50), HasSubstr("has the format 2"));
+}
+
+TEST_F(LogTest, Failure19ALogReachesOnlyAsFarAsItsSegmentsAreComplete) {
+  EXPECT_THAT(At(kLatest), HasSubstr("has no continuous log"));
+  WriteSample();
+  Append(32, {PutAt(31, "c", "3"), PutAt(35, "c", "ahead of the other keys")});
+  files_[next_.log() + "/0000000004-32.changes.1f.part"] = "an interrupted upload";
+  EXPECT_EQ(At(kLatest), "a=secret b=1 c=3 ");
+  for (const uint64_t outside : {2, 33, 35}) {
+    EXPECT_THAT(At(outside), HasSubstr("OUT_OF_RANGE: no log of these keys reaches")) << outside;
+  }
+}
+
+TEST_F(LogTest, Failure20ASegmentIsNeverOverwritten) {
+  WriteSample();
+  const Segment rival = Next(45, {});
+  Append(40, {PutAt(35, "c", "3")});
+  EXPECT_TRUE(absl::IsAlreadyExists(Write(rival)));
+  EXPECT_EQ(At(kLatest), "a=secret b=1 c=3 ");
+}
+
+TEST_F(LogTest, Failure21ARestoreIsAChangeAndTheTimesThatItErasedAreRefused) {
+  WriteSample();
+  Append(40, {Change(Event::GAP, 31, "b", "c", 45)});
+  Append(50, {Change(Event::DELETE_RANGE, 45, "b", "c"), PutAt(47, "bb", "restored")});
+  EXPECT_EQ(At(30), "a=secret b=1 c=2 ");
+  for (const uint64_t lost : {31, 44}) {
+    EXPECT_THAT(At(lost), HasSubstr("the last time before that is --at 30")) << lost;
+  }
+  EXPECT_EQ(At(45), "a=secret c=2 ");
+  EXPECT_EQ(At(47), "a=secret bb=restored c=2 ");
+  options_.prefix = "a";
+  EXPECT_EQ(Plan(44).status(), absl::OkStatus());
+}
+
+TEST_F(LogTest, ADeletedKeyspaceIsRestoredUpToItsLastChangeAndNamedAfterIt) {
+  WriteSample();
+  AppendWithoutSet(40);
+  EXPECT_EQ(At(30), "a=secret b=1 c=2 ");
+  EXPECT_THAT(At(31), HasSubstr("keyspace shop were deleted; the log has them until"));
+  set_.set_keyspace_id(kHistoryBit | 2);
+  Append(50, {PutAt(45, "new", "1")});
+  EXPECT_EQ(At(50), "new=1 ");
+}
+
+TEST_F(LogTest, AKeyspaceThatWasDisabledNeedsALaterBackup) {
+  WriteSample();
+  AppendWithoutSet(40);
+  Append(50);
+  Append(60);
+  EXPECT_THAT(At(55), HasSubstr("keyspace shop were disabled"));
+  Backup(52, 53, {{"unlogged", "1"}});
+  EXPECT_EQ(At(55), "unlogged=1 ");
+}
+
+TEST_F(LogTest, RawKeysWithoutHistoryAreThoseOfTheBackupAndReplaceNothing) {
+  set_.set_keyspace_id(1);
+  Backup(2, 3, {{"a", "1"}});
+  AppendWithoutSet(10);
+  EXPECT_EQ(At(10), "a=1 ");
+  EXPECT_THAT(Plan(10).value().manifest.contents.left_out(), ElementsAre(HasSubstr("no history")));
+  options_.replaces = true;
+  EXPECT_THAT(At(10), HasSubstr("they stay as they are"));
+}
+
+TEST_F(LogTest, TheFirstPlainKeysDoNotLookLikeThoseOfApiV1) {
+  set_.Clear();
+  set_.set_transactional(true);
+  Backup(2, 3, {});
+  Append(10, {PutAt(5, "m", "1"), PutAt(5, "t", "2"), PutAt(5, "z", "3")});
+  EXPECT_EQ(At(10), "m=1 t=2 z=3 ");
+  const Original original = Plan(10).value();
+  for (const v1::Part& part : original.manifest.contents.sets(0).parts()) {
+    const KeyRange range{part.start(), part.end()};
+    EXPECT_TRUE(part.sums().rows() == 0 || !(range.Contains("r") || range.Contains("x")));
+  }
+}
+
+TEST_F(LogTest, ManyChangesAreCutIntoParts) {
+  Backup(2, 3, {{"k1", "old"}, {"k3", "old"}});
+  const std::string large(5 << 20, 'v');
+  Append(10, {PutAt(5, "k0", large), PutAt(5, "k1", large), PutAt(5, "k2", "new")});
+  EXPECT_EQ(Plan(10).value().manifest.contents.sets(0).parts_size(), 3);
+  EXPECT_TRUE(KeysAt(10).value() ==
+              Keys({{"k0", large}, {"k1", large}, {"k2", "new"}, {"k3", "old"}}));
+}
+
+TEST_F(LogTest, TheLogOfTheChosenKeysIsTaken) {
+  is_partial_ = true;
+  WriteSample();
+  set_.set_keyspace("other");
+  BeginLog(1);
+  Backup(2, 3, {{"other", "1"}});
+  Append(40);
+  EXPECT_THAT(At(kLatest), HasSubstr("choose one with --keyspace"));
+  options_.keyspace = "shop";
+  EXPECT_EQ(At(kLatest), "a=secret b=1 c=2 ");
+  options_.keyspace.reset();
+  is_partial_ = false;
+  BeginLog(1);
+  Backup(2, 3, {{"all", "1"}});
+  Append(20);
+  for (const uint64_t timestamp : {kLatest, uint64_t{15}}) EXPECT_EQ(At(timestamp), "all=1 ");
+}
+
+TEST_F(LogTest, ALaterLogCountsOnceItHasABackupAndTwoClustersAreNeverMixed) {
+  WriteSample();
+  BeginLog(40, /*cluster_id=*/2);
+  Append(50);
+  EXPECT_EQ(At(kLatest), "a=secret b=1 c=2 ");
+  Backup(42, 43, {{"restored", "1"}});
+  EXPECT_EQ(At(kLatest), "restored=1 ");
+  BeginLog(44, /*cluster_id=*/3);
+  Backup(45, 46, {});
+  Append(60);
+  EXPECT_THAT(At(kLatest), HasSubstr("two clusters"));
+}
+
+TEST_F(LogTest, PruningKeepsWhatTheOldestBackupNeeds) {
+  const std::string first = Backup(2, 3, {});
+  Append(10);
+  Append(20);
+  Append(30, {PutAt(45, "early", "1")});
+  Append(40);
+  const std::string second = Backup(42, 43, {});
+  Append(50);
+  ASSERT_EQ(PruneLogs(*archive_), absl::OkStatus());
+  EXPECT_EQ(SegmentPaths().size(), 5u);
+  files_[first + "/manifest.jsonl"] = "unreadable";
+  ASSERT_EQ(PruneLogs(*archive_), absl::OkStatus());
+  EXPECT_EQ(SegmentPaths().size(), 5u);
+  files_.erase(first + "/manifest.jsonl");
+  ASSERT_EQ(PruneLogs(*archive_), absl::OkStatus());
+  EXPECT_EQ(SegmentPaths().size(), 4u);
+  EXPECT_EQ(At(50), "early=1 ");
+}
+
+// Random changes, one for each timestamp, and the keys after each.
+struct History {
+  static constexpr uint64_t kEnd = 60;
+
+  explicit History(env::Random& random) {
+    const auto any_key = [&] { return "k" + std::to_string(random.Uniform(8)); };
+    for (uint64_t timestamp = 2; timestamp <= kEnd; ++timestamp) {
+      Keys& keys = states.emplace_back(Keys(states.back()));
+      const std::string key = random.Chance(0.05) ? "" : any_key();
+      const std::string end = random.Chance(0.2) ? "" : any_key();
+      if (random.Chance(0.3) && !KeyRange{key, end}.IsEmpty()) {
+        events.push_back(Change(Event::DELETE_RANGE, timestamp, key, end));
+        keys.erase(keys.lower_bound(key), end.empty() ? keys.end() : keys.lower_bound(end));
+      } else if (random.Chance(0.2)) {
+        events.push_back(Change(Event::DELETE, timestamp, key));
+        keys.erase(key);
+      } else {
+        keys[key] = random.Chance(0.1) ? "" : std::to_string(timestamp);
+        events.push_back(PutAt(timestamp, key, keys[key]));
+      }
+    }
+  }
+
+  // Raw keys are read at different times.
+  Keys ReadBetween(uint64_t first, uint64_t last, env::Random& random) const {
+    Keys keys = states[random.Between(first, last)];
+    keys.erase(keys.lower_bound("k4"), keys.end());
+    const Keys& other = states[random.Between(first, last)];
+    keys.insert(other.lower_bound("k4"), other.end());
+    return keys;
+  }
+
+  std::vector<Event> events;
+  std::vector<Keys> states{2};
+};
+
+TEST_F(LogTest, EveryTimeEqualsTheModelAlsoAfterPruning) {
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    SCOPED_TRACE(::testing::Message() << "seed " << seed);
+    env::Random random(seed);
+    const History history(random);
+    Reset();
+    // Changes come early, and again after a restart of the log.
+    for (std::set<uint64_t> written; next_.after() < History::kEnd;) {
+      const uint64_t resolved = std::min(next_.after() + random.Uniform(8), History::kEnd);
+      std::vector<Event> events;
+      for (const Event& event : history.events) {
+        const uint64_t timestamp = event.timestamp();
+        const bool is_due = timestamp <= resolved && !written.contains(timestamp);
+        const bool is_near = timestamp > next_.after() && timestamp < resolved + 10;
+        if (!is_due && !(is_near && random.Chance(0.2))) continue;
+        written.insert(timestamp);
+        events.insert(events.begin() + random.Uniform(events.size() + 1), event);
+      }
+      Append(resolved, events);
+    }
+    const std::string first = Backup(5, 10, history.ReadBetween(5, 10, random));
+    Backup(35, 40, history.ReadBetween(35, 40, random));
+    for (uint64_t timestamp = 10; timestamp <= History::kEnd; ++timestamp) {
+      if (timestamp == 40) ASSERT_EQ(archive_->Delete(first), absl::OkStatus());
+      ASSERT_EQ(PruneLogs(*archive_), absl::OkStatus());
+      const absl::StatusOr<Keys> keys = KeysAt(timestamp);
+      ASSERT_EQ(keys.status(), absl::OkStatus()) << timestamp;
+      ASSERT_EQ(*keys, history.states[timestamp]) << timestamp;
+    }
+    EXPECT_LT(SegmentPaths().size(), next_.number());
+  }
+}
+
+}  // namespace
+}  // namespace flotilla::backup
