@@ -441,6 +441,7 @@ void Store::Impl::Drain(env::Duration limit) {
   const env::Duration usual = limit / 4;
   const env::Duration grace =
       has_successors ? std::max(begin + limit * 5 / 8 - base_.clock.Now(), usual) : usual;
+  core_->txns().feeds().CutWaitsShort();
   // A region may elect this store once more while the server shuts down. It then transfers
   // leadership again, for which it needs the messages of others.
   serving_->server.Shutdown(grace, [&] { return HandOver() > 0 && has_successors; });

@@ -311,9 +311,14 @@ class Restorer {
   absl::Status Write(const Target& target, const Writing& writing, const Tick& tick) {
     ASSIGN_OR_RETURN(ClusterKeys* const keys, KeysOf(target));
     Parallel parallel(options_.threads);
-    // Neighbouring parts share a region, so the parts are taken from all over the keys.
+    // Neighbouring parts share a region, so a large cluster gets parts from all over the keys. But
+    // a store that receives ascending keys compacts them only once, which takes half of the time.
+    constexpr int kUsualReplicas = 3;
+    ASSIGN_OR_RETURN(const auto stores, admin_->Stores());
+    const int places =
+        std::clamp(static_cast<int>(stores.size()) / kUsualReplicas, 1, options_.threads);
     const int count = target.source->parts_size();
-    const int stride = std::max(count / options_.threads, 1);
+    const int stride = std::max(count / places, 1);
     for (int first = 0; first < stride; ++first) {
       for (int i = first; i < count; i += stride) {
         parallel.Add([&, &part = target.source->parts(i)]() -> absl::Status {

@@ -112,17 +112,21 @@ class WatchCommand final : public ResultCommand {
 
   // False: the output has failed.
   bool Show(feed::Batch& batch, const Console& console) {
+    constexpr size_t kWriteBytes = 64 << 10;
     batch.resolved = std::min(batch.resolved, end_);
     std::string lines;
     for (const Event& event : batch.events) {
       if (event.kind() != Event::CURRENT && event.timestamp() > end_) continue;
       lines += console.json ? toolkit::EventToJson(event, console.form) : EventText(event, console);
       lines += '\n';
+      if (lines.size() < kWriteBytes) continue;
+      console.out << lines;
+      lines.clear();
     }
     if (batch.resolved > printed_ && console.json)
       lines += toolkit::ResolvedToJson(batch.resolved) + '\n';
     printed_ = std::max(printed_, batch.resolved);
-    if (!lines.empty()) console.out << lines << std::flush;
+    console.out << lines << std::flush;
     return console.CheckOutput().ok();
   }
 

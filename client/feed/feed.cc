@@ -14,11 +14,6 @@ namespace {
 
 constexpr size_t kMaxReads = 16;
 constexpr env::Duration kRetryPause = std::chrono::milliseconds(500);
-// The pause between rounds grows with the number of requests, so that a feed of many busy regions
-// sends about a thousand a second.
-constexpr env::Duration kShortestPause = std::chrono::milliseconds(25);
-constexpr env::Duration kPausePerRound = std::chrono::milliseconds(1);
-constexpr env::Duration kLongestPause = std::chrono::milliseconds(500);
 
 bool IsTemporary(const absl::Status& status) {
   // The last one is a restore.
@@ -179,8 +174,7 @@ void Feed::OnPresent(const absl::StatusOr<Timestamp>& present) {
         fmt::format("timestamp {} is in the future; the present is {}", first_after_, *present)));
   }
   if (first_after_ > *present) return;
-  const auto rounds = static_cast<int64_t>(progress_.BeginRounds(*present, now));
-  pause_until_ = now + std::clamp(rounds * kPausePerRound, kShortestPause, kLongestPause);
+  pause_until_ = now + progress_.BeginRounds(*present, now);
 }
 
 void Feed::OnPiece(const Progress::Ticket& ticket, absl::StatusOr<Piece> piece) {

@@ -77,10 +77,21 @@ env::Instant Progress::NextRound() const {
   return next;
 }
 
-size_t Progress::BeginRounds(Timestamp present, env::Instant now) {
-  size_t rounds = 0;
+env::Duration Progress::BeginRounds(Timestamp present, env::Instant now) {
+  // The pause grows with the requests, so that a feed of many busy regions costs their writers
+  // little, and each of its rounds has many changes.
+  constexpr env::Duration kPausePerRound = std::chrono::microseconds(500);
+  constexpr env::Duration kPausePerBusyRound = std::chrono::milliseconds(6);
+  constexpr env::Duration kShortestPause = std::chrono::milliseconds(25);
+  constexpr env::Duration kLongestPause = std::chrono::milliseconds(500);
+  env::Duration pause{};
   if (ceiling_ > present) ceiling_ = UINT64_MAX;
-  const Timestamp awaited = held_.empty() ? 0 : held_.rbegin()->first;
+  Timestamp awaited = held_.empty() ? 0 : held_.rbegin()->first;
+  // A span that was written to is about to have an event that waits for all others.
+  const auto was_written = [](const auto& one) {
+    return one.second.is_outdated && !one.second.round;
+  };
+  if (options_.by_commit && std::ranges::any_of(spans_, was_written)) awaited = present;
   for (auto& [start, span] : spans_) {
     if (span.after == 0) span.after = present;
     if (span.round && span.due <= now) span.due = {};
@@ -89,9 +100,9 @@ size_t Progress::BeginRounds(Timestamp present, env::Instant now) {
     span.round = {span.needs_contents ? span.after : std::clamp(present, span.after, ceiling_)};
     span.due = {};
     span.is_outdated = false;
-    ++rounds;
+    pause += span.is_busy && ceiling_ == UINT64_MAX ? kPausePerBusyRound : kPausePerRound;
   }
-  return rounds;
+  return std::clamp(pause, kShortestPause, kLongestPause);
 }
 
 std::vector<Progress::Order<v1::ReadRequest>> Progress::TakeReads(size_t most, env::Instant now) {
@@ -195,6 +206,7 @@ void Progress::EndRound(Spans::iterator found, env::Instant now) {
   }
   span.bookmark = std::move(round.bookmark);
   spans_without_contents_ -= std::exchange(span.needs_contents, false);
+  span.is_busy = round.has_events;
   span.stalls = round.has_events ? 0 : std::min(span.stalls + 1, kMaxDoublings);
   if (round.has_events || span.is_outdated) {
     span.due = {};

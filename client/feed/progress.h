@@ -68,8 +68,8 @@ class Progress {
 
   // When BeginRounds has something to do next. max(): not before a response.
   env::Instant NextRound() const;
-  // `present` is a new timestamp from PD. Returns their number.
-  size_t BeginRounds(Timestamp present, env::Instant now);
+  // `present` is a new timestamp from PD. Returns the pause before the next call.
+  env::Duration BeginRounds(Timestamp present, env::Instant now);
   std::vector<Order<v1::ReadRequest>> TakeReads(size_t most, env::Instant now);
   std::vector<Order<v1::WaitRequest>> TakeWaits();
 
@@ -102,8 +102,10 @@ class Progress {
     bool is_waiting = false;
     // Its wait began without pending keys, so a quiet end shows that nothing has committed.
     bool wait_covers_all = false;
-    // A wait has ended during this round.
+    // A wait has ended since its last round began.
     bool is_outdated = false;
+    // Its last round had events.
+    bool is_busy = false;
   };
   using Spans = std::map<std::string, Span>;
 

@@ -64,9 +64,11 @@ absl::Status FromUnary(const absl::Status& status) {
 
 class GrpcStoreConnector::Connection final : public StoreConnection {
  public:
-  Connection(rpc::EventLoop* loop, std::shared_ptr<rpc::Channel> channel,
-             std::shared_ptr<rpc::BatchClient> batch)
+  Connection(rpc::EventLoop* loop, rpc::ChannelPool* pool, std::string address,
+             std::shared_ptr<rpc::Channel> channel, std::shared_ptr<rpc::BatchClient> batch)
       : loop_(loop),
+        pool_(pool),
+        address_(std::move(address)),
         channel_(std::move(channel)),
         uses_batch_(batch != nullptr),
         batch_(std::move(batch)) {}
@@ -130,7 +132,12 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
   }
   void AwaitChanges(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response,
                     env::Instant deadline, rpc::Done done) override {
-    CallMethod("flotilla.feed.v1.Feeds/Wait", request, response, deadline, std::move(done));
+    const std::shared_ptr<const int> lane = TakeLaneForWait();
+    auto end = [lane, done = std::move(done)](absl::Status status) mutable {
+      std::move(done)(std::move(status));
+    };
+    CallMethod("flotilla.feed.v1.Feeds/Wait", request, response, deadline, std::move(end),
+               pool_->Get(address_, *lane));
   }
   void Open() override {
     if (!uses_batch_) {
@@ -158,6 +165,17 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
   std::shared_ptr<rpc::BatchClient> batch() {
     MutexLock lock(mutex_);
     return batch_;
+  }
+
+  // A store takes only 512 calls at a time on a connection, so waits have connections of their own.
+  // Returns the number of one, which has room for as long as the result lives.
+  std::shared_ptr<const int> TakeLaneForWait() {
+    constexpr int kWaitsInALane = 400;
+    MutexLock lock(mutex_);
+    for (const std::shared_ptr<const int>& lane : lanes_) {
+      if (lane.use_count() <= kWaitsInALane) return lane;
+    }
+    return lanes_.emplace_back(std::make_shared<const int>(lanes_.size() + 1));
   }
 
   env::Duration TimeUntil(env::Instant deadline) const {
@@ -203,7 +221,8 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
 
   template <typename Request, typename Response>
   void CallMethod(const std::string& method, const Request& request, Response* response,
-                  env::Instant deadline, rpc::Done done) {
+                  env::Instant deadline, rpc::Done done,
+                  const std::shared_ptr<rpc::Channel>& own_channel = nullptr) {
     {
       MutexLock lock(mutex_);
       if (is_shut_down_) return std::move(done)(ShutDown());
@@ -211,7 +230,7 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
     rpc::CallOptions options;
     options.timeout = TimeUntil(deadline);
     rpc::CallUnary<Response>(
-        loop_, channel_, method, request, options,
+        loop_, own_channel != nullptr ? own_channel : channel_, method, request, options,
         [response, done = std::move(done)](absl::StatusOr<Response> answer) mutable {
           if (!answer.ok()) return std::move(done)(FromUnary(answer.status()));
           response->Swap(&*answer);
@@ -220,11 +239,14 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
   }
 
   rpc::EventLoop* const loop_;
+  rpc::ChannelPool* const pool_;
+  const std::string address_;
   const std::shared_ptr<rpc::Channel> channel_;
   const bool uses_batch_;
   Mutex mutex_;
   bool is_shut_down_ ABSL_GUARDED_BY(mutex_) = false;
   std::shared_ptr<rpc::BatchClient> batch_ ABSL_GUARDED_BY(mutex_);
+  std::vector<std::shared_ptr<const int>> lanes_ ABSL_GUARDED_BY(mutex_);
 };
 
 GrpcStoreConnector::GrpcStoreConnector(rpc::EventLoop* loop, rpc::ChannelPool* pool,
@@ -246,7 +268,8 @@ std::shared_ptr<StoreConnection> GrpcStoreConnector::Connect(const std::string& 
     batch =
         std::make_shared<rpc::BatchClient>(loop_, channel, batch_options_, random_.Fork(address));
   }
-  connection = std::make_shared<Connection>(loop_, std::move(channel), std::move(batch));
+  connection =
+      std::make_shared<Connection>(loop_, pool_, address, std::move(channel), std::move(batch));
   if (is_shut_down_) connection->Shutdown();
   return connection;
 }

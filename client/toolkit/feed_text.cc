@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "client/toolkit/table.h"
 #include "flotilla/client/txn_types.h"
 
@@ -37,6 +38,18 @@ Json ScheduleToJson(const backup::v1::ScheduleState& state,
   return json;
 }
 
+// The member that AddBytes would add. A document for each event would cost more than reading it.
+void AppendBytes(std::string& json, const char* name, const std::string& bytes, ByteForm form) {
+  const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
+  if (form == ByteForm::kHex || !IsUtf8(bytes)) {
+    absl::StrAppend(&json, ",\"", name, R"(_hex":")", ToHex(bytes), "\"");
+  } else if (std::ranges::all_of(bytes, is_plain)) {
+    absl::StrAppend(&json, ",\"", name, R"(":")", bytes, "\"");
+  } else {
+    absl::StrAppend(&json, ",\"", name, "\":", Json(bytes).dump());
+  }
+}
+
 }  // namespace
 
 const char* EventType(const Event& event) {
@@ -46,20 +59,24 @@ const char* EventType(const Event& event) {
 }
 
 std::string EventToJson(const Event& event, ByteForm form) {
-  Json json = Json::object();
-  json["type"] = EventType(event);
+  constexpr size_t kOtherBytes = 128;
+  std::string json;
+  json.reserve(2 * (event.key().size() + event.value().size()) + kOtherBytes);
+  absl::StrAppend(&json, R"({"type":")", EventType(event), "\"");
   if (event.kind() == Event::DELETE_RANGE || event.kind() == Event::GAP) {
-    AddBytes(json, "start", event.key(), form);
-    if (!event.end_key().empty()) AddBytes(json, "end", event.end_key(), form);
+    AppendBytes(json, "start", event.key(), form);
+    if (!event.end_key().empty()) AppendBytes(json, "end", event.end_key(), form);
   } else {
-    AddBytes(json, "key", event.key(), form);
-    if (event.kind() != Event::DELETE) AddBytes(json, "value", event.value(), form);
+    AppendBytes(json, "key", event.key(), form);
+    if (event.kind() != Event::DELETE) AppendBytes(json, "value", event.value(), form);
   }
-  if (event.has_old_value()) AddBytes(json, "old_value", event.old_value(), form);
-  if (event.expire_at_ms() != 0) json["expires_at_ms"] = event.expire_at_ms();
-  if (event.timestamp() != 0) json["revision"] = std::to_string(event.timestamp());
-  if (event.until() != 0) json["until"] = std::to_string(event.until());
-  return json.dump();
+  if (event.has_old_value()) AppendBytes(json, "old_value", event.old_value(), form);
+  if (event.expire_at_ms() != 0)
+    absl::StrAppend(&json, R"(,"expires_at_ms":)", event.expire_at_ms());
+  if (event.timestamp() != 0) absl::StrAppend(&json, R"(,"revision":")", event.timestamp(), "\"");
+  if (event.until() != 0) absl::StrAppend(&json, R"(,"until":")", event.until(), "\"");
+  json += '}';
+  return json;
 }
 
 std::string ResolvedToJson(uint64_t timestamp) {

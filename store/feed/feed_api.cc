@@ -176,7 +176,7 @@ void FeedApi::Sweep(env::Instant now) {
   for (auto& [region_id, waiters] : waiters_) {
     for (Waiter& waiter : waiters) {
       const RegionView& view = *waiter.view;
-      if (!view.IsLedHere() || view.peer->generation.load() != waiter.generation) {
+      if (cuts_waits_ || !view.IsLedHere() || view.peer->generation.load() != waiter.generation) {
         End(waiter);
       } else if (waiter.until <= now) {
         // Read first: all commits up to it are applied, so IsQuiet sees them.

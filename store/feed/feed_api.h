@@ -41,6 +41,8 @@ class FeedApi final : public env::Stage {
 
   void SetWaker(env::Waker* waker);
   void Bind(rpc::MethodBinder& binder);
+  // Makes all waits end soon, so that a store that drains need not wait for them. Thread-safe.
+  void CutWaitsShort() { cuts_waits_ = true; }
   // Ends all waits, and later ones at once. REQUIRES: no stage runs any more.
   void Stop();
 
@@ -86,6 +88,7 @@ class FeedApi final : public env::Stage {
   std::set<RegionId> unexamined_;
   std::map<RegionId, std::vector<Waiter>> waiters_;
   std::atomic<size_t> waiter_count_{0};
+  std::atomic<bool> cuts_waits_{false};
   std::atomic<bool> is_stopped_{false};
   env::Instant next_examination_;
   env::Instant next_sweep_;

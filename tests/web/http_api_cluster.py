@@ -88,6 +88,7 @@ class Cluster:
         self.directory = pathlib.Path(directory.name)
         base = free_port_base(stores)
         self.command = [FLOTILLA, "--pd", f"127.0.0.1:{base}", *options]
+        self.store_metrics = f"http://127.0.0.1:{base + 201}/metrics"
         add_cleanup(subprocess.run, [FLOTILLA, "down", "--data", self.directory / "data"], capture_output=True)
         self.starter = [FLOTILLA, *options, "--json", "up", "--stores", str(stores), "--pds", "1", "--no-web",
                         "--data", self.directory / "data", "--port-base", str(base), "--detach"]

@@ -10,6 +10,7 @@ import signal
 import time
 import unittest
 import urllib.parse
+import urllib.request
 
 import browser
 import transcript
@@ -52,9 +53,12 @@ class Case(browser.TestCase):
     def watch(self, target, **headers):
         return self.cluster.watch(self.addCleanup, target, **headers)
 
-    def wait_for_metric(self, name, condition):
+    def wait_for_metric(self, name, condition, url=None):
         deadline = time.monotonic() + 30
-        while not condition(float(re.search(rf"(?m)^{name} (.*)", self.cluster.exchange("GET", "/metrics").body.decode())[1])):
+        while True:
+            with urllib.request.urlopen(url or self.cluster.url + "/metrics") as page:
+                if condition(float(re.search(rf"(?m)^{name} (.*)", page.read().decode())[1])):
+                    return
             self.assertLess(time.monotonic(), deadline, name)
 
 
@@ -141,6 +145,13 @@ class WatchTest(Case):
         patient.close()
         self.wait_for_metric("flotilla_web_streams", lambda count: count == 0)
         self.wait_for_metric("flotilla_web_feed_bytes", lambda held: held == 0)
+
+    def test_more_watchers_than_a_connection_to_a_store_has_calls(self):
+        watchers = [self.watch(f"/watch/txn?prefix=crowd/{i}/") for i in range(600)]
+        self.transact(put("crowd/599/a", "1"))
+        self.assertEqual(brief(watchers[-1].take(1)), [("put", "crowd/599/a", "1")])
+        # Calls that queued in the client would not be waiting at the store.
+        self.wait_for_metric("flotilla_store_feed_waiters", lambda count: count >= 600, self.cluster.store_metrics)
 
     def test_refusals_name_the_problem(self):
         self.cluster.cli("config", "set", "gc.notice=0s")

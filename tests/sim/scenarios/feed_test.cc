@@ -293,6 +293,9 @@ TEST_F(FeedTest, AWaitEndsOnlyWithAWriteToItsRangeOrQuietly) {
   // The write has preceded this one.
   const auto late = BeginWait(first, 20'000);
   EXPECT_TRUE(RunUntil([&] { return late->is_done; }, std::chrono::milliseconds(10)));
+  const auto drained = BeginWait(ReadAfter(Now()), 20'000);
+  node(1).core().txns().feeds().CutWaitsShort();
+  EXPECT_TRUE(RunUntil([&] { return drained->is_done; }, std::chrono::milliseconds(100)));
   RunFor(std::chrono::seconds(80));
   EXPECT_EQ(Metric(node(1), "flotilla_store_feed_bytes"), 0);
 }
