@@ -145,7 +145,7 @@ void Feed::Advance(absl::FunctionRef<void()> change) {
 // The timer and the call to PD count as an operation, so that the client outlives them.
 void Feed::ScheduleRounds(env::Instant at) {
   client::Core* const core = source_.core;
-  if (const absl::Status status = core->BeginOperation(); !status.ok()) {
+  if (const absl::Status status = core->BeginOperation(/*is_limited=*/false); !status.ok()) {
     return Advance([&] { end_.Update(status); });
   }
   const env::Instant now = core->clock().Now();

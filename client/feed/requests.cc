@@ -100,7 +100,7 @@ Source Source::Of(client::boundary::TxnEngine* engine) {
 void ReadPiece(const Source& source, v1::ReadRequest request,
                client::RawClient::Callback<Piece> callback) {
   client::Core* const core = source.core;
-  if (absl::Status status = core->BeginOperation(); !status.ok()) {
+  if (absl::Status status = core->BeginOperation(/*is_limited=*/false); !status.ok()) {
     return std::move(callback)(std::move(status));
   }
   const client::RetryBudget budget = core->BudgetFor({});
@@ -118,7 +118,7 @@ void ReadPiece(const Source& source, v1::ReadRequest request,
 
 void AwaitChange(client::Core* core, v1::WaitRequest request,
                  absl::AnyInvocable<void(v1::WaitResponse) &&> callback) {
-  if (!core->BeginOperation().ok()) return std::move(callback)({});
+  if (!core->BeginOperation(/*is_limited=*/false).ok()) return std::move(callback)({});
   (new WaitOp(core, std::move(request), std::move(callback)))->Start();
 }
 

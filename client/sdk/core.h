@@ -58,15 +58,16 @@ class Core : public boundary::RawCore {
   }
 
   // Counts an operation in. ResourceExhausted when options.max_in_flight are under way, Cancelled
-  // when the client is closing. EndOperation must follow success.
-  absl::Status BeginOperation() {
+  // when the client is closing. EndOperation must follow success. The operations of a feed are not
+  // `is_limited`, because it has a bounded number of them and must not end.
+  absl::Status BeginOperation(bool is_limited = true) {
     const uint64_t before = in_flight_.fetch_add(1);
     // Checked after counting in, so that Close sees every operation that it must wait for.
     if (closing_.load()) {
       EndOperation();
       return absl::CancelledError("the client is closed");
     }
-    if (before >= options_.max_in_flight) {
+    if (is_limited && before >= options_.max_in_flight) {
       EndOperation();
       metrics().rejected_in_flight.Increment();
       return absl::ResourceExhaustedError(

@@ -49,8 +49,8 @@ absl::Status ChangeJob::Begin() {
   const feed::v1::Bookmark& last = request().bookmark();
   if (request().contents() || !IsBookmarkOf(last, view.region)) return absl::OkStatus();
   // This follows the snapshot, so it has the keys of all entries in that.
-  written_ =
-      view.peer->recent.KeysAfter(snapshot().generation(), last.index(), view.region.range());
+  written_ = view.peer->recent.KeysAfter(snapshot().generation(), last.index(),
+                                         {parts_.ranges->front().start, parts_.ranges->back().end});
   if (!written_.has_value()) return absl::OkStatus();
   std::vector<std::string>& keys = *written_;
   keys.insert(keys.end(), last.pending().begin(), last.pending().end());

@@ -110,6 +110,12 @@ void FeedApi::Wait(const feed::v1::WaitRequest& request, feed::v1::WaitResponse*
       !IsBookmarkOf(request.bookmark(), (*view)->region)) {
     return std::move(done)(absl::OkStatus());
   }
+  // The keys of a deleted keyspace vanish without a record.
+  if (const std::string& start = request.range().start_key();
+      !store_.codec->CheckRawRange(request.context(), start, request.range().end_key()).ok() &&
+      !store_.codec->TxnRanges(request.context(), start, request.range().end_key()).ok()) {
+    return std::move(done)(absl::OkStatus());
+  }
   if (++waiter_count_ > kMaxWaiters) {
     --waiter_count_;
     return std::move(done)(absl::ResourceExhaustedError(
@@ -135,6 +141,8 @@ bool FeedApi::IsQuiet(Waiter& waiter) {
   const auto keys = peer.recent.KeysAfter(waiter.generation, waiter.index, waiter.range,
                                           CallBackFor(waiter.view->region.id()));
   if (!keys.has_value() || !keys->empty()) return false;
+  // The engine may not have its record yet.
+  if (peer.recent.last_erasure_index() > waiter.index) return false;
   const absl::StatusOr<Erasures> erasures =
       LoadErasures(*store_.engine, waiter.range, waiter.after);
   if (!erasures.ok() || !erasures->empty()) return false;

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "store/format/raw_history.h"
@@ -72,6 +73,12 @@ bool HistoryWriter::Takes(const kvrpcpb::Context& context, const RegionView& vie
   if (std::ranges::none_of(write->keys, [&](auto key) { return codec.HasHistory(key); })) {
     proposal = std::move(write->proposal);
     return false;
+  }
+  // Older stores would stop at such an entry. PD creates no such keyspace while there are any.
+  if (!parts_.cluster_version->AtLeast(kRelease0_3)) {
+    std::move(write->proposal.callback)(
+        absl::UnavailableError("keyspaces with history need cluster version 0.3.0"));
+    return true;
   }
   write->view = std::make_shared<RegionView>(view);
   if (permit == nullptr || permit->is_due()) {
@@ -138,6 +145,10 @@ absl::Status HistoryWriter::Decide(Write& write, txn::Timestamp timestamp,
                   : command.Put(ColumnFamily::kDefault, key, after);
     if (!store_.codec->HasHistory(key)) continue;
     command.Put(ColumnFamily::kWrite, RawChangeKey(key, timestamp), EncodeRawChange(after, before));
+    if (command.ByteSize() <= parts_.max_entry_bytes) continue;
+    return absl::InvalidArgumentError(absl::StrCat(
+        "HistoryTooLarge: with their history, the new and the old values of this write exceed ",
+        parts_.max_entry_bytes, " bytes (raft.max-entry); write fewer keys at once"));
   }
   decision.command = std::move(command).Take();
   return absl::OkStatus();
@@ -149,11 +160,16 @@ bool HistoryWriter::MayHaveFeeds(const std::vector<KeyRange>& ranges) const {
          (store_.codec->MayHoldTxnKeys(first) || store_.codec->MayHaveHistory(first));
 }
 
-void HistoryWriter::Destroy(const std::vector<KeyRange>& ranges, rpc::Done done) {
+void HistoryWriter::Destroy(const std::vector<KeyRange>& ranges, env::Instant limit,
+                            rpc::Done done) {
   const KeyRange all{ranges.front().start, ranges.back().end};
-  auto erase = [this, all, ranges,
+  auto erase = [this, all, ranges, limit,
                 done = std::move(done)](const absl::StatusOr<txn::Timestamp>& timestamp) mutable {
     if (!timestamp.ok()) return std::move(done)(timestamp.status());
+    // Its client has given up, and may have written to the range again.
+    if (store_.clock->Now() > limit) {
+      return std::move(done)(absl::DeadlineExceededError("PD gave no timestamp in time"));
+    }
     Erasures erasures;
     for (const KeyRange& range : ranges) {
       erasures.push_back({Erasure::Kind::kAllVersions, *timestamp, range});

@@ -26,13 +26,14 @@ class HistoryWriter final : public HistoryWrites {
     const RegionIndex* index = nullptr;
     const ClusterVersion* cluster_version = nullptr;
     const SafePoints* safe_points = nullptr;
+    uint64_t max_entry_bytes = 0;
   };
   HistoryWriter(const KvDependencies& store, const Parts& parts) : store_(store), parts_(parts) {}
 
   bool Takes(const kvrpcpb::Context& context, const RegionView& view, multiraft::Proposal& proposal,
              rpc::Permit* permit) override;
   bool MayHaveFeeds(const std::vector<KeyRange>& ranges) const override;
-  void Destroy(const std::vector<KeyRange>& ranges, rpc::Done done) override;
+  void Destroy(const std::vector<KeyRange>& ranges, env::Instant limit, rpc::Done done) override;
 
  private:
   struct Write;

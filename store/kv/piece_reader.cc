@@ -135,7 +135,10 @@ absl::StatusOr<std::unique_ptr<RangeJob>> PieceReader::OpenAtVersion(
     const Call& call, RegionSnapshot& snapshot, const std::vector<KeyRange>& ranges) const {
   for (size_t i = 0; i < ranges.size() && !call.is_raw; ++i) {
     ASSIGN_OR_RETURN(const Erasures erasures, snapshot.ErasuresAfter(ranges[i], call.version));
-    if (std::ranges::count(erasures, Erasure::Kind::kRestore, &Erasure::kind) == 0) continue;
+    const auto may_be_restore = [](const Erasure& one) {
+      return one.kind >= Erasure::Kind::kRestore;
+    };
+    if (std::ranges::none_of(erasures, may_be_restore)) continue;
     return absl::OutOfRangeError(
         "Replaced: a restore has replaced these keys since the timestamp of this backup or query; "
         "begin a new one");

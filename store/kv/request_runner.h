@@ -65,7 +65,7 @@ class HistoryWrites {
                      multiraft::Proposal& proposal, rpc::Permit* permit) = 0;
   // Both take ascending engine ranges, at least one. Destroy deletes them here, without a flush.
   virtual bool MayHaveFeeds(const std::vector<KeyRange>& ranges) const = 0;
-  virtual void Destroy(const std::vector<KeyRange>& ranges, rpc::Done done) = 0;
+  virtual void Destroy(const std::vector<KeyRange>& ranges, env::Instant limit, rpc::Done done) = 0;
 };
 
 // What handlers need of the store. All must outlive them.

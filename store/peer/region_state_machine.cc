@@ -102,7 +102,7 @@ multiraft::CommandResult RegionStateMachine::Execute(multiraft::ApplyContext& co
       CHECK_OK(erasures.status());
       Erase(context.batch(), *engine_, *erasures, safe_points_);
       published_->traffic.range_deleted = true;
-      published_->recent.OnErase();
+      published_->recent.OnErase(context.at().index.value());
       return result;
     }
     case CommandKind::kComputeHash: {

@@ -56,7 +56,8 @@ void RecentWrites::OnWrite(std::string_view key, uint64_t index) {
   log_->Notify();
 }
 
-void RecentWrites::OnErase() {
+void RecentWrites::OnErase(uint64_t index) {
+  if (index != 0) last_erasure_index_ = index;
   ++erasures_;
   MutexLock lock(mutex_);
   if (log_ != nullptr) log_->Notify();

@@ -36,8 +36,10 @@ class RecentWrites {
 
   // The entry at `index` writes `key`. REQUIRES: it is not visible in the engine yet.
   void OnWrite(std::string_view key, uint64_t index);
-  void OnErase();
+  // Likewise for the deletion of a range. 0: it bypasses the log, and is visible.
+  void OnErase(uint64_t index = 0);
   uint64_t erasures() const { return erasures_.load(); }
+  uint64_t last_erasure_index() const { return last_erasure_index_.load(); }
 
   // Begins to keep keys, unless it does so for this `generation` (PublishedPeer) already. The
   // replica has applied the entries up to `applied`.
@@ -54,6 +56,7 @@ class RecentWrites {
   struct Log;
 
   std::atomic<uint64_t> erasures_{0};
+  std::atomic<uint64_t> last_erasure_index_{0};
   Mutex mutex_;
   uint64_t last_index_ ABSL_GUARDED_BY(mutex_) = 0;
   // Null while no feed reads the replica.

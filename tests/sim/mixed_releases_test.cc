@@ -9,6 +9,7 @@
 #include <string>
 
 #include "common/base/check.h"
+#include "common/base/history_keyspace.h"
 #include "common/base/log.h"
 #include "flotilla/steering.pb.h"
 #include "tests/sim/cluster.h"
@@ -98,6 +99,19 @@ class MixedReleasesTest : public ::testing::Test {
 
   std::unique_ptr<Cluster> cluster_;
 };
+
+TEST_F(MixedReleasesTest, AClientThatInventsAKeyspaceWithHistoryCausesNoNewEntry) {
+  Begin(1);
+  ClientNodeOptions options{.library = {}, .keyspace = KeyspaceId(kHistoryBit)};
+  for (auto& member : cluster_->pd()) options.library.pd_addresses.push_back(member->host());
+  ClientNode client(&cluster_->world(), &cluster_->fabric(), "inventor", options, env::Random(1));
+  ASSERT_TRUE(client.Connect().ok());
+  std::optional<absl::Status> status;
+  client.raw().DeleteRangeAsync({"a", "b"}, {}, [&](absl::Status end) { status = std::move(end); });
+  cluster_->world().RunUntil([&] { return status.has_value(); }, minutes(2));
+  EXPECT_FALSE(status.value_or(absl::OkStatus()).ok());
+  ExpectAllServing();
+}
 
 TEST_F(MixedReleasesTest, NewEntriesComeOnceTheLastStoreIsUpgraded) {
   Begin(1);

@@ -201,6 +201,13 @@ class WatchTest(unittest.TestCase):
         self.assertEqual(watcher.process.wait(PATIENCE), NOT_FOUND)
         self.assertNotIn("brief", self.text("feed", "list"))
 
+    def test_deleting_a_keyspace_ends_its_idle_feeds(self):
+        self.cli("keyspace", "create", "brief")
+        watcher = self.start(*TXN, "--keyspace", "brief", "--until", "2999-01-01")
+        watcher.read(0)
+        self.cli("keyspace", "delete", "brief", "--yes")
+        self.assertNotEqual(watcher.process.wait(PATIENCE), 0)
+
     def test_feeds_are_created_listed_and_deleted(self):
         begun = self.now()
         self.assertEqual(self.create_feed("a-1", "--after", begun), {"name": "a-1", "revision": begun})

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/base/coding.h"
 #include "common/base/history_keyspace.h"
 #include "tests/sim/node/txn_process.h"
 #include "tests/sim/scenarios/txn_cluster.h"
@@ -94,6 +95,8 @@ class FeedTest : public TxnClusterTest {
   // --- A client's feed of the whole keyspace ----------------------------------------------------
   client::ClientOptions ClientOptions() {
     client::ClientOptions options;
+    // A feed must not end because its client is full.
+    options.max_in_flight = 1;
     options.pd_addresses = {cluster_->pd().front()->host()};
     return options;
   }
@@ -300,6 +303,42 @@ TEST_F(FeedTest, AWaitEndsOnlyWithAWriteToItsRangeOrQuietly) {
   EXPECT_EQ(Metric(node(1), "flotilla_store_feed_bytes"), 0);
 }
 
+TEST_F(FeedTest, ADestroyedRangeIsAnEventUnlessPdComesTooLate) {
+  const auto destroy = [this] {
+    std::optional<absl::Status> status;
+    node(1).core().txns().history().Destroy(
+        {{EncodeMemcomparable(Key("a")), EncodeMemcomparable(Key("b"))}},
+        node(1).scheduler().Now() + std::chrono::milliseconds(500),
+        [&](const absl::Status& outcome) { status = outcome; });
+    CHECK(RunUntil([&] { return status.has_value(); }));
+    return status == absl::OkStatus();
+  };
+  const Timestamp written = Put(left_, "old");
+  cluster_->pd().front()->scheduler().Pause();
+  EXPECT_FALSE(destroy());
+  cluster_->pd().front()->scheduler().Resume();
+  EXPECT_EQ(Read(left_), "old");
+  EXPECT_TRUE(destroy());
+  EXPECT_THAT(In(ReadAfter(written)), ElementsAre("GAP a b", "DELETE_RANGE a b"));
+}
+
+TEST_F(FeedTest, OldValuesCountAgainstTheSizeOfAWriteWithHistory) {
+  client::RawClient& raw = RawClient(kHistoryBit + 1);
+  std::optional<absl::Status> status;
+  const auto note = [&status](const absl::Status& outcome) { status = outcome; };
+  const auto outcome = [&] {
+    CHECK(RunUntil([&] { return status.has_value(); }));
+    return std::exchange(status, std::nullopt).value_or(absl::OkStatus()).ToString();
+  };
+  const std::vector<std::string> keys = {"a", "b", "c"};
+  for (const std::string& key : keys) {
+    raw.PutAsync(key, std::string(3 << 20, 'v'), {}, note);
+    EXPECT_EQ(outcome(), "OK");
+  }
+  raw.BatchDeleteAsync(keys, {}, note);
+  EXPECT_THAT(outcome(), ::testing::HasSubstr("write fewer keys at once"));
+}
+
 TEST_F(FeedTest, RawKeysWithoutHistoryHaveNoFeed) {
   const auto feed = feed::Feed::Open(feed::Source::Of(RawClient(1).core()), {});
   EXPECT_THAT(std::string(feed.status().message()), ::testing::HasSubstr("--history"));
@@ -315,8 +354,9 @@ class RawHistoryTest : public FeedTest {
 
 TEST_F(RawHistoryTest, ABatchHasOneTimestampAndGcRemovesOnlyItsHistory) {
   client::RawClient& raw = RawClient(kHistoryBit + 1);
-  feed_ = feed::Feed::Open(feed::Source::Of(raw.core()), {.after = Now()}).value();
+  const Timestamp before = Now();
   raw.BatchPutAsync({{"a", "1"}, {"b", "2"}}, {}, [](const absl::Status& put) { CHECK_OK(put); });
+  feed_ = feed::Feed::Open(feed::Source::Of(raw.core()), {.after = before}).value();
   RunFor(std::chrono::seconds(1));
   TakeBatch();
   ASSERT_THAT(TextsOf(events_, 0), ElementsAre("PUT a 1", "PUT b 2"));
