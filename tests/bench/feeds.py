@@ -111,11 +111,14 @@ class Bench:
             latency = self.latency()
             rate = json.loads(writers.communicate()[0].splitlines()[-1])["per_second"]
         print(f"latency at {rate:,.0f} commits a second: {latency}", flush=True)
-        alone, beside = [], []
+        alone: list[float] = []
+        beside: list[float] = []
         for _ in range(self.options.rounds):
-            alone.append(run_client(self.writers("--duration", "5s"))["per_second"])
+            alone += [run_client(self.writers("--duration", "3s"))["per_second"] for _ in range(3)]
             with running(*self.cli, "watch"):
-                beside.append(run_client(self.writers("--duration", "5s"))["per_second"])
+                # Its first round scans the keys.
+                time.sleep(1)
+                beside += [run_client(self.writers("--duration", "3s"))["per_second"] for _ in range(3)]
         print(f"commits a second: {statistics.median(alone):,.0f} alone, {statistics.median(beside):,.0f} beside a feed")
 
     def idle_watchers(self, web_pid: int) -> None:

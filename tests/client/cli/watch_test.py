@@ -15,7 +15,8 @@ import time
 import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "web"))
-from console_cluster import Cluster  # noqa: E402
+import transcript  # noqa: E402
+from console_cluster import FLOTILLA, Cluster  # noqa: E402
 
 PATIENCE = 60
 FAILED, USAGE, NOT_FOUND = 1, 2, 3
@@ -207,6 +208,11 @@ class WatchTest(unittest.TestCase):
         watcher.read(0)
         self.cli("keyspace", "delete", "brief", "--yes")
         self.assertNotEqual(watcher.process.wait(PATIENCE), 0)
+
+    def test_the_examples_of_the_manual(self):
+        page = (transcript.DOCS / "using/feeds.md").read_text().replace("events", "manual").replace("indexer", "reader")
+        self.assertEqual(transcript.check(self, page, self.cluster.directory, FLOTILLA_PD=self.cluster.command[2],
+                                          PATH=f"{FLOTILLA.parent}:{os.environ['PATH']}"), 4)
 
     def test_feeds_are_created_listed_and_deleted(self):
         begun = self.now()
