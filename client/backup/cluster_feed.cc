@@ -61,7 +61,7 @@ absl::Status ClusterFeed::Open(Followed& followed) const {
   feed::Options options = options_;
   options.ranges = RangesOf(followed.set, has_keyspaces_);
   followed.resolved = options.with_contents ? 0 : options.after;
-  ASSIGN_OR_RETURN(followed.feed, feed::Feed::Open(source, std::move(options)));
+  ASSIGN_OR_RETURN(followed.feed, feed::Feed::Open(source, options));
   return absl::OkStatus();
 }
 

@@ -390,7 +390,7 @@ class Restorer {
 
 }  // namespace
 
-Original Original::Of(const Archive& archive, Manifest manifest) {
+Original Original::Of(const Archive& archive, const Manifest& manifest) {
   return {manifest, manifest.summary.id(),
           [&archive, manifest] { return archive.CheckFiles(manifest); },
           std::bind_front(&Archive::ReadPart, &archive)};

@@ -31,7 +31,7 @@ struct RestoreOptions {
 // What is restored: a backup, or one with a log replayed over it (replay.h).
 struct Original {
   // `archive` must outlive it.
-  static Original Of(const Archive& archive, Manifest manifest);
+  static Original Of(const Archive& archive, const Manifest& manifest);
 
   Manifest manifest;
   // The same restore has the same one when it is continued.

@@ -92,7 +92,7 @@ class RestoreCommand final : public ArchiveCommand {
     constexpr int64_t kLogLagMs = 15'000;
     if (at_.empty()) {
       ASSIGN_OR_RETURN(backup::Manifest manifest, archive.Read(id_));
-      return backup::Original::Of(archive, std::move(manifest));
+      return backup::Original::Of(archive, manifest);
     }
     const auto age_ms = [&](uint64_t timestamp) {
       return context.clock.WallMillis() - client::UnixTimeOf(timestamp).count();

@@ -41,7 +41,7 @@ absl::Status Explained(const absl::Status& status) {
 
 }  // namespace
 
-absl::StatusOr<std::shared_ptr<Feed>> Feed::Open(const Source& source, Options options) {
+absl::StatusOr<std::shared_ptr<Feed>> Feed::Open(const Source& source, const Options& options) {
   if (source.core == nullptr) return absl::FailedPreconditionError("this client has no feeds");
   const client::KeyCodec& codec = source.core->codec();
   if (source.transactions == nullptr && !(codec.is_v2() && HasHistory(codec.keyspace().value()))) {

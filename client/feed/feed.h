@@ -26,7 +26,7 @@ struct Batch {
 class Feed : public std::enable_shared_from_this<Feed> {
  public:
   // FailedPrecondition: these keys have no feeds. InvalidArgument: a range is empty.
-  static absl::StatusOr<std::shared_ptr<Feed>> Open(const Source& source, Options options);
+  static absl::StatusOr<std::shared_ptr<Feed>> Open(const Source& source, const Options& options);
   // Use Open.
   Feed(const Source& source, const Options& options, const std::vector<KeyRange>& ranges);
 

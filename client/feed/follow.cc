@@ -42,7 +42,7 @@ absl::Status Follow(const Source& source, Options options, const std::string& na
     ASSIGN_OR_RETURN(options.after, LoadPosition(gc, name));
   }
   Timestamp saved = options.after;
-  ASSIGN_OR_RETURN(const std::shared_ptr<Feed> feed, Feed::Open(source, std::move(options)));
+  ASSIGN_OR_RETURN(const std::shared_ptr<Feed> feed, Feed::Open(source, options));
   const absl::Cleanup cancel = [&feed] { feed->Cancel(); };
   const env::Clock& clock = source.core->clock();
   env::Instant next_save = clock.Now() + kSaveInterval;

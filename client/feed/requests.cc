@@ -15,7 +15,7 @@ template <typename Base>
 class ReadOp final : public client::MessageOp<&client::StoreConnection::ReadChanges, Base> {
  public:
   template <typename... Arguments>
-  ReadOp(v1::ReadRequest request, client::RawClient::Callback<Piece> callback,
+  ReadOp(v1::ReadRequest&& request, client::RawClient::Callback<Piece> callback,
          Arguments... arguments)
       : client::MessageOp<&client::StoreConnection::ReadChanges, Base>(arguments...),
         range_{request.range().start_key(), request.range().end_key()},

@@ -166,11 +166,13 @@ void FeedApi::Examine(RegionId region_id) {
   const uint64_t index = peer->applying.load();
   const auto keys =
       peer->recent.KeysAfter(oldest.generation, oldest.index, {}, CallBackFor(region_id));
+  const auto has_key_in = [&keys](const KeyRange& range) {
+    const auto key = std::ranges::lower_bound(*keys, range.start);
+    return key != keys->end() && range.Contains(*key);
+  };
   for (Waiter& waiter : waiters) {
-    if (!keys || waiter.view->peer != peer || waiter.erasures != peer->recent.erasures()) {
-      End(waiter);
-    } else if (const auto key = std::ranges::lower_bound(*keys, waiter.range.start);
-               key != keys->end() && waiter.range.Contains(*key)) {
+    if (!keys || waiter.view->peer != peer || waiter.erasures != peer->recent.erasures() ||
+        has_key_in(waiter.range)) {
       End(waiter);
     } else {
       waiter.index = std::max(waiter.index, index);
