@@ -301,7 +301,8 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   if (edition >= 10) DrawTenthEdition(env::Random(seed).Fork("plan 10"), plan.store.core.host);
   if (edition >= 11) plan.query_share = 0.5;
   // Feeds resolve locks and keep regions awake, which would hide faults if all runs had them.
-  if (edition >= 12) plan.txn.has_feeds = seed % 2 == 1;
+  // A store that takes two requests at once would refuse nearly all others beside theirs.
+  if (edition >= 12) plan.txn.has_feeds = seed % 2 == 1 && plan.store.core.in_flight.requests > 2;
   return plan;
 }
 
