@@ -45,8 +45,8 @@ FORMS = {
     "group": (f"select {HASH} min(n), count(*), sum(n) from {{t}} group by {{e}}", "Agg"),
     "sum": (f"select {HASH} pair, sum({{e}}), count({{e}}) from {{t}} group by pair", "Agg"),
     "bits": (f"select {STREAM} count({{e}}), bit_and({{e}}), bit_or({{e}}), bit_xor({{e}}) from {{t}}", "Agg"),
-    "extremes": (f"select n, {{e}} <=> low, {{e}} <=> high from {{above}} join (select {HASH} class, min({{e}}) low, "
-                 "max({e}) high from {t} group by class) extremes using (class)", "Agg"),
+    "extremes": (f"select n, {{e}} <=> low, {{e}} <=> high from {{above}} left join "
+                 f"(select {HASH} class, min({{e}}) low, max({{e}}) high from {{t}} group by class) extremes using (class)", "Agg"),
     "first": ("select /*+ limit_to_cop() */ n from {t} order by {e}, n limit 9", "TopN"),
     "last": ("select /*+ limit_to_cop() */ n from {t} order by {e} desc, n limit 9", "TopN"),
 }
@@ -287,7 +287,7 @@ def prepare(sql: Connection, tables: list[Table], with_splits: bool) -> str:
     if not sql.rows(f"show databases like '{database}'") or not sql.rows(f"show tables from {database} like 'sink'"):
         sql.run(f"drop database if exists {database}", f"create database {database}", f"use {database}", *statements,
                 "create table sink (n int)")
-    sql.run(f"use {database}", "set sql_mode = default")
+    sql.run(f"use {database}")
     return database
 
 
@@ -333,6 +333,8 @@ def parse_options() -> argparse.Namespace:
     add("--exact", action="store_true", help="also compare the last digits of logarithms, powers and trigonometric functions")
     add("--no-embedded", action="store_true", help="faster, but TiDB's disagreements with itself then count as wrong")
     add("--time-zone", help="else the seed chooses one")
+    add("--sql-mode", default="STRICT_TRANS_TABLES,ERROR_FOR_DIVISION_BY_ZERO",
+        help="stores are not told about NO_ZERO_DATE, so with it TiDB disagrees with itself more often")
     add("--encoding", choices=["chunk", "default"], default="chunk", help="of the stores' output")
     add("--regions", action="store_true", help="split tables and indexes into regions of a few rows")
     add("--pages", action="store_true", help="begin with pages of one row")
@@ -369,7 +371,7 @@ def main() -> int:
             prepare(reference, tables, False)
         for sql in filter(None, (subject, reference)):
             sql.run(f"set time_zone = '{options.time_zone or ZONES[options.seed % len(ZONES)]}'",
-                    "set sql_mode = replace(@@sql_mode, 'ONLY_FULL_GROUP_BY', '')", "set tidb_opt_projection_push_down = 1",
+                    f"set sql_mode = '{options.sql_mode}'", "set tidb_opt_projection_push_down = 1",
                     DYNAMIC_PARTITIONS, f"set tidb_enable_chunk_rpc = {int(options.encoding == 'chunk')}")
         if options.pages:
             subject.run("set tidb_min_paging_size = 1")
