@@ -349,6 +349,7 @@ absl::Status Pd::Impl::StartServer() {
   parts.leadership = &replica_->leadership();
   parts.store = &replica_->store();
   parts.keys = &replica_->keys();
+  parts.network = {&loop_, &channels_};
   parts.metrics = &metrics_;
   parts.has_tls = config_.security.has_tls();
   leading_.service = std::make_unique<PdService>(parts);

@@ -33,6 +33,7 @@ constexpr Rule kRules[] = {
     {"tikvpb.Tikv/KvResolveLock", kEverybody},
     {"tikvpb.Tikv/KVPessimisticRollback", kEverybody},
     {"tikvpb.Tikv/", kClients},
+    {"import_sstpb.ImportSST/", kClients},
     {"flotilla.txn.v1.Locks/", kClients},
     {"flotilla.txn.v1.TxnPeers/", Role::kStore},
     {"flotilla.dataset.v1.DataSets/", kClients},
@@ -64,6 +65,10 @@ constexpr Rule kRules[] = {
     {"resource_manager.ResourceManager/AcquireTokenBuckets", kEverybody},
     {"etcdserverpb.Cluster/MemberList", kEverybody},
     {"etcdserverpb.KV/Range", kEverybody},
+    {"etcdserverpb.Lease/LeaseLeases", kEverybody},
+    {"etcdserverpb.Lease/LeaseTimeToLive", kEverybody},
+    {"etcdserverpb.Maintenance/Status", kEverybody},
+    {"etcdserverpb.Watch/", kEverybody},
     {"flotilla.membership.v1.Membership/GetMembers", kEverybody},
     {"flotilla.repair.v1.Repair/GetChecks", kEverybody},
     {"flotilla.gc.v1.GcAdmin/GetStatus", kEverybody},
@@ -99,6 +104,7 @@ constexpr Rule kRules[] = {
     // Among members of PD.
     {"flotilla.founding.v1.Founding/", Role::kPd},
     {"flotilla.membership.v1.Membership/Join", Role::kPd},
+    {"flotilla.meta.v1.EtcdLeader/", Role::kPd},
 };
 
 bool Fits(std::string_view pattern, const std::vector<std::string>& names) {

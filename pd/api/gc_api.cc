@@ -83,6 +83,14 @@ void DescribeLowestService(const MetaStore& store, int64_t now_ms,
   }
 }
 
+// Automatic GC may have passed TiDB's target before TiDB registered. TiDB then takes any answer but
+// its own target for a failure, although everything up to that target may be collected.
+bool EndsRoundOfTidb(const MetaReader& reader, uint64_t target) {
+  if (MustRead(reader.Gc()).tidb_since_ms() == 0) return false;
+  const auto announced = MustRead(reader.Etcd(kEtcdSafePointKey));
+  return announced.has_value() && announced->value() == absl::StrCat(target);
+}
+
 absl::Status CheckRun(const LeaderState& state, const gc::v1::RunRequest& request) {
   if (state.version.load() < kRelease0_2) {
     return absl::FailedPreconditionError(
@@ -115,6 +123,9 @@ RunPlan PlanRun(const LeaderState& state, const meta::v1::GcState& points,
   if (request.resume()) return plan;
   if (request.retention_ms() != 0) {
     plan.retention = std::chrono::milliseconds(static_cast<int64_t>(request.retention_ms()));
+  } else if (points.tidb_since_ms() != 0) {
+    plan.blocker = "TiDB, which collects garbage itself (tidb_gc_life_time)";
+    return plan;
   } else if (YieldMillis(state, config, application) != 0) {
     plan.retention = std::max<env::Duration>(config.retention,
                                              std::chrono::milliseconds(application.retention_ms()));
@@ -272,8 +283,11 @@ void GcApi::UpdateGCSafePoint(const pdpb::UpdateGCSafePointRequest& request,
   command.mutable_advance_gc_safe_point()->set_target(request.safe_point());
   command.mutable_advance_gc_safe_point()->set_with_txn_safe_point(true);
   ProposeThen(store_, std::move(state), std::move(command), response->mutable_header(),
-              std::move(done), [response](const meta::v1::Result& result) {
-                response->set_new_safe_point(result.safe_point().new_value());
+              std::move(done),
+              [this, response, target = request.safe_point()](const meta::v1::Result& result) {
+                const uint64_t point = result.safe_point().new_value();
+                const bool is_passed = point > target && EndsRoundOfTidb(store_->reader(), target);
+                response->set_new_safe_point(is_passed ? target : point);
               });
 }
 
@@ -349,6 +363,23 @@ void GcApi::Run(const gc::v1::RunRequest& request, gc::v1::RunResponse* response
           .Add("retention", "", absl::StrCat(env::Millis(plan.retention) / 1000, " s"))
           .Take();
   ProposeAudited(store_, state->term, std::move(command), std::move(answer));
+}
+
+void GcApi::Resume(const gc::v1::ResumeRequest& request, gc::v1::ResumeResponse* response,
+                   rpc::Done done) {
+  auto state = guard_->Enter(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  // It is never suspended before cluster version 0.3.0.
+  if (MustRead(store_->reader().Gc()).tidb_since_ms() == 0)
+    return std::move(done)(absl::OkStatus());
+  meta::v1::Command command;
+  command.mutable_resume_gc();
+  *command.mutable_audit() = AuditNote(request.header(), "resume", "garbage collection")
+                                 .Add("collector", "TiDB", "PD")
+                                 .Take();
+  ProposeThen(store_, std::move(state), std::move(command), response->mutable_header(),
+              std::move(done),
+              [response](const meta::v1::Result&) { response->set_resumed(true); });
 }
 
 }  // namespace flotilla::pd

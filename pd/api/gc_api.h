@@ -41,7 +41,7 @@ class GcApi {
   void GetGCSafePoint(const pdpb::GetGCSafePointRequest& request,
                       pdpb::GetGCSafePointResponse* response, rpc::Done done);
   // Moves the transaction safe point along, as these callers know one point only. A target that
-  // lies behind is answered with where the point is.
+  // lies behind is answered with where the point is, unless it ends a round of TiDB's.
   void UpdateGCSafePoint(const pdpb::UpdateGCSafePointRequest& request,
                          pdpb::UpdateGCSafePointResponse* response, rpc::Done done);
   // A service's safe point is a barrier of its name; the service "gc_worker" asks for the
@@ -53,6 +53,8 @@ class GcApi {
   void GetStatus(const gc::v1::GetStatusRequest& request, gc::v1::GetStatusResponse* response,
                  rpc::Done done);
   void Run(const gc::v1::RunRequest& request, gc::v1::RunResponse* response, rpc::Done done);
+  void Resume(const gc::v1::ResumeRequest& request, gc::v1::ResumeResponse* response,
+              rpc::Done done);
 
  private:
   // Checks the scope, proposes the command that `fill`(state, command, now_ms) writes or refuses,

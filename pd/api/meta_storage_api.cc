@@ -39,6 +39,7 @@ void CopyPair(mvccpb::KeyValue pair, meta_storagepb::KeyValue* copy) {
   copy->set_create_revision(pair.create_revision());
   copy->set_mod_revision(pair.mod_revision());
   copy->set_version(pair.version());
+  copy->set_lease(pair.lease());
 }
 
 // As stored.
@@ -106,9 +107,8 @@ void MetaStorageApi::Put(const meta_storagepb::PutRequest& request,
   if (!status.ok()) return std::move(done)(std::move(status));
   if (request.lease() != 0) {
     FillHeader(response->mutable_header());
-    return Finish(
-        absl::InvalidArgumentError("there are no leases: keys stay until they are deleted"),
-        response->mutable_header(), std::move(done));
+    return Finish(absl::InvalidArgumentError("leases are supported only by etcd's own Put"),
+                  response->mutable_header(), std::move(done));
   }
   SharedKeys::Changes changes;
   changes.add_changes()->set_key(request.key());

@@ -1,12 +1,10 @@
 #include "pd/api/shared_keys.h"
 
 #include <algorithm>
-#include <array>
 #include <limits>
 #include <string>
 #include <utility>
 
-#include "absl/container/btree_map.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -14,34 +12,14 @@
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
 #include "pd/api/gc_api.h"
+#include "pd/meta/etcd_txn.h"
 #include "pd/meta/gc_driver.h"
 #include "pd/meta/member.h"
-#include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
 namespace {
-
-struct Use {
-  size_t keys = 0;
-  size_t bytes = 0;
-};
-
-// By the quotas' places.
-using Uses = std::array<Use, std::size(kKeyQuotas)>;
-
-// Adds up keys and bytes by group. `sizes` maps each key to the size of key and value.
-Uses Count(const absl::btree_map<std::string, size_t>& sizes) {
-  Uses uses;
-  for (const auto& [key, bytes] : sizes) {
-    size_t group = 0;
-    while (!std::string_view(key).starts_with(kKeyQuotas[group].prefix)) ++group;
-    ++uses[group].keys;
-    uses[group].bytes += bytes;
-  }
-  return uses;
-}
 
 // Keys below these are configuration. What else is written, such as safe points, clients write as
 // they run.
@@ -54,65 +32,22 @@ std::string Readable(std::string_view key, const std::string& value) {
   return is_group ? group.ShortDebugString() : absl::CHexEscape(value);
 }
 
-// Adds a pair that is always there, unless it is stored or lies outside of the range.
-void AddFixed(std::string_view key, std::string value, const KeyRange& range,
-              std::vector<mvccpb::KeyValue>& pairs) {
-  if (!range.Contains(key)) return;
-  const auto at = std::lower_bound(
-      pairs.begin(), pairs.end(), key,
-      [](const mvccpb::KeyValue& pair, std::string_view wanted) { return pair.key() < wanted; });
-  if (at != pairs.end() && at->key() == key) return;
-  mvccpb::KeyValue& pair = *pairs.emplace(at);
-  pair.set_key(std::string(key));
-  pair.set_value(std::move(value));
-  pair.set_create_revision(1);
-  pair.set_mod_revision(1);
-  pair.set_version(1);
-}
-
-// What the changes write to the key of the safe point.
-std::optional<uint64_t> SafePointIn(const meta::v1::ChangeEtcd& changes) {
-  for (const meta::v1::ChangeEtcd::Change& change : changes.changes()) {
-    uint64_t safe_point = 0;
-    if (!change.deletes() && change.key() == kEtcdSafePointKey &&
-        absl::SimpleAtoi(change.value(), &safe_point)) {
-      return safe_point;
+audit::v1::Entry DescribeEvents(const pdpb::RequestHeader& caller,
+                                const meta::v1::EtcdEvents& events) {
+  AuditNote note(caller, "change", "shared configuration");
+  for (const meta::v1::EtcdEvents::Event& event : events.events()) {
+    const std::string& key = event.pair().key();
+    if (std::none_of(std::begin(kAudited), std::end(kAudited),
+                     [&key](std::string_view prefix) { return key.starts_with(prefix); })) {
+      continue;
     }
+    note.Add(absl::CHexEscape(key), event.has_before() ? Readable(key, event.before().value()) : "",
+             event.deletes() ? "" : Readable(key, event.pair().value()));
   }
-  return std::nullopt;
+  return note.Take();
 }
 
 }  // namespace
-
-absl::Status CheckKeyQuota(const MetaReader& reader, const meta::v1::ChangeEtcd& changes) {
-  absl::btree_map<std::string, size_t> sizes;
-  for (const mvccpb::KeyValue& pair : MustRead(reader.EtcdRange("", ""))) {
-    sizes[pair.key()] = pair.key().size() + pair.value().size();
-  }
-  const Uses before = Count(sizes);
-  for (const meta::v1::ChangeEtcd::Change& change : changes.changes()) {
-    if (change.deletes()) {
-      const std::string end = EtcdRangeEnd(change.key(), change.range_end());
-      sizes.erase(sizes.lower_bound(change.key()),
-                  end.empty() ? sizes.end() : sizes.lower_bound(end));
-    } else {
-      sizes[change.key()] = change.key().size() + change.value().size();
-    }
-  }
-  const Uses after = Count(sizes);
-  for (size_t i = 0; i < std::size(kKeyQuotas); ++i) {
-    const KeyQuota& quota = kKeyQuotas[i];
-    if ((after[i].keys <= quota.keys || after[i].keys <= before[i].keys) &&
-        (after[i].bytes <= kMaxKeyGroupBytes || after[i].bytes <= before[i].bytes)) {
-      continue;
-    }
-    return absl::ResourceExhaustedError(
-        absl::StrCat("PD keeps at most ", quota.keys, " keys and ", kMaxKeyGroupBytes >> 20,
-                     " MiB ", quota.prefix.empty() ? "outside of the known prefixes" : "below ",
-                     ToAbsl(quota.prefix), ": delete some first"));
-  }
-  return absl::OkStatus();
-}
 
 pdextra::ResourceGroup DefaultGroup() {
   pdextra::ResourceGroup group;
@@ -130,33 +65,17 @@ absl::Status CompactedStatus(int64_t first) {
                                             " are not kept any more: read the keys again"));
 }
 
-void ShowRevisions(mvccpb::KeyValue& pair) {
-  // A deleted key has none.
-  if (pair.create_revision() != 0) pair.set_create_revision(SeenRevision(pair.create_revision()));
-  pair.set_mod_revision(SeenRevision(pair.mod_revision()));
-}
-
 std::vector<mvccpb::KeyValue> SharedKeys::Find(std::string_view key,
                                                std::string_view range_end) const {
-  const MetaReader reader = store_->reader();
-  const KeyRange range{std::string(key), EtcdRangeEnd(key, range_end)};
-  std::vector<mvccpb::KeyValue> pairs = MustRead(reader.EtcdRange(range.start, range.end));
-  // The safe point's key always holds the current safe point, however it was advanced.
-  const std::string safe_point = absl::StrCat(MustRead(reader.Gc()).txn_safe_point());
-  for (mvccpb::KeyValue& pair : pairs) {
-    ShowRevisions(pair);
-    if (pair.key() == kEtcdSafePointKey) pair.set_value(safe_point);
-  }
-  if (safe_point != "0") AddFixed(kEtcdSafePointKey, safe_point, range, pairs);
-  return pairs;
+  return SeenEtcdPairs(store_->reader(), EtcdKeyRange(key, range_end));
 }
 
 std::vector<mvccpb::KeyValue> SharedKeys::FindWithGroups(std::string_view key,
                                                          std::string_view range_end) const {
   const KeyRange range{std::string(key), EtcdRangeEnd(key, range_end)};
   std::vector<mvccpb::KeyValue> pairs = Find(key, range_end);
-  AddFixed(absl::StrCat(ToAbsl(kGroupSettingsPath), ToAbsl(kDefaultGroup)),
-           DefaultGroup().SerializeAsString(), range, pairs);
+  AddFixedPair(absl::StrCat(ToAbsl(kGroupSettingsPath), ToAbsl(kDefaultGroup)),
+               DefaultGroup().SerializeAsString(), range, pairs);
   return pairs;
 }
 
@@ -170,46 +89,61 @@ int64_t SharedKeys::NextRevision(int64_t seen) const {
 
 uint64_t SharedKeys::ClusterId() const { return MustRead(store_->reader().Cluster()).cluster_id(); }
 
-absl::Status SharedKeys::Check(const Changes& changes) const {
-  if (const std::optional<uint64_t> target = SafePointIn(changes)) {
-    RETURN_IF_ERROR(CheckSafePoint(*store_, *clock_, *target));
+absl::StatusOr<meta::v1::EtcdEvents> SharedKeys::Plan(const LeaderState& state,
+                                                      const Changes& changes) const {
+  const MetaReader reader = store_->reader().Frozen();
+  ASSIGN_OR_RETURN(meta::v1::EtcdEvents events, PlanEtcdChanges(reader, changes));
+  // From cluster version 0.3.0 on, the command itself applies the quotas.
+  if (state.version.load() < kRelease0_3) {
+    meta::v1::EtcdTotals totals = EtcdTotalsOf(reader);
+    RETURN_IF_ERROR(ChargeKeyQuotas(events, &KeyQuota::keys_before_0_3, totals));
   }
-  return CheckKeyQuota(store_->reader(), changes);
+  return events;
 }
 
-audit::v1::Entry SharedKeys::Describe(const pdpb::RequestHeader& caller,
-                                      const Changes& changes) const {
-  AuditNote note(caller, "change", "shared configuration");
-  for (const Changes::Change& change : changes.changes()) {
-    if (std::none_of(std::begin(kAudited), std::end(kAudited), [&change](std::string_view prefix) {
-          return FromAbsl(change.key()).starts_with(prefix);
-        })) {
-      continue;
-    }
-    if (!change.deletes()) {
-      const auto before = MustRead(store_->reader().Etcd(change.key()));
-      note.Add(absl::CHexEscape(change.key()),
-               before.has_value() ? Readable(change.key(), before->value()) : "",
-               Readable(change.key(), change.value()));
-      continue;
-    }
-    const std::string end = EtcdRangeEnd(change.key(), change.range_end());
-    for (const mvccpb::KeyValue& pair : MustRead(store_->reader().EtcdRange(change.key(), end))) {
-      note.Add(absl::CHexEscape(pair.key()), Readable(pair.key(), pair.value()), "");
-    }
-  }
-  return note.Take();
+absl::Status SharedKeys::FollowSafePoint(const LeaderState& state,
+                                         const pdpb::RequestHeader& caller, const std::string& key,
+                                         const std::string& value) {
+  uint64_t target = 0;
+  if (key != kEtcdSafePointKey || !absl::SimpleAtoi(value, &target)) return absl::OkStatus();
+  RETURN_IF_ERROR(CheckSafePoint(*store_, *clock_, target));
+  NoteGcApplication(*store_, state, *clock_, CallerText(caller), target);
+  return absl::OkStatus();
+}
+
+void SharedKeys::Run(const std::shared_ptr<LeaderState>& state, const pdpb::RequestHeader& caller,
+                     const meta::v1::EtcdCommand& etcd, MetaStore::Callback done) {
+  absl::Status status;
+  VisitEtcdOperations(etcd.txn(), [&](const etcdserverpb::RequestOp& operation) {
+    const etcdserverpb::PutRequest& put = operation.request_put();
+    status.Update(FollowSafePoint(*state, caller, put.key(), put.value()));
+  });
+  if (!status.ok()) return std::move(done)(status);
+  meta::v1::Command command;
+  *command.mutable_etcd() = etcd;
+  store_->Propose(state->term, std::move(command),
+                  [store = store_, state, caller,
+                   done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {
+                    // What a transaction changes is known only once it is applied.
+                    if (result.ok()) {
+                      RecordAudit(store, *state, DescribeEvents(caller, result->etcd()));
+                    }
+                    std::move(done)(std::move(result));
+                  });
 }
 
 void SharedKeys::Change(const pdpb::RequestHeader& caller, Changes changes, OnChanged done) {
   const std::shared_ptr<LeaderState> state = leadership_->Current();
   if (state == nullptr) return std::move(done)(NotLeaderStatus());
-  if (absl::Status status = Check(changes); !status.ok()) return std::move(done)(status);
-  if (const std::optional<uint64_t> target = SafePointIn(changes)) {
-    NoteGcApplication(*store_, *state, *clock_, CallerText(caller), *target);
+  const absl::StatusOr<meta::v1::EtcdEvents> planned = Plan(*state, changes);
+  if (!planned.ok()) return std::move(done)(planned.status());
+  for (const meta::v1::EtcdEvents::Event& event : planned->events()) {
+    const absl::Status status =
+        FollowSafePoint(*state, caller, event.pair().key(), event.pair().value());
+    if (!status.ok()) return std::move(done)(status);
   }
   meta::v1::Command command;
-  *command.mutable_audit() = Describe(caller, changes);
+  *command.mutable_audit() = DescribeEvents(caller, *planned);
   if (store_->MayPropose(kChangeEtcdCommandLevel)) {
     *command.mutable_change_etcd() = std::move(changes);
   } else if (changes.changes_size() == 1 && !changes.changes(0).deletes()) {

@@ -8,6 +8,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -18,6 +20,7 @@
 #include "common/env/clock.h"
 #include "etcd/mvccpb.pb.h"
 #include "flotilla/pd_meta.pb.h"
+#include "pd/meta/etcd_space.h"
 #include "pd/meta/leadership.h"
 #include "pd/meta/meta_reader.h"
 #include "pd/meta/meta_store.h"
@@ -25,28 +28,6 @@
 #include "tikv/resource_manager.pb.h"
 
 namespace flotilla::pd {
-
-// Room for the small facts that clients keep at PD. Each group of keys has a quota
-// of its own, so that a client that fills up its group does not lock out others. Together they fit
-// into what the state machine takes (kMaxEtcdKeys).
-
-struct KeyQuota {
-  // Empty: all keys that belong to no other group.
-  std::string_view prefix;
-  size_t keys;
-};
-
-// TiDB's garbage collection and schema, global configuration, resource groups, PD's own, the rest.
-inline constexpr KeyQuota kKeyQuotas[] = {{"/tidb/", 200},
-                                          {"/global/config", 250},
-                                          {"resource_group/", 250},
-                                          {"/flotilla/", 20},
-                                          {"", 280}};
-// Limits the total size of the keys and values in one group.
-inline constexpr size_t kMaxKeyGroupBytes = 4 << 20;
-
-// ResourceExhausted: after the changes a group would be over its quota, and have more than before.
-absl::Status CheckKeyQuota(const MetaReader& reader, const meta::v1::ChangeEtcd& changes);
 
 // The keys that a client watches and its position in their history: shared by the APIs that define
 // watches and the streams that serve them.
@@ -62,10 +43,6 @@ inline constexpr std::string_view kGroupSettingsPath = "resource_group/settings/
 // Nothing limits its clients. It exists in every cluster and cannot be deleted.
 inline constexpr std::string_view kDefaultGroup = "default";
 pdextra::ResourceGroup DefaultGroup();
-
-// Clients count from 1 on, as etcd does before the first key is written.
-inline int64_t SeenRevision(int64_t stored) { return stored + 1; }
-void ShowRevisions(mvccpb::KeyValue& pair);
 
 // Ends a watch whose next changes were dropped from the history; `first` is the lowest stored
 // revision that it still has.
@@ -100,10 +77,21 @@ class SharedKeys {
   // what PutEtcd and ChangeEtcd refuse, and a safe point that lies in the future.
   // ResourceExhausted: see KeyQuota. FailedPrecondition: a member of PD is too old.
   void Change(const pdpb::RequestHeader& caller, Changes changes, OnChanged done);
+  // Proposes a write of etcd's API, and answers as MetaStore::Propose. REQUIRES: the cluster
+  // version is 0.3.0 or higher.
+  void Run(const std::shared_ptr<LeaderState>& state, const pdpb::RequestHeader& caller,
+           const meta::v1::EtcdCommand& etcd, MetaStore::Callback done);
+
+  MetaReader reader() const { return store_->reader(); }
+  const Leadership& leadership() const { return *leadership_; }
+  const env::Clock& clock() const { return *clock_; }
 
  private:
-  absl::Status Check(const Changes& changes) const;
-  audit::v1::Entry Describe(const pdpb::RequestHeader& caller, const Changes& changes) const;
+  // Returns the events that the changes would cause now.
+  absl::StatusOr<meta::v1::EtcdEvents> Plan(const LeaderState& state, const Changes& changes) const;
+  // If the put moves the safe point: checks the target, and records the caller as an application.
+  absl::Status FollowSafePoint(const LeaderState& state, const pdpb::RequestHeader& caller,
+                               const std::string& key, const std::string& value);
 
   const Leadership* const leadership_;
   MetaStore* const store_;

@@ -1,15 +1,15 @@
-// Commands on the etcd keys, and the external timestamp.
+// Commands on the etcd keys and their leases, and the external timestamp.
+#include <algorithm>
 #include <optional>
 #include <utility>
 
-#include "absl/container/btree_set.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "pd/gc/gc_rules.h"
 #include "pd/meta/cluster_version.h"
+#include "pd/meta/etcd_txn.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/meta/meta_reader.h"
@@ -17,53 +17,14 @@
 namespace flotilla::pd {
 namespace {
 
-using Change = meta::v1::ChangeEtcd::Change;
+// Serial numbers of leases begin with the time, so that they are new also after a recovery of PD.
+constexpr int kLeaseSerialShift = 16;
+constexpr int64_t kLastLeaseSerialMs = int64_t{1} << 46;
 
-absl::Status CheckPut(const Change& change) {
-  if (!change.key().empty() && change.key().size() <= kMaxEtcdKeyBytes &&
-      change.value().size() <= kMaxEtcdValueBytes) {
-    return absl::OkStatus();
-  }
-  return absl::InvalidArgumentError(absl::StrCat(
-      "etcd key of ", change.key().size(), " and value of ", change.value().size(),
-      " bytes, should be 1 to ", kMaxEtcdKeyBytes, " and at most ", kMaxEtcdValueBytes));
-}
-
-void AddPut(const Change& change, const MetaReader& reader, meta::v1::EtcdEvents& events) {
-  meta::v1::EtcdEvents::Event& event = *events.add_events();
-  std::optional<mvccpb::KeyValue> before = MustRead(reader.Etcd(change.key()));
-  if (before.has_value()) {
-    *event.mutable_pair() = *before;
-    *event.mutable_before() = *std::move(before);
-  } else {
-    event.mutable_pair()->set_key(change.key());
-    event.mutable_pair()->set_create_revision(events.revision());
-  }
-  event.mutable_pair()->set_value(change.value());
-  event.mutable_pair()->set_mod_revision(events.revision());
-  event.mutable_pair()->set_version(event.pair().version() + 1);
-}
-
-void AddDeletion(const Change& change, const MetaReader& reader, meta::v1::EtcdEvents& events) {
-  const std::string end = EtcdRangeEnd(change.key(), change.range_end());
-  for (mvccpb::KeyValue& pair : MustRead(reader.EtcdRange(change.key(), end))) {
-    meta::v1::EtcdEvents::Event& event = *events.add_events();
-    event.set_deletes(true);
-    event.mutable_pair()->set_key(pair.key());
-    event.mutable_pair()->set_mod_revision(events.revision());
-    *event.mutable_before() = std::move(pair);
-  }
-}
-
-// InvalidArgument: a key appears twice. ResourceExhausted: there would be too many.
-absl::Status CheckEvents(const meta::v1::EtcdEvents& events, const MetaReader& reader) {
-  absl::btree_set<std::string> keys;
+// The limit before cluster version 0.3.0. ResourceExhausted: there would be too many.
+absl::Status CheckKeyCount(const meta::v1::EtcdEvents& events, const MetaReader& reader) {
   int64_t more = 0;
   for (const meta::v1::EtcdEvents::Event& event : events.events()) {
-    if (!keys.insert(event.pair().key()).second) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("etcd key \"", absl::CHexEscape(event.pair().key()), "\" appears twice"));
-    }
     if (event.deletes()) {
       --more;
     } else if (!event.has_before()) {
@@ -74,6 +35,30 @@ absl::Status CheckEvents(const meta::v1::EtcdEvents& events, const MetaReader& r
   const size_t stored = MustRead(reader.EtcdRange("", "")).size();
   if (stored + static_cast<size_t>(more) <= kMaxEtcdKeys) return absl::OkStatus();
   return absl::ResourceExhaustedError(absl::StrCat("more than ", kMaxEtcdKeys, " etcd keys"));
+}
+
+// `sign` is 1 for a change that the history gains, and -1 for one that it drops.
+void CountChange(const meta::v1::EtcdEvents& change, int64_t sign, meta::v1::EtcdTotals& totals) {
+  meta::v1::EtcdTotals::Use& use = *totals.mutable_history();
+  use.set_keys(use.keys() + sign * change.events_size());
+  use.set_bytes(use.bytes() + sign * static_cast<int64_t>(change.ByteSizeLong()));
+}
+
+bool IsHistoryFull(const meta::v1::EtcdTotals& totals) {
+  return std::cmp_greater(totals.history().keys(), kMaxEtcdHistoryEvents) ||
+         std::cmp_greater(totals.history().bytes(), kMaxEtcdHistoryBytes);
+}
+
+absl::Status MoveSafePoint(absl::string_view value, const MetaReader& reader, int64_t now_ms,
+                           meta::v1::GcState& state) {
+  uint64_t target = 0;
+  if (!absl::SimpleAtoi(value, &target)) {
+    return absl::InvalidArgumentError(absl::StrCat("safe point \"", value, "\" is not a number"));
+  }
+  // Automatic GC may have passed TiDB's target before TiDB registered. An error would end TiDB's
+  // round before it frees dropped tables, and readers of the key get the real safe point anyway.
+  if (state.tidb_since_ms() != 0 && target < state.txn_safe_point()) return absl::OkStatus();
+  return AdvanceTxnSafePoint(state, AllBarriers(reader), target, now_ms).status();
 }
 
 }  // namespace
@@ -93,15 +78,79 @@ std::vector<meta::v1::GcBarrier> AllBarriers(const MetaReader& reader) {
   return barriers;
 }
 
-absl::Status MetaCommands::MoveSafePoint(absl::string_view value) {
-  uint64_t target = 0;
-  if (!absl::SimpleAtoi(value, &target)) {
-    return absl::InvalidArgumentError(absl::StrCat("safe point \"", value, "\" is not a number"));
+absl::Status MetaCommands::FollowGcKeys(const meta::v1::EtcdEvents& events) {
+  std::optional<meta::v1::GcState> state;
+  for (const meta::v1::EtcdEvents::Event& event : events.events()) {
+    const mvccpb::KeyValue& pair = event.pair();
+    const bool registers = pair.lease() != 0 && pair.key().starts_with(kEtcdTidbServerPrefix);
+    if (event.deletes() || (!registers && pair.key() != kEtcdSafePointKey)) continue;
+    if (!state.has_value()) state = MustRead(reader_->Gc());
+    if (!registers) {
+      RETURN_IF_ERROR(MoveSafePoint(pair.value(), *reader_, now_ms_, *state));
+    } else if (state->tidb_since_ms() == 0) {
+      state->set_tidb_since_ms(std::max<int64_t>(1, now_ms_));
+    }
+  }
+  if (state.has_value()) Put(kGcStateKey, *state);
+  return absl::OkStatus();
+}
+
+MetaCommands::ResultOr MetaCommands::Do(const meta::v1::ResumeGc&) {
+  if (const size_t servers = CountTidbServers(*reader_); servers != 0) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("TiDB still collects garbage, registered servers: ", servers,
+                     ". Stop them first; the registration of a killed server expires within 90 s"));
   }
   meta::v1::GcState state = MustRead(reader_->Gc());
-  RETURN_IF_ERROR(pd::AdvanceTxnSafePoint(state, AllBarriers(*reader_), target, now_ms_).status());
+  if (state.tidb_since_ms() != 0) state.clear_application();
+  state.clear_tidb_since_ms();
   Put(kGcStateKey, state);
+  return meta::v1::Result();
+}
+
+absl::Status MetaCommands::WriteEtcd(meta::v1::EtcdEvents& events) {
+  meta::v1::ClusterMeta cluster = Cluster();
+  if (events.events().empty()) {
+    events.set_revision(cluster.etcd_revision());
+    return absl::OkStatus();
+  }
+  // The last one that may refuse the command, which then must have written nothing.
+  RETURN_IF_ERROR(FollowGcKeys(events));
+  cluster.set_etcd_revision(events.revision());
+  Put(kClusterKey, cluster);
+  for (const meta::v1::EtcdEvents::Event& event : events.events()) {
+    const mvccpb::KeyValue& pair = event.pair();
+    if (event.deletes()) {
+      batch_->Delete(kMeta, EtcdKey(pair.key()));
+    } else {
+      Put(EtcdKey(pair.key()), pair);
+    }
+    const int64_t former_lease = event.before().lease();
+    if (former_lease == pair.lease()) continue;
+    if (former_lease != 0) batch_->Delete(kMeta, EtcdLeasedKey(former_lease, pair.key()));
+    if (pair.lease() != 0) batch_->Put(kMeta, EtcdLeasedKey(pair.lease(), pair.key()), "");
+  }
   return absl::OkStatus();
+}
+
+absl::Status MetaCommands::CommitEtcd(meta::v1::EtcdEvents& events, meta::v1::EtcdTotals& totals) {
+  RETURN_IF_ERROR(ChargeKeyQuotas(events, &KeyQuota::keys, totals));
+  RETURN_IF_ERROR(WriteEtcd(events));
+  if (!events.events().empty()) {
+    Put(EtcdChangeKey(events.revision()), events);
+    CountChange(events, 1, totals);
+    while (IsHistoryFull(totals) && totals.forgotten() + 1 < events.revision()) {
+      ForgetEtcdChange(totals);
+    }
+  }
+  Put(kEtcdTotalsKey, totals);
+  return absl::OkStatus();
+}
+
+void MetaCommands::ForgetEtcdChange(meta::v1::EtcdTotals& totals) {
+  totals.set_forgotten(totals.forgotten() + 1);
+  CountChange(MustRead(reader_->EtcdChange(totals.forgotten())), -1, totals);
+  batch_->Delete(kMeta, EtcdChangeKey(totals.forgotten()));
 }
 
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::PutEtcd& command) {
@@ -112,39 +161,89 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::PutEtcd& command) {
 }
 
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::ChangeEtcd& command) {
-  meta::v1::ClusterMeta cluster = Cluster();
+  meta::v1::Result result;
+  meta::v1::EtcdEvents& events = *result.mutable_etcd();
+  ASSIGN_OR_RETURN(events, PlanEtcdChanges(*reader_, command));
+  if (VersionOf(Cluster()) < kRelease0_3) {
+    RETURN_IF_ERROR(CheckKeyCount(events, *reader_));
+    RETURN_IF_ERROR(WriteEtcd(events));
+  } else {
+    meta::v1::EtcdTotals totals = EtcdTotalsOf(*reader_);
+    RETURN_IF_ERROR(CommitEtcd(events, totals));
+  }
+  return result;
+}
+
+MetaCommands::ResultOr MetaCommands::Do(const meta::v1::EtcdCommand& command) {
+  const meta::v1::ClusterMeta cluster = Cluster();
+  if (VersionOf(cluster) < kRelease0_3) {
+    return absl::FailedPreconditionError("this command needs the cluster version 0.3.0");
+  }
+  meta::v1::EtcdTotals totals = EtcdTotalsOf(*reader_);
   meta::v1::Result result;
   meta::v1::EtcdEvents& events = *result.mutable_etcd();
   events.set_revision(cluster.etcd_revision() + 1);
-  for (const Change& change : command.changes()) {
-    if (change.deletes()) {
-      AddDeletion(change, *reader_, events);
-    } else {
-      RETURN_IF_ERROR(CheckPut(change));
-      AddPut(change, *reader_, events);
+  if (command.has_txn()) {
+    ASSIGN_OR_RETURN(*result.mutable_txn(), RunEtcdTxn(*reader_, command.txn(), events));
+  } else if (command.has_grant()) {
+    ASSIGN_OR_RETURN(*result.mutable_lease(), GrantLease(command.grant(), totals));
+  } else if (command.has_revoke()) {
+    if (!MustRead(reader_->EtcdLease(command.revoke())).has_value()) return EtcdLeaseNotFound();
+    RevokeLease(command.revoke(), events, totals);
+  } else if (command.has_expire()) {
+    for (const meta::v1::EtcdLease& expired : command.expire().leases()) {
+      const auto lease = MustRead(reader_->EtcdLease(expired.id()));
+      if (!lease.has_value() || lease->serial() != expired.serial()) continue;
+      RevokeLease(expired.id(), events, totals);
+      totals.set_expired_leases(totals.expired_leases() + 1);
     }
+  } else {
+    if (command.compact() <= totals.compact_revision()) return EtcdCompacted();
+    if (command.compact() > SeenRevision(cluster.etcd_revision())) return EtcdFutureRevision();
+    totals.set_compact_revision(command.compact());
+    // A watch may still begin with the revision itself.
+    while (totals.forgotten() + 1 < StoredRevision(command.compact())) ForgetEtcdChange(totals);
+    events.set_compacted(totals.forgotten());
   }
-  RETURN_IF_ERROR(CheckEvents(events, *reader_));
-  if (events.events().empty()) {
-    events.set_revision(cluster.etcd_revision());
-    return result;
-  }
-  // The last one that may refuse the command, which then must have written nothing.
-  for (const meta::v1::EtcdEvents::Event& event : events.events()) {
-    if (!event.deletes() && FromAbsl(event.pair().key()) == kEtcdSafePointKey) {
-      RETURN_IF_ERROR(MoveSafePoint(event.pair().value()));
-    }
-  }
-  cluster.set_etcd_revision(events.revision());
-  Put(kClusterKey, cluster);
-  for (const meta::v1::EtcdEvents::Event& event : events.events()) {
-    if (event.deletes()) {
-      batch_->Delete(engine::ColumnFamily::kMeta, EtcdKey(event.pair().key()));
-    } else {
-      Put(EtcdKey(event.pair().key()), event.pair());
-    }
-  }
+  // It refuses only puts, and a transaction has written nothing yet.
+  RETURN_IF_ERROR(CommitEtcd(events, totals));
   return result;
+}
+
+absl::StatusOr<meta::v1::EtcdLease> MetaCommands::GrantLease(
+    const etcdserverpb::LeaseGrantRequest& request, meta::v1::EtcdTotals& totals) {
+  const auto exists = [this](int64_t id) { return MustRead(reader_->EtcdLease(id)).has_value(); };
+  if (request.ttl() > kMaxEtcdLeaseSeconds) {
+    return absl::OutOfRangeError("etcdserver: too large lease TTL");
+  }
+  if (exists(request.id()))
+    return absl::FailedPreconditionError("etcdserver: lease already exists");
+  if (totals.leases() >= kMaxEtcdLeases) {
+    return absl::ResourceExhaustedError(
+        absl::StrCat("PD keeps at most ", kMaxEtcdLeases, " leases: revoke some first"));
+  }
+  int64_t serial =
+      std::max(totals.last_lease_serial() + 1, std::clamp<int64_t>(now_ms_, 0, kLastLeaseSerialMs)
+                                                   << kLeaseSerialShift);
+  while (exists(serial)) ++serial;
+  meta::v1::EtcdLease lease;
+  lease.set_id(request.id() != 0 ? request.id() : serial);
+  lease.set_ttl_seconds(std::max(request.ttl(), kMinEtcdLeaseSeconds));
+  lease.set_serial(serial);
+  Put(EtcdLeaseKey(lease.id()), lease);
+  totals.set_last_lease_serial(serial);
+  totals.set_leases(totals.leases() + 1);
+  return lease;
+}
+
+void MetaCommands::RevokeLease(int64_t id, meta::v1::EtcdEvents& events,
+                               meta::v1::EtcdTotals& totals) {
+  for (const std::string& key : MustRead(reader_->EtcdKeysOfLease(id))) {
+    std::optional<mvccpb::KeyValue> pair = MustRead(reader_->Etcd(key));
+    if (pair.has_value()) AddDeleteEvent(*std::move(pair), events);
+  }
+  batch_->Delete(kMeta, EtcdLeaseKey(id));
+  totals.set_leases(totals.leases() - 1);
 }
 
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::SetExternalTimestamp& command) {

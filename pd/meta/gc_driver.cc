@@ -31,12 +31,21 @@ int64_t LongestStallMillis(const GcStatus& status) {
   return static_cast<int64_t>(longest);
 }
 
+std::string NameOfCollector(const GcStatus& status) {
+  if (status.tidb_since_ms() != 0 || !status.has_application()) return "TiDB";
+  return "the application at " + status.application().caller();
+}
+
+bool Yields(const GcStatus& status) {
+  return status.tidb_since_ms() != 0 || status.application().yields_for_ms() != 0;
+}
+
 // Returns what holds the transaction safe point back: a barrier, a reader or an application.
 const char* HolderOf(const GcStatus& status) {
   if (!status.barriers().empty() && status.barriers(0).barrier_ts() <= status.txn_safe_point()) {
     return "barrier";
   }
-  if (status.application().yields_for_ms() != 0) return "application";
+  if (Yields(status)) return "application";
   return status.has_reader() ? "reader" : "";
 }
 
@@ -85,10 +94,10 @@ void GcDriver::Tick(const std::shared_ptr<LeaderState>& state) {
   GcStatus status;
   DescribeGc(*state, store_->reader(), *clock_, status);
   const bool is_on = config.automatic && rounds.has_txn_data();
-  const bool yields = status.application().yields_for_ms() != 0;
+  const bool yields = Yields(status);
   if (std::exchange(yields_, yields) != yields) {
-    LOG_INFO("PD leader: automatic GC {} the application at {}",
-             yields ? "yields to" : "no longer yields to", status.application().caller());
+    LOG_INFO("PD leader: automatic GC {} {}", yields ? "yields to" : "no longer yields to",
+             NameOfCollector(status));
   }
   if (!is_on) automatic_since_ = now;
   if (is_on && !yields) MaybeAdvance(*state, config, status);
@@ -130,9 +139,9 @@ int64_t GcDriver::LagMillis(const LeaderState& state, const GcStatus& status) co
   const uint64_t reached =
       status.collect_point() == 0 ? status.gc_safe_point() : status.collect_point();
   const GcStatus::Application& application = status.application();
-  const bool yields = application.yields_for_ms() != 0;
-  const auto retention_ms =
-      static_cast<int64_t>(yields ? application.retention_ms() : status.retention_ms());
+  const bool yields = Yields(status);
+  const auto retention_ms = static_cast<int64_t>(
+      yields && status.has_application() ? application.retention_ms() : status.retention_ms());
   const int64_t lag_ms = reached == 0 ? env::Millis(clock_->Now() - automatic_since_)
                                       : AgeMillis(state, reached) - retention_ms;
   if (!yields) return lag_ms;

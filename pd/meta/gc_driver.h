@@ -1,8 +1,8 @@
 // What PD's leader does for garbage collection (docs/operating/gc.md): it advances the transaction
 // safe point to the present less the retention, opens a round for it (pd/gc/gc_rounds.h), and
 // advances the GC safe point when the round has ended. It does nothing until a store reports
-// transactional data or an operator asks for it, and leaves the safe points to an application that
-// keeps more history.
+// transactional data or an operator asks for it, and leaves the safe points to TiDB, or to another
+// application that keeps more history.
 //
 // Thread: the leadership stage's. The functions are thread-safe.
 #ifndef FLOTILLA_PD_META_GC_DRIVER_H_

@@ -77,6 +77,8 @@ void DescribeGc(const LeaderState& state, const MetaReader& reader, const env::C
   status.set_reader_limit_ms(static_cast<uint64_t>(env::Millis(config.reader_limit)));
   status.set_supported(state.version.load() >= kRelease0_2);
   state.gc.Describe(points, status);
+  status.set_tidb_since_ms(points.tidb_since_ms());
+  if (points.tidb_since_ms() != 0) status.set_tidb_servers(CountTidbServers(reader));
   DescribeGcBarriers(reader, clock.WallMillis(), status);
   GcTarget target = FindGcTarget(state, config, config.retention);
   if (target.reader.has_value() && target.reader->timestamp() >= points.txn_safe_point()) {
@@ -87,7 +89,7 @@ void DescribeGc(const LeaderState& state, const MetaReader& reader, const env::C
     application.set_retention_ms(static_cast<uint64_t>(last.retention_ms()));
     application.set_silent_ms(static_cast<uint64_t>(AgeMillis(state, last.called_at())));
     application.set_caller(last.caller());
-    if (config.automatic) {
+    if (config.automatic && points.tidb_since_ms() == 0) {
       application.set_yields_for_ms(static_cast<uint64_t>(YieldMillis(state, config, last)));
     }
   }

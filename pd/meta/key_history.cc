@@ -15,46 +15,60 @@ bool Concerns(const meta::v1::EtcdEvents& events, const KeyRange& range) {
 
 }  // namespace
 
-void KeyHistory::Reset(int64_t revision) {
+void KeyHistory::Reset(int64_t revision, const std::vector<meta::v1::EtcdEvents>& kept) {
+  const int64_t forgotten = kept.empty() ? revision : kept.front().revision() - 1;
   MutexLock lock(mutex_);
+  // Without a gap after the changes seen so far, watchers of quiet keys have missed nothing.
+  const bool has_gap = forgotten > Last();
+  while (!changes_.empty() && forgotten_ < forgotten) DropOldest();
   changes_.clear();
   events_ = 0;
   bytes_ = 0;
-  forgotten_ = revision;
-  for (const auto& [watcher, range] : watchers_) watcher->OnKeysChanged();
+  forgotten_ = forgotten;
+  for (const meta::v1::EtcdEvents& events : kept) Append(events);
+  for (auto& [watcher, interest] : watchers_) {
+    if (has_gap) interest.missed = forgotten_;
+    watcher->OnKeysChanged();
+  }
 }
 
 void KeyHistory::OnApplied(const KeysChanged& effect) {
-  if (effect.all) {
-    Reset(effect.events.revision());
-    return;
-  }
-  Change change{std::make_shared<const meta::v1::EtcdEvents>(effect.events),
-                effect.events.ByteSizeLong()};
+  if (effect.all) return Reset(effect.events.revision(), effect.kept);
   MutexLock lock(mutex_);
-  events_ += static_cast<size_t>(change.events->events_size());
-  bytes_ += change.bytes;
-  changes_.push_back(std::move(change));
-  while (changes_.size() > 1 && (events_ > kMaxEvents || bytes_ > kMaxBytes)) DropOldest();
-  for (const auto& [watcher, range] : watchers_) {
-    if (Concerns(effect.events, range)) watcher->OnKeysChanged();
+  while (!changes_.empty() && forgotten_ < effect.events.compacted()) DropOldest();
+  if (effect.events.events().empty()) return;
+  Append(effect.events);
+  for (const auto& [watcher, interest] : watchers_) {
+    if (Concerns(effect.events, interest.range)) watcher->OnKeysChanged();
   }
+}
+
+void KeyHistory::Append(const meta::v1::EtcdEvents& events) {
+  changes_.push_back({std::make_shared<const meta::v1::EtcdEvents>(events), events.ByteSizeLong()});
+  events_ += static_cast<size_t>(events.events_size());
+  bytes_ += changes_.back().bytes;
+  while (changes_.size() > 1 && (events_ > kMaxEvents || bytes_ > kMaxBytes)) DropOldest();
 }
 
 void KeyHistory::DropOldest() {
   const Change& oldest = changes_.front();
   forgotten_ = oldest.events->revision();
+  for (auto& [watcher, interest] : watchers_) {
+    if (Concerns(*oldest.events, interest.range)) interest.missed = forgotten_;
+  }
   events_ -= static_cast<size_t>(oldest.events->events_size());
   bytes_ -= oldest.bytes;
   changes_.pop_front();
 }
 
-absl::StatusOr<KeyHistory::Page> KeyHistory::Read(int64_t revision, const KeyRange& range) const {
+absl::StatusOr<KeyHistory::Page> KeyHistory::Read(int64_t revision, const KeyRange& range,
+                                                  KeyWatcher* watcher) const {
   std::vector<std::shared_ptr<const meta::v1::EtcdEvents>> found;
   Page page{.changes = {}, .next = revision};
   {
     MutexLock lock(mutex_);
-    if (revision <= forgotten_) {
+    const auto added = watchers_.find(watcher);
+    if (revision <= (added == watchers_.end() ? forgotten_ : added->second.missed)) {
       return absl::OutOfRangeError(absl::StrCat("changes up to revision ", forgotten_,
                                                 " are not kept any more, asked for ", revision));
     }
@@ -83,13 +97,27 @@ int64_t KeyHistory::first() const {
   return forgotten_ + 1;
 }
 
+int64_t KeyHistory::Last() const {
+  return changes_.empty() ? forgotten_ : changes_.back().events->revision();
+}
+
+int64_t KeyHistory::last() const {
+  MutexLock lock(mutex_);
+  return Last();
+}
+
+size_t KeyHistory::watchers() const {
+  MutexLock lock(mutex_);
+  return watchers_.size();
+}
+
 absl::Status KeyHistory::Add(KeyWatcher* watcher, const KeyRange& range) {
   MutexLock lock(mutex_);
   if (watchers_.size() >= kMaxWatchers) {
     return absl::ResourceExhaustedError(
         absl::StrCat("more than ", kMaxWatchers, " clients watch keys at this member of PD"));
   }
-  watchers_[watcher] = range;
+  watchers_[watcher] = {range, forgotten_};
   return absl::OkStatus();
 }
 

@@ -1,12 +1,12 @@
 // The latest changes of the etcd keys, for clients that watch them.
 //
 // Every member applies the same commands, so each has the same history and a client can resume at
-// another one. It is in memory: a member that has just started knows the changes since then, and
-// one that got its state as a snapshot those after it. A client that asks for older changes
-// gets an error and has to read the keys again.
+// another one. It is in memory, and from cluster version 0.3.0 on also part of the replicated
+// state, from which a member loads it after a start or a snapshot. A client that asks for older
+// changes gets an error and has to read the keys again.
 //
 // A watcher pulls: it remembers the next revision and is woken when there is something to read. So
-// a slow watcher holds no memory, and gets the same error once its changes were dropped.
+// a slow watcher holds no memory, and gets the same error once its own changes were dropped.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_META_KEY_HISTORY_H_
@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -24,17 +25,21 @@
 #include "common/base/mutex.h"
 #include "common/multiraft/state_machine.h"
 #include "flotilla/pd_meta.pb.h"
+#include "pd/meta/etcd_space.h"
 
 namespace flotilla::pd {
 
-// A command changed etcd keys, or a snapshot replaced them all: then there is the revision alone.
+// A command changed etcd keys, or a snapshot replaced them all: then `events` has the revision
+// alone, and `kept` the snapshot's history.
 class KeysChanged final : public multiraft::AppliedEffect {
  public:
-  KeysChanged(meta::v1::EtcdEvents its_events, bool is_snapshot)
-      : events(std::move(its_events)), all(is_snapshot) {}
+  KeysChanged(meta::v1::EtcdEvents its_events, bool is_snapshot,
+              std::vector<meta::v1::EtcdEvents> its_kept = {})
+      : events(std::move(its_events)), all(is_snapshot), kept(std::move(its_kept)) {}
 
   const meta::v1::EtcdEvents events;
   const bool all;
+  const std::vector<meta::v1::EtcdEvents> kept;
 };
 
 class KeyWatcher {
@@ -47,8 +52,8 @@ class KeyWatcher {
 class KeyHistory {
  public:
   // Retention limits: the oldest changes are dropped first, but never the last one.
-  static constexpr size_t kMaxEvents = 4096;
-  static constexpr size_t kMaxBytes = 8 << 20;
+  static constexpr size_t kMaxEvents = kMaxEtcdHistoryEvents;
+  static constexpr size_t kMaxBytes = kMaxEtcdHistoryBytes;
   static constexpr size_t kMaxWatchers = 4096;
   // Limits the size of a page, but a change is never split.
   static constexpr size_t kPageBytes = 1 << 20;
@@ -60,14 +65,19 @@ class KeyHistory {
     int64_t next = 0;
   };
 
-  // Nothing is known of the changes up to `revision`.
-  void Reset(int64_t revision);
+  // The state is that of `revision` now, and `kept` are the last changes up to it.
+  void Reset(int64_t revision, const std::vector<meta::v1::EtcdEvents>& kept = {});
   void OnApplied(const KeysChanged& effect);
 
-  // Changes from `revision` on. OutOfRange: some of them are not kept.
-  absl::StatusOr<Page> Read(int64_t revision, const KeyRange& range) const;
+  // Changes from `revision` on. OutOfRange: some of them are not kept. For a `watcher` that was
+  // added, changes outside of its range that were dropped since then do not count.
+  absl::StatusOr<Page> Read(int64_t revision, const KeyRange& range,
+                            KeyWatcher* watcher = nullptr) const;
   // The lowest revision that can be read.
   int64_t first() const;
+  // The revision of the last change. Its watchers have been woken.
+  int64_t last() const;
+  size_t watchers() const;
 
   // ResourceExhausted: there are too many. The watcher must live until Remove.
   absl::Status Add(KeyWatcher* watcher, const KeyRange& range);
@@ -79,6 +89,14 @@ class KeyHistory {
     size_t bytes;
   };
 
+  struct Interest {
+    KeyRange range;
+    // The last revision that is not kept and may have changed the range.
+    int64_t missed;
+  };
+
+  void Append(const meta::v1::EtcdEvents& events) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  int64_t Last() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void DropOldest() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   mutable Mutex mutex_;
@@ -87,7 +105,7 @@ class KeyHistory {
   std::deque<Change> changes_ ABSL_GUARDED_BY(mutex_);
   size_t events_ ABSL_GUARDED_BY(mutex_) = 0;
   size_t bytes_ ABSL_GUARDED_BY(mutex_) = 0;
-  absl::btree_map<KeyWatcher*, KeyRange> watchers_ ABSL_GUARDED_BY(mutex_);
+  absl::btree_map<KeyWatcher*, Interest> watchers_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::pd

@@ -19,6 +19,7 @@
 #include "pd/gc/timestamp_history.h"
 #include "pd/id/id_allocator.h"
 #include "pd/meta/directive_source.h"
+#include "pd/meta/lease_timers.h"
 #include "pd/meta/meta_store.h"
 #include "pd/schedule/coordinator.h"
 #include "pd/schedule/operator_controller.h"
@@ -37,6 +38,7 @@ struct LeaderState {
         gc(clock),
         gc_readers(clock),
         timestamps(clock),
+        leases(clock),
         operators(clock, schedule.limits),
         directives(schedule),
         directive_source(schedule, store, clock, &directives) {}
@@ -60,6 +62,7 @@ struct LeaderState {
   GcRounds gc;
   GcReaders gc_readers;
   TimestampHistory timestamps;
+  LeaseTimers leases;
   OperatorController operators;
   DirectiveBoard directives;
   DirectiveSource directive_source;

@@ -138,6 +138,7 @@ bool Leadership::RunOnce() {
       state_->coordinator->Tick();
       version_keeper_.Tick(state_);
       gc_driver_.Tick(state_);
+      state_->leases.Tick(*store_, state_->term);
     }
     HandOnIfSilent(now);
   }

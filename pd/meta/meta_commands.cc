@@ -109,6 +109,10 @@ MetaCommands::ResultOr MetaCommands::Carry(const meta::v1::Command& command) {
       return Do(command.raise_cluster_version());
     case meta::v1::Command::kChangeBackupJobs:
       return Do(command.change_backup_jobs());
+    case meta::v1::Command::kEtcd:
+      return Do(command.etcd());
+    case meta::v1::Command::kResumeGc:
+      return Do(command.resume_gc());
     case meta::v1::Command::BODY_NOT_SET:;
   }
   return absl::InvalidArgumentError("metadata command without a known body");
@@ -285,7 +289,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::DeleteGcBarrier& command
   const std::vector<meta::v1::GcBarrier> barriers = AllBarriers(*reader_);
   if (command.barrier_id().starts_with(kEtcdMinStartPrefix) &&
       VersionOf(Cluster()) >= kRelease0_2) {
-    // No lease removes the key of a server that has stopped.
+    // The key of a server that has stopped may have no lease that would remove it.
     meta::v1::ChangeEtcd deletion;
     deletion.add_changes()->set_key(command.barrier_id());
     deletion.mutable_changes(0)->set_deletes(true);

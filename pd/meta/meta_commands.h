@@ -14,24 +14,15 @@
 #include "common/engine/kv_engine.h"
 #include "flotilla/pd_meta.pb.h"
 #include "google/protobuf/message_lite.h"
+#include "pd/meta/etcd_space.h"
 #include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
 
-// Limits of the etcd slice, which is there for clients that keep a few small facts.
-inline constexpr size_t kMaxEtcdKeyBytes = 1024;
-inline constexpr size_t kMaxEtcdValueBytes = 64 << 10;
-inline constexpr size_t kMaxEtcdKeys = 1000;
 inline constexpr size_t kMaxStores = 16'384;
 inline constexpr size_t kMaxRegionLabelRules = 1000;
 // Entries of the audit log that are kept.
 inline constexpr uint64_t kMaxAuditEntries = 5000;
-
-// The key under which older clients keep the transaction safe point, as a decimal number.
-inline constexpr std::string_view kEtcdSafePointKey = "/tidb/store/gcworker/saved_safe_point";
-
-// Under it, older TiDB servers keep the start timestamp of their oldest transaction, in decimal.
-inline constexpr std::string_view kEtcdMinStartPrefix = "/tidb/server/minstartts/";
 
 // The GC barriers, also expired ones. From cluster version 0.2.0 on, each key under
 // kEtcdMinStartPrefix counts as a barrier of that name.
@@ -65,7 +56,20 @@ class MetaCommands {
   ResultOr Do(const meta::v1::PutEtcd& command);
   ResultOr Do(const meta::v1::ChangeEtcd& command);
   ResultOr Do(const meta::v1::SetExternalTimestamp& command);
-  absl::Status MoveSafePoint(absl::string_view value);
+  ResultOr Do(const meta::v1::EtcdCommand& command);
+  ResultOr Do(const meta::v1::ResumeGc& command);
+  // Writes the keys. Without events, it sets their revision to the present one.
+  absl::Status WriteEtcd(meta::v1::EtcdEvents& events);
+  // WriteEtcd within the quotas, and the history and totals with it: from cluster version 0.3.0 on.
+  absl::Status CommitEtcd(meta::v1::EtcdEvents& events, meta::v1::EtcdTotals& totals);
+  // Moves the safe point with its key, and records that a TiDB server has registered.
+  absl::Status FollowGcKeys(const meta::v1::EtcdEvents& events);
+  // Drops the oldest change from the history.
+  void ForgetEtcdChange(meta::v1::EtcdTotals& totals);
+  absl::StatusOr<meta::v1::EtcdLease> GrantLease(const etcdserverpb::LeaseGrantRequest& request,
+                                                 meta::v1::EtcdTotals& totals);
+  // Deletes the lease, and adds the deletions of its keys to `events`.
+  void RevokeLease(int64_t id, meta::v1::EtcdEvents& events, meta::v1::EtcdTotals& totals);
 
   ResultOr Do(const meta::v1::InitCluster& command);
   ResultOr Do(const meta::v1::ReserveIds& command);

@@ -53,6 +53,16 @@ std::string KeyspaceNameKey(std::string_view name) { return Join(kKeyspaceNamePr
 std::string BarrierKey(std::string_view id) { return Join(kBarrierPrefix, id); }
 std::string EtcdKey(std::string_view key) { return Join(kEtcdPrefix, key); }
 
+std::string EtcdLeaseKey(int64_t id) { return JoinId(kEtcdLeasePrefix, static_cast<uint64_t>(id)); }
+
+std::string EtcdLeasedKey(int64_t lease, std::string_view key) {
+  return JoinId(kEtcdLeasedPrefix, static_cast<uint64_t>(lease)).append("/").append(key);
+}
+
+std::string EtcdChangeKey(int64_t revision) {
+  return JoinId(kEtcdChangePrefix, static_cast<uint64_t>(revision));
+}
+
 std::string AuditKey(uint64_t id) { return JoinId(kAuditPrefix, id); }
 
 std::string MemberKey(uint64_t id) { return JoinId(kMemberPrefix, id); }

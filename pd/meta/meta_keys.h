@@ -39,6 +39,12 @@ inline constexpr std::string_view kDeletedKeyspacesKey = "m/deleted_keyspaces";
 inline constexpr std::string_view kBarrierPrefix = "m/barrier/";
 inline constexpr std::string_view kFindingPrefix = "m/finding/";
 inline constexpr std::string_view kEtcdPrefix = "m/etcd/";
+inline constexpr std::string_view kEtcdLeasePrefix = "m/etcd_lease/";
+// The history of the etcd keys, and what can be derived from the keys and leases.
+inline constexpr std::string_view kEtcdIndexPrefix = "m/etcd_index/";
+inline constexpr std::string_view kEtcdChangePrefix = "m/etcd_index/change/";
+inline constexpr std::string_view kEtcdLeasedPrefix = "m/etcd_index/leased/";
+inline constexpr std::string_view kEtcdTotalsKey = "m/etcd_index/totals";
 inline constexpr std::string_view kExternalTimestampKey = "m/external_timestamp";
 inline constexpr std::string_view kAuditHeadKey = "m/audit_head";
 inline constexpr std::string_view kAuditPrefix = "m/audit/";
@@ -59,6 +65,10 @@ std::string KeyspaceKey(uint32_t id);
 std::string KeyspaceNameKey(std::string_view name);
 std::string BarrierKey(std::string_view id);
 std::string EtcdKey(std::string_view key);
+std::string EtcdLeaseKey(int64_t id);
+// Has an empty value, and exists while `key` is attached to the lease.
+std::string EtcdLeasedKey(int64_t lease, std::string_view key);
+std::string EtcdChangeKey(int64_t revision);
 std::string AuditKey(uint64_t id);
 std::string MemberKey(uint64_t id);
 std::string RemovedMemberKey(uint64_t id);

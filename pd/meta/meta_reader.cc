@@ -20,6 +20,13 @@ absl::Status Unreadable(std::string_view key) {
 
 }  // namespace
 
+MetaReader MetaReader::Frozen() const {
+  std::shared_ptr<const engine::Snapshot> view = engine_->NewSnapshot();
+  MetaReader frozen(engine_, view.get());
+  frozen.held_ = std::move(view);
+  return frozen;
+}
+
 engine::ReadOptions MetaReader::HowToRead() const {
   engine::ReadOptions options;
   options.snapshot = snapshot_;
@@ -203,6 +210,38 @@ absl::StatusOr<std::vector<mvccpb::KeyValue>> MetaReader::EtcdRange(std::string_
   if (!last.empty()) range.end = EtcdKey(last);
   if (range.IsEmpty()) return std::vector<mvccpb::KeyValue>();
   return LoadAll<mvccpb::KeyValue>(range);
+}
+
+absl::StatusOr<std::optional<meta::v1::EtcdLease>> MetaReader::EtcdLease(int64_t id) const {
+  return Load<meta::v1::EtcdLease>(EtcdLeaseKey(id));
+}
+
+absl::StatusOr<std::vector<meta::v1::EtcdLease>> MetaReader::EtcdLeases() const {
+  return LoadAll<meta::v1::EtcdLease>(PrefixRange(kEtcdLeasePrefix));
+}
+
+absl::StatusOr<std::vector<std::string>> MetaReader::EtcdKeysOfLease(int64_t id) const {
+  const std::string prefix = EtcdLeasedKey(id, "");
+  std::vector<std::string> keys;
+  RETURN_IF_ERROR(Visit(PrefixRange(prefix), [&](std::string_view key, std::string_view) {
+    keys.emplace_back(key.substr(prefix.size()));
+    return true;
+  }));
+  return keys;
+}
+
+absl::StatusOr<std::optional<meta::v1::EtcdTotals>> MetaReader::EtcdTotals() const {
+  return Load<meta::v1::EtcdTotals>(kEtcdTotalsKey);
+}
+
+absl::StatusOr<meta::v1::EtcdEvents> MetaReader::EtcdChange(int64_t revision) const {
+  ASSIGN_OR_RETURN(auto change, Load<meta::v1::EtcdEvents>(EtcdChangeKey(revision)));
+  return std::move(change).value_or(meta::v1::EtcdEvents());
+}
+
+absl::StatusOr<std::vector<meta::v1::EtcdEvents>> MetaReader::EtcdChanges(int64_t revision) const {
+  return LoadAll<meta::v1::EtcdEvents>(
+      {EtcdChangeKey(revision), PrefixRange(kEtcdChangePrefix).end});
 }
 
 absl::StatusOr<uint64_t> MetaReader::ExternalTimestamp() const {

@@ -6,7 +6,9 @@
 #define FLOTILLA_PD_META_META_READER_H_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -29,6 +31,9 @@ class MetaReader {
   // Null snapshot: the latest state. Both must outlive the reader.
   explicit MetaReader(const engine::KvEngine* engine, const engine::Snapshot* snapshot = nullptr)
       : engine_(engine), snapshot_(snapshot) {}
+
+  // Returns a reader of the latest state that does not see later changes.
+  MetaReader Frozen() const;
 
   // nullopt: nothing was ever applied.
   absl::StatusOr<std::optional<meta::v1::AppliedState>> Applied() const;
@@ -77,6 +82,15 @@ class MetaReader {
   // Keys in [first, last); an empty `last` is the end of all keys.
   absl::StatusOr<std::vector<mvccpb::KeyValue>> EtcdRange(std::string_view first,
                                                           std::string_view last) const;
+  absl::StatusOr<std::optional<meta::v1::EtcdLease>> EtcdLease(int64_t id) const;
+  absl::StatusOr<std::vector<meta::v1::EtcdLease>> EtcdLeases() const;
+  absl::StatusOr<std::vector<std::string>> EtcdKeysOfLease(int64_t id) const;
+  // nullopt: nothing was written since the cluster version became 0.3.0, or since a recovery.
+  absl::StatusOr<std::optional<meta::v1::EtcdTotals>> EtcdTotals() const;
+  // Empty if the history does not have it.
+  absl::StatusOr<meta::v1::EtcdEvents> EtcdChange(int64_t revision) const;
+  // What the history has from `revision` on.
+  absl::StatusOr<std::vector<meta::v1::EtcdEvents>> EtcdChanges(int64_t revision) const;
   // 0: none was set.
   absl::StatusOr<uint64_t> ExternalTimestamp() const;
 
@@ -106,6 +120,8 @@ class MetaReader {
 
   const engine::KvEngine* const engine_;
   const engine::Snapshot* const snapshot_;
+  // Owns the snapshot of a frozen reader.
+  std::shared_ptr<const engine::Snapshot> held_;
 };
 
 // Stops the process when the state cannot be read. For states that PD needs to run: a member that

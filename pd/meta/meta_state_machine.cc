@@ -70,7 +70,7 @@ multiraft::CommandResult MetaStateMachine::Apply(multiraft::ApplyContext& contex
   if (!IsRoutine(parsed)) PutLastChange(context.batch(), context.at().index);
   multiraft::CommandResult answer;
   answer.payload = result->SerializeAsString();
-  if (!result->etcd().events().empty()) {
+  if (!result->etcd().events().empty() || result->etcd().compacted() != 0) {
     answer.effect = std::make_unique<KeysChanged>(result->etcd(), /*is_snapshot=*/false);
   }
   return answer;
@@ -109,7 +109,8 @@ multiraft::CommandResult MetaStateMachine::InstallSnapshot(const raft::Snapshot&
   if (!result.status.ok()) return result;
   meta::v1::EtcdEvents keys;
   keys.set_revision(MustRead(reader_.Cluster()).etcd_revision());
-  result.effect = std::make_unique<KeysChanged>(std::move(keys), /*is_snapshot=*/true);
+  result.effect = std::make_unique<KeysChanged>(std::move(keys), /*is_snapshot=*/true,
+                                                MustRead(reader_.EtcdChanges(0)));
   return result;
 }
 

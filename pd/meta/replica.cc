@@ -106,7 +106,8 @@ absl::Status Replica::Join() {
   spec.init_log_if_absent = spec.applied == kFirstPosition;
   spec.campaign_at_start = spec.conf_state.voters.size() == 1;
   ASSIGN_OR_RETURN(const auto cluster, MetaReader(deps_.kv_engine).Cluster());
-  keys_.Reset(cluster.etcd_revision());
+  ASSIGN_OR_RETURN(const auto changes, MetaReader(deps_.kv_engine).EtcdChanges(0));
+  keys_.Reset(cluster.etcd_revision(), changes);
   MetaDelegate::Parts parts{deps_.clock,       &members_, deps_.kv_engine,
                             leadership_.get(), &keys_,    deps_.refuse_older};
   if (const auto log = deps_.log_engine->Load(kMetaGroup);

@@ -23,7 +23,8 @@ namespace flotilla::pd {
 // Kinds of metadata that do not fit are left out, the largest first.
 inline constexpr size_t kMaxCopyBytes = 8 << 20;
 
-// Does the key hold what stores report by themselves, so that a copy leaves it out?
+// Does the key hold what stores report by themselves or a recovery rebuilds, so that a copy
+// leaves it out?
 bool IsReported(std::string_view key);
 // The kind that a key of the metadata belongs to, such as "keyspace".
 std::string KindOf(std::string_view key);

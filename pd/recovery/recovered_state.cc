@@ -110,6 +110,23 @@ void ReplaceMembers(const std::vector<PeerId>& former, const membership::v1::Mem
   pairs[MemberKey(self.id())] = self.SerializeAsString();
 }
 
+// The history is dropped, because the revision jumps: watchers have to read the keys again.
+void RebuildEtcdIndex(Pairs& pairs) {
+  std::erase_if(pairs, [](const auto& pair) { return pair.first.starts_with(kEtcdIndexPrefix); });
+  std::vector<mvccpb::KeyValue> leased;
+  ChangeEach<mvccpb::KeyValue>(pairs, kEtcdPrefix, [&leased](const auto& pair) {
+    if (pair.lease() != 0) leased.push_back(pair);
+  });
+  for (const mvccpb::KeyValue& pair : leased) {
+    // If the copy had no room for the keys, they are older than the leases.
+    if (pairs.contains(EtcdLeaseKey(pair.lease()))) {
+      pairs[EtcdLeasedKey(pair.lease(), pair.key())] = "";
+    } else {
+      pairs.erase(EtcdKey(pair.key()));
+    }
+  }
+}
+
 void SetCluster(const pdrecovery::v1::Order& order, Pairs& pairs) {
   const std::string key(kClusterKey);
   meta::v1::ClusterMeta cluster;
@@ -140,6 +157,7 @@ meta::v1::Snapshot MakeRecoveredState(const pdrecovery::v1::Order& order,
   RenewDeletions(order, pairs);
   AddStores(order, pairs);
   ReplaceMembers(former, self, pairs);
+  RebuildEtcdIndex(pairs);
   SetCluster(order, pairs);
   meta::v1::Snapshot state;
   for (auto& [key, value] : pairs) {

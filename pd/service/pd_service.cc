@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "pd/service/call_stream.h"
+#include "pd/service/etcd_watch_stream.h"
 #include "pd/service/heartbeat_stream.h"
 #include "pd/service/watch_stream.h"
 
@@ -12,6 +13,7 @@ namespace {
 
 // Requests of one stream that may wait for their response to leave.
 constexpr size_t kMaxPendingTokenRequests = 4;
+constexpr size_t kMaxPendingKeepAlives = 64;
 
 // Requests of one stream that may wait for their response to leave.
 constexpr size_t kMaxPendingTso = 256;
@@ -20,19 +22,55 @@ constexpr size_t kMaxPendingQueries = 4;
 
 }  // namespace
 
-SharedKeyService::SharedKeyService(const env::Clock* clock, const Members* members,
-                                   const Leadership* leadership, MetaStore* store,
-                                   KeyHistory* history)
-    : history_(history),
-      keys_(leadership, store, clock),
-      etcd_(members, &keys_),
-      meta_storage_(leadership, &keys_),
+SharedKeyService::SharedKeyService(const ServiceParts& parts)
+    : history_(parts.keys),
+      loop_(parts.network.loop),
+      keys_(parts.leadership, parts.store, parts.clock),
+      etcd_(parts.members, &keys_, parts.network),
+      meta_storage_(parts.leadership, &keys_),
       global_config_(&keys_),
-      resource_groups_(leadership, &keys_, clock) {}
+      resource_groups_(parts.leadership, &keys_, parts.clock),
+      metrics_(parts.metrics, [this](metrics::Samples& samples) { AddMetrics(samples); }) {}
 
-void SharedKeyService::Bind(rpc::MethodBinder& binder) {
+void SharedKeyService::AddMetrics(metrics::Samples& samples) const {
+  const meta::v1::EtcdTotals totals = EtcdTotalsOf(keys_.reader());
+  int64_t keys = 0;
+  for (const meta::v1::EtcdTotals::Use& group : totals.groups()) keys += group.keys();
+  samples.AddGauge("flotilla_pd_etcd_keys", "Keys of etcd's API", static_cast<double>(keys));
+  samples.AddGauge("flotilla_pd_etcd_revision", "Revision of the etcd keys at this member",
+                   static_cast<double>(keys_.Revision()));
+  samples.AddGauge("flotilla_pd_etcd_leases", "Leases of etcd's API",
+                   static_cast<double>(totals.leases()));
+  samples.AddCounter("flotilla_pd_etcd_expired_leases_total",
+                     "Leases that expired because their clients did not renew them",
+                     static_cast<double>(totals.expired_leases()));
+  samples.AddGauge("flotilla_pd_etcd_watches", "Watches of etcd keys that this member serves",
+                   static_cast<double>(history_->watchers()));
+}
+
+void SharedKeyService::BindEtcd(rpc::MethodBinder& binder) {
   binder.Bind("etcdserverpb.KV/Range", &EtcdApi::Range, &etcd_);
   binder.Bind("etcdserverpb.KV/Put", &EtcdApi::Put, &etcd_);
+  binder.Bind("etcdserverpb.KV/DeleteRange", &EtcdApi::DeleteRange, &etcd_);
+  binder.Bind("etcdserverpb.KV/Txn", &EtcdApi::Txn, &etcd_);
+  binder.Bind("etcdserverpb.KV/Compact", &EtcdApi::Compact, &etcd_);
+  binder.Bind("etcdserverpb.Lease/LeaseGrant", &EtcdApi::LeaseGrant, &etcd_);
+  binder.Bind("etcdserverpb.Lease/LeaseRevoke", &EtcdApi::LeaseRevoke, &etcd_);
+  BindCallStream(binder, "etcdserverpb.Lease/LeaseKeepAlive", &EtcdApi::LeaseKeepAlive, &etcd_,
+                 kMaxPendingKeepAlives);
+  binder.Bind("etcdserverpb.Lease/LeaseTimeToLive", &EtcdApi::LeaseTimeToLive, &etcd_);
+  binder.Bind("etcdserverpb.Lease/LeaseLeases", &EtcdApi::LeaseLeases, &etcd_);
+  binder.Bind("etcdserverpb.Maintenance/Status", &EtcdApi::Status, &etcd_);
+  binder.AddStream("etcdserverpb.Watch/Watch", [this](std::shared_ptr<rpc::StreamControl> control) {
+    auto stream = std::make_shared<EtcdWatchStream>(&etcd_, history_, std::move(control));
+    if (loop_ != nullptr) stream->StartTicking(loop_);
+    return stream;
+  });
+  binder.Bind(kEtcdServeMethod, &EtcdRouter::Serve, &etcd_.router());
+}
+
+void SharedKeyService::Bind(rpc::MethodBinder& binder) {
+  BindEtcd(binder);
   binder.Bind("meta_storagepb.MetaStorage/Get", &MetaStorageApi::Get, &meta_storage_);
   binder.Bind("meta_storagepb.MetaStorage/Put", &MetaStorageApi::Put, &meta_storage_);
   binder.Bind("meta_storagepb.MetaStorage/Delete", &MetaStorageApi::Delete, &meta_storage_);
@@ -78,7 +116,7 @@ PdService::PdService(const Parts& parts)
       operators_(&guard_, parts.store),
       stores_(&guard_, parts.store),
       policies_(&guard_, parts.store, parts.clock),
-      shared_keys_(parts.clock, parts.members, parts.leadership, parts.store, parts.keys),
+      shared_keys_(parts),
       external_timestamp_(&guard_, parts.store),
       audit_(&guard_, parts.store),
       backups_(&guard_, parts.store, parts.clock, parts.metrics) {}
@@ -159,6 +197,7 @@ void PdService::BindGc(rpc::MethodBinder& binder) {
   binder.Bind("pdpb.PD/GetGCState", &GcApi::GetGCState, &gc_);
   binder.Bind("flotilla.gc.v1.GcAdmin/GetStatus", &GcApi::GetStatus, &gc_);
   binder.Bind("flotilla.gc.v1.GcAdmin/Run", &GcApi::Run, &gc_);
+  binder.Bind("flotilla.gc.v1.GcAdmin/Resume", &GcApi::Resume, &gc_);
 }
 
 void PdService::BindSteering(rpc::MethodBinder& binder) {

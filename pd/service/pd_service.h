@@ -28,40 +28,45 @@
 
 namespace flotilla::pd {
 
+// What the handlers work on; all must outlive the service.
+struct ServiceParts {
+  const env::Clock* clock = nullptr;
+  const Members* members = nullptr;
+  Membership* membership = nullptr;
+  const Leadership* leadership = nullptr;
+  MetaStore* store = nullptr;
+  KeyHistory* keys = nullptr;
+  metrics::Registry* metrics = nullptr;
+  MemberNetwork network;
+  bool has_tls = false;
+};
+
 // The RPCs that read, change and watch shared keys, bound to their handlers.
 class SharedKeyService {
  public:
-  // All must outlive the service.
-  SharedKeyService(const env::Clock* clock, const Members* members, const Leadership* leadership,
-                   MetaStore* store, KeyHistory* history);
+  explicit SharedKeyService(const ServiceParts& parts);
 
   // The service must outlive the calls.
   void Bind(rpc::MethodBinder& binder);
 
  private:
+  void BindEtcd(rpc::MethodBinder& binder);
   void BindResourceGroups(rpc::MethodBinder& binder);
+  void AddMetrics(metrics::Samples& samples) const;
 
   KeyHistory* const history_;
+  rpc::EventLoop* const loop_;
   SharedKeys keys_;
   EtcdApi etcd_;
   MetaStorageApi meta_storage_;
   GlobalConfigApi global_config_;
   ResourceGroupApi resource_groups_;
+  const metrics::Source metrics_;
 };
 
 class PdService {
  public:
-  // What the handlers work on; all must outlive the service.
-  struct Parts {
-    const env::Clock* clock = nullptr;
-    const Members* members = nullptr;
-    Membership* membership = nullptr;
-    const Leadership* leadership = nullptr;
-    MetaStore* store = nullptr;
-    KeyHistory* keys = nullptr;
-    metrics::Registry* metrics = nullptr;
-    bool has_tls = false;
-  };
+  using Parts = ServiceParts;
   explicit PdService(const Parts& parts);
 
   // Binds every method. The service must outlive the calls.

@@ -45,7 +45,7 @@ class WatchStream final : public rpc::TypedStreamHandler<Request, Response>, pub
 
   bool Fill(Response* response) override {
     if (!watch_.has_value() || is_over_) return false;
-    const absl::StatusOr<KeyHistory::Page> page = history_->Read(watch_->next, watch_->range);
+    const absl::StatusOr<KeyHistory::Page> page = history_->Read(watch_->next, watch_->range, this);
     if (!page.ok()) {
       is_over_ = true;
       const int64_t first = history_->first();
