@@ -46,7 +46,8 @@ FORMS = {
     "sum": (f"select {HASH} pair, sum({{e}}), count({{e}}) from {{t}} group by pair", "Agg"),
     "bits": (f"select {STREAM} count({{e}}), bit_and({{e}}), bit_or({{e}}), bit_xor({{e}}) from {{t}}", "Agg"),
     "extremes": (f"select n, {{e}} <=> low, {{e}} <=> high from {{above}} left join "
-                 f"(select {HASH} class, min({{e}}) low, max({{e}}) high from {{t}} group by class) extremes using (class)", "Agg"),
+                 f"(select {HASH} class, min({{e}}) low, max({{e}}) high from {{t}} group by class) "
+                 "extremes using (class)", "Agg"),
     "first": ("select /*+ limit_to_cop() */ n from {t} order by {e}, n limit 9", "TopN"),
     "last": ("select /*+ limit_to_cop() */ n from {t} order by {e} desc, n limit 9", "TopN"),
 }

@@ -41,7 +41,7 @@ T = TypeVar("T")
 
 @functools.cache
 def built(name: str) -> pathlib.Path:
-    """The path of tidb-server, go-tpc or TiDB's source."""
+    """The path of a program or folder that the script `build` provides."""
     return pathlib.Path(subprocess.run([HERE / "build", name], stdout=subprocess.PIPE, text=True, check=True).stdout.strip())
 
 
@@ -229,8 +229,9 @@ class TiDB(Server):
             self.cluster.check_alive()
         super().check_alive()
 
-    def connect(self, database: str = "test", user: str = "root", password: str = "") -> Connection:
-        return Connection(self.port, database, user, password)
+    def connect(self, database: str = "test", user: str = "root", password: str = "", timeout: float = 900) -> Connection:
+        """A statement that takes longer than `timeout` seconds loses the connection."""
+        return Connection(self.port, database, user, password, timeout)
 
 
 class SqlError(Exception):
@@ -263,11 +264,11 @@ def sql_errors() -> Iterator[None]:
 class Connection:
     """Values are the bytes that the server sent, or None. Statements commit by themselves, and failures raise SqlError."""
 
-    def __init__(self, port: int, database: str, user: str, password: str) -> None:
+    def __init__(self, port: int, database: str, user: str, password: str, timeout: float) -> None:
         with sql_errors():
             self.link = pymysql.connect(host="127.0.0.1", port=port, user=user, password=password, database=database or None,
                                         charset="utf8mb4", use_unicode=False, conv={}, autocommit=None, local_infile=True,
-                                        read_timeout=900)
+                                        read_timeout=timeout)
         # The driver decodes the names of columns, and this encoding keeps any bytes.
         self.link.encoding = "latin1"
 
