@@ -61,7 +61,7 @@ def step(name: str, summary: str, command: str, *, when: str | None = None, need
     return Step(name, summary, command.split(), None if when is None else if_changed(when, command), needs_build, mostly_waits)
 
 
-PROTOCOL = r"proto/tikv/|proto/etcd/|store/service/|pd/(service|http)/|common/errors/|client/web/sql/|tests/interop/"
+PROTOCOL = r"proto/tikv/|proto/etcd/|store/service/|pd/(service|http)/|common/errors/|client/web/sql/|tests/interop/(?!tidb/)"
 PACKAGING = r"CMakeLists\.txt|cmake/|\.dockerignore|tests/compose/|deploy/(packages|install-packages)"
 CONTAINERS = PACKAGING + r"|deploy/(compose|debian|systemd)/|deploy/monitoring/prometheus"
 
@@ -77,6 +77,10 @@ STEPS = [
          needs_build=True, mostly_waits=True),
     step("gofmt", "the formatting of Go code", "tests/tidy/lint --go", when=r".*\.go$"),
     step("interop", "client-go, PD's Go client, go-ycsb and gorqlite", "tests/interop/run", when=PROTOCOL,
+         needs_build=True, mostly_waits=True),
+    step("tidb", "TiDB: its test files, random expressions, failures, TPC-C and TPC-H", "tests/interop/tidb/run",
+         needs_build=True),
+    step("tidb-compose", "the Compose profile with TiDB, with and without TLS", "tests/compose/run tidb_test",
          needs_build=True, mostly_waits=True),
     step("kubernetes", "the manifests", "go -C tests/kubernetes test -count=1 .", when=r"(deploy|tests)/kubernetes/",
          needs_build=True),

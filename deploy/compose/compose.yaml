@@ -82,6 +82,28 @@ services:
     mem_limit: 1g
     cpus: 1
 
+  # MySQL's protocol. Other containers can reach it, and the user root has no password until you set one:
+  #
+  #   mysql -h 127.0.0.1 -P 4000 -u root
+  tidb:
+    profiles: [tidb]
+    image: ${FLOTILLA_TIDB_IMAGE}
+    hostname: tidb
+    command:
+      - --store=tikv
+      - --path=${FLOTILLA_NET}.11:2379,${FLOTILLA_NET}.12:2379,${FLOTILLA_NET}.13:2379
+      - --advertise-address=${FLOTILLA_NET}.23
+      - --config=/etc/tidb.toml
+    # Compose then stops TiDB first, so that it can still give up its leases.
+    depends_on: [pd1, pd2, pd3, store]
+    networks: {default: {ipv4_address: "${FLOTILLA_NET}.23"}}
+    volumes: ["./tidb.toml:/etc/tidb.toml:ro"]
+    ports: ["127.0.0.1:${FLOTILLA_TIDB_PORT}:4000"]
+    restart: unless-stopped
+    stop_grace_period: 30s
+    mem_limit: 4g
+    logging: *logging
+
   prometheus:
     profiles: [monitoring]
     image: prom/prometheus:v2.53.4

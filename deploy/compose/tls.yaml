@@ -58,6 +58,13 @@ services:
       <<: *admin
       SECURITY: --https-cert /certs/web.pem --https-key /certs/web-key.pem
 
+  # It runs as the user flotilla, which may read the administrator's key but not the CA's.
+  tidb:
+    depends_on: {certs: {condition: service_completed_successfully}}
+    user: "10001:10001"
+    working_dir: /tmp
+    volumes: ["certs:/certs:ro", "./tidb-tls.toml:/etc/tidb.toml:ro"]
+
   prometheus:
     volumes:
       - certs:/certs:ro
