@@ -18,6 +18,10 @@ if(NOT FLOTILLA_SDK_ONLY)
   find_package(mimalloc CONFIG REQUIRED)
   # The public protocol reports deadlocks with this hash of a key.
   find_library(FLOTILLA_FARMHASH libfarmhash.a REQUIRED)
+  # For TiDB's expressions: its statistics, wide decimals and regular expressions.
+  find_library(FLOTILLA_MURMURHASH libmurmurhash.a REQUIRED)
+  pkg_check_modules(gmp REQUIRED IMPORTED_TARGET gmp)
+  pkg_check_modules(libre2 REQUIRED IMPORTED_TARGET re2)
 endif()
 if(FLOTILLA_BUILD_TESTS)
   find_package(GTest CONFIG REQUIRED)

@@ -1,8 +1,9 @@
-# One library of everything but main: the folders of a store are one floor. snapshot/ and txn/ have
-# their own.
+# One library of everything but main: the folders of a store are one floor. snapshot/, tidb/ and txn/
+# have their own.
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/snapshot/CMakeLists.txt)
   add_subdirectory(snapshot)
 endif()
+add_subdirectory(tidb)
 add_subdirectory(txn)
 set(store_sources)
 foreach(folder . format kv range region operation peer split consistency expiry heartbeat quorum_loss service
@@ -14,7 +15,16 @@ endforeach()
 flotilla_library(store_core SOURCES ${store_sources} DEPS flotilla::base flotilla::env flotilla::metrics
   flotilla::raft flotilla::net flotilla::engine flotilla::disk flotilla::errors flotilla::tls flotilla::multiraft flotilla::proto
   flotilla::raftlog flotilla::config flotilla::tcp flotilla::http flotilla::rpc flotilla::pdclient flotilla::store_snapshot
-  flotilla::store_snapshot_grpc flotilla::store_txn flotilla::sqlite flotilla::backup_format ${FLOTILLA_FARMHASH})
+  flotilla::store_snapshot_grpc flotilla::store_txn flotilla::sqlite flotilla::backup_format ${FLOTILLA_FARMHASH}
+  flotilla::tidb_plan)
+# These include other headers than the rest, so they are compiled in batches of their own.
+foreach(folder coprocessor import)
+  file(GLOB folder_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.cc)
+  if(folder_sources)
+  flotilla_unity(compiled flotilla_store_${folder} SOURCES ${folder_sources})
+  target_sources(flotilla_store_core PRIVATE ${compiled})
+  endif()
+endforeach()
 
 add_executable(flotilla-store main.cc)
 target_link_libraries(flotilla-store PRIVATE flotilla::store_core flotilla_warnings flotilla_allocator)

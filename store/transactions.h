@@ -9,6 +9,7 @@
 
 #include "common/env/stage.h"
 #include "common/rpc/method_binder.h"
+#include "store/coprocessor/coprocessor_api.h"
 #include "store/feed/feed_api.h"
 #include "store/gc/garbage_collection.h"
 #include "store/kv/history_writer.h"
@@ -41,6 +42,7 @@ class Transactions {
   void Bind(rpc::MethodBinder& binder);
 
   TxnApi& api() { return api_; }
+  CoprocessorApi& coprocessor() { return coprocessor_; }
   FeedApi& feeds() { return feeds_; }
   HistoryWriter& history() { return history_; }
   TxnScheduler& scheduler() { return scheduler_; }
@@ -72,6 +74,7 @@ class Transactions {
   ResolvedTimestamps resolved_;
   TxnReader reader_;
   TxnApi api_;
+  CoprocessorApi coprocessor_;
   GarbageCollection gc_;
   HistoryWriter history_;
   FeedApi feeds_;

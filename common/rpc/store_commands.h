@@ -89,6 +89,8 @@ inline constexpr CommandInfo kStoreCommands[] = {
 #define FLOTILLA_INFO(COST, NAME, ...) {"tikvpb.Tikv/" #NAME, CommandCost::COST},
     FLOTILLA_COMMANDS(FLOTILLA_INFO)
 #undef FLOTILLA_INFO
+    // Its messages are of another package and the client never sends it, so it is bound by hand.
+    {"tikvpb.Tikv/Coprocessor", CommandCost::kScan},
 };
 
 }  // namespace flotilla::rpc

@@ -36,7 +36,8 @@ void SetFault(const std::string& fault, Response* response) {
   constexpr bool kHasError = requires { response->set_error(std::string()); };
   constexpr bool kHasKeyError = requires { response->error().abort(); };
   constexpr bool kHasKeyErrors = requires { response->errors(0).abort(); };
-  if constexpr (!(kHasError || kHasKeyError || kHasKeyErrors) ||
+  constexpr bool kHasOtherError = requires { response->set_other_error(std::string()); };
+  if constexpr (!(kHasError || kHasKeyError || kHasKeyErrors || kHasOtherError) ||
                 std::is_same_v<Response, kvrpcpb::RawChecksumResponse> ||
                 std::is_same_v<Response, kvrpcpb::CheckSecondaryLocksResponse> ||
                 std::is_same_v<Response, kvrpcpb::PessimisticRollbackResponse>) {
@@ -48,6 +49,8 @@ void SetFault(const std::string& fault, Response* response) {
     response->mutable_error()->set_abort(fault);
   } else if constexpr (kHasKeyErrors) {
     response->add_errors()->set_abort(fault);
+  } else if constexpr (kHasOtherError) {
+    response->set_other_error(fault);
   }
   // NOLINTNEXTLINE(bugprone-branch-clone): pairs and kvs are other messages.
   if constexpr (requires { response->add_pairs(); }) {

@@ -13,30 +13,13 @@
 namespace flotilla::store {
 namespace {
 
-// Counts the rows, bytes and CPU time of a scan for its region.
-class MeteredScan : public RangeJob {
+// A scan whose answer is the pairs that it reads.
+class PairScan : public MeteredScan {
  public:
-  MeteredScan(const RegionSnapshot& snapshot, const ScanSetting& setting, const KvPairs* pairs,
-              const std::vector<KeyRange>& ranges)
-      : setting_(setting), traffic_(snapshot.view().peer->traffic), pairs_(pairs) {
-    if (!ranges.empty() && traffic_.samples.IsDue()) [[unlikely]]
-      sampled_start_ = std::max(ranges.front().start, snapshot.range().start);
-  }
+  PairScan(const RegionSnapshot& snapshot, const ScanSetting& setting, const KvPairs* pairs,
+           const std::vector<KeyRange>& ranges)
+      : MeteredScan(snapshot, setting, ranges), pairs_(pairs) {}
 
-  absl::Status Step(engine::Budget& budget) final {
-    // A short scan takes little more time than the clock does, so one of some is timed for all.
-    constexpr uint64_t kScansPerTimed = 8;
-    const uint64_t timed_for = std::exchange(is_first_step_, false) ? kScansPerTimed : 1;
-    const bool is_timed = setting_.thread_cpu != nullptr && traffic_.scans.load() % timed_for == 0;
-    const env::Duration begin = is_timed ? setting_.thread_cpu() : env::Duration::zero();
-    absl::Status status = AddPairs(budget);
-    if (is_timed) {
-      const auto took = static_cast<uint64_t>((setting_.thread_cpu() - begin).count());
-      traffic_.scan_cpu_ns.fetch_add(timed_for * took, std::memory_order_relaxed);
-    }
-    if (!engine::IsPaused(status)) Count();
-    return status;
-  }
   uint64_t held_bytes() const final {
     // About what a KvPair and its strings take on the heap.
     constexpr uint64_t kPairBytes = 128;
@@ -44,39 +27,23 @@ class MeteredScan : public RangeJob {
   }
 
  protected:
-  virtual absl::Status AddPairs(engine::Budget& budget) = 0;
   virtual uint64_t payload_bytes() const = 0;
-  const ScanSetting& setting() const { return setting_; }
 
  private:
-  void Count() {
-    traffic_.scans.fetch_add(1, std::memory_order_relaxed);
-    traffic_.keys_scanned.fetch_add(pairs_->size(), std::memory_order_relaxed);
-    traffic_.bytes_read.fetch_add(payload_bytes(), std::memory_order_relaxed);
-    if (!sampled_start_.has_value()) return;
-    LoadSample sample{
-        .key = *sampled_start_, .last_key = *sampled_start_, .bytes = payload_bytes()};
-    if (!pairs_->empty()) {
-      sample.key = setting_.codec->Encode(pairs_->begin()->key());
-      sample.last_key = setting_.codec->Encode(pairs_->rbegin()->key());
-      if (sample.last_key < sample.key) std::swap(sample.key, sample.last_key);
-    }
-    traffic_.samples.Add(std::move(sample));
+  Extent extent() const final {
+    if (pairs_->empty()) return {.bytes = payload_bytes()};
+    const auto [lowest, highest] = std::minmax(pairs_->begin()->key(), pairs_->rbegin()->key());
+    return {static_cast<uint64_t>(pairs_->size()), payload_bytes(), lowest, highest};
   }
 
-  const ScanSetting setting_;
-  PeerTraffic& traffic_;
   const KvPairs* const pairs_;
-  bool is_first_step_ = true;
-  // It is set if this scan is a sample of the region's load.
-  std::optional<std::string> sampled_start_;
 };
 
-class RawScanJob final : public MeteredScan {
+class RawScanJob final : public PairScan {
  public:
   RawScanJob(RegionSnapshot& snapshot, const ScanSetting& setting, RawScanOptions options,
              KvPairs* pairs, Ttls* ttls)
-      : MeteredScan(snapshot, setting, pairs, options.ranges),
+      : PairScan(snapshot, setting, pairs, options.ranges),
         snapshot_(snapshot),
         options_(std::move(options)),
         pairs_(pairs),
@@ -84,7 +51,7 @@ class RawScanJob final : public MeteredScan {
 
  private:
   uint64_t payload_bytes() const override { return bytes_; }
-  absl::Status AddPairs(engine::Budget& budget) override {
+  absl::Status AddRows(engine::Budget& budget) override {
     for (; range_ < options_.ranges.size(); ++range_, found_ = 0, cursor_.reset()) {
       if (!cursor_.has_value()) {
         cursor_ = snapshot_.RawRows(options_.ranges[range_], options_.now_ms,
@@ -124,12 +91,12 @@ class RawScanJob final : public MeteredScan {
   uint64_t bytes_ = 0;
 };
 
-class TxnScanJob final : public MeteredScan {
+class TxnScanJob final : public PairScan {
  public:
   TxnScanJob(RegionSnapshot& snapshot, const ScanSetting& setting,
              const kvrpcpb::ScanRequest& request, std::vector<KeyRange> ranges,
              kvrpcpb::ScanResponse* response)
-      : MeteredScan(snapshot, setting, &response->pairs(), ranges),
+      : PairScan(snapshot, setting, &response->pairs(), ranges),
         request_(request),
         response_(response),
         cursor_(snapshot.TxnRows(
@@ -140,7 +107,7 @@ class TxnScanJob final : public MeteredScan {
 
  private:
   uint64_t payload_bytes() const override { return progress_.bytes; }
-  absl::Status AddPairs(engine::Budget& budget) override {
+  absl::Status AddRows(engine::Budget& budget) override {
     return txn::Scan(cursor_, budget, request_, {setting().max_bytes}, progress_, response_);
   }
 
@@ -190,6 +157,42 @@ class RawChecksumJob final : public RangeJob {
 };
 
 }  // namespace
+
+MeteredScan::MeteredScan(const RegionSnapshot& snapshot, const ScanSetting& setting,
+                         const std::vector<KeyRange>& ranges)
+    : setting_(setting), traffic_(snapshot.view().peer->traffic) {
+  if (!ranges.empty() && traffic_.samples.IsDue()) [[unlikely]]
+    sampled_start_ = std::max(ranges.front().start, snapshot.range().start);
+}
+
+absl::Status MeteredScan::Step(engine::Budget& budget) {
+  // A short scan takes little more time than the clock does, so one of some is timed for all.
+  constexpr uint64_t kScansPerTimed = 8;
+  const uint64_t timed_for = std::exchange(is_first_step_, false) ? kScansPerTimed : 1;
+  const bool is_timed = setting_.thread_cpu != nullptr && traffic_.scans.load() % timed_for == 0;
+  const env::Duration begin = is_timed ? setting_.thread_cpu() : env::Duration::zero();
+  absl::Status status = AddRows(budget);
+  if (is_timed) {
+    const auto took = static_cast<uint64_t>((setting_.thread_cpu() - begin).count());
+    traffic_.scan_cpu_ns.fetch_add(timed_for * took, std::memory_order_relaxed);
+  }
+  if (!engine::IsPaused(status)) Count();
+  return status;
+}
+
+void MeteredScan::Count() {
+  const Extent read = extent();
+  traffic_.scans.fetch_add(1, std::memory_order_relaxed);
+  traffic_.keys_scanned.fetch_add(read.rows, std::memory_order_relaxed);
+  traffic_.bytes_read.fetch_add(read.bytes, std::memory_order_relaxed);
+  if (!sampled_start_.has_value()) return;
+  LoadSample sample{.key = *sampled_start_, .last_key = *sampled_start_, .bytes = read.bytes};
+  if (read.rows != 0) {
+    sample.key = setting_.codec->Encode(read.lowest_key);
+    sample.last_key = setting_.codec->Encode(read.highest_key);
+  }
+  traffic_.samples.Add(std::move(sample));
+}
 
 std::unique_ptr<RangeJob> NewRawScan(RegionSnapshot& snapshot, const ScanSetting& setting,
                                      RawScanOptions options, KvPairs* pairs, Ttls* ttls) {

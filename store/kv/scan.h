@@ -10,6 +10,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -33,6 +35,36 @@ struct ScanSetting {
   env::ThreadCpuClock thread_cpu = nullptr;
   // Keys and values together; beyond it, the scan fails with ResourceExhausted.
   uint64_t max_bytes = UINT64_MAX;
+};
+
+// Counts the rows, bytes and CPU time of a scan for its region.
+class MeteredScan : public RangeJob {
+ public:
+  absl::Status Step(engine::Budget& budget) final;
+
+ protected:
+  // What the scan has read. The keys are in request form.
+  struct Extent {
+    uint64_t rows = 0;
+    uint64_t bytes = 0;
+    std::string_view lowest_key = {};
+    std::string_view highest_key = {};
+  };
+
+  MeteredScan(const RegionSnapshot& snapshot, const ScanSetting& setting,
+              const std::vector<KeyRange>& ranges);
+  virtual absl::Status AddRows(engine::Budget& budget) = 0;
+  virtual Extent extent() const = 0;
+  const ScanSetting& setting() const { return setting_; }
+
+ private:
+  void Count();
+
+  const ScanSetting setting_;
+  PeerTraffic& traffic_;
+  bool is_first_step_ = true;
+  // It is set if this scan is a sample of the region's load.
+  std::optional<std::string> sampled_start_;
 };
 
 struct RawScanOptions {

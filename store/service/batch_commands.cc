@@ -271,9 +271,13 @@ bool BatchCommands::Refuse(BatchCommand write, std::string& unparsed, Item& item
 }
 
 void BatchCommands::MaybeNameReader(const BatchCommandsRequest::Request& request) {
-  if (!request.has_get() && !request.has_scan() && !request.has_batchget()) return;
+  if (!request.has_get() && !request.has_scan() && !request.has_batchget() &&
+      !request.has_coprocessor()) {
+    return;
+  }
   const uint64_t version =
-      std::max({request.get().version(), request.scan().version(), request.batchget().version()});
+      std::max({request.get().version(), request.scan().version(), request.batchget().version(),
+                request.coprocessor().start_ts()});
   SnapshotReaders* const readers = apis_.txn->readers();
   if (readers == nullptr || !readers->WantsCaller(version)) [[likely]]
     return;
@@ -388,6 +392,10 @@ void BatchCommands::Dispatch(BatchCommand command, const absl::Status& refusal, 
 #undef FLOTILLA_TXN
 #undef FLOTILLA_RAW
 #undef FLOTILLA_RUN
+    case Request::kCoprocessor:
+      return Run(rpc::CommandCost::kScan, refusal, request.coprocessor(),
+                 response.mutable_coprocessor(), item, apis_.coprocessor,
+                 &CoprocessorApi::Coprocessor);
     case Request::kEmpty:
       response.mutable_empty()->set_test_id(request.empty().test_id());
       return item.Finish(absl::OkStatus());

@@ -14,6 +14,7 @@
 #include "common/rpc/in_flight.h"
 #include "common/rpc/method_metrics.h"
 #include "common/rpc/stream.h"
+#include "store/coprocessor/coprocessor_api.h"
 #include "store/kv/kv_api.h"
 #include "store/kv/txn_api.h"
 #include "tikv/tikvpb.pb.h"
@@ -65,6 +66,7 @@ struct CommandApis {
   KvApi* raw = nullptr;
   TxnApi* txn = nullptr;
   env::BatchGates* gates = nullptr;
+  CoprocessorApi* coprocessor = nullptr;
 };
 
 // APIs and limit must outlive the server.

@@ -30,6 +30,8 @@ bool HasKeyErrorIn(const Response& response) {
     return answer.has_error();
   } else if constexpr (requires { answer.error().empty(); }) {
     return !answer.error().empty();
+  } else if constexpr (requires { answer.other_error(); }) {
+    return answer.has_locked() || !answer.other_error().empty();
   } else {
     return false;
   }
@@ -48,6 +50,7 @@ CommandMetrics::CommandMetrics(const env::Clock* clock, metrics::Registry* regis
   add(Response::k##MESSAGE, "tikvpb.Tikv/" #NAME, &ErrorIn<&Response::FIELD>, \
       &HasKeyErrorIn<&Response::FIELD>);
   FLOTILLA_STREAM_COMMANDS(FLOTILLA_ADD)
+  FLOTILLA_ADD(kScan, Coprocessor, Coprocessor, coprocessor)
 #undef FLOTILLA_ADD
 }
 

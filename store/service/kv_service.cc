@@ -96,6 +96,7 @@ void BindKvService(rpc::MethodBinder& binder, CommandApis apis, rpc::InFlight* i
               rpc::IsWrite(rpc::CommandCost::COST) ? writes : nullptr);
   FLOTILLA_TXN_COMMANDS(FLOTILLA_BIND)
 #undef FLOTILLA_BIND
+  binder.Bind("tikvpb.Tikv/Coprocessor", &CoprocessorApi::Coprocessor, apis.coprocessor);
   BindUnsupported(binder);
   binder.AddStream("tikvpb.Tikv/BatchCommands",
                    BatchCommandsAcceptor(apis, in_flight, std::move(metrics)));

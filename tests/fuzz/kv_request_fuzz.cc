@@ -88,8 +88,9 @@ void CallBatch(DirectTxns& store, std::string_view wire, bool as_is) {
   const env::ManualClock clock;
   env::BatchGates gates;
   const auto control = std::make_shared<NoStream>();
+  store::CoprocessorApi coprocessor(region.dependencies, region.limits, &store.api, &metrics);
   const auto stream = store::BatchCommandsAcceptor(
-      {region.api.get(), &store.api, &gates}, &in_flight,
+      {region.api.get(), &store.api, &gates, &coprocessor}, &in_flight,
       std::make_shared<store::CommandMetrics>(&clock, &metrics, env::Duration(0)))(control);
   stream->OnIncoming(&frame);
   store.Drain();

@@ -1,8 +1,11 @@
+add_subdirectory(coprocessor)
+add_subdirectory(import)
 add_subdirectory(snapshot)
+add_subdirectory(tidb)
 add_subdirectory(txn)
 file(GLOB store_test_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_test.cc
   ${CMAKE_CURRENT_SOURCE_DIR}/*/*_test.cc)
-list(FILTER store_test_sources EXCLUDE REGEX "/(snapshot|cluster|txn)/")
+list(FILTER store_test_sources EXCLUDE REGEX "/(coprocessor|import|snapshot|cluster|tidb|txn)/")
 flotilla_test(store_test SOURCES ${store_test_sources} fake_pd.cc DEPS flotilla::store_core flotilla::pd_meta flotilla::memory
   APART operation/forced_change_test.cc peer/region_peer_test.cc quorum_loss/revival_test.cc)
 flotilla_test_part(store_test large CASES ExpirySweeperTest.RemovesAMillionRowsWithinTwoMinutes LABELS slow asan)

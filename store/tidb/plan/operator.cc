@@ -1,0 +1,155 @@
+// The operators that keep no rows: selection, projection and limit.
+#include "store/tidb/plan/operator.h"
+
+#include <utility>
+
+#include "common/base/coding.h"
+
+namespace flotilla::store::tidb {
+namespace {
+
+class Selection final : public Operator {
+ public:
+  explicit Selection(Expressions conditions) : conditions_(std::move(conditions)) {}
+
+  void Push(Context& context, Batch& batch, Emit emit) override {
+    for (const std::unique_ptr<Expression>& condition : conditions_) {
+      const Column& truth = condition->Evaluate(context, batch, batch.rows);
+      std::erase_if(batch.rows,
+                    [&](uint32_t row) { return truth.IsNull(row) || truth.At<int64_t>(row) == 0; });
+    }
+    emit(batch);
+  }
+
+ private:
+  const Expressions conditions_;
+};
+
+class Projection final : public Operator, private Batch {
+ public:
+  explicit Projection(Expressions expressions)
+      : expressions_(std::move(expressions)), columns_(expressions_.size()) {}
+
+  void Push(Context& context, Batch& batch, Emit emit) override {
+    for (size_t i = 0; i < columns_.size(); ++i) {
+      columns_[i] = &expressions_[i]->Evaluate(context, batch, batch.rows);
+    }
+    size = batch.size;
+    rows = batch.rows;
+    emit(*this);
+  }
+
+ private:
+  const Column& column(size_t index) override { return *columns_[index]; }
+
+  const Expressions expressions_;
+  std::vector<const Column*> columns_;
+};
+
+// With partitions, the limit is for each. The rows of a partition arrive together.
+class Limit final : public Operator {
+ public:
+  Limit(uint64_t limit, GroupKeys partitions) : limit_(limit), partitions_(std::move(partitions)) {}
+
+  void Push(Context& context, Batch& batch, Emit emit) override {
+    partitions_.Evaluate(context, batch);
+    size_t kept = 0;
+    for (const uint32_t row : batch.rows) {
+      if (const std::string& key = partitions_.KeyOf(row); key != partition_) {
+        partition_ = key;
+        seen_ = 0;
+      }
+      if (seen_++ < limit_) batch.rows[kept++] = row;
+    }
+    batch.rows.resize(kept);
+    emit(batch);
+  }
+  bool is_done() const override { return partitions_.expressions().empty() && seen_ >= limit_; }
+
+ private:
+  const uint64_t limit_;
+  GroupKeys partitions_;
+  std::string partition_;
+  uint64_t seen_ = 0;
+};
+
+Operator::Made MakeSelection(const tipb::Selection& message, Translator& translator) {
+  Expressions conditions;
+  for (const tipb::Expr& condition : message.conditions()) {
+    ASSIGN_OR_RETURN(conditions.emplace_back(), translator.AsCondition(condition));
+  }
+  return std::make_unique<Selection>(std::move(conditions));
+}
+
+Operator::Made MakeProjection(const tipb::Projection& message, Translator& translator) {
+  Expressions expressions;
+  std::vector<Type> types;
+  for (const tipb::Expr& expression : message.exprs()) {
+    ASSIGN_OR_RETURN(expressions.emplace_back(), translator.AsColumn(expression));
+    types.push_back(expressions.back()->type());
+  }
+  translator.set_input(std::move(types));
+  return std::make_unique<Projection>(std::move(expressions));
+}
+
+template <typename T>
+void AppendIdentity(const T& value, std::string& key) {
+  if constexpr (std::is_same_v<T, std::string_view>) {
+    PutLengthPrefixed(key, value);
+  } else if constexpr (std::is_same_v<T, Json>) {
+    PutLengthPrefixed(key, value.bytes);
+  } else if constexpr (std::is_same_v<T, Decimal>) {
+    value.AppendBinary(key);
+  } else if constexpr (std::is_same_v<T, Duration>) {
+    AppendIdentity(value.nanoseconds, key);
+  } else {
+    static_assert(sizeof(T) == 8);
+    key.append(reinterpret_cast<const char*>(&value), sizeof(T));
+  }
+}
+
+}  // namespace
+
+Operator::Made Operator::Make(const tipb::Executor& message, Translator& translator) {
+  switch (message.tp()) {
+    case tipb::TypeSelection:
+      return MakeSelection(message.selection(), translator);
+    case tipb::TypeProjection:
+      return MakeProjection(message.projection(), translator);
+    case tipb::TypeAggregation:
+    case tipb::TypeStreamAgg:
+      return MakeAggregation(
+          message.aggregation(),
+          message.tp() == tipb::TypeStreamAgg || message.aggregation().streamed(), translator);
+    case tipb::TypeTopN:
+      return MakeTopN(message.topn(), translator);
+    case tipb::TypeLimit: {
+      ASSIGN_OR_RETURN(GroupKeys partitions,
+                       GroupKeys::Make(message.limit().partition_by(), translator));
+      return std::make_unique<Limit>(message.limit().limit(), std::move(partitions));
+    }
+    default:
+      return NotSupported("executor " + tipb::ExecType_Name(message.tp()) + " after a scan");
+  }
+}
+
+void GroupKeys::Evaluate(Context& context, Batch& batch) {
+  columns_.clear();
+  for (const std::unique_ptr<Expression>& expression : expressions_) {
+    columns_.push_back(&expression->Evaluate(context, batch, batch.rows));
+  }
+}
+
+const std::string& GroupKeys::KeyOf(uint32_t row) {
+  key_.clear();
+  for (size_t i = 0; i < columns_.size(); ++i) {
+    const Column& column = *columns_[i];
+    key_ += static_cast<char>(column.IsNull(row));
+    if (column.IsNull(row)) continue;
+    VisitKind(expressions_[i]->kind(),
+              [&]<typename T>() { AppendIdentity(column.At<T>(row), key_); });
+  }
+  return key_;
+}
+
+}  // namespace flotilla::store::tidb
