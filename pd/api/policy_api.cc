@@ -1,6 +1,7 @@
 #include "pd/api/policy_api.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -200,7 +201,61 @@ audit::v1::Entry DescribeRule(const Request& request, const Named& named, const 
 // The requested settings, with the other rules in effect.
 absl::Status CheckTogether(const LeaderState& state, const RuleList& set) {
   const std::shared_ptr<const Directives> present = state.directives.Get();
-  return PlacementRules(state.directive_source.AllRules(present->config, set)).Check();
+  return PlacementRules(state.directive_source.AllRules(present->config, set),
+                        present->rules.groups())
+      .Check();
+}
+
+absl::Status CheckBundle(const MetaReader& reader, const meta::v1::SetRuleBundles::Bundle& bundle) {
+  RETURN_IF_ERROR(CheckRuleGroupId(bundle.group().id()));
+  std::set<std::string> ids;
+  for (const PlacementRule& rule : bundle.rules()) {
+    RETURN_IF_ERROR(CheckRule(rule));
+    RETURN_IF_ERROR(CheckBorder(reader, rule.start_key()));
+    RETURN_IF_ERROR(CheckBorder(reader, rule.end_key()));
+    if (rule.group() != bundle.group().id() || !ids.insert(rule.id()).second) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("placement rule ", rule.group(), "/", rule.id(),
+                       " appears twice, or in the bundle of another group"));
+    }
+  }
+  return absl::OkStatus();
+}
+
+std::string BundleText(const RuleGroup& group, const RuleList& rules) {
+  std::string text;
+  if (group != RuleGroup()) {
+    text = absl::StrCat("index: ", group.index, " override: ", group.overrides ? "true" : "false");
+  }
+  for (const PlacementRule& rule : rules)
+    absl::StrAppend(&text, " {", rule.ShortDebugString(), "}");
+  return text;
+}
+
+// Checks the rules as the request would leave them, and describes the change.
+absl::StatusOr<audit::v1::Entry> PlanBundles(const LeaderState& state, const MetaReader& reader,
+                                             const meta::v1::SetRuleBundlesRequest& request) {
+  const std::shared_ptr<const Directives> present = state.directives.Get();
+  RuleGroups groups = present->rules.groups();
+  absl::btree_map<std::string, RuleList> by_group;
+  ASSIGN_OR_RETURN(RuleList set, reader.PlacementRules());
+  for (const PlacementRule& rule : set) by_group[rule.group()].push_back(rule);
+  AuditNote note(request.header(), "set", "placement rule groups");
+  for (const meta::v1::SetRuleBundles::Bundle& bundle : request.change().bundles()) {
+    RETURN_IF_ERROR(CheckBundle(reader, bundle));
+    const std::string& id = bundle.group().id();
+    RuleList& rules = by_group[id];
+    const std::string before = BundleText(groups[id], rules);
+    groups[id] = {bundle.group().index(), bundle.group().override()};
+    if (bundle.replaces_rules()) rules.assign(bundle.rules().begin(), bundle.rules().end());
+    note.Add(id, before, BundleText(groups[id], rules));
+    if (groups[id] == RuleGroup()) groups.erase(id);
+  }
+  set.clear();
+  for (const auto& [id, rules] : by_group) set.insert(set.end(), rules.begin(), rules.end());
+  RETURN_IF_ERROR(
+      PlacementRules(state.directive_source.AllRules(present->config, set), groups).Check());
+  return note.Take();
 }
 
 }  // namespace
@@ -312,6 +367,27 @@ void PolicyApi::DeletePlacementRule(const steering::v1::DeletePlacementRuleReque
   }
   command.mutable_delete_placement_rule()->set_group(request.group());
   command.mutable_delete_placement_rule()->set_id(request.id());
+  Change(state, std::move(command), response, std::move(done), [] {});
+}
+
+void PolicyApi::SetRuleBundles(const meta::v1::SetRuleBundlesRequest& request,
+                               steering::v1::SetPlacementRuleResponse* response, rpc::Done done) {
+  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  absl::StatusOr<audit::v1::Entry> entry = PlanBundles(*state, store_->reader(), request);
+  // TiDB sends an empty bundle for every table that it has dropped.
+  if (!entry.ok() || entry->changes().empty()) {
+    return FinishWithError(entry.status(), response->mutable_header(), std::move(done));
+  }
+  if (state->version.load() < kRelease0_3) {
+    return FinishWithError(
+        absl::FailedPreconditionError("rule groups need the cluster version 0.3.0: upgrade all PD "
+                                      "members and stores first (`flotilla status`)"),
+        response->mutable_header(), std::move(done));
+  }
+  meta::v1::Command command;
+  *command.mutable_set_rule_bundles() = request.change();
+  *command.mutable_audit() = *std::move(entry);
   Change(state, std::move(command), response, std::move(done), [] {});
 }
 

@@ -34,6 +34,10 @@ class PolicyApi {
   void DeletePlacementRule(const steering::v1::DeletePlacementRuleRequest& request,
                            steering::v1::DeletePlacementRuleResponse* response, rpc::Done done);
 
+  // Only for PD's HTTP API. Makes all changes or none.
+  void SetRuleBundles(const meta::v1::SetRuleBundlesRequest& request,
+                      steering::v1::SetPlacementRuleResponse* response, rpc::Done done);
+
   // Only for PD's HTTP API, which has checked the rules.
   void SetRegionLabels(const steering::v1::SetRegionLabelsRequest& request,
                        steering::v1::SetRegionLabelsResponse* response, rpc::Done done);

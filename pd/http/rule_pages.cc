@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
@@ -165,45 +166,53 @@ Page OneRule(const PageCall& call) {
   return http::Response{.status = 404, .body = "null"};
 }
 
-absl::btree_set<std::string> GroupsOf(const RuleList& rules) {
-  absl::btree_set<std::string> groups;
-  for (const PlacementRule& rule : rules) groups.insert(rule.group());
+RuleGroups AllGroups(const PageCall& call) {
+  const auto directives = call.state->directives.Get();
+  RuleGroups groups = directives->rules.groups();
+  for (const PlacementRule& rule : directives->rules.all()) groups.try_emplace(rule.group());
   return groups;
 }
 
-void WriteGroup(const std::string& group, JsonWriter& json) {
-  json.BeginObject().Key("id").String(group).EndObject();
+void WriteGroup(const RuleGroups::value_type& group, JsonWriter& json) {
+  json.BeginObject().Key("id").String(group.first);
+  if (group.second.index != 0) json.Key("index").Signed(group.second.index);
+  if (group.second.overrides) json.Key("override").Bool(true);
+  json.EndObject();
 }
 
-Page Groups(const PageCall& call) { return AnswerAll(GroupsOf(AllRules(call)), WriteGroup); }
+Page Groups(const PageCall& call) { return AnswerAll(AllGroups(call), WriteGroup); }
 
 Page OneGroup(const PageCall& call) {
-  const std::string& group = call.request.captures.at(0);
-  if (!GroupsOf(AllRules(call)).contains(group))
-    return http::Response{.status = 404, .body = "null"};
+  const RuleGroups groups = AllGroups(call);
+  const auto group = groups.find(call.request.captures.at(0));
+  if (group == groups.end()) return http::Response{.status = 404, .body = "null"};
   JsonWriter json;
-  WriteGroup(group, json);
+  WriteGroup(*group, json);
   return Answer(json);
 }
 
-void WriteBundle(const PageCall& call, const std::string& group, JsonWriter& json) {
-  json.BeginObject().Key("group_id").String(group).Key("group_index").Number(0);
-  json.Key("group_override").Bool(false).Key("rules").BeginArray();
-  for (const PlacementRule& rule : RulesOfGroup(call, group)) WriteRule(rule, json);
+void WriteBundle(const PlacementRules& rules, const std::string& id, JsonWriter& json) {
+  const RuleGroup group = rules.GroupOf(id);
+  json.BeginObject().Key("group_id").String(id).Key("group_index").Signed(group.index);
+  json.Key("group_override").Bool(group.overrides).Key("rules").BeginArray();
+  for (const PlacementRule& rule : rules.all()) {
+    if (rule.group() == id) WriteRule(rule, json);
+  }
   json.EndArray().EndObject();
 }
 
 Page Bundles(const PageCall& call) {
   JsonWriter json;
   json.BeginArray();
-  for (const std::string& group : GroupsOf(AllRules(call))) WriteBundle(call, group, json);
+  const auto directives = call.state->directives.Get();
+  for (const auto& [id, group] : AllGroups(call)) WriteBundle(directives->rules, id, json);
   json.EndArray();
   return Answer(json);
 }
 
 Page OneBundle(const PageCall& call) {
   JsonWriter json;
-  WriteBundle(call, call.request.captures.at(0), json);
+  WriteBundle(call.state->directives.Get()->rules, call.request.captures.at(0), json);
   return Answer(json);
 }
 
@@ -230,8 +239,11 @@ Page SetRule(const PageCall& call) {
 }
 
 Page DeleteRule(const PageCall& call) {
-  return Outcome(Delete(call, call.request.captures.at(0), call.request.captures.at(1)),
-                 "Delete rule successfully.");
+  const std::string& group = call.request.captures.at(0);
+  absl::Status status = Delete(call, group, call.request.captures.at(1));
+  // TiDB deletes a rule of this group for every dropped table, and logs an error if it was absent.
+  if (group == "tiflash" && absl::IsNotFound(status)) status = absl::OkStatus();
+  return Outcome(status, "Delete rule successfully.");
 }
 
 // [{"action": "add" or "del", ... the rule}]: one after the other, up to the first error.
@@ -270,6 +282,60 @@ Page ChangeRules(const PageCall& call) {
   return Say(200, "Batch operations successfully.");
 }
 
+// Bundles have the fields of a group with the prefix "group_".
+absl::Status ParseGroup(const JsonBody& body, const std::string& prefix,
+                        meta::v1::RuleGroup& group) {
+  ASSIGN_OR_RETURN(*group.mutable_id(), body.String(prefix + "id"));
+  ASSIGN_OR_RETURN(const uint64_t index, body.Id(prefix + "index", 0));
+  if (index > INT32_MAX) {
+    return absl::InvalidArgumentError(absl::StrCat("field \"", prefix, "index\" is too large"));
+  }
+  group.set_index(static_cast<int32_t>(index));
+  ASSIGN_OR_RETURN(const bool overrides, body.Bool(prefix + "override", false));
+  group.set_override(overrides);
+  return absl::OkStatus();
+}
+
+Page SetGroup(const PageCall& call) {
+  ASSIGN_OR_RETURN(const JsonBody body, JsonBody::Parse(call.request.body, "id index override"));
+  meta::v1::SetRuleBundlesRequest request;
+  RETURN_IF_ERROR(ParseGroup(body, "", *request.mutable_change()->add_bundles()->mutable_group()));
+  return Outcome(call.Ask(call.admin.policies, &PolicyApi::SetRuleBundles, request).status(),
+                 "Update rule group successfully.");
+}
+
+// [{"group_id", "group_index", "group_override", "rules"}]: replaces these groups together.
+Page SetBundles(const PageCall& call) {
+  ASSIGN_OR_RETURN(const bool is_partial, SwitchIn(call.request, "partial"));
+  if (!is_partial) {
+    return absl::InvalidArgumentError(
+        "replacing all rule groups at once is not supported: add partial=true");
+  }
+  ASSIGN_OR_RETURN(const JsonValue list, ParseJson(call.request.body));
+  if (list.kind_case() != JsonValue::kListValue) {
+    return absl::InvalidArgumentError("the body should be a list of bundles");
+  }
+  // Of two bundles of one group, the later one counts.
+  absl::btree_map<std::string, meta::v1::SetRuleBundles::Bundle> bundles;
+  for (const JsonValue& value : list.list_value().values()) {
+    ASSIGN_OR_RETURN(const JsonBody body,
+                     JsonBody::From(value, "group_id group_index group_override rules"));
+    meta::v1::SetRuleBundles::Bundle bundle;
+    RETURN_IF_ERROR(ParseGroup(body, "group_", *bundle.mutable_group()));
+    bundle.set_replaces_rules(true);
+    ASSIGN_OR_RETURN(const std::vector<JsonValue> rules, body.List("rules"));
+    for (const JsonValue& rule : rules) {
+      ASSIGN_OR_RETURN(const JsonBody fields, JsonBody::From(rule, kRuleFields));
+      ASSIGN_OR_RETURN(*bundle.add_rules(), ParseRule(fields));
+    }
+    bundles[bundle.group().id()] = bundle;
+  }
+  meta::v1::SetRuleBundlesRequest request;
+  for (const auto& [id, bundle] : bundles) *request.mutable_change()->add_bundles() = bundle;
+  return Outcome(call.Ask(call.admin.policies, &PolicyApi::SetRuleBundles, request).status(),
+                 "Update rules and groups successfully.");
+}
+
 constexpr LeaderRoute kRuleRoutes[] = {
     {"GET", "/config/rules", &EveryRule},
     {"POST", "/config/rules/batch", &ChangeRules},
@@ -281,7 +347,9 @@ constexpr LeaderRoute kRuleRoutes[] = {
     {"DELETE", "/config/rule/{group}/{id}", &DeleteRule},
     {"GET", "/config/rule_groups", &Groups},
     {"GET", "/config/rule_group/{group}", &OneGroup},
+    {"POST", "/config/rule_group", &SetGroup},
     {"GET", "/config/placement-rule", &Bundles},
+    {"POST", "/config/placement-rule", &SetBundles, "partial"},
     {"GET", "/config/placement-rule/{group}", &OneBundle},
 };
 

@@ -161,7 +161,11 @@ void DirectiveSource::Refresh() {
   AddTemporary(texts);
   ScheduleConfig config = Effective(config_, std::move(texts));
   const RuleList rules = RulesWith(config, MustRead(reader.PlacementRules()));
-  auto directives = std::make_shared<Directives>(std::move(config), rules);
+  RuleGroups groups;
+  for (const meta::v1::RuleGroup& group : MustRead(reader.RuleGroups())) {
+    groups[group.id()] = {group.index(), group.override()};
+  }
+  auto directives = std::make_shared<Directives>(std::move(config), rules, groups);
   for (const auto& [id, layout] : keyspaces_) {
     if (layout.arcs > 0) directives->rings[id] = {id, layout.arcs};
   }

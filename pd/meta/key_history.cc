@@ -72,6 +72,7 @@ absl::StatusOr<KeyHistory::Page> KeyHistory::Read(int64_t revision, const KeyRan
       return absl::OutOfRangeError(absl::StrCat("changes up to revision ", forgotten_,
                                                 " are not kept any more, asked for ", revision));
     }
+    page.next = std::max(revision, forgotten_ + 1);
     auto at = std::lower_bound(
         changes_.begin(), changes_.end(), revision,
         [](const Change& change, int64_t wanted) { return change.events->revision() < wanted; });

@@ -95,6 +95,13 @@ MetaCommands::ResultOr MetaCommands::Carry(const meta::v1::Command& command) {
       return Do(command.set_options());
     case meta::v1::Command::kPutMember:
       return Do(command.put_member());
+    default:
+      return CarryNewer(command);
+  }
+}
+
+MetaCommands::ResultOr MetaCommands::CarryNewer(const meta::v1::Command& command) {
+  switch (command.body_case()) {
     case meta::v1::Command::kRecordAudit:
       return Do(command.record_audit());
     case meta::v1::Command::kDeleteKeyspace:
@@ -113,9 +120,11 @@ MetaCommands::ResultOr MetaCommands::Carry(const meta::v1::Command& command) {
       return Do(command.etcd());
     case meta::v1::Command::kResumeGc:
       return Do(command.resume_gc());
-    case meta::v1::Command::BODY_NOT_SET:;
+    case meta::v1::Command::kSetRuleBundles:
+      return Do(command.set_rule_bundles());
+    default:
+      return absl::InvalidArgumentError("metadata command without a known body");
   }
-  return absl::InvalidArgumentError("metadata command without a known body");
 }
 
 void MetaCommands::Put(std::string_view key, const google::protobuf::MessageLite& message) {

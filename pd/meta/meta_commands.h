@@ -42,6 +42,8 @@ class MetaCommands {
   using ResultOr = absl::StatusOr<meta::v1::Result>;
 
   ResultOr Carry(const meta::v1::Command& command);
+  // The commands that were added after release 0.1.0.
+  ResultOr CarryNewer(const meta::v1::Command& command);
   // The audit log.
   void Record(audit::v1::Entry entry);
   ResultOr Do(const meta::v1::RecordAudit& command);
@@ -95,6 +97,7 @@ class MetaCommands {
   ResultOr Do(const meta::v1::SetSchedulerSwitch& command);
   ResultOr Do(const meta::v1::SetPlacementRule& command);
   ResultOr Do(const meta::v1::DeletePlacementRule& command);
+  ResultOr Do(const meta::v1::SetRuleBundles& command);
   ResultOr Do(const meta::v1::SetOptions& command);
   ResultOr Do(const meta::v1::SetRegionLabels& command);
 

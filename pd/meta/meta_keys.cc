@@ -26,6 +26,7 @@ std::string StoreMemoryKey(uint64_t store_id) { return JoinId(kStoreMemoryPrefix
 std::string StoreSettingsKey(uint64_t store_id) { return JoinId(kStoreSettingsPrefix, store_id); }
 
 std::string SchedulerKey(std::string_view name) { return Join(kSchedulerPrefix, name); }
+std::string RuleGroupKey(std::string_view id) { return Join(kRuleGroupPrefix, id); }
 std::string OptionKey(std::string_view name) { return Join(kOptionPrefix, name); }
 std::string TemporaryOptionKey(std::string_view name) { return Join(kTemporaryOptionPrefix, name); }
 

@@ -130,6 +130,10 @@ absl::StatusOr<std::vector<steering::v1::PlacementRule>> MetaReader::PlacementRu
   return LoadAll<steering::v1::PlacementRule>(PrefixRange(kPlacementRulePrefix));
 }
 
+absl::StatusOr<std::vector<meta::v1::RuleGroup>> MetaReader::RuleGroups() const {
+  return LoadAll<meta::v1::RuleGroup>(PrefixRange(kRuleGroupPrefix));
+}
+
 absl::StatusOr<std::vector<meta::v1::OptionValue>> MetaReader::Options() const {
   return LoadAll<meta::v1::OptionValue>(PrefixRange(kOptionPrefix));
 }

@@ -58,6 +58,7 @@ class MetaReader {
   absl::StatusOr<std::optional<steering::v1::PlacementRule>> PlacementRule(
       std::string_view group, std::string_view id) const;
   absl::StatusOr<std::vector<steering::v1::PlacementRule>> PlacementRules() const;
+  absl::StatusOr<std::vector<meta::v1::RuleGroup>> RuleGroups() const;
   absl::StatusOr<std::vector<meta::v1::OptionValue>> Options() const;
   // Also those that have expired.
   absl::StatusOr<std::vector<meta::v1::OptionValue>> TemporaryOptions() const;

@@ -62,6 +62,30 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::DeletePlacementRule& com
   return meta::v1::Result();
 }
 
+MetaCommands::ResultOr MetaCommands::Do(const meta::v1::SetRuleBundles& command) {
+  std::set<std::string> replaced;
+  for (const meta::v1::SetRuleBundles::Bundle& bundle : command.bundles()) {
+    if (bundle.replaces_rules()) replaced.insert(bundle.group().id());
+  }
+  for (const steering::v1::PlacementRule& rule : MustRead(reader_->PlacementRules())) {
+    if (replaced.contains(rule.group())) {
+      batch_->Delete(kMeta, PlacementRuleKey(rule.group(), rule.id()));
+    }
+  }
+  for (const meta::v1::SetRuleBundles::Bundle& bundle : command.bundles()) {
+    const meta::v1::RuleGroup& group = bundle.group();
+    if (group.index() != 0 || group.override()) {
+      Put(RuleGroupKey(group.id()), group);
+    } else {
+      batch_->Delete(kMeta, RuleGroupKey(group.id()));
+    }
+    for (const steering::v1::PlacementRule& rule : bundle.rules()) {
+      Put(PlacementRuleKey(rule.group(), rule.id()), rule);
+    }
+  }
+  return meta::v1::Result();
+}
+
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::SetRegionLabels& command) {
   std::set<std::string> gone(command.deleted().begin(), command.deleted().end());
   std::set<std::string> ids;

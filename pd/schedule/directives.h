@@ -27,11 +27,12 @@ struct SchedulerSwitch {
 };
 
 struct Directives {
-  explicit Directives(ScheduleConfig schedule = {}, const RuleList& more_rules = {})
+  explicit Directives(ScheduleConfig schedule = {}, const RuleList& more_rules = {},
+                      const RuleGroups& groups = {})
       : config(std::move(schedule)), rules([&] {
           RuleList all = {DefaultRule(config.replica)};
           all.insert(all.end(), more_rules.begin(), more_rules.end());
-          return PlacementRules(all);
+          return PlacementRules(all, groups);
         }()) {}
 
   // Schedulers and checkers without an entry have their defaults.

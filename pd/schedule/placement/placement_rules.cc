@@ -18,24 +18,6 @@ constexpr uint32_t kMaxReplicasTogether = 15;
 constexpr size_t kMaxNameBytes = 64;
 constexpr int kMaxConstraints = 16;
 
-std::tuple<const std::string&, int32_t, const std::string&> OrderOf(const PlacementRule& rule) {
-  return {rule.group(), rule.index(), rule.id()};
-}
-
-// Without the rules that another one of their group overrides. `rules` are in order.
-RuleList Effective(const std::vector<const PlacementRule*>& rules) {
-  RuleList effective;
-  for (const PlacementRule* rule : rules) {
-    if (rule->override()) {
-      std::erase_if(effective, [rule](const PlacementRule& other) {
-        return other.group() == rule->group() && other.index() < rule->index();
-      });
-    }
-    effective.push_back(*rule);
-  }
-  return effective;
-}
-
 absl::Status BadRule(const PlacementRule& rule, const std::string& what) {
   return absl::InvalidArgumentError(
       absl::StrCat("placement rule ", rule.group(), "/", rule.id(), ": ", what));
@@ -90,6 +72,12 @@ PlacementRule KeyspaceTxnRule(const PlacementRule& usual, KeyspaceId keyspace, u
   return rule;
 }
 
+absl::Status CheckRuleGroupId(const std::string& id) {
+  if (!id.empty() && id.size() <= kMaxNameBytes) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("the id of a rule group should have 1 to ", kMaxNameBytes, " bytes"));
+}
+
 absl::Status CheckRule(const PlacementRule& rule) {
   for (const std::string* name : {&rule.group(), &rule.id()}) {
     if (name->empty() || name->size() > kMaxNameBytes) {
@@ -131,12 +119,38 @@ uint32_t VotersOf(const RuleList& rules) {
   return voters;
 }
 
-PlacementRules::PlacementRules(const RuleList& rules) {
+RuleGroup PlacementRules::GroupOf(const std::string& id) const {
+  const auto it = groups_.find(id);
+  return it == groups_.end() ? RuleGroup() : it->second;
+}
+
+RuleList PlacementRules::Effective(const std::vector<const PlacementRule*>& rules) const {
+  RuleList effective;
+  for (const PlacementRule* rule : rules) {
+    const RuleGroup group = GroupOf(rule->group());
+    if (rule->override() || group.overrides) {
+      std::erase_if(effective, [&](const PlacementRule& other) {
+        if (other.group() == rule->group())
+          return rule->override() && other.index() < rule->index();
+        return group.overrides && GroupOf(other.group()).index < group.index;
+      });
+    }
+    effective.push_back(*rule);
+  }
+  return effective;
+}
+
+PlacementRules::PlacementRules(const RuleList& rules, RuleGroups groups)
+    : groups_(std::move(groups)) {
   absl::btree_map<std::pair<std::string, std::string>, const PlacementRule*> by_name;
   for (const PlacementRule& rule : rules) by_name[{rule.group(), rule.id()}] = &rule;
   for (const auto& [name, rule] : by_name) all_.push_back(*rule);
+  const auto order_of = [this](const PlacementRule& rule) {
+    return std::tuple<int32_t, const std::string&, int32_t, const std::string&>(
+        GroupOf(rule.group()).index, rule.group(), rule.index(), rule.id());
+  };
   std::sort(all_.begin(), all_.end(),
-            [](const PlacementRule& a, const PlacementRule& b) { return OrderOf(a) < OrderOf(b); });
+            [&](const auto& a, const auto& b) { return order_of(a) < order_of(b); });
 
   // Sweeps over the borders with the rules that hold there, by their place in the order.
   absl::btree_map<std::string, std::pair<std::vector<size_t>, std::vector<size_t>>> changes;
@@ -165,6 +179,10 @@ const RuleList& PlacementRules::At(const std::string& key) const {
 absl::Status PlacementRules::Check() const {
   if (all_.size() > kMaxPlacementRules) {
     return absl::InvalidArgumentError(absl::StrCat("more than ", kMaxPlacementRules, " rules"));
+  }
+  if (groups_.size() > kMaxPlacementRules) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("more than ", kMaxPlacementRules, " rule groups"));
   }
   for (const auto& [start, rules] : ranges_) {
     uint32_t replicas = 0;
