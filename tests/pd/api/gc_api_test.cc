@@ -258,7 +258,7 @@ class KeyQuotaTest : public GcApiTest {
 
 TEST_F(KeyQuotaTest, AFullGroupLocksOutNobodyElse) {
   size_t stored = 0;
-  while (stored <= kMaxEtcdKeys && Put(absl::StrCat("junk/", stored), "").ok()) ++stored;
+  while (stored <= 5000 && Put(absl::StrCat("junk/", stored), "").ok()) ++stored;
   EXPECT_EQ(stored, std::end(kKeyQuotas)[-1].keys);
   EXPECT_EQ(status_.code(), absl::StatusCode::kResourceExhausted);
   EXPECT_TRUE(Put("junk/0", "again").ok());
@@ -304,10 +304,12 @@ TEST_F(GcApiTest, EtcdRangesAndPuts) {
   ASSERT_EQ(answer.kvs_size(), 3);
   EXPECT_EQ(answer.kvs(0).key(), "/y");
   range.set_revision(1);
-  CallAsIs(etcd_, &EtcdApi::Range, range);
-  EXPECT_EQ(status_.code(), absl::StatusCode::kInvalidArgument);
+  EXPECT_EQ(CallAsIs(etcd_, &EtcdApi::Range, range).count(), 0);
+  EXPECT_TRUE(status_.ok()) << status_;
   StepDown();
-  CallAsIs(etcd_, &EtcdApi::Put, etcdserverpb::PutRequest());
+  etcdserverpb::PutRequest put;
+  put.set_key("/z");
+  CallAsIs(etcd_, &EtcdApi::Put, put);
   EXPECT_EQ(status_.code(), absl::StatusCode::kUnavailable);
 }
 

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,7 +15,7 @@
 #include "pd/api/policy_api.h"
 #include "pd/gc/gc_readers.h"
 #include "pd/meta/meta_commands.h"
-#include "tests/pd/leader_fixture.h"
+#include "tests/pd/etcd_fixture.h"
 
 namespace flotilla::pd {
 namespace {
@@ -390,6 +391,84 @@ TEST_F(GcDriverTest, EveryFormOfDrivingCountsUnlessItsRetentionIsShorter) {
   put.set_value(std::to_string(SecondsAgo(3600)));
   CallAsIs(etcd, &EtcdApi::Put, put);
   expect_yield_then_end_it();
+}
+
+class GcWithTidbTest : public GcDriverTest {
+ protected:
+  void StartTidb() {
+    const int64_t lease =
+        CallAsIs(etcd_, &EtcdApi::LeaseGrant, FromText<etcdserverpb::LeaseGrantRequest>("TTL:90"))
+            .id();
+    PutKey("/tidb/server/info/a", "{}", lease);
+  }
+  void PutKey(std::string_view key, const std::string& value, int64_t lease = 0) {
+    CallAsIs(etcd_, &EtcdApi::Put,
+             FromText<etcdserverpb::PutRequest>(
+                 absl::StrCat("key:'", ToAbsl(key), "' value:'", value, "' lease:", lease)));
+    EXPECT_TRUE(status_.ok()) << status_;
+  }
+  // Returns the round's safe point, with which PD must agree.
+  uint64_t RunTidbRound(uint64_t target) {
+    pdpb::UpdateServiceGCSafePointRequest worker;
+    worker.set_service_id("gc_worker");
+    worker.set_safe_point(target);
+    target =
+        std::min(target, Call(api_, &GcApi::UpdateServiceGCSafePoint, worker).min_safe_point());
+    PutKey(kEtcdSafePointKey, std::to_string(target));
+    Pass(100);
+    pdpb::UpdateGCSafePointRequest update;
+    update.set_safe_point(target);
+    EXPECT_EQ(Call(api_, &GcApi::UpdateGCSafePoint, update).new_safe_point(), target);
+    return target;
+  }
+  gc::v1::ResumeResponse Resume() { return Call(api_, &GcApi::Resume, gc::v1::ResumeRequest()); }
+
+  const Members members_{MemberList({{"a", "h:1", PeerId(1)}}, "a"), &store_.engine()};
+  EtcdApi etcd_{&members_, &shared_keys_};
+};
+
+TEST_F(GcWithTidbTest, AutomaticGcIsSuspendedFromTheRegistrationUntilItIsResumed) {
+  Set("gc.retention", "10s");
+  EXPECT_FALSE(Resume().resumed());
+  StartTidb();
+  EXPECT_EQ(Status().tidb_servers(), 1u);
+  EXPECT_THAT(Resume().header().error().message(), ::testing::HasSubstr("registered servers: 1"));
+  Pass(100);
+  RestartWithClockMovedBy(0);
+  Pass(70);
+  EXPECT_THAT(RunGc(0).blocker(), ::testing::HasSubstr("TiDB"));
+  EXPECT_EQ(Status().txn_safe_point(), 0u);
+  EXPECT_NE(Status().tidb_since_ms(), 0);
+  EXPECT_EQ(Status().tidb_servers(), 0u) << "its lease has expired";
+  const uint64_t point = RunTidbRound(SecondsAgo(600));
+  EXPECT_EQ(Status().gc_safe_point(), point);
+  EXPECT_TRUE(Resume().resumed());
+  Pass(30);
+  EXPECT_LE(AgeSeconds(Status().gc_safe_point()), 19);
+}
+
+TEST_F(GcWithTidbTest, ARoundBehindAutomaticGcSucceedsAndMovesNothingBack) {
+  Pass(70);
+  const uint64_t automatic = Status().gc_safe_point();
+  StartTidb();
+  EXPECT_LT(RunTidbRound(SecondsAgo(86'400)), automatic);
+  EXPECT_EQ(Status().txn_safe_point(), automatic);
+  EXPECT_EQ(shared_keys_.Find(kEtcdSafePointKey, "").at(0).value(), std::to_string(automatic));
+  EXPECT_EQ(
+      Call(api_, &GcApi::UpdateGCSafePoint, pdpb::UpdateGCSafePointRequest()).new_safe_point(),
+      automatic);
+}
+
+TEST_F(GcWithTidbTest, ABarrierHoldsTheRound) {
+  StartTidb();
+  pdpb::SetGCBarrierRequest barrier;
+  barrier.set_barrier_id("backup");
+  barrier.set_barrier_ts(SecondsAgo(900));
+  barrier.set_ttl_seconds(3600);
+  Call(api_, &GcApi::SetGCBarrier, barrier);
+  EXPECT_EQ(RunTidbRound(SecondsAgo(600)), barrier.barrier_ts());
+  Pass(2);
+  EXPECT_EQ(orders_.collect_point(), barrier.barrier_ts());
 }
 
 class GcBeforeTheUpgradeTest : public GcDriverTest {

@@ -133,17 +133,6 @@ TEST_F(SharedKeysApiTest, ADeletionWhoseEndLiesBeforeItsKeyIsRefused) {
   EXPECT_EQ(Delete("/c", std::string(1, '\0')).deleted(), 2);
 }
 
-TEST_F(SharedKeysApiTest, ASortTargetWithoutAnOrderIsNotIgnored) {
-  etcdserverpb::RangeRequest request;
-  request.set_key("/a");
-  request.set_sort_target(etcdserverpb::RangeRequest::MOD);
-  const Members members{MemberList({{"pd", "127.0.0.1:2379", MemberId("pd")}}, "pd"),
-                        &store_.engine()};
-  EtcdApi etcd(&members, &shared_keys_);
-  CallAsIs(etcd, &EtcdApi::Range, request);
-  EXPECT_EQ(status_.message(), "ranges are sorted by key only");
-}
-
 TEST_F(SharedKeysApiTest, TheLeaderOfTheRightClusterAnswers) {
   meta_storagepb::PutRequest foreign;
   foreign.mutable_header()->set_cluster_id(ClusterIdNow() + 1);

@@ -258,6 +258,40 @@ TEST_F(ChangesTest, PlacementRules) {
   EXPECT_EQ(GetText("/pd/api/v1/config/rule/pd/readers"), "404 null");
 }
 
+TEST_F(ChangesTest, ABundleOverridesOtherGroupsUntilAnEmptyOneRemovesIt) {
+  constexpr char kPath[] = "/config/placement-rule?partial=true";
+  constexpr char kEmpty[] =
+      R"([{"group_id":"TiDB_DDL_7","group_index":0,"group_override":false,"rules":null}])";
+  const auto bundle = [](const std::string& role) {
+    return R"([{"group_id":"TiDB_DDL_7","group_index":40,"group_override":true,"rules":[
+        {"group_id":"TiDB_DDL_7","id":"t","start_key":"6d","count":5,"role":")" +
+           role + "\"}]}]";
+  };
+  const Index before = store_.index();
+  EXPECT_THAT(Post(kPath, kEmpty), HasSubstr("200 "));
+  EXPECT_EQ(store_.index(), before) << "nothing is proposed";
+  EXPECT_THAT(Delete("/config/rule/tiflash/table-7-r"), HasSubstr("200 "));
+  EXPECT_THAT(Post(kPath, bundle("learner")), HasSubstr("one that may lead"));
+  EXPECT_THAT(Post("/config/placement-rule", bundle("voter")), HasSubstr("add partial=true"));
+  EXPECT_THAT(
+      Post(kPath,
+           R"([{"group_id":"a","rules":[{"group_id":"b","id":"t","count":1,"role":"voter"}]}])"),
+      HasSubstr("bundle of another group"));
+  EXPECT_THAT(Post(kPath, bundle("voter")), HasSubstr("200 "));
+  EXPECT_THAT(GetText("/pd/api/v1/config/placement-rule/TiDB_DDL_7"),
+              HasSubstr(R"("group_index":40,"group_override":true,"rules":[{)"));
+  EXPECT_THAT(GetText("/pd/api/v1/config/rules/key/6e"),
+              testing::AllOf(HasSubstr(R"("count":5)"), Not(HasSubstr("default"))));
+  EXPECT_THAT(GetText("/pd/api/v1/config/rules/key/6c"), HasSubstr("default"));
+  EXPECT_THAT(Post("/config/rule_group", R"({"id":"TiDB_DDL_7","index":120})"), HasSubstr("200 "));
+  EXPECT_EQ(GetText("/pd/api/v1/config/rule_group/TiDB_DDL_7"),
+            R"(200 {"id":"TiDB_DDL_7","index":120})");
+  EXPECT_THAT(GetText("/pd/api/v1/config/rules/key/6e"),
+              testing::AllOf(HasSubstr(R"("count":5)"), HasSubstr("default")));
+  EXPECT_THAT(Post(kPath, kEmpty), HasSubstr("200 "));
+  EXPECT_EQ(GetText("/pd/api/v1/config/rule_groups"), R"(200 [{"id":"pd"}])");
+}
+
 // A field of the wrong type must never count as missing: the rule would hold for every store.
 TEST_F(ChangesTest, AMistypedRuleIsRefusedByTheNameOfTheField) {
   constexpr char kHead[] = R"({"group_id":"pd","id":"x","role":"voter","count":3,)";

@@ -79,6 +79,19 @@ TEST_F(KeyHistoryTest, ASnapshotReplacesEverything) {
   history_.Remove(&watcher);
 }
 
+TEST_F(KeyHistoryTest, AWatcherOfQuietKeysKeepsItsPlace) {
+  CountingWatcher watcher;
+  ASSERT_TRUE(history_.Add(&watcher, {"a", "b"}).ok());
+  for (int i = 0; i < 3; ++i) Change({"x"}, KeyHistory::kMaxBytes);
+  history_.Reset(3);
+  EXPECT_EQ(history_.Read(1, {"a", "b"}, &watcher)->next, 4);
+  Change({"a"});
+  EXPECT_EQ(history_.Read(1, {"a", "b"}, &watcher)->changes.size(), 1u);
+  Change({"x"}, KeyHistory::kMaxBytes);
+  EXPECT_FALSE(history_.Read(1, {"a", "b"}, &watcher).ok());
+  history_.Remove(&watcher);
+}
+
 TEST_F(KeyHistoryTest, PagesAreBounded) {
   for (int i = 0; i < 5; ++i) Change({"a"}, KeyHistory::kPageBytes / 2);
   const auto page = history_.Read(1, {"", ""});

@@ -7,7 +7,7 @@
 #include "pd/meta/member_commands.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/recovery/recovered_state.h"
-#include "tests/pd/leader_fixture.h"
+#include "tests/pd/etcd_fixture.h"
 
 namespace flotilla::pd {
 namespace {
@@ -106,6 +106,26 @@ TEST_F(CopySourceTest, EachKindOfChangeIsNoticed) {
   StepDown();
   BecomeLeader(Term(6));
   EXPECT_EQ(Ask(checksum).pairs_size(), 0);
+}
+
+TEST_F(CopySourceTest, LeasesAndTheSuspensionOfGcSurviveARecoveryButTheHistoryDoesNot) {
+  Apply(FromText<meta::v1::Command>("etcd {grant {TTL:60 ID:7}}"));
+  Apply(FromText<meta::v1::Command>(
+      "etcd {txn {success {request_put {key:'/tidb/server/info/a' lease:7}}}}"));
+  pdrecovery::v1::Order order;
+  *order.mutable_copy() = Ask(0);
+  *order.mutable_limits() = order.copy().limits();
+  EXPECT_FALSE(Has(order.copy(), EtcdChangeKey(1)));
+  raft::Snapshot snapshot;
+  snapshot.data = Bytes(MakeRecoveredState(order, {}, {}, {}).SerializeAsString());
+  ASSERT_TRUE(MetaStateMachine(&store_.engine(), {}).InstallSnapshot(snapshot).status.ok());
+
+  EXPECT_NE(MustRead(store_.reader().Gc()).tidb_since_ms(), 0);
+  EXPECT_EQ(EtcdTotalsOf(store_.reader()).leases(), 1);
+  EXPECT_EQ(CountTidbServers(store_.reader()), 1u);
+  Apply(FromText<meta::v1::Command>("etcd {revoke:7}"));
+  EXPECT_EQ(CountTidbServers(store_.reader()), 0u);
+  EXPECT_EQ(MustRead(store_.reader().EtcdChanges(0)).size(), 1u);
 }
 
 }  // namespace
