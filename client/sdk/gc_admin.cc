@@ -29,6 +29,10 @@ absl::StatusOr<gc::v1::RunResponse> GcAdmin::Run(gc::v1::RunRequest request) {
   return Ask<gc::v1::RunResponse>("flotilla.gc.v1.GcAdmin/Run", std::move(request));
 }
 
+absl::StatusOr<gc::v1::ResumeResponse> GcAdmin::Resume() {
+  return Ask<gc::v1::ResumeResponse>("flotilla.gc.v1.GcAdmin/Resume", gc::v1::ResumeRequest());
+}
+
 absl::StatusOr<pdpb::GCBarrierInfo> GcAdmin::SetBarrier(const pdpb::GCBarrierInfo& barrier) {
   pdpb::SetGCBarrierRequest request;
   request.set_barrier_id(barrier.barrier_id());

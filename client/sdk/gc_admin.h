@@ -22,6 +22,8 @@ class GcAdmin {
   absl::StatusOr<gc::v1::GetStatusResponse> Status();
   // Returns when the transaction safe point has moved.
   absl::StatusOr<gc::v1::RunResponse> Run(gc::v1::RunRequest request);
+  // Resumes automatic GC after TiDB is gone.
+  absl::StatusOr<gc::v1::ResumeResponse> Resume();
   // Adds the barrier or replaces that of its id.
   absl::StatusOr<pdpb::GCBarrierInfo> SetBarrier(const pdpb::GCBarrierInfo& barrier);
   // NotFound: there is none.

@@ -67,9 +67,28 @@ std::string ApplicationText(const GcStatus::Application& application) {
                      GcSpanText(application.silent_ms()), GcSpanText(application.retention_ms()));
 }
 
+GcNote TidbNote(const GcStatus& status) {
+  if (status.tidb_servers() == 0) {
+    return {"application",
+            "automatic GC is suspended for TiDB, but no TiDB server is registered. If TiDB is gone "
+            "for good, use `flotilla gc resume`"};
+  }
+  const std::string round = status.has_application()
+                                ? fmt::format("its last call was {} ago, with a retention of {}",
+                                              GcSpanText(status.application().silent_ms()),
+                                              GcSpanText(status.application().retention_ms()))
+                                : "it has not begun a round yet";
+  return {"application",
+          fmt::format("TiDB collects garbage by tidb_gc_life_time, with {}; {}",
+                      Counted(status.tidb_servers(), "server"), round),
+          status.lag_ms() != 0};
+}
+
 void AddDriverNote(const GcStatus& status, std::vector<GcNote>& notes) {
   const GcStatus::Application& application = status.application();
-  if (application.yields_for_ms() != 0) {
+  if (status.tidb_since_ms() != 0) {
+    notes.push_back(TidbNote(status));
+  } else if (application.yields_for_ms() != 0) {
     notes.push_back(
         {"application",
          fmt::format("automatic GC yields to {}. Without another call it resumes in {} "
