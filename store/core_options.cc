@@ -80,6 +80,8 @@ StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
   options.writes = WriteLimitsOf(config, options.host);
   options.snapshot.registry.root = absl::StrCat(config.data_dir, "/snapshot");
   options.snapshot.registry.max_bytes = config.snapshot.max_bytes;
+  options.import_dir = absl::StrCat(config.data_dir, "/import");
+  options.max_import_bytes = config.max_import_bytes;
   options.pings_pd = true;
   options.live = config.live;
   options.snapshot.sender.bytes_per_second = config.live.snapshot_bytes_per_second;

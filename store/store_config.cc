@@ -260,6 +260,11 @@ void AddRegion(config::OptionSet& options, StoreConfig& config) {
   options.AddSize(&config.snapshot.max_bytes,
                   {"snapshot.max-bytes", "Maximum disk space for region snapshots."},
                   {64 * kMiB, 64 * 1024 * kGiB});
+  options.AddSize(&config.max_import_bytes,
+                  {"import.max-bytes",
+                   "Maximum disk space for pairs that TiDB has sent and not ingested yet. It sends "
+                   "up to a region for each of its import workers."},
+                  {kMiB, 64 * 1024 * kGiB});
 }
 
 void AddConsistency(config::OptionSet& options, StoreConfig& config) {

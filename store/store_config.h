@@ -89,6 +89,8 @@ struct StoreConfig {
     uint64_t max_bytes = 64ull << 30;
   } snapshot;
 
+  uint64_t max_import_bytes = 16ull << 30;
+
   struct {
     std::chrono::milliseconds timeout{300'000};
   } consistency;

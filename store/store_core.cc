@@ -4,9 +4,11 @@
 
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "store/import/import_api.h"
 #include "store/recovery.h"
 #include "store/region/region_storage.h"
 #include "store/service/kv_service.h"
+#include "store/service/lock_wait_api.h"
 #include "store/snapshot/grpc_snapshot.h"
 
 namespace flotilla::store {
@@ -64,6 +66,15 @@ StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& option
       pieces(deps, &store.in_flight_, store.deps_.metrics),
       queries(deps, options.query, &pieces, store.deps_.metrics),
       backups(deps, options.kv, &pieces, &store.reports_.cluster_version, store.deps_.metrics),
+      imports(std::make_unique<ImportApi>(
+          deps, options.kv,
+          ImportApi::Parts{&store.txns_.api(),
+                           &store.txns_.scheduler(),
+                           &store.index_,
+                           &store.reports_.cluster_version,
+                           {store.deps_.files, store.deps_.disk, deps.clock, store.deps_.metrics,
+                            options.import_dir, options.max_import_bytes}})),
+      lock_waits(std::make_unique<LockWaitApi>(&store.txns_.scheduler())),
       survivors(store.PartsOfSurvivors()),
       commands(std::make_shared<CommandMetrics>(deps.clock, store.deps_.metrics,
                                                 options.host.slow_after)) {}
@@ -139,6 +150,7 @@ void StoreCore::AddStages() {
   splits_.checker.SetWaker(deps_.scheduler->Add(&splits_.checker));
   splits_.expiry.SetWaker(deps_.scheduler->Add(&splits_.expiry));
   txns_.AddStages(*deps_.scheduler);
+  apis_.imports->SetWaker(deps_.scheduler->Add(apis_.imports.get()));
   consistency_.AddStages(*deps_.scheduler);
   reports_.heartbeat.SetWaker(deps_.scheduler->Add(&reports_.heartbeat));
   deps_.scheduler->Add(&reports_.position);
@@ -147,6 +159,13 @@ void StoreCore::AddStages() {
 }
 
 StoreCore::~StoreCore() { StopGroups(); }
+
+void StoreCore::StopGroups() {
+  apis_.imports->Stop();
+  txns_.Stop();
+  host_.Stop();
+  consistency_.checker().Stop();
+}
 
 KvDependencies StoreCore::PartsOfRequests(HistoryWrites* history) {
   return {.store_id = identity_.store_id,
@@ -277,13 +296,16 @@ absl::Status StoreCore::Recover() {
 }
 
 void StoreCore::Bind(rpc::MethodBinder& binder) {
-  BindKvService(binder, {&apis_.kv, &txns_.api(), &host_.gates()}, &in_flight_, apis_.commands);
+  BindKvService(binder, {&apis_.kv, &txns_.api(), &host_.gates(), &txns_.coprocessor()},
+                &in_flight_, apis_.commands);
   txns_.Bind(binder);
   BindDataSetService(binder, &apis_.kv, &txns_.api());
   apis_.groups.Bind(binder);
   apis_.pieces.Connect(&txns_.api());
   apis_.queries.Bind(binder);
   apis_.backups.Bind(binder);
+  apis_.imports->Bind(binder);
+  apis_.lock_waits->Bind(binder);
   consistency_.Bind(binder);
   apis_.survivors.Bind(binder);
   binder.AddStream(kSnapshotMethod,

@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -52,6 +53,9 @@
 
 namespace flotilla::store {
 
+class ImportApi;
+class LockWaitApi;
+
 struct StoreCoreOptions {
   // The store id is filled in.
   multiraft::HostConfig host;
@@ -65,6 +69,9 @@ struct StoreCoreOptions {
   rpc::InFlightLimits in_flight;
   SnapshotOptions snapshot;
   ConsistencyOptions consistency;
+  // Where imported pairs wait to be ingested, and how many bytes of them may.
+  std::string import_dir = "import";
+  uint64_t max_import_bytes = 16ull << 30;
   env::Duration heartbeat_interval = StoreHeartbeatOptions{}.interval;
   bool pings_pd = false;
   // Between two searches of a region for expired keys, at least.
@@ -128,11 +135,7 @@ class StoreCore {
   size_t TransferLeadersAway(size_t attempt) { return manager_.TransferLeadersAway(attempt); }
   // Fails the pending requests of all groups, while their callers still exist. The network may
   // still call. REQUIRES: no stage runs any more.
-  void StopGroups() {
-    txns_.Stop();
-    host_.Stop();
-    consistency_.checker().Stop();
-  }
+  void StopGroups();
 
   const StoreIdentity& identity() const { return identity_; }
   // Ask it before proposing a kind of log entry that release 0.1.0 does not know.
@@ -177,6 +180,8 @@ class StoreCore {
     PieceReader pieces;
     QueryApi queries;
     BackupApi backups;
+    std::unique_ptr<ImportApi> imports;
+    std::unique_ptr<LockWaitApi> lock_waits;
     SurvivorsApi survivors;
     std::shared_ptr<CommandMetrics> commands;
   };

@@ -150,7 +150,7 @@ void Server::Impl::AddUnary(std::string_view method, std::unique_ptr<UnaryHandle
 void Server::Impl::AddStream(std::string_view method, StreamAcceptor acceptor) {
   CHECK(!running());
   const auto& descriptor = Describe(method);
-  CHECK(descriptor.server_streaming()) << method;
+  CHECK(descriptor.client_streaming() || descriptor.server_streaming()) << method;
   health_.AddService(descriptor.service()->full_name());
   stream_methods_.push_back(
       std::make_unique<StreamMethod>(std::string(method), std::move(acceptor), &core_));

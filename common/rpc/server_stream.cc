@@ -10,6 +10,7 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/rpc/grpc_status.h"
+#include "common/rpc/upload_handler.h"
 
 namespace flotilla::rpc {
 
@@ -54,6 +55,8 @@ void ServerStream::OnRead(bool ok) {
   progress_.reading = false;
   if (!ok) {
     progress_.half_closed = true;
+    auto* const upload = dynamic_cast<UploadHandler*>(handler_.get());
+    if (upload != nullptr && !progress_.finishing) upload->OnHalfClosed();
   } else if (!progress_.finishing) {
     progress_.quiet = false;
     // Answers that come while messages are handled that have arrived together are written together,

@@ -36,9 +36,6 @@ constexpr std::string_view kNoPipelining =
     "pipelined transactions are not supported; use an ordinary transaction";
 constexpr std::string_view kNoFlashback =
     "flashback is not supported; read at the old timestamp and write the values back";
-constexpr std::string_view kNoCoprocessor = "coprocessor requests are not supported; use scans";
-constexpr std::string_view kNoWaitList =
-    "this list of lock waits is not supported; use `flotilla lock list`";
 constexpr std::string_view kNoPhysicalScan =
     "physical lock scans and their observers are not supported; use KvScanLock";
 
@@ -47,9 +44,9 @@ constexpr UnsupportedCommand kUnsupported[] = {
     {"KvGC", 11, kAsKeyError,
      "collecting one region on request is not supported; stores collect up to the GC safe point "
      "in PD, which UpdateGCSafePoint advances"},
-    {"Coprocessor", 22, kAsOtherError, kNoCoprocessor},
-    {"CoprocessorStream", 0, kAsOtherError, kNoCoprocessor},
-    {"RawCoprocessor", 34, kAsText, kNoCoprocessor},
+    {"CoprocessorStream", 0, kAsOtherError,
+     "streams of coprocessor responses are not supported; use Coprocessor with paging"},
+    {"RawCoprocessor", 34, kAsText, "coprocessor plug-ins are not supported; use scans"},
     {"KvFlashbackToVersion", 35, kAsText, kNoFlashback},
     {"KvPrepareFlashbackToVersion", 36, kAsText, kNoFlashback},
     {"KvFlush", 37, kAsKeyError, kNoPipelining},
@@ -57,8 +54,9 @@ constexpr UnsupportedCommand kUnsupported[] = {
     {"BroadcastTxnStatus", 40, &MakeRefusal<tikvextra::Acknowledgement>, ""},
     {"ReadIndex", 0, kAsRegionError,
      "read indexes for clients are not supported; use replica_read"},
-    {"GetLockWaitInfo", 0, kAsText, kNoWaitList},
-    {"GetLockWaitHistory", 0, kAsText, kNoWaitList},
+    {"GetLockWaitHistory", 0, kAsText,
+     "past lock waits are not kept; GetLockWaitInfo and `flotilla lock list` have the present "
+     "ones"},
     {"RegisterLockObserver", 0, kAsStoreError, kNoPhysicalScan},
     {"CheckLockObserver", 0, kAsStoreError, kNoPhysicalScan},
     {"RemoveLockObserver", 0, kAsStoreError, kNoPhysicalScan},

@@ -62,7 +62,7 @@ func checkUnsupportedCommands(s *session) {
 			_, err := t.Get(s.ctx, s.key("k"))
 			return err
 		})
-		r.expect("coprocessor requests are not supported", func() error {
+		r.expect("coprocessor request type 0 is not supported", func() error {
 			return errors.New(ask[coprocessor.Response](s, tikvrpc.CmdCop, &coprocessor.Request{StartTs: s.now()}).OtherError)
 		})
 		r.expect("flashback is not supported", func() error {
@@ -75,9 +75,6 @@ func checkUnsupportedCommands(s *session) {
 		})
 		r.expect("UpdateGCSafePoint", func() error {
 			return errors.New(ask[kvrpcpb.GCResponse](s, tikvrpc.CmdGC, &kvrpcpb.GCRequest{SafePoint: 1}).GetError().GetAbort())
-		})
-		r.expect("flotilla lock list", func() error {
-			return errors.New(askStore[kvrpcpb.GetLockWaitInfoResponse](s, tikvrpc.CmdLockWaitInfo, &kvrpcpb.GetLockWaitInfoRequest{}).Error)
 		})
 		r.expect("use KvScanLock", func() error {
 			return errors.New(askStore[kvrpcpb.PhysicalScanLockResponse](s, tikvrpc.CmdPhysicalScanLock, &kvrpcpb.PhysicalScanLockRequest{}).Error)

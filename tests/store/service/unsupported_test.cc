@@ -103,6 +103,7 @@ TEST_F(UnsupportedTest, UnaryCallsAreAnsweredWithTheirReason) {
   const auto* const service = tikvextra::Request::descriptor()->file()->service(0);
   for (int i = 0; i < service->method_count(); ++i) {
     const std::string& name = service->method(i)->name();
+    if (name == "GetLockWaitInfo") continue;  // It is served.
     // It keeps all fields as unknown ones.
     const auto answer = Ask<tikvextra::Acknowledgement>(name);
     if (name == "BroadcastTxnStatus") continue;
@@ -112,9 +113,9 @@ TEST_F(UnsupportedTest, UnaryCallsAreAnsweredWithTheirReason) {
 
 TEST_F(UnsupportedTest, EveryCommandOfTheStreamGetsAResponseOfItsOwnType) {
   // By the command's number: the path of field numbers to the reason. 77 stands for a new command.
-  const std::map<int, std::vector<int>> paths = {
-      {5, {2}},  {11, {2, 3}}, {22, {4}},    {34, {2}}, {35, {2}},
-      {36, {2}}, {37, {2, 3}}, {38, {2, 3}}, {40, {}},  {77, {1}}};
+  const std::map<int, std::vector<int>> paths = {{5, {2}},     {11, {2, 3}}, {34, {2}},
+                                                 {35, {2}},    {36, {2}},    {37, {2, 3}},
+                                                 {38, {2, 3}}, {40, {}},     {77, {1}}};
   tikvpb::BatchCommandsRequest batch;
   for (const auto& [number, path] : paths) {
     auto* const request = batch.add_requests();

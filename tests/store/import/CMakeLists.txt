@@ -1,0 +1,1 @@
+flotilla_test(store_import_test DEPS flotilla::store_core flotilla::memory LABELS asan)
