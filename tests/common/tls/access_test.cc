@@ -32,6 +32,7 @@ class AccessTest : public ::testing::Test {
 TEST_F(AccessTest, AtStores) {
   EXPECT_EQ(CallersOf(store_, "tikvpb.Tikv/RawPut"), "client admin");
   EXPECT_EQ(CallersOf(store_, "tikvpb.Tikv/BatchCommands"), "client admin");
+  EXPECT_EQ(CallersOf(store_, "import_sstpb.ImportSST/Write"), "client admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.group.v1.Groups/Write"), "client admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.backup.v1.Backups/Export"), "client pd admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.feed.v1.Feeds/Read"), "client admin");
