@@ -12,6 +12,7 @@
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
+#include "client/toolkit/tidb_keys.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "flotilla/client/txn_client.h"
@@ -58,10 +59,10 @@ Json LockToJson(const Console& console, const LockRecord& lock, Timestamp now) {
 std::string LockTable(const Console& console, const std::vector<LockRecord>& locks, Timestamp now) {
   toolkit::Table table({"KEY", ">TRANSACTION", ">AGE", ">TTL", "KIND", "PRIMARY"});
   for (const LockRecord& lock : locks) {
-    table.AddRow({console.Text(lock.key), std::to_string(lock.start_ts),
+    table.AddRow({toolkit::KeyText(lock.key, console.form), std::to_string(lock.start_ts),
                   LockTimeText(LockAgeMs(lock, now)), LockTimeText(lock.ttl.count()),
                   WriteKindName(lock.kind) + (lock.is_async_commit ? " (async)" : ""),
-                  console.Text(lock.primary)});
+                  toolkit::KeyText(lock.primary, console.form)});
   }
   return table.Take();
 }
@@ -131,8 +132,9 @@ void DescribeLockWaiters(const Console& console, const std::vector<LockWaiter>& 
     json["store"] = one.store;
     toolkit::AddBytes(json, "key", one.key, console.form);
     list.push_back(std::move(json));
-    table.AddRow({console.Text(one.key), std::to_string(one.waiter), std::to_string(one.holder),
-                  LockTimeText(static_cast<int64_t>(one.waited_ms)), std::to_string(one.store)});
+    table.AddRow({toolkit::KeyText(one.key, console.form), std::to_string(one.waiter),
+                  std::to_string(one.holder), LockTimeText(static_cast<int64_t>(one.waited_ms)),
+                  std::to_string(one.store)});
   }
   result.json["waiters"] = std::move(list);
   if (!waiters.empty()) result.text += "\n" + table.Take();
@@ -394,7 +396,8 @@ class LockResolveCommand final : public ResultCommand {
       toolkit::AddBytes(json, "key", lock.key, console.form);
       if (is_committed) toolkit::AddUint64(json, "commit_ts", resolution.commit_ts);
       list.push_back(std::move(json));
-      table.AddRow({console.Text(lock.key), std::to_string(lock.start_ts), outcome});
+      table.AddRow(
+          {toolkit::KeyText(lock.key, console.form), std::to_string(lock.start_ts), outcome});
       progress.Update(list.size(), list.size());
     }
     Result result{

@@ -290,8 +290,8 @@ Result Describe(const client::KeyCodec& codec, const std::vector<RegionPlan>& re
   for (const RegionPlan& region : regions) {
     list.push_back(RegionToJson(codec, region, console));
     table.AddRow({region.region_id == 0 ? "-" : std::to_string(region.region_id),
-                  BoundaryText(codec, region.range.start, console),
-                  BoundaryText(codec, region.range.end, console),
+                  BoundaryLabel(codec, region.range.start, console),
+                  BoundaryLabel(codec, region.range.end, console),
                   fmt::format("{}", fmt::join(region.lost_stores, " ")), SurvivorsText(region),
                   StepText(region), LossText(region)});
   }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/toolkit/byte_text.h"
+#include "client/toolkit/tidb_keys.h"
 
 namespace flotilla::cli {
 namespace {
@@ -66,6 +67,15 @@ std::string BoundaryText(const client::KeyCodec& codec, std::string_view region_
     return place->user_key.empty() ? arc : arc + " " + console.Text(place->user_key);
   }
   return "raw:" + console.Text(region_key);
+}
+
+std::string BoundaryLabel(const client::KeyCodec& codec, std::string_view region_key,
+                          const Console& console) {
+  const auto bounds = client::KeyCodec::TxnV1().ToRequestBounds({std::string(region_key), ""});
+  if (bounds.ok() && console.form == toolkit::ByteForm::kEscaped) {
+    if (auto label = toolkit::TidbKeyText(bounds->start)) return *std::move(label);
+  }
+  return BoundaryText(codec, region_key, console);
 }
 
 Json RegionToJson(const client::KeyCodec& codec, const pdpb::Region& region, const Console& console,
@@ -137,8 +147,8 @@ void AddRegionRow(toolkit::Table& table, const client::KeyCodec& codec, const pd
     return is_there ? std::move(text) : std::string("?");
   };
   const bool has_traffic = HasTraffic(figures);
-  table.AddRow({std::to_string(meta.id()), Shorten(BoundaryText(codec, meta.start_key(), console)),
-                Shorten(BoundaryText(codec, meta.end_key(), console)),
+  table.AddRow({std::to_string(meta.id()), Shorten(BoundaryLabel(codec, meta.start_key(), console)),
+                Shorten(BoundaryLabel(codec, meta.end_key(), console)),
                 fmt::format("{}.{}", meta.region_epoch().conf_ver(), meta.region_epoch().version()),
                 known(is_known, toolkit::HumanBytes(figures.approximate_bytes())),
                 known(is_known, toolkit::WithCommas(figures.approximate_keys())),

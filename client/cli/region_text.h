@@ -27,6 +27,9 @@ using toolkit::Json;
 // "" at the ends of the key space; else the bytes with the word "raw:" before.
 std::string BoundaryText(const client::KeyCodec& codec, std::string_view region_key,
                          const Console& console);
+// The same for tables, which show TiDB's keys as its tables, indexes and rows.
+std::string BoundaryLabel(const client::KeyCodec& codec, std::string_view region_key,
+                          const Console& console);
 
 // What is known of regions besides their metadata.
 struct RegionFacts {

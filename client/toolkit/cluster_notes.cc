@@ -11,6 +11,7 @@
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/cluster_health.h"
 #include "client/toolkit/table.h"
+#include "client/toolkit/tidb_keys.h"
 #include "common/base/release.h"
 #include "common/base/status_macros.h"
 
@@ -111,7 +112,7 @@ std::string Describe(const HotKey& key) {
   return fmt::format(
       "the key {}{} is hot: about {} requests and {} a second. A split of region {} does not "
       "spread one key: cache it in the clients, or write it as several keys",
-      ToText(key.user_key), key.keyspace.empty() ? "" : " of keyspace " + key.keyspace,
+      KeyText(key.user_key), key.keyspace.empty() ? "" : " of keyspace " + key.keyspace,
       WithCommas(whole(key.requests_per_second)), HumanBytes(whole(key.bytes_per_second)),
       key.region_id);
 }

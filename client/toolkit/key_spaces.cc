@@ -7,6 +7,7 @@
 
 #include "client/sdk/partitioning.h"
 #include "client/toolkit/byte_text.h"
+#include "client/toolkit/tidb_keys.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::toolkit {
@@ -57,7 +58,7 @@ KeySpaces KeySpaces::OfApiV1(const std::vector<pdpb::Region>& regions) {
 KeySpaces::Place KeySpaces::PlaceOf(std::string_view boundary) const {
   const KeyCodec decoder = spaces_.empty() ? KeyCodec::TxnV1() : spaces_.begin()->second.codec;
   const absl::StatusOr<KeyRange> bounds = decoder.ToRequestBounds({std::string(boundary), ""});
-  if (!bounds.ok()) return {.key = ToText(boundary)};
+  if (!bounds.ok()) return {.key = ToText(boundary), .label = ToText(boundary)};
   const std::string& key = bounds->start;
   int64_t id = 0;
   if (decoder.is_v2() && key.size() >= kSpacePrefixBytes) {
@@ -66,9 +67,9 @@ KeySpaces::Place KeySpaces::PlaceOf(std::string_view boundary) const {
   }
   if (const auto space = spaces_.find(id); space != spaces_.end()) {
     const absl::StatusOr<KeyCodec::Place> place = space->second.codec.PlaceOf(key);
-    if (place.ok()) return {id, place->arc, ToText(place->user_key)};
+    if (place.ok()) return {id, place->arc, ToText(place->user_key), KeyText(place->user_key)};
   }
-  return {.key = ToText(key)};
+  return {.key = ToText(key), .label = KeyText(key)};
 }
 
 KeySpaces::Place KeySpaces::StartOf(const metapb::Region& region) const {
@@ -76,7 +77,7 @@ KeySpaces::Place KeySpaces::StartOf(const metapb::Region& region) const {
   if (place.space != kNone) return place;
   const auto next = starts_.upper_bound(region.start_key());
   if (next != starts_.end() && (region.end_key().empty() || next->first < region.end_key())) {
-    return {next->second, 0, ""};
+    return {next->second, 0, "", ""};
   }
   return place;
 }
@@ -127,7 +128,18 @@ std::optional<KeySpaces::Range> KeySpaces::PlainKeysIn(const KeyRange& region_ke
   const auto text_of = [](const std::string& key) {
     return key.empty() ? "" : fmt::format("\"{}\"", ShortenKey(toolkit::ToText(key)));
   };
-  return Range{"", true, text_of(keys.start), text_of(keys.end), true};
+  const auto label_of = [](const std::string& key) -> std::optional<std::string> {
+    const std::optional<std::string> label = TidbKeyText(key);
+    if (!label.has_value()) return std::nullopt;
+    return ShortenKey(*label);
+  };
+  return Range{"",
+               true,
+               text_of(keys.start),
+               text_of(keys.end),
+               true,
+               label_of(keys.start),
+               label_of(keys.end)};
 }
 
 std::string KeySpaces::Range::ToText() const {
@@ -140,8 +152,8 @@ std::string KeySpaces::Range::ToText() const {
     text +=
         fmt::format("{} keys of keyspace {}", is_transactional ? "transactional" : "raw", keyspace);
   }
-  if (!from.empty()) text += " from " + from;
-  if (!to.empty()) text += " up to " + to;
+  if (!from.empty()) text += " from " + from_label.value_or(from);
+  if (!to.empty()) text += " up to " + to_label.value_or(to);
   return text;
 }
 

@@ -27,6 +27,8 @@ class KeySpaces {
     uint32_t arc = 0;
     // In the escaped form of the command line. Outside of all spaces: the whole boundary.
     std::string key;
+    // The same for people to read, which differs for TiDB's keys.
+    std::string label;
   };
 
   // Keys of one space, for people to read.
@@ -42,6 +44,9 @@ class KeySpaces {
     std::string to = {};
     // True for the range that PlainKeysIn returns.
     bool is_beside_keyspaces = false;
+    // If a bound is a key of TiDB, what the text says instead.
+    std::optional<std::string> from_label = {};
+    std::optional<std::string> to_label = {};
   };
 
   KeySpaces() = default;

@@ -128,6 +128,13 @@ Backend::Opened Backend::OpenAndWait(std::string_view name) {
   return client::internal::WaitFor<Opened>([&](auto done) { Open(name, std::move(done)); });
 }
 
+std::unique_ptr<client::Session> Backend::OpenPlainKeys() const {
+  client::ClientOptions options = options_;
+  options.api_version = client::ApiVersion::kV1;
+  options.keyspace = client::ClientOptions().keyspace;
+  return open_session_(options);
+}
+
 bool Backend::RunOnce() {
   Waiters waiters;
   {

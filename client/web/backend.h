@@ -68,6 +68,8 @@ class Backend final : private env::Stage {
   void Open(std::string_view name, OnOpened callback);
   // Not on the loop thread, nor in a callback.
   Opened OpenAndWait(std::string_view name);
+  // A new session for the keys outside of all keyspaces, such as TiDB's. Its calls block.
+  std::unique_ptr<client::Session> OpenPlainKeys() const;
 
  private:
   struct Entry {

@@ -69,13 +69,22 @@ class OutageTest(ClusterCase):
         page.wait_text("[aria-label=Locks]", f"{MARKUP}pessimistic")
         self.assertRegex(page.wait_text("[aria-label='GC barriers']", MARKUP), rf"127\.0\.0\.1.*{barrier['timestamp']}")
         self.assertEqual(page.texts("main img"), [])
-        page.wait_text(".plain", "flotilla --api-version 1 lock list")
         screenshots(page, "transactions")
+
+        keyboard_of_tidb, terminal_of_tidb = os.openpty()
+        tidb = subprocess.Popen([*self.cluster.command, "--api-version", "1", "--hex", "txn"],
+                                stdin=terminal_of_tidb, stdout=terminal_of_tidb, stderr=terminal_of_tidb)
+        for cleanup in (lambda: os.close(keyboard_of_tidb), lambda: os.close(terminal_of_tidb), tidb.wait, tidb.kill):
+            self.addCleanup(cleanup)
+        os.write(keyboard_of_tidb, b"begin pessimistic\nget 7480000000000000685f728000000000000011 --for-update\n")
+        page.until(lambda: self.cluster.cli("--api-version", "1", "lock", "list")["locks"], "the lock of a row")
+        page.click(".plain a", "Show their locks")
+        page.wait_text("[aria-label=Locks]", "table 104 row 17pessimistic")
 
         tokens = self.cluster.directory / "tokens"
         token = self.cluster.cli("web", "token", "create", "reader", "--role", "read", "--tokens", tokens)["token"]
         guarded = self.cluster.serve("--tokens", str(tokens))
-        for path in ("api/locks", "api/gc", "api/stores/1/samples"):
+        for path in ("api/locks", "api/plain-locks", "api/gc", "api/stores/1/samples"):
             with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
                 urllib.request.urlopen(guarded.url + path)
         request = urllib.request.Request(guarded.url + "api/locks", headers={"Authorization": f"Bearer {token}"})

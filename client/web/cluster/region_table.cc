@@ -32,7 +32,7 @@ RegionRows MakeRegionRows(const toolkit::ClusterState& state, const KeySpaces& s
                                                : figures->second;
     JsonWriter json;
     json.BeginArray().Number(id).Number(previous).Signed(place.space).Number(place.arc);
-    json.String(toolkit::ShortenKey(place.key));
+    json.String(toolkit::ShortenKey(place.label));
     json.Number(size.approximate_bytes()).Number(size.approximate_keys());
     json.Number(region.leader().store_id());
     WriteStores(region, json, [](const auto& peer) { return peer.role() != metapb::Learner; });

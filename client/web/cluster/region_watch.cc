@@ -12,7 +12,7 @@ namespace flotilla::web {
 namespace {
 
 toolkit::Json PlaceToJson(const KeySpaces::Place& place) {
-  return {{"space", place.space}, {"arc", place.arc}, {"key", place.key}};
+  return {{"space", place.space}, {"arc", place.arc}, {"key", place.label}};
 }
 
 std::string WhyNoRaftState(const absl::Status& status) {

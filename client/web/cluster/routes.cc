@@ -54,10 +54,9 @@ absl::StatusOr<uint64_t> LocateKey(const Call& call) {
   return region.region().id();
 }
 
-absl::StatusOr<toolkit::Json> ListLocks(const Call& call, const env::Clock& clock) {
+absl::StatusOr<toolkit::Json> ReadLocks(client::TxnClient* client, client::RegionAdmin* regions,
+                                        std::string_view keyspace, const env::Clock& clock) {
   static constexpr client::CallOptions kOptions{.timeout = std::chrono::seconds(2)};
-  ASSIGN_OR_RETURN(client::TxnClient* const client, call.keyspace().transactions);
-  ASSIGN_OR_RETURN(client::RegionAdmin* const regions, call.keyspace().txn_regions);
   ASSIGN_OR_RETURN(const std::vector<std::string> borders, regions->BordersIn({}));
   const auto scan = [client](const KeyRange& keys, size_t limit, auto done) {
     client->ScanLocksAsync({keys.start, keys.end}, limit, kOptions, std::move(done));
@@ -65,8 +64,23 @@ absl::StatusOr<toolkit::Json> ListLocks(const Call& call, const env::Clock& cloc
   // A survey may wait seconds for some regions, after which healthy locks would look expired.
   ASSIGN_OR_RETURN(const client::Timestamp now, client->CurrentTimestamp(kOptions));
   toolkit::Json json = LocksToJson(SurveyLocks(borders, scan, clock), now);
-  json["keyspace"] = call.keyspace().name;
+  json["keyspace"] = keyspace;
   return json;
+}
+
+absl::StatusOr<toolkit::Json> ListLocks(const Call& call, const env::Clock& clock) {
+  ASSIGN_OR_RETURN(client::TxnClient* const client, call.keyspace().transactions);
+  ASSIGN_OR_RETURN(client::RegionAdmin* const regions, call.keyspace().txn_regions);
+  return ReadLocks(client, regions, call.keyspace().name, clock);
+}
+
+// The page asks only when its user does, so no client is kept for this.
+absl::StatusOr<toolkit::Json> ListPlainLocks(const Backend& backend, const env::Clock& clock) {
+  RETURN_IF_ERROR(backend.readiness());
+  const std::unique_ptr<client::Session> session = backend.OpenPlainKeys();
+  ASSIGN_OR_RETURN(client::TxnClient* const client, session->transactions());
+  ASSIGN_OR_RETURN(client::RegionAdmin* const regions, session->txn_regions());
+  return ReadLocks(client, regions, "", clock);
 }
 
 absl::StatusOr<toolkit::Json> DescribeGc(Backend& backend) {
@@ -157,6 +171,11 @@ void AddClusterRoutes(Router& router, const Services& services, const std::strin
        .run_on = RunOn::kWorker,
        .opens_keyspace = true},
       [clock = services.clock](const CallPtr& call) { Respond(*call, ListLocks(*call, *clock)); });
+  router.Add(
+      {.method = "GET", .path = "/api/plain-locks", .role = Role::kRead, .run_on = RunOn::kWorker},
+      [backend, clock = services.clock](const CallPtr& call) {
+        Respond(*call, ListPlainLocks(*backend, *clock));
+      });
   router.Add({.method = "GET", .path = "/api/gc", .role = Role::kRead, .run_on = RunOn::kWorker},
              [backend](const CallPtr& call) { Respond(*call, DescribeGc(*backend)); });
   router.Add(

@@ -10,8 +10,8 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "client/toolkit/byte_text.h"
 #include "client/toolkit/gc_notes.h"
+#include "client/toolkit/tidb_keys.h"
 #include "common/base/bytes.h"
 #include "common/pdclient/waiter.h"
 
@@ -30,7 +30,7 @@ int64_t AgeMs(Timestamp timestamp, Timestamp now) {
   return std::max<int64_t>(0, (client::UnixTimeOf(now) - client::UnixTimeOf(timestamp)).count());
 }
 
-std::string ShownKey(const std::string& key) { return toolkit::ShortenKey(toolkit::ToText(key)); }
+std::string ShownKey(const std::string& key) { return toolkit::ShortenKey(toolkit::KeyText(key)); }
 
 const char* KindText(client::WriteKind kind) {
   constexpr const char* kNames[] = {"put", "delete", "lock", "rollback", "pessimistic"};

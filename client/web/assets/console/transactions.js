@@ -127,9 +127,11 @@ export function transactionsView() {
   keyspace.onchange = () => (location.hash = linkTo("transactions", { keyspace: keyspace.value }));
   const keyspaceField = field("Keyspace", keyspace);
   let linked = "";
+  let isPlain = false;
   // Reading locks wakes hibernated regions, so the page does not poll them.
   const loadLocks = () => {
-    locks.load(linked ? `api/locks?${new URLSearchParams({ keyspace: linked })}` : "api/locks");
+    const query = linked ? `?${new URLSearchParams({ keyspace: linked })}` : "";
+    locks.load(isPlain ? "api/plain-locks" : `api/locks${query}`);
     update();
   };
   const loadGc = () => gc.isLoading || document.hidden || gc.load("api/gc");
@@ -141,13 +143,15 @@ export function transactionsView() {
     patch(keyspace, options([...names].map((name) => [name, name || "(default)"])));
     if (document.activeElement !== keyspace) keyspace.value = linked;
     keyspaceField.hidden = model.spaces.length > 0 && names.size === 1;
+    const scope = locks.value && (isPlain ? "plain keys" : `keyspace ${locks.value.keyspace}`);
     patch(status, locks.isLoading ? "Reading the locks…" : locks.value &&
-      `Locks${keyspaceField.hidden ? "" : ` of keyspace ${locks.value.keyspace}`} ` +
+      `Locks${keyspaceField.hidden ? "" : ` of ${scope}`} ` +
       `as of ${clock(locks.value.now_ms)}`);
     patch(content, locks.error && errorNote(locks.error), locks.value && lockCards(locks.value),
       locks.value && !keyspaceField.hidden && h("p.small.muted.plain", { key: "plain" },
-        "Locks of plain keys, which clients of API V1 write, are not listed here: use ",
-        h("code", {}, "flotilla --api-version 1 lock list"), "."),
+        "Plain keys, which TiDB and other clients of API V1 write, are in no keyspace. ",
+        h("a", { href: linkTo("transactions", isPlain ? {} : { plain: "true" }) },
+          isPlain ? "Show the default keyspace" : "Show their locks")),
       gc.value ? gcCards(gc.value)
         : card("Garbage collection", null, gc.error ? errorNote(gc.error) : empty("Loading.")));
   }
@@ -155,6 +159,7 @@ export function transactionsView() {
   /** @param {import("./widgets.js").Link} link */
   function navigate({ query }) {
     linked = query.get("keyspace") || "";
+    isPlain = query.has("plain");
     Object.assign(locks, { value: null, error: "" });
     loadLocks();
     loadGc();
