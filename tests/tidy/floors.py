@@ -72,6 +72,8 @@ def check_layers(path, includes):
                       " tests/tidy/floors.py")
         return
     for line, header in includes:
+        if header.startswith("store/tidb/") and own[0] not in ("store/tidb", "store/coprocessor"):
+            yield Problem("floors", path, header, 1, f"{own[0]} includes {header}: only store/coprocessor may", line)
         target = layer_of(header) if header.split("/")[0] == path.split("/")[0] else None
         if target and target[0] != own[0] and target[1] >= own[1]:
             yield Problem("floors", path, header, 1, f"{own[0]} (layer {own[1]}) includes {header} of {target[0]}"

@@ -65,6 +65,10 @@ class FloorsTest(TreeCase):
             self.assertEqual([("floors", path, header)], self.check(path, header))
         self.assertEqual([("floors", "store/other/a.h", "folder")], self.check("store/other/a.h"))
 
+    def test_only_the_coprocessor_includes_tidb(self):
+        self.assertEqual([], self.check("store/coprocessor/a.cc", "store/tidb/plan/b.h"))
+        self.assertEqual([("floors", "store/kv/a.cc", "store/tidb/plan/b.h")], self.check("store/kv/a.cc", "store/tidb/plan/b.h"))
+
     def test_folders_of_the_client_have_layers(self):
         self.assertEqual([], self.check("client/cli/a.cc", "client/web/b.h", "client/toolkit/c.h", "client/sdk/d.h"))
         self.assertEqual([], self.check("client/sdk/txn/a.cc", "client/sdk/b.h"))
