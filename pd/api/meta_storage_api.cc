@@ -13,6 +13,8 @@
 namespace flotilla::pd {
 namespace {
 
+constexpr std::string_view kControllerKey = "resource_group/controller";
+
 void SetError(const absl::Status& status, meta_storagepb::ErrorType type,
               meta_storagepb::ResponseHeader* header) {
   header->mutable_error()->set_type(type);
@@ -50,6 +52,12 @@ void ShowPair(mvccpb::KeyValue pair, meta_storagepb::KeyValue* copy) {
 
 }  // namespace
 
+const std::string_view kControllerConfig = R"({"degraded-mode-wait-duration":"0s",
+"ltb-max-wait-duration":"30s","ltb-token-rpc-max-delay":"1s","request-unit":{
+"read-base-cost":0.125,"read-per-batch-base-cost":0.5,"read-cost-per-byte":0.0000152587890625,
+"write-base-cost":1,"write-per-batch-base-cost":1,"write-cost-per-byte":0.0009765625,
+"read-cpu-ms-cost":0.3333333333333333},"enable-controller-trace-log":"false"})";
+
 absl::Status MetaStorageApi::Check(const meta_storagepb::RequestHeader& request) const {
   const std::shared_ptr<LeaderState> state = leadership_->Current();
   if (state == nullptr) return NotLeaderStatus();
@@ -79,6 +87,10 @@ void MetaStorageApi::Get(const meta_storagepb::GetRequest& request,
   }
   if (!status.ok()) return Finish(status, response->mutable_header(), std::move(done));
   std::vector<mvccpb::KeyValue> found = keys_->FindWithGroups(request.key(), request.range_end());
+  // Clients ask for this key when they start, and log a warning if it is absent.
+  if (request.range_end().empty()) {
+    AddFixedPair(kControllerKey, kControllerConfig, EtcdKeyRange(request.key(), ""), found);
+  }
   response->set_count(static_cast<int64_t>(found.size()));
   if (request.limit() > 0 && found.size() > static_cast<size_t>(request.limit())) {
     found.resize(static_cast<size_t>(request.limit()));

@@ -5,6 +5,8 @@
 #ifndef FLOTILLA_PD_API_META_STORAGE_API_H_
 #define FLOTILLA_PD_API_META_STORAGE_API_H_
 
+#include <string_view>
+
 #include "absl/status/statusor.h"
 #include "common/rpc/done.h"
 #include "pd/api/shared_keys.h"
@@ -12,6 +14,9 @@
 #include "tikv/meta_storagepb.pb.h"
 
 namespace flotilla::pd {
+
+// The costs by which clients charge their resource groups, as JSON: the clients' own defaults.
+extern const std::string_view kControllerConfig;
 
 class MetaStorageApi {
  public:

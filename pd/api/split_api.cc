@@ -82,6 +82,12 @@ std::string DescribeNewRegions(const Cluster& cluster, const std::vector<std::st
   return absl::StrJoin(regions, ", ");
 }
 
+// TiDB splits off every table and partition that it creates, which is no act of administration.
+bool HoldsTablesOfTidb(const MetaReader& reader, const metapb::Region& region) {
+  return KeyRange{"t", "u"}.Overlaps({region.start_key(), region.end_key()}) &&
+         MustRead(reader.Gc()).tidb_since_ms() != 0;
+}
+
 uint64_t Percentage(size_t part, size_t whole) { return whole == 0 ? 100 : part * 100 / whole; }
 
 }  // namespace
@@ -96,7 +102,7 @@ void SplitApi::AskBatchSplit(const pdpb::AskBatchSplitRequest& request,
   const uint32_t regions = request.split_count();
   const auto peers = static_cast<uint32_t>(request.region().peers_size());
   std::optional<AuditNote> note;
-  if (request.reason() == pdpb::ADMIN) {
+  if (request.reason() == pdpb::ADMIN && !HoldsTablesOfTidb(store_->reader(), request.region())) {
     note.emplace(request.header(), "begin to split",
                  absl::StrCat("region ", request.region().id()));
   }

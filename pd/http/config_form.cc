@@ -19,6 +19,7 @@
 #include "common/base/units.h"
 #include "common/config/option_set.h"
 #include "common/config/value.h"
+#include "pd/api/meta_storage_api.h"
 #include "pd/http/forms.h"
 
 namespace flotilla::pd {
@@ -32,12 +33,6 @@ const std::string_view kPdServerConfig = R"({"use-region-storage":"true",
 const std::string_view kReplicationModeConfig = R"({"replication-mode":"majority",
 "dr-auto-sync":{"label-key":"","primary":"","dr":"","primary-replicas":0,"dr-replicas":0,
 "wait-store-timeout":"1m0s","wait-recover-timeout":"0s","pause-region-split":"false"}})";
-
-const std::string_view kControllerConfig = R"({"degraded-mode-wait-duration":"0s",
-"ltb-max-wait-duration":"30s","ltb-token-rpc-max-delay":"1s","request-unit":{
-"read-base-cost":0.125,"read-per-batch-base-cost":0.5,"read-cost-per-byte":0.0000152587890625,
-"write-base-cost":1,"write-per-batch-base-cost":1,"write-cost-per-byte":0.0009765625,
-"read-cpu-ms-cost":0.3333333333333333},"enable-controller-trace-log":"false"})";
 
 namespace {
 

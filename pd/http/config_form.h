@@ -24,7 +24,6 @@ void WriteReplicationConfig(const ReplicaConfig& replica, JsonWriter& json);
 // Parts without options of ours, as JSON.
 extern const std::string_view kPdServerConfig;
 extern const std::string_view kReplicationModeConfig;
-extern const std::string_view kControllerConfig;
 
 // {"add-peer":15,"remove-peer":15}
 void WriteStoreLimit(const OperatorLimits& limits, StoreId store, JsonWriter& json);

@@ -88,7 +88,8 @@ void WriteLabelRule(const RegionLabelRule& rule, JsonWriter& json) {
 
 Page AllLabelRules(const PageCall& call) { return AnswerAll(RulesInForce(call), WriteLabelRule); }
 
-// The body is a list of ids.
+// The body is a list of ids. Those without a rule are left out: TiDB asks for a table and all its
+// partitions at once, and would take an error to mean that none of them has a rule.
 Page SomeLabelRules(const PageCall& call) {
   ASSIGN_OR_RETURN(const JsonValue ids, ParseJson(call.request.body));
   if (!ids.has_list_value() && ids.kind_case() != JsonValue::kNullValue)
@@ -100,10 +101,7 @@ Page SomeLabelRules(const PageCall& call) {
     const auto it = std::find_if(rules.begin(), rules.end(), [&id](const RegionLabelRule& rule) {
       return rule.id() == id.string_value();
     });
-    if (it == rules.end()) {
-      return Say(404, absl::StrCat("region label rule ", id.string_value(), " not found"));
-    }
-    WriteLabelRule(*it, json);
+    if (it != rules.end()) WriteLabelRule(*it, json);
   }
   json.EndArray();
   return Answer(json);

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "pd/api/split_api.h"
 #include "pd/meta/etcd_txn.h"
 #include "tests/pd/etcd_fixture.h"
 
@@ -211,6 +212,17 @@ TEST_F(EtcdApiTest, OnlyConfigurationIsAudited) {
   EXPECT_EQ(MustRead(store_.reader().LastAuditId()), 0u);
   Etcd(&EtcdApi::Txn, "success {request_put {key:'/global/config/a' value:'1'}}");
   EXPECT_EQ(MustRead(store_.reader().AuditEntries(1, 1)).at(0).changes(0).after(), "1");
+}
+
+TEST_F(EtcdApiTest, SplitsOfTidbsTablesAreNotAudited) {
+  Bootstrap();
+  Put("/tidb/server/info/a", "{}", Grant(90));
+  SplitApi splits(&guard_, &store_, &clock_);
+  pdpb::AskBatchSplitRequest request;
+  *request.mutable_region() = MustRead(store_.reader().Regions()).at(0);
+  request.set_split_count(1);
+  EXPECT_EQ(Call(splits, &SplitApi::AskBatchSplit, request).ids_size(), 1);
+  EXPECT_EQ(MustRead(store_.reader().LastAuditId()), 0u);
 }
 
 // What a client knows of a key: value, create revision, mod revision and version.

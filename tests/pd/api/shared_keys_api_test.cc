@@ -133,6 +133,12 @@ TEST_F(SharedKeysApiTest, ADeletionWhoseEndLiesBeforeItsKeyIsRefused) {
   EXPECT_EQ(Delete("/c", std::string(1, '\0')).deleted(), 2);
 }
 
+TEST_F(SharedKeysApiTest, TheControllersConfigurationHasADefault) {
+  EXPECT_THAT(Get("resource_group/controller").kvs().at(0).value(), HasSubstr("read-base-cost"));
+  Put("resource_group/controller", "{}");
+  EXPECT_EQ(Get("resource_group/controller").kvs().at(0).value(), "{}");
+}
+
 TEST_F(SharedKeysApiTest, TheLeaderOfTheRightClusterAnswers) {
   meta_storagepb::PutRequest foreign;
   foreign.mutable_header()->set_cluster_id(ClusterIdNow() + 1);

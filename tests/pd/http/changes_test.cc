@@ -167,6 +167,11 @@ TEST_F(ChangesTest, RegionLabelsKeepRegionsWhereTheyAre) {
   EXPECT_THAT(GetText("/pd/api/v1" + path + "/rules"), HasSubstr(read.substr(4)));
   EXPECT_EQ(GetText("/pd/api/v1/region/id/2/label/schedule"), R"(200 "deny")");
   EXPECT_THAT(GetText("/pd/api/v1/region/id/3/labels"), Not(HasSubstr("schedule")));
+  httplib::Request some;
+  some.method = "GET";
+  some.path = "/pd/api/v1" + path + "/rules/ids";
+  some.body = R"(["absent","a/b"])";
+  EXPECT_EQ(Text(client_->send(some)), "200 [" + read.substr(4) + "]");
   // What was read can be written back.
   EXPECT_THAT(Post(path + "/rule", read.substr(4)), HasSubstr("200 "));
   EXPECT_EQ(GetText("/pd/api/v1" + path + "/rule/a%2Fb"), read);
