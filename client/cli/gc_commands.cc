@@ -12,6 +12,7 @@
 #include "client/cli/option_values.h"
 #include "client/toolkit/gc_notes.h"
 #include "client/toolkit/table.h"
+#include "client/toolkit/tidb_keys.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
 
@@ -74,8 +75,8 @@ Json DescribeUnresolved(client::Admin& admin, const Console& console, const gc::
   Json json = Json::object();
   toolkit::AddBytes(json, "start", start, console.form);
   toolkit::AddBytes(json, "end", end, console.form);
-  text += fmt::format("  [{}, {})", start.empty() ? "start" : console.Text(start),
-                      end.empty() ? "end" : console.Text(end));
+  text += fmt::format("  [{}, {})", start.empty() ? "start" : toolkit::KeyText(start, console.form),
+                      end.empty() ? "end" : toolkit::KeyText(end, console.form));
   const auto regions = admin.Regions({range.start_key(), range.end_key()}, 1);
   if (regions.ok() && !regions->empty()) {
     const uint64_t store = regions->front().leader().store_id();
@@ -90,6 +91,11 @@ Json DescribeUnresolved(client::Admin& admin, const Console& console, const gc::
 
 std::string GcModeText(const GcStatus& status) {
   if (!status.supported()) return "garbage collection needs the cluster version 0.2.0\n";
+  if (status.tidb_since_ms() != 0) {
+    return fmt::format("automatic GC is suspended since {} UTC, when TiDB registered; lag {}\n",
+                       toolkit::UtcText(status.tidb_since_ms()),
+                       toolkit::HumanSeconds(static_cast<int64_t>(status.lag_ms() / 1000)));
+  }
   if (!status.automatic()) return "automatic GC is off (gc.automatic)\n";
   const std::string retention =
       toolkit::HumanSeconds(static_cast<int64_t>(status.retention_ms() / 1000));
@@ -152,6 +158,8 @@ class GcStatusCommand final : public ResultCommand {
       table.AddRow({name, std::to_string(point), toolkit::GcTimeText(point, status.now())});
     }
     Result result{{{"automatic", status.automatic()},
+                   {"suspended_for_tidb", status.tidb_since_ms() != 0},
+                   {"tidb_servers", status.tidb_servers()},
                    {"supported", status.supported()},
                    {"has_txn_data", status.has_txn_data()},
                    {"retention_ms", status.retention_ms()},
@@ -234,6 +242,16 @@ class GcRunCommand final : public ResultCommand {
 
   double retention_seconds_ = 0;
   Patience patience_{600};
+};
+
+class GcResumeCommand final : public ResultCommand {
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    ASSIGN_OR_RETURN(const gc::v1::ResumeResponse response, admin->gc().Resume());
+    return Result{{{"resumed", response.resumed()}},
+                  response.resumed() ? "automatic GC is no longer suspended for TiDB\n"
+                                     : "automatic GC was not suspended for TiDB\n"};
+  }
 };
 
 class BarrierListCommand final : public ResultCommand {
@@ -320,6 +338,7 @@ void DeclareGcCommands(CommandTree& tree) {
   CLI::App& gc = tree.AddGroup(tree.root(), "gc", "Garbage collection of transactional data");
   tree.Add<GcStatusCommand>(gc, "status", "Show the safe points and what holds them back");
   tree.Add<GcRunCommand>(gc, "run", "Collect garbage now and wait for it");
+  tree.Add<GcResumeCommand>(gc, "resume", "Resume automatic GC after TiDB is gone");
   CLI::App& barrier = tree.AddGroup(gc, "barrier", "Barriers, which keep old versions readable");
   tree.Add<BarrierListCommand>(barrier, "list", "List the barriers");
   tree.Add<BarrierSetCommand>(barrier, "set", "Add, move or renew a barrier");

@@ -34,6 +34,9 @@ class GcCommandsTest : public ::testing::Test {
         runs_.push_back(static_cast<const gc::v1::RunRequest&>(request));
         status_.set_requested_point(kPoint);
         static_cast<gc::v1::RunResponse*>(response)->set_txn_safe_point(kPoint);
+      } else if (method.ends_with("Resume")) {
+        static_cast<gc::v1::ResumeResponse*>(response)->set_resumed(status_.tidb_since_ms() != 0);
+        status_.clear_tidb_since_ms();
       } else if (method.ends_with("SetGCBarrier")) {
         const auto& asked = static_cast<const pdpb::SetGCBarrierRequest&>(request);
         pdpb::GCBarrierInfo* const barrier = status_.add_barriers();
@@ -92,6 +95,19 @@ TEST_F(GcCommandsTest, StatusNamesTheCallersThatHoldGcBack) {
   EXPECT_EQ(json["blocking_reader"]["timestamp_str"], std::to_string(kPoint));
   EXPECT_EQ(json["txn_safe_point_str"], std::to_string(kPoint));
   EXPECT_EQ(json["application"]["caller"], "10.0.0.7:4713");
+}
+
+TEST_F(GcCommandsTest, StatusShowsTheSuspensionForTidbAndHowToEndIt) {
+  status_.set_tidb_since_ms(1'700'000'000'000);
+  status_.set_tidb_servers(2);
+  const std::string text = cli_.Run({"gc", "status"}).out;
+  EXPECT_THAT(text, ::testing::HasSubstr("automatic GC is suspended since 2023-11-14"));
+  EXPECT_THAT(text, ::testing::HasSubstr("with 2 servers; it has not begun a round yet"));
+  EXPECT_EQ(cli_.RunJson({"gc", "status"})["suspended_for_tidb"], true);
+  status_.set_tidb_servers(0);
+  EXPECT_THAT(cli_.Run({"gc", "status"}).out, ::testing::HasSubstr("`flotilla gc resume`"));
+  EXPECT_EQ(cli_.RunJson({"gc", "resume"})["resumed"], true);
+  EXPECT_THAT(cli_.Run({"gc", "resume"}).out, ::testing::HasSubstr("was not suspended"));
 }
 
 TEST_F(GcCommandsTest, StatusExplainsStuckRoundsAndStoresAndWrongClocks) {

@@ -64,6 +64,7 @@ constexpr CommandRow kCommandRows[] = {
     {"gc barrier delete", "x", "cjt"},
     {"gc barrier list", "", "cjt"},
     {"gc barrier set", "x --at 1 --forever", "cjt"},
+    {"gc resume", "", "cjt"},
     {"gc run", "--no-wait", "cjtbp"},
     {"gc status", "", "cjtb"},
     {"keyspace create", "x --arcs 16", "cjb"},
