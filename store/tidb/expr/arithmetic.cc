@@ -67,10 +67,11 @@ uint64_t MultiplyUnsigned(Call& call, uint64_t a, uint64_t b) {
   return product;
 }
 
+// For integers and doubles, TiDB reports a zero divisor even if the dividend is null.
 template <bool kIsFirstUnsigned, bool kIsSecondUnsigned>
-std::optional<int64_t> ModInt(Call& call, int64_t a, int64_t b) {
-  if (IsDivisionByZero(call, b == 0)) return std::nullopt;
-  return static_cast<int64_t>(Widen(a, kIsFirstUnsigned) % Widen(b, kIsSecondUnsigned));
+std::optional<int64_t> ModInt(Call& call, std::optional<int64_t> a, int64_t b) {
+  if (IsDivisionByZero(call, b == 0) || !a.has_value()) return std::nullopt;
+  return static_cast<int64_t>(Widen(*a, kIsFirstUnsigned) % Widen(b, kIsSecondUnsigned));
 }
 
 int64_t NegateInt(Call& call, int64_t bits) {
@@ -100,9 +101,9 @@ std::optional<double> DivideReal(Call& call, double a, double b) {
   return Checked(call, a / b, '/');
 }
 
-std::optional<double> ModReal(Call& call, double a, double b) {
-  if (IsDivisionByZero(call, b == 0)) return std::nullopt;
-  return std::fmod(a, b);
+std::optional<double> ModReal(Call& call, std::optional<double> a, double b) {
+  if (IsDivisionByZero(call, b == 0) || !a.has_value()) return std::nullopt;
+  return std::fmod(*a, b);
 }
 
 // Unlike a product, a sum must not lose digits. TiDB leaves the placeholders in this message.

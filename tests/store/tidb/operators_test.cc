@@ -132,6 +132,9 @@ TEST(OperatorsTest, DivisionByZeroWarnsInReadsAndFailsInStrictWrites) {
     EXPECT_EQ(with(Context::kInUpdateOrDelete), "error 1365: Division by 0");
     EXPECT_EQ(with(Context::kInInsert | Context::kDivisionByZeroWarns), with(kSelectFlags));
   }
+  Check({{"ModIntSignedSigned", {Unknown(), Int(0)}, "NULL, warning 1365: Division by 0"},
+         {"ModReal", {Null(Kind::kReal), Real(0)}, "NULL, warning 1365: Division by 0"},
+         {"ModDecimal", {Null(Kind::kDecimal), Dec("0")}, "NULL"}});
 }
 
 TEST(OperatorsTest, EachKindIsOrdered) {
