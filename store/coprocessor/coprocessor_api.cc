@@ -63,6 +63,13 @@ bool IsPrefixRange(const coprocessor::KeyRange& range) {
   return false;
 }
 
+// Otherwise a key would not tell the client where a page has ended.
+bool Ascend(const std::vector<KeyRange>& ranges) {
+  return std::ranges::adjacent_find(ranges, [](const KeyRange& a, const KeyRange& b) {
+           return a.end.empty() || b.start < a.end;
+         }) == ranges.end();
+}
+
 }  // namespace
 
 struct CoprocessorApi::Shared {
@@ -143,7 +150,7 @@ absl::StatusOr<std::unique_ptr<RangeJob>> CoprocessorApi::Job::Open(Shared& shar
       Plan::Make(
           {.type = request.tp(),
            .data = request.data(),
-           .page_rows = request.paging_size(),
+           .page_rows = Ascend(read.ranges) ? request.paging_size() : 0,
            .max_bytes = shared.scans.max_bytes,
            .now = absl::FromUnixMillis(now_ms),
            .seed = Xxh3(unique, request.start_ts()),
@@ -179,7 +186,8 @@ absl::Status CoprocessorApi::Job::AddRows(engine::Budget& budget) {
     last_key_ = row->key;
     const size_t bytes = row->key.size() + row->value.size();
     bytes_ += bytes;
-    budget.Spend(reading_.weight * (1 + bytes / 1024) - 1, 0);
+    // Each KiB that was read or computed counts as another record.
+    budget.Spend(reading_.weight * (1 + bytes / 1024) - 1 + plan_->TakeComputedBytes() / 1024, 0);
     if (const Plan::Need need = plan_->Add(row->key, row->value); need != Plan::Need::kMore) {
       return Finish(need);
     }
@@ -236,6 +244,10 @@ void CoprocessorApi::Coprocessor(const coprocessor::Request& request,
     read.is_heavy = request.tp() != tidb::PlanRequest::kSelect ||
                     request.data().size() > kBriefPlanBytes ||
                     request.ranges_size() > kBriefRanges || request.paging_size() > kBriefPageRows;
+    if (request.context().api_version() == kvrpcpb::V2) {
+      return absl::InvalidArgumentError(
+          "Unsupported: TiDB in a keyspace is not supported; unset keyspace-name");
+    }
     if (request.ranges_size() > TxnApi::kMaxKeys) {
       return absl::InvalidArgumentError(absl::StrCat(
           "TooManyKeys: a request has at most ", TxnApi::kMaxKeys, " ranges; send it in parts"));
@@ -247,14 +259,6 @@ void CoprocessorApi::Coprocessor(const coprocessor::Request& request,
       std::ranges::move(read.ranges, std::back_inserter(all));
     }
     read.ranges = std::move(all);
-    // A page could not be continued otherwise.
-    const auto is_out_of_order = [](const KeyRange& a, const KeyRange& b) {
-      return a.end.empty() || b.start < a.end;
-    };
-    if (request.paging_size() != 0 &&
-        std::ranges::adjacent_find(read.ranges, is_out_of_order) != read.ranges.end()) {
-      return absl::InvalidArgumentError("with paging, the ranges must ascend without overlap");
-    }
     return absl::OkStatus();
   };
   const Job::Call call{&request, response, shared_->store.clock->Now()};

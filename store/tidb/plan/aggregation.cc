@@ -41,7 +41,7 @@ class Aggregate {
   }
   void Count(Context& context, Batch& batch, const Grouped& grouped);
   void Sum(Context& context, const Column& values, const Grouped& grouped);
-  size_t KeepExtreme(const Column& values, const Grouped& grouped);
+  size_t KeepExtreme(Context& context, const Column& values, const Grouped& grouped);
   void CombineBits(const Column& values, const Grouped& grouped);
 
   tipb::ExprType function_ = tipb::Count;
@@ -88,7 +88,7 @@ size_t Aggregate::Update(Context& context, Batch& batch, const Grouped& grouped)
   if (function_ == tipb::First) {
     const Column& values = arguments_[0]->Evaluate(context, batch, grouped.founders);
     for (const uint32_t row : grouped.founders) {
-      bytes += states_.emplace_back(values, row, type_.kind()).bytes();
+      bytes += states_.emplace_back(context, values, row, type_.kind()).bytes();
     }
     return bytes;
   }
@@ -99,7 +99,8 @@ size_t Aggregate::Update(Context& context, Batch& batch, const Grouped& grouped)
     return bytes;
   }
   const Column& values = arguments_[0]->Evaluate(context, batch, grouped.rows);
-  if (function_ == tipb::Min || function_ == tipb::Max) return bytes + KeepExtreme(values, grouped);
+  if (function_ == tipb::Min || function_ == tipb::Max)
+    return bytes + KeepExtreme(context, values, grouped);
   function_ == tipb::Sum ? Sum(context, values, grouped) : CombineBits(values, grouped);
   return bytes;
 }
@@ -133,7 +134,7 @@ void Aggregate::Sum(Context& context, const Column& values, const Grouped& group
   });
 }
 
-size_t Aggregate::KeepExtreme(const Column& values, const Grouped& grouped) {
+size_t Aggregate::KeepExtreme(Context& context, const Column& values, const Grouped& grouped) {
   const Type& type = arguments_[0]->type();
   const bool is_named = type.code == TypeCode::kEnum || type.code == TypeCode::kSet;
   size_t grown = 0;
@@ -150,6 +151,7 @@ size_t Aggregate::KeepExtreme(const Column& values, const Grouped& grouped) {
         const int order = compare(value, extreme.Get<T>());
         if (function_ == tipb::Min ? order >= 0 : order <= 0) return;
       }
+      if (!context.AllowsCopy(LengthOf(value))) return;
       const size_t before = extreme.bytes();
       extreme.Set(value);
       grown += std::max(extreme.bytes(), before) - before;
@@ -184,7 +186,7 @@ class Aggregation final : public Operator {
     founders_.clear();
     for (const uint32_t row : batch.rows) {
       const bool is_same = keys_.expressions().empty() && !numbers_.empty();
-      groups_.push_back(is_same ? 0 : GroupOf(row));
+      groups_.push_back(is_same ? 0 : GroupOf(context, row));
     }
     for (Aggregate& aggregate : aggregates_) {
       bytes_ += aggregate.Update(context, batch, {batch.rows, groups_, founders_});
@@ -209,15 +211,16 @@ class Aggregation final : public Operator {
   size_t held_bytes() const override { return bytes_; }
 
  private:
-  uint32_t GroupOf(uint32_t row) {
-    const std::string& key = keys_.KeyOf(row);
+  uint32_t GroupOf(Context& context, uint32_t row) {
+    const std::string& key = keys_.KeyOf(context, row);
     const auto [entry, is_new] = numbers_.try_emplace(key, static_cast<uint32_t>(numbers_.size()));
     if (is_new) {
       founders_.push_back(row);
       bytes_ += sizeof *entry + key.size();
       for (size_t i = 0; i < keys_.expressions().size(); ++i) {
         bytes_ +=
-            key_values_.emplace_back(keys_.column(i), row, keys_.expressions()[i]->kind()).bytes();
+            key_values_.emplace_back(context, keys_.column(i), row, keys_.expressions()[i]->kind())
+                .bytes();
       }
     }
     return entry->second;

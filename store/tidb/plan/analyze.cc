@@ -20,6 +20,8 @@ constexpr size_t kAnalyzedBytes = 256 << 10;
 // TiDB allows fewer of each.
 constexpr int64_t kMaxBuckets = 1 << 14;
 constexpr int64_t kMaxCounters = 1 << 25;
+// Each value changes so many counters. The default is 5.
+constexpr int64_t kMaxSketchDepth = 256;
 
 // Keeps the items with the greatest weights.
 template <typename Item>
@@ -179,6 +181,7 @@ class ColumnStatistics {
 
 void ColumnStatistics::Drain() {
   for (const uint32_t row : pairs_.rows) {
+    if (context_->failed()) break;
     ++rows_;
     for (size_t i = 0; i < datums_.size(); ++i) AddColumn(i, row);
     if (handles_.has_value()) handles_->Add(datums_[0]);
@@ -203,6 +206,7 @@ void ColumnStatistics::AddColumn(size_t index, uint32_t row) {
   std::string& identity = identities_[index];
   datum.clear();
   AppendDatum(column, row, type, context_->zone(), datum);
+  if (!context_->AllowsCopy(datum.size())) return;
   identity = datum;
   if (column.IsNull(row)) {
     ++summary.nulls;
@@ -228,6 +232,7 @@ void ColumnStatistics::AddGroup(const tipb::AnalyzeColumnGroup& group, Summary& 
   if (group.column_offsets_size() == 1) return;
   std::string identity;
   for (const int64_t index : group.column_offsets()) {
+    if (!context_->AllowsCopy(identities_[index].size())) return;
     identity += identities_[index];
     summary.size += std::ssize(datums_[index]) - 1;
   }
@@ -344,11 +349,11 @@ absl::Status CheckSizes(const Request& request, int64_t sketches) {
   const int64_t depth = request.cmsketch_depth();
   const int64_t width = request.cmsketch_width();
   if (request.bucket_size() < 0 || request.bucket_size() > kMaxBuckets ||
-      request.sketch_size() < 0 || depth < 0 || width < 0 ||
+      request.sketch_size() < 0 || depth < 0 || depth > kMaxSketchDepth || width < 0 ||
       depth * width > kMaxCounters / std::max<int64_t>(sketches, 1)) {
-    return absl::InvalidArgumentError(absl::StrCat("ANALYZE is limited to ", kMaxBuckets,
-                                                   " buckets, and sketches of ", kMaxCounters,
-                                                   " counters together"));
+    return absl::InvalidArgumentError(
+        absl::StrCat("ANALYZE is limited to ", kMaxBuckets, " buckets, and sketches of depth ",
+                     kMaxSketchDepth, " with ", kMaxCounters, " counters together"));
   }
   return absl::OkStatus();
 }

@@ -13,15 +13,28 @@
 
 #include "absl/functional/function_ref.h"
 #include "store/tidb/value/column.h"
+#include "store/tidb/value/context.h"
 
 namespace flotilla::store::tidb {
+
+// The bytes that a value has outside its column.
+template <typename T>
+size_t LengthOf(const T& value) {
+  if constexpr (std::is_same_v<T, std::string_view>) return value.size();
+  if constexpr (std::is_same_v<T, Json>) return value.bytes.size();
+  return 0;
+}
 
 class KeptValue {
  public:
   // Null.
   KeptValue() = default;
-  KeptValue(const Column& column, uint32_t row, Kind kind) {
-    if (!column.IsNull(row)) VisitKind(kind, [&]<typename T>() { Set(column.At<T>(row)); });
+  // It is null too if the context has failed.
+  KeptValue(Context& context, const Column& column, uint32_t row, Kind kind) {
+    if (column.IsNull(row)) return;
+    VisitKind(kind, [&]<typename T>() {
+      if (context.AllowsCopy(LengthOf(column.At<T>(row)))) Set(column.At<T>(row));
+    });
   }
 
   bool is_null() const { return std::holds_alternative<std::monostate>(value_); }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/coding.h"
+#include "store/tidb/plan/kept_value.h"
 
 namespace flotilla::store::tidb {
 namespace {
@@ -55,7 +56,7 @@ class Limit final : public Operator {
     partitions_.Evaluate(context, batch);
     size_t kept = 0;
     for (const uint32_t row : batch.rows) {
-      if (const std::string& key = partitions_.KeyOf(row); key != partition_) {
+      if (const std::string& key = partitions_.KeyOf(context, row); key != partition_) {
         partition_ = key;
         seen_ = 0;
       }
@@ -140,14 +141,16 @@ void GroupKeys::Evaluate(Context& context, Batch& batch) {
   }
 }
 
-const std::string& GroupKeys::KeyOf(uint32_t row) {
+const std::string& GroupKeys::KeyOf(Context& context, uint32_t row) {
   key_.clear();
   for (size_t i = 0; i < columns_.size(); ++i) {
     const Column& column = *columns_[i];
     key_ += static_cast<char>(column.IsNull(row));
     if (column.IsNull(row)) continue;
-    VisitKind(expressions_[i]->kind(),
-              [&]<typename T>() { AppendIdentity(column.At<T>(row), key_); });
+    VisitKind(expressions_[i]->kind(), [&]<typename T>() {
+      const T& value = column.At<T>(row);
+      if (context.AllowsCopy(LengthOf(value))) AppendIdentity(value, key_);
+    });
   }
   return key_;
 }

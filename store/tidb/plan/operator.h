@@ -71,7 +71,7 @@ class GroupKeys {
   void Evaluate(Context& context, Batch& batch);
   // Both are of the last batch. The key lives until the next call.
   const Column& column(size_t i) const { return *columns_[i]; }
-  const std::string& KeyOf(uint32_t row);
+  const std::string& KeyOf(Context& context, uint32_t row);
 
  private:
   Expressions expressions_;

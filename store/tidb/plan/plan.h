@@ -70,6 +70,8 @@ class Plan {
   // The data of the response.
   virtual absl::StatusOr<std::string> Finish() = 0;
   virtual uint64_t held_bytes() const = 0;
+  // The bytes of the strings that it has computed since the last call, as a measure of its work.
+  virtual uint64_t TakeComputedBytes() { return 0; }
 };
 
 // Each has its file.

@@ -19,6 +19,8 @@ constexpr size_t kMaxBatchRows = 1024;
 constexpr size_t kMaxBatchBytes = 256 << 10;
 // Rows times columns and functions. It bounds the memory and the time of one batch.
 constexpr size_t kMaxBatchValues = 128 << 10;
+// What the strings that are computed for one batch should take.
+constexpr size_t kComputedBytes = 2 << 20;
 constexpr size_t kMaxPageBytes = 2 << 20;
 constexpr int kMaxExecutors = 32;
 
@@ -54,6 +56,7 @@ class SelectPlan final : public Plan {
   Need Drain() override;
   absl::StatusOr<std::string> Finish() override;
   uint64_t held_bytes() const override;
+  uint64_t TakeComputedBytes() override { return std::exchange(computed_bytes_, 0); }
 
  private:
   struct Step {
@@ -62,10 +65,6 @@ class SelectPlan final : public Plan {
     uint64_t rows = 0;
     uint64_t batches = 0;
     int64_t nanoseconds = 0;
-  };
-  struct Output {
-    size_t index = 0;
-    Type type;
   };
 
   absl::Status BuildOutput(const tipb::DAGRequest& message, const std::vector<Type>& types);
@@ -86,7 +85,10 @@ class SelectPlan final : public Plan {
   size_t batch_rows_ = kFirstBatchRows;
   size_t max_batch_rows_ = kMaxBatchRows;
   std::vector<Step> steps_;
-  std::vector<Output> outputs_;
+  // Of the last step, and those of them that the response has.
+  std::vector<Type> types_;
+  std::vector<uint32_t> outputs_;
+  uint64_t computed_bytes_ = 0;
   bool has_summaries_ = false;
   int64_t charged_until_;
   tipb::SelectResponse response_;
@@ -96,7 +98,11 @@ class SelectPlan final : public Plan {
 absl::Status SelectPlan::Build(const tipb::DAGRequest& message) {
   Translator translator(context_.zone());
   std::vector<Type> types;
-  for (const StoredColumn& column : pairs_.layout().columns()) types.push_back(column.type);
+  size_t longest_default = 1;
+  for (const StoredColumn& column : pairs_.layout().columns()) {
+    types.push_back(column.type);
+    longest_default = std::max(longest_default, column.default_datum.size());
+  }
   size_t values = types.size();
   translator.set_input(std::move(types));
   steps_.resize(message.executors_size());
@@ -116,7 +122,10 @@ absl::Status SelectPlan::Build(const tipb::DAGRequest& message) {
     }
   }
   values += translator.functions();
-  max_batch_rows_ = std::clamp<size_t>(kMaxBatchValues / (values + 1), 1, kMaxBatchRows);
+  const size_t longest = std::max(longest_default, translator.longest_constant());
+  max_batch_rows_ = std::clamp<size_t>(
+      std::min(kMaxBatchValues / (values + 1), kComputedBytes / longest), 1, kMaxBatchRows);
+  if (translator.may_expand()) batch_rows_ = 1;
   batch_rows_ =
       std::clamp<size_t>(reading_.expected_rows, 1, std::min(batch_rows_, max_batch_rows_));
   reading_.weight = 1 + values / 64;
@@ -139,8 +148,9 @@ absl::Status SelectPlan::BuildOutput(const tipb::DAGRequest& message,
   }
   for (const uint32_t index : message.output_offsets()) {
     if (index >= types.size()) return absl::InvalidArgumentError("the plan has a malformed output");
-    outputs_.push_back({index, types[index]});
+    outputs_.push_back(index);
   }
+  types_ = types;
   // The response names its encoding, and every client reads the default one.
   const bool is_chunk = message.encode_type() == tipb::TypeChunk &&
                         message.chunk_memory_layout().endian() == tipb::LittleEndian;
@@ -179,13 +189,13 @@ void SelectPlan::Encode(Batch& batch) {
   std::string& out = *response_.add_chunks()->mutable_rows_data();
   const auto fits = [&] { return response_bytes_ + out.size() <= max_bytes_; };
   if (response_.encode_type() == tipb::TypeChunk) {
-    for (const auto& [index, type] : outputs_) {
-      if (fits()) AppendChunkColumn(batch.column(index), batch.rows, type, out);
+    for (const uint32_t index : outputs_) {
+      if (fits()) AppendChunkColumn(batch.column(index), batch.rows, types_[index], out);
     }
   } else {
     for (const uint32_t row : batch.rows) {
-      for (const auto& [index, type] : outputs_) {
-        if (fits()) AppendDatum(batch.column(index), row, type, context_.zone(), out);
+      for (const uint32_t index : outputs_) {
+        if (fits()) AppendDatum(batch.column(index), row, types_[index], context_.zone(), out);
       }
     }
   }
@@ -196,9 +206,10 @@ Plan::Need SelectPlan::Drain() {
   if (pairs_.size != 0) {
     Pass(0, pairs_);
     // Long computed strings make the next batch smaller.
-    batch_rows_ = context_.kept_bytes() > Context::kMaxKeptBytes / 16
+    batch_rows_ = context_.kept_bytes() > kComputedBytes
                       ? std::max<size_t>(batch_rows_ / 2, 1)
                       : std::min(batch_rows_ * 2, max_batch_rows_);
+    computed_bytes_ += context_.kept_bytes();
     pairs_.Clear();
     context_.ReleaseStrings();
   }

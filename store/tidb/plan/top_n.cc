@@ -30,14 +30,14 @@ class TopN final : public Operator {
     const uint64_t first_arrival = arrivals_;
     std::vector<uint32_t> offered;
     for (const uint32_t row : batch.rows) {
-      if (const std::string& key = partitions_.KeyOf(row); key != partition_) {
+      if (const std::string& key = partitions_.KeyOf(context, row); key != partition_) {
         ClosePartition();
         partition_ = key;
       }
-      if (Offer(row)) offered.push_back(row);
+      if (Offer(context, row)) offered.push_back(row);
     }
     batch.rows = std::move(offered);
-    for (size_t i = 0; i < batch.rows.size(); ++i) Complete(batch, i, first_arrival + i);
+    for (size_t i = 0; i < batch.rows.size(); ++i) Complete(context, batch, i, first_arrival + i);
   }
 
   void Flush(size_t batch_rows, Emit emit) override {
@@ -95,7 +95,7 @@ class TopN final : public Operator {
   }
 
   // True: the row has entered the heap.
-  bool Offer(uint32_t row) {
+  bool Offer(Context& context, uint32_t row) {
     if (heap_.size() == limit_) {
       const auto value_of = [&]<typename T>(size_t i) { return order_.column(i).Get<T>(row); };
       if (CompareTo(value_of, heap_.front()) >= 0) return false;
@@ -107,7 +107,7 @@ class TopN final : public Operator {
     }
     Entry entry{{}, arrivals_++};
     for (size_t i = 0; i < is_descending_.size(); ++i) {
-      entry.order.emplace_back(order_.column(i), row, order_.expressions()[i]->kind());
+      entry.order.emplace_back(context, order_.column(i), row, order_.expressions()[i]->kind());
     }
     bytes_ += BytesOf(entry.order);
     rows_.try_emplace(entry.arrival);
@@ -117,11 +117,12 @@ class TopN final : public Operator {
   }
 
   // Keeps the columns of the batch's i-th row, unless a later row has displaced it.
-  void Complete(Batch& batch, size_t i, uint64_t arrival) {
+  void Complete(Context& context, Batch& batch, size_t i, uint64_t arrival) {
     const auto found = rows_.find(arrival);
     if (found == rows_.end() || types_.empty()) return;
     for (size_t column = 0; column < types_.size(); ++column) {
-      found->second.emplace_back(batch.column(column), batch.rows[i], types_[column].kind());
+      found->second.emplace_back(context, batch.column(column), batch.rows[i],
+                                 types_[column].kind());
     }
     bytes_ += BytesOf(found->second);
   }

@@ -17,6 +17,8 @@ namespace {
 
 // Each reference to an ENUM column has a copy of its names.
 constexpr size_t kMaxNameBytes = 64 << 20;
+// A cast to BINARY(n) pads its result.
+constexpr int kMaxShortLength = 4096;
 
 absl::Status Malformed(const std::string& what) {
   return absl::InvalidArgumentError(absl::StrCat("the plan has a malformed ", what));
@@ -159,6 +161,7 @@ Translator::Result Translator::AsCondition(const tipb::Expr& message) {
     ASSIGN_OR_RETURN(value, Wrap("UnaryNotJSON", std::move(value)));
     return Wrap("UnaryNotInt", std::move(value));
   }
+  if (value->kind() == Kind::kDecimal) return Wrap("DecimalIsTrue", std::move(value));
   // As an integer, 0.4 would be false.
   ASSIGN_OR_RETURN(value, Convert(std::move(value), Kind::kReal));
   return Wrap("RealIsTrue", std::move(value));
@@ -172,6 +175,7 @@ Translator::Result Translator::Translate(const tipb::Expr& message, std::optiona
   RETURN_IF_ERROR(CheckKnownValue(message, tipb::Expr::kTpFieldNumber, "expression type"));
   if (message.tp() == tipb::ColumnRef) return TranslateColumn(message);
   if (message.tp() == tipb::ScalarFunc) return TranslateCall(message);
+  longest_constant_ = std::max(longest_constant_, message.val().size());
   return TranslateConstant(message, wanted);
 }
 
@@ -264,6 +268,10 @@ Translator::Result Translator::TranslateCall(const tipb::Expr& message) {
     ASSIGN_OR_RETURN(arguments.emplace_back(), As(*kind, child));
   }
   ASSIGN_OR_RETURN(Type type, TypeOf(message.field_type()));
+  may_expand_ |=
+      signature == tipb::Space || signature == tipb::Replace ||
+      signature == tipb::RegexpReplaceSig ||
+      (name.ends_with("AsString") && type.code == TypeCode::kChar && type.length > kMaxShortLength);
   tipb::InUnionMetadata metadata;
   if (name.starts_with("Cast") && !metadata.ParsePartialFromString(message.val())) {
     return Malformed("cast");

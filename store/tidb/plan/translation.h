@@ -45,6 +45,9 @@ class Translator {
   void set_input(std::vector<Type> types) { input_ = std::move(types); }
   // Those that keep a value for each row of a batch.
   size_t functions() const { return functions_; }
+  // Some function can make a long string from short arguments.
+  bool may_expand() const { return may_expand_; }
+  size_t longest_constant() const { return longest_constant_; }
 
   // The result has that kind.
   Result As(Kind kind, const tipb::Expr& message);
@@ -66,6 +69,8 @@ class Translator {
   size_t nodes_ = 0;
   size_t functions_ = 0;
   size_t type_bytes_ = 0;
+  bool may_expand_ = false;
+  size_t longest_constant_ = 0;
 };
 
 }  // namespace flotilla::store::tidb

@@ -54,13 +54,18 @@ void Context::OnDivisionByZero() {
 }
 
 std::string_view Context::Keep(std::string text) {
-  kept_bytes_ += sizeof text + text.size();
-  if (kept_bytes_ > kMaxKeptBytes) [[unlikely]] {
+  AllowsCopy(sizeof(std::string) + text.size());
+  return kept_.emplace_back(std::move(text));
+}
+
+bool Context::AllowsCopy(size_t bytes) {
+  kept_bytes_ += bytes;
+  if (kept_bytes_ > kMaxKeptBytes && !failed()) [[unlikely]] {
     Fail({SqlError::kOther,
           fmt::format("the values computed for one batch of rows exceed the limit of {} MiB",
                       kMaxKeptBytes >> 20)});
   }
-  return kept_.emplace_back(std::move(text));
+  return !failed();
 }
 
 void Context::ReleaseStrings() {

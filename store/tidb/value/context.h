@@ -61,7 +61,7 @@ class Context {
     // MySQL's max_allowed_packet, the limit of one computed string.
     size_t max_string_bytes = 64 << 20;
   };
-  // Of the strings that are computed for one batch of rows.
+  // Of the strings that are computed or copied for one batch of rows.
   static constexpr size_t kMaxKeptBytes = 256 << 20;
 
   explicit Context(const Settings& settings) : settings_(settings), random_(settings.seed) {}
@@ -88,6 +88,8 @@ class Context {
 
   // The view lives until ReleaseStrings. Beyond kMaxKeptBytes the request fails.
   std::string_view Keep(std::string text);
+  // Counts a copy that the caller is about to make. False: the request has failed.
+  bool AllowsCopy(size_t bytes);
   void ReleaseStrings();
   size_t kept_bytes() const { return kept_bytes_; }
 

@@ -195,9 +195,17 @@ TEST_F(CoprocessorTest, ErrorsOfTheRegionAreRetriedAndThoseOfTheRequestAreNot) {
   const coprocessor::Response refused = Ask(RequestOf(Scan().Where(CallOf(tipb::Sleep, {}))));
   EXPECT_THAT(refused.other_error(), HasSubstr("function Sleep"));
   EXPECT_FALSE(refused.has_region_error());
-  request = RequestOf(Scan(), {{5, 9}, {0, 3}});
+  request = RequestOf(Scan());
+  request.mutable_context()->set_api_version(kvrpcpb::V2);
+  EXPECT_THAT(Ask(request).other_error(), HasSubstr("TiDB in a keyspace"));
+}
+
+TEST_F(CoprocessorTest, RangesOutOfOrderAreAnsweredInOnePage) {
+  Write(0, 3, 1);
+  coprocessor::Request request = RequestOf(Scan(), {{1, 9}, {0, 2}});
   request.set_paging_size(1);
-  EXPECT_THAT(Ask(request).other_error(), HasSubstr("must ascend"));
+  EXPECT_FALSE(Ask(request).has_range());
+  EXPECT_THAT(Select(request), ElementsAre("1 1", "2 1", "0 1", "1 1"));
 }
 
 TEST_F(CoprocessorTest, AZoneIsANameAndNeverAPath) {

@@ -200,6 +200,12 @@ TEST(OperatorTest, AStringIsTrueByItsValueAsADouble) {
               ElementsAre("'0.4'"));
 }
 
+TEST(OperatorTest, AQuotientIsTrueByTheDigitsThatItHolds) {
+  const tipb::Expr quotient =
+      CallOf(tipb::DivideDecimal, {Ref(1), Number(3'000'000)}, TypeCode::kDecimal);
+  EXPECT_THAT(Select(ScanOfNumbers().Where(quotient), TableOf({0, 1})), ElementsAre("1 1"));
+}
+
 TEST(OperatorTest, PartitionsHaveLimitsOfTheirOwn) {
   const Pairs pairs = TableOf({5, 5, 5, 6, 7, 7});
   Dag limit = ScanOfNumbers().Limit(1);
@@ -269,6 +275,25 @@ TEST(BoundsTest, ManyGroupsArePassedOnInPartsAndNoRowIsLost) {
   }
   EXPECT_GT(pages, 1);
   EXPECT_EQ(counted, kRows);
+}
+
+TEST(BoundsTest, LongComputedStringsKeepBatchesSmallAndCountAsWork) {
+  const tipb::Expr length = CallOf(tipb::Length, {CallOf(tipb::Space, {Ref(1)}, kText)});
+  const std::string data = ScanOfNumbers().Where(length).message.SerializeAsString();
+  const auto plan = Plan::Make({.type = PlanRequest::kSelect, .data = data}).value();
+  for (const auto& [key, value] : TableOf(std::vector<std::optional<int64_t>>(40, 9'000'000))) {
+    ASSERT_EQ(plan->Add(key, value), Plan::Need::kMore);
+    EXPECT_GE(plan->TakeComputedBytes(), 9'000'000u);
+  }
+  EXPECT_EQ(RowsIn(plan->Finish().value(), 2).size(), 40u);
+}
+
+TEST(BoundsTest, CopiesOfOneLongValueAreLimited) {
+  const std::vector<tipb::Expr> copies(2000, NodeOf(tipb::First, kText, {Ref(0)}));
+  tipb::ColumnInfo column = ColumnOf(1, kText);
+  AppendBytesDatum(std::string(4 << 20, 'x'), *column.mutable_default_val());
+  EXPECT_THAT(Select(Dag::OfTable({column}).Aggregate(copies), {{RowKey(1), RowOf({})}}),
+              ElementsAre(HasSubstr("exceed the limit of 256 MiB")));
 }
 
 TEST(BoundsTest, AResultBeyondTheLimitIsAnErrorAndNotCutShort) {
