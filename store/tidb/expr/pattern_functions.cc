@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "absl/strings/ascii.h"
 #include "common/base/utf8.h"
 #include "store/tidb/expr/function.h"
 #include "store/tidb/expr/string_functions.h"
@@ -58,18 +59,51 @@ std::string SyntaxError(RE2::ErrorCode code, Text part) {
   return fmt::format("error parsing regexp: {}: `{}`", reason, part);
 }
 
-// The error of a pattern that Go's parser refuses and RE2 accepts or reports in another way.
-std::optional<std::string> ErrorOnlyInGo(Text pattern) {
-  bool is_quoted = false;
-  for (Text rest = pattern; !rest.empty(); TakeCharacter(rest)) {
-    if (Utf8Length(rest) == 0) return SyntaxError(RE2::ErrorBadUTF8, rest);
-    if (rest.size() < 2 || rest[0] != '\\' || (rest[1] & 0x80) != 0) continue;
-    if (is_quoted && rest[1] != 'E') continue;
-    if (rest[1] == 'C') return SyntaxError(RE2::ErrorBadEscape, "\\C");
-    is_quoted = rest[1] == 'Q';
-    rest.remove_prefix(1);
+// The length of the escape, quotation or class of characters at the front, or else 1.
+size_t TokenLength(Text pattern) {
+  if (pattern.starts_with("\\Q")) return std::min(pattern.find("\\E"), pattern.size());
+  if (pattern[0] != '[') return std::min<size_t>(pattern[0] == '\\' ? 2 : 1, pattern.size());
+  // A bracket at the beginning stands for itself, and one after a colon may end a name.
+  const size_t first = pattern.starts_with("[^") ? 2 : 1;
+  bool is_in_name = false;
+  for (size_t i = first; i < pattern.size(); ++i) {
+    if (pattern[i] == '\\') {
+      ++i;
+    } else if (pattern.substr(i).starts_with("[:")) {
+      is_in_name = true;
+    } else if (pattern[i] == ']' && i > first) {
+      if (!is_in_name || pattern[i - 1] != ':') return i + 1;
+      is_in_name = false;
+    }
   }
-  return std::nullopt;
+  return pattern.size();
+}
+
+// Unlike RE2, Go has groups of the form (?<name>...) and no \C. Null: the request has failed.
+std::optional<std::string> InSyntaxOfRe2(Call& call, Text pattern) {
+  for (Text rest = pattern; !rest.empty(); TakeCharacter(rest)) {
+    if (Utf8Length(rest) == 0) return FailRegexp(call, SyntaxError(RE2::ErrorBadUTF8, rest));
+  }
+  std::string result;
+  while (!pattern.empty()) {
+    const Text token = pattern.substr(0, TokenLength(pattern));
+    if (token == "\\C") return FailRegexp(call, SyntaxError(RE2::ErrorBadEscape, token));
+    if (pattern.starts_with("(?<") && pattern.size() > 3) {
+      const size_t end = std::min(pattern.find('>'), pattern.size());
+      const Text name = pattern.substr(3, end - 3);
+      const auto is_word = [](char c) { return absl::ascii_isalnum(c) || c == '_'; };
+      if (end == pattern.size() || name.empty() ||
+          !std::all_of(name.begin(), name.end(), is_word)) {
+        return FailRegexp(call, SyntaxError(RE2::ErrorBadNamedCapture, pattern.substr(0, end + 1)));
+      }
+      result += "(?P";
+      pattern.remove_prefix(2);
+    } else {
+      result += token;
+      pattern.remove_prefix(token.size());
+    }
+  }
+  return result;
 }
 
 // Null: the request has failed.
@@ -93,10 +127,8 @@ const RE2* Compile(Call& call, Text pattern, Text match_type) {
     FailAtLimit(call, "the regular expression", kMaxPatternBytes, "bytes");
     return nullptr;
   }
-  if (const std::optional<std::string> error = ErrorOnlyInGo(pattern)) {
-    FailRegexp(call, *error);
-    return nullptr;
-  }
+  const std::optional<std::string> source = InSyntaxOfRe2(call, pattern);
+  if (!source.has_value()) return nullptr;
   const size_t last_case = match_type.find_last_of("ic");
   const bool ignores_case = last_case == Text::npos ? call.type().collation->is_case_insensitive()
                                                     : match_type[last_case] == 'i';
@@ -108,7 +140,7 @@ const RE2* Compile(Call& call, Text pattern, Text match_type) {
   options.set_log_errors(false);
   options.set_max_mem(kMaxRegexpMemory);
   const RE2& regexp = last.regexp.emplace(
-      flags.empty() ? std::string(pattern) : fmt::format("(?{}){}", flags, pattern), options);
+      flags.empty() ? *source : fmt::format("(?{}){}", flags, *source), options);
   if (regexp.ok()) {
     last.pattern = pattern;
     last.match_type = match_type;

@@ -161,6 +161,9 @@ TEST(RegexpTest, Replaces) {
   EXPECT_EQ(replace("aa", "a", "-", 1, -1), "-a");
   EXPECT_EQ(replace("aa", "a", "-", 1, 3), "aa");
   EXPECT_EQ(replace("abz", "(a)(b)(c)?", "\\2\\1\\3\\0\\\\\\n\\"), "baab\\nz");
+  EXPECT_EQ(replace("ab", "[[:alpha:]](?<n>b)", "\\1"), "b");
+  EXPECT_EQ(replace("P<n]", "[][:digit:](?<n>]", "-"), "P---");
+  EXPECT_EQ(replace("<n>", "\\(?<n>", "-"), "-");
   EXPECT_EQ(replace("a", "b", "\\1"), "a");
   EXPECT_EQ(replace("a", "a", "\\1"), RegexpError("Substitution number is out of range"));
 }
@@ -169,6 +172,7 @@ TEST(RegexpTest, Errors) {
   const Argument a = Text("a");
   const std::pair<std::string_view, std::string_view> patterns[] = {
       {"", "Empty pattern is invalid"},
+      {"(?<!a)", "error parsing regexp: invalid named capture: `(?<!a)`"},
       {"(a", "error parsing regexp: missing closing ): `(a`"},
       {"*", "error parsing regexp: missing argument to repetition operator: `"},
       {"\\C", "error parsing regexp: invalid escape sequence: `\\C`"},
