@@ -96,6 +96,8 @@ Significand TakeSignificand(std::string_view& text) {
 struct RealPrefix {
   Significand significand;
   std::optional<int64_t> exponent;
+  // The exponent as it is written needs more than 63 bits.
+  bool has_huge_exponent = false;
   std::string_view text = "0";
   // What the complaint quotes, if the prefix is not all of the text.
   std::optional<std::string_view> truncated;
@@ -112,6 +114,7 @@ RealPrefix RealPrefixOf(std::string_view text) {
       const bool is_negative = TakeSign(rest);
       if (const std::string_view digits = TakeLeadingDigits(rest); !digits.empty()) {
         prefix.exponent = ClampedExponent(is_negative, digits);
+        prefix.has_huge_exponent = ValueOfDigits(digits).value_or(UINT64_MAX) > INT64_MAX;
         size = text.size() - rest.size();
       }
     }
@@ -123,9 +126,12 @@ RealPrefix RealPrefixOf(std::string_view text) {
   return prefix;
 }
 
-// The nearest integer as text. TiDB drops an exponent that is too large, with a warning.
+// The nearest integer, as TiDB's messages quote it. TiDB drops a large exponent with a warning, and
+// leaves a huge one, so that the text is no integer.
 std::string IntegerTextOf(Context& context, const RealPrefix& prefix, std::string_view original) {
   constexpr int64_t kMaxCharacters = 21;
+  const bool is_integer = prefix.text.find_first_of(".eE") == prefix.text.npos;
+  if (is_integer || prefix.has_huge_exponent) return std::string(prefix.text);
   const Significand& number = prefix.significand;
   const int64_t count = std::ssize(number.whole) + prefix.exponent.value_or(0);
   const bool has_sign = prefix.text.starts_with('-') || prefix.text.starts_with('+');
@@ -136,7 +142,8 @@ std::string IntegerTextOf(Context& context, const RealPrefix& prefix, std::strin
   if (count < 0) return "0";
   std::string digits = RoundedDigits(std::string(number.whole).append(number.fraction), count);
   digits.resize(std::max<size_t>(digits.size(), std::max<int64_t>(count, 1)), '0');
-  return number.is_negative ? "-" + digits : digits;
+  const bool keeps_sign = number.is_negative || (has_sign && prefix.exponent.has_value());
+  return keeps_sign ? prefix.text.front() + digits : digits;
 }
 
 struct Integer {

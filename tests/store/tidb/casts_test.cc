@@ -83,6 +83,11 @@ TEST(Casts, ToSigned) {
        {JsonText("\"-99.5e-1x\""), "-10" + Truncation("DOUBLE", "-99.5e-1x")},
        {JsonText("\"12e3\""), "12000"},
        {JsonText("\"1e99\""), "1, warning 1690: BIGINT value is out of range in '1e99'"},
+       {JsonText("\"1e9999999999999999999\""),
+        "0, warning 1690: BIGINT value is out of range in '1e9999999999999999999'"},
+       {JsonText("\"+9999999999999999999\""),
+        "9223372036854775807, warning 1690: BIGINT value is out of range in "
+        "'+9999999999999999999'"},
        {JsonText("null"), "0" + Truncation("INTEGER", "null")},
        {JsonText("[1]"), "0" + Truncation("INTEGER", "[1]")},
        {JsonText("9223372036854775808"), "9223372036854775807" + Overflow("9223372036854775808")}});
