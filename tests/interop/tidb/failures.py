@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import concurrent.futures
 import contextlib
+import functools
 import itertools
 import random
+import re
 import sys
 import threading
 import time
@@ -16,6 +18,7 @@ from disturbances import beside  # noqa: E402
 from harness import Cluster, SqlError, TiDB, await_that  # noqa: E402
 
 ROWS = 5000
+STORE_OUTAGE_SECONDS = 10
 
 
 class Writer:
@@ -66,11 +69,23 @@ def changes(number: int) -> list[str]:
             f"alter table t drop index u{number}"]
 
 
+def succeeds(sql: harness.Connection, statement: str) -> bool:
+    """ADD INDEX asks only the member of PD that TiDB last knew as the leader, and is rolled back if that one is dead."""
+    try:
+        sql.run(statement)
+        return True
+    except SqlError as error:
+        if "index" not in statement or not re.match(r"pd address \(.*\) not available", error.text):
+            raise AssertionError(f"{statement}: {error}") from error
+        print(f"  repeating {statement}: TiDB has asked PD's dead leader", flush=True)
+        return False
+
+
 def change_schema(servers: list[TiDB], number: int) -> None:
     """The servers take turns. When a statement returns, the other one must know the new schema."""
     for turn, statement in enumerate(changes(number)):
         with servers[turn % len(servers)].connect("life") as sql:
-            sql.run(statement)
+            await_that(statement, functools.partial(succeeds, sql, statement), 300)
         schemas = set()
         for server in servers:
             with server.connect("life") as sql:
@@ -138,7 +153,11 @@ def main() -> None:
                 changing = pool.submit(change_schema, servers, number)
                 await_job(first, changing)
                 kill_store_and_pd_leader(cluster, rng)
-                changing.result()
+                writer.await_progress()
+                # ADD INDEX sends its keys to every replica, so it may wait for the store. PD's member stays away.
+                concurrent.futures.wait([changing], STORE_OUTAGE_SECONDS)
+                next(store for store in cluster.stores if store.process is None).launch()
+                changing.result(600)
                 writer.await_progress()
                 cluster.start()
 

@@ -174,8 +174,13 @@ class Cluster:
         return json.loads(http(member.port, f"/pd/api/v1/{path}", body))
 
     def pd_leader(self) -> Server:
-        name = await_that("PD has a leader", lambda: str(self.pd("leader").get("name", "")))
-        return next(pd for pd in self.pds if pd.name == name)
+        def serving() -> list[Server]:
+            # Any member names the last leader that it knew, but only a leader lists the stores.
+            self.pd("stores")
+            name = self.pd("leader").get("name")
+            return [pd for pd in self.pds if pd.name == name and pd.process]
+
+        return await_that("PD has a leader", serving)[0]
 
     def cli(self, *words: object) -> str:
         """Runs `flotilla`, which must succeed, and returns its output."""
