@@ -98,7 +98,12 @@ meta::v1::EtcdTotals EtcdTotalsOf(const MetaReader& reader) {
   for (const mvccpb::KeyValue& pair : MustRead(reader.EtcdRange("", ""))) {
     CountPair(pair, 1, totals);
   }
-  totals.set_forgotten(MustRead(reader.Cluster()).etcd_revision());
+  const meta::v1::ClusterMeta cluster = MustRead(reader.Cluster());
+  totals.set_forgotten(cluster.etcd_revision());
+  // A recovery may have set a key back to a value older than the one that its watchers have seen.
+  if (cluster.recovered_at_ms() != 0) {
+    totals.set_compact_revision(SeenRevision(cluster.etcd_revision()));
+  }
   totals.set_leases(static_cast<int64_t>(MustRead(reader.EtcdLeases()).size()));
   return totals;
 }

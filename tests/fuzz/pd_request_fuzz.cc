@@ -182,6 +182,13 @@ constexpr Call kCalls[] = {
     Unary<&ResourceGroupApi::AcquireTokenBuckets>::kCall,
     Unary<&ExternalTimestampApi::SetExternalTimestamp>::kCall,
     Unary<&ExternalTimestampApi::GetExternalTimestamp>::kCall,
+    Unary<&EtcdApi::DeleteRange>::kCall,
+    Unary<&EtcdApi::Txn>::kCall,
+    Unary<&EtcdApi::Compact>::kCall,
+    Unary<&EtcdApi::LeaseGrant>::kCall,
+    Unary<&EtcdApi::LeaseRevoke>::kCall,
+    Unary<&EtcdApi::LeaseKeepAlive>::kCall,
+    Unary<&EtcdApi::LeaseTimeToLive>::kCall,
 };
 
 class PdRequestTarget final : public fuzz::FuzzTarget {

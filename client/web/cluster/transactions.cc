@@ -154,7 +154,7 @@ toolkit::Json GcToJson(const gc::v1::GetStatusResponse& status, const toolkit::K
   }
   return {{"supported", status.supported()},
           {"automatic", status.automatic()},
-          {"yields", status.application().yields_for_ms() != 0},
+          {"yields", status.application().yields_for_ms() != 0 || status.tidb_since_ms() != 0},
           {"notes", std::move(notes)},
           {"has_txn_data", status.has_txn_data()},
           {"retention_ms", status.retention_ms()},

@@ -115,6 +115,7 @@ TEST_F(CopySourceTest, LeasesAndTheSuspensionOfGcSurviveARecoveryButTheHistoryDo
   pdrecovery::v1::Order order;
   *order.mutable_copy() = Ask(0);
   *order.mutable_limits() = order.copy().limits();
+  order.set_recovered_at_ms(1000);
   EXPECT_FALSE(Has(order.copy(), EtcdChangeKey(1)));
   raft::Snapshot snapshot;
   snapshot.data = Bytes(MakeRecoveredState(order, {}, {}, {}).SerializeAsString());
@@ -122,6 +123,8 @@ TEST_F(CopySourceTest, LeasesAndTheSuspensionOfGcSurviveARecoveryButTheHistoryDo
 
   EXPECT_NE(MustRead(store_.reader().Gc()).tidb_since_ms(), 0);
   EXPECT_EQ(EtcdTotalsOf(store_.reader()).leases(), 1);
+  EXPECT_EQ(EtcdTotalsOf(store_.reader()).compact_revision(),
+            SeenRevision(order.limits().etcd_revision()));
   EXPECT_EQ(CountTidbServers(store_.reader()), 1u);
   Apply(FromText<meta::v1::Command>("etcd {revoke:7}"));
   EXPECT_EQ(CountTidbServers(store_.reader()), 0u);
