@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "common/base/utf8.h"
+#include "store/tidb/expr/casts.h"
 #include "store/tidb/expr/function.h"
 #include "store/tidb/value/charset.h"
 
@@ -18,7 +19,6 @@ using Text = std::string_view;
 
 constexpr int kCorruptZlibData = 1259;
 constexpr int kInvalidCharacters = 1300;
-constexpr int kPacketTooLarge = 1301;
 constexpr int kCannotConvert = 3854;
 constexpr char kUpperDigits[] = "0123456789ABCDEF";
 constexpr char kLowerDigits[] = "0123456789abcdef";
@@ -34,14 +34,8 @@ std::string HexOf(Text bytes, const char* digits) {
 
 // For the functions that TiDB limits too: their result is then null.
 bool FitsPacket(Call& call, Text name, uint64_t bytes) {
-  Context& context = call.context();
-  const size_t limit = context.settings().max_string_bytes;
-  if (bytes <= limit) return true;
-  SqlError error{kPacketTooLarge,
-                 fmt::format("Result of {}() was larger than max_allowed_packet ({}) - truncated",
-                             name, limit)};
-  const bool is_strict = context.is_writing() && !context.Has(Context::kTruncationWarns);
-  is_strict ? context.Fail(std::move(error)) : context.Warn(std::move(error));
+  if (bytes <= call.context().settings().max_string_bytes) return true;
+  OnOversizedResult(call.context(), name);
   return false;
 }
 

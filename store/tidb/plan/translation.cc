@@ -11,6 +11,7 @@
 #include "common/base/status_macros.h"
 #include "store/tidb/codec/datum.h"
 #include "store/tidb/expr/function.h"
+#include "store/tidb/value/number_text.h"
 
 namespace flotilla::store::tidb {
 namespace {
@@ -44,6 +45,11 @@ absl::StatusOr<TypeCode> CodeOf(int number) {
 
 std::string NameOfHybrid(Call& call, int64_t number) {
   return call.TypeOf(0).NameOf(static_cast<uint64_t>(number));
+}
+
+// Unlike a cast, a condition complains of an empty string.
+bool IsTrueText(Call& call, std::string_view text) {
+  return ParseReal(call.context(), text, /*allows_empty=*/false) != 0;
 }
 
 std::vector<std::unique_ptr<Expression>> ListOf(std::unique_ptr<Expression> argument) {
@@ -162,6 +168,11 @@ Translator::Result Translator::AsCondition(const tipb::Expr& message) {
     return Wrap("UnaryNotInt", std::move(value));
   }
   if (value->kind() == Kind::kDecimal) return Wrap("DecimalIsTrue", std::move(value));
+  if (value->kind() == Kind::kString) {
+    static const Function kIsTrue = PerRow<IsTrueText>();
+    ++functions_;
+    return Expression::OfCall("istrue", &kIsTrue, ListOf(std::move(value)), Type::Of(Kind::kInt));
+  }
   // As an integer, 0.4 would be false.
   ASSIGN_OR_RETURN(value, Convert(std::move(value), Kind::kReal));
   return Wrap("RealIsTrue", std::move(value));

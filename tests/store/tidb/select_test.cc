@@ -198,6 +198,9 @@ TEST(OperatorTest, AStringIsTrueByItsValueAsADouble) {
   const Pairs pairs = {{RowKey(1), RowOf({{1, "0.4"}})}, {RowKey(2), RowOf({{1, "0.0"}})}};
   EXPECT_THAT(Select(Dag::OfTable({ColumnOf(1, kText)}).Where(Ref(0)), pairs),
               ElementsAre("'0.4'"));
+  EXPECT_THAT(
+      Select(Dag::OfTable({ColumnOf(1, kText)}).Where(Ref(0)), {{RowKey(1), RowOf({{1, ""}})}}),
+      ElementsAre("error 1292: Truncated incorrect DOUBLE value: ''"));
 }
 
 TEST(OperatorTest, AQuotientIsTrueByTheDigitsThatItHolds) {
