@@ -195,13 +195,41 @@ std::optional<bool> HasCandidate(Call& call, const Arguments& arguments) {
   return Contains(budget, *document, ValueAt(arguments, 1));
 }
 
-bool IsMemberOf(Call&, Json value, Json document) {
-  const JsonView array(document);
-  if (!array.is_array()) return Compare(value, document) == 0;
+std::optional<bool> IsMemberOf(Call&, const Arguments& arguments) {
+  if (arguments.IsNull(0) || arguments.IsNull(1)) return std::nullopt;
+  const JsonView value = ValueAt(arguments, 0);
+  const JsonView array = ValueAt(arguments, 1);
+  if (!array.is_array()) return Compare(value, array) == 0;
   for (size_t i = 0; i < array.size(); ++i) {
-    if (Compare(array[i], JsonView(value)) == 0) return true;
+    if (Compare(array[i], value) == 0) return true;
   }
   return false;
+}
+
+// As Variadic, but a null argument keeps the later ones from being evaluated, which are often
+// casts that can fail. With `kHasValues`, arguments 2, 4 and so on may be null.
+template <auto kFunction, bool kHasValues = false>
+Function UntilNull(std::vector<Kind> kinds, size_t optional, size_t repeated) {
+  Function function = Variadic<kFunction>(std::move(kinds), optional, repeated);
+  function.kernel = [](Call& call, Rows rows, Column& result) {
+    std::vector<const Column*> columns(call.argument_count());
+    std::vector<uint32_t> open(rows.begin(), rows.end());
+    const auto is_value = [](size_t i) { return kHasValues && i > 0 && i % 2 == 0; };
+    for (const bool values : {false, true}) {
+      for (size_t i = 0; i < columns.size(); ++i) {
+        if (is_value(i) != values) continue;
+        columns[i] = &call.Evaluate(i, open);
+        if (!values) std::erase_if(open, [&](uint32_t row) { return columns[i]->IsNull(row); });
+      }
+    }
+    for (const uint32_t row : rows) {
+      if (call.context().failed()) return;
+      if (const auto value = kFunction(call, Arguments(columns, row))) {
+        result.Set(row, static_cast<function_internal::HeldType<decltype(value)>>(*value));
+      }
+    }
+  };
+  return function;
 }
 
 }  // namespace
@@ -214,16 +242,16 @@ void AddJsonFunctions(FunctionTable& table) {
   table.Add("JsonValidStringSig", PerRow<IsValidText>());
   table.Add("JsonValidOthersSig", {IsValidOther, Kind::kInt, {kString}});
   table.Add("JsonUnquoteSig", PerRow<Unquote>());
-  table.Add("JsonMemberOfSig", PerRow<IsMemberOf>());
-  table.Add("JsonExtractSig", Variadic<Extract>({kJson, kString}, 0, 1));
+  table.Add("JsonMemberOfSig", UntilNull<IsMemberOf>({kJson, kJson}, 0, 0));
+  table.Add("JsonExtractSig", UntilNull<Extract>({kJson, kString}, 0, 1));
   table.Add("JsonArraySig", Variadic<MakeArray>({kJson}, 1, 1));
   table.Add("JsonObjectSig", Variadic<MakeObject>({kString, kJson}, 2, 2));
-  table.Add("JsonMergeSig", Variadic<MergeAll>({kJson, kJson}, 0, 1));
-  table.Add("JsonSetSig", Variadic<PutAll<true>>({kJson, kString, kJson}, 0, 2));
-  table.Add("JsonInsertSig", Variadic<PutAll<false>>({kJson, kString, kJson}, 0, 2));
-  table.Add("JsonRemoveSig", Variadic<RemoveAll>({kJson, kString}, 0, 1));
+  table.Add("JsonMergeSig", UntilNull<MergeAll>({kJson, kJson}, 0, 1));
+  table.Add("JsonSetSig", UntilNull<PutAll<true>, true>({kJson, kString, kJson}, 0, 2));
+  table.Add("JsonInsertSig", UntilNull<PutAll<false>, true>({kJson, kString, kJson}, 0, 2));
+  table.Add("JsonRemoveSig", UntilNull<RemoveAll>({kJson, kString}, 0, 1));
   table.Add("JsonLengthSig", Variadic<Length>({kJson, kString}, 1, 0));
-  table.Add("JsonContainsSig", Variadic<HasCandidate>({kJson, kJson, kString}, 1, 0));
+  table.Add("JsonContainsSig", UntilNull<HasCandidate>({kJson, kJson, kString}, 1, 0));
 }
 
 }  // namespace flotilla::store::tidb

@@ -174,6 +174,16 @@ TEST(JsonFunctionsTest, ContainsLooksIntoArraysAndMemberOfDoesNot) {
   EXPECT_EQ(Evaluate("JsonContainsSig", {Doc(kObject), Doc("2"), Text("$.x")}), "NULL");
 }
 
+TEST(JsonFunctionsTest, ArgumentsAfterANullAreNotEvaluated) {
+  const Argument failing = Apply("JsonRemoveSig", {Doc("1"), Text("$")});
+  for (const char* name : {"JsonMergeSig", "JsonContainsSig", "JsonMemberOfSig"}) {
+    EXPECT_EQ(Evaluate(name, {Null(Kind::kJson), failing}), "NULL") << name;
+    EXPECT_EQ(Evaluate(name, {Doc("1"), failing}), "error 1105: Invalid path expression") << name;
+  }
+  EXPECT_EQ(Evaluate("JsonSetSig", {Doc("1"), Text("$"), failing, Null(Kind::kString), failing}),
+            "NULL");
+}
+
 TEST(JsonFunctionsTest, LengthCountsChildren) {
   EXPECT_EQ(Evaluate("JsonLengthSig", {Doc(kObject)}), "3");
   EXPECT_EQ(Evaluate("JsonLengthSig", {Doc(kObject), Text("$.a[1]")}), "2");
