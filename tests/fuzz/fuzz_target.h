@@ -40,6 +40,9 @@ std::unique_ptr<FuzzTarget> MakeSqlTarget();
 std::unique_ptr<FuzzTarget> MakeQueryTarget();
 std::unique_ptr<FuzzTarget> MakeBackupRowsTarget();
 std::unique_ptr<FuzzTarget> MakeLogSegmentTarget();
+std::unique_ptr<FuzzTarget> MakeTidbJsonTarget();
+std::unique_ptr<FuzzTarget> MakeTidbFunctionTarget();
+std::unique_ptr<FuzzTarget> MakeTidbPlanTarget();
 
 struct NamedTarget {
   std::string_view name;
@@ -69,6 +72,9 @@ inline constexpr NamedTarget kTargets[] = {
     {"query", MakeQueryTarget},
     {"backup_rows", MakeBackupRowsTarget},
     {"log_segment", MakeLogSegmentTarget},
+    {"tidb_json", MakeTidbJsonTarget},
+    {"tidb_function", MakeTidbFunctionTarget},
+    {"tidb_plan", MakeTidbPlanTarget},
 };
 
 }  // namespace flotilla::fuzz
