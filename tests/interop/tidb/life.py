@@ -204,19 +204,23 @@ def check_gc(tidb: TiDB, sql: Connection) -> None:
     sql.run("alter table kept add index by_k (k), add index by_u (u)", "alter table kept drop index by_u")
     kept = digest(sql, "kept")
     sql.run("create table large (id int primary key auto_increment, noise blob)", "insert into large (noise) values ('')")
-    for _ in range(15):
-        sql.run("insert into large (noise) select concat(random_bytes(1024), random_bytes(1024)) from large")
+    # With a constant length, TiDB would draw the bytes once, and the rows would compress.
+    for _ in range(16):
+        sql.run("insert into large (noise) select random_bytes(1024 - id % 2) from large")
+    # A store that stops flushes its memtables, which could hold all these rows.
+    cluster_of(tidb).stores[0].stop()
+    cluster_of(tidb).start()
+    full = stored_bytes()
+    assert full > 60 << 20, f"the table takes only {full} bytes"
     sql.run("drop table large")
     for number in range(40):
         sql.run("create table small (id int primary key)", *["insert into small values (1)"] * (number % 2), "drop table small")
     dropped = sql.value("select now()")
     await_that("the lifetime has passed", lambda: sql.value(f"select now() > '{dropped}' + interval 602 second") == "1", 700)
-    # Unflushed rows are in no file, and at most a memtable of them can be.
-    full = stored_bytes()
+    assert stored_bytes() > 60 << 20, "the table is gone although it can be recovered"
     sql.run("set global tidb_gc_enable = on")
     await_that("TiDB has destroyed the ranges", lambda: sql.value("select count(*) from mysql.gc_delete_range") == "0", 900)
     await_that("their space is free", lambda: stored_bytes() < 8 << 20, 120)
-    assert full > 32 << 20, f"the table took only {full} bytes"
     print(f"  {full >> 20} MiB before, {stored_bytes() >> 20} MiB after")
     expect(digest(sql, "kept"), kept)
     sql.run("admin check table kept")
