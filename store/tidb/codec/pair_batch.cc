@@ -63,7 +63,7 @@ void PairBatch::ParsePairs() {
 const Column& PairBatch::column(size_t index) {
   Column& column = columns_[index];
   if (is_decoded_[index]) return column;
-  is_decoded_[index] = true;
+
   const StoredColumn& stored = layout_.columns()[index];
   column.Reset(stored.type.kind(), size);
   if (!are_parsed_) ParsePairs();
@@ -77,6 +77,8 @@ const Column& PairBatch::column(size_t index) {
     if (!SetFromCell(cell, stored.type, *context_, column, row)) [[unlikely]]
       Fail(row, fmt::format("has a malformed value in column {}", stored.id));
   }
+  // The error that has cut the decoding short may still be forgiven.
+  is_decoded_[index] = !context_->failed();
   return column;
 }
 

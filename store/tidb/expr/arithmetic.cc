@@ -151,7 +151,7 @@ Decimal AbsDecimal(Call&, const Decimal& value) {
 
 void AddArithmetic(FunctionTable& table) {
   table.Add("PlusInt", PerRow<PlusInt>());
-  table.Add("PlusReal", PerRow<PlusReal>());
+  table.Add("PlusReal", PerRow<PlusReal, Evaluation::kOfAll>());
   table.Add("PlusDecimal", PerRow<PlusDecimal>());
   table.Add("MinusInt", PerRow<MinusInt>());
   table.Add("MinusReal", PerRow<MinusReal>());

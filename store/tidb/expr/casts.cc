@@ -252,6 +252,8 @@ struct ToDecimal {
   static Decimal From(Call& call, double value) {
     // Unlike the others, this cast does not look at the sign of its type.
     if (call.is_in_union() && value < 0) return {};
+    if (std::isinf(value))
+      call.context().Fail(SqlError::Truncated("DECIMAL", value < 0 ? "-Inf" : "Inf"));
     const ParsedDecimal parsed = DecimalOfReal(value);
     if (parsed.flaw == Flaw::kOverflow) {
       call.context().OnOverflow(BareOverflow(),

@@ -21,7 +21,8 @@ bool IsBinaryString(const Type& type) {
   const bool is_string = type.code == TypeCode::kChar || type.code == TypeCode::kVarchar ||
                          type.code == TypeCode::kVarString || IsBlob(type.code) ||
                          type.code == TypeCode::kUnspecified;
-  return is_string && type.collation->is_binary();
+  // TiDB sends the collation that it has derived from the argument, but the charset of the type.
+  return is_string && (type.collation->is_binary() || type.charset == "binary");
 }
 
 // The length of BINARY(n), and 0 for other types.

@@ -112,12 +112,12 @@ void In(Call& call, Rows rows, Column& result) {
 
 void AddComparisons(FunctionTable& table) {
   ForEachKind([&]<typename T>(const std::string& kind) {
-    table.Add("LT" + kind, PerRow<Holds<T, std::less<>>>());
-    table.Add("LE" + kind, PerRow<Holds<T, std::less_equal<>>>());
-    table.Add("GT" + kind, PerRow<Holds<T, std::greater<>>>());
-    table.Add("GE" + kind, PerRow<Holds<T, std::greater_equal<>>>());
-    table.Add("EQ" + kind, PerRow<Holds<T, std::equal_to<>>>());
-    table.Add("NE" + kind, PerRow<Holds<T, std::not_equal_to<>>>());
+    table.Add("LT" + kind, PerRow<Holds<T, std::less<>>, Evaluation::kOfAll>());
+    table.Add("LE" + kind, PerRow<Holds<T, std::less_equal<>>, Evaluation::kOfAll>());
+    table.Add("GT" + kind, PerRow<Holds<T, std::greater<>>, Evaluation::kOfAll>());
+    table.Add("GE" + kind, PerRow<Holds<T, std::greater_equal<>>, Evaluation::kOfAll>());
+    table.Add("EQ" + kind, PerRow<Holds<T, std::equal_to<>>, Evaluation::kOfAll>());
+    table.Add("NE" + kind, PerRow<Holds<T, std::not_equal_to<>>, Evaluation::kOfAll>());
     table.Add("NullEQ" + kind, PerRow<IsSame<T>>());
     table.Add(kind + "IsNull", PerRow<IsNull<T>>());
     table.Add("In" + kind, {In<T>, Kind::kInt, {kKindOf<T>, kKindOf<T>}, 1, 1});

@@ -51,9 +51,20 @@ int FieldOfTime(Call&, Time time) {
   return time.fields().*kField;
 }
 
+// In TiDB an error within the argument makes these functions null, for that row alone.
 template <int64_t DurationParts::*kPart>
-int64_t PartOfDuration(Call&, Duration duration) {
-  return PartsOf(duration).*kPart;
+void PartOfDuration(Call& call, Rows rows, Column& result) {
+  Context& context = call.context();
+  const Column& durations = call.Evaluate(0, rows);
+  if (!context.failed()) {
+    for (const uint32_t row : rows) {
+      if (!durations.IsNull(row)) result.Set(row, PartsOf(durations.At<Duration>(row)).*kPart);
+    }
+  } else if (context.Forgive() && rows.size() > 1) {
+    for (size_t i = 0; i < rows.size() && !context.failed(); ++i) {
+      PartOfDuration<kPart>(call, rows.subspan(i, 1), result);
+    }
+  }
 }
 
 int64_t TimeToSec(Call&, Duration duration) { return duration.nanoseconds / 1'000'000'000; }
@@ -239,10 +250,11 @@ void AddDateFunctions(FunctionTable& table) {
   table.Add("Year", PerRow<FieldOfTime<&Time::Fields::year>>());
   table.Add("Month", PerRow<FieldOfTime<&Time::Fields::month>>());
   table.Add("DayOfMonth", PerRow<FieldOfTime<&Time::Fields::day>>());
-  table.Add("Hour", PerRow<PartOfDuration<&DurationParts::hours>>());
-  table.Add("Minute", PerRow<PartOfDuration<&DurationParts::minutes>>());
-  table.Add("Second", PerRow<PartOfDuration<&DurationParts::seconds>>());
-  table.Add("MicroSecond", PerRow<PartOfDuration<&DurationParts::microseconds>>());
+  table.Add("Hour", {PartOfDuration<&DurationParts::hours>, Kind::kInt, {Kind::kDuration}});
+  table.Add("Minute", {PartOfDuration<&DurationParts::minutes>, Kind::kInt, {Kind::kDuration}});
+  table.Add("Second", {PartOfDuration<&DurationParts::seconds>, Kind::kInt, {Kind::kDuration}});
+  table.Add("MicroSecond",
+            {PartOfDuration<&DurationParts::microseconds>, Kind::kInt, {Kind::kDuration}});
   table.Add("TimeToSec", PerRow<TimeToSec>());
   table.Add("Date", PerRow<Date>());
   table.Add("MonthName", PerRow<MonthName>());

@@ -75,7 +75,16 @@ class Arguments {
   const uint32_t row_;
 };
 
+// TiDB evaluates no argument after a null one, so that it raises no error. Comparisons are among
+// the exceptions.
+enum class Evaluation : uint8_t { kUntilNull, kOfAll };
+
 namespace function_internal {
+
+// With `drops_nulls`, `rows` may lose those in which the argument is null. It then points to
+// `open`.
+const Column& EvaluateArgument(Call& call, size_t i, bool drops_nulls, Rows& rows,
+                               std::vector<uint32_t>& open);
 
 // The type in which a column holds a parameter or result of type T.
 template <typename T>
@@ -115,10 +124,15 @@ void Store(Context& context, Column& column, uint32_t row, Result result) {
   }
 }
 
-template <auto kFunction, typename Result, typename... Parameters, size_t... kIndex>
+template <auto kFunction, Evaluation kEvaluation, typename Result, typename... Parameters,
+          size_t... kIndex>
 Function PerRow(Result (*)(Call&, Parameters...), std::index_sequence<kIndex...>) {
   const auto kernel = [](Call& call, Rows rows, Column& result) {
-    [[maybe_unused]] const Column* const columns[] = {&call.Evaluate(kIndex, rows)..., nullptr};
+    constexpr bool kIsLazy = kEvaluation == Evaluation::kUntilNull;
+    [[maybe_unused]] std::vector<uint32_t> open;
+    [[maybe_unused]] const Column* const columns[] = {
+        &EvaluateArgument(call, kIndex, kIsLazy && !kIsOptional<Parameters>, rows, open)...,
+        nullptr};
     for (const uint32_t row : rows) {
       if (call.context().failed()) [[unlikely]]
         return;
@@ -137,9 +151,10 @@ constexpr auto IndexesOf(Result (*)(Call&, Parameters...)) {
 
 }  // namespace function_internal
 
-template <auto kFunction>
+template <auto kFunction, Evaluation kEvaluation = Evaluation::kUntilNull>
 Function PerRow() {
-  return function_internal::PerRow<kFunction>(kFunction, function_internal::IndexesOf(kFunction));
+  return function_internal::PerRow<kFunction, kEvaluation>(kFunction,
+                                                           function_internal::IndexesOf(kFunction));
 }
 
 // For `Result kFunction(Call&, const Arguments&)`. The parameters are the fields of Function.

@@ -80,6 +80,12 @@ class Context {
   void OnInvalidTime(SqlError error);
   void OnDivisionByZero();
 
+  // Forgets an error that a value has caused, but not one of a limit. True: none is left.
+  bool Forgive() {
+    if (failed() && error_->code != SqlError::kOther) error_.reset();
+    return !failed();
+  }
+
   bool failed() const { return error_.has_value(); }
   const std::optional<SqlError>& error() const { return error_; }
   const std::vector<SqlError>& warnings() const { return warnings_; }

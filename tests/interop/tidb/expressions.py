@@ -52,11 +52,20 @@ FORMS = {
     "last": ("select /*+ limit_to_cop() */ n from {t} order by {e} desc, n limit 9", "TopN"),
 }
 UNUSED_HINT, OTHER_ERROR = 1815, 1105
+# TiDB replaces all other codes that a store sends by OTHER_ERROR.
+CODES_OF_STORES = {1292, 1365, 1690}
 # Without statistics, TiDB would otherwise plan each partition as a table of its own.
 DYNAMIC_PARTITIONS = "set tidb_opt_fix_control = '44262:ON'"
 ZONES = ["Asia/Shanghai", "America/New_York", "+05:30", "UTC"]
 # An error hides all other rows, so a query that fails is repeated on this many single rows.
 ROWS_AFTER_ERROR = 10
+# Differences that pass, as patterns for their descriptions. docs/using/tidb.md names them too.
+KNOWN = [
+    # TiDB's logarithm is wrong for subnormal numbers: it gives -709 for this one, instead of -744.
+    r"^(ln|log|log2|log10|pow)\([^\n]*='5e-324'",
+    # Stores cut a product at 31 digits after the point. TiDB shows no more, but some of its functions see the others.
+    r"^[^\n]+\((d65 \* d\w+|d\w+ \* d65)\)",
+]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -114,7 +123,8 @@ def outcome_of(sql: Connection, query: str) -> Outcome:
 
 
 def are_close(a: Row, b: Row) -> bool:
-    return all(x == y or x and y and math.isclose(float(x), float(y), rel_tol=1e-13) for x, y in zip(a, b))
+    """The error of TiDB's power grows with the exponent, to about a thousand units in the last place."""
+    return all(x == y or x and y and math.isclose(float(x), float(y), rel_tol=1e-12) for x, y in zip(a, b))
 
 
 @dataclasses.dataclass
@@ -123,7 +133,7 @@ class Trial:
     pushed: Outcome
     above: Outcome
     embedded: Outcome | None
-    # One of "same", "rounding", "either" (TiDB disagrees with itself) and "wrong".
+    # One of "same", "rounding", "known", "either" (TiDB disagrees with itself) and "wrong".
     verdict: str = "same"
 
 
@@ -137,12 +147,14 @@ class Tester:
         self.pushes: collections.Counter[str] = collections.Counter()
 
     def gist(self, message: tuple[int, str]) -> tuple[int, str]:
-        return message if self.options.texts else (message[0], "")
+        code, text = message
+        return code if code in CODES_OF_STORES else OTHER_ERROR, text if self.options.texts else ""
 
     def agree(self, a: Outcome, b: Outcome) -> bool:
         if a.error and b.error:
-            # This code says nothing, so the texts must begin alike.
-            return self.gist(a.error) == self.gist(b.error) and (a.error[0] != OTHER_ERROR or a.error[1][:12] == b.error[1][:12])
+            # Where the code says nothing, the texts must begin alike.
+            begin_alike = a.error[0] in CODES_OF_STORES or a.error[1][:12] == b.error[1][:12]
+            return self.gist(a.error) == self.gist(b.error) and begin_alike
         return a.error == b.error and a.rows == b.rows and set(map(self.gist, a.warnings)) == set(map(self.gist, b.warnings))
 
     def is_between(self, ours: Outcome, a: Outcome, b: Outcome) -> bool:
@@ -206,6 +218,8 @@ class Tester:
             count = case.table.rows if self.options.all_rows else min(case.table.rows, ROWS_AFTER_ERROR)
             singles = (self.run(dataclasses.replace(case, row=row)) for row in self.rng.sample(range(case.table.rows), count))
             trial = next((self.smallest(one) for one in singles if one.verdict == "wrong"), trial)
+        if trial.verdict == "wrong" and any(re.search(pattern, self.describe(trial), re.S) for pattern in KNOWN):
+            trial.verdict = "known"
         self.counts[trial.verdict] += 1
         if trial.verdict == "wrong":
             self.record(trial.case.expression.function or trial.case.form, self.describe(trial))
@@ -275,7 +289,8 @@ class Tester:
         never = sorted(name for name, count in self.pushes.items() if name and not count)
         if never:
             print("never pushed:", *never)
-        names = {"either": "where TiDB disagrees with itself", "rounding": "differ in the last digits"}
+        names = {"either": "where TiDB disagrees with itself", "rounding": "differ in the last digits",
+                 "known": "differ as known"}
         print(f"seed {self.options.seed}:", ", ".join(f"{count} {names.get(name, name)}" for name, count in self.counts.items()))
         return not self.differences and self.counts["same"] + self.counts["either"] + self.counts["rounding"] > 0
 

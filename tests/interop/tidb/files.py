@@ -164,7 +164,9 @@ def tidied(tidb: TiDB) -> Iterator[Connection]:
         values = set(sql.texts(variables))
         sql.run("set foreign_key_checks = 0")
         yield sql
-        sql.run(*(f"set global {name} = {value}" for name, value in values - set(sql.texts(variables))))
+        # The external timestamp can only rise.
+        changed = [(name, value) for name, value in values - set(sql.texts(variables)) if name != "tidb_external_ts"]
+        sql.run(*(f"set global {name} = {value}" for name, value in changed))
         if sql.rows("show tables from test"):
             sql.run("drop database test", "create database test")
         for kind, query in objects.items():

@@ -290,6 +290,17 @@ TEST(Casts, StringsAreCutAndPadded) {
   ExpectCasts(huge, {{Text("a"), "error " + oversized}}, Strict());
 }
 
+TEST(Casts, BinaryIsPaddedWhateverCollationTiDbHasDerived) {
+  Type type = StringType(TypeCode::kChar, 3);
+  type.charset = "binary";
+  EXPECT_EQ(Evaluate("CastStringAsString", {Text("a")}, type), std::string("a\0\0", 3));
+}
+
+TEST(Casts, InfinityIsNoDecimal) {
+  EXPECT_EQ(Evaluate("CastRealAsDecimal", {Real(HUGE_VAL)}),
+            "error 1292: Truncated incorrect DECIMAL value: 'Inf'");
+}
+
 TEST(Casts, ToJson) {
   const auto binary = [](int length) {
     return Constant(std::string_view("a"), StringType(TypeCode::kChar, length, -63));

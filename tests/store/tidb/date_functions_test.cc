@@ -59,6 +59,13 @@ TEST(DateFunctions, ZeroAndInvalidDates) {
             "error 1292: Incorrect datetime value: '0000-00-00'");
 }
 
+TEST(DateFunctions, PartsOfDurationsAreNullAfterAnErrorInTheirArgument) {
+  const Argument flawed = Apply("CastStringAsDuration", {Text("x")});
+  EXPECT_EQ(Evaluate("Hour", {flawed}, std::nullopt, Strict()), "NULL");
+  EXPECT_EQ(Evaluate("TimeToSec", {flawed}, std::nullopt, Strict()),
+            "error 1292: Truncated incorrect time value: 'x'");
+}
+
 TEST(DateFunctions, WeeksInAllModes) {
   const auto weeks = [](const Argument& date) {
     std::string all;

@@ -250,6 +250,25 @@ TEST(OperatorTest, AnErrorLeavesNoRowsAndWarningsAreCounted) {
   EXPECT_THAT(failed.chunks(), IsEmpty());
 }
 
+TEST(OperatorTest, AnArgumentAfterANullOneRaisesNoErrorExceptInAComparison) {
+  const tipb::Expr overflow = CallOf(tipb::PlusInt, {Ref(0), Number(INT64_MAX)});
+  const Pairs pairs = TableOf({1, std::nullopt});
+  EXPECT_THAT(Select(ScanOfNumbers().Project({CallOf(tipb::BitAndSig, {Ref(1), overflow})}), pairs),
+              ElementsAre("1", "NULL"));
+  EXPECT_THAT(Select(ScanOfNumbers().Project({CallOf(tipb::LTInt, {Ref(1), overflow})}), pairs),
+              ElementsAre(StartsWith("error 1690")));
+}
+
+TEST(OperatorTest, AnErrorThatHourForgivesCostsNoOtherRowOrColumn) {
+  // The overflow in the second row comes before the first use of column 1.
+  const tipb::Expr one =
+      CallOf(tipb::GTInt, {CallOf(tipb::PlusInt, {Ref(0), Number(INT64_MAX)}), Ref(1)});
+  const tipb::Expr second =
+      CallOf(tipb::Second, {CallOf(tipb::CastIntAsDuration, {one}, TypeCode::kDuration)});
+  EXPECT_THAT(Select(ScanOfNumbers().Project({second, Ref(1)}), TableOf({5, 6})),
+              ElementsAre("1 5", "NULL 6"));
+}
+
 TEST(OperatorTest, EachExecutorHasASummary) {
   Dag dag = ScanOfNumbers().Where(Ref(1)).Limit(1);
   dag.message.set_collect_execution_summaries(true);
