@@ -45,7 +45,11 @@ bool IsDeletedAt(const KeyState& state, Timestamp version) {
 
 absl::StatusOr<bool> ReadRow(Reader& reader, const ReadRules& rules, const KeyState& state,
                              Row& row) {
-  row = Row();
+  // The value keeps its memory, which spares a scan an allocation for each row.
+  row.value.clear();
+  row.commit_ts = 0;
+  row.lock = nullptr;
+  row.newer = nullptr;
   row.key = state.key;
   const LockEffect effect = EffectOfLock(rules, state);
   if (effect == LockEffect::kBlocks) {
@@ -62,11 +66,16 @@ absl::StatusOr<bool> ReadRow(Reader& reader, const ReadRules& rules, const KeySt
     row.newer = &*state.newest;
     return true;
   }
+  const auto take = [&](const CommitRecord& put) -> absl::StatusOr<bool> {
+    row.commit_ts = put.commit_ts;
+    if (!rules.key_only) RETURN_IF_ERROR(reader.ReadValue(state.engine_key, put, row.value));
+    return true;
+  };
+  if (state.newest && state.newest->kind == Kind::kPut && state.newest->commit_ts <= rules.version)
+      [[likely]]
+    return take(*state.newest);
   ASSIGN_OR_RETURN(const auto put, reader.PutAt(state.engine_key, state.newest, rules.version));
-  if (!put) return false;
-  row.commit_ts = put->commit_ts;
-  if (!rules.key_only) RETURN_IF_ERROR(reader.ReadValue(state.engine_key, *put, row.value));
-  return true;
+  return put ? take(*put) : false;
 }
 
 KeyCursor::KeyCursor(const engine::KvEngine& engine, engine::ReadOptions options, bool reverse,

@@ -17,7 +17,7 @@ import statistics
 import sys
 import threading
 import time
-from typing import Callable
+from typing import Callable, Sequence
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "interop/tidb"))
@@ -42,8 +42,8 @@ def timed(tidb: TiDB, work: Callable[[], object]) -> tuple[float, float]:
     return time.monotonic() - began, usage_of(store_pids(tidb)).since(before).cpu_seconds
 
 
-def medians(rounds: list[tuple[float, float, float]]) -> list[float]:
-    return [statistics.median(one[i] for one in rounds) for i in range(3)]
+def medians(rounds: Sequence[Sequence[float]]) -> list[float]:
+    return [statistics.median(column) for column in zip(*rounds)]
 
 
 def settle(*servers: TiDB) -> None:
@@ -70,23 +70,27 @@ def tpch(ours: TiDB, theirs: TiDB, options: argparse.Namespace) -> None:
 
 
 def oltp(ours: TiDB, theirs: TiDB, options: argparse.Namespace) -> None:
-    def measure(bench: loads.Sysbench, workload: str) -> tuple[float, float]:
-        before = usage_of(store_pids(bench.tidb))
+    def measure(bench: loads.Sysbench, workload: str) -> tuple[float, ...]:
+        """The rate, and the CPU seconds for each query of TiDB and of the stores."""
+        groups = [[bench.tidb.pid], store_pids(bench.tidb)]
+        before = [usage_of(pids) for pids in groups]
         transactions, queries = bench.run(workload, options.seconds)
-        return transactions / options.seconds, usage_of(store_pids(bench.tidb)).since(before).cpu_seconds / queries
+        cpu = (usage_of(pids).since(usage).cpu_seconds / queries for pids, usage in zip(groups, before))
+        return transactions / options.seconds, *cpu
 
     benches = [loads.Sysbench(tidb, options.rows, options.threads) for tidb in (ours, theirs)]
     for bench in benches:
         bench.prepare()
-    print(f"| sysbench, {options.threads} threads | Flotilla, transactions/s | embedded | ratio | stores' CPU, µs/query |\n"
-          "|---|--:|--:|--:|--:|")
+    print(f"| sysbench, {options.threads} threads | Flotilla, transactions/s | embedded | ratio "
+          "| stores' CPU, µs/query | TiDB's | TiDB's with the embedded store |\n|---|--:|--:|--:|--:|--:|--:|")
     for workload in "oltp_read_only", "oltp_read_write":
         for bench in benches:
             bench.run(workload, 2)
         settle(ours, theirs)
-        rounds = [(*measure(benches[0], workload), measure(benches[1], workload)[0]) for _ in range(options.rounds)]
-        rate, cpu, reference = medians(rounds)
-        print(f"| {workload} | {rate:,.0f} | {reference:,.0f} | {rate / reference:.2f} | {1e6 * cpu:,.0f} |")
+        rounds = [(*measure(benches[0], workload), *measure(benches[1], workload)) for _ in range(options.rounds)]
+        rate, tidb_cpu, cpu, reference, embedded_cpu, _ = medians(rounds)
+        print(f"| {workload} | {rate:,.0f} | {reference:,.0f} | {rate / reference:.2f} | {1e6 * cpu:,.0f} "
+              f"| {1e6 * tidb_cpu:,.0f} | {1e6 * embedded_cpu:,.0f} |")
 
 
 def fill(sql: harness.Connection, rows: int) -> str:

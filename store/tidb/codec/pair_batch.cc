@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -16,7 +17,10 @@ PairBatch::PairBatch(Layout layout, Context* context)
       is_decoded_(columns_.size()) {}
 
 void PairBatch::Add(std::string_view key, std::string_view value) {
-  pairs_.push_back({bytes_.size(), key.size(), value.size()});
+  Pair& pair = pairs_.emplace_back();
+  pair.offset = bytes_.size();
+  pair.key_size = key.size();
+  pair.value_size = value.size();
   bytes_.append(key).append(value);
   rows.push_back(static_cast<uint32_t>(size++));
 }
@@ -44,17 +48,20 @@ void PairBatch::Fail(uint32_t row, std::string_view problem) {
 
 void PairBatch::ParsePairs() {
   are_parsed_ = true;
+  parsed_.resize(std::max(parsed_.size(), size));
   for (const uint32_t row : rows) {
-    Pair& pair = pairs_[row];
+    const Pair& pair = pairs_[row];
+    Parsed& parsed = parsed_[row];
     const std::string_view value(bytes_.data() + pair.offset + pair.key_size, pair.value_size);
     if (!layout_.is_index() && RowView::IsOfFormat2(value)) {
-      pair.view = RowView::Parse(value);
-      if (!pair.view.has_value()) return Fail(row, "is malformed");
+      parsed.view = RowView::Parse(value);
+      if (!parsed.view.has_value()) return Fail(row, "is malformed");
       continue;
     }
-    pair.first_cell = cells_.size();
+    parsed.view.reset();
+    parsed.first_cell = cells_.size();
     cells_.resize(cells_.size() + columns_.size());
-    if (!layout_.Split(KeyOf(row), value, std::span(cells_).subspan(pair.first_cell))) {
+    if (!layout_.Split(KeyOf(row), value, std::span(cells_).subspan(parsed.first_cell))) {
       return Fail(row, "is malformed");
     }
   }
@@ -71,9 +78,9 @@ const Column& PairBatch::column(size_t index) {
   for (const uint32_t row : rows) {
     if (context_->failed()) [[unlikely]]
       break;
-    const Pair& pair = pairs_[row];
-    const Cell cell = pair.view.has_value() ? layout_.Find(index, KeyOf(row), *pair.view, hint)
-                                            : cells_[pair.first_cell + index];
+    const Parsed& parsed = parsed_[row];
+    const Cell cell = parsed.view.has_value() ? layout_.Find(index, KeyOf(row), *parsed.view, hint)
+                                              : cells_[parsed.first_cell + index];
     if (!SetFromCell(cell, stored.type, *context_, column, row)) [[unlikely]]
       Fail(row, fmt::format("has a malformed value in column {}", stored.id));
   }

@@ -33,8 +33,10 @@ class PairBatch final : public Batch {
     size_t offset = 0;
     size_t key_size = 0;
     size_t value_size = 0;
-    // A row of format 2 has a view, and all other pairs have cells.
-    std::optional<RowView> view = std::nullopt;
+  };
+  // A row of format 2 has a view, and all other pairs have cells.
+  struct Parsed {
+    std::optional<RowView> view;
     size_t first_cell = 0;
   };
 
@@ -45,6 +47,7 @@ class PairBatch final : public Batch {
   Context* const context_;
   std::string bytes_;
   std::vector<Pair> pairs_;
+  std::vector<Parsed> parsed_;
   bool are_parsed_ = false;
   std::vector<Cell> cells_;
   std::vector<Column> columns_;
