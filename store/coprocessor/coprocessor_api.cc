@@ -220,7 +220,7 @@ absl::Status CoprocessorApi::Job::Finish(Plan::Need need) {
     consumed.set_start(reading_.reverse ? last_key_ : ranges.begin()->start());
     consumed.set_end(reading_.reverse ? ranges.rbegin()->end() : last_key_ + '\0');
   }
-  shared_.rows.Increment(rows_);
+  shared_.rows.Increment(static_cast<double>(rows_));
   kvrpcpb::ExecDetailsV2& details = *response.mutable_exec_details_v2();
   details.mutable_scan_detail_v2()->set_processed_versions(rows_);
   details.mutable_scan_detail_v2()->set_total_versions(rows_);

@@ -66,7 +66,7 @@ std::optional<size_t> PayloadSize(char flag, std::string_view in) {
 }
 
 void AppendVarint(DatumFlag flag, uint64_t bits, std::string& out) {
-  out += flag;
+  out.push_back(flag);
   PutVarint64(out, bits);
 }
 
@@ -195,26 +195,26 @@ void AppendDatum(const Column& column, uint32_t row, const Type& type, absl::Tim
     case Kind::kReal: {
       const double value = column.At<double>(row);
       const auto bits = std::bit_cast<uint64_t>(value);
-      out += kDoubleFlag;
+      out.push_back(kDoubleFlag);
       return PutBigEndian64(out, value >= 0 ? bits | kSignBit : ~bits);
     }
     case Kind::kDecimal:
-      out += kDecimalFlag;
+      out.push_back(kDecimalFlag);
       return column.At<Decimal>(row).AppendBinary(out, type.length);
     case Kind::kString:
       return AppendBytesDatum(column.At<std::string_view>(row), out);
     case Kind::kTime: {
       Time time = column.At<Time>(row);
       if (type.code == TypeCode::kTimestamp) time = time.Convert(zone, absl::UTCTimeZone());
-      out += kOrderedUintFlag;
+      out.push_back(kOrderedUintFlag);
       return PutBigEndian64(out, time.ToPacked());
     }
     case Kind::kDuration:
-      out += kDurationFlag;
+      out.push_back(kDurationFlag);
       return PutBigEndian64(out,
                             static_cast<uint64_t>(column.At<Duration>(row).nanoseconds) ^ kSignBit);
     case Kind::kJson:
-      out += kJsonFlag;
+      out.push_back(kJsonFlag);
       out += column.At<Json>(row).bytes;
   }
 }

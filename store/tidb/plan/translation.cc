@@ -69,9 +69,9 @@ std::optional<Kind> KindOfArgument(const Function& function, size_t index, size_
 }
 
 template <typename T>
-Translator::Result ConstantOf(const std::optional<T>& value, Type type) {
+Translator::Result ConstantOf(const std::optional<T>& value, const Type& type) {
   if (!value.has_value()) return Malformed("constant");
-  std::unique_ptr<Expression> constant = Expression::OfConstant(kKindOf<T>, std::move(type));
+  std::unique_ptr<Expression> constant = Expression::OfConstant(kKindOf<T>, type);
   constant->SetConstant(*value);
   return constant;
 }
@@ -218,41 +218,41 @@ Translator::Result Translator::TranslateConstant(const tipb::Expr& message,
     case tipb::Null:
       return Expression::OfConstant(kind, std::move(type));
     case tipb::Int64:
-      return ConstantOf(TakeOrderedInt(bytes), std::move(type));
+      return ConstantOf(TakeOrderedInt(bytes), type);
     case tipb::Uint64:
     case tipb::MysqlEnum:
-      return ConstantOf(NumberOfBytes(bytes), std::move(type));
+      return ConstantOf(NumberOfBytes(bytes), type);
     case tipb::Float32:
     case tipb::Float64:
-      return ConstantOf(TakeOrderedDouble(bytes), std::move(type));
+      return ConstantOf(TakeOrderedDouble(bytes), type);
     case tipb::MysqlDecimal:
-      return ConstantOf(Decimal::TakeBinary(bytes), std::move(type));
+      return ConstantOf(Decimal::TakeBinary(bytes), type);
     case tipb::String:
     case tipb::Bytes:
     case tipb::MysqlBit:
       if (kind == Kind::kString ||
           (message.tp() != tipb::MysqlBit && type.code != TypeCode::kBit)) {
-        return ConstantOf(std::optional(bytes), std::move(type));
+        return ConstantOf(std::optional(bytes), type);
       }
       type.flags |= Type::kUnsigned;
-      return ConstantOf(NumberOfBytes(bytes), std::move(type));
+      return ConstantOf(NumberOfBytes(bytes), type);
     case tipb::MysqlDuration: {
       const std::optional<int64_t> nanoseconds = TakeOrderedInt(bytes);
       if (!nanoseconds.has_value()) return Malformed("duration");
       const Duration duration{*nanoseconds, std::clamp(type.scale, 0, kMaxPrecision)};
-      return ConstantOf(std::optional(duration), std::move(type));
+      return ConstantOf(std::optional(duration), type);
     }
     case tipb::MysqlTime: {
       uint64_t packed = 0;
       if (!GetBigEndian64(bytes, packed)) return Malformed("date");
       Time time = Time::FromPacked(packed, type.code, type.scale);
       if (type.code == TypeCode::kTimestamp) time = time.Convert(absl::UTCTimeZone(), zone_);
-      return ConstantOf(std::optional(time), std::move(type));
+      return ConstantOf(std::optional(time), type);
     }
     case tipb::MysqlJson:
       // Unlike the others, it has the flag of a datum.
       if (bytes.empty() || !IsWellFormed({bytes.substr(1)})) return Malformed("JSON value");
-      return ConstantOf(std::optional(Json{bytes.substr(1)}), std::move(type));
+      return ConstantOf(std::optional(Json{bytes.substr(1)}), type);
     default:
       return NotSupported("expression type " + tipb::ExprType_Name(message.tp()));
   }
