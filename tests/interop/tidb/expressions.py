@@ -63,8 +63,8 @@ ROWS_AFTER_ERROR = 10
 KNOWN = [
     # TiDB's logarithm is wrong for subnormal numbers: it gives -709 for this one, instead of -744.
     r"^(ln|log|log2|log10|pow)\([^\n]*='5e-324'",
-    # CONV evaluates its bases first, so a null base hides an error in the number. Stores begin with the number.
-    r"^conv\([^\n]*=NULL.*pushed: +error.*above: +NULL",
+    # Row by row, as within CONV, TiDB evaluates bases and divisors first, so a null one hides what the first argument raises.
+    r"^conv\([^\n]*=NULL.*pushed: +(error|NULL \[warning).*above: +NULL",
     # Stores cut a product at 31 digits after the point. TiDB shows no more, but some of its functions see the others.
     r"^[^\n]+\((d65 \* d\w+|d\w+ \* d65)\)",
 ]

@@ -62,7 +62,8 @@ func checkUnsupportedCommands(s *session) {
 			_, err := t.Get(s.ctx, s.key("k"))
 			return err
 		})
-		r.expect("coprocessor request type 0 is not supported", func() error {
+		unsupported := map[int]string{1: "coprocessor request type 0", 2: "TiDB in a keyspace"}[s.version]
+		r.expect(unsupported+" is not supported", func() error {
 			return errors.New(ask[coprocessor.Response](s, tikvrpc.CmdCop, &coprocessor.Request{StartTs: s.now()}).OtherError)
 		})
 		r.expect("flashback is not supported", func() error {
