@@ -78,7 +78,7 @@ CharacterWeights WeightTable::Of(char32_t character) const {
   }
   const Run& run = runs_[run_indexes_[character]];
   CharacterWeights weights = run.weights;
-  if (run.counts_up) weights.values[weights.size - 1] += character - run.first;
+  if (run.counts_up && weights.size != 0) weights.values[weights.size - 1] += character - run.first;
   return weights;
 }
 
