@@ -20,10 +20,8 @@ flotilla_library(store_core SOURCES ${store_sources} DEPS flotilla::base flotill
 # These include other headers than the rest, so they are compiled in batches of their own.
 foreach(folder coprocessor import)
   file(GLOB folder_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.cc)
-  if(folder_sources)
   flotilla_unity(compiled flotilla_store_${folder} SOURCES ${folder_sources})
   target_sources(flotilla_store_core PRIVATE ${compiled})
-  endif()
 endforeach()
 
 add_executable(flotilla-store main.cc)
