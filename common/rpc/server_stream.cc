@@ -10,7 +10,6 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/rpc/grpc_status.h"
-#include "common/rpc/upload_handler.h"
 
 namespace flotilla::rpc {
 
@@ -55,8 +54,7 @@ void ServerStream::OnRead(bool ok) {
   progress_.reading = false;
   if (!ok) {
     progress_.half_closed = true;
-    auto* const upload = dynamic_cast<UploadHandler*>(handler_.get());
-    if (upload != nullptr && !progress_.finishing) upload->OnHalfClosed();
+    if (handler_ != nullptr && !progress_.finishing) handler_->OnHalfClosed();
   } else if (!progress_.finishing) {
     progress_.quiet = false;
     // Answers that come while messages are handled that have arrived together are written together,

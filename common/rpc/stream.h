@@ -46,6 +46,9 @@ class StreamHandler {
   virtual void OnIncoming(Message* message) = 0;
   // Fills `message`, which is empty; false when nothing waits.
   virtual bool FillNext(Message* message) = 0;
+  // On a server: no message follows. The client has sent its last one, or has gone away, and then
+  // OnClosed gets an error.
+  virtual void OnHalfClosed() {}
 
   // True: so much waits that it is sent at once, and not after the other messages that have
   // arrived. The other side can then work on it while this one handles those.

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "common/base/status_macros.h"
-#include "common/rpc/upload_handler.h"
 
 namespace flotilla::store {
 namespace {
@@ -21,7 +20,6 @@ absl::Status InvalidImport(std::string_view reason) {
 }
 
 class Upload final : public rpc::TypedStreamHandler<WriteRequest, WriteResponse>,
-                     public rpc::UploadHandler,
                      public std::enable_shared_from_this<Upload> {
  public:
   Upload(UploadParts parts, std::shared_ptr<rpc::StreamControl> control)

@@ -254,7 +254,7 @@ TEST_F(ImportTest, AnUploadIsReadAsFastAsItIsSpooledAndGoesWithItsClient) {
   EXPECT_TRUE(handler->ReadyToRead());
   EXPECT_THAT(Ingest({meta}), HasSubstr("UnknownUpload"));
   EXPECT_EQ(Files(), 1u);
-  dynamic_cast<rpc::UploadHandler&>(*handler).OnHalfClosed();
+  handler->OnHalfClosed();
   handler->OnClosed(absl::CancelledError("the client disconnected"));
   Pass();
   EXPECT_EQ(Files(), 0u);

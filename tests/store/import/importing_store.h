@@ -13,7 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include "common/rpc/upload_handler.h"
 #include "store/import/import_api.h"
 #include "tests/store/kv/direct_txns.h"
 
@@ -99,7 +98,7 @@ class ImportTest : public ::testing::Test {
     const auto stream = std::make_shared<RecordedStream>();
     const auto handler = api_->Write(stream);
     for (import_sstpb::WriteRequest& request : requests) handler->OnIncoming(&request);
-    dynamic_cast<rpc::UploadHandler&>(*handler).OnHalfClosed();
+    handler->OnHalfClosed();
     Pass();
     import_sstpb::WriteResponse response;
     EXPECT_NE(handler->FillNext(&response), stream->closed.has_value());
