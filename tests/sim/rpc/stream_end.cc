@@ -58,8 +58,15 @@ void StreamEnd::Pump() {
   }
   if (!connected_) return;
   PumpIn();
-  if (handler_ == nullptr || !PumpOut() || !close_with_.has_value()) return;
-  if (client_handler_ != nullptr) return;
+  if (handler_ == nullptr || !PumpOut()) return;
+  if (std::exchange(half_closes_, false)) {
+    ++on_the_way_;
+    SendToOther([](StreamEnd& server) { server.OnArrived(nullptr); });
+  }
+  if (is_half_closed_ && !close_with_.has_value() && !handler_->HasOutstanding()) {
+    close_with_ = absl::OkStatus();
+  }
+  if (client_handler_ != nullptr || !close_with_.has_value()) return;
   SendToOther([status = *close_with_](StreamEnd& client) { client.End(status); });
   End(*close_with_);
 }
@@ -70,7 +77,8 @@ void StreamEnd::PumpIn() {
     arrived_.pop_front();
     // What it wakes is pumped right after.
     const std::shared_ptr<rpc::StreamHandler> handler = handler_;
-    handler->OnIncoming(AsIncoming(*message));
+    is_half_closed_ = message == nullptr;
+    is_half_closed_ ? handler->OnHalfClosed() : handler->OnIncoming(AsIncoming(*message));
   }
 }
 

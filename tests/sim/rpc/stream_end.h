@@ -32,6 +32,8 @@ class StreamEnd final : public rpc::StreamControl, public std::enable_shared_fro
   // The connection broke, or the process is going.
   void Break(absl::Status status);
 
+  // The client has no message beyond those that its handler has now.
+  void HalfClose() { half_closes_ = true; }
   // No message that it sends from now on is ever read.
   void StandStill() { stands_still_ = true; }
 
@@ -65,9 +67,13 @@ class StreamEnd final : public rpc::StreamControl, public std::enable_shared_fro
   bool connected_ = false;
   bool pump_scheduled_ = false;
   bool stands_still_ = false;
+  // A client has yet to tell its server; a server has told its handler.
+  bool half_closes_ = false;
+  bool is_half_closed_ = false;
   int on_the_way_ = 0;
   std::unique_ptr<Message> outgoing_;
   std::unique_ptr<Message> incoming_;
+  // Null: the client has half-closed.
   std::deque<std::unique_ptr<Message>> arrived_;
   std::optional<absl::Status> close_with_;
 };
