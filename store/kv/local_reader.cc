@@ -98,22 +98,35 @@ absl::StatusOr<ReadPermit> LocalReader::PermitNow(const kvrpcpb::Context& contex
   return ReadPermit::ForReplica(std::move(view));
 }
 
+std::map<RegionId, uint64_t> LocalReader::VersionsIn(const std::vector<KeyRange>& ranges) const {
+  std::map<RegionId, uint64_t> versions;
+  for (const KeyRange& range : ranges) {
+    for (const RegionViewPtr& view : index_->Overlapping(range)) {
+      versions[view->region.id()] = view->region.version();
+    }
+  }
+  return versions;
+}
+
 void LocalReader::CatchUp(const std::vector<KeyRange>& ranges, env::Instant deadline,
                           absl::AnyInvocable<void() &&> done) {
   struct Join {
     std::atomic<size_t> left{1};
     absl::AnyInvocable<void() &&> done;
   };
+  const std::map<RegionId, uint64_t> asked = VersionsIn(ranges);
   const auto join = std::make_shared<Join>();
-  join->done = std::move(done);
+  join->done = [this, ranges, deadline, asked, done = std::move(done)]() mutable {
+    // A split or merge that was applied meanwhile has given keys to a group that was not asked.
+    if (clock_->Now() >= deadline || VersionsIn(ranges) == asked) return std::move(done)();
+    CatchUp(ranges, deadline, std::move(done));
+  };
   const auto finish_one = [join](const absl::Status&) {
     if (--join->left == 0) std::move(join->done)();
   };
-  for (const KeyRange& range : ranges) {
-    for (const RegionViewPtr& view : index_->Overlapping(range)) {
-      ++join->left;
-      replicator_->Read(view->region.id(), {deadline, view->region.version(), finish_one});
-    }
+  for (const auto& [region_id, version] : asked) {
+    ++join->left;
+    replicator_->Read(region_id, {deadline, version, finish_one, /*awaits_leader=*/true});
   }
   finish_one(absl::OkStatus());
 }

@@ -7,6 +7,7 @@
 #define FLOTILLA_STORE_KV_LOCAL_READER_H_
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -79,6 +80,7 @@ class LocalReader {
     view.peer->lease.NoteUse();
     return true;
   }
+  std::map<RegionId, uint64_t> VersionsIn(const std::vector<KeyRange>& ranges) const;
   void AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, ServeLater serve);
   // A read behind all that was proposed before: for the short time of a split.
   void ReadBehindProposals(const kvrpcpb::Context& context, RegionViewPtr view, ServeLater serve);

@@ -112,5 +112,19 @@ TEST_F(DestroyRangeClusterTest, AFollowerThatLagsDoesNotTakeTheRangeForEmpty) {
   ExpectAfterPowerLoss(follower);
 }
 
+TEST_F(DestroyRangeClusterTest, AStoreThatHasJustStartedDoesNotTakeTheRangeForEmpty) {
+  int lost = 0;
+  for (size_t round = 0; round < 6; ++round) {
+    StoreNode& store = node(round % 3);
+    BeginRound();
+    Kill(store);
+    lost += ValueOn(store, KeyAt(5)) == kAbsent ? 1 : 0;
+    Restart(store);
+    ExpectSuccess(BeginToDestroy(store, 5));
+    ExpectAfterPowerLoss(store);
+  }
+  EXPECT_GT(lost, 0);
+}
+
 }  // namespace
 }  // namespace flotilla::sim
