@@ -40,6 +40,7 @@ constexpr size_t kMaxClaimedBytes = 64;
 
 // Far from those that the protocol assigns.
 constexpr int kCallerField = 100'000'000;
+constexpr int kTimeField = kCallerField - 1;
 
 constexpr const char* kPackages[] = {"etcdserverpb", "meta_storagepb", "pdextra", "pdpb"};
 
@@ -164,6 +165,26 @@ pdpb::RequestHeader CallerNoteOf(const google::protobuf::Message& request) {
     break;
   }
   return caller;
+}
+
+void PutTimeNote(env::Duration left, google::protobuf::Message& request) {
+  google::protobuf::UnknownFieldSet* const fields =
+      request.GetReflection()->MutableUnknownFields(&request);
+  fields->DeleteByNumber(kTimeField);
+  fields->AddFixed64(kTimeField, static_cast<uint64_t>(left.count()));
+}
+
+env::Duration TimeNoteOf(const google::protobuf::Message& request) {
+  const google::protobuf::UnknownFieldSet& fields =
+      request.GetReflection()->GetUnknownFields(request);
+  for (int i = 0; i < fields.field_count(); ++i) {
+    const google::protobuf::UnknownField& field = fields.field(i);
+    if (field.number() == kTimeField &&
+        field.type() == google::protobuf::UnknownField::TYPE_FIXED64) {
+      return env::Duration(static_cast<int64_t>(field.fixed64()));
+    }
+  }
+  return env::Duration::max();
 }
 
 }  // namespace flotilla::rpc

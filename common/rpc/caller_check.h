@@ -1,5 +1,5 @@
 // Authorizes each call before a handler sees it, and open streams periodically. Internal to
-// common/rpc, except for CallerNoteOf and kTokenClaimPrefix.
+// common/rpc, except for the notes and kTokenClaimPrefix.
 //
 // gRPC verifies a certificate only when the connection is made. Here it is checked once a second
 // against the current CAs and name lists, so revoking rights also affects open connections.
@@ -111,6 +111,9 @@ bool TakesCallerNote(const google::protobuf::Descriptor& type);
 void PutCallerNote(const pdpb::RequestHeader& caller, google::protobuf::Message& request);
 // Empty: there is none.
 pdpb::RequestHeader CallerNoteOf(const google::protobuf::Message& request);
+// Likewise for how long the caller waits. Without a note that is Duration::max().
+void PutTimeNote(env::Duration left, google::protobuf::Message& request);
+env::Duration TimeNoteOf(const google::protobuf::Message& request);
 
 }  // namespace flotilla::rpc
 

@@ -297,7 +297,9 @@ void UnaryMethod::NameCaller(const grpc::ServerContext& context,
   const CallerCheck::Caller caller = core_->caller_check.Identify(context);
   header->set_caller_id(CallerIdOf(caller.name, header->caller_id()));
   header->set_caller_component(caller.address);
-  if (header_ == nullptr) PutCallerNote(note, request);
+  if (header_ != nullptr) return;
+  PutCallerNote(note, request);
+  PutTimeNote(TimeLeft(context), request);
 }
 
 void UnaryMethod::Recycle(UnaryCall* call) {

@@ -71,16 +71,20 @@ void ProposeAudited(MetaStore* store, Term term, meta::v1::Command command,
       });
 }
 
-void RecordAudit(MetaStore* store, const LeaderState& state, audit::v1::Entry entry) {
-  if (entry.changes().empty()) return;
+void RecordAudit(MetaStore* store, const LeaderState& state, audit::v1::Entry entry,
+                 absl::AnyInvocable<void() &&> then) {
+  if (entry.changes().empty()) return std::move(then)();
   LOG_INFO("audit: {}", AuditText(entry));
-  if (!store->MayPropose(kAuditCommandLevel)) return;
+  if (!store->MayPropose(kAuditCommandLevel)) return std::move(then)();
   meta::v1::Command command;
   command.mutable_record_audit();
   *command.mutable_audit() = std::move(entry);
-  store->Propose(state.term, std::move(command), [](absl::StatusOr<meta::v1::Result> result) {
-    if (!result.ok()) LOG_WARN("audit: entry not replicated: {}", result.status().ToString());
-  });
+  store->Propose(state.term, std::move(command),
+                 [then = std::move(then)](absl::StatusOr<meta::v1::Result> result) mutable {
+                   if (!result.ok())
+                     LOG_WARN("audit: entry not replicated: {}", result.status().ToString());
+                   std::move(then)();
+                 });
 }
 
 void AuditApi::GetEntries(const audit::v1::GetEntriesRequest& request,

@@ -47,7 +47,10 @@ void ProposeAudited(MetaStore* store, Term term, meta::v1::Command command,
                     MetaStore::Callback callback);
 
 // Records a completed or started change that is not a replicated command. No-op if it is empty.
-void RecordAudit(MetaStore* store, const LeaderState& state, audit::v1::Entry entry);
+// Then calls `then`, whether or not the entry could be replicated.
+void RecordAudit(
+    MetaStore* store, const LeaderState& state, audit::v1::Entry entry,
+    absl::AnyInvocable<void() &&> then = [] {});
 
 class AuditApi {
  public:

@@ -33,12 +33,14 @@ void EtcdApi::FillHeader(int64_t revision, etcdserverpb::ResponseHeader* header)
   if (applied.has_value()) header->set_raft_term(applied->term());
 }
 
-void EtcdApi::AskLeader(meta::v1::EtcdCall call, rpc::Done done, OnAnswer fill) {
-  router_.Call(std::move(call), [done = std::move(done), fill = std::move(fill)](
-                                    absl::StatusOr<meta::v1::EtcdAnswer> answer) mutable {
-    if (answer.ok()) std::move(fill)(*answer);
-    std::move(done)(answer.status());
-  });
+void EtcdApi::AskLeader(const google::protobuf::Message& origin, meta::v1::EtcdCall call,
+                        rpc::Done done, OnAnswer fill) {
+  router_.Call(std::move(call), rpc::TimeNoteOf(origin),
+               [done = std::move(done),
+                fill = std::move(fill)](absl::StatusOr<meta::v1::EtcdAnswer> answer) mutable {
+                 if (answer.ok()) std::move(fill)(*answer);
+                 std::move(done)(answer.status());
+               });
 }
 
 void EtcdApi::Transact(const google::protobuf::Message& origin, etcdserverpb::TxnRequest txn,
@@ -56,7 +58,7 @@ void EtcdApi::Transact(const google::protobuf::Message& origin, etcdserverpb::Tx
     meta::v1::EtcdCall call;
     *call.mutable_caller() = rpc::CallerNoteOf(origin);
     *call.mutable_command()->mutable_txn() = WithoutNote(std::move(txn));
-    return AskLeader(std::move(call), std::move(done),
+    return AskLeader(origin, std::move(call), std::move(done),
                      [fill = std::move(fill)](meta::v1::EtcdAnswer& answer) mutable {
                        std::move(fill)(*answer.mutable_txn());
                      });
@@ -98,13 +100,27 @@ void EtcdApi::Put(const etcdserverpb::PutRequest& request, etcdserverpb::PutResp
                   rpc::Done done) {
   const bool is_plain = request.lease() == 0 && !request.prev_kv() && !request.ignore_value() &&
                         !request.ignore_lease();
-  if (is_plain && VersionOf(MustRead(keys_->reader().Cluster())) < kRelease0_3) {
-    return PutBefore0_3(request, response, std::move(done));
+  const auto needs_old_way = [this, is_plain] {
+    return is_plain && VersionOf(MustRead(keys_->reader().Cluster())) < kRelease0_3;
+  };
+  auto put = [this, &request, response, needs_old_way, came = keys_->clock().Now(),
+              done = std::move(done)](absl::Status synced) mutable {
+    if (!synced.ok()) return std::move(done)(std::move(synced));
+    const env::Duration left = rpc::TimeNoteOf(request) - (keys_->clock().Now() - came);
+    if (left <= env::Duration::zero()) {
+      return std::move(done)(absl::UnavailableError("etcdserver: request timed out"));
+    }
+    if (needs_old_way()) return PutBefore0_3(request, response, std::move(done));
+    RequestOp operation;
+    rpc::PutTimeNote(left, *operation.mutable_request_put() = request);
+    TransactOne(operation.request_put(), operation, &ResponseOp::mutable_response_put, response,
+                std::move(done));
+  };
+  // A follower that is behind may not know yet that the version was raised.
+  if (needs_old_way() && keys_->leadership().Current() == nullptr) {
+    return router_.Sync(std::move(put));
   }
-  RequestOp operation;
-  *operation.mutable_request_put() = request;
-  TransactOne(request, std::move(operation), &ResponseOp::mutable_response_put, response,
-              std::move(done));
+  put(absl::OkStatus());
 }
 
 void EtcdApi::PutBefore0_3(const etcdserverpb::PutRequest& request,
@@ -142,20 +158,22 @@ void EtcdApi::Compact(const etcdserverpb::CompactionRequest& request,
                       etcdserverpb::CompactionResponse* response, rpc::Done done) {
   meta::v1::EtcdCall call;
   call.mutable_command()->set_compact(request.revision());
-  AskLeader(std::move(call), std::move(done), [this, response](meta::v1::EtcdAnswer& answer) {
-    FillHeader(answer.revision(), response->mutable_header());
-  });
+  AskLeader(request, std::move(call), std::move(done),
+            [this, response](meta::v1::EtcdAnswer& answer) {
+              FillHeader(answer.revision(), response->mutable_header());
+            });
 }
 
 void EtcdApi::LeaseGrant(const etcdserverpb::LeaseGrantRequest& request,
                          etcdserverpb::LeaseGrantResponse* response, rpc::Done done) {
   meta::v1::EtcdCall call;
   *call.mutable_command()->mutable_grant() = WithoutNote(request);
-  AskLeader(std::move(call), std::move(done), [this, response](meta::v1::EtcdAnswer& answer) {
-    FillHeader(answer.revision(), response->mutable_header());
-    response->set_id(answer.lease().id());
-    response->set_ttl(answer.lease().ttl_seconds());
-  });
+  AskLeader(request, std::move(call), std::move(done),
+            [this, response](meta::v1::EtcdAnswer& answer) {
+              FillHeader(answer.revision(), response->mutable_header());
+              response->set_id(answer.lease().id());
+              response->set_ttl(answer.lease().ttl_seconds());
+            });
 }
 
 void EtcdApi::LeaseRevoke(const etcdserverpb::LeaseRevokeRequest& request,
@@ -163,9 +181,10 @@ void EtcdApi::LeaseRevoke(const etcdserverpb::LeaseRevokeRequest& request,
   meta::v1::EtcdCall call;
   *call.mutable_caller() = rpc::CallerNoteOf(request);
   call.mutable_command()->set_revoke(request.id());
-  AskLeader(std::move(call), std::move(done), [this, response](meta::v1::EtcdAnswer& answer) {
-    FillHeader(answer.revision(), response->mutable_header());
-  });
+  AskLeader(request, std::move(call), std::move(done),
+            [this, response](meta::v1::EtcdAnswer& answer) {
+              FillHeader(answer.revision(), response->mutable_header());
+            });
 }
 
 void EtcdApi::LeaseKeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request,
@@ -173,10 +192,11 @@ void EtcdApi::LeaseKeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request,
   meta::v1::EtcdCall call;
   call.set_keep_alive(request.id());
   response->set_id(request.id());
-  AskLeader(std::move(call), std::move(done), [this, response](meta::v1::EtcdAnswer& answer) {
-    FillHeader(answer.revision(), response->mutable_header());
-    response->set_ttl(answer.lease().ttl_seconds());
-  });
+  AskLeader(request, std::move(call), std::move(done),
+            [this, response](meta::v1::EtcdAnswer& answer) {
+              FillHeader(answer.revision(), response->mutable_header());
+              response->set_ttl(answer.lease().ttl_seconds());
+            });
 }
 
 void EtcdApi::LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveRequest& request,
@@ -186,7 +206,7 @@ void EtcdApi::LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveRequest& reques
     if (!synced.ok()) return std::move(done)(std::move(synced));
     meta::v1::EtcdCall call;
     call.set_time_to_live(request.id());
-    AskLeader(std::move(call), std::move(done),
+    AskLeader(request, std::move(call), std::move(done),
               [this, &request, response](meta::v1::EtcdAnswer& answer) {
                 FillHeader(answer.revision(), response->mutable_header());
                 response->set_id(request.id());

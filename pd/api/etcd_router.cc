@@ -1,5 +1,6 @@
 #include "pd/api/etcd_router.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -47,17 +48,20 @@ absl::StatusOr<EtcdAnswer> AnswerOfResult(absl::StatusOr<meta::v1::Result> resul
 
 }  // namespace
 
-void EtcdRouter::Call(EtcdCall call, OnAnswer done) {
+void EtcdRouter::Call(EtcdCall call, env::Duration allowed, OnAnswer done) {
+  const env::Instant now = keys_->clock().Now();
   const auto pending = std::make_shared<Pending>(
-      Pending{std::move(call), std::move(done), keys_->clock().Now() + kPatience});
+      Pending{std::move(call), std::move(done), now + std::min(allowed, kPatience),
+              now + std::min<env::Duration>(allowed, std::chrono::minutes(1))});
   if (++waiting_ <= kMaxWaiting) return Attempt(pending);
   Finish(pending, absl::ResourceExhaustedError("etcdserver: too many requests"));
 }
 
 void EtcdRouter::Sync(rpc::Done done) {
-  Call(EtcdCall(), [done = std::move(done)](const absl::StatusOr<EtcdAnswer>& answer) mutable {
-    std::move(done)(answer.status());
-  });
+  Call(EtcdCall(), kPatience,
+       [done = std::move(done)](const absl::StatusOr<EtcdAnswer>& answer) mutable {
+         std::move(done)(answer.status());
+       });
 }
 
 void EtcdRouter::Attempt(const PendingPtr& pending) {
@@ -82,11 +86,15 @@ void EtcdRouter::Attempt(const PendingPtr& pending) {
 
 void EtcdRouter::Forward(const PendingPtr& pending) {
   const std::optional<Member> leader = members_->Find(keys_->leadership().leader());
-  if (!leader.has_value()) return OnAttempt(pending, Hindered(EtcdAnswer::NOT_LEADER));
+  const env::Duration left = pending->abandoned - keys_->clock().Now();
+  if (!leader.has_value() || left <= env::Duration::zero()) {
+    return OnAttempt(pending, Hindered(EtcdAnswer::NOT_LEADER));
+  }
   const bool writes = pending->call.has_command();
   rpc::CallUnary<EtcdAnswer>(
       network_.loop, network_.channels->Get(leader->address), kEtcdServeMethod, pending->call,
-      {.timeout = writes ? kPatience : kLeaseQueryTimeout, .wait_for_ready = writes},
+      {.timeout = std::min(left, writes ? kPatience : kLeaseQueryTimeout),
+       .wait_for_ready = writes},
       [this, pending, writes](absl::StatusOr<EtcdAnswer> answer) {
         const absl::Status status = answer.status();
         if (absl::IsUnimplemented(status)) {
@@ -114,7 +122,9 @@ void EtcdRouter::Retry(const PendingPtr& pending, absl::Status why) {
     return Finish(pending, std::move(why));
   }
   loop->RunAfter(kRetryInterval, [this, pending, why = std::move(why)] {
-    if (network_.loop->stopping()) return Finish(pending, why);
+    if (network_.loop->stopping() || keys_->clock().Now() >= pending->abandoned) {
+      return Finish(pending, why);
+    }
     Attempt(pending);
   });
 }

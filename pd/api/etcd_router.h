@@ -2,7 +2,8 @@
 // and do not repeat writes, so a follower forwards writes and keep-alives to the leader, and calls
 // wait for an election instead of failing.
 //
-// A write is sent again only if it certainly was not executed.
+// A write is sent again only if it certainly was not executed. It is not sent after its client has
+// given up: the client may have repeated it elsewhere, and then written a newer value.
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_API_ETCD_ROUTER_H_
@@ -48,7 +49,8 @@ class EtcdRouter {
 
   // Unavailable: there is no leader, or the outcome is unknown. FailedPrecondition: the cluster
   // version is below 0.3.0. Other errors are the call's refusal.
-  void Call(meta::v1::EtcdCall call, OnAnswer done);
+  // The client waits for `allowed`.
+  void Call(meta::v1::EtcdCall call, env::Duration allowed, OnAnswer done);
   // OK: this member has applied everything that was acknowledged before.
   void Sync(rpc::Done done);
 
@@ -60,7 +62,10 @@ class EtcdRouter {
     // Without a body: a Sync.
     meta::v1::EtcdCall call;
     OnAnswer done;
+    // The end of the patience, or of the client's time.
     env::Instant deadline;
+    // The end of the client's time, but at most a minute away.
+    env::Instant abandoned;
   };
   using PendingPtr = std::shared_ptr<Pending>;
 

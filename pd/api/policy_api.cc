@@ -377,6 +377,8 @@ void PolicyApi::SetRuleBundles(const meta::v1::SetRuleBundlesRequest& request,
   absl::StatusOr<audit::v1::Entry> entry = PlanBundles(*state, store_->reader(), request);
   // TiDB sends an empty bundle for every table that it has dropped.
   if (!entry.ok() || entry->changes().empty()) {
+    // This may repeat a change that was applied after its proposal had timed out.
+    if (entry.ok()) state->directive_source.Refresh();
     return FinishWithError(entry.status(), response->mutable_header(), std::move(done));
   }
   if (state->version.load() < kRelease0_3) {

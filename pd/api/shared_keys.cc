@@ -124,11 +124,13 @@ void SharedKeys::Run(const std::shared_ptr<LeaderState>& state, const pdpb::Requ
   store_->Propose(state->term, std::move(command),
                   [store = store_, state, caller,
                    done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {
+                    if (!result.ok()) return std::move(done)(std::move(result));
                     // What a transaction changes is known only once it is applied.
-                    if (result.ok()) {
-                      RecordAudit(store, *state, DescribeEvents(caller, result->etcd()));
-                    }
-                    std::move(done)(std::move(result));
+                    audit::v1::Entry entry = DescribeEvents(caller, result->etcd());
+                    RecordAudit(store, *state, std::move(entry),
+                                [done = std::move(done), result = std::move(result)]() mutable {
+                                  std::move(done)(std::move(result));
+                                });
                   });
 }
 

@@ -152,15 +152,19 @@ void AnswerRange(const RangeRequest& request, EtcdPairs pairs,
   }
 }
 
-void LayOver(const EtcdOverlay& overlay, const KeyRange& range, EtcdPairs& pairs) {
+// Returns the bytes that it has copied.
+size_t LayOver(const EtcdOverlay& overlay, const KeyRange& range, EtcdPairs& pairs) {
+  size_t bytes = 0;
   std::erase_if(pairs, [&overlay](const auto& pair) { return overlay.contains(pair.key()); });
   const auto unchanged = std::ssize(pairs);
   for (auto it = overlay.lower_bound(range.start); it != overlay.end() && range.Contains(it->first);
        ++it) {
-    if (const auto& pair = it->second; pair.has_value()) pairs.push_back(*pair);
+    const auto& pair = it->second;
+    if (pair.has_value()) bytes += pairs.emplace_back(*pair).ByteSizeLong();
   }
   std::inplace_merge(pairs.begin(), pairs.begin() + unchanged, pairs.end(),
                      [](const auto& a, const auto& b) { return a.key() < b.key(); });
+  return bytes;
 }
 
 mvccpb::KeyValue Shown(mvccpb::KeyValue pair) {
@@ -209,7 +213,7 @@ class EtcdTxnRun {
     if (request.revision() > 0) {
       RETURN_IF_ERROR(TurnBack(request.revision(), range, pairs));
     } else {
-      LayOver(written_, range, pairs);
+      RETURN_IF_ERROR(Charge(LayOver(written_, range, pairs)));
     }
     AnswerRange(request, std::move(pairs), response);
     return Stamp(response);
@@ -320,7 +324,13 @@ class EtcdTxnRun {
 
 absl::Status CheckEtcdTxn(const TxnRequest& request) {
   if (request.ByteSizeLong() > kMaxEtcdTxnBytes) return EtcdRefusal("request is too large");
-  return CheckTxnLevel(request, kMaxEtcdTxnOperations, /*depth=*/1);
+  RETURN_IF_ERROR(CheckTxnLevel(request, kMaxEtcdTxnOperations, /*depth=*/1));
+  int total = request.compare_size();
+  VisitEtcdOperations(request, [&total](const RequestOp& operation) {
+    total += 1 + operation.request_txn().compare_size();
+  });
+  return total <= kMaxEtcdTxnTotal ? absl::OkStatus()
+                                   : EtcdRefusal("too many operations in txn request");
 }
 
 void VisitEtcdOperations(const TxnRequest& request,

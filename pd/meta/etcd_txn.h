@@ -21,6 +21,8 @@ namespace flotilla::pd {
 
 // Comparisons, or operations of one branch. A nested transaction has what its parent leaves over.
 inline constexpr int kMaxEtcdTxnOperations = 128;
+// Comparisons and operations of all branches and levels together.
+inline constexpr int kMaxEtcdTxnTotal = 1024;
 inline constexpr int kMaxEtcdTxnDepth = 8;
 inline constexpr size_t kMaxEtcdTxnBytes = 1536 << 10;
 // Of the keys, values and history that one transaction reads.

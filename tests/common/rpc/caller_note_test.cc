@@ -41,5 +41,14 @@ TEST(CallerNoteTest, ReplacesWhatTheCallerWrote) {
   EXPECT_EQ(CallerNoteOf(received).caller_id(), "client");
 }
 
+TEST(CallerNoteTest, TheTimeLeftIsNotedBesideTheCaller) {
+  pdpb::StoreGlobalConfigRequest request;
+  PutCallerNote({}, request);
+  EXPECT_EQ(TimeNoteOf(request), env::Duration::max());
+  PutTimeNote(std::chrono::seconds(9), request);
+  PutTimeNote(std::chrono::seconds(2), request);
+  EXPECT_EQ(TimeNoteOf(request), std::chrono::seconds(2));
+}
+
 }  // namespace
 }  // namespace flotilla::rpc

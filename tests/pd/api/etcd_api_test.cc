@@ -136,6 +136,27 @@ TEST_F(EtcdApiTest, WhatATransactionReadsIsBounded) {
   EXPECT_THAT(std::string(status_.message()), HasSubstr("reads more than 32 MiB"));
 }
 
+TEST_F(EtcdApiTest, ReadsOfItsOwnWritesCountToo) {
+  std::string txn;
+  for (int i = 0; i < 10; ++i) {
+    absl::StrAppend(&txn, "success {request_put {key:'", i, "' value:'",
+                    std::string(kMaxEtcdValueBytes, 'v'), "'}}");
+  }
+  for (int i = 0; i < 100; ++i) txn += "success {request_range {key:'0' range_end:'a'}}";
+  Etcd(&EtcdApi::Txn, txn);
+  EXPECT_THAT(std::string(status_.message()), HasSubstr("reads more than 32 MiB"));
+  EXPECT_EQ(All(), "");
+}
+
+TEST_F(EtcdApiTest, NestingDoesNotMultiplyTheOperations) {
+  std::string inner;
+  std::string txn;
+  for (int i = 0; i < 40; ++i) inner += "success {request_range {key:'a'}}";
+  for (int i = 0; i < 40; ++i) txn += "success {request_txn {" + inner + "}}";
+  Etcd(&EtcdApi::Txn, txn);
+  EXPECT_THAT(std::string(status_.message()), HasSubstr("too many operations"));
+}
+
 TEST_F(EtcdApiTest, CompactEndsReadsOfEarlierRevisions) {
   PutThreeKeys();
   EXPECT_EQ(Etcd(&EtcdApi::Compact, "revision:4").header().revision(), 5);

@@ -297,6 +297,16 @@ TEST_F(ChangesTest, ABundleOverridesOtherGroupsUntilAnEmptyOneRemovesIt) {
   EXPECT_EQ(GetText("/pd/api/v1/config/rule_groups"), R"(200 [{"id":"pd"}])");
 }
 
+TEST_F(ChangesTest, ARepeatedBundleTakesEffectAfterAnUndeterminedOne) {
+  meta::v1::Command command;
+  meta::v1::RuleGroup& group = *command.mutable_set_rule_bundles()->add_bundles()->mutable_group();
+  group.set_id("late");
+  group.set_index(7);
+  store_.Propose(leadership_.Current()->term, command, [](const auto&) {});
+  EXPECT_THAT(Post("/config/rule_group", R"({"id":"late","index":7})"), HasSubstr("200 "));
+  EXPECT_EQ(GetText("/pd/api/v1/config/rule_group/late"), R"(200 {"id":"late","index":7})");
+}
+
 // A field of the wrong type must never count as missing: the rule would hold for every store.
 TEST_F(ChangesTest, AMistypedRuleIsRefusedByTheNameOfTheField) {
   constexpr char kHead[] = R"({"group_id":"pd","id":"x","role":"voter","count":3,)";

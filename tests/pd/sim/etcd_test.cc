@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "common/rpc/caller_check.h"
 #include "tests/pd/etcd_watcher.h"
 #include "tests/pd/sim/pd_cluster.h"
 
@@ -147,6 +148,34 @@ TEST_F(EtcdClusterTest, AWriteWhoseAnswerIsLostIsNotRepeated) {
   loses_answers_ = true;
   EXPECT_TRUE(absl::IsUnavailable(At(follower, &EtcdApi::Put, "key:'k' prev_kv:true").status()));
   EXPECT_EQ(MustRead(At(follower, &EtcdApi::Range, "key:'k'")).kvs(0).version(), 1);
+}
+
+TEST_F(EtcdClusterTest, AWriteIsNotForwardedAfterItsClientHasGivenUp) {
+  ASSERT_TRUE(At(0, &EtcdApi::LeaseGrant, "TTL:60").ok());
+  const size_t leader = Leader();
+  const size_t follower = (leader + 1) % 3;
+  Pass(1);
+  cluster_.network().Isolate(cluster_.store_id(follower));
+  auto request = FromText<etcdserverpb::PutRequest>("key:'k' value:'old'");
+  rpc::PutTimeNote(std::chrono::seconds(2), request);
+  etcdserverpb::PutResponse response;
+  std::optional<absl::Status> outcome;
+  apis_[follower]->etcd.Put(request, &response, [&](absl::Status status) { outcome = status; });
+  Pass(3);
+  ASSERT_TRUE(At(leader, &EtcdApi::Put, "key:'k' value:'new'").ok());
+  cluster_.network().Heal();
+  Pass(10);
+  EXPECT_TRUE(absl::IsUnavailable(outcome.value_or(absl::OkStatus())));
+  EXPECT_EQ(MustRead(At(leader, &EtcdApi::Range, "key:'k'")).kvs(0).value(), "new");
+}
+
+TEST_F(EtcdClusterTest, APlainPutWaitsAtAMemberThatDoesNotKnowTheVersionYet) {
+  const size_t leader = Leader();
+  const size_t behind = (leader + 1) % 3;
+  ASSERT_TRUE(At(leader, &EtcdApi::LeaseGrant, "TTL:60").ok());
+  Restart(behind);
+  ASSERT_LT(VersionOf(MustRead(apis_[behind]->keys.reader().Cluster())), kRelease0_3);
+  EXPECT_TRUE(At(behind, &EtcdApi::Put, "key:'k'").ok());
 }
 
 TEST_F(EtcdClusterTest, ALeaderThatIsCutOffRenewsNothing) {
