@@ -196,6 +196,14 @@ TEST_F(ImportTest, BadUploadsAreRefusedAndLeaveNothing) {
 #undef FLOTILLA_REFUSES
 }
 
+TEST_F(ImportTest, AnUploadThatCanNeverFitIsNotToBeRepeated) {
+  std::map<std::string, std::string> pairs;
+  for (int i = 0; i < 22; ++i) pairs["c" + std::to_string(i)] = std::string(400'000, 'v');
+  const absl::Status status = Write(RequestsFor(pairs, Now())).status();
+  EXPECT_TRUE(absl::IsFailedPrecondition(status)) << status;
+  EXPECT_THAT(status.ToString(), HasSubstr("raise import.max-bytes"));
+}
+
 TEST_F(ImportTest, SpoolsHaveAQuotaAndExpire) {
   const auto oldest = Spooled(LargePairs(), Now());
   for (int i = 0; i < 3; ++i) Spooled(LargePairs(), Now());
