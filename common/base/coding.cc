@@ -1,6 +1,7 @@
 #include "common/base/coding.h"
 
 #include <algorithm>
+#include <cstring>
 
 namespace flotilla {
 namespace {
@@ -20,8 +21,10 @@ void PutBigEndian(std::string& out, T value) {
 template <typename T>
 bool GetBigEndian(std::string_view& in, T& value) {
   if (in.size() < sizeof(T)) return false;
-  value = 0;
-  for (size_t i = 0; i < sizeof(T); ++i) value = (value << 8) | static_cast<uint8_t>(in[i]);
+  // As far as the compiler knows, `value` overlaps the bytes, so it would be stored for each.
+  T number = 0;
+  for (size_t i = 0; i < sizeof(T); ++i) number = (number << 8) | static_cast<uint8_t>(in[i]);
+  value = number;
   in.remove_prefix(sizeof(T));
   return true;
 }
@@ -42,13 +45,16 @@ void PutVarint64(std::string& out, uint64_t value) {
 }
 
 bool GetVarint64(std::string_view& in, uint64_t& value) {
-  value = 0;
-  for (unsigned shift = 0; shift < 64 && !in.empty(); shift += 7) {
-    const auto byte = static_cast<uint8_t>(in.front());
-    in.remove_prefix(1);
-    if (shift == 63 && byte > 1) return false;
-    value |= static_cast<uint64_t>(byte & 0x7F) << shift;
-    if ((byte & 0x80) == 0) return true;
+  constexpr size_t kMaxBytes = 10;
+  uint64_t number = 0;
+  for (size_t i = 0; i < std::min(in.size(), kMaxBytes); ++i) {
+    const auto byte = static_cast<uint8_t>(in[i]);
+    if (i + 1 == kMaxBytes && byte > 1) return false;
+    number |= static_cast<uint64_t>(byte & 0x7F) << (7 * i);
+    if ((byte & 0x80) != 0) continue;
+    in.remove_prefix(i + 1);
+    value = number;
+    return true;
   }
   return false;
 }
@@ -83,18 +89,23 @@ std::string EncodeMemcomparable(std::string_view value) {
 }
 
 bool GetMemcomparable(std::string_view& in, std::string& value) {
-  value.clear();
-  while (in.size() >= kGroup + 1) {
-    const std::string_view group = in.substr(0, kGroup);
-    const size_t pad = kMarker - static_cast<uint8_t>(in[kGroup]);
-    in.remove_prefix(kGroup + 1);
-    if (pad > kGroup) return false;
-    value.append(group.substr(0, kGroup - pad));
-    if (pad == 0) continue;
-    // Only zeros may pad, or two encodings would mean one key.
-    return group.find_first_not_of('\0', kGroup - pad) == std::string_view::npos;
+  size_t last = 0;
+  while (last + kGroup < in.size() && static_cast<uint8_t>(in[last + kGroup]) == kMarker) {
+    last += kGroup + 1;
   }
-  return false;
+  if (last + kGroup >= in.size()) return false;
+  const size_t pad = kMarker - static_cast<uint8_t>(in[last + kGroup]);
+  if (pad > kGroup) return false;
+  // Scans decode each key into the same string, which mostly has the right size already.
+  const size_t size = last / (kGroup + 1) * kGroup + kGroup - pad;
+  if (value.size() != size) value.resize(size);
+  char* out = value.data();
+  for (size_t at = 0; at < last; at += kGroup + 1, out += kGroup) std::memcpy(out, &in[at], kGroup);
+  const std::string_view group = in.substr(last, kGroup);
+  group.copy(out, kGroup - pad);
+  in.remove_prefix(last + kGroup + 1);
+  // Only zeros may pad, or two encodings would mean one key.
+  return group.find_first_not_of('\0', kGroup - pad) == std::string_view::npos;
 }
 
 }  // namespace flotilla

@@ -119,7 +119,11 @@ absl::Status KeyCursor::ReadChunk(engine::Budget& budget, size_t wanted) {
     ASSIGN_OR_RETURN(const engine::Cursor::Record* const record, records_.Next(budget));
     is_last_chunk_ = record == nullptr;
     if (is_last_chunk_) break;
-    chunk_.push_back({chunk_bytes_.size(), record->key.size(), record->value.size()});
+    // A temporary would be copied before its fields have left the processor's store buffer.
+    Entry& entry = chunk_.emplace_back();
+    entry.offset = chunk_bytes_.size();
+    entry.key_size = record->key.size();
+    entry.record_size = record->value.size();
     chunk_bytes_.append(record->key).append(record->value);
   }
   engine::ReadOptions covered = rest_;
@@ -156,7 +160,7 @@ absl::Status KeyCursor::LoadNext() {
     state_.engine_key.assign(KeyOf(*entry));
     const std::string_view record =
         std::string_view(chunk_bytes_).substr(entry->offset + entry->key_size, entry->record_size);
-    ASSIGN_OR_RETURN(state_.newest, ParseRecord(state_.engine_key, record));
+    RETURN_IF_ERROR(ParseRecord(state_.engine_key, record, state_.newest.emplace()));
     ++next_entry_;
   }
   return absl::OkStatus();

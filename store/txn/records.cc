@@ -5,6 +5,7 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/coding.h"
+#include "common/base/status_macros.h"
 
 namespace flotilla::store::txn {
 namespace {
@@ -116,8 +117,15 @@ std::string EncodeRecord(const CommitRecord& record) {
 }
 
 absl::StatusOr<CommitRecord> ParseRecord(std::string_view engine_key, std::string_view bytes) {
-  constexpr uint8_t kKnown = kFlagLongValue | kFlagOlder | kFlagData | kFlagDataIsPut;
   CommitRecord record;
+  RETURN_IF_ERROR(ParseRecord(engine_key, bytes, record));
+  return record;
+}
+
+absl::Status ParseRecord(std::string_view engine_key, std::string_view bytes,
+                         CommitRecord& record) {
+  constexpr uint8_t kKnown = kFlagLongValue | kFlagOlder | kFlagData | kFlagDataIsPut;
+  record.older_ts = record.data_ts = 0;
   uint8_t flags = 0;
   const bool ok =
       GetKindAndFlags(bytes, kKnown, record.kind, flags) && record.kind != Kind::kPessimistic &&
@@ -131,8 +139,8 @@ absl::StatusOr<CommitRecord> ParseRecord(std::string_view engine_key, std::strin
       (record.data_ts == 0 ? record.data_is_put : record.kind != Kind::kLock)) {
     return DamageError("malformed commit record", engine_key);
   }
-  record.short_value = bytes;
-  return record;
+  record.short_value = {bytes.data(), bytes.size()};
+  return absl::OkStatus();
 }
 
 absl::Status CheckMark(std::string_view engine_key, std::string_view bytes) {

@@ -73,6 +73,8 @@ std::string EncodeRecord(const CommitRecord& record);
 // DataLoss if the bytes are damaged or of an unknown format. `engine_key` is for the message.
 absl::StatusOr<Lock> ParseLock(std::string_view engine_key, std::string_view bytes);
 absl::StatusOr<CommitRecord> ParseRecord(std::string_view engine_key, std::string_view bytes);
+// For scans, which would spend more time on copying the record than on parsing it.
+absl::Status ParseRecord(std::string_view engine_key, std::string_view bytes, CommitRecord& record);
 absl::Status CheckMark(std::string_view engine_key, std::string_view bytes);
 absl::Status DamageError(std::string_view what, std::string_view engine_key);
 
