@@ -91,6 +91,7 @@ std::string Execute(std::string_view input) {
                       .page_rows = in.Below(4),
                       .max_bytes = 1 << 20};
   request.data = in.Piece();
+  request.nanoseconds = [now = std::make_shared<int64_t>()] { return *now += 10'000'000; };
   const absl::StatusOr<std::unique_ptr<Plan>> plan = Plan::Make(request);
   if (!plan.ok()) {
     CHECK(absl::IsInvalidArgument(plan.status()) && !plan.status().message().empty());

@@ -219,4 +219,14 @@ void AppendDatum(const Column& column, uint32_t row, const Type& type, absl::Tim
   }
 }
 
+void Flatten(std::string& datum) {
+  const char flag = datum[0];
+  std::string_view payload = std::string_view(datum).substr(1);
+  uint64_t bits = 0;
+  if ((flag != kOrderedUintFlag && flag != kDurationFlag) || !GetBigEndian64(payload, bits)) return;
+  datum.clear();
+  if (flag == kOrderedUintFlag) return AppendVarint(kUintFlag, bits, datum);
+  AppendVarint(kIntFlag, ToZigzag(static_cast<int64_t>(bits ^ kSignBit)), datum);
+}
+
 }  // namespace flotilla::store::tidb

@@ -36,6 +36,8 @@ bool SetFromDatum(std::string_view datum, const Type& type, Context& context, Co
 // In the form for values. A TIMESTAMP is converted from `zone` to UTC.
 void AppendDatum(const Column& column, uint32_t row, const Type& type, absl::TimeZone zone,
                  std::string& out);
+// Gives a date or duration the form in which rows store it, a varint.
+void Flatten(std::string& datum);
 void AppendBytesDatum(std::string_view bytes, std::string& out);
 
 }  // namespace flotilla::store::tidb

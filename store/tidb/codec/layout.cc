@@ -58,10 +58,11 @@ bool Layout::needs_only_keys() const {
 }
 
 Cell Layout::Find(size_t column, std::string_view key, const RowView& row, size_t& hint) const {
-  if (columns_[column].is_int_handle) return FindElsewhere(column, key);
-  // The value comes first, because a handle may hold only a prefix or the sort key of a string.
-  const Cell cell = row.Find(columns_[column].id, hint);
-  return cell.form == Cell::Form::kAbsent ? FindElsewhere(column, key) : cell;
+  // The value comes first, because a handle may hold only a prefix or the sort key of a string. So
+  // the plan's list of such columns, primary_prefix_column_ids, is not needed.
+  Cell cell = columns_[column].is_int_handle ? Cell() : row.Find(columns_[column].id, hint);
+  if (cell.form == Cell::Form::kAbsent) cell = FindElsewhere(column, key);
+  return cell;
 }
 
 Cell Layout::FindElsewhere(size_t column, std::string_view key) const {

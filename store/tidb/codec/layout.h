@@ -34,6 +34,8 @@ struct StoredColumn {
   bool is_int_handle = false;
   // A datum, for rows that are older than the column; empty: none.
   std::string default_datum = {};
+  // A row that lacks it is damaged, unless there is a default.
+  bool is_required = false;
 };
 
 class Layout {
@@ -48,6 +50,9 @@ class Layout {
   const std::vector<StoredColumn>& columns() const { return columns_; }
   // No column is in the values.
   bool needs_only_keys() const;
+  void AllowMissingColumns() {
+    for (StoredColumn& column : columns_) column.is_required = false;
+  }
 
   // Finds one column in a row of format 2.
   Cell Find(size_t column, std::string_view key, const RowView& row, size_t& hint) const;

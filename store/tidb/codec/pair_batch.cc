@@ -81,6 +81,8 @@ const Column& PairBatch::column(size_t index) {
     const Parsed& parsed = parsed_[row];
     const Cell cell = parsed.view.has_value() ? layout_.Find(index, KeyOf(row), *parsed.view, hint)
                                               : cells_[parsed.first_cell + index];
+    if (cell.form == Cell::Form::kAbsent && stored.is_required) [[unlikely]]
+      Fail(row, fmt::format("lacks column {}, which is NOT NULL", stored.id));
     if (!SetFromCell(cell, stored.type, *context_, column, row)) [[unlikely]]
       Fail(row, fmt::format("has a malformed value in column {}", stored.id));
   }

@@ -113,7 +113,7 @@ struct ToJson {
   static std::optional<Json> From(Call& call, std::string_view text) {
     const Type& source = call.TypeOf(0);
     if (!IsBinaryString(source)) {
-      if (call.type().Has(Type::kParseToJson)) return ParseJson(call.context(), text);
+      if (call.type().Has(Type::kParseToJson)) return Parse(call, text);
       return Fit(call, JsonOfString(text));
     }
     const bool has_size = source.code == TypeCode::kChar && source.length >= 0;
@@ -129,6 +129,18 @@ struct ToJson {
     return JsonOfDuration({duration.nanoseconds, kMaxPrecision});
   }
   static std::optional<Json> From(Call&, Json json) { return json; }
+
+  // TiDB sends a JSON constant as the cast of its text.
+  static std::optional<Json> Parse(Call& call, std::string_view text) {
+    if (!call.argument(0).is_constant()) return ParseJson(call.context(), text);
+    std::string& bytes = call.State<std::string>();
+    if (bytes.empty()) {
+      const std::optional<Json> json = ParseJson(call.context(), text);
+      if (!json.has_value()) return std::nullopt;
+      bytes = json->bytes;
+    }
+    return Json{bytes};
+  }
 
   static Json Fit(Call& call, std::string bytes) { return {call.context().Keep(std::move(bytes))}; }
   static std::optional<Json> Fit(Call&, std::optional<Json> json) { return json; }

@@ -128,7 +128,7 @@ template <auto kFunction, Evaluation kEvaluation, typename Result, typename... P
           size_t... kIndex>
 Function PerRow(Result (*)(Call&, Parameters...), std::index_sequence<kIndex...>) {
   const auto kernel = [](Call& call, Rows rows, Column& result) {
-    constexpr bool kIsLazy = kEvaluation == Evaluation::kUntilNull;
+    [[maybe_unused]] constexpr bool kIsLazy = kEvaluation == Evaluation::kUntilNull;
     [[maybe_unused]] std::vector<uint32_t> open;
     [[maybe_unused]] const Column* const columns[] = {
         &EvaluateArgument(call, kIndex, kIsLazy && !kIsOptional<Parameters>, rows, open)...,

@@ -23,6 +23,8 @@ constexpr int64_t kMaxRegexpMemory = 4 << 20;
 // For one value, in the worst case: its bytes times the instructions of the pattern, plus the bytes
 // that remain at each search. RE2 cannot be interrupted and does not report its work.
 constexpr uint64_t kMaxRegexpSteps = uint64_t{1} << 34;
+// Most searches end far before the worst case, so those after the first go on for this long.
+constexpr int64_t kGraceNanoseconds = 5'000'000'000;
 
 std::nullopt_t FailRegexp(Call& call, Text reason) {
   call.context().Fail(
@@ -179,7 +181,7 @@ class Matches {
   bool Next() {
     while (from_ <= searched_.size()) {
       steps_ += searched_.size() - from_;
-      if (steps_ > kMaxRegexpSteps) {
+      if (steps_ > kMaxRegexpSteps && !HasGrace()) {
         FailAtLimit(call_, "matching the regular expression", kMaxRegexpSteps, "steps");
         return false;
       }
@@ -219,6 +221,13 @@ class Matches {
  private:
   static constexpr size_t kAddedByRepair = 2;
 
+  bool HasGrace() {
+    const auto& nanoseconds = call_.context().settings().nanoseconds;
+    if (from_ == 0 || nanoseconds == nullptr) return false;
+    if (!grace_end_.has_value()) grace_end_ = nanoseconds() + kGraceNanoseconds;
+    return nanoseconds() < *grace_end_;
+  }
+
   size_t InText(const char* place) const {
     const size_t offset = place - searched_.data();
     const auto later = std::lower_bound(repairs_.begin(), repairs_.end(), offset);
@@ -235,6 +244,7 @@ class Matches {
   const int group_count_;
   re2::StringPiece groups_[10];
   uint64_t steps_;
+  std::optional<int64_t> grace_end_;
   size_t from_ = 0;
   size_t last_end_ = Text::npos;
 };

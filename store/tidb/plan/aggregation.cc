@@ -135,7 +135,8 @@ void Aggregate::Sum(Context& context, const Column& values, const Grouped& group
 }
 
 size_t Aggregate::KeepExtreme(Context& context, const Column& values, const Grouped& grouped) {
-  const Type& type = arguments_[0]->type();
+  // A cast is sent with the collation of its source, but the aggregate with that of the result.
+  const Type& type = type_.kind() == Kind::kString ? type_ : arguments_[0]->type();
   const bool is_named = type.code == TypeCode::kEnum || type.code == TypeCode::kSet;
   size_t grown = 0;
   VisitKind(type_.kind(), [&]<typename T>() {

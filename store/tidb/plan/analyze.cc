@@ -208,6 +208,8 @@ void ColumnStatistics::AddColumn(size_t index, uint32_t row) {
   AppendDatum(column, row, type, context_->zone(), datum);
   if (!context_->AllowsCopy(datum.size())) return;
   identity = datum;
+  // Statistics of version 1 look values up in this form.
+  if (!samples_rows_) Flatten(identity);
   if (column.IsNull(row)) {
     ++summary.nulls;
     return;
@@ -361,6 +363,7 @@ absl::Status CheckSizes(const Request& request, int64_t sketches) {
 absl::Status CheckGroups(const tipb::AnalyzeColumnsReq& request) {
   int64_t members = request.column_groups_size();
   for (const tipb::AnalyzeColumnGroup& group : request.column_groups()) {
+    if (!group.prefix_lengths().empty()) return NotSupported("ANALYZE of a group with prefixes");
     members += group.column_offsets_size();
     for (const int64_t index : group.column_offsets()) {
       if (index < 0 || index >= request.columns_info_size()) {
@@ -379,6 +382,7 @@ absl::StatusOr<std::unique_ptr<Plan>> MakeAnalyze(const PlanRequest& request) {
   RETURN_IF_ERROR(ParseMessage(request.data, message));
   RETURN_IF_ERROR(CheckKnownValue(message, tipb::AnalyzeReq::kTpFieldNumber, "ANALYZE of type"));
   if (message.tp() == tipb::TypeSampleIndex) return NotSupported("ANALYZE of type TypeSampleIndex");
+  if (message.idx_req().sample_size() != 0) return NotSupported("ANALYZE of a sample of an index");
   RETURN_IF_ERROR(CheckSizes(message.idx_req(), 1));
   std::optional<Layout> layout;
   if (message.tp() != tipb::TypeIndex && message.tp() != tipb::TypeCommonHandle) {
@@ -388,6 +392,8 @@ absl::StatusOr<std::unique_ptr<Plan>> MakeAnalyze(const PlanRequest& request) {
     RETURN_IF_ERROR(CheckGroups(columns));
     ASSIGN_OR_RETURN(
         layout, LayoutOf(Layout::Of::kTable, columns.columns_info(), columns.primary_column_ids()));
+    // It reads the newest rows, which may have been written after a column was dropped.
+    layout->AllowMissingColumns();
   }
   return std::make_unique<AnalyzePlan>(request, message, std::move(layout));
 }

@@ -1,6 +1,7 @@
 // The operators that keep no rows: selection, projection and limit.
 #include "store/tidb/plan/operator.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/coding.h"
@@ -16,8 +17,13 @@ class Selection final : public Operator {
   void Push(Context& context, Batch& batch, Emit emit) override {
     for (const std::unique_ptr<Expression>& condition : conditions_) {
       const Column& truth = condition->Evaluate(context, batch, batch.rows);
-      std::erase_if(batch.rows,
-                    [&](uint32_t row) { return truth.IsNull(row) || truth.At<int64_t>(row) == 0; });
+      // Without a branch on the truth, which the processor could not predict.
+      size_t kept = 0;
+      for (const uint32_t row : batch.rows) {
+        batch.rows[kept] = row;
+        if (!truth.IsNull(row)) kept += truth.At<int64_t>(row) != 0 ? 1 : 0;
+      }
+      batch.rows.resize(kept);
     }
     emit(batch);
   }
@@ -109,6 +115,14 @@ void AppendIdentity(const T& value, std::string& key) {
   }
 }
 
+// TiDB does not send the collation of CAST(x AS CHAR), but that of x in its place.
+bool HasUnknownOrder(const tipb::ByItem& item) {
+  const tipb::Expr& key = item.expr();
+  const std::string& name = tipb::ScalarFuncSig_Name(key.sig());
+  return key.tp() == tipb::ScalarFunc && name.starts_with("Cast") && name.ends_with("AsString") &&
+         key.field_type().charset() != "binary";
+}
+
 }  // namespace
 
 Operator::Made Operator::Make(const tipb::Executor& message, Translator& translator) {
@@ -123,6 +137,10 @@ Operator::Made Operator::Make(const tipb::Executor& message, Translator& transla
           message.aggregation(),
           message.tp() == tipb::TypeStreamAgg || message.aggregation().streamed(), translator);
     case tipb::TypeTopN:
+      // TiDB sorts the rows of all regions again, so it is always right to pass on all.
+      if (std::ranges::any_of(message.topn().order_by(), HasUnknownOrder)) {
+        return std::make_unique<Selection>(Expressions());
+      }
       return MakeTopN(message.topn(), translator);
     case tipb::TypeLimit: {
       ASSIGN_OR_RETURN(GroupKeys partitions,

@@ -25,7 +25,7 @@ struct PlanRequest {
 
   int64_t type = 0;
   std::string_view data;
-  // Not 0: the plan may stop once its response has so many rows.
+  // Not 0: the plan may stop once its response has so many rows, or after a second.
   uint64_t page_rows = 0;
   // Of the response.
   uint64_t max_bytes = UINT64_MAX;
@@ -34,7 +34,7 @@ struct PlanRequest {
   // None: the zone is unknown.
   std::function<std::optional<absl::TimeZone>(const std::string& name)> find_zone =
       [](const std::string&) { return std::nullopt; };
-  // A monotonic clock, for EXPLAIN ANALYZE.
+  // A monotonic clock.
   std::function<int64_t()> nanoseconds = [] { return 0; };
 };
 

@@ -22,6 +22,8 @@ constexpr size_t kMaxBatchValues = 128 << 10;
 // What the strings that are computed for one batch should take.
 constexpr size_t kComputedBytes = 2 << 20;
 constexpr size_t kMaxPageBytes = 2 << 20;
+// Else a slow filter or aggregate, whose page never fills, would run into the deadline.
+constexpr int64_t kMaxPageNanoseconds = 1'000'000'000;
 constexpr int kMaxExecutors = 32;
 
 void Describe(const SqlError& error, tipb::Error* message) {
@@ -43,7 +45,8 @@ class SelectPlan final : public Plan {
         nanoseconds_(request.nanoseconds),
         context_(settings),
         pairs_(std::move(layout), &context_),
-        charged_until_(nanoseconds_()) {}
+        begun_(nanoseconds_()),
+        charged_until_(begun_) {}
 
   absl::Status Build(const tipb::DAGRequest& message);
   Context& context() { return context_; }
@@ -90,6 +93,7 @@ class SelectPlan final : public Plan {
   std::vector<uint32_t> outputs_;
   uint64_t computed_bytes_ = 0;
   bool has_summaries_ = false;
+  const int64_t begun_;
   int64_t charged_until_;
   tipb::SelectResponse response_;
   uint64_t response_bytes_ = 0;
@@ -215,7 +219,8 @@ Plan::Need SelectPlan::Drain() {
   }
   const auto is_done = [](const Step& step) { return step.op != nullptr && step.op->is_done(); };
   if (has_failed() || std::ranges::any_of(steps_, is_done)) return Need::kNothing;
-  const bool is_full = steps_.back().rows >= page_rows_ || response_bytes_ >= kMaxPageBytes;
+  const bool is_full = steps_.back().rows >= page_rows_ || response_bytes_ >= kMaxPageBytes ||
+                       nanoseconds_() - begun_ >= kMaxPageNanoseconds;
   return page_rows_ != 0 && is_full ? Need::kNextPage : Need::kMore;
 }
 
@@ -290,6 +295,7 @@ absl::StatusOr<std::unique_ptr<Plan>> MakeSelect(const PlanRequest& request) {
   const std::optional<absl::TimeZone> zone = ZoneOf(message, request);
   Context::Settings settings{message.flags(), zone.value_or(absl::UTCTimeZone()), request.now,
                              request.seed};
+  settings.nanoseconds = request.nanoseconds;
   const auto lower = [](size_t& limit, uint64_t asked) { limit = std::min(limit, asked); };
   if (message.has_max_warning_count()) lower(settings.max_warnings, message.max_warning_count());
   if (message.max_allowed_packet() != 0) {

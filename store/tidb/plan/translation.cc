@@ -123,6 +123,7 @@ absl::StatusOr<Layout> LayoutOf(Layout::Of of,
   }
   std::vector<StoredColumn> stored;
   for (const tipb::ColumnInfo& column : columns) {
+    if (column.array()) return NotSupported("a column of arrays");
     Type type{.flags = static_cast<uint32_t>(column.flag()),
               .length = column.columnlen(),
               .scale = column.decimal(),
@@ -130,12 +131,15 @@ absl::StatusOr<Layout> LayoutOf(Layout::Of of,
     ASSIGN_OR_RETURN(type.code, CodeOf(column.tp()));
     ASSIGN_OR_RETURN(type.collation, CollationOf(column.collation()));
     const bool is_int_handle = column.pk_handle() || column.column_id() == StoredColumn::kHandleId;
-    stored.push_back({column.column_id(), std::move(type), is_int_handle, column.default_val()});
+    const bool is_required = column.column_id() > 0 && type.Has(Type::kNotNull);
+    stored.push_back(
+        {column.column_id(), std::move(type), is_int_handle, column.default_val(), is_required});
   }
   return Layout(of, std::move(stored), {handle_ids.begin(), handle_ids.end()});
 }
 
 absl::StatusOr<Type> Translator::TypeOf(const tipb::FieldType& message) {
+  if (message.array()) return NotSupported("an array type");
   Type type{.flags = message.flag(),
             .length = message.has_flen() ? message.flen() : Type::kUnspecified,
             .scale = message.has_decimal() ? message.decimal() : Type::kUnspecified,
@@ -279,10 +283,12 @@ Translator::Result Translator::TranslateCall(const tipb::Expr& message) {
     ASSIGN_OR_RETURN(arguments.emplace_back(), As(*kind, child));
   }
   ASSIGN_OR_RETURN(Type type, TypeOf(message.field_type()));
-  may_expand_ |=
-      signature == tipb::Space || signature == tipb::Replace ||
-      signature == tipb::RegexpReplaceSig ||
-      (name.ends_with("AsString") && type.code == TypeCode::kChar && type.length > kMaxShortLength);
+  const bool casts_to_string = name.starts_with("Cast") && name.ends_with("AsString");
+  // A cast is sent with the collation of its source.
+  if (casts_to_string && type.charset == "binary") type.collation = &Collation::Binary();
+  may_expand_ |= signature == tipb::Space || signature == tipb::Replace ||
+                 signature == tipb::RegexpReplaceSig ||
+                 (casts_to_string && type.code == TypeCode::kChar && type.length > kMaxShortLength);
   tipb::InUnionMetadata metadata;
   if (name.starts_with("Cast") && !metadata.ParsePartialFromString(message.val())) {
     return Malformed("cast");

@@ -1,8 +1,9 @@
 // What the evaluation of one request shares: the statement's flags and zone, its error and
 // warnings, and the memory of computed strings.
 //
-// The first error stays, and later ones are dropped. A function that fails returns any value, and
-// the loops over rows stop at failed(). So no status is passed or checked for each value.
+// The first error stays unless a function forgives it, and later ones are dropped. A function that
+// fails returns any value, and the loops over rows stop at failed(). So no status is passed or
+// checked for each value.
 //
 // Not thread-safe.
 #ifndef FLOTILLA_STORE_TIDB_VALUE_CONTEXT_H_
@@ -11,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -60,6 +62,8 @@ class Context {
     size_t max_warnings = 64;
     // MySQL's max_allowed_packet, the limit of one computed string.
     size_t max_string_bytes = 64 << 20;
+    // A monotonic clock, for work that cannot be counted. It may be empty.
+    std::function<int64_t()> nanoseconds = nullptr;
   };
   // Of the strings that are computed or copied for one batch of rows.
   static constexpr size_t kMaxKeptBytes = 256 << 20;

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Twenty mistakes that TiKV's coprocessor has made, each as SQL with its right answer. Other arguments go to unittest."""
+"""Mistakes that TiKV's coprocessor or ours has made, each as SQL with its right answer. Other arguments go to unittest."""
 from __future__ import annotations
 
 import re
@@ -178,6 +178,27 @@ class Traps(unittest.TestCase):
         self.table("s varchar(30)", *(f"'{number}'" for number in numbers))
         self.expect_values("json_type(cast(s as json))", "INTEGER", "UNSIGNED INTEGER", "UNSIGNED INTEGER")
         self.expect_values("cast(cast(s as json) as char)", *numbers)
+
+    def test_a_cast_sorts_by_the_collation_of_its_result(self) -> None:
+        self.table("ci varchar(9) collate utf8mb4_general_ci, bin varchar(9) collate utf8mb4_bin", "'a', 'a'", "'B', 'B'")
+        self.sql.run("set names utf8mb4 collate utf8mb4_general_ci")
+        self.expect("Agg", f"select {HASH} max(binary ci), min(cast(bin as char)) from t", "a|a")
+        self.expect("TopN", "select n from t order by binary ci limit 1", "2")
+        self.expect("TopN", "select n from t order by cast(bin as char) limit 1", "1")
+
+    def test_a_slow_statement_goes_on_after_pages_without_rows(self) -> None:
+        self.table("v int", *["1"] * 3000)
+        slow = "sha1(concat(n, space(3000000))) != ''"
+        self.expect_matches(f"{slow} and crc32(n) = crc32(2999)", 2999)
+
+    def test_a_simple_pattern_replaces_throughout_a_long_text(self) -> None:
+        self.table("body longtext", "repeat('ab  cd ', 200000)")
+        self.expect_values("length(regexp_replace(body, ' +', ''))", "800000")
+
+    def test_statistics_of_version_1_estimate_dates(self) -> None:
+        self.table("d date", *(f"'2020-01-01' + interval {n % 100} day" for n in range(2000)))
+        self.sql.run("set tidb_analyze_version = 1", "analyze table t with 0 topn")
+        self.assertEqual(self.sql.texts("explain select n from t where d = '2020-01-02'")[0][1], "20.00")
 
 
 def main() -> int:

@@ -94,6 +94,39 @@ TEST(AnalyzeTest, Version1HasAHistogramOfTheHandleAndCollectorsOfTheRest) {
   EXPECT_THAT(result.collectors(0).cm_sketch().rows(1).counters(), ElementsAre(9));
 }
 
+TEST(AnalyzeTest, Version1CountsDatesAndDurationsAsRowsStoreThem) {
+  for (const TypeCode code : {TypeCode::kDate, TypeCode::kDuration}) {
+    tipb::AnalyzeReq request = OfColumns(tipb::TypeColumn);
+    *request.mutable_col_req()->mutable_columns_info(1) = ColumnOf(1, code);
+    request.mutable_col_req()->set_sample_size(1);
+    const auto result =
+        ResultOf<tipb::AnalyzeColumnsResp>(PlanRequest::kAnalyze, request, 1, [](int i) {
+          return std::pair(RowKey(i), RowOf({{1, LittleEndian(0)}}));
+        });
+    EXPECT_EQ(result.collectors(0).samples(0),
+              std::string(code == TypeCode::kDate ? "\x09\0" : "\x08\0", 2));
+  }
+}
+
+TEST(AnalyzeTest, ARowMayLackAColumnThatWasDroppedMeanwhile) {
+  tipb::AnalyzeReq request = OfColumns(tipb::TypeFullSampling);
+  request.mutable_col_req()->mutable_columns_info(1)->set_column_id(2);
+  request.mutable_col_req()->mutable_columns_info(1)->set_flag(Type::kNotNull);
+  EXPECT_THAT(AnalyzeRows(request, 4).row_collector().null_counts(), ElementsAre(0, 4));
+}
+
+TEST(AnalyzeTest, OptionsThatTidbDoesNotUseAreRefused) {
+  const auto refusal = [](const tipb::AnalyzeReq& request) {
+    const std::string data = request.SerializeAsString();
+    return Plan::Make({.type = PlanRequest::kAnalyze, .data = data}).status().ToString();
+  };
+  tipb::AnalyzeReq request = OfColumns(tipb::TypeFullSampling);
+  request.mutable_col_req()->add_column_groups()->add_prefix_lengths(3);
+  EXPECT_THAT(refusal(request), HasSubstr("a group with prefixes"));
+  request.mutable_idx_req()->set_sample_size(5);
+  EXPECT_THAT(refusal(request), HasSubstr("a sample of an index"));
+}
+
 TEST(AnalyzeTest, AnIndexKeepsEqualKeysInOneBucketAndNamesTheMostFrequent) {
   tipb::AnalyzeReq request;
   tipb::AnalyzeIndexReq& index = *request.mutable_idx_req();

@@ -202,6 +202,13 @@ TEST(RegexpTest, MemoryAndWorkAreLimited) {
   const Argument large = Text(std::string(1 << 20, 'a'));
   EXPECT_EQ(Outcome("RegexpLikeSig", {large, Text("\\pL{30}")}), too_long);
   EXPECT_EQ(Outcome("RegexpReplaceSig", {large, a, a}), too_long);
+  int64_t now = 0;
+  const auto with_steps_of = [&](int64_t nanoseconds) {
+    return Evaluate("RegexpReplaceSig", {Text(std::string(200'000, 'a') + "b"), a, Text("")},
+                    TextType(), {.nanoseconds = [&] { return now += nanoseconds; }});
+  };
+  EXPECT_EQ(with_steps_of(1), "b");
+  EXPECT_EQ(with_steps_of(1'000'000), too_long);
   EXPECT_EQ(Evaluate("RegexpReplaceSig", {Text("aa"), a, Text("abc")}, TextType(),
                      {.max_string_bytes = 5}),
             "error 1105: the result of regexp_replace() exceeds the limit of 5 bytes");

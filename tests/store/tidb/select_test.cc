@@ -358,6 +358,51 @@ TEST(RefusalTest, WhatIsUnknownIsNamedBeforeAnyRowIsRead) {
   EXPECT_THAT(Plan::Make({.type = 1}).status().ToString(), HasSubstr("request type 1 is"));
 }
 
+TEST(RowFormatTest, ARowWithoutANotNullColumnIsDamagedUnlessThereIsADefault) {
+  tipb::ColumnInfo column = ColumnOf(2, kInt);
+  column.set_flag(Type::kNotNull);
+  EXPECT_THAT(Select(Dag::OfTable({column}), TableOf({1})),
+              ElementsAre(HasSubstr("lacks column 2, which is NOT NULL; run ADMIN CHECK TABLE")));
+  // This is how TiDB sends a virtual column.
+  column.set_default_val("\0"s);
+  EXPECT_THAT(Select(Dag::OfTable({column}), TableOf({1})), ElementsAre("NULL"));
+}
+
+TEST(CastOrderTest, TheCollationOfTheSourceDoesNotDecide) {
+  const Pairs pairs = {{RowKey(1), RowOf({{1, "a"}})}, {RowKey(2), RowOf({{1, "B"}})}};
+  const auto scan = [] { return Dag::OfTable({ColumnOf(1, kText, -45)}); };
+  tipb::Expr cast = CallOf(tipb::CastStringAsString, {Ref(0)}, kText);
+  cast.mutable_field_type()->set_collate(-45);
+  cast.mutable_field_type()->set_charset("utf8mb4");
+  tipb::Expr max = NodeOf(tipb::Max, kText, {cast});
+  max.mutable_field_type()->set_collate(-46);
+  EXPECT_THAT(Select(scan().Aggregate({max}), pairs), ElementsAre("'a'"));
+  EXPECT_THAT(Select(scan().Top(1, cast), pairs), ElementsAre("'a'", "'B'"));
+  cast.mutable_field_type()->set_charset("binary");
+  EXPECT_THAT(Select(scan().Top(1, cast), pairs), ElementsAre("'B'"));
+}
+
+TEST(SlowPageTest, ItEndsAfterASecondAlthoughItIsEmpty) {
+  int64_t now = 0;
+  const std::string data = ScanOfNumbers().Where(Number(0)).message.SerializeAsString();
+  const auto plan = Plan::Make({.type = PlanRequest::kSelect,
+                                .data = data,
+                                .page_rows = 128,
+                                .nanoseconds = [&now] { return now; }})
+                        .value();
+  for (const auto& [key, value] : TableOf(std::vector<std::optional<int64_t>>(500, 1))) {
+    ASSERT_EQ(plan->Add(key, value), Plan::Need::kMore);
+  }
+  now = 1'000'000'000;
+  EXPECT_EQ(plan->Drain(), Plan::Need::kNextPage);
+}
+
+TEST(RefusalTest, ArraysAreRefused) {
+  Dag dag = ScanOfNumbers();
+  dag.table().mutable_columns(1)->set_array(true);
+  EXPECT_THAT(Select(dag, {}), ElementsAre(HasSubstr("a column of arrays is not supported")));
+}
+
 TEST(RefusalTest, EveryFunctionHasTheNameOfASignature) {
   for (const auto& [name, function] : FunctionTable::All()) {
     tipb::ScalarFuncSig signature = {};
