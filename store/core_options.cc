@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "absl/strings/str_cat.h"
+#include "common/env/process.h"
 
 namespace flotilla::store {
 namespace {
@@ -66,6 +67,14 @@ WriteLimits WriteLimitsOf(const StoreConfig& config, const multiraft::HostConfig
 
 }  // namespace
 
+int PlanWorkersOf(const StoreConfig& config, int cores) {
+  if (config.plan_workers != 0) return config.plan_workers;
+  // The other half of the cores is for short requests. Each worker may build one large answer.
+  constexpr uint64_t kMaxByDefault = 8;
+  const uint64_t affordable = std::min(config.memory.budget_bytes / kGiB, kMaxByDefault);
+  return std::max(1, std::min(cores / 2, static_cast<int>(affordable)));
+}
+
 StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
   StoreCoreOptions options;
   options.host = HostConfigOf(config);
@@ -75,6 +84,7 @@ StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
   options.kv = {.max_entry_bytes = config.raft.max_entry_bytes,
                 .max_scan_bytes = config.storage.max_scan_bytes};
   options.query.is_enabled = config.serves_queries;
+  options.plan_workers = PlanWorkersOf(config, env::UsableCores());
   options.in_flight = {.requests = config.admission.max_requests,
                        .bytes = config.admission.max_bytes};
   options.writes = WriteLimitsOf(config, options.host);

@@ -11,6 +11,7 @@ namespace flotilla::store {
 
 // `config`: after FitMemory. The rest of the options is the process's.
 StoreCoreOptions CoreOptionsOf(const StoreConfig& config);
+int PlanWorkersOf(const StoreConfig& config, int cores);
 engine::RocksKvOptions DataOptionsOf(const StoreConfig& config);
 raftlog::MigratingLogOptions LogOptionsOf(const StoreConfig& config);
 

@@ -127,6 +127,12 @@ void AddStorage(config::OptionSet& options, StoreConfig& config) {
               {"query.enabled",
                "Run the SQL of map/reduce queries, on one background thread. If false, queries "
                "that reach this store fail."});
+  options.Add(&config.plan_workers,
+              {"coprocessor.workers",
+               "Threads that run TiDB's long statements. 0: one for every two cores and each GiB "
+               "of memory.budget, at most 8.",
+               "threads"},
+              {0, 64});
   options.AddSize(
       &config.storage.max_message_bytes,
       {"storage.max-message",

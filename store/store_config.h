@@ -53,6 +53,8 @@ struct StoreConfig {
   } storage;
 
   bool serves_queries = true;
+  // 0: by the cores and the memory.
+  int plan_workers = 0;
 
   struct {
     size_t max_requests = 100'000;

@@ -137,8 +137,15 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      .heartbeat = &reports_.heartbeat,
                      .clock = deps_.clock}),
       txns_(PartsOfRequests(nullptr), options.kv,
-            {&index_, deps_.engine, &reports_.cluster_version, deps_.pd, deps_.loop, deps_.pool,
-             deps_.background()}),
+            {&index_,
+             deps_.engine,
+             &reports_.cluster_version,
+             deps_.pd,
+             deps_.loop,
+             deps_.pool,
+             deps_.background(),
+             {deps_.clock, &in_flight_, deps_.metrics, options.plan_workers,
+              options.host.slow_after}}),
       apis_(PartsOfRequests(&txns_.history()), options, *this) {
   AddStages();
 }

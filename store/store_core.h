@@ -65,6 +65,7 @@ struct StoreCoreOptions {
   SplitLimits split;
   KvLimits kv;
   QueryLimits query;
+  int plan_workers = 1;
   WriteLimits writes;
   rpc::InFlightLimits in_flight;
   SnapshotOptions snapshot;

@@ -49,7 +49,8 @@ Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, 
             .safe_points = &safe_points_,
             .metrics = parts.background.metrics,
             .safe_ts_in = std::bind_front(&ResolvedTimestamps::SafeTsIn, &resolved_)}),
-      coprocessor_(store, limits, &api_, parts.background.metrics),
+      coprocessor_(store, limits, &api_, parts.background.metrics, &plans_),
+      plans_(parts.plans),
       gc_({.index = parts.index,
            .engine = parts.engine,
            .codec = store.codec,
@@ -72,6 +73,7 @@ void Transactions::AddStages(env::Scheduler& stages) {
   resolved_.SetWaker(stages.Add(&resolved_));
   gc_.collector().SetWaker(stages.Add(&gc_.collector()));
   feeds_.SetWaker(stages.Add(&feeds_));
+  plans_.AddStages(stages);
 }
 
 void Transactions::Stop() {

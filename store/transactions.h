@@ -13,6 +13,7 @@
 #include "store/feed/feed_api.h"
 #include "store/gc/garbage_collection.h"
 #include "store/kv/history_writer.h"
+#include "store/kv/read_pool.h"
 #include "store/kv/txn_api.h"
 #include "store/resolve/deadlock_detector.h"
 #include "store/resolve/lock_resolver.h"
@@ -32,6 +33,7 @@ class Transactions {
     rpc::EventLoop* loop = nullptr;
     rpc::ChannelPool* pool = nullptr;
     Background background;
+    ReadPool::Parts plans;
   };
   Transactions(const KvDependencies& store, const KvLimits& limits, const Parts& parts);
 
@@ -75,6 +77,8 @@ class Transactions {
   TxnReader reader_;
   TxnApi api_;
   CoprocessorApi coprocessor_;
+  // Its jobs end before the parts that they use.
+  ReadPool plans_;
   GarbageCollection gc_;
   HistoryWriter history_;
   FeedApi feeds_;

@@ -164,6 +164,13 @@ uint64_t MemoryLimitBytes(const std::string& root) {
   return limit == kNone ? 0 : limit;
 }
 
+int UsableCores(const std::string& root) {
+  cpu_set_t allowed;
+  const double cores =
+      sched_getaffinity(0, sizeof(allowed), &allowed) == 0 ? CPU_COUNT(&allowed) : 1;
+  return std::max(1, static_cast<int>(std::min(cores, GroupCores(root).value_or(cores))));
+}
+
 std::optional<CpuTimes> ReadCpuTimes(const std::string& root) {
   const std::optional<Duration> idle = IdleTime(root);
   if (!idle) return std::nullopt;

@@ -37,6 +37,9 @@ int ThreadNice();
 // tests.
 uint64_t MemoryLimitBytes(const std::string& root = "/");
 
+// The cores on which the process may run, or its control groups' quota if that is less; at least 1.
+int UsableCores(const std::string& root = "/");
+
 // Totals since some moment in the past; only differences have a meaning.
 struct CpuTimes {
   // By name: how long each thread of the process ran or waited for a core. Threads of the same name

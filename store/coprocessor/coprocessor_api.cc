@@ -130,6 +130,8 @@ class CoprocessorApi::Job final : public MeteredScan {
   const Plan::Reading reading_;
   RowSource source_;
   const env::Instant begun_;
+  // It has been read, and the plan has not got it yet.
+  const txn::Row* unadded_ = nullptr;
   uint64_t rows_ = 0;
   uint64_t bytes_ = 0;
   std::string first_key_;
@@ -178,6 +180,10 @@ std::vector<const std::string*> CoprocessorApi::Job::PointsOf(
 
 absl::Status CoprocessorApi::Job::AddRows(engine::Budget& budget) {
   while (true) {
+    if (const txn::Row* const row = std::exchange(unadded_, nullptr); row != nullptr) {
+      const Plan::Need need = plan_->Add(row->key, row->value);
+      if (need != Plan::Need::kMore) return Finish(need);
+    }
     ASSIGN_OR_RETURN(const txn::Row* const row, source_.Next(budget));
     if (row == nullptr) return Finish(Plan::Need::kNothing);
     if (row->IsBlocked()) [[unlikely]]
@@ -188,9 +194,9 @@ absl::Status CoprocessorApi::Job::AddRows(engine::Budget& budget) {
     bytes_ += bytes;
     // Each KiB that was read or computed counts as another record.
     budget.Spend(reading_.weight * (1 + bytes / 1024) - 1 + plan_->TakeComputedBytes() / 1024, 0);
-    if (const Plan::Need need = plan_->Add(row->key, row->value); need != Plan::Need::kMore) {
-      return Finish(need);
-    }
+    unadded_ = row;
+    // The first step may run on the thread of all calls, where a large row must not be evaluated.
+    RETURN_IF_ERROR(budget.Check());
   }
 }
 
@@ -232,8 +238,8 @@ absl::Status CoprocessorApi::Job::Finish(Plan::Need need) {
 }
 
 CoprocessorApi::CoprocessorApi(const KvDependencies& store, const KvLimits& limits, TxnApi* txn,
-                               metrics::Registry* metrics)
-    : txn_(txn), shared_(std::make_unique<Shared>(store, limits, *metrics)) {}
+                               metrics::Registry* metrics, ReadExecutor* executor)
+    : txn_(txn), executor_(executor), shared_(std::make_unique<Shared>(store, limits, *metrics)) {}
 
 CoprocessorApi::~CoprocessorApi() = default;
 
@@ -241,6 +247,7 @@ void CoprocessorApi::Coprocessor(const coprocessor::Request& request,
                                  coprocessor::Response* response, rpc::Done done) {
   const auto prepare = [&](TxnRead& read) -> absl::Status {
     read.version = request.start_ts();
+    read.executor = executor_;
     read.is_heavy = request.tp() != tidb::PlanRequest::kSelect ||
                     request.data().size() > kBriefPlanBytes ||
                     request.ranges_size() > kBriefRanges || request.paging_size() > kBriefPageRows;

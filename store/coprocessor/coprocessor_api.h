@@ -15,9 +15,9 @@ namespace flotilla::store {
 
 class CoprocessorApi {
  public:
-  // All must outlive it.
+  // All must outlive it. Without an executor, long plans run beside the other long reads.
   CoprocessorApi(const KvDependencies& store, const KvLimits& limits, TxnApi* txn,
-                 metrics::Registry* metrics);
+                 metrics::Registry* metrics, ReadExecutor* executor = nullptr);
   ~CoprocessorApi();
 
   void Coprocessor(const coprocessor::Request& request, coprocessor::Response* response,
@@ -28,6 +28,7 @@ class CoprocessorApi {
   class Job;
 
   TxnApi* const txn_;
+  ReadExecutor* const executor_;
   const std::unique_ptr<Shared> shared_;
 };
 

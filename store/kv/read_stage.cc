@@ -17,6 +17,11 @@ constexpr uint64_t kBackoffMs = 50;
 // What a read may do on a thread for which other requests wait.
 constexpr engine::Budget kBriefRead{1024, UINT64_MAX};
 
+std::string NameOf(ReadStage::Purpose purpose, int number) {
+  if (purpose == ReadStage::Purpose::kPlans) return fmt::format("plans-{}", number);
+  return purpose == ReadStage::Purpose::kPieces ? "pieces" : "read";
+}
+
 // Takes the snapshot at the first step, so that a read in the queue holds nothing.
 class SnapshotJob final : public RangeJob {
  public:
@@ -89,15 +94,17 @@ class ReadStage::Replier final : public env::Stage {
 };
 
 ReadStage::ReadStage(const env::Clock* clock, const rpc::InFlight* in_flight,
-                     env::Duration slow_after, metrics::Registry* registry, Purpose purpose)
-    : is_for_pieces_(purpose == Purpose::kPieces),
+                     env::Duration slow_after, metrics::Registry* registry, Purpose purpose,
+                     int number)
+    : purpose_(purpose),
+      name_(NameOf(purpose, number)),
       clock_(clock),
       in_flight_(in_flight),
       slow_(slow_after),
       inbox_(0),
       figures_(registry, [this](metrics::Samples& samples) {
         const auto waiting = static_cast<double>(waiting_.load(std::memory_order_relaxed));
-        if (is_for_pieces_) {
+        if (purpose_ == Purpose::kPieces) {
           return samples.AddGauge("flotilla_store_pieces_waiting",
                                   "Queued pieces of queries and backups", waiting);
         }
@@ -117,7 +124,7 @@ ReadStage::~ReadStage() {
 
 void ReadStage::AddStages(env::Scheduler& scheduler) {
   inbox_.SetWaker(scheduler.Add(this));
-  if (!is_for_pieces_) replier_ = std::make_unique<Replier>(scheduler);
+  if (purpose_ == Purpose::kReads) replier_ = std::make_unique<Replier>(scheduler);
 }
 
 void ReadStage::Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) {

@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -65,18 +66,19 @@ class ReadStage final : public env::Stage, public ReadExecutor {
   static constexpr size_t kMaxLong = 64;
   // Only so many long reads take turns. If all did, all could miss their deadlines together.
   static constexpr size_t kMaxLongRunning = 4;
-  // Only one read at a time lets its answer grow beyond this.
+  // Only one read of a stage lets its answer grow beyond this.
   static constexpr uint64_t kLargeAnswerBytes = 4 << 20;
   // About a millisecond.
   static constexpr engine::Budget kTurn{2048, 512 << 10};
 
-  // A store has one stage for each.
-  enum class Purpose { kReads, kPieces };
+  // A store has one stage for reads, one for pieces, and a ReadPool for plans.
+  enum class Purpose { kReads, kPieces, kPlans };
 
   // All must outlive the stage. Reads that took `slow_after` or longer are logged; 0: none.
-  // `registry` may be null.
+  // `registry` may be null. `number` tells the stages of a pool apart.
   ReadStage(const env::Clock* clock, const rpc::InFlight* in_flight, env::Duration slow_after = {},
-            metrics::Registry* registry = nullptr, Purpose purpose = Purpose::kReads);
+            metrics::Registry* registry = nullptr, Purpose purpose = Purpose::kReads,
+            int number = 0);
   // Unfinished reads fail with Unavailable.
   ~ReadStage() override;
 
@@ -85,8 +87,8 @@ class ReadStage final : public env::Stage, public ReadExecutor {
 
   void Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) override;
 
-  std::string_view name() const override { return is_for_pieces_ ? "pieces" : "read"; }
-  bool in_background() const override { return is_for_pieces_; }
+  std::string_view name() const override { return name_; }
+  bool in_background() const override { return purpose_ == Purpose::kPieces; }
   // Gives one turn each to a new read, a begun one, a long one, and the first large one.
   bool RunOnce() override;
   std::optional<env::Instant> next_deadline() const override;
@@ -114,7 +116,8 @@ class ReadStage final : public env::Stage, public ReadExecutor {
   void Requeue(Read read, const std::deque<Read>* from);
   void Finish(Read& read, absl::Status status);
 
-  const bool is_for_pieces_;
+  const Purpose purpose_;
+  const std::string name_;
   const env::Clock* const clock_;
   const rpc::InFlight* const in_flight_;
   env::SlowLog slow_;

@@ -9,7 +9,7 @@ namespace {
 // Other threads are busy with work on which no client waits, or which a split does not move.
 bool ServesRequests(const std::string& thread) {
   return thread == "rpc" || thread == "read" || thread == "txn" || thread.starts_with("raft-") ||
-         thread.starts_with("apply-");
+         thread.starts_with("apply-") || thread.starts_with("plans-");
 }
 
 env::Duration MaxNeeded(const env::CpuTimes& before, const env::CpuTimes& now) {

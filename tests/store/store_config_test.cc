@@ -48,6 +48,17 @@ TEST_F(StoreConfigTest, WritesUnderWayFitIntoASmallReserve) {
   EXPECT_EQ(CoreOptionsOf(config_).writes.max_bytes, usual);
 }
 
+TEST_F(StoreConfigTest, PlansGetHalfOfTheCoresUnlessANumberIsSet) {
+  config_.memory.budget_bytes = 2 * kGiB;
+  EXPECT_EQ(PlanWorkersOf(config_, 96), 2);
+  config_.memory.budget_bytes = 64 * kGiB;
+  EXPECT_EQ(PlanWorkersOf(config_, 1), 1);
+  EXPECT_EQ(PlanWorkersOf(config_, 6), 3);
+  EXPECT_EQ(PlanWorkersOf(config_, 96), 8);
+  EXPECT_EQ(Read("[coprocessor]\nworkers = 12"), "");
+  EXPECT_EQ(CoreOptionsOf(config_).plan_workers, 12);
+}
+
 TEST_F(StoreConfigTest, TransactionalIsAFormOfApiVersion1) {
   EXPECT_THAT(Read("transactional = true"), HasSubstr("requires api-version 1"));
   EXPECT_EQ(Read("transactional = true\napi-version = 1"), "");

@@ -90,5 +90,14 @@ TEST_F(CpuTimesTest, TheyAreReadFromTheThreadsTheCoresAndTheControlGroups) {
   EXPECT_EQ(ReadCpuTimes(root_).value_or(CpuTimes()).quota, 0.5);
 }
 
+TEST_F(MemoryLimitTest, AQuotaLimitsTheUsableCores) {
+  const int all = UsableCores(root_);
+  Write("proc/self/cgroup", "0::/\n");
+  Write("sys/fs/cgroup/cpu.max", "900000000 100000\n");
+  EXPECT_EQ(UsableCores(root_), all);
+  Write("sys/fs/cgroup/cpu.max", "50000 100000\n");
+  EXPECT_EQ(UsableCores(root_), 1);
+}
+
 }  // namespace
 }  // namespace flotilla::env

@@ -37,7 +37,8 @@ class CoprocessorTest : public ::testing::Test {
   }
 
   // Writes `value` into the rows [first, end), and returns the start timestamp.
-  txn::Timestamp Write(int64_t first, int64_t end, int64_t value, bool commits = true) {
+  txn::Timestamp Write(int64_t first, int64_t end, int64_t value, bool commits = true,
+                       size_t padding = 0) {
     kvrpcpb::PrewriteRequest request;
     Address(request.mutable_context());
     request.set_start_version(Now());
@@ -46,7 +47,7 @@ class CoprocessorTest : public ::testing::Test {
     for (int64_t handle = first; handle < end; ++handle) {
       kvrpcpb::Mutation& mutation = *request.add_mutations();
       mutation.set_key(RowKey(handle));
-      mutation.set_value(RowOf({{1, LittleEndian(value)}}));
+      mutation.set_value(RowOf({{1, LittleEndian(value)}}) + std::string(padding, 0));
     }
     kvrpcpb::PrewriteResponse response;
     bool is_answered = false;
@@ -206,6 +207,16 @@ TEST_F(CoprocessorTest, RangesOutOfOrderAreAnsweredInOnePage) {
   request.set_paging_size(1);
   EXPECT_FALSE(Ask(request).has_range());
   EXPECT_THAT(Select(request), ElementsAre("1 1", "2 1", "0 1", "1 1"));
+}
+
+TEST_F(CoprocessorTest, ALargeRowIsNotEvaluatedOnTheCallersThread) {
+  Write(0, 1, 5);
+  Write(1, 2, 6, true, 1023 << 10);
+  const int runs = region_.executor.runs;
+  EXPECT_THAT(Select(RequestOf(Scan().Limit(1), {{0, 2}})), ElementsAre("0 5"));
+  EXPECT_EQ(region_.executor.runs, runs);
+  EXPECT_THAT(Select(RequestOf(Scan().Limit(1), {{1, 2}})), ElementsAre("1 6"));
+  EXPECT_EQ(region_.executor.runs, runs + 1);
 }
 
 TEST_F(CoprocessorTest, AZoneIsANameAndNeverAPath) {

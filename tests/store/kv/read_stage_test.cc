@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/errors/region_error.h"
+#include "store/kv/read_pool.h"
 #include "tikv/errorpb.pb.h"
 
 namespace flotilla::store {
@@ -36,6 +37,16 @@ class SteppingJob final : public RangeJob {
   const uint64_t bytes_;
   uint64_t held_ = 0;
   uint64_t* const total_;
+};
+
+struct Stages final : env::Scheduler {
+  env::Waker* Add(env::Stage* stage) override {
+    all.push_back(stage);
+    return nullptr;
+  }
+  void Start() override {}
+  void Stop() override {}
+  std::vector<env::Stage*> all;
 };
 
 class ReadStageTest : public ::testing::Test {
@@ -139,25 +150,17 @@ TEST_F(ReadStageTest, ALargeAnswerWaitsForThoseThatAreBeingSent) {
 }
 
 TEST_F(ReadStageTest, AnotherStageHandsALargeAnswerOver) {
-  struct Stages final : env::Scheduler {
-    env::Waker* Add(env::Stage* stage) override {
-      last = stage;
-      return nullptr;
-    }
-    void Start() override {}
-    void Stop() override {}
-    env::Stage* last = nullptr;
-  } stages;
+  Stages stages;
   stage_.AddStages(stages);
   Run("first", seconds(1), 10, 1 << 20);
   Run("second", seconds(1), 10, 1 << 20);
   Run("small", seconds(1), 100, 1);
   RunAll();
   EXPECT_EQ(log_, std::vector<std::string>{"small OK"});
-  stages.last->RunOnce();
+  stages.all.back()->RunOnce();
   EXPECT_EQ(log_.size(), 2u) << "the second has waited for the first";
   RunAll();
-  stages.last->RunOnce();
+  stages.all.back()->RunOnce();
   EXPECT_EQ(log_.back(), "second OK");
 }
 
@@ -194,6 +197,30 @@ TEST_F(ReadStageTest, NothingIsReadWhileAnswersTakeTooMuch) {
   Run("b", seconds(1));
   RunAll();
   EXPECT_EQ(log_, (std::vector<std::string>{"a RESOURCE_EXHAUSTED", "b OK"}));
+}
+
+TEST_F(ReadStageTest, APoolGivesAReadToTheStageThatHasTheFewest) {
+  auto pool = std::make_unique<ReadPool>(ReadPool::Parts{&clock_, &in_flight_, &metrics_, 2});
+  Stages stages;
+  pool->AddStages(stages);
+  ASSERT_EQ(stages.all.size(), 2u);
+  EXPECT_EQ(stages.all[1]->name(), "plans-1");
+  const auto run = [&](const std::string& name) {
+    pool->Run(clock_.Now() + seconds(1), std::make_unique<SteppingJob>(3, 1, &held_bytes_),
+              [this, name](const absl::Status& status) {
+                log_.push_back(status.ok() ? name : name + " failed");
+              });
+  };
+  run("a");
+  for (const std::string name : {"b", "c"}) {
+    run(name);
+    EXPECT_THAT(metrics_.ToText(), HasSubstr("flotilla_store_plans 2"));
+    while (stages.all[1]->RunOnce()) {
+    }
+  }
+  EXPECT_EQ(log_, (std::vector<std::string>{"b", "c"}));
+  pool.reset();
+  EXPECT_EQ(log_.back(), "a failed");
 }
 
 }  // namespace
