@@ -46,6 +46,7 @@ constexpr CertRole kCertRoles[] = {
     {"client", "flotilla-client", false, "clients that read and write keys"},
     {"admin", "flotilla-admin", false, "administrators: change the cluster, read and write keys"},
     {"web", "flotilla-web", true, "HTTPS of `flotilla web`; no rights in the cluster"},
+    {"tidb", "flotilla-admin", true, "TiDB, whose servers also call each other; as administrators"},
 };
 
 // The file is never more readable than `mode` allows.

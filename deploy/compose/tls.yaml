@@ -41,7 +41,7 @@ services:
         if [ -e ca.pem ]; then renew=--renew; fi
         flotilla cert --dir . $$renew --host pd1 --host pd2 --host pd3 --host web \
           $$(seq --format '--host ${FLOTILLA_NET}.%g' 11 127) >/dev/null
-        chown flotilla:flotilla pd* store* client* admin* web*
+        chown flotilla:flotilla pd* store* client* admin* web* tidb*
         chmod g+r client-key.pem
 
   pd1: *pd
@@ -58,7 +58,7 @@ services:
       <<: *admin
       SECURITY: --https-cert /certs/web.pem --https-key /certs/web-key.pem
 
-  # It runs as the user flotilla, which may read the administrator's key but not the CA's.
+  # It runs as the user flotilla, which may read TiDB's key but not the CA's.
   tidb:
     depends_on: {certs: {condition: service_completed_successfully}}
     user: "10001:10001"

@@ -38,6 +38,9 @@ class TidbTest(unittest.TestCase):
         await_prompt()
         run(*MYSQL, "create table t (n int primary key auto_increment, s varchar(9)); insert into t (s) values ('a'), ('b');"
                     "alter table t add unique index (s); admin check table t")
+        # For such a table, TiDB's servers get the numbers from one of them over its status port.
+        self.assertEqual(run(*MYSQL, "create table u (n int primary key auto_increment) auto_id_cache 1;"
+                                     "insert into u values (), (); select max(n) from u"), "2")
         self.assertIn("table ", compose("exec", "-T", "pd1", "flotilla", "region", "list", "--all"))
         compose("--profile", "tidb", "up", "-d", "--no-deps", "--force-recreate", "tidb")
         await_prompt()

@@ -51,7 +51,7 @@ class CertCommandTest : public ::testing::Test {
 TEST_F(CertCommandTest, MakesWhatEveryRoleNeeds) {
   const testing::CliResult made = Cert({"--host", "10.0.0.7", "--host", "store.example.com"});
   ASSERT_EQ(made.code, ExitCode::kOk) << made.err;
-  for (const std::string role : {"client", "store", "pd", "admin", "web"}) {
+  for (const std::string role : {"client", "store", "pd", "admin", "web", "tidb"}) {
     const client::TlsFiles files = TlsFilesOf(dir_, role);
     metrics::Registry registry;
     const tls::Identity identity({files.ca, files.cert, files.key}, &registry);
@@ -64,6 +64,7 @@ TEST_F(CertCommandTest, MakesWhatEveryRoleNeeds) {
   EXPECT_THAT(Hosts("pd"), Contains("store.example.com"));
   EXPECT_THAT(Hosts("pd"), Contains("127.0.0.1"));
   EXPECT_EQ(Hosts("web"), Hosts("pd"));
+  EXPECT_EQ(Hosts("tidb"), Hosts("pd"));
   EXPECT_TRUE(Hosts("client").empty()) << "is no server";
   EXPECT_THAT(made.out, HasSubstr("export FLOTILLA_CA="));
 }
