@@ -50,10 +50,21 @@ def settle(*servers: TiDB) -> None:
     wait_until_quiet([pid for tidb in servers for pid in {tidb.pid, *store_pids(tidb)}], 1)
 
 
+def split(tidb: TiDB, database: str, table: str, column: str, regions: int) -> None:
+    """Into regions with equal shares of the first column of the primary key."""
+    if regions > 1:
+        with tidb.connect(database) as sql:
+            last = int(sql.value(f"select max({column}) from {table}"))
+            rest = ", 0" if table == "lineitem" else ""
+            sql.run(f"split table {table} by " + ", ".join(f"({last * i // regions}{rest})" for i in range(1, regions)))
+
+
 def tpch(ours: TiDB, theirs: TiDB, options: argparse.Namespace) -> None:
     database = loads.load_tpch([ours, theirs], options.scale)
     with ours.connect(database) as sql, theirs.connect(database) as other:
         rows = int(sql.value("select count(*) from lineitem"))
+        for tidb in ours, theirs:
+            split(tidb, database, "lineitem", "l_orderkey", options.regions)
         settle(ours, theirs)
         print(f"| TPC-H, {rows:,} rows | Flotilla, ms | embedded, ms | times as fast | stores' CPU, ms/query | ns/row |\n"
               "|---|--:|--:|--:|--:|--:|")
@@ -81,6 +92,8 @@ def oltp(ours: TiDB, theirs: TiDB, options: argparse.Namespace) -> None:
     benches = [loads.Sysbench(tidb, options.rows, options.threads) for tidb in (ours, theirs)]
     for bench in benches:
         bench.prepare()
+        for table in "sbtest1", "sbtest2":
+            split(bench.tidb, "sbtest", table, "id", options.regions)
     print(f"| sysbench, {options.threads} threads | Flotilla, transactions/s | embedded | ratio "
           "| stores' CPU, µs/query | TiDB's | TiDB's with the embedded store |\n|---|--:|--:|--:|--:|--:|--:|")
     for workload in "oltp_read_only", "oltp_read_write":
@@ -157,6 +170,7 @@ def main() -> None:
     parser.add_argument("--scale", type=float, default=0.05, help="of TPC-H, from 0.001 to 1")
     parser.add_argument("--rows", type=int, default=20_000, help="of each of sysbench's two tables")
     parser.add_argument("--scan-rows", type=int, default=100_000, help="of the smaller table")
+    parser.add_argument("--regions", type=int, default=1, help="of each table of tpch and oltp, on both systems")
     parser.add_argument("--threads", type=int, default=16)
     parser.add_argument("--seconds", type=int, default=8)
     parser.add_argument("--rounds", type=int, default=3)

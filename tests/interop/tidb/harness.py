@@ -208,6 +208,8 @@ class TiDB(Server):
                    "--log-slow-query", self.data / "slow.log", "--config", self.data / "config.toml"]
         super().__init__(self.data.name, command, self.data / "tidb.log", port, port + 1)
         self.environment["TMPDIR"] = str(self.data / "tmp")
+        # Built with a newer Go than its own, TiDB can crash when its mutex profiler follows frame pointers.
+        self.environment["GODEBUG"] = "tracefpunwindoff=1"
 
     def __enter__(self) -> TiDB:
         try:
