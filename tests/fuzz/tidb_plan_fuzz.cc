@@ -127,9 +127,8 @@ class TidbPlanTarget final : public FuzzTarget {
     const std::string table = "executors {tbl_scan {" + Columns("columns") + "}} ";
     const std::string index = absl::StrCat("executors {tp: TypeIndexScan idx_scan {columns {",
                                            kColumns[1], "} columns {", kColumns[0], "}}} ");
-    const std::string sizes =
-        "bucket_size: 2 sample_size: 2 sketch_size: 4 cmsketch_depth: 2 cmsketch_width: 4 ";
-    const std::string sampling = "col_req {" + sizes + Columns("columns_info") + "}";
+    const std::string sizes = "bucket_size: 2 sketch_size: 4 cmsketch_depth: 2 cmsketch_width: 4 ";
+    const std::string sampling = "col_req {sample_size: 2 " + sizes + Columns("columns_info") + "}";
     std::vector<std::string> seeds = {
         select(index + "output_offsets: [0, 1]") + IndexPairs(),
         analyze("tp: TypeIndex idx_req {num_columns: 1 " + sizes + "}") + IndexPairs(),

@@ -96,7 +96,7 @@ class PathParser {
   bool ParseMember(JsonLeg& leg) {
     SkipSpaces();
     if (Take("*")) {
-      leg.name = "*";
+      leg.name = '*';
       path_.is_multiple = true;
       return true;
     }
