@@ -73,8 +73,9 @@ absl::StatusOr<Manifest> RunSchedule(const Cluster& cluster, const Archive& arch
   ASSIGN_OR_RETURN(client::Admin* const admin, session->admin());
   ASSIGN_OR_RETURN(std::vector<Listed> own, archive.List());
   std::erase_if(own, [&](const Listed& one) { return !IsOf(one, schedule, admin->cluster_id()); });
-  CreateOptions options{.scope = {std::nullopt, schedule.transactional()},
-                        .schedule = schedule.name()};
+  CreateOptions options;
+  options.schedule = schedule.name();
+  options.scope.is_transactional = schedule.transactional();
   if (schedule.has_keyspace()) options.scope.keyspace = schedule.keyspace();
   absl::StatusOr<Manifest> manifest = absl::NotFoundError("");
   options.resumes = !own.empty() && !own.back().is_complete;
