@@ -266,6 +266,8 @@ void CoprocessorApi::Coprocessor(const coprocessor::Request& request,
       std::ranges::move(read.ranges, std::back_inserter(all));
     }
     read.ranges = std::move(all);
+    // This is a part of a long scan, so a brief try would only be repeated.
+    read.is_heavy |= read.ranges.size() == 1 && read.ranges[0] == read.view->region.range();
     return absl::OkStatus();
   };
   const Job::Call call{&request, response, shared_->store.clock->Now()};

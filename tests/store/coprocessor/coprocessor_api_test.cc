@@ -219,6 +219,21 @@ TEST_F(CoprocessorTest, ALargeRowIsNotEvaluatedOnTheCallersThread) {
   EXPECT_EQ(region_.executor.runs, runs + 1);
 }
 
+TEST_F(CoprocessorTest, AWholeRegionIsNotTriedOnTheCallersThread) {
+  Write(0, 1, 5);
+  const RegionViewPtr wide = region_.index.Overlapping({}).front();
+  metapb::Region meta = wide->region.meta();
+  meta.set_start_key(EncodeMemcomparable(RowKey(0)));
+  meta.set_end_key(EncodeMemcomparable(RowKey(9)));
+  region_.index.Put(
+      {std::make_shared<const RegionView>(RegionView{Region(meta), wide->self, wide->peer})});
+  const int runs = region_.executor.runs;
+  EXPECT_THAT(Select(RequestOf(Scan(), {{0, 8}})), ElementsAre("0 5"));
+  EXPECT_EQ(region_.executor.runs, runs);
+  EXPECT_THAT(Select(RequestOf(Scan(), {{0, 9}})), ElementsAre("0 5"));
+  EXPECT_EQ(region_.executor.runs, runs + 1);
+}
+
 TEST_F(CoprocessorTest, AZoneIsANameAndNeverAPath) {
   Dag dag = Scan();
   for (const char* name : {"Asia/Shanghai", "System", "Etc/GMT+5"}) {
