@@ -24,7 +24,7 @@ struct PlanRequest {
   static constexpr int64_t kChecksum = 105;
 
   int64_t type = 0;
-  std::string_view data;
+  std::string_view data = {};
   // Not 0: the plan may stop once its response has so many rows, or after a second.
   uint64_t page_rows = 0;
   // Of the response.

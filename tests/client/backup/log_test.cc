@@ -438,7 +438,9 @@ TEST_F(LogTest, EveryTimeEqualsTheModelAlsoAfterPruning) {
     const std::string first = Backup(5, 10, history.ReadBetween(5, 10, random));
     Backup(35, 40, history.ReadBetween(35, 40, random));
     for (uint64_t timestamp = 10; timestamp <= History::kEnd; ++timestamp) {
-      if (timestamp == 40) ASSERT_EQ(archive_->Delete(first), absl::OkStatus());
+      if (timestamp == 40) {
+        ASSERT_EQ(archive_->Delete(first), absl::OkStatus());
+      }
       ASSERT_EQ(PruneLogs(*archive_), absl::OkStatus());
       const absl::StatusOr<Keys> keys = KeysAt(timestamp);
       ASSERT_EQ(keys.status(), absl::OkStatus()) << timestamp;
