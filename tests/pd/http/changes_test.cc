@@ -298,13 +298,25 @@ TEST_F(ChangesTest, ABundleOverridesOtherGroupsUntilAnEmptyOneRemovesIt) {
 }
 
 TEST_F(ChangesTest, ARepeatedBundleTakesEffectAfterAnUndeterminedOne) {
+  const auto post = [this](const std::string& count) {
+    return Post("/config/placement-rule?partial=true",
+                R"([{"group_id":"late","rules":[{"group_id":"late","id":"t","start_key":"6d",
+                    "role":"voter","count":)" +
+                    count + "}]}]");
+  };
+  ASSERT_THAT(post("1"), HasSubstr("200 "));
+  // This is applied although its handler has stopped waiting.
   meta::v1::Command command;
-  meta::v1::RuleGroup& group = *command.mutable_set_rule_bundles()->add_bundles()->mutable_group();
-  group.set_id("late");
-  group.set_index(7);
+  auto& bundle = *command.mutable_set_rule_bundles()->add_bundles();
+  bundle.mutable_group()->set_id("late");
+  bundle.set_replaces_rules(true);
+  *bundle.add_rules() = store_.reader().PlacementRules().value().at(0);
+  bundle.mutable_rules(0)->set_count(2);
   store_.Propose(leadership_.Current()->term, command, [](const auto&) {});
-  EXPECT_THAT(Post("/config/rule_group", R"({"id":"late","index":7})"), HasSubstr("200 "));
-  EXPECT_EQ(GetText("/pd/api/v1/config/rule_group/late"), R"(200 {"id":"late","index":7})");
+  const Index before = store_.index();
+  EXPECT_THAT(post("2"), HasSubstr("200 "));
+  EXPECT_EQ(store_.index(), before) << "nothing is proposed";
+  EXPECT_THAT(GetText("/pd/api/v1/config/rules/key/6e"), HasSubstr(R"("count":2)"));
 }
 
 // A field of the wrong type must never count as missing: the rule would hold for every store.
