@@ -83,6 +83,10 @@ class LocalMetaStore final : public MetaStore {
   void Hold() { held_ = true; }
   void Release() {
     held_ = false;
+    ApplyWaiting();
+  }
+  // What their callbacks propose waits in turn.
+  void ApplyWaiting() {
     auto waiting = std::exchange(waiting_, {});
     for (auto& [command, callback] : waiting) std::move(callback)(Apply(command));
   }

@@ -1,8 +1,10 @@
 #include <gtest/gtest.h>
 
 #include "common/rpc/caller_check.h"
+#include "tests/common/rpc/loopback.h"
 #include "tikv/global_config.pb.h"
 #include "tikv/kvrpcpb.pb.h"
+#include "tikv/pd_extra.pb.h"
 #include "tikv/resource_manager.pb.h"
 
 namespace flotilla::rpc {
@@ -48,6 +50,33 @@ TEST(CallerNoteTest, TheTimeLeftIsNotedBesideTheCaller) {
   PutTimeNote(std::chrono::seconds(9), request);
   PutTimeNote(std::chrono::seconds(2), request);
   EXPECT_EQ(TimeNoteOf(request), std::chrono::seconds(2));
+}
+
+struct TimeReader {
+  void Store(const pdpb::StoreGlobalConfigRequest& request,
+             pdpb::StoreGlobalConfigResponse* /*response*/, Done done) {
+    left.Set(TimeNoteOf(request));
+    std::move(done)(absl::OkStatus());
+  }
+  Box<env::Duration> left;
+};
+
+TEST(CallerNoteTest, AServerNotesTheDeadlineOfTheCallAndNotWhatTheCallerWrote) {
+  // Links the .proto that declares the service.
+  ASSERT_NE(pdextra::SetExternalTimestampRequest::descriptor(), nullptr);
+  TimeReader reader;
+  TestServer server;
+  server.server().Bind("pdpb.PD/StoreGlobalConfig", &TimeReader::Store, &reader);
+  server.Start();
+  TestClient client;
+  pdpb::StoreGlobalConfigRequest request;
+  PutTimeNote(std::chrono::hours(5), request);
+  CallUnary<pdpb::StoreGlobalConfigResponse>(
+      &client.loop(), client.pool().Get(server.address()), "pdpb.PD/StoreGlobalConfig", request,
+      {.timeout = std::chrono::minutes(30)},
+      [](const absl::StatusOr<pdpb::StoreGlobalConfigResponse>&) {});
+  ASSERT_TRUE(reader.left.WaitUntil([](env::Duration left) { return left.count() != 0; }));
+  EXPECT_EQ(std::chrono::round<std::chrono::minutes>(reader.left.Get()).count(), 30);
 }
 
 }  // namespace

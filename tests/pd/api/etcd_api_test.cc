@@ -235,6 +235,19 @@ TEST_F(EtcdApiTest, OnlyConfigurationIsAudited) {
   EXPECT_EQ(MustRead(store_.reader().AuditEntries(1, 1)).at(0).changes(0).after(), "1");
 }
 
+TEST_F(EtcdApiTest, AWriteIsAnsweredAfterItsAuditEntry) {
+  Put("a", "1", Grant(60));
+  const auto txn = FromText<etcdserverpb::TxnRequest>(
+      "success {request_put {key:'/global/config/a' value:'1'}}");
+  store_.Hold();
+  CallAsIs(etcd_, &EtcdApi::Txn, txn);
+  store_.ApplyWaiting();
+  EXPECT_EQ(status_.message(), "not answered");
+  store_.Release();
+  EXPECT_TRUE(status_.ok()) << status_;
+  EXPECT_EQ(MustRead(store_.reader().LastAuditId()), 1u);
+}
+
 TEST_F(EtcdApiTest, SplitsOfTidbsTablesAreNotAudited) {
   Bootstrap();
   Put("/tidb/server/info/a", "{}", Grant(90));

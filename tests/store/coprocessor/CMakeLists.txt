@@ -1,1 +1,1 @@
-flotilla_test(store_coprocessor_test DEPS flotilla::store_core flotilla::memory LABELS asan)
+flotilla_test(store_coprocessor_test DEPS flotilla::store_core flotilla::memory LABELS asan tsan)

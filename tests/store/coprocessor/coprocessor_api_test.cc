@@ -6,8 +6,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <latch>
 
 #include "common/env/random.h"
+#include "common/env/thread_scheduler.h"
+#include "store/kv/read_pool.h"
 #include "store/tidb/plan/plan.h"
 #include "tests/store/kv/direct_txns.h"
 #include "tests/store/tidb/plans.h"
@@ -246,6 +249,39 @@ TEST_F(CoprocessorTest, AZoneIsANameAndNeverAPath) {
   }
 }
 
-}  // namespace
+TEST_F(CoprocessorTest, PlansOnSeveralThreadsGiveTheAnswersOfOne) {
+  for (int64_t value = 0; value < 6; ++value) Write(500 * value, 500 * (value + 1), value);
+  const tipb::Expr count = NodeOf(tipb::Count, TypeCode::kLongLong, {Ref(0)});
+  const Dag dags[] = {Scan().Where(CallOf(tipb::GTInt, {Ref(1), Number(3)})),
+                      Scan().Top(5, Ref(0), true), Scan().Aggregate({count}, {Ref(1)})};
+  std::vector<coprocessor::Request> requests;
+  std::vector<std::vector<std::string>> expected;
+  for (size_t i = 0; i < 12; ++i) {
+    requests.push_back(RequestOf(dags[i % std::size(dags)]));
+    // A large page is not tried on the caller's thread.
+    requests.back().set_paging_size(10'000);
+    expected.push_back(Select(requests.back()));
+  }
+  const rpc::InFlight in_flight({.requests = 100, .bytes = 1 << 30}, &region_.metrics);
+  ReadPool pool({&region_.clock, &in_flight, &region_.metrics, 2});
+  metrics::Registry metrics;
+  CoprocessorApi api(region_.dependencies, {}, &txns_.api, &metrics, &pool);
+  std::vector<coprocessor::Response> responses(requests.size());
+  std::latch unanswered(std::ssize(requests));
+  env::ThreadScheduler threads(&region_.clock);
+  pool.AddStages(threads);
+  for (size_t i = 0; i < requests.size(); ++i) {
+    api.Coprocessor(requests[i], &responses[i],
+                    [&](const absl::Status&) { unanswered.count_down(); });
+  }
+  ASSERT_THAT(region_.metrics.ToText(), HasSubstr("flotilla_store_plans 12"));
+  threads.Start();
+  unanswered.wait();
+  threads.Stop();
+  for (size_t i = 0; i < requests.size(); ++i) {
+    EXPECT_EQ(RowsIn(responses[i].data(), 2), expected[i]) << i;
+  }
+}
 
+}  // namespace
 }  // namespace flotilla::store::tidb::plans

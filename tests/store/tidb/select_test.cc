@@ -58,6 +58,25 @@ Pairs TableOf(const std::vector<std::optional<int64_t>>& values) {
 }
 Dag ScanOfNumbers() { return Dag::OfTable({HandleColumn(), ColumnOf(1, kInt)}); }
 
+TEST(SelectTest, AJsonConstantOutlivesItsFirstBatchAndAColumnIsParsedForEachRow) {
+  const auto parsed = [](tipb::Expr text) {
+    text.mutable_field_type()->set_charset("utf8mb4");
+    text.mutable_field_type()->set_collate(-46);
+    tipb::Expr cast = CallOf(tipb::CastStringAsJson, {text}, TypeCode::kJson);
+    cast.mutable_field_type()->set_flag(Type::kParseToJson);
+    return cast;
+  };
+  tipb::Expr constant = NodeOf(tipb::String, kText);
+  constant.set_val("[7, 1000]");
+  Pairs pairs;
+  for (int64_t handle = 0; handle < 3000; ++handle) {
+    pairs.emplace_back(RowKey(handle), RowOf({{1, fmt::format("[{},1e3]", handle % 1000)}}));
+  }
+  const Dag dag = Dag::OfTable({HandleColumn(), ColumnOf(1, kText, -46)})
+                      .Where(CallOf(tipb::EQJson, {parsed(constant), parsed(Ref(1))}));
+  EXPECT_THAT(Select(dag, pairs), ElementsAre("7 '[7,1e3]'", "1007 '[7,1e3]'", "2007 '[7,1e3]'"));
+}
+
 TEST(RowFormatTest, IntegersOfAllWidthsKeepTheirSign) {
   tipb::ColumnInfo unsigned_column = ColumnOf(2, kInt);
   unsigned_column.set_flag(Type::kUnsigned);
