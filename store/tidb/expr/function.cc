@@ -36,6 +36,22 @@ const Column& function_internal::EvaluateArgument(Call& call, size_t i, bool dro
   return values;
 }
 
+std::vector<const Column*> EvaluateArguments(Call& call, Rows rows, Deciding deciding) {
+  const auto decides = [deciding](size_t i) {
+    if (deciding == Deciding::kFirstAndOdd) return i == 0 || i % 2 == 1;
+    return deciding == Deciding::kAll || (deciding == Deciding::kFirst && i == 0);
+  };
+  std::vector<const Column*> columns(call.argument_count());
+  std::vector<uint32_t> open;
+  for (const bool drops_nulls : {true, false}) {
+    for (size_t i = 0; i < columns.size(); ++i) {
+      if (decides(i) != drops_nulls) continue;
+      columns[i] = &function_internal::EvaluateArgument(call, i, drops_nulls, rows, open);
+    }
+  }
+  return columns;
+}
+
 std::string NameOf(Kind kind) {
   constexpr const char* kNames[] = {"Int", "Real", "Decimal", "String", "Time", "Duration", "Json"};
   return kNames[static_cast<size_t>(kind)];

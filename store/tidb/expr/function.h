@@ -78,6 +78,10 @@ class Arguments {
 // TiDB evaluates no argument after a null one, so that it raises no error. Comparisons are among
 // the exceptions.
 enum class Evaluation : uint8_t { kUntilNull, kOfAll };
+// Likewise for any number of arguments: those after whose null no other is evaluated. They come
+// before the others.
+enum class Deciding : uint8_t { kAll, kFirst, kFirstAndOdd, kNone };
+std::vector<const Column*> EvaluateArguments(Call& call, Rows rows, Deciding deciding);
 
 namespace function_internal {
 
@@ -157,13 +161,13 @@ Function PerRow() {
                                                            function_internal::IndexesOf(kFunction));
 }
 
-// For `Result kFunction(Call&, const Arguments&)`. The parameters are the fields of Function.
-template <auto kFunction>
+// For `Result kFunction(Call&, const Arguments&)`, which must read no argument after a deciding
+// null. The parameters are the fields of Function.
+template <auto kFunction, Deciding kDeciding = Deciding::kAll>
 Function Variadic(std::vector<Kind> arguments, size_t optional, size_t repeated) {
   using Result = std::invoke_result_t<decltype(kFunction), Call&, const Arguments&>;
   const auto kernel = [](Call& call, Rows rows, Column& result) {
-    std::vector<const Column*> columns(call.argument_count());
-    for (size_t i = 0; i < columns.size(); ++i) columns[i] = &call.Evaluate(i, rows);
+    const auto columns = EvaluateArguments(call, rows, kDeciding);
     for (const uint32_t row : rows) {
       if (call.context().failed()) [[unlikely]]
         return;

@@ -206,52 +206,28 @@ std::optional<bool> IsMemberOf(Call&, const Arguments& arguments) {
   return false;
 }
 
-// As Variadic, but a null argument keeps the later ones from being evaluated, which are often
-// casts that can fail. With `kHasValues`, arguments 2, 4 and so on may be null.
-template <auto kFunction, bool kHasValues = false>
-Function UntilNull(std::vector<Kind> kinds, size_t optional, size_t repeated) {
-  Function function = Variadic<kFunction>(std::move(kinds), optional, repeated);
-  function.kernel = [](Call& call, Rows rows, Column& result) {
-    std::vector<const Column*> columns(call.argument_count());
-    std::vector<uint32_t> open(rows.begin(), rows.end());
-    const auto is_value = [](size_t i) { return kHasValues && i > 0 && i % 2 == 0; };
-    for (const bool values : {false, true}) {
-      for (size_t i = 0; i < columns.size(); ++i) {
-        if (is_value(i) != values) continue;
-        columns[i] = &call.Evaluate(i, open);
-        if (!values) std::erase_if(open, [&](uint32_t row) { return columns[i]->IsNull(row); });
-      }
-    }
-    for (const uint32_t row : rows) {
-      if (call.context().failed()) return;
-      if (const auto value = kFunction(call, Arguments(columns, row))) {
-        result.Set(row, static_cast<function_internal::HeldType<decltype(value)>>(*value));
-      }
-    }
-  };
-  return function;
-}
-
 }  // namespace
 
 void AddJsonFunctions(FunctionTable& table) {
   constexpr Kind kJson = Kind::kJson;
   constexpr Kind kString = Kind::kString;
+  constexpr Deciding kDocumentAndPaths = Deciding::kFirstAndOdd;
   table.Add("JsonTypeSig", PerRow<TypeName>());
   table.Add("JsonValidJsonSig", PerRow<IsValidJson>());
   table.Add("JsonValidStringSig", PerRow<IsValidText>());
   table.Add("JsonValidOthersSig", {IsValidOther, Kind::kInt, {kString}});
   table.Add("JsonUnquoteSig", PerRow<Unquote>());
-  table.Add("JsonMemberOfSig", UntilNull<IsMemberOf>({kJson, kJson}, 0, 0));
-  table.Add("JsonExtractSig", UntilNull<Extract>({kJson, kString}, 0, 1));
-  table.Add("JsonArraySig", Variadic<MakeArray>({kJson}, 1, 1));
-  table.Add("JsonObjectSig", Variadic<MakeObject>({kString, kJson}, 2, 2));
-  table.Add("JsonMergeSig", UntilNull<MergeAll>({kJson, kJson}, 0, 1));
-  table.Add("JsonSetSig", UntilNull<PutAll<true>, true>({kJson, kString, kJson}, 0, 2));
-  table.Add("JsonInsertSig", UntilNull<PutAll<false>, true>({kJson, kString, kJson}, 0, 2));
-  table.Add("JsonRemoveSig", UntilNull<RemoveAll>({kJson, kString}, 0, 1));
+  table.Add("JsonMemberOfSig", Variadic<IsMemberOf>({kJson, kJson}, 0, 0));
+  table.Add("JsonExtractSig", Variadic<Extract>({kJson, kString}, 0, 1));
+  table.Add("JsonArraySig", Variadic<MakeArray, Deciding::kNone>({kJson}, 1, 1));
+  table.Add("JsonObjectSig", Variadic<MakeObject, Deciding::kNone>({kString, kJson}, 2, 2));
+  table.Add("JsonMergeSig", Variadic<MergeAll>({kJson, kJson}, 0, 1));
+  table.Add("JsonSetSig", Variadic<PutAll<true>, kDocumentAndPaths>({kJson, kString, kJson}, 0, 2));
+  table.Add("JsonInsertSig",
+            Variadic<PutAll<false>, kDocumentAndPaths>({kJson, kString, kJson}, 0, 2));
+  table.Add("JsonRemoveSig", Variadic<RemoveAll>({kJson, kString}, 0, 1));
   table.Add("JsonLengthSig", Variadic<Length>({kJson, kString}, 1, 0));
-  table.Add("JsonContainsSig", UntilNull<HasCandidate>({kJson, kJson, kString}, 1, 0));
+  table.Add("JsonContainsSig", Variadic<HasCandidate>({kJson, kJson, kString}, 1, 0));
 }
 
 }  // namespace flotilla::store::tidb

@@ -2,6 +2,7 @@
 // patterns are matched character by character.
 #include <fmt/format.h>
 
+#include "store/tidb/expr/function.h"
 #include "store/tidb/expr/string_functions.h"
 #include "store/tidb/value/charset.h"
 
@@ -114,9 +115,10 @@ class LikePattern {
 };
 
 void Like(Call& call, Rows rows, Column& result) {
-  const Column& texts = call.Evaluate(0, rows);
-  const Column& patterns = call.Evaluate(1, rows);
-  const Column& escapes = call.Evaluate(2, rows);
+  const std::vector<const Column*> columns = EvaluateArguments(call, rows, Deciding::kAll);
+  const Column& texts = *columns[0];
+  const Column& patterns = *columns[1];
+  const Column& escapes = *columns[2];
   const bool is_constant = call.argument(1).is_constant() && call.argument(2).is_constant();
   LikePattern& compiled = call.State<LikePattern>();
   for (const uint32_t row : rows) {

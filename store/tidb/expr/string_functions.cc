@@ -177,13 +177,23 @@ int Strcmp(Call& call, Text a, Text b) {
 
 // Like TiDB, it compares the bits of integers, whether they are signed or not.
 template <typename T>
-size_t Field(Call& call, const Arguments& arguments) {
-  const std::optional<T> wanted = arguments.Get<T>(0);
-  for (size_t i = 1; wanted.has_value() && i < arguments.size(); ++i) {
-    const std::optional<T> value = arguments.Get<T>(i);
-    if (value.has_value() && CompareAs(call.type(), *wanted, *value) == 0) return i;
+void Field(Call& call, Rows rows, Column& result) {
+  const Column& wanted = call.Evaluate(0, rows);
+  std::vector<uint32_t> open;
+  for (const uint32_t row : rows) {
+    result.Set<int64_t>(row, 0);
+    if (!wanted.IsNull(row)) open.push_back(row);
   }
-  return 0;
+  for (size_t i = 1; i < call.argument_count() && !open.empty(); ++i) {
+    const Column& values = call.Evaluate(i, open);
+    const auto matches = [&](uint32_t row) {
+      if (values.IsNull(row)) return false;
+      if (CompareAs(call.type(), wanted.At<T>(row), values.At<T>(row)) != 0) return false;
+      result.Set(row, static_cast<int64_t>(i));
+      return true;
+    };
+    std::erase_if(open, matches);
+  }
 }
 
 // Each string is evaluated only for the rows that choose it.
@@ -347,13 +357,13 @@ void AddStringFunctions(FunctionTable& table) {
   table.Add("Reverse", PerRow<ReverseBytes>());
   table.Add("ReverseUTF8", PerRow<ReverseCharacters>());
   table.Add("Concat", Variadic<Concat>({kString}, 0, 1));
-  table.Add("ConcatWS", Variadic<ConcatWithSeparator>({kString, kString}, 0, 1));
+  table.Add("ConcatWS", Variadic<ConcatWithSeparator, Deciding::kFirst>({kString, kString}, 0, 1));
   table.Add("Space", PerRow<Space>());
   table.Add("Replace", PerRow<Replace>());
   table.Add("Strcmp", PerRow<Strcmp>());
-  table.Add("FieldInt", Variadic<Field<int64_t>>({Kind::kInt, Kind::kInt}, 0, 1));
-  table.Add("FieldReal", Variadic<Field<double>>({Kind::kReal, Kind::kReal}, 0, 1));
-  table.Add("FieldString", Variadic<Field<Text>>({kString, kString}, 0, 1));
+  table.Add("FieldInt", {Field<int64_t>, Kind::kInt, {Kind::kInt, Kind::kInt}, 0, 1});
+  table.Add("FieldReal", {Field<double>, Kind::kInt, {Kind::kReal, Kind::kReal}, 0, 1});
+  table.Add("FieldString", {Field<Text>, Kind::kInt, {kString, kString}, 0, 1});
   table.Add("Elt", {Elt, kString, {Kind::kInt, kString}, 0, 1});
   table.Add("HexStrArg", PerRow<HexOfString>());
   table.Add("HexIntArg", PerRow<HexOfInt>());

@@ -118,9 +118,7 @@ void AppendIdentity(const T& value, std::string& key) {
 // TiDB does not send the collation of CAST(x AS CHAR), but that of x in its place.
 bool HasUnknownOrder(const tipb::ByItem& item) {
   const tipb::Expr& key = item.expr();
-  const std::string& name = tipb::ScalarFuncSig_Name(key.sig());
-  return key.tp() == tipb::ScalarFunc && name.starts_with("Cast") && name.ends_with("AsString") &&
-         key.field_type().charset() != "binary";
+  return IsCastToString(key) && key.field_type().charset() != "binary";
 }
 
 }  // namespace

@@ -114,6 +114,11 @@ absl::Status CheckKnownValue(const google::protobuf::Message& message, int field
   return absl::OkStatus();
 }
 
+bool IsCastToString(const tipb::Expr& message) {
+  const std::string& name = tipb::ScalarFuncSig_Name(message.sig());
+  return message.tp() == tipb::ScalarFunc && name.starts_with("Cast") && name.ends_with("AsString");
+}
+
 absl::StatusOr<Layout> LayoutOf(Layout::Of of,
                                 const google::protobuf::RepeatedPtrField<tipb::ColumnInfo>& columns,
                                 const google::protobuf::RepeatedField<int64_t>& handle_ids) {
@@ -283,7 +288,7 @@ Translator::Result Translator::TranslateCall(const tipb::Expr& message) {
     ASSIGN_OR_RETURN(arguments.emplace_back(), As(*kind, child));
   }
   ASSIGN_OR_RETURN(Type type, TypeOf(message.field_type()));
-  const bool casts_to_string = name.starts_with("Cast") && name.ends_with("AsString");
+  const bool casts_to_string = IsCastToString(message);
   // A cast is sent with the collation of its source.
   if (casts_to_string && type.charset == "binary") type.collation = &Collation::Binary();
   may_expand_ |= signature == tipb::Space || signature == tipb::Replace ||

@@ -27,6 +27,7 @@ absl::Status ParseMessage(std::string_view bytes, google::protobuf::Message& mes
 // Protobuf keeps an unknown value of an enum aside, and shows the first value in its place.
 absl::Status CheckKnownValue(const google::protobuf::Message& message, int field,
                              const std::string& what);
+bool IsCastToString(const tipb::Expr& message);
 
 absl::StatusOr<Layout> LayoutOf(Layout::Of of,
                                 const google::protobuf::RepeatedPtrField<tipb::ColumnInfo>& columns,

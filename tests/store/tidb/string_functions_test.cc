@@ -108,6 +108,21 @@ TEST(StringFunctionsTest, EltEvaluatesOnlyTheChosenString) {
   });
 }
 
+TEST(StringFunctionsTest, NoArgumentIsEvaluatedOnceTheResultIsKnown) {
+  const Argument warns = Apply("Space", {Int(INT64_MAX)});
+  Check({
+      {"Concat", {Text("a"), NoText(), warns}, "NULL"},
+      {"ConcatWS", {NoText(), warns}, "NULL"},
+      {"ConcatWS", {Text(","), NoText(), Apply("Space", {Int(1)}), Text("a")}, " ,a"},
+      {"FieldString", {NoText(), warns}, "0"},
+      {"FieldString", {Text("a"), NoText(), Text("a"), warns}, "2"},
+      {"LikeSig", {NoText(), warns, Int(0)}, "NULL"},
+      {"RegexpLikeSig", {NoText(), warns}, "NULL"},
+      {"RegexpReplaceSig", {Text("a"), NoText(), warns}, "NULL"},
+      {"JsonLengthSig", {Null(Kind::kJson), warns}, "NULL"},
+  });
+}
+
 TEST(StringFunctionsTest, ConvertCharacterSets) {
   Check({
       {"ToBinary", {Text("a中", -28)}, "a\xd6\xd0", -63},
