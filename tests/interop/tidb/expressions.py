@@ -61,13 +61,15 @@ ZONES = ["Asia/Shanghai", "America/New_York", "+05:30", "UTC"]
 ROWS_AFTER_ERROR = 10
 # Differences that pass, as patterns for their descriptions. docs/using/tidb.md names them too.
 KNOWN = [
-    # TiDB's logarithm is wrong for subnormal numbers: it gives -709 for this one, instead of -744.
-    r"^(ln|log|log2|log10|pow)\([^\n]*='5e-324'",
     # Row by row, as within CONV, TiDB evaluates bases and divisors first, so a null one hides what the first argument raises.
     r"^conv\([^\n]*=NULL.*pushed: +(error|NULL \[warning).*above: +NULL",
     # Stores cut a product at 31 digits after the point. TiDB shows no more, but some of its functions see the others.
     r"^[^\n]+\((d65 \* d\w+|d\w+ \* d65)\)",
 ]
+# These differ for subnormal numbers, whose logarithm TiDB gets wrong: for 5e-324 it gives -709 instead of -744.
+USE_LOGARITHM = {"ln", "log", "log2", "log10", "pow"}
+# Some of TiDB's evaluations wrap the error of a regular expression in a second one.
+OUTER_REGEXP_ERROR = "Got error '[expression:1139]"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -155,7 +157,8 @@ class Tester:
     def agree(self, a: Outcome, b: Outcome) -> bool:
         if a.error and b.error:
             # Where the code says nothing, the texts must begin alike.
-            begin_alike = a.error[0] in CODES_OF_STORES or a.error[1][:12] == b.error[1][:12]
+            first, second = (text.removeprefix(OUTER_REGEXP_ERROR)[:12] for _, text in (a.error, b.error))
+            begin_alike = a.error[0] in CODES_OF_STORES or first == second
             return self.gist(a.error) == self.gist(b.error) and begin_alike
         return a.error == b.error and a.rows == b.rows and set(map(self.gist, a.warnings)) == set(map(self.gist, b.warnings))
 
@@ -205,6 +208,15 @@ class Tester:
                 return inner
         return trial
 
+    def is_known(self, trial: Trial) -> bool:
+        case = trial.case
+        if case.expression.function in USE_LOGARITHM and case.row is not None:
+            numbers = ", ".join(f"({argument.sql}) + 0e0" for argument in case.expression.arguments)
+            rows = outcome_of(self.subject, f"select {numbers} from {case.table.name} where n = {case.row}").rows
+            if any(value and 0 < abs(float(value)) < sys.float_info.min for row in rows for value in row):
+                return True
+        return any(re.search(pattern, self.describe(trial), re.S) for pattern in KNOWN)
+
     def check(self, case: Case) -> None:
         self.pushes.update({case.expression.function: 0})
         if not self.is_pushed(case):
@@ -220,7 +232,7 @@ class Tester:
             count = case.table.rows if self.options.all_rows else min(case.table.rows, ROWS_AFTER_ERROR)
             singles = (self.run(dataclasses.replace(case, row=row)) for row in self.rng.sample(range(case.table.rows), count))
             trial = next((self.smallest(one) for one in singles if one.verdict == "wrong"), trial)
-        if trial.verdict == "wrong" and any(re.search(pattern, self.describe(trial), re.S) for pattern in KNOWN):
+        if trial.verdict == "wrong" and self.is_known(trial):
             trial.verdict = "known"
         self.counts[trial.verdict] += 1
         if trial.verdict == "wrong":
