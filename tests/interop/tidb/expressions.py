@@ -63,6 +63,8 @@ ROWS_AFTER_ERROR = 10
 KNOWN = [
     # Row by row, as within CONV, TiDB evaluates bases and divisors first, so a null one hides what the first argument raises.
     r"^conv\([^\n]*=NULL.*pushed: +(error|NULL \[warning).*above: +NULL",
+    # TiDB loses the sign of the angle if the quotient of two negative numbers underflows.
+    r"^atan2\(.*pushed: +'-3\.141592653589793'.*above: +'3\.141592653589793'",
     # Stores cut a product at 31 digits after the point. TiDB shows no more, but some of its functions see the others.
     r"^[^\n]+\((d65 \* d\w+|d\w+ \* d65)\)",
 ]
