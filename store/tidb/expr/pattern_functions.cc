@@ -185,8 +185,8 @@ class Matches {
         FailAtLimit(call_, "matching the regular expression", kMaxRegexpSteps, "steps");
         return false;
       }
-      if (!regexp_.Match(searched_, from_, searched_.size(), RE2::UNANCHORED, groups_,
-                         group_count_)) {
+      const re2::StringPiece text(searched_.data(), searched_.size());
+      if (!regexp_.Match(text, from_, text.size(), RE2::UNANCHORED, groups_, group_count_)) {
         return false;
       }
       if (group_count_ == 0) return true;
