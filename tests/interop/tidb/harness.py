@@ -27,7 +27,8 @@ import time
 import urllib.request
 from typing import Any, Callable, Iterator, Optional, Sequence, TypeVar
 
-import pymysql  # type: ignore[import]
+# Its types are not installed, and the versions of mypy have different codes for that.
+import pymysql  # type: ignore
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]

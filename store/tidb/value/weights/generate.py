@@ -10,7 +10,8 @@ import sys
 import textwrap
 from collections.abc import Iterator
 
-import pymysql  # type: ignore[import]
+# Its types are not installed, and the versions of mypy have different codes for that.
+import pymysql  # type: ignore
 
 UCA = ("The weights derive from the Default Unicode Collation Element Table {}, copyright Unicode, Inc., under the"
        " terms of https://www.unicode.org/license.txt.")
