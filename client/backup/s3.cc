@@ -1,6 +1,7 @@
-// A Location in S3, with libcurl. libcurl signs a request as it is given, so paths are encoded and
-// parameters are sorted here.
+// A Location in S3, with libcurl. Requests are signed here, because the signatures of libcurl
+// depend on its version: that of Debian 13 gets listings wrong.
 #include <curl/curl.h>
+#include <openssl/hmac.h>
 #include <spdlog/fmt/fmt.h>
 
 #include <chrono>
@@ -8,12 +9,16 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/time/time.h"
 #include "client/backup/cipher.h"
 #include "client/backup/location.h"
 #include "common/base/bytes.h"
+#include "common/base/check.h"
 #include "common/base/mutex.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
+#include "common/env/clock.h"
 
 namespace flotilla::backup {
 namespace {
@@ -46,6 +51,48 @@ std::string UriEncoded(std::string_view text, std::string_view kept) {
     encoded += is_plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<uint8_t>(c));
   }
   return encoded;
+}
+
+std::string Hmac(const std::string& key, std::string_view text) {
+  std::string digest(32, '\0');
+  CHECK(HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
+             reinterpret_cast<const unsigned char*>(text.data()), text.size(),
+             reinterpret_cast<unsigned char*>(digest.data()), nullptr) != nullptr);
+  return digest;
+}
+
+// By their names in lower case.
+using Headers = std::map<std::string, std::string>;
+
+// Adds the headers of AWS's signature version 4. `key` and `query` are encoded, and the parameters
+// are sorted. `hash` is that of the body.
+void Sign(const S3Settings& settings, std::string_view method, std::string_view key,
+          std::string_view query, const std::string& hash, Headers& headers) {
+  const std::string address = settings.url.substr(settings.url.find("://") + 3) + '/';
+  const size_t slash = address.find('/');
+  const std::string time = absl::FormatTime(
+      "%Y%m%dT%H%M%SZ", absl::FromUnixMillis(env::SystemClock().WallMillis()), absl::UTCTimeZone());
+  headers["host"] = address.substr(0, slash);
+  headers["x-amz-content-sha256"] = hash;
+  headers["x-amz-date"] = time;
+  if (!settings.session_token.empty()) headers["x-amz-security-token"] = settings.session_token;
+  std::string lines;
+  std::string names;
+  for (const auto& [name, value] : headers) {
+    lines += fmt::format("{}:{}\n", name, value);
+    names += (names.empty() ? "" : ";") + name;
+  }
+  const std::string request = fmt::format("{}\n{}{}\n{}\n{}\n{}\n{}", method, address.substr(slash),
+                                          key, query, lines, names, hash);
+  const std::string date = time.substr(0, 8);
+  const std::string scope = fmt::format("{}/{}/s3/aws4_request", date, settings.region);
+  const std::string secret = Hmac(
+      Hmac(Hmac(Hmac("AWS4" + settings.secret_key, date), settings.region), "s3"), "aws4_request");
+  const std::string signature =
+      Hmac(secret, fmt::format("AWS4-HMAC-SHA256\n{}\n{}\n{}", time, scope, Sha256Hex(request)));
+  headers["authorization"] =
+      fmt::format("AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={}",
+                  settings.access_key, scope, names, absl::BytesToHexString(signature));
 }
 
 class S3 final : public Location {
@@ -189,9 +236,6 @@ class S3 final : public Location {
     curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
     curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
     curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, request.method.c_str());
-    curl_easy_setopt(curl, CURLOPT_AWS_SIGV4, ("aws:amz:" + settings_.region + ":s3").c_str());
-    curl_easy_setopt(curl, CURLOPT_USERNAME, settings_.access_key.c_str());
-    curl_easy_setopt(curl, CURLOPT_PASSWORD, settings_.secret_key.c_str());
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, kStallSeconds);
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 100L);
@@ -208,12 +252,13 @@ class S3 final : public Location {
     Handle handle = TakeHandle();
     CURL* const curl = handle.get();
     Configure(curl, request);
-    curl_slist* headers = curl_slist_append(nullptr, ("x-amz-content-sha256: " + hash).c_str());
-    if (request.method == "PUT")
-      curl_slist_append(headers, "Content-Type: application/octet-stream");
-    if (request.must_be_new) curl_slist_append(headers, "If-None-Match: *");
-    if (!settings_.session_token.empty()) {
-      curl_slist_append(headers, ("x-amz-security-token: " + settings_.session_token).c_str());
+    Headers fields;
+    if (request.method == "PUT") fields["content-type"] = "application/octet-stream";
+    if (request.must_be_new) fields["if-none-match"] = "*";
+    Sign(settings_, request.method, UriEncoded(request.key, "/"), request.query, hash, fields);
+    curl_slist* headers = nullptr;
+    for (const auto& [name, value] : fields) {
+      headers = curl_slist_append(headers, fmt::format("{}: {}", name, value).c_str());
     }
     const curl_write_callback receive = [](char* bytes, size_t, size_t size, void* context) {
       auto& to = *static_cast<Response*>(context);
