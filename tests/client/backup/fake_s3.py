@@ -24,6 +24,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def is_signed(self, path, query, body):
         scope, names, signature = re.fullmatch(r"AWS4-HMAC-SHA256 Credential=access/(.*), ?SignedHeaders=(.*), ?Signature=(.*)",
                                                self.headers["Authorization"]).groups()
+        required = {"host", "x-amz-date", "x-amz-content-sha256"}
+        required |= {name.lower() for name in self.headers if name.lower().startswith("x-amz-")}
+        if not required <= set(names.split(";")) or self.headers.get("X-Amz-Security-Token", "to/ken+=") != "to/ken+=":
+            return False
         request = [self.command, urllib.parse.quote(path),
                    urllib.parse.urlencode(sorted(query.items()), quote_via=urllib.parse.quote),
                    "".join(f"{name}:{self.headers[name]}\n" for name in names.split(";")), names,
