@@ -254,6 +254,7 @@ TEST_F(CoprocessorTest, PlansOnSeveralThreadsGiveTheAnswersOfOne) {
   const tipb::Expr count = NodeOf(tipb::Count, TypeCode::kLongLong, {Ref(0)});
   const Dag dags[] = {Scan().Where(CallOf(tipb::GTInt, {Ref(1), Number(3)})),
                       Scan().Top(5, Ref(0), true), Scan().Aggregate({count}, {Ref(1)})};
+  const size_t row_counts[] = {1000, 5, 6};
   std::vector<coprocessor::Request> requests;
   std::vector<std::vector<std::string>> expected;
   for (size_t i = 0; i < 12; ++i) {
@@ -261,6 +262,7 @@ TEST_F(CoprocessorTest, PlansOnSeveralThreadsGiveTheAnswersOfOne) {
     // A large page is not tried on the caller's thread.
     requests.back().set_paging_size(10'000);
     expected.push_back(Select(requests.back()));
+    ASSERT_EQ(expected.back().size(), row_counts[i % std::size(dags)]);
   }
   const rpc::InFlight in_flight({.requests = 100, .bytes = 1 << 30}, &region_.metrics);
   ReadPool pool({&region_.clock, &in_flight, &region_.metrics, 2});
