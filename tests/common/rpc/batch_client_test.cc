@@ -245,11 +245,15 @@ TEST_F(BatchClientTest, UnknownCommandIsUnimplemented) {
 TEST_F(BatchClientTest, RequestThatWasSentAndNotAnsweredInTimeIsUndetermined) {
   StartServer();
   Connect();
-  const Results held = Send(Get("hold"), std::chrono::milliseconds(50));
-  const absl::StatusOr<Response> response = Await(held);
-  EXPECT_TRUE(errors::IsUndetermined(response.status())) << response.status();
-  EXPECT_EQ(batch_->pending(), 0u);
-  EXPECT_TRUE(Await(Send(Get("next"))).ok());
+  // The time may end before the request is sent, and its outcome is then known.
+  bool was_sent = false;
+  for (env::Duration time = std::chrono::microseconds(1); !was_sent; time *= 4) {
+    const absl::Status status = Await(Send(Get("hold"), time)).status();
+    EXPECT_EQ(batch_->pending(), 0u);
+    ASSERT_TRUE(Await(Send(Get("next"))).ok());
+    was_sent = counts_.Get().held > 0;
+    ASSERT_EQ(errors::IsUndetermined(status), was_sent) << status;
+  }
 }
 
 TEST_F(BatchClientTest, BrokenStreamFailsWhatIsPendingAsUndetermined) {
