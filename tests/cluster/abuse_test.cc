@@ -6,9 +6,11 @@
 
 #include <chrono>
 #include <filesystem>
+#include <fstream>
 #include <functional>
 #include <iostream>
 #include <memory>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -189,6 +191,12 @@ size_t OpenFilesOf(int pid) {
 }
 
 TEST_F(AbuseTest, AStoreWithoutFileDescriptorsWaitsForThem) {
+  // A new store compacts its first table, and stops if it cannot open the file for that.
+  ASSERT_TRUE(Await(seconds(60), [&] {
+    std::ostringstream log;
+    log << std::ifstream(cluster_.directory() + "/store-1/data/LOG").rdbuf();
+    return log.str().find("compaction_finished") != std::string::npos;
+  }));
   const int pid = cluster_.PidOf("store-1");
   const rlimit former = SetOpenFiles(pid, OpenFilesOf(pid) + 4);
   std::vector<std::unique_ptr<RawConnection>> crowd;
