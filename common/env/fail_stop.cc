@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
@@ -21,6 +22,11 @@ const char* WayOut(const absl::Status& why) {
   if (absl::IsFailedPrecondition(why)) {
     return "Stop one of the two processes as described in docs/operating/repair.md, "
            "\"Old copies of data\"";
+  }
+  // RocksDB has no code for this error, so only its text tells.
+  if (absl::StrContains(why.message(), "Too many open files")) {
+    return "Raise the limit of open files (ulimit -n) and restart the process: no acknowledged "
+           "write is lost";
   }
   return "Replace the disk as described in docs/operating/repair.md, \"When a disk fails\"";
 }

@@ -17,6 +17,12 @@ TEST(FailStopDeathTest, TheProcessEndsWithItsCodeAndSaysWhyAndWhatToDo) {
               ::testing::ExitedWithCode(kDiskFailureExitCode), "mismatch.*replace this server");
 }
 
+TEST(FailStopDeathTest, ALackOfFileDescriptorsIsNoReasonToReplaceTheDisk) {
+  ExitOnDiskFailure fail_stop("/data", /*to_stderr=*/true);
+  EXPECT_EXIT(StopForDisk(&fail_stop, absl::InternalError("000016.sst: Too many open files")),
+              ::testing::ExitedWithCode(kDiskFailureExitCode), "Raise the limit of open files");
+}
+
 TEST(FailStopDeathTest, WithoutAWayOutItAborts) {
   EXPECT_DEATH(StopForDisk(nullptr, absl::InternalError("EIO")), "stopping.*EIO");
 }
