@@ -69,9 +69,8 @@ class Cluster:
 def build(source, *settings, generator="Ninja", environment=None):
     """Configures and builds a project; returns its build folder."""
     directory = WORK / f"build-{source.name}-{len(list(WORK.iterdir()))}"
-    # On Debian 13, pkg-config takes most of a minute of CPU to follow gRPC's dependencies.
     run("cmake", "-S", source, "-B", directory, "-G", generator, f"-DCMAKE_CXX_FLAGS={FLAGS}",
-        f"-DCMAKE_PREFIX_PATH={PREFIX}", *settings, env=environment, timeout=600)
+        f"-DCMAKE_PREFIX_PATH={PREFIX}", *settings, env=environment)
     run("cmake", "--build", directory, env=environment, timeout=1500)
     return directory
 
