@@ -9,7 +9,7 @@
 
 #include "client/cli/command.h"
 #include "client/cli/console.h"
-#include "client/cli/process_control.h"
+#include "client/cli/local/process_control.h"
 #include "common/env/clock.h"
 
 namespace flotilla::cli {

@@ -15,7 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/cli/console.h"
-#include "client/cli/process_control.h"
+#include "client/cli/local/process_control.h"
 #include "client/sdk/admin.h"
 #include "client/sdk/data_set.h"
 #include "client/sdk/server_probe.h"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "client/cli/cli.h"
-#include "client/cli/posix_processes.h"
+#include "client/cli/local/posix_processes.h"
 #include "client/sdk/cluster_connection.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
-#include "client/cli/posix_processes.h"
+#include "client/cli/local/posix_processes.h"
 #include "common/env/fail_stop.h"
 #include "tests/cluster/process_cluster.h"
 #include "tests/support/await.h"

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
-#include "client/cli/posix_processes.h"
+#include "client/cli/local/posix_processes.h"
 #include "common/env/fail_stop.h"
 #include "common/pdclient/grpc_pd_client.h"
 #include "common/pdclient/waiter.h"

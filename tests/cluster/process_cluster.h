@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "client/cli/posix_processes.h"
+#include "client/cli/local/posix_processes.h"
 #include "client/toolkit/json.h"
 #include "flotilla/client/raw_client.h"
 #include "tests/cluster/shell.h"

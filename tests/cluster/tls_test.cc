@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "client/cli/cert_files.h"
+#include "client/cli/admin/cert_files.h"
 #include "tests/cluster/process_cluster.h"
 #include "tests/support/await.h"
 

@@ -6,7 +6,7 @@
 #include <optional>
 #include <sstream>
 
-#include "client/cli/placement_rule_text.h"
+#include "client/cli/admin/placement_rule_text.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/json.h"
 #include "client/toolkit/record_reader.h"

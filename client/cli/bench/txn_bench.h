@@ -8,7 +8,7 @@
 #include "client/cli/bench/bench_client.h"
 #include "client/cli/bench/bench_runner.h"
 #include "client/cli/command.h"
-#include "client/cli/txn_arguments.h"
+#include "client/cli/data/txn_arguments.h"
 
 namespace flotilla::cli {
 

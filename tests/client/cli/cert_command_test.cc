@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "client/cli/cert_files.h"
+#include "client/cli/admin/cert_files.h"
 #include "common/env/posix_file_system.h"
 #include "common/tls/certificate_authority.h"
 #include "common/tls/identity.h"

@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "client/cli/recovery_plan.h"
+#include "client/cli/recover/recovery_plan.h"
 
 namespace flotilla::cli {
 namespace {

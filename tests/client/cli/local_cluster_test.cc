@@ -1,5 +1,5 @@
 // `flotilla up` and `down`, with processes that are only told of.
-#include "client/cli/local_cluster.h"
+#include "client/cli/local/local_cluster.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

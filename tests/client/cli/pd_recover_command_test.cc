@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "client/cli/pd_recovery.h"
+#include "client/cli/recover/pd_recovery.h"
 #include "client/toolkit/table.h"
 #include "tests/client/cli/cli_harness.h"
 

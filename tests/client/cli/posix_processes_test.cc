@@ -1,4 +1,4 @@
-#include "client/cli/posix_processes.h"
+#include "client/cli/local/posix_processes.h"
 
 #include <gtest/gtest.h>
 #include <signal.h>

@@ -1,4 +1,4 @@
-#include "client/cli/recovery_plan.h"
+#include "client/cli/recover/recovery_plan.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <sstream>
 
-#include "client/cli/ring.h"
+#include "client/cli/admin/ring.h"
 #include "tests/client/cli/cli_harness.h"
 
 namespace flotilla::cli {

@@ -5,7 +5,7 @@
 #include <cstdio>
 #include <fstream>
 
-#include "client/cli/placement_rule_text.h"
+#include "client/cli/admin/placement_rule_text.h"
 #include "tests/client/cli/cli_harness.h"
 
 namespace flotilla::cli {

@@ -1,4 +1,4 @@
-#include "client/cli/txn_script.h"
+#include "client/cli/data/txn_script.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -13,7 +13,7 @@
 #include <filesystem>
 #include <utility>
 
-#include "client/cli/posix_processes.h"
+#include "client/cli/local/posix_processes.h"
 #include "common/base/status_macros.h"
 #include "tests/support/await.h"
 

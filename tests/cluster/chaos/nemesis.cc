@@ -6,7 +6,7 @@
 #include <iostream>
 #include <utility>
 
-#include "client/cli/posix_processes.h"
+#include "client/cli/local/posix_processes.h"
 #include "common/base/check.h"
 
 namespace flotilla::chaos {

@@ -4,7 +4,7 @@
 #include <signal.h>
 #include <sys/wait.h>
 
-#include "client/cli/posix_processes.h"
+#include "client/cli/local/posix_processes.h"
 #include "common/env/clock.h"
 #include "tests/cluster/process_usage.h"
 #include "tests/support/await.h"

@@ -1,0 +1,304 @@
+// `flotilla store`: shows and administers stores.
+#include <spdlog/fmt/fmt.h>
+
+#include <CLI/App.hpp>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/cli/admin/cluster_wait.h"
+#include "client/cli/command.h"
+#include "client/cli/option_values.h"
+#include "client/toolkit/table.h"
+#include "common/base/status_macros.h"
+
+namespace flotilla::cli {
+namespace {
+
+using steering::v1::StoreDetail;
+using steering::v1::UpdateStoreRequest;
+
+class StoreListCommand final : public ResultCommand {
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    ASSIGN_OR_RETURN(const toolkit::ClusterState state, AwaitClusterState(context));
+    toolkit::Table table({">STORE", "ADDRESS", "STATE", "HEALTH", ">PEERS", ">LEADERS", ">DATA",
+                          "WEIGHT", "LABELS"});
+    for (const toolkit::StoreState& store : state.stores) {
+      table.AddRow({std::to_string(store.store.id()), store.store.address(),
+                    toolkit::StateText(store), toolkit::HealthText(store.health),
+                    std::to_string(store.peers), std::to_string(store.leaders),
+                    toolkit::HumanBytes(store.detail.region_bytes()),
+                    toolkit::WeightText(store.detail), toolkit::LabelsText(store.detail)});
+    }
+    return Result{{{"stores", toolkit::StoresToJson(state)}}, table.Take()};
+  }
+};
+
+// A command about the store whose id is its first argument.
+class OneStoreCommand : public ResultCommand {
+ public:
+  void Declare(CLI::App& app) final {
+    app.add_option("store", id_, "Id of the store, as in `flotilla store list`")->required();
+    DeclareRest(app);
+  }
+
+ protected:
+  virtual void DeclareRest(CLI::App&) {}
+  uint64_t id() const { return id_; }
+
+ private:
+  uint64_t id_ = 0;
+};
+
+class DeclareLostCommand final : public OneStoreCommand {
+  void DeclareRest(CLI::App& app) override { app.add_flag("--yes", yes_, "Do not ask"); }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    RETURN_IF_ERROR(Confirm(
+        context.console, yes_,
+        fmt::format(
+            "Store {} can never rejoin once it is declared lost, and its data cannot be reused.",
+            id())));
+    ASSIGN_OR_RETURN(const uint64_t replicas, admin->DeclareLost(StoreId(id())));
+    return Result{
+        {{"store", id()}, {"replicas", replicas}},
+        fmt::format(
+            "store {} is declared lost; {} being rebuilt on other stores if they have space\n"
+            "`flotilla status` shows when that is done\n",
+            id(), replicas == 1 ? "its replica is" : fmt::format("its {} replicas are", replicas))};
+  }
+
+  bool yes_ = false;
+};
+
+class StoreShowCommand final : public OneStoreCommand {
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    ASSIGN_OR_RETURN(const StoreDetail store, AwaitStore(context, *admin, StoreId(id())));
+    return Result{ToJson(store), ToText(store)};
+  }
+
+  static Json ToJson(const StoreDetail& store) {
+    Json json{{"id", store.store().id()},
+              {"address", store.store().address()},
+              {"state", store.state()},
+              {"version", store.store().version()},
+              {"release", toolkit::ReleaseOf(store.store())},
+              {"peers", store.peers()},
+              {"leaders", store.leaders()},
+              {"capacity_bytes", store.stats().capacity()},
+              {"available_bytes", store.stats().available()}};
+    if (store.silent_ms() >= 0) json["heartbeat_age_ms"] = store.silent_ms();
+    toolkit::AddDetail(json, store);
+    return json;
+  }
+
+  static std::string ToText(const StoreDetail& store) {
+    std::string text;
+    const auto line = [&text](std::string_view name, const std::string& value) {
+      text += fmt::format("{:<10}{}\n", name, value.empty() ? "none" : value);
+    };
+    const bool is_heard = store.silent_ms() >= 0;
+    line("store", std::to_string(store.store().id()));
+    line("address", store.store().address());
+    line("state", toolkit::StateText(store));
+    line("heard", is_heard ? toolkit::HumanSeconds(store.silent_ms() / 1000) + " ago" : "never");
+    line("version",
+         toolkit::VersionText(toolkit::ReleaseOf(store.store()), store.store().version()));
+    line("weight", toolkit::WeightText(store));
+    line("labels", toolkit::LabelsText(store));
+    line("replicas", fmt::format("{}, of which it leads {}", toolkit::WithCommas(store.peers()),
+                                 toolkit::WithCommas(store.leaders())));
+    line("data", toolkit::HumanBytes(store.region_bytes()));
+    line("disk", is_heard
+                     ? fmt::format("{} free of {}", toolkit::HumanBytes(store.stats().available()),
+                                   toolkit::HumanBytes(store.stats().capacity()))
+                     : "not reported to this leader of PD yet");
+    // In PD's own units: only to be compared with those of other stores.
+    line("fullness", fmt::format("{:.4g} by data, {:.4g} by leaders", store.region_score(),
+                                 store.leader_score()));
+    return text;
+  }
+};
+
+// A command that sets something of one store, at once.
+class StoreUpdateCommand : public OneStoreCommand {
+ protected:
+  virtual absl::Status Fill(UpdateStoreRequest& request) const = 0;
+
+ private:
+  absl::StatusOr<Result> Execute(CommandContext& context) final {
+    UpdateStoreRequest request;
+    request.set_store_id(id());
+    RETURN_IF_ERROR(Fill(request));
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    ASSIGN_OR_RETURN(const StoreDetail before, admin->steering().StoreById(StoreId(id())));
+    ASSIGN_OR_RETURN(const StoreDetail after, admin->steering().UpdateStore(std::move(request)));
+    std::vector<Change> changes = {
+        {"state", toolkit::StateText(before), toolkit::StateText(after)},
+        {"weight", toolkit::WeightText(before), toolkit::WeightText(after)}};
+    std::map<std::string, std::string> old_labels = toolkit::LabelsOf(before);
+    for (const auto& [name, value] : toolkit::LabelsOf(after)) {
+      changes.push_back({"label " + name, old_labels[name], value});
+      old_labels.erase(name);
+    }
+    for (const auto& [name, value] : old_labels) changes.push_back({"label " + name, value, ""});
+    return DescribeChanges({{"store", id()}}, fmt::format("store {}", id()), changes);
+  }
+};
+
+class StoreWeightCommand final : public StoreUpdateCommand {
+  void DeclareRest(CLI::App& app) override {
+    const CLI::Range weights(0.0, 100.0);
+    app.add_option("weight", both_, "Weight for data and leaders; default 1, 0 for none")
+        ->check(weights);
+    app.add_option("--data", data_, "Weight for data only")->check(weights);
+    app.add_option("--leaders", leaders_, "Weight for leaders only")->check(weights);
+    AddExamples(app, {"store weight 4 2", "store weight 4 --leaders 0.5"});
+  }
+  absl::Status Fill(UpdateStoreRequest& request) const override {
+    if (!both_ && !data_ && !leaders_) {
+      return absl::InvalidArgumentError("a weight is missing, such as `flotilla store weight 4 2`");
+    }
+    if (both_ && data_ && leaders_) {
+      return absl::InvalidArgumentError("--data and --leaders override the weight: leave one out");
+    }
+    if (both_ || data_) request.set_region_weight(data_ ? *data_ : *both_);
+    if (both_ || leaders_) request.set_leader_weight(leaders_ ? *leaders_ : *both_);
+    return absl::OkStatus();
+  }
+
+  std::optional<double> both_;
+  std::optional<double> data_;
+  std::optional<double> leaders_;
+};
+
+class StoreLabelCommand final : public StoreUpdateCommand {
+  void DeclareRest(CLI::App& app) override {
+    app.add_option("labels", labels_,
+                   "Labels as NAME=VALUE; an empty value hides the label that the store itself has "
+                   "configured");
+    app.add_option("--reset", reset_, "Labels to reset to the store's own configuration");
+    AddExamples(app, {"store label 4 zone=east rack=7", "store label 4 --reset rack"});
+  }
+  absl::Status Fill(UpdateStoreRequest& request) const override {
+    if (labels_.empty() && reset_.empty()) {
+      return absl::InvalidArgumentError("a label is missing, such as zone=east");
+    }
+    ASSIGN_OR_RETURN(const auto labels, ParseAssignments(labels_));
+    for (const auto& [name, value] : labels) (*request.mutable_labels())[name] = value;
+    for (const std::string& name : reset_) {
+      // It takes all names that follow it.
+      if (name.find('=') != name.npos) {
+        return absl::InvalidArgumentError(
+            fmt::format("--reset takes names; '{}' must come before it", name));
+      }
+      if (labels.contains(name)) {
+        return absl::InvalidArgumentError(fmt::format("the label {} is both set and reset", name));
+      }
+      request.add_reset_labels(name);
+    }
+    return absl::OkStatus();
+  }
+
+  std::vector<std::string> labels_;
+  std::vector<std::string> reset_;
+};
+
+class StoreCordonCommand final : public StoreUpdateCommand {
+ public:
+  explicit StoreCordonCommand(bool cordoned) : cordoned_(cordoned) {}
+
+ private:
+  absl::Status Fill(UpdateStoreRequest& request) const override {
+    request.set_cordoned(cordoned_);
+    return absl::OkStatus();
+  }
+
+  const bool cordoned_;
+};
+
+class StoreRemoveCommand final : public OneStoreCommand {
+  void DeclareRest(CLI::App& app) override {
+    auto* cancel = app.add_flag("--cancel", cancel_, "Cancel the removal of a store");
+    app.add_flag("--yes", yes_, "Do not ask")->excludes(cancel);
+    patience_.Declare(app);
+    cancel->excludes("--wait", "--no-wait");
+    AddExamples(app,
+                {"store remove 4", "store remove 4 --yes --no-wait", "store remove 4 --cancel"});
+  }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    client::Steering& steering = admin->steering();
+    ASSIGN_OR_RETURN(const StoreDetail before, steering.StoreById(StoreId(id())));
+    if (!cancel_) {
+      RETURN_IF_ERROR(
+          Confirm(context.console, yes_,
+                  fmt::format("The {} of store {} at {} will be moved to other stores, and it "
+                              "leaves the cluster permanently.",
+                              toolkit::Counted(before.peers(), "replica"), id(),
+                              before.store().address())));
+    }
+    ASSIGN_OR_RETURN(const uint64_t peers, steering.RemoveStore(StoreId(id()), cancel_));
+    const bool waits = !cancel_ && !patience_.is_none();
+    if (waits) RETURN_IF_ERROR(AwaitEmpty(context, steering, peers));
+    const std::string replicas = toolkit::Counted(peers, "replica");
+    return Result{
+        {{"store", id()}, {"cancelled", cancel_}, {"done", cancel_ || waits}, {"replicas", peers}},
+        cancel_ ? fmt::format("store {} is in service again, with {}\n", id(), replicas)
+        : waits
+            ? fmt::format("store {} has left the cluster; {} moved\n", id(), replicas)
+            : fmt::format(
+                  "store {} is being drained of {}; `flotilla store show {}` shows the progress\n",
+                  id(), replicas, id())};
+  }
+
+  absl::Status AwaitEmpty(CommandContext& context, client::Steering& steering,
+                          uint64_t at_first) const {
+    StatusLine line(context.console);
+    return patience_.Await(
+        context, fmt::format("store {} is not empty", id()), [&]() -> absl::StatusOr<bool> {
+          const auto store = steering.StoreById(StoreId(id()));
+          if (absl::IsNotFound(store.status())) return true;
+          RETURN_IF_ERROR(store.status());
+          if (store->state() == "tombstone") return true;
+          // A store that is declared lost meanwhile is still drained.
+          if (store->state() != "removing" && store->state() != "lost") {
+            return absl::CancelledError("the removal of the store was cancelled meanwhile");
+          }
+          line.Show(fmt::format("store {}: {} of {} left", id(), store->peers(),
+                                toolkit::Counted(at_first, "replica")));
+          return false;
+        });
+  }
+
+  bool cancel_ = false;
+  bool yes_ = false;
+  Patience patience_{3600};
+};
+
+}  // namespace
+
+void DeclareStoreCommands(CommandTree& tree) {
+  CLI::App& store = tree.AddGroup(tree.root(), "store", "Stores, the servers that hold the data");
+  tree.Add<StoreListCommand>(store, "list", "List the stores");
+  tree.Add<DeclareLostCommand>(
+      store, "declare-lost",
+      "Declare a store permanently lost, so that PD recreates its replicas immediately");
+  tree.Add<StoreShowCommand>(store, "show", "Show details of a store");
+  tree.Add<StoreWeightCommand>(store, "weight", "Set a store's weight for data and leaders");
+  tree.Add<StoreLabelCommand>(store, "label", "Set a store's labels, such as its location");
+  tree.Add<StoreCordonCommand>(
+      store, "cordon", "Cordon a store: it gets no new replicas or leaders, and keeps those it has",
+      true);
+  tree.Add<StoreCordonCommand>(store, "uncordon",
+                               "Uncordon a store: it gets replicas and leaders again", false);
+  tree.Add<StoreRemoveCommand>(store, "remove",
+                               "Remove a store after moving its data to other stores");
+}
+
+}  // namespace flotilla::cli

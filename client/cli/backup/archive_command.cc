@@ -1,0 +1,83 @@
+#include "client/cli/backup/archive_command.h"
+
+#include <CLI/App.hpp>
+#include <optional>
+#include <utility>
+
+#include "client/cli/option_values.h"
+#include "common/base/status_macros.h"
+#include "common/base/units.h"
+
+namespace flotilla::cli {
+
+absl::Status CheckLocation(const std::string& location) {
+  const bool is_url = location.find("://") != location.npos || location.starts_with("s3:");
+  if (!is_url || location.starts_with("s3://")) return absl::OkStatus();
+  return absl::InvalidArgumentError("a location is a directory, or s3://BUCKET/PREFIX");
+}
+
+absl::StatusOr<std::unique_ptr<backup::Archive>> OpenArchive(const CommandContext& context,
+                                                             env::FileSystem* files,
+                                                             std::string location,
+                                                             const std::string& key_file) {
+  RETURN_IF_ERROR(CheckLocation(location));
+  std::optional<backup::Cipher> cipher;
+  if (!key_file.empty()) {
+    ASSIGN_OR_RETURN(std::string content, env::ReadFile(*files, key_file, 4 * kKiB));
+    ASSIGN_OR_RETURN(cipher, backup::Cipher::FromKeyFile(std::move(content)));
+  }
+  std::unique_ptr<backup::Location> opened;
+  if (location.starts_with("s3://")) {
+    ASSIGN_OR_RETURN(opened, backup::OpenS3(location, context.get_variable));
+  } else {
+    opened = backup::OpenDirectory(files, location);
+  }
+  while (location.size() > 1 && location.ends_with('/')) location.pop_back();
+  return std::make_unique<backup::Archive>(location, std::move(opened), std::move(cipher));
+}
+
+backup::Scope ScopeOf(const CommandContext& context) {
+  backup::Scope scope{std::nullopt, context.transactional};
+  if (context.names_keyspace) scope.keyspace = context.client_options.keyspace;
+  if (context.client_options.api_version == client::ApiVersion::kV1) scope.keyspace = "";
+  return scope;
+}
+
+backup::Notice NoticesOn(const Console& console) {
+  return [&console, last = std::string()](const std::string& text) mutable {
+    if (std::exchange(last, text) != text) console.err << "flotilla: " << text << '\n';
+  };
+}
+
+void ArchiveCommand::Declare(CLI::App& app) {
+  app.add_option("location", location_, "A directory, or s3://BUCKET/PREFIX")
+      ->required()
+      ->check(NotEmpty())
+      ->type_name(kFileType);
+  DeclareMore(app);
+}
+
+void ArchiveCommand::DeclareId(CLI::App& app) {
+  app.add_option("id", id_, "Id of the backup; default: the newest complete one")
+      ->check(NotEmpty());
+}
+
+void ArchiveCommand::DeclareKey(CLI::App& app, const std::string& help) {
+  app.add_option("--key-file", key_file_, help)->check(NotEmpty())->type_name(kFileType);
+}
+
+void ArchiveCommand::DeclareConcurrency(CLI::App& app, int& threads) {
+  app.add_option("--concurrency", threads, "Number of parts of about 8 MiB handled at a time")
+      ->check(CLI::Range(1, 256))
+      ->capture_default_str();
+}
+
+absl::StatusOr<Result> ArchiveCommand::Execute(CommandContext& context) {
+  if (const absl::Status status = CheckLocation(location_); !status.ok()) {
+    return Misuse(std::string(status.message()));
+  }
+  ASSIGN_OR_RETURN(const auto archive, OpenArchive(context, &files_, location_, key_file_));
+  return Use(context, *archive);
+}
+
+}  // namespace flotilla::cli

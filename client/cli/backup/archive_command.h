@@ -1,0 +1,76 @@
+// What the commands on a location of backups have in common.
+#ifndef FLOTILLA_CLIENT_CLI_BACKUP_ARCHIVE_COMMAND_H_
+#define FLOTILLA_CLIENT_CLI_BACKUP_ARCHIVE_COMMAND_H_
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "client/backup/archive.h"
+#include "client/backup/cluster_feed.h"
+#include "client/cli/command.h"
+#include "client/cli/terminal_lines.h"
+#include "common/env/posix_file_system.h"
+
+namespace flotilla::cli {
+
+// `files` must outlive it. An empty `key_file`: there is no key.
+absl::StatusOr<std::unique_ptr<backup::Archive>> OpenArchive(const CommandContext& context,
+                                                             env::FileSystem* files,
+                                                             std::string location,
+                                                             const std::string& key_file);
+// InvalidArgument: it looks like a URL of another kind.
+absl::Status CheckLocation(const std::string& location);
+
+// With --api-version 1 only the plain keys are meant.
+backup::Scope ScopeOf(const CommandContext& context);
+// Prints to standard error, but not the same text twice in a row.
+backup::Notice NoticesOn(const Console& console);
+
+// Calls `work(tick)`, with progress, until it ends or the user interrupts it.
+template <typename Work>
+auto WithProgressBar(CommandContext& context, const char* what, uint64_t total,
+                     const std::atomic<uint64_t>& rows, Work work) {
+  const SignalRestorer restorer;
+  context.processes.CatchInterrupts();
+  ProgressBar bar(context.console, context.clock, what, total);
+  auto result = work([&] {
+    bar.Update(rows, rows);
+    return context.processes.Pause({}) ? absl::CancelledError("interrupted") : absl::OkStatus();
+  });
+  if (result.ok()) bar.Finish(rows);
+  return result;
+}
+
+// A command on the backups of the location that its first argument names.
+class ArchiveCommand : public ResultCommand {
+ public:
+  void Declare(CLI::App& app) final;
+
+ protected:
+  void DeclareId(CLI::App& app);
+  void DeclareKey(CLI::App& app,
+                  const std::string& help = "File with the key of an encrypted backup");
+  static void DeclareConcurrency(CLI::App& app, int& threads);
+
+  std::string location_;
+  std::string key_file_;
+  std::string id_;
+
+ private:
+  virtual void DeclareMore(CLI::App& app) = 0;
+  virtual absl::StatusOr<Result> Use(CommandContext& context, const backup::Archive& archive) = 0;
+
+  absl::StatusOr<Result> Execute(CommandContext& context) final;
+
+  env::PosixFileSystem files_;
+};
+
+// `flotilla backup log` and `flotilla backup schedule`.
+void DeclareBackupJobCommands(CommandTree& tree, CLI::App& backup);
+void DeclareRestoreCommand(CommandTree& tree);
+
+}  // namespace flotilla::cli
+
+#endif  // FLOTILLA_CLIENT_CLI_BACKUP_ARCHIVE_COMMAND_H_

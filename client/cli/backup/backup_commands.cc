@@ -1,0 +1,260 @@
+// `flotilla backup`, without its logs and schedules.
+#include <spdlog/fmt/fmt.h>
+
+#include <CLI/App.hpp>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "client/backup/create.h"
+#include "client/backup/replay.h"
+#include "client/cli/backup/archive_command.h"
+#include "client/cli/data/kv_keys.h"
+#include "client/cli/option_values.h"
+#include "client/toolkit/table.h"
+#include "client/toolkit/time_text.h"
+#include "common/base/status_macros.h"
+
+namespace flotilla::cli {
+namespace {
+
+using backup::Archive;
+using backup::Manifest;
+using toolkit::Counted;
+using toolkit::HumanBytes;
+
+std::string TimeOf(const backup::v1::Summary& summary) {
+  return toolkit::UtcText(
+      static_cast<int64_t>(summary.timestamp() >> pdclient::kTimestampLogicalBits));
+}
+
+Json SummaryJson(const backup::v1::Summary& summary) {
+  Json json{{"id", summary.id()},
+            {"time", TimeOf(summary)},
+            {"keys", summary.rows()},
+            {"bytes", summary.bytes()},
+            {"stored_bytes", summary.stored_bytes()},
+            {"encrypted", !summary.key_id().empty()},
+            {"needs", std::vector<std::string>(summary.needs().begin(), summary.needs().end())}};
+  toolkit::AddUint64(json, "timestamp", summary.timestamp());
+  toolkit::AddUint64(json, "cluster_id", summary.cluster_id());
+  return json;
+}
+
+Result Describe(const Manifest& manifest) {
+  const backup::v1::Summary& summary = manifest.summary;
+  Result result{SummaryJson(summary), ""};
+  toolkit::Table table({"KEYSPACE", "KIND", ">KEYS", ">SIZE", "CHECKSUM"});
+  result.json["sets"] = Json::array();
+  for (const backup::v1::KeySet& set : manifest.contents.sets()) {
+    const backup::v1::Sums sums = backup::SumsOf(set);
+    const std::string checksum = fmt::format("{:016x}", sums.hash());
+    result.json["sets"].push_back(
+        {{"keyspace", set.keyspace().empty() ? Json() : Json(set.keyspace())},
+         {"transactional", set.transactional()},
+         {"keys", sums.rows()},
+         {"bytes", sums.bytes()},
+         {"checksum", checksum}});
+    table.AddRow({set.keyspace().empty() ? "(plain keys)" : set.keyspace(),
+                  set.transactional() ? "transactional" : "raw", toolkit::WithCommas(sums.rows()),
+                  HumanBytes(sums.bytes()), checksum});
+  }
+  result.text =
+      fmt::format("backup {} of {} UTC: {}, {} stored{}\n{}", summary.id(), TimeOf(summary),
+                  Counted(summary.rows(), "key"), HumanBytes(summary.stored_bytes()),
+                  summary.key_id().empty() ? "" : ", encrypted", table.Take());
+  for (const std::string& id : summary.needs()) result.text += fmt::format("needs backup {}\n", id);
+  const auto& left_out = manifest.contents.left_out();
+  result.json["left_out"] = std::vector<std::string>(left_out.begin(), left_out.end());
+  for (const std::string& text : left_out) result.text += fmt::format("left out: {}\n", text);
+  return result;
+}
+
+class CreateBackupCommand final : public ArchiveCommand {
+  void DeclareMore(CLI::App& app) override {
+    auto* incremental =
+        app.add_flag("--incremental", options_.is_incremental,
+                     "Store only the differences from the newest backup there, if there is one");
+    app.add_flag("--resume", options_.resumes, "Continue the newest unfinished backup there")
+        ->excludes(incremental);
+    DeclareKey(app, "Encrypt with the key in this file, such as of `openssl rand -hex 32`");
+    DeclareConcurrency(app, options_.threads);
+    AddExamples(app, {"backup create /mnt/backups", "backup create s3://bucket/prod --incremental",
+                      "backup create /mnt/shop --keyspace shop --key-file backup.key"});
+  }
+
+  absl::StatusOr<Result> Use(CommandContext& context, const Archive& archive) override {
+    if (options_.resumes && context.names_keyspace) {
+      return Misuse("--resume continues with the keyspaces that the backup began with");
+    }
+    options_.scope = ScopeOf(context);
+    backup::Progress progress;
+    const absl::StatusOr<Manifest> manifest =
+        WithProgressBar(context, "saved", 0, progress.rows, [&](const backup::Tick& tick) {
+          return backup::CreateBackup({context.open_session, context.client_options}, archive,
+                                      options_, context.clock, progress, tick);
+        });
+    if (manifest.ok()) return Describe(*manifest);
+    if (progress.backup_id.empty()) return manifest.status();
+    return WithProgress(
+        manifest.status(),
+        fmt::format("backup {} is unfinished: --resume continues it within an hour, "
+                    "and `flotilla backup delete` removes it",
+                    progress.backup_id));
+  }
+
+  backup::CreateOptions options_;
+};
+
+class ListBackupsCommand final : public ArchiveCommand {
+  void DeclareMore(CLI::App&) override {}
+
+  absl::StatusOr<Result> Use(CommandContext&, const Archive& archive) override {
+    ASSIGN_OR_RETURN(const std::vector<backup::Listed> backups, archive.List());
+    Result result{{{"backups", Json::array()}}, ""};
+    toolkit::Table table({"ID", "TIME (UTC)", "STATE", "KIND", ">KEYS", ">STORED"});
+    for (const auto& [id, is_complete, summary] : backups) {
+      const bool is_unreadable = !summary.ok() && !absl::IsNotFound(summary.status());
+      const char* const state = is_unreadable ? "unreadable"
+                                : is_complete ? "complete"
+                                              : "unfinished";
+      Json json = summary.ok() ? SummaryJson(*summary) : Json{{"id", id}};
+      json["state"] = state;
+      if (summary.ok()) {
+        table.AddRow({id, TimeOf(*summary), state,
+                      std::string(summary->needs().empty() ? "full" : "incremental") +
+                          (summary->key_id().empty() ? "" : ", encrypted"),
+                      toolkit::WithCommas(summary->rows()), HumanBytes(summary->stored_bytes())});
+      } else {
+        table.AddRow({id, "", state, "", "", ""});
+      }
+      if (is_unreadable) {
+        json["error"] = result.complaint = std::string(summary.status().message());
+        result.code = ExitCode::kMismatch;
+      }
+      result.json["backups"].push_back(std::move(json));
+    }
+    result.text = table.Take();
+    RETURN_IF_ERROR(AddLogs(archive, backups, result));
+    return result;
+  }
+
+  static absl::Status AddLogs(const Archive& archive, const std::vector<backup::Listed>& backups,
+                              Result& result) {
+    const absl::StatusOr<std::vector<backup::Log>> logs = backup::ListLogs(archive);
+    if (absl::IsUnavailable(logs.status())) return logs.status();
+    if (!logs.ok()) {
+      result.complaint = std::string(logs.status().message());
+      result.code = ExitCode::kMismatch;
+    }
+    result.json["logs"] = Json::array();
+    for (const backup::Log& log : logs.value_or(std::vector<backup::Log>())) {
+      Json json{{"name", log.last.log()}};
+      const auto reach = backup::ReachOf(log, backups);
+      if (reach) {
+        json["from"] = toolkit::TimestampText(reach->first);
+        json["to"] = toolkit::TimestampText(reach->second);
+        toolkit::AddUint64(json, "from_timestamp", reach->first);
+        toolkit::AddUint64(json, "to_timestamp", reach->second);
+      }
+      result.text += !reach ? fmt::format("{} has no backup to continue\n", log.last.log())
+                            : fmt::format("{} restores any time from {} to {}\n", log.last.log(),
+                                          toolkit::TimestampText(reach->first),
+                                          toolkit::TimestampText(reach->second));
+      result.json["logs"].push_back(std::move(json));
+    }
+    return absl::OkStatus();
+  }
+};
+
+class ShowBackupCommand final : public ArchiveCommand {
+  void DeclareMore(CLI::App& app) override {
+    DeclareId(app);
+    DeclareKey(app);
+  }
+
+  absl::StatusOr<Result> Use(CommandContext&, const Archive& archive) override {
+    ASSIGN_OR_RETURN(const Manifest manifest, archive.Read(id_));
+    return Describe(manifest);
+  }
+};
+
+class VerifyBackupCommand final : public ArchiveCommand {
+  void DeclareMore(CLI::App& app) override {
+    DeclareId(app);
+    DeclareKey(app);
+    DeclareConcurrency(app, threads_);
+  }
+
+  absl::StatusOr<Result> Use(CommandContext& context, const Archive& archive) override {
+    ASSIGN_OR_RETURN(const Manifest manifest, archive.Read(id_));
+    std::atomic<uint64_t> rows{0};
+    RETURN_IF_ERROR(WithProgressBar(
+        context, "verified", manifest.summary.rows(), rows,
+        [&](const backup::Tick& tick) { return archive.Verify(manifest, threads_, rows, tick); }));
+    Result result{
+        SummaryJson(manifest.summary),
+        fmt::format("backup {} is intact: {}\n", manifest.summary.id(), Counted(rows, "key"))};
+    ASSIGN_OR_RETURN(const std::vector<backup::Log> logs, backup::ListLogs(archive));
+    for (const backup::Log& log : logs) {
+      if (!backup::CanContinue(log.last, manifest.summary)) continue;
+      const uint64_t end = log.last.resolved();
+      if (end < manifest.summary.finished()) continue;
+      RETURN_IF_ERROR(backup::VisitSegments(archive, log, manifest.summary.timestamp(), end,
+                                            [](backup::Segment&) { return absl::OkStatus(); }));
+      result.json["logs"].push_back(
+          {{"name", log.last.log()}, {"to", toolkit::TimestampText(end)}});
+      result.text += fmt::format("{} is intact from there to {}\n", log.last.log(),
+                                 toolkit::TimestampText(end));
+    }
+    return result;
+  }
+
+  int threads_ = 8;
+};
+
+class DeleteBackupCommand final : public ArchiveCommand {
+  void DeclareMore(CLI::App& app) override {
+    app.add_option("id", id_, "Id of the backup")->required();
+    app.add_flag("--yes", yes_, "Do not ask");
+  }
+
+  absl::StatusOr<Result> Use(CommandContext& context, const Archive& archive) override {
+    RETURN_IF_ERROR(archive.CheckDeletable(id_));
+    ASSIGN_OR_RETURN(const std::vector<backup::Listed> backups, archive.List());
+    RETURN_IF_ERROR(
+        Confirm(context.console, yes_, fmt::format("Backup {} will be deleted permanently.", id_)));
+    RETURN_IF_ERROR(archive.Delete(id_));
+    RETURN_IF_ERROR(backup::PruneLogs(archive));
+    Result result{{{"id", id_}}, fmt::format("deleted backup {}\n", id_)};
+    const auto deleted = std::ranges::find(backups, id_, &backup::Listed::id);
+    if (deleted == backups.end() || deleted->is_complete || !deleted->summary.ok()) return result;
+    const absl::StatusOr<client::Admin*> admin = context.session.admin();
+    const absl::Status status =
+        admin.ok() ? (*admin)->gc().DeleteBarrier(backup::BarrierOf(id_)).status() : admin.status();
+    if (!status.ok() && !absl::IsNotFound(status)) {
+      result.complaint = "its GC barrier expires within an hour: " + std::string(status.message());
+    }
+    return result;
+  }
+
+  bool yes_ = false;
+};
+
+}  // namespace
+
+void DeclareBackupCommands(CommandTree& tree) {
+  CLI::App& group = tree.AddGroup(tree.root(), "backup", "Backups in a directory or in S3");
+  tree.Add<CreateBackupCommand>(group, "create", "Back up all keys, or those of one keyspace");
+  tree.Add<ListBackupsCommand>(group, "list", "List the backups of a location");
+  tree.Add<ShowBackupCommand>(group, "show", "Show what a backup holds");
+  tree.Add<VerifyBackupCommand>(group, "verify",
+                                "Check a backup and the log after it, without a cluster");
+  tree.Add<DeleteBackupCommand>(group, "delete", "Delete a backup that no other one needs");
+  DeclareBackupJobCommands(tree, group);
+  DeclareRestoreCommand(tree);
+}
+
+}  // namespace flotilla::cli

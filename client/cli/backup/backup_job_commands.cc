@@ -1,0 +1,235 @@
+// `flotilla backup log` and `flotilla backup schedule`: backups that go on by themselves.
+#include <signal.h>
+#include <spdlog/fmt/fmt.h>
+#include <sys/prctl.h>
+
+#include <CLI/App.hpp>
+#include <filesystem>
+#include <nlohmann/json.hpp>
+#include <string>
+#include <utility>
+
+#include "absl/time/time.h"
+#include "client/backup/log_writer.h"
+#include "client/backup/schedule.h"
+#include "client/cli/backup/archive_command.h"
+#include "client/cli/option_values.h"
+#include "client/sdk/backup_jobs.h"
+#include "client/toolkit/feed_text.h"
+#include "client/toolkit/table.h"
+#include "client/toolkit/time_text.h"
+#include "common/base/status_macros.h"
+#include "common/base/utf8.h"
+#include "common/config/value.h"
+#include "common/env/random.h"
+
+namespace flotilla::cli {
+namespace {
+
+class BackupLogCommand final : public ArchiveCommand {
+  void DeclareMore(CLI::App& app) override {
+    DeclareKey(app, "Encrypt with the key in this file, as the backups there are");
+    AddExamples(app, {"backup log s3://bucket/prod", "backup log /mnt/shop --keyspace shop"});
+  }
+
+  absl::StatusOr<Result> Use(CommandContext& context, const backup::Archive& archive) override {
+    const Console& console = context.console;
+    const SignalRestorer restorer;
+    context.processes.CatchInterrupts();
+    bool is_interrupted = false;
+    const auto tick = [&] {
+      is_interrupted = context.processes.Pause({});
+      return is_interrupted ? absl::CancelledError("interrupted") : console.CheckOutput();
+    };
+    std::string name;
+    StatusLine line(console);
+    const auto report = [&](const backup::v1::SegmentHeader& header) {
+      const std::string to = toolkit::TimestampText(header.resolved());
+      const int64_t lag_ms =
+          context.clock.WallMillis() - client::UnixTimeOf(header.resolved()).count();
+      if (console.json) {
+        Json json{{"log", header.log()}, {"to", to}, {"lag_ms", lag_ms}};
+        toolkit::AddUint64(json, "timestamp", header.resolved());
+        console.out << toolkit::DumpJson(std::move(json)) << '\n' << std::flush;
+      } else if (name != header.log()) {
+        console.out << fmt::format("writing {}/{}; Ctrl-C ends it", archive.name(), header.log())
+                    << '\n'
+                    << std::flush;
+      }
+      name = header.log();
+      line.Show(
+          fmt::format("the log reaches {}, {:.0f} s ago", to, static_cast<double>(lag_ms) / 1000));
+    };
+    const absl::Status status =
+        backup::KeepLog({context.open_session, context.client_options}, archive, ScopeOf(context),
+                        context.clock, tick, NoticesOn(console), report);
+    if (!is_interrupted) return status;
+    if (name.empty()) return Result{};
+    return Result{
+        {},
+        fmt::format("The same command continues the log within a day. For so long old versions "
+                    "are kept, unless you run `flotilla feed delete {}`.\n",
+                    name)};
+  }
+};
+
+class SetScheduleCommand final : public ArchiveCommand {
+  void DeclareMore(CLI::App& app) override {
+    app.add_option("--name", name_, "Name of the schedule; one of this name is replaced")
+        ->capture_default_str();
+    TakeTime(app.add_option("--every", every_seconds_, "Interval, such as 6h; default: 1d"), 1,
+             366 * 86400, Seconds::kWhole);
+    app.add_option("--at", at_, "Time of day in UTC at which a backup is due, as HH:MM")
+        ->capture_default_str();
+    app.add_option("--keep", keep_, "Number of backups to keep, besides those that they need")
+        ->check(CLI::Range(1, 10'000))
+        ->capture_default_str();
+    app.add_option("--full-every", full_every_,
+                   "One in so many is full; the others are incremental")
+        ->check(CLI::Range(1, 1000))
+        ->capture_default_str();
+    DeclareKey(app,
+               "Encrypt with the key in this file, which every PD member must have at this path");
+    AddExamples(app,
+                {"backup schedule set s3://bucket/prod --at 02:30",
+                 "backup schedule set /mnt/shop --keyspace shop --name shop --every 1h --keep 48"});
+  }
+
+  // PD runs in another directory.
+  static std::string Absolute(const std::string& path) {
+    std::error_code ignored;
+    if (path.empty() || path.starts_with("s3://")) return path;
+    return std::filesystem::absolute(path, ignored);
+  }
+
+  absl::StatusOr<Result> Use(CommandContext& context, const backup::Archive& archive) override {
+    absl::Time at;
+    if (!absl::ParseTime("%H:%M", at_, &at, nullptr) || at > absl::FromUnixSeconds(86400) ||
+        at < absl::UnixEpoch()) {
+      return Misuse("--at takes a time of day, such as 02:30");
+    }
+    if (!IsUtf8(name_ + location_ + key_file_)) return Misuse("names and paths must be UTF-8");
+    backup::v1::JobsChange change;
+    backup::v1::Schedule& schedule = *change.mutable_set_schedule();
+    schedule.set_name(name_);
+    schedule.set_location(Absolute(archive.name()));
+    schedule.set_every_ms(ToMillis(every_seconds_).count());
+    schedule.set_offset_ms(absl::ToUnixMillis(at) % schedule.every_ms());
+    schedule.set_keep(keep_);
+    schedule.set_full_every(full_every_);
+    schedule.set_key_file(Absolute(key_file_));
+    const backup::Scope scope = ScopeOf(context);
+    if (scope.keyspace) schedule.set_keyspace(*scope.keyspace);
+    schedule.set_transactional(scope.is_transactional);
+    schedule.set_token(fmt::format("{:016x}", env::Random::SystemSeed()));
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    // What every run would fail at fails now.
+    const backup::Cluster cluster{context.open_session, context.client_options};
+    ASSIGN_OR_RETURN(const bool has_keyspaces, backup::HasKeyspaces(cluster));
+    RETURN_IF_ERROR(backup::ListSets(*admin, scope, has_keyspaces).status());
+    RETURN_IF_ERROR(backup::MarkLocation(archive, schedule));
+    RETURN_IF_ERROR(client::ChangeBackupJobs(admin->pd(), change));
+    return Result{
+        {{"name", name_}, {"location", schedule.location()}},
+        fmt::format("set schedule {}; PD makes its first backup now, and `flotilla backup "
+                    "schedule list` shows the outcome\n",
+                    name_)};
+  }
+
+  std::string name_ = "default";
+  double every_seconds_ = 86400;
+  std::string at_ = "00:00";
+  uint32_t keep_ = 14;
+  uint32_t full_every_ = 7;
+};
+
+class ListSchedulesCommand final : public ResultCommand {
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse status, client::GetBackupJobs(admin->pd()));
+    toolkit::Table table(
+        {"NAME", "LOCATION", "EVERY", ">KEEP", "LAST SUCCESS (UTC)", "NEXT (UTC)"});
+    for (int i = 0; i < std::min(status.jobs().schedules_size(), status.plans_size()); ++i) {
+      const backup::v1::ScheduleState& state = status.jobs().schedules(i);
+      const backup::v1::Schedule& schedule = state.schedule();
+      const int64_t due_ms = status.plans(i).due_ms();
+      table.AddRow({schedule.name(), context.console.Text(schedule.location()),
+                    config::FormatDuration(std::chrono::milliseconds(schedule.every_ms())),
+                    std::to_string(schedule.keep()),
+                    state.succeeded_ms() == 0 ? "none" : toolkit::UtcText(state.succeeded_ms()),
+                    due_ms <= status.now_ms() ? "now" : toolkit::UtcText(due_ms)});
+    }
+    Result result{toolkit::JobsToJson(status), table.Take()};
+    for (const std::string& note : toolkit::BackupNotes(status)) result.text += "! " + note + "\n";
+    return result;
+  }
+};
+
+class DeleteScheduleCommand final : public ResultCommand {
+  void Declare(CLI::App& app) override {
+    app.add_option("name", name_, "Its name")->capture_default_str();
+  }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    backup::v1::JobsChange change;
+    change.set_delete_schedule(name_);
+    RETURN_IF_ERROR(client::ChangeBackupJobs(admin->pd(), std::move(change)));
+    return Result{{{"name", name_}}, fmt::format("deleted schedule {}; its backups stay\n", name_)};
+  }
+
+  std::string name_ = "default";
+};
+
+class RunScheduleCommand final : public ResultCommand {
+  void Declare(CLI::App& app) override {
+    app.add_option("name", name_, "Its name")->capture_default_str();
+    app.add_flag("--end-with-parent", ends_with_parent_,
+                 "Stop when the parent process does; PD sets it");
+  }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    if (ends_with_parent_) prctl(PR_SET_PDEATHSIG, SIGKILL);
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse status, client::GetBackupJobs(admin->pd()));
+    for (const backup::v1::ScheduleState& state : status.jobs().schedules()) {
+      if (state.schedule().name() == name_) return RunOnce(context, state.schedule());
+    }
+    return absl::NotFoundError("there is no schedule " + name_);
+  }
+
+  absl::StatusOr<Result> RunOnce(CommandContext& context, const backup::v1::Schedule& schedule) {
+    ASSIGN_OR_RETURN(const auto archive,
+                     OpenArchive(context, &files_, schedule.location(), schedule.key_file()));
+    backup::Cluster cluster{context.open_session, context.client_options};
+    if (schedule.has_keyspace()) cluster.options = backup::OptionsFor(cluster, schedule.keyspace());
+    backup::Progress progress;
+    ASSIGN_OR_RETURN(
+        const backup::Manifest manifest,
+        WithProgressBar(context, "saved", 0, progress.rows, [&](const backup::Tick& tick) {
+          return backup::RunSchedule(cluster, *archive, schedule, context.clock, progress, tick);
+        }));
+    const backup::v1::Summary& summary = manifest.summary;
+    return Result{
+        {{"id", summary.id()}, {"keys", summary.rows()}},
+        fmt::format("backup {}: {}\n", summary.id(), toolkit::Counted(summary.rows(), "key"))};
+  }
+
+  std::string name_ = "default";
+  bool ends_with_parent_ = false;
+  env::PosixFileSystem files_;
+};
+
+}  // namespace
+
+void DeclareBackupJobCommands(CommandTree& tree, CLI::App& backup) {
+  tree.Add<BackupLogCommand>(backup, "log",
+                             "Keep a continuous log until Ctrl-C, to restore any time");
+  CLI::App& group = tree.AddGroup(backup, "schedule", "Backups that PD makes at intervals");
+  tree.Add<SetScheduleCommand>(group, "set", "Add or replace a schedule");
+  tree.Add<ListSchedulesCommand>(group, "list", "List the schedules with their last outcome");
+  tree.Add<DeleteScheduleCommand>(group, "delete", "Delete a schedule, but not its backups");
+  tree.Add<RunScheduleCommand>(group, "run", "Do here and now what PD does when a schedule is due");
+}
+
+}  // namespace flotilla::cli

@@ -1,0 +1,166 @@
+// `flotilla restore`.
+#include <spdlog/fmt/fmt.h>
+
+#include <CLI/App.hpp>
+#include <algorithm>
+#include <cstdlib>
+#include <nlohmann/json.hpp>
+#include <string>
+#include <utility>
+
+#include "client/backup/replay.h"
+#include "client/cli/backup/archive_command.h"
+#include "client/cli/data/kv_keys.h"
+#include "client/cli/option_values.h"
+#include "client/toolkit/table.h"
+#include "client/toolkit/time_text.h"
+#include "common/base/status_macros.h"
+
+namespace flotilla::cli {
+namespace {
+
+std::string TimeOf(const backup::Manifest& manifest) {
+  return toolkit::UtcText(client::UnixTimeOf(manifest.summary.timestamp()).count());
+}
+
+class RestoreCommand final : public ArchiveCommand {
+  void DeclareMore(CLI::App& app) override {
+    DeclareId(app);
+    app.add_option(
+           "--at", at_,
+           fmt::format("Restore from a continuous log, as of `latest`, {}", toolkit::kTimeForms))
+        ->check(NotEmpty())
+        ->excludes("id");
+    app.add_option("--as", options_.new_name, "With --keyspace: restore it under this name")
+        ->check(NotEmpty());
+    app.add_option("--prefix", prefix_, "With --keyspace: restore only the keys with this prefix")
+        ->check(NotEmpty());
+    app.add_flag("--replace", options_.replaces,
+                 "First delete the keys that exist where it restores");
+    app.add_flag("--yes", yes_, "With --replace: do not ask")->needs("--replace");
+    app.add_flag("--cancel", cancels_, "End an interrupted restore that had the same arguments");
+    DeclareKey(app);
+    DeclareConcurrency(app, options_.threads);
+    app.get_option("--cancel")->excludes("--concurrency");
+    AddExamples(app,
+                {"restore s3://bucket/prod", "restore s3://bucket/prod --at '2027-01-05 14:03:20'",
+                 "restore /mnt/backups --keyspace shop --as old_shop",
+                 "restore /mnt/backups --keyspace DEFAULT --prefix order/ --replace"});
+  }
+
+  absl::StatusOr<Result> Use(CommandContext& context, const backup::Archive& archive) override {
+    options_.keyspace = ScopeOf(context).keyspace;
+    if (!options_.keyspace.has_value() && !(prefix_ + options_.new_name).empty()) {
+      return Misuse("--as and --prefix need --keyspace; the default one is called DEFAULT");
+    }
+    ASSIGN_OR_RETURN(options_.prefix, toolkit::FromText(prefix_, context.console.form));
+    uint64_t at = backup::kLatest;
+    if (!at_.empty() && at_ != "latest") {
+      const auto time = toolkit::ParseTime(at_, context.clock.WallMillis(), absl::LocalTimeZone());
+      if (!time.ok()) return Misuse("--at: " + std::string(time.status().message()));
+      at = *time;
+    }
+    ASSIGN_OR_RETURN(const backup::Original original, Choose(context, archive, at));
+    const backup::Manifest& manifest = original.manifest;
+    const std::string& id = manifest.summary.id();
+    const backup::Cluster cluster{context.open_session, context.client_options};
+    if (cancels_) {
+      ASSIGN_OR_RETURN(const bool is_empty, backup::CancelRestore(cluster, original, options_));
+      return Result{{{"id", id}, {"cancelled", true}, {"cleared", is_empty}},
+                    fmt::format("cancelled the restore of backup {}; its ranges are {}\n", id,
+                                is_empty ? "empty" : "as they were")};
+    }
+    if (options_.replaces) RETURN_IF_ERROR(Confirm(context.console, yes_, Warning(manifest)));
+    backup::Progress progress;
+    const absl::StatusOr<backup::Restored> restored = WithProgressBar(
+        context, "restored", options_.keyspace || !at_.empty() ? 0 : manifest.summary.rows(),
+        progress.rows, [&](const backup::Tick& tick) {
+          return backup::Restore(cluster, original, options_, context.clock, progress, tick);
+        });
+    if (restored.ok()) return Report(manifest, *restored, progress.rows);
+    if (progress.backup_id.empty()) return restored.status();
+    return WithProgress(
+        restored.status(),
+        fmt::format("the ranges of backup {} stay unavailable until the same command{} "
+                    "continues the restore, or ends it with --cancel",
+                    id, at_.empty() ? "" : " with " + original.id));
+  }
+
+  absl::StatusOr<backup::Original> Choose(CommandContext& context, const backup::Archive& archive,
+                                          uint64_t at) const {
+    // A running log is so far behind at most.
+    constexpr int64_t kLogLagMs = 15'000;
+    if (at_.empty()) {
+      ASSIGN_OR_RETURN(backup::Manifest manifest, archive.Read(id_));
+      return backup::Original::Of(archive, manifest);
+    }
+    const auto age_ms = [&](uint64_t timestamp) {
+      return context.clock.WallMillis() - client::UnixTimeOf(timestamp).count();
+    };
+    for (uint64_t end = 0; std::abs(age_ms(at)) < kLogLagMs;) {
+      ASSIGN_OR_RETURN(const std::vector<backup::Log> logs, backup::ListLogs(archive));
+      for (const backup::Log& log : logs) end = std::max(end, log.last.resolved());
+      if (end >= at || age_ms(end) >= 2 * kLogLagMs) break;
+      context.processes.Pause(std::chrono::milliseconds(500));
+    }
+    StatusLine line(context.console);
+    uint64_t segments = 0;
+    return backup::Replay(archive, at, options_, [&] {
+      line.Show(fmt::format("read {} of the log", toolkit::Counted(++segments, "segment")));
+      return absl::OkStatus();
+    });
+  }
+
+  std::string Warning(const backup::Manifest& manifest) const {
+    const std::string keyspace =
+        options_.new_name.empty() ? options_.keyspace.value_or("") : options_.new_name;
+    return fmt::format("The keys{} of {} will be replaced by those of {} UTC.",
+                       prefix_.empty() ? "" : " with the prefix " + prefix_,
+                       !keyspace.empty()   ? "keyspace " + keyspace
+                       : options_.keyspace ? "API V1"
+                                           : "all keyspaces in the backup",
+                       TimeOf(manifest));
+  }
+
+  Result Report(const backup::Manifest& manifest, const backup::Restored& restored,
+                uint64_t rows) const {
+    Result result{{{"id", manifest.summary.id()}, {"time", TimeOf(manifest)}},
+                  fmt::format("restored backup {} {}of {} UTC", manifest.summary.id(),
+                              at_.empty() ? "" : "and its log as ", TimeOf(manifest))};
+    if (restored.was_complete) {
+      result.text += '\n';
+      return result;
+    }
+    result.json.update({{"keys", rows}, {"expired", restored.expired}});
+    result.text += fmt::format(": {}\n", toolkit::Counted(rows, "key"));
+    for (const auto& [name, count] : restored.sets) {
+      if (count > 0) result.text += fmt::format("  {} {}\n", toolkit::WithCommas(count), name);
+    }
+    if (!at_.empty()) {
+      const auto& remarks = manifest.contents.left_out();
+      result.json["not_of_that_time"] = std::vector<std::string>(remarks.begin(), remarks.end());
+      for (const std::string& text : remarks)
+        result.text += fmt::format("not of that time: {}\n", text);
+    }
+    if (restored.expired > 0) {
+      result.text += fmt::format("left out: {} that expired since then\n",
+                                 toolkit::Counted(restored.expired, "key"));
+    }
+    return result;
+  }
+
+  backup::RestoreOptions options_;
+  std::string prefix_;
+  std::string at_;
+  bool yes_ = false;
+  bool cancels_ = false;
+};
+
+}  // namespace
+
+void DeclareRestoreCommand(CommandTree& tree) {
+  tree.Add<RestoreCommand>(tree.root(), "restore",
+                           "Restore a backup or a point in time, or a part of it");
+}
+
+}  // namespace flotilla::cli

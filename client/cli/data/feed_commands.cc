@@ -1,0 +1,306 @@
+// `flotilla watch`, `flotilla feed` and `flotilla mirror`.
+#include <spdlog/fmt/fmt.h>
+
+#include <CLI/App.hpp>
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_split.h"
+#include "client/backup/mirror.h"
+#include "client/cli/backup/archive_command.h"
+#include "client/cli/option_values.h"
+#include "client/feed/follow.h"
+#include "client/sdk/backup_jobs.h"
+#include "client/toolkit/feed_text.h"
+#include "client/toolkit/table.h"
+#include "client/toolkit/time_text.h"
+#include "common/base/feed_name.h"
+#include "common/base/status_macros.h"
+
+namespace flotilla::cli {
+namespace {
+
+using feed::v1::Event;
+
+// 0 for an empty text.
+absl::StatusOr<uint64_t> TimeArgument(const CommandContext& context, const std::string& text) {
+  if (text.empty()) return uint64_t{0};
+  return toolkit::ParseTime(text, context.clock.WallMillis(), absl::LocalTimeZone());
+}
+
+std::string EventText(const Event& event, const Console& console) {
+  std::string text = fmt::format(
+      "{}\t{}\t{}", event.timestamp() == 0 ? "" : toolkit::TimestampText(event.timestamp()),
+      toolkit::EventType(event), console.Text(event.key()));
+  if (event.kind() == Event::DELETE_RANGE || event.kind() == Event::GAP) {
+    return text + '\t' + console.Text(event.end_key());
+  }
+  if (event.kind() != Event::DELETE || event.has_old_value())
+    text += '\t' + console.Text(event.value());
+  return event.has_old_value() ? text + '\t' + console.Text(event.old_value()) : text;
+}
+
+class WatchCommand final : public ResultCommand {
+  void Declare(CLI::App& app) override {
+    range_.Declare(app);
+    auto* after = app.add_option("--after", after_,
+                                 fmt::format("Begin after {}; default: now", toolkit::kTimeForms))
+                      ->check(NotEmpty());
+    app.add_option("--until", until_, "End after the changes up to this time, such as `now`")
+        ->check(NotEmpty());
+    app.add_option("--feed", name_, "Begin at the position of this named feed, and advance it")
+        ->check(NotEmpty())
+        ->excludes(after);
+    app.add_flag("--contents", options_.with_contents, "First print the keys as they are then");
+    app.add_flag("--old-values", options_.with_old_values, "Also print the previous values");
+    app.add_option(
+           "--order", order_,
+           "commit: all changes are in order; key: only those of each key, which is cheaper")
+        ->check(CLI::IsMember({"commit", "key"}))
+        ->capture_default_str();
+    AddExamples(app, {"watch --transactional --prefix orders/ --json",
+                      "watch --keyspace events --after '5m ago' --until now",
+                      "watch --transactional --feed indexer --json"});
+  }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    ASSIGN_OR_RETURN(const client::Range range, range_.Read(context.console.form));
+    const absl::StatusOr<uint64_t> after = TimeArgument(context, after_);
+    const absl::StatusOr<uint64_t> until = TimeArgument(context, until_);
+    if (!after.ok()) return Misuse("--after: " + std::string(after.status().message()));
+    if (!until.ok()) return Misuse("--until: " + std::string(until.status().message()));
+    feed::Source source;
+    if (context.transactional) {
+      ASSIGN_OR_RETURN(client::TxnClient* const client, context.session.transactions());
+      source = feed::Source::Of(client->engine());
+    } else {
+      ASSIGN_OR_RETURN(client::RawClient* const client, context.session.raw());
+      source = feed::Source::Of(client->core());
+    }
+    options_.ranges = {{range.start, range.end}};
+    options_.after = after_ == "now" ? 0 : *after;
+    options_.by_commit = order_ == "commit";
+    if (!until_.empty()) {
+      // PD's time decides what has happened by now, whatever this machine's clock says.
+      ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+      ASSIGN_OR_RETURN(const uint64_t now, backup::NewTimestamp(*admin));
+      end_ = until_ == "now" ? now : *until;
+      if (options_.after == 0 && name_.empty()) options_.after = now;
+      if (end_ < options_.after) return Misuse("--until lies before --after, whose default is now");
+      options_.progress_interval = std::chrono::milliseconds(500);
+    }
+    const SignalRestorer restorer;
+    context.processes.CatchInterrupts();
+    const backup::Notice notice = NoticesOn(context.console);
+    bool is_interrupted = false;
+    RETURN_IF_ERROR(feed::Follow(source, options_, name_, [&](feed::Batch& batch) {
+      if (printed_ >= end_) return false;
+      is_interrupted = context.processes.Pause({});
+      if (is_interrupted) return false;
+      if (!batch.delay.ok()) notice("waiting: " + std::string(batch.delay.message()));
+      // A named feed's position advances only with a batch that is accepted.
+      return Show(batch, context.console) && (printed_ < end_ || !name_.empty());
+    }));
+    if (is_interrupted && !until_.empty())
+      return absl::CancelledError("interrupted before --until");
+    return Result{};
+  }
+
+  // False: the output has failed.
+  bool Show(feed::Batch& batch, const Console& console) {
+    constexpr size_t kWriteBytes = 64 << 10;
+    batch.resolved = std::min(batch.resolved, end_);
+    std::string lines;
+    for (const Event& event : batch.events) {
+      if (event.kind() != Event::CURRENT && event.timestamp() > end_) continue;
+      lines += console.json ? toolkit::EventToJson(event, console.form) : EventText(event, console);
+      lines += '\n';
+      if (lines.size() < kWriteBytes) continue;
+      console.out << lines;
+      lines.clear();
+    }
+    if (batch.resolved > printed_ && console.json)
+      lines += toolkit::ResolvedToJson(batch.resolved) + '\n';
+    printed_ = std::max(printed_, batch.resolved);
+    console.out << lines << std::flush;
+    return console.CheckOutput().ok();
+  }
+
+  RangeArguments range_;
+  feed::Options options_;
+  std::string after_;
+  std::string until_;
+  std::string name_;
+  std::string order_ = "commit";
+  uint64_t end_ = UINT64_MAX;
+  // The last resolved timestamp.
+  uint64_t printed_ = 0;
+};
+
+class CreateFeedCommand final : public ResultCommand {
+  void Declare(CLI::App& app) override {
+    app.add_option("name", name_, "Its name")->required();
+    app.add_option("--after", after_,
+                   fmt::format("Its position: {}; default: now", toolkit::kTimeForms))
+        ->check(NotEmpty());
+  }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    constexpr size_t kMaxNameBytes = 64;
+    const auto is_allowed = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; };
+    if (name_.empty() || name_.size() > kMaxNameBytes || !std::ranges::all_of(name_, is_allowed)) {
+      return Misuse("a feed's name has 1 to 64 letters, digits, '-' and '_'");
+    }
+    absl::StatusOr<uint64_t> position = TimeArgument(context, after_ == "now" ? "" : after_);
+    if (!position.ok()) return Misuse("--after: " + std::string(position.status().message()));
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    const absl::Status found = feed::LoadPosition(admin->gc(), name_).status();
+    if (found.ok()) return absl::AlreadyExistsError(fmt::format("feed {} exists already", name_));
+    if (!absl::IsNotFound(found)) return found;
+    if (*position == 0) {
+      ASSIGN_OR_RETURN(position, backup::NewTimestamp(*admin));
+    }
+    RETURN_IF_ERROR(feed::SavePosition(admin->gc(), name_, *position));
+    return Result{{{"name", name_}, {"revision", std::to_string(*position)}},
+                  fmt::format("created feed {} at {}\n", name_, toolkit::TimestampText(*position))};
+  }
+
+  std::string name_;
+  std::string after_;
+};
+
+class ListFeedsCommand final : public ResultCommand {
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse status, client::GetBackupJobs(admin->pd()));
+    toolkit::Table table({"NAME", "POSITION", ">BEHIND", ">EXPIRES IN"});
+    for (const auto& feed : status.feeds()) {
+      table.AddRow({toolkit::ToText(feed.name()), toolkit::TimestampText(feed.position()),
+                    toolkit::HumanSeconds(feed.lag_ms() / 1000),
+                    toolkit::HumanSeconds(feed.expires_in_ms() / 1000)});
+    }
+    return Result{{{"feeds", toolkit::JobsToJson(status)["feeds"]}}, table.Take()};
+  }
+};
+
+class DeleteFeedCommand final : public ResultCommand {
+  void Declare(CLI::App& app) override { app.add_option("name", name_, "Its name")->required(); }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    const absl::Status status = admin->gc().DeleteBarrier(BarrierOfFeed(name_)).status();
+    if (absl::IsNotFound(status)) return absl::NotFoundError("there is no feed " + name_);
+    RETURN_IF_ERROR(status);
+    return Result{{{"name", name_}}, fmt::format("deleted feed {}\n", name_)};
+  }
+
+  std::string name_;
+};
+
+class MirrorCommand final : public ResultCommand {
+  void Declare(CLI::App& app) override {
+    app.add_option("--to", to_, "Addresses of the target's PD members, host:port[,host:port]")
+        ->required()
+        ->check(NotEmpty());
+    app.add_option("--to-tls-ca", tls_.ca, "PEM file of the target's authority; default: --tls-ca")
+        ->type_name(kFileType);
+    app.add_option("--to-tls-cert", tls_.cert,
+                   "PEM file of your certificate for the target; default: --tls-cert")
+        ->type_name(kFileType);
+    app.add_option("--to-tls-key", tls_.key,
+                   "PEM file of your private key for the target; default: --tls-key")
+        ->type_name(kFileType);
+    auto* once =
+        app.add_flag("--once", once_, "End when the target has all that was written before");
+    app.add_flag("--forget", forgets_, "End the mirror for good; the target keeps its keys")
+        ->excludes(once);
+    AddExamples(app, {"mirror --to standby:2379", "mirror --to new:2379 --keyspace shop --once"});
+  }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    const backup::Cluster source{context.open_session, context.client_options};
+    backup::Cluster target = source;
+    target.options.pd_addresses = absl::StrSplit(to_, ',', absl::SkipEmpty());
+    if (!tls_.ca.empty()) target.options.tls.ca = tls_.ca;
+    if (!tls_.cert.empty()) target.options.tls.cert = tls_.cert;
+    if (!tls_.key.empty()) target.options.tls.key = tls_.key;
+    if (forgets_) {
+      RETURN_IF_ERROR(backup::ForgetMirror(source, target, ScopeOf(context)));
+      return Result{{{"forgotten", true}}, "the mirror has ended\n"};
+    }
+    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
+    ASSIGN_OR_RETURN(const uint64_t begun, backup::NewTimestamp(*admin));
+    const SignalRestorer restorer;
+    context.processes.CatchInterrupts();
+    backup::MirrorState last;
+    absl::Status status;
+    bool is_ended = false;
+    {
+      StatusLine line(context.console);
+      status = backup::RunMirror(
+          source, target, ScopeOf(context), context.clock, NoticesOn(context.console),
+          [&](const backup::MirrorState& state) {
+            Report(context, line, last = state);
+            is_ended = once_ && state.position >= begun;
+            if (!is_ended && !context.processes.Pause({})) return context.console.CheckOutput();
+            is_ended |= !once_;
+            return absl::CancelledError("interrupted; the same command continues the mirror");
+          });
+    }
+    if (!is_ended) return status;
+    return Result{StateJson(context, last), StateText(context, last) + "\n"};
+  }
+
+  static int64_t LagMs(const CommandContext& context, const backup::MirrorState& state) {
+    return context.clock.WallMillis() - client::UnixTimeOf(state.position).count();
+  }
+  static Json StateJson(const CommandContext& context, const backup::MirrorState& state) {
+    if (state.position == 0) return {{"copying", true}, {"events", state.events}};
+    return {{"copying", false},
+            {"events", state.events},
+            {"revision", std::to_string(state.position)},
+            {"lag_ms", LagMs(context, state)}};
+  }
+  static std::string StateText(const CommandContext& context, const backup::MirrorState& state) {
+    if (state.position == 0)
+      return fmt::format("copied {} so far", toolkit::Counted(state.events, "key"));
+    return fmt::format("the target is as of {}, {:.1f} s behind",
+                       toolkit::TimestampText(state.position),
+                       static_cast<double>(LagMs(context, state)) / 1000);
+  }
+
+  void Report(const CommandContext& context, StatusLine& line, const backup::MirrorState& state) {
+    if (context.clock.Now() < next_report_) return;
+    // A line that stays is printed less often.
+    const bool stays = !line.is_on() && !context.console.json;
+    next_report_ = context.clock.Now() + std::chrono::seconds(stays ? 60 : 1);
+    line.Show(StateText(context, state));
+    if (once_) return;
+    if (context.console.json)
+      context.console.out << toolkit::DumpJson(StateJson(context, state)) << '\n' << std::flush;
+    if (stays) context.console.out << StateText(context, state) << '\n' << std::flush;
+  }
+
+  std::string to_;
+  client::TlsFiles tls_;
+  bool once_ = false;
+  bool forgets_ = false;
+  env::Instant next_report_;
+};
+
+}  // namespace
+
+void DeclareFeedCommands(CommandTree& tree) {
+  tree.Add<WatchCommand>(tree.root(), "watch", "Print the changes of keys as they happen");
+  CLI::App& group = tree.AddGroup(tree.root(), "feed", "Named feeds, which keep their position");
+  tree.Add<CreateFeedCommand>(group, "create", "Create a feed for `watch --feed`");
+  tree.Add<ListFeedsCommand>(group, "list", "List feeds, logs and mirrors with their lag");
+  tree.Add<DeleteFeedCommand>(group, "delete", "Delete a feed, so that it keeps no old versions");
+  tree.Add<MirrorCommand>(tree.root(), "mirror", "Keep another cluster up to date until Ctrl-C");
+}
+
+}  // namespace flotilla::cli

@@ -1,0 +1,83 @@
+// Writes many records in parallel: cuts them into batches and keeps a bounded number of batches in
+// flight. A batch of transactional keys is one transaction.
+//
+// Two records of one key are written in the order in which they came: a batch that holds a key
+// which is in flight waits for it. Add and Finish are called by one thread; answers come on the
+// client's.
+#ifndef FLOTILLA_CLIENT_CLI_DATA_LOADER_H_
+#define FLOTILLA_CLIENT_CLI_DATA_LOADER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/container/flat_hash_set.h"
+#include "client/cli/command.h"
+#include "common/base/mutex.h"
+
+namespace flotilla::cli {
+
+class Loader {
+ public:
+  struct Record {
+    client::TimedPair pair;
+    uint64_t last_line = 0;  // The input line on which the record ends.
+  };
+
+  // The session of `context` must outlive it.
+  static absl::StatusOr<std::unique_ptr<Loader>> Open(const CommandContext& context,
+                                                      size_t batches_in_flight);
+  // Waits for what is in flight.
+  ~Loader();
+
+  // Waits while too much is in flight. False: a batch has failed, and nothing more is written.
+  bool Add(Record record);
+  // Writes what is left and waits for all. An error says which lines were written.
+  absl::Status Finish();
+  // Counts the records in the batches that were written.
+  uint64_t records_written() const;
+
+ private:
+  struct Batch {
+    client::TimedPairs pairs;
+    std::vector<uint64_t> key_hashes;
+    size_t bytes = 0;
+    uint64_t first_line = 0;
+    uint64_t last_line = 0;
+  };
+  struct Failure {
+    uint64_t last_line = 0;
+    bool may_be_written = false;
+  };
+
+  explicit Loader(size_t batches_in_flight) : batches_in_flight_(batches_in_flight) {}
+
+  bool Send();
+  void Write(client::TimedPairs pairs, client::RawClient::StatusCallback done);
+  void OnWritten(const Batch& batch, const absl::Status& status);
+  void AwaitInFlight(size_t at_most) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::string DescribeProgress() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+
+  // One of the two is set.
+  client::DataSetClient* raw_ = nullptr;
+  client::TxnClient* transactions_ = nullptr;
+  const size_t batches_in_flight_;
+  Batch batch_;
+  uint64_t last_sent_line_ = 0;
+
+  mutable Mutex mutex_;
+  CondVar answered_;
+  size_t in_flight_ ABSL_GUARDED_BY(mutex_) = 0;
+  // Hashes of the keys in flight: a collision costs a wait, nothing else.
+  absl::flat_hash_set<uint64_t> keys_in_flight_ ABSL_GUARDED_BY(mutex_);
+  uint64_t records_written_ ABSL_GUARDED_BY(mutex_) = 0;
+  absl::Status status_ ABSL_GUARDED_BY(mutex_);
+  std::map<uint64_t, Failure> failures_ ABSL_GUARDED_BY(mutex_);  // By first line.
+};
+
+}  // namespace flotilla::cli
+
+#endif  // FLOTILLA_CLIENT_CLI_DATA_LOADER_H_
