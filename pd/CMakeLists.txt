@@ -1,4 +1,4 @@
-# The placement driver, from the pure parts up; each folder is a library of its own.
+# The placement driver, from the pure parts up; pd_meta includes leader/ and member/, and pd_api etcd/.
 foreach(folder id tso cluster schedule keyspace gc meta founding recovery api service http)
   add_subdirectory(${folder})
 endforeach()

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "pd/meta/backup_scheduler.h"
+#include "pd/leader/backup_scheduler.h"
 #include "pd/pd_config.h"
 
 namespace flotilla::pd {

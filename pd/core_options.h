@@ -7,7 +7,7 @@
 #include "common/engine/rocks_options.h"
 #include "common/env/clock.h"
 #include "common/raftlog/migrating_log_engine.h"
-#include "pd/meta/replica.h"
+#include "pd/member/replica.h"
 #include "pd/pd_config.h"
 
 namespace flotilla::pd {

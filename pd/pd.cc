@@ -36,7 +36,7 @@
 #include "pd/founding/enrolment.h"
 #include "pd/founding/founding.h"
 #include "pd/http/http_api.h"
-#include "pd/meta/replica.h"
+#include "pd/member/replica.h"
 #include "pd/recovery/recovery_api.h"
 #include "pd/recovery_order.h"
 #include "pd/service/pd_service.h"

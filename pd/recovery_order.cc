@@ -17,7 +17,7 @@
 #include "pd/core_options.h"
 #include "pd/data_dir.h"
 #include "pd/founding/founding_record.h"
-#include "pd/meta/last_state.h"
+#include "pd/member/last_state.h"
 #include "pd/meta/member_commands.h"
 #include "pd/recovery/recovered_state.h"
 

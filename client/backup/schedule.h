@@ -1,4 +1,4 @@
-// One run of a schedule, which PD's leader starts (pd/meta/backup_scheduler.h). All calls block.
+// One run of a schedule, which PD's leader starts (pd/leader/backup_scheduler.h). All calls block.
 #ifndef FLOTILLA_CLIENT_BACKUP_SCHEDULE_H_
 #define FLOTILLA_CLIENT_BACKUP_SCHEDULE_H_
 

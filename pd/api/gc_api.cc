@@ -11,8 +11,8 @@
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
 #include "pd/gc/gc_rules.h"
-#include "pd/meta/gc_driver.h"
-#include "pd/meta/gc_status.h"
+#include "pd/leader/gc_driver.h"
+#include "pd/leader/gc_status.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_reader.h"
 

@@ -17,7 +17,7 @@
 #include "pd/gc/gc_rules.h"
 #include "pd/keyspace/hash_ring.h"
 #include "pd/keyspace/keyspace_rules.h"
-#include "pd/meta/gc_status.h"
+#include "pd/leader/gc_status.h"
 #include "pd/meta/member.h"
 
 namespace flotilla::pd {

@@ -14,9 +14,9 @@
 #include "etcd/etcdserverpb.pb.h"
 #include "flotilla/membership.pb.h"
 #include "pd/api/request_guard.h"
-#include "pd/meta/leadership.h"
-#include "pd/meta/members.h"
-#include "pd/meta/membership.h"
+#include "pd/leader/leadership.h"
+#include "pd/member/members.h"
+#include "pd/member/membership.h"
 #include "pd/meta/meta_store.h"
 #include "tikv/pdpb.pb.h"
 

@@ -11,7 +11,7 @@
 
 #include "absl/status/status.h"
 #include "common/rpc/done.h"
-#include "pd/meta/leadership.h"
+#include "pd/leader/leadership.h"
 #include "tikv/pdpb.pb.h"
 
 namespace flotilla::pd {

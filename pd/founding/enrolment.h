@@ -29,7 +29,7 @@
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
 #include "flotilla/membership.pb.h"
-#include "pd/meta/members.h"
+#include "pd/member/members.h"
 
 namespace flotilla::pd {
 

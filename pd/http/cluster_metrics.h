@@ -4,7 +4,7 @@
 #define FLOTILLA_PD_HTTP_CLUSTER_METRICS_H_
 
 #include "common/metrics/registry.h"
-#include "pd/meta/leader_state.h"
+#include "pd/leader/leader_state.h"
 
 namespace flotilla::pd {
 

@@ -19,7 +19,7 @@
 #include "common/base/units.h"
 #include "common/config/option_set.h"
 #include "common/config/value.h"
-#include "pd/api/meta_storage_api.h"
+#include "pd/etcd/meta_storage_api.h"
 #include "pd/http/forms.h"
 
 namespace flotilla::pd {

@@ -18,8 +18,8 @@
 #include "common/http/server.h"
 #include "common/metrics/registry.h"
 #include "pd/http/page.h"
-#include "pd/meta/leadership.h"
-#include "pd/meta/members.h"
+#include "pd/leader/leadership.h"
+#include "pd/member/members.h"
 #include "pd/meta/meta_store.h"
 
 namespace flotilla::pd {

@@ -6,7 +6,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
-#include "pd/api/meta_storage_api.h"
+#include "pd/etcd/meta_storage_api.h"
 #include "pd/http/config_form.h"
 #include "pd/http/json_body.h"
 #include "pd/http/page.h"

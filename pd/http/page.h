@@ -23,10 +23,10 @@
 #include "pd/api/policy_api.h"
 #include "pd/api/repair_api.h"
 #include "pd/api/request_guard.h"
-#include "pd/api/resource_group_api.h"
 #include "pd/api/split_api.h"
 #include "pd/api/store_steering_api.h"
-#include "pd/meta/leader_state.h"
+#include "pd/etcd/resource_group_api.h"
+#include "pd/leader/leader_state.h"
 
 namespace flotilla::pd {
 

@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "common/base/key_range.h"
-#include "pd/meta/leader_state.h"
+#include "pd/leader/leader_state.h"
 
 namespace flotilla::pd {
 

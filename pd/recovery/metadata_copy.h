@@ -15,7 +15,7 @@
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "flotilla/pd_recovery.pb.h"
-#include "pd/meta/leader_state.h"
+#include "pd/leader/leader_state.h"
 #include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {

@@ -12,7 +12,7 @@
 #include "common/base/history_keyspace.h"
 #include "common/base/status_macros.h"
 #include "pd/keyspace/keyspace_rules.h"
-#include "pd/meta/last_state.h"
+#include "pd/member/last_state.h"
 #include "pd/meta/member_commands.h"
 #include "pd/meta/member_plan.h"
 #include "pd/meta/meta_keys.h"

@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
+#include "pd/member/raft_meta_store.h"
 #include "pd/meta/member_commands.h"
 #include "pd/meta/meta_commands.h"
-#include "pd/meta/raft_meta_store.h"
 
 namespace flotilla::pd {
 

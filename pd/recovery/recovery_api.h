@@ -16,8 +16,8 @@
 #include "common/raftlog/log_engine.h"
 #include "common/rpc/done.h"
 #include "common/rpc/method_binder.h"
-#include "pd/meta/leadership.h"
-#include "pd/meta/members.h"
+#include "pd/leader/leadership.h"
+#include "pd/member/members.h"
 #include "pd/recovery/metadata_copy.h"
 #include "pd/recovery/recovery_plan.h"
 

@@ -3,10 +3,10 @@
 #include <memory>
 #include <utility>
 
+#include "pd/etcd/etcd_watch_stream.h"
+#include "pd/etcd/watch_stream.h"
 #include "pd/service/call_stream.h"
-#include "pd/service/etcd_watch_stream.h"
 #include "pd/service/heartbeat_stream.h"
-#include "pd/service/watch_stream.h"
 
 namespace flotilla::pd {
 namespace {

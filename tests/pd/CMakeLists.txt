@@ -1,4 +1,4 @@
-foreach(folder id tso cluster schedule keyspace gc meta founding recovery api service http sim scale)
+foreach(folder id tso cluster schedule keyspace gc meta founding recovery api etcd service http sim scale)
   add_subdirectory(${folder})
 endforeach()
 flotilla_test(pd_core_test DEPS flotilla::pd_core flotilla::pdclient flotilla::memory)

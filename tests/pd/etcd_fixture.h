@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "pd/api/etcd_api.h"
+#include "pd/etcd/etcd_api.h"
 #include "tests/pd/leader_fixture.h"
 
 namespace flotilla::pd {

@@ -6,9 +6,9 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "pd/service/etcd_watch_stream.h"
+#include "pd/etcd/etcd_watch_stream.h"
 #include "tests/pd/etcd_fixture.h"
-#include "tests/pd/service/stream_control.h"
+#include "tests/pd/stream_control.h"
 
 namespace flotilla::pd {
 

@@ -12,8 +12,8 @@
 #include "pd/api/cluster_api.h"
 #include "pd/api/heartbeat_api.h"
 #include "pd/api/request_guard.h"
-#include "pd/api/shared_keys.h"
-#include "pd/meta/leadership.h"
+#include "pd/etcd/shared_keys.h"
+#include "pd/leader/leadership.h"
 #include "tests/pd/cluster_builder.h"
 #include "tests/pd/local_meta_store.h"
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "pd/leader/leadership.h"
 #include "pd/meta/key_history.h"
-#include "pd/meta/leadership.h"
 #include "pd/meta/member.h"
 #include "pd/meta/meta_state_machine.h"
 #include "pd/meta/meta_store.h"

@@ -22,7 +22,8 @@ FLOOR_OF = dict(FLOORS)
 LAYERS = {
     "store": ["format snapshot tidb", "txn", "region", "concurrency operation range", "split", "kv peer", "coprocessor",
               "backup consistency expiry feed gc heartbeat import query quorum_loss resolve service"],
-    "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "api founding recovery", "http service"],
+    "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "leader", "member", "api founding recovery", "etcd",
+           "http service"],
     "client": ["sdk", "example feed query sql toolkit", "backup web", "cli"],
 }
 LAYER_OF = {f"{folder}/{name}": number for folder, layers in LAYERS.items()

@@ -11,7 +11,7 @@
 
 #include "pd/api/audit.h"
 #include "pd/api/backup_jobs_api.h"
-#include "pd/meta/backup_scheduler.h"
+#include "pd/leader/backup_scheduler.h"
 #include "pd/tso/timestamp.h"
 #include "tests/pd/leader_fixture.h"
 

@@ -6,7 +6,7 @@
 
 #include "common/config/option_set.h"
 #include "pd/api/keyspace_api.h"
-#include "pd/meta/leadership.h"
+#include "pd/leader/leadership.h"
 #include "pd/meta/member_commands.h"
 #include "tests/pd/leader_fixture.h"
 

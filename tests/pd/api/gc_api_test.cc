@@ -10,9 +10,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
-#include "pd/api/etcd_api.h"
 #include "pd/api/keyspace_api.h"
-#include "pd/api/shared_keys.h"
+#include "pd/etcd/etcd_api.h"
+#include "pd/etcd/shared_keys.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/tso/timestamp.h"
 #include "tests/pd/leader_fixture.h"

@@ -1,5 +1,5 @@
 // PD's leader and one store that answers at once.
-#include "pd/meta/gc_driver.h"
+#include "pd/leader/gc_driver.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
-#include "pd/api/etcd_api.h"
 #include "pd/api/gc_api.h"
 #include "pd/api/keyspace_api.h"
 #include "pd/api/policy_api.h"
+#include "pd/etcd/etcd_api.h"
 #include "pd/gc/gc_readers.h"
 #include "pd/meta/meta_commands.h"
 #include "tests/pd/etcd_fixture.h"

@@ -1,5 +1,5 @@
 // The members of PD in the replicated state, and as one of them knows them.
-#include "pd/meta/members.h"
+#include "pd/member/members.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

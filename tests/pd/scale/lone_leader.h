@@ -16,7 +16,7 @@
 #include "pd/api/heartbeat_api.h"
 #include "pd/api/keyspace_api.h"
 #include "pd/api/request_guard.h"
-#include "pd/meta/leadership.h"
+#include "pd/leader/leadership.h"
 #include "pd/meta/meta_keys.h"
 #include "tests/pd/local_meta_store.h"
 

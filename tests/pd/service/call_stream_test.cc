@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "tests/pd/service/stream_control.h"
+#include "tests/pd/stream_control.h"
 #include "tikv/pdpb.pb.h"
 
 namespace flotilla::pd {

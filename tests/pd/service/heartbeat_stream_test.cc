@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "tests/pd/leader_fixture.h"
-#include "tests/pd/service/stream_control.h"
+#include "tests/pd/stream_control.h"
 
 namespace flotilla::pd {
 namespace {

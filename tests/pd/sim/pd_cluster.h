@@ -12,7 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
-#include "pd/meta/last_state.h"
+#include "pd/member/last_state.h"
 #include "pd/meta/member_commands.h"
 #include "tests/pd/sim/pd_process.h"
 #include "tests/support/fault_network.h"

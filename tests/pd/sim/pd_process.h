@@ -7,7 +7,7 @@
 #include "pd/api/cluster_api.h"
 #include "pd/api/membership_api.h"
 #include "pd/api/tso_api.h"
-#include "pd/meta/replica.h"
+#include "pd/member/replica.h"
 #include "tests/memory/memory_file_system.h"
 #include "tests/memory/memory_kv_engine.h"
 #include "tests/memory/memory_log_engine.h"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "pd/meta/leadership.h"
+#include "pd/leader/leadership.h"
 #include "pd/recovery/recovered_state.h"
 #include "pd/recovery/recovery_api.h"
 #include "tests/pd/sim/pd_cluster.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "common/env/random.h"
-#include "pd/meta/replica.h"
+#include "pd/member/replica.h"
 #include "pd/service/pd_service.h"
 #include "tests/sim/node/disk.h"
 #include "tests/sim/node/process.h"

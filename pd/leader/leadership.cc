@@ -1,0 +1,290 @@
+#include "pd/leader/leadership.h"
+
+#include <utility>
+
+#include "common/base/check.h"
+#include "common/base/log.h"
+#include "common/config/option_set.h"
+#include "pd/meta/cluster_version.h"
+#include "pd/meta/member.h"
+#include "pd/meta/meta_reader.h"
+
+namespace flotilla::pd {
+namespace {
+
+// Each election causes only a few events.
+constexpr size_t kInboxCapacity = 1024;
+constexpr env::Duration kRetryInterval = std::chrono::milliseconds(200);
+// A leader that has no lease for this long hands on. Elections and lost heartbeats take less.
+constexpr env::Duration kSilentLimit = std::chrono::seconds(3);
+constexpr env::Duration kHandOnInterval = std::chrono::milliseconds(700);
+
+}  // namespace
+
+void VersionKeeper::Tick(const std::shared_ptr<LeaderState>& state) {
+  if (clock_->Now() < next_) return;
+  next_ = clock_->Now() + kInterval;
+  const MetaReader reader = store_->reader();
+  const Release version = VersionOf(MustRead(reader.Cluster()));
+  state->version = version;
+  const Release own = Release::Parse(config::ProductVersion()).value_or(kRelease0_1).Line();
+  if (version >= own || !state->directives.Get()->config.raise_cluster_version) return;
+  // Also of members whose release is not recorded yet.
+  if (!store_->AllMembersKnow(kClusterVersionCommandLevel)) return;
+  const Release possible = FindOldest(reader, {own, "this member of PD"}).release.Line();
+  if (possible <= version) return;
+  if (const absl::Status refused = store_->RefuseOlder(possible); !refused.ok()) {
+    std::string why(refused.message());
+    if (absl::IsFailedPrecondition(refused) && why != told_) {
+      LOG_WARN("PD leader: cluster version stays {}: {}", version.ToString(), why);
+      told_ = std::move(why);
+    }
+    return;
+  }
+  meta::v1::Command command;
+  command.mutable_raise_cluster_version()->set_version(possible.ToString());
+  store_->Propose(
+      state->term, std::move(command),
+      [state, possible](const absl::StatusOr<meta::v1::Result>& result) {
+        if (!result.ok()) {
+          // It is tried again.
+          LOG_INFO("PD leader: could not raise the cluster version, retrying: {}",
+                   result.status().ToString());
+          return;
+        }
+        state->version = possible;
+        LOG_INFO(
+            "PD leader: cluster version raised to {}, older releases cannot be started any more",
+            possible.ToString());
+      });
+}
+
+absl::Status NotLeaderStatus() { return absl::UnavailableError("not leader"); }
+
+Leadership::Leadership(const env::Clock* clock, env::Random random,
+                       const LeadershipOptions& options, MetaStore* store,
+                       std::shared_ptr<const multiraft::LeaderLease> lease)
+    : clock_(clock),
+      random_(random),
+      options_(options),
+      store_(store),
+      lease_(std::move(lease)),
+      inbox_(kInboxCapacity),
+      version_keeper_(clock, store),
+      gc_driver_(clock, store) {}
+
+Leadership::~Leadership() { OnStepDown(); }
+
+void Leadership::OnLeaderReady(Term term) {
+  {
+    MutexLock lock(mutex_);
+    ready_term_ = term;
+  }
+  inbox_.PushCompletion(Elected{term});
+}
+
+void Leadership::OnStepDown() {
+  std::shared_ptr<LeaderState> withdrawn;
+  {
+    MutexLock lock(mutex_);
+    if (ready_term_ == Term()) return;
+    ready_term_ = Term();
+    withdrawn.swap(published_);
+  }
+  if (withdrawn != nullptr) {
+    LOG_INFO("PD member: stepped down, its term as leader was {}", withdrawn->term);
+    withdrawn->tso->Close(NotLeaderStatus());
+    withdrawn->ids->Close(NotLeaderStatus());
+    withdrawn->coordinator->splits().Close(NotLeaderStatus());
+    withdrawn->streams.Close(NotLeaderStatus());
+  }
+  inbox_.PushCompletion(SteppedDown{});
+}
+
+std::shared_ptr<LeaderState> Leadership::Current() const {
+  std::shared_ptr<LeaderState> state;
+  {
+    MutexLock lock(mutex_);
+    state = published_;
+  }
+  if (state == nullptr || !StillLeads(*state)) return nullptr;
+  return state;
+}
+
+bool Leadership::StillLeads(const LeaderState& state) const {
+  return lease_->ValidAt(clock_->Now()) && lease_->term() == state.term;
+}
+
+bool Leadership::RunOnce() {
+  taken_.clear();
+  inbox_.TakeAll(taken_);
+  for (const Event& event : taken_) {
+    std::visit([this](const auto& one) { Handle(one); }, event);
+  }
+  if (!term_.has_value()) {
+    next_run_.reset();
+    return false;
+  }
+  const env::Instant now = clock_->Now();
+  if (next_run_.has_value() && now < *next_run_) return false;
+  if (state_ == nullptr) {
+    next_run_ = now + kRetryInterval;
+    Begin();
+  } else {
+    next_run_ = now + options_.schedule.tick_interval;
+    // A leader without a lease may be deposed already: it must not schedule anything.
+    if (StillLeads(*state_)) {
+      state_->directive_source.FollowTime();
+      state_->coordinator->Tick();
+      version_keeper_.Tick(state_);
+      gc_driver_.Tick(state_);
+      state_->leases.Tick(*store_, state_->term);
+    }
+    HandOnIfSilent(now);
+  }
+  return false;
+}
+
+void Leadership::HandOnIfSilent(env::Instant now) {
+  if (StillLeads(*state_)) {
+    hand_on_at_ = now + kSilentLimit;
+  } else if (now >= hand_on_at_) {
+    LOG_WARN("PD leader: no lease in term {}, transferring leadership", state_->term);
+    hand_on_at_ = now + kHandOnInterval;
+    hand_on_();
+  }
+}
+
+void Leadership::Handle(const Elected& event) {
+  term_ = event.term;
+  hand_on_at_ = clock_->Now() + kSilentLimit;
+  state_.reset();
+  next_run_.reset();
+}
+
+void Leadership::Handle(const SteppedDown&) {
+  term_.reset();
+  state_.reset();
+}
+
+void Leadership::Handle(const ClusterInitialized& event) {
+  if (term_ != event.term || state_ != nullptr) return;
+  if (event.status.ok()) {
+    next_run_.reset();
+  } else {
+    LOG_WARN("PD leader: could not choose the cluster id, retrying: {}", event.status.ToString());
+  }
+}
+
+void Leadership::Begin() {
+  const meta::v1::ClusterMeta cluster = MustRead(store_->reader().Cluster());
+  if (cluster.cluster_id() != 0) {
+    Lead(cluster);
+    return;
+  }
+  meta::v1::Command command;
+  uint64_t id = 0;
+  while (id == 0) id = random_.Next();
+  command.mutable_init_cluster()->set_cluster_id(id);
+  store_->Propose(*term_, std::move(command),
+                  [this, term = *term_](absl::StatusOr<meta::v1::Result> result) {
+                    inbox_.PushCompletion(ClusterInitialized{term, result.status()});
+                  });
+}
+
+void Leadership::Lead(const meta::v1::ClusterMeta& cluster) {
+  auto state = std::make_shared<LeaderState>(*term_, clock_, options_.schedule, store_);
+  state->cluster_id = ClusterId(cluster.cluster_id());
+  state->bootstrapped = cluster.bootstrapped();
+  state->version = VersionOf(cluster);
+  const MetaReader reader = store_->reader();
+  for (const metapb::Store& store : MustRead(reader.Stores())) {
+    state->cluster.PutStore(store);
+    state->cluster.PutSettings(StoreId(store.id()),
+                               FromProto(MustRead(reader.StoreSettings(store.id()))));
+  }
+  for (metapb::Region& region : MustRead(reader.Regions())) {
+    state->cluster.LoadRegion(RegionFromMeta(std::move(region)));
+  }
+  AddCallbacks(state, cluster);
+  // The last leader saved its limit at most one window ahead of its timestamps.
+  const int64_t now_ms = state->tso->PhysicalNow();
+  state->timestamps.Begin(
+      cluster.tso_limit_ms() == 0 ? now_ms : cluster.tso_limit_ms() - options_.tso_window_ms,
+      now_ms);
+  // The default keyspace is not cut out: it shares the first regions with whatever has no keyspace.
+  for (const keyspacepb::KeyspaceMeta& keyspace : MustRead(reader.Keyspaces(1, 0))) {
+    state->coordinator->splits().AddBorders(state->directive_source.AddKeyspace(keyspace));
+  }
+  state->directive_source.Refresh();
+  // Before any request: a new cluster begins with its own release.
+  version_keeper_.Tick(state);
+  {
+    MutexLock lock(mutex_);
+    if (ready_term_ != state->term) return;
+    published_ = state;
+  }
+  state_ = state;
+  LOG_INFO("PD leader: leads cluster {} in term {}: {} stores, {} regions", state->cluster_id,
+           state->term, state->cluster.Stores().size(), state->cluster.region_count());
+}
+
+void Leadership::AddCallbacks(const std::shared_ptr<LeaderState>& state,
+                              const meta::v1::ClusterMeta& cluster) {
+  // The parts live in the state, so their callbacks must not keep it alive; what they start does,
+  // until it ends.
+  const std::weak_ptr<LeaderState> weak = state;
+  state->tso = std::make_unique<TsoOracle>(
+      clock_, cluster.tso_limit_ms(),
+      [store = store_, weak](int64_t limit_ms, absl::AnyInvocable<void(absl::Status) &&> done) {
+        std::shared_ptr<LeaderState> held = weak.lock();
+        CHECK(held != nullptr) << "a timestamp was requested after the leadership ended";
+        meta::v1::Command command;
+        command.mutable_save_tso_limit()->set_limit_ms(limit_ms);
+        store->Propose(
+            held->term, std::move(command),
+            [held, done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {
+              std::move(done)(result.status());
+            });
+      },
+      options_.tso_window_ms);
+  state->ids = std::make_unique<IdAllocator>(
+      [store = store_, weak](uint64_t count, IdAllocator::Callback done) {
+        std::shared_ptr<LeaderState> held = weak.lock();
+        CHECK(held != nullptr) << "an id was requested after the leadership ended";
+        meta::v1::Command command;
+        command.mutable_reserve_ids()->set_count(count);
+        store->Propose(
+            held->term, std::move(command),
+            [held, done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {
+              if (result.ok()) {
+                std::move(done)(result->first_id());
+              } else {
+                std::move(done)(result.status());
+              }
+            });
+      },
+      options_.id_reservation);
+  state->coordinator = std::make_unique<Coordinator>(
+      Coordinator::Parts{&state->cluster, &state->operators, &state->streams, &state->directives},
+      random_.Fork("coordinator"),
+      [weak](uint32_t count, absl::AnyInvocable<void(absl::StatusOr<uint64_t>) &&> done) {
+        const std::shared_ptr<LeaderState> held = weak.lock();
+        CHECK(held != nullptr) << "the coordinator outlived its leadership";
+        held->ids->Allocate(count, std::move(done));
+      },
+      [store = store_, weak](StoreId id) {
+        const std::shared_ptr<LeaderState> held = weak.lock();
+        CHECK(held != nullptr) << "the coordinator outlived its leadership";
+        meta::v1::Command command;
+        command.mutable_bury_store()->set_store_id(id.value());
+        store->Propose(held->term, std::move(command),
+                       [store, held, id](const absl::StatusOr<meta::v1::Result>& result) {
+                         if (!result.ok()) return;
+                         held->ReloadStore(store->reader(), id.value()).IgnoreError();
+                         LOG_INFO("store {}: no replicas left, now a tombstone", id);
+                       });
+      });
+}
+
+}  // namespace flotilla::pd

@@ -1,0 +1,153 @@
+#include "pd/member/replica.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "common/base/log.h"
+#include "common/base/status_macros.h"
+#include "common/multiraft/transferee.h"
+#include "common/raft/membership.h"
+#include "pd/member/last_state.h"
+#include "pd/member/meta_delegate.h"
+#include "pd/meta/member_commands.h"
+#include "pd/meta/meta_keys.h"
+#include "pd/meta/meta_state_machine.h"
+
+namespace flotilla::pd {
+namespace {
+
+raft::EntryId PositionOf(const meta::v1::AppliedState& applied) {
+  return {Term(applied.term()), Index(applied.index())};
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<Replica>> Replica::Open(const ReplicaOptions& options,
+                                                       ReplicaDependencies dependencies,
+                                                       const MemberList& configured) {
+  std::unique_ptr<Replica> replica(new Replica(options, std::move(dependencies), configured));
+  RETURN_IF_ERROR(replica->PrepareState(options.joins));
+  return replica;
+}
+
+Replica::Replica(const ReplicaOptions& options, ReplicaDependencies dependencies,
+                 const MemberList& configured)
+    : deps_(std::move(dependencies)), members_(configured, deps_.kv_engine) {
+  multiraft::HostConfig host_config = options.host;
+  host_config.store_id = StoreId(members_.self().id.value());
+  // A follower's state is what `pd recover` looks at first, and PD writes too little for batches.
+  host_config.max_withheld_bytes = 0;
+  multiraft::HostDependencies host_dependencies;
+  host_dependencies.clock = deps_.clock;
+  host_dependencies.random = deps_.random.Fork("host");
+  host_dependencies.scheduler = deps_.scheduler;
+  host_dependencies.log_engine = deps_.log_engine;
+  host_dependencies.kv_engine = deps_.kv_engine;
+  host_dependencies.transport = deps_.transport;
+  host_dependencies.tenant = this;
+  host_dependencies.metrics = deps_.metrics;
+  host_dependencies.fail_stop = deps_.fail_stop;
+  host_ = std::make_unique<multiraft::Host>(host_config, host_dependencies);
+  store_ = std::make_unique<RaftMetaStore>(deps_.clock, host_.get(), deps_.kv_engine, &members_);
+  membership_ = std::make_unique<Membership>(deps_.clock, host_.get(), &members_);
+  leadership_ = std::make_unique<Leadership>(
+      deps_.clock, deps_.random.Fork("leadership"),
+      LeadershipOptions{options.schedule, options.tso_window_ms, options.id_reservation},
+      store_.get(), lease_);
+  leadership_->SetHandOn([this] { TransferLeadershipAway(); });
+  leadership_->SetWaker(deps_.scheduler->Add(leadership_.get()));
+}
+
+Replica::~Replica() = default;
+
+absl::Status Replica::PrepareState(bool joins) {
+  const MetaReader reader(deps_.kv_engine);
+  const absl::StatusOr<raftlog::GroupState> log = deps_.log_engine->Load(kMetaGroup);
+  if (log.ok()) {
+    RETURN_IF_ERROR(FinishInstallation(*deps_.kv_engine, *log));
+  } else if (!absl::IsNotFound(log.status())) {
+    return log.status();
+  }
+  ASSIGN_OR_RETURN(const auto applied, reader.Applied());
+  if (!applied.has_value()) {
+    if (log.ok() && log->last.index > kFirstPosition.index) {
+      return absl::DataLossError(absl::StrCat("the Raft log goes up to index ",
+                                              log->last.index.value(),
+                                              ", but the metadata are missing"));
+    }
+    return joins ? absl::OkStatus() : MakeFirstState();
+  }
+  if (!log.ok() && PositionOf(*applied) != kFirstPosition) {
+    return absl::DataLossError(absl::StrCat("the metadata are as of index ", applied->index(),
+                                            ", but the Raft log is missing"));
+  }
+  if (raft::IsMember(ConfStateOf(*applied), members_.self().id)) return absl::OkStatus();
+  return RemovedStatus(members_.self());
+}
+
+absl::Status Replica::MakeFirstState() {
+  std::vector<PeerId> voters;
+  for (const Member& member : members_.configured().all()) voters.push_back(member.id);
+  return WriteFirstState(*deps_.kv_engine, {}, voters);
+}
+
+absl::Status Replica::Join() {
+  ASSIGN_OR_RETURN(const auto applied, MetaReader(deps_.kv_engine).Applied());
+  multiraft::GroupSpec spec;
+  spec.region_id = kMetaGroup;
+  spec.peer_id = members_.self().id;
+  // Without a state it waits for the leader's.
+  if (applied.has_value()) {
+    spec.conf_state = ConfStateOf(*applied);
+    spec.applied = PositionOf(*applied);
+  }
+  spec.init_log_if_absent = spec.applied == kFirstPosition;
+  spec.campaign_at_start = spec.conf_state.voters.size() == 1;
+  ASSIGN_OR_RETURN(const auto cluster, MetaReader(deps_.kv_engine).Cluster());
+  ASSIGN_OR_RETURN(const auto changes, MetaReader(deps_.kv_engine).EtcdChanges(0));
+  keys_.Reset(cluster.etcd_revision(), changes);
+  MetaDelegate::Parts parts{deps_.clock,       &members_, deps_.kv_engine,
+                            leadership_.get(), &keys_,    deps_.refuse_older};
+  if (const auto log = deps_.log_engine->Load(kMetaGroup);
+      log.ok() && log->records.contains(std::string(kInstallingRecord))) {
+    parts.installing = log->truncated.index;
+  }
+  spec.delegate = std::make_unique<MetaDelegate>(parts, [on_removed = deps_.on_removed] {
+    if (on_removed) on_removed();
+  });
+  spec.state_machine = std::make_unique<MetaStateMachine>(deps_.kv_engine, spec.conf_state);
+  spec.lease = lease_;
+  host_->AddGroup(std::move(spec));
+  return absl::OkStatus();
+}
+
+void Replica::Step(net::Envelope envelope) { host_->Step(std::move(envelope)); }
+
+void Replica::TransferLeadershipAway() {
+  Inspect([this](absl::StatusOr<multiraft::GroupStatus> status) {
+    if (!status.ok() || status->node.soft_state.role != raft::Role::kLeader) return;
+    const auto best = multiraft::BestTransferee(status->node);
+    if (!best) return;
+    const std::optional<Member> next = members_.Find(*best);
+    LOG_INFO("PD leader: transferring leadership to member {}",
+             next.has_value() ? next->name : "without a name");
+    host_->TransferLeadership(kMetaGroup, *best, [](absl::Status started) {
+      if (!started.ok()) LOG_WARN("PD leader: leadership transfer failed: {}", started.ToString());
+    });
+  });
+}
+
+absl::Status Replica::GroupNotFound(RegionId region_id) const {
+  return absl::NotFoundError(absl::StrCat("PD has no Raft group ", region_id.value()));
+}
+
+absl::Status Replica::Busy() const {
+  return absl::ResourceExhaustedError("too many requests wait for PD's Raft group");
+}
+
+// There is only one group here.
+void Replica::OnMessageToUnknownGroup(net::Envelope) {}
+
+}  // namespace flotilla::pd

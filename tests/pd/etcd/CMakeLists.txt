@@ -1,0 +1,1 @@
+flotilla_test(pd_etcd_test DEPS flotilla::pd_api flotilla::memory)
