@@ -29,9 +29,9 @@ foreach(folder
     common/raftlog common/tcp
     common/http
     common/rpc
-    common/multiraft common/pdclient
+    common/multiraft common/pdclient common/transport
     store pd client)
-  if(FLOTILLA_SDK_ONLY AND folder MATCHES "^(store|pd|common/(allocator|engine|disk|raftlog|multiraft))$")
+  if(FLOTILLA_SDK_ONLY AND folder MATCHES "^(store|pd|common/(allocator|engine|disk|raft|net|raftlog|multiraft|transport))$")
     continue()
   endif()
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)

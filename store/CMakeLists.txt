@@ -14,7 +14,7 @@ foreach(folder . format kv range region operation peer split consistency expiry 
 endforeach()
 flotilla_library(store_core SOURCES ${store_sources} DEPS flotilla::base flotilla::env flotilla::metrics
   flotilla::raft flotilla::net flotilla::engine flotilla::disk flotilla::errors flotilla::tls flotilla::multiraft flotilla::proto
-  flotilla::raftlog flotilla::config flotilla::tcp flotilla::http flotilla::rpc flotilla::pdclient flotilla::store_snapshot
+  flotilla::raftlog flotilla::config flotilla::tcp flotilla::http flotilla::transport flotilla::pdclient flotilla::store_snapshot
   flotilla::store_snapshot_grpc flotilla::store_txn flotilla::sqlite flotilla::backup_format ${FLOTILLA_FARMHASH}
   flotilla::tidb_plan)
 # These include other headers than the rest, so they are compiled in batches of their own.

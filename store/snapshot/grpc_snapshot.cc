@@ -8,8 +8,8 @@
 #include "absl/strings/str_format.h"
 #include "common/base/mutex.h"
 #include "common/base/status_macros.h"
-#include "common/rpc/raft_codec.h"
 #include "common/rpc/stream.h"
+#include "common/transport/raft_codec.h"
 #include "flotilla/snapshot.pb.h"
 
 namespace flotilla::store {

@@ -11,8 +11,8 @@
 #include "common/base/ids.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
-#include "common/rpc/grpc_transport.h"
 #include "common/rpc/stream.h"
+#include "common/transport/grpc_transport.h"
 #include "store/snapshot/stream.h"
 
 namespace flotilla::store {

@@ -4,7 +4,7 @@ add_library(flotilla_fuzz_targets STATIC ${fuzz_sources} seed_messages.cc)
 target_include_directories(flotilla_fuzz_targets PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(flotilla_fuzz_targets
   PUBLIC flotilla::base flotilla::env
-  PRIVATE flotilla::raft flotilla::raft_scenario flotilla::raftlog flotilla::multiraft flotilla::http flotilla::rpc flotilla::config
+  PRIVATE flotilla::raft flotilla::raft_scenario flotilla::raftlog flotilla::multiraft flotilla::http flotilla::transport flotilla::config
     flotilla::engine flotilla::rocksdb flotilla::memory flotilla::store_core flotilla::store_txn flotilla::store_snapshot flotilla::store_snapshot_grpc flotilla::pd_core flotilla::client flotilla::cli flotilla::proto GTest::gtest
     flotilla::playground flotilla::tidb_plan nlohmann_json::nlohmann_json flotilla_warnings)
 

@@ -2,7 +2,7 @@
 // and in again unchanged.
 #include "common/base/check.h"
 #include "common/raft/membership.h"
-#include "common/rpc/raft_codec.h"
+#include "common/transport/raft_codec.h"
 #include "flotilla/raft.pb.h"
 #include "tests/fuzz/fuzz_target.h"
 

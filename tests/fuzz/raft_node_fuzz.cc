@@ -11,7 +11,7 @@
 #include "common/base/check.h"
 #include "common/raft/membership.h"
 #include "common/raft/raw_node.h"
-#include "common/rpc/raft_codec.h"
+#include "common/transport/raft_codec.h"
 #include "flotilla/raft.pb.h"
 #include "tests/fuzz/fuzz_input.h"
 #include "tests/fuzz/fuzz_target.h"

@@ -1,8 +1,8 @@
 // Packed Raft messages from the wire: each one that is taken would also be taken as an envelope,
 // and is packed and unpacked again unchanged.
 #include "common/base/check.h"
-#include "common/rpc/raft_codec.h"
-#include "common/rpc/raft_packing.h"
+#include "common/transport/raft_codec.h"
+#include "common/transport/raft_packing.h"
 #include "flotilla/raft.pb.h"
 #include "tests/fuzz/fuzz_target.h"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/rpc/raft_codec.h"
+#include "common/transport/raft_codec.h"
 #include "flotilla/snapshot.pb.h"
 #include "store/snapshot/grpc_snapshot.h"
 #include "tests/fuzz/fuzz_input.h"

@@ -11,7 +11,7 @@ FLOORS = [
     ("common/raftlog", 3), ("common/tcp", 3),
     ("common/http", 4),
     ("common/rpc", 5),
-    ("common/multiraft", 6), ("common/pdclient", 6),
+    ("common/multiraft", 6), ("common/pdclient", 6), ("common/transport", 6),
     ("store", 7), ("pd", 7), ("client", 7),
     ("tests", 8),
 ]

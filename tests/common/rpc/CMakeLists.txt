@@ -1,1 +1,1 @@
-flotilla_test(common_rpc_test DEPS flotilla::rpc PkgConfig::cpphttplib LABELS tsan)
+flotilla_test(common_rpc_test DEPS flotilla::transport PkgConfig::cpphttplib LABELS tsan)

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/rpc/raft_codec.h"
+#include "common/transport/raft_codec.h"
 #include "store/format/value_format.h"
 #include "tests/store/kv_workload_history.h"
 #include "tests/store/region_changer.h"

@@ -3,8 +3,8 @@
 // Stateless. What comes from the network is checked here, so that the core may take the form of a
 // message for granted: entries of an append follow each other and are not newer than their leader,
 // enums are known, ids are not 0, configurations are valid, and no number is near its type's end.
-#ifndef FLOTILLA_COMMON_RPC_RAFT_CODEC_H_
-#define FLOTILLA_COMMON_RPC_RAFT_CODEC_H_
+#ifndef FLOTILLA_COMMON_TRANSPORT_RAFT_CODEC_H_
+#define FLOTILLA_COMMON_TRANSPORT_RAFT_CODEC_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -46,4 +46,4 @@ size_t EnvelopeBytes(const net::Envelope& envelope);
 
 }  // namespace flotilla::rpc
 
-#endif  // FLOTILLA_COMMON_RPC_RAFT_CODEC_H_
+#endif  // FLOTILLA_COMMON_TRANSPORT_RAFT_CODEC_H_

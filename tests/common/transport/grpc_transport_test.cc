@@ -1,6 +1,6 @@
 // Raft messages between stores over loopback.
 
-#include "common/rpc/grpc_transport.h"
+#include "common/transport/grpc_transport.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "common/rpc/event_loop.h"
-#include "common/rpc/raft_codec.h"
-#include "common/rpc/raft_receiver.h"
+#include "common/transport/raft_codec.h"
+#include "common/transport/raft_receiver.h"
 #include "flotilla/raft.pb.h"
 #include "tests/common/rpc/loopback.h"
 #include "tikv/kvrpcpb.pb.h"

@@ -6,8 +6,8 @@
 // Thread-safe. Messages are queued and encoded on the loop thread. They are dropped, and the store
 // reported unreachable, when its queue is full or its stream breaks; Raft repeats what matters. A
 // stalled stream is closed, together with its connection (stall_watch.h).
-#ifndef FLOTILLA_COMMON_RPC_GRPC_TRANSPORT_H_
-#define FLOTILLA_COMMON_RPC_GRPC_TRANSPORT_H_
+#ifndef FLOTILLA_COMMON_TRANSPORT_GRPC_TRANSPORT_H_
+#define FLOTILLA_COMMON_TRANSPORT_GRPC_TRANSPORT_H_
 
 #include <cstddef>
 #include <map>
@@ -84,4 +84,4 @@ class GrpcTransport final : public net::Transport {
 
 }  // namespace flotilla::rpc
 
-#endif  // FLOTILLA_COMMON_RPC_GRPC_TRANSPORT_H_
+#endif  // FLOTILLA_COMMON_TRANSPORT_GRPC_TRANSPORT_H_

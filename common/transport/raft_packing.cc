@@ -1,4 +1,4 @@
-#include "common/rpc/raft_packing.h"
+#include "common/transport/raft_packing.h"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,7 @@
 #include <variant>
 
 #include "common/base/status_macros.h"
-#include "common/rpc/raft_codec.h"
+#include "common/transport/raft_codec.h"
 #include "flotilla/raft.pb.h"
 
 namespace flotilla::rpc {

@@ -1,6 +1,6 @@
 // Translates field by field; the exhaustive visit makes a new kind of message a compile error here.
 
-#include "common/rpc/raft_codec.h"
+#include "common/transport/raft_codec.h"
 
 #include <fmt/format.h>
 #include <google/protobuf/repeated_field.h>

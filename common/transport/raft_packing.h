@@ -3,8 +3,8 @@
 // nearly every write is an entry of its own, and costs four messages.
 //
 // Stateless.
-#ifndef FLOTILLA_COMMON_RPC_RAFT_PACKING_H_
-#define FLOTILLA_COMMON_RPC_RAFT_PACKING_H_
+#ifndef FLOTILLA_COMMON_TRANSPORT_RAFT_PACKING_H_
+#define FLOTILLA_COMMON_TRANSPORT_RAFT_PACKING_H_
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
@@ -26,4 +26,4 @@ absl::Status Unpack(const raft::v1::PackedMessages& in, StoreId from, StoreId to
 
 }  // namespace flotilla::rpc
 
-#endif  // FLOTILLA_COMMON_RPC_RAFT_PACKING_H_
+#endif  // FLOTILLA_COMMON_TRANSPORT_RAFT_PACKING_H_

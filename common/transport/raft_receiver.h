@@ -2,8 +2,8 @@
 // their envelopes on. Bind its acceptor to "flotilla.raft.v1.RaftTransport/Exchange".
 //
 // Thread: the handler is called on the loop thread.
-#ifndef FLOTILLA_COMMON_RPC_RAFT_RECEIVER_H_
-#define FLOTILLA_COMMON_RPC_RAFT_RECEIVER_H_
+#ifndef FLOTILLA_COMMON_TRANSPORT_RAFT_RECEIVER_H_
+#define FLOTILLA_COMMON_TRANSPORT_RAFT_RECEIVER_H_
 
 #include "absl/status/status.h"
 #include "common/env/wake_gate.h"
@@ -48,4 +48,4 @@ class RaftReceiver {
 
 }  // namespace flotilla::rpc
 
-#endif  // FLOTILLA_COMMON_RPC_RAFT_RECEIVER_H_
+#endif  // FLOTILLA_COMMON_TRANSPORT_RAFT_RECEIVER_H_

@@ -1,4 +1,4 @@
-#include "common/rpc/raft_receiver.h"
+#include "common/transport/raft_receiver.h"
 
 #include <fmt/format.h>
 
@@ -6,8 +6,8 @@
 
 #include "common/base/bytes.h"
 #include "common/base/log.h"
-#include "common/rpc/raft_codec.h"
-#include "common/rpc/raft_packing.h"
+#include "common/transport/raft_codec.h"
+#include "common/transport/raft_packing.h"
 #include "flotilla/raft.pb.h"
 
 namespace flotilla::rpc {

@@ -1,4 +1,4 @@
-#include "common/rpc/raft_packing.h"
+#include "common/transport/raft_packing.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "common/rpc/raft_codec.h"
+#include "common/transport/raft_codec.h"
 #include "flotilla/raft.pb.h"
 
 namespace flotilla::rpc {

@@ -4,10 +4,10 @@
 #include <memory>
 #include <vector>
 
-#include "common/rpc/grpc_transport.h"
-#include "common/rpc/raft_codec.h"
-#include "common/rpc/raft_packing.h"
-#include "common/rpc/raft_receiver.h"
+#include "common/transport/grpc_transport.h"
+#include "common/transport/raft_codec.h"
+#include "common/transport/raft_packing.h"
+#include "common/transport/raft_receiver.h"
 #include "flotilla/raft.pb.h"
 #include "tests/common/rpc/loopback.h"
 

@@ -1,6 +1,6 @@
 // Each kind of Raft message survives the wire; what is malformed is refused.
 
-#include "common/rpc/raft_codec.h"
+#include "common/transport/raft_codec.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "common/rpc/grpc_transport.h"
+#include "common/transport/grpc_transport.h"
 
 #include <algorithm>
 #include <utility>
@@ -6,10 +6,10 @@
 #include "absl/container/flat_hash_map.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/rpc/raft_codec.h"
-#include "common/rpc/raft_packing.h"
 #include "common/rpc/reconnecting_stream.h"
 #include "common/rpc/stream_queue.h"
+#include "common/transport/raft_codec.h"
+#include "common/transport/raft_packing.h"
 #include "flotilla/raft.pb.h"
 
 namespace flotilla::rpc {

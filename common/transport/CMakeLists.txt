@@ -1,0 +1,1 @@
+flotilla_library(transport DEPS flotilla::raft flotilla::net flotilla::rpc)

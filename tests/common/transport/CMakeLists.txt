@@ -1,0 +1,1 @@
+flotilla_test(common_transport_test DEPS flotilla::transport LABELS tsan)
