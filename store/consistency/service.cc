@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "store/kv/api_reply.h"
 #include "store/region/message_context.h"
+#include "store/request/api_reply.h"
 
 namespace flotilla::store {
 namespace {

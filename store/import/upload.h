@@ -16,7 +16,7 @@
 
 #include "common/rpc/stream.h"
 #include "store/import/spools.h"
-#include "store/kv/request_runner.h"
+#include "store/request/request_runner.h"
 
 namespace flotilla::store {
 

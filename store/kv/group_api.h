@@ -17,7 +17,7 @@
 #include "common/rpc/method_binder.h"
 #include "flotilla/group.pb.h"
 #include "store/format/cluster_version.h"
-#include "store/kv/request_runner.h"
+#include "store/request/request_runner.h"
 #include "store/split/key_groups.h"
 
 namespace flotilla::store {

@@ -14,7 +14,7 @@
 
 #include "store/format/cluster_version.h"
 #include "store/format/safe_points.h"
-#include "store/kv/txn_scheduler.h"
+#include "store/scheduler/txn_scheduler.h"
 
 namespace flotilla::store {
 

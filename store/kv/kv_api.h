@@ -20,8 +20,8 @@
 
 #include "common/rpc/done.h"
 #include "flotilla/data_set.pb.h"
-#include "store/kv/request_runner.h"
 #include "store/kv/scan.h"
+#include "store/request/request_runner.h"
 #include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::store {

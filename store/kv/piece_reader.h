@@ -14,9 +14,9 @@
 #include <string_view>
 #include <utility>
 
-#include "store/kv/read_stage.h"
-#include "store/kv/request_runner.h"
 #include "store/kv/txn_api.h"
+#include "store/request/read_stage.h"
+#include "store/request/request_runner.h"
 
 namespace flotilla::store {
 

@@ -16,9 +16,9 @@
 #include "flotilla/data_set.pb.h"
 #include "store/format/cluster_version.h"
 #include "store/format/safe_points.h"
-#include "store/kv/request_runner.h"
 #include "store/kv/txn_reader.h"
-#include "store/kv/txn_scheduler.h"
+#include "store/request/request_runner.h"
+#include "store/scheduler/txn_scheduler.h"
 #include "tikv/kvrpcpb_txn.pb.h"
 
 namespace flotilla::store {

@@ -16,8 +16,8 @@
 #include "store/concurrency/read_guard.h"
 #include "store/concurrency/snapshot_readers.h"
 #include "store/format/safe_points.h"
-#include "store/kv/request_runner.h"
-#include "store/kv/txn_scheduler.h"
+#include "store/request/request_runner.h"
+#include "store/scheduler/txn_scheduler.h"
 
 namespace flotilla::store {
 

@@ -18,9 +18,9 @@
 #include "common/raftlog/log_engine.h"
 #include "common/rpc/method_binder.h"
 #include "flotilla/recovery.pb.h"
-#include "store/kv/read_stage.h"
 #include "store/peer/region_manager.h"
 #include "store/quorum_loss/revival.h"
+#include "store/request/read_stage.h"
 
 namespace flotilla::store {
 

@@ -15,8 +15,8 @@
 #include "common/env/inbox.h"
 #include "common/env/stage.h"
 #include "flotilla/txn.pb.h"
-#include "store/kv/txn_scheduler.h"
 #include "store/resolve/store_caller.h"
+#include "store/scheduler/txn_scheduler.h"
 
 namespace flotilla::store {
 

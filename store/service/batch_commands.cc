@@ -14,7 +14,7 @@
 #include "common/base/mutex.h"
 #include "common/rpc/store_commands.h"
 #include "flotilla/batch_frame.pb.h"
-#include "store/kv/api_reply.h"
+#include "store/request/api_reply.h"
 #include "store/service/unsupported.h"
 #include "tikv/tikvpb.pb.h"
 

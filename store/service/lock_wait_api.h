@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "common/rpc/method_binder.h"
-#include "store/kv/txn_scheduler.h"
+#include "store/scheduler/txn_scheduler.h"
 #include "tikv/tikv_extra.pb.h"
 
 namespace flotilla::store {

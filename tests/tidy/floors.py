@@ -20,8 +20,8 @@ FLOOR_OF = dict(FLOORS)
 # The folders inside store/, pd/ and client/, from the lowest layer up. What lies directly in store/ or pd/ assembles
 # them and is above all.
 LAYERS = {
-    "store": ["format snapshot tidb", "txn", "region", "concurrency operation range", "split", "kv peer", "coprocessor",
-              "backup consistency expiry feed gc heartbeat import query quorum_loss resolve service"],
+    "store": ["format snapshot tidb", "txn", "region", "concurrency operation range", "split", "request", "scheduler",
+              "kv peer", "coprocessor", "backup consistency expiry feed gc heartbeat import query quorum_loss resolve service"],
     "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "leader", "member", "api founding recovery", "etcd",
            "http service"],
     "client": ["sdk", "example feed query sql toolkit", "backup web", "cli"],

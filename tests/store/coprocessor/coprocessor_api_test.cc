@@ -10,7 +10,7 @@
 
 #include "common/env/random.h"
 #include "common/env/thread_scheduler.h"
-#include "store/kv/read_pool.h"
+#include "store/request/read_pool.h"
 #include "store/tidb/plan/plan.h"
 #include "tests/store/kv/direct_txns.h"
 #include "tests/store/tidb/plans.h"

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "common/errors/region_error.h"
-#include "store/kv/api_reply.h"
 #include "store/kv/kv_api.h"
+#include "store/request/api_reply.h"
 #include "tests/store/kv/direct_region.h"
 
 namespace flotilla::store {

@@ -3,8 +3,8 @@
 // cases.
 //
 // Thread-safe.
-#ifndef FLOTILLA_STORE_KV_LOCAL_READER_H_
-#define FLOTILLA_STORE_KV_LOCAL_READER_H_
+#ifndef FLOTILLA_STORE_REQUEST_LOCAL_READER_H_
+#define FLOTILLA_STORE_REQUEST_LOCAL_READER_H_
 
 #include <cstdint>
 #include <map>
@@ -96,4 +96,4 @@ class LocalReader {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_KV_LOCAL_READER_H_
+#endif  // FLOTILLA_STORE_REQUEST_LOCAL_READER_H_

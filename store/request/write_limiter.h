@@ -12,8 +12,8 @@
 // its deadline, and delay the others.
 //
 // Thread-safe.
-#ifndef FLOTILLA_STORE_KV_WRITE_LIMITER_H_
-#define FLOTILLA_STORE_KV_WRITE_LIMITER_H_
+#ifndef FLOTILLA_STORE_REQUEST_WRITE_LIMITER_H_
+#define FLOTILLA_STORE_REQUEST_WRITE_LIMITER_H_
 
 #include <atomic>
 #include <chrono>
@@ -95,4 +95,4 @@ class WriteLimiter {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_KV_WRITE_LIMITER_H_
+#endif  // FLOTILLA_STORE_REQUEST_WRITE_LIMITER_H_

@@ -1,4 +1,4 @@
-#include "store/kv/local_reader.h"
+#include "store/request/local_reader.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "store/kv/txn_scheduler.h"
+#include "store/scheduler/txn_scheduler.h"
 
 #include <gtest/gtest.h>
 

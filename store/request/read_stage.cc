@@ -1,4 +1,4 @@
-#include "store/kv/read_stage.h"
+#include "store/request/read_stage.h"
 
 #include <fmt/format.h>
 

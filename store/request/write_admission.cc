@@ -1,4 +1,4 @@
-#include "store/kv/write_admission.h"
+#include "store/request/write_admission.h"
 
 #include <algorithm>
 #include <utility>

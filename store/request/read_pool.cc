@@ -1,4 +1,4 @@
-#include "store/kv/read_pool.h"
+#include "store/request/read_pool.h"
 
 #include <algorithm>
 #include <atomic>

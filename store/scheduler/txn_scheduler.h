@@ -5,8 +5,8 @@
 //
 // Thread-safe, and never blocks. A command that need not wait is decided on the caller's thread.
 // Large ones, and those that waited, are decided on this stage.
-#ifndef FLOTILLA_STORE_KV_TXN_SCHEDULER_H_
-#define FLOTILLA_STORE_KV_TXN_SCHEDULER_H_
+#ifndef FLOTILLA_STORE_SCHEDULER_TXN_SCHEDULER_H_
+#define FLOTILLA_STORE_SCHEDULER_TXN_SCHEDULER_H_
 
 #include <chrono>
 #include <map>
@@ -21,7 +21,7 @@
 #include "store/concurrency/latches.h"
 #include "store/concurrency/lock_waits.h"
 #include "store/concurrency/read_guard.h"
-#include "store/kv/request_runner.h"
+#include "store/request/request_runner.h"
 
 namespace flotilla::store {
 
@@ -166,4 +166,4 @@ class TxnScheduler final : public env::Stage {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_KV_TXN_SCHEDULER_H_
+#endif  // FLOTILLA_STORE_SCHEDULER_TXN_SCHEDULER_H_

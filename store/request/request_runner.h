@@ -3,8 +3,8 @@
 //
 // Thread-safe, and never blocks. `done` is called exactly once: on the caller's thread, a raft
 // worker's, an apply worker's or the executor's. Requests and responses live until then.
-#ifndef FLOTILLA_STORE_KV_REQUEST_RUNNER_H_
-#define FLOTILLA_STORE_KV_REQUEST_RUNNER_H_
+#ifndef FLOTILLA_STORE_REQUEST_REQUEST_RUNNER_H_
+#define FLOTILLA_STORE_REQUEST_REQUEST_RUNNER_H_
 
 #include <cstdint>
 #include <functional>
@@ -22,10 +22,10 @@
 #include "common/rpc/done.h"
 #include "store/format/command.h"
 #include "store/format/key_codec.h"
-#include "store/kv/api_reply.h"
-#include "store/kv/local_reader.h"
-#include "store/kv/read_stage.h"
-#include "store/kv/write_admission.h"
+#include "store/request/api_reply.h"
+#include "store/request/local_reader.h"
+#include "store/request/read_stage.h"
+#include "store/request/write_admission.h"
 #include "store/split/region_splitter.h"
 #include "tikv/kvrpcpb.pb.h"
 
@@ -247,4 +247,4 @@ void RequestRunner::Propose(const kvrpcpb::Context& context, const RegionView& v
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_KV_REQUEST_RUNNER_H_
+#endif  // FLOTILLA_STORE_REQUEST_REQUEST_RUNNER_H_

@@ -14,8 +14,8 @@
 // passed. This is a stage for that: other writes may neither come nor end meanwhile.
 //
 // Thread-safe, but for what the stage's thread calls.
-#ifndef FLOTILLA_STORE_KV_WRITE_ADMISSION_H_
-#define FLOTILLA_STORE_KV_WRITE_ADMISSION_H_
+#ifndef FLOTILLA_STORE_REQUEST_WRITE_ADMISSION_H_
+#define FLOTILLA_STORE_REQUEST_WRITE_ADMISSION_H_
 
 #include <atomic>
 #include <chrono>
@@ -29,7 +29,7 @@
 #include "common/base/mutex.h"
 #include "common/env/stage.h"
 #include "common/rpc/done.h"
-#include "store/kv/write_limiter.h"
+#include "store/request/write_limiter.h"
 
 namespace flotilla::store {
 
@@ -89,4 +89,4 @@ class WriteAdmission final : public env::Stage {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_KV_WRITE_ADMISSION_H_
+#endif  // FLOTILLA_STORE_REQUEST_WRITE_ADMISSION_H_

@@ -4,8 +4,8 @@
 // memory.
 //
 // Thread: its own. Run is thread-safe.
-#ifndef FLOTILLA_STORE_KV_READ_STAGE_H_
-#define FLOTILLA_STORE_KV_READ_STAGE_H_
+#ifndef FLOTILLA_STORE_REQUEST_READ_STAGE_H_
+#define FLOTILLA_STORE_REQUEST_READ_STAGE_H_
 
 #include <atomic>
 #include <cstddef>
@@ -137,4 +137,4 @@ class ReadStage final : public env::Stage, public ReadExecutor {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_KV_READ_STAGE_H_
+#endif  // FLOTILLA_STORE_REQUEST_READ_STAGE_H_

@@ -1,5 +1,5 @@
 // The limit on writes under way, against stores that serve at a fixed rate, under virtual time.
-#include "store/kv/write_limiter.h"
+#include "store/request/write_limiter.h"
 
 #include <gtest/gtest.h>
 

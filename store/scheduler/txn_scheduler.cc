@@ -1,10 +1,10 @@
-#include "store/kv/txn_scheduler.h"
+#include "store/scheduler/txn_scheduler.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "common/base/coding.h"
-#include "store/kv/txn_task.h"
+#include "store/scheduler/txn_task.h"
 
 namespace flotilla::store {
 namespace {

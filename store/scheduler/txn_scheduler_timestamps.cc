@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "store/kv/txn_task.h"
+#include "store/scheduler/txn_task.h"
 
 namespace flotilla::store {
 namespace {

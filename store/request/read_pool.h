@@ -2,13 +2,13 @@
 // all its statements to one core of the store.
 //
 // Thread-safe.
-#ifndef FLOTILLA_STORE_KV_READ_POOL_H_
-#define FLOTILLA_STORE_KV_READ_POOL_H_
+#ifndef FLOTILLA_STORE_REQUEST_READ_POOL_H_
+#define FLOTILLA_STORE_REQUEST_READ_POOL_H_
 
 #include <memory>
 #include <vector>
 
-#include "store/kv/read_stage.h"
+#include "store/request/read_stage.h"
 
 namespace flotilla::store {
 
@@ -41,4 +41,4 @@ class ReadPool final : public ReadExecutor {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_KV_READ_POOL_H_
+#endif  // FLOTILLA_STORE_REQUEST_READ_POOL_H_

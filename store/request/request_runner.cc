@@ -1,4 +1,4 @@
-#include "store/kv/request_runner.h"
+#include "store/request/request_runner.h"
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"

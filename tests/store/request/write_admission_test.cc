@@ -1,6 +1,6 @@
 // What becomes of writes that the store cannot take at once: who waits, who is refused, and how
 // long it takes, under virtual time.
-#include "store/kv/write_admission.h"
+#include "store/request/write_admission.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Long reads wait in the order of their deadlines, and not for ever.
-#include "store/kv/read_stage.h"
+#include "store/request/read_stage.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "common/errors/region_error.h"
-#include "store/kv/read_pool.h"
+#include "store/request/read_pool.h"
 #include "tikv/errorpb.pb.h"
 
 namespace flotilla::store {

@@ -1,13 +1,13 @@
 // A command on its way through the TxnScheduler. Only the scheduler's own files include it.
-#ifndef FLOTILLA_STORE_KV_TXN_TASK_H_
-#define FLOTILLA_STORE_KV_TXN_TASK_H_
+#ifndef FLOTILLA_STORE_SCHEDULER_TXN_TASK_H_
+#define FLOTILLA_STORE_SCHEDULER_TXN_TASK_H_
 
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "store/kv/txn_scheduler.h"
+#include "store/scheduler/txn_scheduler.h"
 
 namespace flotilla::store {
 
@@ -41,4 +41,4 @@ struct TxnScheduler::Task : LockWaits::Waiter {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_KV_TXN_TASK_H_
+#endif  // FLOTILLA_STORE_SCHEDULER_TXN_TASK_H_

@@ -1,6 +1,6 @@
 // Ends a request: puts a status into the place that its response has for it.
-#ifndef FLOTILLA_STORE_KV_API_REPLY_H_
-#define FLOTILLA_STORE_KV_API_REPLY_H_
+#ifndef FLOTILLA_STORE_REQUEST_API_REPLY_H_
+#define FLOTILLA_STORE_REQUEST_API_REPLY_H_
 
 #include <string>
 #include <type_traits>
@@ -86,4 +86,4 @@ void Reply(const absl::Status& status, Response* response, rpc::Done done) {
 
 }  // namespace flotilla::store
 
-#endif  // FLOTILLA_STORE_KV_API_REPLY_H_
+#endif  // FLOTILLA_STORE_REQUEST_API_REPLY_H_

@@ -1,4 +1,4 @@
-#include "store/kv/write_limiter.h"
+#include "store/request/write_limiter.h"
 
 #include <algorithm>
 

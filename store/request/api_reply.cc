@@ -1,4 +1,4 @@
-#include "store/kv/api_reply.h"
+#include "store/request/api_reply.h"
 
 #include "common/base/bytes.h"
 
