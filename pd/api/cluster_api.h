@@ -62,7 +62,7 @@ absl::Status CheckStore(const metapb::Store& store);
 // InvalidArgument: not of the form 1.2.3 with an optional -suffix. Empty is taken as unknown.
 absl::Status CheckStoreVersion(const std::string& version);
 
-// How stores register, and what PD remembers of their data: see pd/meta/store_memory.h.
+// How stores register and report, and what PD remembers of their data: see pd/meta/store_memory.h.
 class StoreRegistryApi {
  public:
   // Both must outlive the API.
@@ -75,6 +75,9 @@ class StoreRegistryApi {
   // Writes only what is higher than before, so that an idle store costs nothing.
   void SavePosition(const registry::v1::SavePositionRequest& request,
                     registry::v1::SavePositionResponse* response, rpc::Done done);
+  // Takes a store's reports on CPU, hot keys and GC, and answers with the cluster's settings.
+  void Sync(const registry::v1::SyncRequest& request, registry::v1::SyncResponse* response,
+            rpc::Done done);
 
  private:
   const RequestGuard* const guard_;

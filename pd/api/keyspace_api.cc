@@ -13,11 +13,9 @@
 #include "common/base/key_group.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
-#include "pd/api/store_options.h"
 #include "pd/gc/gc_rules.h"
 #include "pd/keyspace/hash_ring.h"
 #include "pd/keyspace/keyspace_rules.h"
-#include "pd/leader/gc_status.h"
 #include "pd/meta/member.h"
 
 namespace flotilla::pd {
@@ -226,38 +224,6 @@ void KeyspaceApi::GetDeletion(const keyspace::v1::GetDeletionRequest& request,
   for (const StoreInfo& store : state->cluster.Stores()) {
     if (store.IsTombstone() || store.meta.physically_destroyed()) continue;
     if (store.purged_version < request.version()) response->add_waiting_stores(store.meta.id());
-  }
-  std::move(done)(absl::OkStatus());
-}
-
-void KeyspaceApi::Sync(const registry::v1::SyncRequest& request,
-                       registry::v1::SyncResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
-  if (state == nullptr) return;
-  auto deleted = store_->reader().DeletedKeyspaces();
-  if (!deleted.ok()) return std::move(done)(deleted.status());
-  response->set_cluster_version(state->version.load().ToString());
-  state->cluster.OnPurged(StoreId(request.store_id()), request.purged_version());
-  state->cluster.OnSafeTs(StoreId(request.store_id()), request.safe_ts());
-  state->hot_keys.OnReport(request);
-  state->spare_cpu.OnReport(StoreId(request.store_id()), !request.lacks_cpu());
-  response->set_others_lack_cpu(!state->spare_cpu.AnyBesides(StoreId(request.store_id())));
-  if (state->version.load() >= kRelease0_2) {
-    state->gc.OnReport(StoreId(request.store_id()), request.gc());
-    const meta::v1::GcState points = MustRead(store_->reader().Gc());
-    state->gc_readers.OnReport(StoreId(request.store_id()), request.gc(), points.txn_safe_point());
-    gc::v1::Orders& orders = *response->mutable_gc() = state->gc.OrdersFor(points);
-    orders.set_now(TimestampAgo(*state, env::Duration(0)));
-    orders.set_lock_grace_ms(
-        static_cast<uint64_t>(env::Millis(state->directives.Get()->config.gc.lock_grace)));
-  }
-  if (deleted->version() != request.refused_version()) {
-    *response->mutable_deleted() = *std::move(deleted);
-  }
-  const absl::StatusOr<OptionTexts> texts = ReadOptionTexts(store_->reader());
-  if (!texts.ok()) return std::move(done)(texts.status());
-  for (const auto& [name, text] : StoreOptionsIn(*texts)) {
-    (*response->mutable_options())[name] = text;
   }
   std::move(done)(absl::OkStatus());
 }

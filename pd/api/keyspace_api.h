@@ -5,7 +5,6 @@
 #define FLOTILLA_PD_API_KEYSPACE_API_H_
 
 #include "flotilla/keyspace.pb.h"
-#include "flotilla/store_registry.pb.h"
 #include "pd/api/request_guard.h"
 #include "pd/meta/meta_store.h"
 #include "tikv/keyspacepb.pb.h"
@@ -32,14 +31,12 @@ class KeyspaceApi {
   // Regions are cut at the new keyspace's boundaries from then on, in the background.
   void CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& request,
                       keyspace::v1::CreateKeyspaceResponse* response, rpc::Done done);
-  // Stores receive it through Sync, refuse requests for its keys and delete them. Its regions are
+  // Stores receive it when they sync, refuse requests for its keys and delete them. Its regions are
   // merged from then on.
   void DeleteKeyspace(const keyspace::v1::DeleteKeyspaceRequest& request,
                       keyspace::v1::DeleteKeyspaceResponse* response, rpc::Done done);
   void GetDeletion(const keyspace::v1::GetDeletionRequest& request,
                    keyspace::v1::GetDeletionResponse* response, rpc::Done done);
-  void Sync(const registry::v1::SyncRequest& request, registry::v1::SyncResponse* response,
-            rpc::Done done);
 
  private:
   absl::Status CheckMayDelete(const LeaderState& state) const;

@@ -147,6 +147,7 @@ void PdService::BindCluster(rpc::MethodBinder& binder) {
   binder.Bind("pdpb.PD/PutStore", &ClusterApi::PutStore, &cluster_);
   binder.Bind("flotilla.registry.v1.StoreRegistry/Register", &StoreRegistryApi::Register,
               &registry_);
+  binder.Bind("flotilla.registry.v1.StoreRegistry/Sync", &StoreRegistryApi::Sync, &registry_);
   binder.Bind("flotilla.registry.v1.StoreRegistry/SavePosition", &StoreRegistryApi::SavePosition,
               &registry_);
   binder.Bind("pdpb.PD/GetAllStores", &ClusterApi::GetAllStores, &cluster_);
@@ -243,7 +244,6 @@ void PdService::BindOthers(rpc::MethodBinder& binder) {
   binder.Bind("flotilla.keyspace.v1.KeyspaceAdmin/GetDeletion", &KeyspaceApi::GetDeletion,
               &keyspaces_);
   binder.Bind("flotilla.liveness.v1.Liveness/Ping", &ClusterApi::Ping, &cluster_);
-  binder.Bind("flotilla.registry.v1.StoreRegistry/Sync", &KeyspaceApi::Sync, &keyspaces_);
   binder.Bind("flotilla.audit.v1.AuditLog/GetEntries", &AuditApi::GetEntries, &audit_);
   binder.Bind("flotilla.backup.v1.BackupJobs/GetJobs", &BackupJobsApi::GetJobs, &backups_);
   binder.Bind("flotilla.backup.v1.BackupJobs/ChangeJobs", &BackupJobsApi::ChangeJobs, &backups_);

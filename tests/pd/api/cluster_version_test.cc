@@ -5,7 +5,6 @@
 #include <gtest/gtest.h>
 
 #include "common/config/option_set.h"
-#include "pd/api/keyspace_api.h"
 #include "pd/leader/leadership.h"
 #include "pd/meta/member_commands.h"
 #include "tests/pd/leader_fixture.h"
@@ -157,13 +156,12 @@ TEST_F(ClusterVersionTest, IsNeverLowered) {
 }
 
 TEST_F(ClusterVersionTest, StoresLearnIt) {
-  KeyspaceApi keyspaces(&guard_, &store_);
   registry::v1::SyncRequest request;
   request.set_store_id(1);
-  EXPECT_EQ(Call(keyspaces, &KeyspaceApi::Sync, request).cluster_version(), "0.1.0");
+  EXPECT_EQ(Call(registry_api_, &StoreRegistryApi::Sync, request).cluster_version(), "0.1.0");
   LetItRise();
   RunFor(kAWhile);
-  EXPECT_EQ(Call(keyspaces, &KeyspaceApi::Sync, request).cluster_version(), kThis);
+  EXPECT_EQ(Call(registry_api_, &StoreRegistryApi::Sync, request).cluster_version(), kThis);
 }
 
 using NewClusterTest = LeaderFixture;

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "pd/api/gc_api.h"
-#include "pd/api/keyspace_api.h"
 #include "pd/api/policy_api.h"
 #include "pd/etcd/etcd_api.h"
 #include "pd/gc/gc_readers.h"
@@ -41,7 +40,7 @@ class GcDriverTest : public LeaderFixture {
       if (resolves_) request.mutable_gc()->add_resolved();
       if (collects_) request.mutable_gc()->set_collected_point(orders_.collect_point());
       for (const gc::v1::Reader& reader : readers_) *request.mutable_gc()->add_readers() = reader;
-      orders_ = Call(keyspaces_, &KeyspaceApi::Sync, request).gc();
+      orders_ = Call(registry_api_, &StoreRegistryApi::Sync, request).gc();
       RunFor(std::chrono::seconds(1));
     }
   }
@@ -87,7 +86,6 @@ class GcDriverTest : public LeaderFixture {
   }
 
   GcApi api_{&guard_, &store_, &clock_};
-  KeyspaceApi keyspaces_{&guard_, &store_};
   PolicyApi policies_{&guard_, &store_, &clock_};
   uint64_t next_term_ = 9;
   bool has_data_ = true;

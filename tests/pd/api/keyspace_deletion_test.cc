@@ -37,7 +37,7 @@ class KeyspaceDeletionTest : public LeaderFixture {
     request.set_store_id(store);
     request.set_refused_version(refused);
     request.set_purged_version(purged);
-    return Call(keyspaces_, &KeyspaceApi::Sync, request);
+    return Call(registry_api_, &StoreRegistryApi::Sync, request);
   }
   std::vector<uint64_t> Waiting(uint64_t version) {
     keyspace::v1::GetDeletionRequest request;

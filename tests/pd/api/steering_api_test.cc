@@ -326,9 +326,8 @@ TEST_F(SteeringApiTest, OptionsHoldAtOnceAndAreKept) {
 
 // It was in the way of all other options, and could not be reset.
 TEST_F(SteeringApiTest, OptionsOfStoresAreCheckedAndGivenToAllStores) {
-  KeyspaceApi sync(&guard_, &store_);
   const auto given = [&] {
-    return Call(sync, &KeyspaceApi::Sync, registry::v1::SyncRequest()).options();
+    return Call(registry_api_, &StoreRegistryApi::Sync, registry::v1::SyncRequest()).options();
   };
   EXPECT_FALSE(Option("store.snapshot.bytes-per-second").is_set());
   EXPECT_TRUE(given().empty());

@@ -3,7 +3,6 @@
 
 #include <string>
 
-#include "pd/api/keyspace_api.h"
 #include "pd/api/region_api.h"
 #include "tests/pd/leader_fixture.h"
 
@@ -18,7 +17,6 @@ class StoreReportsTest : public LeaderFixture {
   }
 
   RegionApi region_api_{&guard_};
-  KeyspaceApi keyspace_api_{&guard_, &store_};
 };
 
 TEST_F(StoreReportsTest, HotKeysAreThoseThatStoresReportedLast) {
@@ -30,7 +28,7 @@ TEST_F(StoreReportsTest, HotKeysAreThoseThatStoresReportedLast) {
       request.mutable_hot_keys(0)->set_region_id(store);
       request.mutable_hot_keys(0)->set_requests_per_second(requests);
     }
-    Call(keyspace_api_, &KeyspaceApi::Sync, request);
+    Call(registry_api_, &StoreRegistryApi::Sync, request);
   };
   const auto keys = [this] {
     std::string all;
@@ -54,7 +52,7 @@ TEST_F(StoreReportsTest, AStoreLearnsWhetherAnotherOneHasCpuToSpare) {
     registry::v1::SyncRequest request;
     request.set_store_id(store);
     request.set_lacks_cpu(lacks_cpu);
-    return Call(keyspace_api_, &KeyspaceApi::Sync, request).others_lack_cpu();
+    return Call(registry_api_, &StoreRegistryApi::Sync, request).others_lack_cpu();
   };
   EXPECT_TRUE(others_lack_cpu(1, false)) << "its own does not count";
   EXPECT_FALSE(others_lack_cpu(2, true));

@@ -192,12 +192,11 @@ TEST_F(LeaderPagesTest, QueriesAndCpuAreThoseThatLeadersReport) {
 TEST_F(LeaderPagesTest, TheResolvedTimestampIsTheLowestOfTheStoresThatLead) {
   const std::string path = "/pd/api/v1/min-resolved-ts";
   EXPECT_THAT(GetText(path), HasSubstr(R"("min_resolved_ts":0,)"));
-  KeyspaceApi api(&guard_, &store_);
   const auto sync = [&](uint64_t store, uint64_t safe_ts) {
     registry::v1::SyncRequest request;
     request.set_store_id(store);
     request.set_safe_ts(safe_ts);
-    Call(api, &KeyspaceApi::Sync, request);
+    Call(registry_api_, &StoreRegistryApi::Sync, request);
   };
   sync(1, 471352118345138179);
   sync(2, 471352118345138171);
