@@ -6,7 +6,7 @@ endif()
 option(FLOTILLA_BUILD_TESTS "Build the tests, benchmarks and test tools" ON)
 set(FLOTILLA_SANITIZE "" CACHE STRING "address (with undefined behaviour) or thread")
 option(FLOTILLA_UNITY "Compile the files of a target several at a time: a whole build takes half the time" ON)
-option(FLOTILLA_PRECOMPILE "With clang, precompile the headers that most tests include" ON)
+option(FLOTILLA_PRECOMPILE "With clang, precompile the headers that most files include" ON)
 option(FLOTILLA_FUZZ "Build for flotilla-fuzz, with libFuzzer (needs clang; tests/fuzz/run)" OFF)
 
 option(FLOTILLA_SDK_ONLY "Build the client library for applications and nothing else" OFF)
@@ -28,8 +28,7 @@ elseif(FLOTILLA_SANITIZE OR FLOTILLA_FUZZ)
 else()
   set(optimization -O2)
 endif()
-# Most tests take longer to optimize than to run. Their flags are the same in both build types, which therefore share
-# the objects in the compiler cache.
+# Most tests take longer to optimize than to run.
 add_compile_options($<IF:$<BOOL:$<TARGET_PROPERTY:FLOTILLA_UNOPTIMIZED>>,-O0,${optimization}>)
 
 # Paths are told relative to the checkout, so that all checkouts of a machine share what one has compiled.

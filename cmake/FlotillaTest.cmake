@@ -1,39 +1,13 @@
 # How tests are compiled and registered.
 
-# Clang parses the headers that most tests include only once; GCC gains too little from that. CMake's own precompiled
-# headers contain absolute paths, so that no checkout could use what another one compiled.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND FLOTILLA_PRECOMPILE)
-  set(header ${PROJECT_SOURCE_DIR}/tests/support/precompiled.h)
-  set_source_files_properties(${header} PROPERTIES LANGUAGE CXX)
-  add_library(flotilla_precompiled OBJECT ${header})
-  target_link_libraries(flotilla_precompiled PRIVATE flotilla::base flotilla::proto GTest::gmock)
-  # An upgraded package dates its headers before this build, so ninja sees no change; clang must not see one either.
-  target_compile_options(flotilla_precompiled PRIVATE -pthread -xc++-header -fpch-instantiate-templates
-    "SHELL:-Xclang -fno-pch-timestamp")
-  set_target_properties(flotilla_precompiled PROPERTIES FLOTILLA_UNOPTIMIZED ON CXX_COMPILER_LAUNCHER "")
-  # Ccache hashes the file .sum in place of the precompiled header. It can be empty, because ccache also hashes the
-  # flags and every header that clang names as a dependency, which includes the precompiled ones.
-  set(FLOTILLA_PCH ${CMAKE_CURRENT_BINARY_DIR}/precompiled.pch)
-  file(CONFIGURE OUTPUT ${FLOTILLA_PCH}.sum CONTENT "")
-  add_custom_command(OUTPUT ${FLOTILLA_PCH}
-    COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_OBJECTS:flotilla_precompiled> ${FLOTILLA_PCH}
-    DEPENDS flotilla_precompiled $<TARGET_OBJECTS:flotilla_precompiled> VERBATIM)
-  add_custom_target(flotilla_pch DEPENDS ${FLOTILLA_PCH})
+# Line tables take a sixth of the time of compiling a test. Sanitizers need them for their reports.
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT FLOTILLA_SANITIZE AND NOT FLOTILLA_FUZZ)
+  add_compile_options(-g0)
 endif()
 
-# Compiles the files of `target` without optimization, and with the precompiled header if there is one.
+# Compiles the files of `target` without optimization.
 function(flotilla_compile_quickly target)
   set_target_properties(${target} PROPERTIES FLOTILLA_UNOPTIMIZED ON)
-  if(NOT FLOTILLA_PCH)
-    return()
-  endif()
-  add_dependencies(${target} flotilla_pch)
-  target_link_libraries(${target} PRIVATE flotilla::base flotilla::proto GTest::gmock)
-  # Clang rejects the header unless the flags for position-independent code and for threads are the same.
-  set_target_properties(${target} PROPERTIES POSITION_INDEPENDENT_CODE OFF)
-  target_compile_options(${target} PRIVATE -fPIC -pthread -include-pch ${FLOTILLA_PCH})
-  get_target_property(sources ${target} SOURCES)
-  set_source_files_properties(${sources} PROPERTIES OBJECT_DEPENDS ${FLOTILLA_PCH})
 endfunction()
 
 # flotilla_test(NAME [OPTIMIZED] [DEPS target...] [LABELS label...]) builds every *_test.cc of the current folder
@@ -72,7 +46,7 @@ endfunction()
 
 # flotilla_test_part(PROGRAM PART CASES pattern... [ALONE] [LABELS label...]) makes the cases that match a test of their
 # own, PROGRAM.PART, which can run beside the rest. The test PROGRAM keeps all cases that no part names, so none is lost.
-# No other test runs beside a part that is ALONE.
+# A part that asserts times is ALONE: it gets the label `alone`, and tests/run starts nothing beside such a test.
 function(flotilla_test_part program part)
   cmake_parse_arguments(ARG "ALONE" "" "CASES;LABELS" ${ARGN})
   set(name ${program}.${part})
@@ -82,6 +56,9 @@ function(flotilla_test_part program part)
   get_test_property(${program} TIMEOUT timeout)
   get_test_property(${program} LABELS labels)
   list(APPEND labels ${ARG_LABELS})
+  if(ARG_ALONE)
+    list(APPEND labels alone)
+  endif()
   set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout} LABELS "${labels}" RUN_SERIAL ${ARG_ALONE}
     FAIL_REGULAR_EXPRESSION "Running 0 tests")
   set_property(TARGET ${program} APPEND_STRING PROPERTY FLOTILLA_PARTS ${filter}:)

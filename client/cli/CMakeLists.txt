@@ -1,5 +1,5 @@
 pkg_check_modules(readline REQUIRED IMPORTED_TARGET readline)
-# Its flags set _XOPEN_SOURCE, which C++ does not need and which conflicts with the tests' precompiled header.
+# Its flags set _XOPEN_SOURCE, which C++ does not need and which conflicts with the precompiled header.
 set_target_properties(PkgConfig::readline PROPERTIES INTERFACE_COMPILE_OPTIONS "")
 
 file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)

@@ -1,6 +1,7 @@
 add_library(flotilla_client_fakes STATIC fake/fake_cluster.cc fake/fake_cluster_pd.cc fake/fake_rpc.cc
   fake/fake_membership.cc fake/fake_steering.cc)
 target_link_libraries(flotilla_client_fakes PUBLIC flotilla::client PRIVATE flotilla_warnings)
+flotilla_compile_quickly(flotilla_client_fakes)
 
 add_subdirectory(backup)
 add_subdirectory(cli)

@@ -58,8 +58,7 @@ def check_dead_files(tree):
     included = {header for path in tree.cpp for _, header in tree.includes(path)}
     compiled = compiled_files(tree) if tree.build_dir else None
     for path in tree.cpp:
-        # The compiler's command line includes the precompiled header.
-        if path.endswith(".h") and path not in included and not path.endswith("/precompiled.h") and not any(
+        if path.endswith(".h") and path not in included and not any(
                 path.endswith("/" + header) for header in included if not header.startswith("<")):
             yield Problem("dead", path, "file", 1, "is included by nobody")
         # The example is built against the installed package, by its own test.

@@ -1,5 +1,6 @@
 add_library(flotilla_cli_harness STATIC cli_harness.cc)
 target_link_libraries(flotilla_cli_harness PUBLIC flotilla::cli flotilla_client_fakes GTest::gtest PRIVATE flotilla_warnings)
+flotilla_compile_quickly(flotilla_cli_harness)
 
 flotilla_test(client_cli_test DEPS flotilla_cli_harness flotilla_client_txn_fakes)
 # The shell is tested as a program at a terminal.

@@ -1,5 +1,6 @@
 add_library(flotilla_web_test_server STATIC test_server.cc)
 target_link_libraries(flotilla_web_test_server PUBLIC flotilla::web flotilla_cli_harness PRIVATE PkgConfig::cpphttplib flotilla_warnings)
+flotilla_compile_quickly(flotilla_web_test_server)
 
 flotilla_test(client_web_test DEPS flotilla_web_test_server LABELS asan tsan)
 

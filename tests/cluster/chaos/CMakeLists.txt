@@ -9,7 +9,8 @@ target_link_libraries(flotilla-chaos PRIVATE flotilla::chaos CLI11::CLI11 flotil
 add_library(flotilla-clock-shim SHARED clock_shim.cc)
 target_link_libraries(flotilla-clock-shim PRIVATE flotilla_warnings dl)
 target_include_directories(flotilla-clock-shim PRIVATE ${PROJECT_SOURCE_DIR})
-set_target_properties(flotilla-clock-shim PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+set_target_properties(flotilla-clock-shim PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}
+  DISABLE_PRECOMPILE_HEADERS ON)
 add_dependencies(flotilla-chaos flotilla-clock-shim flotilla-powerloss-fs flotilla flotilla-pd flotilla-store)
 flotilla_test(chaos_parts_test DEPS flotilla::chaos)
 target_compile_definitions(chaos_parts_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
