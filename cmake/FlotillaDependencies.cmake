@@ -1,5 +1,24 @@
 # Every library comes from Debian by package; deploy/packages lists the package names. RocksDB is built from
 # its source package.
+find_package(PkgConfig REQUIRED)
+
+# Sets `result` to the words that pkg-config prints for the further arguments. This is for packages that require abseil.
+# On Debian 13, pkg-config takes a second to walk abseil's dependencies, and pkg_check_modules calls it about 20 times.
+function(flotilla_pkg_config result)
+  execute_process(COMMAND ${PKG_CONFIG_EXECUTABLE} ${ARGN} OUTPUT_VARIABLE output COMMAND_ERROR_IS_FATAL ANY)
+  separate_arguments(output UNIX_COMMAND "${output}")
+  set(${result} ${output} PARENT_SCOPE)
+endfunction()
+
+# gRPC's package would call pkg_check_modules for RE2, unless this target exists. TiDB's expressions use it too.
+flotilla_pkg_config(re2_compile_flags --cflags re2)
+flotilla_pkg_config(re2_link_flags --libs re2)
+list(FILTER re2_compile_flags EXCLUDE REGEX "^-std=")
+add_library(re2::re2 INTERFACE IMPORTED)
+set_target_properties(re2::re2 PROPERTIES INTERFACE_COMPILE_OPTIONS "${re2_compile_flags}"
+  INTERFACE_LINK_LIBRARIES "${re2_link_flags}")
+set(re2_FOUND TRUE)
+
 find_package(Threads REQUIRED)
 find_package(absl CONFIG REQUIRED)
 find_package(Protobuf REQUIRED)
@@ -10,7 +29,6 @@ find_package(prometheus-cpp CONFIG REQUIRED COMPONENTS core pull)
 find_package(spdlog CONFIG REQUIRED)
 find_package(CLI11 CONFIG REQUIRED)
 find_package(nlohmann_json CONFIG REQUIRED)
-find_package(PkgConfig REQUIRED)
 pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(tomlplusplus REQUIRED IMPORTED_TARGET tomlplusplus)
 if(NOT FLOTILLA_SDK_ONLY)
@@ -18,10 +36,9 @@ if(NOT FLOTILLA_SDK_ONLY)
   find_package(mimalloc CONFIG REQUIRED)
   # The public protocol reports deadlocks with this hash of a key.
   find_library(FLOTILLA_FARMHASH libfarmhash.a REQUIRED)
-  # For TiDB's expressions: its statistics, wide decimals and regular expressions.
+  # For TiDB's expressions: its statistics and wide decimals.
   find_library(FLOTILLA_MURMURHASH libmurmurhash.a REQUIRED)
   pkg_check_modules(gmp REQUIRED IMPORTED_TARGET gmp)
-  pkg_check_modules(libre2 REQUIRED IMPORTED_TARGET re2)
 endif()
 if(FLOTILLA_BUILD_TESTS)
   find_package(GTest CONFIG REQUIRED)

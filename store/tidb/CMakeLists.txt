@@ -5,6 +5,6 @@ flotilla_library(tidb_value SOURCES ${value_sources} APART ${value_sources}
   DEPS flotilla::base flotilla::env absl::time PkgConfig::gmp nlohmann_json::nlohmann_json)
 file(GLOB expr_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/expr/*.cc)
 flotilla_library(tidb_expr SOURCES ${expr_sources} APART ${expr_sources}
-  DEPS flotilla::tidb_value PkgConfig::libre2 OpenSSL::Crypto ZLIB::ZLIB)
+  DEPS flotilla::tidb_value re2::re2 OpenSSL::Crypto ZLIB::ZLIB)
 file(GLOB plan_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/codec/*.cc ${CMAKE_CURRENT_SOURCE_DIR}/plan/*.cc)
 flotilla_library(tidb_plan SOURCES ${plan_sources} DEPS flotilla::tidb_expr flotilla::proto ${FLOTILLA_MURMURHASH})
