@@ -24,11 +24,11 @@ CASES = {"backup create": "backup create {work}/{name} --keyspace DEFAULT",
 
 
 def run_round(cluster: Flotilla, options: argparse.Namespace, name: str, cases: list[str]) -> dict[str, Cost]:
-    run_client([*cluster.cli, "keyspace", "create", f"loaded_{name}"])
+    cluster.cli("keyspace", "create", f"loaded_{name}")
     costs = {}
     for case in cases:
         line = CASES[case].format(work=options.work, name=name, kind="--transactional" * options.transactional)
-        costs[case] = measure(cluster, [word for word in cluster.cli if word != "--json"], line)
+        costs[case] = measure(cluster, cluster.command(), line)
         wait_until_quiet(cluster.pids())
     return costs
 
@@ -41,30 +41,27 @@ def report(rounds: list[dict[str, Cost]], values: int) -> None:
 
 
 def measure_increment(cluster: Flotilla, cli: list[str], options: argparse.Namespace) -> float:
-    create = [*cluster.cli, "backup", "create", options.work / "increments", "--keyspace", "DEFAULT", "--incremental"]
-    full = run_client(create)
+    create = ["backup", "create", options.work / "increments", "--keyspace", "DEFAULT", "--incremental"]
+    full = cluster.cli(*create)
     changes = options.work / "changes.tsv"
     with (options.work / "dump.tsv").open() as dump:
         changes.write_text("".join(itertools.islice(dump, 0, None, 100)).replace("shipped", "returned"))
     run_client([*cli, "--json", "kv", "load", changes])
-    return float(run_client(create)["stored_bytes"] / full["stored_bytes"])
+    return float(cluster.cli(*create)["stored_bytes"] / full["stored_bytes"])
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", type=pathlib.Path, default=HERE.parents[1] / "build")
-    parser.add_argument("--port-base", type=int, default=28379)
     parser.add_argument("--values", type=int, default=1_000_000)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--transactional", action="store_true")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="flotilla-backup-bench.") as work:
         options.work = pathlib.Path(work)
-        cluster = Flotilla(options)
-        plain = [word for word in cluster.cli if word != "--json"]
-        cli = plain + ["--transactional"] * options.transactional
-        try:
-            cluster.start()
+        with Flotilla(options) as cluster:
+            plain = cluster.command()
+            cli = plain + ["--transactional"] * options.transactional
             load(cluster, cli, 0, options.values)
             run_round(cluster, options, "warm", ["backup create"])
             print("| case | values | seconds | CPU, µs/value | network, bytes/value | client, MiB | servers, MiB |\n"
@@ -74,12 +71,10 @@ def main() -> None:
             load(cluster, cli, options.values, 10 * options.values)
             report([run_round(cluster, options, "large", ["backup create", "restore"])], 10 * options.values)
             print(f"\nAn increment after 1 % of the values changed: {100 * increment:.1f} % of the full backup")
-            run_client([*cluster.cli, "bench", "--workload", "load"])
+            cluster.cli("bench", "--workload", "load")
             backup = f"{shlex.join(plain)} backup create {work}/more --keyspace DEFAULT"
             for name, beside in ("nothing", ""), ("a backup", backup), ("--concurrency 1", backup + " --concurrency 1"):
                 print(f"p99 of 2,000 gets a second beside {name}: {p99_of_gets(cluster, beside):.2f} ms")
-        finally:
-            cluster.stop()
 
 
 if __name__ == "__main__":

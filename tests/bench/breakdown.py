@@ -4,10 +4,13 @@ from __future__ import annotations
 import collections
 import pathlib
 import re
-import urllib.request
+import sys
 from typing import Iterable
 
 from processes import TICKS_A_SECOND
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import metrics  # noqa: E402
 
 # Sums over all stores, by the title of their column.
 Totals = dict[str, float]
@@ -30,13 +33,9 @@ COUNTS = {
 def metrics_of(process: pathlib.Path) -> Totals:
     """Each metric of a store, summed over its labels."""
     words = (process / "cmdline").read_bytes().decode().split("\0")
-    with urllib.request.urlopen(f"http://{words[words.index('--status-address') + 1]}/metrics", timeout=10) as answer:
-        lines = answer.read().decode().splitlines()
     sums: Totals = collections.defaultdict(float)
-    for line in lines:
-        if not line.startswith("#"):
-            name, value = line.rsplit(" ", 1)
-            sums[name.split("{")[0]] += float(value)
+    for name, value in metrics(int(words[words.index("--status-address") + 1].split(":")[1])).items():
+        sums[name.split("{")[0]] += value
     return dict(sums)
 
 

@@ -19,12 +19,13 @@ from typing import Any
 
 sys.dont_write_bytecode = True
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests" / "web"))
+sys.path += [str(ROOT / "tests"), str(ROOT / "tests" / "web")]
 from bench_docs import machine  # noqa: E402
+from console_cluster import ConsoleCluster  # noqa: E402
+from harness import stop_on_sigterm  # noqa: E402
 from processes import usage_of, wait_until_quiet  # noqa: E402
 
 browser: Any = importlib.import_module("browser")
-Cluster: Any = importlib.import_module("console_cluster").Cluster
 
 DETECTION_MS = 2000
 FIRST_PAINT_MS = 300
@@ -73,21 +74,21 @@ def loading(url: str, selector: str, text: str) -> tuple[list[float], list[float
     return paints, contents
 
 
-def detection(cluster: Any, page: Any, failure: signal.Signals) -> list[float]:
+def detection(cluster: ConsoleCluster, page: Any, failure: signal.Signals) -> list[float]:
     """Milliseconds until the page shows each store's failure."""
     times = []
-    for store, pid in list(cluster.stores().items())[:3]:
+    for store, server in list(cluster.stores_by_id().items())[:3]:
         page.wait_text("[data-key='Stores up']", "4 of 4")
         start = time.monotonic()
-        os.kill(pid, failure)
+        os.kill(server.pid, failure)
         try:
             page.wait_text(f"[aria-label=Stores] tr[data-key='{store}']", "unreachable")
             times.append(1000 * (time.monotonic() - start))
         finally:
             if failure == signal.SIGSTOP:
-                os.kill(pid, signal.SIGCONT)
+                server.thaw()
             else:
-                cluster.up()
+                cluster.start()
     return times
 
 
@@ -97,7 +98,7 @@ def cpu_percent(pid: int, seconds: float) -> float:
     return 100 * usage_of([pid]).since(before).cpu_seconds / seconds
 
 
-def measure(cluster: Any, regions: int) -> tuple[dict[str, str], list[str]]:
+def measure(cluster: ConsoleCluster, regions: int) -> tuple[dict[str, str], list[str]]:
     """The rows of the table, and the missed targets."""
     url = cluster.web.url
     with contextlib.closing(browser.Page()) as page:
@@ -117,7 +118,7 @@ def measure(cluster: Any, regions: int) -> tuple[dict[str, str], list[str]]:
         rows[f"{regions:,} regions: zooming while PD balances them"] = frame_rate(page.eval(ZOOM, 6))
     for scheduler in ("balance-leader", "balance-region"):
         cluster.cli("scheduler", "pause", scheduler)
-    wait_until_quiet(list(cluster.pids.values()), 1)
+    wait_until_quiet([server.pid for server in cluster.servers.values()], 1)
     ring_paints, contents = loading(ring, ".count", f"{regions:,} regions")
     rows[f"{regions:,} regions: first contentful paint"] = spread(ring_paints, "ms")
     rows[f"{regions:,} regions: Ring is filled after"] = spread(contents, "ms")
@@ -127,7 +128,7 @@ def measure(cluster: Any, regions: int) -> tuple[dict[str, str], list[str]]:
         page.screenshot("many-regions")
         frames = page.eval(ZOOM, 6)
         rows[f"{regions:,} regions: zooming after that"] = frame_rate(frames)
-        pd = cluster.pids[f"127.0.0.1:{cluster.base}"]
+        pd = cluster.pds[0].pid
         before = usage_of([pd])
         web = cpu_percent(cluster.web.process.pid, 5)
         rows[f"{regions:,} regions: CPU with a page open"] = (
@@ -137,14 +138,14 @@ def measure(cluster: Any, regions: int) -> tuple[dict[str, str], list[str]]:
     return rows, missed_targets(kills, paints + ring_paints, frames)
 
 
-def take_screenshots(cluster: Any, seconds: float) -> None:
+def take_screenshots(cluster: ConsoleCluster, seconds: float) -> None:
     cluster.cli("keyspace", "create", "events", "--partitioning", "hash", "--arcs", 16)
     cluster.cli("--keyspace", "events", "bench", "--workload", "load", "--keys", 8000, "--value-size", "1KiB")
     tables = {"carts": 900, "invoices": 2600, "orders": 3400, "products": 1500, "sessions": 700, "users": 2200}
     for name, keys in tables.items():
         cluster.cli("bench", "--workload", "load", "--keys", keys, "--value-size", "1KiB", "--key-prefix", f"{name}/")
     cluster.cli("region", "split", *(f"{name}/" for name in list(tables)[1:]))
-    for store, zone in zip(cluster.stores(), "abcd"):
+    for store, zone in zip(cluster.stores_by_id(), "abcd"):
         cluster.cli("store", "label", store, f"zone={zone}")
     region = cluster.cli("region", "key", "orders/")
     with contextlib.ExitStack() as stack:
@@ -159,12 +160,12 @@ def take_screenshots(cluster: Any, seconds: float) -> None:
         page.screenshot("console-region")
         page.prefer(dark=True)
         page.goto(f"{cluster.web.url}#/overview")
-        os.kill(cluster.stores()[cluster.cli("region", "key", "orders/")["leader_store"]], signal.SIGKILL)
+        cluster.stores_by_id()[cluster.cli("region", "key", "orders/")["leader_store"]].kill()
         page.wait_text(".problem", "down or catching up")
         page.screenshot("console-failed-store")
         page.prefer(dark=False)
         page.goto(f"{cluster.web.url}#/ring?size=equal")
-        os.kill(cluster.stores()[cluster.cli("region", "key", "orders/")["leader_store"]], signal.SIGKILL)
+        cluster.stores_by_id()[cluster.cli("region", "key", "orders/")["leader_store"]].kill()
         page.wait_text("#outage", "without a quorum")
         page.screenshot("console-outage")
 
@@ -175,8 +176,8 @@ def main() -> None:
     parser.add_argument("--screenshots", metavar="DIRECTORY")
     parser.add_argument("--seconds", type=float, default=60, help="of load before the screenshots")
     options = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
-    with contextlib.closing(Cluster(stores=4)) as cluster:
+    stop_on_sigterm()
+    with ConsoleCluster(stores=4) as cluster:
         if options.screenshots:
             os.environ["FLOTILLA_SCREENSHOTS"] = options.screenshots
             take_screenshots(cluster, options.seconds)

@@ -10,7 +10,6 @@ import argparse
 import contextlib
 import json
 import pathlib
-import re
 import resource
 import signal
 import socket
@@ -65,8 +64,9 @@ def report_etcd(options: argparse.Namespace) -> None:
 class Bench:
     def __init__(self, cluster: Flotilla, options: argparse.Namespace) -> None:
         self.cluster, self.options = cluster, options
-        self.cli = [*cluster.cli, "--transactional"]
-        self.url = f"http://127.0.0.1:{options.port_base + 99}"
+        self.cli = cluster.command("--json", "--transactional")
+        self.web_port = cluster.base + cluster.SPARE_PORTS[0]
+        self.url = f"http://127.0.0.1:{self.web_port}"
 
     def writers(self, *more: object) -> list[object]:
         return [*self.cli, "bench", "--workload", "write", "--keys", self.options.events, "--no-load", "--keep", *more]
@@ -74,7 +74,7 @@ class Bench:
     def backlog(self) -> None:
         """Like etcd, it reads a backlog of puts with 128 bytes."""
         events, rounds = self.options.events, self.options.rounds
-        after = run_client([*self.cluster.cli, "feed", "create", "bench"])["revision"]
+        after = self.cluster.cli("feed", "create", "bench")["revision"]
         run_client([*self.cli, "bench", "--workload", "load", "--keys", events])
         keys = subprocess.run([*self.cli, "kv", "dump"], capture_output=True, check=True).stdout.splitlines()
         cuts = [json.loads(line)["key"] for line in keys[::events // self.options.regions][1:]]
@@ -83,7 +83,7 @@ class Bench:
         for order in "commit", "key":
             watch = [*self.cli, "watch", "--after", after, "--until", "now", "--order", order]
             report_rate(f"`watch --json --order {order}`", self.cluster.pids(), watch, events, rounds)
-        run_client([*self.cluster.cli, "feed", "delete", "bench"])
+        self.cluster.cli("feed", "delete", "bench")
 
     def latency(self, count: int = 300) -> str:
         """From the start of a put over HTTP to its line in the output of `flotilla watch`."""
@@ -133,25 +133,25 @@ class Bench:
         without = share_of_a_core()
         with contextlib.ExitStack() as stack:
             for i in range(1000):
-                stream = stack.enter_context(socket.create_connection(("127.0.0.1", self.options.port_base + 99)))
+                stream = stack.enter_context(socket.create_connection(("127.0.0.1", self.web_port)))
                 stream.sendall(f"GET /watch/txn?prefix=idle/{i}/ HTTP/1.1\r\nHost: {self.url[7:]}\r\n\r\n".encode())
                 if b" 200 " not in stream.recv(4096):
                     sys.exit(f"feeds: watcher {i} was refused")
             print(f"idle, % of a core: {without:.1f} without watchers, {share_of_a_core():.1f} with 1,000", flush=True)
 
     def feed_bytes(self) -> float:
-        texts = (urllib.request.urlopen(f"http://127.0.0.1:{self.options.port_base + 201 + i}/metrics").read() for i in range(3))
-        return max(float(re.findall(rb"\nflotilla_store_feed_bytes (\S+)", text)[0]) for text in texts)
+        return max(store.metric("flotilla_store_feed_bytes") for store in self.cluster.stores)
 
     def stopped_reader_and_log(self) -> None:
         held, lags = [], []
-        with running(*self.cli, "watch") as watch, running(*self.cluster.cli, "backup", "log", self.options.work / "log"):
+        with running(*self.cli, "watch") as watch, \
+                running(*self.cluster.command("--json", "backup", "log", self.options.work / "log")):
             time.sleep(10)
             watch.send_signal(signal.SIGSTOP)
             with running(*self.writers("--rate", 5000, "--duration", "30s")) as writers:
                 while writers.poll() is None:
                     held.append(self.feed_bytes())
-                    lags += [feed["lag_ms"] for feed in run_client([*self.cluster.cli, "feed", "list"])["feeds"]]
+                    lags += [feed["lag_ms"] for feed in self.cluster.cli("feed", "list")["feeds"]]
                     time.sleep(0.5)
         print(f"at 5,000 commits a second: a store holds {max(held) / 2**20:.1f} MiB for feeds beside a stopped reader; "
               f"a log is at most {max(lags) / 1000:.1f} s behind")
@@ -160,7 +160,6 @@ class Bench:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", type=pathlib.Path, default=HERE.parents[1] / "build")
-    parser.add_argument("--port-base", type=int, default=28379)
     parser.add_argument("--events", type=int, default=500_000)
     parser.add_argument("--regions", type=int, default=50)
     parser.add_argument("--rounds", type=int, default=3)
@@ -169,21 +168,16 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="flotilla-feeds-bench.") as work:
         options.work = pathlib.Path(work)
         report_etcd(options)
-        cluster = Flotilla(options)
-        try:
-            cluster.start("--no-web")
+        with Flotilla(options, web=False) as cluster:
             # Otherwise the regions of so few keys would merge again.
-            run_client([*cluster.cli, "config", "set", "schedule.merge-regions=false"])
+            cluster.cli("config", "set", "schedule.merge-regions=false")
             bench = Bench(cluster, options)
             bench.backlog()
-            with running(*cluster.cli, "web", "--listen", bench.url[7:], stdout=subprocess.PIPE) as web:
-                assert web.stdout
-                web.stdout.readline()
-                bench.under_load()
-                bench.idle_watchers(web.pid)
+            web = cluster.serve(port=bench.web_port)
+            bench.under_load()
+            bench.idle_watchers(web.process.pid)
+            web.stop()
             bench.stopped_reader_and_log()
-        finally:
-            cluster.stop()
 
 
 if __name__ == "__main__":

@@ -32,17 +32,16 @@ CASES = {
 
 
 def bench(cluster: Flotilla, options: argparse.Namespace, *arguments: str) -> list[str]:
-    return [*cluster.cli, "bench", "--keys", str(options.keys), "--workload", *arguments]
+    return cluster.command("--json", "bench", "--keys", options.keys, "--workload", *arguments)
 
 
 def prepare(cluster: Flotilla, options: argparse.Namespace) -> None:
-    cluster.start()
     for kind in [], [TXN]:
         if not any((TXN in CASES[name]) == bool(kind) for name in options.cases):
             continue
         if options.regions > 1:
             keys = [f"bench/{options.keys * i // options.regions:012}" for i in range(1, options.regions)]
-            run_client([*cluster.cli, *kind, "--timeout", "60s", "region", "split", *keys])
+            cluster.cli(*kind, "--timeout", "60s", "region", "split", *keys)
         run_client(bench(cluster, options, "load", "--concurrency", "256", *kind))
 
 
@@ -74,14 +73,12 @@ def main() -> None:
     parser.add_argument("--regions", type=int, default=1)
     parser.add_argument("--pairs", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=2)
-    parser.add_argument("--port-base", type=int, default=27379)
     options = parser.parse_args()
     with contextlib.ExitStack() as stack:
         clusters = []
-        for side, build in enumerate(options.builds):
+        for build in options.builds:
             work = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="pairs.", dir="/var/tmp")))
-            clusters.append(Flotilla(argparse.Namespace(build_dir=build, work=work, port_base=options.port_base + 200 * side)))
-            stack.callback(clusters[-1].stop)
+            clusters.append(stack.enter_context(Flotilla(argparse.Namespace(build_dir=build, work=work))))
             prepare(clusters[-1], options)
         wait_until_quiet([pid for cluster in clusters for pid in cluster.pids()])
         print("| case | ops/s | ratio | range | CPU us/op |\n|---|--:|--:|--:|--:|")

@@ -5,11 +5,13 @@ import dataclasses
 import json
 import os
 import pathlib
-import signal
 import subprocess
 import sys
 import time
 from typing import Any, Iterable
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, Ports, Server, stop_on_sigterm  # noqa: E402
 
 TICKS_A_SECOND = os.sysconf("SC_CLK_TCK")
 
@@ -76,12 +78,12 @@ class Etcd:
         self.load = options.work / "etcd_load"
         self.server = options.work / "etcd_server"
         self.data = options.work / "etcd"
-        self.ports = [options.port_base + 100 + 10 * i for i in range(3)]
-        self.processes: list[subprocess.Popen[bytes]] = []
+        self.members: list[Server] = []
+        self.ports: Ports | None = None
 
     @property
     def endpoints(self) -> str:
-        return ",".join(f"127.0.0.1:{port}" for port in self.ports)
+        return ",".join(member.address for member in self.members)
 
     def build(self) -> None:
         """The server and the load generator, from Go's module proxy."""
@@ -93,73 +95,60 @@ class Etcd:
         return made.stdout.splitlines()[0].replace("etcd Version:", "etcd")
 
     def start(self) -> None:
-        self.data.mkdir(parents=True, exist_ok=True)
-        cluster = ",".join(f"m{i}=http://127.0.0.1:{port + 1}" for i, port in enumerate(self.ports))
-        for i, port in enumerate(self.ports):
+        stop_on_sigterm()
+        # The members keep their addresses in a restart, so the block stays reserved until the program ends.
+        self.ports = self.ports or Ports()
+        ports = [self.ports.base + 10 * i for i in range(3)]
+        cluster = ",".join(f"m{i}=http://127.0.0.1:{port + 1}" for i, port in enumerate(ports))
+        for i, port in enumerate(ports):
             client, peer = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{port + 1}"
-            with (self.data / f"m{i}.log").open("ab") as log:
-                self.processes.append(subprocess.Popen(
-                    [self.server, "--name", f"m{i}", "--data-dir", str(self.data / f"m{i}"),
-                     "--listen-client-urls", client, "--advertise-client-urls", client,
-                     "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                     "--initial-cluster", cluster, "--initial-cluster-state", "new",
-                     "--quota-backend-bytes", str(8 << 30), "--logger", "zap", "--log-level", "error"],
-                    stdout=log, stderr=log))
+            command = [self.server.resolve(), "--name", f"m{i}", "--data-dir", self.data.resolve() / f"m{i}",
+                       "--listen-client-urls", client, "--advertise-client-urls", client,
+                       "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+                       "--initial-cluster", cluster, "--initial-cluster-state", "new",
+                       "--quota-backend-bytes", 8 << 30, "--logger", "zap", "--log-level", "error"]
+            self.members.append(Server(f"m{i}", command, self.data / f"m{i}.log", port, port))
+            self.members[-1].launch()
         subprocess.run([self.load, "--endpoints", self.endpoints, "--workload", "wait"], check=True)
 
     def stop(self) -> None:
-        for process in self.processes:
-            process.send_signal(signal.SIGTERM)
-        for process in self.processes:
-            process.wait(30)
-        self.processes = []
+        while self.members:
+            self.members.pop().stop()
 
     def restart(self) -> None:
         self.stop()
         self.start()
 
     def pids(self) -> list[int]:
-        return [process.pid for process in self.processes]
+        return [member.pid for member in self.members]
 
-    def command(self, workload: str, point: Any, seconds: float, keys: int, client: str) -> list[str]:
+    def load_command(self, workload: str, point: Any, seconds: float, keys: int, client: str) -> list[str]:
         del client
         return [self.load, "--endpoints", self.endpoints, "--workload", workload,
                 "--clients", str(point.clients), "--value-size", str(point.value_size),
                 "--seconds", str(seconds), "--keys", str(keys)]
 
 
-class Flotilla:
+class Flotilla(Cluster):
     """One PD member and three stores on this machine, by `flotilla up`, with default options."""
     name = "flotilla"
     clients = ("batch", "unary")
 
-    def __init__(self, options: Any) -> None:
-        self.program: pathlib.Path = options.build_dir / "bin" / "flotilla"
-        self.data: pathlib.Path = options.work / "flotilla"
-        self.port: int = options.port_base
-
-    def start(self, *flags: str) -> None:
-        subprocess.run([self.program, "up", "--stores", "3", "--pds", "1", "--data", self.data, *flags,
-                        "--port-base", str(self.port), "--detach"], check=True, stdout=subprocess.DEVNULL)
-
-    def stop(self) -> None:
-        if self.data.exists():
-            subprocess.run([self.program, "down", "--data", self.data], check=True,
-                           stdout=subprocess.DEVNULL)
+    def __init__(self, options: Any, *flags: str, web: bool = True) -> None:
+        stop_on_sigterm()
+        super().__init__(stores=3, web=web, flags=flags, directory=options.work / "flotilla",
+                         programs=options.build_dir / "bin")
 
     def restart(self) -> None:
         self.stop()
         self.start()
 
     def pids(self) -> list[int]:
+        """Those of the servers that are running, without the web server."""
         return pids_of("flotilla-pd", self.data) + pids_of("flotilla-store", self.data)
 
-    @property
-    def cli(self) -> list[str]:
-        return [str(self.program), "--pd", f"127.0.0.1:{self.port}", "--json"]
-
-    def command(self, workload: str, point: Any, seconds: float, keys: int, client: str) -> list[str]:
-        command = self.cli
+    def load_command(self, workload: str, point: Any, seconds: float, keys: int, client: str) -> list[str]:
+        command = self.command("--json")
         command += ["--unary"] if client == "unary" else []
         command += ["bench", "--concurrency", str(point.clients), "--value-size", str(point.value_size),
                     "--keys", str(keys)]

@@ -21,7 +21,7 @@ import time
 from typing import Any, NamedTuple
 
 sys.dont_write_bytecode = True
-from processes import Flotilla, run_client, usage_of, wait_until_quiet  # noqa: E402
+from processes import Flotilla, usage_of, wait_until_quiet  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
 GROUP_BY = """query --prefix order/ --group-by "value->>'country'" --count --sum "value->>'total'" """
@@ -74,7 +74,7 @@ def measure(cluster: Flotilla, cli: list[str], case: str) -> Cost:
 
 def p99_of_gets(cluster: Flotilla, beside: str) -> Any:
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        gets = pool.submit(run_client, [*cluster.cli, *GETS])
+        gets = pool.submit(cluster.cli, *GETS)
         while beside and not gets.done():
             subprocess.run(beside, shell=True, check=True, stdout=subprocess.DEVNULL)
     return gets.result()["p99_us"] / 1000
@@ -102,7 +102,6 @@ def report(cluster: Flotilla, cli: list[str], values: int, cases: dict[str, str]
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", type=pathlib.Path, default=HERE.parents[1] / "build")
-    parser.add_argument("--port-base", type=int, default=28379)
     parser.add_argument("--values", type=int, default=1_000_000)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--transactional", action="store_true")
@@ -110,11 +109,9 @@ def main() -> None:
     subprocess.run([HERE.parents[1] / "deploy/install-packages", "bench"], check=True, stdout=sys.stderr)
     with tempfile.TemporaryDirectory(prefix="flotilla-query-bench.") as work:
         options.work = pathlib.Path(work)
-        cluster = Flotilla(options)
-        cli = [word for word in cluster.cli if word != "--json"] + ["--transactional"] * options.transactional
-        try:
-            cluster.start()
-            run_client([*cluster.cli, "bench", "--workload", "load"])
+        with Flotilla(options) as cluster:
+            cli = cluster.command() + ["--transactional"] * options.transactional
+            cluster.cli("bench", "--workload", "load")
             print("| case | values | seconds | CPU, µs/value | network, bytes/value | client, MiB | servers, MiB |\n"
                   "|---|--:|--:|--:|--:|--:|--:|")
             load(cluster, cli, 0, options.values)
@@ -125,8 +122,6 @@ def main() -> None:
             # It comes last, because it fills the block caches.
             print()
             report(cluster, cli, 10 * options.values, {"kv dump": DUMP}, options.rounds)
-        finally:
-            cluster.stop()
 
 
 if __name__ == "__main__":

@@ -21,10 +21,11 @@ import time
 from typing import Any
 
 sys.dont_write_bytecode = True
-from processes import Flotilla, run_client, wait_until_quiet  # noqa: E402
+from processes import Flotilla, wait_until_quiet  # noqa: E402
 
 LONG_SCAN_BYTES = 200 << 20
 VALUE_BYTES = 1024
+FLAGS_OF_UP = {"turns": ["--store-flag=--region-split-size=1GiB", "--store-flag=--split.busy-cpu=100"]}
 
 
 def summary(seconds: list[float]) -> str:
@@ -32,8 +33,7 @@ def summary(seconds: list[float]) -> str:
 
 
 def queue(cluster: Flotilla) -> None:
-    cluster.start()
-    server = http.client.HTTPConnection("127.0.0.1", cluster.port + 100, timeout=60)
+    server = http.client.HTTPConnection("127.0.0.1", cluster.base + 100, timeout=60)
 
     def call(method: str, path: str, body: str = "") -> float:
         start = time.monotonic()
@@ -83,12 +83,11 @@ def raw_scan(address: str, region: dict[str, Any], limit: int) -> float:
 
 
 def turns(cluster: Flotilla) -> None:
-    cluster.start("--store-flag=--region-split-size=1GiB", "--store-flag=--split.busy-cpu=100")
     keys = LONG_SCAN_BYTES // VALUE_BYTES
-    run_client([*cluster.cli, "bench", "--workload", "load", "--keys", keys, "--value-size", VALUE_BYTES])
+    cluster.cli("bench", "--workload", "load", "--keys", keys, "--value-size", VALUE_BYTES)
     wait_until_quiet(cluster.pids())
-    region = max(run_client([*cluster.cli, "region", "list"])["regions"], key=lambda one: one.get("approximate_bytes", 0))
-    stores = run_client([*cluster.cli, "store", "list"])["stores"]
+    region = max(cluster.cli("region", "list")["regions"], key=lambda one: one.get("approximate_bytes", 0))
+    stores = cluster.cli("store", "list")["stores"]
     address = next(store["address"] for store in stores if store["id"] == region["leader_store"])
     print(f"100 rows, alone: {summary([raw_scan(address, region, 100) for _ in range(100)])}", flush=True)
     is_over = threading.Event()
@@ -118,17 +117,13 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", type=pathlib.Path, default=pathlib.Path(__file__).resolve().parents[2] / "build")
     parser.add_argument("--parts", nargs="+", choices=parts, default=list(parts))
-    parser.add_argument("--port-base", type=int, default=27379)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="range-reads.", dir="/var/tmp") as work:
         options.work = pathlib.Path(work)
         for name in options.parts:
-            cluster = Flotilla(options)
-            try:
+            with Flotilla(options, *FLAGS_OF_UP.get(name, [])) as cluster:
                 parts[name](cluster)
-            finally:
-                cluster.stop()
-                shutil.rmtree(cluster.data, ignore_errors=True)
+            shutil.rmtree(cluster.data)
 
 
 if __name__ == "__main__":

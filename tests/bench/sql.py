@@ -35,31 +35,30 @@ if shutil.which("dqlite-benchmark"):
 
 
 def prepare(cluster: Flotilla, rows: int) -> None:
-    cluster.start()
-    run_client([*cluster.cli, "bench", "--workload", "load", "--keys", rows, "--concurrency", 256])
-    run_client([*cluster.cli, "bench", "--workload", "bank", "--key-prefix", "bank/", "--count", 1, "--keep"])
+    cluster.cli("bench", "--workload", "load", "--keys", rows, "--concurrency", 256)
+    cluster.cli("bench", "--workload", "bank", "--key-prefix", "bank/", "--count", 1, "--keep")
     fill = f"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows}) " \
            "INSERT INTO t(v) SELECT hex(randomblob(64)) FROM n;"
     for name, times in ("small", 1), ("large", 10):
-        run_client([*cluster.cli, "db", "create", name])
-        run_client([*cluster.cli, "sql", "--db", name, "CREATE TABLE t(id INTEGER PRIMARY KEY, v TEXT);" + fill * times])
+        cluster.cli("db", "create", name)
+        cluster.cli("sql", "--db", name, "CREATE TABLE t(id INTEGER PRIMARY KEY, v TEXT);" + fill * times)
 
 
 def command(cluster: Flotilla, load: str, connections: int, database: str, rows: int, seconds: int) -> list[object]:
     if load == "bank":
-        return [*cluster.cli, "bench", "--workload", "bank", "--key-prefix", "bank/", "--no-load", "--concurrency", connections,
-                "--duration", f"{seconds}s"]
+        return [*cluster.command("--json"), "bench", "--workload", "bank", "--key-prefix", "bank/", "--no-load",
+                "--concurrency", connections, "--duration", f"{seconds}s"]
     return ["wrk", "--threads", 1, "--connections", connections, "--duration", f"{seconds}s", "--script", HERE / "sql.lua",
-            f"http://127.0.0.1:{cluster.port + 100}", "--", load, database, rows * (10 if database == "large" else 1)]
+            f"http://127.0.0.1:{cluster.base + 100}", "--", load, database, rows * (10 if database == "large" else 1)]
 
 
-def measure_dqlite(workers: int, options: argparse.Namespace) -> tuple[float, ...]:
+def measure_dqlite(cluster: Flotilla, workers: int, options: argparse.Namespace) -> tuple[float, ...]:
     """Its CPU time includes that of its start, and of its clients, which run in the first node."""
-    nodes = [f"127.0.0.1:{options.port_base + 700 + i}" for i in range(3)]
+    nodes = [f"127.0.0.1:{cluster.base + offset}" for offset in cluster.SPARE_PORTS[:3]]
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     with tempfile.TemporaryDirectory(dir=options.work) as directory:
         def start(*words: object) -> "subprocess.Popen[bytes]":
-            return subprocess.Popen(["dqlite-benchmark", "--dir", directory, *map(str, words)], stdout=subprocess.DEVNULL)
+            return cluster.spawn_program("dqlite-benchmark", "--dir", directory, *words, stdout=subprocess.DEVNULL)
 
         driver = start("--db", nodes[0], "--driver", "--cluster", ",".join(nodes), "--duration", options.seconds,
                        "--workers", workers, "--value-size", 128)
@@ -79,7 +78,7 @@ def measure(cluster: Flotilla, load: str, connections: int, database: str, optio
     pids = cluster.pids() + pids_of("flotilla", cluster.data)
     wait_until_quiet(pids)
     if load == "dqlite":
-        return measure_dqlite(connections, options)
+        return measure_dqlite(cluster, connections, options)
     run_client(command(cluster, load, connections, database, options.rows, options.warm_up))
     before = usage_of(pids)
     result = run_client(command(cluster, load, connections, database, options.rows, options.seconds))
@@ -92,7 +91,6 @@ def measure(cluster: Flotilla, load: str, connections: int, database: str, optio
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", type=pathlib.Path, default=HERE.parents[1] / "build")
-    parser.add_argument("--port-base", type=int, default=28379)
     parser.add_argument("--rows", type=int, default=100_000)
     parser.add_argument("--warm-up", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=5)
@@ -101,13 +99,10 @@ def main() -> None:
     subprocess.run([HERE.parents[1] / "deploy/install-packages", "bench"], check=True, stdout=sys.stderr)
     with tempfile.TemporaryDirectory(prefix="flotilla-sql-bench.") as work:
         options.work = pathlib.Path(work)
-        cluster = Flotilla(options)
-        try:
+        with Flotilla(options) as cluster:
             prepare(cluster, options.rows)
             rounds = [{name: measure(cluster, load, connections, database, options)
                        for name, load, connections, database, _ in CASES} for _ in range(options.rounds)]
-        finally:
-            cluster.stop()
     medians = {name: sorted(one[name] for one in rounds)[len(rounds) // 2] for name, *_ in CASES}
     print("| case | ops/s | ratio | servers' CPU, µs/op | dirtied file pages, bytes/op |\n|---|--:|---|--:|--:|")
     for name, *_, beside in CASES:

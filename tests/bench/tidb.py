@@ -21,10 +21,10 @@ from typing import Callable, Sequence
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "interop/tidb"))
-import harness  # noqa: E402
+import tidb_server  # noqa: E402
 import loads  # noqa: E402
 from disturbances import beside  # noqa: E402
-from harness import TiDB  # noqa: E402
+from tidb_server import TiDB  # noqa: E402
 from processes import usage_of, wait_until_quiet  # noqa: E402
 
 MIB = 1 << 20
@@ -106,7 +106,7 @@ def oltp(ours: TiDB, theirs: TiDB, options: argparse.Namespace) -> None:
               f"| {1e6 * tidb_cpu:,.0f} | {1e6 * embedded_cpu:,.0f} |")
 
 
-def fill(sql: harness.Connection, rows: int) -> str:
+def fill(sql: tidb_server.Connection, rows: int) -> str:
     """A table of rows with about 120 bytes, unless an earlier run has made it."""
     table, step = f"scan_{rows}", 10_000
     sql.run(f"create table if not exists {table} (n int primary key, k int, c varchar(120))",
@@ -165,7 +165,7 @@ def scan(tidb: TiDB, _: TiDB, options: argparse.Namespace) -> None:
 
 def main() -> None:
     parts = {"tpch": tpch, "oltp": oltp, "scan": scan}
-    parser = harness.parser_for(__doc__, 28600)
+    parser = tidb_server.parser_for(__doc__)
     parser.add_argument("parts", nargs="*", default=list(parts), help="all, if none is named")
     parser.add_argument("--scale", type=float, default=0.05, help="of TPC-H, from 0.001 to 1")
     parser.add_argument("--rows", type=int, default=20_000, help="of each of sysbench's two tables")
@@ -177,8 +177,8 @@ def main() -> None:
     options = parser.parse_args()
     if not set(options.parts) <= set(parts):
         parser.error(f"the parts are {', '.join(parts)}")
-    with harness.workspace(options) as folder, harness.under_test(options, folder, stores=3) as ours, \
-            harness.embedded(options, folder) as theirs:
+    with tidb_server.workspace(options) as folder, tidb_server.under_test(options, folder, stores=3) as ours, \
+            tidb_server.embedded(folder) as theirs:
         for name in options.parts:
             parts[name](ours, theirs, options)
             print(flush=True)

@@ -48,13 +48,10 @@ def groups(options):
 
 def measure_group(loads, cases, options):
     """{case: (operations a second, p50 in us, CPU in us an operation)}"""
-    cluster = Flotilla(options)
-    bench = [cluster.program, "--pd", f"127.0.0.1:{cluster.port}", "--json", "bench",
-             "--concurrency", options.clients, "--value-size", options.value_size]
     rounds = {case: [] for case in cases}
-    try:
-        # Only some cases would be split, after ten busy seconds, and be compared with others in one region.
-        cluster.start("--store-flag=--split.hot-requests=0", "--store-flag=--split.hot-bytes=0")
+    # Only some cases would be split, after ten busy seconds, and be compared with others in one region.
+    with Flotilla(options, "--store-flag=--split.hot-requests=0", "--store-flag=--split.hot-bytes=0") as cluster:
+        bench = cluster.command("--json", "bench", "--concurrency", options.clients, "--value-size", options.value_size)
         for load in loads:
             run_client([*bench, "--workload", "load", *load])
         wait_until_quiet(cluster.pids())
@@ -72,9 +69,7 @@ def measure_group(loads, cases, options):
                 if modes.get("1pc", 0) < answer.get("commits", 0):
                     print(f"txn_cost: {case}: not all commits were 1PC: {modes}", file=sys.stderr)
                 rounds[case].append((answer["per_second"], answer["p50_us"], 1e6 * cpu / answer["operations"]))
-    finally:
-        cluster.stop()
-        shutil.rmtree(cluster.data, ignore_errors=True)
+    shutil.rmtree(cluster.data)
     return {case: [statistics.median(column) for column in zip(*figures[1:])] for case, figures in rounds.items()}
 
 
@@ -90,7 +85,6 @@ def main():
     parser.add_argument("--clients", type=int, default=64, help="operations in flight")
     parser.add_argument("--seconds", type=int, default=3)
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--port-base", type=int, default=27379)
     options = parser.parse_args()
     lines = [f"Machine: {machine()}.", "",
              f"Command: `tests/bench/txn_cost.py{''.join(f' {word}' for word in sys.argv[1:])}`; {options.clients} in"

@@ -16,5 +16,6 @@ string(JOIN " " sanitize_flags ${FLOTILLA_SANITIZE_FLAGS})
 add_test(NAME client_package_test
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/package_test.py ${CMAKE_BINARY_DIR}
     ${CMAKE_CURRENT_BINARY_DIR}/package ${sanitize_flags})
-set_tests_properties(client_package_test PROPERTIES LABELS slow TIMEOUT 1800
+# It compiles several projects, each within a limit of time, and needs all processors for that.
+set_tests_properties(client_package_test PROPERTIES LABELS "slow;alone" RUN_SERIAL ON TIMEOUT 1800
   ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;FLOTILLA_CXX=${CMAKE_CXX_COMPILER}")

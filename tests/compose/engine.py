@@ -3,11 +3,14 @@ import json
 import os
 import pathlib
 import subprocess
+import sys
 import time
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+import harness  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("FLOTILLA_BUILD_DIR", ROOT / "build"))
-PATIENCE = 120
 
 
 def run(*command, **options):
@@ -23,14 +26,11 @@ def inspect(thing):
     return json.loads(run("docker", "inspect", thing))[0]
 
 
-def await_that(what, condition, patience=PATIENCE):
+def await_that(what, condition, patience=harness.PATIENCE):
     """The seconds that it took."""
     began = time.monotonic()
-    while time.monotonic() < began + patience:
-        if condition():
-            return time.monotonic() - began
-        time.sleep(0.5)
-    raise AssertionError(f"not within {patience} s: {what}")
+    harness.await_that(what, condition, patience)
+    return time.monotonic() - began
 
 
 def make_package():

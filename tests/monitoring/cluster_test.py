@@ -5,115 +5,67 @@ usage: cluster_test.py BIN     the folder with flotilla, flotilla-pd and flotill
 
 Prometheus watches the cluster by deploy/monitoring's own configuration, every second and with static addresses.
 """
-import contextlib
 import json
-import os
 import pathlib
 import re
 import shutil
-import socket
 import ssl
 import subprocess
 import sys
-import tempfile
-import time
 import unittest
 import urllib.error
 import urllib.parse
 import urllib.request
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import ROOT, Cluster, CommandError, await_that, main  # noqa: E402
+
 MONITORING = ROOT / "deploy" / "monitoring"
 CONSOLE_LIBRARIES = "/usr/share/doc/prometheus/examples/console_libraries"  # Of Debian's package.
-PATIENCE = 60
 # That the machine has little room left, or is slow, is no fault of the cluster's.
 NOT_OURS = {"FlotillaDiskFilling", "FlotillaDiskSlow", "FlotillaCommandsSlow"}
 
 
-def free_ports():
-    """The base of a block of ports, below those of outgoing connections."""
-    for base in range(25_000, 32_000, 300):
-        with contextlib.ExitStack() as stack:
-            try:
-                for offset in (0, 100, 101, 102, 103, 201, 202, 203, 251, 299):
-                    taken = stack.enter_context(socket.socket())
-                    taken.bind(("127.0.0.1", base + offset))
-                return base
-            except OSError:
-                continue
-    raise RuntimeError("no free block of ports")
-
-
-def await_that(condition):
-    """What `condition` says in the end."""
-    deadline = time.monotonic() + PATIENCE
-    while not (said := condition()) and time.monotonic() < deadline:
-        time.sleep(0.2)
-    return said
-
-
-class Cluster:
+class WatchedCluster(Cluster):
     """Three stores, a PD member and the web server, with TLS, a client that writes and reads, and Prometheus."""
 
     def __init__(self, programs):
-        self.flotilla = str(programs / "flotilla")
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="flotilla-monitoring-"))
-        base = free_ports()
-        self.pd, self.prometheus = f"127.0.0.1:{base}", f"127.0.0.1:{base + 299}"
-        self.pd_status = f"127.0.0.1:{base + 251}"
-        self.stores = [f"127.0.0.1:{base + 200 + i}" for i in (1, 2, 3)]
-        self.web = f"127.0.0.1:{base + 100}"
-        self.port_base = base
-        self.certs = self.folder / "certs"
-        self.environment = None
-        self.tls = None
-        self.running = []
+        # The limit is so low that some requests are slow.
+        super().__init__(stores=3, tls=True, web=True, flags=["--store-flag=--log.slow-requests=1ms"], programs=programs)
 
-    def start(self):
-        self.run("cert", "--dir", str(self.certs))
-        ca, cert, key = (str(self.certs / name) for name in ("ca.pem", "admin.pem", "admin-key.pem"))
-        self.environment = os.environ | {"FLOTILLA_CA": ca, "FLOTILLA_CERT": cert, "FLOTILLA_KEY": key}
-        self.tls = ssl.create_default_context(cafile=ca)
-        self.tls.load_cert_chain(cert, key)
-        # So low that some requests are slow.
-        self.run("up", "--data", str(self.folder / "data"), "--stores", "3", "--pds", "1", "--port-base",
-                 str(self.port_base), "--certs", str(self.certs), "--detach", "--store-flag=--log.slow-requests=1ms")
+    def prepare(self):
+        self.pd_status, *self.store_statuses = (f"127.0.0.1:{server.status_port}" for server in self.pds + self.stores)
+        self.web, self.prometheus = f"127.0.0.1:{self.base + 100}", f"127.0.0.1:{self.base + self.SPARE_PORTS[0]}"
+        self.tls = ssl.create_default_context(cafile=self.certs / "ca.pem")
+        self.tls.load_cert_chain(self.certs / "admin.pem", self.certs / "admin-key.pem")
+        # Tests compare several answers about the same region, so it must not merge in between.
+        self.run("config", "set", "schedule.merge-regions=false")
         self.run("region", "split", "bench", "m")
         self.run("feed", "create", "indexer")
-        self.run("backup", "schedule", "set", str(self.folder / "backups"))
-        self.spawn(self.flotilla, "--pd", self.pd, "bench", "--workload", "mixed", "--keys", "5000", "--rate", "400",
-                   "--duration", "10m")
+        self.run("backup", "schedule", "set", self.directory / "backups")
+        self.spawn("bench", "--workload", "mixed", "--keys", "5000", "--rate", "400", "--duration", "10m",
+                   stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.watch()
-        if not await_that(self.is_watched):
-            raise RuntimeError((self.folder / "prometheus.log").read_text())
-
-    def run(self, *arguments):
-        made = subprocess.run([self.flotilla, "--pd", self.pd, *arguments], capture_output=True, text=True, check=False,
-                              env=self.environment)
-        if made.returncode != 0:
-            raise RuntimeError(f"flotilla {' '.join(arguments)}: {made.stdout}{made.stderr}")
-        return made.stdout
-
-    def spawn(self, *command):
-        with open(self.folder / f"{pathlib.Path(command[0]).name}.log", "wb") as log:
-            self.running.append(subprocess.Popen(command, stdout=log, stderr=log, env=self.environment))
+        await_that(lambda: f"Prometheus watches all servers:\n{(self.directory / 'prometheus.log').read_text()}",
+                   self.is_watched, despite=(OSError,))
 
     def watch(self):
-        shutil.copy(MONITORING / "rules.yml", self.folder)
-        token = self.run("web", "token", "create", "prometheus", "--role", "read", f"--tokens={self.folder}/data/web/tokens")
-        (self.folder / "prometheus-token").write_text(token)
-        addresses = {"20180": self.stores, "2381": [self.pd_status], "8379": [self.web]}
+        shutil.copy(MONITORING / "rules.yml", self.directory)
+        token = self.run("web", "token", "create", "prometheus", "--role", "read", "--tokens", self.data / "web/tokens")
+        (self.directory / "prometheus-token").write_text(token.stdout)
+        addresses = {"20180": self.store_statuses, "2381": [self.pd_status], "8379": [self.web]}
         files = {"ca_file": "ca.pem", "cert_file": "client.pem", "key_file": "client-key.pem"}
         tls = json.dumps({option: str(self.certs / name) for option, name in files.items()})
         text = re.sub(r"dns_sd_configs:\n +- names: .*\n +type: A\n +port: (\d+)",
                       lambda port: f"static_configs: [{{targets: {json.dumps(addresses[port.group(1)])}}}]\n"
                                    f"    scheme: {'http' if port.group(1) == '8379' else 'https'}\n    tls_config: {tls}",
-                      (MONITORING / "prometheus.yml").read_text().replace(" /web/", f" {self.folder}/"))
-        (self.folder / "prometheus.yml").write_text(re.sub(r"interval: \d+s", "interval: 1s", text))
-        self.spawn("prometheus", f"--config.file={self.folder}/prometheus.yml",
-                   f"--storage.tsdb.path={self.folder}/tsdb", f"--web.listen-address={self.prometheus}",
-                   f"--web.console.templates={MONITORING}/consoles", f"--web.console.libraries={CONSOLE_LIBRARIES}",
-                   "--log.level=warn")
+                      (MONITORING / "prometheus.yml").read_text().replace(" /web/", f" {self.directory}/"))
+        (self.directory / "prometheus.yml").write_text(re.sub(r"interval: \d+s", "interval: 1s", text))
+        with (self.directory / "prometheus.log").open("wb") as log:
+            self.spawn_program("prometheus", f"--config.file={self.directory}/prometheus.yml",
+                               f"--storage.tsdb.path={self.directory}/tsdb", f"--web.listen-address={self.prometheus}",
+                               f"--web.console.templates={MONITORING}/consoles", f"--web.console.libraries={CONSOLE_LIBRARIES}",
+                               "--log.level=warn", stdout=log, stderr=log)
 
     def ask(self, address, path, body=None, method=None):
         """(status, text)"""
@@ -127,9 +79,8 @@ class Cluster:
 
     def is_watched(self):
         """Three stores, asked for themselves and for their regions, PD and the web server."""
-        with contextlib.suppress(OSError):  # Prometheus is about to start; it listens before it answers queries.
-            return self.ask(self.prometheus, "/-/ready")[0] == 200 and len(self.query("up == 1")) == 8
-        return False
+        # Prometheus listens before it answers queries.
+        return self.ask(self.prometheus, "/-/ready")[0] == 200 and len(self.query("up == 1")) == 8
 
     def query(self, expression):
         """The values, without those that are none."""
@@ -138,22 +89,13 @@ class Cluster:
             raise RuntimeError(f"{expression}: {text}")
         return [sample["value"][1] for sample in json.loads(text)["data"]["result"] if sample["value"][1] != "NaN"]
 
-    def stop(self):
-        for process in self.running:
-            process.kill()
-            process.wait()
-        subprocess.run([self.flotilla, "down", "--data", str(self.folder / "data")], capture_output=True, check=False)
-        shutil.rmtree(self.folder)
-
 
 class ClusterTest(unittest.TestCase):
     programs = None
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(cls.programs)
-        cls.addClassCleanup(cls.cluster.stop)
-        cls.cluster.start()
+        cls.cluster = cls.enterClassContext(WatchedCluster(cls.programs))
 
     def ask(self, *request):
         return self.cluster.ask(*request)
@@ -165,18 +107,17 @@ class ClusterTest(unittest.TestCase):
 
     def led_region(self):
         """The page of a region, from the store that leads it; of one that clients write to."""
-        for store in self.cluster.stores:
+        for store in self.cluster.store_statuses:
             for region in self.get_json(store, "/debug/regions"):
                 if region["leader_peer_id"] == region["peer_id"]:
                     shown = self.get_json(store, f"/debug/region/{region['id']}")
-                    if shown["traffic"]["written_keys"] > 0:
+                    # The leadership may have moved since the list was made.
+                    if shown["raft"]["role"] == "leader" and shown["traffic"]["written_keys"] > 0:
                         return shown
         return None
 
     def await_led_region(self):
-        shown = await_that(self.led_region)
-        self.assertIsNotNone(shown)
-        return shown
+        return await_that("a leader reports writes", self.led_region)
 
     # --- Dashboards and alerts ------------------------------------------------------------------------------------
 
@@ -196,7 +137,7 @@ class ClusterTest(unittest.TestCase):
             empty[:] = [query for query in empty if not self.cluster.query(query[-1])]
             return not empty
 
-        self.assertTrue(await_that(all_have_data), "\n".join(map(str, empty)))
+        await_that(lambda: "\n".join(["these have data:", *map(str, empty)]), all_have_data)
 
     def test_every_panel_has_data(self):
         self.await_data(self.queries(str(self.await_led_region()["id"])))
@@ -219,9 +160,9 @@ class ClusterTest(unittest.TestCase):
         texts.append((MONITORING / "rules.yml").read_text())
         named = {name for text in texts for name in re.findall(r"\b(?:flotilla|process)_\w+", text)}
         exported = set()
-        for address in (*self.cluster.stores, self.cluster.pd_status):
+        for address in (*self.cluster.store_statuses, self.cluster.pd_status):
             exported.update(re.findall(r"^(\w+)", self.ask(address, "/metrics")[1], re.MULTILINE))
-        for store in self.cluster.stores:
+        for store in self.cluster.store_statuses:
             exported.update(re.findall(r"^(\w+)", self.ask(store, "/metrics/regions")[1], re.MULTILINE))
         exported.update(name for name in named if self.cluster.query(f'{name}{{job="flotilla-web"}}'))
         self.assertGreater(len(named), 50)
@@ -229,11 +170,13 @@ class ClusterTest(unittest.TestCase):
 
     def test_pd_makes_a_scheduled_backup_with_its_own_certificate(self):
         def last_run():
-            return json.loads(self.cluster.run("backup", "schedule", "list", "--json"))["schedules"][0]["last_run"]
+            return self.cluster.cli("backup", "schedule", "list")["schedules"][0]["last_run"]
 
-        self.assertEqual(await_that(last_run)["error"], "")
-        self.assertTrue(await_that(lambda: self.cluster.query("flotilla_pd_backup_age_seconds")))
-        self.assertIn("last backup", self.cluster.run("status"))
+        self.assertEqual(await_that("the schedule runs", last_run)["error"], "")
+        await_that("PD exports the age of the backup", lambda: self.cluster.query("flotilla_pd_backup_age_seconds"))
+        # On a busy machine, the cluster can be unhealthy for a moment.
+        status = await_that("the cluster is healthy", lambda: self.cluster.run("status"), despite=(CommandError,))
+        self.assertIn("last backup", status.stdout)
 
     def test_no_alert_is_pending_on_a_healthy_cluster(self):
         def alerts():
@@ -241,15 +184,14 @@ class ClusterTest(unittest.TestCase):
             return {alert["labels"]["alertname"] for alert in found} - NOT_OURS
 
         # What the start has left goes by.
-        self.assertTrue(await_that(lambda: not alerts()), alerts())
+        await_that(lambda: f"the end of {alerts()}", lambda: not alerts())
 
     # --- Status pages of stores -----------------------------------------------------------------------------------
 
     def test_a_store_is_healthy_and_ready(self):
-        for store in self.cluster.stores:
+        for store in self.cluster.store_statuses:
             self.assertEqual(self.get_json(store, "/health"), {"health": "serving"})
-            self.assertTrue(await_that(lambda address=store: self.ask(address, "/ready")[0] == 200),
-                            self.ask(store, "/ready"))
+            await_that(lambda: f"it is ready: {self.ask(store, '/ready')}", lambda: self.ask(store, "/ready")[0] == 200)
             self.assertTrue(self.get_json(store, "/status")["serving"])
             self.assertEqual(self.get_json(store, "/config")["storage"]["api-version"], 2)
 
@@ -259,10 +201,10 @@ class ClusterTest(unittest.TestCase):
         self.assertGreaterEqual(len(shown["raft"]["progress"]), 3)
         self.assertGreaterEqual(shown["raft"]["last_index"], shown["raft"]["applied_index"])
         self.assertIn("pending_proposals", shown["queues"])
-        self.assertEqual(self.ask(self.cluster.stores[0], "/debug/region/987654")[0], 404)
+        self.assertEqual(self.ask(self.cluster.store_statuses[0], "/debug/region/987654")[0], 404)
 
     def test_the_log_level_changes_at_run_time(self):
-        for address, path in ((self.cluster.stores[0], "/log-level"), (self.cluster.pd_status, "/pd/api/v1/admin/log")):
+        for address, path in ((self.cluster.store_statuses[0], "/log-level"), (self.cluster.pd_status, "/pd/api/v1/admin/log")):
             self.assertEqual(self.get_json(address, path), {"log_level": "info"})
             status, text = self.ask(address, path, b'"debug"', "POST")
             self.assertEqual((status, json.loads(text)), (200, {"log_level": "debug"}))
@@ -274,8 +216,7 @@ class ClusterTest(unittest.TestCase):
     def test_slow_writes_are_logged_with_their_time_by_stage(self):
         line = re.compile(r"slow: region \d+: a write took [\d.]+ s: [\d.]+ s until it was proposed, "
                           r"[\d.]+ s until it was committed, [\d.]+ s until it was applied")
-        logs = [self.cluster.folder / "data" / "logs" / f"store-{i}.log" for i in (1, 2, 3)]
-        self.assertTrue(await_that(lambda: any(line.search(log.read_text()) for log in logs)))
+        await_that("a slow write is logged", lambda: any(line.search(store.log.read_text()) for store in self.cluster.stores))
 
     # --- PD's API, in the forms of its tools ----------------------------------------------------------------------
 
@@ -325,4 +266,4 @@ class ClusterTest(unittest.TestCase):
 
 if __name__ == "__main__":
     ClusterTest.programs = pathlib.Path(sys.argv.pop(1))
-    unittest.main()
+    main()

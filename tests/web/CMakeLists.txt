@@ -18,14 +18,10 @@ flotilla_browser_test(web_console_outage_test console_outage_test.py DEPENDS flo
 flotilla_browser_test(web_console_backups_test console_backups_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_tutorial_test tutorial_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_query_test query_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
-# They look for free ports in the same range.
-set_tests_properties(web_query_test web_console_test web_console_size_test web_console_outage_test web_tutorial_test
-  web_console_backups_test PROPERTIES RESOURCE_LOCK console_ports)
 flotilla_browser_test(web_http_api_test http_api_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_watch_test watch_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 # The label keeps it from sanitized builds, whose extension the system's programs cannot load.
 flotilla_browser_test(web_sql_test sql_test.py DEPENDS flotilla flotilla-pd flotilla-store flotilla-sqlite LABELS slow measures)
-set_tests_properties(web_http_api_test web_watch_test web_sql_test PROPERTIES RESOURCE_LOCK http_api_ports)
 
 # The playground. Without the WebAssembly toolchain its tests fail, unless FLOTILLA_WASM is off.
 add_executable(playground-session playground_session.cc)

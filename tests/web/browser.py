@@ -28,6 +28,9 @@ import tempfile
 import time
 import unittest
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+import harness  # noqa: E402
+
 DEADLINE_S = 30
 POLL_S = 0.02
 FLAGS = [
@@ -360,7 +363,7 @@ class TestCase(unittest.TestCase):
         return page
 
 
-class Result(unittest.TextTestResult):
+class Result(harness.Result):
     def addFailure(self, test, err):
         super().addFailure(test, err)
         if shared_browser.cache_info().currsize:
@@ -369,14 +372,4 @@ class Result(unittest.TextTestResult):
 
 
 def main():
-    """Runs the program's cases and prints their count in GoogleTest's form, which tests/count_cases.py reads."""
-    # Lets atexit and class cleanups stop the processes that the test started.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
-    result = unittest.main(exit=False, testRunner=unittest.TextTestRunner(sys.stdout, verbosity=2, resultclass=Result)).result
-    failed = {getattr(test, "test_case", test).id() for test, _ in result.failures + result.errors}
-    print(f"[==========] Running {result.testsRun} tests")
-    print(f"[  PASSED  ] {max(0, result.testsRun - len(failed) - len(result.skipped))} tests")
-    for label, count in (("  FAILED  ", len(failed)), ("  SKIPPED ", len(result.skipped))):
-        if count:
-            print(f"[{label}] {count} tests")
-    sys.exit(0 if result.wasSuccessful() and result.testsRun else 1)
+    harness.main(result_class=Result)

@@ -3,7 +3,7 @@
 import shutil
 
 import browser
-from console_cluster import Cluster
+from console_cluster import ConsoleCluster
 from console_page import ClusterCase, screenshots
 
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -11,8 +11,7 @@ MARKUP = "<img src=x onerror=alert(1)>"
 
 class BackupsTest(ClusterCase):
     def test_the_page_follows_schedules_and_feeds(self):
-        self.cluster = cluster = Cluster(stores=1)
-        self.addCleanup(cluster.close)
+        self.cluster = cluster = self.enterContext(ConsoleCluster())
         page = self.view("backups")
         page.wait_text("[aria-label='Last backup']", "no backup yet")
         page.wait_text("[aria-label=Schedules] code", "flotilla backup schedule set")

@@ -2,14 +2,17 @@
 """The console while two of three stores are down, and its charts and pages for stores and transactions."""
 import json
 import os
-import signal
-import subprocess
+import pathlib
+import sys
 import urllib.error
 import urllib.request
 
 import browser
-from console_cluster import Cluster
+from console_cluster import ConsoleCluster
 from console_page import ClusterCase, model, screenshots
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import await_that  # noqa: E402
 
 MARKUP = "<img/src=x>"
 
@@ -17,14 +20,18 @@ MARKUP = "<img/src=x>"
 class OutageTest(ClusterCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(stores=3)
-        cls.addClassCleanup(cls.cluster.close)
+        cls.cluster = cls.enterClassContext(ConsoleCluster(stores=3))
         cls.cluster.cli("scheduler", "pause", "balance-leader")
         cls.cluster.cli("region", "split", "g", "p")
-        cls.addClassCleanup(cls.cluster.load("--keys", "50", "--rate", "100", "--key-prefix", "load"))
+        cls.cluster.load("--keys", "50", "--rate", "100", "--key-prefix", "load")
 
-    def run_cli(self, *words):
-        return subprocess.run([*self.cluster.command, *map(str, words)], capture_output=True, text=True, check=False)
+    def type_transaction(self, statements, *options):
+        """Only at a terminal does the command keep a transaction open between its statements."""
+        keyboard, terminal = os.openpty()
+        txn = self.cluster.spawn("--json", *options, "txn", stdin=terminal, stdout=terminal, stderr=terminal)
+        for cleanup in (lambda: os.close(keyboard), lambda: os.close(terminal), txn.wait, txn.kill):
+            self.addCleanup(cleanup)
+        os.write(keyboard, statements.encode())
 
     def test_charts_show_values_under_the_pointer_and_by_keyboard(self):
         page = self.view("overview")
@@ -55,14 +62,9 @@ class OutageTest(ClusterCase):
 
     def test_locks_their_transaction_and_gc_are_shown_to_readers_only(self):
         barrier = self.cluster.cli("gc", "barrier", "set", MARKUP)
-        # Only at a terminal does the command keep a transaction open between its statements.
-        keyboard, terminal = os.openpty()
-        txn = subprocess.Popen([*self.cluster.command, "txn"], stdin=terminal, stdout=terminal, stderr=terminal)
-        for cleanup in (lambda: os.close(keyboard), lambda: os.close(terminal), txn.wait, txn.kill):
-            self.addCleanup(cleanup)
-        os.write(keyboard, f"begin pessimistic\nget '{MARKUP}' other --for-update\n".encode())
+        self.type_transaction(f"begin pessimistic\nget '{MARKUP}' other --for-update\n")
         page = self.view("overview")
-        locks = page.until(lambda: (found := self.cluster.cli("lock", "list")["locks"])[1:] and found, "two locks")
+        locks = await_that("two locks", lambda: (found := self.cluster.cli("lock", "list")["locks"])[1:] and found)
         page.click("nav a", "Transactions")
         page.wait_text("[aria-label='Transactions with locks']", str(locks[0]["transaction"]))
         page.wait_text("[aria-label='Transactions with locks']", "running")
@@ -71,13 +73,9 @@ class OutageTest(ClusterCase):
         self.assertEqual(page.texts("main img"), [])
         screenshots(page, "transactions")
 
-        keyboard_of_tidb, terminal_of_tidb = os.openpty()
-        tidb = subprocess.Popen([*self.cluster.command, "--api-version", "1", "--hex", "txn"],
-                                stdin=terminal_of_tidb, stdout=terminal_of_tidb, stderr=terminal_of_tidb)
-        for cleanup in (lambda: os.close(keyboard_of_tidb), lambda: os.close(terminal_of_tidb), tidb.wait, tidb.kill):
-            self.addCleanup(cleanup)
-        os.write(keyboard_of_tidb, b"begin pessimistic\nget 7480000000000000685f728000000000000011 --for-update\n")
-        page.until(lambda: self.cluster.cli("--api-version", "1", "lock", "list")["locks"], "the lock of a row")
+        self.type_transaction("begin pessimistic\nget 7480000000000000685f728000000000000011 --for-update\n",
+                              "--api-version", "1", "--hex")
+        await_that("the lock of a row", lambda: self.cluster.cli("--api-version", "1", "lock", "list")["locks"])
         page.click(".plain a", "Show their locks")
         page.wait_text("[aria-label=Locks]", "table 104 row 17pessimistic")
 
@@ -95,20 +93,21 @@ class OutageTest(ClusterCase):
         page = self.view("overview")
         page.allow("status of (404|503|504)")
         page.wait_text("#health", "Healthy")
-        region, pids = self.cluster.cli("region", "key", "load"), self.cluster.stores()
+        region, stores = self.cluster.cli("region", "key", "load"), self.cluster.stores_by_id()
         survivor = region["leader_store"]
-        first, second = sorted(set(pids) - {survivor})
+        first, second = sorted(set(stores) - {survivor})
         try:
-            os.kill(pids[first], signal.SIGKILL)
+            stores[first].kill()
             page.wait_text("[data-key=Health]", "Degraded")
             transfer = ("region", "transfer-leader", region["id"], "--to", first)
-            page.until(lambda: "is unreachable" in self.run_cli(*transfer).stderr, "PD to refuse a transfer to the store")
+            await_that("PD refuses a transfer to the store",
+                       lambda: "is unreachable" in self.cluster.run("--json", *transfer, code=None).stderr)
             self.assertEqual(page.text("#outage"), "")
 
-            os.kill(pids[second], signal.SIGKILL)
+            stores[second].kill()
             page.wait_text("[data-key=Health]", "Unavailable")
             model(page, "model.samples.slice(-1).some((s) => s[1] + s[2] === 0 && s[5] === null && s[7] + s[8] > 0)")
-            status = json.loads(self.run_cli("status").stdout)
+            status = json.loads(self.cluster.run("--json", "status", code=None).stdout)
             self.assertEqual((status["available"], status["unavailable"]["stores"]), (False, [first, second]))
             for name, (selector, text) in {
                 "overview": ("[aria-label='Unavailable data']", "All transactional keys of keyspace DEFAULT"),
@@ -126,7 +125,7 @@ class OutageTest(ClusterCase):
                                  "all raw keys of keyspace DEFAULT.*Restart the stores.*systemctl restart flotilla-store")
                 page.screenshot("outage-" + name.split("?")[0].split("/")[0])
         finally:
-            self.cluster.up()
+            self.cluster.start()
         page.wait_text("#health", "Healthy")
         self.assertEqual(page.text("#outage"), "")
 

@@ -2,8 +2,6 @@
 import http.server
 import math
 import os
-import signal
-import subprocess
 
 import browser
 
@@ -61,15 +59,15 @@ class ClusterCase(browser.TestCase):
         return page
 
     def hang_and_move(self, page, region, target):
-        """Stops the store and moves a replica to it. None, and the store runs again, if PD missed its pings first."""
-        pid = self.cluster.stores()[target]
-        os.kill(pid, signal.SIGSTOP)
-        try:
-            return self.cluster.cli("region", "move", region["id"], "--from", region["leader_store"], "--to", target, "--no-wait")
-        except subprocess.CalledProcessError:
-            os.kill(pid, signal.SIGCONT)
+        """Stops the store and moves a replica to it. False, and the store runs again, if PD missed its pings first."""
+        store = self.cluster.stores_by_id()[target]
+        store.freeze()
+        moved = self.cluster.run("region", "move", region["id"], "--from", region["leader_store"], "--to", target, "--no-wait",
+                                 code=None)
+        if moved.returncode != 0:
+            store.thaw()
             page.wait_text("#health", "Healthy")
-            return None
+        return moved.returncode == 0
 
 
 class EmptyPage(http.server.BaseHTTPRequestHandler):

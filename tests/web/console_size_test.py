@@ -1,16 +1,18 @@
 #!/usr/bin/env python3
 """The console with 10,000 regions, and the size of its files."""
+import pathlib
 import unittest
 
 import browser
-from console_cluster import ROOT, Cluster
+from console_cluster import ConsoleCluster
 from console_page import ClusterCase, model, ring_point
+
+ASSETS = pathlib.Path(__file__).resolve().parents[2] / "client/web/assets"
 
 
 class ManyRegionsTest(ClusterCase):
     def test_ten_thousand_regions_are_drawn_zoomed_and_updated(self):
-        self.cluster = Cluster(stores=1)
-        self.addCleanup(self.cluster.close)
+        self.cluster = self.enterContext(ConsoleCluster())
         self.cluster.split(9999)
         page = self.view("ring?space=0&size=equal")
         page.wait_text(".count", "10,000 regions")
@@ -42,7 +44,7 @@ class ManyRegionsTest(ClusterCase):
 class AssetsTest(unittest.TestCase):
     def test_all_assets_stay_below_500_kb(self):
         """The WebAssembly core is generated, and so not among them."""
-        files = [file for file in (ROOT / "client" / "web" / "assets").rglob("*") if file.is_file()]
+        files = [file for file in ASSETS.rglob("*") if file.is_file()]
         self.assertIn("index.html", [file.name for file in files])
         self.assertLess(sum(file.stat().st_size for file in files), 500_000)
 

@@ -2,16 +2,19 @@
 """The console in Chromium, against real clusters. tests/client/web/cluster tests its backend, and
 tests/bench/console.py measures its speed."""
 import http.server
-import os
+import pathlib
 import re
-import signal
+import sys
 import threading
 import urllib.parse
 import urllib.request
 
 import browser
-from console_cluster import Cluster
+from console_cluster import ConsoleCluster
 from console_page import ClusterCase, EmptyPage, confirm, model, ring_point, screenshots, stop_clock, wait_for_dot_on_store
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import await_that  # noqa: E402
 
 MARKUP = "<img src=x onerror=alert(1)>"
 # Of a connection that the test breaks.
@@ -21,8 +24,7 @@ NETWORK_ERRORS = r"net::ERR_(CONNECTION_|INCOMPLETE_CHUNKED|EMPTY_RESPONSE)"
 class ConsoleTest(ClusterCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cluster = Cluster(stores=4)
-        cls.addClassCleanup(cluster.close)
+        cls.cluster = cluster = cls.enterClassContext(ConsoleCluster(stores=4))
         for scheduler in ("balance-leader", "balance-region", "balance-ring", "hot-region"):
             cluster.cli("scheduler", "pause", scheduler)
         cluster.cli("keyspace", "create", "hashed", "--partitioning", "hash", "--arcs", 4)
@@ -61,7 +63,7 @@ class ConsoleTest(ClusterCase):
         login.wait_text(".login", "Log in")
         expected = {"overview": "4 of 4", f"ring?region={region}": "leaders / replicas", "keys?q=fits": "0 entries",
                     "region": "Busiest first", "scheduling": "replica-checker", "settings": "schedule.max-replicas",
-                    f"store/{min(self.cluster.stores())}": "Errors by kind", "transactions": "Retention",
+                    f"store/{min(self.cluster.stores_by_id())}": "Errors by kind", "transactions": "Retention",
                     "backups": "no backup yet", "sql": "no tables yet", "sql?mode=keys": "Group by",
                     f"region/{region}": "Last index"}
         for width in (1280, 375):
@@ -114,7 +116,7 @@ class ConsoleTest(ClusterCase):
         store = next(peer["store"] for peer in region["peers"] if not peer["is_leader"])
         page = self.view("overview")
         page.wait_text("#health", "Healthy")
-        os.kill(self.cluster.stores()[store], signal.SIGKILL)
+        self.cluster.stores_by_id()[store].kill()
         try:
             page.wait_text(f"[aria-label=Stores] tr[data-key='{store}']", "unreachable")
             page.wait_text(".problem", f"Store {store} at 127.0.0.1")
@@ -127,7 +129,7 @@ class ConsoleTest(ClusterCase):
             page.wait_text("[aria-label='Planned operators']", "PD waits for the store to return for 30m")
             page.click("nav a", "Overview")
         finally:
-            self.cluster.up()
+            self.cluster.start()
         page.wait_text("#health", "Healthy")
         page.until(lambda: page.text(f"[aria-label=Stores] tr[data-key='{store}'] .badge") == "up", "the store to be up")
 
@@ -136,7 +138,7 @@ class ConsoleTest(ClusterCase):
         page.wait_text("#health", "Healthy")
         regions = model(page, "model.regions.filter((region) => region.space === 0)")
         region = regions[0]
-        (target,) = set(self.cluster.stores()) - set(region["stores"])
+        (target,) = set(self.cluster.stores_by_id()) - set(region["stores"])
         page.drag(ring_point(page, 0, len(regions)), page.center(f".node[data-store='{target}']"))
         page.wait_text("dialog .preview", f"Store {target} receives a snapshot")
         self.assertEqual(self.cluster.cli("operator", "list")["operators"], [])
@@ -172,9 +174,9 @@ class ConsoleTest(ClusterCase):
     def test_while_its_target_hangs_an_operator_is_blocked_and_can_be_cancelled(self):
         page = self.view("scheduling")
         page.wait_text("#health", "Healthy")
-        region, pids = self.region_of("q"), self.cluster.stores()
-        (target,) = set(pids) - {peer["store"] for peer in region["peers"]}
-        self.addCleanup(os.kill, pids[target], signal.SIGCONT)
+        region, stores = self.region_of("q"), self.cluster.stores_by_id()
+        (target,) = set(stores) - {peer["store"] for peer in region["peers"]}
+        self.addCleanup(stores[target].thaw)
         page.until(lambda: self.hang_and_move(page, region, target), "PD to start the move")
         row = page.wait_text(f"[aria-label='Running operators'] tr:has([href='#/region/{region['id']}'])",
                              f"blockedstore {target} does not answer")
@@ -199,7 +201,7 @@ class ConsoleTest(ClusterCase):
         page.press("Tab")
         page.press("Tab")
         page.press("Enter")
-        page.until(lambda: self.region_of("g")["leader_store"] == region["stores"][1], "the new leader")
+        await_that("the new leader", lambda: self.region_of("g")["leader_store"] == region["stores"][1])
 
     def test_splits_and_merges_are_animated_unless_motion_is_reduced(self):
         region = self.region_of("x")["id"]
@@ -335,7 +337,7 @@ class ConsoleTest(ClusterCase):
         for key in keys:
             self.http("PUT", f"raw/{(b'zz' + key).hex()}?hex", value.encode())
         self.cluster.cli("region", "split", "zz" + MARKUP + "\u202e")
-        self.cluster.cli("store", "label", min(self.cluster.stores()), f"<b>=\u202e{MARKUP}")
+        self.cluster.cli("store", "label", min(self.cluster.stores_by_id()), f"<b>=\u202e{MARKUP}")
         page = self.view("keys?q=zz")
         page.allow("status of 404")
         for shown in keys.values():
@@ -403,14 +405,14 @@ class ConsoleTest(ClusterCase):
 
     def test_the_page_reports_a_lost_cluster_and_its_return(self):
         page = self.view("overview")
-        pd = self.cluster.pids[f"127.0.0.1:{self.cluster.base}"]
-        os.kill(pd, signal.SIGSTOP)
+        (pd,) = self.cluster.pds
+        pd.freeze()
         try:
             page.wait_text("#banner", "The cluster is not reachable")
             page.wait_text("[data-key='Stores up']", "4 of 4PD members: 0 of 1")
             last_report = model(page, "model.status.pd_now_ms")
         finally:
-            os.kill(pd, signal.SIGCONT)
+            pd.thaw()
         model(page, f"model.status.pd_now_ms > {last_report}")
         page.wait_text("#health", "Healthy")
 

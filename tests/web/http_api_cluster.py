@@ -2,33 +2,16 @@
 import gzip
 import http.client
 import json
-import os
 import pathlib
 import re
-import socket
-import subprocess
-import tempfile
+import sys
 import time
 import urllib.parse
 
 import jsonschema
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-FLOTILLA = pathlib.Path(os.environ.get("FLOTILLA_BIN", ROOT / "build" / "bin")).resolve() / "flotilla"
-
-
-def free_port_base(stores):
-    """For `flotilla up`; below the ports that the system hands out."""
-    first = int(os.environ.get("FLOTILLA_PORT_BASE", 26000))
-    for base in range(first, first + 100, 2):
-        try:
-            for port in (base, *(base + offset + store for offset in (101, 201, 251) for store in range(stores))):
-                with socket.create_server(("127.0.0.1", port)):
-                    pass
-            return base
-        except OSError:
-            continue
-    raise RuntimeError("no free ports")
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, await_that  # noqa: E402
 
 
 class Events:
@@ -79,42 +62,18 @@ class Events:
         return events
 
 
-class Cluster:
-    """One PD member, stores and `flotilla web`."""
+class ApiCluster(Cluster):
+    def prepare(self):
+        self.serve_api()
 
-    def __init__(self, add_cleanup, *options, stores=1):
-        directory = tempfile.TemporaryDirectory(prefix="flotilla-http-api.")
-        add_cleanup(directory.cleanup)
-        self.directory = pathlib.Path(directory.name)
-        base = free_port_base(stores)
-        self.command = [FLOTILLA, "--pd", f"127.0.0.1:{base}", *options]
-        self.store_metrics = f"http://127.0.0.1:{base + 201}/metrics"
-        add_cleanup(subprocess.run, [FLOTILLA, "down", "--data", self.directory / "data"], capture_output=True)
-        self.starter = [FLOTILLA, *options, "--json", "up", "--stores", str(stores), "--pds", "1", "--no-web",
-                        "--data", self.directory / "data", "--port-base", str(base), "--detach"]
-        self.up()
-        self.serve(add_cleanup)
-
-    def up(self):
-        """Starts the servers that are not running."""
-        processes = json.loads(subprocess.check_output(self.starter))["processes"]
-        self.store_pids = [one["pid"] for one in processes if one["address"] != self.command[2]]
-
-    def serve(self, add_cleanup, *options, port=0):
-        """Starts the web server that gets all further requests."""
-        self.web = subprocess.Popen([*self.command, "--json", "web", "--listen", f"127.0.0.1:{port}", "--log-level", "error",
-                                     *options], stdout=subprocess.PIPE)
-        add_cleanup(self.web.communicate)
-        add_cleanup(self.web.terminate)
-        self.url = json.loads(self.web.stdout.readline())["url"].rstrip("/")
+    def serve_api(self, *options, port=0):
+        """Starts the web server that gets all further requests, and returns it."""
+        self.web = self.serve(*options, port=port)
+        self.url = self.web.url.rstrip("/")
         self.description = json.loads(self.exchange("GET", "/openapi.json").body)
         self.validated = set()
-        deadline = time.monotonic() + 30
-        while self.exchange("GET", "/ready").status != 200:
-            assert time.monotonic() < deadline, "the web server is not ready"
-
-    def cli(self, *words, stdin=None):
-        return subprocess.run([*self.command, *words], input=stdin, check=True, stdout=subprocess.PIPE).stdout
+        await_that("the web server is ready", lambda: self.exchange("GET", "/ready").status == 200)
+        return self.web
 
     def connect(self):
         return http.client.HTTPConnection(urllib.parse.urlsplit(self.url).netloc, timeout=60)

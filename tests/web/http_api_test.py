@@ -8,26 +8,18 @@ import copy
 import ctypes
 import gzip
 import json
-import os
 import pathlib
-import signal
-import time
+import sys
 import unittest
 import urllib.parse
 import zlib
 
-import browser
-import transcript
-from http_api_cluster import Cluster
+from http_api_cluster import ApiCluster
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import await_that, main, transcript  # noqa: E402
 
 SPACES = ("raw", "txn")
-
-
-def is_stopped(pid):
-    try:
-        return all("(stopped)" in status.read_text() for status in pathlib.Path(f"/proc/{pid}/task").glob("*/status"))
-    except (FileNotFoundError, ProcessLookupError):  # A thread has just ended.
-        return False
 
 
 def put(key, value, **more):
@@ -59,7 +51,7 @@ def in_parallel(count, function):
 class HttpApiTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(cls.addClassCleanup)
+        cls.cluster = cls.enterClassContext(ApiCluster())
         cls.cluster.cli("keyspace", "create", "ring", "--partitioning", "hash", "--arcs", "4")
         cls.cluster.cli("keyspace", "create", "copy")
         cls.cluster.cli("keyspace", "create", "past", "--history")
@@ -122,7 +114,7 @@ class HttpApiTest(unittest.TestCase):
         for target in targets:
             self.expect(204, "PUT", target, target.encode())
         self.assertEqual(tuple(self.expect(200, "GET", target).body.decode() for target in targets), targets)
-        self.assertEqual(self.cluster.cli("--keyspace", "ring", "kv", "get", "where").strip(), b"/raw/where?keyspace=ring")
+        self.assertEqual(self.cluster.run("--keyspace", "ring", "kv", "get", "where").stdout.strip(), "/raw/where?keyspace=ring")
         self.assertNotIn("key", self.expect_error(404, "nowhere", "GET", "/raw/where?keyspace=nowhere"))
         self.expect_error(409, "partitioned by hash", "GET", "/txn/where?keyspace=ring")
 
@@ -158,9 +150,7 @@ class HttpApiTest(unittest.TestCase):
         self.expect(204, "PUT", "/raw/lease", b"1", If_Match=tag)
         self.assertIsNone(ttl())
         self.expect(204, "PUT", "/raw/lease?ttl=1", b"1")
-        deadline = time.monotonic() + 30
-        while self.cluster.send("GET", "/raw/lease").status == 200:
-            self.assertLess(time.monotonic(), deadline)
+        await_that("the key expires", lambda: self.cluster.send("GET", "/raw/lease").status != 200, 30)
         self.expect(412, "PUT", "/raw/lease", b"2", If_Match=tag)
         self.expect(204, "PUT", "/raw/lease", b"2", If_None_Match="*")
 
@@ -205,28 +195,24 @@ class HttpApiTest(unittest.TestCase):
         self.expect_error(400, "another scan", "GET", f"/txn?cursor={cursor}&prefix=other")
         self.expect_error(400, "another scan", "GET", f"/txn?cursor={cursor}&reverse")
         self.expect_error(400, "in the future", "GET", f"/txn?cursor={shifted(cursor, 1)}")
+        self.cluster.cli("config", "set", "gc.notice=0s")
         self.cluster.cli("gc", "run")
         error = self.expect_error(410, "below the GC safe point", "GET", f"/txn?cursor={shifted(cursor, -1)}")
         self.assertEqual(error["code"], "OUT_OF_RANGE")
 
     def test_refusals_and_outages_match_the_description(self):
         tokens = self.cluster.directory / "tokens"
-        created = {role: self.cluster.cli("--json", "web", "token", "create", role, "--role", role, "--tokens", tokens)
+        created = {role: self.cluster.cli("web", "token", "create", role, "--role", role, "--tokens", tokens)
                    for role in ("read", "write")}
-        reader, writer = ({"Authorization": "Bearer " + json.loads(output)["token"]} for output in created.values())
+        reader, writer = ({"Authorization": "Bearer " + output["token"]} for output in created.values())
         self.cluster = copy.copy(self.cluster)
-        self.cluster.serve(self.addCleanup, "--tokens", tokens, "--timeout", "2s")
+        self.addCleanup(self.cluster.serve_api("--tokens", tokens, "--timeout", "2s").stop)
         self.expect_error(401, "requires a token", "GET", "/raw/guarded")
         self.expect_error(403, "requires the role write", "PUT", "/raw/guarded", b"1", **reader)
         # A write is undetermined only if it was sent, which takes an open connection.
-        deadline = time.monotonic() + 30
-        while self.cluster.send("PUT", "/raw/guarded", b"1", **writer).status != 204:
-            self.assertLess(time.monotonic(), deadline)
-        os.kill(self.cluster.store_pids[0], signal.SIGSTOP)
-        self.addCleanup(os.kill, self.cluster.store_pids[0], signal.SIGCONT)
-        # The signal stops the threads one after the other.
-        while not is_stopped(self.cluster.store_pids[0]):
-            self.assertLess(time.monotonic(), deadline)
+        await_that("a write succeeds", lambda: self.cluster.send("PUT", "/raw/guarded", b"1", **writer).status == 204)
+        self.addCleanup(self.cluster.stores[0].thaw)
+        self.cluster.stores[0].freeze()
         self.assertEqual(self.expect(504, "PUT", "/raw/guarded", b"2", **writer).json["error"]["code"], "UNDETERMINED")
         self.expect(503, "GET", "/raw/guarded", **reader)
 
@@ -334,11 +320,11 @@ class HttpApiTest(unittest.TestCase):
 
     def test_files_are_those_of_the_command_line(self):
         records = [{"key": "file/a", "value": "line\nbreak \u00e9"}, {"key_hex": b"file/\xff".hex(), "value_hex": "00ff"}]
-        self.cluster.cli("kv", "load", "-", "--format", "jsonl", stdin=lines(records))
+        self.cluster.cli("kv", "load", "-", "--format", "jsonl", stdin=lines(records).decode())
         exported = self.expect(200, "GET", "/export/raw?prefix=file/")
         self.assertEqual(exported.json, records)
-        self.cluster.cli("--keyspace", "copy", "kv", "load", "-", "--format", "jsonl", stdin=exported.body)
-        dumped = self.cluster.cli("--keyspace", "copy", "kv", "dump", "--format", "jsonl", "--prefix", "file/")
+        self.cluster.cli("--keyspace", "copy", "kv", "load", "-", "--format", "jsonl", stdin=exported.body.decode())
+        dumped = self.cluster.run("--keyspace", "copy", "kv", "dump", "--format", "jsonl", "--prefix", "file/").stdout.encode()
         self.assertEqual(dumped, exported.body)
         for path in ("txn?", "raw?keyspace=ring"):
             self.assertEqual(self.expect(200, "POST", f"/import/{path}", dumped + b" \t\n").json, {"written": 2})
@@ -410,14 +396,14 @@ class HttpApiTest(unittest.TestCase):
         self.assertEqual([result["value"] for result in read()], ["70", "110", "110", "110"])
 
     def test_api_v1(self):
-        self.cluster = Cluster(self.addCleanup, "--api-version", "1")
+        self.cluster = self.enterContext(ApiCluster(options=["--api-version", 1]))
         tag = self.expect(204, "PUT", "/raw/" + "k" * 8192, b"1").headers["ETag"]
         self.expect(204, "DELETE", "/raw/" + "k" * 8192, If_Match=tag)
         self.expect(200, "POST", "/import/raw", lines([{"key": "a", "value": "1"}, {"key": "b", "value": "2"}]))
         self.assertEqual(sum(self.scan("/raw?limit=1"), []), self.expect(200, "GET", "/export/raw").json)
-        self.assertEqual(self.cluster.cli("kv", "get", "b").strip(), b"2")
+        self.assertEqual(self.cluster.run("kv", "get", "b").stdout.strip(), "2")
         self.expect_error(409, "--transactional", "PUT", "/txn/a", b"1")
 
 
 if __name__ == "__main__":
-    browser.main()
+    main()

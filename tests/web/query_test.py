@@ -4,18 +4,19 @@ and tests/sim have the guards, the generated statements and the races."""
 import collections
 import concurrent.futures
 import json
-import os
-import signal
+import pathlib
 import subprocess
-import time
+import sys
 import urllib.error
 import urllib.request
 
 import browser
 import jsonschema
-import transcript
-from console_cluster import FLOTILLA, Cluster
+from console_cluster import ConsoleCluster
 from console_page import ClusterCase, screenshots
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import await_that, metrics, transcript  # noqa: E402
 
 ROWS = 60_000
 COUNTRY, TOTAL = "value->>'country'", "value->>'total'"
@@ -38,8 +39,7 @@ def expected_groups():
 class QueryCase(ClusterCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cluster = Cluster(stores=3)
-        cls.addClassCleanup(cluster.close)
+        cls.cluster = cluster = cls.enterClassContext(ConsoleCluster(stores=3))
         cluster.cli("keyspace", "create", "hashed", "--partitioning", "hash", "--arcs", 300)
         cluster.cli("region", "split", "sale/2", "sale/3")
         path = cluster.directory / "sales.tsv"
@@ -53,7 +53,7 @@ class QueryCase(ClusterCase):
         return [], ["--transactional"], ["--keyspace", "hashed"]
 
     def failure(self, *words):
-        done = subprocess.run([*self.cluster.command[:-1], "query", *words], capture_output=True, text=True, check=False)
+        done = self.cluster.run("query", *words, code=None)
         self.assertEqual(done.stdout, "")
         return done.returncode, done.stderr
 
@@ -66,21 +66,15 @@ class QueryCase(ClusterCase):
             with error:
                 return error.code, json.load(error)
 
-    def metric(self, name):
-        with urllib.request.urlopen(self.cluster.web.url + "metrics") as response:
-            return next(float(line.split()[1]) for line in response.read().decode().splitlines() if line.startswith(name + " "))
-
-    def until(self, condition):
-        deadline = time.monotonic() + 20
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
+    def await_queries(self, count):
+        await_that(f"{count} queries run", lambda: metrics(self.cluster.web.port)["flotilla_web_queries"] == count, 20)
 
 
 class QueryTest(QueryCase):
     def test_the_examples_of_the_manual(self):
         page = (transcript.DOCS / "using/queries.md").read_text()
         self.assertEqual(transcript.check(self, page, self.cluster.directory, URL=self.cluster.web.url.rstrip("/"),
-                                          PATH=f"{FLOTILLA.parent}:{os.environ['PATH']}", FLOTILLA_PD=self.cluster.command[2]), 7)
+                                          **self.cluster.shell_variables()), 7)
 
     def test_all_kinds_of_keys_give_the_same_groups(self):
         for options in self.kinds():
@@ -143,9 +137,9 @@ class QueryTest(QueryCase):
     def test_a_client_that_leaves_ends_its_query(self):
         body = {"map": "SELECT 1", "reduce": ENDLESS + "SELECT count(*) FROM n", "timeout_seconds": 3600}
         with subprocess.Popen(["curl", "-s", self.cluster.web.url + "query", "-d", json.dumps(body)]) as curl:
-            self.until(lambda: self.metric("flotilla_web_queries") == 1)
+            self.await_queries(1)
             curl.kill()
-        self.until(lambda: self.metric("flotilla_web_queries") == 0)
+        self.await_queries(0)
 
     def test_a_client_that_leaves_ends_its_sql(self):
         statement = json.dumps([ENDLESS + "SELECT count(*) FROM n"])
@@ -178,8 +172,8 @@ class QueryTest(QueryCase):
         self.assertEqual(self.post("query?keyspace=hashed", {"transactional": True})[0], 409)
 
     def test_with_a_dead_store(self):
-        os.kill(min(self.cluster.stores().items())[1], signal.SIGKILL)
-        self.addCleanup(self.cluster.up)
+        self.cluster.stores[0].kill()
+        self.addCleanup(self.cluster.start)
         for options in self.kinds():
             self.assertEqual(self.cluster.cli(*options, "query", *GROUPS)["rows"], expected_groups())
 
@@ -239,10 +233,10 @@ class QueryTest(QueryCase):
         page.fill("[name=map]", "SELECT 1")
         page.fill("[name=reduce]", ENDLESS + "SELECT count(*) FROM n")
         page.click("button.primary")
-        self.until(lambda: self.metric("flotilla_web_queries") == 1)
+        self.await_queries(1)
         page.click("button", "Stop")
         page.wait_text("main [role=alert]", "Stopped.")
-        self.until(lambda: self.metric("flotilla_web_queries") == 0)
+        self.await_queries(0)
 
 
 if __name__ == "__main__":

@@ -6,23 +6,24 @@ import gzip
 import http.client
 import json
 import os
+import pathlib
 import pty
 import random
 import re
 import select
-import signal
 import sqlite3
 import subprocess
+import sys
 import threading
-import time
 import unittest
 import urllib.parse
 
-import browser
-import transcript
-from http_api_cluster import FLOTILLA, Cluster
+from http_api_cluster import ApiCluster
 
-LIBRARIES = FLOTILLA.parents[1] / "lib"
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import PROGRAMS, await_that, main, transcript  # noqa: E402
+
+LIBRARIES = PROGRAMS.parent / "lib"
 PAGE = (transcript.DOCS / "using/sql.md").read_text()
 # Other builds of Python may be unable to load extensions.
 PYTHON = "/usr/bin/python3"
@@ -57,11 +58,10 @@ for number in range(10**9):
 
 
 class SqlCase(unittest.TestCase):
-    cluster: Cluster
+    cluster: ApiCluster
 
     def environment(self):
-        return {"PATH": f"{FLOTILLA.parent}:{os.environ['PATH']}", "FLOTILLA_PD": self.cluster.command[2],
-                "LD_LIBRARY_PATH": str(LIBRARIES), "HOME": str(self.cluster.directory)}
+        return {**self.cluster.shell_variables(), "LD_LIBRARY_PATH": str(LIBRARIES), "HOME": str(self.cluster.directory)}
 
     def run_program(self, *words, stdin=b"", code=0):
         """Returns its output, or its errors if it is expected to fail."""
@@ -85,7 +85,7 @@ class SqlCase(unittest.TestCase):
 class SqlTest(SqlCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(cls.addClassCleanup)
+        cls.cluster = cls.enterClassContext(ApiCluster())
 
     def local(self, name, sql):
         path = self.cluster.directory / name
@@ -129,11 +129,8 @@ class SqlTest(SqlCase):
 
     def test_the_past(self):
         name = self.create("CREATE TABLE t AS SELECT 'old' x")
-        # This asks until the creation is over a second old.
-        deadline = time.monotonic() + 60
-        while subprocess.run([*self.cluster.command, "sql", "--db", name, "--ago", "1s", "SELECT x FROM t"],
-                             capture_output=True).returncode != 0:
-            self.assertLess(time.monotonic(), deadline)
+        await_that("the table is over a second old",
+                   lambda: self.cluster.run("sql", "--db", name, "--ago", "1s", "SELECT x FROM t", code=None).returncode == 0)
         self.assertIn("readonly", self.sql(name, "--ago", "1s", "DELETE FROM t", code=1))
         self.assertIn("no database", self.sql(name, "--ago", "5m", "SELECT 1", code=3))
 
@@ -141,7 +138,7 @@ class SqlTest(SqlCase):
         name = self.create("CREATE TABLE customers(x)")
         pid, terminal = pty.fork()
         if pid == 0:
-            os.execve(FLOTILLA, [FLOTILLA, "sql", "--db", name], {**self.environment(), "TERM": "dumb"})
+            os.execve(self.cluster.program, ["flotilla", "sql", "--db", name], {**self.environment(), "TERM": "dumb"})
         self.addCleanup(os.close, terminal)
 
         def enter(keys, expected):
@@ -241,7 +238,7 @@ class BankTest(SqlCase):
             # The large ones cause checkpoints.
             values = {"source": chance.randrange(20), "target": chance.randrange(20), "name": name,
                       "size": 200_000 if chance.random() < 0.05 else 100}
-            url = self.servers[worker % 2][1]
+            url = self.servers[worker % 2].url
             with contextlib.suppress(OSError, http.client.HTTPException):
                 reply = self.post(url, "/db/execute?transaction", [sql.format(**values) for sql in TRANSFER])
                 if reply is None:
@@ -252,8 +249,7 @@ class BankTest(SqlCase):
                     self.totals.add(str(total["results"][0].get("values", total)))
 
     def start_teller(self, name):
-        teller = subprocess.Popen([PYTHON, "-c", TELLER, name], stdout=subprocess.PIPE, text=True, env=self.environment())
-        self.addCleanup(teller.kill)
+        teller = self.cluster.spawn_program(PYTHON, "-c", TELLER, name, stdout=subprocess.PIPE, text=True, env=self.environment())
 
         def listen():
             with teller:
@@ -265,42 +261,40 @@ class BankTest(SqlCase):
         self.threads.append(threading.Thread(target=target, args=arguments, daemon=True))
         self.threads[-1].start()
 
-    def start_server(self):
-        self.cluster.serve(self.addCleanup)
-        return self.cluster.web, self.cluster.url
-
     def await_progress(self):
         """Of every client."""
         before = set(self.outcomes.copy())
-        deadline = time.monotonic() + 120
-        while len({name.split("-")[0] for name, outcome in self.outcomes.copy().items()
-                   if outcome == "acknowledged" and name not in before}) < 6:
-            self.assertLess(time.monotonic(), deadline, self.rows("bank", "SELECT count(*) FROM transfer"))
+
+        def all_have_progressed():
             self.assertEqual(self.rows("bank", "SELECT sum(balance) FROM account"), [[0]])
+            return len({name.split("-")[0] for name, outcome in self.outcomes.copy().items()
+                        if outcome == "acknowledged" and name not in before}) >= 6
+        await_that(lambda: f"every client makes a transfer; all made {self.rows('bank', 'SELECT count(*) FROM transfer')}",
+                   all_have_progressed)
 
     def test_the_bank_keeps_its_sum_and_every_acknowledged_transfer(self):
-        self.cluster = Cluster(self.addCleanup, stores=3)
+        self.cluster = self.enterContext(ApiCluster(stores=3))
         self.run_program("flotilla", "db", "create", "bank")
         self.run_program("flotilla", "--transactional", "region", "split", "_sql/bank/log/", "_sql/bank/page/")
         self.sql("bank", """CREATE TABLE account(id INTEGER PRIMARY KEY, balance); CREATE TABLE transfer(name UNIQUE, note);
             WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 19)
             INSERT INTO account SELECT i, 0 FROM n""")
         self.outcomes, self.totals, self.threads, self.is_over = {}, set(), [], False
-        self.servers = [(self.cluster.web, self.cluster.url), self.start_server()]
+        self.servers = [self.cluster.web, self.cluster.serve_api()]
         self.addCleanup(setattr, self, "is_over", True)
         for worker in range(4):
             self.start_thread(self.transfer_by_http, worker)
         tellers = [self.start_teller(f"teller{number}-0") for number in range(2)]
         for turn in range(int(os.environ.get("FLOTILLA_BANK_TURNS", 3))):
             self.await_progress()
-            os.kill(self.cluster.store_pids[turn % 3], signal.SIGKILL)
+            self.cluster.stores[turn % 3].kill()
             self.await_progress()
-            self.servers[turn % 2][0].kill()
+            self.servers[turn % 2].kill()
             self.assertIsNone(tellers[turn % 2].poll())
             tellers[turn % 2].kill()
-            self.servers[turn % 2] = self.start_server()
+            self.servers[turn % 2] = self.cluster.serve_api()
             tellers[turn % 2] = self.start_teller(f"teller{turn % 2}-{turn + 1}")
-            self.cluster.up()
+            self.cluster.start()
         self.await_progress()
         self.is_over = True
         for teller in tellers:
@@ -318,4 +312,4 @@ class BankTest(SqlCase):
 
 
 if __name__ == "__main__":
-    browser.main()
+    main()

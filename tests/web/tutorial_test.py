@@ -1,28 +1,23 @@
 #!/usr/bin/env python3
 """Follows docs/using/tutorial.md, with another directory and other ports."""
-import os
 import pathlib
 import re
-import subprocess
-import tempfile
+import sys
 import unittest
 
-import browser
-import transcript
-from console_cluster import free_port_base
-from http_api_cluster import FLOTILLA
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import Cluster, main, transcript  # noqa: E402
 
 
 class TutorialTest(unittest.TestCase):
     def test_every_command_prints_what_the_page_shows(self):
-        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="flotilla-tutorial.")))
-        data = directory / "data"
-        self.addCleanup(subprocess.run, [FLOTILLA, "down", "--data", data], capture_output=True)
-        base = free_port_base(stores=3, pds=3)
-        ours = {"/var/tmp/tutorial": data, "22379": base, "22479": base + 100}
+        # The page starts the servers itself.
+        cluster = Cluster()
+        self.addCleanup(cluster.close)
+        ours = {"/var/tmp/tutorial": cluster.data, "22379": cluster.base, "22479": cluster.base + 100}
         page = re.sub("|".join(ours), lambda theirs: str(ours[theirs[0]]), (transcript.DOCS / "using/tutorial.md").read_text())
-        self.assertGreater(transcript.check(self, page, directory, PATH=f"{FLOTILLA.parent}:{os.environ['PATH']}"), 20)
+        self.assertGreater(transcript.check(self, page, cluster.directory, PATH=cluster.shell_variables()["PATH"]), 20)
 
 
 if __name__ == "__main__":
-    browser.main()
+    main()

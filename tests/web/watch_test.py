@@ -4,18 +4,19 @@ against the OpenAPI description."""
 import copy
 import json
 import os
+import pathlib
 import random
 import re
-import signal
+import sys
 import time
 import unittest
-import urllib.parse
-import urllib.request
 
 import browser
-import transcript
-from http_api_cluster import Cluster
+from http_api_cluster import ApiCluster
 from http_api_test import get, in_parallel, lines, put
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from harness import await_that, metrics, transcript  # noqa: E402
 
 PAGE = (transcript.DOCS / "using/http_api.md").read_text()
 # The keyspace has history.
@@ -32,7 +33,7 @@ def delete(key):
 
 def setUpModule():
     global CLUSTER
-    CLUSTER = Cluster(unittest.addModuleCleanup)
+    CLUSTER = unittest.enterModuleContext(ApiCluster())
     CLUSTER.cli("keyspace", "create", "past", "--history")
     CLUSTER.cli("--transactional", "region", "split", "resume/5", "model/d", "phantom/4", "skew/b")
     CLUSTER.cli("--keyspace", "past", "region", "split", "resume/5")
@@ -53,13 +54,12 @@ class Case(browser.TestCase):
     def watch(self, target, **headers):
         return self.cluster.watch(self.addCleanup, target, **headers)
 
-    def wait_for_metric(self, name, condition, url=None):
-        deadline = time.monotonic() + 30
-        while True:
-            with urllib.request.urlopen(url or self.cluster.url + "/metrics") as page:
-                if condition(float(re.search(rf"(?m)^{name} (.*)", page.read().decode())[1])):
-                    return
-            self.assertLess(time.monotonic(), deadline, name)
+    def serve(self, *options, port=0):
+        """Starts a web server for the rest of this case."""
+        self.addCleanup(self.cluster.serve_api(*options, port=port).stop)
+
+    def wait_for_metric(self, name, condition, port=None):
+        await_that(name, lambda: condition(metrics(port or self.cluster.web.port)[name]), 30)
 
 
 class WatchTest(Case):
@@ -151,7 +151,7 @@ class WatchTest(Case):
         self.transact(put("crowd/599/a", "1"))
         self.assertEqual(brief(watchers[-1].take(1)), [("put", "crowd/599/a", "1")])
         # Calls that queued in the client would not be waiting at the store.
-        self.wait_for_metric("flotilla_store_feed_waiters", lambda count: count >= 600, self.cluster.store_metrics)
+        self.wait_for_metric("flotilla_store_feed_waiters", lambda count: count >= 600, self.cluster.stores[0].status_port)
 
     def test_refusals_name_the_problem(self):
         self.cluster.cli("config", "set", "gc.notice=0s")
@@ -176,9 +176,9 @@ class WatchTest(Case):
 
     def test_the_role_read_watches_until_its_token_is_revoked(self):
         tokens = self.cluster.directory / "tokens"
-        created = self.cluster.cli("--json", "web", "token", "create", "reader", "--role", "read", "--tokens", tokens)
-        reader = {"Authorization": "Bearer " + json.loads(created)["token"]}
-        self.cluster.serve(self.addCleanup, "--tokens", tokens)
+        created = self.cluster.cli("web", "token", "create", "reader", "--role", "read", "--tokens", tokens)
+        reader = {"Authorization": "Bearer " + created["token"]}
+        self.serve("--tokens", tokens)
         self.expect(401, "GET", "/watch/txn")
         scan, holds = {"op": "scan", "prefix": "role/"}, [{"key": "role/a", "exists": False}]
         self.expect(200, "POST", "/txn", {"conditions": holds, "operations": [scan], "else": [scan]}, **reader)
@@ -193,19 +193,20 @@ class WatchTest(Case):
         self.expect(401, "GET", "/watch/txn", **reader)
 
     def test_a_feed_reports_an_outage_and_goes_on(self):
-        self.cluster.serve(self.addCleanup, "--timeout", "1s")
-        events = self.watch("/watch/txn?prefix=outage/")
-        os.kill(self.cluster.store_pids[0], signal.SIGKILL)
+        self.serve("--timeout", "1s")
+        # On a busy machine the feed may take longer than that to begin.
+        events = await_that("the feed begins", lambda: self.watch("/watch/txn?prefix=outage/"), despite=(AssertionError,))
+        self.cluster.stores[0].kill()
         try:
             while (event := events.next())["type"] != "delay":
                 self.assertEqual(event["type"], "resolved")
             self.expect(503, "GET", "/watch/txn")
         finally:
-            CLUSTER.up()
+            self.cluster.start()
         self.cluster.cli("--transactional", "kv", "put", "outage/a", "1")
         self.assertEqual(brief(events.take(1)), [("put", "outage/a", "1")])
-        self.cluster.web.terminate()
-        self.assertEqual(self.cluster.web.wait(30), 0)
+        self.cluster.web.process.terminate()
+        self.assertEqual(self.cluster.web.process.wait(30), 0)
 
     def test_the_event_of_the_docs(self):
         target, printed = re.search(r'`curl -N "\$URL(.*)"` prints:\s*```text\n([^`]*)```', PAGE).groups()
@@ -225,12 +226,12 @@ class WatchTest(Case):
                 page.until(lambda: page.eval("Object.fromEntries(cache)") == expected, str(expected))
 
         def restart(operation, *options):
-            self.cluster.web.terminate()
-            self.cluster.web.wait(30)
+            self.cluster.web.stop()
             write(operation)
-            self.cluster.serve(self.addCleanup, *options, port=urllib.parse.urlsplit(self.cluster.url).port)
+            self.serve(*options, port=port)
         write(put("config/a", "1"), put("config/b", "2"), put("config/c", "3"), put("config0", ""))
-        self.cluster.serve(self.addCleanup)
+        port = self.cluster.base + self.cluster.SPARE_PORTS[0]
+        self.serve(port=port)
         recipe = re.search(r"```js\n([^`]*)```", PAGE)[1]
         # Only for raw keys does a command delete a range as a whole.
         pages = [self.open(self.cluster.url + "/#/settings") for _ in SPACES]

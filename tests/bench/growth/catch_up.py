@@ -7,13 +7,11 @@ meanwhile. CPU seconds are those of all stores.
 from __future__ import annotations
 
 import json
-import os
 import signal
-import subprocess
 import sys
 import time
 
-from cluster import MB, Cluster, Row, metrics, page
+from cluster import MB, Cluster, Row, page
 from processes import usage_of, wait_until_quiet
 
 VALUE_BYTES = 185
@@ -45,9 +43,9 @@ class LightLoad:
 
 def regions(cluster: Cluster, name: str) -> dict[int, Row]:
     """The Raft state of each replica on a store, by region."""
-    address = cluster.processes()[name]["status_address"]
-    ids = [region["id"] for region in json.loads(page(address, "/debug/regions") or "[]")]
-    pages = [(one, page(address, f"/debug/region/{one}")) for one in ids]
+    server = cluster.servers[name]
+    ids = [region["id"] for region in json.loads(page(server, "/debug/regions") or "[]")]
+    pages = [(one, page(server, f"/debug/region/{one}")) for one in ids]
     states = {one: json.loads(text) for one, text in pages if text is not None}
     return {one: state["raft"] for one, state in states.items() if "raft" in state}
 
@@ -64,7 +62,7 @@ def wait_for(cluster: Cluster, targets: dict[int, int]) -> None:
 
 
 def catch_up(cluster: Cluster, keys: int) -> Row:
-    os.kill(cluster.processes()["store-3"]["pid"], signal.SIGKILL)
+    cluster.servers["store-3"].kill()
     cluster.fill(keys, VALUE_BYTES, in_flight=256)
     wait_until_quiet(cluster.store_pids())
     with LightLoad(cluster) as light:
@@ -76,17 +74,15 @@ def catch_up(cluster: Cluster, keys: int) -> Row:
         time.sleep(2)
         used = usage_of(cluster.store_pids()).cpu_seconds
         start = time.monotonic()
-        restart = subprocess.Popen([cluster.program, "up", "--data", cluster.data, "--detach", "--healthy-within",
-                                    str(LONGEST_WAIT_S)], stdout=subprocess.DEVNULL)
+        cluster.servers["store-3"].launch()
         wait_for(cluster, targets)
         seconds = time.monotonic() - start
         cpu = usage_of(cluster.store_pids()).cpu_seconds - used
         meanwhile = light.p99_ms()
-    restart.wait()
-    received = metrics(cluster.processes()["store-3"]["status_address"])
+    received = cluster.servers["store-3"].metric
     size = keys * (VALUE_BYTES + KEY_BYTES) / MB
     return {"keys": keys, "mb": round(size, 1), "seconds": round(seconds, 1), "mb_a_second": round(size / seconds, 1),
             "cpu_s": round(cpu, 1), "regions": len(targets),
-            "snapshots": round(received['flotilla_snapshot_receives_total{outcome="ok"}']),
-            "snapshot_mb": round(received["flotilla_snapshot_received_bytes_total"] / MB, 1),
+            "snapshots": round(received('flotilla_snapshot_receives_total{outcome="ok"}')),
+            "snapshot_mb": round(received("flotilla_snapshot_received_bytes_total") / MB, 1),
             "p99_before_ms": before, "p99_meanwhile_ms": meanwhile}

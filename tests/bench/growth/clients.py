@@ -8,8 +8,6 @@ from __future__ import annotations
 
 import datetime
 import json
-import os
-import signal
 import subprocess
 import time
 
@@ -26,19 +24,17 @@ class Crowd:
     """client_crowd, which prints a line when all are connected, and then one a second."""
 
     def __init__(self, cluster: Cluster, *arguments: str) -> None:
-        command = [str(cluster.program.with_name("client_crowd")), "--seconds", str(SECONDS), *arguments]
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+        self.process = cluster.spawn_program(cluster.program.with_name("client_crowd"), "--seconds", SECONDS, *arguments,
+                                             stdout=subprocess.PIPE, text=True)
 
     def lines(self, count: int) -> list[Row]:
         assert self.process.stdout is not None
         return [json.loads(self.process.stdout.readline()) for _ in range(count)]
 
 
-def leader_of(cluster: Cluster, key: str) -> tuple[str, int]:
-    """The address and the process of the store that leads the region of `key`."""
-    leader = cluster.ask("region", "key", key)["leader_store"]
-    address = next(store["address"] for store in cluster.ask("store", "list")["stores"] if store["id"] == leader)
-    return address, next(one["pid"] for one in cluster.processes().values() if one["address"] == address)
+def leader_of(cluster: Cluster, key: str) -> int:
+    """The id of the store that leads the region of `key`."""
+    return int(cluster.cli("region", "key", key)["leader_store"])
 
 
 def first_election(cluster: Cluster, region: int, after: float) -> float:
@@ -50,15 +46,15 @@ def first_election(cluster: Cluster, region: int, after: float) -> float:
 
 
 def clients(cluster: Cluster, count: int, failure_after: int = SECONDS_BEFORE_FAILURE) -> Row:
-    _, leader = leader_of(cluster, "crowd/0")
-    region = cluster.ask("region", "key", "crowd/0")["id"]
+    leader = cluster.stores_by_id()[leader_of(cluster, "crowd/0")]
+    region = cluster.cli("region", "key", "crowd/0")["id"]
     before = usage_of(cluster.pids())
-    crowd = Crowd(cluster, "--pd", f"127.0.0.1:{cluster.port}", "--clients", str(count))
+    crowd = Crowd(cluster, "--pd", cluster.pd, "--clients", str(count))
     start = crowd.lines(1)[0]
     used = usage_of(cluster.pids()).since(before)
     before_failure = crowd.lines(failure_after)
     killed = time.time()
-    os.kill(leader, signal.SIGKILL)
+    leader.kill()
     after = crowd.lines(SECONDS - failure_after)
     crowd.process.wait()
     return {"clients": count, "all_wrote_after_s": round(start["max_ms"] / 1000, 1),
@@ -76,7 +72,7 @@ def early_failure(cluster: Cluster, count: int) -> Row:
 
 
 def oversized(cluster: Cluster, mib: int) -> Row:
-    crowd = Crowd(cluster, "--pd", f"127.0.0.1:{cluster.port}", "--oversized-mib", str(mib))
+    crowd = Crowd(cluster, "--pd", cluster.pd, "--oversized-mib", str(mib))
     result = crowd.lines(1)[0]
     crowd.process.wait()
     return {"value_mib": mib, "refused": "yes" if result["refused"] else "no",
@@ -84,15 +80,15 @@ def oversized(cluster: Cluster, mib: int) -> Row:
 
 
 def connections(cluster: Cluster, count: int) -> Row:
-    address, store = leader_of(cluster, "crowd/0")
-    before = usage_of([store])
-    crowd = Crowd(cluster, "--store", address, "--connections", str(count))
+    store = cluster.stores_by_id()[leader_of(cluster, "crowd/0")]
+    before = usage_of([store.pid])
+    crowd = Crowd(cluster, "--store", store.address, "--connections", str(count))
     start = crowd.lines(1)[0]
-    open_now = usage_of([store])
+    open_now = usage_of([store.pid])
     used = open_now.since(before)
     begin = time.monotonic()
     crowd.lines(SECONDS)
-    idle = usage_of([store]).since(open_now).cpu_seconds / (time.monotonic() - begin)
+    idle = usage_of([store.pid]).since(open_now).cpu_seconds / (time.monotonic() - begin)
     crowd.process.wait()
     return {"connections": start["connected"], "all_open_after_s": round(start["seconds"], 1),
             "store_cpu_us_each": round(used.cpu_seconds / count * 1e6),

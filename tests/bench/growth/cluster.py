@@ -10,11 +10,11 @@ import sys
 import tempfile
 import time
 import types
-import urllib.error
-import urllib.request
 from typing import Any, Iterable, Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2]))
+from harness import Server, http  # noqa: E402
 from processes import Flotilla, pids_of, usage_of  # noqa: E402
 
 MB = 1_000_000
@@ -23,51 +23,31 @@ MIB = 1 << 20
 Row = dict[str, Any]
 
 
-def page(address: str, path: str) -> str | None:
+def page(server: Server, path: str) -> str | None:
     """A status page; None where the server or the page is not there."""
     try:
-        with urllib.request.urlopen(f"http://{address}{path}", timeout=10) as answer:
-            text: str = answer.read().decode()
-            return text
-    except (urllib.error.URLError, ConnectionError, TimeoutError):
+        return http(server.status_port, path)
+    except OSError:
         return None
-
-
-def metrics(address: str) -> dict[str, float]:
-    """By name, with labels as the server writes them."""
-    lines = (page(address, "/metrics") or "").splitlines()
-    values = (line.rsplit(" ", 1) for line in lines if line and not line.startswith("#"))
-    return {name: float(value) for name, value in values}
 
 
 class Cluster(Flotilla):
     """One PD member and three stores on this machine, with default options."""
 
-    def words(self, *words: object) -> list[str]:
-        return [str(self.program), "--pd", f"127.0.0.1:{self.port}", "--timeout", "60s", *map(str, words)]
-
-    def run(self, *words: object, **options: Any) -> str:
-        done: subprocess.CompletedProcess[str] = subprocess.run(
-            self.words(*words), stdout=subprocess.PIPE, text=True, check=False, **options)
-        if done.returncode != 0:
-            sys.exit(f"growth: flotilla {' '.join(map(str, words))[:200]} ended with {done.returncode}")
-        return done.stdout
-
-    def ask(self, *words: object) -> Any:
-        return json.loads(self.run("--json", *words))
+    def command(self, *words: object) -> list[str]:
+        return super().command(*([] if "--timeout" in words else ["--timeout", "60s"]), *words)
 
     def start_bench(self, workload: str, *words: object) -> subprocess.Popen[str]:
-        return subprocess.Popen(self.words("--json", "bench", "--workload", workload, *words),
-                                stdout=subprocess.PIPE, text=True)
+        return self.spawn("--json", "bench", "--workload", workload, *words, stdout=subprocess.PIPE, text=True)
 
     def fill(self, keys: int, value_bytes: int, in_flight: int = 64) -> None:
-        self.ask("bench", "--workload", "load", "--keys", keys, "--value-size", value_bytes,
+        self.cli("bench", "--workload", "load", "--keys", keys, "--value-size", value_bytes,
                  "--concurrency", in_flight)
 
     def load(self, rows: Iterable[Row]) -> None:
         """Rows as `kv load --format jsonl` takes them."""
-        with subprocess.Popen(self.words("kv", "load", "-", "--format", "jsonl"), stdin=subprocess.PIPE,
-                              stdout=subprocess.DEVNULL, text=True) as process:
+        with self.spawn("kv", "load", "-", "--format", "jsonl", stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
+                        text=True) as process:
             assert process.stdin is not None
             for row in rows:
                 process.stdin.write(json.dumps(row) + "\n")
@@ -75,17 +55,12 @@ class Cluster(Flotilla):
             if process.wait() != 0:
                 sys.exit("growth: kv load failed")
 
-    def processes(self) -> dict[str, Row]:
-        """By name: pid, address and status address."""
-        state = json.loads((self.data / "cluster.json").read_text())
-        return {process["name"]: process for process in state["processes"]}
-
     def store_pids(self) -> list[int]:
         return pids_of("flotilla-store", self.data)
 
     def leaders(self) -> list[int]:
         """The store that leads each region of all keyspaces."""
-        return [region["leader_store"] for region in self.ask("region", "list", "--all")["regions"]]
+        return [region["leader_store"] for region in self.cli("region", "list", "--all")["regions"]]
 
     def disk_mb(self) -> float:
         """Data and logs of all stores."""
@@ -144,15 +119,14 @@ def cost_of(cluster: Cluster) -> Iterator[Cost]:
 
 
 @contextlib.contextmanager
-def fresh_cluster(build_dir: pathlib.Path, port_base: int, *flags: str) -> Iterator[Cluster]:
+def fresh_cluster(build_dir: pathlib.Path, *flags: str) -> Iterator[Cluster]:
     with tempfile.TemporaryDirectory(prefix="flotilla-growth-", dir="/var/tmp") as work:
-        options = types.SimpleNamespace(build_dir=build_dir, port_base=port_base, work=pathlib.Path(work))
-        cluster = Cluster(options)
+        options = types.SimpleNamespace(build_dir=build_dir, work=pathlib.Path(work))
+        cluster = Cluster(options, *flags)
         try:
-            cluster.start(*flags)
-            yield cluster
+            with cluster:
+                yield cluster
         finally:
-            cluster.stop()
             for store in cluster.data.glob("store-*"):
                 if store.is_mount():
                     subprocess.run(["umount", store], check=True)

@@ -20,8 +20,7 @@ LONGEST_WAIT_S = 300
 
 
 def put(cluster: Cluster, size: int) -> bool:
-    command = [str(cluster.program), "--pd", f"127.0.0.1:{cluster.port}", "--timeout", "2s",
-               "kv", "put", random.randbytes(8).hex(), "-"]
+    command = cluster.command("--timeout", "2s", "kv", "put", random.randbytes(8).hex(), "-")
     return subprocess.run(command, input=random.randbytes(size), capture_output=True, check=False).returncode == 0
 
 
@@ -31,7 +30,7 @@ def fill(cluster: Cluster, room_mb: int) -> Row:
     while any(put(cluster, VALUE_BYTES) for _ in range(REFUSALS)):
         values += 1
     deadline = time.monotonic() + REPORT_S
-    while not any(store["disk_full"] for store in cluster.ask("store", "list")["stores"]):
+    while not any(store["disk_full"] for store in cluster.cli("store", "list")["stores"]):
         if time.monotonic() > deadline:
             sys.exit("growth: writes fail although no disk is full")
         time.sleep(0.5)
@@ -58,6 +57,5 @@ def grown(cluster: Cluster, room_mb: int) -> Row:
     row = fill(cluster, room_mb)
     start = time.monotonic()
     # It fails as long as the cluster is unhealthy, but leaves the new stores running.
-    subprocess.run([cluster.program, "up", "--data", cluster.data, "--stores", "5", "--detach",
-                    "--healthy-within", "1"], capture_output=True, check=False)
+    cluster.start("--stores", 5, patience=1, code=None)
     return row | writable_after(cluster, start)

@@ -97,7 +97,6 @@ def parse_options() -> argparse.Namespace:
                         help="only these of: " + ", ".join(MEASUREMENTS))
     parser.add_argument("--sizes", type=numbers, help="instead of the usual ones, such as 1000,10000")
     parser.add_argument("--build-dir", type=pathlib.Path, default=ROOT / "build", help="where bin/flotilla is")
-    parser.add_argument("--port-base", type=int, default=26_100)
     parser.add_argument("--write-docs", action="store_true", help="puts the summary into docs/operating/benchmarks.md")
     options = parser.parse_args()
     if unknown := sorted(set(options.names) - set(MEASUREMENTS)):
@@ -117,7 +116,7 @@ def main() -> None:
         measurement = MEASUREMENTS[name]
         rows = results[name] = []
         for size in options.sizes or measurement.sizes:
-            with fresh_cluster(options.build_dir, options.port_base, *measurement.flags_of_up) as cluster:
+            with fresh_cluster(options.build_dir, *measurement.flags_of_up) as cluster:
                 rows.append(measurement.run(cluster, size) | cluster.totals())
             print(f"{name}: {rows[-1]}", file=sys.stderr, flush=True)
         print(f"{name}\n\n{table(rows)}", end="\n\n", flush=True)

@@ -67,12 +67,12 @@ def split(cluster: Cluster, count: int) -> Row:
 
 def scan(cluster: Cluster, count: int) -> Row:
     """Of rows of 1 kB, as JSON."""
-    cluster.run("kv", "load", "-", input="".join(f"k{i:07}\t{'v' * 1000}\n" for i in range(count)))
+    cluster.run("kv", "load", "-", stdin="".join(f"k{i:07}\t{'v' * 1000}\n" for i in range(count)))
     # A process of its own, whose only child is the command.
     measure = ("import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True, "
                "stdout=subprocess.DEVNULL); "
                "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)")
-    command = [sys.executable, "-c", measure, *cluster.words("--json", "kv", "scan", "--limit", "0")]
+    command = [sys.executable, "-c", measure, *cluster.command("--json", "kv", "scan", "--limit", "0")]
     peak_kib = subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE).stdout
     return {"rows": count, "data_mib": round(count * 1000 / 2**20, 1),
             "client_peak_mib": round(int(peak_kib) / 1024, 1)}

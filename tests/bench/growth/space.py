@@ -2,12 +2,11 @@
 from __future__ import annotations
 
 import random
-import subprocess
 import sys
 import time
 from typing import Iterator
 
-from cluster import MB, MIB, Cluster, Row, cost_of, metrics
+from cluster import MB, MIB, Cluster, Row, cost_of
 from processes import wait_until_quiet
 
 # Around the keys that expire, half on each side.
@@ -29,9 +28,9 @@ def deleted(cluster: Cluster, keys: int) -> Row:
 
 def ranges(cluster: Cluster, count: int) -> Row:
     cluster.run("kv", "put", "zz", "lives")
-    cluster.run("kv", "shell", input="".join(f"delete --no-hints --prefix key{i:09}\n" for i in range(count)))
+    cluster.run("kv", "shell", stdin="".join(f"delete --no-hints --prefix key{i:09}\n" for i in range(count)))
     with cost_of(cluster) as cost:
-        cluster.run("kv", "shell", stderr=subprocess.DEVNULL, input=SHORT_SCANS * "scan --no-hints --limit 1\n")
+        cluster.run("kv", "shell", stdin=SHORT_SCANS * "scan --no-hints --limit 1\n")
     return {"ranges": count, "server_cpu_ms_a_scan": round(1000 * cost.cpu_s / SHORT_SCANS, 2)}
 
 
@@ -49,8 +48,7 @@ def scan_ms(cluster: Cluster) -> float:
     """CPU time of all servers for a scan from the first key that stays to the last."""
     wait_until_quiet(cluster.pids())
     with cost_of(cluster) as cost:
-        found = cluster.run("kv", "shell", stderr=subprocess.DEVNULL,
-                            input=SCANS * f"scan --no-hints --start a --end d --limit {2 * KEPT}\n")
+        found = cluster.run("kv", "shell", stdin=SCANS * f"scan --no-hints --start a --end d --limit {2 * KEPT}\n").stdout
     if found.count("\n") < SCANS * KEPT:
         sys.exit(f"growth: {SCANS} scans found {found.count(chr(10))} keys")
     return round(1000 * cost.cpu_s / SCANS, 2)
@@ -64,13 +62,12 @@ def rows_with_values(keys: Iterator[str], **fields: int) -> Iterator[Row]:
 def expired(cluster: Cluster, keys: int) -> Row:
     cluster.load(rows_with_values(f"{side}{i:07}" for side in "ac" for i in range(KEPT // 2)))
     row = {"keys": keys, "scan_ms_without": scan_ms(cluster)}
-    stores = [process["status_address"] for name, process in cluster.processes().items() if "store" in name]
     began = time.monotonic()
     ttl = 60 + keys // 10_000
     cluster.load(rows_with_values((f"b{i:09}" for i in range(keys)), ttl_seconds=ttl))
     time.sleep(max(0.0, began + ttl - time.monotonic()))
     row["disk_mb_expired"] = cluster.disk_mb()
-    while (removed := sum(metrics(store)["flotilla_expired_keys_removed_total"] for store in stores)) < keys:
+    while (removed := sum(store.metric("flotilla_expired_keys_removed_total") for store in cluster.stores)) < keys:
         if time.monotonic() > began + 2 * ttl + REMOVAL_SECONDS:
             sys.exit(f"growth: {removed:.0f} of {keys} keys were removed")
         time.sleep(2)

@@ -153,7 +153,6 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--connections", type=int, default=64)
     parser.add_argument("--keys", type=int, default=20000)
     parser.add_argument("--value-size", type=int, default=128)
-    parser.add_argument("--port-base", type=int, default=27379)
     parser.add_argument("--work", type=pathlib.Path, help="for data: on a disk, not in memory; else a new folder in /var/tmp")
     return parser.parse_args()
 

@@ -90,10 +90,10 @@ def split(system: Flotilla, case: Case) -> None:
     """Divides the keys evenly, and waits until each store leads about a third of the regions."""
     keys = [f"bench/{case.keys * i // case.regions:012}" for i in range(1, case.regions)]
     kind = ["--transactional"] if case.workload == "bank" else []
-    run_client([*system.cli, *kind, "--timeout", "60s", "region", "split", *keys])
+    system.cli(*kind, "--timeout", "60s", "region", "split", *keys)
     deadline = time.monotonic() + BALANCE_SECONDS
     while time.monotonic() < deadline:
-        regions = run_client([*system.cli, *kind, "region", "list"])["regions"]
+        regions = system.cli(*kind, "region", "list")["regions"]
         led = collections.Counter(region["leader_store"] for region in regions)
         # PD tolerates a difference of a few leaders.
         if case.regions < 10 or (len(led) == 3 and min(led.values()) > 0.28 * case.regions):
@@ -109,7 +109,7 @@ def filled_cluster(system: System, case: Case) -> Iterator[None]:
         if isinstance(system, Flotilla) and case.regions > 1:
             split(system, case)
         fill = "fill-bank" if case.workload == "bank" else "fill"
-        if run_client(system.command(fill, dataclasses.replace(case, clients=256), 0, case.keys, "batch"))["errors"]:
+        if run_client(system.load_command(fill, dataclasses.replace(case, clients=256), 0, case.keys, "batch"))["errors"]:
             sys.exit(f"steady: {system.name} could not be filled")
         # After a burst of writes, etcd's linearizable reads fall to a third.
         if case.workload == "read":
@@ -123,7 +123,7 @@ def filled_cluster(system: System, case: Case) -> Iterator[None]:
 
 def load(system: System, case: Case, seconds: int) -> Figures:
     before = usage_of(system.pids())
-    answer = run_client(system.command(case.workload, case, seconds, case.keys, case.transport))
+    answer = run_client(system.load_command(case.workload, case, seconds, case.keys, case.transport))
     used = usage_of(system.pids()).since(before)
     if failed := answer["errors"] + answer.get("undetermined", 0):
         sys.exit(f"steady: {system.name} {case}: {failed} operations failed")
@@ -205,7 +205,6 @@ def endure(etcd: Etcd, flotilla: Flotilla, options: argparse.Namespace) -> None:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", type=pathlib.Path, default=HERE.parents[2] / "build", help="where bin/flotilla is")
-    parser.add_argument("--port-base", type=int, default=27379)
     what = parser.add_mutually_exclusive_group()
     what.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES), metavar="NAME", help=", ".join(CASES))
     what.add_argument("--minutes", type=int, help="writes for so long instead")

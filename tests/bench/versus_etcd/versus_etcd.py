@@ -64,9 +64,9 @@ class Measured:
 
 
 def measure(system, point, client, options):
-    run_client(system.command(point.workload, point, options.warm_up, options.keys, client))
+    run_client(system.load_command(point.workload, point, options.warm_up, options.keys, client))
     before = usage_of(system.pids())
-    answer = run_client(system.command(point.workload, point, options.seconds, options.keys, client))
+    answer = run_client(system.load_command(point.workload, point, options.seconds, options.keys, client))
     used = usage_of(system.pids()).since(before)
     failed = answer["errors"] + answer.get("undetermined", 0)
     if failed:
@@ -85,7 +85,7 @@ def measure_system(system, workload, value_size, options):
         system.start()
         try:
             fill = Point(workload, value_size, 64)
-            run_client(system.command("fill-bank" if workload == "bank" else "fill", fill, 0, options.keys, client))
+            run_client(system.load_command("fill-bank" if workload == "bank" else "fill", fill, 0, options.keys, client))
             if workload == "read":
                 system.restart()
             wait_until_quiet(system.pids())
@@ -161,7 +161,6 @@ def parse_options():
     parser.add_argument("--workloads", nargs="+", choices=(*WORKLOADS, "bank"), default=WORKLOADS)
     parser.add_argument("--clients", nargs="+", type=int, default=CLIENTS, help="operations in flight")
     parser.add_argument("--value-sizes", nargs="+", type=int, default=VALUE_SIZES)
-    parser.add_argument("--port-base", type=int, default=27379)
     parser.add_argument("--work", type=pathlib.Path, help="for data: on a disk, not in memory; else a new folder in /var/tmp")
     options = parser.parse_args()
     options.is_bank = "bank" in options.workloads

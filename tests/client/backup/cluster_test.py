@@ -17,13 +17,36 @@ import unittest
 from fake_s3 import FakeS3
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.append(str(HERE.parents[1] / "web"))
-import transcript  # noqa: E402
-from console_cluster import FLOTILLA, Cluster  # noqa: E402
+sys.path.append(str(HERE.parents[1]))
+from harness import Cluster, await_that, main, transcript  # noqa: E402
 
 ROWS = 5000
 SETS = [[], ["--transactional"], ["--keyspace", "hashed"], ["--keyspace", "carts"], ["--api-version", 1, "--transactional"]]
 NOT_FOUND, MISMATCH = 3, 8
+
+
+class BackupCluster(Cluster):
+    def prepare(self):
+        # Otherwise the small regions of these tests would merge.
+        self.cli("config", "set", "schedule.merge-regions=false")
+
+
+def write_rows(directory):
+    draw, path = random.Random(1), directory / "rows.tsv"
+    path.write_text("".join(f"k/{i}\t{draw.randbytes(i % 200).hex()}-\n" for i in range(ROWS)))
+    return path
+
+
+def setUpModule():
+    """Starts the backup of StallTest, so that the 20 seconds until it gives a request up pass during the other tests."""
+    s3, StallTest.faults = FakeS3(), iter(["stall"])
+    unittest.addModuleCleanup(s3.close)
+    s3.fault = lambda method, path: next(StallTest.faults, None) if path.endswith(".rows") else None
+    # It has a cluster of its own, because the other tests expect no GC barrier but theirs.
+    cluster = unittest.enterModuleContext(Cluster(variables=s3.variables))
+    cluster.cli("kv", "load", write_rows(cluster.directory))
+    StallTest.backup = cluster.spawn("--json", "backup", "create", "s3://bucket/stalled", "--keyspace", "DEFAULT",
+                                     stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
 
 class BackupCase(unittest.TestCase):
@@ -31,14 +54,11 @@ class BackupCase(unittest.TestCase):
     def setUpClass(cls):
         cls.s3 = FakeS3()
         cls.addClassCleanup(cls.s3.close)
-        cls.old = old = Cluster(stores=3)
-        cls.addClassCleanup(old.close)
+        cls.old = old = cls.enterClassContext(BackupCluster(stores=3, variables=cls.s3.variables))
         old.cli("keyspace", "create", "hashed", "--partitioning", "hash", "--arcs", 8)
         old.cli("keyspace", "create", "carts", "--group-separator", "/")
         old.cli("region", "split", "k/2", "k/3", "k/4")
-        cls.rows = old.directory / "rows.tsv"
-        draw = random.Random(1)
-        cls.rows.write_text("".join(f"k/{i}\t{draw.randbytes(i % 200).hex()}-\n" for i in range(ROWS)))
+        cls.rows = write_rows(old.directory)
         for options in SETS:
             old.cli(*options, "kv", "load", cls.rows)
         cls.names = (f"n{i}" for i in itertools.count())
@@ -49,16 +69,12 @@ class BackupCase(unittest.TestCase):
         self.folder = self.old.directory / self.name
         self.bucket = f"s3://bucket/a b+é/{self.name}"
 
-    def start(self, *words, cluster=None, **variables):
-        return subprocess.Popen([*(cluster or self.old).command, *map(str, words)], env={**self.s3.variables, **variables},
-                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    def start(self, *words):
+        return self.old.spawn("--json", *words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              text=True)
 
-    def cli(self, *words, code=0, **options):
-        """Returns the result, or all that a failure prints."""
-        with self.start(*words, **options) as process:
-            out, err = process.communicate()
-        self.assertEqual(process.returncode, code, out + err)
-        return out + err if code else json.loads(out.splitlines()[-1])
+    def cli(self, *words, code=0, cluster=None, **variables):
+        return (cluster or self.old).cli(*words, code=code, variables=variables)
 
     def checksum(self, *options, cluster=None):
         result = self.cli(*options, "kv", "checksum", "--no-hints", cluster=cluster)
@@ -102,8 +118,7 @@ class BackupTest(BackupCase):
 
         def move():
             for i in itertools.takewhile(lambda _: not stop.is_set(), itertools.count(1)):
-                subprocess.run([*self.old.command, *bank, "txn"], input=f"put a {i}\nput d {i}\nput f {-2 * i}\ncommit\n",
-                               text=True, stdout=subprocess.DEVNULL, check=True)
+                self.old.run(*bank, "txn", stdin=f"put a {i}\nput d {i}\nput f {-2 * i}\ncommit\n")
                 moved.set()
         mover = threading.Thread(target=move)
         mover.start()
@@ -114,8 +129,7 @@ class BackupTest(BackupCase):
             stop.set()
             mover.join()
         self.assertEqual((made["left_out"], self.barriers()), ([], []))
-        new = Cluster(stores=1)
-        self.addCleanup(new.close)
+        new = self.enterContext(BackupCluster(variables=self.s3.variables))
         self.assertEqual(self.cli("restore", self.bucket, cluster=new)["keys"], made["keys"])
         for options in SETS:
             self.assertEqual(self.checksum(*options, cluster=new), self.checksum(*options), options)
@@ -128,8 +142,7 @@ class BackupTest(BackupCase):
 
     def test_the_examples_of_the_manual(self):
         page = (transcript.DOCS / "operating/backup.md").read_text()
-        self.assertEqual(transcript.check(self, page, self.old.directory, PATH=f"{FLOTILLA.parent}:{os.environ['PATH']}",
-                                          FLOTILLA_PD=self.old.command[2]), 10)
+        self.assertEqual(transcript.check(self, page, self.old.directory, **self.old.shell_variables()), 10)
 
     def test_a_backup_of_format_1_is_restored(self):
         words = ["restore", HERE / "format1", "--key-file", HERE / "format1/key", "--keyspace", "shop", "--as", self.name]
@@ -175,12 +188,12 @@ class BackupTest(BackupCase):
         self.cli("keyspace", "create", self.name)
         keys = ["--keyspace", self.name]
         self.cli(*keys, "kv", "put", "stays", "1")
-        while True:
+
+        def is_backed_up_in_time():
             self.cli(*keys, "kv", "put", "expires", "1", "--ttl", 2)
-            if self.cli("backup", "create", self.folder, *keys)["keys"] == 2:
-                break
-        while self.checksum(*keys)[0] == 2:
-            pass
+            return self.cli("backup", "create", self.folder, *keys)["keys"] == 2
+        await_that("a backup has the key", is_backed_up_in_time)
+        await_that("the key expires", lambda: self.checksum(*keys)[0] != 2)
         self.cli("backup", "verify", self.folder)
         result = self.cli("restore", self.folder, *keys, "--as", "expired")
         self.assertEqual((result["keys"], result["expired"]), (1, 1))
@@ -224,11 +237,6 @@ class BackupTest(BackupCase):
         self.cli("restore", self.bucket, "--keyspace", "hashed", "--as", self.name)
         self.assertEqual(self.checksum("--keyspace", self.name), self.checksum("--keyspace", "hashed"))
 
-    def test_failure_7_a_stalled_request_is_repeated(self):
-        faults = iter(["stall"])
-        self.s3.fault = lambda method, path: next(faults, None) if path.endswith(".rows") else None
-        self.assertEqual(self.cli("backup", "create", self.bucket, "--keyspace", "carts")["keys"], ROWS)
-
     def test_failure_2_a_backup_that_ran_out_of_space_holds_gc_until_it_is_resumed_or_deleted(self):
         keys = self.keyspace()
         self.cli(*keys, "--transactional", "kv", "put", "k", "then")
@@ -258,8 +266,7 @@ class BackupTest(BackupCase):
         self.cli("backup", "create", self.bucket, *keys)
 
     def test_plain_keys_of_api_v1_go_into_a_keyspace_or_a_cluster_with_small_entries(self):
-        plain = Cluster(1, "--api-version", "1", "--store-flag=--raft.max-entry=64KiB")
-        self.addCleanup(plain.close)
+        plain = self.enterContext(BackupCluster(flags=["--api-version", 1, "--store-flag=--raft.max-entry=64KiB"]))
         v1 = ["--api-version", 1]
         self.cli(*v1, "kv", "load", self.rows, cluster=plain)
         self.cli(*v1, "kv", "put", "r\\0\\0\\0", "like a keyspace's", cluster=plain)
@@ -297,16 +304,14 @@ class BackupTest(BackupCase):
 class KillTest(BackupCase):
     def with_a_kill(self, draw, seconds, *words):
         """True if the command has succeeded all the same."""
-        victim = draw.choice([None, draw.choice(list(self.old.pids.values()))])
+        victim = draw.choice([None, draw.choice(list(self.old.servers.values()))])
         with self.start(*words) as process:
             try:
                 process.wait(draw.uniform(0, seconds))
             except subprocess.TimeoutExpired:
-                os.kill(victim, signal.SIGKILL) if victim else process.kill()
-                while victim and pathlib.Path(f"/proc/{victim}/fd/0").exists():
-                    pass
+                (victim or process).kill()
                 if victim:
-                    self.old.up("--no-web")
+                    self.old.start()
             process.communicate()
         return process.returncode == 0
 
@@ -332,5 +337,12 @@ class KillTest(BackupCase):
             self.assertEqual([self.checksum(*options) for options in SETS], before)
 
 
+class StallTest(unittest.TestCase):
+    def test_failure_7_a_stalled_request_is_repeated(self):
+        out, err = self.backup.communicate()
+        self.assertEqual((self.backup.returncode, list(self.faults)), (0, []), out + err)
+        self.assertEqual(json.loads(out.splitlines()[-1])["keys"], ROWS)
+
+
 if __name__ == "__main__":
-    unittest.main()
+    main()

@@ -4,12 +4,10 @@ docs/internals/backup_internals.md."""
 import concurrent.futures
 import datetime
 import json
-import os
 import pathlib
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 import unittest
@@ -17,66 +15,30 @@ import unittest
 from fake_s3 import FakeS3
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.append(str(HERE.parents[1] / "web"))
-from console_cluster import FLOTILLA, free_port_base  # noqa: E402
+sys.path.append(str(HERE.parents[1]))
+from harness import PATIENCE, Cluster, await_that, main  # noqa: E402
 
-DEADLINE = 120
 NOT_FOUND, MISMATCH = 3, 8
 TXN, EVENTS, PLAIN = ["--transactional"], ["--keyspace", "events"], ["--api-version", 1, "--transactional"]
 
 
-def until(condition):
-    """Returns its first true result."""
-    deadline = time.monotonic() + DEADLINE
-    while not (result := condition()):
-        assert time.monotonic() < deadline, "the condition was not met"
-        time.sleep(0.05)
-    return result
-
-
-class Site:
-    """A cluster of one store, whose programs all have the variables."""
-
-    def __init__(self, cleanup, pds=1, tls=False, **variables):
-        directory = tempfile.TemporaryDirectory(prefix="flotilla-jobs.")
-        cleanup(directory.cleanup)
-        self.directory, base = pathlib.Path(directory.name), free_port_base(1, pds)
-        self.pd = ",".join(f"127.0.0.1:{base + i}" for i in range(pds))
-        self.variables, certs = {"FLOTILLA_PD": self.pd, **variables}, self.directory / "certs"
-        if tls:
-            self.cli("cert", "--dir", certs)
-            self.variables.update(FLOTILLA_CA=certs / "ca.pem", FLOTILLA_CERT=certs / "admin.pem",
-                                  FLOTILLA_KEY=certs / "admin-key.pem")
-        data = ["--data", self.directory / "data"]
-        cleanup(lambda: self.start("down", *data).communicate())
-        started = self.cli("up", *data, "--detach", "--no-web", "--stores", 1, "--pds", pds, "--port-base", base,
-                           *(["--certs", certs] if tls else []))
-        self.pids = {one["address"]: one["pid"] for one in started["processes"]}
-
-    def start(self, *words):
-        return subprocess.Popen([FLOTILLA, "--json", *map(str, words)], env=self.variables, stdin=subprocess.PIPE,
-                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-
-    def cli(self, *words, code=0, text=""):
-        """Returns the result, or all that a failure prints."""
-        process = self.start(*words)
-        out, err = process.communicate(text)
-        assert process.returncode == code, f"{words}: exit code {process.returncode}: {out}{err}"
-        return out + err if code else json.loads(out.splitlines()[-1]) if out else None
+class Site(Cluster):
+    def begin(self, *words):
+        return self.spawn("--json", *words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
     def checksum(self, *keys):
         result = self.cli(*keys, "kv", "checksum", "--no-hints")
         return result["keys"], result["checksum"]
 
     def load(self, keys, prefix, value):
-        self.cli(*keys, "kv", "load", "-", text="".join(f"{prefix}{i}\t{value}\n" for i in range(300)))
+        self.cli(*keys, "kv", "load", "-", stdin="".join(f"{prefix}{i}\t{value}\n" for i in range(300)))
 
     def now(self):
         """A timestamp after all writes so far. All later ones are in a later millisecond."""
         def timestamp():
             return int(self.cli(*TXN, "watch", "--prefix", "none", "--until", "now")["revision"])
         first = timestamp()
-        until(lambda: timestamp() >> 18 > first >> 18)
+        await_that("the next millisecond", lambda: timestamp() >> 18 > first >> 18)
         return first | (1 << 18) - 1
 
     def feeds(self):
@@ -87,7 +49,7 @@ class Job:
     """A command that runs until it is ended, and reports its position in lines."""
 
     def __init__(self, site, cleanup, *words):
-        self.process, self.lines = site.start(*words), []
+        self.process, self.lines = site.begin(*words), []
         self.reader = threading.Thread(target=lambda: self.lines.extend(map(json.loads, self.process.stdout)))
         self.reader.start()
         cleanup(self.end, signal.SIGKILL)
@@ -97,14 +59,14 @@ class Job:
             assert self.process.poll() is None, self.process.stderr.read()
             last = self.lines[-1] if self.lines else {}
             return int(last.get("timestamp", last.get("revision", 0))) >= timestamp and last
-        return until(has_reached)
+        return await_that(f"the job reaches {timestamp}", has_reached)
 
     def end(self, number=None):
         """Returns the exit code and the errors."""
         if number:
             self.process.send_signal(number)
         if not self.process.stderr.closed:
-            self.process.wait(DEADLINE)
+            self.process.wait(PATIENCE)
             self.reader.join()
             with self.process:
                 self.errors = self.process.stderr.read()
@@ -123,7 +85,7 @@ class JobsTest(unittest.TestCase):
     def setUpClass(cls):
         cls.s3 = FakeS3()
         cls.addClassCleanup(cls.s3.close)
-        cls.site = site = Site(cls.addClassCleanup, **cls.s3.variables)
+        cls.site = site = cls.enterClassContext(Site(variables=cls.s3.variables))
         site.cli("keyspace", "create", "events", "--history")
         for keys in TXN, EVENTS:
             site.cli(*keys, "region", "split", "order/2")
@@ -138,8 +100,8 @@ class JobsTest(unittest.TestCase):
         site.cli("feed", "delete", cls.stopped_log.lines[0]["log"])
 
         def collect():
-            until(lambda: time.time() - 10.1 > (lost >> 18) / 1000)
-            until(lambda: int(site.cli("gc", "run", "--retention", "10s")["safe_point"]) > lost)
+            await_that("the retention has passed", lambda: time.time() - 10.1 > (lost >> 18) / 1000)
+            await_that("GC passes the log", lambda: int(site.cli("gc", "run", "--retention", "10s")["safe_point"]) > lost)
         cls.collection = cls.enterClassContext(concurrent.futures.ThreadPoolExecutor()).submit(collect)
 
     def job(self, *words):
@@ -149,8 +111,9 @@ class JobsTest(unittest.TestCase):
     def begin_log(cls, cleanup, location, *options):
         log = Job(cls.site, cleanup, "backup", "log", location, *options)
         log.reach(1)
-        until(lambda: any(one["state"] == "complete" for one in cls.site.cli("backup", "list", location)["backups"]))
-        until(lambda: "backup-" not in str(cls.site.cli("gc", "barrier", "list")))
+        await_that("the log has a complete backup",
+                   lambda: any(one["state"] == "complete" for one in cls.site.cli("backup", "list", location)["backups"]))
+        await_that("the backup's barrier is gone", lambda: "backup-" not in str(cls.site.cli("gc", "barrier", "list")))
         return log
 
     def test_a_mistake_is_undone_to_the_moment_before(self):
@@ -174,11 +137,11 @@ class JobsTest(unittest.TestCase):
         for keys in sets[:3]:
             site.cli(*keys, "kv", "delete", "--prefix", "order/", "--yes")
         site.cli("sql", "DROP TABLE t")
-        deletion = site.start("keyspace", "delete", "later", "--yes")
-        until(lambda: "later" not in str(site.cli("keyspace", "list")))
+        deletion = site.begin("keyspace", "delete", "later", "--yes")
+        await_that("the keyspace is gone", lambda: "later" not in str(site.cli("keyspace", "list")))
         after, end = [site.checksum(*keys) for keys in sets[:3]], site.now()
 
-        new = Site(self.addCleanup)
+        new = self.enterContext(Site())
         restored = new.cli("restore", folder, "--at", time_text(moment))
         self.assertEqual([new.checksum(*keys) for keys in sets], before)
         self.assertEqual(new.cli("sql", "SELECT sum(x) FROM t INDEXED BY i")["rows"], [[3]])
@@ -228,7 +191,7 @@ class JobsTest(unittest.TestCase):
         self.s3.fault = hold_the_next_upload
         self.addCleanup(self.s3.heal)
         self.addCleanup(may_pass.set)
-        until(lambda: held)
+        await_that("an upload is held", lambda: held)
         stored = first.lines[-1]
         self.assertEqual(site.feeds()[stored["log"]], int(stored["timestamp"]))
         self.assertTrue(held[0].endswith(f"-{stored['timestamp']}.changes"))
@@ -249,7 +212,7 @@ class JobsTest(unittest.TestCase):
         site, folder, log, lost = self.site, self.site.directory / "lost", self.stopped_log, self.after_the_stop
         self.collection.result()
         log.process.send_signal(signal.SIGCONT)
-        until(lambda: len(site.cli("backup", "list", folder)["backups"]) == 2)
+        await_that("a second backup", lambda: len(site.cli("backup", "list", folder)["backups"]) == 2)
         old, new = site.cli("backup", "list", folder)["logs"]
         self.assertLess(int(old.get("to_timestamp", 0)), lost)
         self.assertIn("so a new log begins", log.end(signal.SIGINT)[1])
@@ -257,7 +220,7 @@ class JobsTest(unittest.TestCase):
         site.cli("feed", "delete", new["name"])
 
     def test_a_mirror_ends_equal_after_a_kill(self):
-        site, target = self.site, Site(self.addCleanup)
+        site, target = self.site, self.enterContext(Site())
         mirror, sets = ["mirror", "--to", target.pd], [TXN, EVENTS, PLAIN]
         self.assertIn("--to names the cluster", site.cli("mirror", "--to", site.pd, code=1))
         target.cli(*TXN, "kv", "put", "own", "1")
@@ -301,7 +264,7 @@ class ScheduleTest(unittest.TestCase):
     def test_pd_makes_and_expires_backups_with_tls_also_after_its_leader_is_killed(self):
         s3, bucket = FakeS3(), "s3://bucket/scheduled"
         self.addCleanup(s3.close)
-        site = Site(self.addCleanup, pds=3, tls=True, **s3.variables)
+        site = self.enterContext(Site(pds=3, tls=True, variables=s3.variables))
 
         def last_run(name):
             return {one["name"]: one["last_run"] for one in site.cli("backup", "schedule", "list")["schedules"]}[name] or {}
@@ -311,9 +274,9 @@ class ScheduleTest(unittest.TestCase):
         site.cli(*TXN, "kv", "put", "k", "first")
         self.assertIn("nowhere", site.cli("backup", "schedule", "set", bucket, "--keyspace", "nowhere", code=NOT_FOUND))
         site.cli("backup", "schedule", "set", bucket, "--every", "1s", "--keep", 1, "--full-every", 1)
-        first = until(lambda: last_run("default"))
+        first = await_that("the first run", lambda: last_run("default"))
         self.assertEqual(first["error"], "")
-        oldest, arrived, may_pass = until(backups)[0], threading.Event(), threading.Event()
+        oldest, arrived, may_pass = await_that("a complete backup", backups)[0], threading.Event(), threading.Event()
         self.addCleanup(may_pass.set)
 
         def hold_the_next_rows(method, path):
@@ -321,18 +284,19 @@ class ScheduleTest(unittest.TestCase):
                 arrived.set()
                 may_pass.wait()
         s3.fault = hold_the_next_rows
-        self.assertTrue(arrived.wait(DEADLINE))
+        self.assertTrue(arrived.wait(PATIENCE))
         interrupted = site.cli("backup", "list", bucket)["backups"][-1]["id"]
         leader = next(one for one in site.cli("pd", "member", "list")["members"] if one["is_leader"])
-        os.kill(site.pids[leader["address"]], signal.SIGKILL)
-        until(lambda: f"scheduled/{interrupted}/manifest.jsonl" in s3.files)
-        run = until(lambda: (run := last_run("default"))["member"] != leader["name"] and run)
+        site.servers[leader["name"]].kill()
+        await_that("the interrupted backup is completed", lambda: f"scheduled/{interrupted}/manifest.jsonl" in s3.files)
+        run = await_that("a run of another member", lambda: (run := last_run("default"))["member"] != leader["name"] and run)
         self.assertEqual(run["error"], "")
         self.assertNotIn(oldest, backups())
         self.assertIn(bucket, json.dumps(site.cli("backup", "schedule", "list")["last_backup"]))
 
         s3.files.pop(next(path for path in list(s3.files) if "/schedules/" in path))
-        self.assertIn("is not the location that the schedule was set with", until(lambda: last_run("default")["error"]))
+        self.assertIn("is not the location that the schedule was set with",
+                      await_that("a run fails", lambda: last_run("default")["error"]))
         site.cli("backup", "schedule", "delete")
         self.assertEqual(len(backups()), 1)
         site.cli("restore", bucket, "--keyspace", "DEFAULT", "--as", "restored")
@@ -340,4 +304,4 @@ class ScheduleTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    main()

@@ -14,9 +14,8 @@ import threading
 import time
 import unittest
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "web"))
-import transcript  # noqa: E402
-from console_cluster import FLOTILLA, Cluster  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2]))
+from harness import Cluster, await_that, main, transcript  # noqa: E402
 
 PATIENCE = 60
 FAILED, USAGE, NOT_FOUND = 1, 2, 3
@@ -33,8 +32,8 @@ def changes(events):
 class Watcher:
     """A running `flotilla watch --json`."""
 
-    def __init__(self, command):
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+    def __init__(self, cluster, *options):
+        self.process = cluster.spawn("--json", "watch", *options, stdout=subprocess.PIPE, text=True)
         self.lines = queue.Queue()
         self.reader = threading.Thread(target=lambda: [self.lines.put(line) for line in self.process.stdout])
         self.reader.start()
@@ -57,8 +56,8 @@ class Watcher:
 class WatchTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(stores=1)
-        cls.addClassCleanup(cls.cluster.close)
+        cls.cluster = cls.enterClassContext(Cluster())
+        cls.cluster.cli("config", "set", "schedule.merge-regions=false")
         cls.cluster.cli("keyspace", "create", "events", "--history")
         # Garbage collection runs beside all tests, up to this feed.
         for value in 1, 2, 3, 4:
@@ -75,9 +74,7 @@ class WatchTest(unittest.TestCase):
 
     def text(self, *words, code=0, **variables):
         """What a command prints without --json: the output, or after a failure the errors."""
-        ended = subprocess.run([*self.cluster.command[:-1], *map(str, words)], capture_output=True, text=True,
-                               timeout=PATIENCE, env=os.environ | variables, check=False)
-        self.assertEqual(ended.returncode, code, ended.stdout + ended.stderr)
+        ended = self.cluster.run(*words, code=code, variables=variables, timeout=PATIENCE)
         return ended.stderr if code else ended.stdout
 
     def now(self):
@@ -91,22 +88,17 @@ class WatchTest(unittest.TestCase):
         return [json.loads(line) for line in lines]
 
     def start(self, *options):
-        watcher = Watcher([*self.cluster.command, "watch", "--prefix", self.p, *options])
+        watcher = Watcher(self.cluster, "--prefix", self.p, *options)
         self.addCleanup(watcher.end)
         return watcher
 
     def create_feed(self, name, *options):
         created = self.cli("feed", "create", name, *options)
-        self.addCleanup(subprocess.run, [*self.cluster.command, "feed", "delete", name], capture_output=True)
+        self.addCleanup(self.cluster.run, "feed", "delete", name, code=None)
         return created
 
     def position(self, name):
         return next(int(feed["revision"]) for feed in self.cli("feed", "list")["feeds"] if feed["name"] == name)
-
-    def await_that(self, condition):
-        deadline = time.monotonic() + PATIENCE
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
 
     def assert_changes(self, events, *expected):
         self.assertEqual([change.replace(self.p, "") for change in changes(events)], list(expected))
@@ -182,7 +174,7 @@ class WatchTest(unittest.TestCase):
         watcher = self.start(*TXN, "--feed", "indexer")
         events = watcher.read(1)
         self.assert_changes(events, "put a 1")
-        self.await_that(lambda: self.position("indexer") >= int(events[-1]["revision"]))
+        await_that("the feed advances", lambda: self.position("indexer") >= int(events[-1]["revision"]))
         watcher.end()
         self.put(TXN, "b", 2)
         between = self.now()
@@ -196,7 +188,7 @@ class WatchTest(unittest.TestCase):
         watcher = self.start(*TXN, "--feed", "brief")
         self.put(TXN, "a", 1)
         revision = int(watcher.read(1)[-1]["revision"])
-        self.await_that(lambda: self.position("brief") >= revision)
+        await_that("the feed advances", lambda: self.position("brief") >= revision)
         self.cli("feed", "delete", "brief")
         self.put(TXN, "b", 2)
         self.assertEqual(watcher.process.wait(PATIENCE), NOT_FOUND)
@@ -211,8 +203,7 @@ class WatchTest(unittest.TestCase):
 
     def test_the_examples_of_the_manual(self):
         page = (transcript.DOCS / "using/feeds.md").read_text().replace("events", "manual").replace("indexer", "reader")
-        self.assertEqual(transcript.check(self, page, self.cluster.directory, FLOTILLA_PD=self.cluster.command[2],
-                                          PATH=f"{FLOTILLA.parent}:{os.environ['PATH']}"), 4)
+        self.assertEqual(transcript.check(self, page, self.cluster.directory, **self.cluster.shell_variables()), 4)
 
     def test_feeds_are_created_listed_and_deleted(self):
         begun = self.now()
@@ -249,7 +240,7 @@ class WatchTest(unittest.TestCase):
             os.close(reading)
             with open(writing, "wb") as pipe:
                 # Python ignores SIGPIPE.
-                ended = subprocess.run([*self.cluster.command, *TXN, "watch", "--prefix", self.p, "--feed", "piped"],
+                ended = subprocess.run(self.cluster.command("--json", *TXN, "watch", "--prefix", self.p, "--feed", "piped"),
                                        stdout=pipe, stderr=subprocess.DEVNULL, restore_signals=not ignores_signal,
                                        timeout=PATIENCE, check=False)
             self.assertIn(ended.returncode, (FAILED, -signal.SIGPIPE))
@@ -259,7 +250,7 @@ class WatchTest(unittest.TestCase):
     def test_z_gc_spares_a_named_feed_and_others_report_their_loss(self):
         self.p = "gc/"
         kept = self.position("kept")
-        self.await_that(lambda: self.cli("gc", "run", "--retention", "10s")["safe_point"] == kept)
+        await_that("GC reaches the feed", lambda: self.cli("gc", "run", "--retention", "10s")["safe_point"] == kept)
         for keys in TXN, RAW:
             self.assertIn("the feed has lost changes", self.text(*keys, "watch", "--after", "1m ago", code=FAILED))
         self.assertIn("safe point", self.text("feed", "create", "late", "--after", kept - 1, code=FAILED))
@@ -268,4 +259,4 @@ class WatchTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    main()

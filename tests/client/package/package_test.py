@@ -7,17 +7,18 @@ import os
 import pathlib
 import re
 import shutil
-import socket
 import subprocess
 import sys
 import unittest
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2]))
+import harness  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 BUILD, WORK = (pathlib.Path(word).resolve() for word in sys.argv[1:3])
 FLAGS = sys.argv[3] if len(sys.argv) > 3 and not sys.argv[3].startswith("-v") else ""
 PREFIX = WORK / "prefix"
-BIN = BUILD / "bin"
 
 
 def run(*command, fails=False, timeout=120, **options):
@@ -29,41 +30,12 @@ def run(*command, fails=False, timeout=120, **options):
     return made.stdout.strip()
 
 
-def free_port_base():
-    """Of a block in which `flotilla up` finds its ports free. The tests of tests/web use those from 26000."""
-    for base in range(int(os.environ.get("PORT_BASE", 21000 + os.getpid() % 24 * 200)), 26000, 200):
-        try:
-            for port in (base, base + 100, base + 101, base + 201, base + 251):
-                with socket.socket() as listener:
-                    listener.bind(("127.0.0.1", port))
-            return base
-        except OSError:
-            continue
-    raise AssertionError("no free block of ports")
-
-
 def setUpModule():
+    global CLUSTER
     shutil.rmtree(WORK, ignore_errors=True)
     WORK.mkdir(parents=True)
     run("cmake", "--install", BUILD, "--prefix", PREFIX, "--component", "sdk")
-    unittest.addModuleCleanup(Cluster.stop)
-    Cluster.start()
-
-
-class Cluster:
-    """What the programs are run against."""
-    pd = ""
-
-    @classmethod
-    def start(cls):
-        base = free_port_base()
-        run(BIN / "flotilla", "up", "--data", WORK / "data", "--stores", 1, "--pds", 1, "--port-base", base,
-            "--detach")
-        cls.pd = f"127.0.0.1:{base}"
-
-    @classmethod
-    def stop(cls):
-        run(BIN / "flotilla", "down", "--data", WORK / "data")
+    CLUSTER = unittest.enterModuleContext(harness.Cluster(programs=BUILD / "bin"))
 
 
 def build(source, *settings, generator="Ninja", environment=None):
@@ -105,29 +77,29 @@ class InstalledTest(unittest.TestCase):
         cls.example = build(ROOT / "client/example")
 
     def test_the_example_works(self):
-        self.assertRegex(run(self.example / "flotilla_example", Cluster.pd), r"swapped\nvisits: \d+\nusers: 1000$")
+        self.assertRegex(run(self.example / "flotilla_example", CLUSTER.pd), r"swapped\nvisits: \d+\nusers: 1000$")
 
     def test_the_example_of_transactions_works(self):
-        self.assertRegex(run(self.example / "flotilla_bank", Cluster.pd), r"10 accounts hold 1000$")
+        self.assertRegex(run(self.example / "flotilla_bank", CLUSTER.pd), r"10 accounts hold 1000$")
 
     def test_the_example_of_queries_works(self):
-        self.assertEqual(run(self.example / "flotilla_query", Cluster.pd).splitlines(),
+        self.assertEqual(run(self.example / "flotilla_query", CLUSTER.pd).splitlines(),
                          ["DE: 2 orders, on average 25.5", "FR: 1 orders, on average 12",
                           "1 of 4 values are not JSON, such as order/4", "FR: 1 orders, on average 12"])
 
     def test_a_program_watches_keys(self):
-        self.assertEqual(run(self.build / "watch", Cluster.pd).splitlines(), ["watched: - 1", "watched: 1 2"])
+        self.assertEqual(run(self.build / "watch", CLUSTER.pd).splitlines(), ["watched: - 1", "watched: 1 2"])
 
     def test_a_keyspace_partitioned_by_hash_has_no_transactions(self):
-        run(BIN / "flotilla", "--pd", Cluster.pd, "keyspace", "create", "hashed", "--partitioning", "hash")
-        self.assertIn("partitioned by hash", run(self.example / "flotilla_bank", Cluster.pd, "hashed", fails=True))
+        CLUSTER.run("keyspace", "create", "hashed", "--partitioning", "hash")
+        self.assertIn("partitioned by hash", run(self.example / "flotilla_bank", CLUSTER.pd, "hashed", fails=True))
 
     def test_a_program_of_the_first_release_works(self):
-        self.assertIn("wrote 1000 keys at once", run(self.build / "old_example", Cluster.pd))
+        self.assertIn("wrote 1000 keys at once", run(self.build / "old_example", CLUSTER.pd))
 
     def test_a_plugin_works(self):
         plugin = next(self.build.glob("libplugin.so"))
-        run(self.build / "host", plugin, Cluster.pd)
+        run(self.build / "host", plugin, CLUSTER.pd)
 
     def test_without_a_cluster_it_says_so(self):
         error = run(self.example / "flotilla_example", "127.0.0.1:1", fails=True)
@@ -138,7 +110,7 @@ class InstalledTest(unittest.TestCase):
         flags = run("pkg-config", "--cflags", "--libs", "flotilla", env=environment).split()
         program = WORK / "by-pkg-config"
         run("g++", "-std=c++20", ROOT / "client/example/example.cc", "-o", program, *FLAGS.split(), *flags)
-        self.assertIn("visits: ", run(program, Cluster.pd))
+        self.assertIn("visits: ", run(program, CLUSTER.pd))
 
     def test_only_its_own_functions_are_visible(self):
         library = next(PREFIX.glob("lib/**/libflotilla_client.so"))
@@ -157,7 +129,7 @@ class OwnLibrariesTest(unittest.TestCase):
         make_other_abseil(WORK / "abseil")
         directory = build(HERE / "own", f"-DABSL_DIR={WORK}/abseil", f"-DPROTO_DIR={ROOT}/proto")
         for program in ("own_shared", "own_static"):
-            self.assertEqual(run(directory / program, Cluster.pd), "message 42 in kvrpcpb.RawPutRequest")
+            self.assertEqual(run(directory / program, CLUSTER.pd), "message 42 in kvrpcpb.RawPutRequest")
 
 
 class SubdirectoryTest(unittest.TestCase):
@@ -166,7 +138,7 @@ class SubdirectoryTest(unittest.TestCase):
         compiler = os.environ.get("FLOTILLA_CXX", "c++")
         directory = build(HERE / "parent", f"-DFLOTILLA_DIR={ROOT}", f"-DCMAKE_CXX_COMPILER={compiler}",
                           f"-DFLOTILLA_SDK_BUILD_DIR={ROOT}/build-sdk-{pathlib.Path(compiler).name}", *settings)
-        self.assertIn("visitor = parent", run(directory / "programs" / "program", Cluster.pd))
+        self.assertIn("visitor = parent", run(directory / "programs" / "program", CLUSTER.pd))
         self.assertEqual({path.name for path in (directory / "programs").iterdir()}, {"program", "liblibrary.so"})
         self.assertIn("Total Tests: 1", run("ctest", "--test-dir", directory, "--show-only"))
 
@@ -178,4 +150,4 @@ class SubdirectoryTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=[sys.argv[0], *[word for word in sys.argv[3:] if word != FLAGS]], verbosity=2)
+    harness.main([word for word in sys.argv[3:] if word != FLAGS])

@@ -20,9 +20,10 @@ import tempfile
 import threading
 import time
 
-BIN = pathlib.Path(os.environ.get("FLOTILLA_BIN", pathlib.Path(__file__).resolve().parents[3] / "build/bin"))
-SOURCE = [BIN / "flotilla", "--json", "--pd", ",".join(f"10.77.0.{11 + i}:2379" for i in range(3))]
-TARGET = [BIN / "flotilla", "--json", "--pd", "127.0.0.1:12379"]
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2]))
+from harness import PROGRAMS, Cluster, await_that, stop_on_sigterm  # noqa: E402
+
+SOURCE = [PROGRAMS / "flotilla", "--json", "--pd", ",".join(f"10.77.0.{11 + i}:2379" for i in range(3))]
 SPACES = {"raw": ["--keyspace", "soak"], "txn": ["--keyspace", "soak", "--transactional"]}
 # For the last comparisons, during which the faults go on.
 LAST_SECONDS = 150
@@ -63,19 +64,17 @@ class Job:
             self.thread.join(0.1)
 
     def reach(self, timestamp):
-        deadline = time.monotonic() + LAST_SECONDS
-        while not any("key" not in line and int(line.get("timestamp", line.get("revision", 0))) >= timestamp
-                      for line in self.lines[-100:]):
-            assert time.monotonic() < deadline, f"{self.words} stays at {self.lines[-1:]}"
-            time.sleep(0.2)
+        await_that(lambda: f"{self.words} gets past {self.lines[-1:]}",
+                   lambda: any("key" not in line and int(line.get("timestamp", line.get("revision", 0))) >= timestamp
+                               for line in self.lines[-100:]), LAST_SECONDS)
 
 
-def write(space, name, end, acknowledged):
+def write(port, space, name, end, acknowledged):
     draw = random.Random(name)
     for number in itertools.takewhile(lambda _: time.monotonic() < end, itertools.count()):
         keys = [f"k{key:03}" for key in draw.sample(range(300), 3)]
         puts = [{"op": "put", "key": key, "value": f"{name}.{number}.{key}"} for key in keys[1:]]
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", 12000)) as web, contextlib.suppress(OSError):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as web, contextlib.suppress(OSError):
             web.request("POST", f"/{space}?keyspace=soak", json.dumps({"operations": [{"op": "delete", "key": keys[0]}, *puts]}))
             if web.getresponse().status == 200:
                 acknowledged.update(put["value"] for put in puts)
@@ -101,11 +100,10 @@ def contents(cluster, *options):
 
 def soak(options, work, stack):
     insist(*SOURCE, "keyspace", "create", "soak", "--history")
-    insist(BIN / "flotilla", "--json", "up", "--stores", 1, "--pds", 1, "--port-base", 12379, "--no-web", "--detach",
-           "--data", work / "target")
-    stack.callback(insist, BIN / "flotilla", "--json", "down", "--data", work / "target")
-    jobs = {"web": Job(*SOURCE, "web", "--listen", "127.0.0.1:12000", "--log-level", "error"),
-            "mirror": Job(*SOURCE, *SPACES["raw"], "mirror", "--to", TARGET[-1]),
+    target = stack.enter_context(Cluster())
+    copy, port = target.command("--json"), target.base + target.SPARE_PORTS[0]
+    jobs = {"web": Job(*SOURCE, "web", "--listen", f"127.0.0.1:{port}", "--log-level", "error"),
+            "mirror": Job(*SOURCE, *SPACES["raw"], "mirror", "--to", target.pd),
             "log": Job(*SOURCE, *SPACES["raw"], "backup", "log", work / "log")}
     stack.callback(lambda: [job.stop() for job in jobs.values()])
     for space, keys in SPACES.items():
@@ -113,7 +111,8 @@ def soak(options, work, stack):
         insist(*SOURCE, "feed", "create", space)
         jobs[space] = Job(*SOURCE, *keys, "watch", "--feed", space, "--old-values")
     end, acknowledged, draw = time.monotonic() + options.seconds, {space: set() for space in SPACES}, random.Random(options.seed)
-    writers = [threading.Thread(target=write, args=(space, i, end, acknowledged[space])) for space in SPACES for i in range(2)]
+    writers = [threading.Thread(target=write, args=(port, space, i, end, acknowledged[space]))
+               for space in SPACES for i in range(2)]
     for writer in writers:
         writer.start()
     while time.monotonic() < end:
@@ -127,13 +126,13 @@ def soak(options, work, stack):
     for name in "raw", "txn", "mirror", "log":
         jobs[name].reach(now)
         print(f"{name}: ended {len(jobs[name].ends)} times, {sum(code >= 0 for code in jobs[name].ends)} of them by itself")
-    insist(*TARGET, "restore", work / "log", "--at", now, "--keyspace", "soak", "--as", "restored")
+    insist(*copy, "restore", work / "log", "--at", now, "--keyspace", "soak", "--as", "restored")
     for space, keys in SPACES.items():
         state, values = replay(jobs[space].lines)
         assert acknowledged[space] and acknowledged[space] <= values, f"{space}: acknowledged writes are missing"
         assert state == truth[space], f"{space}: the events do not lead to the keys"
-        assert contents(TARGET, *keys) == truth[space], f"{space}: the mirror differs"
-        assert contents(TARGET, "--keyspace", "restored", *keys[2:]) == truth[space], f"{space}: the restored log differs"
+        assert contents(copy, *keys) == truth[space], f"{space}: the mirror differs"
+        assert contents(copy, "--keyspace", "restored", *keys[2:]) == truth[space], f"{space}: the restored log differs"
         print(f"{space}: all {len(acknowledged[space]):,} acknowledged puts were seen; the mirror and the log are equal")
 
 
@@ -144,10 +143,11 @@ def main():
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.inside:
+        stop_on_sigterm()
         with tempfile.TemporaryDirectory(prefix="flotilla-feeds.") as work, contextlib.ExitStack() as stack:
             return soak(options, pathlib.Path(work), stack)
     # A year later, named feeds have expired.
-    with subprocess.Popen([BIN / "flotilla-chaos", "--transactions", "--without", "clock-year,clock-year-all", "--seed",
+    with subprocess.Popen([PROGRAMS / "flotilla-chaos", "--transactions", "--without", "clock-year,clock-year-all", "--seed",
                            str(options.seed), "--seconds", str(options.seconds + LAST_SECONDS)]) as chaos:
         while chaos.poll() is None and os.readlink(f"/proc/{chaos.pid}/ns/net") == os.readlink("/proc/self/ns/net"):
             time.sleep(0.1)

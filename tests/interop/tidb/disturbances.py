@@ -3,14 +3,12 @@ from __future__ import annotations
 
 import concurrent.futures
 import contextlib
-import os
 import random
-import signal
 import threading
 import urllib.error
 from typing import Callable, Iterator
 
-from harness import Cluster, SqlError, TiDB
+from tidb_server import Cluster, SqlError, TiDB
 
 # A write conflict, or a transaction that a reader has rolled back.
 LOST_RACES = (9007, 8022, 1105)
@@ -53,9 +51,9 @@ def locks(reader: TiDB, database: str, tables: list[str], seed: int) -> Iterator
     def freeze(done: threading.Event) -> None:
         rng = random.Random(seed)
         while not done.wait(rng.uniform(0.2, 1)):
-            os.kill(writer.pid, signal.SIGSTOP)
+            writer.freeze()
             done.wait(rng.choice([0.3, 0.3, 5]))
-            os.kill(writer.pid, signal.SIGCONT)
+            writer.thaw()
 
     with reader.cluster.tidb(1) as writer, writer.connect(database) as holder:
         holder.run("begin pessimistic", *(f"select n from {table} where n % 3 = 0 for update" for table in tables))
@@ -76,7 +74,7 @@ def leader_changes(cluster: Cluster, seed: int) -> Iterator[None]:
         rng = random.Random(seed)
         leaders: dict[int, int] = {}
         while not done.wait(0.3):
-            regions = [region for region in cluster.pd("regions")["regions"] if region.get("leader", {}).get("store_id")]
+            regions = [region for region in cluster.ask_pd("regions")["regions"] if region.get("leader", {}).get("store_id")]
             for region in regions:
                 changes += leaders.get(region["id"], region["leader"]["store_id"]) != region["leader"]["store_id"]
                 leaders[region["id"]] = region["leader"]["store_id"]
@@ -85,7 +83,7 @@ def leader_changes(cluster: Cluster, seed: int) -> Iterator[None]:
                 target = rng.choice([peer["store_id"] for peer in region["peers"] if peer["store_id"] != leaders[region["id"]]])
                 # PD refuses while the region has another operator.
                 with contextlib.suppress(urllib.error.HTTPError):
-                    cluster.pd("operators", {"name": "transfer-leader", "region_id": region["id"], "to_store_id": target})
+                    cluster.ask_pd("operators", {"name": "transfer-leader", "region_id": region["id"], "to_store_id": target})
 
     with beside(transfer):
         yield

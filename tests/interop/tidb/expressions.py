@@ -29,9 +29,9 @@ from typing import Iterator
 sys.dont_write_bytecode = True
 import disturbances  # noqa: E402
 import functions  # noqa: E402
-import harness  # noqa: E402
+import tidb_server  # noqa: E402
 from functions import Expression  # noqa: E402
-from harness import Connection, Row, SqlError  # noqa: E402
+from tidb_server import Connection, Row, SqlError  # noqa: E402
 from tables import COLUMNS, LAYOUTS, Table, make_table  # noqa: E402
 
 HASH, STREAM = "/*+ agg_to_cop() hash_agg() */", "/*+ agg_to_cop() stream_agg() */"
@@ -172,7 +172,7 @@ class Tester:
 
     def is_pushed(self, case: Case) -> bool:
         plan = outcome_of(self.subject, "explain format = 'brief' " + case.sql(True))
-        steps = [(harness.text_of(row[0]), row[2]) for row in plan.rows]
+        steps = [(tidb_server.text_of(row[0]), row[2]) for row in plan.rows]
         if any("Selection" in name and task == b"root" for name, task in steps):
             return False
         return any(FORMS[case.form][1] in name and task == b"cop[tikv]" for name, task in steps)
@@ -347,7 +347,7 @@ def cases(options: argparse.Namespace, tables: list[Table]) -> Iterator[Case]:
 
 
 def parse_options() -> argparse.Namespace:
-    parser = harness.parser_for(__doc__, 27100)
+    parser = tidb_server.parser_for(__doc__)
     add = parser.add_argument
     add("--seed", type=int, default=1, help="of the expressions")
     add("--table-seed", type=int, default=1, help="of the tables, which are kept in --data")
@@ -393,13 +393,13 @@ def main() -> int:
         return 0
     tables = [make_table(options.table_seed, layout, options.rows) for layout in list(LAYOUTS)[:options.tables]]
     with contextlib.ExitStack() as stack:
-        folder = stack.enter_context(harness.workspace(options))
-        tidb = stack.enter_context(harness.under_test(options, folder, stores=3 if options.leaders else 1))
+        folder = stack.enter_context(tidb_server.workspace(options))
+        tidb = stack.enter_context(tidb_server.under_test(options, folder, stores=3 if options.leaders else 1))
         subject = stack.enter_context(tidb.connect())
         database = prepare(subject, tables, options.regions)
         reference = None
         if not options.no_embedded:
-            reference = stack.enter_context(stack.enter_context(harness.embedded(options, folder)).connect())
+            reference = stack.enter_context(stack.enter_context(tidb_server.embedded(folder)).connect())
             prepare(reference, tables, False)
         for sql in filter(None, (subject, reference)):
             sql.run(f"set time_zone = '{options.time_zone or ZONES[options.seed % len(ZONES)]}'",

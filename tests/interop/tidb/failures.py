@@ -13,9 +13,8 @@ import threading
 import time
 
 sys.dont_write_bytecode = True
-import harness  # noqa: E402
 from disturbances import beside  # noqa: E402
-from harness import Cluster, SqlError, TiDB, await_that  # noqa: E402
+from tidb_server import Cluster, Connection, SqlError, TiDB, await_that, parser_for, under_test, workspace  # noqa: E402
 
 ROWS = 5000
 STORE_OUTAGE_SECONDS = 10
@@ -54,8 +53,8 @@ class Writer:
 
 def kill_store_and_pd_leader(cluster: Cluster, rng: random.Random) -> None:
     """The store is likelier the more regions it leads."""
-    addresses = {store["store"]["id"]: store["store"]["address"] for store in cluster.pd("stores")["stores"]}
-    leaders = [region["leader"]["store_id"] for region in cluster.pd("regions")["regions"] if region.get("leader")]
+    addresses = {store["store"]["id"]: store["store"]["address"] for store in cluster.ask_pd("stores")["stores"]}
+    leaders = [region["leader"]["store_id"] for region in cluster.ask_pd("regions")["regions"] if region.get("leader")]
     address = addresses[rng.choice([leader for leader in leaders if leader in addresses])]
     for victim in cluster.pd_leader(), next(store for store in cluster.stores if address.endswith(f":{store.port}")):
         victim.kill()
@@ -69,7 +68,7 @@ def changes(number: int) -> list[str]:
             f"alter table t drop index u{number}"]
 
 
-def succeeds(sql: harness.Connection, statement: str) -> bool:
+def succeeds(sql: Connection, statement: str) -> bool:
     """ADD INDEX asks only the member of PD that TiDB last knew as the leader, and is rolled back if that one is dead."""
     try:
         sql.run(statement)
@@ -115,7 +114,7 @@ def await_job(tidb: TiDB, changing: concurrent.futures.Future[None]) -> None:
 
 
 def main() -> None:
-    parser = harness.parser_for(__doc__, 27400)
+    parser = parser_for(__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="of DDL with kills")
     parser.add_argument("--seed", type=int, default=1)
     options = parser.parse_args()
@@ -128,9 +127,9 @@ def main() -> None:
 
     with contextlib.ExitStack() as stack:
         pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))
-        folder = stack.enter_context(harness.workspace(options))
+        folder = stack.enter_context(workspace(options))
         announce(f"bootstrap (seed {options.seed})")
-        first = stack.enter_context(harness.under_test(options, folder, pds=3, stores=3))
+        first = stack.enter_context(under_test(options, folder, pds=3, stores=3))
         cluster = first.cluster
         assert cluster
         with first.connect() as sql:
@@ -145,7 +144,7 @@ def main() -> None:
         servers = [first, stack.enter_context(cluster.tidb(1))]
         writer = Writer(servers)
         writer.check(first)
-        cluster.start()
+        cluster.heal()
 
         with beside(writer.run):
             for number in range(options.rounds):
@@ -156,10 +155,10 @@ def main() -> None:
                 writer.await_progress()
                 # ADD INDEX sends its keys to every replica, so it may wait for the store. PD's member stays away.
                 concurrent.futures.wait([changing], STORE_OUTAGE_SECONDS)
-                next(store for store in cluster.stores if store.process is None).launch()
+                next(store for store in cluster.stores if not store.is_launched).launch()
                 changing.result(600)
                 writer.await_progress()
-                cluster.start()
+                cluster.heal()
 
             announce("DDL after its owner is killed, which waits for the owner's leases to expire")
             owner = owner_of(servers)
@@ -175,7 +174,7 @@ def main() -> None:
             server.stop()
         for process in cluster.stores + cluster.pds:
             process.kill()
-        cluster.start()
+        cluster.heal()
         first.start()
         writer.check(first)
         announce(f"passed: {len(writer.acknowledged) - ROWS} inserts succeeded meanwhile, and {len(writer.doubtful)} failed")

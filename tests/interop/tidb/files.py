@@ -28,8 +28,8 @@ import zoneinfo
 from typing import Iterator
 
 sys.dont_write_bytecode = True
-import harness  # noqa: E402
-from harness import Connection, SqlError, TiDB  # noqa: E402
+import tidb_server  # noqa: E402
+from tidb_server import Connection, SqlError, TiDB  # noqa: E402
 
 DEFAULT_FILES = """cte select collation_agg_func new_character_set ddl/db_integration ddl/modify_column ddl/reorg_partition
     ddl/primary_key_handle executor/executor executor/aggregate executor/union_scan executor/foreign_key expression/builtin
@@ -63,7 +63,7 @@ class Statement:
 
 
 def suite() -> pathlib.Path:
-    return harness.built("source") / "tests/integrationtest"
+    return tidb_server.built("source") / "tests/integrationtest"
 
 
 def parse(name: str) -> list[Statement]:
@@ -94,7 +94,7 @@ def parse(name: str) -> list[Statement]:
     return statements
 
 
-def cells(row: harness.Row) -> list[str]:
+def cells(row: tidb_server.Row) -> list[str]:
     return ["NULL" if value is None else value.decode("latin1") for value in row]
 
 
@@ -191,7 +191,7 @@ class Recordings:
     def __init__(self, options: argparse.Namespace, folder: pathlib.Path, stack: contextlib.ExitStack) -> None:
         self.options, self.folder, self.stack = options, folder, stack
         cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
-        self.cache = cache / f"flotilla/outputs-{RECORDING_VERSION}-{harness.built('tidb-server').name}"
+        self.cache = cache / f"flotilla/outputs-{RECORDING_VERSION}-{tidb_server.built('tidb-server').name}"
         self.tidb: TiDB | None = None
 
     def get(self, name: str, statements: list[Statement], is_second: bool) -> list[Output]:
@@ -201,7 +201,7 @@ class Recordings:
         if not path.exists():
             if self.tidb is None:
                 config = (suite() / "config.toml").read_text()
-                self.tidb = self.stack.enter_context(harness.embedded(self.options, self.folder, config))
+                self.tidb = self.stack.enter_context(tidb_server.embedded(self.folder, config))
             if is_second:
                 for older in path.parent.glob(f"{pathlib.Path(name).name}.*.json"):
                     older.unlink()
@@ -254,7 +254,7 @@ def report(name: str, statement: Statement, ours: Output, theirs: Output, most: 
 
 
 def compare(name: str, tidb: TiDB, recordings: Recordings, options: argparse.Namespace) -> collections.Counter[str]:
-    lines = (harness.HERE / "known_differences.tsv").read_text().splitlines()
+    lines = (tidb_server.HERE / "known_differences.tsv").read_text().splitlines()
     known = [line.split("\t") for line in lines if line and not line.startswith("#")]
     statements = parse(name)
     first = recordings.get(name, statements, False)
@@ -294,7 +294,7 @@ def record(name: str, recordings: Recordings) -> None:
 
 
 def main() -> int:
-    parser = harness.parser_for(__doc__, 27200)
+    parser = tidb_server.parser_for(__doc__)
     parser.add_argument("files", nargs="*", default=DEFAULT_FILES)
     parser.add_argument("--all", action="store_true", help="all files of the suite")
     parser.add_argument("--record", action="store_true", help="only make the embedded store's missing recordings")
@@ -309,13 +309,13 @@ def main() -> int:
     os.environ["TZ"] = ZONE
     total: collections.Counter[str] = collections.Counter()
     with contextlib.ExitStack() as stack:
-        folder = stack.enter_context(harness.workspace(options))
+        folder = stack.enter_context(tidb_server.workspace(options))
         # LOAD STATS asks the client for these files.
         zipfile.ZipFile(suite() / "s.zip").extractall(folder)
         os.chdir(folder)
         recordings = Recordings(options, folder, stack)
         config = (suite() / "config.toml").read_text()
-        tidb = None if options.record else stack.enter_context(harness.under_test(options, folder, config=config))
+        tidb = None if options.record else stack.enter_context(tidb_server.under_test(options, folder, config=config))
         for name in everything if options.all else options.files:
             began = time.monotonic()
             if tidb is None:

@@ -14,7 +14,7 @@ import time
 from typing import Callable
 
 from disturbances import beside
-from harness import Cluster, Connection, SqlError, TiDB, await_that, parser_for, under_test, workspace
+from tidb_server import Cluster, Connection, SqlError, TiDB, await_that, parser_for, under_test, workspace
 
 ROWS = 1 << 13
 INGESTED = "flotilla_store_import_pairs_total"
@@ -209,7 +209,7 @@ def check_gc(tidb: TiDB, sql: Connection) -> None:
         sql.run("insert into large (noise) select random_bytes(1024 - id % 2) from large")
     # A store that stops flushes its memtables, which could hold all these rows.
     cluster_of(tidb).stores[0].stop()
-    cluster_of(tidb).start()
+    cluster_of(tidb).heal()
     full = stored_bytes()
     assert full > 60 << 20, f"the table takes only {full} bytes"
     sql.run("drop table large")
@@ -240,7 +240,7 @@ CHECKS = {"add_index": check_add_index, "duplicates": check_duplicates, "import_
 
 
 def main() -> None:
-    parser = parser_for(__doc__, 22000)
+    parser = parser_for(__doc__)
     parser.add_argument("checks", nargs="*", metavar="CHECK", help=f"some of: {' '.join(CHECKS)}")
     options = parser.parse_args()
     names = options.checks or [name for name in CHECKS if name != "gc"]

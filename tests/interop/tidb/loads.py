@@ -5,8 +5,8 @@ import dataclasses
 import re
 import subprocess
 
-import harness
-from harness import Row, TiDB
+import tidb_server
+from tidb_server import Row, TiDB
 
 
 def output_of(*command: object) -> str:
@@ -31,7 +31,7 @@ def check_tables(tidb: TiDB, database: str) -> None:
 def load_tpch(servers: list[TiDB], scale: float) -> str:
     """Fills and analyzes a database on each server, unless an earlier run has, and returns its name."""
     database = f"tpch_{scale}".replace(".", "_")
-    tables = re.findall(r"`\s*(CREATE TABLE.*?)`", (harness.built("tpc-source") / "tpch/ddl.go").read_text(), re.DOTALL)
+    tables = re.findall(r"`\s*(CREATE TABLE.*?)`", (tidb_server.built("tpc-source") / "tpch/ddl.go").read_text(), re.DOTALL)
     empty = []
     for tidb in servers:
         with tidb.connect() as sql:
@@ -40,7 +40,7 @@ def load_tpch(servers: list[TiDB], scale: float) -> str:
                 sql.run(f"use {database}", *tables)
                 empty.append(tidb)
     if empty:
-        output_of(harness.built("tpch-load"), "-database", database, "-scale", scale, *(tidb.port for tidb in empty))
+        output_of(tidb_server.built("tpch-load"), "-database", database, "-scale", scale, *(tidb.port for tidb in empty))
     for tidb in empty:
         with tidb.connect(database) as sql:
             sql.run(*(f"analyze table {name}" for name, in sql.texts("show tables")), "create table loaded (n int)")
@@ -49,14 +49,14 @@ def load_tpch(servers: list[TiDB], scale: float) -> str:
 
 def tpch_queries() -> dict[int, list[str]]:
     """By number, the statements of each query. They are read from go-tpc's source."""
-    source = (harness.built("tpc-source") / "tpch/query.go").read_text()
+    source = (tidb_server.built("tpc-source") / "tpch/query.go").read_text()
     queries = {int(number): [part for part in text.split(";") if part.strip()]
                for number, text in re.findall(r"\bq(\d+) += `(.*?)`", source, re.DOTALL)}
     assert sorted(queries) == list(range(1, 23))
     return queries
 
 
-def answer(sql: harness.Connection, statements: list[str]) -> list[Row]:
+def answer(sql: tidb_server.Connection, statements: list[str]) -> list[Row]:
     return [row for statement in statements for row in sql.rows(statement)]
 
 

@@ -7,13 +7,13 @@ import sys
 import unittest
 
 sys.dont_write_bytecode = True
-import harness  # noqa: E402
+import tidb_server  # noqa: E402
 
 HASH, STREAM = "/*+ agg_to_cop() hash_agg() */", "/*+ agg_to_cop() stream_agg() */"
 
 
 class Traps(unittest.TestCase):
-    tidb: harness.TiDB
+    tidb: tidb_server.TiDB
 
     def setUp(self) -> None:
         self.sql = self.enterContext(self.tidb.connect(""))
@@ -202,8 +202,8 @@ class Traps(unittest.TestCase):
 
 
 def main() -> int:
-    options, rest = harness.parser_for(__doc__, 27300).parse_known_args()
-    with harness.workspace(options) as folder, harness.under_test(options, folder) as tidb:
+    options, rest = tidb_server.parser_for(__doc__).parse_known_args()
+    with tidb_server.workspace(options) as folder, tidb_server.under_test(options, folder) as tidb:
         Traps.tidb = tidb
         return 0 if unittest.main(argv=[sys.argv[0], *rest], exit=False).result.wasSuccessful() else 1
 

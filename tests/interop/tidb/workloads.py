@@ -21,16 +21,16 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-import harness  # noqa: E402
+import tidb_server  # noqa: E402
 import loads  # noqa: E402
-from harness import Cluster, TiDB, await_that  # noqa: E402
+from tidb_server import Cluster, TiDB, await_that  # noqa: E402
 
 CONDITIONS = 11
 
 
 def go_tpc(tidb: TiDB, options: argparse.Namespace, *words: object) -> list[str]:
-    return [str(word) for word in (harness.built("go-tpc"), "tpcc", "--host", "127.0.0.1", "--port", tidb.port, "--db", "tpcc",
-                                   "--warehouses", options.warehouses, *words)]
+    return [str(word) for word in (tidb_server.built("go-tpc"), "tpcc", "--host", "127.0.0.1", "--port", tidb.port,
+                                   "--db", "tpcc", "--warehouses", options.warehouses, *words)]
 
 
 def orders_of(tidb: TiDB) -> int:
@@ -48,7 +48,7 @@ def check_tpcc(tidb: TiDB, options: argparse.Namespace) -> None:
 def back_up(tidb: TiDB, cluster: Cluster, location: pathlib.Path) -> range:
     """Returns the numbers of orders that the backup may have."""
     least = await_that("TiDB answers", lambda: orders_of(tidb))
-    print(" ", cluster.cli("backup", "create", location).strip(), flush=True)
+    print(" ", cluster.run("backup", "create", location).stdout.strip(), flush=True)
     return range(least, await_that("TiDB answers", lambda: orders_of(tidb)) + 1)
 
 
@@ -70,7 +70,7 @@ def run_with_kills(tidb: TiDB, cluster: Cluster, options: argparse.Namespace, lo
                 victim = cluster.pd_leader() if number % 3 == 1 else rng.choice(cluster.stores)
                 victim.kill()
                 time.sleep(options.kill_every / 3)
-                cluster.start()
+                cluster.heal()
                 tidb.check_alive()
                 before, orders = orders, await_that("TiDB answers", lambda: orders_of(tidb))
                 print(f"  {time.monotonic() - began:4.0f} s: killed {victim.name}; {orders - before} new orders", flush=True)
@@ -87,14 +87,14 @@ def tpcc(options: argparse.Namespace, folder: pathlib.Path) -> None:
     location, restored = folder / "backup", folder / "restored"
     for path in location, restored:
         shutil.rmtree(path, ignore_errors=True)
-    with harness.under_test(options, folder, pds=3, stores=3) as tidb:
+    with tidb_server.under_test(options, folder, pds=3, stores=3) as tidb:
         assert tidb.cluster
         loads.recreate(tidb, "tpcc")
         loads.output_of(*go_tpc(tidb, options, "prepare", "--no-check", "--threads", options.warehouses))
         orders = run_with_kills(tidb, tidb.cluster, options, location)
         check_tpcc(tidb, options)
-    with Cluster(restored, options.port_base + harness.PORTS, options.build_dir, stores=3) as cluster:
-        print(" ", cluster.cli("restore", location).strip(), flush=True)
+    with Cluster(restored, options.build_dir, stores=3) as cluster:
+        print(" ", cluster.run("restore", location).stdout.strip(), flush=True)
         with cluster.tidb() as tidb:
             assert orders_of(tidb) in orders, f"the backup has {orders_of(tidb)} orders, which is not in {orders}"
             check_tpcc(tidb, options)
@@ -106,7 +106,7 @@ def tpcc(options: argparse.Namespace, folder: pathlib.Path) -> None:
 
 
 def tpch(options: argparse.Namespace, folder: pathlib.Path) -> None:
-    with harness.under_test(options, folder, stores=3) as tidb, harness.embedded(options, folder) as reference, \
+    with tidb_server.under_test(options, folder, stores=3) as tidb, tidb_server.embedded(folder) as reference, \
             tidb.connect(database := loads.load_tpch([tidb, reference], options.scale)) as ours, \
             reference.connect(database) as theirs:
         empty = []
@@ -118,7 +118,7 @@ def tpch(options: argparse.Namespace, folder: pathlib.Path) -> None:
 
 
 def sysbench(options: argparse.Namespace, folder: pathlib.Path) -> None:
-    with harness.under_test(options, folder, stores=3) as tidb:
+    with tidb_server.under_test(options, folder, stores=3) as tidb:
         bench = loads.Sysbench(tidb, options.rows, options.threads)
         bench.prepare()
         print(f"  {bench.run('oltp_read_write', options.seconds)[0]} transactions")
@@ -129,29 +129,31 @@ def sysbench(options: argparse.Namespace, folder: pathlib.Path) -> None:
 
 
 def keys(options: argparse.Namespace, folder: pathlib.Path) -> None:
-    with harness.under_test(options, folder, stores=3) as tidb, tidb.connect() as sql:
+    with tidb_server.under_test(options, folder, stores=3) as tidb, tidb.connect() as sql:
         assert tidb.cluster
         cluster: Cluster = tidb.cluster
         sql.run("drop table if exists shown", "create table shown (n int primary key, s varchar(9), v int, key (s, v))",
                 "split table shown by (17)", "split table shown index s by ('abc', 5)")
         table = int(sql.value("select tidb_table_id from information_schema.tables where table_name = 'shown'"))
         await_that("the regions have names", lambda: all(
-            f"table {table} {name}" in cluster.cli("region", "list", "--all") for name in ("row 17 ", "index 1 ('abc', 5")))
+            f"table {table} {name}" in cluster.run("region", "list", "--all").stdout
+            for name in ("row 17 ", "index 1 ('abc', 5")))
         sql.run("begin pessimistic")
         start = sql.value("select @@tidb_current_ts")
         sql.run("insert into shown values (18, 'x', 1)")
-        await_that("the lock has a name", lambda: f"table {table} row 18 " in cluster.cli("--api-version", 1, "lock", "list"))
+        await_that("the lock has a name",
+                   lambda: f"table {table} row 18 " in cluster.run("--api-version", 1, "lock", "list").stdout)
         sql.run("commit")
         prefix = b"t" + (table + 2**63).to_bytes(8, "big")
-        output = cluster.cli("--api-version", 1, "--transactional", "--json", "--hex", "watch", "--prefix", prefix.hex(),
-                             "--after", start, "--until", "now")
+        output = cluster.run("--api-version", 1, "--transactional", "--json", "--hex", "watch", "--prefix", prefix.hex(),
+                             "--after", start, "--until", "now").stdout
         puts = [event["key_hex"] for event in map(json.loads, output.splitlines()) if event["type"] == "put"]
         assert len(puts) == 2 and (prefix + b"_r" + (18 + 2**63).to_bytes(8, "big")).hex() in puts, output
 
 
 def main() -> None:
     workloads = {workload.__name__: workload for workload in (keys, sysbench, tpch, tpcc)}
-    parser = harness.parser_for(__doc__, 27500)
+    parser = tidb_server.parser_for(__doc__)
     parser.add_argument("workloads", nargs="*", default=list(workloads), help="all, if none is named")
     parser.add_argument("--minutes", type=float, default=20, help="of TPC-C")
     parser.add_argument("--kill-every", type=int, default=30, help="seconds")
@@ -166,7 +168,7 @@ def main() -> None:
         parser.error(f"the workloads are {', '.join(workloads)}")
     if options.store != "flotilla" and {"tpcc", "keys"} & set(options.workloads):
         parser.error("tpcc and keys need --store flotilla")
-    with harness.workspace(options) as folder:
+    with tidb_server.workspace(options) as folder:
         for name in options.workloads:
             print(name, flush=True)
             began = time.monotonic()

@@ -3,19 +3,20 @@ import os
 import pathlib
 import re
 import subprocess
+import unittest
 
 DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
 
 
-def pattern_of(output):
+def pattern_of(output: str) -> str:
     """In the manual, ... stands for a number, a tag or a cursor, and on a line of its own for any lines."""
-    def of_line(line):
+    def of_line(line: str) -> str:
         return r"(?:.*\n)*" if line == "..." else r"[\w-]+".join(map(re.escape, line.split("..."))) + "\n"
 
     return "".join(map(of_line, output.strip().split("\n")))
 
 
-def check(test, page, directory, **environment):
+def check(test: unittest.TestCase, page: str, directory: pathlib.Path, **environment: str) -> int:
     """Returns the number of commands in the text `page`."""
     blocks = "".join(re.findall(r"```console\n(.*?)```", page, re.DOTALL))
     examples = re.findall(r"^\$ (.*\n(?: .*\n)*)((?:[^$].*\n)*)", blocks, re.MULTILINE)
