@@ -33,6 +33,8 @@ import harness  # noqa: E402
 
 DEADLINE_S = 30
 POLL_S = 0.02
+# The shell has the browser's engine without its windows, whose toolbars cost a second of CPU for each page.
+PROGRAM = "chromium-headless-shell"
 FLAGS = [
     "--headless", "--remote-debugging-pipe", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars",
     "--no-first-run", "--no-default-browser-check", "--disable-extensions", "--password-store=basic",
@@ -70,7 +72,7 @@ class Browser:
         # Chromium does not start as root with its sandbox.
         flags = FLAGS + [f"--user-data-dir={self._home.name}/profile"] + (["--no-sandbox"] if os.getuid() == 0 else [])
         self._pid = os.posix_spawnp(
-            "chromium", ["chromium", *flags], {**os.environ, "HOME": self._home.name, "TMPDIR": self._home.name},
+            PROGRAM, [PROGRAM, *flags], {**os.environ, "HOME": self._home.name, "TMPDIR": self._home.name},
             setsid=True,
             file_actions=[(os.POSIX_SPAWN_DUP2, ends[0], 3), (os.POSIX_SPAWN_DUP2, ends[1], 4),
                           (os.POSIX_SPAWN_OPEN, 1, str(self._log), os.O_WRONLY | os.O_CREAT, 0o600),
