@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Counts the test cases in a log of ctest and prints the summary line of tests/run.
+"""Counts the test cases in the logs of ctest and prints the summary line of tests/run.
 
-usage: count_cases.py LastTest.log TEXT
+usage: count_cases.py TEXT LastTest.log...
 
 A GoogleTest program counts as many cases as it ran; any other program as one. A program that failed
 without a failed case (a crash, a time-out) counts as one failure. Ends with 1 when one failed.
@@ -35,12 +35,12 @@ def count(part):
 
 
 def main():
-    log = pathlib.Path(sys.argv[1])
-    programs = split_programs(log.read_text(errors="replace")) if log.exists() else []
+    logs = [log for log in map(pathlib.Path, sys.argv[2:]) if log.exists()]
+    programs = [part for log in logs for part in split_programs(log.read_text(errors="replace"))]
     counts = [count(part) for part in programs]
     passed, failed, skipped = (sum(column) for column in zip(*counts)) if counts else (0, 0, 0)
     print(f"tests/run: {passed} passed, {failed} failed, {skipped} skipped"
-          f" in {len(programs)} programs ({sys.argv[2]})")
+          f" in {len(programs)} programs ({sys.argv[1]})")
     sys.exit(1 if failed or not programs else 0)
 
 

@@ -5,6 +5,6 @@ foreach(part cluster jobs)
   set(name client_backup_${part}_test)
   add_custom_target(${name} DEPENDS flotilla flotilla-pd flotilla-store)
   add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${part}_test.py)
-  set_tests_properties(${name} PROPERTIES TIMEOUT 900 LABELS slow
+  set_tests_properties(${name} PROPERTIES TIMEOUT 900 LABELS "slow;processes"
     ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;FLOTILLA_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 endforeach()

@@ -10,5 +10,5 @@ add_dependencies(client_cli_test flotilla)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_custom_target(client_cli_watch_test DEPENDS flotilla flotilla-pd flotilla-store)
 add_test(NAME client_cli_watch_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/watch_test.py)
-set_tests_properties(client_cli_watch_test PROPERTIES TIMEOUT 600 LABELS slow
+set_tests_properties(client_cli_watch_test PROPERTIES TIMEOUT 600 LABELS "slow;processes"
   ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;FLOTILLA_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
