@@ -1,221 +1,214 @@
 """Runs the steps of continuous integration, and ends with a table of their results and times.
 
-The gate builds, runs the README's test command and upgrades from each release. Its other steps run only for the files
-that changed since the step last passed on this machine, or else in the 24 hours before HEAD was committed.
+Without arguments it runs the gate on the working files. The other steps rotate: .ci/passed.tsv records the commit at
+which each last passed, so commit that file when it changes. They test HEAD in a clone of their own, in build-rotation/,
+so you can go on editing. Stopping a run loses only the step that was running.
 
+If steps are overdue, the gate also runs the stalest. It fails once a step has not passed for 300 commits.
 A step that lacks an input from outside the repository, such as Docker, is listed as "not run".
-The last lines of each failed step are repeated before the table. The exit code is 1 if a step failed.
+The exit code is 1 if a step failed.
 """
 import argparse
 import contextlib
 import dataclasses
-import enum
-import os
+import fcntl
+import math
 import pathlib
 import shlex
-import shutil
 import signal
 import subprocess
 import sys
-import tempfile
-import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
-from changes import Change, History
-from steps import ROOT, STEPS, Command, Step
-
-# The exit code of a script that lacks an input from outside the repository.
-INPUT_MISSING = 77
-REPEATED_LINES = 40
+import execution
+import rotation
+from execution import Outcome, Result
+from record import RECORD, Entry, Record, Repository
+from rotation import Standing
+from steps import ANALYSIS, BUILD, GATE, ROOT, ROTATION, WHOLE_ANALYSIS, Step, analysis_of
 
 
-class Outcome(enum.Enum):
-    PASSED = "passed"
-    FAILED = "FAILED"
-    NOT_RUN = "not run"
-    NOT_NEEDED = "not needed"
+class Runner:
+    """Runs steps, and collects their results. A failure does not stop later steps, unless they need the failed build."""
 
+    def __init__(self, repository: Repository, dry_run: bool) -> None:
+        self.repository = repository
+        self.record = Record(repository.root)
+        self.dry_run = dry_run
+        self.results: list[Result] = []
+        self.builds: dict[pathlib.Path, Outcome] = {}
 
-@dataclasses.dataclass(frozen=True)
-class Task:
-    step: Step
-    # Nothing if no file that the step covers has changed.
-    command: Command | None
-    remark: str = ""
+    def run(self, step: Step, root: pathlib.Path, remark: str = "") -> Result:
+        if step.needs_build and root not in self.builds:
+            self.run(BUILD, root)
+        if self.dry_run:
+            result = Result(step.name, Outcome.NOT_RUN, remark=shlex.join(step.command))
+        elif step.needs_build and self.builds[root] is Outcome.FAILED:
+            result = Result(step.name, Outcome.NOT_RUN, remark="the build failed")
+        elif step.is_alone and not execution.is_idle():
+            result = Result(step.name, Outcome.NOT_RUN, remark="it asserts times, and the processors are busy")
+        else:
+            result = execution.run(step.name, step.command, root)
+        if step is BUILD:
+            self.builds[root] = result.outcome
+        self.results.append(dataclasses.replace(result, remark=result.remark or remark))
+        return result
 
+    def check_record(self, standings: Sequence[Standing]) -> bool:
+        expired = [one for one in standings if one.age >= rotation.MAX_AGE]
+        if expired:
+            advice = f"Each step must pass every {rotation.MAX_AGE} commits. Run `.ci/run --next 30`, and commit {RECORD}."
+            self.results.append(Result("record", Outcome.FAILED, remark="it is stale, so no step has run",
+                                       last_lines=[*(f"{one.step.name} {one.describe()}" for one in expired), advice]))
+        return not expired
 
-@dataclasses.dataclass(frozen=True)
-class Result:
-    name: str
-    outcome: Outcome
-    seconds: float = 0
-    remark: str = ""
-    # The end of a failed step's output.
-    last_lines: Sequence[str] = ()
+    def last_analysed(self) -> str | None:
+        """The newest commit in which clang-tidy is known to find nothing."""
+        passes = [one for one in rotation.standings([ANALYSIS, WHOLE_ANALYSIS], self.repository)
+                  if one.minutes is not None and math.isfinite(one.age)]
+        newest = min(passes, key=lambda one: one.age, default=None)
+        return newest.entry.commit if newest and newest.entry else None
 
-
-class Background:
-    """Runs commands one after the other with the processor time that nothing else wants."""
-
-    def __init__(self, root: pathlib.Path) -> None:
-        self.root = root
-        self.process: subprocess.Popen[bytes] | None = None
-
-    def start(self, commands: list[Command]) -> None:
-        if self.process or not commands:
+    def run_gate(self, steps: Sequence[Step], base: str | None = None) -> None:
+        root = self.repository.root
+        head = self.repository.head()
+        was_clean = not self.repository.changed_since(head)
+        since = base or self.last_analysed()
+        analysis = analysis_of(root, self.repository.changed_since(since)) if since else ANALYSIS.command
+        with contextlib.ExitStack() as background:
+            if ANALYSIS in steps[1:] and analysis and not self.dry_run:
+                background.enter_context(execution.in_background(analysis, root))
+            for step in steps:
+                if step is not ANALYSIS:
+                    self.run(step, root)
+        if ANALYSIS not in steps:
             return
-        # Linux divides the processors among sessions before it looks at a process's priority.
-        script = ["echo 19 >/proc/self/autogroup", *(shlex.join(["chrt", "--idle", "0", *one]) for one in commands)]
-        # The output is not needed: a command that fails here fails again as a step.
-        self.process = subprocess.Popen(["bash", "-c", "\n".join(script)], cwd=self.root, start_new_session=True,
-                                        stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-
-    def stop(self) -> None:
-        if not self.process:
+        scope = f"since {since[:8]}" if since else "in the whole history"
+        if not analysis:
+            self.results.append(Result(ANALYSIS.name, Outcome.NOT_NEEDED, remark=f"no source has changed {scope}"))
             return
-        # Until wait() the id cannot belong to another process.
-        session = self.process.pid
-        os.killpg(session, signal.SIGTERM)
-        # Ninja ends its compilers first, and outlives the script that started it.
-        while subprocess.run(["pgrep", "--session", str(session), "--runstates", "D,R,S"], stdout=subprocess.DEVNULL,
-                             check=False).returncode == 0:
-            time.sleep(0.1)
-        self.process.wait()
-        self.process = None
+        result = self.run(dataclasses.replace(ANALYSIS, command=analysis), root, f"for changes {scope}")
+        if result.outcome is Outcome.PASSED and not base and was_clean and not self.repository.changed_since(head):
+            self.record.update({ANALYSIS.name: Entry(head, result.seconds / 60)})
+
+    @contextlib.contextmanager
+    def clone_of(self, commit: str) -> Iterator[pathlib.Path]:
+        folder = self.repository.root / "build-rotation"
+        if self.dry_run:
+            yield folder
+            return
+        folder.mkdir(exist_ok=True)
+        with open(folder / "lock", "w", encoding="ascii") as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                print("=== waiting for another run of the rotation in this checkout", flush=True)
+                fcntl.flock(lock, fcntl.LOCK_EX)
+            unsaved = ", without your uncommitted changes" if self.repository.changed_since(commit) else ""
+            print(f"=== the rotation tests commit {commit[:8]}{unsaved}", flush=True)
+            yield self.repository.check_out(commit, folder)
+
+    def run_rotation(self, standings: Sequence[Standing], minutes: float = math.inf, at_most: float = math.inf) -> None:
+        """Runs the steps in order. After the first, it passes over those that would take too long."""
+        if not standings:
+            return
+        head = self.repository.head()
+        spent, started = 0.0, 0
+        with self.clone_of(head) as root:
+            for one in standings:
+                if started >= at_most or (started and not one.fits(spent, minutes)):
+                    continue
+                known = len(self.results)
+                result = self.run(one.step, root, f"at {head[:8]}")
+                if result.outcome is Outcome.PASSED:
+                    self.record.update({one.step.name: Entry(head, result.seconds / 60)})
+                # The time includes that of the build, if the step was the first to need it.
+                spent += one.expected_minutes if self.dry_run else sum(new.seconds for new in self.results[known:]) / 60
+                started += self.dry_run or result.outcome is not Outcome.NOT_RUN
 
 
-def plan(steps: Sequence[Step], history: History, full: bool, base: Change | None) -> list[Task]:
-    tasks = []
-    for step in steps:
-        if full:
-            tasks.append(Task(step, step.command))
-        elif step.gate:
-            change = base or history.change_for(step.name)
-            command = step.gate(change.paths)
-            is_unconditional = step.gate([]) is not None
-            remark = f"{'for changes' if command else 'no relevant change'} {change.since}"
-            tasks.append(Task(step, command, "" if is_unconditional else remark))
-    return tasks
+def run_selected(arguments: argparse.Namespace, runner: Runner, gate: Sequence[Step], rotating: Sequence[Step]) -> None:
+    names = arguments.steps
+    if not runner.dry_run and (arguments.next or arguments.full or any(step.name in names for step in rotating)):
+        rotation.list_new_steps(rotating, gate, runner.repository)
+    standings = rotation.standings(rotating, runner.repository)
+    due = [one for one in standings if not one.is_current]
+    if names:
+        runner.run_gate([step for step in (BUILD, *gate) if step.name in names], arguments.base)
+        runner.run_rotation([one for name in dict.fromkeys(names) for one in standings if one.step.name == name])
+    elif arguments.next:
+        runner.run_rotation(due, minutes=arguments.next)
+    elif arguments.full:
+        runner.run_gate(gate, arguments.base)
+        runner.run_rotation(due)
+    elif runner.check_record(standings):
+        runner.run_gate(gate, arguments.base)
+        runner.run_rotation([one for one in due if one.is_overdue], at_most=1)
 
 
-def run_and_show(command: Command, root: pathlib.Path) -> tuple[int, str]:
-    """Returns the exit code and the output. A pipe would stay open for as long as a server that the step left behind."""
-    with tempfile.NamedTemporaryFile("ab") as log, open(log.name, "rb") as reader, \
-            subprocess.Popen(command, cwd=root, stdout=log, stderr=subprocess.STDOUT) as process:
-        try:
-            while True:
-                code = process.poll()
-                sys.stdout.buffer.write(reader.read())
-                sys.stdout.buffer.flush()
-                if code is not None:
-                    return code, pathlib.Path(log.name).read_text(errors="replace")
-                time.sleep(0.1)
-        finally:
-            process.kill()
+def positive_minutes(text: str) -> float:
+    with contextlib.suppress(ValueError):
+        if 0 < float(text) < math.inf:
+            return float(text)
+    raise argparse.ArgumentTypeError(f"{text} is not a number of minutes above 0")
 
 
-def run_command(root: pathlib.Path, task: Task, command: Command) -> Result:
-    name, program = task.step.name, command[0]
-    is_ours = "/" in program and not program.startswith("../")
-    if not shutil.which(str(root / program) if "/" in program else program):
-        return Result(name, Outcome.FAILED if is_ours else Outcome.NOT_RUN, remark=f"{program} is missing")
-    print(f"=== {name}: {shlex.join(command)}", flush=True)
-    started = time.monotonic()
-    code, output = run_and_show(command, root)
-    seconds = time.monotonic() - started
-    if code == INPUT_MISSING:
-        return Result(name, Outcome.NOT_RUN, seconds, "an input from outside the repository is missing; see above")
-    if code != 0:
-        return Result(name, Outcome.FAILED, seconds, f"exit code {code}", output.splitlines()[-REPEATED_LINES:])
-    return Result(name, Outcome.PASSED, seconds, task.remark)
+def parse_arguments(words: Sequence[str], gate: Sequence[Step], rotating: Sequence[Step]) -> argparse.Namespace:
+    def listing(steps: Sequence[Step]) -> str:
+        return "\n".join(f"  {step.name:<17}{step.summary}" for step in steps)
 
-
-def execute(tasks: Sequence[Task], history: History, *, remember: bool, overlap: bool) -> list[Result]:
-    """A failure does not stop the later steps, unless it is the build's."""
-    results: list[Result] = []
-    head = history.clean_head() if remember else None
-    with contextlib.ExitStack() as stack:
-        background = Background(history.root)
-        stack.callback(background.stop)
-        for index, task in enumerate(tasks):
-            if task.command is None:
-                result = Result(task.step.name, Outcome.NOT_NEEDED, remark=task.remark)
-            elif any(one.name == "build" and one.outcome is Outcome.FAILED for one in results):
-                result = Result(task.step.name, Outcome.NOT_RUN, remark="the build failed")
-            else:
-                if task.step.warm_up is not None:
-                    background.stop()
-                elif task.step.mostly_waits and overlap:
-                    background.start([[*later.command, *later.step.warm_up] for later in tasks[index:]
-                                      if later.command and later.step.warm_up is not None])
-                result = run_command(history.root, task, task.command)
-            # A step that was not needed is remembered too, so that the next run starts here and not a day before HEAD.
-            if head and result.outcome in (Outcome.PASSED, Outcome.NOT_NEEDED) and history.clean_head() == head:
-                history.remember(task.step.name, head)
-            results.append(result)
-    return results
-
-
-def table(results: Sequence[Result]) -> str:
-    def row(name: str, outcome: str, time_text: str, remark: str) -> str:
-        return f"{name:<15}{outcome:<12}{time_text:>7}  {remark}".rstrip()
-
-    def minutes(seconds: float) -> str:
-        return "{}:{:02}".format(*divmod(round(seconds), 60))
-
-    counts = {outcome: sum(result.outcome is outcome for result in results) for outcome in Outcome}
-    return "\n".join([
-        row("step", "result", "min:s", ""),
-        *(row(one.name, one.outcome.value, minutes(one.seconds) if one.seconds else "", one.remark) for one in results),
-        row("total", "", minutes(sum(one.seconds for one in results)),
-            ", ".join(f"{count} {outcome.value}" for outcome, count in counts.items() if count))])
-
-
-def parse_arguments() -> argparse.Namespace:
-    listing = "\n".join(f"  {step.name:<15}{'' if step.gate else '(--full) '}{step.summary}" for step in STEPS)
-    parser = argparse.ArgumentParser(prog=".ci/run", description=__doc__, epilog=f"steps:\n{listing}",
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(prog=".ci/run", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
+                                     epilog=f"the gate:\n{listing([BUILD, *gate])}\n\nthe rotation:\n{listing(rotating)}",
+                                     allow_abbrev=False)
     parser.add_argument("steps", nargs="*", metavar="STEP", help="only these steps, and the build if they need it")
-    tier = parser.add_mutually_exclusive_group()
-    tier.add_argument("--full", action="store_true", help="the full tier: all steps on all files")
-    tier.add_argument("--base", metavar="COMMIT", help="the gate for the changes since this commit")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--next", type=positive_minutes, metavar="MINUTES", help="the stalest steps, for about this long")
+    mode.add_argument("--full", action="store_true", help="the gate, and each step that has not passed on HEAD's files")
+    mode.add_argument("--status", action="store_true", help="list the steps of the rotation, the stalest first")
+    parser.add_argument("--base", metavar="COMMIT", help="clang-tidy analyses the changes since this commit")
     parser.add_argument("--dry-run", action="store_true", help="print the commands instead of running them")
-    arguments = parser.parse_args()
-    known = {step.name: step for step in STEPS}
+    arguments = parser.parse_args(words)
+    known = [step.name for step in (BUILD, *gate, *rotating)]
     for name in arguments.steps:
         if name not in known:
             parser.error(f"there is no step {name}; the steps are {', '.join(known)}")
-        if not known[name].gate and not arguments.full:
-            parser.error(f"the step {name} belongs to the full tier: add --full")
+    if arguments.steps and (arguments.next or arguments.full or arguments.status):
+        parser.error("names of steps cannot be combined with --next, --full or --status")
+    if arguments.base and (arguments.next or arguments.status or (arguments.steps and ANALYSIS.name not in arguments.steps)):
+        parser.error(f"--base applies only to the step {ANALYSIS.name}, which would not run")
     return arguments
 
 
-def main() -> int:
-    arguments = parse_arguments()
-    # The exception lets execute() stop its background work.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
-    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
-    history = History(ROOT, cache / "flotilla" / "passed")
-    names = set(arguments.steps) or {step.name for step in STEPS}
-    if any(step.needs_build for step in STEPS if step.name in names):
-        names.add("build")
-    try:
-        base = history.change_since(arguments.base, "as asked") if arguments.base else None
-        tasks = plan([step for step in STEPS if step.name in names], history, arguments.full, base)
-    except subprocess.CalledProcessError as error:
-        raise SystemExit(f".ci/run: git cannot tell what has changed: {error.stderr.strip()}") from error
-    if arguments.dry_run:
-        for task in tasks:
-            print(f"{task.step.name:<15}{shlex.join(task.command) if task.command else f'({task.remark})'}")
+def main(words: Sequence[str], root: pathlib.Path = ROOT, gate: Sequence[Step] = tuple(GATE),
+         rotating: Sequence[Step] = tuple(ROTATION)) -> int:
+    arguments = parse_arguments(words, gate, rotating)
+    runner = Runner(Repository(root), arguments.dry_run)
+    if arguments.status:
+        print(rotation.table(rotation.standings(rotating, runner.repository)))
         return 0
-    # The full tier has tests that measure time, so it runs nothing beside them.
-    results = execute(tasks, history, remember=base is None, overlap=not arguments.full)
-    for result in results:
+    recorded = runner.record.read()
+    code = 0
+    try:
+        run_selected(arguments, runner, gate, rotating)
+    except subprocess.CalledProcessError as error:
+        raise SystemExit(f".ci/run: {shlex.join(error.cmd)} failed: {error.stderr.strip()}") from error
+    except KeyboardInterrupt:
+        print("=== stopped")
+        code = 128 + signal.SIGINT
+    for result in runner.results:
         if result.last_lines:
             print(f"=== {result.name} failed with", *result.last_lines, sep="\n")
-    print(f"=== {'full tier' if arguments.full else 'gate'}\n{table(results)}")
-    return int(any(result.outcome is Outcome.FAILED for result in results))
+    if runner.results:
+        print(f"=== results\n{execution.table(runner.results)}")
+    elif not code:
+        print("Every step of the rotation has passed on the files of HEAD.")
+    if runner.record.read() != recorded:
+        print(f"{RECORD} has changed: commit it.")
+    return code or int(any(result.outcome is Outcome.FAILED for result in runner.results))
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    # The exception ends the running step, and still prints the results so far.
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, signal.default_int_handler)
+    sys.exit(main(sys.argv[1:]))

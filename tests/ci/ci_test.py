@@ -1,161 +1,297 @@
-"""The runner of continuous integration: what counts as changed, which steps run, and what their results mean."""
+"""The runner of continuous integration: which steps run, what is recorded, and what their results mean."""
+import contextlib
+import io
 import os
 import pathlib
 import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / ".ci"))
 
-import changes  # noqa: E402
+import execution  # noqa: E402
 import runner  # noqa: E402
-from runner import Outcome, Task  # noqa: E402
-from steps import STEPS, Step, if_changed  # noqa: E402
-
-HOUR = 3600
+from execution import Outcome  # noqa: E402
+from record import RECORD, Entry, Record, Repository  # noqa: E402
+from steps import ANALYSIS, GATE, ROTATION, Step  # noqa: E402
 
 
 class CheckoutTest(unittest.TestCase):
+    """A repository whose steps note that they ran."""
+
     def setUp(self):
         self.scratch = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.root = self.scratch / "checkout"
-        self.root.mkdir()
-        self.history = changes.History(self.root, self.scratch / "passed")
-        self.history.git("init", "-q")
+        self.log = self.scratch / "log"
+        self.repository = Repository(self.root)
+        self.record = Record(self.root)
+        self.write(".ci/steps", "")
+        self.write(".gitignore", "/build*/\n")
+        self.script("tests/run", f"echo build >>{self.log}; test ! -e broken")
+        self.script("tests/analyze/run", f'echo "clang-tidy $*" >>{self.log}; ! grep -qs finding -- "$@" /dev/null')
+        self.repository.git("init", "-q", "-b", "main")
+        self.commit()
+        self.gate = [self.step("tests")]
+        self.rotating = []
 
-    def commit(self, name, hour):
-        (self.root / name).write_text(name)
-        self.history.git("add", "-A")
-        subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "-qm", name],
-                       cwd=self.root, check=True, env={**os.environ, "GIT_COMMITTER_DATE": f"{10**9 + hour * HOUR} +0000"})
-        return self.history.clean_head()
+    def write(self, name, text):
+        (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / name).write_text(text)
+
+    def script(self, name, text):
+        self.write(name, f"#!/bin/sh\n{text}\n")
+        (self.root / name).chmod(0o755)
+
+    def commit(self):
+        self.repository.git("add", "-A")
+        self.repository.git("-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "-qm", "change")
+        return self.repository.head()
+
+    def add_commits(self, count):
+        commits = [f"commit refs/heads/main\ncommitter test <test@localhost> 0 +0000\ndata 0\n"
+                   f"{f'from {self.repository.head()}{os.linesep}' if number == 0 else ''}"
+                   f"M 644 inline counter\ndata <<END\n{number} of {count}\nEND\n" for number in range(count)]
+        subprocess.run(["git", "fast-import", "--quiet"], cwd=self.root, input="".join(commits), text=True, check=True)
+        self.repository.git("checkout", "-q", "HEAD", "--", "counter")
+
+    def step(self, name, script="true", **options):
+        return Step(name, "", ["sh", "-c", f"echo {name} >>{self.log}; {script}"], **options)
+
+    def passed(self, name, ago, minutes=1.0):
+        self.record.update({name: Entry(self.repository.git("rev-parse", f"HEAD~{ago}").strip(), minutes)})
+
+    def ci(self, *words, code=0):
+        """Returns the steps that ran."""
+        self.log.write_text("")
+        output = io.TextIOWrapper(io.BytesIO(), write_through=True)
+        with contextlib.redirect_stdout(output):
+            actual = runner.main(words, self.root, self.gate, self.rotating)
+        self.output = output.buffer.getvalue().decode()
+        self.assertEqual(actual, code, self.output)
+        return self.log.read_text().splitlines()
+
+    def recorded(self):
+        return {name: entry.commit for name, entry in self.record.read().items() if entry.minutes is not None}
 
 
-class HistoryTest(CheckoutTest):
-    def changed(self, step="asan"):
-        return self.history.change_for(step).paths
-
-    def test_a_new_machine_takes_the_last_day_of_commits_however_old_they_are(self):
-        for name, hour in ("old", 0), ("morning", 30), ("evening", 40):
-            self.commit(name, hour)
-        self.assertEqual(self.changed(), ["evening", "morning"])
-
-    def test_without_an_older_commit_everything_has_changed(self):
-        self.commit("first", 0)
-        self.commit("second", 1)
-        self.assertEqual(self.changed(), ["first", "second"])
-
-    def test_each_step_starts_at_its_own_last_pass_also_if_that_is_long_ago(self):
-        first, second = self.commit("a", 0), self.commit("b", 100)
-        self.commit("c", 200)
-        self.history.remember("asan", second)
-        self.history.remember("asan", first)
-        self.history.remember("interop", first)
-        self.assertEqual(self.changed("asan"), ["c"])
-        self.assertEqual(self.changed("interop"), ["b", "c"])
-
-    def test_a_pass_on_another_branch_does_not_count(self):
-        first = self.commit("a", 0)
-        self.history.remember("asan", self.commit("b", 100))
-        self.history.git("checkout", "-q", first)
-        self.commit("c", 101)
-        self.assertEqual(self.changed(), ["c"])
-
-    def test_edits_new_files_and_both_names_of_a_moved_file_count(self):
-        self.commit("edited", 0)
-        self.history.remember("asan", self.commit("moved", 1))
-        self.history.git("mv", "moved", "moved here")
-        (self.root / "edited").write_text("other")
-        (self.root / "new").touch()
-        self.assertEqual(self.changed(), ["edited", "moved", "moved here", "new"])
-
-
-class ExecutionTest(CheckoutTest):
+class GateTest(CheckoutTest):
     def setUp(self):
         super().setUp()
-        self.head = self.commit("file", 0)
+        self.add_commits(301)
+        self.rotating = [self.step("asan", interval=60), self.step("fuzz"), self.step("gcc")]
+        for step in self.rotating:
+            self.passed(step.name, 1)
 
-    def execute(self, remember=True, **commands):
-        tasks = [Task(Step(name, "", []), command) for name, command in commands.items()]
-        return runner.execute(tasks, self.history, remember=remember, overlap=False)
+    def test_no_step_of_the_rotation_runs_until_one_is_overdue(self):
+        self.passed("asan", 60)
+        self.passed("fuzz", 150)
+        self.assertEqual(self.ci(), ["tests"])
 
-    def test_only_exit_code_zero_passes(self):
-        results = self.execute(bad=["false"], good=["true"], lacking=["sh", "-c", "exit 77"], outside=["../shared/check"],
-                               tool=["no-such-program"], ours=["tests/deleted"], unchanged=None)
-        self.assertEqual([result.outcome for result in results],
-                         [Outcome.FAILED, Outcome.PASSED, Outcome.NOT_RUN, Outcome.NOT_RUN, Outcome.NOT_RUN, Outcome.FAILED,
-                          Outcome.NOT_NEEDED])
-        self.assertEqual([result.name for result in results if self.history.passed(result.name)], ["good", "unchanged"])
-        self.assertRegex(runner.table(results), r"outside +not run +../shared/check is missing\n(.*\n)*"
-                                                r"total +0:0\d  1 passed, 2 FAILED, 3 not run, 1 not needed$")
+    def test_only_the_stalest_overdue_step_runs(self):
+        self.passed("asan", 61)
+        self.passed("fuzz", 151)
+        self.passed("gcc", 299)
+        self.assertEqual([self.ci() for _ in range(4)], [["tests", "gcc"], ["tests", "asan"], ["tests", "fuzz"], ["tests"]])
 
-    def test_the_end_of_a_failed_step_is_kept(self):
-        bad, good = self.execute(bad=["sh", "-c", "seq 50; echo the cause >&2; exit 1"], good=["echo", "fine"])
-        self.assertEqual(bad.last_lines, [*map(str, range(12, 51)), "the cause"])
-        self.assertFalse(good.last_lines)
+    def test_an_overdue_step_that_fails_fails_the_gate(self):
+        self.rotating[1] = self.step("fuzz", "false")
+        self.passed("fuzz", 151)
+        self.ci(code=1)
 
-    def test_nothing_runs_after_a_failed_build(self):
-        results = self.execute(build=["false"], tests=["true"])
-        self.assertEqual([result.outcome for result in results], [Outcome.FAILED, Outcome.NOT_RUN])
+    def test_an_overdue_step_that_cannot_run_makes_way_for_the_next(self):
+        self.rotating[1] = self.step("fuzz", "exit 77")
+        self.passed("fuzz", 200)
+        self.passed("gcc", 151)
+        self.assertEqual(self.ci(), ["tests", "fuzz", "gcc"])
 
-    def test_a_pass_is_not_remembered_for_other_files_than_the_commit_has(self):
-        self.execute(edits=["touch", "new"])
-        self.execute(dirty=["true"])
-        (self.root / "new").unlink()
-        self.execute(remember=False, chosen_base=["true"])
-        self.assertFalse(self.history.records.exists())
+    def test_a_stale_record_fails_at_once(self):
+        old = self.repository.git("rev-parse", "HEAD~300").strip()
+        for entry, reason in ((Entry(old, 1), "passed 300 commits ago"), (Entry(old, None), "has never passed"),
+                              (Entry("0" * 40, 1), "is recorded for 00000000"), (None, f"is not in {RECORD}")):
+            self.record.update({"fuzz": entry})
+            self.assertEqual(self.ci(code=1), [])
+            self.assertIn(f"fuzz {reason}", self.output)
+            self.assertIn(".ci/run --next 30", self.output)
 
-    def test_a_step_that_failed_runs_again_for_the_same_change(self):
-        steps = [Step(name, "", [], if_changed("file", name)) for name in ("true", "false")]
-        runner.execute(runner.plan(steps, self.history, False, None), self.history, remember=True, overlap=False)
-        self.assertEqual([task.command for task in runner.plan(steps, self.history, False, None)], [None, ["false"]])
+    def test_a_pass_on_another_branch_does_not_count(self):
+        self.passed("fuzz", 0)
+        self.repository.git("reset", "-q", "--soft", "HEAD~1")
+        self.ci(code=1)
 
-    def test_warming_up_runs_during_a_waiting_step_and_ends_before_its_own(self):
+    def test_a_damaged_record_is_named(self):
+        self.write(RECORD, "<<<<<<< HEAD\n")
+        with self.assertRaisesRegex(SystemExit, f"line 1 of {RECORD}"):
+            self.ci()
+
+    def test_only_steps_that_need_the_build_are_left_out_after_it_failed(self):
+        self.write("broken", "")
+        self.gate = [self.step("tests", needs_build=True), self.step("wire"), self.step("upgrade", needs_build=True)]
+        self.assertEqual(self.ci(code=1), ["build", "wire"])
+
+
+class AnalysisTest(CheckoutTest):
+    def setUp(self):
+        super().setUp()
+        self.gate = [ANALYSIS]
+        for name in "store/old.cc", "store/moved.cc", "store/deleted.cc", "store/edited.h":
+            self.write(name, name)
+        self.commit()
+
+    def test_without_a_record_all_files_are_analysed(self):
+        self.assertEqual(self.ci(), ["clang-tidy "])
+        self.assertEqual(self.ci(), [])
+
+    def test_it_covers_all_changes_since_the_last_pass_of_either_step(self):
+        self.passed("clang-tidy", 1)
+        self.passed("clang-tidy-all", 0)
+        self.write("tests/new_test.cc", "")
+        self.repository.git("mv", "store/moved.cc", "store/there.cc")
+        self.commit()
+        self.write("store/edited.h", "other")
+        self.write("store/new.cc", "")
+        self.write("README.md", "")
+        (self.root / "store/deleted.cc").unlink()
+        self.assertEqual(self.ci(), ["clang-tidy --if-compiled store/edited.h store/new.cc store/there.cc tests/new_test.cc"])
+
+    def test_new_rules_apply_to_all_files(self):
+        self.passed("clang-tidy", 0)
+        self.write(".clang-tidy", "")
+        self.assertEqual(self.ci(), ["clang-tidy "])
+
+    def test_a_finding_fails_the_gate_until_it_is_fixed(self):
+        self.ci()
+        self.write("store/old.cc", "finding")
+        self.commit()
+        self.ci(code=1)
+        self.add_commits(3)
+        self.ci(code=1)
+        self.write("store/old.cc", "fixed")
+        fixed = self.commit()
+        self.ci()
+        self.assertEqual(self.recorded(), {"clang-tidy": fixed})
+
+    def test_a_pass_is_recorded_only_for_the_files_of_a_commit(self):
+        self.ci("--base", "HEAD~1")
+        self.write("store/old.cc", "edited")
+        self.ci()
+        self.assertEqual(self.recorded(), {})
+
+    def test_it_fills_its_cache_beside_the_tests_and_then_ends(self):
         pipe, pid = self.scratch / "pipe", self.scratch / "pid"
         os.mkfifo(pipe)
-        # With an argument it warms up for ever; without, it succeeds only if that process has ended.
-        script = (f'if [ "$1" ]; then echo $$ >{pipe}; exec tail -f /dev/null; fi; '
-                  f'! ps -o stat= -p "$(cat {pid})" | grep -v Z')
-        tasks = [Task(Step("waits", "", [], mostly_waits=True), ["sh", "-c", f"timeout 120 cat {pipe} >{pid}"]),
-                 Task(Step("later", "", [], warm_up=["warm"]), ["sh", "-c", script, "sh"])]
-        results = runner.execute(tasks, self.history, remember=False, overlap=True)
-        self.assertEqual([result.outcome for result in results], [Outcome.PASSED, Outcome.PASSED])
+        # The first run goes on for ever. The second succeeds only if that has ended.
+        self.script("tests/analyze/run", f'if [ ! -s {pid} ]; then echo $$ >{pipe}; exec tail -f /dev/null; fi\n'
+                                         f'! ps -o stat= -p "$(cat {pid})" | grep -v Z')
+        self.gate = [self.step("tests", f"timeout 120 cat {pipe} >{pid}"), ANALYSIS]
+        self.ci()
 
 
-class SelectionTest(unittest.TestCase):
-    def gate(self, *paths):
-        tasks = runner.plan(STEPS, None, False, changes.Change("", list(paths)))
-        return {task.step.name: task.command for task in tasks if task.command}
+class RotationTest(CheckoutTest):
+    def test_new_steps_come_before_all_but_overdue_ones(self):
+        self.add_commits(200)
+        self.rotating = [self.step(name) for name in ("current", "recent", "old", "new", "overdue")]
+        for name, ago in ("current", 0), ("recent", 1), ("old", 150), ("overdue", 151), ("removed", 5):
+            self.passed(name, ago)
+        self.assertEqual(self.ci("--next", "30"), ["overdue", "new", "old", "recent"])
+        self.assertEqual(self.recorded(), {step.name: self.repository.head() for step in self.rotating})
 
-    def beyond_the_usual(self, *paths):
-        return set(self.gate(*paths)) - set(self.gate())
+    def test_committing_the_record_makes_no_step_due(self):
+        self.rotating = [self.step("fuzz")]
+        self.assertEqual(self.ci("--full"), ["tests", "fuzz"])
+        self.commit()
+        self.assertEqual(self.ci("--next", "30"), [])
+        self.assertEqual(self.ci("--full"), ["tests"])
+        self.assertEqual(self.ci("fuzz"), ["fuzz"])
 
-    def test_every_change_runs_the_command_of_the_readme(self):
-        self.assertEqual(set(self.gate("README.md")), {"build", "tests", "wire", "upgrade"})
-        self.assertEqual(self.gate()["tests"], ["tests/run"])
+    def test_steps_that_would_take_too_long_are_passed_over(self):
+        self.add_commits(9)
+        self.rotating = [self.step(name) for name in "abcde"]
+        for name, ago, minutes in ("a", 9, 20), ("b", 8, 25), ("c", 7, 8), ("d", 6, 5), ("e", 5, 1):
+            self.passed(name, ago, minutes)
+        for minutes, expected in ("30", ["a", "c", "d"]), ("1", ["a"]):
+            self.assertEqual(self.ci("--next", minutes, "--dry-run"), [])
+            self.assertEqual([line.split()[0] for line in self.output.splitlines()[2:-1]], expected)
+
+    def test_only_a_pass_is_recorded_and_a_failure_stops_nothing(self):
+        self.rotating = [self.step("bad", "false"), self.step("lacking", "exit 77"), self.step("good")]
+        self.ci("--next", "30", code=1)
+        self.assertEqual(list(self.recorded()), ["good"])
+        self.ci("--status")
+        self.assertRegex(self.output, r"bad +has never passed")
+
+    def test_it_tests_the_commit_whatever_happens_to_the_working_files(self):
+        (self.scratch / "shared").mkdir()
+        self.write("file", "committed")
+        head = self.commit()
+        self.write("file", "edited")
+        self.rotating = [self.step("one", f"grep -q committed file && test -d ../shared/ && rm {self.root}/file")]
+        self.ci("one")
+        self.assertEqual(self.recorded(), {"one": head})
+
+    def test_a_step_that_asserts_times_needs_idle_processors(self):
+        self.rotating = [self.step("alone", is_alone=True)]
+        for is_idle, expected in (False, []), (True, ["alone"]):
+            with mock.patch.object(execution, "is_idle", return_value=is_idle):
+                self.assertEqual(self.ci("--next", "30"), expected)
+            self.assertEqual(list(self.recorded()), expected)
+
+    def test_stopping_keeps_what_has_passed_and_ends_the_running_step(self):
+        running, ended = self.scratch / "running", self.scratch / "ended"
+        self.rotating = [self.step("first"),
+                         self.step("second", f"trap 'touch {ended}; exit' TERM; : >{running}; while :; do sleep 0.1; done"),
+                         self.step("third")]
+
+        def interrupt_once(_):
+            if running.exists():
+                running.unlink()
+                raise KeyboardInterrupt
+
+        with mock.patch.object(execution.time, "sleep", interrupt_once):
+            self.assertEqual(self.ci("--next", "30", code=130), ["first", "second"])
+        self.assertEqual(list(self.recorded()), ["first"])
+        self.assertTrue(ended.exists())
+
+    def test_the_status_names_steps_that_take_too_long(self):
+        self.rotating = [self.step("long")]
+        self.passed("long", 0, 241)
+        self.ci("--status")
+        self.assertRegex(self.output, r"long +241.0 .* at most 30 minutes\ntotal +241.0 .* at most 240 minutes")
+
+    def test_options_that_would_be_ignored_are_refused(self):
+        for words in ("--next 0", "--next nan", "--next 30 tests", "--status --base HEAD", "tests --base HEAD", "unknown"):
+            with self.assertRaises(SystemExit, msg=words), contextlib.redirect_stderr(io.StringIO()):
+                self.ci(*words.split())
+
+
+class ExecutionTest(unittest.TestCase):
+    def test_only_exit_code_zero_passes(self):
+        commands = {"bad": ["false"], "good": ["true"], "lacking": ["sh", "-c", "exit 77"], "outside": ["../none/check"],
+                    "tool": ["no-such-program"], "ours": ["tests/deleted"]}
+        results = [execution.run(name, command, ROOT) for name, command in commands.items()]
+        self.assertEqual([result.outcome for result in results],
+                         [Outcome.FAILED, Outcome.PASSED, Outcome.NOT_RUN, Outcome.NOT_RUN, Outcome.NOT_RUN, Outcome.FAILED])
+        self.assertRegex(execution.table(results), r"outside +not run +../none/check is missing\n(.*\n)*"
+                                                   r"total +\d:\d\d  1 passed, 2 FAILED, 3 not run$")
+
+    def test_the_end_of_a_failed_step_is_kept(self):
+        bad = execution.run("bad", ["sh", "-c", "seq 50; echo the cause >&2; exit 1"], ROOT)
+        self.assertEqual(bad.last_lines, [*map(str, range(12, 51)), "the cause"])
+        self.assertFalse(execution.run("good", ["echo", "fine"], ROOT).last_lines)
+
+
+class StepsTest(unittest.TestCase):
+    def test_the_gate_runs_the_command_of_the_readme(self):
+        self.assertIn(["tests/run"], [step.command for step in GATE])
         self.assertRegex((ROOT / "README.md").read_text(), r"\ntests/run  ")
 
-    def test_changed_code_and_tests_are_analysed_and_sanitized(self):
-        gate = self.gate("store/store.cc", "store/kv/deleted.cc", "tests/support/await.h", "tests/pd/api/deleted_test.cc")
-        self.assertEqual(gate["clang-tidy"][2:], ["store/store.cc", "tests/support/await.h"])
-        self.assertEqual([word for word in gate["asan"] if word.startswith("--folder")], ["--folder=pd/api", "--folder=store"])
-
-    def test_every_source_of_the_product_belongs_to_some_tests(self):
-        for top in "common", "store", "pd", "client":
-            for folder in {path.parent for path in (ROOT / top).rglob("*") if path.suffix in (".h", ".cc")}:
-                self.assertTrue(changes.test_folders(ROOT, [f"{folder.relative_to(ROOT)}/file.cc"]), folder)
-
-    def test_other_steps_follow_their_inputs(self):
-        self.assertEqual(self.beyond_the_usual("proto/tikv/pdpb.proto"), {"interop"})
-        self.assertEqual(self.beyond_the_usual("deploy/packages"), {"containers", "fresh-machine"})
-        self.assertEqual(self.beyond_the_usual("deploy/compose/compose.yaml"), {"containers"})
-        self.assertEqual(self.beyond_the_usual("tests/kubernetes/new.go"), {"kubernetes", "gofmt"})
-        self.assertEqual(self.gate(".clang-tidy")["clang-tidy"], ["tests/analyze/run"])
-
-    def test_the_full_tier_runs_every_step(self):
-        self.assertEqual([task.command for task in runner.plan(STEPS, None, True, None)], [step.command for step in STEPS])
+    def test_the_commands_of_all_steps_exist(self):
+        for step in (*GATE, *ROTATION):
+            for word in step.command:
+                if word.startswith("tests/"):
+                    self.assertTrue((ROOT / word).exists(), word)
 
 
 if __name__ == "__main__":
