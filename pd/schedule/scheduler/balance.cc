@@ -48,6 +48,10 @@ bool Fits(const ScheduleView& view, const StoreInfo& store, const RegionInfo& re
          kept_free + static_cast<uint64_t>(coming) + region.approximate_bytes;
 }
 
+bool IsIdle(const ScheduleView& view, const RegionInfo& region) {
+  return region.HasLeader() && !region.IsJoint() && !view.is_busy(region.id());
+}
+
 }  // namespace
 
 StoreRanking RankByLeaders(const ScheduleView& view) {
@@ -78,15 +82,16 @@ std::string WhyTooEarly(const ScheduleView& view) {
 }
 
 bool IsWell(const ScheduleView& view, const RegionInfo& region) {
-  return region.HasLeader() && !region.IsJoint() && region.down_peers.empty() &&
-         region.pending_peers.empty() && !view.is_busy(region.id());
+  return IsIdle(view, region) && region.down_peers.empty() && region.pending_peers.empty();
 }
 
 bool IsMovable(const ScheduleView& view, const RegionInfo& region, StoreId from) {
   const bool leads = region.leader_store() == from;
-  if (!IsWell(view, region) || (leads && view.cluster.regions.hot().contains(region.id()))) {
-    return false;
-  }
+  if (leads && view.cluster.regions.hot().contains(region.id())) return false;
+  const StoreInfo* const store = view.Store(from);
+  const bool is_crowded =
+      store != nullptr && !Fits(view, *store, region, store->stats.capacity() / kFreeShare);
+  if (!(is_crowded ? IsIdle(view, region) : IsWell(view, region))) return false;
   if (view.directives.rings.empty()) return true;
   const std::optional<KeyspaceId> keyspace = KeyspaceAt(region.start());
   return !keyspace.has_value() || !view.directives.rings.contains(*keyspace);

@@ -45,6 +45,7 @@ std::string WhyTooEarly(const ScheduleView& view);
 // True if the region is not changing, has no operator, and all its replicas are available.
 bool IsWell(const ScheduleView& view, const RegionInfo& region);
 // Like IsWell, but excludes regions on a ring and hot ones led by `from`, which others balance.
+// If `from` is nearly full, replicas may be behind: without room for a snapshot they stay behind.
 bool IsMovable(const ScheduleView& view, const RegionInfo& region, StoreId from);
 
 // Moving one replica that is healthy to another store that fits the placement rules equally well.

@@ -98,6 +98,40 @@ TEST(RegionBalanceTest, ARegionLeavesFullStoresUntilAMajorityHasRoom) {
   }
 }
 
+// Stores 1 to 3 have so many bytes available, and store 4 is empty. In every region the replica on
+// store 3 is behind.
+Decision BalanceLaggingRegions(const std::vector<uint64_t>& available) {
+  ClusterBuilder built(4);
+  for (uint64_t id = 1; id <= 4; ++id) {
+    pdpb::StoreStats stats;
+    stats.set_store_id(id);
+    stats.set_capacity(10 * kGiB);
+    stats.set_available(id == 4 ? 9 * kGiB : available.at(id - 1));
+    EXPECT_TRUE(built.cluster.OnStoreHeartbeat(stats).ok());
+  }
+  constexpr int kRegions = 10;
+  for (int i = 0; i < kRegions; ++i) {
+    auto region = MakeNeighbour(i, kRegions);
+    region->approximate_bytes = 96 * kMiB;
+    region->pending_peers = {region->meta.peers(2)};
+    built.Put(region);
+  }
+  env::Random random(1);
+  Decision decision;
+  built.Look([&](const ScheduleView& view) { decision = BalanceRegions(view, random); });
+  return decision;
+}
+
+// A replica without room for its snapshot never catches up, so the move must not wait for that.
+TEST(RegionBalanceTest, OnlyAStoreThatIsNearlyFullDoesNotWaitForAReplicaThatIsBehind) {
+  constexpr uint64_t kAmple = 5 * kGiB;
+  EXPECT_EQ(BalanceLaggingRegions({0, kAmple, kAmple}).operators.size(), 1u);
+  const Decision decision = BalanceLaggingRegions({kAmple, kAmple, 50 * kMiB});
+  ASSERT_EQ(decision.operators.size(), 1u);
+  EXPECT_EQ(std::get<RemovePeer>(decision.operators[0].steps.back()).store, StoreId(3));
+  EXPECT_EQ(BalanceLaggingRegions({kAmple, kAmple, kAmple}).operators.size(), 0u);
+}
+
 TEST(RegionBalanceTest, NothingMovesToAStoreThatIsNearlyFull) {
   EXPECT_EQ(RelieveFullStores(kGiB / 10).operators.size(), 0u);
 }
