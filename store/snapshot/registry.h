@@ -108,6 +108,7 @@ class SnapshotRegistry {
   // Deletes the files of what was removed, and of what is idle for too long.
   void CollectGarbage();
 
+  bool IsDiskNearlyFull() const;
   uint64_t bytes() const;
   env::FileSystem& files() { return *files_; }
 
@@ -124,7 +125,6 @@ class SnapshotRegistry {
                    const env::Clock* clock, metrics::Registry* metrics);
   absl::Status LoadDir(const std::string& name);
   std::string NewDir(const Key& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  bool IsDiskNearlyFull() const;
   // Returns the bytes being received, which the disk's figures may not include yet.
   uint64_t BytesComing() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Returns the bytes that this snapshot may take now. A received one needs at least `bytes`.

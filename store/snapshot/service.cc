@@ -61,9 +61,10 @@ void SnapshotService::Send(net::Envelope envelope) {
   sender_.Send(stored, std::move(envelope), [this, stored, to](const absl::Status& status) {
     const SnapshotId& id = stored->manifest.id;
     // Damaged in transit, or here? If here, it would always fail, and must be rebuilt.
-    if (absl::IsDataLoss(status) && !installer_.VerifyFiles(*stored).ok()) {
-      registry_->Remove(SnapshotKind::kBuilt, id);
-    }
+    const bool is_damaged = absl::IsDataLoss(status) && !installer_.VerifyFiles(*stored).ok();
+    // A nearly full disk holds one snapshot, so one that the follower refuses blocks all others.
+    const bool blocks_others = absl::IsResourceExhausted(status) && registry_->IsDiskNearlyFull();
+    if (is_damaged || blocks_others) registry_->Remove(SnapshotKind::kBuilt, id);
     if (status.ok()) registry_->OnSent(id);
     report_(id.region_id, to, status.ok());
   });

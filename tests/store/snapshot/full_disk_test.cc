@@ -109,6 +109,19 @@ TEST_F(FullDiskTest, AFailedOrForgottenOneKeepsNoRoom) {
   EXPECT_TRUE(Ask(RegionId(8)).ok());
 }
 
+// The leader offers it again and again, so it never becomes idle.
+TEST_F(FullDiskTest, OneThatTheFollowerHasNoRoomForLetsOthersPass) {
+  Put(0, 10);
+  to_.files.SetCapacity(100 * kKiB);
+  to_.clock.Advance(disk::DiskReserve::kInterval);
+  to_.disk->RunOnce();
+  from_.Send(from_.Build());
+  Run();
+  EXPECT_THAT(from_.reports, ElementsAre(false));
+  EXPECT_TRUE(Ask(RegionId(8)).ok());
+  EXPECT_THAT(Stored(), SizeIs(1));
+}
+
 TEST_F(FullDiskTest, ARegionThatDoesNotFitIsToBeSplit) {
   Put(0, 100);
   EXPECT_FALSE(Ask().ok());
