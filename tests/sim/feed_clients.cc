@@ -3,6 +3,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "common/base/check.h"
@@ -114,13 +115,31 @@ void FeedClients::Write() {
   }
 }
 
+// An undetermined write may take effect at any later time, also after the scan. The scan is
+// therefore repeated until the reference feed shows that no key changed around it.
 void FeedClients::ReadLast() {
-  raw_->raw().ScanAsync({}, {}, [this](absl::StatusOr<client::RawClient::Pairs> pairs) {
-    if (feed::Source::Of(raw_->raw().core()).core->closing()) return;
+  const Watcher::Changes before = watchers_.front()->FirstChanges();
+  raw_->raw().ScanAsync({}, {}, [this, before](absl::StatusOr<client::RawClient::Pairs> pairs) {
+    client::Core& core = *feed::Source::Of(raw_->raw().core()).core;
+    if (core.closing()) return;
     if (!pairs.ok()) return ReadLast();
     last_read_ = *std::move(pairs);
-    for (const auto& watcher : watchers_) watcher->Finish();
+    WithTimestamp(core, [this, before](uint64_t now) { ConfirmLastRead(before, now); });
   });
+}
+
+void FeedClients::ConfirmLastRead(const Watcher::Changes& before, uint64_t read_at) {
+  client::Core& core = *feed::Source::Of(raw_->raw().core()).core;
+  if (core.closing()) return;
+  const Watcher& reference = *watchers_.front();
+  if (reference.resolved() < read_at && !reference.has_lost_history()) {
+    core.executor().PostAfter(std::chrono::milliseconds(100),
+                              [this, before, read_at] { ConfirmLastRead(before, read_at); });
+    return;
+  }
+  if (reference.FirstChanges() != before) return ReadLast();
+  last_read_at_ = read_at;
+  for (const auto& watcher : watchers_) watcher->Finish();
 }
 
 void FeedClients::Finish() {
@@ -153,7 +172,10 @@ void FeedClients::CheckRawChanges(const Watcher::Changes& changes) const {
   // A put that was repeated after an unknown outcome has several.
   std::map<std::string, std::vector<uint64_t>> timestamps;
   for (const auto& [key, versions] : changes) {
-    if (const auto& last = versions.rbegin()->second) replayed.push_back({key, *last});
+    const auto later = versions.upper_bound(last_read_at_);
+    if (later != versions.begin() && std::prev(later)->second) {
+      replayed.push_back({key, *std::prev(later)->second});
+    }
     for (const auto& [timestamp, value] : versions) {
       if (value) timestamps[*value].push_back(timestamp);
     }

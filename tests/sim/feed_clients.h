@@ -44,6 +44,7 @@ class FeedClients {
   void Watch(const feed::Source& source, const std::vector<std::string>& keys, bool is_reference);
   void Write();
   void ReadLast();
+  void ConfirmLastRead(const Watcher::Changes& before, uint64_t read_at);
   void CheckRawChanges(const Watcher::Changes& changes) const;
 
   Cluster& cluster_;
@@ -58,6 +59,8 @@ class FeedClients {
   int writers_ = 0;
   bool is_finishing_ = false;
   client::RawClient::Pairs last_read_;
+  // At this timestamp the keys had the values of `last_read_`.
+  uint64_t last_read_at_ = 0;
   std::unique_ptr<TxnProcess> reader_;
   std::unique_ptr<TxnProcess> restorer_;
   std::unique_ptr<ClientNode> raw_;

@@ -84,6 +84,8 @@ constexpr FormerFailure kFormerFailures[] = {
      "two of four replicas were removed, a third was on a dead disk"},
     {8031, Profile::kSwarm, 20, 5, "a reverse scan passed over regions that merged meanwhile"},
     {7002504, Profile::kStorm, 30, 8, "the liveness check ran while an entry was in flight"},
+    {52000131, Profile::kTransactions, 20, 12,
+     "the checker of feeds overlooked undetermined raw writes after its last scan"},
 };
 
 TEST(SimulationTest, SeedsThatFoundSomethingPass) {
