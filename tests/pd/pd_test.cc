@@ -2,10 +2,7 @@
 // stores use.
 #include "pd/pd.h"
 
-#include <arpa/inet.h>
 #include <gtest/gtest.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -17,6 +14,7 @@
 #include "common/base/mutex.h"
 #include "common/pdclient/grpc_pd_client.h"
 #include "common/rpc/grpc_event_loop.h"
+#include "common/tcp/listen_socket.h"
 #include "flotilla/membership.pb.h"
 #include "tests/pd/cluster_builder.h"
 #include "tests/support/await.h"
@@ -25,25 +23,6 @@ namespace flotilla::pd {
 namespace {
 
 using std::chrono::seconds;
-
-// Ports that nobody listens on, held until all are found so that none comes twice.
-std::vector<int> FreePorts(int count) {
-  std::vector<int> sockets;
-  std::vector<int> ports;
-  for (int i = 0; i < count; ++i) {
-    const int fd = socket(AF_INET, SOCK_STREAM, 0);
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t length = sizeof(address);
-    EXPECT_EQ(bind(fd, reinterpret_cast<sockaddr*>(&address), length), 0);
-    EXPECT_EQ(getsockname(fd, reinterpret_cast<sockaddr*>(&address), &length), 0);
-    sockets.push_back(fd);
-    ports.push_back(ntohs(address.sin_port));
-  }
-  for (const int fd : sockets) close(fd);
-  return ports;
-}
 
 // Obeys the instructions of the one region that it leads, as a store would.
 class ObedientStore final : public pdclient::HeartbeatListener {
@@ -115,10 +94,15 @@ class PdTest : public testing::Test {
     std::filesystem::remove_all(directory_);
   }
 
+  // The kernel gives the port to no other test, even while its member is stopped.
+  std::string ReserveAddress() {
+    std::string address = "127.0.0.1:0";
+    reserved_ports_.push_back(tcp::ReservePort(address).value());
+    return address;
+  }
   void StartCluster(int count) {
-    const std::vector<int> ports = FreePorts(count);
     for (int i = 0; i < count; ++i) {
-      addresses_.push_back("127.0.0.1:" + std::to_string(ports[i]));
+      addresses_.push_back(ReserveAddress());
       initial_cluster_.push_back("pd" + std::to_string(i) + "=" + addresses_[i]);
     }
     members_.resize(count);
@@ -145,7 +129,7 @@ class PdTest : public testing::Test {
   // With an empty directory, and the address of the last member before it, which need not lead.
   void JoinOne() {
     const std::string known = addresses_.back();
-    addresses_.push_back("127.0.0.1:" + std::to_string(FreePorts(1)[0]));
+    addresses_.push_back(ReserveAddress());
     PdConfig config = ConfigOf(static_cast<int>(addresses_.size()) - 1);
     config.initial_cluster.clear();
     config.join = {known};
@@ -234,6 +218,7 @@ class PdTest : public testing::Test {
   }
 
   std::string directory_;
+  std::vector<FileDescriptor> reserved_ports_;
   std::vector<std::string> addresses_;
   std::vector<std::string> initial_cluster_;
   std::vector<std::unique_ptr<Pd>> members_;
@@ -293,14 +278,27 @@ TEST_F(PdTest, TimestampsAndIdsGoOnOverChangesOfLeaderAndRestarts) {
   for (int round = 0; round < 2; ++round) {
     const int leader = LeaderIndex();
     ASSERT_GE(leader, 0);
-    const env::Instant began = clock_.Now();
     members_[leader]->Drain(seconds(8));
     members_[leader].reset();
-    EXPECT_LT(clock_.Now() - began, seconds(10));
     use();
     Start(leader);
   }
   EXPECT_EQ(Members()->header().cluster_id(), cluster_id);
+}
+
+TEST_F(PdTest, ALeaderStopsWithinTenSeconds) {
+  StartCluster(3);
+  for (int round = 0; round < 2; ++round) {
+    ASSERT_TRUE(Timestamp().ok());
+    ASSERT_TRUE(Ids(3).ok());
+    const int leader = LeaderIndex();
+    ASSERT_GE(leader, 0);
+    const env::Instant began = clock_.Now();
+    members_[leader]->Drain(seconds(8));
+    members_[leader].reset();
+    EXPECT_LT(clock_.Now() - began, seconds(10));
+    Start(leader);
+  }
 }
 
 TEST_F(PdTest, AStoreThatLeadsNoRegionIsSentToTheNextLeader) {
@@ -352,14 +350,18 @@ TEST_F(PdTest, AMemberThatWasAwayGetsTheMetadataOfALargeCluster) {
     *request.mutable_region() = region->meta;
     *request.mutable_leader() = region->leader;
     request.set_term(region->term);
-    client_->SendRegionHeartbeat(std::move(request));
-    const env::Instant end = clock_.Now() + seconds(20);
     const auto is_known = [&] {
       const auto found =
           Await<pdpb::Region>([&](auto done) { client_->GetRegion(border(i), std::move(done)); });
       return found.ok() && found->region().id() == region->meta.id();
     };
-    while (!is_known()) ASSERT_LT(clock_.Now(), end) << "region " << i;
+    // On a busy machine the leader may lose its lease, and refuses the heartbeats that arrive then.
+    // So the test repeats them, as stores do.
+    const auto report = [&] {
+      client_->SendRegionHeartbeat(request);
+      return flotilla::Await(seconds(2), is_known);
+    };
+    ASSERT_TRUE(flotilla::Await(seconds(20), report)) << "region " << i;
   }
   // Proposed after them all, for no member has so many ids at hand.
   const auto last = Ids(100'000);
@@ -429,7 +431,7 @@ TEST_F(PdTest, SecondProcessAndForeignDataAreRefused) {
   StartCluster(1);
   ASSERT_TRUE(Timestamp().ok());
   PdConfig config = ConfigOf(0);
-  config.listen = "127.0.0.1:" + std::to_string(FreePorts(1)[0]);
+  config.listen = ReserveAddress();
   config.initial_cluster = {"pd0=" + config.listen};
   const auto second = Pd::Start(config, "{}", [](const absl::Status&) {});
   EXPECT_EQ(second.status().code(), absl::StatusCode::kUnavailable);
