@@ -6,6 +6,9 @@ flotilla_test(client_cli_test DEPS flotilla_cli_harness flotilla_client_txn_fake
 # The shell is tested as a program at a terminal.
 target_compile_definitions(client_cli_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 add_dependencies(client_cli_test flotilla)
+# These count what a benchmark does within a tenth of a second of real time.
+flotilla_test_part(client_cli_test timing ALONE
+  CASES BenchCommandTest.TellsHowItGoesByInterval BenchCommandTest.AnInterruptedRun*)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_custom_target(client_cli_watch_test DEPENDS flotilla flotilla-pd flotilla-store)

@@ -15,3 +15,6 @@ add_dependencies(flotilla-chaos flotilla-clock-shim flotilla-powerloss-fs flotil
 flotilla_test(chaos_parts_test DEPS flotilla::chaos)
 target_compile_definitions(chaos_parts_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 add_dependencies(chaos_parts_test flotilla-clock-shim)
+# The pacer must stop a process on time, and a change of the clocks must be published within 5 ms.
+flotilla_test_part(chaos_parts_test timing ALONE CASES PacerTest.AStarvedProcess*
+  ClockFileTest.TheMonotonicClockNeverGoesBack ClockFileTest.WhoWaitsUntil*)

@@ -15,6 +15,7 @@
 #include "common/env/posix_file_system.h"
 #include "common/env/thread_scheduler.h"
 #include "common/raftlog/rocks_log_engine.h"
+#include "tests/support/await.h"
 #include "tests/support/fault_network.h"
 #include "tests/support/kv_store.h"
 
@@ -135,6 +136,17 @@ class ThreadedHostTest : public ::testing::Test {
     store(at).host().Propose(region, std::move(proposal));
   }
 
+  bool Read(int at, RegionId region) {
+    std::atomic<bool> ok = false;
+    Gate read;
+    store(at).host().Read(region, {.callback = [&](absl::Status status) {
+                            ok = status.ok();
+                            read.Arrive();
+                          }});
+    CHECK(read.WaitFor(1)) << "a read got no answer";
+    return ok;
+  }
+
   struct Node {
     bool opened = false;
     std::unique_ptr<engine::RocksKvEngine> kv_engine;
@@ -169,14 +181,8 @@ TEST_F(ThreadedHostTest, WritesOfManyGroupsAreAppliedAndSurviveARestart) {
   // A linearizable read, wherever it is, sees everything that was acknowledged.
   for (int i = 0; i < kStores; ++i) {
     for (int region = 1; region <= kRegions; ++region) {
-      std::atomic<bool> ok = false;
-      Gate read;
-      store(i).host().Read(RegionId(region), {.callback = [&](absl::Status status) {
-                             ok = status.ok();
-                             read.Arrive();
-                           }});
-      ASSERT_TRUE(read.WaitFor(1));
-      ASSERT_TRUE(ok);
+      // A busy machine causes elections, and a read fails while its group has no leader.
+      ASSERT_TRUE(Await(std::chrono::minutes(1), [&] { return Read(i, RegionId(region)); }));
     }
     for (int w = 0; w < kWrites; ++w) {
       const KvGroupStorage storage = store(i).Storage(RegionId(1 + w % kRegions));

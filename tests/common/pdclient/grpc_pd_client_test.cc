@@ -11,6 +11,7 @@
 
 #include "common/pdclient/waiter.h"
 #include "tests/common/pdclient/fake_pd.h"
+#include "tests/support/await.h"
 
 namespace flotilla::pdclient {
 namespace {
@@ -42,7 +43,8 @@ class GrpcPdClientTest : public ::testing::Test {
     options.endpoints = std::move(endpoints);
     if (options.endpoints.empty()) options.endpoints.push_back(members_[0]->address());
     options.call_timeout = call_timeout_;
-    options.attempt_timeout = std::chrono::seconds(1);
+    // A repeated attempt would allocate ids twice, and no test here needs one to time out.
+    options.attempt_timeout = rpc::kTestDeadline;
     options.member_refresh = refresh_;
     options.tso_stall = stall_;
     options.heartbeat_stall = stall_;
@@ -55,6 +57,18 @@ class GrpcPdClientTest : public ::testing::Test {
     Waiter<uint64_t> waiter;
     client_->AllocIds(count, waiter.callback());
     return waiter.Wait();
+  }
+
+  // A call with a short timeout may end before any member has answered, and then cannot name the
+  // reason. Calls are therefore repeated until one names it; each of them must fail.
+  absl::Status AwaitFailureNaming(const std::string& reason) {
+    absl::Status status;
+    EXPECT_TRUE(Await(rpc::kTestDeadline, [&] {
+      status = AllocIds(1).status();
+      EXPECT_FALSE(status.ok());
+      return ::testing::Value(std::string(status.message()), HasSubstr(reason));
+    })) << status;
+    return status;
   }
 
   absl::StatusOr<Timestamp> GetTimestamps(uint32_t count) {
@@ -235,16 +249,18 @@ TEST_F(GrpcPdClientTest, WithoutALeaderCallsEndWhenTheirTimeIsOver) {
   StartMembers(2);
   cluster_.leader.Set(FakeCluster::kNoLeader);
   StartClient();
-  const absl::StatusOr<uint64_t> id = AllocIds(1);
-  EXPECT_TRUE(absl::IsUnavailable(id.status())) << id.status();
-  EXPECT_THAT(std::string(id.status().message()), HasSubstr("no PD member knows a leader"));
+  const absl::Status status = AwaitFailureNaming("no PD member knows a leader");
+  EXPECT_TRUE(absl::IsUnavailable(status)) << status;
   const absl::StatusOr<Timestamp> timestamp = GetTimestamps(1);
   EXPECT_TRUE(absl::IsDeadlineExceeded(timestamp.status())) << timestamp.status();
 
-  Waiter<pdpb::GetMembersResponse> members;
-  client_->GetMembers(members.callback());
-  const absl::StatusOr<pdpb::GetMembersResponse> answer = members.Wait();
-  ASSERT_TRUE(answer.ok()) << answer.status();
+  absl::StatusOr<pdpb::GetMembersResponse> answer;
+  ASSERT_TRUE(Await(rpc::kTestDeadline, [&] {
+    Waiter<pdpb::GetMembersResponse> members;
+    client_->GetMembers(members.callback());
+    answer = members.Wait();
+    return answer.ok();
+  })) << answer.status();
   EXPECT_EQ(answer->members_size(), 2);
   EXPECT_FALSE(answer->has_leader());
 }
@@ -252,9 +268,8 @@ TEST_F(GrpcPdClientTest, WithoutALeaderCallsEndWhenTheirTimeIsOver) {
 TEST_F(GrpcPdClientTest, NobodyListeningIsNamed) {
   call_timeout_ = std::chrono::milliseconds(300);
   StartClient({"127.0.0.1:1"});
-  const absl::StatusOr<uint64_t> id = AllocIds(1);
-  EXPECT_TRUE(absl::IsUnavailable(id.status())) << id.status();
-  EXPECT_THAT(std::string(id.status().message()), HasSubstr("127.0.0.1:1"));
+  const absl::Status status = AwaitFailureNaming("127.0.0.1:1");
+  EXPECT_TRUE(absl::IsUnavailable(status)) << status;
 }
 
 TEST_F(GrpcPdClientTest, MemberOfAnotherClusterIsNotListenedTo) {
@@ -264,15 +279,13 @@ TEST_F(GrpcPdClientTest, MemberOfAnotherClusterIsNotListenedTo) {
   other.leader.Set(FakeCluster::kNoLeader);
   call_timeout_ = std::chrono::milliseconds(500);
   StartClient();
-  ASSERT_TRUE(AllocIds(1).ok());
+  ASSERT_TRUE(Await(rpc::kTestDeadline, [this] { return AllocIds(1).ok(); }));
   // Its own PD dies; a stranger listens where it was.
   rpc::ServerOptions same_port;
   same_port.listen_address = members_[0]->address();
   members_[0]->Stop();
   FakeMember stranger(&other, 0, same_port);
-  const absl::StatusOr<uint64_t> id = AllocIds(1);
-  EXPECT_FALSE(id.ok());
-  EXPECT_THAT(std::string(id.status().message()), HasSubstr("78"));
+  EXPECT_FALSE(AwaitFailureNaming("78").ok());
 }
 
 TEST_F(GrpcPdClientTest, TimestampsAreSharedOutWithoutOverlap) {

@@ -43,6 +43,11 @@ class EchoApi {
   [[nodiscard]] bool WaitForHeld(size_t count) {
     return held_.WaitUntil([&](const auto& held) { return held.size() >= count; });
   }
+  bool HoldsAny() {
+    bool holds = false;
+    held_.Update([&](const auto& held) { holds = !held.empty(); });
+    return holds;
+  }
   void AnswerHeld() {
     held_.Update([](auto& held) {
       for (Done& done : held) std::move(done)(absl::OkStatus());
@@ -193,12 +198,13 @@ TEST_F(UnaryTest, LargeMessagesPassAFixedReceiveWindow) {
 TEST_F(UnaryTest, DeadlineOfTheClientHolds) {
   StartServer();
   CallOptions options;
-  // Long enough for the call to be there in time.
-  options.timeout = std::chrono::milliseconds(500);
-  const GetResult late = Get("hold", options);
-  EXPECT_TRUE(absl::IsDeadlineExceeded(late.status())) << late.status();
+  // The deadline may pass before the call has reached its handler.
+  for (options.timeout = std::chrono::milliseconds(10); !api_.HoldsAny(); options.timeout *= 2) {
+    ASSERT_LT(options.timeout, kTestDeadline);
+    const GetResult late = Get("hold", options);
+    ASSERT_TRUE(absl::IsDeadlineExceeded(late.status())) << late.status();
+  }
   // An answer to a call that nobody waits for any more does no harm.
-  ASSERT_TRUE(api_.WaitForHeld(1));
   api_.AnswerHeld();
   EXPECT_TRUE(Get("key").ok());
 }
@@ -207,8 +213,11 @@ TEST_F(UnaryTest, HandlersFindTheDeadlineInTheRequestsContext) {
   StartServer();
   CallOptions options;
   options.timeout = std::chrono::seconds(10);
+  const env::SystemClock clock;
+  const env::Instant begin = clock.Now();
   ASSERT_TRUE(Get("key", options).ok());
-  EXPECT_GT(api_.allowed_ms_.Get(), 9'000u);
+  // Only the time of the call itself is missing, give or take the rounding to milliseconds.
+  EXPECT_GE(api_.allowed_ms_.Get() + env::Millis(clock.Now() - begin), 9'990u);
   // gRPC rounds the time that is left up, to tenths of a second from ten seconds on: what is 10,001
   // ms when it is written is 10,100 on the wire.
   EXPECT_LE(api_.allowed_ms_.Get(), 10'100u);
