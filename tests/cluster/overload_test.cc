@@ -12,9 +12,11 @@
 #include <chrono>
 #include <cstdlib>
 #include <filesystem>
+#include <functional>
 #include <iostream>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "common/base/units.h"
 #include "tests/cluster/open_loop.h"
@@ -30,6 +32,7 @@ using std::chrono::seconds;
 constexpr uint64_t kMemoryBudget = 512 * kMiB;
 // Five times what admission.write-delay aims at.
 constexpr milliseconds kBoundedDelay{500};
+constexpr const char* kServers[] = {"pd-1", "store-1", "store-2", "store-3"};
 
 seconds OverloadTime() {
   const char* const text = std::getenv("FLOTILLA_OVERLOAD_SECONDS");
@@ -67,6 +70,44 @@ class OverloadTest : public ::testing::TestWithParam<client::Transport> {
     ASSERT_TRUE(connected.ok()) << connected;
   }
 
+  // Prints what a load has achieved, and how much CPU time the servers took for it.
+  LoadResult Measure(const std::string& name, const std::function<LoadResult()>& load) {
+    const milliseconds before = CpuTimeOfServers();
+    LoadResult result = load();
+    const double cpu_seconds = env::Seconds(CpuTimeOfServers() - before);
+    std::cout << name << ": " << result.ToString() << "; " << cpu_seconds << " s of CPU, "
+              << static_cast<double>(result.writes.count()) / cpu_seconds << " batches in each\n";
+    return result;
+  }
+
+  // Compactions have a low priority, so a load leaves them to whatever runs next. Runs that are
+  // compared must both begin without that backlog.
+  void AwaitIdleServers() {
+    EXPECT_TRUE(Await(seconds(120), [this] {
+      const milliseconds before = CpuTimeOfServers();
+      return !Await(milliseconds(500),
+                    [&] { return CpuTimeOfServers() - before > milliseconds(100); });
+    }));
+  }
+
+  // Returns the batches per second that the servers sustain for as long as the overload lasts.
+  // Shorter runs overstate that, because they end before their compactions, so they only choose the
+  // concurrency.
+  double MeasureCapacity() {
+    const auto saturate = [this](int in_flight, seconds length) {
+      return Measure(std::to_string(in_flight) + " in flight",
+                     [&] { return load_->Saturate(in_flight, length); })
+          .goodput_per_second;
+    };
+    load_->Saturate(64, seconds(2));
+    std::pair<double, int> best;
+    for (const int in_flight : {32, 128, 512}) {
+      best = std::max(best, {saturate(in_flight, seconds(3)), in_flight});
+    }
+    AwaitIdleServers();
+    return saturate(best.second, OverloadTime());
+  }
+
   uint64_t MaxResident() {
     uint64_t max = 0;
     for (const char* store : {"store-1", "store-2", "store-3"}) {
@@ -79,6 +120,12 @@ class OverloadTest : public ::testing::TestWithParam<client::Transport> {
   std::unique_ptr<OpenLoop> load_;
 
  private:
+  milliseconds CpuTimeOfServers() {
+    milliseconds sum{};
+    for (const char* name : kServers) sum += CpuTimeOf(cluster_.PidOf(name));
+    return sum;
+  }
+
   void SeparateCores() {
     cpu_set_t all = all_cores_;
     if (CPU_COUNT(&all) < 2) return;
@@ -87,7 +134,7 @@ class OverloadTest : public ::testing::TestWithParam<client::Transport> {
     cpu_set_t servers;
     CPU_ZERO(&servers);
     CPU_SET(first, &servers);
-    for (const char* name : {"pd-1", "store-1", "store-2", "store-3"}) {
+    for (const char* name : kServers) {
       PinProcess(cluster_.PidOf(name), servers);
     }
     CPU_CLR(first, &all);
@@ -105,27 +152,23 @@ INSTANTIATE_TEST_SUITE_P(Transports, OverloadTest,
 
 TEST_P(OverloadTest, TenTimesTheLoadIsBorne) {
   ASSERT_NO_FATAL_FAILURE(StartCluster());
-  load_->Saturate(64, seconds(2));
-  double best = 0;
-  for (const int in_flight : {32, 128, 512}) {
-    const LoadResult result = load_->Saturate(in_flight, seconds(3));
-    std::cout << in_flight << " in flight: " << result.ToString() << "\n";
-    best = std::max(best, result.goodput_per_second);
-  }
-  const LoadResult before = load_->Offer(best / 4, seconds(3));
-  std::cout << "before: " << before.ToString() << "\n";
-  const LoadResult flood = load_->Offer(10 * best, OverloadTime());
-  std::cout << "ten times: " << flood.ToString() << "; most resident " << MaxResident() / kMiB
-            << " MiB\n";
-  const LoadResult after = load_->Offer(best / 4, seconds(3));
-  std::cout << "after: " << after.ToString() << "\n";
+  const double capacity = MeasureCapacity();
+  const auto offer = [this](const std::string& name, double per_second, seconds length) {
+    return Measure(name, [&] { return load_->Offer(per_second, length); });
+  };
+  AwaitIdleServers();
+  const LoadResult before = offer("before", capacity / 4, seconds(3));
+  AwaitIdleServers();
+  const LoadResult flood = offer("ten times", 10 * capacity, OverloadTime());
+  std::cout << "most resident " << MaxResident() / kMiB << " MiB\n";
+  const LoadResult after = offer("after", capacity / 4, seconds(3));
   EXPECT_LT(MaxResident(), kMemoryBudget);
   EXPECT_GT(flood.busy, 0u);
   EXPECT_EQ(flood.failed, 0u) << flood.last_error;
   EXPECT_EQ(flood.failed_reads, 0u);
   // To refuse a unary call costs more than twice as much as to refuse a command on a stream.
   const bool streams = GetParam() == client::Transport::kBatch;
-  EXPECT_GT(flood.goodput_per_second, (streams ? 0.8 : 0.6) * best);
+  EXPECT_GT(flood.goodput_per_second, (streams ? 0.8 : 0.6) * capacity);
   if (streams) {
     EXPECT_LT(flood.writes.Quantile(0.99), kBoundedDelay);
     EXPECT_LT(flood.reads.Quantile(0.99), kBoundedDelay);
