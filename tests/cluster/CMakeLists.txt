@@ -15,8 +15,9 @@ flotilla_test_part(cluster_test disks CASES DiskFullTest.*)
 flotilla_test_part(cluster_test repair CASES DamageTest.* ScrubTest.* OldCopyTest.* EmptiedPdTest.* RecoverTest.* PdRecoveryTest.*)
 flotilla_test_part(cluster_test growth CASES GrowthTest.* PdMembersTest.*)
 flotilla_test_part(cluster_test crashes CASES DurabilityTest.* PausedLeaderTest.* CatchUpTest.*)
-flotilla_test_part(cluster_test failover ALONE CASES FailoverTest.* *DrainTest.* HotRegionTest.* ClientCrowdTest.*)
-flotilla_test_part(cluster_test resources LABELS measures
+flotilla_test_part(cluster_test failover ALONE CASES FailoverTimeTest.* *DrainTest.* HotRegionTest.* ClientCrowdTest.*)
+flotilla_test_part(cluster_test abuse ALONE CASES AbuseTest.Bytes* AbuseTest.Headers* AbuseTest.Questions*)
+flotilla_test_part(cluster_test resources ALONE LABELS measures
   CASES AbuseTest.CallsThatAreTakenBackAtOnce AbuseTest.AStoreWithoutFileDescriptorsWaitsForThem)
 flotilla_test_part(cluster_test idle ALONE LABELS full CASES IdleTest.*)
 flotilla_test_part(cluster_test overload ALONE LABELS full measures CASES *OverloadTest.*)
@@ -26,15 +27,14 @@ foreach(program flotilla flotilla-pd flotilla-store)
   endif()
 endforeach()
 
-flotilla_test(chaos_test DEPS flotilla::cluster_support LABELS slow TIMEOUT 600 SOURCES chaos_test.cc)
+flotilla_test(chaos_test DEPS flotilla::cluster_support LABELS slow alone TIMEOUT 600 SOURCES chaos_test.cc)
 target_compile_definitions(chaos_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
-set_tests_properties(chaos_test PROPERTIES RUN_SERIAL ON)
 add_dependencies(chaos_test flotilla-chaos)
 flotilla_test_part(chaos_test long ALONE LABELS full
   CASES ChaosTest.Timestamps* ChaosTest.NodesThatAreSlow* ChaosTest.DisksThatLie*)
 
 # In networks of their own, as under chaos.
-flotilla_test(narrow_link_test DEPS flotilla::chaos PkgConfig::cpphttplib LABELS slow full TIMEOUT 600 SOURCES narrow_link_test.cc)
+flotilla_test(narrow_link_test DEPS flotilla::chaos PkgConfig::cpphttplib LABELS slow full alone TIMEOUT 600
+  SOURCES narrow_link_test.cc)
 target_compile_definitions(narrow_link_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
-set_tests_properties(narrow_link_test PROPERTIES RUN_SERIAL ON)
 add_dependencies(narrow_link_test flotilla-chaos)

@@ -85,6 +85,10 @@ class AbuseTest : public ::testing::Test {
     }
   }
 
+  milliseconds CpuTimeOfServers() {
+    return CpuTimeOf(cluster_.PidOf("store-1")) + CpuTimeOf(cluster_.PidOf("pd-1"));
+  }
+
   void ExpectServed() {
     const absl::Status put = client_->Put("k", "after");
     EXPECT_TRUE(put.ok()) << put;
@@ -134,10 +138,15 @@ TEST_F(AbuseTest, HeadersThatNeverEnd) {
       kMaxMemoryOfFloods);
 }
 
+// The flood fits into the socket's buffers, so it is sent long before the server has read it. The
+// server's one RPC thread needs up to two seconds of CPU time for it, and answers no other request
+// meanwhile. That time is bounded as CPU time, which other processes do not lengthen.
 TEST_F(AbuseTest, CallsThatAreTakenBackAtOnce) {
   Abuse(
-      [](RawConnection& connection) {
+      [this](RawConnection& connection) {
+        connection.SetSendTimeout(rpc::kTestDeadline);
         ASSERT_TRUE(connection.SayHello());
+        const milliseconds before = CpuTimeOfServers();
         const std::string headers = CallHeaders();
         for (uint32_t call = 0; call < 20'000; ++call) {
           const uint32_t stream = 2 * call + 1;
@@ -148,8 +157,11 @@ TEST_F(AbuseTest, CallsThatAreTakenBackAtOnce) {
           const std::string cancel =
               RawConnection::FrameHead(RawConnection::kResetStream, 4, 0, stream) +
               std::string("\0\0\0\x08", 4);
-          if (!connection.Send(begin + cancel)) return;
+          if (!connection.Send(begin + cancel)) break;
         }
+        // The server has read the flood when it answers the ping or closes the connection.
+        EXPECT_TRUE(connection.Ping() || connection.AwaitClose());
+        EXPECT_LT(CpuTimeOfServers() - before, client::ClientOptions().request_timeout);
       },
       kMaxMemoryOfFloods);
 }

@@ -12,7 +12,6 @@
 
 #include "common/base/units.h"
 #include "common/env/clock.h"
-#include "common/env/random.h"
 #include "tests/cluster/process_cluster.h"
 #include "tests/cluster/process_usage.h"
 
@@ -36,13 +35,7 @@ uint64_t MissedBytes() {
 
 std::string KeyOf(uint64_t i) { return "catch-up-" + std::to_string(i); }
 
-// Does not compress, so that the bytes on disk are what was written.
-std::string ValueOf(uint64_t i) {
-  env::Random random(i);
-  std::string value(kValueBytes, '\0');
-  for (char& c : value) c = static_cast<char>(random.Next());
-  return value;
-}
+std::string ValueOf(uint64_t i) { return RandomValue(i, kValueBytes); }
 
 double SecondsBetween(env::Instant from, env::Instant to) {
   return std::chrono::duration<double>(to - from).count();

@@ -139,7 +139,7 @@ class DamageTest : public ::testing::Test {
     loop.Stop();
   }
 
-  std::vector<std::string> flags_ = {"--stores", "3"};
+  std::vector<std::string> flags_ = {"--stores", "3", "--pds", "1"};
   ProcessCluster cluster_{"damage"};
 };
 

@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include "common/env/random.h"
 #include "tests/cluster/process_cluster.h"
 #include "tests/cluster/tiny_disk.h"
 #include "tests/support/await.h"
@@ -47,6 +46,8 @@ class DiskFullTest : public ::testing::Test {
   static std::vector<std::string> Flags() {
     return {"--stores",
             "3",
+            "--pds",
+            "1",
             "--store-flag=--storage.reserve=32MiB",
             "--store-flag=--storage.memtable=2MiB",
             "--store-flag=--storage.log-memtable=1MiB",
@@ -65,7 +66,7 @@ class DiskFullTest : public ::testing::Test {
     int refused = 0;
     const auto fill = [&] {
       absl::Status status;
-      while ((status = client->Put(KeyOf(taken), ValueOf(taken, value_bytes))).ok()) {
+      while ((status = client->Put(KeyOf(taken), RandomValue(taken, value_bytes))).ok()) {
         ++taken;
         refused = 0;
       }
@@ -103,7 +104,7 @@ class DiskFullTest : public ::testing::Test {
       absl::Status status;
       EXPECT_TRUE(Await(seconds(60),
                         [&] {
-                          status = client->Put(KeyOf(i), ValueOf(i, value_bytes));
+                          status = client->Put(KeyOf(i), RandomValue(i, value_bytes));
                           return status.ok();
                         }))
           << i - next << ": " << status << "\n"
@@ -113,17 +114,10 @@ class DiskFullTest : public ::testing::Test {
     }
     for (int i = first; i < end; ++i) {
       const auto value = client->Get(KeyOf(i));
-      ASSERT_TRUE(value.ok() && *value == ValueOf(i, value_bytes)) << i;
+      ASSERT_TRUE(value.ok() && *value == RandomValue(i, value_bytes)) << i;
     }
   }
   static std::string KeyOf(int i) { return "key-" + std::to_string(i % 7) + std::to_string(i); }
-  // Does not compress.
-  static std::string ValueOf(int i, size_t bytes) {
-    env::Random random(static_cast<uint64_t>(i));
-    std::string value(bytes, '\0');
-    for (char& c : value) c = static_cast<char>(random.Next());
-    return value;
-  }
   void FillAll() {
     for (const auto& disk : disks_) disk->Fill();
   }
@@ -183,6 +177,19 @@ TEST_F(DiskFullTest, AllStores) {
 TEST_F(DiskFullTest, MoreStoresMakeRoom) { TestGrowth(256 << 10); }
 
 TEST_F(DiskFullTest, MoreStoresMakeRoomForLargeValues) { TestGrowth(1 << 20); }
+
+// Store 3 needs a snapshot of every region and has no room for any. The regions must move without
+// it, and its snapshots must not keep the leaders from sending others to the new stores.
+TEST_F(DiskFullTest, MoreStoresMakeRoomThoughAFullStoreIsBehind) {
+  constexpr size_t kValueBytes = 256 << 10;
+  Start({1, 2, 3});
+  cluster_.Kill("store-3");
+  const int taken = WriteUntilFull(kValueBytes);
+  disks_.back()->Fill();
+  const CommandResult up = cluster_.Up({"--stores", "5", "--healthy-within", "5"});
+  EXPECT_TRUE(up.code == 0 || up.code == 7) << up.output;
+  ExpectRoom(0, taken, kValueBytes);
+}
 
 TEST_F(DiskFullTest, DeletionMakesRoom) { TestDeletion(30'000); }
 

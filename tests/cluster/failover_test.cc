@@ -39,10 +39,18 @@ class FailoverTest : public ::testing::Test {
     return "p" + std::string(4 - number.size(), '0') + number;
   }
 
+  // Both kill a process, check that the cluster goes on, and set `outage_`.
+  void LoseAStore();
+  void LoseTheLeaderOfPd(const client::ClientOptions& options);
+
   ProcessCluster cluster_{"failover"};
+  env::Duration outage_{};
 };
 
-TEST_F(FailoverTest, SurvivesTheDeathOfAStore) {
+// These cases also assert how long a failover takes, so they need an idle machine.
+using FailoverTimeTest = FailoverTest;
+
+void FailoverTest::LoseAStore() {
   const CommandResult up = cluster_.Up({"--stores", "3", "--pds", "3"});
   ASSERT_EQ(up.code, 0) << up.output;
   const std::string stanzas = WriteStanzas(2000);
@@ -70,10 +78,8 @@ TEST_F(FailoverTest, SurvivesTheDeathOfAStore) {
     if (client::IsUndetermined(status)) status = client->Put(key, "written without a store");
     EXPECT_TRUE(status.ok()) << key << ": " << status;
   }
-  const env::Duration unwritable = clock.Now() - killed;
-  std::cout << "writable again after "
-            << std::chrono::duration_cast<milliseconds>(unwritable).count() << " ms\n";
-  EXPECT_LT(unwritable, kFailover);
+  outage_ = clock.Now() - killed;
+  std::cout << "writable again after " << env::Millis(outage_) << " ms\n";
   EXPECT_EQ(cluster_.Run({"status"}).code, 7) << "a store is missing, and status says so";
   EXPECT_EQ(client->ComputeChecksum({"", ""})->keys, 2004u);
 
@@ -88,6 +94,13 @@ TEST_F(FailoverTest, SurvivesTheDeathOfAStore) {
   EXPECT_EQ(down.code, 0) << down.output;
 }
 
+TEST_F(FailoverTest, SurvivesTheDeathOfAStore) { LoseAStore(); }
+
+TEST_F(FailoverTimeTest, KeysAreWritableSoonAfterTheDeathOfAStore) {
+  LoseAStore();
+  EXPECT_LT(outage_, kFailover);
+}
+
 TEST_F(FailoverTest, TheSameClusterComesBackAfterDown) {
   ASSERT_EQ(cluster_.Up({"--stores", "3", "--pds", "1"}).code, 0);
   ASSERT_EQ(cluster_.Run({"kv", "put", "k", "v"}).code, 0);
@@ -100,7 +113,7 @@ TEST_F(FailoverTest, TheSameClusterComesBackAfterDown) {
   EXPECT_EQ(cluster_.Down().code, 0);
 }
 
-TEST_F(FailoverTest, PdAnswersAgainAfterItsLeaderDies) {
+void FailoverTest::LoseTheLeaderOfPd(const client::ClientOptions& options) {
   ASSERT_EQ(cluster_.Up({"--stores", "3", "--pds", "3"}).code, 0);
   const std::string leader = cluster_.PdLeader();
   ASSERT_NE(leader, "");
@@ -108,19 +121,24 @@ TEST_F(FailoverTest, PdAnswersAgainAfterItsLeaderDies) {
   const env::SystemClock clock;
   const env::Instant killed = clock.Now();
   // A new client has no route: PD must give them.
-  client::ClientOptions options;
-  options.connect_timeout = milliseconds(3'000);
-  options.timeout = milliseconds(5'000);
   const auto client = cluster_.Connect(options);
   ASSERT_NE(client, nullptr);
   const absl::Status status = client->Put("k", "v");
   EXPECT_TRUE(status.ok()) << status;
-  const env::Duration unanswered = clock.Now() - killed;
-  std::cout << "PD answers again after "
-            << std::chrono::duration_cast<milliseconds>(unanswered).count() << " ms\n";
-  EXPECT_LT(unanswered, kFailover);
+  outage_ = clock.Now() - killed;
+  std::cout << "PD answers again after " << env::Millis(outage_) << " ms\n";
   ASSERT_EQ(cluster_.Up().code, 0);
   EXPECT_EQ(cluster_.Down().code, 0);
+}
+
+TEST_F(FailoverTest, PdAnswersAgainAfterItsLeaderDies) { LoseTheLeaderOfPd({}); }
+
+TEST_F(FailoverTimeTest, PdAnswersSoonAfterItsLeaderDies) {
+  client::ClientOptions options;
+  options.connect_timeout = milliseconds(3'000);
+  options.timeout = milliseconds(5'000);
+  LoseTheLeaderOfPd(options);
+  EXPECT_LT(outage_, kFailover);
 }
 
 TEST_F(FailoverTest, ApiVersionOneKeepsKeysPlain) {

@@ -11,7 +11,6 @@
 #include <cstdlib>
 #include <iostream>
 #include <map>
-#include <random>
 #include <set>
 #include <string>
 #include <utility>
@@ -36,10 +35,7 @@ std::string GrowthKey(int region, int value) {
 
 // Random, for what a store compresses weighs less there than in memory.
 std::string GrowthValue(int region, int value) {
-  std::mt19937_64 random(static_cast<uint64_t>(region * kValuesInARegion + value));
-  std::string bytes(kValueBytes, '\0');
-  for (char& byte : bytes) byte = static_cast<char>(random());
-  return bytes;
+  return RandomValue(static_cast<uint64_t>(region * kValuesInARegion + value), kValueBytes);
 }
 
 struct StoreLoad {

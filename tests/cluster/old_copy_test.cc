@@ -4,7 +4,6 @@
 #include <gtest/gtest.h>
 #include <httplib.h>
 #include <signal.h>
-#include <unistd.h>
 
 #include <filesystem>
 #include <fstream>
@@ -75,8 +74,9 @@ class OldCopyTest : public ::testing::Test {
     return "";
   }
   CommandResult StartVictim(const std::string& address) const {
-    return RunProgram("flotilla-store", {"--pd", cluster_.pd_address(), "--listen", address,
-                                         "--data-dir", Dir(kVictim)});
+    return RunProgram("flotilla-store",
+                      {"--pd", cluster_.pd_address(), "--listen", address, "--status-address",
+                       "127.0.0.1:0", "--data-dir", Dir(kVictim)});
   }
   void ExpectRefused(const std::string& address) const {
     for (int attempt = 0; attempt < 2; ++attempt) {
@@ -152,13 +152,11 @@ TEST_F(OldCopyTest, ANewStoreTakesThePlaceOfARefusedOne) {
   ASSERT_EQ(cluster_.Up({"--stores", "3", "--pds", "1"}).code, 0);
   ASSERT_TRUE(cluster_.AwaitHealthy(seconds(60)));
   cli::PosixProcesses processes;
-  int port = 17'000 + getpid() % 1000;
-  while (!processes.IsPortFree(port)) ++port;
-  const std::string address = "127.0.0.1:" + std::to_string(port);
-  const auto pid =
-      processes.Spawn({FLOTILLA_BIN_DIR "/flotilla-store", "--pd", cluster_.pd_address(),
-                       "--listen", address, "--data-dir", Dir("new")},
-                      Dir("logs/new.log"));
+  const std::string address = cluster_.spare_address();
+  const auto pid = processes.Spawn(
+      {FLOTILLA_BIN_DIR "/flotilla-store", "--pd", cluster_.pd_address(), "--listen", address,
+       "--status-address", "127.0.0.1:0", "--data-dir", Dir("new")},
+      Dir("logs/new.log"));
   ASSERT_TRUE(pid.ok()) << pid.status();
   EXPECT_TRUE(Await(seconds(30), [&] {
     const CommandResult list = cluster_.Run({"store", "list"});

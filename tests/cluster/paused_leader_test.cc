@@ -137,12 +137,19 @@ class PausedLeaderTest : public ::testing::Test {
     const std::string before = "before " + std::to_string(round);
     const std::string after = "after " + std::to_string(round);
     Write(before);
-    const std::unique_ptr<DirectReads> reads = ReadsFromLeader();
-    ASSERT_NE(reads, nullptr);
+    // PD learns of a new leader only with the leader's next heartbeat.
+    std::unique_ptr<DirectReads> reads;
+    std::vector<std::string> values;
+    ASSERT_TRUE(Await(kPatience, [&] {
+      reads = ReadsFromLeader();
+      if (reads == nullptr) return false;
+      reads->Begin();
+      values = reads->Await();
+      return !values.empty();
+    })) << "the leader serves no read";
+    ASSERT_EQ(values, std::vector<std::string>{before});
     const std::string leader = cluster_.NameOf(reads->address());
     ASSERT_NE(leader, "");
-    reads->Begin();
-    ASSERT_EQ(reads->Await(), std::vector<std::string>{before}) << "nobody answers who should";
     cluster_.Signal(leader, SIGSTOP);
     ASSERT_TRUE(Await(kPatience, [&] { return IsStopped(cluster_.PidOf(leader)); }));
     for (int i = 0; i < kReads; ++i) reads->Begin();

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "common/env/clock.h"
+#include "common/env/random.h"
 
 namespace flotilla::cluster_test {
 namespace {
@@ -20,6 +21,9 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 using toolkit::Json;
+
+// `flotilla up` gives this port of a block to no server.
+constexpr int kSparePort = 150;
 
 // A socket that owns the name, or -1 if another socket does. The kernel frees the name with the
 // process, so a test that crashes leaves nothing behind.
@@ -57,7 +61,8 @@ void ProcessCluster::ReservePorts() {
     reservation_ = TakeName("flotilla-test-ports-" + std::to_string(base));
     if (reservation_ < 0) continue;
     bool is_free = true;
-    for (const int offset : {0, 1, 2, 101, 102, 103, 104, 105, 201, 202, 203, 251, 252, 253}) {
+    for (const int offset :
+         {0, 1, 2, 101, 102, 103, 104, 105, kSparePort, 201, 202, 203, 251, 252, 253}) {
       is_free = is_free && processes_.IsPortFree(base + offset);
     }
     if (is_free) {
@@ -107,8 +112,17 @@ CommandResult ProcessCluster::Run(const std::vector<std::string>& arguments,
   return RunShell(line + " 2>&1 <" + (input_file.empty() ? "/dev/null" : QuoteWord(input_file)));
 }
 
-CommandResult RunProgram(const std::string& program, const std::vector<std::string>& arguments) {
-  std::string line = "timeout 30 " + QuoteWord(std::string(FLOTILLA_BIN_DIR "/") + program);
+std::string RandomValue(uint64_t seed, size_t bytes) {
+  env::Random random(seed);
+  std::vector<uint64_t> words(bytes / sizeof(uint64_t) + 1);
+  for (uint64_t& word : words) word = random.Next();
+  return std::string(reinterpret_cast<const char*>(words.data()), bytes);
+}
+
+CommandResult RunProgram(const std::string& program, const std::vector<std::string>& arguments,
+                         seconds limit) {
+  std::string line = "timeout " + std::to_string(limit.count()) + " " +
+                     QuoteWord(std::string(FLOTILLA_BIN_DIR "/") + program);
   for (const std::string& argument : arguments) line += " " + QuoteWord(argument);
   return RunShell(line + " 2>&1 </dev/null");
 }
@@ -139,6 +153,10 @@ std::string ProcessCluster::WebUrl() const {
 std::string ProcessCluster::all_pd_addresses() const {
   return pd_address_ + ",127.0.0.1:" + std::to_string(port_base_ + 1) +
          ",127.0.0.1:" + std::to_string(port_base_ + 2);
+}
+
+std::string ProcessCluster::spare_address() const {
+  return "127.0.0.1:" + std::to_string(port_base_ + kSparePort);
 }
 
 int ProcessCluster::PidOf(const std::string& name) {

@@ -60,6 +60,9 @@ class ProcessCluster {
   const std::string& directory() const { return directory_; }
   const std::string& pd_address() const { return pd_address_; }
   std::string all_pd_addresses() const;
+  // One of the reserved addresses, for a server that the test starts by itself. Tests run side by
+  // side, so that server must not take the default status address either.
+  std::string spare_address() const;
 
  private:
   void ReservePorts();
@@ -75,8 +78,12 @@ class ProcessCluster {
   std::string pd_address_;
 };
 
-// Runs one of the project's programs, which must end by itself within half a minute.
-CommandResult RunProgram(const std::string& program, const std::vector<std::string>& arguments);
+// Returns bytes that do not compress, so that they take their size on disk.
+std::string RandomValue(uint64_t seed, size_t bytes);
+
+// Runs one of the project's programs, which must end by itself within `limit`.
+CommandResult RunProgram(const std::string& program, const std::vector<std::string>& arguments,
+                         std::chrono::seconds limit = std::chrono::seconds(30));
 
 }  // namespace flotilla::cluster_test
 

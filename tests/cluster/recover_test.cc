@@ -105,9 +105,14 @@ TEST_F(RecoverTest, WhatTheSurvivorsHaveIsServedAgainAndTheDeadStayOut) {
   EXPECT_THAT(IdsIn(cluster_.RunJson({"recover", "--lost-stores", ids})), IsEmpty());
 
   // One of the dead comes back, with its disk.
-  const std::vector<std::string> arguments = {"--pd",       cluster_.pd_address(),
-                                              "--listen",   addresses_[lost[0]],
-                                              "--data-dir", cluster_.directory() + "/" + victim};
+  const std::vector<std::string> arguments = {"--pd",
+                                              cluster_.pd_address(),
+                                              "--listen",
+                                              addresses_[lost[0]],
+                                              "--status-address",
+                                              "127.0.0.1:0",
+                                              "--data-dir",
+                                              cluster_.directory() + "/" + victim};
   const CommandResult back = RunProgram("flotilla-store", arguments);
   EXPECT_EQ(back.code, env::kRefusedExitCode) << back.output;
   EXPECT_THAT(back.output, HasSubstr("was declared lost"));

@@ -2,7 +2,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <signal.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
@@ -26,8 +25,9 @@ TEST(RefusalTest, ASecondStoreOnTheSameDataDirectory) {
   ProcessCluster cluster("refusal_lock");
   ASSERT_EQ(cluster.Up({"--stores", "1", "--pds", "1"}).code, 0);
   const CommandResult second =
-      RunProgram("flotilla-store", {"--pd", cluster.pd_address(), "--listen", "127.0.0.1:0",
-                                    "--data-dir", cluster.directory() + "/store-1"});
+      RunProgram("flotilla-store",
+                 {"--pd", cluster.pd_address(), "--listen", "127.0.0.1:0", "--status-address",
+                  "127.0.0.1:0", "--data-dir", cluster.directory() + "/store-1"});
   EXPECT_NE(second.code, 0);
   EXPECT_THAT(second.output, HasSubstr(cluster.directory() + "/store-1"));
   EXPECT_THAT(second.output, AnyOf(HasSubstr("lock"), HasSubstr("another process")));
@@ -42,9 +42,9 @@ TEST(RefusalTest, ADataDirectoryOfAnotherCluster) {
   ASSERT_EQ(first.Down().code, 0);
   ProcessCluster second("refusal_second");
   ASSERT_EQ(second.Up({"--stores", "1", "--pds", "1"}).code, 0);
-  const CommandResult foreign =
-      RunProgram("flotilla-store", {"--pd", second.pd_address(), "--listen", "127.0.0.1:0",
-                                    "--data-dir", first.directory() + "/store-1"});
+  const CommandResult foreign = RunProgram(
+      "flotilla-store", {"--pd", second.pd_address(), "--listen", "127.0.0.1:0", "--status-address",
+                         "127.0.0.1:0", "--data-dir", first.directory() + "/store-1"});
   EXPECT_NE(foreign.code, 0);
   EXPECT_THAT(foreign.output, HasSubstr("cluster"));
   ASSERT_EQ(second.Down().code, 0);
@@ -65,22 +65,21 @@ std::vector<std::string> StoreAddresses(ProcessCluster& cluster) {
   return addresses;
 }
 
-// A port of loopback that is free.
-std::string FreeAddress() {
-  cli::PosixProcesses processes;
-  int port = 18'000 + getpid() % 1000;
-  while (!processes.IsPortFree(port)) ++port;
-  return "127.0.0.1:" + std::to_string(port);
-}
-
 TEST(RefusalTest, AStoreAtTheAddressOfAnotherOne) {
   ProcessCluster cluster("refusal_address");
   ASSERT_EQ(cluster.Up({"--stores", "1", "--pds", "1"}).code, 0);
   const std::vector<std::string> addresses = StoreAddresses(cluster);
   ASSERT_EQ(addresses.size(), 1u);
-  const std::vector<std::string> arguments = {
-      "--pd",        cluster.pd_address(), "--listen",   FreeAddress(),
-      "--advertise", addresses[0],         "--data-dir", cluster.directory() + "/store-2"};
+  const std::vector<std::string> arguments = {"--pd",
+                                              cluster.pd_address(),
+                                              "--listen",
+                                              cluster.spare_address(),
+                                              "--advertise",
+                                              addresses[0],
+                                              "--status-address",
+                                              "127.0.0.1:0",
+                                              "--data-dir",
+                                              cluster.directory() + "/store-2"};
   const CommandResult second = RunProgram("flotilla-store", arguments);
   EXPECT_NE(second.code, 0);
   EXPECT_THAT(second.output, HasSubstr("duplicated store address"));
@@ -100,9 +99,16 @@ TEST(RefusalTest, ANewStoreWithAnotherKeyFormat) {
   ASSERT_EQ(cluster.Up({"--stores", "1", "--pds", "1", "--api-version", "1"}).code, 0);
   const std::string directory = cluster.directory() + "/other";
   // With the address of the first store it never runs on, even if its format is not refused.
-  const std::vector<std::string> arguments = {
-      "--pd",        cluster.pd_address(),          "--listen",   FreeAddress(),
-      "--advertise", StoreAddresses(cluster).at(0), "--data-dir", directory};
+  const std::vector<std::string> arguments = {"--pd",
+                                              cluster.pd_address(),
+                                              "--listen",
+                                              cluster.spare_address(),
+                                              "--advertise",
+                                              StoreAddresses(cluster).at(0),
+                                              "--status-address",
+                                              "127.0.0.1:0",
+                                              "--data-dir",
+                                              directory};
   const CommandResult other = RunProgram("flotilla-store", arguments);
   EXPECT_NE(other.code, 0);
   EXPECT_THAT(other.output,
@@ -125,9 +131,12 @@ TEST(RefusalTest, ACopyOfARunningStore) {
   const std::string original = cluster.directory() + "/store-1";
   const std::string copy = cluster.directory() + "/copy";
   std::filesystem::copy(original, copy, std::filesystem::copy_options::recursive);
+  // The copy asks PD 125 times, with pauses of 25 s in all, before it gives up.
   const CommandResult second =
       RunProgram("flotilla-store",
-                 {"--pd", cluster.pd_address(), "--listen", FreeAddress(), "--data-dir", copy});
+                 {"--pd", cluster.pd_address(), "--listen", cluster.spare_address(),
+                  "--status-address", "127.0.0.1:0", "--data-dir", copy},
+                 std::chrono::seconds(25 + 30));
   EXPECT_EQ(second.code, env::kRefusedExitCode) << second.output;
   EXPECT_THAT(second.output, HasSubstr("copies of one data directory"));
   EXPECT_THAT(second.output, HasSubstr(addresses[0]));
@@ -145,11 +154,11 @@ TEST(RefusalTest, AStoreThatMovesIsFoundAtItsNewAddress) {
   ASSERT_TRUE(client->Put("k", "before").ok());
   cluster.Kill("store-2");
   cli::PosixProcesses processes;
-  const std::string address = FreeAddress();
-  const auto moved =
-      processes.Spawn({FLOTILLA_BIN_DIR "/flotilla-store", "--pd", cluster.pd_address(), "--listen",
-                       address, "--data-dir", cluster.directory() + "/store-2"},
-                      cluster.directory() + "/logs/store-2-moved.log");
+  const std::string address = cluster.spare_address();
+  const auto moved = processes.Spawn(
+      {FLOTILLA_BIN_DIR "/flotilla-store", "--pd", cluster.pd_address(), "--listen", address,
+       "--status-address", "127.0.0.1:0", "--data-dir", cluster.directory() + "/store-2"},
+      cluster.directory() + "/logs/store-2-moved.log");
   ASSERT_TRUE(moved.ok()) << moved.status();
   EXPECT_TRUE(Await(std::chrono::seconds(60), [&] {
     const auto addresses = StoreAddresses(cluster);
