@@ -24,9 +24,9 @@ enable_testing()
 add_subdirectory(proto)
 foreach(folder
     common/base common/allocator
-    common/env common/config common/metrics common/raft common/locks common/sqlite common/backup
+    common/env common/config common/metrics common/raft common/sqlite common/backup
     common/net common/engine common/errors common/disk common/tls
-    common/raftlog common/tcp
+    common/raftlog common/tcp common/locks
     common/http
     common/rpc
     common/multiraft common/pdclient common/transport

@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "client/backup/archive.h"
 #include "client/backup/cluster_keys.h"
 #include "client/sdk/partitioning.h"
 #include "common/base/history_keyspace.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "common/pdclient/waiter.h"
 
 namespace flotilla::backup {
@@ -26,7 +26,7 @@ absl::StatusOr<bool> HasKeyspaces(const Cluster& cluster) {
   ASSIGN_OR_RETURN(const auto keys, ClusterKeys::Open(cluster, "DEFAULT", false, 0));
   const absl::Status status = keys->Sum({"", std::string(1, '\0')}, 0, 0, true).status();
   if (cluster.options.api_version == client::ApiVersion::kV1 &&
-      absl::StrContains(status.message(), "ApiVersionNotMatched")) {
+      errors::Is(status, errors::kApiVersionNotMatched)) {
     return false;
   }
   RETURN_IF_ERROR(status);

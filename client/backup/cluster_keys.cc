@@ -7,13 +7,13 @@
 #include <utility>
 
 #include "absl/functional/function_ref.h"
-#include "absl/strings/match.h"
 #include "client/sdk/txn/txn_op.h"
 #include "common/backup/fence.h"
 #include "common/base/bytes.h"
 #include "common/base/history_keyspace.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
+#include "common/errors/errors.h"
 #include "flotilla/client/txn_client.h"
 
 namespace flotilla::backup {
@@ -270,7 +270,7 @@ absl::Status ClusterKeys::Import(std::span<const Row> rows, const v1::Fence& fen
     const KeyRange rest{std::string(rows.front().key), ""};
     const absl::Status status =
         Call<&client::StoreConnection::Import>(rest, request, true, end, fit).status();
-    if (count > 1 && absl::StrContains(status.message(), "the store's entry limit")) {
+    if (count > 1 && errors::Is(status, errors::kRaftEntryTooLarge)) {
       max_bytes /= 2;
       continue;
     }

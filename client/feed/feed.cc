@@ -5,9 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/match.h"
+#include "client/sdk/txn/failure.h"
 #include "common/base/bytes.h"
 #include "common/base/history_keyspace.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::feed {
 namespace {
@@ -19,24 +20,21 @@ bool IsTemporary(const absl::Status& status) {
   // The last one is a restore.
   return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
          absl::IsResourceExhausted(status) || absl::IsAborted(status) ||
-         absl::StartsWith(status.message(), "flashback_in_progress");
+         errors::Is(status, errors::kFlashbackInProgress);
 }
 
 absl::Status Explained(const absl::Status& status) {
   if (absl::IsUnimplemented(status)) {
     return absl::UnimplementedError("feeds need stores of release 0.3.0");
   }
-  if (!absl::StrContains(status.message(), "HistoryLost") &&
-      !absl::StrContains(status.message(), "SnapshotTooOld")) {
+  if (!errors::Is(status, errors::kHistoryLost) && !errors::Is(status, errors::kSnapshotTooOld)) {
     return status;
   }
   absl::Status lost = absl::OutOfRangeError(
       fmt::format("the feed has lost changes, so begin a new one with the contents: {}",
                   FromAbsl(status.message())));
-  lost.SetPayload(client::internal::kTxnErrorMark,
-                  absl::Cord(client::internal::EncodeTxnError(
-                      {.kind = client::TxnError::Kind::kSnapshotTooOld})));
-  return lost;
+  return client::txn::WithTxnError(std::move(lost),
+                                   {.kind = client::TxnError::Kind::kSnapshotTooOld});
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "client/sdk/txn/engine.h"
 #include "client/sdk/txn/txn_op.h"
 #include "common/base/bytes.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::query {
 namespace {
@@ -93,7 +94,7 @@ class MapStream::PieceOp final : public Base {
   std::string_view command_error() const override { return response_.error(); }
   bool AskForLess(std::string_view error) override {
     has_answered_ = true;
-    return error.starts_with("PieceTooLarge") && stream_->Shrink(request_.max_keys());
+    return errors::Is(error, errors::kPieceTooLarge) && stream_->Shrink(request_.max_keys());
   }
   absl::StatusOr<bool> Accept() override {
     has_answered_ = true;

@@ -7,12 +7,14 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/cord.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "client/query/sql_list.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "common/sqlite/select_connection.h"
 
 namespace flotilla::query {
@@ -259,8 +261,10 @@ absl::StatusOr<Plan> ChooseStatements(const client::Query& query, sql::SelectCon
 }  // namespace
 
 absl::Status InField(std::string_view field, const absl::Status& status) {
-  return sql::WithOffset({status.code(), absl::StrCat(ToAbsl(field), ": ", status.message())},
-                         sql::OffsetOf(status).value_or(-1));
+  absl::Status placed =
+      errors::Reworded(status, fmt::format("{}: {}", field, FromAbsl(status.message())));
+  placed.SetPayload(kFieldMark, absl::Cord(ToAbsl(field)));
+  return placed;
 }
 
 absl::StatusOr<Plan> MakePlan(const client::Query& query) {

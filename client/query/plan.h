@@ -27,7 +27,8 @@ struct Plan {
 // that field (sql::OffsetOf).
 absl::StatusOr<Plan> MakePlan(const client::Query& query);
 
-// Puts `field` and a colon before the message, and keeps the offset.
+// Puts `field` and a colon before the message, and `field` into the payload kFieldMark.
+inline constexpr char kFieldMark[] = "flotilla/query-field";
 absl::Status InField(std::string_view field, const absl::Status& status);
 
 }  // namespace flotilla::query

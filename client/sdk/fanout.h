@@ -18,6 +18,7 @@
 #include "absl/functional/any_invocable.h"
 #include "client/sdk/region_op.h"
 #include "common/base/mutex.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::client {
 
@@ -164,7 +165,7 @@ class KeyFanout : public Fanout {
       return i;
     }
     bool AskForLess(std::string_view error) override {
-      if (!error.starts_with("AnswerTooLarge") || size() <= 1) return false;
+      if (!errors::Is(error, errors::kAnswerTooLarge) || size() <= 1) return false;
       LimitKeys(size() / 2);
       return true;
     }

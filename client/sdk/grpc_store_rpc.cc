@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/base/bytes.h"
+#include "common/errors/errors.h"
 #include "common/errors/region_error.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
@@ -36,8 +37,9 @@ absl::Status CheckSize(size_t bytes, const absl::Status& answer, uint64_t limit)
   if (!answer.ok() && !is_old) return answer;
   if (is_old) limit = kOldLimit;
   if (bytes <= limit + kContextBytes) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      fmt::format("the write is {} bytes, the store's limit is {} (raft.max-entry)", bytes, limit));
+  const std::string text =
+      fmt::format("the write is {} bytes, the store's limit is {} (raft.max-entry)", bytes, limit);
+  return errors::Named(errors::kRaftEntryTooLarge.name, absl::InvalidArgumentError(text));
 }
 
 absl::Status ShutDown() {

@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "client/sdk/store_rpc.h"
+#include "common/errors/errors.h"
+#include "common/errors/region_error.h"
 #include "flotilla/client/internal/undetermined.h"
 
 namespace flotilla::client {
@@ -16,6 +18,27 @@ using Repair = Reaction::Repair;
 PeerRoute ToPeer(const metapb::Peer& peer) {
   return {PeerId(peer.id()), StoreId(peer.store_id()), peer.role() != metapb::PeerRole::Learner};
 }
+
+// Arms after which the client asks again, and that carry nothing else for it to learn.
+struct PlainArm {
+  const errors::Error* arm;
+  Repair repair;
+  BackoffKind backoff;
+};
+constexpr PlainArm kPlainArms[] = {
+    {&errors::kRegionNotFound, Repair::kForget, BackoffKind::kRegionMiss},
+    {&errors::kKeyNotInRegion, Repair::kForget, BackoffKind::kRegionMiss},
+    {&errors::kMismatchPeerId, Repair::kForget, BackoffKind::kRegionMiss},
+    {&errors::kBucketVersionNotMatch, Repair::kForget, BackoffKind::kRegionMiss},
+    {&errors::kStoreNotMatch, Repair::kStore, BackoffKind::kRegionMiss},
+    {&errors::kStaleCommand, Repair::kNone, BackoffKind::kNone},
+    {&errors::kMaxTimestampNotSynced, Repair::kNone, BackoffKind::kNotReady},
+    {&errors::kProposalInMergingMode, Repair::kNone, BackoffKind::kNotReady},
+    {&errors::kRecoveryInProgress, Repair::kNone, BackoffKind::kRecovery},
+    {&errors::kDataIsNotReady, Repair::kNextPeer, BackoffKind::kNone},
+    {&errors::kRegionNotInitialized, Repair::kNextPeer, BackoffKind::kRegionInitializing},
+    {&errors::kIsWitness, Repair::kNextPeer, BackoffKind::kRecovery},
+};
 
 Reaction Retry(const char* arm, Repair repair, BackoffKind backoff, const errorpb::Error& error,
                std::string detail = "") {
@@ -39,18 +62,20 @@ Reaction Fail(const char* arm, absl::Status error) {
 Reaction ReactToNotLeader(const errorpb::Error& error) {
   const errorpb::NotLeader& not_leader = error.not_leader();
   if (!not_leader.has_leader() || not_leader.leader().id() == 0) {
-    return Retry("not_leader", Repair::kNextPeer, BackoffKind::kNoLeader, error,
+    return Retry(errors::kNotLeader.name, Repair::kNextPeer, BackoffKind::kNoLeader, error,
                  fmt::format("region {} has no known leader", not_leader.region_id()));
   }
-  Reaction reaction = Retry("not_leader", Repair::kSwitchLeader, BackoffKind::kNone, error,
-                            fmt::format("region {} is led by store {}", not_leader.region_id(),
-                                        not_leader.leader().store_id()));
+  Reaction reaction =
+      Retry(errors::kNotLeader.name, Repair::kSwitchLeader, BackoffKind::kNone, error,
+            fmt::format("region {} is led by store {}", not_leader.region_id(),
+                        not_leader.leader().store_id()));
   reaction.leader = ToPeer(not_leader.leader());
   return reaction;
 }
 
 Reaction ReactToEpochNotMatch(const errorpb::Error& error) {
-  Reaction reaction = Retry("epoch_not_match", Repair::kReplace, BackoffKind::kNone, error);
+  Reaction reaction =
+      Retry(errors::kEpochNotMatch.name, Repair::kReplace, BackoffKind::kNone, error);
   for (const metapb::Region& region : error.epoch_not_match().current_regions()) {
     reaction.regions.push_back(ToRoute(region, nullptr));
   }
@@ -60,8 +85,8 @@ Reaction ReactToEpochNotMatch(const errorpb::Error& error) {
 
 Reaction ReactToBusy(const errorpb::Error& error) {
   const errorpb::ServerIsBusy& busy = error.server_is_busy();
-  Reaction reaction =
-      Retry("server_is_busy", Repair::kNone, BackoffKind::kServerBusy, error, busy.reason());
+  Reaction reaction = Retry(errors::kServerIsBusy.name, Repair::kNone, BackoffKind::kServerBusy,
+                            error, busy.reason());
   const uint64_t wait_ms = std::max<uint64_t>(busy.backoff_ms(), busy.estimated_wait_ms());
   reaction.min_wait = std::chrono::milliseconds(wait_ms);
   return reaction;
@@ -70,62 +95,33 @@ Reaction ReactToBusy(const errorpb::Error& error) {
 Reaction ReactToMessage(const errorpb::Error& error) {
   Reaction reaction = Retry("message", Repair::kNextPeer, BackoffKind::kRegionMiss, error);
   // The store gave up on a request that it may have proposed.
-  reaction.maybe_applied = error.message().find("eadline is exceeded") != std::string::npos;
+  reaction.maybe_applied = errors::Mentions(error.message(), errors::kDeadlineWords);
   return reaction;
-}
-
-// Arms after which the client asks again without learning anything from them.
-Reaction ReactToTransientArm(const errorpb::Error& error) {
-  if (error.has_max_timestamp_not_synced()) {
-    return Retry("max_timestamp_not_synced", Repair::kNone, BackoffKind::kNotReady, error);
-  }
-  if (error.has_read_index_not_ready()) {
-    return Retry("read_index_not_ready", Repair::kNone, BackoffKind::kNotReady, error,
-                 error.read_index_not_ready().reason());
-  }
-  if (error.has_proposal_in_merging_mode()) {
-    return Retry("proposal_in_merging_mode", Repair::kNone, BackoffKind::kNotReady, error);
-  }
-  if (error.has_data_is_not_ready()) {
-    return Retry("data_is_not_ready", Repair::kNextPeer, BackoffKind::kNone, error);
-  }
-  if (error.has_region_not_initialized()) {
-    return Retry("region_not_initialized", Repair::kNextPeer, BackoffKind::kRegionInitializing,
-                 error);
-  }
-  if (error.has_disk_full()) {
-    return Retry("disk_full", Repair::kNone, BackoffKind::kDiskFull, error,
-                 error.disk_full().reason());
-  }
-  if (error.has_recoveryinprogress()) {
-    return Retry("recovery_in_progress", Repair::kNone, BackoffKind::kRecovery, error);
-  }
-  if (error.has_is_witness()) {
-    return Retry("is_witness", Repair::kNextPeer, BackoffKind::kRecovery, error);
-  }
-  return ReactToMessage(error);
 }
 
 Reaction ReactToFinalArm(const errorpb::Error& error) {
   // Without a size it stands for any fault of the request (errors::RequestFault).
   if (error.has_raft_entry_too_large() && error.raft_entry_too_large().entry_size() == 0) {
-    return Fail("request_fault", absl::InvalidArgumentError(error.message()));
+    return Fail("request_fault", errors::Named(errors::NameIn(error.message()),
+                                               absl::InvalidArgumentError(error.message())));
   }
   if (error.has_raft_entry_too_large()) {
-    return Fail("raft_entry_too_large",
-                absl::InvalidArgumentError(
-                    fmt::format("the write is {} bytes, more than the store's entry limit: {}",
-                                error.raft_entry_too_large().entry_size(), error.message())));
+    const std::string text =
+        fmt::format("the write is {} bytes, more than the store's entry limit: {}",
+                    error.raft_entry_too_large().entry_size(), error.message());
+    const char* const arm = errors::kRaftEntryTooLarge.name;
+    return Fail(arm, errors::Named(arm, absl::InvalidArgumentError(text)));
   }
   if (error.has_undetermined_result()) {
-    Reaction reaction =
-        Fail("undetermined_result", internal::Undetermined(error.undetermined_result().message()));
+    Reaction reaction = Fail(errors::kUndeterminedResult.name,
+                             internal::Undetermined(error.undetermined_result().message()));
     reaction.maybe_applied = true;
     return reaction;
   }
-  const char* arm =
-      error.has_flashbackinprogress() ? "flashback_in_progress" : "flashback_not_prepared";
-  return Fail(arm, absl::FailedPreconditionError(fmt::format("{}: {}", arm, error.message())));
+  const errors::Error& arm = error.has_flashbackinprogress() ? errors::kFlashbackInProgress
+                                                             : errors::kFlashbackNotPrepared;
+  return Fail(arm.name,
+              errors::Named(arm.name, absl::FailedPreconditionError(arm.Text(error.message()))));
 }
 
 }  // namespace
@@ -144,29 +140,23 @@ Reaction ReactToRegionError(const errorpb::Error& error) {
   if (error.has_not_leader()) return ReactToNotLeader(error);
   if (error.has_epoch_not_match()) return ReactToEpochNotMatch(error);
   if (error.has_server_is_busy()) return ReactToBusy(error);
-  if (error.has_region_not_found()) {
-    return Retry("region_not_found", Repair::kForget, BackoffKind::kRegionMiss, error);
-  }
-  if (error.has_key_not_in_region()) {
-    return Retry("key_not_in_region", Repair::kForget, BackoffKind::kRegionMiss, error);
-  }
-  if (error.has_stale_command()) {
-    return Retry("stale_command", Repair::kNone, BackoffKind::kNone, error);
-  }
-  if (error.has_store_not_match()) {
-    return Retry("store_not_match", Repair::kStore, BackoffKind::kRegionMiss, error);
-  }
-  if (error.has_mismatch_peer_id()) {
-    return Retry("mismatch_peer_id", Repair::kForget, BackoffKind::kRegionMiss, error);
-  }
-  if (error.has_bucket_version_not_match()) {
-    return Retry("bucket_version_not_match", Repair::kForget, BackoffKind::kRegionMiss, error);
-  }
   if (error.has_raft_entry_too_large() || error.has_undetermined_result() ||
       error.has_flashbackinprogress() || error.has_flashbacknotprepared()) {
     return ReactToFinalArm(error);
   }
-  return ReactToTransientArm(error);
+  if (error.has_read_index_not_ready()) {
+    return Retry(errors::kReadIndexNotReady.name, Repair::kNone, BackoffKind::kNotReady, error,
+                 error.read_index_not_ready().reason());
+  }
+  if (error.has_disk_full()) {
+    return Retry(errors::kDiskFull.name, Repair::kNone, BackoffKind::kDiskFull, error,
+                 error.disk_full().reason());
+  }
+  const std::string_view name = errors::KindName(errors::KindOf(error));
+  for (const auto& [arm, repair, backoff] : kPlainArms) {
+    if (name == arm->name) return Retry(arm->name, repair, backoff, error);
+  }
+  return ReactToMessage(error);
 }
 
 Reaction ReactToRpcError(const absl::Status& status) {

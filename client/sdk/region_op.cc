@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/base/bytes.h"
+#include "common/errors/errors.h"
 #include "common/rpc/method_binder.h"
 #include "flotilla/client/internal/undetermined.h"
 
@@ -87,8 +88,7 @@ void RegionOp::OnAnswer(absl::Status status) {
   // Checked first: for clients that do not look there stores also return a region error.
   if (const std::string_view error = command_error(); !error.empty()) {
     if (AskForLess(error)) return Start();
-    return Fail(absl::FailedPreconditionError(
-        fmt::format("store {} refused: {}", target_.store_id, error)));
+    return Fail(errors::Refusal(fmt::format("store {} refused: ", target_.store_id), error));
   }
   if (const errorpb::Error* error = region_error()) return OnRefused(ReactTo(*error));
   const absl::StatusOr<bool> done = Accept();

@@ -21,6 +21,7 @@
 #include "client/sdk/region_op.h"
 #include "common/base/key_range.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "flotilla/client/raw_client.h"
 
 namespace flotilla::client {
@@ -95,7 +96,7 @@ class ScanOp final : public TypedRegionOp<RowSpec<Row>::kMethod> {
   }
 
   bool AskForLess(std::string_view error) override {
-    if (!error.starts_with("ScanTooLarge") || this->request_.limit() <= 1) return false;
+    if (!errors::Is(error, errors::kScanTooLarge) || this->request_.limit() <= 1) return false;
     page_rows_ = std::max<uint32_t>(this->request_.limit() / 4, 1);
     return true;
   }

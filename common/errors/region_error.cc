@@ -4,12 +4,14 @@
 
 #include <fmt/format.h>
 
-#include <array>
+#include <iterator>
 #include <optional>
 
 #include "absl/strings/cord.h"
+#include "absl/strings/escaping.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
+#include "common/errors/errors.h"
 #include "tikv/errorpb.pb.h"
 
 namespace flotilla::errors {
@@ -21,55 +23,29 @@ constexpr std::string_view kPayloadUrl = "flotilla/errorpb.Error";
 // What clients of the public protocol look for, to the letter.
 constexpr std::string_view kDeadlineMessage = "Deadline is exceeded";
 
-// The code serves callers inside the process that do not look at the arm.
-absl::StatusCode CodeOf(const errorpb::Error& error) {
-  if (error.has_undetermined_result()) return absl::StatusCode::kUnknown;
-  if (error.has_raft_entry_too_large()) return absl::StatusCode::kInvalidArgument;
-  if (error.has_key_not_in_region()) return absl::StatusCode::kOutOfRange;
-  if (error.has_region_not_found()) return absl::StatusCode::kNotFound;
-  if (error.has_disk_full() || error.has_server_is_busy()) {
-    return absl::StatusCode::kResourceExhausted;
-  }
-  if (error.has_store_not_match() || error.has_mismatch_peer_id()) {
-    return absl::StatusCode::kFailedPrecondition;
-  }
-  if (error.message() == kDeadlineMessage) return absl::StatusCode::kDeadlineExceeded;
-  return absl::StatusCode::kUnavailable;
-}
-
 struct Kind {
-  std::string_view name;
+  const Error* error;
   bool (errorpb::Error::*is_set)() const;
 };
-constexpr std::array<Kind, kRegionErrorKinds - 1> kKinds = {{
-    {"not_leader", &errorpb::Error::has_not_leader},
-    {"server_is_busy", &errorpb::Error::has_server_is_busy},
-    {"epoch_not_match", &errorpb::Error::has_epoch_not_match},
-    {"region_not_found", &errorpb::Error::has_region_not_found},
-    {"key_not_in_region", &errorpb::Error::has_key_not_in_region},
-    {"stale_command", &errorpb::Error::has_stale_command},
-    {"store_not_match", &errorpb::Error::has_store_not_match},
-    {"raft_entry_too_large", &errorpb::Error::has_raft_entry_too_large},
-    {"max_timestamp_not_synced", &errorpb::Error::has_max_timestamp_not_synced},
-    {"read_index_not_ready", &errorpb::Error::has_read_index_not_ready},
-    {"proposal_in_merging_mode", &errorpb::Error::has_proposal_in_merging_mode},
-    {"data_is_not_ready", &errorpb::Error::has_data_is_not_ready},
-    {"region_not_initialized", &errorpb::Error::has_region_not_initialized},
-    {"disk_full", &errorpb::Error::has_disk_full},
-    {"recovery_in_progress", &errorpb::Error::has_recoveryinprogress},
-    {"flashback_in_progress", &errorpb::Error::has_flashbackinprogress},
-    {"flashback_not_prepared", &errorpb::Error::has_flashbacknotprepared},
-    {"is_witness", &errorpb::Error::has_is_witness},
-    {"mismatch_peer_id", &errorpb::Error::has_mismatch_peer_id},
-    {"bucket_version_not_match", &errorpb::Error::has_bucket_version_not_match},
-    {"undetermined_result", &errorpb::Error::has_undetermined_result},
-}};
+constexpr Kind kKinds[] = {
+#define FLOTILLA_REGION_ERROR(constant, name, code, has_arm, ...) \
+  {&(constant), &errorpb::Error::has_arm},
+#define FLOTILLA_ERROR(...)
+#define FLOTILLA_PHRASE(...)
+#include "common/errors/error_table.inc"
+};
+constexpr size_t kOtherKind = std::size(kKinds);
+static_assert(kOtherKind + 1 == kRegionErrorKinds);
 
-std::string HexKey(std::string_view key) {
-  std::string text;
-  for (const unsigned char c : key) text += fmt::format("{:02x}", c);
-  return text;
+// The code serves callers inside the process that do not look at the arm.
+absl::StatusCode CodeOf(const errorpb::Error& error) {
+  if (error.has_undetermined_result()) return kUndeterminedResult.code;
+  if (const size_t kind = KindOf(error); kind != kOtherKind) return kKinds[kind].error->code;
+  return error.message() == kDeadlineMessage ? absl::StatusCode::kDeadlineExceeded
+                                             : absl::StatusCode::kUnavailable;
 }
+
+std::string HexKey(std::string_view key) { return absl::BytesToHexString(ToAbsl(key)); }
 
 }  // namespace
 
@@ -98,12 +74,12 @@ bool ToRegionError(const absl::Status& status, errorpb::Error* error) {
 
 size_t KindOf(const errorpb::Error& error) {
   size_t kind = 0;
-  while (kind < kKinds.size() && !(error.*kKinds[kind].is_set)()) ++kind;
+  while (kind < kOtherKind && !(error.*kKinds[kind].is_set)()) ++kind;
   return kind;
 }
 
 std::string_view KindName(size_t kind) {
-  return kind < kKinds.size() ? kKinds[kind].name : "other";
+  return kind < kOtherKind ? kKinds[kind].error->name : "other";
 }
 
 absl::Status NotLeader(RegionId region_id, const metapb::Peer* leader) {

@@ -1,1 +1,1 @@
-flotilla_library(locks DEPS flotilla::proto)
+flotilla_library(locks DEPS flotilla::errors flotilla::proto)

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "common/errors/errors.h"
 #include "tikv/kvrpcpb_txn.pb.h"
 
 namespace flotilla::locks {
@@ -58,7 +59,7 @@ inline Verdict Judge(const kvrpcpb::LockInfo& lock, uint64_t now, bool force_syn
     if (error.has_primary_mismatch() && IsPessimistic(lock)) return Verdict::kUnlock;
     // After OutcomeUnknown the lock is gone already, or garbage collection is about to remove it.
     const bool is_missing =
-        error.has_txn_not_found() || error.abort().starts_with("OutcomeUnknown");
+        error.has_txn_not_found() || errors::Is(error.abort(), errors::kOutcomeUnknown);
     return is_missing ? Verdict::kRunning : Verdict::kError;
   }
   if (status.lock_ttl() != 0 || status.has_lock_info()) {

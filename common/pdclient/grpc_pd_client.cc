@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/bytes.h"
+#include "common/errors/errors.h"
 #include "common/pdclient/heartbeat_stream.h"
 #include "common/pdclient/leader_finder.h"
 #include "common/pdclient/tso_stream.h"
@@ -54,12 +55,7 @@ absl::Status StatusInHeader(const Message& response) {
 }  // namespace
 
 bool SaysNotLeader(const absl::Status& status) {
-  if (status.ok()) return false;
-  const std::string_view message = FromAbsl(status.message());
-  for (const std::string_view words : {"not leader", "no leader", "is not served", "not primary"}) {
-    if (message.find(words) != message.npos) return true;
-  }
-  return false;
+  return errors::Mentions(FromAbsl(status.message()), errors::kNoPdLeaderWords);
 }
 
 struct GrpcPdClient::Shared {

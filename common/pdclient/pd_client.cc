@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/bytes.h"
+#include "common/errors/errors.h"
 #include "flotilla/keyspace.pb.h"
 
 namespace flotilla::pdclient {
@@ -75,11 +76,8 @@ absl::Status HeaderStatus(const pdpb::ResponseHeader& header) {
       break;
   }
   // For an unknown or removed store PD returns only a message, no error code.
-  const std::string_view text = FromAbsl(message);
-  if (text.find("invalid store ID") != text.npos && text.find("not found") != text.npos) {
-    return absl::NotFoundError(message);
-  }
-  return absl::UnknownError(message);
+  const bool is_unknown_store = errors::Mentions(FromAbsl(message), errors::kUnknownStoreWords);
+  return is_unknown_store ? absl::NotFoundError(message) : absl::UnknownError(message);
 }
 
 void PdClient::GetMembers(Callback<pdpb::GetMembersResponse> done) {

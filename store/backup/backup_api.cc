@@ -9,6 +9,7 @@
 #include "common/backup/rows.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
+#include "common/errors/errors.h"
 #include "store/operation/fence.h"
 #include "store/txn/records.h"
 
@@ -138,7 +139,7 @@ absl::StatusOr<std::string> BackupApi::FenceCommandFor(const backup::v1::FenceRe
   if (wanted.ByteSizeLong() > kMaxFenceBytes ||
       (wanted.phase() == wanted.WRITING &&
        (wanted.start_ts() == 0 || wanted.start_ts() >= wanted.commit_ts()))) {
-    return absl::InvalidArgumentError("InvalidFence: it is too large, or lacks its timestamps");
+    return errors::kInvalidFence.Status("it is too large, or lacks its timestamps");
   }
   const backup::v1::Fence present = backup::FenceOf(region.meta());
   ASSIGN_OR_RETURN(bool changes, CheckFenceChange(present, request));
@@ -191,8 +192,8 @@ absl::StatusOr<std::string> BackupApi::WriteFor(const backup::v1::ImportRequest&
   const backup::v1::Fence fence = backup::FenceOf(region.meta());
   if (fence.phase() != fence.WRITING || fence.restore_id() != request.fence().restore_id() ||
       fence.commit_ts() != request.fence().commit_ts()) {
-    return absl::InvalidArgumentError(
-        "FenceChanged: another process has finished, cancelled or begun again this restore");
+    return errors::kFenceChanged.Status(
+        "another process has finished, cancelled or begun again this restore");
   }
   const absl::StatusOr<std::vector<backup::Row>> rows = backup::DecodeRows(request.rows());
   if (!rows.ok()) return absl::InvalidArgumentError(rows.status().message());
@@ -202,7 +203,7 @@ absl::StatusOr<std::string> BackupApi::WriteFor(const backup::v1::ImportRequest&
   for (const backup::Row& row : *rows) {
     key.assign(request.key_prefix()).append(row.key);
     if (row.is_deleted || row.expire_at_ms > (request.transactional() ? 0 : INT64_MAX)) {
-      return absl::InvalidArgumentError("InvalidRow: it is a deletion, or cannot have this expiry");
+      return errors::kInvalidRow.Status("it is a deletion, or cannot have this expiry");
     }
     if (request.transactional()) {
       RETURN_IF_ERROR(codec.CheckTxnKey(request.context(), key));

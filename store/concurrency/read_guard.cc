@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/errors/errors.h"
 #include "common/errors/region_error.h"
 #include "tikv/errorpb.pb.h"
 
@@ -34,8 +35,8 @@ void ReadGuard::RaiseAfterCheck(txn::Timestamp version, pdclient::StatusCallback
     if (TryRaise(version)) return std::move(done)(absl::OkStatus());
     // Some clients give up at the first words; all do at this arm.
     std::move(done)(errors::FromRegionError(errors::RequestFault(
-        absl::StrCat("invalid max_ts update: timestamp ", version, " is ahead of PD's, ", *now,
-                     "; use timestamps from PD"))));
+        absl::StrCat(errors::kTimestampAheadWords.words, ": timestamp ", version,
+                     " is ahead of PD's, ", *now, "; use timestamps from PD"))));
   });
 }
 

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/checksum.h"
 #include "common/base/mutex.h"
+#include "common/errors/errors.h"
 #include "store/coprocessor/row_source.h"
 #include "store/kv/scan.h"
 #include "store/tidb/plan/plan.h"
@@ -252,12 +253,12 @@ void CoprocessorApi::Coprocessor(const coprocessor::Request& request,
                     request.data().size() > kBriefPlanBytes ||
                     request.ranges_size() > kBriefRanges || request.paging_size() > kBriefPageRows;
     if (request.context().api_version() == kvrpcpb::V2) {
-      return absl::InvalidArgumentError(
-          "Unsupported: TiDB in a keyspace is not supported; unset keyspace-name");
+      return errors::kUnsupported.Status(
+          "TiDB in a keyspace is not supported; unset keyspace-name");
     }
     if (request.ranges_size() > TxnApi::kMaxKeys) {
-      return absl::InvalidArgumentError(absl::StrCat(
-          "TooManyKeys: a request has at most ", TxnApi::kMaxKeys, " ranges; send it in parts"));
+      return errors::kTooManyKeys.Status("a request has at most ", TxnApi::kMaxKeys,
+                                         " ranges; send it in parts");
     }
     std::vector<KeyRange> all;
     for (const coprocessor::KeyRange& range : request.ranges()) {

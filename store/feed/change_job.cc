@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::store {
 namespace {
@@ -159,9 +159,9 @@ bool ChangeJob::MayHaveLostChanges(const Erasure& erasure) const {
 
 absl::Status ChangeJob::AddErasure(const Erasure& erasure) {
   if (erasure.kind == Erasure::Kind::kUnknown) {
-    return absl::OutOfRangeError(absl::StrCat(
-        "HistoryLost: the region has moved, and its deletions of ranges up to timestamp ",
-        erasure.timestamp, " were too many to move with it"));
+    return errors::kHistoryLost.Status(
+        "the region has moved, and its deletions of ranges up to timestamp ", erasure.timestamp,
+        " were too many to move with it");
   }
   KeyRange keys;
   if (!erasure.range.start.empty()) {

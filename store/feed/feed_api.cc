@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "store/feed/change_job.h"
 
 namespace flotilla::store {
@@ -56,8 +57,8 @@ absl::Status FeedApi::Prepare(const feed::v1::ReadRequest& request, TxnRead& rea
   if (request.after() > request.version() || request.version() == txn::kMaxTimestamp ||
       context.isolation_level() != kvrpcpb::SI ||
       (request.contents() && request.after() != request.version())) {
-    return absl::InvalidArgumentError(
-        "InvalidFeed: it needs the isolation level SI, and two timestamps in order");
+    return errors::kInvalidFeed.Status(
+        "it needs the isolation level SI, and two timestamps in order");
   }
   read.version = request.version();
   read.is_heavy = true;
@@ -67,8 +68,8 @@ absl::Status FeedApi::Prepare(const feed::v1::ReadRequest& request, TxnRead& rea
   RETURN_IF_ERROR(store_.codec->CheckContext(context));
   RETURN_IF_ERROR(store_.codec->CheckRawRange(context, start, end));
   if (!store_.codec->HasHistory(start)) {
-    return absl::InvalidArgumentError(
-        "NoHistory: raw keys have feeds only in keyspaces that were created with --history");
+    return errors::kNoHistory.Status(
+        "raw keys have feeds only in keyspaces that were created with --history");
   }
   read.ranges = {read.view->region.Clip(store_.codec->EncodeRange(start, end))};
   if (read.ranges.front().IsEmpty()) read.ranges.clear();
@@ -88,8 +89,8 @@ void FeedApi::Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse*
                         RegionSnapshot& snapshot) -> absl::StatusOr<std::unique_ptr<RangeJob>> {
     // The point is raised before versions go, and the snapshot is taken already.
     if (const txn::Timestamp collected = parts_.safe_points->gc(); request.after() < collected) {
-      return absl::OutOfRangeError(absl::StrCat("HistoryLost: timestamp ", request.after(),
-                                                " is below the GC safe point ", collected));
+      return errors::kHistoryLost.Status("timestamp ", request.after(),
+                                         " is below the GC safe point ", collected);
     }
     const bool had_none = recent_bytes_->load() == 0;
     auto job = ChangeJob::Open({&request, response, &snapshot, &read.ranges, store_.codec,

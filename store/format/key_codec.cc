@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/coding.h"
+#include "common/errors/errors.h"
 #include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::store {
@@ -32,30 +33,29 @@ uint32_t KeyspaceOf(std::string_view key) {
 
 absl::Status CheckLength(std::string_view key) {
   if (key.size() <= kMaxKeyBytes) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("KeyTooLarge: the key has ", key.size(), " bytes, the limit is ", kMaxKeyBytes));
+  return errors::kKeyTooLarge.Status("the key has ", key.size(), " bytes, the limit is ",
+                                     kMaxKeyBytes);
 }
 
 absl::Status CheckKeyspace(const DeletedKeyspaces& deleted, const kvrpcpb::Context& context,
                            std::string_view key, char mode = kRawMode) {
   if (key.size() < kPrefixBytes || key[0] != mode) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "InvalidKeyMode: under API V2 a ",
+    return errors::kInvalidKeyMode.Status(
+        "under API V2 a ",
         mode == kRawMode ? "raw key begins with 'r'" : "transactional key begins with 'x'",
         " and three bytes of keyspace id; this one begins with 0x",
-        Hex(key.substr(0, kPrefixBytes))));
+        Hex(key.substr(0, kPrefixBytes)));
   }
   if (deleted.Contains(KeyspaceOf(key))) [[unlikely]] {
-    return absl::InvalidArgumentError(absl::StrCat("KeyspaceDeleted: keyspace ", KeyspaceOf(key),
-                                                   " was deleted, and its keys with it"));
+    return errors::kKeyspaceDeleted.Status("keyspace ", KeyspaceOf(key),
+                                           " was deleted, and its keys with it");
   }
   if (context.keyspace_case() != kvrpcpb::Context::kKeyspaceId ||
       context.keyspace_id() == kNoKeyspace || context.keyspace_id() == KeyspaceOf(key)) {
     return absl::OkStatus();
   }
-  return absl::InvalidArgumentError(absl::StrCat("KeyspaceMismatch: the key belongs to keyspace ",
-                                                 KeyspaceOf(key), ", the request to keyspace ",
-                                                 context.keyspace_id()));
+  return errors::kKeyspaceMismatch.Status("the key belongs to keyspace ", KeyspaceOf(key),
+                                          ", the request to keyspace ", context.keyspace_id());
 }
 
 std::string PrefixOfKeyspace(char mode, uint32_t id) {
@@ -80,8 +80,8 @@ KeyRange RangeOfMode(char mode) {
 
 absl::Status CheckOrder(std::string_view start, std::string_view end) {
   if (end.empty() || end >= start) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("InvalidRange: the end 0x", Hex(end), " lies before the start 0x", Hex(start)));
+  return errors::kInvalidRange.Status("the end 0x", Hex(end), " lies before the start 0x",
+                                      Hex(start));
 }
 
 }  // namespace
@@ -170,16 +170,15 @@ std::string KeyCodec::EncodeBound(std::string_view bound) const {
 
 absl::Status KeyCodec::CheckContext(const kvrpcpb::Context& context) const {
   if (version_ == ApiVersion::kV1Transactional) [[unlikely]] {
-    return absl::InvalidArgumentError(
-        "ApiVersionNotMatched: this cluster was started with --transactional and holds no raw "
+    return errors::kApiVersionNotMatched.Status(
+        "this cluster was started with --transactional and holds no raw "
         "keys");
   }
   const auto wanted = version_ == ApiVersion::kV1 ? kvrpcpb::V1 : kvrpcpb::V2;
   if (context.api_version() == wanted) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("ApiVersionNotMatched: the request's API version is ",
-                   kvrpcpb::APIVersion_Name(context.api_version()),
-                   ", the cluster's storage.api-version is ", kvrpcpb::APIVersion_Name(wanted)));
+  return errors::kApiVersionNotMatched.Status(
+      "the request's API version is ", kvrpcpb::APIVersion_Name(context.api_version()),
+      ", the cluster's storage.api-version is ", kvrpcpb::APIVersion_Name(wanted));
 }
 
 absl::Status KeyCodec::CheckRawKey(const kvrpcpb::Context& context, std::string_view key) const {
@@ -188,7 +187,7 @@ absl::Status KeyCodec::CheckRawKey(const kvrpcpb::Context& context, std::string_
     if (prefix != 0 && !key.empty()) {
       if (auto status = CheckKeyspace(*deleted_, context, key); !status.ok()) return status;
     }
-    return absl::InvalidArgumentError("KeyIsEmpty: a key has at least one byte");
+    return errors::kKeyIsEmpty.Status("a key has at least one byte");
   }
   if (key.size() > kMaxKeyBytes) [[unlikely]]
     return CheckLength(key);
@@ -201,27 +200,25 @@ absl::Status KeyCodec::CheckRawRange(const kvrpcpb::Context& context, std::strin
   if (version_ == ApiVersion::kV1) return absl::OkStatus();
   if (auto status = CheckKeyspace(*deleted_, context, start); !status.ok()) return status;
   if (end.empty() || end > KeyspaceEnd(start)) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("InvalidRange: under API V2 a range lies in one keyspace; the end 0x",
-                     Hex(end), " is beyond keyspace ", KeyspaceOf(start)));
+    return errors::kInvalidRange.Status("under API V2 a range lies in one keyspace; the end 0x",
+                                        Hex(end), " is beyond keyspace ", KeyspaceOf(start));
   }
   return absl::OkStatus();
 }
 
 absl::Status KeyCodec::CheckTxnContext(const kvrpcpb::Context& context) const {
   if (version_ == ApiVersion::kV1) [[unlikely]] {
-    return absl::InvalidArgumentError(
-        "ApiVersionNotMatched: this cluster holds only raw keys of API V1; transactions need a "
+    return errors::kApiVersionNotMatched.Status(
+        "this cluster holds only raw keys of API V1; transactions need a "
         "cluster of API V2, or one started with --api-version 1 --transactional");
   }
   if (context.api_version() == kvrpcpb::V1 ||
       (context.api_version() == kvrpcpb::V2 && version_ == ApiVersion::kV2)) [[likely]] {
     return absl::OkStatus();
   }
-  return absl::InvalidArgumentError(absl::StrCat(
-      "ApiVersionNotMatched: the request's API version is ",
-      kvrpcpb::APIVersion_Name(context.api_version()), ", the cluster's storage.api-version is ",
-      version_ == ApiVersion::kV2 ? "V2" : "V1"));
+  return errors::kApiVersionNotMatched.Status(
+      "the request's API version is ", kvrpcpb::APIVersion_Name(context.api_version()),
+      ", the cluster's storage.api-version is ", version_ == ApiVersion::kV2 ? "V2" : "V1");
 }
 
 absl::Status KeyCodec::CheckTxnKey(const kvrpcpb::Context& context, std::string_view key) const {
@@ -230,12 +227,12 @@ absl::Status KeyCodec::CheckTxnKey(const kvrpcpb::Context& context, std::string_
     if (auto status = CheckKeyspace(*deleted_, context, key, kTxnMode); !status.ok()) return status;
   }
   if (key.size() <= (has_prefix ? kPrefixBytes : 0)) [[unlikely]]
-    return absl::InvalidArgumentError("KeyIsEmpty: a key has at least one byte");
+    return errors::kKeyIsEmpty.Status("a key has at least one byte");
   if (!has_prefix && version_ == ApiVersion::kV2 && (key[0] == kRawMode || key[0] == kTxnMode)) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "InvalidKeyMode: keys that begin with 'r' or 'x', such as 0x", Hex(key),
+    return errors::kInvalidKeyMode.Status(
+        "keys that begin with 'r' or 'x', such as 0x", Hex(key),
         ", belong to keyspaces in this cluster; use a keyspace (API V2), other keys, or a cluster "
-        "started with --api-version 1 --transactional"));
+        "started with --api-version 1 --transactional");
   }
   return CheckLength(key);
 }

@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/coding.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::store {
 namespace {
@@ -51,9 +52,8 @@ absl::StatusOr<StoredValue> ParseStoredValue(std::string_view stored) {
 absl::StatusOr<uint64_t> ExpiryOf(uint64_t ttl_seconds, int64_t now_ms) {
   if (ttl_seconds == 0) return kNeverExpires;
   if (ttl_seconds > kMaxTtlSeconds) {
-    return absl::InvalidArgumentError(absl::StrCat("TtlTooLarge: the TTL of ", ttl_seconds,
-                                                   " s is beyond the limit of ", kMaxTtlSeconds,
-                                                   " s"));
+    return errors::kTtlTooLarge.Status("the TTL of ", ttl_seconds, " s is beyond the limit of ",
+                                       kMaxTtlSeconds, " s");
   }
   return static_cast<uint64_t>(now_ms) + ttl_seconds * 1000;
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "tikv/import_sstpb.pb.h"
 
 namespace flotilla::store {
@@ -149,7 +150,7 @@ class DuplicateSearch final
     const kvrpcpb::Context& context = request_->context();
     RETURN_IF_ERROR(parts_.store->codec->CheckTxnContext(context));
     if (!request_->end_key().empty() && request_->start_key() > request_->end_key()) {
-      return absl::InvalidArgumentError("InvalidRange: its start lies behind its end");
+      return errors::kInvalidRange.Status("its start lies behind its end");
     }
     TxnRead read;
     ASSIGN_OR_RETURN(read.view, parts_.store->reader->Admit(context));

@@ -10,6 +10,7 @@
 
 #include "absl/strings/escaping.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "store/import/duplicates.h"
 #include "store/import/upload.h"
 
@@ -62,16 +63,16 @@ bool IsServerBusy(const absl::Status& status) {
 
 absl::Status CheckSpool(const Spool* spool, const SSTMeta& asked, const Region& region) {
   if (spool == nullptr || spool->state == Spool::State::kWriting) {
-    return absl::NotFoundError(
-        fmt::format("UnknownUpload: this store has no pairs with uuid {}; write them again",
-                    absl::BytesToHexString(asked.uuid().substr(0, kMaxUuidBytes))));
+    return errors::kUnknownUpload.Status(
+        "this store has no pairs with uuid ",
+        absl::BytesToHexString(asked.uuid().substr(0, kMaxUuidBytes)), "; write them again");
   }
   if (spool->state == Spool::State::kIngesting) {
     return errors::ServerIsBusy("these pairs are being ingested", 0);
   }
   const SSTMeta& meta = spool->meta;
   if (asked.length() != meta.length() || asked.total_kvs() != meta.total_kvs()) {
-    return absl::InvalidArgumentError("InvalidImport: the meta is not the one that Write returned");
+    return errors::kInvalidImport.Status("the meta is not the one that Write returned");
   }
   if (meta.region_id() != region.id().value() ||
       meta.region_epoch().version() != region.version()) {
@@ -137,7 +138,7 @@ void ImportApi::Bind(rpc::MethodBinder& binder) {
 void ImportApi::SwitchMode(const import_sstpb::SwitchModeRequest& request,
                            import_sstpb::SwitchModeResponse* /*response*/, rpc::Done done) {
   if (import_sstpb::SwitchMode_IsValid(request.mode())) return std::move(done)(absl::OkStatus());
-  std::move(done)(absl::InvalidArgumentError("InvalidImport: the modes are Normal and Import"));
+  std::move(done)(errors::kInvalidImport.Status("the modes are Normal and Import"));
 }
 
 std::shared_ptr<rpc::StreamHandler> ImportApi::Write(std::shared_ptr<rpc::StreamControl> control) {

@@ -5,7 +5,9 @@
 #include <optional>
 #include <string>
 
+#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "common/errors/region_error.h"
 #include "store/txn/command/key_writes.h"
 
@@ -13,9 +15,8 @@ namespace flotilla::store {
 namespace {
 
 absl::Status ImportConflict(const ImportedPair& pair, std::string_view reason) {
-  return absl::InvalidArgumentError(
-      fmt::format("ImportConflict: key {} {}; import it with a later commit_ts than {}",
-                  txn::QuotedKey(pair.key), reason, pair.timestamp));
+  return errors::kImportConflict.Status("key ", txn::QuotedKey(pair.key), " ", ToAbsl(reason),
+                                        "; import it with a later commit_ts than ", pair.timestamp);
 }
 
 // REQUIRES: the key has a record.
@@ -63,8 +64,8 @@ uint64_t EntryBytesOf(const ImportedPair& pair) {
 absl::Status ImportVersion(txn::Reader& reader, const ImportedPair& pair, txn::Timestamp now,
                            txn::Writes* writes) {
   if (pair.timestamp >= now) {
-    return absl::InvalidArgumentError(fmt::format(
-        "InvalidImport: commit_ts {} is not before PD's time, {}", pair.timestamp, now));
+    return errors::kInvalidImport.Status("commit_ts ", pair.timestamp, " is not before PD's time, ",
+                                         now);
   }
   txn::KeyState state(pair.key);
   RETURN_IF_ERROR(reader.Load(state));

@@ -8,6 +8,7 @@
 #include "common/base/coding.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::store {
 namespace {
@@ -57,7 +58,7 @@ Spools::Spools(Parts parts)
 
 absl::StatusOr<std::shared_ptr<Spool>> Spools::Create(const import_sstpb::SSTMeta& meta) {
   if (spools_.contains(meta.uuid())) {
-    return absl::AlreadyExistsError("InvalidImport: another upload has this uuid");
+    return absl::AlreadyExistsError(errors::kInvalidImport.Text("another upload has this uuid"));
   }
   if (spools_.size() >= kMaxSpools) {
     return absl::ResourceExhaustedError(

@@ -8,16 +8,14 @@
 #include <utility>
 
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::store {
 namespace {
 
+using errors::kInvalidImport;
 using import_sstpb::WriteRequest;
 using import_sstpb::WriteResponse;
-
-absl::Status InvalidImport(std::string_view reason) {
-  return absl::InvalidArgumentError(fmt::format("InvalidImport: {}", reason));
-}
 
 class Upload final : public rpc::TypedStreamHandler<WriteRequest, WriteResponse>,
                      public std::enable_shared_from_this<Upload> {
@@ -79,14 +77,14 @@ class Upload final : public rpc::TypedStreamHandler<WriteRequest, WriteResponse>
     rpc::Done refuse = [&foreign](absl::Status status) { foreign = std::move(status); };
     if (!parts_.runner->IsOfCluster(request.context(), refuse)) return foreign;
     if (meta_.uuid().empty() ? !request.has_meta() : !request.has_batch()) {
-      return InvalidImport("the first message has a meta, and each other one a batch");
+      return kInvalidImport.Status("the first message has a meta, and each other one a batch");
     }
     if (request.has_meta()) return Begin(request.meta());
-    if (request.batch().commit_ts() == 0) return InvalidImport("a batch has no commit_ts");
+    if (request.batch().commit_ts() == 0) return kInvalidImport.Status("a batch has no commit_ts");
     for (const import_sstpb::Pair& pair : request.batch().pairs()) {
       const bool is_deletion = pair.op() == import_sstpb::Pair::Delete;
       if (is_deletion ? !pair.value().empty() : pair.op() != import_sstpb::Pair::Put) {
-        return InvalidImport("a pair is a Put, or a Delete without a value");
+        return kInvalidImport.Status("a pair is a Put, or a Delete without a value");
       }
       RETURN_IF_ERROR(Add({pair.key(), pair.value(), is_deletion, request.batch().commit_ts()}));
     }
@@ -95,10 +93,11 @@ class Upload final : public rpc::TypedStreamHandler<WriteRequest, WriteResponse>
 
   absl::Status Begin(const import_sstpb::SSTMeta& meta) {
     if (meta.uuid().empty() || meta.uuid().size() > kMaxUuidBytes) {
-      return InvalidImport(fmt::format("a uuid has 1 to {} bytes", kMaxUuidBytes));
+      return kInvalidImport.Status(fmt::format("a uuid has 1 to {} bytes", kMaxUuidBytes));
     }
     if (!meta.cipher_iv().empty() || (!meta.cf_name().empty() && meta.cf_name() != "write")) {
-      return InvalidImport("pairs are not encrypted, and belong to the column family `write`");
+      return kInvalidImport.Status(
+          "pairs are not encrypted, and belong to the column family `write`");
     }
     context_.set_api_version(meta.api_version());
     RETURN_IF_ERROR(parts_.codec->CheckTxnContext(context_));
@@ -119,13 +118,14 @@ class Upload final : public rpc::TypedStreamHandler<WriteRequest, WriteResponse>
     RETURN_IF_ERROR(parts_.codec->CheckTxnKey(context_, pair.key));
     std::string engine_key = parts_.codec->Encode(pair.key);
     if (engine_key <= meta_.range().end() || !declared_.Contains(engine_key)) {
-      return InvalidImport(fmt::format("key {} is out of order, or outside the meta's range",
-                                       txn::QuotedKey(pair.key)));
+      return kInvalidImport.Status(fmt::format(
+          "key {} is out of order, or outside the meta's range", txn::QuotedKey(pair.key)));
     }
     const uint64_t bytes = EntryBytesOf(pair);
     if (bytes > parts_.max_entry_bytes) {
-      return InvalidImport(fmt::format("key {} needs {} bytes, more than {} (raft.max-entry)",
-                                       txn::QuotedKey(pair.key), bytes, parts_.max_entry_bytes));
+      return kInvalidImport.Status(
+          fmt::format("key {} needs {} bytes, more than {} (raft.max-entry)",
+                      txn::QuotedKey(pair.key), bytes, parts_.max_entry_bytes));
     }
     if (entry_bytes_ + bytes > std::min(kImportPieceBytes, parts_.max_entry_bytes)) {
       RETURN_IF_ERROR(EndPiece());
@@ -146,7 +146,7 @@ class Upload final : public rpc::TypedStreamHandler<WriteRequest, WriteResponse>
   }
 
   absl::Status Complete() {
-    if (meta_.uuid().empty()) return InvalidImport("the stream has no meta");
+    if (meta_.uuid().empty()) return kInvalidImport.Status("the stream has no meta");
     RETURN_IF_ERROR(EndPiece());
     meta_.set_length(meta_.total_bytes());
     if (spool_ != nullptr && spool_->state == Spool::State::kWriting) {

@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
-#include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/key_group.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "store/format/value_format.h"
 #include "store/operation/group_swap.h"
 
@@ -25,27 +25,26 @@ absl::Status GroupApi::CheckOneGroup(const std::vector<std::string_view>& keys) 
   ASSIGN_OR_RETURN(const std::optional<KeyGrouping> rule, groups_->RuleFor(keys.front()));
   if (!rule.has_value()) return absl::OkStatus();
   if (rule->separator.empty()) {
-    return absl::InvalidArgumentError(
-        "KeyspaceWithoutGroups: this keyspace declares no groups; create one with `flotilla "
-        "keyspace "
-        "create NAME --group-separator SEPARATOR`, or use a transaction");
+    return errors::kKeyspaceWithoutGroups.Status(
+        "this keyspace declares no groups; create one with `flotilla keyspace create "
+        "NAME --group-separator SEPARATOR`, or use a transaction");
   }
   const std::string_view group = rule->StartOf(keys.front());
   if (std::ranges::all_of(keys,
                           [&](std::string_view key) { return rule->StartOf(key) == group; })) {
     return absl::OkStatus();
   }
-  return absl::InvalidArgumentError(absl::StrCat(
-      "SeveralGroups: all keys must be equal up to and including their first \"",
-      absl::CHexEscape(rule->separator), "\"; use a transaction for keys of several groups"));
+  return errors::kSeveralGroups.Status("all keys must be equal up to and including their first \"",
+                                       absl::CHexEscape(rule->separator),
+                                       "\"; use a transaction for keys of several groups");
 }
 
 absl::StatusOr<std::vector<std::string>> GroupApi::CheckKeys(
     const kvrpcpb::Context& context, const std::vector<std::string_view>& keys,
     const Region& region) const {
   if (keys.empty() || keys.size() > kMaxGroupOperationKeys) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "InvalidKeyCount: ", keys.size(), " keys, should be 1 to ", kMaxGroupOperationKeys));
+    return errors::kInvalidKeyCount.Status(keys.size(), " keys, should be 1 to ",
+                                           kMaxGroupOperationKeys);
   }
   std::vector<std::string> engine_keys;
   engine_keys.reserve(keys.size());
@@ -58,9 +57,9 @@ absl::StatusOr<std::vector<std::string>> GroupApi::CheckKeys(
   if (in_region == keys.size()) return engine_keys;
   if (in_region == 0) return region.CheckKey(engine_keys.front());
   // No route is right for this request, so a region error would only make the client repeat it.
-  return absl::InvalidArgumentError(
-      absl::StrCat("SeveralRegions: only some of the keys lie in region ", region.id().value(),
-                   "; if they are of one group, join its regions with `flotilla region merge`"));
+  return errors::kSeveralRegions.Status(
+      "only some of the keys lie in region ", region.id().value(),
+      "; if they are of one group, join its regions with `flotilla region merge`");
 }
 
 absl::StatusOr<multiraft::Proposal> GroupApi::ProposalOf(const group::v1::WriteRequest& request,

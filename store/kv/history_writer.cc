@@ -8,9 +8,9 @@
 #include <string_view>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "store/format/raw_history.h"
 #include "store/operation/erase.h"
 #include "store/operation/group_swap.h"
@@ -146,9 +146,9 @@ absl::Status HistoryWriter::Decide(Write& write, txn::Timestamp timestamp,
     if (!store_.codec->HasHistory(key)) continue;
     command.Put(ColumnFamily::kWrite, RawChangeKey(key, timestamp), EncodeRawChange(after, before));
     if (command.ByteSize() <= parts_.max_entry_bytes) continue;
-    return absl::InvalidArgumentError(absl::StrCat(
-        "HistoryTooLarge: with their history, the new and the old values of this write exceed ",
-        parts_.max_entry_bytes, " bytes (raft.max-entry); write fewer keys at once"));
+    return errors::kHistoryTooLarge.Status(
+        "with their history, the new and the old values of this write exceed ",
+        parts_.max_entry_bytes, " bytes (raft.max-entry); write fewer keys at once");
   }
   decision.command = std::move(command).Take();
   return absl::OkStatus();

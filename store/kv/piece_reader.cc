@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "store/txn/scan.h"
 
 namespace flotilla::store {
@@ -104,7 +105,7 @@ absl::StatusOr<std::vector<KeyRange>> PieceReader::RawRangesOf(const Call& call,
     RETURN_IF_ERROR(store_.codec->CheckRawRange(*call.context, range.start_key(), range.end_key()));
     KeyRange next = store_.codec->EncodeRange(range.start_key(), range.end_key());
     if (!encoded.empty() && (encoded.back().end.empty() || encoded.back().end > next.start)) {
-      return absl::InvalidArgumentError("InvalidRange: the ranges must ascend");
+      return errors::kInvalidRange.Status("the ranges must ascend");
     }
     encoded.push_back(std::move(next));
   }
@@ -113,8 +114,8 @@ absl::StatusOr<std::vector<KeyRange>> PieceReader::RawRangesOf(const Call& call,
 
 absl::Status PieceReader::Prepare(const Call& call, const Ranges& ranges, TxnRead& read) {
   if (call.context->isolation_level() != kvrpcpb::SI || ranges.size() != 1) {
-    return absl::InvalidArgumentError(
-        "Unsupported: a piece of transactional keys has one range and the isolation level SI");
+    return errors::kUnsupported.Status(
+        "a piece of transactional keys has one range and the isolation level SI");
   }
   read.version = call.version;
   read.is_heavy = true;
@@ -139,8 +140,8 @@ absl::StatusOr<std::unique_ptr<RangeJob>> PieceReader::OpenAtVersion(
       return one.kind >= Erasure::Kind::kRestore;
     };
     if (std::ranges::none_of(erasures, may_be_restore)) continue;
-    return absl::OutOfRangeError(
-        "Replaced: a restore has replaced these keys since the timestamp of this backup or query; "
+    return errors::kReplaced.Status(
+        "a restore has replaced these keys since the timestamp of this backup or query; "
         "begin a new one");
   }
   return Open(call, snapshot, ranges);

@@ -5,9 +5,9 @@
 #include <string>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "common/base/checksum.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "store/txn/scan.h"
 
 namespace flotilla::store {
@@ -71,9 +71,9 @@ class RawScanJob final : public PairScan {
   absl::Status AddPair(const RawCursor::Row& row) {
     bytes_ += row.engine_key.size() + (options_.key_only ? 0 : row.value.size());
     if (bytes_ > setting().max_bytes) {
-      return absl::ResourceExhaustedError(absl::StrCat(
-          "ScanTooLarge: the first ", pairs_->size() + 1, " pairs take more than the limit of ",
-          setting().max_bytes, " bytes; ask for fewer"));
+      return errors::kScanTooLarge.Status("the first ", pairs_->size() + 1,
+                                          " pairs take more than the limit of ",
+                                          setting().max_bytes, " bytes; ask for fewer");
     }
     kvrpcpb::KvPair* const pair = pairs_->Add();
     if (!options_.key_only) pair->mutable_value()->assign(row.value);

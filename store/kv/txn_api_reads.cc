@@ -1,8 +1,8 @@
 // The part of TxnApi that checks requests and reads. See txn_api.h.
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "store/kv/scan.h"
 #include "store/kv/txn_api.h"
 
@@ -32,9 +32,8 @@ TxnApi::TxnApi(const KvDependencies& store, const KvLimits& limits, Parts parts)
 absl::StatusOr<RegionViewPtr> TxnApi::Admit(const kvrpcpb::Context& context) const {
   RETURN_IF_ERROR(store_.codec->CheckTxnContext(context));
   if (!kvrpcpb::IsolationLevel_IsValid(context.isolation_level())) [[unlikely]] {
-    return absl::InvalidArgumentError(absl::StrCat("Unsupported: isolation level ",
-                                                   context.isolation_level(),
-                                                   " is not supported; use SI, RC or RCCheckTS"));
+    return errors::kUnsupported.Status("isolation level ", context.isolation_level(),
+                                       " is not supported; use SI, RC or RCCheckTS");
   }
   return store_.reader->Admit(context);
 }
@@ -42,8 +41,8 @@ absl::StatusOr<RegionViewPtr> TxnApi::Admit(const kvrpcpb::Context& context) con
 absl::Status TxnApi::AddKey(const kvrpcpb::Context& context, const RegionView& view,
                             const std::string& key, std::vector<std::string>& engine_keys) const {
   if (engine_keys.size() >= kMaxKeys) [[unlikely]] {
-    return absl::InvalidArgumentError(
-        absl::StrCat("TooManyKeys: a request has at most ", kMaxKeys, " keys; send it in parts"));
+    return errors::kTooManyKeys.Status("a request has at most ", kMaxKeys,
+                                       " keys; send it in parts");
   }
   RETURN_IF_ERROR(store_.codec->CheckTxnKey(context, key));
   return view.region.CheckKey(engine_keys.emplace_back(store_.codec->Encode(key)));

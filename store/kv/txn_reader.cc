@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::store {
 namespace {
@@ -126,9 +127,9 @@ absl::Status TxnReader::ServeNow(TxnRead& read, const ReadPermit& permit) const 
 absl::Status TxnReader::CheckSafePoint(const TxnRead& read) const {
   const txn::Timestamp collected = parts_.safe_points->gc();
   if (read.reads_versions && read.version < collected) [[unlikely]] {
-    return absl::OutOfRangeError(absl::StrCat(
-        "SnapshotTooOld: timestamp ", read.version, " is below the GC safe point ", collected,
-        "; start a new transaction, or protect long ones with a GC barrier"));
+    return errors::kSnapshotTooOld.Status(
+        "timestamp ", read.version, " is below the GC safe point ", collected,
+        "; start a new transaction, or protect long ones with a GC barrier");
   }
   return absl::OkStatus();
 }

@@ -6,6 +6,7 @@
 #include <type_traits>
 
 #include "absl/status/status.h"
+#include "common/errors/errors.h"
 #include "store/format/cluster_version.h"
 #include "tikv/kvrpcpb_txn.pb.h"
 
@@ -19,13 +20,13 @@ absl::Status CheckFields(const Request& request) {
   if constexpr (std::is_same_v<Request, kvrpcpb::PrewriteRequest>) {
     is_in_file = !request.txn_file_chunks().empty();
     if (request.skip_constraint_check()) {
-      return absl::InvalidArgumentError(
-          "Unsupported: skip_constraint_check is not supported; conflicts are always checked");
+      return errors::kUnsupported.Status(
+          "skip_constraint_check is not supported; conflicts are always checked");
     }
   } else if constexpr (std::is_same_v<Request, kvrpcpb::PessimisticLockRequest>) {
     if (request.force()) {
-      return absl::InvalidArgumentError(
-          "Unsupported: force is not supported; use the wake-up mode WakeUpModeForceLock");
+      return errors::kUnsupported.Status(
+          "force is not supported; use the wake-up mode WakeUpModeForceLock");
     }
   } else if constexpr (std::is_same_v<Request, kvrpcpb::ResolveLockRequest>) {
     is_in_file |= std::ranges::any_of(request.txn_infos(), &kvrpcpb::TxnInfo::is_txn_file);
@@ -37,8 +38,8 @@ absl::Status CheckFields(const Request& request) {
   }
   if (!is_in_file) [[likely]]
     return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      "Unsupported: transactions in files are not supported; send the mutations in the request");
+  return errors::kUnsupported.Status(
+      "transactions in files are not supported; send the mutations in the request");
 }
 
 // Stores of release 0.1.0 cannot apply the writes of transactions.

@@ -2,9 +2,9 @@
 
 #include <memory>
 
-#include "absl/strings/str_cat.h"
 #include "common/backup/fence.h"
 #include "common/base/coding.h"
+#include "common/errors/errors.h"
 #include "store/format/command.h"
 #include "store/region/region_storage.h"
 
@@ -13,9 +13,9 @@ namespace {
 
 absl::Status Changed(backup::v1::Fence::Phase from, backup::v1::Fence::Phase to) {
   using Fence = backup::v1::Fence;
-  return absl::InvalidArgumentError(absl::StrCat(
-      "FenceChanged: the phase ", Fence::Phase_Name(to), " does not follow ",
-      Fence::Phase_Name(from), "; another process runs or has cancelled this restore"));
+  return errors::kFenceChanged.Status("the phase ", Fence::Phase_Name(to), " does not follow ",
+                                      Fence::Phase_Name(from),
+                                      "; another process runs or has cancelled this restore");
 }
 
 }  // namespace
@@ -51,9 +51,8 @@ absl::StatusOr<bool> CheckFenceChange(const backup::v1::Fence& present,
   const Fence& wanted = request.wanted();
   const Fence::Phase from = present.phase();
   if (from != Fence::NONE && present.restore_id() != wanted.restore_id()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("Fenced: another restore of backup ", present.backup_id(),
-                     " has not ended; repeat its command, or end it with --cancel"));
+    return errors::kFenced.Status("another restore of backup ", present.backup_id(),
+                                  " has not ended; repeat its command, or end it with --cancel");
   }
   if (from != request.seen() && from != wanted.phase()) return Changed(from, wanted.phase());
   const bool has_same_rows = present.commit_ts() == wanted.commit_ts();

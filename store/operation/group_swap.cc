@@ -2,10 +2,10 @@
 
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "store/format/command.h"
 #include "store/format/value_format.h"
 #include "store/operation/write.h"
@@ -87,10 +87,10 @@ std::optional<multiraft::CommandResult> RefusalOf(const engine::KvEngine& engine
     PutOptionalValue(refusal.payload, current);
     if (holds || refusal.payload.size() <= kMaxGroupOutcomeBytes) continue;
     refusal.payload.clear();
-    refusal.status = absl::ResourceExhaustedError(absl::StrCat(
-        "AnswerTooLarge: a condition does not hold, so nothing was written; the current values "
+    refusal.status = errors::kAnswerTooLarge.Status(
+        "a condition does not hold, so nothing was written; the current values "
         "take more than ",
-        kMaxGroupOutcomeBytes, " bytes, so read them separately"));
+        kMaxGroupOutcomeBytes, " bytes, so read them separately");
     break;
   }
   if (holds) return std::nullopt;

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::store {
 
@@ -27,8 +27,8 @@ class QueryApi::Sink final : public PieceSink {
     if (status.ok()) return status;
     const bool is_at_limit = absl::IsResourceExhausted(status);
     if (is_at_limit) api_->stopped_.Increment();
-    return absl::InvalidArgumentError(absl::StrCat(
-        is_at_limit && piece_.size() > 1 ? "PieceTooLarge: " : "MapFailed: ", status.message()));
+    const bool may_shrink = is_at_limit && piece_.size() > 1;
+    return (may_shrink ? errors::kPieceTooLarge : errors::kMapFailed).Status(status.message());
   }
   uint64_t held_bytes() const override { return piece_.bytes(); }
 
@@ -57,8 +57,8 @@ void QueryApi::Bind(rpc::MethodBinder& binder) {
 void QueryApi::Map(const query::v1::MapRequest& request, query::v1::MapResponse* response,
                    rpc::Done done) {
   if (!limits_.is_enabled) {
-    return Reply(absl::InvalidArgumentError("QueriesOff: its option query.enabled is false"),
-                 response, std::move(done));
+    return Reply(errors::kQueriesOff.Status("its option query.enabled is false"), response,
+                 std::move(done));
   }
   pieces_->Read(request, response, std::move(done), [this, &request, response] {
     return std::make_unique<Sink>(this, request, response);

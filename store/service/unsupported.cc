@@ -1,10 +1,11 @@
 #include "store/service/unsupported.h"
 
-#include <fmt/format.h>
 #include <google/protobuf/unknown_field_set.h>
 
 #include <algorithm>
 
+#include "common/base/bytes.h"
+#include "common/errors/errors.h"
 #include "common/errors/region_error.h"
 #include "tikv/tikv_extra.pb.h"
 
@@ -69,13 +70,13 @@ std::unique_ptr<google::protobuf::Message> RefusalOfField(int number) {
   if (known != std::end(kUnsupported)) return known->Response();
   // Nearly all responses of the protocol begin with a region error.
   return kAsRegionError(
-      fmt::format("Unsupported: command {} of the batch stream is not supported", number));
+      errors::kUnsupported.Text("command ", number, " of the batch stream is not supported"));
 }
 
 }  // namespace
 
 std::unique_ptr<google::protobuf::Message> UnsupportedCommand::Response() const {
-  return make_response(fmt::format("Unsupported: {}: {}", method, reason));
+  return make_response(errors::kUnsupported.Text(ToAbsl(method), ": ", ToAbsl(reason)));
 }
 
 std::span<const UnsupportedCommand> UnsupportedCommands() { return kUnsupported; }

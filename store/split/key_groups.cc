@@ -5,19 +5,18 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/coding.h"
 #include "common/base/mutex.h"
+#include "common/errors/errors.h"
 #include "common/errors/region_error.h"
 #include "tikv/keyspacepb.pb.h"
 
 namespace flotilla::store {
 namespace {
 
-constexpr char kInsideGroup[] = "SplitInsideGroup";
 constexpr uint64_t kLookupBackoffMs = 5;
 
 absl::Status CheckStartsGroup(const KeyGrouping& rule, std::string_view request_key) {
@@ -27,9 +26,9 @@ absl::Status CheckStartsGroup(const KeyGrouping& rule, std::string_view request_
     constexpr size_t kShown = 64;
     return absl::CHexEscape(ToAbsl(key.substr(rule.prefix_bytes(), kShown)));
   };
-  return absl::InvalidArgumentError(absl::StrCat(
-      kInsideGroup, ": the key \"", text(request_key),
-      "\" lies inside a group, which stays in one region; split at \"", text(start), "\""));
+  return errors::kSplitInsideGroup.Status(
+      "the key \"", text(request_key),
+      "\" lies inside a group, which stays in one region; split at \"", text(start), "\"");
 }
 
 }  // namespace
@@ -147,10 +146,6 @@ void KeyGroups::Continue(std::unique_ptr<Check> check) {
     }
   }
   std::move(check->done)(std::move(check->keys));
-}
-
-bool KeyGroups::IsInsideGroup(const absl::Status& refusal) {
-  return absl::StartsWith(refusal.message(), kInsideGroup);
 }
 
 absl::StatusOr<std::optional<KeyGrouping>> KeyGroups::RuleFor(std::string_view request_key) {

@@ -43,11 +43,10 @@ class KeyGroups {
   std::string BoundaryBefore(std::string_view record_key) const;
 
   // Calls back with `engine_keys` if none lies inside a group, maybe before it returns. Unavailable
-  // if PD is needed and does not answer. REQUIRES: the keys pass KeyCodec::CheckBoundary.
+  // if PD is needed and does not answer. After SplitInsideGroup, BoundaryBefore knows that
+  // keyspace. REQUIRES: the keys pass KeyCodec::CheckBoundary.
   void CheckSplit(std::vector<std::string> engine_keys,
                   pdclient::Callback<std::vector<std::string>> done);
-  // CheckSplit found a key inside a group. BoundaryBefore knows that keyspace from then on.
-  static bool IsInsideGroup(const absl::Status& refusal);
 
   // The rule for a raw request key. ServerIsBusy while PD is being asked; nullopt if PD has not
   // answered within kPatience.

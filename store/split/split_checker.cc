@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "common/base/mutex.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::store {
 namespace {
@@ -228,7 +229,7 @@ void SplitChecker::EndJob(const absl::Status& status) {
                    [id = region.id(), request,
                     under_way = under_way_](absl::StatusOr<std::vector<metapb::Region>> regions) {
                      // The keys were chosen before this store knew the keyspace's groups.
-                     const bool repeat = KeyGroups::IsInsideGroup(regions.status());
+                     const bool repeat = errors::Is(regions.status(), errors::kSplitInsideGroup);
                      under_way->End(request, repeat);
                      if (regions.ok() || repeat) return;
                      LOG_WARN("region {}: split failed: {}", id, regions.status().ToString());

@@ -7,4 +7,4 @@ file(GLOB expr_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/expr/*.cc)
 flotilla_library(tidb_expr SOURCES ${expr_sources} APART ${expr_sources}
   DEPS flotilla::tidb_value re2::re2 OpenSSL::Crypto ZLIB::ZLIB)
 file(GLOB plan_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/codec/*.cc ${CMAKE_CURRENT_SOURCE_DIR}/plan/*.cc)
-flotilla_library(tidb_plan SOURCES ${plan_sources} DEPS flotilla::tidb_expr flotilla::proto ${FLOTILLA_MURMURHASH})
+flotilla_library(tidb_plan SOURCES ${plan_sources} DEPS flotilla::tidb_expr flotilla::errors flotilla::proto ${FLOTILLA_MURMURHASH})

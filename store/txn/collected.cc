@@ -4,8 +4,8 @@
 #include <span>
 #include <string>
 
-#include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "store/txn/reader.h"
 
 namespace flotilla::store::txn {
@@ -47,12 +47,12 @@ absl::StatusOr<Traces> FindTraces(const engine::KvEngine& engine, const Keys& ke
   return traces;
 }
 
-// The SDK matches the first word.
-std::string OutcomeUnknown(Timestamp start_ts, Timestamp collected) {
-  return absl::StrCat("OutcomeUnknown: transaction ", start_ts,
-                      " may or may not have committed; garbage collection has removed the records "
-                      "up to timestamp ",
-                      collected, ". Read its keys before you repeat it");
+absl::Status OutcomeUnknown(Timestamp start_ts, Timestamp collected) {
+  return errors::kOutcomeUnknown.Status(
+      "transaction ", start_ts,
+      " may or may not have committed; garbage collection has removed the records "
+      "up to timestamp ",
+      collected, ". Read its keys before you repeat it");
 }
 
 // Clients take any key error for a definite failure. Those that do not know `undetermined_result`
@@ -62,7 +62,7 @@ void SetUndetermined(Timestamp start_ts, Timestamp collected, Response* response
   *writes = {};
   response->Clear();
   errorpb::Error& error = *response->mutable_region_error();
-  error.set_message(OutcomeUnknown(start_ts, collected));
+  error.set_message(std::string(OutcomeUnknown(start_ts, collected).message()));
   error.mutable_undetermined_result()->set_message(error.message());
   error.mutable_raft_entry_too_large();
 }
@@ -75,7 +75,7 @@ absl::Status CheckRollback(const engine::KvEngine& engine, const Keys& keys, Tim
     return absl::OkStatus();
   ASSIGN_OR_RETURN(const Traces traces, FindTraces(engine, keys, start_ts));
   if (!traces.IsEmpty()) return absl::OkStatus();
-  return absl::OutOfRangeError(OutcomeUnknown(start_ts, collected));
+  return OutcomeUnknown(start_ts, collected);
 }
 
 }  // namespace
@@ -83,9 +83,9 @@ absl::Status CheckRollback(const engine::KvEngine& engine, const Keys& keys, Tim
 absl::Status CheckNotCollected(Timestamp start_ts, Timestamp collected) {
   if (collected == 0 || start_ts > collected) [[likely]]
     return absl::OkStatus();
-  return absl::OutOfRangeError(absl::StrCat(
-      "SnapshotTooOld: the transaction started at ", start_ts, ", not above the GC safe point ",
-      collected, "; start a new transaction, or protect long ones with a GC barrier"));
+  return errors::kSnapshotTooOld.Status(
+      "the transaction started at ", start_ts, ", not above the GC safe point ", collected,
+      "; start a new transaction, or protect long ones with a GC barrier");
 }
 
 absl::Status CheckCollected(const engine::KvEngine& engine, const kvrpcpb::PrewriteRequest& request,
@@ -153,7 +153,7 @@ absl::Status CheckCollected(const engine::KvEngine& /*engine*/,
   if (request.lock_ts() >= collected || request.current_ts() == kMaxTimestamp ||
       response->action() != kvrpcpb::LockNotExistRollback) [[likely]]
     return absl::OkStatus();
-  return absl::OutOfRangeError(OutcomeUnknown(request.lock_ts(), collected));
+  return OutcomeUnknown(request.lock_ts(), collected);
 }
 
 }  // namespace flotilla::store::txn

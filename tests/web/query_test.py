@@ -165,7 +165,8 @@ class QueryTest(QueryCase):
         self.assertEqual(self.post("query?hex", {"prefix": b"sale/x".hex(), "select": "CAST(value AS BLOB)"})[1]["rows"],
                          [[{"hex": b"text".hex()}]])
         self.assertEqual(list(self.post("query", {**groups, "explain": True})[1]), ["map", "reduce"])
-        self.assertEqual(self.post("query", {"where": "size > nothing_"})[1]["error"]["offset"], 7)
+        error = self.post("query", {"where": "size > nothing_"})[1]["error"]
+        self.assertEqual((error["member"], error["offset"]), ("where", 7))
         for target, body in (("query", {"group-by": "key"}), ("query", {"count": "yes"}), ("query", {"limit": -1}), ("query", []),
                              ("query", {"read_from": "all"}), ("query", {"where": ["1"]}), ("query?prefix=a", {})):
             self.assertEqual(self.post(target, body)[0], 400, body)

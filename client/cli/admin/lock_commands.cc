@@ -8,13 +8,13 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/tidb_keys.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "flotilla/client/txn_client.h"
 
 namespace flotilla::cli {
@@ -188,7 +188,7 @@ class LockListCommand final : public ResultCommand {
 
 // A store returns all versions of a key or none.
 bool HasTooManyVersions(const absl::Status& status) {
-  return absl::StrContains(status.message(), "AnswerTooLarge");
+  return errors::Is(status, errors::kAnswerTooLarge);
 }
 
 // From the records of the primary key. CheckTxnStatus would roll an expired transaction back.

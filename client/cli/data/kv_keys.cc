@@ -9,6 +9,7 @@
 #include "absl/strings/numbers.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::cli {
 namespace {
@@ -144,10 +145,7 @@ absl::StatusOr<client::GroupCasResult> WriteInTransaction(
 }
 
 absl::Status WithProgress(const absl::Status& status, std::string_view progress) {
-  absl::Status longer(status.code(), fmt::format("{}; {}", FromAbsl(status.message()), progress));
-  status.ForEachPayload(
-      [&longer](absl::string_view url, const absl::Cord& data) { longer.SetPayload(url, data); });
-  return longer;
+  return errors::Reworded(status, fmt::format("{}; {}", FromAbsl(status.message()), progress));
 }
 
 }  // namespace flotilla::cli

@@ -8,11 +8,11 @@
 #include <memory>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/key_range.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "flotilla/client/txn_client.h"
 
 namespace flotilla::cli {
@@ -115,7 +115,7 @@ class LeftOutSearch {
     const absl::StatusOr<bool> has_keys = HasKeys(session, set);
     if (has_keys.ok()) {
       if (*has_keys) found_.push_back(set);
-    } else if (absl::StrContains(has_keys.status().message(), "ApiVersionNotMatched")) {
+    } else if (errors::Is(has_keys.status(), errors::kApiVersionNotMatched)) {
       // PD lists keyspaces also if the stores serve API V1.
       has_keyspaces_ = false;
     } else if (!absl::IsUnimplemented(has_keys.status())) {

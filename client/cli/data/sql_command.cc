@@ -18,6 +18,7 @@
 #include "client/sql/dump.h"
 #include "client/toolkit/text_lines.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::cli {
 namespace {
@@ -158,7 +159,7 @@ class SqlShell {
       if (status.ok()) continue;
       if (was_in_transaction && !connection_->is_in_transaction() &&
           !client::IsUndetermined(status)) {
-        status = Reworded(
+        status = errors::Reworded(
             status, fmt::format("{}; the transaction was rolled back", FromAbsl(status.message())));
       }
       const char* const first_word = begin + std::strspn(begin, " \t\n");
@@ -190,17 +191,10 @@ class SqlShell {
     return absl::OkStatus();
   }
 
-  // It keeps the marks by which the exit code is chosen.
-  static absl::Status Reworded(const absl::Status& status, const std::string& message) {
-    absl::Status reworded(status.code(), message);
-    status.ForEachPayload([&](auto name, const auto& value) { reworded.SetPayload(name, value); });
-    return reworded;
-  }
-
   absl::Status Located(const absl::Status& status, uint64_t lines_further) const {
     if (first_line_ == 0) return status;
-    return Reworded(status, fmt::format("line {}: {}", first_line_ + lines_further,
-                                        FromAbsl(status.message())));
+    return errors::Reworded(status, fmt::format("line {}: {}", first_line_ + lines_further,
+                                                FromAbsl(status.message())));
   }
 
   ShellCompletion::Candidates Names() {

@@ -18,20 +18,12 @@
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_input.h"
+#include "common/errors/errors.h"
 #include "flotilla/client/scan_iterator.h"
 #include "flotilla/client/txn_client.h"
 
 namespace flotilla::cli {
 namespace {
-
-// The payloads decide the exit code.
-absl::Status WithMessage(const absl::Status& status, const std::string& message) {
-  absl::Status changed(status.code(), message);
-  status.ForEachPayload([&changed](absl::string_view type, const absl::Cord& payload) {
-    changed.SetPayload(type, payload);
-  });
-  return changed;
-}
 
 // The statement that an error names: for a key that exists its insert, although the commit failed.
 const Statement& CauseOf(const absl::Status& status, const std::vector<Statement>& script,
@@ -299,15 +291,15 @@ class TxnCommand final : public Command {
     }
     auto script = ParseTxnScript(has_file() ? &file : &console.in, console.form);
     if (script.ok()) return script;
-    return WithMessage(script.status(), fmt::format("{}{}; nothing was run", origin(),
-                                                    FromAbsl(script.status().message())));
+    return errors::Reworded(script.status(), fmt::format("{}{}; nothing was run", origin(),
+                                                         FromAbsl(script.status().message())));
   }
 
   absl::Status Locate(const absl::Status& status, const Statement& statement,
                       uint64_t commits) const {
     std::string place = fmt::format("line {}", statement.line);
     if (statement.line == 0) place = statement.EndsTransaction() ? "commit" : "begin";
-    return WithMessage(
+    return errors::Reworded(
         status, fmt::format("{}{}: {}{}", origin(), place, FromAbsl(status.message()),
                             commits == 0 ? ""
                                          : fmt::format("; the script had committed {} before",

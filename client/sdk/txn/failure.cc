@@ -4,6 +4,7 @@
 
 #include "absl/strings/escaping.h"
 #include "common/base/bytes.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::client::txn {
 namespace {
@@ -62,12 +63,20 @@ absl::Status WithoutPayload(const TxnError& error) {
                   error.start_ts));
 }
 
+// A message with a name may quote a key, in which the words must not count.
+bool SaysLockLost(std::string_view message) {
+  if (errors::NameIn(message).empty()) return errors::Mentions(message, errors::kLockLostWords);
+  return errors::Is(message, errors::kTxnLockNotFound) ||
+         errors::Is(message, errors::kPessimisticLockNotFound) ||
+         errors::Is(message, errors::kPessimisticLockRolledBack);
+}
+
+}  // namespace
+
 absl::Status WithTxnError(absl::Status status, const TxnError& error) {
   status.SetPayload(internal::kTxnErrorMark, absl::Cord(internal::EncodeTxnError(error)));
   return status;
 }
-
-}  // namespace
 
 std::string UserKeyOf(const KeyCodec& codec, std::string_view request_key) {
   return std::string(codec.ToUserKey(request_key).value_or(request_key));
@@ -119,13 +128,13 @@ absl::Status ToStatus(const KeyCodec& codec, Timestamp start_ts, const kvrpcpb::
     return ToStatus(of(ErrorKind::kKeyExists, error.assertion_failed().key()));
   }
   const std::string& text = error.abort().empty() ? error.retryable() : error.abort();
-  if (error.has_txn_lock_not_found() || text.find("LockNotFound") != std::string::npos ||
-      text.find("RolledBack") != std::string::npos) {
+  if (error.has_txn_lock_not_found() || SaysLockLost(text)) {
     return ToStatus(of(ErrorKind::kLockLost, error.txn_lock_not_found().key()));
   }
-  if (text.starts_with("SnapshotTooOld")) return ToStatus(of(ErrorKind::kSnapshotTooOld, ""));
-  return absl::FailedPreconditionError(fmt::format("the store refused transaction {}: {}", start_ts,
-                                                   text.empty() ? error.ShortDebugString() : text));
+  if (errors::Is(text, errors::kSnapshotTooOld))
+    return ToStatus(of(ErrorKind::kSnapshotTooOld, ""));
+  return errors::Refusal(fmt::format("the store refused transaction {}: ", start_ts),
+                         text.empty() ? error.ShortDebugString() : text);
 }
 
 }  // namespace flotilla::client::txn

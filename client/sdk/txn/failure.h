@@ -17,6 +17,8 @@ std::string UserKeyOf(const KeyCodec& codec, std::string_view request_key);
 
 // The status has the code and message of the error's kind, and the error as its payload.
 absl::Status ToStatus(const TxnError& error);
+// Keeps the code and the message of `status`.
+absl::Status WithTxnError(absl::Status status, const TxnError& error);
 
 // `key` is a request key, which is reported if the error names none.
 absl::Status ToStatus(const KeyCodec& codec, Timestamp start_ts, const kvrpcpb::KeyError& error,

@@ -6,6 +6,7 @@
 #include "client/sdk/txn/failure.h"
 #include "client/sdk/txn/lock_resolver.h"
 #include "client/sdk/txn/txn_op.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::client::txn {
 namespace {
@@ -103,7 +104,7 @@ class RangeDeletion final : public RangeWalk<&StoreConnection::KvDeleteRange> {
  private:
   absl::StatusOr<bool> Accept() override {
     if (response().error().empty()) return ContinueAt(request().end_key());
-    return absl::FailedPreconditionError("the store refused: " + response().error());
+    return errors::Refusal("the store refused: ", response().error());
   }
 
   void Finish(absl::Status status) override {
@@ -183,8 +184,7 @@ void ReadHistory(Services* services, const std::string& key, RetryBudget budget,
           absl::StatusOr<kvrpcpb::MvccGetByKeyResponse> response) mutable {
         if (!response.ok()) return std::move(callback)(response.status());
         if (!response->error().empty()) {
-          return std::move(callback)(
-              absl::FailedPreconditionError("the store refused: " + response->error()));
+          return std::move(callback)(errors::Refusal("the store refused: ", response->error()));
         }
         std::move(callback)(HistoryOf(services->codec(), key, response->info()));
       });

@@ -7,6 +7,7 @@
 #include "client/sdk/txn/failure.h"
 #include "client/sdk/txn/lock_resolver.h"
 #include "client/sdk/txn/write_buffer.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::client::txn {
 namespace {
@@ -68,7 +69,7 @@ class Locker final : public TxnFanout<&StoreConnection::KvPessimisticLock> {
       return part.Done(std::move(status));
     }
     const kvrpcpb::KeyError& error = response.errors(0);
-    if (part.size() > 1 && error.abort().starts_with("AnswerTooLarge")) {
+    if (part.size() > 1 && errors::Is(error.abort(), errors::kAnswerTooLarge)) {
       part.LimitKeys(part.size() / 2);
       return part.Resend();
     }

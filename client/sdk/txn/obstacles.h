@@ -3,6 +3,7 @@
 #define FLOTILLA_CLIENT_SDK_TXN_OBSTACLES_H_
 
 #include "client/sdk/txn/services.h"
+#include "common/errors/errors.h"
 #include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::client::txn {
@@ -26,8 +27,8 @@ struct Obstacles {
     }
   }
   bool is_too_large() const {
-    return error != nullptr && (error->abort().starts_with("AnswerTooLarge") ||
-                                error->abort().starts_with("ScanTooLarge"));
+    return error != nullptr && (errors::Is(error->abort(), errors::kAnswerTooLarge) ||
+                                errors::Is(error->abort(), errors::kScanTooLarge));
   }
 
   Locks locks;

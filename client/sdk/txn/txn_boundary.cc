@@ -19,6 +19,7 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::client::txn {
 namespace {
@@ -51,6 +52,10 @@ class Reply {
     answer.is_undetermined = internal::IsUndetermined(status);
     answer.message = {status.message().data(), status.message().size()};
     answer.error = internal::View(error);
+    const std::string name(status.GetPayload(errors::kNameMark).value_or(absl::Cord()));
+    const boundary::Pair payload = internal::PairOf(errors::kNameMark, name);
+    answer.pairs = &payload;
+    answer.pair_count = name.empty() ? 0 : 1;
     Send(answer, status);
   }
   template <typename T>

@@ -5,6 +5,7 @@
 
 #include "client/sdk/txn/failure.h"
 #include "client/sdk/txn/lock_resolver.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::client::txn {
 namespace {
@@ -91,19 +92,17 @@ Reaction TxnOpBase::ReactTo(const errorpb::Error& error) const {
   Reaction reaction = ReactToRegionError(error);
   if (error.has_stale_command()) {
     reaction.maybe_applied = true;
-  } else if (error.message().starts_with("OutcomeUnknown")) {
+  } else if (errors::Is(error.message(), errors::kOutcomeUnknown)) {
     // No retry can tell more. The outcome is unknown only if an earlier attempt may have applied.
-    reaction.error = absl::OutOfRangeError(error.message());
-    reaction.error.SetPayload(
-        internal::kTxnErrorMark,
-        absl::Cord(internal::EncodeTxnError({.kind = TxnError::Kind::kSnapshotTooOld})));
+    reaction.error = WithTxnError(absl::OutOfRangeError(error.message()),
+                                  {.kind = TxnError::Kind::kSnapshotTooOld});
   } else if (error.has_undetermined_result()) {
     reaction.retry = true;
     reaction.backoff = BackoffKind::kRegionMiss;
     reaction.error = absl::UnavailableError(reaction.error.message());
   } else if (error.has_data_is_not_ready()) {
     reaction.repair = Reaction::Repair::kNone;
-  } else if (error.message().find("invalid max_ts update") != std::string::npos) {
+  } else if (errors::Mentions(error.message(), errors::kTimestampAheadWords)) {
     reaction.retry = false;
     reaction.repair = Reaction::Repair::kNone;
     reaction.error = absl::InvalidArgumentError("the timestamp is ahead of PD: " + error.message());

@@ -41,6 +41,8 @@ class BodyBuffer final : public std::streambuf {
 
   // Not OK: the stream ended because the body is incomplete or damaged.
   const absl::Status& status() const { return status_; }
+  // Whether the stream begins like a file that gzip has compressed.
+  bool is_gzip() const { return head_ == "\x1f\x8b"; }
   bool has_long_line() const { return share_.bytes() > 0; }
   // Called when the record that was read last no longer needs a share.
   void EndLine() {
@@ -56,6 +58,7 @@ class BodyBuffer final : public std::streambuf {
     is_at_end_ = !piece.ok() || piece->empty();
     if (is_at_end_) return traits_type::eof();
     piece_ = *std::move(piece);
+    head_.append(piece_, 0, 2 - head_.size());
     line_bytes_ += piece_.size();
     setg(piece_.data(), piece_.data(), piece_.data() + piece_.size());
     return traits_type::to_int_type(piece_.front());
@@ -83,6 +86,7 @@ class BodyBuffer final : public std::streambuf {
   std::optional<http::Inflater> inflater_;
   std::string compressed_;
   std::string piece_;
+  std::string head_;
   // Read since EndLine.
   size_t line_bytes_ = 0;
   bool is_at_end_ = false;
@@ -187,9 +191,7 @@ class Importer {
     const std::string message(FromAbsl(input.message()));
     const bool is_joined =
         reader_->line_number() == 1 && message.find("expected end of input") != std::string::npos;
-    if (message.find("compressed by gzip") != std::string::npos) {
-      return message + ", or send it with Content-Encoding: gzip";
-    }
+    if (body_.is_gzip()) return message + ", or send it with Content-Encoding: gzip";
     return is_joined ? message + " (curl -d drops line breaks: use --data-binary)" : message;
   }
 

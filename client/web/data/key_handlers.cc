@@ -14,6 +14,7 @@
 #include "client/web/data/etag.h"
 #include "client/web/data/handlers.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "flotilla/client/txn_client.h"
 
 namespace flotilla::web::data {
@@ -197,7 +198,7 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
 
   void FailSwap(const absl::Status& status) {
     ApiError error = ToApiError(status);
-    if (absl::IsInvalidArgument(status) && error.message.find("max-entry") != std::string::npos) {
+    if (errors::Is(status, errors::kRaftEntryTooLarge)) {
       error.message += "; a conditional put of a raw key counts the old and the new value together";
     }
     call_->Fail(error);

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "client/query/execution.h"
+#include "client/query/plan.h"
 #include "client/query/sql_list.h"
 #include "client/toolkit/sql_json.h"
 #include "client/web/call.h"
@@ -147,6 +148,9 @@ class QueryService {
     if (absl::IsResourceExhausted(status)) error.status = 400;
     if (const auto offset = sql::OffsetOf(status)) {
       error.details.emplace_back("offset", std::to_string(*offset));
+    }
+    if (const auto field = status.GetPayload(query::kFieldMark)) {
+      error.details.emplace_back("member", QuoteJson(std::string(*field)));
     }
     call.Fail(error);
   }

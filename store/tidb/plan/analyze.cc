@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "store/tidb/codec/datum.h"
 #include "store/tidb/codec/pair_batch.h"
 #include "store/tidb/plan/plan.h"
@@ -322,9 +323,8 @@ class AnalyzePlan final : public Plan {
     if (columns_.has_value()) columns_->Drain();
     if (const auto& error = context_.error()) return absl::InternalError(error->message);
     if (held_bytes() > max_bytes_) {
-      return absl::ResourceExhaustedError(
-          absl::StrCat("ScanTooLarge: the statistics of one region exceed the limit of ",
-                       max_bytes_, " bytes; analyze with a lower SAMPLERATE"));
+      return errors::kScanTooLarge.Status("the statistics of one region exceed the limit of ",
+                                          max_bytes_, " bytes; analyze with a lower SAMPLERATE");
     }
     tipb::AnalyzeMixedResp both;
     if (keys_.has_value()) keys_->Write(both.mutable_index_resp());

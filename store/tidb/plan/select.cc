@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/utf8.h"
+#include "common/errors/errors.h"
 #include "store/tidb/codec/chunk.h"
 #include "store/tidb/codec/datum.h"
 #include "store/tidb/codec/pair_batch.h"
@@ -228,9 +229,8 @@ absl::StatusOr<std::string> SelectPlan::Finish() {
   Drain();
   for (size_t step = 1; step < steps_.size() && !has_failed(); ++step) FlushStep(step);
   if (response_bytes_ > max_bytes_) {
-    return absl::ResourceExhaustedError(
-        absl::StrCat("ScanTooLarge: the result of one region exceeds the limit of ", max_bytes_,
-                     " bytes; set tidb_enable_paging=ON"));
+    return errors::kScanTooLarge.Status("the result of one region exceeds the limit of ",
+                                        max_bytes_, " bytes; set tidb_enable_paging=ON");
   }
   if (const std::optional<SqlError>& error = context_.error()) {
     response_.clear_chunks();

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "store/tidb/codec/datum.h"
 #include "store/tidb/expr/function.h"
 #include "store/tidb/value/number_text.h"
@@ -88,7 +89,7 @@ std::optional<int64_t> NumberOfBytes(std::string_view bytes) {
 }  // namespace
 
 absl::Status NotSupported(const std::string& what) {
-  return absl::InvalidArgumentError(absl::StrCat("Unsupported: ", what, " is not supported"));
+  return errors::kUnsupported.Status(what, " is not supported");
 }
 
 absl::Status ParseMessage(std::string_view bytes, google::protobuf::Message& message) {

@@ -24,10 +24,9 @@ void SetTxnNotFound(std::string_view primary, Timestamp start_ts, kvrpcpb::KeyEr
   error->mutable_txn_not_found()->mutable_primary_key()->assign(primary);
 }
 
-void SetAbort(std::string_view name, Timestamp start_ts, std::string_view problem,
+void SetAbort(const errors::Error& kind, Timestamp start_ts, std::string_view problem,
               std::string_view key, kvrpcpb::KeyError* error) {
-  error->set_abort(absl::StrCat(ToAbsl(name), ": transaction ", start_ts, " ", ToAbsl(problem), " ",
-                                QuotedKey(key)));
+  error->set_abort(kind.Text("transaction ", start_ts, " ", ToAbsl(problem), " ", QuotedKey(key)));
 }
 
 absl::Status CheckTimestamp(std::string_view field, Timestamp timestamp) {
@@ -38,20 +37,17 @@ absl::Status CheckTimestamp(std::string_view field, Timestamp timestamp) {
 
 absl::Status CheckSupported(const kvrpcpb::Mutation& mutation) {
   if (mutation.op() == kvrpcpb::SharedLock || mutation.op() == kvrpcpb::SharedPessimisticLock) {
-    return absl::InvalidArgumentError(
-        "Unsupported: shared locks are not supported; take an exclusive lock");
+    return errors::kUnsupported.Status("shared locks are not supported; take an exclusive lock");
   }
   if (kvrpcpb::Assertion_IsValid(mutation.assertion())) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat("Unsupported: assertion ", mutation.assertion(),
-                                                 " is not supported; use None, Exist or NotExist"));
+  return errors::kUnsupported.Status("assertion ", mutation.assertion(),
+                                     " is not supported; use None, Exist or NotExist");
 }
 
 absl::Status CheckResponseBytes(uint64_t bytes, const ReadLimits& limits) {
   if (bytes <= limits.max_bytes) return absl::OkStatus();
-  // The SDK matches the first word, and asks for less.
-  return absl::ResourceExhaustedError(
-      absl::StrCat("AnswerTooLarge: the response exceeds the limit of ", limits.max_bytes,
-                   " bytes; ask for fewer keys"));
+  return errors::kAnswerTooLarge.Status("the response exceeds the limit of ", limits.max_bytes,
+                                        " bytes; ask for fewer keys");
 }
 
 }  // namespace flotilla::store::txn

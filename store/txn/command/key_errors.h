@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "common/errors/errors.h"
 #include "store/txn/records.h"
 
 namespace flotilla::store::txn {
@@ -23,7 +24,7 @@ struct Conflict {
 void SetConflict(const Conflict& conflict, kvrpcpb::KeyError* error);
 void SetTxnNotFound(std::string_view primary, Timestamp start_ts, kvrpcpb::KeyError* error);
 // Sets `abort` to "NAME: transaction START_TS PROBLEM KEY".
-void SetAbort(std::string_view name, Timestamp start_ts, std::string_view problem,
+void SetAbort(const errors::Error& kind, Timestamp start_ts, std::string_view problem,
               std::string_view key, kvrpcpb::KeyError* error);
 
 // Fails with InvalidArgument for 0 and the maximum, which name no point in time.

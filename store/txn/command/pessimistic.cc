@@ -29,9 +29,9 @@ absl::Status CheckLockRequest(const kvrpcpb::PessimisticLockRequest& request) {
         absl::StrCat("WakeUpModeForceLock takes one key, not ", request.mutations_size()));
   }
   if (!kvrpcpb::PessimisticLockWakeUpMode_IsValid(request.wake_up_mode())) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("Unsupported: wake-up mode ", request.wake_up_mode(),
-                     " is not supported; use WakeUpModeNormal or WakeUpModeForceLock"));
+    return errors::kUnsupported.Status(
+        "wake-up mode ", request.wake_up_mode(),
+        " is not supported; use WakeUpModeNormal or WakeUpModeForceLock");
   }
   for (const kvrpcpb::Mutation& mutation : request.mutations()) {
     RETURN_IF_ERROR(CheckSupported(mutation));
@@ -77,12 +77,12 @@ class PessimisticLocker {
     if (!state_.lock) {
       ASSIGN_OR_RETURN(const bool is_marked, reader_.IsMarked(state_, start_ts));
       if (!is_marked) return true;
-      SetAbort("PessimisticLockRolledBack", start_ts, "was rolled back on key", state_.key,
+      SetAbort(errors::kPessimisticLockRolledBack, start_ts, "was rolled back on key", state_.key,
                response_->add_errors());
     } else if (state_.lock->start_ts != start_ts) {
       FillLockInfo(state_.key, *state_.lock, response_->add_errors()->mutable_locked());
     } else if (state_.lock->kind != Kind::kPessimistic) {
-      SetAbort("LockTypeNotMatch", start_ts, "has already prewritten key", state_.key,
+      SetAbort(errors::kLockTypeNotMatch, start_ts, "has already prewritten key", state_.key,
                response_->add_errors());
     }
     return response_->errors_size() == 0;

@@ -46,9 +46,8 @@ absl::Status CheckPrewrite(const PrewriteRequest& request) {
     return absl::InvalidArgumentError("prewrite needs a primary_lock");
   }
   if (!kvrpcpb::AssertionLevel_IsValid(request.assertion_level())) {
-    return absl::InvalidArgumentError(absl::StrCat("Unsupported: assertion level ",
-                                                   request.assertion_level(),
-                                                   " is not supported; use Off, Fast or Strict"));
+    return errors::kUnsupported.Status("assertion level ", request.assertion_level(),
+                                       " is not supported; use Off, Fast or Strict");
   }
   if (request.for_update_ts() != 0) {
     RETURN_IF_ERROR(CheckTimestamp("for_update_ts", request.for_update_ts()));
@@ -159,8 +158,8 @@ class Prewriter {
 
   absl::StatusOr<bool> CheckOwnLock(const Key& key) {
     if (!IsPessimistic()) {
-      SetAbort("LockTypeNotMatch", start_ts_, "is optimistic but has a pessimistic lock on key",
-               key.state.key, OnlyError());
+      SetAbort(errors::kLockTypeNotMatch, start_ts_,
+               "is optimistic but has a pessimistic lock on key", key.state.key, OnlyError());
       return false;
     }
     if (key.action == PrewriteRequest::DO_PESSIMISTIC_CHECK && key.expected_for_update_ts &&
@@ -215,7 +214,7 @@ class Prewriter {
   }
 
   bool FailLockLost(const Key& key) {
-    SetAbort("PessimisticLockNotFound", start_ts_, "does not hold the lock it needs on key",
+    SetAbort(errors::kPessimisticLockNotFound, start_ts_, "does not hold the lock it needs on key",
              key.state.key, OnlyError());
     return false;
   }

@@ -16,7 +16,7 @@ namespace {
 absl::StatusOr<bool> CommitKey(Reader& reader, KeyState& state, Timestamp start_ts,
                                Timestamp commit_ts, kvrpcpb::KeyError& error, Writes* writes) {
   if (commit_ts <= start_ts) {
-    SetAbort("InvalidTxnTso", start_ts,
+    SetAbort(errors::kInvalidTxnTso, start_ts,
              absl::StrCat("must commit above its start, not at ", commit_ts, ", on key"), state.key,
              &error);
     return false;
@@ -46,9 +46,9 @@ absl::StatusOr<bool> CommitKey(Reader& reader, KeyState& state, Timestamp start_
   ASSIGN_OR_RETURN(const Timestamp committed_ts, reader.CommitTsOf(state, start_ts));
   if (committed_ts != 0) return true;
   error.mutable_txn_lock_not_found()->mutable_key()->assign(state.key);
-  error.set_retryable(absl::StrCat("TxnLockNotFound: transaction ", start_ts,
-                                   " has no lock on key ", QuotedKey(state.key),
-                                   "; it may have expired and been rolled back"));
+  error.set_retryable(errors::kTxnLockNotFound.Text("transaction ", start_ts,
+                                                    " has no lock on key ", QuotedKey(state.key),
+                                                    "; it may have expired and been rolled back"));
   return false;
 }
 
@@ -61,7 +61,7 @@ absl::StatusOr<bool> RollBackUnlessCommitted(Reader& reader, KeyState& state, Ti
     RETURN_IF_ERROR(reader.LoadNewest(state));
     ASSIGN_OR_RETURN(const Timestamp commit_ts, reader.CommitTsOf(state, start_ts));
     if (commit_ts != 0) {
-      SetAbort("Committed", start_ts,
+      SetAbort(errors::kCommitted, start_ts,
                absl::StrCat("cannot be rolled back: it committed at ", commit_ts, " on key"),
                state.key, &error);
       return false;

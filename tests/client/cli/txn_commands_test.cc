@@ -327,5 +327,12 @@ TEST_F(TxnCliTest, BankNoticesALostAccount) {
   EXPECT_THAT(result.err, HasSubstr("2 accounts held 20 before the run, 1 hold"));
 }
 
+// The name of the store's error has to cross the boundary of the client library.
+TEST_F(TxnCliTest, LockShowLeavesOutVersionsThatExceedAnAnswer) {
+  for (int i = 0; i < 3; ++i) Given({"a"}, std::string(100, 'v'));
+  world_.max_answer_bytes = 150;
+  EXPECT_THAT(Run({"lock", "show", "a"}).out, HasSubstr("the versions are not listed"));
+}
+
 }  // namespace
 }  // namespace flotilla::cli

@@ -186,6 +186,13 @@ class FakeConnection final : public StoreConnection {
     });
   }
 
+  // The rows are not stored.
+  void Import(const backup::v1::ImportRequest& request, backup::v1::ImportResponse* response,
+              env::Instant, rpc::Done done) override {
+    Serve("Import", request, response, {request.key_prefix(), After(request.key_prefix())}, done,
+          [](Data&) {});
+  }
+
   void GroupGet(const group::v1::GetRequest& request, group::v1::GetResponse* response,
                 env::Instant, rpc::Done done) override {
     const auto [first, last] = std::minmax_element(request.keys().begin(), request.keys().end());

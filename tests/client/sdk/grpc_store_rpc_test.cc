@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/errors/errors.h"
 #include "common/rpc/stream_queue.h"
 #include "tests/common/rpc/loopback.h"
 #include "tikv/tikvpb.pb.h"
@@ -303,6 +304,7 @@ TEST_P(GrpcStoreRpcTest, AWriteOverTheStoresLimitIsNotSentAndDisturbsNoOther) {
   const absl::Status status = Call(*store, &StoreConnection::RawPut, Put(65 << 20));
   EXPECT_TRUE(absl::IsInvalidArgument(status)) << status;
   EXPECT_TRUE(rpc::WasNotExecuted(status));
+  EXPECT_TRUE(errors::Is(status, errors::kRaftEntryTooLarge));
   EXPECT_THAT(std::string(status.message()), HasSubstr("68157"));
   EXPECT_THAT(std::string(status.message()), HasSubstr("limit is 20971520"));
   EXPECT_EQ(api_.put_bytes(), size_t{15} << 20);

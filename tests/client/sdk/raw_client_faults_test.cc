@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/errors/errors.h"
 #include "tests/client/sdk/client_harness.h"
 
 namespace flotilla::client {
@@ -180,6 +181,23 @@ TEST_F(FaultsTest, FinalArmsFailAtOnce) {
   cluster().AddScript(0, flashback);
   EXPECT_TRUE(absl::IsFailedPrecondition(harness_.Put("k", "new")));
   EXPECT_EQ(cluster().requests().size(), 2u);
+}
+
+TEST_F(FaultsTest, FinalArmsHaveNames) {
+  const auto refused = [this](const errorpb::Error& error) {
+    cluster().AddScript(0, error);
+    return harness_.Put("k", "new");
+  };
+  errorpb::Error error;
+  error.mutable_flashbackinprogress();
+  EXPECT_TRUE(errors::Is(refused(error), errors::kFlashbackInProgress));
+  error.Clear();
+  error.mutable_raft_entry_too_large()->set_entry_size(9'000'000);
+  EXPECT_TRUE(errors::Is(refused(error), errors::kRaftEntryTooLarge));
+  // Without a size, the arm stands for the error in its message.
+  error.mutable_raft_entry_too_large()->clear_entry_size();
+  error.set_message("KeyspaceDeleted: keyspace 7 was deleted");
+  EXPECT_TRUE(errors::Is(refused(error), errors::kKeyspaceDeleted));
 }
 
 TEST_F(FaultsTest, TheUndeterminedArmIsUndetermined) {

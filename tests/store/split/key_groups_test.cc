@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "common/errors/errors.h"
 #include "store/split/load_splitter.h"
 #include "tests/store/fake_pd.h"
 #include "tests/store/kv/direct_region.h"
@@ -39,7 +40,7 @@ TEST_F(KeyGroupsTest, OnlyKeysInsideAGroupAreRefused) {
                      Key(2, "a::b"), Key(1, "a::b", 'x')})
                   .ok());
   const absl::Status inside = Check({Key(0, "a"), Key(1, "a::b::")});
-  EXPECT_TRUE(KeyGroups::IsInsideGroup(inside));
+  EXPECT_TRUE(errors::Is(inside, errors::kSplitInsideGroup));
   EXPECT_THAT(inside.ToString(), ::testing::HasSubstr("split at \"a::\""));
   EXPECT_EQ(groups_.BoundaryBefore(Key(1, "a::b::")), Key(1, "a::"));
 }
@@ -50,7 +51,8 @@ TEST_F(KeyGroupsTest, NoSplitPassesWithoutKnowingTheKeyspace) {
   pd_.down = absl::OkStatus();
   EXPECT_TRUE(Check({Key(2, "a::b")}).ok());
   pd_.keyspaces[2] = pd_.keyspaces[1];
-  EXPECT_TRUE(KeyGroups::IsInsideGroup(Check({Key(2, "a::b")}))) << "it was created since";
+  EXPECT_TRUE(errors::Is(Check({Key(2, "a::b")}), errors::kSplitInsideGroup))
+      << "it was created since";
 }
 
 TEST_F(KeyGroupsTest, LoadIsDividedBetweenGroups) {

@@ -83,7 +83,7 @@ async function runQuery(post, { mode, keyspace }) {
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     const { message, details } = error;
-    const control = controls.find(({ name }) => message.startsWith(`${name}: `));
+    const control = controls.find(({ name }) => name === details.member);
     if (!control) throw error;
     return errorAt(message, control, texts[control.name], Number(details.offset || 0));
   }

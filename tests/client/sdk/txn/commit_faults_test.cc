@@ -151,6 +151,18 @@ TEST_F(CommitFaultTest, Scenario36OnlyAnInvalidTimestampIsFinal) {
   EXPECT_TRUE(absl::IsInvalidArgument(Get(Begin(), "a").status()));
 }
 
+TEST_F(CommitFaultTest, AKeyInAMessageIsNotTakenForALostLock) {
+  const auto refused = [this](const char* message) {
+    kvrpcpb::KeyError error;
+    error.set_abort(message);
+    world_.Inject("Prewrite", {.key_error = error});
+    return Write({"a"}, "1").status();
+  };
+  EXPECT_FALSE(IsLockLost(refused("LockTypeNotMatch: transaction 1 on key \"RolledBack\"")));
+  EXPECT_TRUE(IsLockLost(refused("PessimisticLockNotFound: transaction 1 on key \"a\"")));
+  EXPECT_TRUE(IsLockLost(refused("Txn(Mvcc(PessimisticLockNotFound { start_ts: 1 }))")));
+}
+
 TEST_F(CommitFaultTest, AReaderReadsAgainIfGarbageCollectionHasPassedTheLockItMet) {
   world_.Inject("Commit", Crashing(Loss::kNone));
   ASSERT_TRUE(Write({"a", "n"}, "1", kTwoPhase).ok());

@@ -16,6 +16,7 @@
 #include "client/web/data/json_thread.h"
 #include "client/web/sql/routes.h"
 #include "common/pdclient/waiter.h"
+#include "tests/client/fake/oversized_write.h"
 #include "tests/client/web/test_server.h"
 #include "tests/common/rpc/raw_connection.h"
 #include "tests/common/rpc/tls_client.h"
@@ -108,6 +109,16 @@ TEST_F(DataRoutesTest, AWriteBetweenCheckAndSwapIsOverwrittenIfThePreconditionSt
   ScriptAfter(1, Overwrite("k", "theirs"));
   EXPECT_EQ(server_.Send("PUT", "/raw/k", "mine", {{"If-Match", "*"}}).status, 204);
   EXPECT_EQ(Get("k"), "mine");
+}
+
+TEST_F(DataRoutesTest, AnOversizedSwapIsExplainedWhereverItIsRefused) {
+  Put("k", "old");
+  for (const Script& refusal : client::testing::OversizedWrites()) {
+    ScriptAfter(1, refusal);
+    const Reply reply = server_.Send("PUT", "/raw/k", "mine", IfMatch("old"));
+    EXPECT_EQ(reply.status, 400);
+    EXPECT_THAT(reply.ErrorMessage(), HasSubstr("counts the old and the new value together"));
+  }
 }
 
 TEST_F(DataRoutesTest, SwapAttemptsAreBounded) {

@@ -99,6 +99,7 @@ struct TxnAnswer {
   Bytes message;
   // An encoded TxnError, or empty.
   Bytes error;
+  // Rows; after a failure, further payloads of the status under their type URLs.
   const Pair* pairs = nullptr;
   size_t pair_count = 0;
   const TxnRecord* records = nullptr;

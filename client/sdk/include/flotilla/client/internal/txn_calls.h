@@ -73,6 +73,9 @@ inline absl::Status StatusIn(const TxnAnswer& answer) {
   if (answer.is_undetermined) return Undetermined(Copy(answer.message));
   absl::Status status(static_cast<absl::StatusCode>(answer.code), Copy(answer.message));
   if (answer.error.size > 0) status.SetPayload(kTxnErrorMark, absl::Cord(Copy(answer.error)));
+  for (size_t i = 0; i < answer.pair_count; ++i) {
+    status.SetPayload(Copy(answer.pairs[i].key), absl::Cord(Copy(answer.pairs[i].value)));
+  }
   return status;
 }
 

@@ -1,0 +1,32 @@
+// How a restore sends its rows, against the fake cluster.
+#include <gtest/gtest.h>
+
+#include "client/backup/cluster_keys.h"
+#include "tests/client/cli/cli_harness.h"
+#include "tests/client/fake/oversized_write.h"
+
+namespace flotilla::cli {
+namespace {
+
+TEST(RestoreRowsTest, AnOversizedWriteIsDividedWhereverItIsRefused) {
+  testing::CliHarness cli(client::KeyCodec::V1());
+  const client::SessionFactory open = [&cli](const client::ClientOptions& options) {
+    return std::make_unique<testing::FakeSession>(&cli.cluster(), options, &cli.probe(), nullptr);
+  };
+  const auto keys =
+      backup::ClusterKeys::Open({open, {}}, "", /*is_transactional=*/false, 0).value();
+  const std::string value(100'000, 'v');
+  const std::vector<backup::Row> rows = {{"a", value}, {"b", value}};
+  for (const client::testing::Script& refusal : client::testing::OversizedWrites()) {
+    cli.cluster().ClearRequests();
+    cli.cluster().AddScript(0, refusal);
+    EXPECT_EQ(keys->Import(rows, {}), absl::OkStatus());
+    EXPECT_EQ(cli.cluster().requests().size(), 3u) << "both rows, then each alone";
+    // A single row cannot be divided.
+    cli.cluster().AddScript(0, refusal);
+    EXPECT_TRUE(absl::IsInvalidArgument(keys->Import(std::span(rows).first(1), {})));
+  }
+}
+
+}  // namespace
+}  // namespace flotilla::cli
