@@ -274,7 +274,8 @@ absl::Status Pd::Impl::OpenEngines() {
   log.segments.salt = env::Random(env::Random::SystemSeed()).Next();
   // PD of release 0.2.0 cannot read segments, so the directory must refuse that release first.
   log.may_migrate = [this] {
-    return replica_ && replica_->members().FloorOf(configured_.self().id) >= kRelease0_3;
+    return replica_ &&
+           replica_->members().FloorOf(configured_.self().id).Has(features::kPdLogSegments);
   };
   ASSIGN_OR_RETURN(storage_.log_engine, raftlog::MigratingLogEngine::Open(
                                             &files_, &clock_, storage_.dir->log_path(), log));

@@ -8,7 +8,6 @@
 #include <chrono>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/mutex.h"
@@ -322,8 +321,7 @@ absl::Status Store::Impl::OpenEngines() {
   data.metrics = &base_.metrics;
   data.fail_stop = &base_.fail_stop;
   data.on_exported = [pace = storage_.export_pace.get()](uint64_t bytes) { pace->OnDone(bytes); };
-  ASSIGN_OR_RETURN(storage_.engine,
-                   engine::RocksKvEngine::Open(absl::StrCat(config_.data_dir, "/data"), data));
+  ASSIGN_OR_RETURN(storage_.engine, engine::RocksKvEngine::Open(config_.data_dir + "/data", data));
   storage_.reclaimer = std::make_unique<engine::SpaceReclaimer>(
       storage_.engine.get(), &base_.clock, data.garbage_bytes,
       [disk = storage_.disk.get()] { return disk->room_to_leave(); });
@@ -335,7 +333,8 @@ absl::Status Store::Impl::OpenEngines() {
   log.rocks.fail_stop = log.segments.fail_stop = &base_.fail_stop;
   log.segments.salt = base_.random.Fork("salt").Next();
   log.may_migrate = [this] {
-    return (core_ ? core_->cluster_version().Get() : AskClusterVersion(base_.pd)) >= kRelease0_2;
+    const Release version = core_ ? core_->cluster_version().Get() : AskClusterVersion(base_.pd);
+    return version.Has(features::kStoreLogSegments);
   };
   ASSIGN_OR_RETURN(storage_.log_engine,
                    raftlog::MigratingLogEngine::Open(&base_.files, &base_.clock,

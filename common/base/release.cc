@@ -26,4 +26,15 @@ std::string Release::ToString() const {
   return absl::StrCat(number_ >> 32, ".", (number_ >> 16) & 0xffff, ".", number_ & 0xffff);
 }
 
+absl::Status Release::Check(const Feature& feature) const {
+  return Has(feature) ? absl::OkStatus() : feature.Refusal();
+}
+
+absl::Status Feature::Refusal() const {
+  return absl::FailedPreconditionError(
+      absl::StrCat("cluster version ", release.ToString(), " is required for ", description,
+                   ": upgrade all PD members and stores first (`flotilla status` shows what holds "
+                   "the version back)"));
+}
+
 }  // namespace flotilla

@@ -1,4 +1,5 @@
 // A release of Flotilla, such as 0.2.0: what servers report of themselves and are compared by.
+// And the features that wait until the cluster version is that of their release.
 #ifndef FLOTILLA_COMMON_BASE_RELEASE_H_
 #define FLOTILLA_COMMON_BASE_RELEASE_H_
 
@@ -8,7 +9,11 @@
 #include <string>
 #include <string_view>
 
+#include "absl/status/status.h"
+
 namespace flotilla {
+
+struct Feature;
 
 class Release {
  public:
@@ -21,6 +26,11 @@ class Release {
 
   // The first release of its line: 0.2.0 of 0.2.3. Patch releases share log entries and formats.
   constexpr Release Line() const { return Release(number_ & ~uint64_t{0xffff}); }
+
+  // Whether this cluster version allows `feature`.
+  constexpr bool Has(const Feature& feature) const;
+  // The feature's refusal if it does not.
+  absl::Status Check(const Feature& feature) const;
 
   constexpr auto operator<=>(const Release&) const = default;
 
@@ -35,6 +45,46 @@ class Release {
 inline constexpr Release kRelease0_1{0, 1, 0};
 inline constexpr Release kRelease0_2{0, 2, 0};
 inline constexpr Release kRelease0_3{0, 3, 0};
+
+struct Feature {
+  // FailedPrecondition, with the cluster version that is needed and the remedy.
+  absl::Status Refusal() const;
+
+  Release release;
+  // For refusals, and for the list that tests/tidy/tables.py writes into the manual.
+  const char* description;
+};
+
+constexpr bool Release::Has(const Feature& feature) const { return *this >= feature.release; }
+
+namespace features {
+
+inline constexpr Feature kTransactions{kRelease0_2, "transactions"};
+inline constexpr Feature kImports{kRelease0_2, "TiDB's bulk imports"};
+inline constexpr Feature kGc{kRelease0_2, "garbage collection"};
+inline constexpr Feature kKeyGroups{kRelease0_2, "key groups"};
+inline constexpr Feature kStoreLogSegments{kRelease0_2, "log segments in stores"};
+inline constexpr Feature kExpirySweeps{kRelease0_2, "the removal of expired keys"};
+inline constexpr Feature kKeyspaceDeletion{kRelease0_2, "the deletion of keyspaces"};
+inline constexpr Feature kAuditLog{kRelease0_2, "the audit log"};
+inline constexpr Feature kStoreOptions{kRelease0_2, "options of stores in PD"};
+inline constexpr Feature kTemporaryOptions{kRelease0_2, "temporary options"};
+inline constexpr Feature kHiddenTombstones{kRelease0_2, "hidden tombstones"};
+inline constexpr Feature kRegionLabels{kRelease0_2, "region labels"};
+inline constexpr Feature kExternalTimestamp{kRelease0_2, "the external timestamp"};
+inline constexpr Feature kSharedKeyChanges{kRelease0_2, "deletions and batches of shared keys"};
+
+inline constexpr Feature kFeeds{kRelease0_3, "feeds"};
+inline constexpr Feature kHistory{kRelease0_3, "keyspaces with history"};
+inline constexpr Feature kRestores{kRelease0_3, "restores"};
+inline constexpr Feature kBackupJobs{kRelease0_3, "backup schedules and mirrors"};
+inline constexpr Feature kGcYielding{kRelease0_3, "GC that yields to applications"};
+inline constexpr Feature kBarrierCallers{kRelease0_3, "the callers of GC barriers"};
+inline constexpr Feature kPdLogSegments{kRelease0_3, "log segments in PD"};
+inline constexpr Feature kRuleGroups{kRelease0_3, "rule groups"};
+inline constexpr Feature kEtcdCommands{kRelease0_3, "etcd's writes other than a plain Put"};
+
+}  // namespace features
 
 }  // namespace flotilla
 

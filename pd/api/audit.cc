@@ -62,7 +62,7 @@ void ProposeAudited(MetaStore* store, Term term, meta::v1::Command command,
   if (command.audit().changes().empty()) command.clear_audit();
   const std::string audited = command.has_audit() ? AuditText(command.audit()) : "";
   // Older members would not record it, and their state would diverge.
-  if (!audited.empty() && !store->MayPropose(kAuditCommandLevel)) command.clear_audit();
+  if (!audited.empty() && !store->MayPropose(features::kAuditLog)) command.clear_audit();
   store->Propose(
       term, std::move(command),
       [audited, callback = std::move(callback)](absl::StatusOr<meta::v1::Result> result) mutable {
@@ -75,7 +75,7 @@ void RecordAudit(MetaStore* store, const LeaderState& state, audit::v1::Entry en
                  absl::AnyInvocable<void() &&> then) {
   if (entry.changes().empty()) return std::move(then)();
   LOG_INFO("audit: {}", AuditText(entry));
-  if (!store->MayPropose(kAuditCommandLevel)) return std::move(then)();
+  if (!store->MayPropose(features::kAuditLog)) return std::move(then)();
   meta::v1::Command command;
   command.mutable_record_audit();
   *command.mutable_audit() = std::move(entry);

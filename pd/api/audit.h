@@ -67,16 +67,6 @@ class AuditApi {
 
 // A handler's command: proposed in the leader's term, its refusal returned in the response.
 
-// FailedPrecondition while commands of that level (member.h) may not be proposed; `what` needs
-// them.
-inline absl::Status CheckMayPropose(const MetaStore& store, uint32_t command_level,
-                                    absl::string_view what) {
-  if (store.MayPropose(command_level)) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrCat("the cluster's version does not allow ", what,
-                   " yet: upgrade all PD members and stores first (`flotilla status`)"));
-}
-
 // Runs `on_result(const meta::v1::Result&)`, which fills the response, once the command is durable
 // and applied, and then answers OK; on failure answers by FinishWithError. The command is moved,
 // which the check does not see in a template.

@@ -28,10 +28,7 @@ void BackupJobsApi::ChangeJobs(const backup::v1::ChangeJobsRequest& request,
   if (state == nullptr) return;
   const backup::v1::JobsChange& change = request.change();
   absl::Status status = CheckJobsChange(change);
-  if (status.ok() && state->version.load() < kRelease0_3) {
-    status = absl::FailedPreconditionError(
-        "PD keeps schedules and mirrors from cluster version 0.3.0 on; see `flotilla status`");
-  }
+  status.Update(state->version.load().Check(features::kBackupJobs));
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   *command.mutable_change_backup_jobs() = change;

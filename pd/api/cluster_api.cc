@@ -303,7 +303,7 @@ void StoreRegistryApi::Sync(const registry::v1::SyncRequest& request,
   state->hot_keys.OnReport(request);
   state->spare_cpu.OnReport(StoreId(request.store_id()), !request.lacks_cpu());
   response->set_others_lack_cpu(!state->spare_cpu.AnyBesides(StoreId(request.store_id())));
-  if (state->version.load() >= kRelease0_2) {
+  if (state->version.load().Has(features::kGc)) {
     state->gc.OnReport(StoreId(request.store_id()), request.gc());
     const meta::v1::GcState points = MustRead(store_->reader().Gc());
     state->gc_readers.OnReport(StoreId(request.store_id()), request.gc(), points.txn_safe_point());

@@ -64,7 +64,7 @@ void FillBarrier(const LeaderState& state, const pdpb::RequestHeader& caller, co
   barrier->set_barrier_id(id);
   barrier->set_barrier_ts(ts);
   barrier->set_expires_at_ms(expires_at_ms);
-  if (state.version.load() >= kRelease0_3) barrier->set_caller(CallerText(caller));
+  if (state.version.load().Has(features::kBarrierCallers)) barrier->set_caller(CallerText(caller));
 }
 
 // The service that holds the transaction safe point where it is: a barrier just there, else GC.
@@ -92,11 +92,7 @@ bool EndsRoundOfTidb(const MetaReader& reader, uint64_t target) {
 }
 
 absl::Status CheckRun(const LeaderState& state, const gc::v1::RunRequest& request) {
-  if (state.version.load() < kRelease0_2) {
-    return absl::FailedPreconditionError(
-        "garbage collection needs the cluster version 0.2.0: upgrade all PD members and stores "
-        "first (`flotilla status`)");
-  }
+  RETURN_IF_ERROR(state.version.load().Check(features::kGc));
   const auto min_ms = static_cast<uint64_t>(env::Millis(GcConfig::kMinRetention));
   const auto max_ms = static_cast<uint64_t>(env::Millis(GcConfig::kMaxRetention));
   const uint64_t retention_ms = request.retention_ms();

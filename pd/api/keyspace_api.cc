@@ -72,10 +72,7 @@ absl::Status CheckHistory(const google::protobuf::Map<std::string, std::string>&
   if (config.contains("partitioning") && config.at("partitioning") != "range") {
     return absl::InvalidArgumentError("a keyspace with history must be partitioned by range");
   }
-  if (version >= kRelease0_3) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      "a keyspace with history needs cluster version 0.3.0; `flotilla status` shows what holds the "
-      "version back");
+  return version.Check(features::kHistory);
 }
 
 }  // namespace
@@ -143,12 +140,9 @@ void KeyspaceApi::CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& requ
   absl::Status status = CheckKeyspaceName(request.name());
   if (status.ok()) status = CheckConfig(request.config());
   if (status.ok()) status = CheckHistory(request.config(), state->version.load());
-  if (status.ok() && request.config().contains(kGroupSeparatorEntry) &&
-      state->version.load() < kRelease0_2) {
-    status = absl::FailedPreconditionError(
-        "a keyspace with groups needs cluster version 0.2.0, because older stores would split "
-        "them; "
-        "`flotilla status` shows what holds the version back");
+  // Older stores would split the groups.
+  if (request.config().contains(kGroupSeparatorEntry)) {
+    status.Update(state->version.load().Check(features::kKeyGroups));
   }
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
@@ -171,8 +165,7 @@ void KeyspaceApi::CreateKeyspace(const keyspace::v1::CreateKeyspaceRequest& requ
 // A store of version 0.1.0 does not ask which keyspaces were deleted, and would continue to serve
 // them.
 absl::Status KeyspaceApi::CheckMayDelete(const LeaderState& state) const {
-  RETURN_IF_ERROR(
-      CheckMayPropose(*store_, kDeleteKeyspaceCommandLevel, "the deletion of keyspaces"));
+  RETURN_IF_ERROR(store_->CheckMayPropose(features::kKeyspaceDeletion));
   for (const StoreInfo& store : state.cluster.Stores()) {
     if (store.IsTombstone() || store.meta.physically_destroyed()) continue;
     if (!store.meta.git_hash().empty()) continue;

@@ -381,12 +381,8 @@ void PolicyApi::SetRuleBundles(const meta::v1::SetRuleBundlesRequest& request,
     if (entry.ok()) state->directive_source.Refresh();
     return FinishWithError(entry.status(), response->mutable_header(), std::move(done));
   }
-  if (state->version.load() < kRelease0_3) {
-    return FinishWithError(
-        absl::FailedPreconditionError("rule groups need the cluster version 0.3.0: upgrade all PD "
-                                      "members and stores first (`flotilla status`)"),
-        response->mutable_header(), std::move(done));
-  }
+  const absl::Status status = state->version.load().Check(features::kRuleGroups);
+  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   *command.mutable_set_rule_bundles() = request.change();
   *command.mutable_audit() = *std::move(entry);
@@ -397,7 +393,7 @@ void PolicyApi::SetRegionLabels(const steering::v1::SetRegionLabelsRequest& requ
                                 steering::v1::SetRegionLabelsResponse* response, rpc::Done done) {
   const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
-  const absl::Status status = CheckMayPropose(*store_, kRegionLabelsCommandLevel, "region labels");
+  const absl::Status status = store_->CheckMayPropose(features::kRegionLabels);
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   const auto before = store_->reader().RegionLabels();
   if (!before.ok()) return std::move(done)(before.status());
@@ -434,7 +430,7 @@ absl::Status PolicyApi::CheckSetting(const steering::v1::SetOptionsRequest& requ
   const bool has_stores = std::any_of(request.values().begin(), request.values().end(),
                                       [](const auto& one) { return IsStoreOption(one.first); });
   if (has_stores) {
-    RETURN_IF_ERROR(CheckMayPropose(*store_, kStoreOptionsCommandLevel, "options of stores"));
+    RETURN_IF_ERROR(store_->CheckMayPropose(features::kStoreOptions));
   }
   if (!request.has_ttl_seconds()) {
     ASSIGN_OR_RETURN(const auto temporary, store_->reader().TemporaryOptions());
@@ -457,7 +453,7 @@ absl::Status PolicyApi::CheckSetting(const steering::v1::SetOptionsRequest& requ
     return absl::InvalidArgumentError(absl::StrCat("a time to live of ", request.ttl_seconds(),
                                                    " s, at most ", kMaxPauseSeconds));
   }
-  return CheckMayPropose(*store_, kTemporaryOptionsCommandLevel, "temporary options");
+  return store_->CheckMayPropose(features::kTemporaryOptions);
 }
 
 void PolicyApi::SetOptions(const steering::v1::SetOptionsRequest& request,

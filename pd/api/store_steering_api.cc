@@ -153,9 +153,8 @@ void StoreSteeringApi::UpdateStore(const steering::v1::UpdateStoreRequest& reque
   const StoreInfo known = state->cluster.GetStore(id).value_or(StoreInfo());
   absl::Status status = CheckUpdate(request, known.settings.labels);
   if (status.ok() && request.has_hidden()) {
-    status = known.IsTombstone()
-                 ? CheckMayPropose(*store_, kHideStoreCommandLevel, "hidden tombstones")
-                 : absl::FailedPreconditionError("only a tombstone can be hidden");
+    status = known.IsTombstone() ? store_->CheckMayPropose(features::kHiddenTombstones)
+                                 : absl::FailedPreconditionError("only a tombstone can be hidden");
   }
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;

@@ -52,8 +52,7 @@ void ExternalTimestampApi::SetExternalTimestamp(const pdextra::SetExternalTimest
                                                 rpc::Done done) {
   auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
-  const absl::Status status =
-      CheckMayPropose(*store_, kExternalTimestampCommandLevel, "the external timestamp");
+  const absl::Status status = store_->CheckMayPropose(features::kExternalTimestamp);
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   TsoOracle& tso = *state->tso;
   tso.Allocate(1, [this, state = std::move(state), asked = request.timestamp(), response,

@@ -101,7 +101,7 @@ void EtcdApi::Put(const etcdserverpb::PutRequest& request, etcdserverpb::PutResp
   const bool is_plain = request.lease() == 0 && !request.prev_kv() && !request.ignore_value() &&
                         !request.ignore_lease();
   const auto needs_old_way = [this, is_plain] {
-    return is_plain && VersionOf(MustRead(keys_->reader().Cluster())) < kRelease0_3;
+    return is_plain && !VersionOf(MustRead(keys_->reader().Cluster())).Has(features::kEtcdCommands);
   };
   auto put = [this, &request, response, needs_old_way, came = keys_->clock().Now(),
               done = std::move(done)](absl::Status synced) mutable {

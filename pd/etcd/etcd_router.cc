@@ -25,9 +25,7 @@ EtcdAnswer Hindered(EtcdAnswer::Obstacle obstacle) {
 
 absl::Status StatusOfObstacle(EtcdAnswer::Obstacle obstacle) {
   if (obstacle == EtcdAnswer::NOT_LEADER) return absl::UnavailableError("etcdserver: no leader");
-  return absl::FailedPreconditionError(
-      "etcd's leases, transactions and deletions need the cluster version 0.3.0: upgrade all PD "
-      "members and stores first (`flotilla status`)");
+  return features::kEtcdCommands.Refusal();
 }
 
 absl::Status OutcomeUnknown() {
@@ -146,7 +144,7 @@ void EtcdRouter::Execute(const EtcdCall& call, OnAnswer done) {
   const std::shared_ptr<LeaderState> state = keys_->leadership().Current();
   if (state == nullptr) return std::move(done)(Hindered(EtcdAnswer::NOT_LEADER));
   if (!call.has_command()) return std::move(done)(AnswerFromTimers(*state, call));
-  if (state->version.load() < kRelease0_3) {
+  if (!state->version.load().Has(features::kEtcdCommands)) {
     return std::move(done)(Hindered(EtcdAnswer::OLD_CLUSTER_VERSION));
   }
   keys_->Run(state, call.caller(), call.command(),

@@ -94,7 +94,7 @@ absl::StatusOr<meta::v1::EtcdEvents> SharedKeys::Plan(const LeaderState& state,
   const MetaReader reader = store_->reader().Frozen();
   ASSIGN_OR_RETURN(meta::v1::EtcdEvents events, PlanEtcdChanges(reader, changes));
   // From cluster version 0.3.0 on, the command itself applies the quotas.
-  if (state.version.load() < kRelease0_3) {
+  if (!state.version.load().Has(features::kEtcdCommands)) {
     meta::v1::EtcdTotals totals = EtcdTotalsOf(reader);
     RETURN_IF_ERROR(ChargeKeyQuotas(events, &KeyQuota::keys_before_0_3, totals));
   }
@@ -146,16 +146,13 @@ void SharedKeys::Change(const pdpb::RequestHeader& caller, Changes changes, OnCh
   }
   meta::v1::Command command;
   *command.mutable_audit() = DescribeEvents(caller, *planned);
-  if (store_->MayPropose(kChangeEtcdCommandLevel)) {
+  if (store_->MayPropose(features::kSharedKeyChanges)) {
     *command.mutable_change_etcd() = std::move(changes);
   } else if (changes.changes_size() == 1 && !changes.changes(0).deletes()) {
     command.mutable_put_etcd()->set_key(changes.changes(0).key());
     command.mutable_put_etcd()->set_value(changes.changes(0).value());
   } else {
-    return std::move(done)(
-        absl::FailedPreconditionError("writing several keys at a time, or deleting one, needs the "
-                                      "cluster's version 0.2.0: upgrade "
-                                      "all PD members and stores first (`flotilla status`)"));
+    return std::move(done)(features::kSharedKeyChanges.Refusal());
   }
   ProposeAudited(store_, state->term, std::move(command),
                  [done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {

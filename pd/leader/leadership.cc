@@ -30,7 +30,7 @@ void VersionKeeper::Tick(const std::shared_ptr<LeaderState>& state) {
   const Release own = Release::Parse(config::ProductVersion()).value_or(kRelease0_1).Line();
   if (version >= own || !state->directives.Get()->config.raise_cluster_version) return;
   // Also of members whose release is not recorded yet.
-  if (!store_->AllMembersKnow(kClusterVersionCommandLevel)) return;
+  if (!store_->AllMembersKnow(kCommandLevel)) return;
   const Release possible = FindOldest(reader, {own, "this member of PD"}).release.Line();
   if (possible <= version) return;
   if (const absl::Status refused = store_->RefuseOlder(possible); !refused.ok()) {

@@ -66,7 +66,7 @@ absl::Status MoveSafePoint(absl::string_view value, const MetaReader& reader, in
 std::vector<meta::v1::GcBarrier> AllBarriers(const MetaReader& reader) {
   std::vector<meta::v1::GcBarrier> barriers = MustRead(reader.Barriers());
   // Members of release 0.1.0 ignore these keys, and all members must apply a command alike.
-  if (VersionOf(MustRead(reader.Cluster())) < kRelease0_2) return barriers;
+  if (!VersionOf(MustRead(reader.Cluster())).Has(features::kGc)) return barriers;
   const KeyRange range = PrefixRange(kEtcdMinStartPrefix);
   for (const mvccpb::KeyValue& pair : MustRead(reader.EtcdRange(range.start, range.end))) {
     uint64_t start_ts = 0;
@@ -164,7 +164,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::ChangeEtcd& command) {
   meta::v1::Result result;
   meta::v1::EtcdEvents& events = *result.mutable_etcd();
   ASSIGN_OR_RETURN(events, PlanEtcdChanges(*reader_, command));
-  if (VersionOf(Cluster()) < kRelease0_3) {
+  if (!VersionOf(Cluster()).Has(features::kEtcdCommands)) {
     RETURN_IF_ERROR(CheckKeyCount(events, *reader_));
     RETURN_IF_ERROR(WriteEtcd(events));
   } else {
@@ -176,9 +176,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::ChangeEtcd& command) {
 
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::EtcdCommand& command) {
   const meta::v1::ClusterMeta cluster = Cluster();
-  if (VersionOf(cluster) < kRelease0_3) {
-    return absl::FailedPreconditionError("this command needs the cluster version 0.3.0");
-  }
+  RETURN_IF_ERROR(VersionOf(cluster).Check(features::kEtcdCommands));
   meta::v1::EtcdTotals totals = EtcdTotalsOf(*reader_);
   meta::v1::Result result;
   meta::v1::EtcdEvents& events = *result.mutable_etcd();

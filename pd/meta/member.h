@@ -11,22 +11,10 @@
 
 namespace flotilla::pd {
 
-// Raised with each release that adds a replicated command, or a field to one: members apply
-// commands that they do not know as errors, and would come to different states. What a level adds:
-//   1  deletion of keyspaces, the audit log, temporary options, hidden tombstones, region
-//      labels; options of stores, which older leaders take for wrong; deletion of etcd keys,
-//      several of them at a time; the external timestamp; the cluster's version
-// A leader proposes those only once MetaStore::MayPropose says so.
+// Members apply commands that they do not know as errors, and would come to different states. Level
+// 1 has the commands of release 0.2.0, among them the one that raises the cluster's version. Later
+// commands wait for that version as features (common/base/release.h), so the level stays.
 inline constexpr uint32_t kCommandLevel = 1;
-inline constexpr uint32_t kAuditCommandLevel = 1;
-inline constexpr uint32_t kDeleteKeyspaceCommandLevel = 1;
-inline constexpr uint32_t kStoreOptionsCommandLevel = 1;
-inline constexpr uint32_t kTemporaryOptionsCommandLevel = 1;
-inline constexpr uint32_t kHideStoreCommandLevel = 1;
-inline constexpr uint32_t kRegionLabelsCommandLevel = 1;
-inline constexpr uint32_t kChangeEtcdCommandLevel = 1;
-inline constexpr uint32_t kExternalTimestampCommandLevel = 1;
-inline constexpr uint32_t kClusterVersionCommandLevel = 1;
 
 struct Member {
   std::string name;

@@ -297,7 +297,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::DeleteGcBarrier& command
   meta::v1::Result result;
   const std::vector<meta::v1::GcBarrier> barriers = AllBarriers(*reader_);
   if (command.barrier_id().starts_with(kEtcdMinStartPrefix) &&
-      VersionOf(Cluster()) >= kRelease0_2) {
+      VersionOf(Cluster()).Has(features::kGc)) {
     // The key of a server that has stopped may have no lease that would remove it.
     meta::v1::ChangeEtcd deletion;
     deletion.add_changes()->set_key(command.barrier_id());

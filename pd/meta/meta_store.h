@@ -12,6 +12,7 @@
 #include "common/base/ids.h"
 #include "flotilla/pd_meta.pb.h"
 #include "pd/meta/cluster_version.h"
+#include "pd/meta/member.h"
 #include "pd/meta/meta_reader.h"
 
 namespace flotilla::pd {
@@ -36,10 +37,14 @@ class MetaStore {
 
   // Can all members of PD apply commands of this level (kCommandLevel in member.h)?
   virtual bool AllMembersKnow(uint32_t command_level) const = 0;
-  // May they be proposed? Not before the cluster's version is raised: until then a member may be of
-  // an older release, or become one again. It would refuse them, and diverge.
-  bool MayPropose(uint32_t command_level) const {
-    return AllMembersKnow(command_level) && VersionOf(MustRead(reader().Cluster())) >= kRelease0_2;
+  // May the commands of `feature` be proposed? Not before the cluster's version is raised: until
+  // then a member may be of an older release, or become one again. It would refuse them, and
+  // diverge.
+  bool MayPropose(const Feature& feature) const {
+    return AllMembersKnow(kCommandLevel) && VersionOf(MustRead(reader().Cluster())).Has(feature);
+  }
+  absl::Status CheckMayPropose(const Feature& feature) const {
+    return MayPropose(feature) ? absl::OkStatus() : feature.Refusal();
   }
 
   // Ensures that no member of PD can be started with a release older than this one, which must hold

@@ -154,11 +154,7 @@ absl::StatusOr<std::string> BackupApi::FenceCommandFor(const backup::v1::FenceRe
   if (command.fence.covered_size() > kMaxCoveredRanges) {
     return absl::UnavailableError("PD has yet to cut the region into keyspaces and arcs");
   }
-  if (!version_->AtLeast(kRelease0_3)) {
-    if (!version_->IsConfirmed()) return absl::UnavailableError("the cluster version is not known");
-    return absl::InvalidArgumentError(
-        "ClusterVersionTooOld: a restore needs cluster version 0.3.0; see `flotilla status`");
-  }
+  RETURN_IF_ERROR(version_->Check(features::kRestores));
   return EncodeFence(region.version(), command);
 }
 

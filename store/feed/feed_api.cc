@@ -46,13 +46,7 @@ void FeedApi::Bind(rpc::MethodBinder& binder) {
 
 absl::Status FeedApi::Prepare(const feed::v1::ReadRequest& request, TxnRead& read) const {
   // Older stores delete ranges without a record.
-  if (!parts_.cluster_version->AtLeast(kRelease0_3)) {
-    if (!parts_.cluster_version->IsConfirmed()) {
-      return absl::UnavailableError("the cluster version is not known");
-    }
-    return absl::InvalidArgumentError(
-        "ClusterVersionTooOld: feeds need cluster version 0.3.0; see `flotilla status`");
-  }
+  RETURN_IF_ERROR(parts_.cluster_version->Check(features::kFeeds));
   const kvrpcpb::Context& context = request.context();
   if (request.after() > request.version() || request.version() == txn::kMaxTimestamp ||
       context.isolation_level() != kvrpcpb::SI ||

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "common/base/release.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::store {
 
@@ -20,15 +21,24 @@ class ClusterVersion {
   ClusterVersion() = default;
   explicit ClusterVersion(Release release) : active_(release) {}
 
-  // Such as AtLeast(kRelease0_2).
-  bool AtLeast(Release release) const { return Get() >= release; }
+  bool Has(const Feature& feature) const { return Get().Has(feature); }
+  // Refuses a request that needs `feature`: with ClusterVersionTooOld if the version is confirmed
+  // and the request `may_fail`, else with Unavailable, after which clients retry.
+  absl::Status Check(const Feature& feature, bool may_fail = true) const {
+    const absl::Status status = Get().Check(feature);
+    if (status.ok()) return absl::OkStatus();
+    return may_fail && IsConfirmed()
+               ? errors::kClusterVersionTooOld.Status(status.message(), ", and retry 10 s later")
+               : absl::UnavailableError(
+                     absl::StrCat(status.message(), ", or wait until this store has reached PD"));
+  }
   Release Get() const { return active_.load(std::memory_order_relaxed); }
   // PD has reported this version twice, so it is neither the default of a store that has just
   // started nor that of a new cluster whose PD is about to raise it.
   bool IsConfirmed() const { return is_confirmed_.load(); }
   // With each report of PD. False: it was so high before. Never lowers it. Called by one thread.
   bool Raise(Release release) {
-    const bool is_higher = !AtLeast(release);
+    const bool is_higher = release > Get();
     if (is_higher) active_.store(release, std::memory_order_relaxed);
     is_confirmed_ = std::exchange(is_reported_, true) && !is_higher;
     return is_higher;

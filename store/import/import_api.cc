@@ -204,9 +204,7 @@ void ImportApi::Begin(const kvrpcpb::Context& context, std::vector<const SSTMeta
 
 absl::Status ImportApi::ClaimSpools(Ingestion& ingestion) {
   RETURN_IF_ERROR(store_.codec->CheckTxnContext(*ingestion.context));
-  if (!parts_.cluster_version->AtLeast(kRelease0_2)) {
-    return absl::UnavailableError("imports need cluster version 0.2.0; see `flotilla status`");
-  }
+  RETURN_IF_ERROR(parts_.cluster_version->Check(features::kImports, /*may_fail=*/false));
   ASSIGN_OR_RETURN(const RegionViewPtr view, store_.reader->Admit(*ingestion.context));
   const Region& region = view->region;
   if (!view->IsLedHere()) {

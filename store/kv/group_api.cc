@@ -87,11 +87,8 @@ absl::StatusOr<multiraft::Proposal> GroupApi::ProposalOf(const group::v1::WriteR
   // An ordinary write is atomic, and shares its entry with others.
   if (request.conditions().empty()) return proposal;
 
-  if (!cluster_version_->AtLeast(kRelease0_2)) {
-    // A store that has just started learns the version within moments.
-    return absl::UnavailableError(
-        "conditions on a group need cluster version 0.2.0; this store has not seen it yet");
-  }
+  // The keyspace exists, so PD has raised the version, and this store learns it within moments.
+  RETURN_IF_ERROR(cluster_version_->Check(features::kKeyGroups, /*may_fail=*/false));
   GroupSwap swap{.now_ms = static_cast<uint64_t>(now_ms),
                  .conditions = {},
                  .operations = std::string_view(proposal.command).substr(header_bytes)};

@@ -75,9 +75,10 @@ bool HistoryWriter::Takes(const kvrpcpb::Context& context, const RegionView& vie
     return false;
   }
   // Older stores would stop at such an entry. PD creates no such keyspace while there are any.
-  if (!parts_.cluster_version->AtLeast(kRelease0_3)) {
-    std::move(write->proposal.callback)(
-        absl::UnavailableError("keyspaces with history need cluster version 0.3.0"));
+  if (const absl::Status allowed =
+          parts_.cluster_version->Check(features::kHistory, /*may_fail=*/false);
+      !allowed.ok()) {
+    std::move(write->proposal.callback)(allowed);
     return true;
   }
   write->view = std::make_shared<RegionView>(view);
@@ -156,7 +157,7 @@ absl::Status HistoryWriter::Decide(Write& write, txn::Timestamp timestamp,
 
 bool HistoryWriter::MayHaveFeeds(const std::vector<KeyRange>& ranges) const {
   const KeyRange& first = ranges.front();
-  return parts_.cluster_version->AtLeast(kRelease0_3) &&
+  return parts_.cluster_version->Has(features::kFeeds) &&
          (store_.codec->MayHoldTxnKeys(first) || store_.codec->MayHaveHistory(first));
 }
 

@@ -419,7 +419,7 @@ void TxnApi::KvDeleteRange(const kvrpcpb::DeleteRangeRequest& request,
     for (const auto cf : engine::kDataColumnFamilies) deletion.DeleteRange(range, cf);
   }
   // A store that knows an older version than the one that serves a feed would hide it from that.
-  command->takes_timestamp = parts_.cluster_version->AtLeast(kRelease0_3);
+  command->takes_timestamp = parts_.cluster_version->Has(features::kFeeds);
   if (!command->takes_timestamp && !parts_.cluster_version->IsConfirmed()) {
     return std::move(command->done)(absl::UnavailableError("the cluster version is not known"));
   }

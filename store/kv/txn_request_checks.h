@@ -45,22 +45,13 @@ absl::Status CheckFields(const Request& request) {
 // Stores of release 0.1.0 cannot apply the writes of transactions.
 template <typename Request>
 absl::Status CheckClusterVersion(const ClusterVersion& version, const Request& request) {
-  if (version.AtLeast(kRelease0_2)) [[likely]]
-    return absl::OkStatus();
   // Another store may have learned of the new version first, and served the transaction so far.
   // Only a request that begins something therefore fails for good.
   const bool begins =
       std::is_same_v<Request, kvrpcpb::PessimisticLockRequest> ||
       std::is_same_v<Request, kvrpcpb::DeleteRangeRequest> ||
       (std::is_same_v<Request, kvrpcpb::PrewriteRequest> && !request.context().is_retry_request());
-  if (begins && version.IsConfirmed()) {
-    return absl::UnimplementedError(
-        "ClusterVersionTooOld: transactions need cluster version 0.2.0; upgrade all servers "
-        "(`flotilla status` shows what holds the version back), and retry 10 s later");
-  }
-  return absl::UnavailableError(
-      "transactions need cluster version 0.2.0: upgrade all servers, or wait until this store has "
-      "reached PD");
+  return version.Check(features::kTransactions, /*may_fail=*/begins);
 }
 
 }  // namespace flotilla::store

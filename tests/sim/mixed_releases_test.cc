@@ -161,7 +161,7 @@ TEST_F(MixedReleasesTest, TransactionsCommitOnceTheLastStoreIsUpgraded) {
   // Until a store has the new version from PD, it refuses transactions at once.
   for (auto& store : cluster_->stores()) {
     ASSERT_TRUE(cluster_->world().RunUntil(
-        [&] { return store->core().cluster_version().AtLeast(kRelease0_2); }, seconds(30)));
+        [&] { return store->core().cluster_version().Has(features::kTransactions); }, seconds(30)));
   }
   EXPECT_TRUE(commits());
   EXPECT_EQ(cluster_->violations().all(), std::vector<std::string>());

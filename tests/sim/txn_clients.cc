@@ -43,7 +43,7 @@ TxnClients::TxnClients(Cluster* cluster, testing::Tallies* tallies)
 
 std::string TxnClients::WhoIsNotReady() {
   for (auto& node : cluster_.stores()) {
-    if (node->IsServing() && node->core().cluster_version().AtLeast(kRelease0_2)) continue;
+    if (node->IsServing() && node->core().cluster_version().Has(features::kTransactions)) continue;
     return node->host() + " is not at cluster version 0.2.0";
   }
   return "";

@@ -1,5 +1,6 @@
 #include "common/base/release.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 namespace flotilla {
@@ -27,6 +28,15 @@ TEST(ReleaseTest, TextIsReadBack) {
   for (const char* text : {"0.1.0", "0.2.13", "10.0.65535"}) {
     EXPECT_EQ(Release::Parse(text)->ToString(), text);
   }
+}
+
+TEST(ReleaseTest, AFeatureNeedsItsReleaseOrALaterOne) {
+  EXPECT_TRUE(kRelease0_3.Check(features::kFeeds).ok());
+  EXPECT_TRUE(Release(1, 0, 0).Has(features::kFeeds));
+  const absl::Status status = Release(0, 2, 9).Check(features::kFeeds);
+  EXPECT_TRUE(absl::IsFailedPrecondition(status));
+  EXPECT_THAT(std::string(status.message()),
+              ::testing::StartsWith("cluster version 0.3.0 is required for feeds: upgrade"));
 }
 
 TEST(ReleaseTest, PatchReleasesAreOfOneLine) {

@@ -47,7 +47,7 @@ class KeyspaceGroupsTest : public LeaderFixture {
 
 TEST_F(KeyspaceGroupsTest, AConfigThatCouldDivideAGroupIsRefused) {
   leadership_.Current()->version = kRelease0_1;
-  EXPECT_THAT(Create({{"group-separator", ":"}}), HasSubstr("needs cluster version 0.2.0"));
+  EXPECT_THAT(Create({{"group-separator", ":"}}), HasSubstr("cluster version 0.2.0 is required"));
   leadership_.Current()->version = kRelease0_2;
   EXPECT_THAT(Create({{"group-separator", ""}}), HasSubstr("1 to 8 ASCII"));
   EXPECT_THAT(Create({{"group-separator", ":"}, {"partitioning", "hash"}}),

@@ -60,7 +60,7 @@ TEST_F(KeyspaceHistoryTest, ItNeedsRangesAndTheClusterVersion) {
   EXPECT_THAT(Create("a", {{"history", "true"}, {"partitioning", "hash"}, {"arcs", "4"}}),
               HasSubstr("must be partitioned by range"));
   leadership_.Current()->version = kRelease0_2;
-  EXPECT_THAT(Create("a", {{"history", "true"}}), HasSubstr("needs cluster version 0.3.0"));
+  EXPECT_THAT(Create("a", {{"history", "true"}}), HasSubstr("cluster version 0.3.0 is required"));
   leadership_.Current()->version = kRelease0_3;
   EXPECT_EQ(Create("a", {{"history", "true"}, {"partitioning", "range"}}), "");
 }

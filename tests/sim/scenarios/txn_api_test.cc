@@ -154,7 +154,9 @@ TEST_F(TxnUpgradeTest, WritesAreRefusedUntilTheClusterVersionIsRaised) {
   for (const std::string& error : {ErrorOf(Ask(leader, txn.Prewrite({left_}))).abort(),
                                    ErrorOf(Ask(leader, txn.Lock(left_))).abort(),
                                    Ask(leader, DeleteRange(left_, right_)).error()}) {
-    EXPECT_THAT(error, HasSubstr("ClusterVersionTooOld: transactions need cluster version 0.2.0"));
+    EXPECT_THAT(
+        error,
+        HasSubstr("ClusterVersionTooOld: cluster version 0.2.0 is required for transactions"));
   }
   // These may belong to a transaction that another store has served, so clients must ask again.
   kvrpcpb::PrewriteRequest repeated = txn.OnePhase({left_});
@@ -166,7 +168,8 @@ TEST_F(TxnUpgradeTest, WritesAreRefusedUntilTheClusterVersionIsRaised) {
   }
   EXPECT_EQ(Read(left_), kAbsent);
   LetTheVersionRise();
-  ASSERT_TRUE(RunUntil([&] { return leader.core().cluster_version().AtLeast(kRelease0_2); }));
+  ASSERT_TRUE(
+      RunUntil([&] { return leader.core().cluster_version().Has(features::kTransactions); }));
   Put(left_, "new");
 }
 

@@ -36,7 +36,8 @@ void TxnClusterTest::SetUp() {
   const auto is_ready = [this] {
     return std::ranges::all_of(cluster_->stores(), [this](const auto& store) {
       const store::RegionViewPtr view = ViewOn(*store, left_);
-      if (view == nullptr || !store->core().cluster_version().AtLeast(kRelease0_2)) return false;
+      if (view == nullptr || !store->core().cluster_version().Has(features::kTransactions))
+        return false;
       const raft::ConfState members = view->region.conf_state();
       return members.voters.size() == 3 && members.voters_outgoing.empty();
     });

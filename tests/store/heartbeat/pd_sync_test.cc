@@ -136,15 +136,15 @@ TEST_F(PdSyncTest, NewLogEntriesAreAllowedOnceTheClustersVersionIsRaised) {
   pd_.cluster_version = "";
   Start();
   RunFor(2 * PdSync::kInterval);
-  EXPECT_FALSE(version_.AtLeast(kRelease0_2));
+  EXPECT_FALSE(version_.Has(features::kTransactions));
   pd_.cluster_version = "0.2.0";
   RunFor(2 * PdSync::kInterval);
-  EXPECT_TRUE(version_.AtLeast(kRelease0_2));
-  EXPECT_FALSE(version_.AtLeast(Release(0, 3, 0)));
+  EXPECT_TRUE(version_.Has(features::kTransactions));
+  EXPECT_FALSE(version_.Has(features::kFeeds));
   // As after a PD that was recovered from older data.
   pd_.cluster_version = "";
   RunFor(2 * PdSync::kInterval);
-  EXPECT_TRUE(version_.AtLeast(kRelease0_2)) << "entries of that release may be in the log";
+  EXPECT_TRUE(version_.Has(features::kTransactions)) << "entries of that release may be in the log";
 }
 
 TEST_F(PdSyncTest, WithoutKeyspacesNoKeyIsTakenForOne) {
