@@ -11,6 +11,7 @@
 
 #include "absl/types/span.h"
 #include "client/sdk/core.h"
+#include "client/sdk/pd_call.h"
 #include "client/sdk/range_op.h"
 #include "client/sdk/region_op.h"
 #include "common/base/status_macros.h"
@@ -41,19 +42,6 @@ constexpr int kMaxUnansweredSplits = 3;
 // PD learns of new regions shortly after a split. Until then it may have none for their keys.
 constexpr env::Duration kSplitReportTime = std::chrono::milliseconds(200);
 constexpr int kMaxSplitReportTimes = 50;
-
-// Unimplemented, naming `feature` or else the method: this PD is older than the method.
-template <typename Response, typename Request>
-absl::StatusOr<Response> CallPd(PdClient* pd, std::string_view method, Request request,
-                                std::string_view feature = "") {
-  Waiter<Response> waiter;
-  pd->CallMethod<Request, Response>(method, std::move(request), waiter.callback());
-  absl::StatusOr<Response> response = waiter.Wait();
-  if (!absl::IsUnimplemented(response.status())) return response;
-  return absl::UnimplementedError(
-      fmt::format("this PD is older than the command: it does not support {}",
-                  feature.empty() ? method : feature));
-}
 
 template <typename Response, typename Request>
 absl::StatusOr<Response> CallMembership(PdClient* pd, const std::string& method, Request request) {
@@ -216,10 +204,8 @@ absl::Status Admin::GiveUpStores(const std::set<StoreId>& ids, bool check_only) 
   recovery::v1::GiveUpStoresRequest request;
   for (const StoreId id : ids) request.add_store_ids(id.value());
   request.set_check_only(check_only);
-  Waiter<recovery::v1::GiveUpStoresResponse> waiter;
-  pd_->CallMethod<recovery::v1::GiveUpStoresRequest, recovery::v1::GiveUpStoresResponse>(
-      "flotilla.recovery.v1.StoreLoss/GiveUpStores", std::move(request), waiter.callback());
-  return waiter.Wait().status();
+  const char* const method = "flotilla.recovery.v1.StoreLoss/GiveUpStores";
+  return CallPd<recovery::v1::GiveUpStoresResponse>(pd_, method, std::move(request)).status();
 }
 
 absl::StatusOr<uint64_t> Admin::NewIds(uint32_t count) {

@@ -5,32 +5,23 @@
 #include <string>
 #include <utility>
 
+#include "client/sdk/pd_call.h"
 #include "common/base/status_macros.h"
-#include "common/pdclient/waiter.h"
 
 namespace flotilla::client {
 
-template <typename Response, typename Request>
-absl::StatusOr<Response> GcAdmin::Ask(std::string_view method, Request request) {
-  pdclient::Waiter<Response> waiter;
-  pd_->CallMethod<Request, Response>(method, std::move(request), waiter.callback());
-  absl::StatusOr<Response> response = waiter.Wait();
-  if (!absl::IsUnimplemented(response.status())) return response;
-  return absl::UnimplementedError(
-      fmt::format("this PD is older than the command: it does not support {}", method));
-}
-
 absl::StatusOr<gc::v1::GetStatusResponse> GcAdmin::Status() {
-  return Ask<gc::v1::GetStatusResponse>("flotilla.gc.v1.GcAdmin/GetStatus",
-                                        gc::v1::GetStatusRequest());
+  return CallPd<gc::v1::GetStatusResponse>(pd_, "flotilla.gc.v1.GcAdmin/GetStatus",
+                                           gc::v1::GetStatusRequest());
 }
 
 absl::StatusOr<gc::v1::RunResponse> GcAdmin::Run(gc::v1::RunRequest request) {
-  return Ask<gc::v1::RunResponse>("flotilla.gc.v1.GcAdmin/Run", std::move(request));
+  return CallPd<gc::v1::RunResponse>(pd_, "flotilla.gc.v1.GcAdmin/Run", std::move(request));
 }
 
 absl::StatusOr<gc::v1::ResumeResponse> GcAdmin::Resume() {
-  return Ask<gc::v1::ResumeResponse>("flotilla.gc.v1.GcAdmin/Resume", gc::v1::ResumeRequest());
+  return CallPd<gc::v1::ResumeResponse>(pd_, "flotilla.gc.v1.GcAdmin/Resume",
+                                        gc::v1::ResumeRequest());
 }
 
 absl::StatusOr<pdpb::GCBarrierInfo> GcAdmin::SetBarrier(const pdpb::GCBarrierInfo& barrier) {
@@ -38,16 +29,16 @@ absl::StatusOr<pdpb::GCBarrierInfo> GcAdmin::SetBarrier(const pdpb::GCBarrierInf
   request.set_barrier_id(barrier.barrier_id());
   request.set_barrier_ts(barrier.barrier_ts());
   request.set_ttl_seconds(barrier.ttl_seconds());
-  ASSIGN_OR_RETURN(const auto response,
-                   Ask<pdpb::SetGCBarrierResponse>("pdpb.PD/SetGCBarrier", std::move(request)));
+  ASSIGN_OR_RETURN(const auto response, CallPd<pdpb::SetGCBarrierResponse>(
+                                            pd_, "pdpb.PD/SetGCBarrier", std::move(request)));
   return response.new_barrier_info();
 }
 
 absl::StatusOr<pdpb::GCBarrierInfo> GcAdmin::DeleteBarrier(std::string_view id) {
   pdpb::DeleteGCBarrierRequest request;
   request.set_barrier_id(std::string(id));
-  ASSIGN_OR_RETURN(const auto response, Ask<pdpb::DeleteGCBarrierResponse>(
-                                            "pdpb.PD/DeleteGCBarrier", std::move(request)));
+  ASSIGN_OR_RETURN(const auto response, CallPd<pdpb::DeleteGCBarrierResponse>(
+                                            pd_, "pdpb.PD/DeleteGCBarrier", std::move(request)));
   if (response.has_deleted_barrier_info()) return response.deleted_barrier_info();
   return absl::NotFoundError(
       fmt::format("there is no GC barrier \"{}\"; `flotilla gc barrier list` prints all", id));

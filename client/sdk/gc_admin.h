@@ -30,9 +30,6 @@ class GcAdmin {
   absl::StatusOr<pdpb::GCBarrierInfo> DeleteBarrier(std::string_view id);
 
  private:
-  template <typename Response, typename Request>
-  absl::StatusOr<Response> Ask(std::string_view method, Request request);
-
   pdclient::PdClient* const pd_;
 };
 

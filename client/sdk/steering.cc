@@ -5,8 +5,8 @@
 #include <iterator>
 #include <utility>
 
+#include "client/sdk/pd_call.h"
 #include "common/base/status_macros.h"
-#include "common/pdclient/waiter.h"
 
 namespace flotilla::client {
 namespace {
@@ -22,13 +22,8 @@ std::vector<T> ToVector(const google::protobuf::RepeatedPtrField<T>& items) {
 
 template <typename Response, typename Request>
 absl::StatusOr<Response> Steering::Ask(std::string_view method, Request request) {
-  pdclient::Waiter<Response> waiter;
-  pd_->CallMethod<Request, Response>(fmt::format("flotilla.steering.v1.Steering/{}", method),
-                                     std::move(request), waiter.callback());
-  absl::StatusOr<Response> response = waiter.Wait();
-  if (!absl::IsUnimplemented(response.status())) return response;
-  return absl::UnimplementedError(
-      fmt::format("this PD is older than the command: it does not support {}", method));
+  return CallPd<Response>(pd_, fmt::format("flotilla.steering.v1.Steering/{}", method),
+                          std::move(request), method);
 }
 
 absl::StatusOr<pb::Operator> Steering::Start(pb::StartOperatorRequest request) {
