@@ -13,7 +13,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "common/base/file_descriptor.h"
 #include "common/base/status_macros.h"
+#include "common/env/updatable_file.h"
 
 namespace flotilla::env {
 namespace {
@@ -39,22 +41,6 @@ absl::Status ErrorOf(const char* what, const std::string& path, std::error_code 
 absl::Status LastError(const char* what, const std::string& path) {
   return ErrorOf(what, path, std::error_code(errno, std::generic_category()));
 }
-
-// A file descriptor that is closed with its owner.
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  ~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  int get() const { return fd_; }
-  bool valid() const { return fd_ >= 0; }
-
- private:
-  const int fd_;
-};
 
 class PosixWritableFile final : public WritableFile {
  public:
@@ -90,14 +76,15 @@ class PosixWritableFile final : public WritableFile {
   }
 
   const std::string path_;
-  const Descriptor fd_;
+  const FileDescriptor fd_;
   off_t length_ = 0;
   off_t begun_ = 0;
 };
 
-class PosixReadableFile final : public ReadableFile {
+// As a ReadableFile it is open only for reading.
+class PosixFile final : public UpdatableFile {
  public:
-  PosixReadableFile(std::string path, int fd) : path_(std::move(path)), fd_(fd) {}
+  PosixFile(std::string path, int fd) : path_(std::move(path)), fd_(fd) {}
 
   absl::Status ReadAt(uint64_t offset, size_t max_bytes, std::string& out) const override {
     out.resize(max_bytes);
@@ -116,9 +103,26 @@ class PosixReadableFile final : public ReadableFile {
     return absl::OkStatus();
   }
 
+  absl::Status WriteAt(uint64_t offset, std::string_view data) override {
+    while (!data.empty()) {
+      const ssize_t written =
+          ::pwrite(fd_.get(), data.data(), data.size(), static_cast<off_t>(offset));
+      if (written < 0 && errno == EINTR) continue;
+      if (written < 0) return LastError("write", path_);
+      data.remove_prefix(static_cast<size_t>(written));
+      offset += static_cast<uint64_t>(written);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Sync() override {
+    if (::fdatasync(fd_.get()) != 0) return LastError("sync", path_);
+    return absl::OkStatus();
+  }
+
  private:
   const std::string path_;
-  const Descriptor fd_;
+  const FileDescriptor fd_;
 };
 
 class PosixFileLock final : public FileLock {
@@ -126,7 +130,7 @@ class PosixFileLock final : public FileLock {
   explicit PosixFileLock(int fd) : fd_(fd) {}
 
  private:
-  const Descriptor fd_;  // Closing it releases the lock.
+  const FileDescriptor fd_;  // Closing it releases the lock.
 };
 
 }  // namespace
@@ -191,7 +195,13 @@ absl::StatusOr<std::unique_ptr<ReadableFile>> PosixFileSystem::NewReadableFile(
     const std::string& path) const {
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return LastError("open", path);
-  return std::make_unique<PosixReadableFile>(path, fd);
+  return std::make_unique<PosixFile>(path, fd);
+}
+
+absl::StatusOr<std::unique_ptr<UpdatableFile>> OpenUpdatableFile(const std::string& path) {
+  const int fd = ::open(path.c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0644);
+  if (fd < 0) return LastError("open", path);
+  return std::make_unique<PosixFile>(path, fd);
 }
 
 absl::Status PosixFileSystem::Link(const std::string& from, const std::string& to) {
@@ -236,7 +246,7 @@ absl::StatusOr<DiskSpace> PosixFileSystem::Space(const std::string& path) const 
 }
 
 absl::Status PosixFileSystem::Allocate(const std::string& path, uint64_t bytes) {
-  const Descriptor fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
+  const FileDescriptor fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
   if (!fd.valid()) return LastError("create", path);
   // The system call itself: where the disk cannot do it, the library's function would write zeros.
   if (::fallocate(fd.get(), 0, 0, static_cast<off_t>(bytes)) == 0) return absl::OkStatus();
@@ -249,7 +259,7 @@ absl::Status PosixFileSystem::Allocate(const std::string& path, uint64_t bytes) 
 }
 
 absl::Status PosixFileSystem::SyncDir(const std::string& dir) {
-  const Descriptor fd(::open(dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const FileDescriptor fd(::open(dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!fd.valid()) return LastError("open directory", dir);
   if (::fsync(fd.get()) != 0) return LastError("sync directory", dir);
   return absl::OkStatus();
