@@ -31,9 +31,16 @@ std::vector<std::string> AddTexts(const std::vector<std::function<std::string()>
   return texts;
 }
 
-Option OfKind(Kind kind) {
+// An option that reads and writes `*value` as it is.
+template <typename T>
+Option Bound(Kind kind, T* value) {
   Option option;
   option.kind = kind;
+  option.set = [value](const Value& given) {
+    *value = std::get<T>(given);
+    return absl::OkStatus();
+  };
+  option.get = [value] { return Value(*value); };
   return option;
 }
 
@@ -60,51 +67,27 @@ void OptionSet::AddOption(Option option, Doc doc) {
   options_.push_back(std::move(option));
 }
 
-void OptionSet::Add(bool* value, Doc doc) {
-  Option option = OfKind(Kind::kBool);
-  option.set = [value](const Value& given) {
-    *value = std::get<bool>(given);
-    return absl::OkStatus();
-  };
-  option.get = [value] { return Value(*value); };
-  AddOption(std::move(option), std::move(doc));
-}
+void OptionSet::Add(bool* value, Doc doc) { AddOption(Bound(Kind::kBool, value), std::move(doc)); }
 
 void OptionSet::Add(double* value, Doc doc, Range<double> range) {
-  Option option = OfKind(Kind::kReal);
+  Option option = Bound(Kind::kReal, value);
   option.min = Value(range.min);
   option.max = Value(range.max);
-  option.set = [value](const Value& given) {
-    *value = std::get<double>(given);
-    return absl::OkStatus();
-  };
-  option.get = [value] { return Value(*value); };
   AddOption(std::move(option), std::move(doc));
 }
 
 void OptionSet::Add(std::string* value, Doc doc, std::vector<std::string> choices) {
-  Option option = OfKind(Kind::kString);
+  Option option = Bound(Kind::kString, value);
   option.choices = std::move(choices);
-  option.set = [value](const Value& given) {
-    *value = std::get<std::string>(given);
-    return absl::OkStatus();
-  };
-  option.get = [value] { return Value(*value); };
   AddOption(std::move(option), std::move(doc));
 }
 
 void OptionSet::Add(std::vector<std::string>* value, Doc doc) {
-  Option option = OfKind(Kind::kStringList);
-  option.set = [value](const Value& given) {
-    *value = std::get<std::vector<std::string>>(given);
-    return absl::OkStatus();
-  };
-  option.get = [value] { return Value(*value); };
-  AddOption(std::move(option), std::move(doc));
+  AddOption(Bound(Kind::kStringList, value), std::move(doc));
 }
 
 void OptionSet::AddAddress(std::string* value, Doc doc, const AddressRules& rules) {
-  Option option = OfKind(Kind::kString);
+  Option option = Bound(Kind::kString, value);
   option.set = [this, value, rules, name = doc.name](const Value& given) -> absl::Status {
     const std::string& text = std::get<std::string>(given);
     https_addresses_.erase(name);
@@ -117,12 +100,11 @@ void OptionSet::AddAddress(std::string* value, Doc doc, const AddressRules& rule
     *value = address.ToString();
     return absl::OkStatus();
   };
-  option.get = [value] { return Value(*value); };
   AddOption(std::move(option), std::move(doc));
 }
 
 void OptionSet::AddAddresses(std::vector<std::string>* value, Doc doc, const AddressRules& rules) {
-  Option option = OfKind(Kind::kStringList);
+  Option option = Bound(Kind::kStringList, value);
   option.set = [this, value, rules, name = doc.name](const Value& given) -> absl::Status {
     std::string text;
     for (const std::string& part : std::get<std::vector<std::string>>(given)) text += part + ",";
@@ -135,13 +117,13 @@ void OptionSet::AddAddresses(std::vector<std::string>* value, Doc doc, const Add
     }
     return absl::OkStatus();
   };
-  option.get = [value] { return Value(*value); };
   AddOption(std::move(option), std::move(doc));
 }
 
 void OptionSet::AddNumber(Kind kind, Doc doc, Range<int64_t> range,
                           std::function<absl::Status(int64_t)> set, std::function<int64_t()> get) {
-  Option option = OfKind(kind);
+  Option option;
+  option.kind = kind;
   constexpr std::numeric_limits<int64_t> kAll;
   if (range.min != kAll.min()) option.min = Value(range.min);
   if (range.max != kAll.max()) option.max = Value(range.max);
