@@ -34,13 +34,14 @@ void EtcdApi::FillHeader(int64_t revision, etcdserverpb::ResponseHeader* header)
 }
 
 void EtcdApi::AskLeader(const google::protobuf::Message& origin, meta::v1::EtcdCall call,
-                        rpc::Done done, OnAnswer fill) {
-  router_.Call(std::move(call), rpc::TimeNoteOf(origin),
-               [done = std::move(done),
-                fill = std::move(fill)](absl::StatusOr<meta::v1::EtcdAnswer> answer) mutable {
-                 if (answer.ok()) std::move(fill)(*answer);
-                 std::move(done)(answer.status());
-               });
+                        etcdserverpb::ResponseHeader* header, rpc::Done done, OnAnswer fill) {
+  auto on_answer = [this, header, done = std::move(done),
+                    fill = std::move(fill)](absl::StatusOr<meta::v1::EtcdAnswer> answer) mutable {
+    if (answer.ok() && header != nullptr) FillHeader(answer->revision(), header);
+    if (answer.ok() && fill != nullptr) std::move(fill)(*answer);
+    std::move(done)(answer.status());
+  };
+  router_.Call(std::move(call), rpc::TimeNoteOf(origin), std::move(on_answer));
 }
 
 void EtcdApi::Transact(const google::protobuf::Message& origin, etcdserverpb::TxnRequest txn,
@@ -58,7 +59,7 @@ void EtcdApi::Transact(const google::protobuf::Message& origin, etcdserverpb::Tx
     meta::v1::EtcdCall call;
     *call.mutable_caller() = rpc::CallerNoteOf(origin);
     *call.mutable_command()->mutable_txn() = WithoutNote(std::move(txn));
-    return AskLeader(origin, std::move(call), std::move(done),
+    return AskLeader(origin, std::move(call), nullptr, std::move(done),
                      [fill = std::move(fill)](meta::v1::EtcdAnswer& answer) mutable {
                        std::move(fill)(*answer.mutable_txn());
                      });
@@ -158,19 +159,15 @@ void EtcdApi::Compact(const etcdserverpb::CompactionRequest& request,
                       etcdserverpb::CompactionResponse* response, rpc::Done done) {
   meta::v1::EtcdCall call;
   call.mutable_command()->set_compact(request.revision());
-  AskLeader(request, std::move(call), std::move(done),
-            [this, response](meta::v1::EtcdAnswer& answer) {
-              FillHeader(answer.revision(), response->mutable_header());
-            });
+  AskLeader(request, std::move(call), response->mutable_header(), std::move(done));
 }
 
 void EtcdApi::LeaseGrant(const etcdserverpb::LeaseGrantRequest& request,
                          etcdserverpb::LeaseGrantResponse* response, rpc::Done done) {
   meta::v1::EtcdCall call;
   *call.mutable_command()->mutable_grant() = WithoutNote(request);
-  AskLeader(request, std::move(call), std::move(done),
-            [this, response](meta::v1::EtcdAnswer& answer) {
-              FillHeader(answer.revision(), response->mutable_header());
+  AskLeader(request, std::move(call), response->mutable_header(), std::move(done),
+            [response](meta::v1::EtcdAnswer& answer) {
               response->set_id(answer.lease().id());
               response->set_ttl(answer.lease().ttl_seconds());
             });
@@ -181,10 +178,7 @@ void EtcdApi::LeaseRevoke(const etcdserverpb::LeaseRevokeRequest& request,
   meta::v1::EtcdCall call;
   *call.mutable_caller() = rpc::CallerNoteOf(request);
   call.mutable_command()->set_revoke(request.id());
-  AskLeader(request, std::move(call), std::move(done),
-            [this, response](meta::v1::EtcdAnswer& answer) {
-              FillHeader(answer.revision(), response->mutable_header());
-            });
+  AskLeader(request, std::move(call), response->mutable_header(), std::move(done));
 }
 
 void EtcdApi::LeaseKeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request,
@@ -192,9 +186,8 @@ void EtcdApi::LeaseKeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request,
   meta::v1::EtcdCall call;
   call.set_keep_alive(request.id());
   response->set_id(request.id());
-  AskLeader(request, std::move(call), std::move(done),
-            [this, response](meta::v1::EtcdAnswer& answer) {
-              FillHeader(answer.revision(), response->mutable_header());
+  AskLeader(request, std::move(call), response->mutable_header(), std::move(done),
+            [response](meta::v1::EtcdAnswer& answer) {
               response->set_ttl(answer.lease().ttl_seconds());
             });
 }
@@ -206,9 +199,8 @@ void EtcdApi::LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveRequest& reques
     if (!synced.ok()) return std::move(done)(std::move(synced));
     meta::v1::EtcdCall call;
     call.set_time_to_live(request.id());
-    AskLeader(request, std::move(call), std::move(done),
+    AskLeader(request, std::move(call), response->mutable_header(), std::move(done),
               [this, &request, response](meta::v1::EtcdAnswer& answer) {
-                FillHeader(answer.revision(), response->mutable_header());
                 response->set_id(request.id());
                 response->set_ttl(answer.has_lease() ? answer.remaining_seconds() : -1);
                 response->set_grantedttl(answer.lease().ttl_seconds());

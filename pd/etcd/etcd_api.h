@@ -65,8 +65,9 @@ class EtcdApi {
   // In these two, `fill` moves a successful answer into the response.
   void Transact(const google::protobuf::Message& origin, etcdserverpb::TxnRequest txn,
                 rpc::Done done, OnTxn fill);
-  void AskLeader(const google::protobuf::Message& origin, meta::v1::EtcdCall call, rpc::Done done,
-                 OnAnswer fill);
+  // Also fills `header`, unless it is null.
+  void AskLeader(const google::protobuf::Message& origin, meta::v1::EtcdCall call,
+                 etcdserverpb::ResponseHeader* header, rpc::Done done, OnAnswer fill = nullptr);
   // Runs a transaction of one operation, whose response `take` finds in the transaction's.
   template <typename Response>
   void TransactOne(const google::protobuf::Message& origin, etcdserverpb::RequestOp operation,
