@@ -6,8 +6,10 @@
 #include <limits>
 #include <system_error>
 
+#include "absl/strings/str_replace.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
+#include "common/base/json_writer.h"
 #include "common/base/status_macros.h"
 #include "spdlog/fmt/fmt.h"
 
@@ -262,18 +264,8 @@ std::string ToJson(Kind kind, const Value& value) {
 }
 
 std::string QuoteJson(std::string_view text) {
-  std::string out = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7F) {
-      out += fmt::format("\\u{:04x}", static_cast<unsigned char>(c));
-    } else {
-      out += c;
-    }
-  }
-  return out + "\"";
+  // The result is also a string of TOML, which allows no DEL.
+  return absl::StrReplaceAll(JsonWriter().String(text).text(), {{"\x7f", "\\u007f"}});
 }
 
 }  // namespace flotilla::config

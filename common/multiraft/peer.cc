@@ -46,13 +46,6 @@ bool HasConfChange(const raftlog::LogEngine& engine, RegionId region_id, Index a
   return false;
 }
 
-// Messages from a leader whose responses may extend its lease.
-bool IsFromLeader(const raft::MessageBody& body) {
-  return std::holds_alternative<raft::AppendRequest>(body) ||
-         std::holds_alternative<raft::Heartbeat>(body) ||
-         std::holds_alternative<raft::InstallSnapshot>(body);
-}
-
 }  // namespace
 
 Peer::Peer(GroupSpec spec, PeerEnvironment* environment)

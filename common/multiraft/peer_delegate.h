@@ -18,6 +18,13 @@
 
 namespace flotilla::multiraft {
 
+// Messages from a leader whose responses may extend its lease.
+inline bool IsFromLeader(const raft::MessageBody& body) {
+  return std::holds_alternative<raft::AppendRequest>(body) ||
+         std::holds_alternative<raft::Heartbeat>(body) ||
+         std::holds_alternative<raft::InstallSnapshot>(body);
+}
+
 // What a delegate may ask of its own peer, from within its callbacks.
 class PeerHandle {
  public:

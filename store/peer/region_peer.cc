@@ -37,12 +37,6 @@ bool MayReachNobody(const raft::MessageBody& body) {
   return heartbeat != nullptr && heartbeat->commit <= kInitialPosition.index;
 }
 
-bool IsFromLeader(const raft::MessageBody& body) {
-  return std::holds_alternative<raft::AppendRequest>(body) ||
-         std::holds_alternative<raft::Heartbeat>(body) ||
-         std::holds_alternative<raft::InstallSnapshot>(body);
-}
-
 }  // namespace
 
 RegionPeer::RegionPeer(PeerIdentity self, RegionViewPtr view,
@@ -145,7 +139,7 @@ bool RegionPeer::AcceptMessage(const net::Envelope& envelope) {
   }
   if (leads()) followers_.Heard(message.from, now_);
   // A learner's Raft node never clears its leader, because it never campaigns.
-  if (IsFromLeader(message.body)) SawLeader(now_);
+  if (multiraft::IsFromLeader(message.body)) SawLeader(now_);
   env_.room->Heard(envelope.from_store, envelope.disk_full);
   return !env_.room->Drops(message.body, view_ == nullptr ? nullptr : &view_->region);
 }

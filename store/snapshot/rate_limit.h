@@ -21,7 +21,6 @@ class RateLimit {
 
   // When the next byte may pass: what passed before has been paid for by then.
   env::Instant next() const { return next_; }
-  bool MayPass(env::Instant now) const { return now >= next_; }
   // For what passes from now on.
   void set_bytes_per_second(uint64_t value) { bytes_per_second_ = value; }
   void OnPassed(uint64_t bytes, env::Instant now) {
