@@ -94,9 +94,7 @@ class BackupOp final : public client::MessageOp<kMethod, Base> {
         return this->ReadPast(this->request_.version(), {locks.begin(), locks.end()});
       }
     }
-    using Outcome = absl::StatusOr<typename Message::Response>;
-    Outcome outcome =
-        status.ok() ? Outcome(std::move(this->response_)) : Outcome(std::move(status));
+    auto outcome = client::ValueUnless(status, std::move(this->response_));
     auto callback = std::move(setup_.callback);
     client::Core& core = this->core();
     delete this;

@@ -41,9 +41,8 @@ class ReadOp final : public client::MessageOp<&client::StoreConnection::ReadChan
         return this->ReadPast(this->request_.version(), {locks.begin(), locks.end()});
       }
     }
-    absl::StatusOr<Piece> piece =
-        Piece{std::move(this->response_), this->request_.range().end_key()};
-    if (!status.ok()) piece = std::move(status);
+    auto piece = client::ValueUnless(
+        status, Piece{std::move(this->response_), this->request_.range().end_key()});
     auto callback = std::move(callback_);
     client::Core& core = this->core();
     delete this;

@@ -116,9 +116,7 @@ class MapStream::PieceOp final : public Base {
                                            FromAbsl(status.message()), store_)};
     }
     client::Core& core = this->core();
-    using Outcome = absl::StatusOr<v1::MapResponse>;
-    stream_->OnDone(store_, std::move(span_),
-                    status.ok() ? Outcome(std::move(response_)) : Outcome(std::move(status)));
+    stream_->OnDone(store_, std::move(span_), client::ValueUnless(status, std::move(response_)));
     delete this;
     core.EndOperation();
   }

@@ -109,12 +109,9 @@ class SplitOp final : public TypedRegionOp<&StoreConnection::SplitRegion> {
   void Finish(absl::Status status) override {
     const OperationScope scope = scope_;
     scope.Record(status);
-    if (status.ok()) {
-      std::move(done_)(SplitParts{static_cast<size_t>(request_.split_keys_size()),
-                                  {response_.regions().begin(), response_.regions().end()}});
-    } else {
-      std::move(done_)(std::move(status));
-    }
+    SplitParts parts{static_cast<size_t>(request_.split_keys_size()),
+                     {response_.regions().begin(), response_.regions().end()}};
+    std::move(done_)(ValueUnless(status, std::move(parts)));
     delete this;
     scope.End();
   }

@@ -25,6 +25,13 @@
 
 namespace flotilla::client {
 
+// What an operation that has ended with `status` passes to its callback.
+template <typename T>
+absl::StatusOr<T> ValueUnless(const absl::Status& status, T value) {
+  if (!status.ok()) return status;
+  return value;
+}
+
 // What may be done when it is unknown whether a request took effect, or still will: a copy of it
 // may be delayed in the network for any time and be executed after later writes.
 enum class Effect {

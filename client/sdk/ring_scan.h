@@ -211,11 +211,7 @@ class RingScan {
       Rows result = std::move(result_);
       delete this;
       scope.Record(status);
-      if (status.ok()) {
-        std::move(callback)(std::move(result));
-      } else {
-        std::move(callback)(std::move(status));
-      }
+      std::move(callback)(ValueUnless(status, std::move(result)));
     }
     scope.End();
   }

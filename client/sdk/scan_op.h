@@ -122,11 +122,7 @@ class ScanOp final : public TypedRegionOp<RowSpec<Row>::kMethod> {
       // it.
       delete this;
       if (scope) scope->Record(status);
-      if (status.ok()) {
-        std::move(callback)(std::move(rows));
-      } else {
-        std::move(callback)(std::move(status));
-      }
+      std::move(callback)(ValueUnless(status, std::move(rows)));
     }
     if (scope) scope->End();
   }
