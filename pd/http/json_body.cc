@@ -52,28 +52,18 @@ std::optional<std::string> TextOf(const JsonValue& value) {
   }
 }
 
-absl::StatusOr<JsonBody> JsonBody::Parse(const std::string& text) {
+absl::StatusOr<JsonBody> JsonBody::Parse(const std::string& text, Known known) {
   ASSIGN_OR_RETURN(const JsonValue value, ParseJson(text));
-  return From(value);
+  return From(value, known);
 }
 
-absl::StatusOr<JsonBody> JsonBody::From(const JsonValue& value) {
+absl::StatusOr<JsonBody> JsonBody::From(const JsonValue& value, Known known) {
   if (value.kind_case() != JsonValue::kStructValue) {
     return absl::InvalidArgumentError("expected a JSON object");
   }
   JsonBody body;
   body.object_ = value.struct_value();
-  return body;
-}
-
-absl::StatusOr<JsonBody> JsonBody::Parse(const std::string& text, std::string_view known) {
-  ASSIGN_OR_RETURN(const JsonValue value, ParseJson(text));
-  return From(value, known);
-}
-
-absl::StatusOr<JsonBody> JsonBody::From(const JsonValue& value, std::string_view known) {
-  ASSIGN_OR_RETURN(JsonBody body, From(value));
-  RETURN_IF_ERROR(body.CheckFields(known));
+  if (known.has_value()) RETURN_IF_ERROR(body.CheckFields(*known));
   return body;
 }
 

@@ -24,13 +24,13 @@ std::optional<std::string> TextOf(const JsonValue& value);
 
 class JsonBody {
  public:
-  // InvalidArgument: `text` is not a JSON object.
-  static absl::StatusOr<JsonBody> Parse(const std::string& text);
-  static absl::StatusOr<JsonBody> From(const JsonValue& value);
-  // Also InvalidArgument if it has a field that is not in `known`, names separated by spaces. The
-  // forms above are for objects whose names are data, such as labels.
-  static absl::StatusOr<JsonBody> Parse(const std::string& text, std::string_view known);
-  static absl::StatusOr<JsonBody> From(const JsonValue& value, std::string_view known);
+  // The names of the fields, separated by spaces. Unset for objects whose names are data, such as
+  // labels.
+  using Known = std::optional<std::string_view>;
+
+  // InvalidArgument: `text` is not a JSON object, or has a field that is not `known`.
+  static absl::StatusOr<JsonBody> Parse(const std::string& text, Known known = {});
+  static absl::StatusOr<JsonBody> From(const JsonValue& value, Known known = {});
   absl::Status CheckFields(std::string_view known) const;
 
   // InvalidArgument, naming the field, when it is missing or of another type. A field that is null

@@ -33,11 +33,13 @@ uint32_t RemovalsOf(const OperatorLimits& limits, StoreId store) {
   return StoreLimitOf(limits.own_store_removals, store, limits.store_removals);
 }
 
-void Fill(MoveBudget& budget, uint32_t a_minute, env::Instant now) {
+// Returns what is left of the budget.
+double& Fill(MoveBudget& budget, uint32_t a_minute, env::Instant now) {
   const double max = std::max(1.0, a_minute * kSavedMinutes);
   const double gained = env::Seconds(now - budget.as_of.value_or(now)) / 60 * a_minute;
   budget.replicas = budget.as_of.has_value() ? std::min(max, budget.replicas + gained) : max;
   budget.as_of = now;
+  return budget.replicas;
 }
 
 constexpr int kMaxWindow = 256;
@@ -50,16 +52,12 @@ absl::Status StoreLimiter::Check(const OperatorLimits& limits, const Operator& o
                                  env::Instant now) {
   for (const OpStep& step : op.steps) {
     if (const auto* add = std::get_if<AddLearner>(&step)) {
-      MoveBudget& budget = stores_[add->store].adds;
-      Fill(budget, AddsOf(limits, add->store), now);
-      if (budget.replicas <= 0) {
+      if (Fill(stores_[add->store].adds, AddsOf(limits, add->store), now) <= 0) {
         return absl::ResourceExhaustedError(absl::StrCat(
             "store ", add->store.value(), " has reached its limit of replicas added per minute"));
       }
     } else if (const RemovePeer* remove = CountedRemoval(op, step)) {
-      MoveBudget& budget = stores_[remove->store].removals;
-      Fill(budget, RemovalsOf(limits, remove->store), now);
-      if (budget.replicas <= 0) {
+      if (Fill(stores_[remove->store].removals, RemovalsOf(limits, remove->store), now) <= 0) {
         return absl::ResourceExhaustedError(
             absl::StrCat("store ", remove->store.value(),
                          " has reached its limit of replicas removed per minute"));
@@ -86,13 +84,10 @@ absl::Status StoreLimiter::Peek(const OperatorLimits& limits, const Operator& op
 void StoreLimiter::Take(const OperatorLimits& limits, const Operator& op, env::Instant now) {
   for (const OpStep& step : op.steps) {
     if (const auto* add = std::get_if<AddLearner>(&step)) {
-      MoveBudget& budget = stores_[add->store].adds;
-      Fill(budget, AddsOf(limits, add->store), now);
-      budget.replicas -= CostOfMove(op);
+      Fill(stores_[add->store].adds, AddsOf(limits, add->store), now) -= CostOfMove(op);
     } else if (const RemovePeer* remove = CountedRemoval(op, step)) {
-      MoveBudget& budget = stores_[remove->store].removals;
-      Fill(budget, RemovalsOf(limits, remove->store), now);
-      budget.replicas -= CostOfMove(op);
+      Fill(stores_[remove->store].removals, RemovalsOf(limits, remove->store), now) -=
+          CostOfMove(op);
     }
   }
 }
