@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <memory>
 #include <string_view>
-#include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/checksum.h"

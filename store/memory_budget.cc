@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "common/base/bytes.h"
 #include "common/base/units.h"
 #include "common/config/value.h"
 

@@ -3,7 +3,6 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <utility>
 
 #include "client/backup/archive.h"
 #include "client/backup/cluster_keys.h"

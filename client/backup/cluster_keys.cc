@@ -1,7 +1,5 @@
 #include "client/backup/cluster_keys.h"
 
-#include <spdlog/fmt/fmt.h>
-
 #include <algorithm>
 #include <type_traits>
 #include <utility>
@@ -9,7 +7,6 @@
 #include "absl/functional/function_ref.h"
 #include "client/sdk/txn/txn_op.h"
 #include "common/backup/fence.h"
-#include "common/base/bytes.h"
 #include "common/base/history_keyspace.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"

@@ -4,7 +4,6 @@
 #include <CLI/App.hpp>
 #include <chrono>
 #include <cstdlib>
-#include <memory>
 #include <string>
 #include <utility>
 

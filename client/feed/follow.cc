@@ -2,8 +2,6 @@
 
 #include <spdlog/fmt/fmt.h>
 
-#include <utility>
-
 #include "absl/cleanup/cleanup.h"
 #include "common/base/feed_name.h"
 #include "common/base/status_macros.h"

@@ -3,8 +3,6 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <memory>
-#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/cord.h"

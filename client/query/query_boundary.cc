@@ -1,7 +1,6 @@
 // The compiled side of flotilla/client/internal/query_boundary.h.
 #include "flotilla/client/internal/query_boundary.h"
 
-#include <memory>
 #include <vector>
 
 #include "client/query/execution.h"

@@ -1,7 +1,5 @@
 #include "client/query/sql_list.h"
 
-#include <algorithm>
-
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
 #include "common/base/bytes.h"

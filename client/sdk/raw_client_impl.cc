@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <atomic>
 #include <functional>
-#include <memory>
 #include <utility>
 
 #include "client/sdk/batch_op.h"

@@ -1,13 +1,11 @@
 #include "common/multiraft/peer.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 #include <variant>
 
 #include "common/base/check.h"
 #include "common/base/log.h"
-#include "common/errors/region_error.h"
 
 namespace flotilla::multiraft {
 namespace {

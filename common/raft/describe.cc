@@ -1,7 +1,6 @@
 #include "common/raft/describe.h"
 
 #include <sstream>
-#include <type_traits>
 #include <vector>
 
 namespace flotilla::raft {

@@ -1,7 +1,6 @@
 #include "common/raft/raft.h"
 
 #include <algorithm>
-#include <type_traits>
 #include <utility>
 
 #include "common/base/check.h"

@@ -1,7 +1,6 @@
 #include "common/raft/raft_log.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "common/base/check.h"

@@ -1,8 +1,6 @@
 // Linearizable reads without writing to the log (thesis 6.4).
 #include <algorithm>
-#include <utility>
 
-#include "common/base/check.h"
 #include "common/raft/raft.h"
 
 namespace flotilla::raft {

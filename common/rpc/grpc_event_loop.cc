@@ -16,7 +16,6 @@
 #include <pthread.h>
 
 #include <algorithm>
-#include <optional>
 
 #include "common/base/check.h"
 #include "common/base/log.h"

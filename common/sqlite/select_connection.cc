@@ -7,7 +7,6 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::sql {

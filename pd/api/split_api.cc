@@ -8,7 +8,6 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "common/base/bytes.h"
 #include "pd/api/audit.h"
 #include "pd/schedule/scheduler/scheduler.h"
 

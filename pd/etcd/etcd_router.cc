@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "common/errors/region_error.h"
 #include "pd/meta/etcd_space.h"
 

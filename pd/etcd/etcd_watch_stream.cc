@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "common/base/status_macros.h"
 #include "pd/meta/etcd_space.h"
 
 namespace flotilla::pd {

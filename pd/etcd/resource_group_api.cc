@@ -5,7 +5,6 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/strings/str_cat.h"
-#include "common/base/bytes.h"
 #include "common/rpc/caller_check.h"
 #include "pd/meta/meta_keys.h"
 

@@ -8,7 +8,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
-#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/config/value.h"
 #include "pd/http/forms.h"

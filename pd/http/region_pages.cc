@@ -8,7 +8,6 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
 #include "pd/http/forms.h"

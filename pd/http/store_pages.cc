@@ -10,7 +10,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "pd/http/config_form.h"
 #include "pd/http/forms.h"

@@ -5,7 +5,6 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "pd/gc/gc_rules.h"
 #include "pd/meta/cluster_version.h"

@@ -1,7 +1,6 @@
 #include "pd/meta/key_history.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 

@@ -5,7 +5,6 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "common/base/bytes.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/meta/meta_reader.h"

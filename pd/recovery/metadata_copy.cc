@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/bytes.h"
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"

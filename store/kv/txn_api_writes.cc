@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/container/flat_hash_set.h"
-#include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
 #include "store/kv/txn_api.h"
 #include "store/kv/txn_request_checks.h"

@@ -1,6 +1,5 @@
 #include "store/quorum_loss/survivors_api.h"
 
-#include <algorithm>
 #include <map>
 #include <string>
 #include <utility>

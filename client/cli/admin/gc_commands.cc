@@ -6,7 +6,6 @@
 #include <limits>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"

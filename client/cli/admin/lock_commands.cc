@@ -12,7 +12,6 @@
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/tidb_keys.h"
-#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
 #include "flotilla/client/txn_client.h"

@@ -7,7 +7,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "client/cli/admin/ring.h"
 #include "client/cli/command.h"

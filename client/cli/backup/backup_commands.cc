@@ -2,9 +2,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
-#include <memory>
 #include <nlohmann/json.hpp>
-#include <optional>
 #include <string>
 #include <utility>
 

@@ -6,7 +6,6 @@
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 #include <string>
-#include <utility>
 
 #include "client/backup/replay.h"
 #include "client/cli/backup/archive_command.h"

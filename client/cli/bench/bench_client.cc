@@ -1,7 +1,5 @@
 #include "client/cli/bench/bench_client.h"
 
-#include <utility>
-
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 

@@ -4,11 +4,8 @@
 #include <CLI/App.hpp>
 #include <iterator>
 #include <memory>
-#include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
-#include <vector>
 
 #include "client/cli/command.h"
 #include "client/cli/data/kv_keys.h"

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
-#include <utility>
 
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"

@@ -5,7 +5,6 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <chrono>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>

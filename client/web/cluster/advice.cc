@@ -16,7 +16,6 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "client/toolkit/table.h"
-#include "common/base/bytes.h"
 #include "common/base/check.h"
 
 namespace flotilla::web {

@@ -12,7 +12,6 @@
 #include "client/web/cluster/advice.h"
 #include "client/web/cluster/monitor.h"
 #include "client/web/cluster/transactions.h"
-#include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/env/thread_scheduler.h"
 #include "flotilla/client/txn_client.h"

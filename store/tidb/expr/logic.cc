@@ -1,6 +1,5 @@
 // Truth, bits, and the functions that choose among their arguments. An argument is evaluated only
 // for the rows that need it, so that skipped ones raise neither errors nor warnings.
-#include <functional>
 
 #include "store/tidb/expr/function.h"
 

@@ -1,7 +1,6 @@
 // PessimisticLock and PessimisticRollback: locks that are taken before the prewrite.
 #include <algorithm>
 #include <set>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"

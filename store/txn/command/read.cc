@@ -1,6 +1,5 @@
 // Get, BatchGet and Scan: what a read at a version sees.
 #include <algorithm>
-#include <memory>
 #include <utility>
 
 #include "common/base/status_macros.h"
