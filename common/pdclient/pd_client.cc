@@ -258,12 +258,6 @@ void PdClient::ScatterRegions(const std::vector<RegionId>& regions, StatusCallba
              OnlyStatus<pdpb::ScatterRegionResponse>(std::move(done)));
 }
 
-void PdClient::GetOperator(RegionId region_id, Callback<pdpb::GetOperatorResponse> done) {
-  pdpb::GetOperatorRequest request;
-  request.set_region_id(region_id.value());
-  CallMethod("pdpb.PD/GetOperator", std::move(request), std::move(done));
-}
-
 void PdClient::LoadKeyspace(std::string_view name, Callback<keyspacepb::KeyspaceMeta> done) {
   keyspacepb::LoadKeyspaceRequest request;
   request.set_name(std::string(name));

@@ -120,7 +120,6 @@ class PdClient {
   void SplitRegions(const std::vector<std::string>& keys,
                     Callback<pdpb::SplitRegionsResponse> done);
   void ScatterRegions(const std::vector<RegionId>& regions, StatusCallback done);
-  void GetOperator(RegionId region_id, Callback<pdpb::GetOperatorResponse> done);
 
   // --- Keyspaces
   // -----------------------------------------------------------------------------------
