@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Holds the tree against the project's rules: floors, bans, sizes, hygiene.
+"""Holds the tree against the project's rules: floors, bans, sizes, hygiene, names, generated tables.
 
 usage: tidy.py [--root DIR] [--build-dir DIR] [--no-format]
 
@@ -19,13 +19,15 @@ import bans
 import floors
 import hygiene
 import named_tests
+import names
 import sizes
+import tables
 from source import Problem, Tree
 
 ALLOW_LIST = "tests/tidy/allow.txt"
 # How much lower than its entry a number may be: else each line taken away would be an edit here.
 SLACK = 20
-NEVER_ALLOWED = ("file-hard", "floors", "format", "guard", "script")
+NEVER_ALLOWED = ("file-hard", "floors", "format", "generated", "guard", "script")
 
 
 def read_allowed(text):
@@ -66,7 +68,7 @@ def apply_allowed(problems, allowed):
 def run(root, build_dir=None, with_format=True):
     tree = Tree(root, build_dir)
     problems = []
-    for module in (floors, bans, sizes, hygiene, named_tests):
+    for module in (floors, bans, sizes, hygiene, named_tests, names, tables):
         problems += module.check(tree)
     if with_format:
         problems += hygiene.check_format(tree)

@@ -11,7 +11,9 @@ import bans
 import floors
 import hygiene
 import named_tests
+import names
 import sizes
+import tables
 import tidy
 from source import Problem, Tree, blank, read_blocks
 
@@ -142,6 +144,87 @@ class BansTest(TreeCase):
     def test_drawers_are_no_names(self):
         self.assertEqual(["name"], self.check("store/kv_util.h", ""))
         self.assertEqual([], self.check("store/utility_meter.h", ""))
+
+
+ERROR_TABLE = """\
+    FLOTILLA_REGION_ERROR(kBusy, "busy", kUnavailable, has_busy, "a queue is full", "retry")
+    FLOTILLA_ERROR(kFenced, "Fenced", kOutOfRange, "a \\"fence\\", or (two)")
+    FLOTILLA_PHRASE(kWords, "no leader|not leader", "it does not lead")
+    """
+
+
+class NamesTest(TreeCase):
+    def check(self, text, path="store/a.cc"):
+        return [p.subject for p in names.check(self.tree_of({path: text + "\n", tables.ERRORS: ERROR_TABLE}))]
+
+    def test_searches_in_messages_are_found(self):
+        for code in ('absl::StrContains(status.message(), "x")', 'absl::StartsWith(\n    keys.status().message(), kName)',
+                     'FromAbsl(status.message()).find("x")', 'error->abort().starts_with("x")', 'error.starts_with("x")',
+                     'error.message.find("x")', 'status.message() == kText', 'response.error() != "x"',
+                     'absl::StrContains(ToAbsl(message), "x")', 'status.ToString().find("x")',
+                     'void F() {\n  const std::string_view text = FromAbsl(status.message());\n  text.find("x");\n}'):
+            self.assertEqual(["message-search"], self.check(code), code)
+            self.assertEqual([], self.check(code, "tests/a.cc"))
+        for code in ("message.startsWith(`${name}: `)", 'error.message.includes("x")', "/x/.test(error.message)"):
+            self.assertEqual(["message-search"], self.check(code, "client/web/a.js"), code)
+
+    def test_other_uses_of_messages_and_other_searches_are_allowed(self):
+        for code in ("errors::Is(error.abort(), errors::kFenced)", "error.message().empty()", 'text.find("x")',
+                     "errors.find(id)", "message.kind.includes(part)", 'absl::StrCat(status.message(), "x")',
+                     "header.error().type() == pdpb::OK", "error != nullptr", '// error.find("x")',
+                     'void F() {\n  std::string text(status.message());\n}\nvoid G() {\n  text.find("x");\n}'):
+            self.assertEqual([], self.check(code), code)
+
+    def test_a_place_for_foreign_messages_has_exactly_its_searches(self):
+        search = 'absl::StrContains(why.message(), "x");\n'
+        for count, found in (0, ["foreign"]), (1, []), (2, ["message-search"]):
+            self.assertEqual(found, self.check(search * count, "common/env/fail_stop.cc"))
+
+    def test_names_of_errors_are_no_literals(self):
+        for code in ('Error("Fenced: by a restore")', 'Abort("Fenced")', 'Error("NewName: not in the table")'):
+            self.assertEqual(["error-name"], self.check(code), code)
+        for code in ('// "Fenced: by a restore"', 'Wrap("UnaryNot")', 'Error("busy stores: 3")'):
+            self.assertEqual([], self.check(code), code)
+
+    def test_releases_are_not_compared(self):
+        for code in ("version >= kRelease0_2;", "Allows(kRelease1_0);", "if (version > kRelease0_1) {}",
+                     "return version == kRelease0_1;", "version < Release(0, 4, 0)", "constexpr Release kNew{0, 4, 0};",
+                     'version < Release::Parse("0.4.0")'):
+            self.assertEqual(["bare-release"], self.check(code), code)
+            self.assertEqual([], self.check(code, tables.FEATURES))
+        for code in ("version.Has(features::kFeeds)", "Release floor = kRelease0_1;", "Parse(text).value_or(kRelease0_1)",
+                     "std::atomic<Release> version{kRelease0_1};", "fd.Release();"):
+            self.assertEqual([], self.check(code), code)
+
+
+class TablesTest(TreeCase):
+    FILES = {
+        tables.ERRORS: ERROR_TABLE,
+        tables.FEATURES: 'Feature kC{kRelease0_10, "c"};\nFeature kA{kRelease0_2, "a"};\nFeature kB{kRelease0_2,\n "b"};\n',
+        tables.ERRORS_PAGE: "".join(f"<!-- {name}: begin -->\nold\n<!-- {name}: end -->\nprose\n"
+                                    for name in ("region errors", "named errors", "phrases")),
+        tables.FEATURES_PAGE: "<!-- features: begin -->\n<!-- features: end -->\n",
+    }
+
+    def test_a_stale_page_names_the_command_that_mends_it(self):
+        problems = list(tables.check(self.tree_of(self.FILES)))
+        self.assertEqual([tables.ERRORS_PAGE, tables.FEATURES_PAGE], [p.path for p in problems])
+        self.assertIn("run tests/tidy/tables.py", problems[0].text)
+        tables.write(Tree(self.root))
+        self.assertEqual([], list(tables.check(Tree(self.root))))
+
+    def test_pages_get_every_row_and_keep_their_prose(self):
+        pages = dict(tables.pages(self.tree_of(self.FILES)))
+        for row in ("| `busy` | a queue is full | retry |", '| `Fenced` | OUT_OF_RANGE | a "fence", or (two) |',
+                    "| `no leader`, `not leader` | it does not lead |"):
+            self.assertIn(row, pages[tables.ERRORS_PAGE])
+        self.assertEqual((3, 0), (pages[tables.ERRORS_PAGE].count("prose"), pages[tables.ERRORS_PAGE].count("old")))
+        self.assertIn("- **0.2.0**: a, b.\n- **0.10.0**: c.\n", pages[tables.FEATURES_PAGE])
+
+    def test_nothing_is_left_out_silently(self):
+        for change in {tables.FEATURES_PAGE: "no marks"}, {tables.FEATURES: "Feature kA{Release(0, 2, 0), kText};"}:
+            with self.assertRaises(ValueError):
+                list(tables.pages(self.tree_of(self.FILES | change)))
 
 
 class SizesTest(TreeCase):

@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+"""Writes the manual's tables of errors and its list of features from the tables in the code.
+
+A generated part of a page lies between `<!-- NAME: begin -->` and `<!-- NAME: end -->`. tidy.py fails while one is stale.
+"""
+import json
+import pathlib
+import re
+import textwrap
+from collections.abc import Iterator
+
+from source import Problem, Tree
+
+ERRORS = "common/errors/error_table.inc"
+FEATURES = "common/base/release.h"
+ERRORS_PAGE = "docs/using/errors.md"
+FEATURES_PAGE = "docs/operating/operations.md"
+COMMAND = "tests/tidy/tables.py"
+
+ARGUMENT = re.compile(r'"(?:\\.|[^"\\])*"|\w+')
+FEATURE = re.compile(r'\bFeature k\w+\{\s*kRelease(\d+)_(\d+),\s*"([^"]+)"\}')
+
+
+def rows(tree: Tree, macro: str) -> list[list[str]]:
+    """The arguments of each use of `macro` in the table of errors, with strings unquoted."""
+    return [[json.loads(one) if one.startswith('"') else one for one in ARGUMENT.findall(row)]
+            for row in re.findall(rf"^{macro}\((.*)\)$", tree.text(ERRORS), re.MULTILINE)]
+
+
+def table(head: list[str], body: list[list[str]]) -> str:
+    lines = ["| " + " | ".join(cells) + " |\n" for cells in (head, *body)]
+    return lines[0] + "|---" * len(head) + "|\n" + "".join(lines[1:])
+
+
+def code_name(code: str) -> str:
+    """gRPC's spelling: kOutOfRange is OUT_OF_RANGE."""
+    return "_".join(re.findall("[A-Z][a-z]*", code)).upper()
+
+
+def error_parts(tree: Tree) -> dict[str, str]:
+    return {
+        "region errors": table(["error", "reason", "reaction"], [
+            [f"`{name}`", meaning, reaction] for _, name, _, _, meaning, reaction in rows(tree, "FLOTILLA_REGION_ERROR")]),
+        "named errors": table(["error", "code", "reason"], [
+            [f"`{name}`", code_name(code), meaning] for _, name, code, meaning in rows(tree, "FLOTILLA_ERROR")]),
+        "phrases": table(["words", "meaning"], [
+            [", ".join(f"`{one}`" for one in words.split("|")), meaning]
+            for _, words, meaning in rows(tree, "FLOTILLA_PHRASE")]),
+    }
+
+
+def feature_parts(tree: Tree) -> dict[str, str]:
+    releases: dict[tuple[int, int], list[str]] = {}
+    features = FEATURE.findall(tree.text(FEATURES))
+    if len(features) != len(re.findall(r"\bFeature k", tree.code(FEATURES))):
+        raise ValueError(f'{FEATURES}: write each feature as Feature kName{{kReleaseX_Y, "description"}}')
+    for major, minor, description in features:
+        releases.setdefault((int(major), int(minor)), []).append(description)
+    items = (f"- **{major}.{minor}.0**: {', '.join(names)}." for (major, minor), names in sorted(releases.items()))
+    return {"features": "".join(textwrap.fill(item, 120, subsequent_indent="  ") + "\n" for item in items)}
+
+
+def pages(tree: Tree) -> Iterator[tuple[str, str]]:
+    """Each page with a generated part, and the text that it should have."""
+    for source, page, parts_of in (ERRORS, ERRORS_PAGE, error_parts), (FEATURES, FEATURES_PAGE, feature_parts):
+        if source not in tree.paths:
+            continue
+        text = tree.text(page)
+        for name, part in parts_of(tree).items():
+            begin, end = f"<!-- {name}: begin -->\n", f"<!-- {name}: end -->\n"
+            if begin not in text or end not in text:
+                raise ValueError(f"{page} lacks {begin.strip()} or {end.strip()}")
+            text = text[:text.index(begin)] + begin + "\n" + part + "\n" + text[text.index(end):]
+        yield page, text
+
+
+def check(tree: Tree) -> Iterator[Problem]:
+    for page, text in pages(tree):
+        if text != tree.text(page):
+            yield Problem("generated", page, "table", 1, f"differs from the table in the code: change that, and run {COMMAND}")
+
+
+def write(tree: Tree) -> None:
+    for page, text in pages(tree):
+        (tree.root / page).write_text(text)
+
+
+if __name__ == "__main__":
+    write(Tree(pathlib.Path(__file__).resolve().parents[2]))
