@@ -73,7 +73,7 @@ TEST_F(ClusterVersionTest, WaitsForTheLastStoreAlsoIfThatIsDown) {
   EXPECT_EQ(Version(), kThis);
   StepDown();
   BecomeLeader(Term(6));
-  EXPECT_EQ(leadership_.Current()->version.load(), kRelease0_3);
+  EXPECT_EQ(leadership_.Current()->version.load(), Release::Parse(kThis));
 }
 
 TEST_F(ClusterVersionTest, StaysAsItIsWhileThatIsWanted) {
@@ -127,7 +127,7 @@ TEST_F(ClusterVersionTest, OlderReleasesAreRefusedFromThenOn) {
                         "is 0.4.0"));
   EXPECT_THAT(refused.message(), HasSubstr("start release 0.4.0 or later there"));
   EXPECT_EQ(store_.reader().Store(4)->value().git_hash(), kThis);
-  EXPECT_EQ(Start(4, "0.3.7").type(), pdpb::OK) << "as if it had not tried";
+  EXPECT_EQ(Start(4, "0.4.7").type(), pdpb::OK) << "as if it had not tried";
   const absl::Status member = store_.Apply(MakeAddition({"b", "b:1", PeerId(2)}));
   EXPECT_TRUE(absl::IsOutOfRange(member)) << member;
   EXPECT_THAT(std::string(member.message()), HasSubstr("PD member b at b:1 runs release 0.1.0"));
