@@ -252,7 +252,7 @@ class WatchTest(unittest.TestCase):
         kept = self.position("kept")
         await_that("GC reaches the feed", lambda: self.cli("gc", "run", "--retention", "10s")["safe_point"] == kept)
         for keys in TXN, RAW:
-            self.assertIn("the feed has lost changes", self.text(*keys, "watch", "--after", "1m ago", code=FAILED))
+            self.assertIn("the feed has lost changes", self.text(*keys, "watch", "--after", "1h ago", code=FAILED))
         self.assertIn("safe point", self.text("feed", "create", "late", "--after", kept - 1, code=FAILED))
         self.assert_changes(self.past(*RAW, "--after", kept, "--old-values"), "put k 3 2", "put k 4 3")
         self.assert_changes(self.past(*TXN, "--feed", "kept", "--old-values"), "put k 3 2", "put k 4 3")
