@@ -51,6 +51,8 @@ GATE = [
 ROTATION = [
     Step("asan", "AddressSanitizer and UBSan on the fast tests",
          "tests/run --sanitize address --debug --quick".split(), interval=60),
+    Step("asan-alone", "AddressSanitizer and UBSan on those that assert times",
+         "tests/run --sanitize address --debug --quick --alone".split(), is_alone=True),
     Step("asan-faults", "AddressSanitizer and UBSan with optimization, on simulations, crashes and hostile input",
          "tests/run --sanitize address --chosen".split(), interval=60),
     Step("alone", "the tests that assert times, one after the other", ["tests/run", "--alone"], is_alone=True),
@@ -66,6 +68,8 @@ ROTATION = [
     with_programs("fresh-machine", "the README's two commands where only git is installed",
                   "tests/compose/fresh-machine --filter tidy|monitoring_files"),
     step("tsan", "ThreadSanitizer on the tests with threads", "tests/run --sanitize thread --chosen"),
+    Step("tsan-alone", "ThreadSanitizer on those that assert times",
+         "tests/run --sanitize thread --chosen --alone".split(), is_alone=True),
     step("gcc", "the build and the fast tests with GCC", "env CXX=g++ tests/run --quick --build-dir build-gcc"),
     step("planted", "the simulators find each planted bug", "tests/planted/run"),
     step("fuzz", "a minute of libFuzzer for each target", "tests/fuzz/run"),
