@@ -20,20 +20,22 @@ FOREIGN = {
     "common/rpc/process.cc": (2, "gRPC reports a failed TLS handshake only in its log"),
 }
 
-GETTER = r"(?:message|error_message|abort|retryable|error|other_error|what|getState)\(\)|\w*status\w*(?:\(\))?\.ToString\(\)"
+GETTER = (r"(?:message|error_message|abort|retryable|error|other_error|reason|what|getState)\(\)"
+          r"|(?:s|\w*status\w*(?:\(\))?)\.ToString\(\)")
 VARIABLE = r"(?:\w+_)?(?:message|error|refusal)_?"
-SEARCH = r"r?find|starts_with|ends_with|compare|startsWith|endsWith|includes|indexOf|match|search"
+SEARCH = r"r?find|starts_with|ends_with|contains|compare|startsWith|endsWith|includes|indexOf|match|search"
 SEARCHER = r"(?:StrContains|StartsWith|EndsWith|regex_)\w*|Consume(?:Pre|Suf)fix|(?:Partial|Full)Match|strstr|test|exec"
 RELEASE = re.compile(r"\bkRelease(?!0_1\b)\d+_\d+\b|(?:[<>]=?|[=!]=)\s*kRelease0_1\b|\bkRelease0_1\s*[<>=!]"
-                     r"|\bRelease(?:\s+\w+)?\s*[({]\s*\d|\bRelease::Parse\(\s*\"")
+                     r"|\bRelease(?:\s+\w+)?\s*[({]\s*\d|\bRelease::Parse\(\s*\""
+                     r"|\bfeatures::\w+\.release\b|(?i:version|release)\w*(?:\(\))?\.ToString\(\)\s*[=!<>]=?\s*\"")
 
 
 def searches(code: str, aliases: list[str]) -> Iterator[int]:
     """The offsets at which `code` looks into a message, or into a variable that was copied from one."""
     text = rf"\b(?:{'|'.join([GETTER, VARIABLE, *aliases])})(?![\w(])"
     pattern = (rf"{text}\)*\s*\.(?:{SEARCH})\("
-               rf"|\b(?:{SEARCHER})\(\s*&?(?:[\w:.>-]|\(\)|(?<=Absl)\()*?{text}\)?\s*[,)]"
-               rf"|{text}\)*\s*[=!]==?\s*\"|\bmessage\(\)\)*\s*[=!]=")
+               rf"|\b(?:{SEARCHER})\(\s*&?(?:[\w:.>\[\]-]|\(\w*\)|\()*?{text}\)*\s*[,)]"
+               rf"|{text}\)*(?:\.substr\([^()]*\))?\s*[=!]==?\s*\"|\bmessage\(\)\)*\s*[=!]=")
     return (match.start() for match in re.finditer(pattern, code))
 
 
@@ -72,8 +74,8 @@ def check_releases(tree: Tree, path: str) -> Iterator[Problem]:
     code = tree.code(path)
     lines = [code.count("\n", 0, match.start()) + 1 for match in RELEASE.finditer(code)]
     if lines and path != tables.FEATURES:
-        yield Problem("ban", path, "bare-release", len(lines), f"line {lines[0]}: naming a release is banned: add a feature"
-                      f" to {tables.FEATURES}, and ask Has or Check", lines[0])
+        yield Problem("ban", path, "bare-release", len(lines), f"line {', '.join(map(str, lines))}: naming a release is banned:"
+                      f" add a feature to {tables.FEATURES}, and ask Has or Check", lines[0])
 
 
 def check(tree: Tree) -> Iterator[Problem]:

@@ -75,7 +75,12 @@ def pages(tree: Tree) -> Iterator[tuple[str, str]]:
 
 
 def check(tree: Tree) -> Iterator[Problem]:
-    for page, text in pages(tree):
+    try:
+        generated = list(pages(tree))
+    except ValueError as error:
+        yield Problem("generated", ".", "table", 1, str(error))
+        return
+    for page, text in generated:
         if text != tree.text(page):
             yield Problem("generated", page, "table", 1, f"differs from the table in the code: change that, and run {COMMAND}")
 

@@ -162,6 +162,10 @@ class NamesTest(TreeCase):
                      'FromAbsl(status.message()).find("x")', 'error->abort().starts_with("x")', 'error.starts_with("x")',
                      'error.message.find("x")', 'status.message() == kText', 'response.error() != "x"',
                      'absl::StrContains(ToAbsl(message), "x")', 'status.ToString().find("x")',
+                     'absl::StrContains(response.errors(0).abort(), "x")', 'absl::StrContains(results[i].message(), "x")',
+                     'absl::StrContains(Put(k).message(), "x")', 'absl::StrContains(std::string(status.message()), "x")',
+                     'absl::StrContains(absl::AsciiStrToLower(status.message()), "x")', 'busy.reason().contains("x")',
+                     'status.message().substr(0, 3) == "abc"', 'absl::StrContains(s.ToString(), "x")',
                      'void F() {\n  const std::string_view text = FromAbsl(status.message());\n  text.find("x");\n}'):
             self.assertEqual(["message-search"], self.check(code), code)
             self.assertEqual([], self.check(code, "tests/a.cc"))
@@ -189,7 +193,8 @@ class NamesTest(TreeCase):
     def test_releases_are_not_compared(self):
         for code in ("version >= kRelease0_2;", "Allows(kRelease1_0);", "if (version > kRelease0_1) {}",
                      "return version == kRelease0_1;", "version < Release(0, 4, 0)", "constexpr Release kNew{0, 4, 0};",
-                     'version < Release::Parse("0.4.0")'):
+                     'version < Release::Parse("0.4.0")', "version >= features::kFeeds.release",
+                     'version.ToString() == "0.3.0"'):
             self.assertEqual(["bare-release"], self.check(code), code)
             self.assertEqual([], self.check(code, tables.FEATURES))
         for code in ("version.Has(features::kFeeds)", "Release floor = kRelease0_1;", "Parse(text).value_or(kRelease0_1)",
