@@ -3,12 +3,17 @@ import dataclasses
 import fcntl
 import os
 import pathlib
+import re
 import subprocess
 
 RECORD = ".ci/passed.tsv"
-HEADER = "# Only .ci/run writes this file. A step that has never passed has the commit at which it was first listed.\n" \
-         "step\tcommit\tminutes\n"
+HEADER = """\
+# Only .ci/run writes this file. A step that has never passed has the commit at which it was first listed.
+step\tcommit\tminutes
+"""
 NEVER = "never"
+FAILED = "failed-since"
+ROW = re.compile(rf"([\w-]+)\s+([0-9a-f]{{7,64}})\s+({NEVER}|\d+(?:\.\d+)?)(\s+{FAILED})?")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -16,6 +21,12 @@ class Entry:
     commit: str
     # How long the step took. None if it has never passed.
     minutes: float | None
+    # Its latest run failed.
+    has_failed: bool = False
+
+    def columns(self) -> str:
+        minutes = NEVER if self.minutes is None else f"{self.minutes:.1f}"
+        return "\t".join([self.commit, minutes, *([FAILED] if self.has_failed else [])])
 
 
 class Repository:
@@ -46,6 +57,13 @@ class Repository:
         """Whether HEAD has the files of `commit`, apart from the record."""
         return set(self.git("diff", "--name-only", commit, "HEAD", "--").split()) <= {RECORD}
 
+    def is_shallow(self) -> bool:
+        return self.git("rev-parse", "--is-shallow-repository").strip() == "true"
+
+    def has_listed(self, step: str) -> bool:
+        """Whether any commit of the record has had a row for `step`."""
+        return bool(self.git("log", "-1", "--format=%H", f"-G^{step}[[:space:]]", "--", RECORD))
+
     def check_out(self, commit: str, folder: pathlib.Path) -> pathlib.Path:
         """Returns a clone in `folder` with the files of `commit`. Its builds are kept for the next time."""
         clone = Repository(folder / "flotilla")
@@ -66,15 +84,12 @@ class Record:
 
     def read(self) -> dict[str, Entry]:
         entries = {}
-        for number, line in enumerate(self.path.read_text("utf-8-sig").splitlines() if self.path.exists() else [], 1):
-            if not line.strip() or line in HEADER.splitlines():
-                continue
-            try:
-                step, commit, minutes = line.split()
-                entries[step] = Entry(commit, None if minutes == NEVER else float(minutes))
-            except ValueError:
+        for number, line in enumerate(self.path.read_text("utf-8-sig", "replace").splitlines() if self.path.exists() else [], 1):
+            if row := ROW.fullmatch(line.strip()):
+                entries[row[1]] = Entry(row[2], None if row[3] == NEVER else float(row[3]), bool(row[4]))
+            elif line.strip() and line not in HEADER.splitlines():
                 raise SystemExit(f".ci/run: line {number} of {RECORD} is not a step, a commit and minutes: {line}\n"
-                                 f"Restore the file with `git checkout {RECORD}`.") from None
+                                 f"Restore the file with `git checkout HEAD -- {RECORD}`, also after a conflict.")
         return entries
 
     def update(self, changes: dict[str, Entry | None]) -> None:
@@ -82,8 +97,7 @@ class Record:
         folder = os.open(self.path.parent, os.O_RDONLY)
         try:
             fcntl.flock(folder, fcntl.LOCK_EX)
-            rows = [f"{step}\t{entry.commit}\t{NEVER if entry.minutes is None else f'{entry.minutes:.1f}'}\n"
-                    for step, entry in sorted((self.read() | changes).items()) if entry]
+            rows = [f"{step}\t{entry.columns()}\n" for step, entry in sorted((self.read() | changes).items()) if entry]
             temporary = self.path.with_suffix(".new")
             temporary.write_text(HEADER + "".join(rows))
             temporary.replace(self.path)

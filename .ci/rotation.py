@@ -20,12 +20,21 @@ class Standing:
     entry: Entry | None
     # Commits since the entry's. Infinite without an entry, or if its commit is not in the history.
     age: float
-    # It has passed on the files of HEAD, so that running it again would tell nothing new.
-    is_current: bool
+    # HEAD has the same files as the entry's commit.
+    is_unchanged: bool
 
     @property
     def minutes(self) -> float | None:
         return self.entry.minutes if self.entry else None
+
+    @property
+    def is_passing(self) -> bool:
+        return self.entry is not None and self.entry.minutes is not None and not self.entry.has_failed
+
+    @property
+    def is_due(self) -> bool:
+        """Whether a run would tell something new."""
+        return not (self.is_passing and self.is_unchanged)
 
     @property
     def is_overdue(self) -> bool:
@@ -42,14 +51,14 @@ class Standing:
         if not self.entry:
             return f"is not in {RECORD}"
         if math.isinf(self.age):
-            return f"is recorded for {self.entry.commit[:8]}, which is not in the history of HEAD (a shallow clone?)"
+            return f"is recorded for {self.entry.commit[:8]}, which is not in the history of HEAD"
         past = f"{self.age} commit{'' if self.age == 1 else 's'} ago"
         text = f"has never passed, and was added {past}" if self.minutes is None else f"passed {past}"
-        return text + (", and is overdue" if self.is_overdue else "")
+        return text + (", has failed since" if self.entry.has_failed else "") + (", and is overdue" if self.is_overdue else "")
 
 
 def standings(steps: Sequence[Step], repository: Repository) -> list[Standing]:
-    """The stalest first: overdue steps, then those that have never passed, each by the share of its interval."""
+    """The stalest first: overdue steps, then those that failed or never passed, each by the share of its interval."""
     entries = Record(repository.root).read()
     result = []
     for step in steps:
@@ -58,16 +67,16 @@ def standings(steps: Sequence[Step], repository: Repository) -> list[Standing]:
         if entry is None or age is None:
             result.append(Standing(step, entry, math.inf, False))
         else:
-            result.append(Standing(step, entry, age, entry.minutes is not None and repository.equals_head(entry.commit)))
-    return sorted(result, key=lambda one: (not one.is_overdue, one.minutes is not None, -one.age / one.step.interval))
+            result.append(Standing(step, entry, age, repository.equals_head(entry.commit)))
+    return sorted(result, key=lambda one: (not one.is_overdue, one.is_passing, -one.age / one.step.interval))
 
 
 def list_new_steps(rotation: Sequence[Step], gate: Sequence[Step], repository: Repository) -> None:
-    """Starts to count commits for the steps that the record lacks, and forgets those that no longer exist."""
+    """Starts to count commits for new steps, and forgets removed ones. A step whose row was deleted is not new."""
     record = Record(repository.root)
     entries = record.read()
     changes: dict[str, Entry | None] = {step.name: Entry(repository.head(), None) for step in rotation
-                                        if step.name not in entries}
+                                        if step.name not in entries and not repository.has_listed(step.name)}
     changes |= dict.fromkeys(entries.keys() - {step.name for step in (*rotation, *gate)})
     if changes:
         record.update(changes)

@@ -6,7 +6,7 @@ so you can go on editing. Stopping a run loses only the step that was running.
 
 If steps are overdue, the gate also runs the stalest. It fails once a step has not passed for 300 commits.
 A step that lacks an input from outside the repository, such as Docker, is listed as "not run".
-The exit code is 1 if a step failed.
+The exit code is 1 if a step failed, and with --full also if one was not run.
 """
 import argparse
 import contextlib
@@ -18,7 +18,7 @@ import shlex
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 import execution
 import rotation
@@ -57,7 +57,10 @@ class Runner:
     def check_record(self, standings: Sequence[Standing]) -> bool:
         expired = [one for one in standings if one.age >= rotation.MAX_AGE]
         if expired:
-            advice = f"Each step must pass every {rotation.MAX_AGE} commits. Run `.ci/run --next 30`, and commit {RECORD}."
+            advice = (f"Each step must have passed within {rotation.MAX_AGE} commits, or be listed as new. Run"
+                      f" `.ci/run --next 30` on a machine that can run these steps, and commit {RECORD}.")
+            if self.repository.is_shallow():
+                advice = "This clone is shallow, and the gate needs the history: run `git fetch --unshallow`."
             self.results.append(Result("record", Outcome.FAILED, remark="it is stale, so no step has run",
                                        last_lines=[*(f"{one.step.name} {one.describe()}" for one in expired), advice]))
         return not expired
@@ -108,42 +111,46 @@ class Runner:
             print(f"=== the rotation tests commit {commit[:8]}{unsaved}", flush=True)
             yield self.repository.check_out(commit, folder)
 
-    def run_rotation(self, standings: Sequence[Standing], minutes: float = math.inf, at_most: float = math.inf) -> None:
-        """Runs the steps in order. After the first, it passes over those that would take too long."""
-        if not standings:
+    def run_rotation(self, steps: Sequence[Step], wanted: Callable[[Standing], bool], minutes: float = math.inf,
+                     at_most: float = math.inf) -> None:
+        """Runs the wanted steps, the stalest first. After the first, it passes over those that would take too long."""
+        if not any(map(wanted, rotation.standings(steps, self.repository))):
             return
         head = self.repository.head()
         spent, started = 0.0, 0
         with self.clone_of(head) as root:
-            for one in standings:
+            # Another run may have passed some of them while this one waited for the clone.
+            for one in filter(wanted, rotation.standings(steps, self.repository)):
                 if started >= at_most or (started and not one.fits(spent, minutes)):
                     continue
                 known = len(self.results)
                 result = self.run(one.step, root, f"at {head[:8]}")
                 if result.outcome is Outcome.PASSED:
                     self.record.update({one.step.name: Entry(head, result.seconds / 60)})
+                elif result.outcome is Outcome.FAILED and one.entry:
+                    self.record.update({one.step.name: dataclasses.replace(one.entry, has_failed=True)})
                 # The time includes that of the build, if the step was the first to need it.
                 spent += one.expected_minutes if self.dry_run else sum(new.seconds for new in self.results[known:]) / 60
                 started += self.dry_run or result.outcome is not Outcome.NOT_RUN
 
 
 def run_selected(arguments: argparse.Namespace, runner: Runner, gate: Sequence[Step], rotating: Sequence[Step]) -> None:
-    names = arguments.steps
+    names, repository = arguments.steps, runner.repository
+    if arguments.full and (changed := repository.changed_since(repository.head())):
+        raise SystemExit(f".ci/run: --full tests a commit, but {changed[0]} has uncommitted changes")
     if not runner.dry_run and (arguments.next or arguments.full or any(step.name in names for step in rotating)):
-        rotation.list_new_steps(rotating, gate, runner.repository)
-    standings = rotation.standings(rotating, runner.repository)
-    due = [one for one in standings if not one.is_current]
+        rotation.list_new_steps(rotating, gate, repository)
     if names:
         runner.run_gate([step for step in (BUILD, *gate) if step.name in names], arguments.base)
-        runner.run_rotation([one for name in dict.fromkeys(names) for one in standings if one.step.name == name])
+        runner.run_rotation(rotating, lambda one: one.step.name in names)
     elif arguments.next:
-        runner.run_rotation(due, minutes=arguments.next)
+        runner.run_rotation(rotating, lambda one: one.is_due, minutes=arguments.next)
     elif arguments.full:
         runner.run_gate(gate, arguments.base)
-        runner.run_rotation(due)
-    elif runner.check_record(standings):
+        runner.run_rotation(rotating, lambda one: one.is_due)
+    elif runner.check_record(rotation.standings(rotating, repository)):
         runner.run_gate(gate, arguments.base)
-        runner.run_rotation([one for one in due if one.is_overdue], at_most=1)
+        runner.run_rotation(rotating, lambda one: one.is_due and one.is_overdue, at_most=1)
 
 
 def positive_minutes(text: str) -> float:
@@ -204,11 +211,14 @@ def main(words: Sequence[str], root: pathlib.Path = ROOT, gate: Sequence[Step] =
         print("Every step of the rotation has passed on the files of HEAD.")
     if runner.record.read() != recorded:
         print(f"{RECORD} has changed: commit it.")
-    return code or int(any(result.outcome is Outcome.FAILED for result in runner.results))
+    bad = {Outcome.FAILED, Outcome.NOT_RUN} if arguments.full and not arguments.dry_run else {Outcome.FAILED}
+    return code or int(any(result.outcome in bad for result in runner.results))
 
 
 if __name__ == "__main__":
     # The exception ends the running step, and still prints the results so far.
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, signal.default_int_handler)
+    if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, signal.default_int_handler)
     sys.exit(main(sys.argv[1:]))

@@ -36,7 +36,7 @@ def analysis_of(root: pathlib.Path, changed: list[str]) -> list[str] | None:
     """The command that analyses the changed files, or None if there is nothing to analyse."""
     if ".clang-tidy" in changed:
         return ANALYSIS.command
-    sources = [path for path in changed if re.search(r"\.(h|cc)$", path) and (root / path).exists()]
+    sources = [path for path in changed if re.search(r"\.(h|cc|inc)$", path) and (root / path).exists()]
     return [*ANALYSIS.command, "--if-compiled", *sources] if sources else None
 
 
@@ -52,7 +52,7 @@ ROTATION = [
     Step("asan", "AddressSanitizer and UBSan on the fast tests",
          "tests/run --sanitize address --debug --quick".split(), interval=60),
     Step("asan-alone", "AddressSanitizer and UBSan on those that assert times",
-         "tests/run --sanitize address --debug --quick --alone".split(), is_alone=True),
+         "tests/run --sanitize address --debug --quick --alone".split(), is_alone=True, interval=60),
     Step("asan-faults", "AddressSanitizer and UBSan with optimization, on simulations, crashes and hostile input",
          "tests/run --sanitize address --chosen".split(), interval=60),
     Step("alone", "the tests that assert times, one after the other", ["tests/run", "--alone"], is_alone=True),

@@ -122,9 +122,18 @@ class GateTest(CheckoutTest):
         self.ci(code=1)
 
     def test_a_damaged_record_is_named(self):
-        self.write(RECORD, "<<<<<<< HEAD\n")
-        with self.assertRaisesRegex(SystemExit, f"line 1 of {RECORD}"):
-            self.ci()
+        for line in b"<<<<<<< HEAD", b"fuzz HEAD 1.0", b"fuzz 0123abcd nan", b"\xff":
+            self.record.path.write_bytes(line)
+            with self.assertRaisesRegex(SystemExit, f"line 1 of {RECORD}"):
+                self.ci()
+
+    def test_deleting_a_row_does_not_make_its_step_new(self):
+        self.commit()
+        self.record.update({"fuzz": None})
+        self.ci("gcc")
+        self.ci(code=1)
+        self.ci("fuzz")
+        self.ci()
 
     def test_only_steps_that_need_the_build_are_left_out_after_it_failed(self):
         self.write("broken", "")
@@ -221,6 +230,34 @@ class RotationTest(CheckoutTest):
         self.assertEqual(list(self.recorded()), ["good"])
         self.ci("--status")
         self.assertRegex(self.output, r"bad +has never passed")
+
+    def test_a_step_that_fails_after_a_pass_is_due_again(self):
+        self.rotating = [self.step("fuzz", f"test ! -e {self.scratch}/finding")]
+        self.ci("fuzz")
+        (self.scratch / "finding").touch()
+        self.ci("fuzz", code=1)
+        self.ci("--status")
+        self.assertIn("has failed since", self.output)
+        (self.scratch / "finding").unlink()
+        self.assertEqual([self.ci("--next", "30") for _ in range(2)], [["fuzz"], []])
+
+    def test_a_full_run_succeeds_only_if_every_step_has_tested_the_working_files(self):
+        self.rotating = [self.step("lacking", "exit 77")]
+        self.ci("--full", code=1)
+        self.write("new", "")
+        with self.assertRaisesRegex(SystemExit, "new has uncommitted changes"):
+            self.ci("--full")
+
+    def test_a_run_that_waited_for_another_does_not_repeat_its_steps(self):
+        self.rotating = [self.step("fuzz"), self.step("gcc")]
+        check_out = Repository.check_out
+
+        def after_another_run(*arguments):
+            self.passed("fuzz", 0)
+            return check_out(*arguments)
+
+        with mock.patch.object(Repository, "check_out", after_another_run):
+            self.assertEqual(self.ci("--next", "30"), ["gcc"])
 
     def test_it_tests_the_commit_whatever_happens_to_the_working_files(self):
         (self.scratch / "shared").mkdir()
