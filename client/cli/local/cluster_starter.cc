@@ -56,6 +56,11 @@ bool IsGone(const metapb::Store& store) {
   return store.physically_destroyed() || store.state() == metapb::Tombstone;
 }
 
+// An election in PD may outlast the time of one call.
+bool MayBeElecting(const absl::Status& status) {
+  return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status);
+}
+
 }  // namespace
 
 ClusterStarter::ClusterStarter(CommandContext* context, LocalCluster* cluster, bool is_new,
@@ -178,7 +183,7 @@ absl::StatusOr<ClusterStarter::Members> ClusterStarter::ListMembers() {
   ASSIGN_OR_RETURN(client::Admin* const admin, session_->admin());
   while (true) {
     absl::StatusOr<Members> members = admin->pd_members().List();
-    if (!absl::IsUnavailable(members.status())) return members;
+    if (!MayBeElecting(members.status())) return members;
     RETURN_IF_ERROR(PauseUntil("PD has no leader"));
   }
 }
@@ -228,7 +233,7 @@ absl::Status ClusterStarter::NoteRemovedStores() {
   ASSIGN_OR_RETURN(client::Admin* const admin, session_->admin());
   absl::StatusOr<std::vector<metapb::Store>> answer = admin->AllStores();
   // PD's members may still elect another leader.
-  while (absl::IsUnavailable(answer.status())) {
+  while (MayBeElecting(answer.status())) {
     RETURN_IF_ERROR(PauseUntil("PD has no leader"));
     answer = admin->AllStores();
   }

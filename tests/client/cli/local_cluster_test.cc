@@ -419,6 +419,15 @@ TEST_F(LocalClusterTest, AClusterThatDoesNotBecomeHealthyIsStopped) {
   EXPECT_THAT(cli_.processes().running, IsEmpty());
 }
 
+TEST_F(LocalClusterTest, UpWaitsForAnElectionThatOutlastsACall) {
+  ASSERT_EQ(Up().code, ExitCode::kOk);
+  ASSERT_EQ(cli_.Run({"down", "--data", directory_}).code, ExitCode::kOk);
+  cli_.steering().membership.timeouts = 30;
+  const CliResult result = Up();
+  EXPECT_EQ(result.code, ExitCode::kOk) << result.err;
+  EXPECT_EQ(cli_.steering().membership.timeouts, 0);
+}
+
 TEST_F(LocalClusterTest, InTheForegroundAnInterruptStopsAll) {
   cli_.processes().interrupt_after_pauses = 3;
   const CliResult result =

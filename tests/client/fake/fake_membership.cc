@@ -20,6 +20,10 @@ FakeMembership::FakeMembership() {
 absl::Status FakeMembership::Call(std::string_view method, const Message& request,
                                   Message* response) {
   if (method.ends_with("/GetMembers")) {
+    if (timeouts > 0) {
+      --timeouts;
+      return absl::DeadlineExceededError("Deadline Exceeded");
+    }
     List(dynamic_cast<membership::v1::GetMembersResponse*>(response));
   } else if (method.ends_with("/TransferLeader")) {
     Transfer(dynamic_cast<const membership::v1::TransferLeaderRequest&>(request).member_id());

@@ -27,6 +27,8 @@ class FakeMembership {
   std::vector<membership::v1::MemberDetail> members;
   // Why nobody can be removed; empty: anybody can.
   std::string refusal;
+  // So many requests for the list of members time out.
+  int timeouts = 0;
 
  private:
   void List(membership::v1::GetMembersResponse* response);
