@@ -324,6 +324,12 @@ class StepsTest(unittest.TestCase):
         self.assertIn(["tests/run"], [step.command for step in GATE])
         self.assertRegex((ROOT / "README.md").read_text(), r"\ntests/run  ")
 
+    def test_building_only_the_programs_refuses_a_selection_of_tests(self):
+        for option in "--quick", "--full", "--alone", "--filter=tidy":
+            done = subprocess.run([ROOT / "tests/run", "--build-programs", option], capture_output=True, text=True, check=False)
+            self.assertEqual(done.returncode, 2, option)
+            self.assertIn("builds no tests", done.stderr)
+
     def test_the_commands_of_all_steps_exist(self):
         for step in (*GATE, *ROTATION):
             for word in step.command:
