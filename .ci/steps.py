@@ -49,14 +49,13 @@ GATE = [
 ]
 
 ROTATION = [
-    Step("asan", "AddressSanitizer and UBSan on the fast tests",
-         "tests/run --sanitize address --debug --quick".split(), interval=60),
+    Step("asan", "AddressSanitizer and UBSan on the fast tests", "tests/run --sanitize address --quick".split(), interval=60),
     Step("asan-alone", "AddressSanitizer and UBSan on those that assert times",
-         "tests/run --sanitize address --debug --quick --alone".split(), is_alone=True, interval=60),
-    Step("asan-faults", "AddressSanitizer and UBSan with optimization, on simulations, crashes and hostile input",
+         "tests/run --sanitize address --quick --alone".split(), is_alone=True, interval=60),
+    Step("asan-faults", "AddressSanitizer and UBSan on simulations, crashes and hostile input",
          "tests/run --sanitize address --chosen".split(), interval=60),
     Step("alone", "the tests that assert times, one after the other", ["tests/run", "--alone"], is_alone=True),
-    step("seeds", "the README's test command with all seeds and the long tests", "tests/run --full"),
+    step("seeds", "the simulations with all their seeds", "tests/run --full --label seeds"),
     with_programs("upgrade-all", "a rolling upgrade from each release, under load", "tests/upgrade/run"),
     with_programs("releases", "the data and commands of each release", "../shared/releases/check build/bin"),
     with_programs("cases", "the reported faults that have been fixed", "tests/cases/run"),

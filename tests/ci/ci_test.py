@@ -3,6 +3,7 @@ import contextlib
 import io
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -325,10 +326,22 @@ class StepsTest(unittest.TestCase):
         self.assertRegex((ROOT / "README.md").read_text(), r"\ntests/run  ")
 
     def test_building_only_the_programs_refuses_a_selection_of_tests(self):
-        for option in "--quick", "--full", "--alone", "--filter=tidy":
+        for option in "--quick", "--full", "--alone", "--filter=tidy", "--label=seeds":
             done = subprocess.run([ROOT / "tests/run", "--build-programs", option], capture_output=True, text=True, check=False)
             self.assertEqual(done.returncode, 2, option)
             self.assertIn("builds no tests", done.stderr)
+
+    def test_what_only_a_full_run_adds_has_a_label_that_a_step_selects(self):
+        statements = [(path.parent, statement) for path in (ROOT / "tests").rglob("CMakeLists.txt")
+                      for statement in re.findall(r"^\w+\([^)]*\bLABELS\b[^)]*\)", path.read_text(), re.M)]
+        for _, statement in statements:
+            if re.search(r"\bfull\b", statement):
+                self.assertRegex(statement, r"(?i)\b(alone|seeds)\b")
+        labelled = {folder / source for folder, statement in statements if re.search(r"\bseeds\b", statement)
+                    for source in re.findall(r"[\w/]+\.cc", statement)}
+        readers = {path for path in (ROOT / "tests").rglob("*.cc") if '"FLOTILLA_SEEDS"' in path.read_text()}
+        self.assertTrue(readers)
+        self.assertLessEqual(readers, labelled)
 
     def test_the_commands_of_all_steps_exist(self):
         for step in (*GATE, *ROTATION):

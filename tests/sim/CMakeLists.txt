@@ -13,7 +13,7 @@ target_link_libraries(flotilla-sim PRIVATE flotilla::sim CLI11::CLI11 flotilla_w
 
 flotilla_test(sim_test OPTIMIZED SOURCES simulation_test.cc lost_store_test.cc workers_test.cc shortest_test.cc pd_away_test.cc repair_test.cc
   disk_copy_test.cc founding_test.cc gc_test.cc hot_region_test.cc mixed_releases_test.cc pd_streams_test.cc
-  DEPS flotilla::sim LABELS slow asan TIMEOUT 600)
+  DEPS flotilla::sim LABELS slow seeds asan TIMEOUT 600)
 file(GLOB txn_scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/*.cc)
 flotilla_test(txn_cluster_test SOURCES ${txn_scenarios} DEPS flotilla::sim LABELS asan)
 file(GLOB tidb_scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/tidb/*.cc)
@@ -22,5 +22,5 @@ flotilla_test(tidb_cluster_test SOURCES ${tidb_scenarios} scenarios/txn_cluster.
 # The other half of the 1,000 seeds, so that the two run side by side.
 add_custom_target(sim_more_seeds_test DEPENDS sim_test)
 add_test(NAME sim_more_seeds_test COMMAND sim_test --gtest_filter=*PromisesHold*)
-set_tests_properties(sim_more_seeds_test PROPERTIES TIMEOUT 600 LABELS "slow;full"
+set_tests_properties(sim_more_seeds_test PROPERTIES TIMEOUT 600 LABELS "slow;full;seeds"
   ENVIRONMENT "FLOTILLA_FIRST_SEED=501")

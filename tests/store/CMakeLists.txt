@@ -22,4 +22,4 @@ flotilla_test(store_cluster_test SOURCES cluster/store_cluster_test.cc cluster/l
     cluster/child_snapshot_test.cc cluster/merge_test.cc cluster/merge_crash_test.cc cluster/quorum_loss_test.cc cluster/region_hibernation_test.cc)
 flotilla_test(store_inspection_test SOURCES cluster/inspection_test.cc DEPS flotilla::store_cluster)
 flotilla_test(store_faults_test OPTIMIZED SOURCES cluster/store_faults_test.cc DEPS flotilla::store_cluster
-  LABELS slow asan TIMEOUT 900)
+  LABELS slow seeds asan TIMEOUT 900)

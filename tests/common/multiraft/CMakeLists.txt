@@ -5,7 +5,7 @@ flotilla_test(common_multiraft_test DEPS flotilla::multiraft flotilla::support f
     ticker_test.cc transferee_test.cc worker_inbox_test.cc)
 flotilla_test_part(common_multiraft_test large CASES HostTest.GroupsTakeTurnsWhereNotAllHeartbeatsFit LABELS slow asan)
 flotilla_test(common_multiraft_faults_test OPTIMIZED DEPS flotilla::multiraft flotilla::support SOURCES host_faults_test.cc
-  LABELS slow asan TIMEOUT 900)
+  LABELS slow seeds asan TIMEOUT 900)
 # The worked example of docs/internals/state_machine.md.
 flotilla_test(state_machine_example_test DEPS flotilla::multiraft flotilla::support
   SOURCES example/counter.cc example/counter_test.cc)
