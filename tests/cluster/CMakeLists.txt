@@ -8,7 +8,7 @@ flotilla_test(cluster_test DEPS flotilla::cluster_support PkgConfig::cpphttplib 
   idle_test.cc paused_leader_test.cc catch_up_test.cc refusal_test.cc abuse_test.cc overload_test.cc
   disk_full_test.cc tiny_disk.cc damage_test.cc old_copy_test.cc pd_members_test.cc pd_recovery_test.cc
   recover_test.cc growth_test.cc hot_region_test.cc tls_test.cc day_two_test.cc large_result_test.cc
-  client_crowd_test.cc txn_commands_test.cc
+  client_crowd_test.cc txn_commands_test.cc process_cluster_test.cc
   APART old_copy_test.cc pd_recovery_test.cc recover_test.cc growth_test.cc)
 target_compile_definitions(cluster_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 flotilla_test_part(cluster_test disks CASES DiskFullTest.*)

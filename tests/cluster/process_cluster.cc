@@ -49,6 +49,16 @@ ProcessCluster::ProcessCluster(const std::string& name)
   std::filesystem::remove_all(directory_);
   ReservePorts();
   pd_address_ = "127.0.0.1:" + std::to_string(port_base_);
+  StartKeeper();
+}
+
+// The servers are detached, so they would outlive a test that is killed. The keeper stops them if
+// its input ends without a line. It leaves the tree of processes, which ctest kills at a timeout.
+void ProcessCluster::StartKeeper() {
+  const std::string script = "read -r _ || " + QuoteWord(FLOTILLA_BIN_DIR "/flotilla") +
+                             " down --kill-after 1ms --data " + QuoteWord(directory_);
+  keeper_ = popen(("setsid --fork sh -c " + QuoteWord(script) + " >/dev/null 2>&1").c_str(), "we");
+  EXPECT_NE(keeper_, nullptr);
 }
 
 // A block stays reserved while its servers are down, because tests run side by side. No other kind
@@ -75,14 +85,7 @@ void ProcessCluster::ReservePorts() {
 }
 
 ProcessCluster::~ProcessCluster() {
-  for (const char* program : {"flotilla-store", "flotilla-pd"}) {
-    for (const cli::RunningProcess& running : processes_.FindByProgram(program)) {
-      const bool is_ours = std::any_of(
-          running.arguments.begin(), running.arguments.end(),
-          [this](const std::string& argument) { return argument.starts_with(directory_ + "/"); });
-      if (is_ours) processes_.Signal(running.pid, SIGKILL);
-    }
-  }
+  for (const int pid : ServersIn(directory_)) processes_.Signal(pid, SIGKILL);
   const Json web = JsonFile("web.json");
   for (const cli::RunningProcess& running : processes_.FindByProgram("flotilla")) {
     if (web.contains("pid") && web.at("pid") == running.pid) {
@@ -91,6 +94,10 @@ ProcessCluster::~ProcessCluster() {
   }
   if (!::testing::Test::HasFailure()) std::filesystem::remove_all(directory_);
   if (reservation_ >= 0) close(reservation_);
+  if (keeper_ != nullptr) {
+    std::fputc('\n', keeper_);
+    pclose(keeper_);
+  }
 }
 
 CommandResult ProcessCluster::Up(const std::vector<std::string>& arguments) {
@@ -110,6 +117,18 @@ CommandResult ProcessCluster::Run(const std::vector<std::string>& arguments,
   std::string line = QuoteWord(FLOTILLA_BIN_DIR "/flotilla") + " --pd " + all_pd_addresses();
   for (const std::string& argument : arguments) line += " " + QuoteWord(argument);
   return RunShell(line + " 2>&1 <" + (input_file.empty() ? "/dev/null" : QuoteWord(input_file)));
+}
+
+std::vector<int> ServersIn(const std::string& directory) {
+  const auto is_inside = [&](const std::string& word) { return word.starts_with(directory + "/"); };
+  cli::PosixProcesses processes;
+  std::vector<int> pids;
+  for (const char* program : {"flotilla-store", "flotilla-pd"}) {
+    for (const cli::RunningProcess& running : processes.FindByProgram(program)) {
+      if (std::ranges::any_of(running.arguments, is_inside)) pids.push_back(running.pid);
+    }
+  }
+  return pids;
 }
 
 std::string RandomValue(uint64_t seed, size_t bytes) {

@@ -4,6 +4,7 @@
 #define FLOTILLA_TESTS_CLUSTER_PROCESS_CLUSTER_H_
 
 #include <chrono>
+#include <cstdio>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
@@ -66,6 +67,7 @@ class ProcessCluster {
 
  private:
   void ReservePorts();
+  void StartKeeper();
   toolkit::Json ClusterFile() const { return JsonFile("cluster.json"); }
   // Null if the directory has no such file.
   toolkit::Json JsonFile(const std::string& name) const;
@@ -76,7 +78,12 @@ class ProcessCluster {
   // A socket whose name reserves the ports.
   int reservation_ = -1;
   std::string pd_address_;
+  // The input of a process that stops the servers if the test is killed.
+  std::FILE* keeper_ = nullptr;
 };
+
+// The process ids of the stores and PD members that have their files in `directory`.
+std::vector<int> ServersIn(const std::string& directory);
 
 // Returns bytes that do not compress, so that they take their size on disk.
 std::string RandomValue(uint64_t seed, size_t bytes);
