@@ -26,15 +26,19 @@ function(flotilla_add_precompiled name)
   # Linking the library of messages would make every file wait until that is compiled.
   target_include_directories(${name}_object SYSTEM PRIVATE $<TARGET_PROPERTY:flotilla_proto,INTERFACE_INCLUDE_DIRECTORIES>)
   add_dependencies(${name}_object flotilla_proto_generated)
-  # An upgraded package dates its headers before this build, so ninja sees no change; clang must not see one either.
   target_compile_options(${name}_object PRIVATE -pthread -xc++-header -fpch-instantiate-templates
     "SHELL:-Xclang -fno-pch-timestamp")
+  # An upgraded package dates its headers before this build, so ninja sees no change, but clang rejects the stale result.
+  # It is therefore made again after each installation. Without timestamps it differs only if a header does.
+  if(EXISTS /var/lib/dpkg/status)
+    set_property(SOURCE ${header} APPEND PROPERTY OBJECT_DEPENDS /var/lib/dpkg/status)
+  endif()
   set_target_properties(${name}_object PROPERTIES FLOTILLA_UNOPTIMIZED ${ARG_UNOPTIMIZED} CXX_COMPILER_LAUNCHER "")
   # Ccache hashes the file .sum in place of the precompiled header. It can be empty, because ccache also hashes the
   # flags and every header that clang names as a dependency, which includes the precompiled ones.
   set(file ${PROJECT_BINARY_DIR}/${name}.pch)
   file(CONFIGURE OUTPUT ${file}.sum CONTENT "")
-  add_custom_command(OUTPUT ${file} COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_OBJECTS:${name}_object> ${file}
+  add_custom_command(OUTPUT ${file} COMMAND ${CMAKE_COMMAND} -E copy_if_different $<TARGET_OBJECTS:${name}_object> ${file}
     DEPENDS ${name}_object $<TARGET_OBJECTS:${name}_object> VERBATIM)
   add_custom_target(${name} DEPENDS ${file})
 endfunction()
