@@ -3,3 +3,9 @@ foreach(test cases_test ci_test install_packages_test)
   add_test(NAME ${test} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${test}.py)
   set_tests_properties(${test} PROPERTIES TIMEOUT 300 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endforeach()
+
+# Clang rejects a precompiled header after an upgrade of a package, which ninja must therefore notice.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND FLOTILLA_PRECOMPILE AND CMAKE_GENERATOR STREQUAL "Ninja" AND EXISTS /var/lib/dpkg/status)
+  add_test(NAME precompiled_inputs_test COMMAND ${CMAKE_MAKE_PROGRAM} -C ${PROJECT_BINARY_DIR} -t inputs flotilla_pch.pch)
+  set_tests_properties(precompiled_inputs_test PROPERTIES PASS_REGULAR_EXPRESSION /var/lib/dpkg/status)
+endif()
