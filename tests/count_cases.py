@@ -23,7 +23,7 @@ def last_number(pattern, text):
 
 def count(part):
     """(passed, failed, skipped) of one program."""
-    ok = re.search(r"^Test Passed\.$", part, flags=re.MULTILINE) is not None
+    ok = re.search(r"^Test Pass(ed\.| Reason:)$", part, flags=re.MULTILINE) is not None
     if not re.search(r"^\[==========\] Running \d+ test", part, flags=re.MULTILINE):
         return (1, 0, 0) if ok else (0, 1, 0)
     passed = last_number(r"^\[  PASSED  \] (\d+) test", part)
