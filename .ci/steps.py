@@ -49,8 +49,9 @@ GATE = [
 ]
 
 ROTATION = [
-    Step("asan", "AddressSanitizer and UBSan on the fast tests", "tests/run --sanitize address --quick".split(), interval=60),
-    Step("asan-alone", "AddressSanitizer and UBSan on those that assert times",
+    Step("asan", "AddressSanitizer and UBSan on the fast tests that asan-faults does not run",
+         "tests/run --sanitize address --quick --without asan".split(), interval=60),
+    Step("asan-alone", "AddressSanitizer and UBSan on the fast tests that assert times",
          "tests/run --sanitize address --quick --alone".split(), is_alone=True, interval=60),
     Step("asan-faults", "AddressSanitizer and UBSan on simulations, crashes and hostile input",
          "tests/run --sanitize address --chosen".split(), interval=60),

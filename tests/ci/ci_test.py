@@ -326,10 +326,16 @@ class StepsTest(unittest.TestCase):
         self.assertRegex((ROOT / "README.md").read_text(), r"\ntests/run  ")
 
     def test_building_only_the_programs_refuses_a_selection_of_tests(self):
-        for option in "--quick", "--full", "--alone", "--filter=tidy", "--label=seeds":
+        for option in "--quick", "--full", "--alone", "--filter=tidy", "--label=seeds", "--without=asan":
             done = subprocess.run([ROOT / "tests/run", "--build-programs", option], capture_output=True, text=True, check=False)
             self.assertEqual(done.returncode, 2, option)
             self.assertIn("builds no tests", done.stderr)
+
+    def test_an_unknown_label_is_refused(self):
+        for option in "--label", "--without":
+            done = subprocess.run([ROOT / "tests/run", option, "sead"], capture_output=True, text=True, check=False)
+            self.assertEqual(done.returncode, 2, option)
+            self.assertIn("the labels are slow full seeds", done.stderr)
 
     def test_what_only_a_full_run_adds_has_a_label_that_a_step_selects(self):
         statements = [(path.parent, statement) for path in (ROOT / "tests").rglob("CMakeLists.txt")
