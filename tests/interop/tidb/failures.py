@@ -68,13 +68,19 @@ def changes(number: int) -> list[str]:
             f"alter table t drop index u{number}"]
 
 
-def succeeds(sql: Connection, statement: str) -> bool:
-    """ADD INDEX asks only the member of PD that TiDB last knew as the leader, and is rolled back if that one is dead."""
+def could_not_connect_to_pd(server: TiDB, error: SqlError) -> bool:
+    """The error's text depends on the moment at which PD's leader died, so only the log names its cause."""
+    return any(re.search("build ingest backend failed.*(ErrCreate(KV|PD)Client|pd address)", line) and error.text[:20] in line
+               for line in server.log.read_text(errors="replace").splitlines())
+
+
+def succeeds(servers: list[TiDB], sql: Connection, statement: str) -> bool:
+    """ADD INDEX makes a new connection to the member of PD that TiDB last knew as the leader, and is rolled back if that dies."""
     try:
         sql.run(statement)
         return True
     except SqlError as error:
-        if "index" not in statement or not re.match(r"pd address \(.*\) not available", error.text):
+        if "index" not in statement or not any(could_not_connect_to_pd(server, error) for server in servers):
             raise AssertionError(f"{statement}: {error}") from error
         print(f"  repeating {statement}: TiDB has asked PD's dead leader", flush=True)
         return False
@@ -84,7 +90,7 @@ def change_schema(servers: list[TiDB], number: int) -> None:
     """The servers take turns. When a statement returns, the other one must know the new schema."""
     for turn, statement in enumerate(changes(number)):
         with servers[turn % len(servers)].connect("life") as sql:
-            await_that(statement, functools.partial(succeeds, sql, statement), 300)
+            await_that(statement, functools.partial(succeeds, servers, sql, statement), 300)
         schemas = set()
         for server in servers:
             with server.connect("life") as sql:
