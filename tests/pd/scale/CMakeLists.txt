@@ -5,5 +5,6 @@ flotilla_library(pd_scale DEPS flotilla::memory flotilla::pd_api flotilla::pd_ht
 add_executable(flotilla-pd-sim main.cc)
 target_link_libraries(flotilla-pd-sim PRIVATE flotilla::pd_scale CLI11::CLI11 flotilla_warnings flotilla_allocator)
 
-# Without optimization and under a sanitizer, a single case takes up to ten minutes.
 flotilla_test(pd_scale_test OPTIMIZED DEPS flotilla::pd_scale LABELS slow asan)
+# Under a sanitizer it takes longest, so it starts first.
+set_tests_properties(pd_scale_test PROPERTIES COST 1000)
