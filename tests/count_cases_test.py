@@ -37,6 +37,9 @@ class CountCasesTest(unittest.TestCase):
         parts = split_programs(PASSED + FAILED + CRASHED + SCRIPT)
         self.assertEqual([(3, 0, 0), (2, 2, 1), (0, 1, 0), (1, 0, 0)], [count(part) for part in parts])
 
+    def test_a_program_may_pass_by_its_output(self):
+        self.assertEqual((1, 0, 0), count("Test Pass Reason:\nRequired regular expression found. Regex=[well]\n"))
+
     def test_an_empty_log_has_no_program(self):
         self.assertEqual([], split_programs("Start testing: now\n"))
 
