@@ -66,11 +66,12 @@ class SqlRoutesTest : public ::testing::Test {
     std::vector<std::future<std::string>> replies;
     for (const auto& request : requests) {
       replies.push_back(std::async(std::launch::async, [&] { return Execute(request); }));
+      // The writer takes one. Waiting for each keeps them in order, so that a request can be shown
+      // not to affect a later one.
+      EXPECT_TRUE(Await(std::chrono::minutes(1), [&] {
+        return Metric("flotilla_web_sql_waiting_writes") == std::ssize(replies) - 1;
+      }));
     }
-    // The writer has taken one.
-    EXPECT_TRUE(Await(std::chrono::minutes(1), [&] {
-      return Metric("flotilla_web_sql_waiting_writes") == std::ssize(requests) - 1;
-    }));
     go_on.set_value();
     std::vector<std::string> results;
     for (auto& reply : replies) results.push_back(reply.get());
