@@ -68,19 +68,21 @@ def changes(number: int) -> list[str]:
             f"alter table t drop index u{number}"]
 
 
-def could_not_connect_to_pd(server: TiDB, error: SqlError) -> bool:
+def could_not_connect_to_pd(logged: bytes, error: SqlError) -> bool:
     """The error's text depends on the moment at which PD's leader died, so only the log names its cause."""
     return any(re.search("build ingest backend failed.*(ErrCreate(KV|PD)Client|pd address)", line) and error.text[:20] in line
-               for line in server.log.read_text(errors="replace").splitlines())
+               for line in logged.decode(errors="replace").splitlines())
 
 
 def succeeds(servers: list[TiDB], sql: Connection, statement: str) -> bool:
     """ADD INDEX makes a new connection to the member of PD that TiDB last knew as the leader, and is rolled back if that dies."""
+    logged_before = {server.log: server.log.stat().st_size for server in servers}
     try:
         sql.run(statement)
         return True
     except SqlError as error:
-        if "index" not in statement or not any(could_not_connect_to_pd(server, error) for server in servers):
+        logged = b"".join(log.read_bytes()[size:] for log, size in logged_before.items())
+        if "index" not in statement or not could_not_connect_to_pd(logged, error):
             raise AssertionError(f"{statement}: {error}") from error
         print(f"  repeating {statement}: TiDB has asked PD's dead leader", flush=True)
         return False
