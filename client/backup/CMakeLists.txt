@@ -1,3 +1,4 @@
 pkg_check_modules(s3 REQUIRED IMPORTED_TARGET libcurl pugixml)
-flotilla_library(backup DEPS flotilla::backup_format flotilla::feed flotilla::query flotilla::toolkit flotilla::http absl::time)
+flotilla_library(backup DEPS flotilla::backup_format flotilla::feed flotilla::sqlite flotilla::toolkit flotilla::http absl::time)
 target_link_libraries(flotilla_backup PRIVATE PkgConfig::s3 OpenSSL::Crypto)
+flotilla_uses_coroutines(flotilla_backup)

@@ -16,7 +16,6 @@
 #include "common/base/checksum.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
-#include "common/env/random.h"
 
 namespace flotilla::backup {
 namespace {
@@ -268,9 +267,10 @@ absl::Status Archive::Delete(const std::string& id) const {
   return absl::OkStatus();
 }
 
-absl::StatusOr<v1::File> Archive::WriteFile(const std::string& id, std::string_view frame) const {
+absl::StatusOr<v1::File> Archive::WriteFile(const std::string& id, uint64_t number,
+                                            std::string_view frame) const {
   v1::File file;
-  file.set_path(fmt::format("{}/{:016x}.rows", id, env::Random::SystemSeed()));
+  file.set_path(fmt::format("{}/{:016x}.rows", id, number));
   const std::string sealed = cipher_ ? cipher_->Encrypt(frame, file.path()) : "";
   const std::string_view data = cipher_ ? sealed : frame;
   file.set_bytes(data.size());
@@ -326,20 +326,19 @@ absl::Status Archive::CheckFiles(const Manifest& manifest) const {
   return absl::OkStatus();
 }
 
-absl::Status Archive::Verify(const Manifest& manifest, int threads, std::atomic<uint64_t>& rows,
-                             const Tick& tick) const {
-  RETURN_IF_ERROR(CheckFiles(manifest));
-  Parallel parallel(threads);
+StatusTask Archive::Verify(Runtime& runtime, const Manifest& manifest, size_t concurrency,
+                           uint64_t& rows) const {
+  CO_RETURN_IF_ERROR(co_await runtime.Offload([&] { return CheckFiles(manifest); }));
   for (const v1::KeySet& set : manifest.contents.sets()) {
-    for (const v1::Part& part : set.parts()) {
-      parallel.Add([this, &set, &part, &rows] {
-        RETURN_IF_ERROR(ReadPart(set, part).status());
-        rows += part.sums().rows();
-        return absl::OkStatus();
-      });
-    }
+    const std::function<StatusTask(size_t)> read = [&](size_t number) -> StatusTask {
+      const v1::Part& part = set.parts(static_cast<int>(number));
+      CO_RETURN_IF_ERROR(co_await runtime.Offload([&] { return ReadPart(set, part).status(); }));
+      rows += part.sums().rows();
+      co_return absl::OkStatus();
+    };
+    CO_RETURN_IF_ERROR(co_await runtime.ForEach(set.parts().size(), concurrency, read));
   }
-  return parallel.Wait(tick);
+  co_return absl::OkStatus();
 }
 
 }  // namespace flotilla::backup

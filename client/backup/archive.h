@@ -1,11 +1,10 @@
 // The backups in one location, and their format (docs/internals/backup_internals.md). Whatever it
 // returns has passed its checksums; otherwise the status is DataLoss, and names the file.
 //
-// Thread-safe. All calls block.
+// Thread-safe. All calls but Verify block, so coroutines offload them.
 #ifndef FLOTILLA_CLIENT_BACKUP_ARCHIVE_H_
 #define FLOTILLA_CLIENT_BACKUP_ARCHIVE_H_
 
-#include <atomic>
 #include <deque>
 #include <memory>
 #include <optional>
@@ -15,7 +14,7 @@
 
 #include "client/backup/cipher.h"
 #include "client/backup/location.h"
-#include "client/backup/parallel.h"
+#include "client/backup/runtime.h"
 #include "common/backup/rows.h"
 #include "common/base/key_range.h"
 #include "flotilla/backup_manifest.pb.h"
@@ -81,14 +80,16 @@ class Archive {
   absl::Status CheckDeletable(const std::string& id) const;
   absl::Status Delete(const std::string& id) const;
 
-  // `frame` is as Compress returns it. The file gets a new name in the folder of backup `id`.
-  absl::StatusOr<v1::File> WriteFile(const std::string& id, std::string_view frame) const;
+  // `frame` is as Compress returns it. The file is in the folder of backup `id`, and is named after
+  // `number`, which must be random.
+  absl::StatusOr<v1::File> WriteFile(const std::string& id, uint64_t number,
+                                     std::string_view frame) const;
   absl::StatusOr<PartRows> ReadPart(const v1::KeySet& set, const v1::Part& part) const;
   // Checks by listing that all files are there, with their sizes.
   absl::Status CheckFiles(const Manifest& manifest) const;
   // Reads all parts, and adds their rows to `rows` meanwhile.
-  absl::Status Verify(const Manifest& manifest, int threads, std::atomic<uint64_t>& rows,
-                      const Tick& tick) const;
+  StatusTask Verify(Runtime& runtime, const Manifest& manifest, size_t concurrency,
+                    uint64_t& rows) const;
 
   absl::Status Damaged(std::string_view path, std::string_view how) const;
   // FailedPrecondition unless `what` has the key of this archive.

@@ -3,44 +3,22 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <map>
+#include <utility>
 
 #include "client/backup/archive.h"
-#include "client/backup/cluster_keys.h"
 #include "client/sdk/partitioning.h"
 #include "common/base/history_keyspace.h"
-#include "common/base/status_macros.h"
 #include "common/errors/errors.h"
-#include "common/pdclient/waiter.h"
+#include "flotilla/gc.pb.h"
 
 namespace flotilla::backup {
+namespace {
 
-absl::StatusOr<uint64_t> NewTimestamp(client::Admin& admin) {
-  pdclient::Waiter<pdclient::Timestamp> waiter;
-  admin.pd().GetTimestamps(1, waiter.callback());
-  return waiter.Wait();
-}
+using keyspacepb::KeyspaceMeta;
 
-// PD lists keyspaces also if the stores serve API V1, so a store has to be asked.
-absl::StatusOr<bool> HasKeyspaces(const Cluster& cluster) {
-  ASSIGN_OR_RETURN(const auto keys, ClusterKeys::Open(cluster, "DEFAULT", false, 0));
-  const absl::Status status = keys->Sum({"", std::string(1, '\0')}, 0, 0, true).status();
-  if (cluster.options.api_version == client::ApiVersion::kV1 &&
-      errors::Is(status, errors::kApiVersionNotMatched)) {
-    return false;
-  }
-  RETURN_IF_ERROR(status);
-  return true;
-}
-
-client::ClientOptions OptionsFor(const Cluster& cluster, const std::string& keyspace) {
-  client::ClientOptions options = cluster.options;
-  options.api_version = keyspace.empty() ? client::ApiVersion::kV1 : client::ApiVersion::kV2;
-  if (!keyspace.empty()) options.keyspace = keyspace;
-  return options;
-}
-
-absl::StatusOr<v1::Contents> ListSets(client::Admin& admin, const Scope& scope,
-                                      bool has_keyspaces) {
+v1::Contents ContentsOf(const Scope& scope, bool has_keyspaces,
+                        const std::vector<KeyspaceMeta>& keyspaces) {
   v1::Contents contents;
   const std::optional<std::string>& only = scope.keyspace;
   if (only.has_value()) contents.set_only(*only);
@@ -54,13 +32,10 @@ absl::StatusOr<v1::Contents> ListSets(client::Admin& admin, const Scope& scope,
       none.set_end(bounds + 1, 1);
     }
   } else {
-    RETURN_IF_ERROR(admin.KeyspaceByName(*only).status());
     contents.add_left_out("plain keys of API V1, which were not chosen");
   }
-  if (!has_keyspaces) return contents;
-  ASSIGN_OR_RETURN(const std::vector<keyspacepb::KeyspaceMeta> keyspaces, admin.Keyspaces());
   size_t unchosen = 0;
-  for (const keyspacepb::KeyspaceMeta& keyspace : keyspaces) {
+  for (const KeyspaceMeta& keyspace : keyspaces) {
     contents.set_last_keyspace_number(
         std::max(contents.last_keyspace_number(), KeyspaceNumber(keyspace.id())));
     if (only.has_value() && *only != keyspace.name()) {
@@ -83,19 +58,10 @@ absl::StatusOr<v1::Contents> ListSets(client::Admin& admin, const Scope& scope,
   return contents;
 }
 
-bool HasFeed(const v1::KeySet& set) { return set.transactional() || HasHistory(set.keyspace_id()); }
-
-absl::Status PrepareKeyspace(client::Admin& admin, const v1::KeySet& set, bool creates) {
-  if (set.keyspace().empty()) return absl::OkStatus();
-  const absl::StatusOr<keyspacepb::KeyspaceMeta> present = admin.KeyspaceByName(set.keyspace());
-  if (absl::IsNotFound(present.status())) {
-    if (!creates) return absl::OkStatus();
-    return admin.CreateKeyspace(set.keyspace(), {set.config().begin(), set.config().end()})
-        .status();
-  }
-  ASSIGN_OR_RETURN(keyspacepb::KeyspaceMeta stored, present);
+absl::Status CheckSameOrder(const KeyspaceMeta& present, const v1::KeySet& set) {
+  KeyspaceMeta stored = present;
   *stored.mutable_config() = set.config();
-  ASSIGN_OR_RETURN(const client::KeyCodec theirs, client::CodecOf(*present));
+  ASSIGN_OR_RETURN(const client::KeyCodec theirs, client::CodecOf(present));
   ASSIGN_OR_RETURN(const client::KeyCodec ours, client::CodecOf(stored));
   if (theirs.arcs() == ours.arcs() && theirs.group_separator() == ours.group_separator()) {
     return absl::OkStatus();
@@ -104,6 +70,163 @@ absl::Status PrepareKeyspace(client::Admin& admin, const v1::KeySet& set, bool c
       fmt::format("keyspace {} has other arcs or groups than its original; delete it, or restore "
                   "under another name with --as",
                   set.keyspace()));
+}
+
+}  // namespace
+
+bool HasFeed(const v1::KeySet& set) { return set.transactional() || HasHistory(set.keyspace_id()); }
+
+template <typename Response, typename Request>
+TaskOr<Response> Cluster::CallPd(const char* method, const Request& request) {
+  auto response = co_await runtime_->Await<absl::StatusOr<Response>>(
+      [&](auto done) { pd().CallMethod<Request, Response>(method, request, done); });
+  if (!absl::IsUnimplemented(response.status())) co_return std::move(response);
+  co_return absl::UnimplementedError(
+      fmt::format("this PD is older than the command: it does not support {}", method));
+}
+
+TaskOr<uint64_t> Cluster::NewTimestamp() {
+  co_return co_await runtime_->Await<absl::StatusOr<uint64_t>>(
+      [&](auto done) { pd().GetTimestamps(1, done); });
+}
+
+TaskOr<size_t> Cluster::CountStores() {
+  CO_ASSIGN_OR_RETURN(
+      const std::vector<metapb::Store> stores,
+      co_await runtime_->Await<absl::StatusOr<std::vector<metapb::Store>>>(
+          [&](auto done) { pd().GetAllStores(/*exclude_tombstones=*/true, done); }));
+  co_return stores.size();
+}
+
+StatusTask Cluster::Scatter(const std::vector<RegionId>& regions) {
+  co_return co_await runtime_->Await<absl::Status>(
+      [&](auto done) { pd().ScatterRegions(regions, done); });
+}
+
+TaskOr<KeyspaceMeta> Cluster::FindKeyspace(const std::string& name) {
+  auto keyspace = co_await runtime_->Await<absl::StatusOr<KeyspaceMeta>>(
+      [&](auto done) { pd().LoadKeyspace(name, done); });
+  if (!absl::IsNotFound(keyspace.status())) co_return std::move(keyspace);
+  co_return absl::NotFoundError(fmt::format("there is no keyspace {}", name));
+}
+
+TaskOr<std::vector<KeyspaceMeta>> Cluster::ListKeyspaces() {
+  for (std::vector<KeyspaceMeta> all;;) {
+    const KeyspaceId first(all.empty() ? 0 : all.back().id() + 1);
+    CO_ASSIGN_OR_RETURN(std::vector<KeyspaceMeta> page,
+                        co_await runtime_->Await<absl::StatusOr<std::vector<KeyspaceMeta>>>(
+                            [&](auto done) { pd().GetKeyspaces(first, done); }));
+    if (page.empty()) co_return std::move(all);
+    std::ranges::move(page, std::back_inserter(all));
+  }
+}
+
+// PD lists keyspaces also if the stores serve API V1, so a store has to be asked.
+TaskOr<bool> Cluster::HasKeyspaces() {
+  if (has_keyspaces_.has_value()) co_return *has_keyspaces_;
+  v1::KeySet set;
+  set.set_keyspace("DEFAULT");
+  CO_ASSIGN_OR_RETURN(const ClusterKeys keys, co_await OpenByName(set));
+  const std::vector<KeyRange> no_keys = {{"", std::string(1, '\0')}};
+  const absl::StatusOr<bool> asked = co_await keys.HasRows(no_keys, /*timestamp=*/0);
+  const bool is_v1 = api_version_ == client::ApiVersion::kV1 &&
+                     errors::Is(asked.status(), errors::kApiVersionNotMatched);
+  if (!is_v1) CO_RETURN_IF_ERROR(asked.status());
+  has_keyspaces_ = !is_v1;
+  co_return !is_v1;
+}
+
+TaskOr<v1::Contents> Cluster::ListSets(const Scope& scope) {
+  CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await HasKeyspaces());
+  std::vector<KeyspaceMeta> keyspaces;
+  if (has_keyspaces) {
+    CO_ASSIGN_OR_RETURN(keyspaces, co_await ListKeyspaces());
+  }
+  const std::string only = scope.keyspace.value_or("");
+  if (!only.empty() && std::ranges::count(keyspaces, only, &KeyspaceMeta::name) == 0) {
+    co_return absl::NotFoundError(fmt::format("there is no keyspace {}", only));
+  }
+  co_return ContentsOf(scope, has_keyspaces, keyspaces);
+}
+
+StatusTask Cluster::PrepareKeyspace(const v1::KeySet& set, bool creates) {
+  if (set.keyspace().empty()) co_return absl::OkStatus();
+  absl::StatusOr<KeyspaceMeta> keyspace = co_await FindKeyspace(set.keyspace());
+  if (absl::IsNotFound(keyspace.status())) {
+    if (!creates) co_return absl::OkStatus();
+    const std::map<std::string, std::string> config(set.config().begin(), set.config().end());
+    keyspace = co_await runtime_->Await<absl::StatusOr<KeyspaceMeta>>(
+        [&](auto done) { pd().CreateKeyspace(set.keyspace(), config, done); });
+    co_return keyspace.status();
+  }
+  CO_RETURN_IF_ERROR(keyspace.status());
+  co_return CheckSameOrder(*keyspace, set);
+}
+
+TaskOr<ClusterKeys> Cluster::OpenByName(const v1::KeySet& set) {
+  client::KeyCodec codec = set.transactional() ? client::KeyCodec::TxnV1() : client::KeyCodec::V1();
+  if (!set.keyspace().empty()) {
+    CO_ASSIGN_OR_RETURN(const KeyspaceMeta keyspace, co_await FindKeyspace(set.keyspace()));
+    if (keyspace.state() != keyspacepb::ENABLED) {
+      co_return absl::FailedPreconditionError(
+          fmt::format("the keyspace {} is not enabled", set.keyspace()));
+    }
+    CO_ASSIGN_OR_RETURN(codec, client::CodecOf(keyspace));
+    if (set.transactional()) codec = client::KeyCodec::TxnV2(codec.keyspace());
+  }
+  co_return ClusterKeys(runtime_, key_sets_->Open(std::move(codec), set.transactional()));
+}
+
+TaskOr<ClusterKeys> Cluster::OpenListed(const v1::KeySet& set) {
+  CO_ASSIGN_OR_RETURN(ClusterKeys keys, co_await OpenByName(set));
+  if (set.keyspace().empty() || keys.codec().keyspace().value() == set.keyspace_id()) {
+    co_return std::move(keys);
+  }
+  co_return absl::NotFoundError(
+      fmt::format("keyspace {} was deleted, and another one has its name now", set.keyspace()));
+}
+
+StatusTask Cluster::SetBarrier(std::string name, uint64_t timestamp, std::chrono::seconds ttl) {
+  pdpb::SetGCBarrierRequest request;
+  request.set_barrier_id(std::move(name));
+  request.set_barrier_ts(timestamp);
+  request.set_ttl_seconds(ttl.count());
+  const auto response =
+      co_await CallPd<pdpb::SetGCBarrierResponse>("pdpb.PD/SetGCBarrier", request);
+  co_return response.status();
+}
+
+StatusTask Cluster::DeleteBarrier(std::string name) {
+  pdpb::DeleteGCBarrierRequest request;
+  request.set_barrier_id(name);
+  CO_ASSIGN_OR_RETURN(const auto response, co_await CallPd<pdpb::DeleteGCBarrierResponse>(
+                                               "pdpb.PD/DeleteGCBarrier", request));
+  if (response.has_deleted_barrier_info()) co_return absl::OkStatus();
+  co_return absl::NotFoundError("there is no GC barrier " + name);
+}
+
+TaskOr<uint64_t> Cluster::SafePoint() {
+  const gc::v1::GetStatusRequest request;
+  CO_ASSIGN_OR_RETURN(const auto status, co_await CallPd<gc::v1::GetStatusResponse>(
+                                             "flotilla.gc.v1.GcAdmin/GetStatus", request));
+  co_return status.txn_safe_point();
+}
+
+TaskOr<v1::Jobs> Cluster::GetJobs() {
+  const v1::GetJobsRequest request;
+  CO_ASSIGN_OR_RETURN(const auto response, co_await CallPd<v1::GetJobsResponse>(
+                                               "flotilla.backup.v1.BackupJobs/GetJobs", request));
+  co_return response.jobs();
+}
+
+StatusTask Cluster::ChangeJobs(const v1::JobsChange& change) {
+  const char* const method = change.has_record_backup()
+                                 ? "flotilla.backup.v1.BackupJobs/RecordBackup"
+                                 : "flotilla.backup.v1.BackupJobs/ChangeJobs";
+  v1::ChangeJobsRequest request;
+  *request.mutable_change() = change;
+  const auto response = co_await CallPd<v1::ChangeJobsResponse>(method, request);
+  co_return response.status();
 }
 
 }  // namespace flotilla::backup

@@ -1,29 +1,19 @@
-// What backups and restores ask about a whole cluster. All calls block.
+// What backups, restores, logs and mirrors ask about a whole cluster. It is used by the coroutines
+// of one runtime.
 #ifndef FLOTILLA_CLIENT_BACKUP_CLUSTER_H_
 #define FLOTILLA_CLIENT_BACKUP_CLUSTER_H_
 
-#include <memory>
+#include <chrono>
 #include <optional>
 #include <string>
+#include <vector>
 
-#include "client/sdk/session.h"
+#include "client/backup/cluster_keys.h"
+#include "client/backup/runtime.h"
+#include "flotilla/backup_jobs.pb.h"
 #include "flotilla/backup_manifest.pb.h"
 
 namespace flotilla::backup {
-
-// How sessions are opened. `open_session` must outlive it.
-struct Cluster {
-  const client::SessionFactory& open_session;
-  client::ClientOptions options;
-};
-
-absl::StatusOr<uint64_t> NewTimestamp(client::Admin& admin);
-
-// False: the stores serve API V1.
-absl::StatusOr<bool> HasKeyspaces(const Cluster& cluster);
-
-// The options of a client for that keyspace; empty: for the plain keys.
-client::ClientOptions OptionsFor(const Cluster& cluster, const std::string& keyspace);
 
 // Which keys a command works on.
 struct Scope {
@@ -33,13 +23,56 @@ struct Scope {
   bool is_transactional = false;
 };
 
-// The sets of keys that the cluster has now. The only parts are those that can have no keys.
-absl::StatusOr<v1::Contents> ListSets(client::Admin& admin, const Scope& scope, bool has_keyspaces);
 // Transactional keys, and raw keys with history.
 bool HasFeed(const v1::KeySet& set);
-// Creates the set's keyspace with its config, if `creates` and there is none. FailedPrecondition:
-// the keyspace of that name orders its keys differently.
-absl::Status PrepareKeyspace(client::Admin& admin, const v1::KeySet& set, bool creates);
+
+class Cluster {
+ public:
+  // Both must outlive it. Only a client of API V1 accepts stores that have no keyspaces.
+  Cluster(Runtime* runtime, client::KeySets* key_sets, client::ApiVersion api_version)
+      : runtime_(runtime), key_sets_(key_sets), api_version_(api_version) {}
+
+  Runtime& runtime() const { return *runtime_; }
+  uint64_t id() const { return pd().cluster_id().value(); }
+
+  TaskOr<uint64_t> NewTimestamp();
+  TaskOr<size_t> CountStores();
+  // PD moves these regions to different stores, if it can.
+  StatusTask Scatter(const std::vector<RegionId>& regions);
+
+  // False: the stores serve API V1.
+  TaskOr<bool> HasKeyspaces();
+  // The sets of keys that the cluster has now. The only parts are those that can have no keys.
+  TaskOr<v1::Contents> ListSets(const Scope& scope);
+  // Creates the set's keyspace with its config, if `creates` and there is none. FailedPrecondition:
+  // the keyspace of that name orders its keys differently.
+  StatusTask PrepareKeyspace(const v1::KeySet& set, bool creates);
+  // The keys of that kind in the keyspace that has the set's name now.
+  TaskOr<ClusterKeys> OpenByName(const v1::KeySet& set);
+  // For a set from ListSets. NotFound: its keyspace is gone, also if another one has its name.
+  TaskOr<ClusterKeys> OpenListed(const v1::KeySet& set);
+
+  // It fails if garbage collection has passed the timestamp.
+  StatusTask SetBarrier(std::string name, uint64_t timestamp, std::chrono::seconds ttl);
+  // NotFound: there is none.
+  StatusTask DeleteBarrier(std::string name);
+  TaskOr<uint64_t> SafePoint();
+
+  TaskOr<v1::Jobs> GetJobs();
+  StatusTask ChangeJobs(const v1::JobsChange& change);
+
+ private:
+  pdclient::PdClient& pd() const { return key_sets_->pd(); }
+  template <typename Response, typename Request>
+  TaskOr<Response> CallPd(const char* method, const Request& request);
+  TaskOr<keyspacepb::KeyspaceMeta> FindKeyspace(const std::string& name);
+  TaskOr<std::vector<keyspacepb::KeyspaceMeta>> ListKeyspaces();
+
+  Runtime* runtime_;
+  client::KeySets* key_sets_;
+  client::ApiVersion api_version_;
+  std::optional<bool> has_keyspaces_;
+};
 
 }  // namespace flotilla::backup
 

@@ -15,7 +15,8 @@ namespace flotilla::backup {
 namespace {
 
 constexpr env::Duration kListingInterval = std::chrono::seconds(1);
-constexpr env::Duration kIdlePause = std::chrono::milliseconds(50);
+constexpr env::Duration kShortestIdlePause = std::chrono::milliseconds(2);
+constexpr env::Duration kLongestIdlePause = std::chrono::milliseconds(50);
 
 }  // namespace
 
@@ -33,14 +34,14 @@ ClusterFeed::Followed::~Followed() {
   if (feed != nullptr) feed->Cancel();
 }
 
-ClusterFeed::ClusterFeed(const Cluster& cluster, client::Admin* admin, Scope scope,
-                         feed::Options options, const env::Clock* clock, Notice notice)
-    : cluster_(cluster),
-      admin_(*admin),
+ClusterFeed::ClusterFeed(Cluster* cluster, Scope scope, feed::Options options, OnBatch on_batch,
+                         OnSet on_set)
+    : cluster_(*cluster),
+      runtime_(cluster->runtime()),
       scope_(std::move(scope)),
       options_(std::move(options)),
-      clock_(*clock),
-      notice_(std::move(notice)) {}
+      on_batch_(std::move(on_batch)),
+      on_set_(std::move(on_set)) {}
 
 uint64_t ClusterFeed::resolved() const {
   uint64_t least = has_listed_ ? options_.after : 0;
@@ -48,91 +49,86 @@ uint64_t ClusterFeed::resolved() const {
   return least;
 }
 
-absl::Status ClusterFeed::Open(Followed& followed) const {
-  followed.session = cluster_.open_session(OptionsFor(cluster_, followed.set.keyspace()));
-  feed::Source source;
-  if (followed.set.transactional()) {
-    ASSIGN_OR_RETURN(client::TxnClient* const client, followed.session->transactions());
-    source = feed::Source::Of(client->engine());
-  } else {
-    ASSIGN_OR_RETURN(client::RawClient* const client, followed.session->raw());
-    source = feed::Source::Of(client->core());
-  }
+StatusTask ClusterFeed::Add(const v1::KeySet& set) {
+  CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await cluster_.HasKeyspaces());
+  absl::StatusOr<ClusterKeys> keys = co_await cluster_.OpenListed(set);
+  // Its keyspace was deleted after the listing.
+  if (absl::IsNotFound(keys.status()) && !scope_.keyspace.has_value()) co_return absl::OkStatus();
+  CO_RETURN_IF_ERROR(keys.status());
   feed::Options options = options_;
-  options.ranges = RangesOf(followed.set, has_keyspaces_);
+  options.ranges = RangesOf(set, has_keyspaces);
+  CO_ASSIGN_OR_RETURN(auto feed, feed::Feed::Open(keys->client().source(), options));
+  const std::string id = IdOf(set);
+  Followed& followed = sets_[id];
+  followed.set = set;
+  followed.set.clear_parts();
   followed.resolved = options.with_contents ? 0 : options.after;
-  ASSIGN_OR_RETURN(followed.feed, feed::Feed::Open(source, options));
-  return absl::OkStatus();
+  followed.keys = *std::move(keys);
+  followed.feed = std::move(feed);
+  absl::Status status;
+  if (on_set_) status = co_await on_set_(followed);
+  if (!status.ok()) sets_.erase(id);
+  co_return status;
 }
 
-absl::Status ClusterFeed::Refresh(const std::function<absl::Status(const Followed&)>& on_set) {
-  if (!has_listed_) {
-    ASSIGN_OR_RETURN(has_keyspaces_, HasKeyspaces(cluster_));
-  }
-  ASSIGN_OR_RETURN(const uint64_t now, NewTimestamp(admin_));
-  ASSIGN_OR_RETURN(v1::Contents contents, ListSets(admin_, scope_, has_keyspaces_));
+StatusTask ClusterFeed::Refresh() {
+  CO_ASSIGN_OR_RETURN(const uint64_t now, co_await cluster_.NewTimestamp());
+  CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await cluster_.ListSets(scope_));
   std::set<std::string> listed;
-  for (v1::KeySet& set : *contents.mutable_sets()) {
+  for (const v1::KeySet& set : contents.sets()) {
     const std::string id = IdOf(set);
     if (!HasFeed(set) || !listed.insert(id).second || sets_.contains(id)) continue;
     if (listed.size() > kMaxSets) {
-      return absl::FailedPreconditionError(fmt::format(
+      co_return absl::FailedPreconditionError(fmt::format(
           "one command follows at most {} sets of keys; choose one with --keyspace", kMaxSets));
     }
-    set.clear_parts();
-    Followed& followed = sets_[id];
-    followed.set = std::move(set);
-    absl::Status status = Open(followed);
-    if (status.ok()) status = on_set(followed);
-    if (!status.ok()) sets_.erase(id);
-    RETURN_IF_ERROR(status);
+    CO_RETURN_IF_ERROR(co_await Add(set));
   }
   std::erase_if(sets_, [&](const auto& entry) {
     if (listed.contains(entry.first)) return false;
-    notice_(fmt::format("the {} are deleted or disabled", NameOf(entry.second.set)));
+    runtime_.Notify(fmt::format("the {} are deleted or disabled", NameOf(entry.second.set)));
     return true;
   });
   if (listed.empty()) {
-    return absl::FailedPreconditionError(
+    co_return absl::FailedPreconditionError(
         "these keys have no feeds: raw keys need a keyspace that was created with --history");
   }
   has_listed_ = true;
   options_.after = now;
   options_.with_contents = false;
-  return absl::OkStatus();
+  co_return absl::OkStatus();
 }
 
-absl::Status ClusterFeed::Poll(const OnBatch& on_batch,
-                               const std::function<absl::Status(const Followed&)>& on_set) {
-  if (clock_.Now() >= next_listing_) {
-    const absl::Status listed = Refresh(on_set);
-    next_listing_ = clock_.Now() + kListingInterval;
+StatusTask ClusterFeed::Poll() {
+  if (runtime_.clock().Now() >= next_listing_) {
+    const absl::Status listed = co_await Refresh();
+    next_listing_ = runtime_.clock().Now() + kListingInterval;
     const bool is_away = absl::IsUnavailable(listed) || absl::IsDeadlineExceeded(listed);
-    if (!is_away || !has_listed_) RETURN_IF_ERROR(listed);
-    if (is_away) notice_(fmt::format("waiting for PD: {}", FromAbsl(listed.message())));
+    if (!is_away || !has_listed_) CO_RETURN_IF_ERROR(listed);
+    if (is_away) runtime_.Notify(fmt::format("waiting for PD: {}", FromAbsl(listed.message())));
   }
-  if (std::exchange(was_idle_, true) && !sets_.empty()) {
-    sets_.begin()->second.feed->Await(kIdlePause);
-  }
-  for (auto& [id, followed] : sets_) {
+  CO_RETURN_IF_ERROR(co_await runtime_.Sleep(pause_));
+  pause_ = std::clamp(2 * pause_, kShortestIdlePause, kLongestIdlePause);
+  for (auto& entry : sets_) {
+    Followed& followed = entry.second;
     absl::StatusOr<std::optional<feed::Batch>> batch = followed.feed->Take();
     if (!batch.ok()) {
       // Stores refuse the keys of a deleted keyspace, which the listing then lacks.
-      const std::string failed = id;
-      RETURN_IF_ERROR(Refresh(on_set));
-      return sets_.contains(failed) ? batch.status() : absl::OkStatus();
+      const std::string failed = entry.first;
+      CO_RETURN_IF_ERROR(co_await Refresh());
+      co_return sets_.contains(failed) ? batch.status() : absl::OkStatus();
     }
     if (!batch->has_value()) continue;
     feed::Batch& taken = **batch;
-    was_idle_ &= taken.events.empty();
+    if (!taken.events.empty()) pause_ = {};
     if (std::exchange(followed.delay, taken.delay).ok() && !taken.delay.ok()) {
-      notice_(fmt::format("waiting for the {}: {}", NameOf(followed.set),
-                          FromAbsl(taken.delay.message())));
+      runtime_.Notify(fmt::format("waiting for the {}: {}", NameOf(followed.set),
+                                  FromAbsl(taken.delay.message())));
     }
-    RETURN_IF_ERROR(on_batch(followed, taken));
+    CO_RETURN_IF_ERROR(co_await on_batch_(followed, taken));
     followed.resolved = std::max(followed.resolved, taken.resolved);
   }
-  return absl::OkStatus();
+  co_return absl::OkStatus();
 }
 
 }  // namespace flotilla::backup

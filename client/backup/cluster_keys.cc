@@ -1,141 +1,29 @@
 #include "client/backup/cluster_keys.h"
 
-#include <algorithm>
-#include <type_traits>
-#include <utility>
-
-#include "absl/functional/function_ref.h"
-#include "client/sdk/txn/txn_op.h"
+#include "client/sdk/admin.h"
+#include "client/sdk/range/range_stream.h"
 #include "common/backup/fence.h"
 #include "common/base/history_keyspace.h"
-#include "common/base/status_macros.h"
 #include "common/base/units.h"
 #include "common/errors/errors.h"
-#include "flotilla/client/txn_client.h"
 
 namespace flotilla::backup {
 namespace {
 
+using client::StoreConnection;
+using ExportPiece = client::Piece<v1::ExportResponse>;
+
 constexpr uint64_t kPieceBytes = 8 * kMiB;
 constexpr size_t kImportBytes = 256 * kKiB;
-
-// All requests of backups may be repeated, also after an unknown outcome.
-class RepeatableOp : public client::RegionOp {
- protected:
-  RepeatableOp(client::Core* core, client::RetryBudget budget)
-      : RegionOp(core, client::Effect::kRead, budget) {}
-
-  client::Reaction ReactTo(const errorpb::Error& error) const override {
-    client::Reaction reaction = RegionOp::ReactTo(error);
-    if (error.has_undetermined_result()) {
-      reaction.retry = true;
-      reaction.backoff = client::BackoffKind::kRegionMiss;
-      reaction.error = absl::UnavailableError(reaction.error.message());
-    }
-    return reaction;
-  }
-};
-
-// One request to the region of a key. `Base` is RepeatableOp, or TxnOpBase, which resolves locks.
-template <auto kMethod, typename Base>
-class BackupOp final : public client::MessageOp<kMethod, Base> {
- public:
-  using Message = client::MessageOp<kMethod, Base>;
-  struct Setup {
-    std::string key;
-    typename Message::Request request;
-    absl::FunctionRef<void(const KeyRange&, typename Message::Request&)> fit;
-    // Null: it goes to the leader.
-    std::atomic<uint64_t>* avoided_store;
-    client::RawClient::Callback<typename Message::Response> callback;
-  };
-
-  template <typename Owner>
-  BackupOp(Owner* owner, client::RetryBudget budget, Setup setup)
-      : Message(owner, budget), setup_(std::move(setup)) {
-    this->request_ = std::move(setup_.request);
-  }
-
- private:
-  client::Locator::Position position() const override { return {setup_.key}; }
-  void FitTo(const client::CachedRegion& region) override {
-    setup_.fit(region.range(), this->request_);
-  }
-  std::string_view command_error() const override { return this->response_.error(); }
-  absl::StatusOr<bool> Accept() override { return true; }
-
-  // Only the first attempt goes to a follower: whatever has stopped it, the leader can answer.
-  client::PeerRoute ChooseTarget(const client::CachedRegion& region) override {
-    const client::PeerRoute leader = region.target();
-    std::vector<client::PeerRoute> followers;
-    if (setup_.avoided_store != nullptr && !std::exchange(has_tried_, true)) {
-      std::ranges::copy_if(region.route().peers, std::back_inserter(followers), [&](auto peer) {
-        return peer.id != leader.id && peer.store_id.value() != *setup_.avoided_store;
-      });
-    } else if (follower_ != 0 && !this->response_.has_region_error()) {
-      *setup_.avoided_store = follower_;
-    }
-    const client::PeerRoute target =
-        followers.empty() ? leader : followers[this->core().jitter().Pick(followers.size())];
-    follower_ = followers.empty() ? 0 : target.store_id.value();
-    this->request_.mutable_context()->set_replica_read(!followers.empty());
-    return target;
-  }
-
-  void Finish(absl::Status status) override {
-    if constexpr (std::is_same_v<Base, client::txn::TxnOpBase> &&
-                  requires { this->response_.locks(); }) {
-      const auto& locks = this->response_.locks();
-      if (status.ok() && !locks.empty()) {
-        follower_ = 0;
-        return this->ReadPast(this->request_.version(), {locks.begin(), locks.end()});
-      }
-    }
-    auto outcome = client::ValueUnless(status, std::move(this->response_));
-    auto callback = std::move(setup_.callback);
-    client::Core& core = this->core();
-    delete this;
-    std::move(callback)(std::move(outcome));
-    core.EndOperation();
-  }
-
-  Setup setup_;
-  bool has_tried_ = false;
-  // The store of the last attempt, if that went to a follower.
-  uint64_t follower_ = 0;
-};
-
-void SetRange(const KeyRange& range, kvrpcpb::KeyRange& field) {
-  field.set_start_key(range.start);
-  field.set_end_key(range.end);
-}
+// For fences and sums, which return little.
+constexpr client::StreamOptions kSmallPieces{.concurrency = 16};
 
 }  // namespace
 
 std::vector<KeyRange> PlainRangesBesideKeyspaces() { return {{"", "r"}, {"s", "x"}, {"y", ""}}; }
 
-absl::StatusOr<std::unique_ptr<ClusterKeys>> ClusterKeys::Open(const Cluster& cluster,
-                                                               const std::string& keyspace,
-                                                               bool is_transactional,
-                                                               uint64_t timestamp) {
-  std::unique_ptr<ClusterKeys> keys(new ClusterKeys());
-  keys->session_ = cluster.open_session(OptionsFor(cluster, keyspace));
-  client::Session& session = *keys->session_;
-  if (is_transactional) {
-    ASSIGN_OR_RETURN(client::TxnClient* const client, session.transactions());
-    ASSIGN_OR_RETURN(keys->snapshot_, client->OpenSnapshot({.timestamp = timestamp}));
-    keys->source_ = query::Source::Of(keys->snapshot_->handle());
-  } else {
-    ASSIGN_OR_RETURN(client::RawClient* const client, session.raw());
-    keys->source_ = query::Source::Of(client->core());
-    if (keys->has_versions()) keys->source_.version = timestamp;
-  }
-  ASSIGN_OR_RETURN(keys->regions_, is_transactional ? session.txn_regions() : session.regions());
-  return keys;
-}
-
 bool ClusterKeys::has_versions() const {
-  return snapshot_.has_value() || (codec().is_v2() && HasHistory(codec().keyspace().value()));
+  return is_transactional() || (codec().is_v2() && HasHistory(codec().keyspace().value()));
 }
 
 KeyRange ClusterKeys::ToRequestRange(const KeyRange& range) const {
@@ -143,136 +31,156 @@ KeyRange ClusterKeys::ToRequestRange(const KeyRange& range) const {
   return {whole.start + range.start, range.end.empty() ? whole.end : whole.start + range.end};
 }
 
-std::string ClusterKeys::FromRequestKey(const std::string& key) const {
+KeyRange ClusterKeys::FromRequestRange(const KeyRange& range) const {
   const KeyRange whole = codec().WholeRange();
-  return key == whole.end ? "" : key.substr(whole.start.size());
+  return {range.start.substr(whole.start.size()),
+          range.end == whole.end ? "" : range.end.substr(whole.start.size())};
 }
 
 std::vector<KeyRange> ClusterKeys::RangesOf(const KeyRange& range) const {
   std::vector<KeyRange> ranges = codec().ToRequestRanges(range);
-  for (KeyRange& one : ranges) one = {FromRequestKey(one.start), FromRequestKey(one.end)};
+  for (KeyRange& one : ranges) one = FromRequestRange(one);
   return ranges;
 }
 
-template <auto kMethod, typename Request, typename Fit>
-auto ClusterKeys::Call(const KeyRange& range, Request request, bool is_restore,
-                       std::string& region_end, Fit fit) {
-  using Outcome = absl::StatusOr<typename client::StoreCall<kMethod>::Response>;
-  const KeyRange wanted = ToRequestRange(range);
-  const auto fit_to_region = [&](const KeyRange& region, Request& fitted) {
-    const KeyRange part = Intersection(wanted, region);
-    region_end = FromRequestKey(part.end);
-    fit(part, fitted);
+template <auto kMethod, typename Request, typename Response>
+StatusTask ClusterKeys::Walk(const std::vector<KeyRange>& ranges, const Request& request,
+                             const client::StreamOptions& options,
+                             const OnPiece<Response>& on_piece) const {
+  using Stream = client::RangeStream<kMethod>;
+  std::vector<KeyRange> request_ranges = ranges;
+  for (KeyRange& range : request_ranges) range = ToRequestRange(range);
+  const auto stream =
+      std::make_shared<Stream>(source_, std::move(request_ranges), request, options);
+  const auto next = [&] {
+    return runtime_->Await<absl::StatusOr<typename Stream::Item>>(
+        [&stream](auto done) { stream->Next(done); });
   };
-  if (is_restore) request.mutable_context()->set_request_source(kRestoreSource);
-  client::Core* const core = source_.core;
-  if (absl::Status status = core->BeginOperation(); !status.ok()) return Outcome(status);
-  Outcome outcome = client::internal::WaitFor<Outcome>([&](auto done) {
-    const auto start = [&]<typename Base>(auto* owner) {
-      (new BackupOp<kMethod, Base>(owner, core->RangeBudgetFor({}),
-                                   {wanted.start, std::move(request), fit_to_region,
-                                    is_restore ? nullptr : &avoided_store_, std::move(done)}))
-          ->Start();
-    };
-    if (!snapshot_) return start.template operator()<RepeatableOp>(core);
-    start.template operator()<client::txn::TxnOpBase>(source_.transactions);
-  });
-  if (!absl::IsUnimplemented(outcome.status())) return outcome;
-  return Outcome(absl::UnimplementedError("backups and restores need stores of release 0.3.0"));
+  const std::function<TaskOr<bool>()> step = [&]() -> TaskOr<bool> {
+    CO_ASSIGN_OR_RETURN(typename Stream::Item piece, co_await next());
+    if (!piece.has_value()) co_return false;
+    piece->range = FromRequestRange(piece->range);
+    CO_RETURN_IF_ERROR(co_await on_piece(*piece));
+    co_return true;
+  };
+  const absl::Status status = co_await runtime_->Repeat(options.concurrency, step);
+  if (status.ok()) co_return status;
+  // No request may still be under way when the caller takes its next step.
+  stream->Cancel();
+  const absl::StatusOr<typename Stream::Item> end = co_await next();
+  end.IgnoreError();
+  co_return status;
 }
 
-absl::StatusOr<ClusterKeys::Piece> ClusterKeys::ReadPiece(const KeyRange& range,
-                                                          v1::ExportRequest request,
-                                                          bool is_restore) {
+v1::ExportRequest ClusterKeys::NewExport(uint64_t version, uint64_t max_bytes) const {
   const size_t prefix_bytes = codec().WholeRange().start.size();
+  v1::ExportRequest request;
   request.set_key_prefix_bytes(static_cast<uint32_t>(prefix_bytes));
   request.set_arc_bytes(static_cast<uint32_t>(codec().ToRequestKey("").size() - prefix_bytes));
-  request.add_ranges();
-  Piece piece;
-  const auto fit = [](const KeyRange& part, auto& fitted) {
-    SetRange(part, *fitted.mutable_ranges(0));
-  };
-  ASSIGN_OR_RETURN(piece.response,
-                   Call<&client::StoreConnection::Export>(range, std::move(request), is_restore,
-                                                          piece.region_end, fit));
-  const std::string& resume = piece.response.resume_key();
-  if (!resume.empty() && (resume <= ToRequestRange(range).start || resume.size() <= prefix_bytes)) {
-    return absl::DataLossError("a store has made no progress with a piece");
-  }
-  piece.end = resume.empty() ? piece.region_end : resume.substr(prefix_bytes);
-  return piece;
+  request.set_version(version);
+  request.set_max_bytes(max_bytes);
+  return request;
 }
 
-absl::StatusOr<ClusterKeys::Piece> ClusterKeys::Export(const KeyRange& range) {
-  v1::ExportRequest request;
-  request.set_version(source_.version);
-  request.set_max_bytes(kPieceBytes);
-  return ReadPiece(range, std::move(request), /*is_restore=*/false);
-}
-
-absl::StatusOr<v1::Sums> ClusterKeys::Sum(KeyRange range, uint64_t timestamp,
-                                          uint64_t expired_at_ms, bool stops_at_first_row) {
-  v1::ExportRequest request;
-  request.set_version(snapshot_ ? timestamp : 0);
-  request.set_max_bytes(stops_at_first_row ? 1 : kPieceBytes);
+v1::ExportRequest ClusterKeys::NewSum(uint64_t timestamp, uint64_t max_bytes) const {
+  v1::ExportRequest request = NewExport(is_transactional() ? timestamp : 0, max_bytes);
   request.set_omits_rows(true);
-  request.set_expired_at_ms(expired_at_ms);
-  for (v1::Sums sums;;) {
-    ASSIGN_OR_RETURN(const Piece piece, ReadPiece(range, request, /*is_restore=*/true));
-    AddSums(sums, piece.response.sums());
-    if (piece.end == range.end || (stops_at_first_row && sums.rows() > 0)) return sums;
-    range.start = piece.end;
-  }
+  request.mutable_context()->set_request_source(kRestoreSource);
+  return request;
 }
 
-absl::StatusOr<std::vector<std::pair<KeyRange, v1::Fence>>> ClusterKeys::ChangeFences(
-    KeyRange range, const std::optional<v1::Fence>& wanted, v1::Fence::Phase seen) {
+StatusTask ClusterKeys::Export(const std::vector<KeyRange>& ranges, uint64_t timestamp,
+                               size_t concurrency,
+                               const OnPiece<v1::ExportResponse>& on_piece) const {
+  const v1::ExportRequest request = NewExport(has_versions() ? timestamp : 0, kPieceBytes);
+  const client::StreamOptions options{.concurrency = concurrency,
+                                      .read_from = client::ReadFrom::kFollower};
+  co_return co_await Walk<&StoreConnection::Export>(ranges, request, options, on_piece);
+}
+
+TaskOr<std::vector<metapb::Region>> ClusterKeys::Split(const std::vector<std::string>& keys) const {
+  std::vector<std::string> request_keys = keys;
+  for (std::string& key : request_keys) key = codec().WholeRange().start + key;
+  client::RegionAdmin regions(source_.core, &source_.core->locator().pd());
+  co_return co_await runtime_->Await<absl::StatusOr<std::vector<metapb::Region>>>(
+      [&](auto done) { regions.SplitAsync(std::move(request_keys), done); });
+}
+
+TaskOr<bool> ClusterKeys::HasRows(const std::vector<KeyRange>& ranges, uint64_t timestamp) const {
+  const v1::ExportRequest request = NewSum(timestamp, /*max_bytes=*/1);
+  bool has_rows = false;
+  const OnPiece<v1::ExportResponse> look = [&](ExportPiece& piece) -> StatusTask {
+    has_rows |= piece.response.sums().rows() > 0;
+    co_return has_rows ? absl::CancelledError("one row is enough") : absl::OkStatus();
+  };
+  const absl::Status status =
+      co_await Walk<&StoreConnection::Export>(ranges, request, kSmallPieces, look);
+  if (!has_rows) CO_RETURN_IF_ERROR(status);
+  co_return has_rows;
+}
+
+TaskOr<v1::Sums> ClusterKeys::Sum(const KeyRange& range, uint64_t timestamp,
+                                  uint64_t expired_at_ms) const {
+  v1::ExportRequest request = NewSum(timestamp, kPieceBytes);
+  request.set_expired_at_ms(expired_at_ms);
+  v1::Sums sums;
+  const OnPiece<v1::ExportResponse> add = [&](ExportPiece& piece) -> StatusTask {
+    AddSums(sums, piece.response.sums());
+    co_return absl::OkStatus();
+  };
+  const std::vector<KeyRange> ranges = {range};
+  // Several parts are summed side by side already.
+  const client::StreamOptions options{.concurrency = 2};
+  CO_RETURN_IF_ERROR(co_await Walk<&StoreConnection::Export>(ranges, request, options, add));
+  co_return sums;
+}
+
+StatusTask ClusterKeys::ChangeFences(const std::vector<KeyRange>& ranges,
+                                     const std::optional<v1::Fence>& wanted, v1::Fence::Phase seen,
+                                     const OnPiece<v1::FenceResponse>& on_piece) const {
   v1::FenceRequest request;
+  request.mutable_context()->set_request_source(kRestoreSource);
   request.set_seen(seen);
   if (wanted.has_value()) *request.mutable_wanted() = *wanted;
   if (wanted.has_value() && !has_versions()) request.mutable_wanted()->clear_cleared_ts();
-  request.set_transactional(snapshot_.has_value());
-  const auto fit = [](const KeyRange& part, auto& fitted) {
-    SetRange(part, *fitted.mutable_range());
-  };
-  for (std::vector<std::pair<KeyRange, v1::Fence>> fences;;) {
-    std::string end;
-    ASSIGN_OR_RETURN(const v1::FenceResponse response,
-                     Call<&client::StoreConnection::ChangeFence>(range, request, true, end, fit));
-    fences.emplace_back(KeyRange{range.start, end}, response.fence());
-    if (end == range.end) return fences;
-    range.start = end;
-  }
+  request.set_transactional(is_transactional());
+  co_return co_await Walk<&StoreConnection::ChangeFence>(ranges, request, kSmallPieces, on_piece);
 }
 
-absl::Status ClusterKeys::Import(std::span<const Row> rows, const v1::Fence& fence) {
+StatusTask ClusterKeys::Import(std::span<const Row> rows, const v1::Fence& fence) const {
   v1::ImportRequest request;
+  request.mutable_context()->set_request_source(kRestoreSource);
   *request.mutable_fence() = fence;
-  request.set_transactional(snapshot_.has_value());
+  request.set_transactional(is_transactional());
   request.set_key_prefix(codec().WholeRange().start);
-  for (size_t max_bytes = kImportBytes; !rows.empty();) {
-    size_t count = 0;
-    std::string end;
-    // A large row goes alone, so that its log entry is no larger than the one that wrote it.
-    const auto fit = [&](const KeyRange&, v1::ImportRequest& fitted) {
-      std::string& bytes = *fitted.mutable_rows();
-      bytes.clear();
-      for (count = 0; count < rows.size() && (end.empty() || rows[count].key < end); ++count) {
-        if (count > 0 && bytes.size() + rows[count].value.size() > max_bytes) break;
-        PutRow(bytes, rows[count]);
-      }
-    };
-    const KeyRange rest{std::string(rows.front().key), ""};
-    const absl::Status status =
-        Call<&client::StoreConnection::Import>(rest, request, true, end, fit).status();
-    if (count > 1 && errors::Is(status, errors::kRaftEntryTooLarge)) {
+  size_t max_bytes = kImportBytes;
+  size_t count = 0;
+  // A large row goes alone, so that its log entry is no larger than the one that wrote it.
+  const auto fit = [&](const KeyRange& part, v1::ImportRequest& fitted) {
+    const KeyRange keys = FromRequestRange(part);
+    std::string& bytes = *fitted.mutable_rows();
+    bytes.clear();
+    for (count = 0; count < rows.size() && keys.Contains(rows[count].key); ++count) {
+      if (count > 0 && bytes.size() + rows[count].value.size() > max_bytes) break;
+      PutRow(bytes, rows[count]);
+    }
+  };
+  const auto send = [&](auto done) {
+    client::PieceCall<&StoreConnection::Import>::Run(
+        source_, ToRequestRange({std::string(rows.front().key), ""}), request, fit, done);
+  };
+  while (!rows.empty()) {
+    CO_RETURN_IF_ERROR(runtime_->status());
+    const auto sent =
+        co_await runtime_->Await<absl::StatusOr<client::Piece<v1::ImportResponse>>>(send);
+    if (count > 1 && errors::Is(sent.status(), errors::kRaftEntryTooLarge)) {
       max_bytes /= 2;
       continue;
     }
-    RETURN_IF_ERROR(status);
+    CO_RETURN_IF_ERROR(sent.status());
     rows = rows.subspan(count);
   }
-  return absl::OkStatus();
+  co_return absl::OkStatus();
 }
 
 }  // namespace flotilla::backup

@@ -1,19 +1,23 @@
 // The raw or the transactional keys of one keyspace in a cluster, as backups and restores see them:
 // without mode and keyspace id, but with their arc.
 //
-// Thread-safe. All calls block, and retry through splits and failures of stores.
+// It is a handle, for the coroutines of one runtime. All calls retry through splits and failures of
+// stores. Ranges are in order, not empty, and do not overlap.
 #ifndef FLOTILLA_CLIENT_BACKUP_CLUSTER_KEYS_H_
 #define FLOTILLA_CLIENT_BACKUP_CLUSTER_KEYS_H_
 
-#include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "client/backup/cluster.h"
-#include "client/query/map_stream.h"
+#include "client/backup/runtime.h"
+#include "client/sdk/key_sets.h"
+#include "client/sdk/range/piece_op.h"
+#include "client/sdk/range/stream_plan.h"
 #include "common/backup/rows.h"
 
 namespace flotilla::backup {
@@ -23,56 +27,48 @@ std::vector<KeyRange> PlainRangesBesideKeyspaces();
 
 class ClusterKeys {
  public:
-  struct Piece {
-    v1::ExportResponse response;
-    // Where it ends, and where the part of the range in its region does. Empty: with all keys.
-    std::string end;
-    std::string region_end;
-  };
+  template <typename Response>
+  using OnPiece = std::function<StatusTask(client::Piece<Response>&)>;
 
-  // An empty `keyspace` means plain keys. Transactional keys are read at `timestamp`; 0: now.
-  static absl::StatusOr<std::unique_ptr<ClusterKeys>> Open(const Cluster& cluster,
-                                                           const std::string& keyspace,
-                                                           bool is_transactional,
-                                                           uint64_t timestamp);
+  ClusterKeys(Runtime* runtime, std::shared_ptr<client::KeySetClient> client)
+      : runtime_(runtime), client_(std::move(client)), source_(client_->source()) {}
 
+  client::KeySetClient& client() const { return *client_; }
   const client::KeyCodec& codec() const { return source_.core->codec(); }
-  client::RegionAdmin& regions() { return *regions_; }
   // The ranges that hold the user keys of `range`.
   std::vector<KeyRange> RangesOf(const KeyRange& range) const;
 
-  // The first piece of `range`, from a follower if one answers.
-  absl::StatusOr<Piece> Export(const KeyRange& range);
+  // Reads from followers, and passes `concurrency` pieces at a time to `on_piece`. Each lies in one
+  // of the ranges. Keys that have versions are read at `timestamp`.
+  StatusTask Export(const std::vector<KeyRange>& ranges, uint64_t timestamp, size_t concurrency,
+                    const OnPiece<v1::ExportResponse>& on_piece) const;
+  // Returns the new regions.
+  TaskOr<std::vector<metapb::Region>> Split(const std::vector<std::string>& keys) const;
 
-  // The following are for restores, and pass fences.
+  // The following pass fences. Only transactional keys are read at `timestamp`.
+  TaskOr<bool> HasRows(const std::vector<KeyRange>& ranges, uint64_t timestamp) const;
   // The sums of the rows that do not expire until `expired_at_ms`.
-  absl::StatusOr<v1::Sums> Sum(KeyRange range, uint64_t timestamp, uint64_t expired_at_ms,
-                               bool stops_at_first_row);
-  // Reads or changes the fence of each region in `range`, and returns the fences with their ranges.
-  absl::StatusOr<std::vector<std::pair<KeyRange, v1::Fence>>> ChangeFences(
-      KeyRange range, const std::optional<v1::Fence>& wanted, v1::Fence::Phase seen);
-  absl::Status Import(std::span<const Row> rows, const v1::Fence& fence);
+  TaskOr<v1::Sums> Sum(const KeyRange& range, uint64_t timestamp, uint64_t expired_at_ms) const;
+  // Reads or changes the fence of each region in the ranges.
+  StatusTask ChangeFences(const std::vector<KeyRange>& ranges,
+                          const std::optional<v1::Fence>& wanted, v1::Fence::Phase seen,
+                          const OnPiece<v1::FenceResponse>& on_piece) const;
+  StatusTask Import(std::span<const Row> rows, const v1::Fence& fence) const;
 
  private:
-  ClusterKeys() = default;
-
-  // `fit(range, request)` adapts the request to the part of `range` in the region, whose end
-  // `region_end` receives.
-  template <auto kMethod, typename Request, typename Fit>
-  auto Call(const KeyRange& range, Request request, bool is_restore, std::string& region_end,
-            Fit fit);
-  absl::StatusOr<Piece> ReadPiece(const KeyRange& range, v1::ExportRequest request,
-                                  bool is_restore);
+  template <auto kMethod, typename Request, typename Response>
+  StatusTask Walk(const std::vector<KeyRange>& ranges, const Request& request,
+                  const client::StreamOptions& options, const OnPiece<Response>& on_piece) const;
+  v1::ExportRequest NewExport(uint64_t version, uint64_t max_bytes) const;
+  v1::ExportRequest NewSum(uint64_t timestamp, uint64_t max_bytes) const;
+  bool is_transactional() const { return source_.transactions != nullptr; }
   bool has_versions() const;
   KeyRange ToRequestRange(const KeyRange& range) const;
-  std::string FromRequestKey(const std::string& key) const;
+  KeyRange FromRequestRange(const KeyRange& range) const;
 
-  std::unique_ptr<client::Session> session_;
-  std::optional<client::Snapshot> snapshot_;
-  query::Source source_;
-  client::RegionAdmin* regions_ = nullptr;
-  // The store that has last failed to return a piece.
-  std::atomic<uint64_t> avoided_store_{0};
+  Runtime* runtime_;
+  std::shared_ptr<client::KeySetClient> client_;
+  client::RangeSource source_;
 };
 
 }  // namespace flotilla::backup

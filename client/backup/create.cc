@@ -3,14 +3,13 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
-#include "client/sdk/backup_jobs.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/base/utf8.h"
-#include "common/env/random.h"
 
 namespace flotilla::backup {
 namespace {
@@ -82,50 +81,61 @@ void SortParts(Manifest& manifest) {
   summary.set_bytes(sums.bytes());
 }
 
+// The part of `set` that has the key. REQUIRES: its parts cover all keys.
+auto PartWith(const v1::KeySet& set, const std::string& key) {
+  return std::prev(std::ranges::upper_bound(set.parts(), key, {}, &v1::Part::start));
+}
+
+// Cuts the ranges at the borders of the parts of `older`, so that each new part lies within one.
+std::vector<KeyRange> CutLike(const v1::KeySet& older, const std::vector<KeyRange>& ranges) {
+  std::vector<KeyRange> cut;
+  for (const KeyRange& range : ranges) {
+    for (auto part = PartWith(older, range.start);
+         part != older.parts().end() && range.Overlaps({part->start(), part->end()}); ++part) {
+      cut.push_back(Intersection(range, {part->start(), part->end()}));
+    }
+  }
+  return cut;
+}
+
 class Creator {
  public:
-  Creator(const Cluster& cluster, const Archive& archive, const CreateOptions& options,
-          const env::Clock& clock, Progress& progress)
+  Creator(Cluster& cluster, const Archive& archive, const CreateOptions& options,
+          Progress& progress)
       : cluster_(cluster),
+        runtime_(cluster.runtime()),
         archive_(archive),
         options_(options),
-        clock_(clock),
         progress_(progress) {}
 
-  absl::StatusOr<Manifest> Run(const Tick& tick) {
-    const std::unique_ptr<client::Session> session = cluster_.open_session(cluster_.options);
-    ASSIGN_OR_RETURN(admin_, session->admin());
-    ASSIGN_OR_RETURN(Manifest manifest, options_.resumes ? Resume() : Plan());
-    summary_ = manifest.summary;
-    const v1::Contents planned = manifest.contents;
+  TaskOr<Manifest> Run() {
+    StatusTask begin = options_.resumes ? Resume() : Plan();
+    CO_RETURN_IF_ERROR(co_await std::move(begin));
+    for (const v1::KeySet& set : parent_.contents.sets()) older_sets_[NameOf(set)] = &set;
     progress_.rows = summary_.rows();
-    {
-      MutexLock lock(mutex_);
-      contents_ = planned;
-    }
-    absl::Status status = Save();
+    absl::Status status = co_await Save();
     if (status.ok()) progress_.backup_id = summary_.id();
-    for (int i = 0; i < planned.sets_size() && status.ok(); ++i) {
-      status = CopySet(i, planned.sets(i), tick);
+    for (v1::KeySet& set : *contents_.mutable_sets()) {
+      if (status.ok()) status = co_await CopySet(set);
     }
-    if (status.ok()) status = Finish(manifest);
+    Manifest manifest = Current();
+    if (status.ok()) status = co_await Finish(manifest);
     if (status.ok() || progress_.backup_id.empty()) {
       // It expires if this fails.
-      admin_->gc().DeleteBarrier(BarrierOf(summary_.id())).IgnoreError();
+      (co_await cluster_.DeleteBarrier(BarrierOf(summary_.id()))).IgnoreError();
     } else if (absl::IsCancelled(status)) {
-      archive_.SaveUnfinished(Current()).IgnoreError();
+      (co_await runtime_.Offload([&] { return archive_.SaveUnfinished(manifest); })).IgnoreError();
     }
-    RETURN_IF_ERROR(status);
-    return manifest;
+    CO_RETURN_IF_ERROR(status);
+    co_return std::move(manifest);
   }
 
  private:
-  absl::Status Finish(Manifest& manifest) {
-    manifest = Current();
+  StatusTask Finish(Manifest& manifest) {
     KeepOnlyNeeded(manifest);
-    ASSIGN_OR_RETURN(const uint64_t finished, NewTimestamp(*admin_));
+    CO_ASSIGN_OR_RETURN(const uint64_t finished, co_await cluster_.NewTimestamp());
     manifest.summary.set_finished(finished);
-    RETURN_IF_ERROR(archive_.Finish(manifest));
+    CO_RETURN_IF_ERROR(co_await runtime_.Offload([&] { return archive_.Finish(manifest); }));
     v1::JobsChange change;
     v1::LastBackup& last = *change.mutable_record_backup();
     last.set_id(summary_.id());
@@ -133,72 +143,70 @@ class Creator {
     last.set_time_ms(client::UnixTimeOf(summary_.timestamp()).count());
     last.set_has_everything(!manifest.contents.has_only());
     // The backup is complete without it, and `flotilla status` then errs on the safe side.
-    client::ChangeBackupJobs(admin_->pd(), std::move(change)).IgnoreError();
-    return absl::OkStatus();
+    (co_await cluster_.ChangeJobs(change)).IgnoreError();
+    co_return absl::OkStatus();
   }
 
-  absl::StatusOr<Manifest> Resume() {
+  StatusTask Resume() {
+    CO_RETURN_IF_ERROR(co_await runtime_.Offload([this] { return LoadUnfinished(); }));
+    const absl::Status held = co_await HoldBackGc();
+    if (held.ok()) co_return held;
+    co_return absl::Status(held.code(), fmt::format("backup {} cannot be resumed, so delete it: {}",
+                                                    summary_.id(), FromAbsl(held.message())));
+  }
+
+  // It blocks.
+  absl::Status LoadUnfinished() {
     ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive_.List());
     const auto last = std::find_if(backups.rbegin(), backups.rend(), [this](const Listed& one) {
-      return !one.is_complete && one.summary.ok() &&
-             one.summary->cluster_id() == admin_->cluster_id() &&
+      return !one.is_complete && one.summary.ok() && one.summary->cluster_id() == cluster_.id() &&
              one.summary->schedule() == options_.schedule;
     });
     if (last == backups.rend()) {
       return absl::NotFoundError("the location has no unfinished backup of this cluster");
     }
     ASSIGN_OR_RETURN(Manifest manifest, archive_.ReadUnfinished(last->id));
-    if (!manifest.summary.parent().empty()) {
-      ASSIGN_OR_RETURN(parent_, archive_.Read(manifest.summary.parent()));
-    }
-    if (const absl::Status held = HoldBackGc(manifest.summary); !held.ok()) {
-      return absl::Status(held.code(), fmt::format("backup {} cannot be resumed, so delete it: {}",
-                                                   last->id, FromAbsl(held.message())));
-    }
-    return manifest;
+    summary_ = std::move(manifest.summary);
+    contents_ = std::move(manifest.contents);
+    if (summary_.parent().empty()) return absl::OkStatus();
+    ASSIGN_OR_RETURN(parent_, archive_.Read(summary_.parent()));
+    return absl::OkStatus();
   }
 
-  absl::StatusOr<Manifest> Plan() {
-    Manifest manifest;
-    v1::Summary& summary = manifest.summary;
-    if (options_.is_incremental) RETURN_IF_ERROR(ChooseParent(summary));
-    ASSIGN_OR_RETURN(const uint64_t timestamp, NewTimestamp(*admin_));
-    summary.set_format(kFormat);
-    summary.set_id(NewBackupId(static_cast<int64_t>(timestamp >> pdclient::kTimestampLogicalBits),
-                               env::Random::SystemSeed()));
-    summary.set_cluster_id(admin_->cluster_id());
-    summary.set_timestamp(timestamp);
-    summary.set_key_id(archive_.key_id());
-    summary.set_schedule(options_.schedule);
+  StatusTask Plan() {
+    if (options_.is_incremental) {
+      CO_RETURN_IF_ERROR(co_await runtime_.Offload([this] { return ChooseParent(); }));
+    }
+    CO_ASSIGN_OR_RETURN(const uint64_t timestamp, co_await cluster_.NewTimestamp());
+    summary_.set_format(kFormat);
+    summary_.set_id(NewBackupId(client::UnixTimeOf(timestamp).count(), runtime_.RandomNumber()));
+    summary_.set_cluster_id(cluster_.id());
+    summary_.set_timestamp(timestamp);
+    summary_.set_key_id(archive_.key_id());
+    summary_.set_schedule(options_.schedule);
     // A keyspace that is created after this listing has no transactional keys at the timestamp.
-    ASSIGN_OR_RETURN(const bool has_keyspaces, HasKeyspaces(cluster_));
-    ASSIGN_OR_RETURN(manifest.contents, ListSets(*admin_, options_.scope, has_keyspaces));
-    RETURN_IF_ERROR(HoldBackGc(summary));
-    return manifest;
+    CO_ASSIGN_OR_RETURN(contents_, co_await cluster_.ListSets(options_.scope));
+    co_return co_await HoldBackGc();
   }
 
-  absl::Status ChooseParent(v1::Summary& summary) {
+  // It blocks.
+  absl::Status ChooseParent() {
     absl::StatusOr<Manifest> newest = archive_.Read(options_.parent);
     // The first backup of a location is a full one.
     if (absl::IsNotFound(newest.status())) return absl::OkStatus();
     ASSIGN_OR_RETURN(parent_, std::move(newest));
     RETURN_IF_ERROR(archive_.CheckFiles(parent_));
-    summary.set_parent(parent_.summary.id());
-    *summary.mutable_needs() = parent_.summary.needs();
-    summary.add_needs(summary.parent());
+    summary_.set_parent(parent_.summary.id());
+    *summary_.mutable_needs() = parent_.summary.needs();
+    summary_.add_needs(summary_.parent());
     return absl::OkStatus();
   }
 
-  absl::Status HoldBackGc(const v1::Summary& summary) {
-    pdpb::GCBarrierInfo barrier;
-    barrier.set_barrier_id(BarrierOf(summary.id()));
-    barrier.set_barrier_ts(summary.timestamp());
-    barrier.set_ttl_seconds(kBarrierTtl.count());
-    return admin_->gc().SetBarrier(barrier).status();
+  StatusTask HoldBackGc() {
+    return cluster_.SetBarrier(BarrierOf(summary_.id()), summary_.timestamp(), kBarrierTtl);
   }
 
-  Manifest Current() {
-    MutexLock lock(mutex_);
+  Manifest Current() const {
     Manifest manifest{summary_, contents_};
     SortParts(manifest);
     return manifest;
@@ -216,84 +224,69 @@ class Creator {
     *manifest.summary.mutable_needs() = {needs.begin(), needs.end()};
   }
 
-  absl::Status Save() {
+  StatusTask Save() {
     // A large manifest is saved less often, so that saving takes a twentieth of the time.
     constexpr int kPausePerSave = 20;
-    const env::Instant begin = clock_.Now();
-    RETURN_IF_ERROR(archive_.SaveUnfinished(Current()));
-    const env::Instant end = clock_.Now();
+    next_save_ = env::Instant::max();
+    const env::Instant begin = runtime_.clock().Now();
+    const Manifest manifest = Current();
+    CO_RETURN_IF_ERROR(
+        co_await runtime_.Offload([&] { return archive_.SaveUnfinished(manifest); }));
+    const env::Instant end = runtime_.clock().Now();
+    // The barrier lasts for an hour, and stores refuse a timestamp that GC has passed.
+    (co_await HoldBackGc()).IgnoreError();
     next_save_ = end + std::max(kSaveInterval, kPausePerSave * (end - begin));
-    // The snapshots have a barrier of their own, and stores refuse a timestamp that GC has passed.
-    HoldBackGc(summary_).IgnoreError();
-    return absl::OkStatus();
+    co_return absl::OkStatus();
   }
 
-  // One set while it is being copied.
-  struct Copy {
-    int index;
-    ClusterKeys* keys;
-    // Null: the parent has none like it.
-    const v1::KeySet* older;
-    Parallel* parallel;
-  };
-
-  absl::Status CopySet(int index, const v1::KeySet& set, const Tick& tick) {
-    const std::vector<KeyRange> gaps = GapsOf(set);
-    if (gaps.empty()) return absl::OkStatus();
-    ASSIGN_OR_RETURN(const auto keys, ClusterKeys::Open(cluster_, set.keyspace(),
-                                                        set.transactional(), summary_.timestamp()));
-    Parallel parallel(options_.threads);
-    Copy copy{index, keys.get(), nullptr, &parallel};
-    for (const v1::KeySet& older : parent_.contents.sets()) {
-      if (NameOf(older) == NameOf(set) && ArcBytesOf(older) == ArcBytesOf(set)) copy.older = &older;
-    }
-    for (const KeyRange& gap : gaps) {
-      if (copy.older == nullptr) {
-        AddRange(copy, gap, nullptr);
-        continue;
-      }
-      // Each new part then lies within one of the parent's.
-      const auto& parts = copy.older->parts();
-      auto base = std::prev(std::ranges::upper_bound(parts, gap.start, {}, &v1::Part::start));
-      for (; base != parts.end() && gap.Overlaps({base->start(), base->end()}); ++base) {
-        AddRange(copy, Intersection(gap, {base->start(), base->end()}), &*base);
-      }
-    }
-    return parallel.Wait([&] {
-      RETURN_IF_ERROR(tick());
-      return clock_.Now() < next_save_ ? absl::OkStatus() : Save();
-    });
+  // Returns null if the parent has no set like it.
+  const v1::KeySet* OlderSetLike(const v1::KeySet& set) const {
+    const auto found = older_sets_.find(NameOf(set));
+    const bool is_like =
+        found != older_sets_.end() && ArcBytesOf(*found->second) == ArcBytesOf(set);
+    return is_like ? found->second : nullptr;
   }
 
-  void AddRange(const Copy& copy, const KeyRange& range, const v1::Part* base) {
-    copy.parallel->Add([this, copy, range, base] { return CopyPiece(copy, range, base); });
+  StatusTask CopySet(v1::KeySet& set) {
+    const v1::KeySet* const older = OlderSetLike(set);
+    const std::vector<KeyRange> gaps =
+        older == nullptr ? GapsOf(set) : CutLike(*older, GapsOf(set));
+    if (gaps.empty()) co_return absl::OkStatus();
+    CO_ASSIGN_OR_RETURN(const ClusterKeys keys, co_await cluster_.OpenListed(set));
+    const ClusterKeys::OnPiece<v1::ExportResponse> on_piece = [&](const auto& piece) {
+      return AddPart(set, older, piece);
+    };
+    co_return co_await keys.Export(gaps, summary_.timestamp(), options_.concurrency, on_piece);
   }
 
-  absl::Status CopyPiece(const Copy& copy, const KeyRange& range, const v1::Part* base) {
-    ASSIGN_OR_RETURN(const ClusterKeys::Piece piece, copy.keys->Export(range));
-    if (piece.end != piece.region_end) AddRange(copy, {piece.end, piece.region_end}, base);
-    if (piece.region_end != range.end) AddRange(copy, {piece.region_end, range.end}, base);
+  StatusTask AddPart(v1::KeySet& set, const v1::KeySet* older,
+                     const client::Piece<v1::ExportResponse>& piece) {
     v1::Part part;
-    part.set_start(range.start);
-    part.set_end(piece.end);
+    part.set_start(piece.range.start);
+    part.set_end(piece.range.end);
     *part.mutable_sums() = piece.response.sums();
-    if (part.sums().rows() > 0) RETURN_IF_ERROR(Store(copy, piece.response.rows(), base, part));
+    if (part.sums().rows() > 0) {
+      const uint64_t number = runtime_.RandomNumber();
+      CO_RETURN_IF_ERROR(co_await runtime_.Offload(
+          [&] { return Store(piece.response.rows(), older, number, part); }));
+    }
     progress_.rows += part.sums().rows();
-    MutexLock lock(mutex_);
-    *contents_.mutable_sets(copy.index)->add_parts() = std::move(part);
-    return absl::OkStatus();
+    *set.add_parts() = std::move(part);
+    if (runtime_.clock().Now() < next_save_) co_return absl::OkStatus();
+    co_return co_await Save();
   }
 
-  // Sets the files of `part`, whose rows are in `frame`.
-  absl::Status Store(const Copy& copy, const std::string& frame, const v1::Part* base,
+  // Sets the files of `part`, whose rows are in `frame`. It blocks.
+  absl::Status Store(const std::string& frame, const v1::KeySet* older, uint64_t file_number,
                      v1::Part& part) const {
+    const v1::Part* const base = older == nullptr ? nullptr : &*PartWith(*older, part.start());
     if (base != nullptr && AreEqual(base->sums(), part.sums())) {
       *part.mutable_files() = base->files();
       return absl::OkStatus();
     }
     std::string changes;
     if (base != nullptr && !base->files().empty() && base->files_size() < kMaxFilesOfPart) {
-      ASSIGN_OR_RETURN(const PartRows before, archive_.ReadPart(*copy.older, *base));
+      ASSIGN_OR_RETURN(const PartRows before, archive_.ReadPart(*older, *base));
       ASSIGN_OR_RETURN(const std::string bytes, Decompress(frame));
       ASSIGN_OR_RETURN(const std::vector<Row> now, DecodeRows(bytes));
       const std::string difference = Difference(before.rows, now, {part.start(), part.end()});
@@ -301,34 +294,34 @@ class Creator {
       if (difference.empty()) return absl::OkStatus();
       if (!part.files().empty()) changes = Compress(difference);
     }
-    ASSIGN_OR_RETURN(*part.add_files(),
-                     archive_.WriteFile(summary_.id(), changes.empty() ? frame : changes));
+    ASSIGN_OR_RETURN(*part.add_files(), archive_.WriteFile(summary_.id(), file_number,
+                                                           changes.empty() ? frame : changes));
     return absl::OkStatus();
   }
 
-  const Cluster& cluster_;
+  Cluster& cluster_;
+  Runtime& runtime_;
   const Archive& archive_;
   const CreateOptions& options_;
-  const env::Clock& clock_;
   Progress& progress_;
-  client::Admin* admin_ = nullptr;
   // These two are constant while pieces are copied.
   v1::Summary summary_;
   Manifest parent_;
+  // The sets of the parent, by their names.
+  std::map<std::string, const v1::KeySet*> older_sets_;
   env::Instant next_save_;
-  Mutex mutex_;
   // Its parts are in any order.
-  v1::Contents contents_ ABSL_GUARDED_BY(mutex_);
+  v1::Contents contents_;
 };
 
 }  // namespace
 
 std::string BarrierOf(const std::string& backup_id) { return "backup-" + backup_id; }
 
-absl::StatusOr<Manifest> CreateBackup(const Cluster& cluster, const Archive& archive,
-                                      const CreateOptions& options, const env::Clock& clock,
-                                      Progress& progress, const Tick& tick) {
-  return Creator(cluster, archive, options, clock, progress).Run(tick);
+TaskOr<Manifest> CreateBackup(Cluster& cluster, const Archive& archive,
+                              const CreateOptions& options, Progress& progress) {
+  Creator creator(cluster, archive, options, progress);
+  co_return co_await creator.Run();
 }
 
 }  // namespace flotilla::backup

@@ -3,13 +3,10 @@
 #ifndef FLOTILLA_CLIENT_BACKUP_CREATE_H_
 #define FLOTILLA_CLIENT_BACKUP_CREATE_H_
 
-#include <atomic>
-#include <optional>
 #include <string>
 
 #include "client/backup/archive.h"
-#include "client/backup/cluster_keys.h"
-#include "common/env/clock.h"
+#include "client/backup/cluster.h"
 
 namespace flotilla::backup {
 
@@ -23,19 +20,18 @@ struct CreateOptions {
   std::string parent = "";
   // It continues the newest unfinished backup, with that one's options.
   bool resumes = false;
-  int threads = 8;
+  size_t concurrency = 8;
 };
 
 struct Progress {
-  std::atomic<uint64_t> rows{0};
-  // Set on the caller's thread as soon as there is something to resume.
+  uint64_t rows = 0;
+  // It is set as soon as there is something to resume.
   std::string backup_id;
 };
 
-// It blocks. After a failure, or an error of `tick`, the backup can be resumed.
-absl::StatusOr<Manifest> CreateBackup(const Cluster& cluster, const Archive& archive,
-                                      const CreateOptions& options, const env::Clock& clock,
-                                      Progress& progress, const Tick& tick);
+// After a failure or a cancellation, the backup can be resumed.
+TaskOr<Manifest> CreateBackup(Cluster& cluster, const Archive& archive,
+                              const CreateOptions& options, Progress& progress);
 
 // The id of the GC barrier that keeps an unfinished backup resumable.
 std::string BarrierOf(const std::string& backup_id);

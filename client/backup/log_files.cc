@@ -23,10 +23,13 @@ std::string PathOf(const SegmentName& name) {
   return fmt::format("{}/{:010}-{}.changes", name.log, name.number, name.after);
 }
 
-absl::Status LoadSegment(const Archive& archive, const SegmentName& name, v1::SegmentHeader& header,
-                         v1::SegmentBody* body) {
+absl::StatusOr<std::string> Fetch(const Archive& archive, const SegmentName& name) {
+  return archive.location().Get(PathOf(name), kGiB);
+}
+
+absl::Status Unpack(const Archive& archive, const SegmentName& name, std::string_view bytes,
+                    v1::SegmentHeader& header, v1::SegmentBody* body) {
   const std::string path = PathOf(name);
-  ASSIGN_OR_RETURN(const std::string bytes, archive.location().Get(path, kGiB));
   absl::Status status = DecodeSegment(bytes, std::nullopt, header, nullptr);
   if (status.ok()) RETURN_IF_ERROR(CheckFormat(name.log, header.format()));
   if (status.ok() && PathOf({header.log(), header.number(), header.after()}) != path) {
@@ -37,6 +40,25 @@ absl::Status LoadSegment(const Archive& archive, const SegmentName& name, v1::Se
     status = DecodeSegment(bytes, archive.cipher(), header, body);
   }
   return status.ok() ? status : archive.Damaged(path, FromAbsl(status.message()));
+}
+
+absl::Status LoadSegment(const Archive& archive, const SegmentName& name, v1::SegmentHeader& header,
+                         v1::SegmentBody* body) {
+  ASSIGN_OR_RETURN(const std::string bytes, Fetch(archive, name));
+  return Unpack(archive, name, bytes, header, body);
+}
+
+// The first of the segments before `end` that are fetched together. Those from before the backup
+// are rarely needed, so they go alone.
+size_t StartOfBatch(const Log& log, size_t end, uint64_t backup_timestamp) {
+  constexpr uint64_t kBatchBytes = 64 * kMiB;
+  size_t start = end - 1;
+  for (uint64_t bytes = log.segments[start].bytes; start > 0 && end - start < kSegmentsAtOnce &&
+                                                   bytes < kBatchBytes &&
+                                                   log.segments[start].after > backup_timestamp;) {
+    bytes += log.segments[--start].bytes;
+  }
+  return start;
 }
 
 absl::Status PruneLog(const Archive& archive, const Log& log, const std::vector<Listed>& backups) {
@@ -123,7 +145,7 @@ absl::StatusOr<std::vector<Log>> ListLogs(const Archive& archive) {
     Log log;
     for (const auto& [file, size] : files) {
       const std::vector<absl::string_view> parts = absl::StrSplit(file, absl::ByAnyChar("-."));
-      SegmentName name{folder};
+      SegmentName name{.log = folder, .bytes = size};
       if (parts.size() == 3 && absl::SimpleAtoi(parts[0], &name.number) &&
           absl::SimpleAtoi(parts[1], &name.after) && PathOf(name).ends_with('/' + file)) {
         log.segments.push_back(std::move(name));
@@ -136,25 +158,50 @@ absl::StatusOr<std::vector<Log>> ListLogs(const Archive& archive) {
   return logs;
 }
 
-absl::Status VisitSegments(const Archive& archive, const Log& log, uint64_t backup_timestamp,
-                           uint64_t until, const std::function<absl::Status(Segment&)>& visit) {
-  auto name = std::ranges::partition_point(
-      log.segments, [until](const SegmentName& one) { return one.after < until; });
+StatusTask VisitSegments(Runtime& runtime, const Archive& archive, const Log& log,
+                         uint64_t backup_timestamp, uint64_t until,
+                         const std::function<absl::Status(Segment&)>& visit) {
   // What the next segment that is read must reach, and its number if that is known.
   uint64_t reach = until;
   std::optional<uint64_t> number;
-  while (name != log.segments.begin()) {
-    ASSIGN_OR_RETURN(Segment segment, ReadSegment(archive, *--name));
+  const auto missing = [&] {
+    return archive.Damaged(log.last.log(),
+                           fmt::format("the segment that reaches timestamp {} is missing", reach));
+  };
+  // Returns false if no earlier segment is needed.
+  const auto take = [&](const SegmentName& name,
+                        const absl::StatusOr<std::string>& bytes) -> absl::StatusOr<bool> {
+    RETURN_IF_ERROR(bytes.status());
+    Segment segment;
+    RETURN_IF_ERROR(Unpack(archive, name, *bytes, segment.header, &segment.body));
     const v1::SegmentHeader header = segment.header;
-    if (header.resolved() < reach || header.number() != number.value_or(header.number())) break;
-    if (header.newest() <= backup_timestamp) return absl::OkStatus();
+    if (header.resolved() < reach || header.number() != number.value_or(header.number())) {
+      return missing();
+    }
+    if (header.newest() <= backup_timestamp) return false;
     RETURN_IF_ERROR(visit(segment));
-    if (header.number() == 0) return absl::OkStatus();
     reach = header.after();
     number = header.number() - 1;
+    return header.number() > 0;
+  };
+  const auto is_before = [until](const SegmentName& one) { return one.after < until; };
+  for (size_t end = std::ranges::partition_point(log.segments, is_before) - log.segments.begin();
+       end > 0;) {
+    const size_t start = StartOfBatch(log, end, backup_timestamp);
+    std::vector<absl::StatusOr<std::string>> files(end - start);
+    const std::function<StatusTask(size_t)> fetch = [&](size_t i) -> StatusTask {
+      files[i] = co_await runtime.Offload([&] { return Fetch(archive, log.segments[start + i]); });
+      co_return absl::OkStatus();
+    };
+    CO_RETURN_IF_ERROR(co_await runtime.ForEach(files.size(), kSegmentsAtOnce, fetch));
+    for (; end > start; --end) {
+      CO_ASSIGN_OR_RETURN(const bool needs_more, co_await runtime.Offload([&] {
+        return take(log.segments[end - 1], files[end - 1 - start]);
+      }));
+      if (!needs_more) co_return absl::OkStatus();
+    }
   }
-  return archive.Damaged(log.last.log(),
-                         fmt::format("the segment that reaches timestamp {} is missing", reach));
+  co_return missing();
 }
 
 absl::Status PruneLogs(const Archive& archive) {

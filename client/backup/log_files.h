@@ -1,7 +1,7 @@
 // The files of continuous logs (docs/internals/backup_internals.md). A log is a folder of segments.
 // Each says how far the log reaches with it, so there is no checkpoint that could be ahead of them.
 //
-// Thread-safe. All calls block.
+// Thread-safe. All calls but VisitSegments block, so coroutines offload them.
 #ifndef FLOTILLA_CLIENT_BACKUP_LOG_FILES_H_
 #define FLOTILLA_CLIENT_BACKUP_LOG_FILES_H_
 
@@ -13,11 +13,16 @@
 
 namespace flotilla::backup {
 
+// So many segments are fetched at a time, because an idle log has 28,800 small ones a day.
+inline constexpr int kSegmentsAtOnce = 64;
+
 // What the name of a segment's file says.
 struct SegmentName {
   std::string log;
   uint64_t number = 0;
   uint64_t after = 0;
+  // The size of the file, if the name is from a listing.
+  uint64_t bytes = 0;
 };
 
 struct Segment {
@@ -40,9 +45,11 @@ absl::Status WriteSegment(const Archive& archive, const v1::SegmentHeader& heade
                           std::string_view encoded);
 absl::StatusOr<Segment> ReadSegment(const Archive& archive, const SegmentName& name);
 // The segments that a backup with that timestamp needs to reach `until`, from the newest back.
-// DataLoss: one is missing. REQUIRES: the log reaches `until`.
-absl::Status VisitSegments(const Archive& archive, const Log& log, uint64_t backup_timestamp,
-                           uint64_t until, const std::function<absl::Status(Segment&)>& visit);
+// `visit` is offloaded, for one after the other. DataLoss: one is missing. REQUIRES: the log
+// reaches `until`.
+StatusTask VisitSegments(Runtime& runtime, const Archive& archive, const Log& log,
+                         uint64_t backup_timestamp, uint64_t until,
+                         const std::function<absl::Status(Segment&)>& visit);
 
 // Deletes the segments that no backup needs. It needs no key.
 absl::Status PruneLogs(const Archive& archive);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "client/backup/create.h"
@@ -14,7 +15,6 @@
 #include "common/base/feed_name.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
-#include "common/env/random.h"
 
 namespace flotilla::backup {
 namespace {
@@ -24,94 +24,103 @@ constexpr size_t kSegmentBytes = 8 * kMiB;
 
 class LogWriter {
  public:
-  LogWriter(const Cluster& cluster, const Archive& archive, const Scope& scope,
-            const env::Clock& clock, const Tick& tick, const Notice& notice)
+  LogWriter(Cluster& cluster, const Archive& archive, const Scope& scope,
+            const OnSegment& on_written)
       : cluster_(cluster),
+        runtime_(cluster.runtime()),
         archive_(archive),
         scope_(scope),
-        clock_(clock),
-        tick_(tick),
-        notice_(notice) {}
+        on_written_(on_written) {}
 
-  absl::Status Run(bool may_continue,
-                   const std::function<void(const v1::SegmentHeader&)>& on_written) {
-    on_written_ = on_written;
-    const std::unique_ptr<client::Session> session = cluster_.open_session(cluster_.options);
-    ASSIGN_OR_RETURN(admin_, session->admin());
-    ASSIGN_OR_RETURN(const bool continues, may_continue ? Continue() : false);
-    if (!continues) RETURN_IF_ERROR(Begin());
-    ClusterFeed feeds(cluster_, admin_, scope_,
-                      {.after = header_.after(),
-                       .by_commit = false,
-                       .progress_interval = std::chrono::seconds(2)},
-                      &clock_, notice_);
-    if (!continues) {
-      RETURN_IF_ERROR(Poll(feeds));
-      RETURN_IF_ERROR(feed::SavePosition(admin_->gc(), header_.log(), header_.after()));
-      RETURN_IF_ERROR(Flush(feeds));
+  StatusTask Run(bool may_continue) {
+    bool continues = false;
+    if (may_continue) {
+      CO_ASSIGN_OR_RETURN(continues, co_await Continue());
     }
-    RETURN_IF_ERROR(EnsureBackup());
-    const absl::Status ended = Follow(feeds);
+    if (!continues) CO_RETURN_IF_ERROR(co_await Begin());
+    const feed::Options options{
+        .after = header_.after(), .by_commit = false, .progress_interval = std::chrono::seconds(2)};
+    feeds_.emplace(&cluster_, scope_, options, std::bind_front(&LogWriter::Add, this), nullptr);
+    if (!continues) {
+      CO_RETURN_IF_ERROR(co_await feeds_->Poll());
+      CO_RETURN_IF_ERROR(co_await SavePosition(header_.after()));
+      CO_RETURN_IF_ERROR(co_await Flush());
+    }
+    CO_RETURN_IF_ERROR(co_await EnsureBackup());
+    const absl::Status ended = co_await Follow();
     // A deleted keyspace ends its log, and the last changes cannot be read again.
-    if (!absl::IsCancelled(ended) && !is_flushing_ && !changes_.empty()) Flush(feeds).IgnoreError();
+    if (!absl::IsCancelled(ended) && !is_flushing_ && !changes_.empty()) {
+      (co_await Flush()).IgnoreError();
+    }
     if (client::IsSnapshotTooOld(ended)) {
       // It expires if this fails.
-      admin_->gc().DeleteBarrier(BarrierOfFeed(header_.log())).IgnoreError();
-      notice_(fmt::format("the stores have lost changes that {} needs, so a new log begins",
-                          header_.log()));
+      (co_await cluster_.DeleteBarrier(BarrierOfFeed(header_.log()))).IgnoreError();
+      runtime_.Notify(fmt::format("the stores have lost changes that {} needs, so a new log begins",
+                                  header_.log()));
     }
-    return ended;
+    co_return ended;
   }
 
  private:
-  absl::Status Follow(ClusterFeed& feeds) {
-    const auto is_gone = [&](const auto& entry) { return !feeds.sets().contains(entry.first); };
+  StatusTask Follow() {
+    const auto is_gone = [&](const auto& entry) { return !feeds_->sets().contains(entry.first); };
     while (true) {
-      RETURN_IF_ERROR(tick_());
-      RETURN_IF_ERROR(Poll(feeds));
+      CO_RETURN_IF_ERROR(co_await feeds_->Poll());
       // A segment without the set follows at once, and shows the interruption if it returns.
       const bool has_lost_set = std::ranges::any_of(changes_, is_gone);
-      if (has_lost_set) RETURN_IF_ERROR(Flush(feeds));
-      if (has_lost_set || clock_.Now() >= next_flush_) RETURN_IF_ERROR(Flush(feeds));
+      if (has_lost_set) CO_RETURN_IF_ERROR(co_await Flush());
+      if (has_lost_set || runtime_.clock().Now() >= next_flush_)
+        CO_RETURN_IF_ERROR(co_await Flush());
     }
   }
 
-  // False: there is no log to continue.
-  absl::StatusOr<bool> Continue() {
+  // The last header of the newest log of these keys, if there is one. It blocks.
+  absl::StatusOr<std::optional<v1::SegmentHeader>> FindOwnLog() const {
     absl::StatusOr<std::vector<Log>> logs = ListLogs(archive_);
-    if (absl::IsNotFound(logs.status())) return false;
+    if (absl::IsNotFound(logs.status())) return std::nullopt;
     RETURN_IF_ERROR(logs.status());
     for (auto log = logs->rbegin(); log != logs->rend(); ++log) {
-      if (log->last.cluster_id() != admin_->cluster_id()) continue;
+      if (log->last.cluster_id() != cluster_.id()) continue;
       ASSIGN_OR_RETURN(const Segment last, ReadSegment(archive_, log->segments.back()));
-      if (last.body.has_only() != scope_.keyspace.has_value() ||
-          last.body.only() != scope_.keyspace.value_or("")) {
-        continue;
+      if (last.body.has_only() == scope_.keyspace.has_value() &&
+          last.body.only() == scope_.keyspace.value_or("")) {
+        return last.header;
       }
-      header_ = last.header;
-      Advance();
-      const absl::Status held = feed::SavePosition(admin_->gc(), header_.log(), header_.after());
-      if (held.ok()) return true;
-      ASSIGN_OR_RETURN(const gc::v1::GetStatusResponse gc, admin_->gc().Status());
-      if (gc.txn_safe_point() <= header_.after()) return held;
-      notice_(fmt::format("garbage collection has passed the end of {}, so a new log begins",
-                          header_.log()));
-      break;
     }
-    return false;
+    return std::nullopt;
   }
 
-  absl::Status Begin() {
-    ASSIGN_OR_RETURN(const uint64_t now, NewTimestamp(*admin_));
+  // Returns false if there is no log to continue.
+  TaskOr<bool> Continue() {
+    CO_ASSIGN_OR_RETURN(const auto last,
+                        co_await runtime_.Offload([this] { return FindOwnLog(); }));
+    if (!last.has_value()) co_return false;
+    header_ = *last;
+    Advance();
+    const absl::Status held = co_await SavePosition(header_.after());
+    if (held.ok()) co_return true;
+    CO_ASSIGN_OR_RETURN(const uint64_t safe_point, co_await cluster_.SafePoint());
+    if (safe_point <= header_.after()) co_return held;
+    runtime_.Notify(fmt::format("garbage collection has passed the end of {}, so a new log begins",
+                                header_.log()));
+    co_return false;
+  }
+
+  StatusTask Begin() {
+    CO_ASSIGN_OR_RETURN(const uint64_t now, co_await cluster_.NewTimestamp());
     header_.Clear();
     header_.set_format(kFormat);
-    header_.set_log(NewLogName(client::UnixTimeOf(now).count(), env::Random::SystemSeed()));
-    header_.set_cluster_id(admin_->cluster_id());
+    header_.set_log(NewLogName(client::UnixTimeOf(now).count(), runtime_.RandomNumber()));
+    header_.set_cluster_id(cluster_.id());
     header_.set_key_id(archive_.key_id());
     header_.set_start(now);
     header_.set_after(now);
     header_.set_newest(now);
-    return absl::OkStatus();
+    co_return absl::OkStatus();
+  }
+
+  StatusTask SavePosition(uint64_t position) {
+    return cluster_.SetBarrier(BarrierOfFeed(header_.log()), position, feed::kPositionTtl);
   }
 
   void Advance() {
@@ -119,34 +128,34 @@ class LogWriter {
     header_.set_after(header_.resolved());
   }
 
-  absl::Status EnsureBackup() {
-    const absl::Status found = FindBase(archive_, header_, scope_.keyspace, UINT64_MAX).status();
-    if (!absl::IsNotFound(found)) return found;
-    notice_("making the backup that the log begins with");
+  StatusTask EnsureBackup() {
+    const absl::Status found = co_await runtime_.Offload(
+        [this] { return FindBase(archive_, header_, scope_.keyspace, UINT64_MAX).status(); });
+    if (!absl::IsNotFound(found)) co_return found;
+    runtime_.Notify("making the backup that the log begins with");
     Progress progress;
-    ASSIGN_OR_RETURN(const Manifest manifest,
-                     CreateBackup(cluster_, archive_, {scope_}, clock_, progress, tick_));
+    const CreateOptions options{scope_};
+    CO_ASSIGN_OR_RETURN(const Manifest manifest,
+                        co_await CreateBackup(cluster_, archive_, options, progress));
     for (const v1::KeySet& set : manifest.contents.sets()) {
       if (HasFeed(set) || SumsOf(set).rows() == 0) continue;
-      notice_(fmt::format("the {} have no history, so only backups have them", NameOf(set)));
+      runtime_.Notify(
+          fmt::format("the {} have no history, so only backups have them", NameOf(set)));
     }
-    return absl::OkStatus();
+    co_return absl::OkStatus();
   }
 
-  absl::Status Poll(ClusterFeed& feeds) {
-    const auto add = [&](const ClusterFeed::Followed& followed, feed::Batch& batch) {
-      for (feed::v1::Event& event : batch.events) {
-        v1::SegmentBody::Changes& changes = ChangesOf(followed);
-        bytes_ += event.ByteSizeLong();
-        header_.set_newest(std::max({header_.newest(), event.timestamp(), event.until()}));
-        *changes.add_events() = std::move(event);
-        if (bytes_ >= kSegmentBytes) RETURN_IF_ERROR(Flush(feeds));
-      }
-      // A keyspace may be gone before the next segment.
-      ChangesOf(followed).set_resolved(batch.resolved);
-      return absl::OkStatus();
-    };
-    return feeds.Poll(add, [](const ClusterFeed::Followed&) { return absl::OkStatus(); });
+  StatusTask Add(const ClusterFeed::Followed& followed, feed::Batch& batch) {
+    for (feed::v1::Event& event : batch.events) {
+      v1::SegmentBody::Changes& changes = ChangesOf(followed);
+      bytes_ += event.ByteSizeLong();
+      header_.set_newest(std::max(header_.newest(), std::max(event.timestamp(), event.until())));
+      *changes.add_events() = std::move(event);
+      if (bytes_ >= kSegmentBytes) CO_RETURN_IF_ERROR(co_await Flush());
+    }
+    // A keyspace may be gone before the next segment.
+    ChangesOf(followed).set_resolved(batch.resolved);
+    co_return absl::OkStatus();
   }
 
   v1::SegmentBody::Changes& ChangesOf(const ClusterFeed::Followed& followed) {
@@ -155,58 +164,63 @@ class LogWriter {
     return changes;
   }
 
-  void NoteSets(const ClusterFeed& feeds) {
-    for (const auto& [id, followed] : feeds.sets()) {
+  void NoteSets() {
+    for (const auto& [id, followed] : feeds_->sets()) {
       ChangesOf(followed).set_resolved(followed.resolved);
     }
   }
 
-  absl::Status Flush(const ClusterFeed& feeds) {
-    is_flushing_ = true;
-    NoteSets(feeds);
+  Segment TakeSegment() {
+    NoteSets();
     Segment segment;
     if (scope_.keyspace.has_value()) segment.body.set_only(*scope_.keyspace);
     for (auto& [id, changes] : std::exchange(changes_, {})) {
       header_.set_newest(std::max(header_.newest(), changes.resolved()));
       *segment.body.add_sets() = std::move(changes);
     }
-    header_.set_resolved(std::max(header_.after(), feeds.resolved()));
+    header_.set_resolved(std::max(header_.after(), feeds_->resolved()));
     segment.header = header_;
-    RETURN_IF_ERROR(Write(segment));
-    // Only now may garbage collection follow. If this fails, the next segment saves it.
-    feed::SavePosition(admin_->gc(), header_.log(), header_.resolved()).IgnoreError();
-    on_written_(header_);
-    Advance();
-    NoteSets(feeds);
-    is_flushing_ = false;
-    bytes_ = 0;
-    next_flush_ = clock_.Now() + kSegmentInterval;
-    return absl::OkStatus();
+    return segment;
   }
 
-  absl::Status Write(const Segment& segment) const {
-    const std::string bytes = EncodeSegment(segment, archive_.cipher());
+  StatusTask Flush() {
+    is_flushing_ = true;
+    const Segment segment = TakeSegment();
+    CO_RETURN_IF_ERROR(co_await Write(segment));
+    // Only now may garbage collection follow. If this fails, the next segment saves it.
+    (co_await SavePosition(header_.resolved())).IgnoreError();
+    on_written_(header_);
+    Advance();
+    NoteSets();
+    is_flushing_ = false;
+    bytes_ = 0;
+    next_flush_ = runtime_.clock().Now() + kSegmentInterval;
+    co_return absl::OkStatus();
+  }
+
+  StatusTask Write(const Segment& segment) {
+    const std::string bytes =
+        co_await runtime_.Offload([&] { return EncodeSegment(segment, archive_.cipher()); });
     while (true) {
       // The location has paused between its own attempts.
-      const absl::Status status = WriteSegment(archive_, segment.header, bytes);
+      const absl::Status status =
+          co_await runtime_.Offload([&] { return WriteSegment(archive_, segment.header, bytes); });
       if (absl::IsAlreadyExists(status)) {
-        return absl::FailedPreconditionError(
+        co_return absl::FailedPreconditionError(
             fmt::format("another process continues {}, so this one ends", header_.log()));
       }
-      if (!absl::IsUnavailable(status)) return status;
-      notice_(fmt::format("waiting for the location: {}", FromAbsl(status.message())));
-      RETURN_IF_ERROR(tick_());
+      if (!absl::IsUnavailable(status)) co_return status;
+      runtime_.Notify(fmt::format("waiting for the location: {}", FromAbsl(status.message())));
+      CO_RETURN_IF_ERROR(runtime_.status());
     }
   }
 
-  const Cluster& cluster_;
+  Cluster& cluster_;
+  Runtime& runtime_;
   const Archive& archive_;
   const Scope& scope_;
-  const env::Clock& clock_;
-  const Tick& tick_;
-  const Notice& notice_;
-  std::function<void(const v1::SegmentHeader&)> on_written_;
-  client::Admin* admin_ = nullptr;
+  const OnSegment& on_written_;
+  std::optional<ClusterFeed> feeds_;
   // These describe the next segment.
   v1::SegmentHeader header_;
   std::map<std::string, v1::SegmentBody::Changes> changes_;
@@ -218,13 +232,12 @@ class LogWriter {
 
 }  // namespace
 
-absl::Status KeepLog(const Cluster& cluster, const Archive& archive, const Scope& scope,
-                     const env::Clock& clock, const Tick& tick, const Notice& notice,
-                     const std::function<void(const v1::SegmentHeader&)>& on_written) {
+StatusTask KeepLog(Cluster& cluster, const Archive& archive, const Scope& scope,
+                   const OnSegment& on_written) {
   for (bool may_continue = true;; may_continue = false) {
-    const absl::Status ended =
-        LogWriter(cluster, archive, scope, clock, tick, notice).Run(may_continue, on_written);
-    if (!client::IsSnapshotTooOld(ended)) return ended;
+    LogWriter writer(cluster, archive, scope, on_written);
+    const absl::Status ended = co_await writer.Run(may_continue);
+    if (!client::IsSnapshotTooOld(ended)) co_return ended;
   }
 }
 

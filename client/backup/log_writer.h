@@ -9,13 +9,14 @@
 
 namespace flotilla::backup {
 
+using OnSegment = std::function<void(const v1::SegmentHeader&)>;
+
 // It continues the newest log of these keys, or begins one, also if that has lost changes, and
 // makes the backup that the log needs if there is none. It waits out outages, and returns only with
-// an error, such as that of `tick`. `on_written` gets the header of each segment once it is
+// an error or when it is cancelled. `on_written` gets the header of each segment once it is
 // durable.
-absl::Status KeepLog(const Cluster& cluster, const Archive& archive, const Scope& scope,
-                     const env::Clock& clock, const Tick& tick, const Notice& notice,
-                     const std::function<void(const v1::SegmentHeader&)>& on_written);
+StatusTask KeepLog(Cluster& cluster, const Archive& archive, const Scope& scope,
+                   const OnSegment& on_written);
 
 }  // namespace flotilla::backup
 

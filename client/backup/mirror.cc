@@ -3,13 +3,12 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <functional>
 #include <map>
-#include <memory>
 #include <utility>
 
 #include "client/backup/archive.h"
 #include "client/feed/follow.h"
-#include "client/sdk/backup_jobs.h"
 #include "common/base/bytes.h"
 #include "common/base/feed_name.h"
 #include "common/base/status_macros.h"
@@ -26,55 +25,27 @@ constexpr size_t kMirrorBatchBytes = 2 * kMiB;
 constexpr size_t kMaxMirrorBatchBytes = 64 * kMiB;
 constexpr env::Duration kPositionInterval = std::chrono::seconds(1);
 
-// The names of a mirror, and the admins of both its clusters.
-struct Ends {
-  static absl::StatusOr<Ends> Open(const Cluster& source, const Cluster& target,
-                                   const Scope& scope) {
-    Ends ends{source.open_session(source.options), target.open_session(target.options)};
-    ASSIGN_OR_RETURN(ends.from, ends.source_session->admin());
-    ASSIGN_OR_RETURN(ends.to, ends.target_session->admin());
-    if (ends.from->cluster_id() == ends.to->cluster_id()) {
+// How the two clusters know a mirror.
+struct MirrorNames {
+  static absl::StatusOr<MirrorNames> Of(const Cluster& source, const Cluster& target,
+                                        const Scope& scope) {
+    if (source.id() == target.id()) {
       return absl::InvalidArgumentError("--to names the cluster that is to be mirrored");
     }
     const std::string suffix = scope.keyspace ? "-" + *scope.keyspace : "";
-    ends.feed = fmt::format("mirror-{}{}", ends.to->cluster_id(), suffix);
-    ends.record = fmt::format("{}{}", ends.from->cluster_id(), suffix);
-    return ends;
+    return MirrorNames{BarrierOfFeed(fmt::format("mirror-{}{}", target.id(), suffix)),
+                       fmt::format("{}{}", source.id(), suffix)};
   }
 
-  std::unique_ptr<client::Session> source_session;
-  std::unique_ptr<client::Session> target_session;
-  client::Admin* from = nullptr;
-  client::Admin* to = nullptr;
-  std::string feed = {};
-  std::string record = {};
+  // The first is in the source, and the second in the target.
+  std::string barrier;
+  std::string record;
 };
 
 // One set of keys in the target.
 class Copy {
  public:
-  absl::Status Open(const Cluster& target, const v1::KeySet& set) {
-    session_ = target.open_session(OptionsFor(target, set.keyspace()));
-    if (set.transactional()) {
-      ASSIGN_OR_RETURN(txn_, session_->transactions());
-      return absl::OkStatus();
-    }
-    ASSIGN_OR_RETURN(raw_, session_->raw());
-    ASSIGN_OR_RETURN(data_sets_, session_->data_sets());
-    return absl::OkStatus();
-  }
-
-  absl::StatusOr<bool> HasKeys(const KeyRange& range) const {
-    const client::ScanOptions first{.limit = 1, .key_only = true};
-    client::RawClient::Pairs pairs;
-    if (txn_ == nullptr) {
-      ASSIGN_OR_RETURN(pairs, raw_->Scan({range.start, range.end}, first));
-    } else {
-      ASSIGN_OR_RETURN(const client::Snapshot snapshot, txn_->OpenSnapshot());
-      ASSIGN_OR_RETURN(pairs, snapshot.Scan({range.start, range.end}, first));
-    }
-    return !pairs.empty();
-  }
+  Copy(Runtime* runtime, ClusterKeys keys) : runtime_(*runtime), keys_(std::move(keys)) {}
 
   bool IsFullBefore(const Event& event) const {
     const bool continues_commit = event.kind() != Event::CURRENT && event.timestamp() == last_;
@@ -91,32 +62,44 @@ class Copy {
   uint64_t last() const { return last_; }
 
   // These two may be repeated after a failure.
-  absl::Status Flush(int64_t now_ms) {
-    if (!writes_.empty()) RETURN_IF_ERROR(txn_ != nullptr ? Commit() : WriteRaw(now_ms));
+  StatusTask Flush() {
+    if (writes_.empty()) co_return absl::OkStatus();
+    StatusTask write = keys_.client().raw ? WriteRaw() : Commit();
+    CO_RETURN_IF_ERROR(co_await std::move(write));
     writes_.clear();
     bytes_ = 0;
-    return absl::OkStatus();
+    co_return absl::OkStatus();
   }
-  absl::Status DeleteRange(const Event& event) const {
+  StatusTask DeleteRange(const Event& event) const {
+    client::KeySetClient& keys = keys_.client();
     const client::Range range{event.key(), event.end_key()};
-    return txn_ != nullptr ? txn_->DeleteRange(range) : raw_->DeleteRange(range);
+    co_return co_await runtime_.Await<absl::Status>([&](auto done) {
+      if (keys.raw) return keys.raw->client.DeleteRangeAsync(range, {}, done);
+      keys.transactions->client().DeleteRangeAsync(range, {}, done);
+    });
   }
 
   // All changes up to it are written.
   uint64_t applied = 0;
 
  private:
-  absl::Status Commit() const {
-    return txn_->Run([this](client::Transaction& txn) -> absl::Status {
+  StatusTask Commit() const {
+    const auto write_all = [this](client::Transaction& txn,
+                                  client::TxnClient::StatusCallback done) {
+      absl::Status status;
       for (const auto& [key, write] : writes_) {
-        RETURN_IF_ERROR(write.kind() == Event::DELETE ? txn.Delete(key)
-                                                      : txn.Put(key, write.value()));
+        status.Update(write.kind() == Event::DELETE ? txn.Delete(key)
+                                                    : txn.Put(key, write.value()));
       }
-      return absl::OkStatus();
-    });
+      std::move(done)(std::move(status));
+    };
+    const auto commit = co_await runtime_.Await<absl::StatusOr<client::CommitResult>>(
+        [&](auto done) { keys_.client().transactions->client().RunAsync(write_all, {}, done); });
+    co_return commit.status();
   }
 
-  absl::Status WriteRaw(int64_t now_ms) const {
+  StatusTask WriteRaw() const {
+    const int64_t now_ms = runtime_.clock().WallMillis();
     client::TimedPairs puts;
     std::vector<std::string> deletes;
     for (const auto& [key, write] : writes_) {
@@ -128,15 +111,15 @@ class Copy {
         puts.push_back({key, write.value(), static_cast<uint64_t>(ttl_seconds)});
       }
     }
-    RETURN_IF_ERROR(client::internal::WaitFor<absl::Status>(
-        [&](auto done) { data_sets_->BatchPutTimedAsync(std::move(puts), {}, std::move(done)); }));
-    return raw_->BatchDelete(std::move(deletes));
+    client::RawClientImpl& raw = keys_.client().raw->client;
+    CO_RETURN_IF_ERROR(co_await runtime_.Await<absl::Status>(
+        [&](auto done) { raw.BatchPutTimedAsync(std::move(puts), {}, done); }));
+    co_return co_await runtime_.Await<absl::Status>(
+        [&](auto done) { raw.BatchDeleteAsync(std::move(deletes), {}, done); });
   }
 
-  std::unique_ptr<client::Session> session_;
-  client::TxnClient* txn_ = nullptr;
-  client::RawClient* raw_ = nullptr;
-  client::DataSetClient* data_sets_ = nullptr;
+  Runtime& runtime_;
+  const ClusterKeys keys_;
   std::map<std::string, Event> writes_;
   size_t bytes_ = 0;
   uint64_t last_ = 0;
@@ -144,174 +127,188 @@ class Copy {
 
 class Mirrorer {
  public:
-  using OnTick = std::function<absl::Status(const MirrorState&)>;
+  Mirrorer(Cluster& source, Cluster& target, MirrorNames names, MirrorState& state)
+      : source_(source),
+        target_(target),
+        runtime_(source.runtime()),
+        names_(std::move(names)),
+        state_(state) {}
 
-  Mirrorer(const Cluster& target, Ends ends, const env::Clock& clock, const Notice& notice,
-           const OnTick& tick)
-      : target_(target), ends_(std::move(ends)), clock_(clock), notice_(notice), tick_(tick) {}
-
-  absl::Status Run(const Cluster& source, const Scope& scope) {
-    RETURN_IF_ERROR(Load(source, scope));
-    ClusterFeed feeds(source, ends_.from, scope,
-                      {.after = record_.position(),
-                       .with_contents = record_.is_copying(),
-                       .progress_interval = std::chrono::seconds(2)},
-                      &clock_, notice_);
+  StatusTask Run(const Scope& scope) {
+    CO_RETURN_IF_ERROR(co_await Load(scope));
+    state_.has_begun = true;
+    const feed::Options options{.after = record_.position(),
+                                .with_contents = record_.is_copying(),
+                                .progress_interval = std::chrono::seconds(2)};
+    ClusterFeed feeds(&source_, scope, options, std::bind_front(&Mirrorer::Apply, this),
+                      std::bind_front(&Mirrorer::Admit, this));
+    const Write save = [this] { return SaveRecord(); };
     for (env::Instant next_save;;) {
-      RETURN_IF_ERROR(feeds.Poll(std::bind_front(&Mirrorer::Apply, this),
-                                 std::bind_front(&Mirrorer::Admit, this)));
+      CO_RETURN_IF_ERROR(co_await feeds.Poll());
       std::erase_if(copies_,
                     [&](const auto& entry) { return !feeds.sets().contains(entry.first); });
       uint64_t position = feeds.resolved();
       for (const auto& [id, copy] : copies_) position = std::min(position, copy.applied);
-      if (position > state_.position && clock_.Now() >= next_save) {
-        record_.set_position(position);
-        record_.set_is_copying(false);
-        // A disabled keyspace misses changes, so its copy is no longer the mirror's.
-        record_.clear_sets();
-        for (const auto& [id, copy] : copies_) record_.add_sets(id);
-        RETURN_IF_ERROR(Persist([this] { return SaveRecord(); }));
-        // If this fails, the next position saves it.
-        feed::SavePosition(ends_.from->gc(), ends_.feed, position).IgnoreError();
-        state_.position = position;
-        next_save = clock_.Now() + kPositionInterval;
-      }
-      RETURN_IF_ERROR(tick_(state_));
+      if (position <= state_.position || runtime_.clock().Now() < next_save) continue;
+      record_.set_position(position);
+      record_.set_is_copying(false);
+      // A disabled keyspace misses changes, so its copy is no longer the mirror's.
+      record_.clear_sets();
+      for (const auto& [id, copy] : copies_) record_.add_sets(id);
+      CO_RETURN_IF_ERROR(co_await Persist(save));
+      // If this fails, the next position saves it.
+      (co_await SavePosition()).IgnoreError();
+      state_.position = position;
+      next_save = runtime_.clock().Now() + kPositionInterval;
     }
   }
 
  private:
-  absl::Status Load(const Cluster& source, const Scope& scope) {
-    ASSIGN_OR_RETURN(const v1::GetJobsResponse jobs, client::GetBackupJobs(ends_.to->pd()));
-    for (const v1::Mirror& mirror : jobs.jobs().mirrors()) {
-      if (mirror.name() == ends_.record) record_ = mirror;
+  using Write = std::function<StatusTask()>;
+
+  StatusTask Load(const Scope& scope) {
+    CO_ASSIGN_OR_RETURN(const v1::Jobs jobs, co_await target_.GetJobs());
+    for (const v1::Mirror& mirror : jobs.mirrors()) {
+      if (mirror.name() == names_.record) record_ = mirror;
     }
     if (record_.name().empty()) {
-      record_.set_name(ends_.record);
+      record_.set_name(names_.record);
       record_.set_is_copying(true);
-      ASSIGN_OR_RETURN(const uint64_t now, NewTimestamp(*ends_.from));
+      CO_ASSIGN_OR_RETURN(const uint64_t now, co_await source_.NewTimestamp());
       record_.set_position(now);
     }
     if (!record_.is_copying()) state_.position = record_.position();
-    ASSIGN_OR_RETURN(const bool has_keyspaces, HasKeyspaces(source));
-    ASSIGN_OR_RETURN(const v1::Contents contents, ListSets(*ends_.from, scope, has_keyspaces));
+    CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await source_.ListSets(scope));
     std::vector<std::string> left_out;
     for (const v1::KeySet& set : contents.sets()) {
       if (!HasFeed(set))
         left_out.push_back(set.keyspace().empty() ? "(plain keys)" : set.keyspace());
     }
     if (!left_out.empty()) {
-      notice_(fmt::format("raw keys are not mirrored in these keyspaces, which have no history: {}",
-                          fmt::join(left_out, ", ")));
+      runtime_.Notify(
+          fmt::format("raw keys are not mirrored in these keyspaces, which have no history: {}",
+                      fmt::join(left_out, ", ")));
     }
     // Nothing is written before all keys of the target are known to be the mirror's.
     for (const v1::KeySet& set : contents.sets()) {
-      if (HasFeed(set)) RETURN_IF_ERROR(Claim(set, has_keyspaces));
+      if (HasFeed(set)) CO_RETURN_IF_ERROR(co_await Claim(set));
     }
-    RETURN_IF_ERROR(SaveRecord());
-    const absl::Status held = feed::SavePosition(ends_.from->gc(), ends_.feed, record_.position());
-    if (!absl::IsUnknown(held)) return held;
-    return absl::FailedPreconditionError(fmt::format(
+    CO_RETURN_IF_ERROR(co_await SaveRecord());
+    const absl::Status held = co_await SavePosition();
+    if (!absl::IsUnknown(held)) co_return held;
+    co_return absl::FailedPreconditionError(fmt::format(
         "the mirror has lost changes; end it with --forget, empty the target, and begin anew: {}",
         FromAbsl(held.message())));
   }
 
-  absl::Status SaveRecord() const {
+  StatusTask SavePosition() {
+    return source_.SetBarrier(names_.barrier, record_.position(), feed::kPositionTtl);
+  }
+
+  StatusTask SaveRecord() {
     v1::JobsChange change;
     *change.mutable_set_mirror() = record_;
-    return client::ChangeBackupJobs(ends_.to->pd(), std::move(change));
+    CO_RETURN_IF_ERROR(co_await target_.ChangeJobs(change));
+    is_record_saved_ = true;
+    co_return absl::OkStatus();
   }
 
   // Adds the set to the record, if the target has none of its keys.
-  absl::Status Claim(const v1::KeySet& set, bool has_keyspaces) {
-    if (std::ranges::count(record_.sets(), IdOf(set)) > 0) return absl::OkStatus();
-    RETURN_IF_ERROR(PrepareKeyspace(*ends_.to, set, /*creates=*/true));
-    Copy copy;
-    RETURN_IF_ERROR(copy.Open(target_, set));
-    for (const KeyRange& range : RangesOf(set, has_keyspaces)) {
-      ASSIGN_OR_RETURN(const bool has_keys, copy.HasKeys(range));
-      if (!has_keys) continue;
-      return absl::AlreadyExistsError(fmt::format(
+  StatusTask Claim(const v1::KeySet& set) {
+    if (std::ranges::count(record_.sets(), IdOf(set)) > 0) co_return absl::OkStatus();
+    CO_RETURN_IF_ERROR(co_await target_.PrepareKeyspace(set, /*creates=*/true));
+    CO_ASSIGN_OR_RETURN(const ClusterKeys keys, co_await target_.OpenByName(set));
+    CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await source_.HasKeyspaces());
+    CO_ASSIGN_OR_RETURN(const uint64_t now, co_await target_.NewTimestamp());
+    const std::vector<KeyRange> ranges = RangesOf(set, has_keyspaces);
+    CO_ASSIGN_OR_RETURN(const bool has_keys, co_await keys.HasRows(ranges, now));
+    if (has_keys) {
+      co_return absl::AlreadyExistsError(fmt::format(
           "the target has {} that are not this mirror's; delete them there first", NameOf(set)));
     }
     record_.add_sets(IdOf(set));
-    return absl::OkStatus();
+    is_record_saved_ = false;
+    co_return absl::OkStatus();
   }
 
-  absl::Status Admit(const ClusterFeed::Followed& followed) {
-    return Persist([&]() -> absl::Status {
-      RETURN_IF_ERROR(Claim(followed.set, /*has_keyspaces=*/true));
-      RETURN_IF_ERROR(SaveRecord());
-      Copy& copy = copies_[IdOf(followed.set)];
+  StatusTask Admit(const ClusterFeed::Followed& followed) {
+    const Write admit = [&]() -> StatusTask {
+      CO_RETURN_IF_ERROR(co_await Claim(followed.set));
+      if (!is_record_saved_) CO_RETURN_IF_ERROR(co_await SaveRecord());
+      CO_ASSIGN_OR_RETURN(ClusterKeys keys, co_await target_.OpenByName(followed.set));
+      Copy& copy =
+          copies_.try_emplace(IdOf(followed.set), &runtime_, std::move(keys)).first->second;
       copy.applied = followed.resolved;
-      return copy.Open(target_, followed.set);
-    });
+      co_return absl::OkStatus();
+    };
+    co_return co_await Persist(admit);
   }
 
-  absl::Status Apply(const ClusterFeed::Followed& followed, feed::Batch& batch) {
-    Copy& copy = copies_[IdOf(followed.set)];
-    const auto flush = [&] { return copy.Flush(clock_.WallMillis()); };
+  StatusTask Apply(const ClusterFeed::Followed& followed, feed::Batch& batch) {
+    Copy& copy = copies_.at(IdOf(followed.set));
+    const Write flush = [&] { return copy.Flush(); };
     for (Event& event : batch.events) {
       // The deletion that has caused it follows.
       if (event.kind() == Event::GAP) continue;
       ++state_.events;
       if (event.kind() == Event::DELETE_RANGE || copy.IsFullBefore(event)) {
-        RETURN_IF_ERROR(Persist(flush));
+        CO_RETURN_IF_ERROR(co_await Persist(flush));
       }
       if (event.kind() == Event::DELETE_RANGE) {
-        RETURN_IF_ERROR(Persist([&] { return copy.DeleteRange(event); }));
+        const Write erase = [&] { return copy.DeleteRange(event); };
+        CO_RETURN_IF_ERROR(co_await Persist(erase));
       } else {
         copy.Add(std::move(event));
       }
     }
     // The rest of the last commit is still to come.
-    if (copy.last() > batch.resolved) return absl::OkStatus();
-    RETURN_IF_ERROR(Persist(flush));
+    if (copy.last() > batch.resolved) co_return absl::OkStatus();
+    CO_RETURN_IF_ERROR(co_await Persist(flush));
     copy.applied = std::max(copy.applied, batch.resolved);
-    return absl::OkStatus();
+    co_return absl::OkStatus();
   }
 
   // Repeats `write` while the target is away. The client has paused between its own attempts.
-  absl::Status Persist(const std::function<absl::Status()>& write) {
+  StatusTask Persist(const Write& write) {
     while (true) {
-      const absl::Status status = write();
+      const absl::Status status = co_await write();
       if (!absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status) &&
           !client::IsUndetermined(status) && !client::IsRetryable(status)) {
-        return status;
+        co_return status;
       }
-      notice_(fmt::format("waiting for the target: {}", FromAbsl(status.message())));
-      RETURN_IF_ERROR(tick_(state_));
+      runtime_.Notify(fmt::format("waiting for the target: {}", FromAbsl(status.message())));
+      CO_RETURN_IF_ERROR(runtime_.status());
     }
   }
 
-  const Cluster& target_;
-  const Ends ends_;
-  const env::Clock& clock_;
-  const Notice& notice_;
-  const OnTick& tick_;
+  Cluster& source_;
+  Cluster& target_;
+  Runtime& runtime_;
+  const MirrorNames names_;
+  MirrorState& state_;
   v1::Mirror record_;
-  MirrorState state_;
-  // By IdOf.
+  // The target knows of all sets in the record.
+  bool is_record_saved_ = false;
+  // The keys are those that IdOf returns.
   std::map<std::string, Copy> copies_;
 };
 
 }  // namespace
 
-absl::Status RunMirror(const Cluster& source, const Cluster& target, const Scope& scope,
-                       const env::Clock& clock, const Notice& notice,
-                       const std::function<absl::Status(const MirrorState&)>& tick) {
-  ASSIGN_OR_RETURN(Ends ends, Ends::Open(source, target, scope));
-  return Mirrorer(target, std::move(ends), clock, notice, tick).Run(source, scope);
+StatusTask RunMirror(Cluster& source, Cluster& target, const Scope& scope, MirrorState& state) {
+  CO_ASSIGN_OR_RETURN(MirrorNames names, MirrorNames::Of(source, target, scope));
+  Mirrorer mirrorer(source, target, std::move(names), state);
+  co_return co_await mirrorer.Run(scope);
 }
 
-absl::Status ForgetMirror(const Cluster& source, const Cluster& target, const Scope& scope) {
-  ASSIGN_OR_RETURN(const Ends ends, Ends::Open(source, target, scope));
+StatusTask ForgetMirror(Cluster& source, Cluster& target, const Scope& scope) {
+  CO_ASSIGN_OR_RETURN(const MirrorNames names, MirrorNames::Of(source, target, scope));
   v1::JobsChange change;
-  change.set_delete_mirror(ends.record);
-  const absl::Status in_target = client::ChangeBackupJobs(ends.to->pd(), std::move(change));
-  if (!in_target.ok() && !absl::IsNotFound(in_target)) return in_target;
-  const absl::Status in_source = ends.from->gc().DeleteBarrier(BarrierOfFeed(ends.feed)).status();
-  return absl::IsNotFound(in_source) ? in_target : in_source;
+  change.set_delete_mirror(names.record);
+  const absl::Status in_target = co_await target.ChangeJobs(change);
+  if (!in_target.ok() && !absl::IsNotFound(in_target)) co_return in_target;
+  const absl::Status in_source = co_await source.DeleteBarrier(names.barrier);
+  co_return absl::IsNotFound(in_source) ? in_target : in_source;
 }
 
 }  // namespace flotilla::backup

@@ -348,30 +348,35 @@ std::optional<std::pair<uint64_t, uint64_t>> ReachOf(const Log& log,
   return std::pair(first, log.last.resolved());
 }
 
-absl::StatusOr<Original> Replay(const Archive& archive, uint64_t timestamp,
-                                const RestoreOptions& options, const Tick& tick) {
-  ASSIGN_OR_RETURN(const std::vector<Log> logs, ListLogs(archive));
-  ASSIGN_OR_RETURN(Candidate chosen, ChooseLog(archive, logs, timestamp, options.keyspace));
+TaskOr<Original> Replay(Runtime& runtime, const Archive& archive, uint64_t timestamp,
+                        const RestoreOptions& options, std::atomic<uint64_t>& segments) {
+  CO_ASSIGN_OR_RETURN(const std::vector<Log> logs,
+                      co_await runtime.Offload([&] { return ListLogs(archive); }));
+  CO_ASSIGN_OR_RETURN(Candidate chosen, co_await runtime.Offload([&] {
+    return ChooseLog(archive, logs, timestamp, options.keyspace);
+  }));
   timestamp = chosen.until;
   RestoreOptions scope = options;
   if (chosen.only.has_value()) scope.keyspace = chosen.only;
-  ASSIGN_OR_RETURN(std::unique_ptr<ChangedKeys> keys, ChangedKeys::Open());
+  CO_ASSIGN_OR_RETURN(std::unique_ptr<ChangedKeys> keys, ChangedKeys::Open());
   const uint64_t from = chosen.base.summary.timestamp();
   const auto replayer = std::make_shared<Replayer>(archive, std::move(chosen.base), timestamp,
                                                    scope, std::move(keys));
-  RETURN_IF_ERROR(VisitSegments(archive, *chosen.log, from, timestamp, [&](Segment& segment) {
-    RETURN_IF_ERROR(tick());
+  const std::function<absl::Status(Segment&)> add = [&](Segment& segment) {
+    ++segments;
     return replayer->Add(segment);
-  }));
-  ASSIGN_OR_RETURN(Manifest manifest, replayer->Plan());
+  };
+  CO_RETURN_IF_ERROR(co_await VisitSegments(runtime, archive, *chosen.log, from, timestamp, add));
+  CO_ASSIGN_OR_RETURN(Manifest manifest,
+                      co_await runtime.Offload([&] { return replayer->Plan(); }));
   if (const auto& remarks = manifest.contents.left_out(); manifest.contents.sets().empty()) {
-    return absl::NotFoundError(fmt::format("{} has no such keys as of {}{}{}",
-                                           chosen.log->last.log(), TimestampText(timestamp),
-                                           remarks.empty() ? "" : ": ", fmt::join(remarks, "; ")));
+    co_return absl::NotFoundError(fmt::format(
+        "{} has no such keys as of {}{}{}", chosen.log->last.log(), TimestampText(timestamp),
+        remarks.empty() ? "" : ": ", fmt::join(remarks, "; ")));
   }
-  return Original{std::move(manifest), fmt::format("--at {}", timestamp),
-                  [&archive, replayer] { return archive.CheckFiles(replayer->base()); },
-                  std::bind_front(&Replayer::Read, replayer)};
+  co_return Original{std::move(manifest), fmt::format("--at {}", timestamp),
+                     [&archive, replayer] { return archive.CheckFiles(replayer->base()); },
+                     std::bind_front(&Replayer::Read, replayer)};
 }
 
 }  // namespace flotilla::backup

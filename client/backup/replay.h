@@ -1,10 +1,9 @@
 // The keys as of a timestamp: a backup that had ended by then, with the later changes of a log. The
 // last change of each key waits in a temporary database, so memory does not grow with the log.
-//
-// All calls block.
 #ifndef FLOTILLA_CLIENT_BACKUP_REPLAY_H_
 #define FLOTILLA_CLIENT_BACKUP_REPLAY_H_
 
+#include <atomic>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -21,7 +20,7 @@ inline constexpr uint64_t kLatest = 0;
 bool CanContinue(const v1::SegmentHeader& log, const v1::Summary& backup);
 
 // The newest complete backup that the log can continue up to `until`, and that has `keyspace` (as
-// in Scope). NotFound: there is none.
+// in Scope). NotFound: there is none. It blocks.
 absl::StatusOr<Manifest> FindBase(const Archive& archive, const v1::SegmentHeader& log,
                                   const std::optional<std::string>& keyspace, uint64_t until);
 
@@ -31,9 +30,10 @@ std::optional<std::pair<uint64_t, uint64_t>> ReachOf(const Log& log,
 
 // `archive` must outlive the result, whose manifest lists as left out what is not of that time. Raw
 // keys without history are those of the backup, unless the restore replaces keys: then it has none.
-// OutOfRange: no log reaches that time, or one has a gap there.
-absl::StatusOr<Original> Replay(const Archive& archive, uint64_t timestamp,
-                                const RestoreOptions& options, const Tick& tick);
+// It counts the `segments` that it has read. OutOfRange: no log reaches that time, or one has a gap
+// there.
+TaskOr<Original> Replay(Runtime& runtime, const Archive& archive, uint64_t timestamp,
+                        const RestoreOptions& options, std::atomic<uint64_t>& segments);
 
 }  // namespace flotilla::backup
 

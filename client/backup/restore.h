@@ -10,9 +10,7 @@
 #include <vector>
 
 #include "client/backup/archive.h"
-#include "client/backup/cluster_keys.h"
 #include "client/backup/create.h"
-#include "common/env/clock.h"
 
 namespace flotilla::backup {
 
@@ -25,7 +23,7 @@ struct RestoreOptions {
   std::string prefix;
   // The keys that exist there are deleted. Otherwise they make it fail with AlreadyExists.
   bool replaces = false;
-  int threads = 8;
+  size_t concurrency = 8;
 };
 
 // What is restored: a backup, or one with a log replayed over it (replay.h).
@@ -36,7 +34,7 @@ struct Original {
   Manifest manifest;
   // The same restore has the same one when it is continued.
   std::string id;
-  // It finds missing files without reading them.
+  // These two block. The first finds missing files without reading them.
   std::function<absl::Status()> check_files;
   // It is called on several threads.
   std::function<absl::StatusOr<PartRows>(const v1::KeySet&, const v1::Part&)> read_part;
@@ -51,15 +49,14 @@ struct Restored {
   bool was_complete = false;
 };
 
-// It blocks. `progress.backup_id` is set while regions may be fenced.
-absl::StatusOr<Restored> Restore(const Cluster& cluster, const Original& original,
-                                 const RestoreOptions& options, const env::Clock& clock,
-                                 Progress& progress, const Tick& tick);
+// `progress.backup_id` is set while regions may be fenced.
+TaskOr<Restored> Restore(Cluster& cluster, const Original& original, const RestoreOptions& options,
+                         Progress& progress);
 
 // Removes the fences of an interrupted restore with the same options. True: it had begun to clear
 // its ranges, which are empty now. NotFound: there is no such restore.
-absl::StatusOr<bool> CancelRestore(const Cluster& cluster, const Original& original,
-                                   const RestoreOptions& options);
+TaskOr<bool> CancelRestore(Cluster& cluster, const Original& original,
+                           const RestoreOptions& options);
 
 }  // namespace flotilla::backup
 

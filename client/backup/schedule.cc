@@ -18,6 +18,32 @@ bool IsOf(const Listed& backup, const v1::Schedule& schedule, uint64_t cluster_i
          backup.summary->cluster_id() == cluster_id;
 }
 
+// The schedule's backups, if this is its location. It blocks.
+absl::StatusOr<std::vector<Listed>> ListOwn(const Archive& archive, const v1::Schedule& schedule,
+                                            uint64_t cluster_id) {
+  const absl::Status marked = archive.location().Get(MarkOf(schedule), 1024).status();
+  if (absl::IsNotFound(marked)) {
+    return absl::FailedPreconditionError(fmt::format(
+        "{} here is not the location that the schedule was set with, because it lacks {}; all PD "
+        "members need the same directory, or S3",
+        archive.name(), MarkOf(schedule)));
+  }
+  RETURN_IF_ERROR(marked);
+  ASSIGN_OR_RETURN(std::vector<Listed> own, archive.List());
+  std::erase_if(own, [&](const Listed& one) { return !IsOf(one, schedule, cluster_id); });
+  return own;
+}
+
+// It blocks.
+absl::Status DeleteExpired(const Archive& archive, const v1::Schedule& schedule,
+                           uint64_t cluster_id) {
+  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
+  for (const std::string& id : ExpiredBackups(backups, schedule, cluster_id)) {
+    RETURN_IF_ERROR(archive.Delete(id));
+  }
+  return PruneLogs(archive);
+}
+
 }  // namespace
 
 std::string ParentFor(const std::vector<Listed>& own, const v1::Schedule& schedule,
@@ -58,53 +84,41 @@ std::vector<std::string> ExpiredBackups(const std::vector<Listed>& backups,
   return expired;
 }
 
-absl::StatusOr<Manifest> RunSchedule(const Cluster& cluster, const Archive& archive,
-                                     const v1::Schedule& schedule, const env::Clock& clock,
-                                     Progress& progress, const Tick& tick) {
-  const absl::Status marked = archive.location().Get(MarkOf(schedule), 1024).status();
-  if (absl::IsNotFound(marked)) {
-    return absl::FailedPreconditionError(fmt::format(
-        "{} here is not the location that the schedule was set with, because it lacks {}; all PD "
-        "members need the same directory, or S3",
-        archive.name(), MarkOf(schedule)));
-  }
-  RETURN_IF_ERROR(marked);
-  const std::unique_ptr<client::Session> session = cluster.open_session(cluster.options);
-  ASSIGN_OR_RETURN(client::Admin* const admin, session->admin());
-  ASSIGN_OR_RETURN(std::vector<Listed> own, archive.List());
-  std::erase_if(own, [&](const Listed& one) { return !IsOf(one, schedule, admin->cluster_id()); });
+TaskOr<Manifest> RunSchedule(Cluster& cluster, const Archive& archive, const v1::Schedule& schedule,
+                             Progress& progress) {
+  Runtime& runtime = cluster.runtime();
+  CO_ASSIGN_OR_RETURN(std::vector<Listed> own, co_await runtime.Offload([&] {
+    return ListOwn(archive, schedule, cluster.id());
+  }));
   CreateOptions options;
   options.schedule = schedule.name();
   options.scope.is_transactional = schedule.transactional();
   if (schedule.has_keyspace()) options.scope.keyspace = schedule.keyspace();
   absl::StatusOr<Manifest> manifest = absl::NotFoundError("");
   options.resumes = !own.empty() && !own.back().is_complete;
-  if (options.resumes) manifest = CreateBackup(cluster, archive, options, clock, progress, tick);
-  if (absl::IsCancelled(manifest.status())) return manifest;
+  if (options.resumes) manifest = co_await CreateBackup(cluster, archive, options, progress);
+  if (absl::IsCancelled(manifest.status())) co_return manifest.status();
   if (!manifest.ok()) {
     // Unfinished backups would pile up, and hold garbage collection back, while runs fail.
     for (const Listed& one : own) {
       if (one.is_complete) continue;
-      RETURN_IF_ERROR(archive.Delete(one.id));
-      admin->gc().DeleteBarrier(BarrierOf(one.id)).IgnoreError();
+      CO_RETURN_IF_ERROR(co_await runtime.Offload([&] { return archive.Delete(one.id); }));
+      (co_await cluster.DeleteBarrier(BarrierOf(one.id))).IgnoreError();
     }
     std::erase_if(own, [](const Listed& one) { return !one.is_complete; });
     options.resumes = false;
-    options.parent = ParentFor(own, schedule, archive.key_id(), clock.WallMillis());
+    options.parent = ParentFor(own, schedule, archive.key_id(), runtime.clock().WallMillis());
     options.is_incremental = !options.parent.empty();
-    manifest = CreateBackup(cluster, archive, options, clock, progress, tick);
+    manifest = co_await CreateBackup(cluster, archive, options, progress);
   }
   // A damaged parent must not stop all later backups.
   if (absl::IsDataLoss(manifest.status()) && std::exchange(options.is_incremental, false)) {
-    manifest = CreateBackup(cluster, archive, options, clock, progress, tick);
+    manifest = co_await CreateBackup(cluster, archive, options, progress);
   }
-  RETURN_IF_ERROR(manifest.status());
-  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
-  for (const std::string& id : ExpiredBackups(backups, schedule, admin->cluster_id())) {
-    RETURN_IF_ERROR(archive.Delete(id));
-  }
-  RETURN_IF_ERROR(PruneLogs(archive));
-  return manifest;
+  CO_RETURN_IF_ERROR(manifest.status());
+  CO_RETURN_IF_ERROR(
+      co_await runtime.Offload([&] { return DeleteExpired(archive, schedule, cluster.id()); }));
+  co_return std::move(manifest);
 }
 
 }  // namespace flotilla::backup

@@ -1,4 +1,4 @@
-// One run of a schedule, which PD's leader starts (pd/leader/backup_scheduler.h). All calls block.
+// One run of a schedule, which PD's leader starts (pd/leader/backup_scheduler.h).
 #ifndef FLOTILLA_CLIENT_BACKUP_SCHEDULE_H_
 #define FLOTILLA_CLIENT_BACKUP_SCHEDULE_H_
 
@@ -10,13 +10,12 @@
 
 namespace flotilla::backup {
 
-// Leaves the schedule's token in the location, without which no run writes there.
+// Leaves the schedule's token in the location, without which no run writes there. It blocks.
 absl::Status MarkLocation(const Archive& archive, const v1::Schedule& schedule);
 
 // Resumes the schedule's interrupted backup or makes a new one, and then deletes what has expired.
-absl::StatusOr<Manifest> RunSchedule(const Cluster& cluster, const Archive& archive,
-                                     const v1::Schedule& schedule, const env::Clock& clock,
-                                     Progress& progress, const Tick& tick);
+TaskOr<Manifest> RunSchedule(Cluster& cluster, const Archive& archive, const v1::Schedule& schedule,
+                             Progress& progress);
 
 // `own` are the schedule's complete backups. Empty: the next one is a full one. Pure.
 std::string ParentFor(const std::vector<Listed>& own, const v1::Schedule& schedule,

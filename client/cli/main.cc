@@ -28,6 +28,10 @@ class NetworkSession final : public Session {
     RETURN_IF_ERROR(connection().ReachPd());
     return &connection().admin();
   }
+  absl::StatusOr<client::KeySets*> key_sets() override {
+    RETURN_IF_ERROR(connection().ReachPd());
+    return &connection().key_sets();
+  }
   absl::StatusOr<client::RawClient*> raw() override {
     RETURN_IF_ERROR(connection().OpenKeyspace());
     return &connection().raw();

@@ -39,7 +39,8 @@ absl::Status Explained(const absl::Status& status) {
 
 }  // namespace
 
-absl::StatusOr<std::shared_ptr<Feed>> Feed::Open(const Source& source, const Options& options) {
+absl::StatusOr<std::shared_ptr<Feed>> Feed::Open(const client::RangeSource& source,
+                                                 const Options& options) {
   if (source.core == nullptr) return absl::FailedPreconditionError("this client has no feeds");
   const client::KeyCodec& codec = source.core->codec();
   if (source.transactions == nullptr && !(codec.is_v2() && HasHistory(codec.keyspace().value()))) {
@@ -59,7 +60,8 @@ absl::StatusOr<std::shared_ptr<Feed>> Feed::Open(const Source& source, const Opt
   return feed;
 }
 
-Feed::Feed(const Source& source, const Options& options, const std::vector<KeyRange>& ranges)
+Feed::Feed(const client::RangeSource& source, const Options& options,
+           const std::vector<KeyRange>& ranges)
     : source_(source), first_after_(options.after), progress_(options, ranges) {}
 
 bool Feed::HasNews() const {

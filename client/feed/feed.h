@@ -26,9 +26,11 @@ struct Batch {
 class Feed : public std::enable_shared_from_this<Feed> {
  public:
   // FailedPrecondition: these keys have no feeds. InvalidArgument: a range is empty.
-  static absl::StatusOr<std::shared_ptr<Feed>> Open(const Source& source, const Options& options);
+  static absl::StatusOr<std::shared_ptr<Feed>> Open(const client::RangeSource& source,
+                                                    const Options& options);
   // Use Open.
-  Feed(const Source& source, const Options& options, const std::vector<KeyRange>& ranges);
+  Feed(const client::RangeSource& source, const Options& options,
+       const std::vector<KeyRange>& ranges);
 
   // None: nothing is new. IsSnapshotTooOld: changes were lost before they were read.
   absl::StatusOr<std::optional<Batch>> Take();
@@ -49,7 +51,7 @@ class Feed : public std::enable_shared_from_this<Feed> {
   void NoteFailure(const absl::Status& status);
   bool HasNews() const;
 
-  const Source source_;
+  const client::RangeSource source_;
   const Timestamp first_after_;
   // It guards all that follows.
   Mutex mutex_;

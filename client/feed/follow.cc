@@ -27,7 +27,7 @@ absl::Status SavePosition(client::GcAdmin& gc, const std::string& name, Timestam
   return gc.SetBarrier(barrier).status();
 }
 
-absl::Status Follow(const Source& source, Options options, const std::string& name,
+absl::Status Follow(const client::RangeSource& source, Options options, const std::string& name,
                     const std::function<bool(Batch&)>& on_batch) {
   constexpr env::Duration kLongestSilence = std::chrono::milliseconds(200);
   constexpr env::Duration kSaveInterval = std::chrono::seconds(1);

@@ -23,7 +23,7 @@ absl::Status SavePosition(client::GcAdmin& gc, const std::string& name, Timestam
 // false. With a `name` it begins at that feed's position, and saves the position after the batches
 // for which `on_batch` has returned true: about once a second, and at the end. It may lower a
 // batch's resolved timestamp to what it has used.
-absl::Status Follow(const Source& source, Options options, const std::string& name,
+absl::Status Follow(const client::RangeSource& source, Options options, const std::string& name,
                     const std::function<bool(Batch&)>& on_batch);
 
 }  // namespace flotilla::feed

@@ -45,6 +45,44 @@ Progress::Progress(Options options, const std::vector<KeyRange>& ranges)
   }
   spans_without_contents_ = options_.with_contents ? spans_.size() : 0;
   resolved_ = options_.with_contents ? 0 : options_.after;
+  ListAll();
+}
+
+void Progress::List(Spans::iterator found) {
+  const std::string_view start = found->first;
+  const Span& span = found->second;
+  index_.all.emplace(span.after, start);
+  if (span.round && !span.round->is_asked) {
+    if (span.due == env::Instant()) {
+      index_.unasked.emplace(span.round->version, start);
+    } else {
+      index_.failed.emplace(span.due, start);
+    }
+  }
+  if (!MayBeginRound(span)) return;
+  if (span.due == kNotDue) {
+    index_.quiet.emplace(span.after, start);
+  } else {
+    index_.due.emplace(span.due, start);
+  }
+  if (!span.is_waiting && span.bookmark && span.due != env::Instant())
+    index_.unwatched.insert(start);
+}
+
+void Progress::Unlist(Spans::iterator found) {
+  const std::string_view start = found->first;
+  const Span& span = found->second;
+  index_.all.erase({span.after, start});
+  if (span.round) index_.unasked.erase({span.round->version, start});
+  index_.failed.erase({span.due, start});
+  index_.due.erase({span.due, start});
+  index_.quiet.erase({span.after, start});
+  index_.unwatched.erase(start);
+}
+
+void Progress::ListAll() {
+  index_ = {};
+  for (auto span = spans_.begin(); span != spans_.end(); ++span) List(span);
 }
 
 Progress::~Progress() { SetHeldBytes(0); }
@@ -60,21 +98,16 @@ bool Progress::MayBeginRound(const Span& span) const {
 }
 
 env::Instant Progress::NextRound() const {
-  env::Instant next = kNotDue;
-  if (ready_bytes_ >= kReadyPieces * options_.piece_bytes) return next;
+  // New rounds must not overtake one that waits for its turn.
+  if (ready_bytes_ >= kReadyPieces * options_.piece_bytes || !index_.unasked.empty())
+    return kNotDue;
   // An event that is held waits for the spans where nothing happens.
   const Timestamp awaited = held_.empty() ? 0 : held_.rbegin()->first;
-  for (const auto& [start, span] : spans_) {
-    if (span.round && !span.round->is_asked) {
-      // New rounds must not overtake one that waits for its turn.
-      if (span.due == env::Instant()) return kNotDue;
-      next = std::min(next, span.due);
-    } else if (MayBeginRound(span)) {
-      const bool is_awaited = span.after < awaited || ceiling_ != UINT64_MAX;
-      next = std::min(next, span.due == kNotDue && is_awaited ? env::Instant() : span.due);
-    }
+  if (!index_.quiet.empty() && (index_.quiet.begin()->first < awaited || ceiling_ != UINT64_MAX)) {
+    return {};
   }
-  return next;
+  return std::min(index_.failed.empty() ? kNotDue : index_.failed.begin()->first,
+                  index_.due.empty() ? kNotDue : index_.due.begin()->first);
 }
 
 env::Duration Progress::BeginRounds(Timestamp present, env::Instant now) {
@@ -85,21 +118,31 @@ env::Duration Progress::BeginRounds(Timestamp present, env::Instant now) {
   constexpr env::Duration kShortestPause = std::chrono::milliseconds(25);
   constexpr env::Duration kLongestPause = std::chrono::milliseconds(500);
   env::Duration pause{};
-  if (ceiling_ > present) ceiling_ = UINT64_MAX;
+  if (ceiling_ > present && ceiling_ != UINT64_MAX) {
+    ceiling_ = UINT64_MAX;
+    ListAll();
+  }
+  if (index_.all.begin()->first == 0) {
+    for (auto& [start, span] : spans_) {
+      if (span.after == 0) span.after = present;
+    }
+    ListAll();
+  }
   Timestamp awaited = held_.empty() ? 0 : held_.rbegin()->first;
   // A span that was written to is about to have an event that waits for all others.
   const auto was_written = [](const auto& one) {
     return one.second.is_outdated && !one.second.round;
   };
   if (options_.by_commit && std::ranges::any_of(spans_, was_written)) awaited = present;
-  for (auto& [start, span] : spans_) {
-    if (span.after == 0) span.after = present;
-    if (span.round && span.due <= now) span.due = {};
+  for (auto found = spans_.begin(); found != spans_.end(); ++found) {
+    Span& span = found->second;
     const bool is_awaited = span.due == kNotDue && (span.after < awaited || ceiling_ != UINT64_MAX);
     if (!MayBeginRound(span) || (span.due > now && !is_awaited)) continue;
+    Unlist(found);
     span.round = {span.needs_contents ? span.after : std::clamp(present, span.after, ceiling_)};
     span.due = {};
     span.is_outdated = false;
+    List(found);
     pause += span.is_busy && ceiling_ == UINT64_MAX ? kPausePerBusyRound : kPausePerRound;
   }
   return std::clamp(pause, kShortestPause, kLongestPause);
@@ -108,11 +151,18 @@ env::Duration Progress::BeginRounds(Timestamp present, env::Instant now) {
 std::vector<Progress::Order<v1::ReadRequest>> Progress::TakeReads(size_t most, env::Instant now) {
   std::vector<Order<v1::ReadRequest>> reads;
   if (ready_bytes_ >= kReadyPieces * options_.piece_bytes) return reads;
-  for (auto& [start, span] : spans_) {
-    if (reads.size() == most) break;
-    if (!span.round || span.round->is_asked || span.due > now) continue;
-    Round& round = *span.round;
+  while (!index_.failed.empty() && index_.failed.begin()->first <= now) {
+    const auto found = spans_.find(index_.failed.begin()->second);
+    Unlist(found);
+    found->second.due = {};
+    List(found);
+  }
+  while (reads.size() < most && !index_.unasked.empty()) {
+    const auto found = spans_.find(index_.unasked.begin()->second);
+    auto& [start, span] = *found;
+    Round& round = span.round.value();
     round.is_asked = true;
+    index_.unasked.erase(index_.unasked.begin());
     v1::ReadRequest& request =
         reads.emplace_back(Order<v1::ReadRequest>{{start, span.generation}, {}}).request;
     const bool is_first = round.resume_key.empty();
@@ -132,10 +182,8 @@ std::vector<Progress::Order<v1::ReadRequest>> Progress::TakeReads(size_t most, e
 
 std::vector<Progress::Order<v1::WaitRequest>> Progress::TakeWaits() {
   std::vector<Order<v1::WaitRequest>> waits;
-  for (auto& [start, span] : spans_) {
-    if (span.is_waiting || !span.bookmark || span.due == env::Instant() || !MayBeginRound(span)) {
-      continue;
-    }
+  for (const std::string_view key : std::exchange(index_.unwatched, {})) {
+    auto& [start, span] = *spans_.find(key);
     span.is_waiting = true;
     span.wait_covers_all = span.bookmark->pending().empty();
     v1::WaitRequest& request =
@@ -158,10 +206,12 @@ void Progress::OnFailure(const Ticket& ticket, env::Instant retry_at) {
   const auto found = Find(ticket);
   if (found == spans_.end() || !found->second.round) return;
   Span& span = found->second;
+  Unlist(found);
   span.due = retry_at;
   span.round->is_asked = false;
   // A round that has no events yet begins anew, so that it reaches the present.
   if (span.round->resume_key.empty()) span.round.reset();
+  List(found);
 }
 
 void Progress::OnPiece(const Ticket& ticket, Piece piece, env::Instant now) {
@@ -169,13 +219,16 @@ void Progress::OnPiece(const Ticket& ticket, Piece piece, env::Instant now) {
   if (found == spans_.end() || !found->second.round) return;
   Span& span = found->second;
   Round& round = *span.round;
-  if (piece.end != span.end) {
-    spans_[piece.end] = {.end = std::exchange(span.end, piece.end),
-                         .after = span.after,
-                         .generation = ++generations_,
-                         .needs_contents = span.needs_contents,
-                         .round = Round{round.version}};
+  Unlist(found);
+  if (piece.range.end != span.end) {
+    const auto rest = spans_.try_emplace(piece.range.end).first;
+    rest->second = {.end = std::exchange(span.end, piece.range.end),
+                    .after = span.after,
+                    .generation = ++generations_,
+                    .needs_contents = span.needs_contents,
+                    .round = Round{round.version}};
     spans_without_contents_ += span.needs_contents;
+    List(rest);
     span.generation = ++generations_;
     span.is_waiting = false;
   }
@@ -189,7 +242,11 @@ void Progress::OnPiece(const Ticket& ticket, Piece piece, env::Instant now) {
   round.has_events |= !response.events().empty();
   round.is_asked = false;
   for (v1::Event& event : *response.mutable_events()) Accept(std::move(event));
-  if (round.resume_key.empty()) EndRound(found, now);
+  if (round.resume_key.empty()) {
+    EndRound(found, now);
+  } else {
+    List(found);
+  }
   Release();
 }
 
@@ -205,7 +262,8 @@ void Progress::EndRound(Spans::iterator found, env::Instant now) {
     span.is_waiting = false;
   }
   span.bookmark = std::move(round.bookmark);
-  spans_without_contents_ -= std::exchange(span.needs_contents, false);
+  const bool ends_contents =
+      std::exchange(span.needs_contents, false) && --spans_without_contents_ == 0;
   span.is_busy = round.has_events;
   span.stalls = round.has_events ? 0 : std::min(span.stalls + 1, kMaxDoublings);
   if (round.has_events || span.is_outdated) {
@@ -217,6 +275,8 @@ void Progress::EndRound(Spans::iterator found, env::Instant now) {
     // A rollback ends no wait.
     span.due = now + kFirstPause * (1 << span.stalls);
   }
+  List(found);
+  if (ends_contents) ListAll();
   const auto before = found == spans_.begin() ? spans_.end() : std::prev(found);
   MaybeJoinNext(found);
   if (before != spans_.end()) MaybeJoinNext(before);
@@ -231,17 +291,21 @@ void Progress::MaybeJoinNext(Spans::iterator found) {
       !AreOfOneRegion(left.bookmark, right.bookmark)) {
     return;
   }
+  Unlist(found);
+  Unlist(next);
   left = {.end = right.end,
           .after = left.after,
           .generation = ++generations_,
           .bookmark = Joined(left.bookmark, right.bookmark)};
   spans_.erase(next);
+  List(found);
 }
 
 void Progress::OnWaited(const Ticket& ticket, const v1::WaitResponse& response) {
   const auto found = Find(ticket);
   if (found == spans_.end()) return;
   Span& span = found->second;
+  Unlist(found);
   span.is_waiting = false;
   // A safe timestamp that stands still may be that of a store which has lost its region.
   const bool has_advanced = response.is_quiet() && span.wait_covers_all && !span.round &&
@@ -249,10 +313,11 @@ void Progress::OnWaited(const Ticket& ticket, const v1::WaitResponse& response) 
   if (!has_advanced || !span.bookmark) {
     span.is_outdated = true;
     if (!span.round) span.due = {};
-    return;
+    return List(found);
   }
   span.after = response.safe_ts();
   span.bookmark->set_index(std::max(span.bookmark->index(), response.index()));
+  List(found);
   Release();
 }
 
@@ -269,9 +334,7 @@ void Progress::Accept(v1::Event event) {
 
 void Progress::Release() {
   if (spans_without_contents_ != 0) return;
-  Timestamp least = UINT64_MAX;
-  for (const auto& [start, span] : spans_) least = std::min(least, span.after);
-  resolved_ = least;
+  resolved_ = index_.all.begin()->first;
   // Nothing can precede the next timestamp, so a commit of any size passes.
   while (!held_.empty() && held_.begin()->first <= resolved_ + 1) {
     v1::Event& event = held_.begin()->second;
@@ -297,6 +360,7 @@ void Progress::RaiseCeiling() {
   floor_ = resolved_;
   ceiling_ = resolved_ + 1 + static_cast<Timestamp>(std::min(pass, kLongestPass));
   for (auto& [start, span] : spans_) span.due = {};
+  ListAll();
 }
 
 void Progress::DropLaterHalf() {
@@ -319,6 +383,7 @@ void Progress::DropLaterHalf() {
       span.round->is_asked = false;
     }
   }
+  ListAll();
 }
 
 void Progress::SetHeldBytes(size_t bytes) {

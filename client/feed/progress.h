@@ -11,10 +11,14 @@
 
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "client/feed/requests.h"
@@ -107,12 +111,36 @@ class Progress {
     // Its last round had events.
     bool is_busy = false;
   };
-  using Spans = std::map<std::string, Span>;
+  using Spans = std::map<std::string, Span, std::less<>>;
 
+  // The starts of spans, in the order of a value.
+  template <typename Value>
+  using Queue = std::set<std::pair<Value, std::string_view>>;
+  // It spares each response a pass over all spans. A span changes only between Unlist and List.
+  struct Index {
+    // All spans, by `after`.
+    Queue<Timestamp> all;
+    // The rounds whose next piece is to be asked for. The oldest go first, so that a round which
+    // is still finding its regions is not overtaken by new rounds of those that it has found.
+    Queue<Timestamp> unasked;
+    // The rounds that wait after a failure, and the spans that will begin one, by `due`.
+    Queue<env::Instant> failed;
+    Queue<env::Instant> due;
+    // The spans that may begin a round but have no reason of their own, by `after`.
+    Queue<Timestamp> quiet;
+    // The spans that are to wait at their store.
+    std::set<std::string_view> unwatched;
+  };
+
+  void List(Spans::iterator found);
+  void Unlist(Spans::iterator found);
+  // After a change of many spans, or of what MayBeginRound depends on.
+  void ListAll();
   Spans::iterator Find(const Ticket& ticket);
   bool MayBeginRound(const Span& span) const;
-  void EndRound(Spans::iterator span, env::Instant now);
-  void MaybeJoinNext(Spans::iterator span);
+  // The first lists the span again.
+  void EndRound(Spans::iterator found, env::Instant now);
+  void MaybeJoinNext(Spans::iterator found);
   void Accept(v1::Event event);
   // Makes ready what all spans have passed.
   void Release();
@@ -122,6 +150,7 @@ class Progress {
 
   const Options options_;
   Spans spans_;
+  Index index_;
   uint64_t generations_ = 0;
   size_t spans_without_contents_ = 0;
   Timestamp resolved_ = 0;

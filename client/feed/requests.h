@@ -3,34 +3,17 @@
 #ifndef FLOTILLA_CLIENT_FEED_REQUESTS_H_
 #define FLOTILLA_CLIENT_FEED_REQUESTS_H_
 
-#include <string>
-
-#include "client/sdk/core.h"
-#include "client/sdk/txn/services.h"
-#include "flotilla/client/txn_client.h"
+#include "client/sdk/range/piece_op.h"
 #include "flotilla/feed.pb.h"
 
 namespace flotilla::feed {
 
-// The keys that a feed reads. The client must outlive all calls on the feed.
-struct Source {
-  static Source Of(client::boundary::RawCore* raw) { return {static_cast<client::Core*>(raw)}; }
-  static Source Of(client::boundary::TxnEngine* engine);
-
-  // Null: the client has no feeds.
-  client::Core* core = nullptr;
-  // Null: raw keys.
-  client::txn::Services* transactions = nullptr;
-};
-
-struct Piece {
-  v1::ReadResponse response;
-  // Where the request's range ends, or its first region does.
-  std::string end;
-};
+// Its range ends where that of the request does, or with the first region. Unlike in a RangeStream,
+// the rest begins at the `resume_key` itself, because that key may have more changes.
+using Piece = client::Piece<v1::ReadResponse>;
 
 // It resolves the locks that it meets.
-void ReadPiece(const Source& source, v1::ReadRequest request,
+void ReadPiece(const client::RangeSource& source, v1::ReadRequest request,
                client::RawClient::Callback<Piece> callback);
 // After a failure the response is empty, as if the range had changed.
 void AwaitChange(client::Core* core, v1::WaitRequest request,

@@ -38,8 +38,8 @@ absl::Status Serve(const WatchRequest& request, const WatchCallbacks& callbacks,
     const std::string delay(batch.delay.message());
     return callbacks.on_changes(context, events.data(), events.size(), batch.resolved, View(delay));
   };
-  return feed::Follow(request.raw != nullptr ? feed::Source::Of(request.raw)
-                                             : feed::Source::Of(request.transactions),
+  return feed::Follow(request.raw != nullptr ? client::RangeSource::Of(request.raw)
+                                             : client::RangeSource::Of(request.transactions),
                       options, Copy(request.feed), pass);
 }
 

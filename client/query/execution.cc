@@ -11,6 +11,9 @@
 namespace flotilla::query {
 namespace {
 
+// A keyspace that is partitioned by hash has a range of request keys on each arc.
+constexpr size_t kArcsPerRequest = 256;
+
 int Bind(sqlite3_stmt* statement, int number, const v1::Value& value) {
   switch (value.kind_case()) {
     case v1::Value::kInteger:
@@ -34,11 +37,13 @@ absl::StatusOr<std::unique_ptr<Execution>> Execution::Open(const client::Query& 
                                                            Options options) {
   std::unique_ptr<Execution> self(new Execution());
   ASSIGN_OR_RETURN(self->plan_, MakePlan(query));
-  self->map_options_ = {.range = {query.range.start, query.range.end},
-                        .sql = self->plan_.map,
-                        .read_from = query.read_from,
-                        .concurrency = self->plan_.enough_rows.has_value() ? 1 : query.concurrency,
-                        .piece_keys = options.piece_keys};
+  self->range_ = {query.range.start, query.range.end};
+  self->stream_options_ = {
+      .concurrency = self->plan_.enough_rows.has_value() ? 1 : query.concurrency,
+      .read_from = query.read_from,
+      .is_costly = true,
+      .ranges_per_request = kArcsPerRequest,
+      .piece_keys = options.piece_keys};
   self->options_ = std::move(options);
   RETURN_IF_ERROR(self->Prepare());
   return self;
@@ -71,20 +76,28 @@ absl::Status Execution::Prepare() {
   return absl::OkStatus();
 }
 
-absl::Status Execution::Map(const Source& source) {
+absl::Status Execution::Map(const client::RangeSource& source) {
   if (source.core == nullptr) {
     return absl::FailedPreconditionError("this client or snapshot cannot run queries");
   }
   MapStream& stream = BeginMap(source);
   for (bool needs_more = true; needs_more;) {
-    ASSIGN_OR_RETURN(needs_more, Add(client::internal::WaitFor<absl::StatusOr<MapStream::Piece>>(
+    ASSIGN_OR_RETURN(needs_more, Add(client::internal::WaitFor<absl::StatusOr<MapStream::Item>>(
                                      [&stream](auto done) { stream.Next(std::move(done)); })));
   }
   return absl::OkStatus();
 }
 
-MapStream& Execution::BeginMap(const Source& source) {
-  stream_ = std::make_shared<MapStream>(source, map_options_);
+MapStream& Execution::BeginMap(const client::RangeSource& source) {
+  const client::KeyCodec& codec = source.core->codec();
+  v1::MapRequest request;
+  request.set_key_prefix_bytes(static_cast<uint32_t>(codec.ToRequestKey("").size()));
+  request.set_version(source.version);
+  request.set_sql(plan_.map);
+  std::vector<KeyRange> ranges;
+  if (!range_.IsEmpty()) ranges = codec.ToRequestRanges(range_);
+  stream_ =
+      std::make_shared<MapStream>(source, std::move(ranges), std::move(request), stream_options_);
   return *stream_;
 }
 
@@ -105,10 +118,10 @@ absl::Status Execution::Insert(const v1::MapResponse& piece) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<bool> Execution::Add(const absl::StatusOr<MapStream::Piece>& piece) {
+absl::StatusOr<bool> Execution::Add(const absl::StatusOr<MapStream::Item>& piece) {
   RETURN_IF_ERROR(piece.status());
   if (piece->has_value()) {
-    const v1::MapResponse& response = **piece;
+    const v1::MapResponse& response = (*piece)->response;
     RETURN_IF_ERROR(Insert(response));
     summary_.keys += response.keys();
     summary_.bytes += response.bytes();

@@ -9,12 +9,14 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
-#include "client/query/map_stream.h"
 #include "client/query/plan.h"
+#include "client/sdk/range/range_stream.h"
 #include "common/sqlite/select_connection.h"
 #include "flotilla/client/query.h"
 
 namespace flotilla::query {
+
+using MapStream = client::RangeStream<&client::StoreConnection::Map>;
 
 class Execution {
  public:
@@ -34,11 +36,11 @@ class Execution {
   ~Execution();
 
   // The map phase. It blocks.
-  absl::Status Map(const Source& source);
+  absl::Status Map(const client::RangeSource& source);
   // The same for callers that must not block: they pass what the stream returns to Add, until that
   // returns false.
-  MapStream& BeginMap(const Source& source);
-  absl::StatusOr<bool> Add(const absl::StatusOr<MapStream::Piece>& piece);
+  MapStream& BeginMap(const client::RangeSource& source);
+  absl::StatusOr<bool> Add(const absl::StatusOr<MapStream::Item>& piece);
 
   // The reduce phase. True: row() has the next row.
   absl::StatusOr<bool> Next();
@@ -55,7 +57,8 @@ class Execution {
 
   Options options_;
   Plan plan_;
-  MapStream::Options map_options_;
+  KeyRange range_;
+  client::StreamOptions stream_options_;
   std::shared_ptr<MapStream> stream_;
   std::unique_ptr<sql::SelectConnection> connection_;
   sql::Statement insert_;

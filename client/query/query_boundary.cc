@@ -72,8 +72,9 @@ absl::StatusOr<QuerySummary> Serve(const QueryRequest& request, const QueryCallb
     return WithReport(summary, ask) ? absl::OkStatus() : cancelled;
   };
   ASSIGN_OR_RETURN(const auto execution, query::Execution::Open(QueryOf(request), {check}));
-  RETURN_IF_ERROR(execution->Map(request.raw != nullptr ? query::Source::Of(request.raw)
-                                                        : query::Source::Of(request.snapshot)));
+  RETURN_IF_ERROR(execution->Map(request.raw != nullptr
+                                     ? client::RangeSource::Of(request.raw)
+                                     : client::RangeSource::Of(request.snapshot)));
   std::vector<QueryCell> cells(execution->summary().columns.size());
   while (true) {
     ASSIGN_OR_RETURN(const bool has_row, execution->Next());

@@ -12,8 +12,9 @@
 #include "absl/types/span.h"
 #include "client/sdk/core.h"
 #include "client/sdk/pd_call.h"
-#include "client/sdk/range_op.h"
+#include "client/sdk/range/range_calls.h"
 #include "client/sdk/region_op.h"
+#include "client/sdk/txn/await.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/waiter.h"
 #include "flotilla/client/internal/undetermined.h"
@@ -49,11 +50,9 @@ absl::StatusOr<Response> CallMembership(PdClient* pd, const std::string& method,
                           "changes of its members");
 }
 
-void AwaitSplitReports(Core& core) {
-  pdclient::StatusWaiter pause;
-  core.executor().PostAfter(kSplitReportTime,
-                            [done = pause.callback()]() mutable { done(absl::OkStatus()); });
-  pause.Wait().IgnoreError();
+void AfterSplitReports(Core* core, pdclient::StatusCallback done) {
+  core->executor().PostAfter(
+      kSplitReportTime, [done = std::move(done)]() mutable { std::move(done)(absl::OkStatus()); });
 }
 
 absl::StatusOr<std::vector<pdpb::Region>> RegionsOf(pdclient::PdClient* pd, KeyRange range,
@@ -120,6 +119,64 @@ class SplitOp final : public TypedRegionOp<&StoreConnection::SplitRegion> {
   const absl::Span<const std::string> keys_;
   Done done_;
 };
+
+void StartSplit(Core* core, absl::Span<const std::string> keys, SplitOp::Done done) {
+  if (absl::Status status = core->BeginOperation(); !status.ok()) {
+    return std::move(done)(std::move(status));
+  }
+  (new SplitOp(OperationScope(core, Operation::kSplit), core->BudgetFor({}),
+               keys.first(std::min(keys.size(), kSplitKeysPerRequest)), std::move(done)))
+      ->Start();
+}
+
+// `keys` are request keys in order.
+Task<absl::StatusOr<std::vector<metapb::Region>>> SplitAt(Core* core, PdClient* pd,
+                                                          std::vector<std::string> keys) {
+  using txn::Await;
+  const KeyCodec& codec = core->codec();
+  std::vector<metapb::Region> regions;
+  int unanswered = 0;
+  int unknown = 0;  // Consecutive "no region" responses from PD.
+  for (absl::Span<const std::string> rest = keys; !rest.empty();) {
+    const KeyRange from{codec.ToRegionKey(rest.front()), ""};
+    const auto holder =
+        co_await Await<absl::StatusOr<pdpb::Region>>(&PdClient::GetRegion, pd, from.start);
+    if (absl::IsNotFound(holder.status()) && unknown++ < kMaxSplitReportTimes) {
+      (co_await Await<absl::Status>(&AfterSplitReports, core)).IgnoreError();
+      continue;
+    }
+    CO_RETURN_IF_ERROR(holder.status());
+    unknown = 0;
+    if (holder->region().start_key() == from.start) {
+      rest.remove_prefix(1);
+      continue;
+    }
+    auto parts = co_await Await<absl::StatusOr<SplitParts>>(&StartSplit, core, rest);
+    if (internal::IsUndetermined(parts.status()) && unanswered++ < kMaxUnansweredSplits) {
+      (co_await Await<absl::Status>(&AfterSplitReports, core)).IgnoreError();
+      const int most = kSplitKeysPerRequest;
+      auto made = co_await Await<absl::StatusOr<std::vector<pdpb::Region>>>(&PdClient::ScanRegions,
+                                                                            pd, from, most);
+      CO_RETURN_IF_ERROR(made.status());
+      for (pdpb::Region& one : *made) {
+        if (rest.empty() || one.region().start_key() != codec.ToRegionKey(rest.front())) break;
+        regions.push_back(std::move(*one.mutable_region()));
+        rest.remove_prefix(1);
+      }
+      continue;
+    }
+    CO_RETURN_IF_ERROR(parts.status());
+    unanswered = 0;
+    rest.remove_prefix(parts->keys);
+    // This request may have cut what the one before left on the right.
+    if (!regions.empty() &&
+        std::ranges::count(parts->regions, regions.back().id(), &metapb::Region::id) > 0) {
+      regions.pop_back();
+    }
+    std::ranges::move(parts->regions, std::back_inserter(regions));
+  }
+  co_return regions;
+}
 
 }  // namespace
 
@@ -317,57 +374,16 @@ absl::StatusOr<std::vector<metapb::Region>> RegionAdmin::Split(
   std::vector<std::string> keys;
   keys.reserve(user_keys.size());
   for (const std::string& user_key : user_keys) keys.push_back(codec().ToRequestKey(user_key));
-  std::sort(keys.begin(), keys.end());
-  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  std::vector<metapb::Region> regions;
-  int unanswered = 0;
-  int unknown = 0;  // Consecutive "no region" responses from PD.
-  for (absl::Span<const std::string> rest = keys; !rest.empty();) {
-    const absl::StatusOr<pdpb::Region> holder = HolderOf(rest.front());
-    if (absl::IsNotFound(holder.status()) && unknown++ < kMaxSplitReportTimes) {
-      AwaitSplitReports(*core_);
-      continue;
-    }
-    RETURN_IF_ERROR(holder.status());
-    unknown = 0;
-    if (holder->region().start_key() == codec().ToRegionKey(rest.front())) {
-      rest.remove_prefix(1);
-      continue;
-    }
-    RETURN_IF_ERROR(core_->BeginOperation());
-    Waiter<SplitParts> waiter;
+  Waiter<std::vector<metapb::Region>> waiter;
+  SplitAsync(std::move(keys), waiter.callback());
+  return waiter.Wait();
+}
 
-    auto* op =
-        new SplitOp(OperationScope(core_, Operation::kSplit), core_->BudgetFor({}),
-                    rest.first(std::min(rest.size(), kSplitKeysPerRequest)), waiter.callback());
-    op->Start();
-    absl::StatusOr<SplitParts> answer = waiter.Wait();
-    if (internal::IsUndetermined(answer.status()) && unanswered < kMaxUnansweredSplits) {
-      ++unanswered;
-      AwaitSplitReports(*core_);
-      ASSIGN_OR_RETURN(
-          std::vector<pdpb::Region> made,
-          RegionsOf(pd_, {codec().ToRegionKey(rest.front()), ""}, kSplitKeysPerRequest));
-      for (pdpb::Region& one : made) {
-        if (rest.empty() || one.region().start_key() != codec().ToRegionKey(rest.front())) break;
-        regions.push_back(std::move(*one.mutable_region()));
-        rest.remove_prefix(1);
-      }
-      continue;
-    }
-    ASSIGN_OR_RETURN(SplitParts parts, std::move(answer));
-    unanswered = 0;
-    rest.remove_prefix(parts.keys);
-    // This request may have cut what the one before left on the right.
-    const auto is_last = [&](const metapb::Region& part) {
-      return part.id() == regions.back().id();
-    };
-    if (!regions.empty() && std::any_of(parts.regions.begin(), parts.regions.end(), is_last)) {
-      regions.pop_back();
-    }
-    std::move(parts.regions.begin(), parts.regions.end(), std::back_inserter(regions));
-  }
-  return regions;
+void RegionAdmin::SplitAsync(std::vector<std::string> request_keys,
+                             pdclient::Callback<std::vector<metapb::Region>> done) {
+  std::ranges::sort(request_keys);
+  request_keys.erase(std::unique(request_keys.begin(), request_keys.end()), request_keys.end());
+  txn::Spawn(SplitAt(core_, pd_, std::move(request_keys)), std::move(done));
 }
 
 absl::StatusOr<std::vector<Checksum>> RegionAdmin::Count(const std::vector<KeyRange>& ranges) {
@@ -392,14 +408,10 @@ absl::StatusOr<std::vector<Checksum>> RegionAdmin::Count(const std::vector<KeyRa
 
 absl::Status RegionAdmin::StartCount(const KeyRange& range, pdclient::Callback<Checksum> done) {
   RETURN_IF_ERROR(core_->BeginOperation());
-
-  auto* whole = new RangeFanout<Checksum>(
-      OperationScope(core_, Operation::kChecksum), core_->options().batch_parallel,
-      [done = std::move(done)](absl::Status status, Checksum checksum) mutable {
-        if (!status.ok()) return std::move(done)(std::move(status));
-        std::move(done)(checksum);
-      });
-  whole->Add(new RangePart<ChecksumSpec>(core_, core_->RangeBudgetFor({}), whole, range));
+  auto on_done = [done = std::move(done)](const absl::Status& status, Checksum checksum) mutable {
+    std::move(done)(ValueUnless(status, checksum));
+  };
+  ChecksumRawRanges({{core_, Operation::kChecksum}, std::move(on_done)}, {range}, /*timeout=*/{});
   return absl::OkStatus();
 }
 

@@ -118,6 +118,9 @@ class RegionAdmin {
   // Splits the regions that hold these keys such that each key starts one; returns the regions that
   // came out. Keys that start one already are left out.
   absl::StatusOr<std::vector<metapb::Region>> Split(const std::vector<std::string>& user_keys);
+  // The same for request keys, without blocking. This object need not outlive the call.
+  void SplitAsync(std::vector<std::string> request_keys,
+                  pdclient::Callback<std::vector<metapb::Region>> done);
 
   // What the stores count in each of `ranges`, which are of request keys. They read all of it.
   absl::StatusOr<std::vector<Checksum>> Count(const std::vector<KeyRange>& ranges);

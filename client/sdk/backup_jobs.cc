@@ -25,12 +25,11 @@ absl::StatusOr<backup::v1::GetJobsResponse> GetBackupJobs(pdclient::PdClient& pd
 }
 
 absl::Status ChangeBackupJobs(pdclient::PdClient& pd, backup::v1::JobsChange change) {
-  const char* const method = change.has_record_backup()
-                                 ? "flotilla.backup.v1.BackupJobs/RecordBackup"
-                                 : "flotilla.backup.v1.BackupJobs/ChangeJobs";
   backup::v1::ChangeJobsRequest request;
   *request.mutable_change() = std::move(change);
-  return CallJobs<backup::v1::ChangeJobsResponse>(pd, method, std::move(request)).status();
+  return CallJobs<backup::v1::ChangeJobsResponse>(pd, "flotilla.backup.v1.BackupJobs/ChangeJobs",
+                                                  std::move(request))
+      .status();
 }
 
 }  // namespace flotilla::client

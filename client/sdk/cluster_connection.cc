@@ -11,6 +11,7 @@
 
 #include "absl/strings/ascii.h"
 #include "client/sdk/grpc_store_rpc.h"
+#include "client/sdk/key_sets.h"
 #include "client/sdk/partitioning.h"
 #include "client/sdk/txn/engine.h"
 #include "common/base/bytes.h"
@@ -111,32 +112,33 @@ rpc::ChannelOptions ChannelsWith(std::shared_ptr<const tls::Identity> identity,
 
 }  // namespace
 
-// What serves keys of one keyspace.
-struct ClusterConnection::DataPath {
-  DataPath(ClusterConnection* owner, KeyCodec codec)
+// What the clients of all keyspaces have in common.
+struct ClusterConnection::Shared {
+  explicit Shared(ClusterConnection* owner)
       : metrics(&owner->registry_),
         executor(&owner->clock_),
         driver(&executor, &owner->loop_),
-        cache(&owner->clock_, owner->random_.Fork("region cache"), RegionCache::Options()),
-        jitter(owner->random_.Fork("backoff")),
         connector(&owner->loop_, &owner->pool_, owner->options_.transport,
                   owner->random_.Fork("stores"), owner->gates_),
-        locator(std::move(codec), &cache, &owner->pd_, &connector, &metrics),
-        core({&owner->clock_, &executor, &locator, &jitter, &metrics,
-              owner->pd_.cluster_id().value()},
-             owner->options_),
-        client(&core, &connector, &owner->registry_),
-        regions(&core, &owner->pd_) {}
+        parts{&owner->clock_, &executor,         &owner->pd_,   &connector,
+              &metrics,       &owner->registry_, ProcessLabel()},
+        key_sets(parts, owner->options_, owner->random_.Fork("key sets")) {}
 
   ClientMetrics metrics;
   Executor executor;
   ExecutorDriver driver;
-  RegionCache cache;
-  BackoffJitter jitter;
   GrpcStoreConnector connector;
-  Locator locator;
-  Core core;
-  RawClientImpl client;
+  const txn::Engine::Parts parts;
+  KeySets key_sets;
+};
+
+// What serves the keys of the keyspace that the options name.
+struct ClusterConnection::DataPath {
+  DataPath(ClusterConnection* owner, KeyCodec codec)
+      : raw(owner->shared().parts, std::move(codec), owner->options_, owner->random_),
+        regions(&raw.core, &owner->pd_) {}
+
+  RawEngine raw;
   RegionAdmin regions;
   std::unique_ptr<txn::Engine> transactions;  // Null until it is needed.
   std::unique_ptr<RegionAdmin> txn_regions;   // Null until it is needed.
@@ -162,14 +164,26 @@ ClusterConnection::~ClusterConnection() {
       data_path_->transactions->Drain(options_.request_timeout);
       data_path_->transactions->core().StartClosing();
     }
+    data_path_->raw.core.StartClosing();
+  }
+  if (shared_ != nullptr) {
     // In this order: nothing new begins; what waits for a store ends; what waits for PD or for
-    // a retry ends with the loop; then the client's destructor finds nothing under way.
-    data_path_->core.StartClosing();
-    data_path_->connector.Shutdown();
+    // a retry ends with the loop; then the clients' destructors find nothing under way.
+    shared_->key_sets.Drain(options_.request_timeout);
+    shared_->key_sets.StartClosing();
+    shared_->connector.Shutdown();
   }
   loop_.Stop();
   data_path_.reset();
+  shared_.reset();
 }
+
+ClusterConnection::Shared& ClusterConnection::shared() {
+  if (shared_ == nullptr) shared_ = std::make_unique<Shared>(this);
+  return *shared_;
+}
+
+KeySets& ClusterConnection::key_sets() { return shared().key_sets; }
 
 absl::Status ClusterConnection::ReachPd() {
   RETURN_IF_ERROR(address_status_);
@@ -231,7 +245,7 @@ absl::Status ClusterConnection::OpenTransactions() {
   RETURN_IF_ERROR(OpenKeyspace());
   DataPath& path = *data_path_;
   if (path.transactions != nullptr) return absl::OkStatus();
-  const KeyCodec& raw_codec = path.core.codec();
+  const KeyCodec& raw_codec = path.raw.core.codec();
   if (raw_codec.is_hashed()) {
     return absl::FailedPreconditionError(
         fmt::format("the keyspace {} is partitioned by hash and holds raw keys only; transactions "
@@ -239,10 +253,8 @@ absl::Status ClusterConnection::OpenTransactions() {
                     options_.keyspace));
   }
   path.transactions = std::make_unique<txn::Engine>(
-      txn::Engine::Parts{&clock_, &path.executor, &pd_, &path.connector, &path.metrics, &registry_,
-                         ProcessLabel()},
-      raw_codec.is_v2() ? KeyCodec::TxnV2(raw_codec.keyspace()) : KeyCodec::TxnV1(), options_,
-      random_.Fork("transactions"));
+      shared_->parts, raw_codec.is_v2() ? KeyCodec::TxnV2(raw_codec.keyspace()) : KeyCodec::TxnV1(),
+      options_, random_.Fork("transactions"));
   return absl::OkStatus();
 }
 
@@ -263,7 +275,7 @@ TxnClient& ClusterConnection::transactions() { return txn_engine().client(); }
 
 RawClientImpl& ClusterConnection::raw() {
   CHECK(data_path_ != nullptr) << "call OpenKeyspace first";
-  return data_path_->client;
+  return data_path_->raw.client;
 }
 
 RegionAdmin& ClusterConnection::regions() {

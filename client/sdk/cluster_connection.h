@@ -19,6 +19,7 @@
 
 namespace flotilla::client {
 
+class KeySets;
 class TxnClient;
 namespace txn {
 class Engine;
@@ -46,6 +47,8 @@ class ClusterConnection {
 
   Admin& admin() { return admin_; }
   ServerProbe& probe() { return *probe_; }
+  // For all keyspaces. REQUIRES: ReachPd was OK.
+  KeySets& key_sets();
   // REQUIRES: OpenKeyspace was OK.
   RawClientImpl& raw();
   RegionAdmin& regions();
@@ -55,8 +58,10 @@ class ClusterConnection {
   RegionAdmin& txn_regions();
 
  private:
+  struct Shared;
   struct DataPath;
 
+  Shared& shared();
   absl::StatusOr<KeyCodec> LearnCodec();
   // Asks PD for its members; retries while attempts fail slowly, as with a distant server.
   absl::Status AskPd();
@@ -78,6 +83,7 @@ class ClusterConnection {
   pdclient::GrpcPdClient pd_;
   Admin admin_;
   const std::unique_ptr<ServerProbe> probe_;
+  std::unique_ptr<Shared> shared_;
   std::unique_ptr<DataPath> data_path_;
 };
 

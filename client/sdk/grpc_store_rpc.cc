@@ -102,6 +102,12 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
     CallMethod("flotilla.dataset.v1.DataSets/Checksum", request, response, deadline,
                std::move(done));
   }
+  void HashTxnRange(const dataset::v1::TxnChecksumRequest& request,
+                    dataset::v1::ChecksumResponse* response, env::Instant deadline,
+                    rpc::Done done) override {
+    CallMethod("flotilla.dataset.v1.DataSets/TxnChecksum", request, response, deadline,
+               std::move(done));
+  }
   void GroupGet(const group::v1::GetRequest& request, group::v1::GetResponse* response,
                 env::Instant deadline, rpc::Done done) override {
     CallMethod("flotilla.group.v1.Groups/Get", request, response, deadline, std::move(done));

@@ -8,10 +8,9 @@
 #include <utility>
 
 #include "client/sdk/batch_op.h"
-#include "client/sdk/range_op.h"
+#include "client/sdk/range/range_calls.h"
 #include "client/sdk/ring_scan.h"
 #include "client/sdk/scan_op.h"
-#include "common/base/checksum.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::client {
@@ -170,21 +169,15 @@ void CallOnKeys(Core* core, CallKind kind, std::vector<std::string> keys, OnDone
 }
 
 // A whole call on a range of user keys.
-template <typename Spec, typename OnDone>
+template <typename Result, typename OnDone>
 void CallOnRange(Core* core, Operation operation, const Range& range, CallOptions options,
+                 void (*call)(RawCall<Result>, std::vector<KeyRange>, std::chrono::milliseconds),
                  OnDone on_done) {
-  using Result = typename Spec::Result;
   absl::Status status = CheckRange(range);
   if (status.ok() && !IsEmpty(range)) status = core->BeginOperation();
   if (!status.ok() || IsEmpty(range)) return on_done(std::move(status), Result());
-  auto* whole = new RangeFanout<Result>({core, operation}, core->options().batch_parallel,
-                                        std::move(on_done));
-  const RetryBudget budget = core->RangeBudgetFor(options.timeout);
-  std::vector<RegionOp*> parts;
-  for (KeyRange& keys : core->codec().ToRequestRanges({range.start, range.end})) {
-    parts.push_back(new RangePart<Spec>(core, budget, whole, std::move(keys)));
-  }
-  whole->StartParts(parts);
+  call({{core, operation}, std::move(on_done)},
+       core->codec().ToRequestRanges({range.start, range.end}), options.timeout);
 }
 
 template <typename Row>
@@ -277,7 +270,7 @@ class TtlLookup {
 
 RawClientImpl::~RawClientImpl() {
   core_->StartClosing();
-  connector_->Shutdown();
+  if (connector_ != nullptr) connector_->Shutdown();
   core_->Close();
 }
 
@@ -398,13 +391,13 @@ void RawClientImpl::ScanTimedAsync(Range range, ScanOptions options, bool needs_
 }
 
 void RawClientImpl::DeleteRangeAsync(Range range, CallOptions options, StatusCallback callback) {
-  CallOnRange<DeleteRangeSpec>(core_, Operation::kDeleteRange, range, options,
-                               StatusTo(std::move(callback)));
+  CallOnRange(core_, Operation::kDeleteRange, range, options, &DeleteRawRanges,
+              StatusTo(std::move(callback)));
 }
 
 void RawClientImpl::ChecksumAsync(Range range, CallOptions options, Callback<Checksum> callback) {
-  CallOnRange<ChecksumSpec>(core_, Operation::kChecksum, range, options,
-                            ResultTo(std::move(callback)));
+  CallOnRange(core_, Operation::kChecksum, range, options, &ChecksumRawRanges,
+              ResultTo(std::move(callback)));
 }
 
 void RawClientImpl::SumAsync(Range range, CallOptions options, Callback<RangeSums> callback) {
@@ -413,7 +406,7 @@ void RawClientImpl::SumAsync(Range range, CallOptions options, Callback<RangeSum
     if (IsUnknownToStore(status)) status = absl::UnimplementedError(status.message());
     done(std::move(status), sums);
   };
-  CallOnRange<HashSpec>(core_, Operation::kChecksum, range, options, std::move(on_done));
+  CallOnRange(core_, Operation::kChecksum, range, options, &SumRawRanges, std::move(on_done));
 }
 
 std::string RawClientImpl::MetricsText() const {
@@ -426,9 +419,7 @@ Checksum RawClientImpl::ChecksumOf(const KeyValue& pair) const {
 }
 
 RangeSums RawClientImpl::SumOf(std::string_view key, std::string_view value) const {
-  const std::string request_key = core_->codec().ToRequestKey(key);
-  return {{Crc64(Crc64(0, request_key), value), 1, request_key.size() + value.size()},
-          PairHash(key, value)};
+  return SumOfPair(core_->codec(), key, value);
 }
 
 }  // namespace flotilla::client

@@ -17,7 +17,8 @@ namespace flotilla::client {
 
 class RawClientImpl final : public RawClient, public DataSetClient {
  public:
-  // `core`, `connector` and `registry` must outlive it.
+  // `core`, `connector` and `registry` must outlive it. Its end shuts the connector down; one
+  // that other clients share is left out, and then its owner must do so first.
   RawClientImpl(Core* core, StoreConnector* connector, const metrics::Registry* registry)
       : core_(core), connector_(connector), registry_(registry) {}
   ~RawClientImpl() override;

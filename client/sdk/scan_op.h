@@ -2,9 +2,7 @@
 // range.
 //
 // A store answers fewer rows than asked only when its region has no more, so that a short page
-// moves the cursor to the region's border. The store rejects a page that is too large. The border
-// used is that of the route under which the store accepted the request: if the region had changed
-// meanwhile, the store would have refused the epoch.
+// moves the cursor to the region's border. The store rejects a page that is too large.
 #ifndef FLOTILLA_CLIENT_SDK_SCAN_OP_H_
 #define FLOTILLA_CLIENT_SDK_SCAN_OP_H_
 
@@ -18,6 +16,7 @@
 
 #include "client/sdk/core.h"
 #include "client/sdk/data_set.h"
+#include "client/sdk/range/range_cursor.h"
 #include "client/sdk/region_op.h"
 #include "common/base/key_range.h"
 #include "common/base/status_macros.h"
@@ -58,7 +57,7 @@ class ScanOp final : public TypedRegionOp<RowSpec<Row>::kMethod> {
       : TypedRegionOp<RowSpec<Row>::kMethod>(core, Effect::kRead, budget),
         scope_(scope),
         options_(options),
-        range_(std::move(range)),
+        cursor_(std::move(range), {options.reverse, options.limit > 0}),
         page_rows_(core->options().scan_page_rows),
         callback_(std::move(callback)) {
     this->request_.set_key_only(options_.key_only);
@@ -66,30 +65,11 @@ class ScanOp final : public TypedRegionOp<RowSpec<Row>::kMethod> {
   }
 
  private:
-  static constexpr size_t kRegionsAhead = 4;
-
-  Locator::Position position() const override {
-    if (options_.reverse) return {range_.end, /*before=*/true};
-    return {range_.start};
-  }
-
-  Locator::Reach reach() const override {
-    if (options_.reverse) return {};
-    // With a limit the next region may be the last that it needs. After many that were of no use
-    // there will be more of them.
-    if (options_.limit > 0) return {1 + kRegionsAhead * regions_read_, range_.end};
-    return {Locator::kAllRegions, range_.end};
-  }
+  Locator::Position position() const override { return cursor_.position(); }
+  Locator::Reach reach() const override { return cursor_.reach(); }
 
   void FitTo(const CachedRegion& region) override {
-    const KeyRange& bounds = region.range();
-    const bool is_end_beyond =
-        !bounds.end.empty() && (range_.end.empty() || bounds.end < range_.end);
-    const std::string& low = std::max(range_.start, bounds.start);
-    const std::string& high = is_end_beyond ? bounds.end : range_.end;
-    // A reverse scan's start is its exclusive upper bound.
-    this->request_.set_start_key(options_.reverse ? high : low);
-    this->request_.set_end_key(options_.reverse ? low : high);
+    cursor_.Fit(region, this->request_);
     uint64_t rows = page_rows_;
     if (options_.limit > 0) rows = std::min(rows, options_.limit - rows_.size());
     this->request_.set_limit(static_cast<uint32_t>(rows));
@@ -110,7 +90,11 @@ class ScanOp final : public TypedRegionOp<RowSpec<Row>::kMethod> {
       if (options_.max_bytes > 0 && bytes_ >= options_.max_bytes) return true;
     }
     if (options_.limit > 0 && rows_.size() >= options_.limit) return true;
-    return Advance();
+    const auto& page = this->response_.kvs();
+    if (static_cast<uint32_t>(page.size()) >= this->request_.limit()) {
+      cursor_.EndPageWith(page.rbegin()->key());
+    }
+    return cursor_.Advance();
   }
 
   void Finish(absl::Status status) override {
@@ -127,28 +111,10 @@ class ScanOp final : public TypedRegionOp<RowSpec<Row>::kMethod> {
     if (scope) scope->End();
   }
 
-  // Moves the range's open side past what was read; true when nothing is left.
-  bool Advance() {
-    const auto& rows = this->response_.kvs();
-    const bool is_full_page = static_cast<uint32_t>(rows.size()) >= this->request_.limit();
-    const KeyRange& bounds = this->region().range();
-    regions_read_ += !is_full_page;
-    if (options_.reverse) {
-      if (!is_full_page && bounds.start.empty()) return true;
-      range_.end = is_full_page ? rows.rbegin()->key() : bounds.start;
-      return range_.end <= range_.start;
-    }
-    if (!is_full_page && bounds.end.empty()) return true;
-    // The next key after the last row's.
-    range_.start = is_full_page ? rows.rbegin()->key() + '\0' : bounds.end;
-    return range_.IsEmpty();
-  }
-
   const std::optional<OperationScope> scope_;
   const ScanOptions options_;
-  KeyRange range_;  // What is still to be read.
+  RangeCursor cursor_;
   uint32_t page_rows_;
-  size_t regions_read_ = 0;  // To their ends.
   RawClient::Callback<Rows> callback_;
   Rows rows_;
   uint64_t bytes_ = 0;  // The total size of rows_.

@@ -15,6 +15,7 @@
 
 namespace flotilla::client {
 
+class KeySets;
 class TxnClient;
 
 // Not thread-safe; what it returns is thread-safe, and lives as long as the session.
@@ -23,8 +24,9 @@ class Session {
   virtual ~Session() = default;
   // Call it first. `gates` must outlive the session; one without a network has no use for them.
   virtual void UseGates(env::BatchGates* /*gates*/) {}
-  // Needs PD alone.
+  // Need PD alone.
   virtual absl::StatusOr<Admin*> admin() = 0;
+  virtual absl::StatusOr<KeySets*> key_sets() = 0;
   // Need the keyspace too.
   virtual absl::StatusOr<RawClient*> raw() = 0;
   virtual absl::StatusOr<TxnClient*> transactions() = 0;

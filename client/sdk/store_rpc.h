@@ -55,6 +55,10 @@ class StoreConnection {
                          env::Instant, rpc::Done done) {
     std::move(done)(absl::UnimplementedError("the store does not know DataSets/Checksum"));
   }
+  virtual void HashTxnRange(const dataset::v1::TxnChecksumRequest&, dataset::v1::ChecksumResponse*,
+                            env::Instant, rpc::Done done) {
+    std::move(done)(absl::UnimplementedError("the store does not know DataSets/TxnChecksum"));
+  }
   // For key groups.
   virtual void GroupGet(const group::v1::GetRequest&, group::v1::GetResponse*, env::Instant,
                         rpc::Done done) {

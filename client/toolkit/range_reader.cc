@@ -176,16 +176,18 @@ absl::StatusOr<client::RangeSums> SumRange(client::DataSetClient& client,
   if (!absl::IsUnimplemented(answer.status())) return answer;
   ASSIGN_OR_RETURN(std::vector<client::Range> parts, CutByRegions(regions, range));
   RangeReader reader(&client, std::move(parts), {.order = RangeReader::Order::kAny});
-  return SumByReading(reader, client);
+  return SumByReading(reader, [&client](const client::TimedPair& pair) {
+    return client.SumOf(pair.key, pair.value);
+  });
 }
 
-absl::StatusOr<client::RangeSums> SumByReading(RangeReader& reader,
-                                               const client::DataSetClient& client) {
+absl::StatusOr<client::RangeSums> SumByReading(
+    RangeReader& reader, const std::function<client::RangeSums(const client::TimedPair&)>& sum_of) {
   client::RangeSums sums;
   while (true) {
     ASSIGN_OR_RETURN(const client::TimedPairs pairs, reader.NextPage());
     if (pairs.empty()) return sums;
-    for (const client::TimedPair& pair : pairs) sums += client.SumOf(pair.key, pair.value);
+    for (const client::TimedPair& pair : pairs) sums += sum_of(pair);
   }
 }
 

@@ -111,9 +111,9 @@ class RangeReader {
 absl::StatusOr<client::RangeSums> SumRange(client::DataSetClient& client,
                                            client::RegionAdmin& regions,
                                            const client::Range& range);
-// Sums all pairs that `reader` has left, in the same way as `client`.
-absl::StatusOr<client::RangeSums> SumByReading(RangeReader& reader,
-                                               const client::DataSetClient& client);
+// Sums all pairs that `reader` has left, each with `sum_of`.
+absl::StatusOr<client::RangeSums> SumByReading(
+    RangeReader& reader, const std::function<client::RangeSums(const client::TimedPair&)>& sum_of);
 
 // "3 keys, 10 B, checksum 0123456789abcdef".
 std::string SumsText(const client::RangeSums& sums);

@@ -5,6 +5,7 @@ flotilla_compile_quickly(flotilla_client_fakes)
 
 add_subdirectory(backup)
 add_subdirectory(cli)
+add_subdirectory(feed)
 add_subdirectory(query)
 add_subdirectory(sdk)
 add_subdirectory(sql)

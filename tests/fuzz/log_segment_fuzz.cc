@@ -78,7 +78,11 @@ class LogSegmentTarget final : public FuzzTarget {
     base.summary.set_finished(1);
     CHECK(archive.Finish(base).ok());
     CHECK(WriteSegment(archive, Header(), backup::EncodeSegment({Header(), body}, {})).ok());
-    const auto original = Replay(archive, kEnd, {}, [] { return absl::OkStatus(); });
+    const backup::RestoreOptions options;
+    std::atomic<uint64_t> segments = 0;
+    const auto original = backup::RunInline([&](backup::Runtime& runtime) {
+      return Replay(runtime, archive, kEnd, options, segments);
+    });
     if (!original.ok()) return;
     for (const backup::v1::KeySet& set : original->manifest.contents.sets()) {
       for (const backup::v1::Part& part : set.parts()) {

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "common/base/coding.h"
 #include "common/base/history_keyspace.h"
 
 namespace flotilla::sim {
@@ -35,27 +34,19 @@ FeedClients::FeedClients(Cluster* cluster, testing::Tallies* tallies)
       context_{.violations = &cluster->violations(), .tallies = tallies},
       random_(env::Random(cluster->plan().seed).Fork("feeds")),
       raw_keys_(NumberedKeys('h', 8)),
-      reader_(Connect("reader", std::nullopt)),
-      restorer_(Connect("restorer", KeyspaceId(7))) {
+      reader_(Connect("reader")) {
   const ClientNodeOptions options{LibraryOptionsIn(cluster_), 0, KeyspaceId(kHistoryBit + 1)};
   raw_ = std::make_unique<ClientNode>(&cluster_.world(), &cluster_.fabric(), "historian", options,
                                       env::Random(random_.Next()));
   CHECK_OK(raw_->Connect());
-  // PD would do so for a keyspace that it knows. After a merge, fences also stop other clients.
-  const auto is_cut = std::make_shared<bool>(false);
-  raw_->pd().SplitRegions({EncodeMemcomparable(std::string("x\0\0\7", 4))},
-                          [is_cut](const auto&) { *is_cut = true; });
-  cluster_.world().RunUntil([&] { return *is_cut; }, std::chrono::minutes(1));
-  const feed::Source raw = feed::Source::Of(raw_->raw().core());
-  const feed::Source transactional = feed::Source::Of(reader_->txn().engine());
+  const client::RangeSource raw = client::RangeSource::Of(raw_->raw().core());
+  const client::RangeSource transactional = client::RangeSource::Of(reader_->txn().engine());
   Watch(raw, raw_keys_, /*is_reference=*/true);
   Watch(raw, raw_keys_, /*is_reference=*/false);
   for (int i = 0; i < 2; ++i) {
     Watch(transactional, NumberedKeys('t', cluster_.plan().txn.keys), /*is_reference=*/false);
   }
-  backups_.emplace(transactional, feed::Source::Of(restorer_->txn().engine()), context_,
-                   &cluster_.transactions(), env::Random(random_.Next()));
-  backups_->Begin();
+  backups_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
   for (; writers_ < kRawWriters; ++writers_) Write();
 }
 
@@ -63,21 +54,18 @@ FeedClients::FeedClients(Cluster* cluster, testing::Tallies* tallies)
 FeedClients::~FeedClients() {
   raw_.reset();
   reader_.reset();
-  restorer_.reset();
 }
 
-std::unique_ptr<TxnProcess> FeedClients::Connect(const std::string& host,
-                                                 std::optional<KeyspaceId> keyspace) {
+std::unique_ptr<TxnProcess> FeedClients::Connect(const std::string& host) {
   bool is_connected = false;
   auto process = std::make_unique<TxnProcess>(
       &cluster_.world(), &cluster_.fabric(), host, LibraryOptionsIn(cluster_),
       env::Random(random_.Next()), [&is_connected](TxnProcess&) { is_connected = true; });
-  process->UseKeyspace(keyspace);
   CHECK(cluster_.world().RunUntil([&] { return is_connected; }, std::chrono::minutes(2)));
   return process;
 }
 
-void FeedClients::Watch(const feed::Source& source, const std::vector<std::string>& keys,
+void FeedClients::Watch(const client::RangeSource& source, const std::vector<std::string>& keys,
                         bool is_reference) {
   Watcher& watcher = *watchers_.emplace_back(
       std::make_unique<Watcher>(source, keys, is_reference, context_, env::Random(random_.Next())));
@@ -88,7 +76,7 @@ void FeedClients::Watch(const feed::Source& source, const std::vector<std::strin
 
 void FeedClients::Write() {
   client::RawClient& raw = raw_->raw();
-  client::Core& core = *feed::Source::Of(raw.core()).core;
+  client::Core& core = *client::RangeSource::Of(raw.core()).core;
   if (core.closing()) return;
   if (is_finishing_) return --writers_ == 0 ? ReadLast() : void();
   const std::string& key = raw_keys_[random_.Uniform(raw_keys_.size())];
@@ -120,7 +108,7 @@ void FeedClients::Write() {
 void FeedClients::ReadLast() {
   const Watcher::Changes before = watchers_.front()->FirstChanges();
   raw_->raw().ScanAsync({}, {}, [this, before](absl::StatusOr<client::RawClient::Pairs> pairs) {
-    client::Core& core = *feed::Source::Of(raw_->raw().core()).core;
+    client::Core& core = *client::RangeSource::Of(raw_->raw().core()).core;
     if (core.closing()) return;
     if (!pairs.ok()) return ReadLast();
     last_read_ = *std::move(pairs);
@@ -129,7 +117,7 @@ void FeedClients::ReadLast() {
 }
 
 void FeedClients::ConfirmLastRead(const Watcher::Changes& before, uint64_t read_at) {
-  client::Core& core = *feed::Source::Of(raw_->raw().core()).core;
+  client::Core& core = *client::RangeSource::Of(raw_->raw().core()).core;
   if (core.closing()) return;
   const Watcher& reference = *watchers_.front();
   if (reference.resolved() < read_at && !reference.has_lost_history()) {
@@ -153,7 +141,7 @@ std::string FeedClients::WhoIsBusy() const {
     if (!watchers_[i]->is_busy()) continue;
     return fmt::format("feed {} stays at {}", i, watchers_[i]->resolved());
   }
-  return backups_->is_busy() ? "a backup or restore does not end" : "";
+  return backups_->WhoIsBusy();
 }
 
 void FeedClients::Check() const {

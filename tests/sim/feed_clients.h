@@ -1,5 +1,5 @@
-// The clients of a simulation that follow and copy keys: watchers of the transactional workload, a
-// backup client, and a writer of raw keys with history with its own watchers.
+// The clients of a simulation that follow and copy keys: watchers of the transactional workload,
+// the backup clients, and a writer of raw keys with history with its own watchers.
 //
 // Not thread-safe.
 #ifndef FLOTILLA_TESTS_SIM_FEED_CLIENTS_H_
@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/sim/backup_client.h"
+#include "tests/sim/backup_clients.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/node/txn_process.h"
 #include "tests/sim/watcher.h"
@@ -24,6 +24,8 @@ class FeedClients {
   FeedClients(Cluster* cluster, testing::Tallies* tallies);
   ~FeedClients();
 
+  // REQUIRES: this is outside of all stages.
+  void Look() { backups_->Look(); }
   // They catch up with the present, and stop. REQUIRES: the cluster is healed.
   void Finish();
   // Empty: nobody.
@@ -40,8 +42,9 @@ class FeedClients {
     env::Instant ended;
   };
 
-  std::unique_ptr<TxnProcess> Connect(const std::string& host, std::optional<KeyspaceId> keyspace);
-  void Watch(const feed::Source& source, const std::vector<std::string>& keys, bool is_reference);
+  std::unique_ptr<TxnProcess> Connect(const std::string& host);
+  void Watch(const client::RangeSource& source, const std::vector<std::string>& keys,
+             bool is_reference);
   void Write();
   void ReadLast();
   void ConfirmLastRead(const Watcher::Changes& before, uint64_t read_at);
@@ -53,7 +56,7 @@ class FeedClients {
   std::vector<std::string> raw_keys_;
   // The first is the reference of the raw keys, and the second watches them too.
   std::vector<std::unique_ptr<Watcher>> watchers_;
-  std::optional<BackupClient> backups_;
+  std::optional<BackupClients> backups_;
   std::vector<Put> puts_;
   uint64_t values_ = 0;
   int writers_ = 0;
@@ -62,7 +65,6 @@ class FeedClients {
   // At this timestamp the keys had the values of `last_read_`.
   uint64_t last_read_at_ = 0;
   std::unique_ptr<TxnProcess> reader_;
-  std::unique_ptr<TxnProcess> restorer_;
   std::unique_ptr<ClientNode> raw_;
 };
 

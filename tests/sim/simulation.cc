@@ -91,6 +91,7 @@ void Simulation::RunFor(env::Duration time) {
     cluster_.world().RunFor(std::min(kLookInterval, end - cluster_.world().now()));
     cluster_.BuryTheDead();
     if (txn_clients_ != nullptr) txn_clients_->Look();
+    if (feed_clients_ != nullptr) feed_clients_->Look();
     if (cluster_.world().steps() > kMaxSteps) {
       cluster_.violations().Add(fmt::format("resources: more than {} steps", kMaxSteps));
       return;

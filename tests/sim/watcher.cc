@@ -123,7 +123,7 @@ class Watcher::Checker {
   bool has_gap_ = false;
 };
 
-Watcher::Watcher(feed::Source source, std::vector<std::string> keys, bool is_reference,
+Watcher::Watcher(client::RangeSource source, std::vector<std::string> keys, bool is_reference,
                  const testing::WorkloadContext& context, const env::Random& random)
     : source_(source),
       keys_(std::move(keys)),

@@ -27,7 +27,7 @@ class Watcher {
 
   // A reference reads one feed of all keys, by commit and with old values. `keys` are all that are
   // ever written. The client and what `context` names must outlive it.
-  Watcher(feed::Source source, std::vector<std::string> keys, bool is_reference,
+  Watcher(client::RangeSource source, std::vector<std::string> keys, bool is_reference,
           const testing::WorkloadContext& context, const env::Random& random);
 
   void Begin(Timestamp after);
@@ -52,7 +52,7 @@ class Watcher {
   feed::Options DrawOptions(Timestamp after);
   void Take();
 
-  const feed::Source source_;
+  const client::RangeSource source_;
   const std::vector<std::string> keys_;
   const bool is_reference_;
   const testing::WorkloadContext context_;

@@ -11,7 +11,7 @@ namespace {
 void TakePieces(const ExecutionPtr& execution, query::MapStream& stream,
                 client::RawClient::StatusCallback done) {
   stream.Next([execution, &stream, done = std::move(done)](
-                  const absl::StatusOr<query::MapStream::Piece>& piece) mutable {
+                  const absl::StatusOr<query::MapStream::Item>& piece) mutable {
     const absl::StatusOr<bool> needs_more = execution->Add(piece);
     if (!needs_more.value_or(false)) return std::move(done)(needs_more.status());
     TakePieces(execution, stream, std::move(done));
@@ -20,12 +20,12 @@ void TakePieces(const ExecutionPtr& execution, query::MapStream& stream,
 
 }  // namespace
 
-void MapAsync(const ExecutionPtr& execution, const query::Source& source,
+void MapAsync(const ExecutionPtr& execution, const client::RangeSource& source,
               client::RawClient::StatusCallback done) {
   TakePieces(execution, execution->BeginMap(source), std::move(done));
 }
 
-void ScanByQuery(const query::Source& source, const client::Range& range, uint64_t limit,
+void ScanByQuery(const client::RangeSource& source, const client::Range& range, uint64_t limit,
                  env::Random& random, client::RawClient::Callback<client::RawClient::Pairs> done) {
   client::Query query;
   query.range = range;

@@ -12,11 +12,11 @@ namespace flotilla::testing {
 using ExecutionPtr = std::shared_ptr<query::Execution>;
 
 // Runs the map phase, and calls back with its outcome.
-void MapAsync(const ExecutionPtr& execution, const query::Source& source,
+void MapAsync(const ExecutionPtr& execution, const client::RangeSource& source,
               client::RawClient::StatusCallback done);
 
 // Returns what a scan would, from tiny pieces on random replicas. `limit` 0: none.
-void ScanByQuery(const query::Source& source, const client::Range& range, uint64_t limit,
+void ScanByQuery(const client::RangeSource& source, const client::Range& range, uint64_t limit,
                  env::Random& random, client::RawClient::Callback<client::RawClient::Pairs> done);
 
 }  // namespace flotilla::testing

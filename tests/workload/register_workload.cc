@@ -197,7 +197,7 @@ void RegisterWorkload::Scan(const Caller& caller, const client::Range& range, Op
     std::move(done)();
   };
   if (!is_query) return caller.raw->ScanAsync(range, options, std::move(on_read));
-  ScanByQuery(query::Source::Of(caller.raw->core()), range, /*limit=*/0, *caller.random,
+  ScanByQuery(client::RangeSource::Of(caller.raw->core()), range, /*limit=*/0, *caller.random,
               std::move(on_read));
 }
 

@@ -208,8 +208,8 @@ class SnapshotWorkload::Script : public std::enable_shared_from_this<Script> {
       Next();
     });
     if (!is_query) return view().ScanAsync({range.start, range.end}, options, std::move(then));
-    ScanByQuery(query::Source::Of(view().handle()), {range.start, range.end}, range.limit, random_,
-                std::move(then));
+    ScanByQuery(client::RangeSource::Of(view().handle()), {range.start, range.end}, range.limit,
+                random_, std::move(then));
   }
 
   void Lock(const Keys& keys) {

@@ -49,6 +49,20 @@ backup::Notice NoticesOn(const Console& console) {
   };
 }
 
+backup::ThreadRuntime RuntimeOf(const CommandContext& context, size_t threads) {
+  return {&context.clock, static_cast<int>(threads), NoticesOn(context.console)};
+}
+
+absl::StatusOr<backup::Cluster> Connect(client::Session& session, backup::Runtime& runtime,
+                                        client::ApiVersion api_version) {
+  ASSIGN_OR_RETURN(client::KeySets* const key_sets, session.key_sets());
+  return backup::Cluster(&runtime, key_sets, api_version);
+}
+
+absl::StatusOr<backup::Cluster> Connect(CommandContext& context, backup::Runtime& runtime) {
+  return Connect(context.session, runtime, context.client_options.api_version);
+}
+
 void ArchiveCommand::Declare(CLI::App& app) {
   app.add_option("location", location_, "A directory, or s3://BUCKET/PREFIX")
       ->required()
@@ -66,8 +80,8 @@ void ArchiveCommand::DeclareKey(CLI::App& app, const std::string& help) {
   app.add_option("--key-file", key_file_, help)->check(NotEmpty())->type_name(kFileType);
 }
 
-void ArchiveCommand::DeclareConcurrency(CLI::App& app, int& threads) {
-  app.add_option("--concurrency", threads, "Number of parts of about 8 MiB handled at a time")
+void ArchiveCommand::DeclareConcurrency(CLI::App& app, size_t& concurrency) {
+  app.add_option("--concurrency", concurrency, "Number of parts of about 8 MiB handled at a time")
       ->check(CLI::Range(1, 256))
       ->capture_default_str();
 }

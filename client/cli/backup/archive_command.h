@@ -2,13 +2,14 @@
 #ifndef FLOTILLA_CLIENT_CLI_BACKUP_ARCHIVE_COMMAND_H_
 #define FLOTILLA_CLIENT_CLI_BACKUP_ARCHIVE_COMMAND_H_
 
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "client/backup/archive.h"
-#include "client/backup/cluster_feed.h"
+#include "client/backup/cluster.h"
+#include "client/backup/thread_runtime.h"
 #include "client/cli/command.h"
 #include "client/cli/terminal_lines.h"
 #include "common/env/posix_file_system.h"
@@ -27,15 +28,20 @@ absl::Status CheckLocation(const std::string& location);
 backup::Scope ScopeOf(const CommandContext& context);
 // Prints to standard error, but not the same text twice in a row.
 backup::Notice NoticesOn(const Console& console);
+backup::ThreadRuntime RuntimeOf(const CommandContext& context, size_t threads);
+// Reaches PD. `session` and `runtime` must outlive the result.
+absl::StatusOr<backup::Cluster> Connect(client::Session& session, backup::Runtime& runtime,
+                                        client::ApiVersion api_version);
+absl::StatusOr<backup::Cluster> Connect(CommandContext& context, backup::Runtime& runtime);
 
-// Calls `work(tick)`, with progress, until it ends or the user interrupts it.
-template <typename Work>
-auto WithProgressBar(CommandContext& context, const char* what, uint64_t total,
-                     const std::atomic<uint64_t>& rows, Work work) {
+// Runs `task`, with progress, until it ends or the user interrupts it.
+template <typename T>
+T WithProgressBar(CommandContext& context, backup::ThreadRuntime& runtime, const char* what,
+                  uint64_t total, const uint64_t& rows, client::Task<T> task) {
   const SignalRestorer restorer;
   context.processes.CatchInterrupts();
   ProgressBar bar(context.console, context.clock, what, total);
-  auto result = work([&] {
+  T result = runtime.Run(std::move(task), [&] {
     bar.Update(rows, rows);
     return context.processes.Pause({}) ? absl::CancelledError("interrupted") : absl::OkStatus();
   });
@@ -52,7 +58,7 @@ class ArchiveCommand : public ResultCommand {
   void DeclareId(CLI::App& app);
   void DeclareKey(CLI::App& app,
                   const std::string& help = "File with the key of an encrypted backup");
-  static void DeclareConcurrency(CLI::App& app, int& threads);
+  static void DeclareConcurrency(CLI::App& app, size_t& concurrency);
 
   std::string location_;
   std::string key_file_;

@@ -2,6 +2,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <utility>
@@ -78,7 +79,7 @@ class CreateBackupCommand final : public ArchiveCommand {
     app.add_flag("--resume", options_.resumes, "Continue the newest unfinished backup there")
         ->excludes(incremental);
     DeclareKey(app, "Encrypt with the key in this file, such as of `openssl rand -hex 32`");
-    DeclareConcurrency(app, options_.threads);
+    DeclareConcurrency(app, options_.concurrency);
     AddExamples(app, {"backup create /mnt/backups", "backup create s3://bucket/prod --incremental",
                       "backup create /mnt/shop --keyspace shop --key-file backup.key"});
   }
@@ -88,12 +89,12 @@ class CreateBackupCommand final : public ArchiveCommand {
       return Misuse("--resume continues with the keyspaces that the backup began with");
     }
     options_.scope = ScopeOf(context);
+    backup::ThreadRuntime runtime = RuntimeOf(context, options_.concurrency);
+    ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     backup::Progress progress;
     const absl::StatusOr<Manifest> manifest =
-        WithProgressBar(context, "saved", 0, progress.rows, [&](const backup::Tick& tick) {
-          return backup::CreateBackup({context.open_session, context.client_options}, archive,
-                                      options_, context.clock, progress, tick);
-        });
+        WithProgressBar(context, runtime, "saved", 0, progress.rows,
+                        backup::CreateBackup(cluster, archive, options_, progress));
     if (manifest.ok()) return Describe(*manifest);
     if (progress.backup_id.empty()) return manifest.status();
     return WithProgress(
@@ -183,15 +184,16 @@ class VerifyBackupCommand final : public ArchiveCommand {
   void DeclareMore(CLI::App& app) override {
     DeclareId(app);
     DeclareKey(app);
-    DeclareConcurrency(app, threads_);
+    DeclareConcurrency(app, concurrency_);
   }
 
   absl::StatusOr<Result> Use(CommandContext& context, const Archive& archive) override {
     ASSIGN_OR_RETURN(const Manifest manifest, archive.Read(id_));
-    std::atomic<uint64_t> rows{0};
-    RETURN_IF_ERROR(WithProgressBar(
-        context, "verified", manifest.summary.rows(), rows,
-        [&](const backup::Tick& tick) { return archive.Verify(manifest, threads_, rows, tick); }));
+    backup::ThreadRuntime runtime =
+        RuntimeOf(context, std::max<size_t>(concurrency_, backup::kSegmentsAtOnce));
+    uint64_t rows = 0;
+    RETURN_IF_ERROR(WithProgressBar(context, runtime, "verified", manifest.summary.rows(), rows,
+                                    archive.Verify(runtime, manifest, concurrency_, rows)));
     Result result{
         SummaryJson(manifest.summary),
         fmt::format("backup {} is intact: {}\n", manifest.summary.id(), Counted(rows, "key"))};
@@ -200,8 +202,9 @@ class VerifyBackupCommand final : public ArchiveCommand {
       if (!backup::CanContinue(log.last, manifest.summary)) continue;
       const uint64_t end = log.last.resolved();
       if (end < manifest.summary.finished()) continue;
-      RETURN_IF_ERROR(backup::VisitSegments(archive, log, manifest.summary.timestamp(), end,
-                                            [](backup::Segment&) { return absl::OkStatus(); }));
+      RETURN_IF_ERROR(runtime.Run(
+          backup::VisitSegments(runtime, archive, log, manifest.summary.timestamp(), end,
+                                [](backup::Segment&) { return absl::OkStatus(); })));
       result.json["logs"].push_back(
           {{"name", log.last.log()}, {"to", toolkit::TimestampText(end)}});
       result.text += fmt::format("{} is intact from there to {}\n", log.last.log(),
@@ -210,7 +213,7 @@ class VerifyBackupCommand final : public ArchiveCommand {
     return result;
   }
 
-  int threads_ = 8;
+  size_t concurrency_ = 8;
 };
 
 class DeleteBackupCommand final : public ArchiveCommand {

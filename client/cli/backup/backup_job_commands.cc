@@ -43,7 +43,7 @@ class BackupLogCommand final : public ArchiveCommand {
     };
     std::string name;
     StatusLine line(console);
-    const auto report = [&](const backup::v1::SegmentHeader& header) {
+    const backup::OnSegment report = [&](const backup::v1::SegmentHeader& header) {
       const std::string to = toolkit::TimestampText(header.resolved());
       const int64_t lag_ms =
           context.clock.WallMillis() - client::UnixTimeOf(header.resolved()).count();
@@ -60,9 +60,10 @@ class BackupLogCommand final : public ArchiveCommand {
       line.Show(
           fmt::format("the log reaches {}, {:.0f} s ago", to, static_cast<double>(lag_ms) / 1000));
     };
+    backup::ThreadRuntime runtime = RuntimeOf(context, backup::CreateOptions().concurrency);
+    ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     const absl::Status status =
-        backup::KeepLog({context.open_session, context.client_options}, archive, ScopeOf(context),
-                        context.clock, tick, NoticesOn(console), report);
+        runtime.Run(backup::KeepLog(cluster, archive, ScopeOf(context), report), tick);
     if (!is_interrupted) return status;
     if (name.empty()) return Result{};
     return Result{
@@ -124,9 +125,9 @@ class SetScheduleCommand final : public ArchiveCommand {
     schedule.set_token(fmt::format("{:016x}", env::Random::SystemSeed()));
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     // What every run would fail at fails now.
-    const backup::Cluster cluster{context.open_session, context.client_options};
-    ASSIGN_OR_RETURN(const bool has_keyspaces, backup::HasKeyspaces(cluster));
-    RETURN_IF_ERROR(backup::ListSets(*admin, scope, has_keyspaces).status());
+    backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/0);
+    ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
+    RETURN_IF_ERROR(runtime.Run(cluster.ListSets(scope)).status());
     RETURN_IF_ERROR(backup::MarkLocation(archive, schedule));
     RETURN_IF_ERROR(client::ChangeBackupJobs(admin->pd(), change));
     return Result{
@@ -201,14 +202,15 @@ class RunScheduleCommand final : public ResultCommand {
   absl::StatusOr<Result> RunOnce(CommandContext& context, const backup::v1::Schedule& schedule) {
     ASSIGN_OR_RETURN(const auto archive,
                      OpenArchive(context, &files_, schedule.location(), schedule.key_file()));
-    backup::Cluster cluster{context.open_session, context.client_options};
-    if (schedule.has_keyspace()) cluster.options = backup::OptionsFor(cluster, schedule.keyspace());
+    backup::ThreadRuntime runtime = RuntimeOf(context, backup::CreateOptions().concurrency);
+    const bool is_plain = schedule.has_keyspace() && schedule.keyspace().empty();
+    ASSIGN_OR_RETURN(backup::Cluster cluster,
+                     Connect(context.session, runtime,
+                             is_plain ? client::ApiVersion::kV1 : client::ApiVersion::kV2));
     backup::Progress progress;
-    ASSIGN_OR_RETURN(
-        const backup::Manifest manifest,
-        WithProgressBar(context, "saved", 0, progress.rows, [&](const backup::Tick& tick) {
-          return backup::RunSchedule(cluster, *archive, schedule, context.clock, progress, tick);
-        }));
+    ASSIGN_OR_RETURN(const backup::Manifest manifest,
+                     WithProgressBar(context, runtime, "saved", 0, progress.rows,
+                                     backup::RunSchedule(cluster, *archive, schedule, progress)));
     const backup::v1::Summary& summary = manifest.summary;
     return Result{
         {{"id", summary.id()}, {"keys", summary.rows()}},

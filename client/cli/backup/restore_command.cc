@@ -3,9 +3,11 @@
 
 #include <CLI/App.hpp>
 #include <algorithm>
+#include <atomic>
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <utility>
 
 #include "client/backup/replay.h"
 #include "client/cli/backup/archive_command.h"
@@ -39,7 +41,7 @@ class RestoreCommand final : public ArchiveCommand {
     app.add_flag("--yes", yes_, "With --replace: do not ask")->needs("--replace");
     app.add_flag("--cancel", cancels_, "End an interrupted restore that had the same arguments");
     DeclareKey(app);
-    DeclareConcurrency(app, options_.threads);
+    DeclareConcurrency(app, options_.concurrency);
     app.get_option("--cancel")->excludes("--concurrency");
     AddExamples(app,
                 {"restore s3://bucket/prod", "restore s3://bucket/prod --at '2027-01-05 14:03:20'",
@@ -59,23 +61,26 @@ class RestoreCommand final : public ArchiveCommand {
       if (!time.ok()) return Misuse("--at: " + std::string(time.status().message()));
       at = *time;
     }
-    ASSIGN_OR_RETURN(const backup::Original original, Choose(context, archive, at));
+    const size_t threads =
+        std::max<size_t>(options_.concurrency, at_.empty() ? 0 : backup::kSegmentsAtOnce);
+    backup::ThreadRuntime runtime = RuntimeOf(context, threads);
+    ASSIGN_OR_RETURN(const backup::Original original, Choose(context, runtime, archive, at));
     const backup::Manifest& manifest = original.manifest;
     const std::string& id = manifest.summary.id();
-    const backup::Cluster cluster{context.open_session, context.client_options};
+    ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     if (cancels_) {
-      ASSIGN_OR_RETURN(const bool is_empty, backup::CancelRestore(cluster, original, options_));
+      ASSIGN_OR_RETURN(const bool is_empty,
+                       runtime.Run(backup::CancelRestore(cluster, original, options_)));
       return Result{{{"id", id}, {"cancelled", true}, {"cleared", is_empty}},
                     fmt::format("cancelled the restore of backup {}; its ranges are {}\n", id,
                                 is_empty ? "empty" : "as they were")};
     }
     if (options_.replaces) RETURN_IF_ERROR(Confirm(context.console, yes_, Warning(manifest)));
     backup::Progress progress;
-    const absl::StatusOr<backup::Restored> restored = WithProgressBar(
-        context, "restored", options_.keyspace || !at_.empty() ? 0 : manifest.summary.rows(),
-        progress.rows, [&](const backup::Tick& tick) {
-          return backup::Restore(cluster, original, options_, context.clock, progress, tick);
-        });
+    const absl::StatusOr<backup::Restored> restored =
+        WithProgressBar(context, runtime, "restored",
+                        options_.keyspace || !at_.empty() ? 0 : manifest.summary.rows(),
+                        progress.rows, backup::Restore(cluster, original, options_, progress));
     if (restored.ok()) return Report(manifest, *restored, progress.rows);
     if (progress.backup_id.empty()) return restored.status();
     return WithProgress(
@@ -85,8 +90,8 @@ class RestoreCommand final : public ArchiveCommand {
                     id, at_.empty() ? "" : " with " + original.id));
   }
 
-  absl::StatusOr<backup::Original> Choose(CommandContext& context, const backup::Archive& archive,
-                                          uint64_t at) const {
+  absl::StatusOr<backup::Original> Choose(CommandContext& context, backup::ThreadRuntime& runtime,
+                                          const backup::Archive& archive, uint64_t at) const {
     // A running log is so far behind at most.
     constexpr int64_t kLogLagMs = 15'000;
     if (at_.empty()) {
@@ -103,11 +108,14 @@ class RestoreCommand final : public ArchiveCommand {
       context.processes.Pause(std::chrono::milliseconds(500));
     }
     StatusLine line(context.console);
-    uint64_t segments = 0;
-    return backup::Replay(archive, at, options_, [&] {
-      line.Show(fmt::format("read {} of the log", toolkit::Counted(++segments, "segment")));
-      return absl::OkStatus();
-    });
+    std::atomic<uint64_t> segments = 0;
+    return runtime.Run(
+        backup::Replay(runtime, archive, at, options_, segments),
+        [&, shown = uint64_t{0}]() mutable {
+          if (std::exchange(shown, segments) == segments) return absl::OkStatus();
+          line.Show(fmt::format("read {} of the log", toolkit::Counted(shown, "segment")));
+          return absl::OkStatus();
+        });
   }
 
   std::string Warning(const backup::Manifest& manifest) const {

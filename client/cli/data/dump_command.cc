@@ -155,21 +155,19 @@ class ChecksumCommand final : public ResultCommand {
             ->check(CLI::Range(1, 1024))
             ->capture_default_str();
     app.add_flag("--read", read_,
-                 "Read all pairs and compute the checksum locally instead of in the stores, as is "
-                 "always done for transactional keys");
+                 "Read all pairs and compute the checksum locally instead of in the stores");
     DeclareAtOption(app, at_);
     hint_.Declare(app);
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     if (at_ != 0 && !context.transactional) return Misuse(kAtNeedsTxn);
-    const bool reads = read_ || context.transactional;
-    if (!reads && !scans_option_->empty())
+    if (!read_ && !context.transactional && !scans_option_->empty())
       return Misuse("--concurrency needs --read or --transactional");
     ASSIGN_OR_RETURN(const client::Range range, range_.Read(context.console.form));
     ASSIGN_OR_RETURN(const KeyView view, KeyView::Open(context, {.at = at_}));
     ASSIGN_OR_RETURN(const client::RangeSums sums,
-                     reads ? view.ReadAndSum(range, scans_) : view.Sum(range));
+                     read_ ? view.ReadAndSum(range, scans_) : view.Sum(range, scans_));
     Json json = toolkit::SumsToJson(sums);
     view.ReportTimestamp(context.console, json);
     hint_.Report(context, {.heading = "not counted", .range = range}, json);

@@ -3,6 +3,7 @@
 
 #include <CLI/App.hpp>
 #include <algorithm>
+#include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
 
@@ -18,11 +19,18 @@
 #include "client/toolkit/time_text.h"
 #include "common/base/feed_name.h"
 #include "common/base/status_macros.h"
+#include "common/pdclient/waiter.h"
 
 namespace flotilla::cli {
 namespace {
 
 using feed::v1::Event;
+
+absl::StatusOr<uint64_t> PresentOf(client::Admin& admin) {
+  pdclient::Waiter<uint64_t> waiter;
+  admin.pd().GetTimestamps(1, waiter.callback());
+  return waiter.Wait();
+}
 
 // 0 for an empty text.
 absl::StatusOr<uint64_t> TimeArgument(const CommandContext& context, const std::string& text) {
@@ -71,13 +79,13 @@ class WatchCommand final : public ResultCommand {
     const absl::StatusOr<uint64_t> until = TimeArgument(context, until_);
     if (!after.ok()) return Misuse("--after: " + std::string(after.status().message()));
     if (!until.ok()) return Misuse("--until: " + std::string(until.status().message()));
-    feed::Source source;
+    client::RangeSource source;
     if (context.transactional) {
       ASSIGN_OR_RETURN(client::TxnClient* const client, context.session.transactions());
-      source = feed::Source::Of(client->engine());
+      source = client::RangeSource::Of(client->engine());
     } else {
       ASSIGN_OR_RETURN(client::RawClient* const client, context.session.raw());
-      source = feed::Source::Of(client->core());
+      source = client::RangeSource::Of(client->core());
     }
     options_.ranges = {{range.start, range.end}};
     options_.after = after_ == "now" ? 0 : *after;
@@ -85,7 +93,7 @@ class WatchCommand final : public ResultCommand {
     if (!until_.empty()) {
       // PD's time decides what has happened by now, whatever this machine's clock says.
       ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-      ASSIGN_OR_RETURN(const uint64_t now, backup::NewTimestamp(*admin));
+      ASSIGN_OR_RETURN(const uint64_t now, PresentOf(*admin));
       end_ = until_ == "now" ? now : *until;
       if (options_.after == 0 && name_.empty()) options_.after = now;
       if (end_ < options_.after) return Misuse("--until lies before --after, whose default is now");
@@ -160,7 +168,7 @@ class CreateFeedCommand final : public ResultCommand {
     if (found.ok()) return absl::AlreadyExistsError(fmt::format("feed {} exists already", name_));
     if (!absl::IsNotFound(found)) return found;
     if (*position == 0) {
-      ASSIGN_OR_RETURN(position, backup::NewTimestamp(*admin));
+      ASSIGN_OR_RETURN(position, PresentOf(*admin));
     }
     RETURN_IF_ERROR(feed::SavePosition(admin->gc(), name_, *position));
     return Result{{{"name", name_}, {"revision", std::to_string(*position)}},
@@ -220,18 +228,21 @@ class MirrorCommand final : public ResultCommand {
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
-    const backup::Cluster source{context.open_session, context.client_options};
-    backup::Cluster target = source;
-    target.options.pd_addresses = absl::StrSplit(to_, ',', absl::SkipEmpty());
-    if (!tls_.ca.empty()) target.options.tls.ca = tls_.ca;
-    if (!tls_.cert.empty()) target.options.tls.cert = tls_.cert;
-    if (!tls_.key.empty()) target.options.tls.key = tls_.key;
+    client::ClientOptions options = context.client_options;
+    options.pd_addresses = absl::StrSplit(to_, ',', absl::SkipEmpty());
+    if (!tls_.ca.empty()) options.tls.ca = tls_.ca;
+    if (!tls_.cert.empty()) options.tls.cert = tls_.cert;
+    if (!tls_.key.empty()) options.tls.key = tls_.key;
+    const std::unique_ptr<client::Session> session = context.open_session(options);
+    backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/0);
+    ASSIGN_OR_RETURN(backup::Cluster source, Connect(context, runtime));
+    ASSIGN_OR_RETURN(backup::Cluster target, Connect(*session, runtime, options.api_version));
+    const backup::Scope scope = ScopeOf(context);
     if (forgets_) {
-      RETURN_IF_ERROR(backup::ForgetMirror(source, target, ScopeOf(context)));
+      RETURN_IF_ERROR(runtime.Run(backup::ForgetMirror(source, target, scope)));
       return Result{{{"forgotten", true}}, "the mirror has ended\n"};
     }
-    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    ASSIGN_OR_RETURN(const uint64_t begun, backup::NewTimestamp(*admin));
+    ASSIGN_OR_RETURN(const uint64_t begun, runtime.Run(source.NewTimestamp()));
     const SignalRestorer restorer;
     context.processes.CatchInterrupts();
     backup::MirrorState last;
@@ -239,15 +250,13 @@ class MirrorCommand final : public ResultCommand {
     bool is_ended = false;
     {
       StatusLine line(context.console);
-      status = backup::RunMirror(
-          source, target, ScopeOf(context), context.clock, NoticesOn(context.console),
-          [&](const backup::MirrorState& state) {
-            Report(context, line, last = state);
-            is_ended = once_ && state.position >= begun;
-            if (!is_ended && !context.processes.Pause({})) return context.console.CheckOutput();
-            is_ended |= !once_;
-            return absl::CancelledError("interrupted; the same command continues the mirror");
-          });
+      status = runtime.Run(backup::RunMirror(source, target, scope, last), [&] {
+        if (last.has_begun) Report(context, line, last);
+        is_ended = once_ && last.position >= begun;
+        if (!is_ended && !context.processes.Pause({})) return context.console.CheckOutput();
+        is_ended |= !once_;
+        return absl::CancelledError("interrupted; the same command continues the mirror");
+      });
     }
     if (!is_ended) return status;
     return Result{StateJson(context, last), StateText(context, last) + "\n"};

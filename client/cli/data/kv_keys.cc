@@ -7,9 +7,11 @@
 #include <utility>
 
 #include "absl/strings/numbers.h"
+#include "client/sdk/range/range_calls.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
+#include "common/pdclient/waiter.h"
 
 namespace flotilla::cli {
 namespace {
@@ -98,16 +100,28 @@ absl::StatusOr<std::unique_ptr<toolkit::RangeReader>> KeyView::Read(
   return std::make_unique<toolkit::RangeReader>(data_sets_, std::move(parts), options);
 }
 
-absl::StatusOr<client::RangeSums> KeyView::Sum(const client::Range& range) const {
-  if (snapshot_) return ReadAndSum(range, toolkit::RangeReader::Options().scans);
-  return toolkit::SumRange(*data_sets_, *regions_, range);
+absl::StatusOr<client::RangeSums> KeyView::Sum(const client::Range& range, size_t scans) const {
+  if (!snapshot_) return toolkit::SumRange(*data_sets_, *regions_, range);
+  pdclient::Waiter<client::RangeSums> waiter;
+  client::SumSnapshot(source(), {range.start, range.end}, scans, waiter.callback());
+  absl::StatusOr<client::RangeSums> sums = waiter.Wait();
+  // With TLS, an older store takes an unknown method for one of administrators.
+  const bool is_unknown =
+      absl::IsUnimplemented(sums.status()) || absl::IsPermissionDenied(sums.status());
+  return is_unknown ? ReadAndSum(range, scans) : sums;
 }
 
 absl::StatusOr<client::RangeSums> KeyView::ReadAndSum(const client::Range& range,
                                                       size_t scans) const {
   ASSIGN_OR_RETURN(const std::unique_ptr<toolkit::RangeReader> reader,
                    Read(range, {.order = toolkit::RangeReader::Order::kAny, .scans = scans}));
-  return toolkit::SumByReading(*reader, *data_sets_);
+  return toolkit::SumByReading(*reader,
+                               [this](const client::TimedPair& pair) { return SumOf(pair); });
+}
+
+client::RangeSums KeyView::SumOf(const client::TimedPair& pair) const {
+  if (!snapshot_) return data_sets_->SumOf(pair.key, pair.value);
+  return client::SumOfPair(source().core->codec(), pair.key, pair.value);
 }
 
 void KeyView::AddTimestamp(Json& json) const {

@@ -11,7 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/cli/command.h"
-#include "client/query/map_stream.h"
+#include "client/sdk/range/range_source.h"
 #include "client/toolkit/range_reader.h"
 #include "flotilla/client/scan_iterator.h"
 #include "flotilla/client/txn_client.h"
@@ -46,8 +46,9 @@ class KeyView {
   static absl::StatusOr<KeyView> Open(const CommandContext& context, Options options);
 
   bool is_transactional() const { return snapshot_ != nullptr; }
-  query::Source query_source() const {
-    return snapshot_ ? query::Source::Of(snapshot_->handle()) : query::Source::Of(raw_->core());
+  client::RangeSource source() const {
+    return snapshot_ ? client::RangeSource::Of(snapshot_->handle())
+                     : client::RangeSource::Of(raw_->core());
   }
 
   absl::StatusOr<client::RawClient::Value> Get(const std::string& key) const;
@@ -58,13 +59,14 @@ class KeyView {
   absl::StatusOr<std::unique_ptr<toolkit::RangeReader>> Read(
       const client::Range& range, toolkit::RangeReader::Options options) const;
 
-  // By the stores if they can, which is never for transactional keys.
-  absl::StatusOr<client::RangeSums> Sum(const client::Range& range) const;
+  // The stores compute it, unless one of them is too old. `scans` is as for ReadAndSum, and bounds
+  // the regions of a snapshot that are summed at a time.
+  absl::StatusOr<client::RangeSums> Sum(const client::Range& range,
+                                        size_t scans = toolkit::RangeReader::Options().scans) const;
   // Reads `scans` regions at a time.
   absl::StatusOr<client::RangeSums> ReadAndSum(const client::Range& range, size_t scans) const;
-  client::RangeSums SumOf(const client::TimedPair& pair) const {
-    return data_sets_->SumOf(pair.key, pair.value);
-  }
+  // As the stores compute it.
+  client::RangeSums SumOf(const client::TimedPair& pair) const;
 
   // These do nothing for raw keys. The first adds the member "timestamp"; the second also prints it
   // on standard error, so that the output of equal data is equal.

@@ -117,7 +117,7 @@ class QueryCommand final : public Command {
     const Console& console = context.console;
     ASSIGN_OR_RETURN(const KeyView view, KeyView::Open(context, {.at = at_}));
     progress_.emplace(console, context.clock, "read", 0);
-    RETURN_IF_ERROR(execution.Map(view.query_source()));
+    RETURN_IF_ERROR(execution.Map(view.source()));
     const client::QuerySummary& summary = execution.summary();
     progress_->Finish(summary.keys);
     progress_.reset();

@@ -12,7 +12,21 @@
 #include <utility>
 
 #include "client/sdk/txn/services.h"
+#include "common/base/status_macros.h"
 #include "flotilla/client/task.h"
+
+// As in common/base/status_macros.h, for coroutines.
+#define CO_RETURN_IF_ERROR(...)                                              \
+  do {                                                                       \
+    if (absl::Status flotilla_status = (__VA_ARGS__); !flotilla_status.ok()) \
+      co_return flotilla_status;                                             \
+  } while (false)
+#define FLOTILLA_CO_ASSIGN_OR_RETURN(temporary, lhs, expression) \
+  auto temporary = (expression);                                 \
+  if (!temporary.ok()) co_return temporary.status();             \
+  lhs = *std::move(temporary)
+#define CO_ASSIGN_OR_RETURN(lhs, ...) \
+  FLOTILLA_CO_ASSIGN_OR_RETURN(FLOTILLA_CONCAT(flotilla_statusor_, __LINE__), lhs, (__VA_ARGS__))
 
 namespace flotilla::client::txn {
 

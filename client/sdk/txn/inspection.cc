@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/sdk/range/range_cursor.h"
 #include "client/sdk/txn/failure.h"
 #include "client/sdk/txn/lock_resolver.h"
 #include "client/sdk/txn/txn_op.h"
@@ -35,24 +36,16 @@ template <auto kMethod>
 class RangeWalk : public TxnOp<kMethod> {
  protected:
   RangeWalk(Services* services, KeyRange range, RetryBudget budget, Effect effect)
-      : TxnOp<kMethod>(services, budget, ReadFrom::kLeader, effect), range_(std::move(range)) {}
+      : TxnOp<kMethod>(services, budget, ReadFrom::kLeader, effect),
+        cursor_(std::move(range), {}) {}
 
-  void FitTo(const CachedRegion& region) override {
-    const KeyRange part = Intersection(range_, region.range());
-    this->request().set_start_key(part.start);
-    this->request().set_end_key(part.end);
-  }
-  // Returns true if the range is done.
-  bool ContinueAt(const std::string& start) {
-    range_.start = start;
-    return start.empty() || range_.IsEmpty();
-  }
+  void FitTo(const CachedRegion& region) override { cursor_.Fit(region, this->request()); }
+
+  RangeCursor cursor_;
 
  private:
-  Locator::Position position() const override { return {range_.start}; }
-  Locator::Reach reach() const override { return {Locator::kAllRegions, range_.end}; }
-
-  KeyRange range_;  // What is left.
+  Locator::Position position() const override { return cursor_.position(); }
+  Locator::Reach reach() const override { return cursor_.reach(); }
 };
 
 class LockScan final : public RangeWalk<&StoreConnection::KvScanLock> {
@@ -81,8 +74,10 @@ class LockScan final : public RangeWalk<&StoreConnection::KvScanLock> {
                         lock.min_commit_ts(), TtlOf(lock.lock_ttl()), lock.use_async_commit()});
     }
     if (locks_.size() >= limit_) return true;
-    const bool is_full = static_cast<uint32_t>(locks.size()) >= request().limit();
-    return ContinueAt(is_full ? locks.rbegin()->key() + '\0' : request().end_key());
+    if (static_cast<uint32_t>(locks.size()) >= request().limit()) {
+      cursor_.EndPageWith(locks.rbegin()->key());
+    }
+    return cursor_.Advance();
   }
 
   void Finish(absl::Status status) override {
@@ -103,7 +98,7 @@ class RangeDeletion final : public RangeWalk<&StoreConnection::KvDeleteRange> {
 
  private:
   absl::StatusOr<bool> Accept() override {
-    if (response().error().empty()) return ContinueAt(request().end_key());
+    if (response().error().empty()) return cursor_.Advance();
     return errors::Refusal("the store refused: ", response().error());
   }
 

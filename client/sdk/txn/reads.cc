@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/sdk/range/range_cursor.h"
 #include "client/sdk/txn/failure.h"
 #include "client/sdk/txn/obstacles.h"
 #include "client/sdk/txn/txn_op.h"
@@ -118,7 +119,7 @@ class RangeRead final : public TxnOp<&StoreConnection::KvScan> {
             Callback<RawClient::Pairs> callback)
       : TxnOp(view.services, view.budget, view.read_from),
         options_(options),
-        range_(std::move(range)),
+        cursor_(std::move(range), {options.reverse, options.limit > 0}),
         page_rows_(std::max<uint32_t>(core().options().scan_page_rows, 1)),
         overlay_(std::move(overlay)),
         callback_(std::move(callback)) {
@@ -128,22 +129,11 @@ class RangeRead final : public TxnOp<&StoreConnection::KvScan> {
   }
 
  private:
-  static constexpr size_t kRegionsAhead = 4;
-
-  Locator::Position position() const override {
-    if (options_.reverse) return {range_.end, /*before=*/true};
-    return {range_.start};
-  }
-  Locator::Reach reach() const override {
-    if (options_.reverse) return {};
-    return {options_.limit > 0 ? kRegionsAhead : Locator::kAllRegions, range_.end};
-  }
+  Locator::Position position() const override { return cursor_.position(); }
+  Locator::Reach reach() const override { return cursor_.reach(); }
 
   void FitTo(const CachedRegion& region) override {
-    page_ = Intersection(range_, region.range());
-    // A reverse scan's start is its exclusive upper bound.
-    request().set_start_key(options_.reverse ? page_.end : page_.start);
-    request().set_end_key(options_.reverse ? page_.start : page_.end);
+    cursor_.Fit(region, request());
     uint64_t rows = page_rows_;
     if (options_.limit > 0) {
       rows = std::min(rows, std::min(rows, options_.limit - rows_.size()) + deleted_rows_);
@@ -165,21 +155,10 @@ class RangeRead final : public TxnOp<&StoreConnection::KvScan> {
     BeginNextRequest();
     const auto& pairs = response().pairs();
     if (static_cast<uint32_t>(pairs.size()) >= request().limit()) {
-      // The page is complete only up to its last row.
-      if (options_.reverse) {
-        page_.start = pairs.rbegin()->key();
-      } else {
-        page_.end = pairs.rbegin()->key() + '\0';
-      }
+      cursor_.EndPageWith(pairs.rbegin()->key());
     }
     MergePage();
-    if (is_full()) return true;
-    if (options_.reverse) {
-      range_.end = page_.start;
-      return range_.end <= range_.start;
-    }
-    range_.start = page_.end;
-    return page_.end.empty() || range_.IsEmpty();
+    return is_full() || cursor_.Advance();
   }
 
   void MergePage() {
@@ -201,7 +180,7 @@ class RangeRead final : public TxnOp<&StoreConnection::KvScan> {
       if (value != nullptr) Append(key, options_.key_only ? std::string() : *value);
       return !is_full();
     };
-    if (overlay_) overlay_(page_, replace);
+    if (overlay_) overlay_(cursor_.page(), replace);
     while (next < pairs.size()) take();
   }
 
@@ -224,8 +203,7 @@ class RangeRead final : public TxnOp<&StoreConnection::KvScan> {
   }
 
   const ScanOptions options_;
-  KeyRange range_;  // What is still to be read.
-  KeyRange page_;   // What the latest request covers.
+  RangeCursor cursor_;
   uint32_t page_rows_;
   // The rows that the overlay has deleted so far. Pages grow by this many rows, so that a small
   // limit does not cause one request for each deleted row.

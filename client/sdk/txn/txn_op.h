@@ -38,6 +38,9 @@ class TxnOpBase : public RegionOp {
   TxnOpBase(Services* services, RetryBudget budget, ReadFrom read_from = ReadFrom::kLeader,
             Effect effect = Effect::kRead)
       : RegionOp(&services->core(), effect, budget), services_(services), read_from_(read_from) {}
+  // For requests that serve raw keys too. Those have no `services`, and meet no locks.
+  TxnOpBase(Core* core, Services* services, RetryBudget budget, Effect effect)
+      : RegionOp(core, effect, budget), services_(services), read_from_(ReadFrom::kLeader) {}
 
   Services& services() { return *services_; }
   // Resets the state of retries before a new request, such as a scan's next page.
@@ -53,10 +56,10 @@ class TxnOpBase : public RegionOp {
 
   absl::StatusOr<bool> Accept() override { return true; }
   std::string_view command_error() const override { return {}; }
+  Reaction ReactTo(const errorpb::Error& error) const override;
 
  private:
   PeerRoute ChooseTarget(const CachedRegion& region) override;
-  Reaction ReactTo(const errorpb::Error& error) const final;
 
   Services* const services_;
   const ReadFrom read_from_;

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "client/sdk/range/range_cursor.h"
 #include "client/sdk/txn/failure.h"
 #include "client/sdk/txn/lock_resolver.h"
 #include "client/sdk/txn/obstacles.h"
@@ -45,7 +46,7 @@ class RangeValidator final : public TxnOp<&StoreConnection::ReadChanges> {
                  RetryBudget budget, StatusCallback callback)
       : TxnOp(services, budget),
         txn_(txn),
-        rest_(std::move(range)),
+        cursor_(std::move(range), {.has_limit = true}),
         callback_(std::move(callback)) {
     request().set_transactional(true);
     request().set_after(txn.start_ts);
@@ -54,10 +55,10 @@ class RangeValidator final : public TxnOp<&StoreConnection::ReadChanges> {
   }
 
  private:
-  Locator::Position position() const override { return {rest_.start}; }
+  Locator::Position position() const override { return cursor_.position(); }
+  Locator::Reach reach() const override { return cursor_.reach(); }
   void FitTo(const CachedRegion& region) override {
-    request().mutable_range()->set_start_key(rest_.start);
-    request().mutable_range()->set_end_key(Intersection(rest_, region.range()).end);
+    cursor_.Fit(region, *request().mutable_range());
   }
   std::string_view command_error() const override { return response_.error(); }
 
@@ -66,9 +67,8 @@ class RangeValidator final : public TxnOp<&StoreConnection::ReadChanges> {
     if (!response().events().empty()) {
       return UnexpectedValue(services().codec(), txn_.start_ts, response().events(0).key());
     }
-    const std::string& resume = response().resume_key();
-    rest_.start = resume.empty() ? request().range().end_key() : resume + '\0';
-    return rest_.start.empty() || rest_.IsEmpty();
+    if (!response().resume_key().empty()) cursor_.EndPageWith(response().resume_key());
+    return cursor_.Advance();
   }
 
   void Finish(absl::Status status) override {
@@ -84,7 +84,7 @@ class RangeValidator final : public TxnOp<&StoreConnection::ReadChanges> {
   }
 
   const TxnIdentity& txn_;
-  KeyRange rest_;
+  RangeCursor cursor_;
   StatusCallback callback_;
 };
 

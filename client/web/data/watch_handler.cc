@@ -139,17 +139,18 @@ absl::Status WatchKeys(const Request& request) {
   const client::Range range = arguments.range.value_or(client::Range());
   const Keyspace& keyspace = call.keyspace();
   // A server has many feeds, so each reads less ahead than that of a command.
-  ASSIGN_OR_RETURN(std::shared_ptr<feed::Feed> feed,
-                   feed::Feed::Open(request.keys.space == Space::kRaw
-                                        ? feed::Source::Of(keyspace.raw->core())
-                                        : feed::Source::Of((*keyspace.transactions)->engine()),
-                                    {.ranges = {{range.start, range.end}},
-                                     .after = arguments.after,
-                                     .with_contents = arguments.contents,
-                                     .with_old_values = arguments.old_values,
-                                     .by_commit = arguments.by_commit,
-                                     .piece_bytes = 256 << 10,
-                                     .shared_bytes = request.feed_bytes}));
+  ASSIGN_OR_RETURN(
+      std::shared_ptr<feed::Feed> feed,
+      feed::Feed::Open(request.keys.space == Space::kRaw
+                           ? client::RangeSource::Of(keyspace.raw->core())
+                           : client::RangeSource::Of((*keyspace.transactions)->engine()),
+                       {.ranges = {{range.start, range.end}},
+                        .after = arguments.after,
+                        .with_contents = arguments.contents,
+                        .with_old_values = arguments.old_values,
+                        .by_commit = arguments.by_commit,
+                        .piece_bytes = 256 << 10,
+                        .shared_bytes = request.feed_bytes}));
   // The client may leave before a store has accepted the feed.
   request.call->WatchClient();
   request.call->WhenClosed([feed] { feed->Cancel(); });

@@ -178,8 +178,9 @@ class QueryService {
       ASSIGN_OR_RETURN(client::TxnClient* const client, call.keyspace().transactions);
       ASSIGN_OR_RETURN(snapshot, client->OpenSnapshot());
     }
-    RETURN_IF_ERROR(execution->Map(snapshot ? query::Source::Of(snapshot->handle())
-                                            : query::Source::Of(call.keyspace().raw->core())));
+    RETURN_IF_ERROR(execution->Map(snapshot
+                                       ? client::RangeSource::Of(snapshot->handle())
+                                       : client::RangeSource::Of(call.keyspace().raw->core())));
     Json rest = toolkit::SummaryToJson(execution->summary(), request.form);
     if (snapshot) rest["timestamp"] = std::to_string(snapshot->timestamp());
     return Respond(call, *execution, rest);

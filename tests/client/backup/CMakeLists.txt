@@ -1,4 +1,5 @@
-flotilla_test(client_backup_test DEPS flotilla::backup LABELS asan)
+flotilla_test(client_backup_test DEPS flotilla::backup LABELS asan tsan)
+flotilla_uses_coroutines(client_backup_test)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 foreach(part cluster jobs)

@@ -41,7 +41,9 @@ class ArchiveTest : public ::testing::Test {
     std::string bytes;
     for (const Row& row : all) AddRow(*part.mutable_sums(), row, 0);
     for (const Row& row : parent != nullptr ? changes : all) PutRow(bytes, row);
-    *part.add_files() = archive.WriteFile(manifest.summary.id(), Compress(bytes)).value();
+    *part.add_files() =
+        archive.WriteFile(manifest.summary.id(), env::Random::SystemSeed(), Compress(bytes))
+            .value();
     return manifest;
   }
   Manifest Store(const Archive& archive) {
@@ -53,8 +55,8 @@ class ArchiveTest : public ::testing::Test {
   static absl::Status Verify(const Archive& archive) {
     const absl::StatusOr<Manifest> manifest = archive.Read("");
     if (!manifest.ok()) return manifest.status();
-    std::atomic<uint64_t> rows{0};
-    return archive.Verify(*manifest, 1, rows, [] { return absl::OkStatus(); });
+    uint64_t rows = 0;
+    return RunInline([&](Runtime& runtime) { return archive.Verify(runtime, *manifest, 1, rows); });
   }
 
   const std::vector<Row> rows_ = {{"a", "1"}, {"b", "secret value", 5}, {"c", ""}};
@@ -129,7 +131,9 @@ TEST_F(ArchiveTest, FinishingRemovesLeftoversAndHappensOnce) {
   const Archive archive = Open();
   const Manifest manifest = Plan(archive, rows_);
   ASSERT_TRUE(archive.SaveUnfinished(manifest).ok());
-  ASSERT_TRUE(archive.WriteFile(manifest.summary.id(), Compress("abandoned")).ok());
+  ASSERT_TRUE(
+      archive.WriteFile(manifest.summary.id(), env::Random::SystemSeed(), Compress("abandoned"))
+          .ok());
   EXPECT_FALSE(archive.List().value().at(0).is_complete);
   ASSERT_TRUE(archive.Finish(manifest).ok());
   EXPECT_EQ(files_.size(), 2u);

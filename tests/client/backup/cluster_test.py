@@ -265,6 +265,20 @@ class BackupTest(BackupCase):
         self.cli("backup", "delete", self.bucket, self.cli("backup", "list", self.bucket)["backups"][0]["id"], "--yes")
         self.cli("backup", "create", self.bucket, *keys)
 
+    def test_a_backup_does_not_continue_with_another_keyspace_of_the_same_name(self):
+        keys = self.keyspace()
+        self.interrupt("PUT", signal.SIGKILL, "backup", "create", self.bucket, *keys)
+        self.cli("keyspace", "delete", self.name, "--yes", "--no-wait")
+        self.cli("keyspace", "create", self.name)
+        self.assertIn("another one has its name", self.cli("backup", "create", self.bucket, "--resume", code=NOT_FOUND))
+        self.cli("backup", "delete", self.bucket, self.cli("backup", "list", self.bucket)["backups"][0]["id"], "--yes")
+
+    def test_the_stores_sum_transactional_keys_as_the_client_does(self):
+        for keys in ["--transactional"], ["--api-version", 1, "--transactional"]:
+            by_stores, read = (self.cli(*keys, "kv", "checksum", "--prefix", "k/", "--no-hints", *how) for how in ([], ["--read"]))
+            self.assertEqual([by_stores[name] for name in ("keys", "bytes", "checksum", "crc64_xor")],
+                             [ROWS, read["bytes"], read["checksum"], read["crc64_xor"]])
+
     def test_plain_keys_of_api_v1_go_into_a_keyspace_or_a_cluster_with_small_entries(self):
         plain = self.enterContext(BackupCluster(flags=["--api-version", 1, "--store-flag=--raft.max-entry=64KiB"]))
         v1 = ["--api-version", 1]

@@ -250,6 +250,19 @@ class JobsTest(unittest.TestCase):
         self.assertEqual(sum(name.startswith("mirror-") for name in site.feeds()), 0)
         site.cli(*mirror, "--forget", code=NOT_FOUND)
 
+    def test_the_threads_of_a_log_do_not_grow_with_its_keyspaces(self):
+        site = self.enterContext(Site())
+        log = Job(site, self.addCleanup, "backup", "log", site.directory / "many")
+
+        def threads():
+            log.reach(site.now())
+            return len(list(pathlib.Path(f"/proc/{log.process.pid}/task").iterdir()))
+        before = threads()
+        for number in range(20):
+            site.cli("keyspace", "create", f"team{number}", "--history")
+        # The library gRPC starts and ends a few threads by itself.
+        self.assertLess(threads(), before + 10)
+
     def test_a_log_of_format_1_is_restored(self):
         words = ["restore", HERE / "format1_log", "--key-file", HERE / "format1/key", "--keyspace", "shop"]
         last = {"b": "logged"}

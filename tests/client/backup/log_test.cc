@@ -123,14 +123,19 @@ class LogTest : public ::testing::Test {
         AddRow(*part.mutable_sums(), {key, value}, 0);
       }
       if (bytes.empty()) continue;
-      *part.add_files() = archive_->WriteFile(manifest.summary.id(), Compress(bytes)).value();
+      *part.add_files() =
+          archive_->WriteFile(manifest.summary.id(), env::Random::SystemSeed(), Compress(bytes))
+              .value();
     }
     EXPECT_EQ(archive_->Finish(manifest), absl::OkStatus());
     return manifest.summary.id();
   }
 
   absl::StatusOr<Original> Plan(uint64_t timestamp) const {
-    return Replay(*archive_, timestamp, options_, [] { return absl::OkStatus(); });
+    std::atomic<uint64_t> segments = 0;
+    return RunInline([&](Runtime& runtime) {
+      return Replay(runtime, *archive_, timestamp, options_, segments);
+    });
   }
   // As a restore reads them.
   absl::StatusOr<Keys> KeysAt(uint64_t timestamp) const {

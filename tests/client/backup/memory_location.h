@@ -1,4 +1,4 @@
-// A location in a map, whose deletions fail after a given number.
+// A location in a map, whose deletions fail after a given number, and a runtime to read it on.
 #ifndef FLOTILLA_TESTS_CLIENT_BACKUP_MEMORY_LOCATION_H_
 #define FLOTILLA_TESTS_CLIENT_BACKUP_MEMORY_LOCATION_H_
 
@@ -8,12 +8,21 @@
 #include <vector>
 
 #include "client/backup/location.h"
+#include "client/backup/thread_runtime.h"
 
 namespace flotilla::backup {
 
 using Files = std::map<std::string, std::string>;
 
-// Not thread-safe, but Verify only reads.
+// Runs the task that `make(runtime)` returns, all on this thread.
+template <typename Make>
+auto RunInline(Make make) {
+  const env::SystemClock clock;
+  ThreadRuntime runtime(&clock, /*threads=*/0);
+  return runtime.Run(make(runtime));
+}
+
+// Not thread-safe.
 class MemoryLocation final : public Location {
  public:
   MemoryLocation(Files* files, int* deletions_left) : files_(*files), left_(*deletions_left) {}

@@ -27,6 +27,8 @@ FakeSession::FakeSession(client::testing::FakeCluster* cluster,
       jitter_(env::Random(2)),
       locator_(cluster->codec(), &cache_, &pd_, &connector_, &metrics_),
       core_({&clock_, &executor_, &locator_, &jitter_, &metrics_, 42}, options),
+      key_sets_({&clock_, &executor_, &pd_, &connector_, &metrics_, &registry_}, options,
+                env::Random(3)),
       raw_(&core_, &connector_, &registry_),
       admin_(&pd_),
       regions_(&core_, &pd_) {

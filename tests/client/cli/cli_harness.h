@@ -16,6 +16,7 @@
 #include "client/cli/cli.h"
 #include "client/sdk/admin.h"
 #include "client/sdk/executor.h"
+#include "client/sdk/key_sets.h"
 #include "client/sdk/raw_client_impl.h"
 #include "common/env/thread_scheduler.h"
 #include "tests/client/fake/fake_cluster.h"
@@ -111,6 +112,7 @@ class FakeSession final : public Session {
     }
     return &admin_;
   }
+  absl::StatusOr<client::KeySets*> key_sets() override { return &key_sets_; }
   absl::StatusOr<client::RawClient*> raw() override;
   absl::StatusOr<client::TxnClient*> transactions() override {
     if (transactions_ == nullptr) return absl::UnavailableError("this test has no transactions");
@@ -139,6 +141,7 @@ class FakeSession final : public Session {
   client::BackoffJitter jitter_;
   client::Locator locator_;
   client::Core core_;
+  client::KeySets key_sets_;
   client::RawClientImpl raw_;
   client::Admin admin_;
   client::RegionAdmin regions_;

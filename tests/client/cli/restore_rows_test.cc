@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "client/backup/cluster_keys.h"
+#include "client/backup/thread_runtime.h"
 #include "tests/client/cli/cli_harness.h"
 #include "tests/client/fake/oversized_write.h"
 
@@ -10,21 +11,21 @@ namespace {
 
 TEST(RestoreRowsTest, AnOversizedWriteIsDividedWhereverItIsRefused) {
   testing::CliHarness cli(client::KeyCodec::V1());
-  const client::SessionFactory open = [&cli](const client::ClientOptions& options) {
-    return std::make_unique<testing::FakeSession>(&cli.cluster(), options, &cli.probe(), nullptr);
-  };
-  const auto keys =
-      backup::ClusterKeys::Open({open, {}}, "", /*is_transactional=*/false, 0).value();
+  testing::FakeSession session(&cli.cluster(), {}, &cli.probe(), nullptr);
+  const env::SystemClock clock;
+  backup::ThreadRuntime runtime(&clock, /*threads=*/0);
+  const backup::ClusterKeys keys(
+      &runtime, (*session.key_sets())->Open(client::KeyCodec::V1(), /*is_transactional=*/false));
   const std::string value(100'000, 'v');
   const std::vector<backup::Row> rows = {{"a", value}, {"b", value}};
   for (const client::testing::Script& refusal : client::testing::OversizedWrites()) {
     cli.cluster().ClearRequests();
     cli.cluster().AddScript(0, refusal);
-    EXPECT_EQ(keys->Import(rows, {}), absl::OkStatus());
+    EXPECT_EQ(runtime.Run(keys.Import(rows, {})), absl::OkStatus());
     EXPECT_EQ(cli.cluster().requests().size(), 3u) << "both rows, then each alone";
     // A single row cannot be divided.
     cli.cluster().AddScript(0, refusal);
-    EXPECT_TRUE(absl::IsInvalidArgument(keys->Import(std::span(rows).first(1), {})));
+    EXPECT_TRUE(absl::IsInvalidArgument(runtime.Run(keys.Import(std::span(rows).first(1), {}))));
   }
 }
 

@@ -61,7 +61,7 @@ class ExecutionTest : public ::testing::Test {
       }
       v1::MapResponse response;
       CHECK_OK(mapper_.Run(execution.plan().map, piece, response));
-      needs_more = execution.Add(MapStream::Piece(std::move(response))).value();
+      needs_more = execution.Add(MapStream::Item({{}, std::move(response)})).value();
     }
     summary_ = execution.summary();
     std::string text;

@@ -15,7 +15,7 @@ void WatchCommitRecords(engine::MemoryKvEngine& engine, testing::SnapshotHistory
         constexpr size_t kKeyspacePrefixBytes = 4;
         // The other keyspaces have restored rows and the history of raw keys.
         if (cf != engine::ColumnFamily::kWrite || engine_key.starts_with('r') ||
-            engine_key.starts_with(std::string_view("x\0\0\7", 4))) {
+            engine_key.starts_with(std::string_view("x\0\0\1", 4))) {
           return;
         }
         const auto record = store::txn::ParseRecord(engine_key, bytes);

@@ -108,7 +108,7 @@ class FeedTest : public TxnClusterTest {
     process_->UseKeyspace(KeyspaceId(1));
     ASSERT_TRUE(RunUntil([&] { return is_connected; }));
     options.progress_interval = std::chrono::milliseconds(500);
-    feed_ = feed::Feed::Open(feed::Source::Of(process_->txn().engine()), options).value();
+    feed_ = feed::Feed::Open(client::RangeSource::Of(process_->txn().engine()), options).value();
   }
   void TakeBatch() {
     const std::optional<feed::Batch> batch = feed_->Take().value();
@@ -340,7 +340,7 @@ TEST_F(FeedTest, OldValuesCountAgainstTheSizeOfAWriteWithHistory) {
 }
 
 TEST_F(FeedTest, RawKeysWithoutHistoryHaveNoFeed) {
-  const auto feed = feed::Feed::Open(feed::Source::Of(RawClient(1).core()), {});
+  const auto feed = feed::Feed::Open(client::RangeSource::Of(RawClient(1).core()), {});
   EXPECT_THAT(std::string(feed.status().message()), ::testing::HasSubstr("--history"));
 }
 
@@ -356,7 +356,7 @@ TEST_F(RawHistoryTest, ABatchHasOneTimestampAndGcRemovesOnlyItsHistory) {
   client::RawClient& raw = RawClient(kHistoryBit + 1);
   const Timestamp before = Now();
   raw.BatchPutAsync({{"a", "1"}, {"b", "2"}}, {}, [](const absl::Status& put) { CHECK_OK(put); });
-  feed_ = feed::Feed::Open(feed::Source::Of(raw.core()), {.after = before}).value();
+  feed_ = feed::Feed::Open(client::RangeSource::Of(raw.core()), {.after = before}).value();
   RunFor(std::chrono::seconds(1));
   TakeBatch();
   ASSERT_THAT(TextsOf(events_, 0), ElementsAre("PUT a 1", "PUT b 2"));

@@ -39,7 +39,7 @@ class QueryTest : public TxnClusterTest {
   void Start(uint32_t piece_keys) {
     execution_ = query::Execution::Open(query_, {.piece_keys = piece_keys}).value();
     status_.reset();
-    testing::MapAsync(execution_, query::Source::Of(raw().core()),
+    testing::MapAsync(execution_, client::RangeSource::Of(raw().core()),
                       [this](absl::Status status) { status_ = std::move(status); });
   }
   void RunUntilRead(uint64_t keys) {
@@ -115,10 +115,20 @@ TEST_F(QueryTest, AFollowerThatLagsDoesNotMissAnAcknowledgedWrite) {
   EXPECT_EQ(Finish(), "201 20000");
 }
 
+std::shared_ptr<query::MapStream> StreamOfSingleKeys(client::RawClient& raw, size_t concurrency) {
+  const client::RangeSource source = client::RangeSource::Of(raw.core());
+  query::v1::MapRequest request;
+  request.set_sql("SELECT 1");
+  return std::make_shared<query::MapStream>(
+      source, source.core->codec().ToRequestRanges({}), request,
+      client::StreamOptions{.concurrency = concurrency,
+                            .read_from = client::ReadFrom::kFollower,
+                            .is_costly = true,
+                            .piece_keys = 1});
+}
+
 TEST_F(QueryTest, AfterACancelTheStoresGetNoMoreWork) {
-  auto stream = std::make_shared<query::MapStream>(
-      query::Source::Of(raw().core()),
-      query::MapStream::Options{.range = {}, .sql = "SELECT 1", .piece_keys = 1});
+  auto stream = StreamOfSingleKeys(raw(), /*concurrency=*/0);
   bool has_piece = false;
   stream->Next([&](const auto& piece) { has_piece = piece.ok(); });
   ASSERT_TRUE(RunUntil([&] { return has_piece; }));
@@ -131,17 +141,13 @@ TEST_F(QueryTest, AfterACancelTheStoresGetNoMoreWork) {
 
 TEST_F(QueryTest, AStreamThatIsNotReadHoldsAFewPieces) {
   for (int number = 10; number < kKeys; number += 10) Split(RawKey(number));
-  auto stream = std::make_shared<query::MapStream>(
-      query::Source::Of(raw().core()),
-      query::MapStream::Options{.range = {}, .sql = "SELECT 1", .piece_keys = 1});
+  auto stream = StreamOfSingleKeys(raw(), /*concurrency=*/0);
   stream->Next([](const auto&) {});
   RunFor(std::chrono::seconds(5));
   EXPECT_GT(KeysRead(), 2);
   EXPECT_LE(KeysRead(), 7);
   const int before = KeysRead();
-  stream = std::make_shared<query::MapStream>(
-      query::Source::Of(raw().core()),
-      query::MapStream::Options{.range = {}, .sql = "SELECT 1", .concurrency = 1, .piece_keys = 1});
+  stream = StreamOfSingleKeys(raw(), /*concurrency=*/1);
   stream->Next([](const auto&) {});
   RunFor(std::chrono::seconds(5));
   EXPECT_EQ(KeysRead() - before, 2);

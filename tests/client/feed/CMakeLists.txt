@@ -1,0 +1,1 @@
+flotilla_test(client_feed_test DEPS flotilla::feed)
