@@ -188,7 +188,14 @@ absl::StatusOr<std::vector<Listed>> Archive::List() const {
     absl::StatusOr<Manifest> manifest = Load(id, kManifestFile, /*needs_contents=*/false);
     const bool is_complete = !absl::IsNotFound(manifest.status());
     if (!is_complete) manifest = Load(id, kUnfinishedFile, /*needs_contents=*/false);
-    if (absl::IsUnavailable(manifest.status())) return manifest.status();
+    if (absl::IsUnavailable(manifest.status()) || absl::IsCancelled(manifest.status())) {
+      return manifest.status();
+    }
+    if (absl::IsNotFound(manifest.status())) {
+      // A versioned bucket may go on listing a folder whose files are all deleted.
+      ASSIGN_OR_RETURN(const Location::Sizes files, location_->FilesIn(id));
+      if (files.empty()) continue;
+    }
     backups.push_back({id, is_complete,
                        manifest.status().ok() ? absl::StatusOr<v1::Summary>(manifest->summary)
                                               : manifest.status()});

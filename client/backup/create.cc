@@ -16,7 +16,8 @@ namespace {
 
 // For so long after its last progress, an interrupted backup can be resumed.
 constexpr std::chrono::seconds kBarrierTtl = std::chrono::hours(1);
-constexpr env::Duration kSaveInterval = std::chrono::seconds(1);
+constexpr env::Duration kShortestSavePause = std::chrono::seconds(1);
+constexpr env::Duration kLongestSavePause = std::chrono::minutes(10);
 // A part with more files would make restores slow, so it is stored anew.
 constexpr int kMaxFilesOfPart = 16;
 
@@ -225,7 +226,8 @@ class Creator {
   }
 
   StatusTask Save() {
-    // A large manifest is saved less often, so that saving takes a twentieth of the time.
+    // A large manifest is saved less often, so that saving takes a twentieth of the time. So is
+    // that of a long backup, because a versioned bucket keeps every copy.
     constexpr int kPausePerSave = 20;
     next_save_ = env::Instant::max();
     const env::Instant begin = runtime_.clock().Now();
@@ -235,7 +237,9 @@ class Creator {
     const env::Instant end = runtime_.clock().Now();
     // The barrier lasts for an hour, and stores refuse a timestamp that GC has passed.
     (co_await HoldBackGc()).IgnoreError();
-    next_save_ = end + std::max(kSaveInterval, kPausePerSave * (end - begin));
+    const env::Duration pause =
+        std::max(kPausePerSave * (end - begin), (end - began_) / kPausePerSave);
+    next_save_ = end + std::clamp(pause, kShortestSavePause, kLongestSavePause);
     co_return absl::OkStatus();
   }
 
@@ -309,6 +313,7 @@ class Creator {
   Manifest parent_;
   // The sets of the parent, by their names.
   std::map<std::string, const v1::KeySet*> older_sets_;
+  const env::Instant began_ = runtime_.clock().Now();
   env::Instant next_save_;
   // Its parts are in any order.
   v1::Contents contents_;

@@ -36,15 +36,20 @@ class Location {
   virtual absl::StatusOr<std::vector<std::string>> Folders() = 0;
   // Empty if there is no such folder.
   virtual absl::StatusOr<Sizes> FilesIn(const std::string& folder) = 0;
+  // The user wants the command to end. From now on no call waits for more than a few seconds.
+  virtual void Interrupt() {}
 };
 
 // `files` must outlive it.
 std::unique_ptr<Location> OpenDirectory(env::FileSystem* files, std::string root);
 
 using GetVariable = std::function<std::optional<std::string>(const std::string&)>;
-// `url` is s3://BUCKET/PREFIX. Credentials, region and endpoint come from the variables of AWS's
-// tools, and from nowhere else.
-absl::StatusOr<std::unique_ptr<Location>> OpenS3(std::string_view url, const GetVariable& variable);
+// `url` is s3://BUCKET/PREFIX. Credentials, region and endpoint come from the variables and files
+// of AWS's tools, and never from an instance's metadata. `on_delay` is called on any thread when a
+// request has been failing for a while. `files` must outlive the result.
+absl::StatusOr<std::unique_ptr<Location>> OpenS3(std::string_view url, env::FileSystem* files,
+                                                 const GetVariable& variable,
+                                                 std::function<void(const std::string&)> on_delay);
 
 }  // namespace flotilla::backup
 

@@ -40,6 +40,7 @@ std::unique_ptr<FuzzTarget> MakeSqlTarget();
 std::unique_ptr<FuzzTarget> MakeQueryTarget();
 std::unique_ptr<FuzzTarget> MakeBackupRowsTarget();
 std::unique_ptr<FuzzTarget> MakeLogSegmentTarget();
+std::unique_ptr<FuzzTarget> MakeAwsProfileTarget();
 std::unique_ptr<FuzzTarget> MakeTidbJsonTarget();
 std::unique_ptr<FuzzTarget> MakeTidbFunctionTarget();
 std::unique_ptr<FuzzTarget> MakeTidbPlanTarget();
@@ -72,6 +73,7 @@ inline constexpr NamedTarget kTargets[] = {
     {"query", MakeQueryTarget},
     {"backup_rows", MakeBackupRowsTarget},
     {"log_segment", MakeLogSegmentTarget},
+    {"aws_profile", MakeAwsProfileTarget},
     {"tidb_json", MakeTidbJsonTarget},
     {"tidb_function", MakeTidbFunctionTarget},
     {"tidb_plan", MakeTidbPlanTarget},

@@ -1,6 +1,7 @@
 #include "client/cli/backup/archive_command.h"
 
 #include <CLI/App.hpp>
+#include <cstdio>
 #include <optional>
 #include <utility>
 
@@ -28,7 +29,11 @@ absl::StatusOr<std::unique_ptr<backup::Archive>> OpenArchive(const CommandContex
   }
   std::unique_ptr<backup::Location> opened;
   if (location.starts_with("s3://")) {
-    ASSIGN_OR_RETURN(opened, backup::OpenS3(location, context.get_variable));
+    // It is called on any thread, which the console's streams do not allow.
+    const auto on_delay = [](const std::string& text) {
+      std::fputs(("flotilla: " + text + '\n').c_str(), stderr);
+    };
+    ASSIGN_OR_RETURN(opened, backup::OpenS3(location, files, context.get_variable, on_delay));
   } else {
     opened = backup::OpenDirectory(files, location);
   }

@@ -36,14 +36,17 @@ absl::StatusOr<backup::Cluster> Connect(CommandContext& context, backup::Runtime
 
 // Runs `task`, with progress, until it ends or the user interrupts it.
 template <typename T>
-T WithProgressBar(CommandContext& context, backup::ThreadRuntime& runtime, const char* what,
-                  uint64_t total, const uint64_t& rows, client::Task<T> task) {
+T WithProgressBar(CommandContext& context, backup::ThreadRuntime& runtime,
+                  const backup::Archive& archive, const char* what, uint64_t total,
+                  const uint64_t& rows, client::Task<T> task) {
   const SignalRestorer restorer;
   context.processes.CatchInterrupts();
   ProgressBar bar(context.console, context.clock, what, total);
   T result = runtime.Run(std::move(task), [&] {
     bar.Update(rows, rows);
-    return context.processes.Pause({}) ? absl::CancelledError("interrupted") : absl::OkStatus();
+    if (!context.processes.Pause({})) return absl::OkStatus();
+    archive.location().Interrupt();
+    return absl::CancelledError("interrupted");
   });
   if (result.ok()) bar.Finish(rows);
   return result;

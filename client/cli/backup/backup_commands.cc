@@ -93,7 +93,7 @@ class CreateBackupCommand final : public ArchiveCommand {
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     backup::Progress progress;
     const absl::StatusOr<Manifest> manifest =
-        WithProgressBar(context, runtime, "saved", 0, progress.rows,
+        WithProgressBar(context, runtime, archive, "saved", 0, progress.rows,
                         backup::CreateBackup(cluster, archive, options_, progress));
     if (manifest.ok()) return Describe(*manifest);
     if (progress.backup_id.empty()) return manifest.status();
@@ -192,8 +192,8 @@ class VerifyBackupCommand final : public ArchiveCommand {
     backup::ThreadRuntime runtime =
         RuntimeOf(context, std::max<size_t>(concurrency_, backup::kSegmentsAtOnce));
     uint64_t rows = 0;
-    RETURN_IF_ERROR(WithProgressBar(context, runtime, "verified", manifest.summary.rows(), rows,
-                                    archive.Verify(runtime, manifest, concurrency_, rows)));
+    RETURN_IF_ERROR(WithProgressBar(context, runtime, archive, "verified", manifest.summary.rows(),
+                                    rows, archive.Verify(runtime, manifest, concurrency_, rows)));
     Result result{
         SummaryJson(manifest.summary),
         fmt::format("backup {} is intact: {}\n", manifest.summary.id(), Counted(rows, "key"))};

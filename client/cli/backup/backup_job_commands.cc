@@ -39,6 +39,7 @@ class BackupLogCommand final : public ArchiveCommand {
     bool is_interrupted = false;
     const auto tick = [&] {
       is_interrupted = context.processes.Pause({});
+      if (is_interrupted) archive.location().Interrupt();
       return is_interrupted ? absl::CancelledError("interrupted") : console.CheckOutput();
     };
     std::string name;
@@ -209,7 +210,7 @@ class RunScheduleCommand final : public ResultCommand {
                              is_plain ? client::ApiVersion::kV1 : client::ApiVersion::kV2));
     backup::Progress progress;
     ASSIGN_OR_RETURN(const backup::Manifest manifest,
-                     WithProgressBar(context, runtime, "saved", 0, progress.rows,
+                     WithProgressBar(context, runtime, *archive, "saved", 0, progress.rows,
                                      backup::RunSchedule(cluster, *archive, schedule, progress)));
     const backup::v1::Summary& summary = manifest.summary;
     return Result{

@@ -78,7 +78,7 @@ class RestoreCommand final : public ArchiveCommand {
     if (options_.replaces) RETURN_IF_ERROR(Confirm(context.console, yes_, Warning(manifest)));
     backup::Progress progress;
     const absl::StatusOr<backup::Restored> restored =
-        WithProgressBar(context, runtime, "restored",
+        WithProgressBar(context, runtime, archive, "restored",
                         options_.keyspace || !at_.empty() ? 0 : manifest.summary.rows(),
                         progress.rows, backup::Restore(cluster, original, options_, progress));
     if (restored.ok()) return Report(manifest, *restored, progress.rows);

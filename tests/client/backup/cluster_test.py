@@ -217,7 +217,8 @@ class BackupTest(BackupCase):
         self.assertIn("check AWS_ACCESS_KEY_ID", self.cli("backup", "create", self.bucket, AWS_SECRET_ACCESS_KEY="x", code=1))
         self.assertIn("no complete backup", self.cli("restore", self.bucket, AWS_SESSION_TOKEN="to/ken+=", code=NOT_FOUND))
         self.assertIn("status 403", self.cli("restore", self.bucket, AWS_SESSION_TOKEN="expired", code=1))
-        self.assertIn("needs the variables", self.cli("backup", "list", self.bucket, AWS_ACCESS_KEY_ID="", code=1))
+        self.assertIn("needs the variables", self.cli("backup", "list", self.bucket, AWS_ACCESS_KEY_ID="", HOME=str(self.folder),
+                                                       code=1))
         self.assertIn(str(self.rows), self.cli("backup", "create", self.rows, code=1))
         self.assertEqual(self.barriers(), [])
         made = self.cli("backup", "create", self.folder, "--keyspace", "carts")

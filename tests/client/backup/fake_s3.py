@@ -1,4 +1,5 @@
 """One bucket of S3 on loopback, as Amazon's reference describes it. It checks signatures, and fails on request."""
+import base64
 import hashlib
 import hmac
 import http.server
@@ -22,7 +23,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         pass
 
     def is_signed(self, path, query, body):
-        scope, names, signature = re.fullmatch(r"AWS4-HMAC-SHA256 Credential=access/(.*), ?SignedHeaders=(.*), ?Signature=(.*)",
+        scope, names, signature = re.fullmatch(r"AWS4-HMAC-SHA256 Credential=\w+/(.*), ?SignedHeaders=(.*), ?Signature=(.*)",
                                                self.headers["Authorization"]).groups()
         required = {"host", "x-amz-date", "x-amz-content-sha256"}
         required |= {name.lower() for name in self.headers if name.lower().startswith("x-amz-")}
@@ -41,6 +42,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def listing(self, prefix, after):
         files = dict(self.server.files)
         names = {prefix + "".join(key[len(prefix):].partition("/")[:2]) for key in files if key.startswith(prefix)}
+        names |= {prefix + key[len(prefix):].partition("/")[0] + "/" for key in list(self.server.delete_markers)
+                  if key.startswith(prefix) and "/" in key[len(prefix):]}
         rest = sorted(name for name in names if name > after)
         xml = "".join(f"<Contents><Key>{escape(name)}</Key><Size>{len(files[name])}</Size></Contents>" if name in files else
                       f"<CommonPrefixes><Prefix>{escape(name)}</Prefix></CommonPrefixes>" for name in rest[:PAGE])
@@ -50,7 +53,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def perform(self, path, query, body):
         files, (bucket, _, key) = self.server.files, path[1:].partition("/")
-        if not self.is_signed(path, query, body):
+        if self.server.is_virtual_hosted:
+            bucket, key = self.headers["Host"].partition(".")[0], path[1:]
+        if self.command == "POST":
+            return self.server.assume_role(dict(urllib.parse.parse_qsl(body.decode())))
+        access_key = self.headers["Authorization"].partition("=")[2].partition("/")[0]
+        self.server.used_keys.append(access_key)
+        if access_key in self.server.expired_keys:
+            return 400, b"<Error><Code>ExpiredToken</Code></Error>"
+        if not access_key.startswith("access") or not self.is_signed(path, query, body):
             return 403, b"<Error><Code>SignatureDoesNotMatch</Code></Error>"
         if bucket != "bucket":
             return 404, b"<Error><Code>NoSuchBucket</Code></Error>"
@@ -60,7 +71,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return (200, files[key]) if key in files else (404, b"<Error><Code>NoSuchKey</Code></Error>")
         if self.command == "DELETE":
             files.pop(key, None)
-        elif key in files and self.headers["If-None-Match"] == "*":
+            self.server.delete_markers.add(key)
+        elif self.headers["Content-MD5"] != base64.b64encode(hashlib.md5(body).digest()).decode():
+            return 400, b"<Error><Code>InvalidRequest</Code><Message>Object Lock needs Content-MD5</Message></Error>"
+        elif "If-None-Match" in self.headers and self.server.conditions == "refused":
+            return 501, b"<Error><Code>NotImplemented</Code></Error>"
+        elif key in files and self.headers["If-None-Match"] == "*" and self.server.conditions != "ignored":
             return 412, b"<Error><Code>PreconditionFailed</Code></Error>"
         else:
             files[key] = body
@@ -84,16 +100,21 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.end_headers()
             self.wfile.write(answer[:len(answer) // 2] if fault == "short body" else answer)
 
-    do_GET = do_PUT = do_DELETE = serve
+    do_GET = do_PUT = do_POST = do_DELETE = serve
 
 
 class FakeS3(http.server.ThreadingHTTPServer):
-    """`fault(method, path)` returns None, a status, "reset", "lost answer", "short body" or "stall"."""
+    """`fault(method, path)` returns None, a status, "reset", "lost answer", "short body" or "stall".
+
+    The bucket is versioned and has Object Lock. Access keys begin with "access". A POST goes to `assume_role(form)`."""
     request_queue_size = 64
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
-        self.files = {}
+        self.files, self.delete_markers, self.used_keys, self.expired_keys = {}, set(), [], set()
+        self.is_virtual_hosted, self.assume_role = False, None
+        # Conditional writes are "supported", "refused" or "ignored".
+        self.conditions = "supported"
         self.heal()
         self.variables = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.server_port}", "AWS_ACCESS_KEY_ID": "access",
                           "AWS_SECRET_ACCESS_KEY": "se/cr:et"}
