@@ -103,7 +103,11 @@ std::string NameOf(const v1::KeySet& set) {
 
 size_t ArcBytesOf(const v1::KeySet& set) {
   const auto partitioning = set.config().find("partitioning");
-  return partitioning != set.config().end() && partitioning->second.starts_with("hash") ? 2 : 0;
+  // Transactional keys are always partitioned by range.
+  return !set.transactional() && partitioning != set.config().end() &&
+                 partitioning->second.starts_with("hash")
+             ? 2
+             : 0;
 }
 
 v1::Sums SumsOf(const v1::KeySet& set) {
@@ -216,6 +220,13 @@ absl::StatusOr<Manifest> Archive::Read(const std::string& id) const {
                   id.empty() ? "" : " ", id));
 }
 
+absl::StatusOr<bool> Archive::IsComplete(const std::string& id) const {
+  const absl::Status status = location_->Get(id + '/' + kManifestFile, /*max_bytes=*/0).status();
+  if (absl::IsNotFound(status)) return false;
+  if (!absl::IsDataLoss(status)) RETURN_IF_ERROR(status);
+  return true;
+}
+
 absl::StatusOr<Manifest> Archive::ReadUnfinished(const std::string& id) const {
   return Load(id, kUnfinishedFile, /*needs_contents=*/true);
 }
@@ -286,12 +297,23 @@ absl::StatusOr<v1::File> Archive::WriteFile(const std::string& id, uint64_t numb
   return file;
 }
 
-absl::StatusOr<std::string> Archive::ReadFile(const v1::File& file) const {
+absl::StatusOr<std::string> Archive::ReadStored(const v1::File& file) const {
   absl::StatusOr<std::string> data = location_->Get(file.path(), std::min(file.bytes(), kGiB));
   if (absl::IsNotFound(data.status())) return Damaged(file.path(), "it is missing");
   RETURN_IF_ERROR(data.status());
   if (data->size() != file.bytes()) return Damaged(file.path(), "it is truncated");
   if (Xxh3(*data) != file.xxh3()) return Damaged(file.path(), "its checksum is wrong");
+  return data;
+}
+
+absl::Status Archive::CheckStored(const v1::Part& part) const {
+  for (const v1::File& file : part.files()) RETURN_IF_ERROR(ReadStored(file).status());
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::string> Archive::ReadFile(const v1::File& file) const {
+  absl::StatusOr<std::string> data = ReadStored(file);
+  RETURN_IF_ERROR(data.status());
   if (cipher_) data = cipher_->Decrypt(*data, file.path());
   if (data.ok()) data = Decompress(*data);
   return data.ok() ? std::move(data) : Damaged(file.path(), FromAbsl(data.status().message()));

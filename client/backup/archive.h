@@ -72,6 +72,8 @@ class Archive {
   absl::StatusOr<std::vector<Listed>> List() const;
   // A complete backup; with an empty `id`, the newest. NotFound: there is none.
   absl::StatusOr<Manifest> Read(const std::string& id) const;
+  // It reads next to nothing.
+  absl::StatusOr<bool> IsComplete(const std::string& id) const;
   absl::StatusOr<Manifest> ReadUnfinished(const std::string& id) const;
   absl::Status SaveUnfinished(const Manifest& manifest) const;
   // Makes the backup complete, and deletes the files of abandoned attempts.
@@ -85,6 +87,8 @@ class Archive {
   absl::StatusOr<v1::File> WriteFile(const std::string& id, uint64_t number,
                                      std::string_view frame) const;
   absl::StatusOr<PartRows> ReadPart(const v1::KeySet& set, const v1::Part& part) const;
+  // Reads its files, but checks only that they are as they were written.
+  absl::Status CheckStored(const v1::Part& part) const;
   // Checks by listing that all files are there, with their sizes.
   absl::Status CheckFiles(const Manifest& manifest) const;
   // Reads all parts, and adds their rows to `rows` meanwhile.
@@ -100,6 +104,7 @@ class Archive {
   absl::StatusOr<Manifest> Load(const std::string& id, const char* file, bool needs_contents) const;
   absl::Status DecodeContents(std::string_view summary_line, std::string_view line,
                               Manifest& manifest) const;
+  absl::StatusOr<std::string> ReadStored(const v1::File& file) const;
   absl::StatusOr<std::string> ReadFile(const v1::File& file) const;
 
   const std::string name_;

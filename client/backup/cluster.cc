@@ -6,7 +6,6 @@
 #include <map>
 #include <utility>
 
-#include "client/backup/archive.h"
 #include "client/sdk/partitioning.h"
 #include "common/base/history_keyspace.h"
 #include "common/errors/errors.h"
@@ -49,7 +48,8 @@ v1::Contents ContentsOf(const Scope& scope, bool has_keyspaces,
       *set.mutable_config() = keyspace.config();
       *contents.add_sets() = set;
       set.set_transactional(true);
-      if (ArcBytesOf(set) == 0) *contents.add_sets() = set;
+      // Other clients than ours can use transactions also where raw keys are partitioned by hash.
+      *contents.add_sets() = set;
     }
   }
   if (unchosen > 0) {

@@ -49,6 +49,11 @@ uint64_t ClusterFeed::resolved() const {
   return least;
 }
 
+void ClusterFeed::CatchUpWith(uint64_t timestamp) {
+  next_listing_ = {};
+  for (const auto& [id, followed] : sets_) followed.feed->CatchUpWith(timestamp);
+}
+
 StatusTask ClusterFeed::Add(const v1::KeySet& set) {
   CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await cluster_.HasKeyspaces());
   absl::StatusOr<ClusterKeys> keys = co_await cluster_.OpenListed(set);

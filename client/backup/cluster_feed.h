@@ -25,7 +25,7 @@ std::vector<KeyRange> RangesOf(const v1::KeySet& set, bool has_keyspaces);
 class ClusterFeed {
  public:
   // Each has a feed, with its requests and the events that it has read ahead.
-  static constexpr size_t kMaxSets = 256;
+  static constexpr size_t kMaxSets = 512;
 
   struct Followed {
     ~Followed();
@@ -46,6 +46,8 @@ class ClusterFeed {
 
   // Passes on what is new, after waiting a moment if nothing was the last time.
   StatusTask Poll();
+  // As in feed::Feed.
+  void CatchUpWith(uint64_t timestamp);
   // All changes up to it have been passed on. 0 until the contents are complete.
   uint64_t resolved() const;
   const std::map<std::string, Followed>& sets() const { return sets_; }

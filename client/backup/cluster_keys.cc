@@ -98,9 +98,19 @@ StatusTask ClusterKeys::Export(const std::vector<KeyRange>& ranges, uint64_t tim
   co_return co_await Walk<&StoreConnection::Export>(ranges, request, options, on_piece);
 }
 
-TaskOr<std::vector<metapb::Region>> ClusterKeys::Split(const std::vector<std::string>& keys) const {
-  std::vector<std::string> request_keys = keys;
-  for (std::string& key : request_keys) key = codec().WholeRange().start + key;
+std::vector<std::string> ClusterKeys::BordersOf(const std::vector<KeyRange>& ranges) const {
+  std::vector<std::string> borders;
+  for (const KeyRange& range : ranges) {
+    KeyRange keys = codec().is_hashed() ? codec().WholeRange() : ToRequestRange(range);
+    borders.push_back(std::move(keys.start));
+    borders.push_back(std::move(keys.end));
+  }
+  std::erase(borders, "");
+  return borders;
+}
+
+TaskOr<std::vector<metapb::Region>> ClusterKeys::Split(
+    std::vector<std::string> request_keys) const {
   client::RegionAdmin regions(source_.core, &source_.core->locator().pd());
   co_return co_await runtime_->Await<absl::StatusOr<std::vector<metapb::Region>>>(
       [&](auto done) { regions.SplitAsync(std::move(request_keys), done); });

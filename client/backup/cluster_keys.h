@@ -42,8 +42,11 @@ class ClusterKeys {
   // of the ranges. Keys that have versions are read at `timestamp`.
   StatusTask Export(const std::vector<KeyRange>& ranges, uint64_t timestamp, size_t concurrency,
                     const OnPiece<v1::ExportResponse>& on_piece) const;
-  // Returns the new regions.
-  TaskOr<std::vector<metapb::Region>> Split(const std::vector<std::string>& keys) const;
+  // The request keys at which regions must begin so that none has both keys of the ranges and
+  // others. A ring has only its own borders, because PD cuts it into its arcs.
+  std::vector<std::string> BordersOf(const std::vector<KeyRange>& ranges) const;
+  // Splits regions at these request keys, and returns the new ones.
+  TaskOr<std::vector<metapb::Region>> Split(std::vector<std::string> request_keys) const;
 
   // The following pass fences. Only transactional keys are read at `timestamp`.
   TaskOr<bool> HasRows(const std::vector<KeyRange>& ranges, uint64_t timestamp) const;

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "client/backup/choice.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/base/utf8.h"
@@ -192,11 +193,13 @@ class Creator {
 
   // It blocks.
   absl::Status ChooseParent() {
-    absl::StatusOr<Manifest> newest = archive_.Read(options_.parent);
-    // The first backup of a location is a full one.
-    if (absl::IsNotFound(newest.status())) return absl::OkStatus();
+    absl::StatusOr<Manifest> newest = options_.parent.empty()
+                                          ? NewestBackup(archive_, cluster_.id())
+                                          : archive_.Read(options_.parent);
+    // The cluster's first backup in a location is a full one, and so is that after a damaged one.
+    if (absl::IsNotFound(newest.status()) || absl::IsDataLoss(newest.status()))
+      return absl::OkStatus();
     ASSIGN_OR_RETURN(parent_, std::move(newest));
-    RETURN_IF_ERROR(archive_.CheckFiles(parent_));
     summary_.set_parent(parent_.summary.id());
     *summary_.mutable_needs() = parent_.summary.needs();
     summary_.add_needs(summary_.parent());
@@ -271,8 +274,14 @@ class Creator {
     *part.mutable_sums() = piece.response.sums();
     if (part.sums().rows() > 0) {
       const uint64_t number = runtime_.RandomNumber();
-      CO_RETURN_IF_ERROR(co_await runtime_.Offload(
-          [&] { return Store(piece.response.rows(), older, number, part); }));
+      const std::string& frame = piece.response.rows();
+      absl::Status stored =
+          co_await runtime_.Offload([&] { return Store(frame, older, number, part); });
+      if (absl::IsDataLoss(stored) && older != nullptr) {
+        runtime_.Notify(fmt::format("{}; its rows are stored again", FromAbsl(stored.message())));
+        stored = co_await runtime_.Offload([&] { return Store(frame, nullptr, number, part); });
+      }
+      CO_RETURN_IF_ERROR(stored);
     }
     progress_.rows += part.sums().rows();
     *set.add_parts() = std::move(part);
@@ -283,8 +292,11 @@ class Creator {
   // Sets the files of `part`, whose rows are in `frame`. It blocks.
   absl::Status Store(const std::string& frame, const v1::KeySet* older, uint64_t file_number,
                      v1::Part& part) const {
+    part.clear_files();
     const v1::Part* const base = older == nullptr ? nullptr : &*PartWith(*older, part.start());
     if (base != nullptr && AreEqual(base->sums(), part.sums())) {
+      // Otherwise a file that has rotted would spoil every later backup.
+      RETURN_IF_ERROR(archive_.CheckStored(*base));
       *part.mutable_files() = base->files();
       return absl::OkStatus();
     }

@@ -14,7 +14,7 @@ struct CreateOptions {
   Scope scope;
   // The name of the schedule that makes it; empty: it is made by hand.
   std::string schedule = "";
-  // It stores only what differs from the newest complete backup.
+  // It stores only what differs from the cluster's newest complete backup.
   bool is_incremental = false;
   // Or from this one.
   std::string parent = "";

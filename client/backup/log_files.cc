@@ -152,10 +152,24 @@ absl::StatusOr<std::vector<Log>> ListLogs(const Archive& archive) {
       }
     }
     if (log.segments.empty()) continue;
-    RETURN_IF_ERROR(LoadSegment(archive, log.segments.back(), log.last, nullptr));
+    for (;; log.segments.pop_back()) {
+      const absl::Status status = LoadSegment(archive, log.segments.back(), log.last, nullptr);
+      if (status.ok()) break;
+      if (!absl::IsDataLoss(status) || log.segments.size() == 1) return status;
+      log.damage = status;
+    }
     logs.push_back(std::move(log));
   }
   return logs;
+}
+
+absl::StatusOr<uint64_t> UnbrokenSince(const Archive& archive, const Log& log) {
+  size_t first = log.segments.size() - 1;
+  while (first > 0 && log.segments[first - 1].number + 1 == log.segments[first].number) --first;
+  if (log.segments[first].number == 0) return 0;
+  v1::SegmentHeader header;
+  RETURN_IF_ERROR(LoadSegment(archive, log.segments[first], header, nullptr));
+  return header.newest();
 }
 
 StatusTask VisitSegments(Runtime& runtime, const Archive& archive, const Log& log,

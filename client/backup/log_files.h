@@ -34,6 +34,8 @@ struct Log {
   // In order, and at least one.
   std::vector<SegmentName> segments;
   v1::SegmentHeader last;
+  // It is DataLoss if damaged segments follow these.
+  absl::Status damage;
 };
 
 // The oldest first. It needs no key.
@@ -44,6 +46,9 @@ std::string NewLogName(int64_t wall_ms, uint64_t random);
 absl::Status WriteSegment(const Archive& archive, const v1::SegmentHeader& header,
                           std::string_view encoded);
 absl::StatusOr<Segment> ReadSegment(const Archive& archive, const SegmentName& name);
+// Backups before this timestamp cannot be continued to the log's end, because segments are missing.
+// It needs no key.
+absl::StatusOr<uint64_t> UnbrokenSince(const Archive& archive, const Log& log);
 // The segments that a backup with that timestamp needs to reach `until`, from the newest back.
 // `visit` is offloaded, for one after the other. DataLoss: one is missing. REQUIRES: the log
 // reaches `until`.

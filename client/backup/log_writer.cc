@@ -20,19 +20,20 @@ namespace flotilla::backup {
 namespace {
 
 constexpr env::Duration kSegmentInterval = std::chrono::seconds(3);
+constexpr env::Duration kBackupCheckInterval = std::chrono::seconds(10);
 constexpr size_t kSegmentBytes = 8 * kMiB;
 
 class LogWriter {
  public:
-  LogWriter(Cluster& cluster, const Archive& archive, const Scope& scope,
-            const OnSegment& on_written)
+  LogWriter(Cluster& cluster, const Archive& archive, const Scope& scope, LogControl& control)
       : cluster_(cluster),
         runtime_(cluster.runtime()),
         archive_(archive),
         scope_(scope),
-        on_written_(on_written) {}
+        control_(control) {}
 
   StatusTask Run(bool may_continue) {
+    control_.has_backup = false;
     bool continues = false;
     if (may_continue) {
       CO_ASSIGN_OR_RETURN(continues, co_await Continue());
@@ -49,7 +50,7 @@ class LogWriter {
     CO_RETURN_IF_ERROR(co_await EnsureBackup());
     const absl::Status ended = co_await Follow();
     // A deleted keyspace ends its log, and the last changes cannot be read again.
-    if (!absl::IsCancelled(ended) && !is_flushing_ && !changes_.empty()) {
+    if (!ended.ok() && !absl::IsCancelled(ended) && !is_flushing_ && !changes_.empty()) {
       (co_await Flush()).IgnoreError();
     }
     if (client::IsSnapshotTooOld(ended)) {
@@ -64,18 +65,25 @@ class LogWriter {
  private:
   StatusTask Follow() {
     const auto is_gone = [&](const auto& entry) { return !feeds_->sets().contains(entry.first); };
-    while (true) {
+    for (uint64_t end = UINT64_MAX; feeds_->resolved() < end;) {
+      if (control_.must_stop && end == UINT64_MAX) {
+        CO_ASSIGN_OR_RETURN(end, co_await cluster_.NewTimestamp());
+        feeds_->CatchUpWith(end);
+      }
       CO_RETURN_IF_ERROR(co_await feeds_->Poll());
       // A segment without the set follows at once, and shows the interruption if it returns.
       const bool has_lost_set = std::ranges::any_of(changes_, is_gone);
       if (has_lost_set) CO_RETURN_IF_ERROR(co_await Flush());
-      if (has_lost_set || runtime_.clock().Now() >= next_flush_)
-        CO_RETURN_IF_ERROR(co_await Flush());
+      const env::Instant now = runtime_.clock().Now();
+      if (has_lost_set || now >= next_flush_) CO_RETURN_IF_ERROR(co_await Flush());
+      if (now >= next_backup_check_ && !control_.must_stop)
+        CO_RETURN_IF_ERROR(co_await CheckBackup());
     }
+    co_return co_await Flush();
   }
 
-  // The last header of the newest log of these keys, if there is one. It blocks.
-  absl::StatusOr<std::optional<v1::SegmentHeader>> FindOwnLog() const {
+  // The newest log of these keys, if there is one. It blocks.
+  absl::StatusOr<std::optional<Log>> FindOwnLog() const {
     absl::StatusOr<std::vector<Log>> logs = ListLogs(archive_);
     if (absl::IsNotFound(logs.status())) return std::nullopt;
     RETURN_IF_ERROR(logs.status());
@@ -84,7 +92,7 @@ class LogWriter {
       ASSIGN_OR_RETURN(const Segment last, ReadSegment(archive_, log->segments.back()));
       if (last.body.has_only() == scope_.keyspace.has_value() &&
           last.body.only() == scope_.keyspace.value_or("")) {
-        return last.header;
+        return *log;
       }
     }
     return std::nullopt;
@@ -95,7 +103,13 @@ class LogWriter {
     CO_ASSIGN_OR_RETURN(const auto last,
                         co_await runtime_.Offload([this] { return FindOwnLog(); }));
     if (!last.has_value()) co_return false;
-    header_ = *last;
+    if (!last->damage.ok()) {
+      runtime_.Notify(fmt::format("{}, so a new log begins", FromAbsl(last->damage.message())));
+      // It expires if this fails.
+      (co_await cluster_.DeleteBarrier(BarrierOfFeed(last->last.log()))).IgnoreError();
+      co_return false;
+    }
+    header_ = last->last;
     Advance();
     const absl::Status held = co_await SavePosition(header_.after());
     if (held.ok()) co_return true;
@@ -128,11 +142,31 @@ class LogWriter {
     header_.set_after(header_.resolved());
   }
 
+  // The backup may have been deleted meanwhile.
+  StatusTask CheckBackup() {
+    next_backup_check_ = runtime_.clock().Now() + kBackupCheckInterval;
+    const absl::StatusOr<bool> is_there =
+        co_await runtime_.Offload([this] { return archive_.IsComplete(backup_id_); });
+    if (is_there.value_or(true)) co_return absl::OkStatus();
+    co_return co_await EnsureBackup();
+  }
+
   StatusTask EnsureBackup() {
-    const absl::Status found = co_await runtime_.Offload(
-        [this] { return FindBase(archive_, header_, scope_.keyspace, UINT64_MAX).status(); });
-    if (!absl::IsNotFound(found)) co_return found;
-    runtime_.Notify("making the backup that the log begins with");
+    absl::StatusOr<Manifest> base = co_await runtime_.Offload(
+        [this] { return FindBase(archive_, header_, scope_.keyspace, UINT64_MAX); });
+    control_.has_backup = base.ok();
+    if (absl::IsNotFound(base.status())) base = co_await MakeBackup();
+    CO_RETURN_IF_ERROR(base.status());
+    control_.has_backup = true;
+    backup_id_ = base->summary.id();
+    co_return absl::OkStatus();
+  }
+
+  TaskOr<Manifest> MakeBackup() {
+    runtime_.Notify(
+        backup_id_.empty()
+            ? "making the backup that the log begins with"
+            : fmt::format("backup {} is gone, so the log makes another one", backup_id_));
     Progress progress;
     const CreateOptions options{scope_};
     CO_ASSIGN_OR_RETURN(const Manifest manifest,
@@ -142,7 +176,7 @@ class LogWriter {
       runtime_.Notify(
           fmt::format("the {} have no history, so only backups have them", NameOf(set)));
     }
-    co_return absl::OkStatus();
+    co_return manifest;
   }
 
   StatusTask Add(const ClusterFeed::Followed& followed, feed::Batch& batch) {
@@ -189,7 +223,7 @@ class LogWriter {
     CO_RETURN_IF_ERROR(co_await Write(segment));
     // Only now may garbage collection follow. If this fails, the next segment saves it.
     (co_await SavePosition(header_.resolved())).IgnoreError();
-    on_written_(header_);
+    control_.on_written(header_);
     Advance();
     NoteSets();
     is_flushing_ = false;
@@ -219,8 +253,11 @@ class LogWriter {
   Runtime& runtime_;
   const Archive& archive_;
   const Scope& scope_;
-  const OnSegment& on_written_;
+  LogControl& control_;
   std::optional<ClusterFeed> feeds_;
+  // A backup that the log continues.
+  std::string backup_id_;
+  env::Instant next_backup_check_;
   // These describe the next segment.
   v1::SegmentHeader header_;
   std::map<std::string, v1::SegmentBody::Changes> changes_;
@@ -233,9 +270,9 @@ class LogWriter {
 }  // namespace
 
 StatusTask KeepLog(Cluster& cluster, const Archive& archive, const Scope& scope,
-                   const OnSegment& on_written) {
+                   LogControl& control) {
   for (bool may_continue = true;; may_continue = false) {
-    LogWriter writer(cluster, archive, scope, on_written);
+    LogWriter writer(cluster, archive, scope, control);
     const absl::Status ended = co_await writer.Run(may_continue);
     if (!client::IsSnapshotTooOld(ended)) co_return ended;
   }

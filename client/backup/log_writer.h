@@ -9,14 +9,19 @@
 
 namespace flotilla::backup {
 
-using OnSegment = std::function<void(const v1::SegmentHeader&)>;
+struct LogControl {
+  // It gets the header of each segment once that is durable.
+  std::function<void(const v1::SegmentHeader&)> on_written;
+  // The caller sets it. The log then ends with OK once it has all writes that were acknowledged.
+  bool must_stop = false;
+  // The log sets it while it has its backup. Otherwise stopping takes as long as making one.
+  bool has_backup = false;
+};
 
-// It continues the newest log of these keys, or begins one, also if that has lost changes, and
-// makes the backup that the log needs if there is none. It waits out outages, and returns only with
-// an error or when it is cancelled. `on_written` gets the header of each segment once it is
-// durable.
+// It continues the newest log of these keys, or begins one, also if that has lost changes or is
+// damaged. It makes the backup that the log needs whenever there is none, and waits out outages.
 StatusTask KeepLog(Cluster& cluster, const Archive& archive, const Scope& scope,
-                   const OnSegment& on_written);
+                   LogControl& control);
 
 }  // namespace flotilla::backup
 

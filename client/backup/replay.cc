@@ -9,8 +9,10 @@
 #include <utility>
 
 #include "client/backup/changed_keys.h"
+#include "client/backup/choice.h"
 #include "client/backup/cluster_feed.h"
 #include "client/toolkit/time_text.h"
+#include "common/base/bytes.h"
 #include "common/base/history_keyspace.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
@@ -89,6 +91,8 @@ class Replayer {
         by_age, {}, [](const Replayed* one) { return KeyspaceNumber(one->set.keyspace_id()); });
     // A name may have been used again, and then the older keyspace has it until its deletion.
     std::map<std::string, uint32_t> owners;
+    // The keyspaces whose raw keys neither the log nor the backup has.
+    std::set<std::string> unlogged;
     for (Replayed* const replayed : by_age) {
       const v1::KeySet& set = replayed->set;
       const auto owner = owners.find(set.keyspace());
@@ -98,6 +102,12 @@ class Replayer {
       if (!is_restored) continue;
       owners[set.keyspace()] = set.keyspace_id();
       RETURN_IF_ERROR(AddParts(*replayed, *manifest.contents.add_sets() = set));
+      if (LacksRawKeys(set)) unlogged.insert(set.keyspace());
+    }
+    if (!unlogged.empty()) {
+      manifest.contents.add_left_out(fmt::format(
+          "the raw keys of these keyspaces have no history, and backup {} has none of them: {}",
+          base_.summary.id(), fmt::join(unlogged, ", ")));
     }
     return manifest;
   }
@@ -144,6 +154,14 @@ class Replayer {
 
   bool IsChosen(const v1::KeySet& set) const {
     return options_.keyspace.value_or(set.keyspace()) == set.keyspace();
+  }
+
+  bool LacksRawKeys(v1::KeySet set) const {
+    set.set_transactional(false);
+    if (set.keyspace().empty() || HasFeed(set)) return false;
+    const auto raw = sets_.find(IdOf(set));
+    return raw == sets_.end() || raw->second.base == nullptr ||
+           SumsOf(*raw->second.base).rows() == 0;
   }
 
   Replayed& Find(const v1::KeySet& set) {
@@ -261,10 +279,10 @@ absl::Status NotReached(const Archive& archive, const std::vector<Log>& logs, ui
   ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
   std::vector<std::string> spans;
   for (const Log& log : logs) {
-    if (const auto reach = ReachOf(log, backups)) {
-      spans.push_back(
-          fmt::format("from {} to {}", TimestampText(reach->first), TimestampText(reach->second)));
-    }
+    ASSIGN_OR_RETURN(const Reach reach, ReachOf(archive, log, backups));
+    if (!reach.has_value()) continue;
+    spans.push_back(
+        fmt::format("from {} to {}", TimestampText(reach->first), LastTimeText(reach->second)));
   }
   if (spans.empty()) {
     return absl::NotFoundError(fmt::format(
@@ -286,84 +304,86 @@ struct Candidate {
   Manifest base;
 };
 
+std::optional<std::string> OnlyOf(const v1::SegmentBody& body) {
+  return body.has_only() ? std::optional(body.only()) : std::nullopt;
+}
+
+// The logs of the cluster that the options mean.
+absl::StatusOr<std::vector<Log>> LogsFor(const Archive& archive, const RestoreOptions& options) {
+  ASSIGN_OR_RETURN(std::vector<Log> logs, ListLogs(archive));
+  if (options.cluster_id.has_value()) {
+    std::erase_if(logs,
+                  [&](const Log& log) { return log.last.cluster_id() != options.cluster_id; });
+    return logs;
+  }
+  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
+  RETURN_IF_ERROR(CheckOneCluster(archive, backups));
+  return logs;
+}
+
+// DataLoss: a log is intact up to a timestamp from `first` to `last`, and damaged beyond it.
+absl::Status CheckEnds(const std::vector<Log>& logs, uint64_t first, uint64_t last) {
+  for (const Log& log : logs) {
+    const uint64_t end = log.last.resolved();
+    if (log.damage.ok() || end < first || end > last) continue;
+    return absl::DataLossError(fmt::format("{}; the last time before that is --at {}",
+                                           FromAbsl(log.damage.message()), end));
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<Candidate> ChooseLog(const Archive& archive, const std::vector<Log>& logs,
-                                    uint64_t timestamp,
-                                    const std::optional<std::string>& keyspace) {
+                                    uint64_t timestamp, const std::optional<std::string>& keyspace,
+                                    const std::string& before) {
   std::vector<Candidate> all;
   for (const Log& log : logs) {
     const uint64_t until = timestamp == kLatest ? log.last.resolved() : timestamp;
     if (log.last.start() >= until || log.last.resolved() < until) continue;
     ASSIGN_OR_RETURN(const Segment last, ReadSegment(archive, log.segments.back()));
-    const auto only = last.body.has_only() ? std::optional(last.body.only()) : std::nullopt;
+    const auto only = OnlyOf(last.body);
     if (only.has_value() && keyspace.value_or(*only) != *only) continue;
-    absl::StatusOr<Manifest> base = FindBase(archive, log.last, only ? only : keyspace, until);
+    absl::StatusOr<Manifest> base =
+        FindBase(archive, log.last, only ? only : keyspace, until, before);
     if (absl::IsNotFound(base.status())) continue;
     RETURN_IF_ERROR(base.status());
     all.push_back({&log, until, only, *std::move(base)});
   }
-  if (all.empty()) return NotReached(archive, logs, timestamp);
+  if (all.empty()) {
+    RETURN_IF_ERROR(CheckEnds(logs, 0, timestamp == kLatest ? UINT64_MAX : timestamp - 1));
+    return NotReached(archive, logs, timestamp);
+  }
   const auto is_partial = [](const Candidate& one) { return one.only.has_value(); };
   if (!keyspace.has_value() && !std::ranges::all_of(all, is_partial))
     std::erase_if(all, is_partial);
   const auto best = std::ranges::max_element(all, {}, &Candidate::until);
-  const v1::SegmentHeader& chosen = best->log->last;
+  if (timestamp == kLatest) RETURN_IF_ERROR(CheckEnds(logs, best->until, UINT64_MAX));
   for (const Candidate& other : all) {
-    // The log of a restored cluster may follow that of the lost one.
-    const bool is_foreign =
-        other.log->last.cluster_id() != chosen.cluster_id() && other.until > chosen.start();
-    if (!is_foreign && (keyspace.has_value() || other.only == best->only)) continue;
+    if (keyspace.has_value() || other.only == best->only) continue;
     return absl::FailedPreconditionError(
-        fmt::format("both {} and {} reach that time; {}", chosen.log(), other.log->last.log(),
-                    is_foreign ? "they are of two clusters, which need a location each"
-                               : "choose one with --keyspace"));
+        fmt::format("both {} and {} reach that time; choose one with --keyspace",
+                    best->log->last.log(), other.log->last.log()));
   }
   return std::move(*best);
 }
 
-}  // namespace
-
-bool CanContinue(const v1::SegmentHeader& log, const v1::Summary& backup) {
-  return backup.finished() != 0 && backup.cluster_id() == log.cluster_id() &&
-         backup.key_id() == log.key_id() && backup.timestamp() >= log.start();
-}
-
-absl::StatusOr<Manifest> FindBase(const Archive& archive, const v1::SegmentHeader& log,
-                                  const std::optional<std::string>& keyspace, uint64_t until) {
-  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
-  for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
-    if (!CanBeContinued(*backup, log) || backup->summary->finished() > until) continue;
-    ASSIGN_OR_RETURN(Manifest manifest, archive.Read(backup->id));
-    if (!manifest.contents.has_only() || manifest.contents.only() == keyspace) return manifest;
-  }
-  return absl::NotFoundError("the log has no backup");
-}
-
-std::optional<std::pair<uint64_t, uint64_t>> ReachOf(const Log& log,
-                                                     const std::vector<Listed>& backups) {
-  uint64_t first = UINT64_MAX;
-  for (const Listed& backup : backups) {
-    if (CanBeContinued(backup, log.last)) first = std::min(first, backup.summary->finished());
-  }
-  if (first > log.last.resolved()) return std::nullopt;
-  return std::pair(first, log.last.resolved());
-}
-
-TaskOr<Original> Replay(Runtime& runtime, const Archive& archive, uint64_t timestamp,
-                        const RestoreOptions& options, std::atomic<uint64_t>& segments) {
+// `before` is as for FindBase, and `segments` may be null.
+TaskOr<Original> ReplayFrom(Runtime& runtime, const Archive& archive, uint64_t timestamp,
+                            RestoreOptions options, std::string before,
+                            std::atomic<uint64_t>* segments) {
   CO_ASSIGN_OR_RETURN(const std::vector<Log> logs,
-                      co_await runtime.Offload([&] { return ListLogs(archive); }));
+                      co_await runtime.Offload([&] { return LogsFor(archive, options); }));
   CO_ASSIGN_OR_RETURN(Candidate chosen, co_await runtime.Offload([&] {
-    return ChooseLog(archive, logs, timestamp, options.keyspace);
+    return ChooseLog(archive, logs, timestamp, options.keyspace, before);
   }));
   timestamp = chosen.until;
-  RestoreOptions scope = options;
-  if (chosen.only.has_value()) scope.keyspace = chosen.only;
+  options.cluster_id = chosen.log->last.cluster_id();
+  if (chosen.only.has_value()) options.keyspace = chosen.only;
   CO_ASSIGN_OR_RETURN(std::unique_ptr<ChangedKeys> keys, ChangedKeys::Open());
   const uint64_t from = chosen.base.summary.timestamp();
   const auto replayer = std::make_shared<Replayer>(archive, std::move(chosen.base), timestamp,
-                                                   scope, std::move(keys));
+                                                   options, std::move(keys));
   const std::function<absl::Status(Segment&)> add = [&](Segment& segment) {
-    ++segments;
+    if (segments != nullptr) ++*segments;
     return replayer->Add(segment);
   };
   CO_RETURN_IF_ERROR(co_await VisitSegments(runtime, archive, *chosen.log, from, timestamp, add));
@@ -374,9 +394,70 @@ TaskOr<Original> Replay(Runtime& runtime, const Archive& archive, uint64_t times
         "{} has no such keys as of {}{}{}", chosen.log->last.log(), TimestampText(timestamp),
         remarks.empty() ? "" : ": ", fmt::join(remarks, "; ")));
   }
-  co_return Original{std::move(manifest), fmt::format("--at {}", timestamp),
-                     [&archive, replayer] { return archive.CheckFiles(replayer->base()); },
-                     std::bind_front(&Replayer::Read, replayer)};
+  if (chosen.only.has_value()) manifest.contents.set_only(*chosen.only);
+  Original original;
+  original.manifest = std::move(manifest);
+  original.id = fmt::format("--at {}", timestamp);
+  original.check_files = [&archive, replayer] { return archive.CheckFiles(replayer->base()); };
+  original.read_part = std::bind_front(&Replayer::Read, replayer);
+  original.from_older_backup = [&runtime, &archive, timestamp, options, replayer] {
+    return ReplayFrom(runtime, archive, timestamp, options, replayer->base().summary.id(), nullptr);
+  };
+  co_return std::move(original);
+}
+
+}  // namespace
+
+bool CanContinue(const v1::SegmentHeader& log, const v1::Summary& backup) {
+  return backup.finished() != 0 && backup.cluster_id() == log.cluster_id() &&
+         backup.key_id() == log.key_id() && backup.timestamp() >= log.start();
+}
+
+absl::StatusOr<Manifest> FindBase(const Archive& archive, const v1::SegmentHeader& log,
+                                  const std::optional<std::string>& keyspace, uint64_t until,
+                                  const std::string& before) {
+  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
+  for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
+    if (!CanBeContinued(*backup, log) || backup->summary->finished() > until) continue;
+    if (!before.empty() && backup->id >= before) continue;
+    ASSIGN_OR_RETURN(Manifest manifest, archive.Read(backup->id));
+    if (Covers(manifest.contents, keyspace)) return manifest;
+  }
+  return absl::NotFoundError("the log has no backup");
+}
+
+absl::StatusOr<Reach> ReachOf(const Archive& archive, const Log& log,
+                              const std::vector<Listed>& backups) {
+  ASSIGN_OR_RETURN(const uint64_t unbroken_since, UnbrokenSince(archive, log));
+  std::optional<Segment> last;
+  if (archive.key_id() == log.last.key_id()) {
+    ASSIGN_OR_RETURN(last, ReadSegment(archive, log.segments.back()));
+  }
+  for (const Listed& backup : backups) {
+    if (!CanBeContinued(backup, log.last) || backup.summary->timestamp() < unbroken_since ||
+        backup.summary->finished() > log.last.resolved()) {
+      continue;
+    }
+    if (last.has_value()) {
+      ASSIGN_OR_RETURN(const Manifest manifest, archive.Read(backup.id));
+      if (!Covers(manifest.contents, OnlyOf(last->body))) continue;
+      const absl::Status files = archive.CheckFiles(manifest);
+      if (absl::IsDataLoss(files)) continue;
+      RETURN_IF_ERROR(files);
+    }
+    return std::pair(backup.summary->finished(), log.last.resolved());
+  }
+  return std::nullopt;
+}
+
+std::string LastTimeText(uint64_t timestamp) {
+  return TimestampText(
+      std::max<uint64_t>(client::TimestampAt(client::UnixTimeOf(timestamp + 1)), 1) - 1);
+}
+
+TaskOr<Original> Replay(Runtime& runtime, const Archive& archive, uint64_t timestamp,
+                        const RestoreOptions& options, std::atomic<uint64_t>& segments) {
+  return ReplayFrom(runtime, archive, timestamp, options, /*before=*/"", &segments);
 }
 
 }  // namespace flotilla::backup

@@ -20,13 +20,20 @@ inline constexpr uint64_t kLatest = 0;
 bool CanContinue(const v1::SegmentHeader& log, const v1::Summary& backup);
 
 // The newest complete backup that the log can continue up to `until`, and that has `keyspace` (as
-// in Scope). NotFound: there is none. It blocks.
+// in Scope). With `before`, it is older than that backup. NotFound: there is none. It blocks.
 absl::StatusOr<Manifest> FindBase(const Archive& archive, const v1::SegmentHeader& log,
-                                  const std::optional<std::string>& keyspace, uint64_t until);
+                                  const std::optional<std::string>& keyspace, uint64_t until,
+                                  const std::string& before = "");
 
-// The first and the last timestamp that can be restored from the log. None: it has no backup.
-std::optional<std::pair<uint64_t, uint64_t>> ReachOf(const Log& log,
-                                                     const std::vector<Listed>& backups);
+// The first and the last timestamp that can be restored.
+using Reach = std::optional<std::pair<uint64_t, uint64_t>>;
+// It is empty if the log has no backup. Only with the archive's key is a backup known to have the
+// log's keyspaces and all its files. It blocks.
+absl::StatusOr<Reach> ReachOf(const Archive& archive, const Log& log,
+                              const std::vector<Listed>& backups);
+// The last time that --at accepts for a log that reaches `timestamp`. A time includes its whole
+// millisecond, so that is usually the one before.
+std::string LastTimeText(uint64_t timestamp);
 
 // `archive` must outlive the result, whose manifest lists as left out what is not of that time. Raw
 // keys without history are those of the backup, unless the restore replaces keys: then it has none.

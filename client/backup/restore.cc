@@ -3,13 +3,13 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <map>
 #include <optional>
 #include <utility>
 
+#include "client/backup/restore_target.h"
+#include "common/base/bytes.h"
 #include "common/base/checksum.h"
 #include "common/base/status_macros.h"
-#include "common/base/units.h"
 #include "flotilla/client/prefix_range.h"
 
 namespace flotilla::backup {
@@ -17,78 +17,12 @@ namespace {
 
 using Fence = v1::Fence;
 
-// Regions are cut beforehand to about this size, so that several stores share the writing.
-constexpr uint64_t kRegionBytes = 48 * kMiB;
-// Rows that expire within this time may be gone from a store when it is asked for its sums.
-constexpr std::chrono::milliseconds kExpiryMargin = std::chrono::hours(1);
 // The key sets whose fences change at a time.
 constexpr size_t kTargetsAtOnce = 4;
-
-// A set of the backup, and where it goes.
-struct Target {
-  const v1::KeySet* source;
-  // Without parts, and with the name in the cluster.
-  v1::KeySet set;
-  std::optional<ClusterKeys> keys = {};
-  std::vector<KeyRange> ranges = {};
-  // The parts of `ranges` in each region, by the phase that the region had last.
-  std::map<Fence::Phase, std::vector<KeyRange>> phases = {};
-};
-
-// The rows of a part that go into one range.
-struct Load {
-  KeyRange range;
-  std::vector<Row> rows = {};
-  // The sums of those that last beyond `soon_ms`.
-  v1::Sums lasting = {};
-  uint64_t soon_ms = 0;
-  uint64_t expired = 0;
-};
 
 std::vector<KeyRange> InOrder(std::vector<KeyRange> ranges) {
   std::ranges::sort(ranges, {}, &KeyRange::start);
   return ranges;
-}
-
-std::vector<KeyRange> RangesIn(const Target& target, const v1::Part& part) {
-  std::vector<KeyRange> ranges;
-  if (part.sums().rows() == 0) return ranges;
-  const KeyRange own{part.start(), part.end()};
-  auto range = std::ranges::partition_point(
-      target.ranges, [&](const KeyRange& one) { return !one.end.empty() && one.end <= own.start; });
-  for (; range != target.ranges.end() && own.Overlaps(*range); ++range) {
-    ranges.push_back(Intersection(*range, own));
-  }
-  return ranges;
-}
-
-Load LoadOf(const std::vector<Row>& all, const KeyRange& range, size_t arc_bytes, uint64_t now_ms) {
-  Load load{.range = range, .soon_ms = now_ms + kExpiryMargin.count()};
-  for (auto row = std::ranges::lower_bound(all, std::string_view(range.start), {}, &Row::key);
-       row != all.end() && range.Contains(row->key); ++row) {
-    const uint64_t end = row->expire_at_ms == 0 ? UINT64_MAX : row->expire_at_ms;
-    if (end > load.soon_ms) AddRow(load.lasting, *row, arc_bytes);
-    if (end > now_ms) load.rows.push_back(*row);
-    if (end <= now_ms) ++load.expired;
-  }
-  return load;
-}
-
-// Where regions are cut beforehand.
-std::vector<std::string> CutsFor(const Target& target, bool has_prefix) {
-  std::vector<std::string> cuts;
-  uint64_t bytes = 0;
-  for (const v1::Part& part : target.source->parts()) {
-    const std::vector<KeyRange> ranges = RangesIn(target, part);
-    if (ranges.empty()) continue;
-    if (bytes >= kRegionBytes) cuts.push_back(ranges.front().start);
-    bytes = (bytes >= kRegionBytes ? 0 : bytes) + part.sums().bytes();
-  }
-  if (has_prefix && !target.ranges.empty()) {
-    cuts.insert(cuts.end(), {target.ranges.front().start, target.ranges.back().end});
-    std::erase(cuts, "");
-  }
-  return cuts;
 }
 
 class Restorer {
@@ -109,13 +43,16 @@ class Restorer {
 
   TaskOr<Restored> Run() {
     CO_RETURN_IF_ERROR(ChooseTargets());
-    CO_RETURN_IF_ERROR(co_await runtime_.Offload([this] { return original_.check_files(); }));
+    const absl::Status files =
+        co_await runtime_.Offload([this] { return original_.check_files(); });
+    has_met_damage_ = absl::IsDataLoss(files);
+    CO_RETURN_IF_ERROR(files);
     CO_RETURN_IF_ERROR(co_await OpenTargets(/*creates=*/true));
     restored_.was_complete = IsComplete();
     if (HasOnly(Fence::NONE)) {
       StatusTask check = options_.replaces ? Verify() : CheckEmpty(Fence::NONE);
       CO_RETURN_IF_ERROR(co_await std::move(check));
-      co_await PrepareRegions();
+      CO_RETURN_IF_ERROR(co_await PrepareRegions());
     }
     progress_.backup_id = original_.manifest.summary.id();
     if (!restored_.was_complete) {
@@ -149,6 +86,9 @@ class Restorer {
     CO_RETURN_IF_ERROR(co_await Release());
     co_return has_cleared;
   }
+
+  // The backup could not be read.
+  bool has_met_damage() const { return has_met_damage_; }
 
  private:
   using Step = std::function<StatusTask(size_t)>;
@@ -205,12 +145,17 @@ class Restorer {
     co_return co_await runtime_.ForEach(targets_.size(), kTargetsAtOnce, read);
   }
 
+  // It has the plain keys of a cluster with keyspaces.
+  TaskOr<bool> IsBesideKeyspaces(const Target& target) {
+    if (!target.set.keyspace().empty()) co_return false;
+    co_return co_await cluster_.HasKeyspaces();
+  }
+
   StatusTask ChooseRanges(Target& target) {
     const client::PrefixRange chosen(options_.prefix);
     target.ranges = target.keys->RangesOf({chosen.start, chosen.end});
-    if (!target.set.keyspace().empty()) co_return absl::OkStatus();
-    CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await cluster_.HasKeyspaces());
-    if (!has_keyspaces) co_return absl::OkStatus();
+    CO_ASSIGN_OR_RETURN(const bool is_beside_keyspaces, co_await IsBesideKeyspaces(target));
+    if (!is_beside_keyspaces) co_return absl::OkStatus();
     const bool collides = std::ranges::any_of(target.source->parts(), [](const v1::Part& part) {
       const KeyRange range{part.start(), part.end()};
       return part.sums().rows() > 0 && (range.Overlaps({"r", "s"}) || range.Overlaps({"x", "y"}));
@@ -283,16 +228,22 @@ class Restorer {
     return absl::OkStatus();
   }
 
+  TaskOr<PartRows> Read(const Target& target, const v1::Part& part) {
+    auto rows =
+        co_await runtime_.Offload([&] { return original_.read_part(*target.source, part); });
+    has_met_damage_ |= absl::IsDataLoss(rows.status());
+    co_return std::move(rows);
+  }
+
   // Old keys are deleted only for a backup that can be read.
   StatusTask Verify() {
     for (const Target& target : targets_) {
       const v1::KeySet& set = *target.source;
       const Step read = [&](size_t i) -> StatusTask {
         const v1::Part& part = set.parts(static_cast<int>(i));
-        co_return co_await runtime_.Offload([&] {
-          return RangesIn(target, part).empty() ? absl::OkStatus()
-                                                : original_.read_part(set, part).status();
-        });
+        if (RangesIn(target, part).empty()) co_return absl::OkStatus();
+        const absl::StatusOr<PartRows> rows = co_await Read(target, part);
+        co_return rows.status();
       };
       CO_RETURN_IF_ERROR(co_await runtime_.ForEach(set.parts().size(), options_.concurrency, read));
     }
@@ -314,17 +265,45 @@ class Restorer {
     co_return absl::OkStatus();
   }
 
-  // A failure here only costs speed, or fences the neighbours of a prefix too.
-  client::Task<void> PrepareRegions() {
+  // A fence blocks its whole region, so that should have no other keys.
+  StatusTask Isolate(const Target& target) {
+    // PD may be cutting at the same keys, and a store refuses a key at which its region begins.
+    constexpr int kAttempts = 4;
+    constexpr env::Duration kPause = std::chrono::milliseconds(250);
+    std::optional<ClusterKeys> splitter = target.keys;
+    CO_ASSIGN_OR_RETURN(const bool is_beside_keyspaces, co_await IsBesideKeyspaces(target));
+    if (is_beside_keyspaces) {
+      // Stores refuse the borders 'r' and 'x' from a client of plain keys.
+      v1::KeySet any;
+      any.set_keyspace("DEFAULT");
+      CO_ASSIGN_OR_RETURN(splitter, co_await cluster_.OpenByName(any));
+    }
+    const std::vector<std::string> borders = target.keys->BordersOf(target.ranges);
+    for (int attempt = 1;; ++attempt) {
+      const auto regions = co_await splitter->Split(borders);
+      if (regions.ok()) co_return absl::OkStatus();
+      if (attempt == kAttempts) {
+        // For example, a prefix may lie within a key group.
+        runtime_.Notify(fmt::format("the restore also blocks keys next to the {}: {}",
+                                    NameOf(target.set), FromAbsl(regions.status().message())));
+        co_return absl::OkStatus();
+      }
+      CO_RETURN_IF_ERROR(co_await runtime_.Sleep(kPause));
+    }
+  }
+
+  StatusTask PrepareRegions() {
     for (const Target& target : targets_) {
-      // PD cuts a ring into its arcs.
+      CO_RETURN_IF_ERROR(co_await Isolate(target));
       if (target.keys->codec().is_hashed()) continue;
-      const std::vector<std::string> cuts = CutsFor(target, !options_.prefix.empty());
+      // A failure of these cuts only costs speed.
+      const std::vector<std::string> cuts = CutsFor(target);
       const auto regions = co_await target.keys->Split(cuts);
       // Regions with data are too costly to move.
       if (!regions.ok() || options_.replaces || !options_.prefix.empty()) continue;
       for (const metapb::Region& region : *regions) new_regions_.emplace_back(region.id());
     }
+    co_return absl::OkStatus();
   }
 
   StatusTask FenceAndClear() {
@@ -376,9 +355,7 @@ class Restorer {
   }
 
   StatusTask WritePart(const Target& target, const v1::Part& part) {
-    CO_ASSIGN_OR_RETURN(const PartRows read, co_await runtime_.Offload([&] {
-      return original_.read_part(*target.source, part);
-    }));
+    CO_ASSIGN_OR_RETURN(const PartRows read, co_await Read(target, part));
     const std::vector<KeyRange> ranges = RangesIn(target, part);
     for (const KeyRange& range : ranges) {
       const auto now_ms = static_cast<uint64_t>(runtime_.clock().WallMillis());
@@ -423,6 +400,7 @@ class Restorer {
   bool has_two_times_ = false;
   // An earlier call may have written some parts already.
   bool continues_ = false;
+  bool has_met_damage_ = false;
   std::vector<RegionId> new_regions_;
   Restored restored_;
 };
@@ -435,10 +413,23 @@ Original Original::Of(const Archive& archive, const Manifest& manifest) {
           std::bind_front(&Archive::ReadPart, &archive)};
 }
 
-TaskOr<Restored> Restore(Cluster& cluster, const Original& original, const RestoreOptions& options,
+TaskOr<Restored> Restore(Cluster& cluster, Original& original, const RestoreOptions& options,
                          Progress& progress) {
-  Restorer restorer(cluster, original, options, progress);
-  co_return co_await restorer.Run();
+  while (true) {
+    Restorer restorer(cluster, original, options, progress);
+    const absl::StatusOr<Restored> restored = co_await restorer.Run();
+    if (!restorer.has_met_damage() || !original.from_older_backup) co_return restored;
+    absl::StatusOr<Original> older = co_await original.from_older_backup();
+    if (!older.ok()) co_return restored;
+    // The older backup may have other sets of keys, so it does not continue with these fences.
+    const absl::StatusOr<bool> cancelled = co_await CancelRestore(cluster, original, options);
+    if (!cancelled.ok() && !absl::IsNotFound(cancelled.status())) co_return restored;
+    cluster.runtime().Notify(fmt::format("{}; restoring from backup {} and more of the log instead",
+                                         FromAbsl(restored.status().message()),
+                                         older->manifest.summary.id()));
+    original = *std::move(older);
+    progress = Progress();
+  }
 }
 
 TaskOr<bool> CancelRestore(Cluster& cluster, const Original& original,

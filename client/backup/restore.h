@@ -15,6 +15,8 @@
 namespace flotilla::backup {
 
 struct RestoreOptions {
+  // The cluster whose backups are meant. It may be unset if the location has those of only one.
+  std::optional<uint64_t> cluster_id;
   // Unset: everything. Empty: the plain keys.
   std::optional<std::string> keyspace;
   // With `keyspace`: the keyspace that gets its keys. Empty: the one of the same name.
@@ -38,6 +40,8 @@ struct Original {
   std::function<absl::Status()> check_files;
   // It is called on several threads.
   std::function<absl::StatusOr<PartRows>(const v1::KeySet&, const v1::Part&)> read_part;
+  // The same keys from an older backup, if this one is damaged. It is null without a log.
+  std::function<TaskOr<Original>()> from_older_backup = nullptr;
 };
 
 struct Restored {
@@ -49,8 +53,9 @@ struct Restored {
   bool was_complete = false;
 };
 
-// `progress.backup_id` is set while regions may be fenced.
-TaskOr<Restored> Restore(Cluster& cluster, const Original& original, const RestoreOptions& options,
+// `progress.backup_id` is set while regions may be fenced. If the backup is damaged and an older
+// one can stand in, `original` is replaced.
+TaskOr<Restored> Restore(Cluster& cluster, Original& original, const RestoreOptions& options,
                          Progress& progress);
 
 // Removes the fences of an interrupted restore with the same options. True: it had begun to clear

@@ -68,12 +68,19 @@ std::vector<std::string> ExpiredBackups(const std::vector<Listed>& backups,
   std::vector<std::string> expired;
   std::set<std::string> needed;
   uint32_t kept = 0;
+  std::set<int64_t> intervals;
   for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
     if (absl::IsNotFound(backup->summary.status())) continue;
     // It may need any older one.
     if (!backup->summary.ok()) break;
     if (IsOf(*backup, schedule, cluster_id)) {
-      const bool is_kept = backup->is_complete ? ++kept <= schedule.keep() : kept == 0;
+      // Extra runs, such as after a change of the schedule, must not push earlier days out.
+      const int64_t time_ms = client::UnixTimeOf(backup->summary->timestamp()).count();
+      const bool is_last_of_interval =
+          backup->is_complete && intervals.size() < schedule.keep() &&
+          intervals.insert((time_ms - schedule.offset_ms()) / schedule.every_ms()).second;
+      const bool is_kept =
+          backup->is_complete ? ++kept <= schedule.keep() || is_last_of_interval : kept == 0;
       if (!is_kept && !needed.contains(backup->id)) {
         expired.push_back(backup->id);
         continue;
@@ -109,10 +116,6 @@ TaskOr<Manifest> RunSchedule(Cluster& cluster, const Archive& archive, const v1:
     options.resumes = false;
     options.parent = ParentFor(own, schedule, archive.key_id(), runtime.clock().WallMillis());
     options.is_incremental = !options.parent.empty();
-    manifest = co_await CreateBackup(cluster, archive, options, progress);
-  }
-  // A damaged parent must not stop all later backups.
-  if (absl::IsDataLoss(manifest.status()) && std::exchange(options.is_incremental, false)) {
     manifest = co_await CreateBackup(cluster, archive, options, progress);
   }
   CO_RETURN_IF_ERROR(manifest.status());

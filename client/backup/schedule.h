@@ -21,8 +21,9 @@ TaskOr<Manifest> RunSchedule(Cluster& cluster, const Archive& archive, const v1:
 std::string ParentFor(const std::vector<Listed>& own, const v1::Schedule& schedule,
                       const std::string& key_id, int64_t now_ms);
 
-// The schedule's backups beyond its newest `keep` complete ones, except those that any remaining
-// backup needs. They are in an order in which they can be deleted. Pure.
+// The schedule's backups that are neither among its newest `keep` complete ones, nor the last of
+// one of the newest `keep` intervals, nor needed by a remaining backup. They are in an order in
+// which they can be deleted. Pure.
 std::vector<std::string> ExpiredBackups(const std::vector<Listed>& backups,
                                         const v1::Schedule& schedule, uint64_t cluster_id);
 

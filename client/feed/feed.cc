@@ -100,6 +100,10 @@ void Feed::Await(env::Duration timeout) {
   if (!HasNews()) has_news_.WaitFor(mutex_, timeout);
 }
 
+void Feed::CatchUpWith(Timestamp timestamp) {
+  Advance([&] { progress_.CatchUpWith(timestamp); });
+}
+
 void Feed::Cancel() {
   Advance([this] { end_.Update(absl::CancelledError("the feed was cancelled")); });
 }

@@ -38,6 +38,8 @@ class Feed : public std::enable_shared_from_this<Feed> {
   void WhenReady(absl::AnyInvocable<void() &&> callback);
   // Returns when Take has something, or after `timeout`.
   void Await(env::Duration timeout);
+  // It resolves this timestamp from PD as soon as it can, also where nothing is written.
+  void CatchUpWith(Timestamp timestamp);
   // It sends no more requests. Those under way keep it alive.
   void Cancel();
 

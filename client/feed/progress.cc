@@ -92,6 +92,11 @@ std::vector<v1::Event> Progress::TakeEvents() {
   return std::exchange(ready_, {});
 }
 
+Timestamp Progress::Awaited() const {
+  // An event that is held waits for them.
+  return std::max(wanted_, held_.empty() ? 0 : held_.rbegin()->first);
+}
+
 bool Progress::MayBeginRound(const Span& span) const {
   return !span.round && span.after < ceiling_ &&
          (span.needs_contents || spans_without_contents_ == 0);
@@ -101,9 +106,8 @@ env::Instant Progress::NextRound() const {
   // New rounds must not overtake one that waits for its turn.
   if (ready_bytes_ >= kReadyPieces * options_.piece_bytes || !index_.unasked.empty())
     return kNotDue;
-  // An event that is held waits for the spans where nothing happens.
-  const Timestamp awaited = held_.empty() ? 0 : held_.rbegin()->first;
-  if (!index_.quiet.empty() && (index_.quiet.begin()->first < awaited || ceiling_ != UINT64_MAX)) {
+  if (!index_.quiet.empty() &&
+      (index_.quiet.begin()->first < Awaited() || ceiling_ != UINT64_MAX)) {
     return {};
   }
   return std::min(index_.failed.empty() ? kNotDue : index_.failed.begin()->first,
@@ -128,7 +132,7 @@ env::Duration Progress::BeginRounds(Timestamp present, env::Instant now) {
     }
     ListAll();
   }
-  Timestamp awaited = held_.empty() ? 0 : held_.rbegin()->first;
+  Timestamp awaited = Awaited();
   // A span that was written to is about to have an event that waits for all others.
   const auto was_written = [](const auto& one) {
     return one.second.is_outdated && !one.second.round;

@@ -70,6 +70,8 @@ class Progress {
   // They have request keys.
   std::vector<v1::Event> TakeEvents();
 
+  // Spans where nothing happens are read up to this timestamp now, and not after their next wait.
+  void CatchUpWith(Timestamp timestamp) { wanted_ = timestamp; }
   // When BeginRounds has something to do next. max(): not before a response.
   env::Instant NextRound() const;
   // `present` is a new timestamp from PD. Returns the pause before the next call.
@@ -137,6 +139,8 @@ class Progress {
   // After a change of many spans, or of what MayBeginRound depends on.
   void ListAll();
   Spans::iterator Find(const Ticket& ticket);
+  // The timestamp that the spans where nothing happens have to reach.
+  Timestamp Awaited() const;
   bool MayBeginRound(const Span& span) const;
   // The first lists the span again.
   void EndRound(Spans::iterator found, env::Instant now);
@@ -154,6 +158,7 @@ class Progress {
   uint64_t generations_ = 0;
   size_t spans_without_contents_ = 0;
   Timestamp resolved_ = 0;
+  Timestamp wanted_ = 0;
   // No round goes beyond it until all spans have reached it.
   Timestamp ceiling_ = UINT64_MAX;
   // What was resolved when the rounds up to the ceiling began, and the most bytes held since.

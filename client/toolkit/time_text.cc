@@ -35,6 +35,22 @@ std::optional<absl::Duration> ParseAge(absl::string_view text) {
   return age.ok() ? std::optional(absl::FromChrono(*age)) : std::nullopt;
 }
 
+struct Instants {
+  absl::Time first;
+  bool is_unique;
+};
+
+// When the clocks show `civil`. For the zone of the C library, TimeZone::At(CivilSecond) takes
+// every time for ambiguous, so this looks up offsets only.
+Instants InstantsOf(absl::CivilSecond civil, absl::TimeZone zone) {
+  const absl::Time as_utc = absl::FromCivil(civil, absl::UTCTimeZone());
+  const absl::Time early = as_utc - absl::Seconds(zone.At(as_utc - absl::Hours(24)).offset);
+  const absl::Time late = as_utc - absl::Seconds(zone.At(as_utc + absl::Hours(24)).offset);
+  const bool is_early = zone.At(early).cs == civil;
+  const bool is_late = zone.At(late).cs == civil;
+  return {is_late && !is_early ? late : early, early == late || is_early != is_late};
+}
+
 // `text` is in lower case. Infinite: it is ambiguous.
 std::optional<absl::Time> ParseDate(absl::string_view text, absl::Time now, absl::TimeZone zone) {
   if (absl::ConsumeSuffix(&text, "utc") || absl::ConsumeSuffix(&text, "gmt") ||
@@ -54,9 +70,9 @@ std::optional<absl::Time> ParseDate(absl::string_view text, absl::Time now, absl
     if (!absl::ParseTime(form, whole, &time, nullptr) || time == absl::InfiniteFuture()) continue;
     absl::CivilSecond civil = absl::ToCivilSecond(time, absl::UTCTimeZone());
     const absl::Duration fraction = time - absl::FromCivil(civil, absl::UTCTimeZone());
-    if (!has_day && zone.At(civil).pre + fraction > now) civil -= int64_t{24} * 3600;
-    const absl::TimeZone::TimeInfo info = zone.At(civil);
-    return info.kind == info.UNIQUE ? info.pre + fraction : absl::InfiniteFuture();
+    if (!has_day && InstantsOf(civil, zone).first + fraction > now) civil -= int64_t{24} * 3600;
+    const Instants instants = InstantsOf(civil, zone);
+    return instants.is_unique ? instants.first + fraction : absl::InfiniteFuture();
   }
   return std::nullopt;
 }
@@ -94,6 +110,12 @@ absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::
         fmt::format("'{}' is not a time; write {}", text, kTimeForms));
   }
   return client::TimestampAt(std::chrono::milliseconds(ms + 1)) - 1;
+}
+
+absl::TimeZone LocalZone() {
+  // With this name, abseil asks the C library.
+  absl::TimeZone zone;
+  return absl::LoadTimeZone("libc:localtime", &zone) ? zone : absl::LocalTimeZone();
 }
 
 std::string TimestampText(uint64_t timestamp) {

@@ -1,4 +1,4 @@
-// Points in time as people write them, and as timestamps of PD. Pure functions.
+// Points in time as people write them, and as timestamps of PD.
 #ifndef FLOTILLA_CLIENT_TOOLKIT_TIME_TEXT_H_
 #define FLOTILLA_CLIENT_TOOLKIT_TIME_TEXT_H_
 
@@ -19,6 +19,9 @@ inline constexpr char kTimeForms[] =
 // The last timestamp of the millisecond that `text` names, or the timestamp that it is.
 // InvalidArgument: it has none of those forms, or a change of the clocks makes it ambiguous.
 absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::TimeZone local);
+
+// The zone in which `date` prints times. Unlike abseil's, it also follows a TZ such as "JST-9".
+absl::TimeZone LocalZone();
 
 // "2027-01-05 14:03:20.123 UTC", which ParseTime reads.
 std::string TimestampText(uint64_t timestamp);

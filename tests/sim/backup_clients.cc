@@ -108,12 +108,13 @@ void BackupClients::OnFailure(const std::string& command, const absl::Status& st
 
 StatusTask BackupClients::KeepLog(backup::Cluster& cluster, const backup::Archive& archive) {
   const backup::Scope scope{library_.keyspace};
-  const backup::OnSegment on_written = [this](const backup::v1::SegmentHeader& header) {
+  backup::LogControl control;
+  control.on_written = [this](const backup::v1::SegmentHeader& header) {
     log_reach_ = header.resolved();
   };
   while (true) {
     const uint64_t rotten_reads = location_.rotten_reads();
-    const absl::Status ended = co_await backup::KeepLog(cluster, archive, scope, on_written);
+    const absl::Status ended = co_await backup::KeepLog(cluster, archive, scope, control);
     CO_RETURN_IF_ERROR(cluster.runtime().status());
     OnFailure("backup log", ended, rotten_reads);
     CO_RETURN_IF_ERROR(co_await cluster.runtime().Sleep(kBeforeRepeating));
@@ -181,7 +182,7 @@ backup::TaskOr<backup::Original> BackupClients::Open(backup::Runtime& runtime,
 }
 
 StatusTask BackupClients::Restore(backup::Cluster& cluster, const backup::Archive& archive) {
-  const absl::StatusOr<backup::Original> original = co_await Open(cluster.runtime(), archive);
+  absl::StatusOr<backup::Original> original = co_await Open(cluster.runtime(), archive);
   // The log may have had no backup yet at that time.
   const bool is_unreached =
       absl::IsNotFound(original.status()) || absl::IsOutOfRange(original.status());

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "client/backup/choice.h"
 #include "client/cli/option_values.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
@@ -79,6 +80,16 @@ void ArchiveCommand::Declare(CLI::App& app) {
 void ArchiveCommand::DeclareId(CLI::App& app) {
   app.add_option("id", id_, "Id of the backup; default: the newest complete one")
       ->check(NotEmpty());
+  app.add_option_function<uint64_t>(
+         "--cluster", [this](uint64_t id) { cluster_id_ = id; },
+         "Id of the cluster whose backups are meant, if the location has those of several")
+      ->check(NotEmpty())
+      ->type_name("ID")
+      ->excludes("id");
+}
+
+absl::StatusOr<backup::Manifest> ArchiveCommand::ReadChosen(const backup::Archive& archive) const {
+  return id_.empty() ? backup::NewestBackup(archive, cluster_id_) : archive.Read(id_);
 }
 
 void ArchiveCommand::DeclareKey(CLI::App& app, const std::string& help) {

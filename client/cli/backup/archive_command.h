@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -58,7 +59,10 @@ class ArchiveCommand : public ResultCommand {
   void Declare(CLI::App& app) final;
 
  protected:
+  // The id of a backup, or --cluster.
   void DeclareId(CLI::App& app);
+  // The backup that they name.
+  absl::StatusOr<backup::Manifest> ReadChosen(const backup::Archive& archive) const;
   void DeclareKey(CLI::App& app,
                   const std::string& help = "File with the key of an encrypted backup");
   static void DeclareConcurrency(CLI::App& app, size_t& concurrency);
@@ -66,6 +70,7 @@ class ArchiveCommand : public ResultCommand {
   std::string location_;
   std::string key_file_;
   std::string id_;
+  std::optional<uint64_t> cluster_id_;
 
  private:
   virtual void DeclareMore(CLI::App& app) = 0;

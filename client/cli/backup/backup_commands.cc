@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "client/backup/choice.h"
 #include "client/backup/create.h"
 #include "client/backup/replay.h"
 #include "client/cli/backup/archive_command.h"
@@ -108,11 +109,14 @@ class CreateBackupCommand final : public ArchiveCommand {
 };
 
 class ListBackupsCommand final : public ArchiveCommand {
-  void DeclareMore(CLI::App&) override {}
+  void DeclareMore(CLI::App& app) override {
+    DeclareKey(app, "File with the key, so that the backups of an encrypted log are checked too");
+  }
 
   absl::StatusOr<Result> Use(CommandContext&, const Archive& archive) override {
     ASSIGN_OR_RETURN(const std::vector<backup::Listed> backups, archive.List());
     Result result{{{"backups", Json::array()}}, ""};
+    const bool names_clusters = !backup::CheckOneCluster(archive, backups).ok();
     toolkit::Table table({"ID", "TIME (UTC)", "STATE", "KIND", ">KEYS", ">STORED"});
     for (const auto& [id, is_complete, summary] : backups) {
       const bool is_unreadable = !summary.ok() && !absl::IsNotFound(summary.status());
@@ -122,10 +126,12 @@ class ListBackupsCommand final : public ArchiveCommand {
       Json json = summary.ok() ? SummaryJson(*summary) : Json{{"id", id}};
       json["state"] = state;
       if (summary.ok()) {
-        table.AddRow({id, TimeOf(*summary), state,
-                      std::string(summary->needs().empty() ? "full" : "incremental") +
-                          (summary->key_id().empty() ? "" : ", encrypted"),
-                      toolkit::WithCommas(summary->rows()), HumanBytes(summary->stored_bytes())});
+        table.AddRow(
+            {id, TimeOf(*summary), state,
+             std::string(summary->needs().empty() ? "full" : "incremental") +
+                 (summary->key_id().empty() ? "" : ", encrypted") +
+                 (names_clusters ? fmt::format(", of cluster {}", summary->cluster_id()) : ""),
+             toolkit::WithCommas(summary->rows()), HumanBytes(summary->stored_bytes())});
       } else {
         table.AddRow({id, "", state, "", "", ""});
       }
@@ -136,32 +142,39 @@ class ListBackupsCommand final : public ArchiveCommand {
       result.json["backups"].push_back(std::move(json));
     }
     result.text = table.Take();
-    RETURN_IF_ERROR(AddLogs(archive, backups, result));
+    RETURN_IF_ERROR(AddLogs(archive, backups, names_clusters, result));
     return result;
   }
 
   static absl::Status AddLogs(const Archive& archive, const std::vector<backup::Listed>& backups,
-                              Result& result) {
+                              bool names_clusters, Result& result) {
     const absl::StatusOr<std::vector<backup::Log>> logs = backup::ListLogs(archive);
     if (absl::IsUnavailable(logs.status())) return logs.status();
-    if (!logs.ok()) {
-      result.complaint = std::string(logs.status().message());
+    const auto complain = [&result](const absl::Status& status) {
+      if (status.ok()) return;
+      result.complaint = std::string(status.message());
       result.code = ExitCode::kMismatch;
-    }
+    };
+    complain(logs.status());
     result.json["logs"] = Json::array();
     for (const backup::Log& log : logs.value_or(std::vector<backup::Log>())) {
       Json json{{"name", log.last.log()}};
-      const auto reach = backup::ReachOf(log, backups);
-      if (reach) {
-        json["from"] = toolkit::TimestampText(reach->first);
-        json["to"] = toolkit::TimestampText(reach->second);
+      toolkit::AddUint64(json, "cluster_id", log.last.cluster_id());
+      const absl::StatusOr<backup::Reach> found = backup::ReachOf(archive, log, backups);
+      complain(log.damage);
+      complain(found.status());
+      result.text += log.last.log();
+      if (names_clusters) result.text += fmt::format(" of cluster {}", log.last.cluster_id());
+      if (const backup::Reach reach = found.value_or(std::nullopt)) {
+        const std::string from = toolkit::TimestampText(reach->first);
+        const std::string to = backup::LastTimeText(reach->second);
+        json.update({{"from", from}, {"to", to}});
         toolkit::AddUint64(json, "from_timestamp", reach->first);
         toolkit::AddUint64(json, "to_timestamp", reach->second);
+        result.text += fmt::format(" restores any time from {} to {}\n", from, to);
+      } else {
+        result.text += " has no backup to continue\n";
       }
-      result.text += !reach ? fmt::format("{} has no backup to continue\n", log.last.log())
-                            : fmt::format("{} restores any time from {} to {}\n", log.last.log(),
-                                          toolkit::TimestampText(reach->first),
-                                          toolkit::TimestampText(reach->second));
       result.json["logs"].push_back(std::move(json));
     }
     return absl::OkStatus();
@@ -175,7 +188,7 @@ class ShowBackupCommand final : public ArchiveCommand {
   }
 
   absl::StatusOr<Result> Use(CommandContext&, const Archive& archive) override {
-    ASSIGN_OR_RETURN(const Manifest manifest, archive.Read(id_));
+    ASSIGN_OR_RETURN(const Manifest manifest, ReadChosen(archive));
     return Describe(manifest);
   }
 };
@@ -188,7 +201,7 @@ class VerifyBackupCommand final : public ArchiveCommand {
   }
 
   absl::StatusOr<Result> Use(CommandContext& context, const Archive& archive) override {
-    ASSIGN_OR_RETURN(const Manifest manifest, archive.Read(id_));
+    ASSIGN_OR_RETURN(const Manifest manifest, ReadChosen(archive));
     backup::ThreadRuntime runtime =
         RuntimeOf(context, std::max<size_t>(concurrency_, backup::kSegmentsAtOnce));
     uint64_t rows = 0;
@@ -200,15 +213,15 @@ class VerifyBackupCommand final : public ArchiveCommand {
     ASSIGN_OR_RETURN(const std::vector<backup::Log> logs, backup::ListLogs(archive));
     for (const backup::Log& log : logs) {
       if (!backup::CanContinue(log.last, manifest.summary)) continue;
+      RETURN_IF_ERROR(log.damage);
       const uint64_t end = log.last.resolved();
       if (end < manifest.summary.finished()) continue;
       RETURN_IF_ERROR(runtime.Run(
           backup::VisitSegments(runtime, archive, log, manifest.summary.timestamp(), end,
                                 [](backup::Segment&) { return absl::OkStatus(); })));
-      result.json["logs"].push_back(
-          {{"name", log.last.log()}, {"to", toolkit::TimestampText(end)}});
-      result.text += fmt::format("{} is intact from there to {}\n", log.last.log(),
-                                 toolkit::TimestampText(end));
+      result.json["logs"].push_back({{"name", log.last.log()}, {"to", backup::LastTimeText(end)}});
+      result.text +=
+          fmt::format("{} is intact from there to {}\n", log.last.log(), backup::LastTimeText(end));
     }
     return result;
   }

@@ -11,13 +11,13 @@
 
 #include "absl/time/time.h"
 #include "client/backup/log_writer.h"
+#include "client/backup/replay.h"
 #include "client/backup/schedule.h"
 #include "client/cli/backup/archive_command.h"
 #include "client/cli/option_values.h"
 #include "client/sdk/backup_jobs.h"
 #include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
-#include "client/toolkit/time_text.h"
 #include "common/base/status_macros.h"
 #include "common/base/utf8.h"
 #include "common/config/value.h"
@@ -27,6 +27,9 @@ namespace flotilla::cli {
 namespace {
 
 class BackupLogCommand final : public ArchiveCommand {
+  // Docker kills a process ten seconds after it has asked it to stop.
+  static constexpr env::Duration kTimeToStop = std::chrono::seconds(7);
+
   void DeclareMore(CLI::App& app) override {
     DeclareKey(app, "Encrypt with the key in this file, as the backups there are");
     AddExamples(app, {"backup log s3://bucket/prod", "backup log /mnt/shop --keyspace shop"});
@@ -36,16 +39,21 @@ class BackupLogCommand final : public ArchiveCommand {
     const Console& console = context.console;
     const SignalRestorer restorer;
     context.processes.CatchInterrupts();
-    bool is_interrupted = false;
+    backup::LogControl control;
+    env::Instant stop_by;
     const auto tick = [&] {
-      is_interrupted = context.processes.Pause({});
-      if (is_interrupted) archive.location().Interrupt();
-      return is_interrupted ? absl::CancelledError("interrupted") : console.CheckOutput();
+      if (!context.processes.Pause({})) return console.CheckOutput();
+      if (!std::exchange(control.must_stop, true)) stop_by = context.clock.Now() + kTimeToStop;
+      if (control.has_backup && context.clock.Now() < stop_by) return absl::OkStatus();
+      archive.location().Interrupt();
+      return absl::CancelledError(fmt::format(
+          "interrupted before the log had {}; the same command continues it within a day",
+          control.has_backup ? "all earlier writes" : "its backup"));
     };
     std::string name;
     StatusLine line(console);
-    const backup::OnSegment report = [&](const backup::v1::SegmentHeader& header) {
-      const std::string to = toolkit::TimestampText(header.resolved());
+    control.on_written = [&](const backup::v1::SegmentHeader& header) {
+      const std::string to = backup::LastTimeText(header.resolved());
       const int64_t lag_ms =
           context.clock.WallMillis() - client::UnixTimeOf(header.resolved()).count();
       if (console.json) {
@@ -64,14 +72,13 @@ class BackupLogCommand final : public ArchiveCommand {
     backup::ThreadRuntime runtime = RuntimeOf(context, backup::CreateOptions().concurrency);
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     const absl::Status status =
-        runtime.Run(backup::KeepLog(cluster, archive, ScopeOf(context), report), tick);
-    if (!is_interrupted) return status;
-    if (name.empty()) return Result{};
-    return Result{
-        {},
-        fmt::format("The same command continues the log within a day. For so long old versions "
-                    "are kept, unless you run `flotilla feed delete {}`.\n",
-                    name)};
+        runtime.Run(backup::KeepLog(cluster, archive, ScopeOf(context), control), tick);
+    RETURN_IF_ERROR(status);
+    return Result{{},
+                  fmt::format("The log has all earlier writes, and the same command continues it "
+                              "within a day. Until then old "
+                              "versions are kept, unless you run `flotilla feed delete {}`.\n",
+                              name)};
   }
 };
 
@@ -129,10 +136,22 @@ class SetScheduleCommand final : public ArchiveCommand {
     backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/0);
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     RETURN_IF_ERROR(runtime.Run(cluster.ListSets(scope)).status());
+    ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse status, client::GetBackupJobs(admin->pd()));
+    // Deployment scripts set the same schedule again and again. After a failure it means a retry.
+    for (const backup::v1::ScheduleState& state : status.jobs().schedules()) {
+      backup::v1::Schedule same = schedule;
+      same.set_token(state.schedule().token());
+      if (same.SerializeAsString() != state.schedule().SerializeAsString() ||
+          !state.last_run().error().empty())
+        continue;
+      RETURN_IF_ERROR(backup::MarkLocation(archive, same));
+      return Result{{{"name", name_}, {"location", schedule.location()}, {"changed", false}},
+                    fmt::format("schedule {} is set like that already\n", name_)};
+    }
     RETURN_IF_ERROR(backup::MarkLocation(archive, schedule));
     RETURN_IF_ERROR(client::ChangeBackupJobs(admin->pd(), change));
     return Result{
-        {{"name", name_}, {"location", schedule.location()}},
+        {{"name", name_}, {"location", schedule.location()}, {"changed", true}},
         fmt::format("set schedule {}; PD makes its first backup now, and `flotilla backup "
                     "schedule list` shows the outcome\n",
                     name_)};

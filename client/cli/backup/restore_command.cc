@@ -8,7 +8,9 @@
 #include <nlohmann/json.hpp>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "client/backup/choice.h"
 #include "client/backup/replay.h"
 #include "client/cli/backup/archive_command.h"
 #include "client/cli/data/kv_keys.h"
@@ -50,6 +52,7 @@ class RestoreCommand final : public ArchiveCommand {
   }
 
   absl::StatusOr<Result> Use(CommandContext& context, const backup::Archive& archive) override {
+    options_.cluster_id = cluster_id_;
     options_.keyspace = ScopeOf(context).keyspace;
     if (!options_.keyspace.has_value() && !(prefix_ + options_.new_name).empty()) {
       return Misuse("--as and --prefix need --keyspace; the default one is called DEFAULT");
@@ -57,20 +60,20 @@ class RestoreCommand final : public ArchiveCommand {
     ASSIGN_OR_RETURN(options_.prefix, toolkit::FromText(prefix_, context.console.form));
     uint64_t at = backup::kLatest;
     if (!at_.empty() && at_ != "latest") {
-      const auto time = toolkit::ParseTime(at_, context.clock.WallMillis(), absl::LocalTimeZone());
+      const auto time = toolkit::ParseTime(at_, context.clock.WallMillis(), toolkit::LocalZone());
       if (!time.ok()) return Misuse("--at: " + std::string(time.status().message()));
       at = *time;
     }
     const size_t threads =
         std::max<size_t>(options_.concurrency, at_.empty() ? 0 : backup::kSegmentsAtOnce);
     backup::ThreadRuntime runtime = RuntimeOf(context, threads);
-    ASSIGN_OR_RETURN(const backup::Original original, Choose(context, runtime, archive, at));
+    ASSIGN_OR_RETURN(backup::Original original, Choose(context, runtime, archive, at));
     const backup::Manifest& manifest = original.manifest;
-    const std::string& id = manifest.summary.id();
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     if (cancels_) {
       ASSIGN_OR_RETURN(const bool is_empty,
                        runtime.Run(backup::CancelRestore(cluster, original, options_)));
+      const std::string& id = manifest.summary.id();
       return Result{{{"id", id}, {"cancelled", true}, {"cleared", is_empty}},
                     fmt::format("cancelled the restore of backup {}; its ranges are {}\n", id,
                                 is_empty ? "empty" : "as they were")};
@@ -87,7 +90,7 @@ class RestoreCommand final : public ArchiveCommand {
         restored.status(),
         fmt::format("the ranges of backup {} stay unavailable until the same command{} "
                     "continues the restore, or ends it with --cancel",
-                    id, at_.empty() ? "" : " with " + original.id));
+                    progress.backup_id, at_.empty() ? "" : " with " + original.id));
   }
 
   absl::StatusOr<backup::Original> Choose(CommandContext& context, backup::ThreadRuntime& runtime,
@@ -95,7 +98,10 @@ class RestoreCommand final : public ArchiveCommand {
     // A running log is so far behind at most.
     constexpr int64_t kLogLagMs = 15'000;
     if (at_.empty()) {
-      ASSIGN_OR_RETURN(backup::Manifest manifest, archive.Read(id_));
+      ASSIGN_OR_RETURN(backup::Manifest manifest,
+                       id_.empty()
+                           ? backup::BackupToRestore(archive, cluster_id_, options_.keyspace)
+                           : archive.Read(id_));
       return backup::Original::Of(archive, manifest);
     }
     const auto age_ms = [&](uint64_t timestamp) {
@@ -121,12 +127,23 @@ class RestoreCommand final : public ArchiveCommand {
   std::string Warning(const backup::Manifest& manifest) const {
     const std::string keyspace =
         options_.new_name.empty() ? options_.keyspace.value_or("") : options_.new_name;
-    return fmt::format("The keys{} of {} will be replaced by those of {} UTC.",
+    return fmt::format("The keys{} of {} will be replaced by those of {} UTC, from backup {}.",
                        prefix_.empty() ? "" : " with the prefix " + prefix_,
                        !keyspace.empty()   ? "keyspace " + keyspace
                        : options_.keyspace ? "API V1"
                                            : "all keyspaces in the backup",
-                       TimeOf(manifest));
+                       TimeOf(manifest), manifest.summary.id());
+  }
+
+  // What a user who has asked for everything does not get.
+  std::vector<std::string> LeftOutOf(const backup::Manifest& manifest) const {
+    const backup::v1::Contents& contents = manifest.contents;
+    if (options_.keyspace.has_value()) return {};
+    if (contents.has_only()) {
+      return {fmt::format("all but {}, which alone was backed up", backup::ScopeText(contents))};
+    }
+    if (!at_.empty()) return {};
+    return {contents.left_out().begin(), contents.left_out().end()};
   }
 
   Result Report(const backup::Manifest& manifest, const backup::Restored& restored,
@@ -134,6 +151,7 @@ class RestoreCommand final : public ArchiveCommand {
     Result result{{{"id", manifest.summary.id()}, {"time", TimeOf(manifest)}},
                   fmt::format("restored backup {} {}of {} UTC", manifest.summary.id(),
                               at_.empty() ? "" : "and its log as ", TimeOf(manifest))};
+    toolkit::AddUint64(result.json, "cluster_id", manifest.summary.cluster_id());
     if (restored.was_complete) {
       result.text += '\n';
       return result;
@@ -149,6 +167,9 @@ class RestoreCommand final : public ArchiveCommand {
       for (const std::string& text : remarks)
         result.text += fmt::format("not of that time: {}\n", text);
     }
+    const std::vector<std::string> lacking = LeftOutOf(manifest);
+    result.json["left_out"] = lacking;
+    for (const std::string& text : lacking) result.text += fmt::format("left out: {}\n", text);
     if (restored.expired > 0) {
       result.text += fmt::format("left out: {} that expired since then\n",
                                  toolkit::Counted(restored.expired, "key"));

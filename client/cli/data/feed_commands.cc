@@ -35,7 +35,7 @@ absl::StatusOr<uint64_t> PresentOf(client::Admin& admin) {
 // 0 for an empty text.
 absl::StatusOr<uint64_t> TimeArgument(const CommandContext& context, const std::string& text) {
   if (text.empty()) return uint64_t{0};
-  return toolkit::ParseTime(text, context.clock.WallMillis(), absl::LocalTimeZone());
+  return toolkit::ParseTime(text, context.clock.WallMillis(), toolkit::LocalZone());
 }
 
 std::string EventText(const Event& event, const Console& console) {

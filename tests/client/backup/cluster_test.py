@@ -210,6 +210,41 @@ class BackupTest(BackupCase):
             self.assertIn(file.name, self.cli("restore", self.folder, *keys, "--replace", "--yes", code=MISMATCH))
             self.assertEqual(self.checksum(*keys), before)
 
+    def test_an_increment_stores_the_rows_of_a_damaged_file_again(self):
+        keys = self.keyspace()
+        self.cli("backup", "create", self.folder, *keys)
+        rotten, missing, *_ = self.folder.glob("*/*.rows")
+        rotten.write_bytes(bytes(rotten.stat().st_size))
+        missing.unlink()
+        said = self.old.run("backup", "create", self.folder, *keys, "--incremental").stderr
+        self.assertTrue(rotten.name in said and missing.name in said, said)
+        self.assertEqual(self.cli("backup", "verify", self.folder)["keys"], ROWS)
+
+    def test_a_restore_guesses_no_cluster_and_blocks_no_neighbours(self):
+        other, plain = self.enterContext(BackupCluster()), ["--api-version", 1, "--transactional", "kv"]
+        own = self.cli("backup", "create", self.folder, "--keyspace", "DEFAULT")
+        self.assertEqual(other.cli("backup", "create", self.folder, "--incremental")["needs"], [])
+        self.assertIn(f"of cluster {own['cluster_id']}", other.run("backup", "list", self.folder).stdout)
+        for command in ["restore"], ["backup", "verify"]:
+            self.assertIn(f"--cluster {own['cluster_id']}, whose newest backup is {own['id']}",
+                          other.cli(*command, self.folder, code=1))
+        files = {path: path.read_bytes() for path in self.folder.glob("*/*.rows")}
+        for path, data in files.items():
+            path.write_bytes(bytes(len(data)))
+        restore = ["restore", self.folder, "--cluster", own["cluster_id"]]
+        self.assertIn("stay unavailable", other.cli(*restore, code=MISMATCH))
+        for key in "meta", "table", "zone":
+            other.cli(*plain, "put", key, "beside the fences")
+        for path, data in files.items():
+            path.write_bytes(data)
+        restored = other.cli(*restore)
+        self.assertEqual(restored["id"], own["id"])
+        self.assertEqual(restored["left_out"], ["all but keyspace DEFAULT, which alone was backed up"])
+
+    def test_a_backup_has_the_transactional_keys_of_a_hashed_keyspace(self):
+        sets = self.cli("backup", "create", self.folder, "--keyspace", "hashed")["sets"]
+        self.assertEqual([(one["transactional"], one["keys"]) for one in sets], [(False, ROWS), (True, 0)])
+
     def test_errors_say_what_is_wrong(self):
         self.assertIn("does not exist", self.cli("backup", "list", self.folder, code=NOT_FOUND))
         self.assertIn("no complete backup", self.cli("restore", self.bucket, code=NOT_FOUND))
@@ -217,8 +252,8 @@ class BackupTest(BackupCase):
         self.assertIn("check AWS_ACCESS_KEY_ID", self.cli("backup", "create", self.bucket, AWS_SECRET_ACCESS_KEY="x", code=1))
         self.assertIn("no complete backup", self.cli("restore", self.bucket, AWS_SESSION_TOKEN="to/ken+=", code=NOT_FOUND))
         self.assertIn("status 403", self.cli("restore", self.bucket, AWS_SESSION_TOKEN="expired", code=1))
-        self.assertIn("needs the variables", self.cli("backup", "list", self.bucket, AWS_ACCESS_KEY_ID="", HOME=str(self.folder),
-                                                       code=1))
+        self.assertIn("needs the variables",
+                      self.cli("backup", "list", self.bucket, AWS_ACCESS_KEY_ID="", HOME=str(self.folder), code=1))
         self.assertIn(str(self.rows), self.cli("backup", "create", self.rows, code=1))
         self.assertEqual(self.barriers(), [])
         made = self.cli("backup", "create", self.folder, "--keyspace", "carts")
@@ -276,7 +311,8 @@ class BackupTest(BackupCase):
 
     def test_the_stores_sum_transactional_keys_as_the_client_does(self):
         for keys in ["--transactional"], ["--api-version", 1, "--transactional"]:
-            by_stores, read = (self.cli(*keys, "kv", "checksum", "--prefix", "k/", "--no-hints", *how) for how in ([], ["--read"]))
+            words = [*keys, "kv", "checksum", "--prefix", "k/", "--no-hints"]
+            by_stores, read = self.cli(*words), self.cli(*words, "--read")
             self.assertEqual([by_stores[name] for name in ("keys", "bytes", "checksum", "crc64_xor")],
                              [ROWS, read["bytes"], read["checksum"], read["crc64_xor"]])
 

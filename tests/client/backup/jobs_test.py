@@ -250,6 +250,36 @@ class JobsTest(unittest.TestCase):
         self.assertEqual(sum(name.startswith("mirror-") for name in site.feeds()), 0)
         site.cli(*mirror, "--forget", code=NOT_FOUND)
 
+    def test_a_log_replaces_its_deleted_backup_and_has_the_last_write_when_it_is_stopped(self):
+        site, folder, only = self.site, self.site.directory / "moved", ["--keyspace", "moving"]
+        site.cli("keyspace", "create", "moving")
+        site.cli(*only, *TXN, "kv", "put", "order/1", "first")
+        log = self.begin_log(self.addCleanup, folder, *only)
+        site.cli("backup", "delete", folder, site.cli("backup", "list", folder)["backups"][0]["id"], "--yes")
+        await_that("the log has another backup", lambda: "from" in site.cli("backup", "list", folder)["logs"][0])
+        newest = site.cli("backup", "create", folder, *only)["id"]
+        site.cli(*only, *TXN, "kv", "put", "order/2", "last")
+        self.assertEqual(log.end(signal.SIGTERM)[0], 0, log.errors)
+        site.cli("feed", "delete", log.lines[0]["log"])
+        listed, = site.cli("backup", "list", folder)["logs"]
+        for name, at in ("first", listed["from"]), ("printed", listed["to"]), ("latest", "latest"):
+            site.cli("restore", folder, "--at", at, *only, "--as", f"moved_{name}")
+        self.assertEqual(site.checksum("--keyspace", "moved_latest", *TXN), site.checksum(*only, *TXN))
+
+        with self.subTest("an older backup stands in for a damaged one"):
+            rows, = folder.glob(f"{newest}/*.rows")
+            rows.write_bytes(bytes(rows.stat().st_size))
+            for how in [], ["--replace", "--yes"]:
+                self.assertLess(site.cli("restore", folder, "--at", "latest", *only, "--as", "older", *how)["id"], newest)
+                self.assertEqual(site.checksum("--keyspace", "older", *TXN), site.checksum(*only, *TXN))
+
+    def test_a_local_time_follows_a_posix_time_zone(self):
+        moment = self.site.now() >> 18
+        text = f"{datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=moment, hours=-3):%F %T.%f}"
+        feed = self.site.cli("feed", "create", "zoned", "--after", text, variables={"TZ": "BRT3"})
+        self.site.cli("feed", "delete", "zoned")
+        self.assertEqual(int(feed["revision"]) >> 18, moment)
+
     def test_the_threads_of_a_log_do_not_grow_with_its_keyspaces(self):
         site = self.enterContext(Site())
         log = Job(site, self.addCleanup, "backup", "log", site.directory / "many")
@@ -274,6 +304,15 @@ class JobsTest(unittest.TestCase):
 
 
 class ScheduleTest(unittest.TestCase):
+    def test_setting_the_same_schedule_again_changes_nothing(self):
+        site = self.enterContext(Site())
+        words = ["backup", "schedule", "set", site.directory / "nightly", "--every", "300d"]
+        self.assertTrue(site.cli(*words)["changed"])
+        run = await_that("the first run", lambda: site.cli("backup", "schedule", "list")["schedules"][0]["last_run"])
+        self.assertFalse(site.cli(*words)["changed"])
+        self.assertEqual(site.cli("backup", "schedule", "list")["schedules"][0]["last_run"], run)
+        self.assertTrue(site.cli(*words, "--keep", 2)["changed"])
+
     def test_pd_makes_and_expires_backups_with_tls_also_after_its_leader_is_killed(self):
         s3, bucket = FakeS3(), "s3://bucket/scheduled"
         self.addCleanup(s3.close)

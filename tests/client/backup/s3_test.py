@@ -185,7 +185,8 @@ class S3Test(unittest.TestCase):
 
     def test_a_profile_that_assumes_a_role_is_refused_and_not_taken_for_its_keys(self):
         (self.home / ".aws/config").write_text(
-            f"[default]\nrole_arn = arn\nsource_profile = default\naws_access_key_id = access\naws_secret_access_key = {SECRET}\n")
+            "[default]\nrole_arn = arn\nsource_profile = default\n"
+            f"aws_access_key_id = access\naws_secret_access_key = {SECRET}\n")
         self.without_keys()
         self.assertIn("has role_arn, which is not supported", self.cli("backup", "list", LOCATION, code=1))
 

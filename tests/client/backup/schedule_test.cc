@@ -49,6 +49,19 @@ class RetentionTest : public ::testing::Test {
   int64_t now_ms_ = 1'800'000'000'000;
 };
 
+TEST_F(RetentionTest, ExtraRunsDoNotPushEarlierIntervalsOut) {
+  Add();
+  const std::string yesterday = Add().id();
+  Add();
+  for (int run = 0; run < 5; ++run) {
+    now_ms_ -= kEveryMs - 1;
+    Add();
+    Expire();
+  }
+  ASSERT_EQ(backups_.size(), 3u);
+  EXPECT_EQ(backups_.front().id, yesterday);
+}
+
 TEST_F(RetentionTest, OnlyOldBackupsOfTheScheduleThatNoOtherNeedsAreDeleted) {
   for (uint64_t seed = 1; seed <= 50; ++seed) {
     SCOPED_TRACE(::testing::Message() << "seed " << seed);
