@@ -7,6 +7,7 @@ target_link_libraries(flotilla_fuzz_targets
   PRIVATE flotilla::raft flotilla::raft_scenario flotilla::raftlog flotilla::multiraft flotilla::http flotilla::transport flotilla::config
     flotilla::engine flotilla::rocksdb flotilla::memory flotilla::store_core flotilla::store_txn flotilla::store_snapshot flotilla::store_snapshot_grpc flotilla::pd_core flotilla::client flotilla::cli flotilla::proto GTest::gtest
     flotilla::playground flotilla::tidb_plan nlohmann_json::nlohmann_json flotilla_warnings)
+flotilla_uses_coroutines(flotilla_fuzz_targets)
 
 # In every build, so that it is seen to compile.
 add_library(flotilla_libfuzzer_main OBJECT libfuzzer_main.cc)

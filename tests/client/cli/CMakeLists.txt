@@ -3,6 +3,7 @@ target_link_libraries(flotilla_cli_harness PUBLIC flotilla::cli flotilla_client_
 flotilla_compile_quickly(flotilla_cli_harness)
 
 flotilla_test(client_cli_test DEPS flotilla_cli_harness flotilla_client_txn_fakes)
+flotilla_uses_coroutines(client_cli_test)
 # The shell is tested as a program at a terminal.
 target_compile_definitions(client_cli_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 add_dependencies(client_cli_test flotilla)
