@@ -75,9 +75,11 @@ void FeedClients::Watch(const client::RangeSource& source, const std::vector<std
 }
 
 void FeedClients::Write() {
+  // A violation ends a run early, and the client then runs its last callbacks while it is
+  // destroyed.
+  if (raw_ == nullptr) return;
   client::RawClient& raw = raw_->raw();
   client::Core& core = *client::RangeSource::Of(raw.core()).core;
-  if (core.closing()) return;
   if (is_finishing_) return --writers_ == 0 ? ReadLast() : void();
   const std::string& key = raw_keys_[random_.Uniform(raw_keys_.size())];
   const Put put{key, fmt::format("v{}", ++values_), cluster_.world().now(), {}};
@@ -108,8 +110,8 @@ void FeedClients::Write() {
 void FeedClients::ReadLast() {
   const Watcher::Changes before = watchers_.front()->FirstChanges();
   raw_->raw().ScanAsync({}, {}, [this, before](absl::StatusOr<client::RawClient::Pairs> pairs) {
+    if (raw_ == nullptr) return;
     client::Core& core = *client::RangeSource::Of(raw_->raw().core()).core;
-    if (core.closing()) return;
     if (!pairs.ok()) return ReadLast();
     last_read_ = *std::move(pairs);
     WithTimestamp(core, [this, before](uint64_t now) { ConfirmLastRead(before, now); });
@@ -117,8 +119,8 @@ void FeedClients::ReadLast() {
 }
 
 void FeedClients::ConfirmLastRead(const Watcher::Changes& before, uint64_t read_at) {
+  if (raw_ == nullptr) return;
   client::Core& core = *client::RangeSource::Of(raw_->raw().core()).core;
-  if (core.closing()) return;
   const Watcher& reference = *watchers_.front();
   if (reference.resolved() < read_at && !reference.has_lost_history()) {
     core.executor().PostAfter(std::chrono::milliseconds(100),
