@@ -161,6 +161,7 @@ class ListBackupsCommand final : public ArchiveCommand {
       Json json{{"name", log.last.log()}};
       toolkit::AddUint64(json, "cluster_id", log.last.cluster_id());
       const absl::StatusOr<backup::Reach> found = backup::ReachOf(archive, log, backups);
+      if (archive.cipher()) complain(archive.CheckKey(log.last.log(), log.last.key_id()));
       complain(log.damage);
       complain(found.status());
       result.text += log.last.log();

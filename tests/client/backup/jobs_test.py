@@ -273,6 +273,12 @@ class JobsTest(unittest.TestCase):
                 self.assertLess(site.cli("restore", folder, "--at", "latest", *only, "--as", "older", *how)["id"], newest)
                 self.assertEqual(site.checksum("--keyspace", "older", *TXN), site.checksum(*only, *TXN))
 
+    def test_a_listing_does_not_ignore_a_wrong_key(self):
+        words, wrong = ["backup", "list", HERE / "format1_log", "--key-file"], self.site.directory / "wrong key"
+        wrong.write_text("cd" * 32)
+        self.assertIn("from", self.site.cli(*words, HERE / "format1/key")["logs"][0])
+        self.assertIn("is encrypted with another key", self.site.cli(*words, wrong, code=MISMATCH))
+
     def test_a_local_time_follows_a_posix_time_zone(self):
         moment = self.site.now() >> 18
         text = f"{datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=moment, hours=-3):%F %T.%f}"
