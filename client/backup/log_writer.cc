@@ -67,6 +67,7 @@ class LogWriter {
     const auto is_gone = [&](const auto& entry) { return !feeds_->sets().contains(entry.first); };
     for (uint64_t end = UINT64_MAX; feeds_->resolved() < end;) {
       if (control_.must_stop && end == UINT64_MAX) {
+        CO_RETURN_IF_ERROR(co_await CheckBackup());
         CO_ASSIGN_OR_RETURN(end, co_await cluster_.NewTimestamp());
         feeds_->CatchUpWith(end);
       }

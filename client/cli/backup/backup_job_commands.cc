@@ -75,9 +75,9 @@ class BackupLogCommand final : public ArchiveCommand {
         runtime.Run(backup::KeepLog(cluster, archive, ScopeOf(context), control), tick);
     RETURN_IF_ERROR(status);
     return Result{{},
-                  fmt::format("The log has all earlier writes, and the same command continues it "
-                              "within a day. Until then old "
-                              "versions are kept, unless you run `flotilla feed delete {}`.\n",
+                  fmt::format("The log has all earlier changes of the keys that it follows. The "
+                              "same command continues it within a day. Until then old versions are "
+                              "kept, unless you run `flotilla feed delete {}`.\n",
                               name)};
   }
 };

@@ -273,6 +273,17 @@ class JobsTest(unittest.TestCase):
                 self.assertLess(site.cli("restore", folder, "--at", "latest", *only, "--as", "older", *how)["id"], newest)
                 self.assertEqual(site.checksum("--keyspace", "older", *TXN), site.checksum(*only, *TXN))
 
+    def test_a_log_that_has_just_lost_its_backup_does_not_claim_success(self):
+        site, folder = self.site, self.site.directory / "baseless"
+        log = self.begin_log(self.addCleanup, folder, *EVENTS)
+        site.cli("backup", "delete", folder, site.cli("backup", "list", folder)["backups"][0]["id"], "--yes")
+        code, errors = log.end(signal.SIGTERM)
+        site.cli("feed", "delete", log.lines[0]["log"])
+        listed = site.cli("backup", "list", folder)
+        for one in listed["backups"]:
+            site.cli("backup", "delete", folder, one["id"], "--yes")
+        self.assertTrue(code != 0 or "from" in listed["logs"][0], errors)
+
     def test_a_listing_does_not_ignore_a_wrong_key(self):
         words, wrong = ["backup", "list", HERE / "format1_log", "--key-file"], self.site.directory / "wrong key"
         wrong.write_text("cd" * 32)
