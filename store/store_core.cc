@@ -5,6 +5,7 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "store/import/import_api.h"
+#include "store/operation/erase.h"
 #include "store/recovery.h"
 #include "store/region/region_storage.h"
 #include "store/service/kv_service.h"
@@ -65,7 +66,9 @@ StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& option
       groups(deps, options.kv, &store.splits_.groups, &store.reports_.cluster_version),
       pieces(deps, &store.in_flight_, store.deps_.metrics),
       queries(deps, options.query, &pieces, store.deps_.metrics),
-      backups(deps, options.kv, &pieces, &store.reports_.cluster_version, store.deps_.metrics),
+      backups(deps, options.kv,
+              {&pieces, &store.txns_.erasure_check(), &store.reports_.cluster_version,
+               store.deps_.metrics}),
       imports(std::make_unique<ImportApi>(
           deps, options.kv,
           ImportApi::Parts{&store.txns_.api(),
@@ -175,19 +178,24 @@ void StoreCore::StopGroups() {
 }
 
 KvDependencies StoreCore::PartsOfRequests(HistoryWrites* history) {
-  return {.store_id = identity_.store_id,
-          .cluster_id = identity_.cluster_id,
-          .codec = deps_.codec,
-          .engine = deps_.engine,
-          .clock = deps_.clock,
-          .reader = &reader_,
-          .replicator = &host_,
-          .admission = &admission_,
-          .executor = &reads_,
-          .splitter = &splits_.for_clients,
-          .slow_score = [host = &host_] { return host->SlowScore(); },
-          .thread_cpu = deps_.thread_cpu,
-          .history = history};
+  return {
+      .store_id = identity_.store_id,
+      .cluster_id = identity_.cluster_id,
+      .codec = deps_.codec,
+      .engine = deps_.engine,
+      .clock = deps_.clock,
+      .reader = &reader_,
+      .replicator = &host_,
+      .admission = &admission_,
+      .executor = &reads_,
+      .splitter = &splits_.for_clients,
+      .slow_score = [host = &host_] { return host->SlowScore(); },
+      .thread_cpu = deps_.thread_cpu,
+      .history = history,
+      .destroy =
+          [this](const kvrpcpb::Context& context, std::vector<KeyRange> ranges, rpc::Done done) {
+            txns_.destroyer().Destroy(context, std::move(ranges), std::move(done));
+          }};
 }
 
 SurvivorsApi::Parts StoreCore::PartsOfSurvivors() {
@@ -289,8 +297,7 @@ absl::Status StoreCore::Recover() {
   ASSIGN_OR_RETURN(RecoveredRegions recovered,
                    RecoverRegions(*deps_.engine, *deps_.log_engine, hub_));
   // After the recovery, which may install snapshots.
-  ASSIGN_OR_RETURN(const uint64_t gc_point, LoadGcPoint(*deps_.engine));
-  txns_.safe_points().RaiseGc(gc_point);
+  RETURN_IF_ERROR(LoadSafePoints(*deps_.engine, {}, &txns_.safe_points()));
   manager_.SetSafePoints(&txns_.safe_points());
   manager_.Connect(&host_, &splits_.checker, &splits_.load);
   manager_.SetHashReportSink(

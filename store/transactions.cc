@@ -3,8 +3,6 @@
 #include <functional>
 #include <utility>
 
-#include "common/backup/fence.h"
-
 namespace flotilla::store {
 namespace {
 
@@ -21,6 +19,8 @@ Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, 
       caller_(store.cluster_id, parts.pd, parts.loop, parts.pool),
       reporter_(store.store_id, &scheduler_, &caller_, store.clock),
       resolver_(&caller_, store.codec),
+      erasure_check_(store, {&scheduler_, parts.pd, &caller_, &resolver_}),
+      destroyer_(store.codec, parts.pd, parts.loop, &caller_),
       resolved_({.store_id = store.store_id,
                  .cluster_id = store.cluster_id,
                  .index = parts.index,
@@ -48,7 +48,8 @@ Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, 
             .cluster_version = parts.cluster_version,
             .safe_points = &safe_points_,
             .metrics = parts.background.metrics,
-            .safe_ts_in = std::bind_front(&ResolvedTimestamps::SafeTsIn, &resolved_)}),
+            .safe_ts_in = std::bind_front(&ResolvedTimestamps::SafeTsIn, &resolved_),
+            .check_erasure = std::bind_front(&ErasureCheck::Check, &erasure_check_)}),
       coprocessor_(store, limits, &api_, parts.background.metrics, &plans_),
       plans_(parts.plans),
       gc_({.index = parts.index,
@@ -59,8 +60,7 @@ Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, 
            .max_entry_bytes = limits.max_entry_bytes,
            .run_latched = std::bind_front(&TxnScheduler::RunInternal, &scheduler_)},
           &safe_points_, &readers_, std::bind_front(&ResolvedTimestamps::SafeTs, &resolved_)),
-      history_(store, {&scheduler_, parts.index, parts.cluster_version, &safe_points_,
-                       limits.max_entry_bytes}),
+      history_(store, {&scheduler_, parts.cluster_version, limits.max_entry_bytes}),
       feeds_(store,
              {&api_, parts.index, parts.cluster_version, &safe_points_, parts.background.metrics,
               std::bind_front(&ResolvedTimestamps::SafeTs, &resolved_)}) {}
@@ -86,6 +86,7 @@ void Transactions::Bind(rpc::MethodBinder& binder) {
   binder.Bind("flotilla.txn.v1.TxnPeers/Detect", &Transactions::Detect, this);
   binder.Bind("flotilla.txn.v1.TxnPeers/PrepareRead", &Transactions::PrepareRead, this);
   binder.Bind("flotilla.txn.v1.TxnPeers/CheckLeaders", &ResolvedTimestamps::OnCheck, &resolved_);
+  binder.Bind("flotilla.txn.v1.TxnPeers/FindLocks", &ErasureCheck::FindLocks, &erasure_check_);
   binder.Bind("flotilla.txn.v1.Locks/ListWaiters", &Transactions::ListWaiters, this);
   feeds_.Bind(binder);
 }
@@ -95,9 +96,7 @@ void Transactions::Detect(const txnpb::DetectRequest& request, txnpb::DetectResp
                           rpc::Done done) {
   if (!runner_.IsOfCluster(request.context(), done)) return;
   // The detector serves all keys, also while those of its region are being restored.
-  kvrpcpb::Context context = request.context();
-  context.set_request_source(backup::kRestoreSource);
-  const absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(context);
+  const absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(request.context(), Access::kAny);
   absl::Status status = view.status();
   if (status.ok()) status = (*view)->region.CheckKey("");
   if (status.ok() && !(*view)->IsLedHere())
@@ -109,7 +108,7 @@ void Transactions::Detect(const txnpb::DetectRequest& request, txnpb::DetectResp
 void Transactions::PrepareRead(const txnpb::PrepareReadRequest& request,
                                txnpb::PrepareReadResponse* response, rpc::Done done) {
   if (!runner_.IsOfCluster(request.context(), done)) return;
-  absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(request.context());
+  absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(request.context(), Access::kAny);
   if (!view.ok()) return Reply(view.status(), response, std::move(done));
   TxnRead read;
   read.context = &request.context();

@@ -16,7 +16,9 @@
 #include "store/kv/txn_api.h"
 #include "store/request/read_pool.h"
 #include "store/resolve/deadlock_detector.h"
+#include "store/resolve/erasure_check.h"
 #include "store/resolve/lock_resolver.h"
+#include "store/resolve/range_destroyer.h"
 #include "store/resolve/resolved_timestamps.h"
 
 namespace flotilla::store {
@@ -47,6 +49,8 @@ class Transactions {
   CoprocessorApi& coprocessor() { return coprocessor_; }
   FeedApi& feeds() { return feeds_; }
   HistoryWriter& history() { return history_; }
+  ErasureCheck& erasure_check() { return erasure_check_; }
+  RangeDestroyer& destroyer() { return destroyer_; }
   TxnScheduler& scheduler() { return scheduler_; }
   SafePoints& safe_points() { return safe_points_; }
   GarbageCollection& gc() { return gc_; }
@@ -73,6 +77,8 @@ class Transactions {
   WaitForGraph graph_;
   WaitReporter reporter_;
   LockResolver resolver_;
+  ErasureCheck erasure_check_;
+  RangeDestroyer destroyer_;
   ResolvedTimestamps resolved_;
   TxnReader reader_;
   TxnApi api_;

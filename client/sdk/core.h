@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <string>
 
 #include "absl/status/status.h"
 #include "client/sdk/backoff.h"
@@ -45,6 +46,9 @@ class Core : public boundary::RawCore {
   ClientMetrics& metrics() { return *parts_.metrics; }
   const ClientOptions& options() const { return options_; }
   uint64_t cluster_id() const { return parts_.cluster_id; }
+  // For the requests that name no source of their own. Set it before the first operation.
+  const std::string& request_source() const { return request_source_; }
+  void set_request_source(std::string source) { request_source_ = std::move(source); }
 
   // `timeout`: of the call; without one, that of the client.
   RetryBudget BudgetFor(std::chrono::milliseconds timeout) const {
@@ -111,6 +115,7 @@ class Core : public boundary::RawCore {
  private:
   const Parts parts_;
   const ClientOptions options_;
+  std::string request_source_;
   std::atomic<bool> closing_{false};
   std::atomic<uint64_t> in_flight_{0};
   Mutex mutex_;

@@ -79,6 +79,9 @@ void RegionOp::FillContext() {
   context.set_api_version(codec.is_v2() ? kvrpcpb::V2 : kvrpcpb::V1);
   context.set_keyspace_id(codec.is_v2() ? codec.keyspace().value() : kNoKeyspace);
   context.set_cluster_id(core_->cluster_id());
+  if (!core_->request_source().empty() && context.request_source().empty()) {
+    context.set_request_source(core_->request_source());
+  }
   context.clear_max_execution_duration_ms();
   if (budget_.retries() > 0) context.set_is_retry_request(true);
 }

@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <string>
 
-#include "common/base/key_range.h"
-
 namespace flotilla::backup {
 namespace {
 
@@ -25,6 +23,10 @@ const std::string* FenceBytesOf(const metapb::Region& region) {
 
 }  // namespace
 
+std::string SourceOfMirror(uint64_t writer) {
+  return std::string(kMirrorSource) + std::to_string(writer);
+}
+
 bool IsFenced(const metapb::Region& region) { return FenceBytesOf(region) != nullptr; }
 
 v1::Fence FenceOf(const metapb::Region& region) {
@@ -41,10 +43,16 @@ void SetFence(metapb::Region& region, const v1::Fence& fence) {
   }
 }
 
+bool FencesAllowMerge(const metapb::Region& a, const metapb::Region& b) {
+  if (!IsFenced(a) || !IsFenced(b)) return IsFenced(a) == IsFenced(b);
+  return *FenceBytesOf(a) == *FenceBytesOf(b) && FenceOf(a).phase() == v1::Fence::STANDBY;
+}
+
 void DropFenceIfOutside(metapb::Region& region) {
-  if (!IsFenced(region)) return;
-  const KeyRange own{region.start_key(), region.end_key()};
   v1::Fence fence = FenceOf(region);
+  // A mirror fences only regions that have no other keys.
+  if (!IsFenced(region) || IsOfMirror(fence.phase())) return;
+  const KeyRange own{region.start_key(), region.end_key()};
   auto& covered = *fence.mutable_covered();
   covered.erase(std::remove_if(covered.begin(), covered.end(),
                                [&](const kvrpcpb::KeyRange& range) {
@@ -52,6 +60,14 @@ void DropFenceIfOutside(metapb::Region& region) {
                                }),
                 covered.end());
   SetFence(region, covered.empty() ? v1::Fence() : fence);
+}
+
+bool IsOfTidbTables(const KeyRange& range) {
+  // The table's id follows the letter, with its sign bit flipped.
+  constexpr std::string_view kTables = "t\x80";
+  const size_t keyspace_bytes = range.start.starts_with('x') ? 4 : 0;
+  const std::string prefix = range.start.substr(0, keyspace_bytes).append(kTables);
+  return range.start.starts_with(prefix) && range.end.starts_with(prefix);
 }
 
 }  // namespace flotilla::backup

@@ -8,6 +8,8 @@
 namespace flotilla {
 
 inline constexpr std::string_view kFeedBarrierPrefix = "feed-";
+// The target's cluster id follows in the name of a mirror's feed.
+inline constexpr std::string_view kMirrorFeedPrefix = "mirror-";
 
 inline std::string BarrierOfFeed(std::string_view name) {
   return std::string(kFeedBarrierPrefix).append(name);

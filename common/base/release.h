@@ -45,6 +45,7 @@ class Release {
 inline constexpr Release kRelease0_1{0, 1, 0};
 inline constexpr Release kRelease0_2{0, 2, 0};
 inline constexpr Release kRelease0_3{0, 3, 0};
+inline constexpr Release kRelease0_4{0, 4, 0};
 
 struct Feature {
   // FailedPrecondition, with the cluster version that is needed and the remedy.
@@ -83,6 +84,10 @@ inline constexpr Feature kBarrierCallers{kRelease0_3, "the callers of GC barrier
 inline constexpr Feature kPdLogSegments{kRelease0_3, "log segments in PD"};
 inline constexpr Feature kRuleGroups{kRelease0_3, "rule groups"};
 inline constexpr Feature kEtcdCommands{kRelease0_3, "etcd's writes other than a plain Put"};
+
+inline constexpr Feature kStandbys{kRelease0_4, "standbys"};
+inline constexpr Feature kScheduleOptions{kRelease0_4, "logs and time limits of backup schedules"};
+inline constexpr Feature kKeyspaceSuccession{kRelease0_4, "the names of deleted keyspaces"};
 
 }  // namespace features
 

@@ -69,8 +69,6 @@ struct ReadRequest {
   env::Instant deadline = env::Instant::max();
   uint64_t epoch_version = 0;
   ReadCallback callback;
-  // While the group has no leader, it waits for one until its deadline instead of failing.
-  bool awaits_leader = false;
 };
 
 // After so long, a proposal that a server made by itself is dropped, and made again if it is still

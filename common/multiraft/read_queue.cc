@@ -45,18 +45,10 @@ void ReadQueue::OnDropped(raft::ReadId id, const absl::Status& error) {
   Round round = std::move(*found);
   asked_.erase(found);
   if (round.retried) {
-    FailOrPark(round.reads, error);
+    AnswerAll(round.reads, error);
   } else {
     WaitAgain(std::move(round));
   }
-}
-
-void ReadQueue::FailOrPark(std::vector<ReadRequest>& reads, const absl::Status& error) {
-  std::vector<ReadRequest> failed;
-  for (ReadRequest& read : std::exchange(reads, {})) {
-    (read.awaits_leader ? parked_ : failed).push_back(std::move(read));
-  }
-  AnswerAll(failed, error);
 }
 
 void ReadQueue::WaitAgain(Round round) {
@@ -79,8 +71,6 @@ void ReadQueue::Serve(Index applied, env::Instant now) {
 
 void ReadQueue::Tick(env::Instant now) {
   if (empty()) return;
-  std::ranges::move(parked_, std::back_inserter(waiting_));
-  parked_.clear();
   AnswerExpired(waiting_, now);
   for (Indexed& indexed : indexed_) AnswerExpired(indexed.reads, now);
   for (auto it = asked_.begin(); it != asked_.end();) {
@@ -98,7 +88,6 @@ void ReadQueue::Tick(env::Instant now) {
 
 void ReadQueue::FailAll(const absl::Status& error) {
   FailWaiting(error);
-  AnswerAll(parked_, error);
   for (Round& round : asked_) AnswerAll(round.reads, error);
   for (Indexed& indexed : indexed_) AnswerAll(indexed.reads, error);
   asked_.clear();
@@ -106,12 +95,12 @@ void ReadQueue::FailAll(const absl::Status& error) {
 }
 
 void ReadQueue::FailWaiting(const absl::Status& error) {
-  FailOrPark(waiting_, error);
+  AnswerAll(waiting_, error);
   waiting_retried_ = false;
 }
 
 size_t ReadQueue::size() const {
-  size_t count = waiting_.size() + parked_.size();
+  size_t count = waiting_.size();
   for (const Round& round : asked_) count += round.reads.size();
   for (const Indexed& indexed : indexed_) count += indexed.reads.size();
   return count;

@@ -51,9 +51,7 @@ class ReadQueue {
   void FailWaiting(const absl::Status& error);
 
   size_t size() const;
-  bool empty() const {
-    return waiting_.empty() && parked_.empty() && asked_.empty() && indexed_.empty();
-  }
+  bool empty() const { return waiting_.empty() && asked_.empty() && indexed_.empty(); }
 
  private:
   struct Round {
@@ -68,14 +66,11 @@ class ReadQueue {
   };
 
   void WaitAgain(Round round);
-  void FailOrPark(std::vector<ReadRequest>& reads, const absl::Status& error);
 
   const uint32_t retry_ticks_;
   std::vector<ReadRequest> waiting_;
   // Some reads in waiting_ lost a round already, so the next round counts as a retry for all.
   bool waiting_retried_ = false;
-  // These await a leader. They are asked again at the next tick, because at once would be a loop.
-  std::vector<ReadRequest> parked_;
   std::vector<Round> asked_;
   std::vector<Indexed> indexed_;
 };

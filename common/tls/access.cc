@@ -32,6 +32,9 @@ constexpr Rule kRules[] = {
     {"tikvpb.Tikv/KvCheck", kEverybody},
     {"tikvpb.Tikv/KvResolveLock", kEverybody},
     {"tikvpb.Tikv/KVPessimisticRollback", kEverybody},
+    // Stores carry out UnsafeDestroyRange with these.
+    {"tikvpb.Tikv/KvDeleteRange", kClients | Role::kStore},
+    {"tikvpb.Tikv/RawDeleteRange", kClients | Role::kStore},
     {"tikvpb.Tikv/", kClients},
     {"import_sstpb.ImportSST/", kClients},
     {"flotilla.txn.v1.Locks/", kClients},
@@ -40,7 +43,7 @@ constexpr Rule kRules[] = {
     {"flotilla.group.v1.Groups/", kClients},
     {"flotilla.query.v1.Queries/", kClients},
     {"flotilla.backup.v1.Backups/Export", kClients | Role::kPd},
-    {"flotilla.feed.v1.Feeds/", kClients},
+    {"flotilla.feed.v1.Feeds/", kClients | Role::kPd},
     {"flotilla.inspection.v1.Inspection/", kEverybody},
     {"flotilla.raft.v1.RaftTransport/", std::nullopt},
     {"flotilla.snapshot.v1.SnapshotTransport/", std::nullopt},
@@ -72,6 +75,7 @@ constexpr Rule kRules[] = {
     {"flotilla.membership.v1.Membership/GetMembers", kEverybody},
     {"flotilla.repair.v1.Repair/GetChecks", kEverybody},
     {"flotilla.gc.v1.GcAdmin/GetStatus", kEverybody},
+    {"flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", kEverybody},
     {"flotilla.backup.v1.BackupJobs/GetJobs", kEverybody},
     // Keys of users: for roles that may read them.
     {"flotilla.steering.v1.Steering/GetHotKeys", kClients},

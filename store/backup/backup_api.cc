@@ -29,12 +29,14 @@ class ExportSink final : public PieceSink {
     if (stored.expire_at_ms != 0 && stored.expire_at_ms <= request_.expired_at_ms()) return true;
     const backup::Row row{key, stored.value, stored.expire_at_ms};
     backup::AddRow(sums_, row, request_.arc_bytes());
+    largest_bytes_ = std::max(largest_bytes_, key.size() + stored.value.size());
     if (!request_.omits_rows()) backup::PutRow(rows_, row);
     return std::max(sums_.bytes(), kMinRowBytes * sums_.rows()) <
            std::min(request_.max_bytes(), kMaxPieceBytes);
   }
   absl::Status Finish() override {
     *response_->mutable_sums() = sums_;
+    response_->set_largest_row_bytes(largest_bytes_);
     if (!rows_.empty()) response_->set_rows(backup::Compress(rows_));
     exported_->Increment(static_cast<double>(rows_.size()));
     return absl::OkStatus();
@@ -47,6 +49,7 @@ class ExportSink final : public PieceSink {
   metrics::Counter* const exported_;
   backup::v1::Sums sums_;
   std::string rows_;
+  size_t largest_bytes_ = 0;
 };
 
 // The key has no other records, because the fence has cleared its range.
@@ -70,7 +73,13 @@ absl::StatusOr<std::vector<KeyRange>> RangesOf(const KeyCodec& codec,
   const std::string& start = request.range().start_key();
   const std::string& end = request.range().end_key();
   std::vector<KeyRange> ranges;
-  if (request.transactional()) {
+  if (request.is_for_region()) {
+    const backup::v1::Fence fence = backup::FenceOf(region.meta());
+    if (backup::IsOfMirror(fence.phase())) ranges = {region.range()};
+    for (const kvrpcpb::KeyRange& one : fence.covered()) {
+      ranges.push_back({one.start_key(), one.end_key()});
+    }
+  } else if (request.transactional()) {
     ASSIGN_OR_RETURN(ranges, TxnRangesToDelete(codec, request.context(), start, end));
   } else {
     RETURN_IF_ERROR(codec.CheckRawRange(request.context(), start, end));
@@ -101,16 +110,15 @@ multiraft::Proposal ProposalOf(std::string command, bool adds_data) {
 
 }  // namespace
 
-BackupApi::BackupApi(const KvDependencies& store, const KvLimits& limits, PieceReader* pieces,
-                     const ClusterVersion* version, metrics::Registry* metrics)
+BackupApi::BackupApi(const KvDependencies& store, const KvLimits& limits, const Parts& parts)
     : store_(store),
       runner_(store, limits),
-      pieces_(pieces),
-      version_(version),
-      exported_(metrics->AddCounter("flotilla_store_backup_bytes_total",
-                                    "Rows exported for backups, before compression")),
-      imported_(metrics->AddCounter("flotilla_store_restore_bytes_total",
-                                    "Rows that this store has proposed for restores")) {}
+      max_entry_bytes_(limits.max_entry_bytes),
+      parts_(parts),
+      exported_(parts.metrics->AddCounter("flotilla_store_backup_bytes_total",
+                                          "Rows exported for backups, before compression")),
+      imported_(parts.metrics->AddCounter("flotilla_store_restore_bytes_total",
+                                          "Rows that this store has proposed for restores")) {}
 
 void BackupApi::Bind(rpc::MethodBinder& binder) {
   binder.Bind("flotilla.backup.v1.Backups/Export", &BackupApi::Export, this);
@@ -120,7 +128,7 @@ void BackupApi::Bind(rpc::MethodBinder& binder) {
 
 void BackupApi::Export(const backup::v1::ExportRequest& request,
                        backup::v1::ExportResponse* response, rpc::Done done) {
-  pieces_->Read(request, response, std::move(done), [this, &request, response] {
+  parts_.pieces->Read(request, response, std::move(done), [this, &request, response] {
     return std::make_unique<ExportSink>(request, response, &exported_);
   });
 }
@@ -131,7 +139,8 @@ absl::Status BackupApi::CheckContext(const kvrpcpb::Context& context, bool is_tr
 }
 
 absl::StatusOr<std::string> BackupApi::FenceCommandFor(const backup::v1::FenceRequest& request,
-                                                       const Region& region) const {
+                                                       const Region& region,
+                                                       const std::vector<KeyRange>& ranges) const {
   constexpr size_t kMaxFenceBytes = 256;
   constexpr int kMaxCoveredRanges = 64;
   const backup::v1::Fence& wanted = request.wanted();
@@ -143,7 +152,12 @@ absl::StatusOr<std::string> BackupApi::FenceCommandFor(const backup::v1::FenceRe
   }
   const backup::v1::Fence present = backup::FenceOf(region.meta());
   ASSIGN_OR_RETURN(bool changes, CheckFenceChange(present, request));
-  ASSIGN_OR_RETURN(const std::vector<KeyRange> ranges, RangesOf(*store_.codec, request, region));
+  if (changes && backup::IsOfMirror(wanted.phase())) {
+    RETURN_IF_ERROR(parts_.version->Check(features::kStandbys, /*may_fail=*/false));
+    if (!region.is_fenced() && ranges != std::vector{region.range()}) {
+      return errors::kInvalidFence.Status("the region also has keys that are not the mirror's");
+    }
+  }
   FenceCommand command{wanted, {}};
   *command.fence.mutable_covered() = present.covered();
   if (wanted.phase() == wanted.CLEARING) command.cleared = ranges;
@@ -154,7 +168,7 @@ absl::StatusOr<std::string> BackupApi::FenceCommandFor(const backup::v1::FenceRe
   if (command.fence.covered_size() > kMaxCoveredRanges) {
     return absl::UnavailableError("PD has yet to cut the region into keyspaces and arcs");
   }
-  RETURN_IF_ERROR(version_->Check(features::kRestores));
+  RETURN_IF_ERROR(parts_.version->Check(features::kRestores));
   return EncodeFence(region.version(), command);
 }
 
@@ -162,24 +176,44 @@ void BackupApi::ChangeFence(const backup::v1::FenceRequest& request,
                             backup::v1::FenceResponse* response, rpc::Done done) {
   if (!runner_.IsOfCluster(request.context(), done)) return;
   if (absl::Status status = CheckContext(request.context(), request.transactional());
-      !status.ok()) {
+      !status.ok() && !request.is_for_region()) {
     return Reply(status, response, std::move(done));
   }
   // The permit shows that the view has the newest fence, also if nothing is proposed.
   auto serve = [this, &request, response,
                 done = std::move(done)](const absl::StatusOr<ReadPermit>& permit) mutable {
     if (!permit.ok()) return Reply(permit.status(), response, std::move(done));
-    const Region& region = permit->view->region;
-    *response->mutable_fence() = backup::FenceOf(region.meta());
-    absl::StatusOr<std::string> command = FenceCommandFor(request, region);
-    if (!command.ok() || command->empty())
-      return Reply(command.status(), response, std::move(done));
-    runner_.Propose(request.context(), *permit->view, ProposalOf(*std::move(command), false),
-                    response, {std::move(done)}, [&request, response](const multiraft::Applied&) {
+    ChangeFenceOf(permit->view, request, response, std::move(done));
+  };
+  store_.reader->Read(request.context(), Access::kAny, std::move(serve));
+}
+
+void BackupApi::ChangeFenceOf(const RegionViewPtr& view, const backup::v1::FenceRequest& request,
+                              backup::v1::FenceResponse* response, rpc::Done done) {
+  *response->mutable_fence() = backup::FenceOf(view->region.meta());
+  response->set_max_entry_bytes(max_entry_bytes_);
+  absl::StatusOr<std::vector<KeyRange>> ranges = RangesOf(*store_.codec, request, view->region);
+  if (!ranges.ok()) return Reply(ranges.status(), response, std::move(done));
+  absl::StatusOr<std::string> command = FenceCommandFor(request, view->region, *ranges);
+  if (!command.ok()) return Reply(command.status(), response, std::move(done));
+  // Behind a fence nobody takes new locks, so the region's commands need not be excluded.
+  const backup::v1::Fence::Phase from = response->fence().phase();
+  const backup::v1::Fence::Phase to = request.wanted().phase();
+  const bool awaits_locks = from == backup::v1::Fence::CHECKING
+                                ? to == from || to == backup::v1::Fence::CLEARING
+                                : backup::IsOfMirror(to) && command->empty();
+  auto change = [this, view, &request, response, command = *std::move(command),
+                 done = std::move(done)](const absl::Status& status) mutable {
+    if (!status.ok() || command.empty()) {
+      return Reply(WithoutDataLoss(status), response, std::move(done));
+    }
+    runner_.Propose(request.context(), *view, ProposalOf(std::move(command), false), response,
+                    {std::move(done)}, [&request, response](const multiraft::Applied&) {
                       *response->mutable_fence() = request.wanted();
                     });
   };
-  store_.reader->Read(request.context(), std::move(serve));
+  if (!awaits_locks) return change(absl::OkStatus());
+  parts_.erasure_check->Check(*std::move(ranges), std::move(change));
 }
 
 absl::StatusOr<std::string> BackupApi::WriteFor(const backup::v1::ImportRequest& request,
@@ -228,7 +262,7 @@ void BackupApi::Import(const backup::v1::ImportRequest& request,
     runner_.Propose(request.context(), *permit->view, ProposalOf(*std::move(command), true),
                     response, {std::move(done)}, [](const multiraft::Applied&) {});
   };
-  store_.reader->Read(request.context(), std::move(serve));
+  store_.reader->Read(request.context(), Access::kAny, std::move(serve));
 }
 
 }  // namespace flotilla::store

@@ -10,14 +10,20 @@
 #include "flotilla/backup.pb.h"
 #include "store/format/cluster_version.h"
 #include "store/kv/piece_reader.h"
+#include "store/resolve/erasure_check.h"
 
 namespace flotilla::store {
 
 class BackupApi {
  public:
   // All must outlive it.
-  BackupApi(const KvDependencies& store, const KvLimits& limits, PieceReader* pieces,
-            const ClusterVersion* version, metrics::Registry* metrics);
+  struct Parts {
+    PieceReader* pieces = nullptr;
+    ErasureCheck* erasure_check = nullptr;
+    const ClusterVersion* version = nullptr;
+    metrics::Registry* metrics = nullptr;
+  };
+  BackupApi(const KvDependencies& store, const KvLimits& limits, const Parts& parts);
 
   void Bind(rpc::MethodBinder& binder);
   void Export(const backup::v1::ExportRequest& request, backup::v1::ExportResponse* response,
@@ -29,16 +35,19 @@ class BackupApi {
 
  private:
   absl::Status CheckContext(const kvrpcpb::Context& context, bool is_transactional) const;
-  // Empty: nothing is to be done.
+  // Empty: nothing is to be done. `ranges` are the request's engine keys in the region.
   absl::StatusOr<std::string> FenceCommandFor(const backup::v1::FenceRequest& request,
-                                              const Region& region) const;
+                                              const Region& region,
+                                              const std::vector<KeyRange>& ranges) const;
+  void ChangeFenceOf(const RegionViewPtr& view, const backup::v1::FenceRequest& request,
+                     backup::v1::FenceResponse* response, rpc::Done done);
   absl::StatusOr<std::string> WriteFor(const backup::v1::ImportRequest& request,
                                        const Region& region) const;
 
   const KvDependencies store_;
   const RequestRunner runner_;
-  PieceReader* const pieces_;
-  const ClusterVersion* const version_;
+  const uint64_t max_entry_bytes_;
+  const Parts parts_;
   metrics::Counter& exported_;
   metrics::Counter& imported_;
 };

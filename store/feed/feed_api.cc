@@ -56,6 +56,7 @@ absl::Status FeedApi::Prepare(const feed::v1::ReadRequest& request, TxnRead& rea
   }
   read.version = request.version();
   read.is_heavy = true;
+  read.checks_erasures = false;
   const std::string& start = request.range().start_key();
   const std::string& end = request.range().end_key();
   if (request.transactional()) return parts_.txn->SetScanRanges(context, start, end, read);
@@ -100,7 +101,7 @@ void FeedApi::Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse*
 void FeedApi::Wait(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response,
                    rpc::Done done) {
   // Whatever is wrong, the Read that follows an empty response names it.
-  const absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(request.context());
+  const absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(request.context(), Access::kRead);
   if (!view.ok() || request.context().cluster_id() != store_.cluster_id.value() ||
       !IsBookmarkOf(request.bookmark(), (*view)->region)) {
     return std::move(done)(absl::OkStatus());

@@ -1,4 +1,5 @@
-// What a store knows of garbage collection. Both timestamps only grow.
+// Up to which timestamps a store has lost old versions: everywhere by garbage collection, and in
+// some ranges by erasures. All these timestamps only grow.
 //
 // Thread-safe.
 #ifndef FLOTILLA_STORE_FORMAT_SAFE_POINTS_H_
@@ -6,6 +7,13 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
+#include <map>
+#include <span>
+#include <string>
+
+#include "common/base/key_range.h"
+#include "common/base/mutex.h"
 
 namespace flotilla::store {
 
@@ -22,7 +30,14 @@ class SafePoints {
   void set_lock_grace_ms(uint64_t grace_ms) { lock_grace_ms_ = grace_ms; }
 
   void RaiseTxn(uint64_t timestamp) { Raise(txn_, timestamp); }
-  void RaiseGc(uint64_t timestamp) { Raise(gc_, timestamp); }
+  void RaiseGc(uint64_t timestamp);
+
+  // Like gc(), it is raised before the versions of the engine range go.
+  void RaiseErased(const KeyRange& range, uint64_t timestamp);
+  // False for nearly all requests, which then need not call the next function.
+  bool HasErasedAfter(uint64_t timestamp) const { return last_erased_.load() > timestamp; }
+  // The timestamp of the last erasure of any of these engine keys. It may be 0 if gc() is above it.
+  uint64_t ErasedAt(std::span<const std::string> keys, std::span<const KeyRange> ranges = {}) const;
 
  private:
   static void Raise(std::atomic<uint64_t>& point, uint64_t timestamp) {
@@ -34,6 +49,10 @@ class SafePoints {
   std::atomic<uint64_t> txn_{0};
   std::atomic<uint64_t> gc_{0};
   std::atomic<uint64_t> lock_grace_ms_{45'000};
+  std::atomic<uint64_t> last_erased_{0};
+  mutable Mutex mutex_;
+  // Each timestamp holds from its key up to the next one.
+  std::map<std::string, uint64_t, std::less<>> erased_ ABSL_GUARDED_BY(mutex_) = {{"", 0}};
 };
 
 }  // namespace flotilla::store

@@ -7,6 +7,9 @@
 #include "common/base/log.h"
 #include "store/format/command.h"
 #include "store/format/key_codec.h"
+#include "store/operation/erase.h"
+#include "store/operation/fence.h"
+#include "store/region/region_storage.h"
 
 namespace flotilla::store {
 namespace {
@@ -53,18 +56,13 @@ bool PdSync::PurgeRange(const KeyRange& keys) {
   bool is_clean = true;
   for (const RegionViewPtr& view : parts_.index->Overlapping(keys)) {
     const KeyRange range = view->region.Clip(keys);
-    if (range.IsEmpty() || !HoldsKeys(range)) continue;
-    is_clean = false;
-    WriteCommand command(view->region.version(), 2 * kMaxKeyBytes);
-    // In one entry, so that no reader finds a commit record without its value.
-    for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
-      if (cf == engine::ColumnFamily::kDefault || parts_.codec->MayHoldTxnKeys(range) ||
-          IsRawKeyWithHistory(range.start)) {
-        command.DeleteRange(range, cf);
-      }
-    }
     multiraft::Proposal proposal;
-    proposal.command = std::move(command).Take();
+    proposal.command = LiftingOf(view->region, keys);
+    if (proposal.command.empty() && !range.IsEmpty() && HoldsData(parts_.engine, range)) {
+      proposal.command = DeletionOf(view->region, range);
+    }
+    if (proposal.command.empty()) continue;
+    is_clean = false;
     proposal.deadline = parts_.clock->Now() + multiraft::kOwnProposalTimeout;
     proposal.epoch_version = view->region.version();
     // Followers are refused; what fails is tried again.
@@ -74,15 +72,22 @@ bool PdSync::PurgeRange(const KeyRange& keys) {
   return is_clean;
 }
 
-bool PdSync::HoldsKeys(const KeyRange& range) const {
-  engine::ReadOptions options;
-  options.bounds = range;
-  return std::ranges::any_of(engine::kDataColumnFamilies, [&](engine::ColumnFamily cf) {
-    const auto it = parts_.engine->NewIterator(cf, options);
-    it->SeekToFirst();
-    // A range that cannot be read must not be reported to PD as purged.
-    return it->Valid() || !it->status().ok();
-  });
+std::string PdSync::DeletionOf(const Region& region, const KeyRange& range) const {
+  const bool has_txn_keys = parts_.codec->MayHoldTxnKeys(range);
+  // A replica whose store has yet to learn of the deletion must refuse older snapshots.
+  if (has_txn_keys && parts_.cluster_version->Has(features::kFeeds)) {
+    const auto now = static_cast<uint64_t>(parts_.clock->WallMillis())
+                     << pdclient::kTimestampLogicalBits;
+    return EncodeErase(region.version(), {{Erasure::Kind::kAllVersions, now, range}});
+  }
+  WriteCommand command(region.version(), 2 * kMaxKeyBytes);
+  // In one entry, so that no reader finds a commit record without its value.
+  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
+    if (cf == engine::ColumnFamily::kDefault || has_txn_keys || IsRawKeyWithHistory(range.start)) {
+      command.DeleteRange(range, cf);
+    }
+  }
+  return std::move(command).Take();
 }
 
 void PdSync::Ask(uint64_t refused_version) {

@@ -4,7 +4,8 @@
 // After a keyspace is deleted:
 //   1. requests for its keys are refused from then on (DeletedKeyspaces);
 //   2. this stage looks for such keys in the store's replicas and proposes to delete them where it
-//      finds some. Each replica's store does so; the leader's proposal is the one that counts;
+//      finds some, and to lift their fences. Each replica's store does so; the leader's proposal is
+//      the one that counts;
 //   3. once none is left that is reported to PD, which so knows when a keyspace is gone from all
 //      disks.
 //
@@ -86,7 +87,7 @@ class PdSync final : public env::Stage {
   // False: this store holds keys of deleted keyspaces.
   bool Purge(const keyspace::v1::DeletedKeyspaces& deleted);
   bool PurgeRange(const KeyRange& keys);
-  bool HoldsKeys(const KeyRange& range) const;
+  std::string DeletionOf(const Region& region, const KeyRange& range) const;
 
   const Parts parts_;
   env::Instant next_;

@@ -153,7 +153,7 @@ class DuplicateSearch final
       return errors::kInvalidRange.Status("its start lies behind its end");
     }
     TxnRead read;
-    ASSIGN_OR_RETURN(read.view, parts_.store->reader->Admit(context));
+    ASSIGN_OR_RETURN(read.view, parts_.store->reader->Admit(context, Access::kRead));
     RETURN_IF_ERROR(
         parts_.txn->SetScanRanges(context, request_->start_key(), request_->end_key(), read));
     rest_.ranges = std::move(read.ranges);
@@ -173,7 +173,7 @@ class DuplicateSearch final
           {*std::move(permit), store.reader->DeadlineOf(self->request_->context()),
            /*is_heavy=*/true, open, [self](const absl::Status& status) { self->OnRead(status); }});
     };
-    parts_.store->reader->Read(request_->context(), serve);
+    parts_.store->reader->Read(request_->context(), Access::kRead, serve);
   }
 
   void OnRead(const absl::Status& status) {

@@ -205,7 +205,8 @@ void ImportApi::Begin(const kvrpcpb::Context& context, std::vector<const SSTMeta
 absl::Status ImportApi::ClaimSpools(Ingestion& ingestion) {
   RETURN_IF_ERROR(store_.codec->CheckTxnContext(*ingestion.context));
   RETURN_IF_ERROR(parts_.cluster_version->Check(features::kImports, /*may_fail=*/false));
-  ASSIGN_OR_RETURN(const RegionViewPtr view, store_.reader->Admit(*ingestion.context));
+  ASSIGN_OR_RETURN(const RegionViewPtr view,
+                   store_.reader->Admit(*ingestion.context, Access::kWrite));
   const Region& region = view->region;
   if (!view->IsLedHere()) {
     return errors::NotLeader(region.id(), region.FindPeer(PeerId(view->peer->leader)));
@@ -238,7 +239,7 @@ absl::Status ImportApi::ProposePiece(const IngestionPtr& ingestion) {
   Spool& spool = *ingestion->spools[ingestion->next];
   TxnCommand command;
   command.context = ingestion->context;
-  ASSIGN_OR_RETURN(command.view, store_.reader->Admit(*command.context));
+  ASSIGN_OR_RETURN(command.view, store_.reader->Admit(*command.context, Access::kWrite));
   ASSIGN_OR_RETURN(const uint64_t behind, spools_.ReadPiece(spool, ingestion->piece));
   ASSIGN_OR_RETURN(ingestion->pairs, ParsePiece(ingestion->piece));
   for (const ImportedPair& pair : ingestion->pairs) {

@@ -105,7 +105,7 @@ absl::StatusOr<multiraft::Proposal> GroupApi::ProposalOf(const group::v1::WriteR
 void GroupApi::Write(const group::v1::WriteRequest& request, group::v1::WriteResponse* response,
                      rpc::Admitted call) {
   if (!runner_.Begin(request, response, call.done)) return;
-  const auto view = store_.reader->Admit(request.context());
+  const auto view = store_.reader->Admit(request.context(), Access::kWrite);
   if (!view.ok()) return Reply(view.status(), response, std::move(call.done));
   auto proposal = ProposalOf(request, (*view)->region);
   if (!proposal.ok()) return Reply(proposal.status(), response, std::move(call.done));

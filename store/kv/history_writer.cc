@@ -155,33 +155,4 @@ absl::Status HistoryWriter::Decide(Write& write, txn::Timestamp timestamp,
   return absl::OkStatus();
 }
 
-bool HistoryWriter::MayHaveFeeds(const std::vector<KeyRange>& ranges) const {
-  const KeyRange& first = ranges.front();
-  return parts_.cluster_version->Has(features::kFeeds) &&
-         (store_.codec->MayHoldTxnKeys(first) || store_.codec->MayHaveHistory(first));
-}
-
-void HistoryWriter::Destroy(const std::vector<KeyRange>& ranges, env::Instant limit,
-                            rpc::Done done) {
-  const KeyRange all{ranges.front().start, ranges.back().end};
-  auto erase = [this, all, ranges, limit,
-                done = std::move(done)](const absl::StatusOr<txn::Timestamp>& timestamp) mutable {
-    if (!timestamp.ok()) return std::move(done)(timestamp.status());
-    // Its client has given up, and may have written to the range again.
-    if (store_.clock->Now() > limit) {
-      return std::move(done)(absl::DeadlineExceededError("PD gave no timestamp in time"));
-    }
-    Erasures erasures;
-    for (const KeyRange& range : ranges) {
-      erasures.push_back({Erasure::Kind::kAllVersions, *timestamp, range});
-    }
-    const auto batch = store_.engine->NewBatch();
-    Erase(*batch, *store_.engine, erasures, parts_.safe_points);
-    CHECK_OK(store_.engine->Write(*batch));
-    for (const RegionViewPtr& view : parts_.index->Overlapping(all)) view->peer->recent.OnErase();
-    std::move(done)(absl::OkStatus());
-  };
-  parts_.scheduler->RunUnreplicated(all, std::move(erase));
-}
-
 }  // namespace flotilla::store

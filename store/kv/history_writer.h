@@ -1,5 +1,4 @@
-// The writes that feeds need to know of, besides those of transactions: all of raw keys with
-// history, and deletions that bypass the log.
+// The writes of raw keys with history, which feeds need to know of.
 //
 // A raw write is decided here on the leader, like a commit in one phase: under latches it gets a
 // timestamp, reads the old values, and becomes plain writes with records of its changes
@@ -10,10 +9,8 @@
 #define FLOTILLA_STORE_KV_HISTORY_WRITER_H_
 
 #include <memory>
-#include <vector>
 
 #include "store/format/cluster_version.h"
-#include "store/format/safe_points.h"
 #include "store/scheduler/txn_scheduler.h"
 
 namespace flotilla::store {
@@ -23,17 +20,13 @@ class HistoryWriter final : public HistoryWrites {
   // All must outlive it.
   struct Parts {
     TxnScheduler* scheduler = nullptr;
-    const RegionIndex* index = nullptr;
     const ClusterVersion* cluster_version = nullptr;
-    const SafePoints* safe_points = nullptr;
     uint64_t max_entry_bytes = 0;
   };
   HistoryWriter(const KvDependencies& store, const Parts& parts) : store_(store), parts_(parts) {}
 
   bool Takes(const kvrpcpb::Context& context, const RegionView& view, multiraft::Proposal& proposal,
              rpc::Permit* permit) override;
-  bool MayHaveFeeds(const std::vector<KeyRange>& ranges) const override;
-  void Destroy(const std::vector<KeyRange>& ranges, env::Instant limit, rpc::Done done) override;
 
  private:
   struct Write;

@@ -90,23 +90,11 @@ class KvApi {
             const absl::Status& fault, rpc::Done done);
   template <typename Response>
   void ScanOne(const kvrpcpb::RawScanRequest& request, Response* response, rpc::Done done);
-  // True: the engine ranges have no records, and would have none after a crash either.
-  bool IsDestroyed(const std::vector<KeyRange>& ranges) const;
-  // Deletes the engine ranges, and flushes. On the executor, like the next.
-  void Destroy(const std::vector<KeyRange>& ranges, env::Instant deadline, rpc::Done done);
-  // Makes the first `count` deletions durable, unless the flush for another one has done so.
-  void FlushDestroyed(uint64_t count);
 
   const KvDependencies store_;
   const KvLimits limits_;
   const RequestRunner runner_;
   std::atomic<uint64_t> feedback_seq_;
-  // How many deletions of UnsafeDestroyRange have reached each of their steps.
-  struct {
-    std::atomic<uint64_t> begun{0};
-    std::atomic<uint64_t> written{0};
-    std::atomic<uint64_t> flushed{0};
-  } destroyed_;
 };
 
 }  // namespace flotilla::store

@@ -6,6 +6,7 @@
 
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
+#include "store/txn/collected.h"
 #include "store/txn/scan.h"
 
 namespace flotilla::store {
@@ -119,6 +120,7 @@ absl::Status PieceReader::Prepare(const Call& call, const Ranges& ranges, TxnRea
   }
   read.version = call.version;
   read.is_heavy = true;
+  read.checks_erasures = !call.is_raw && call.on_dropped_table == nullptr;
   read.executor = &stage_;
   if (call.is_raw) {
     ASSIGN_OR_RETURN(read.ranges, RawRangesOf(call, ranges));
@@ -134,15 +136,14 @@ std::unique_ptr<RangeJob> PieceReader::Open(const Call& call, RegionSnapshot& sn
 
 absl::StatusOr<std::unique_ptr<RangeJob>> PieceReader::OpenAtVersion(
     const Call& call, RegionSnapshot& snapshot, const std::vector<KeyRange>& ranges) const {
-  for (size_t i = 0; i < ranges.size() && !call.is_raw; ++i) {
+  for (size_t i = 0; i < ranges.size() && !call.is_raw && call.on_dropped_table; ++i) {
     ASSIGN_OR_RETURN(const Erasures erasures, snapshot.ErasuresAfter(ranges[i], call.version));
-    const auto may_be_restore = [](const Erasure& one) {
-      return one.kind >= Erasure::Kind::kRestore;
-    };
-    if (std::ranges::none_of(erasures, may_be_restore)) continue;
-    return errors::kReplaced.Status(
-        "a restore has replaced these keys since the timestamp of this backup or query; "
-        "begin a new one");
+    for (const Erasure& erasure : erasures) {
+      if (erasure.kind != Erasure::Kind::kAllVersions || !backup::IsOfTidbTables(erasure.range)) {
+        return txn::CheckNotErased(call.version, erasure.timestamp);
+      }
+      call.on_dropped_table();
+    }
   }
   return Open(call, snapshot, ranges);
 }

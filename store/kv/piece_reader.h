@@ -57,6 +57,8 @@ class PieceReader {
     std::string* resume_key;
     MakeSink make_sink;
     bool is_raw;
+    // If it is set, the piece passes the tables that TiDB has dropped, and reports that.
+    std::function<void()> on_dropped_table = nullptr;
   };
 
   absl::StatusOr<std::vector<KeyRange>> RawRangesOf(const Call& call, const Ranges& ranges) const;
@@ -75,16 +77,18 @@ class PieceReader {
 template <typename Request, typename Response>
 void PieceReader::Read(const Request& request, Response* response, rpc::Done done,
                        MakeSink make_sink) {
-  const Call call{
-      &request.context(),
-      request.version(),
-      request.key_prefix_bytes(),
-      response->mutable_locks(),
-      response->mutable_resume_key(),
-      std::move(make_sink),
-      request.version() == 0 ||
-          (!request.ranges().empty() && request.context().api_version() == kvrpcpb::V2 &&
-           store_.codec->HasHistory(request.ranges(0).start_key()))};
+  Call call{&request.context(),
+            request.version(),
+            request.key_prefix_bytes(),
+            response->mutable_locks(),
+            response->mutable_resume_key(),
+            std::move(make_sink),
+            request.version() == 0 ||
+                (!request.ranges().empty() && request.context().api_version() == kvrpcpb::V2 &&
+                 store_.codec->HasHistory(request.ranges(0).start_key()))};
+  if constexpr (requires { response->lacks_dropped_table(); }) {
+    call.on_dropped_table = [response] { response->set_lacks_dropped_table(true); };
+  }
   if (call.version != 0) {
     return txn_->Read(
         request, response, std::move(done),

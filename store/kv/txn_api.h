@@ -38,6 +38,8 @@ class TxnApi {
     metrics::Registry* metrics = nullptr;
     // The least safe timestamp of the replicas in an engine range.
     std::function<txn::Timestamp(const KeyRange&)> safe_ts_in;
+    // As ErasureCheck::Check. If it is null, a deletion also takes locks.
+    std::function<void(std::vector<KeyRange>, rpc::Done)> check_erasure = nullptr;
   };
   TxnApi(const KvDependencies& store, const KvLimits& limits, Parts parts);
 
@@ -94,7 +96,7 @@ class TxnApi {
   struct LockSweep;
 
   // The region of a transactional request that fits it.
-  absl::StatusOr<RegionViewPtr> Admit(const kvrpcpb::Context& context) const;
+  absl::StatusOr<RegionViewPtr> Admit(const kvrpcpb::Context& context, Access access) const;
   // Checks a key of the request, and appends its engine key.
   absl::Status AddKey(const kvrpcpb::Context& context, const RegionView& view,
                       const std::string& key, std::vector<std::string>& engine_keys) const;
@@ -107,6 +109,9 @@ class TxnApi {
   template <typename Request, typename Response, typename Keys>
   std::optional<TxnCommand> Begin(const Request& request, const Keys& keys, Response* response,
                                   rpc::Done done, bool may_commit = false);
+  // When any of the request's `keys` was erased last. It may be 0 unless that was after `since`.
+  template <typename Keys>
+  txn::Timestamp ErasedAt(const Keys& keys, txn::Timestamp since) const;
   // Runs it with a command of store/txn, and corrects the answer by the GC safe point.
   template <typename Request, typename Response>
   void RunChecked(TxnCommand command, const Request& request, Response* response,
@@ -133,7 +138,7 @@ template <typename Request, typename Response, typename Prepare, typename Serve>
 void TxnApi::Read(const Request& request, Response* response, rpc::Done done, Prepare prepare,
                   Serve serve) {
   if (!runner_.IsOfCluster(request.context(), done)) return;
-  absl::StatusOr<RegionViewPtr> view = Admit(request.context());
+  absl::StatusOr<RegionViewPtr> view = Admit(request.context(), ReadAccessOf(request));
   if (!view.ok()) return Reply(view.status(), response, std::move(done));
   TxnRead read;
   read.context = &request.context();

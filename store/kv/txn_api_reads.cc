@@ -29,13 +29,13 @@ TxnApi::TxnApi(const KvDependencies& store, const KvLimits& limits, Parts parts)
       runner_(store, limits),
       metrics_(*parts_.metrics) {}
 
-absl::StatusOr<RegionViewPtr> TxnApi::Admit(const kvrpcpb::Context& context) const {
+absl::StatusOr<RegionViewPtr> TxnApi::Admit(const kvrpcpb::Context& context, Access access) const {
   RETURN_IF_ERROR(store_.codec->CheckTxnContext(context));
   if (!kvrpcpb::IsolationLevel_IsValid(context.isolation_level())) [[unlikely]] {
     return errors::kUnsupported.Status("isolation level ", context.isolation_level(),
                                        " is not supported; use SI, RC or RCCheckTS");
   }
-  return store_.reader->Admit(context);
+  return store_.reader->Admit(context, access);
 }
 
 absl::Status TxnApi::AddKey(const kvrpcpb::Context& context, const RegionView& view,

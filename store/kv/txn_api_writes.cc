@@ -8,6 +8,7 @@
 #include "store/kv/txn_api.h"
 #include "store/kv/txn_request_checks.h"
 #include "store/operation/erase.h"
+#include "store/region/region_storage.h"
 #include "store/txn/collected.h"
 
 namespace flotilla::store {
@@ -81,10 +82,14 @@ std::optional<TxnCommand> TxnApi::Begin(const Request& request, const Keys& keys
                                         Response* response, rpc::Done done, bool may_commit) {
   const kvrpcpb::Context& context = request.context();
   if (!runner_.IsOfCluster(context, done)) return std::nullopt;
+  constexpr bool kErases = std::is_same_v<Request, kvrpcpb::DeleteRangeRequest>;
+  // The other commands only end transactions, which a restore or a promotion waits for.
+  constexpr Access kAccess = kErases || requires { request.mutations(); }
+  ? Access::kWrite : Access::kAny;
   TxnCommand command;
   const auto check = [&]() -> absl::Status {
     RETURN_IF_ERROR(CheckFields(request));
-    ASSIGN_OR_RETURN(command.view, Admit(context));
+    ASSIGN_OR_RETURN(command.view, Admit(context, kAccess));
     RETURN_IF_ERROR(CheckClusterVersion(*parts_.cluster_version, request));
     for (const auto& key : keys) {
       RETURN_IF_ERROR(AddKey(context, *command.view, RequestKeyOf(key), command.keys));
@@ -92,8 +97,7 @@ std::optional<TxnCommand> TxnApi::Begin(const Request& request, const Keys& keys
     return absl::OkStatus();
   };
   const absl::Status status = check();
-  constexpr bool kNeedsKeys = !std::is_same_v<Request, kvrpcpb::DeleteRangeRequest>;
-  if (!status.ok() || (kNeedsKeys && command.keys.empty())) {
+  if (!status.ok() || (!kErases && command.keys.empty())) {
     Reply(status, response, std::move(done));
     return std::nullopt;
   }
@@ -126,6 +130,16 @@ void TxnApi::Run(TxnCommand command, Response* response, Decide decide) {
   parts_.scheduler->Run(std::move(command));
 }
 
+template <typename Keys>
+txn::Timestamp TxnApi::ErasedAt(const Keys& keys, txn::Timestamp since) const {
+  if (!parts_.safe_points->HasErasedAfter(since)) [[likely]]
+    return 0;
+  std::vector<std::string> engine_keys;
+  engine_keys.reserve(keys.size());
+  for (const auto& key : keys) engine_keys.push_back(store_.codec->Encode(RequestKeyOf(key)));
+  return parts_.safe_points->ErasedAt(engine_keys);
+}
+
 template <typename Request, typename Response>
 void TxnApi::RunChecked(TxnCommand command, const Request& request, Response* response,
                         absl::Status (*decide)(const engine::KvEngine&, const Request&, Response*,
@@ -136,8 +150,12 @@ void TxnApi::RunChecked(TxnCommand command, const Request& request, Response* re
         if constexpr (std::is_same_v<Request, kvrpcpb::CheckTxnStatusRequest>) {
           metrics_.resolved.Increment(static_cast<double>(writes->unlocked.size()));
         }
-        return txn::CheckCollected(*store_.engine, request, parts_.safe_points->gc(), response,
-                                   writes);
+        txn::Timestamp lost = parts_.safe_points->gc();
+        // Other commands may still roll back: an erasure leaves no lock of a committed transaction.
+        if constexpr (std::is_same_v<Request, kvrpcpb::CommitRequest>) {
+          lost = std::max(lost, ErasedAt(request.keys(), request.start_version()));
+        }
+        return txn::CheckCollected(*store_.engine, request, lost, response, writes);
       });
 }
 
@@ -184,6 +202,9 @@ void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
         RETURN_IF_ERROR(txn::Prewrite(*store_.engine, request, max_ts, response, writes));
         RETURN_IF_ERROR(txn::CheckCollected(*store_.engine, request, parts_.safe_points->gc(),
                                             response, writes));
+        RETURN_IF_ERROR(txn::CheckErased(*store_.engine, request,
+                                         ErasedAt(request.mutations(), request.start_version()),
+                                         response, writes));
         if (response->has_region_error()) return absl::OkStatus();
         if (!response->errors().empty()) {
           const kvrpcpb::KeyError& error = response->errors(0);
@@ -229,7 +250,9 @@ void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
         } else if (!response->errors().empty() && response->errors(0).has_locked()) {
           awaited = response->errors(0).locked();
         }
-        return txn::CheckNotCollected(request.start_version(), parts_.safe_points->gc());
+        const txn::Timestamp start_ts = request.start_version();
+        RETURN_IF_ERROR(txn::CheckNotErased(start_ts, ErasedAt(request.mutations(), start_ts)));
+        return txn::CheckNotCollected(start_ts, parts_.safe_points->gc());
       });
 }
 
@@ -302,7 +325,7 @@ void TxnApi::SweepLocks(std::unique_ptr<LockSweep<Request, Response>> sweep) {
   TxnRead read;
   const auto prepare = [&]() -> absl::Status {
     RETURN_IF_ERROR(CheckFields(batch));
-    ASSIGN_OR_RETURN(read.view, Admit(batch.context()));
+    ASSIGN_OR_RETURN(read.view, Admit(batch.context(), Access::kAny));
     // client-rust never names its keyspace, and client-go not the default one.
     if (batch.context().api_version() == kvrpcpb::V2 && !batch.context().has_keyspace_id()) {
       const KeyRange keyspaces =
@@ -424,9 +447,15 @@ void TxnApi::KvDeleteRange(const kvrpcpb::DeleteRangeRequest& request,
   }
   command->erased = KeyRange{ranges->front().start, ranges->back().end};
   command->permit = std::move(call.permit);
-  command->decide = [plain = std::move(deletion).Take(), ranges = *ranges,
+  if (parts_.check_erasure) command->prepare = std::bind_front(parts_.check_erasure, *ranges);
+  command->decide = [this, &request, plain = std::move(deletion).Take(), ranges = *ranges,
                      version = region.version()](std::optional<txn::Timestamp> timestamp,
                                                  TxnDecision& decision) {
+    // TiDB sends each range twice to every store, and many of its tables never had a row.
+    if (request.context().request_source() == kDestroySource &&
+        std::ranges::none_of(ranges, std::bind_front(&HoldsData, store_.engine))) {
+      return absl::OkStatus();
+    }
     Erasures erasures;
     for (const KeyRange& range : ranges) {
       erasures.push_back({Erasure::Kind::kAllVersions, timestamp.value_or(0), range});

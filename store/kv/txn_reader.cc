@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
+#include "store/txn/collected.h"
 
 namespace flotilla::store {
 namespace {
@@ -86,7 +87,8 @@ void TxnReader::ReadAtLeader(TxnRead read, env::Instant deadline) {
 void TxnReader::AwaitPermit(TxnRead read, std::optional<uint64_t> term) {
   const kvrpcpb::Context& context = *read.context;
   store_.reader->Read(
-      context, [this, term, read = std::move(read)](absl::StatusOr<ReadPermit> permit) mutable {
+      context, Access::kAny,
+      [this, term, read = std::move(read)](absl::StatusOr<ReadPermit> permit) mutable {
         if (permit.ok() && term.has_value() && permit->view->peer->term.load() != *term) {
           permit = errors::StaleCommand();
         }
@@ -131,7 +133,10 @@ absl::Status TxnReader::CheckSafePoint(const TxnRead& read) const {
         "timestamp ", read.version, " is below the GC safe point ", collected,
         "; start a new transaction, or protect long ones with a GC barrier");
   }
-  return absl::OkStatus();
+  if (!parts_.safe_points->HasErasedAfter(read.version)) [[likely]]
+    return absl::OkStatus();
+  if (!read.reads_versions || !read.checks_erasures) return absl::OkStatus();
+  return txn::CheckNotErased(read.version, parts_.safe_points->ErasedAt(read.keys, read.ranges));
 }
 
 }  // namespace flotilla::store

@@ -28,6 +28,8 @@ struct TxnRead {
   txn::Timestamp version = txn::kMaxTimestamp;
   // False: it reads locks, which garbage collection leaves alone.
   bool reads_versions = true;
+  // False: it looks at the erasures of its ranges itself.
+  bool checks_erasures = true;
   // Both hold engine keys.
   std::vector<std::string> keys;
   std::vector<KeyRange> ranges;

@@ -1,6 +1,7 @@
 #include "store/operation/erase.h"
 
 #include "common/base/check.h"
+#include "common/base/status_macros.h"
 #include "store/format/command.h"
 #include "store/region/region_storage.h"
 
@@ -13,7 +14,7 @@ std::string EncodeErase(uint64_t version, const Erasures& erasures) {
 }
 
 void Erase(engine::WriteBatch& batch, const engine::KvEngine& engine, const Erasures& erasures,
-           const SafePoints* safe_points) {
+           SafePoints* safe_points) {
   // A store that never has other garbage would keep all its erasures.
   if (safe_points != nullptr && safe_points->gc() != 0) {
     CHECK_OK(RaiseGcPoint(batch, engine, safe_points->gc()));
@@ -22,10 +23,24 @@ void Erase(engine::WriteBatch& batch, const engine::KvEngine& engine, const Eras
     if (erasure.kind == Erasure::Kind::kValues) {
       batch.DeleteRange(engine::ColumnFamily::kDefault, erasure.range);
     } else {
+      if (safe_points != nullptr) safe_points->RaiseErased(erasure.range, erasure.timestamp);
       DeleteData(batch, erasure.range);
     }
     PutErasure(batch, erasure);
   }
+}
+
+absl::Status LoadSafePoints(const engine::KvEngine& engine, const KeyRange& range,
+                            SafePoints* safe_points) {
+  if (safe_points == nullptr) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const uint64_t gc_point, LoadGcPoint(engine));
+  safe_points->RaiseGc(gc_point);
+  ASSIGN_OR_RETURN(const Erasures erasures, LoadErasures(engine, range, gc_point));
+  for (const Erasure& erasure : erasures) {
+    if (erasure.kind == Erasure::Kind::kValues) continue;
+    safe_points->RaiseErased(erasure.range, erasure.timestamp);
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace flotilla::store

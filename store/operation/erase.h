@@ -1,10 +1,12 @@
 // The deletion of ranges whose keys have versions: transactional keys, and raw keys with history.
 // Lifecycle:
 //
-//   1. The leader excludes the region's other commands, makes reads of the ranges wait, and takes a
-//      timestamp from PD (kv/txn_scheduler.h). So no feed has passed it, and none does so too
-//      early.
-//   2. Apply, on every replica: deletes the keys, and records the erasures for feeds.
+//   1. The leader excludes the region's other commands, and checks that no transaction depends on
+//      the keys (resolve/erasure_check.h).
+//   2. It makes reads of the ranges wait, and takes a timestamp from PD. So no feed has passed it,
+//      and none does so too early.
+//   3. Apply, on every replica: deletes the keys, and records the erasures for feeds and for the
+//      readers of older snapshots.
 #ifndef FLOTILLA_STORE_OPERATION_ERASE_H_
 #define FLOTILLA_STORE_OPERATION_ERASE_H_
 
@@ -20,9 +22,12 @@ namespace flotilla::store {
 // Its body is that of EncodeErasures.
 std::string EncodeErase(uint64_t version, const Erasures& erasures);
 
-// `safe_points` may be null.
+// `safe_points` may be null in both.
 void Erase(engine::WriteBatch& batch, const engine::KvEngine& engine, const Erasures& erasures,
-           const SafePoints* safe_points);
+           SafePoints* safe_points);
+// After a start or a snapshot, it raises the safe points to what the engine records for `range`.
+absl::Status LoadSafePoints(const engine::KvEngine& engine, const KeyRange& range,
+                            SafePoints* safe_points);
 
 }  // namespace flotilla::store
 

@@ -18,6 +18,22 @@ absl::Status Changed(backup::v1::Fence::Phase from, backup::v1::Fence::Phase to)
                                       "; another process runs or has cancelled this restore");
 }
 
+// A mirror's fences are in the order of their writers, and each writer copies only once.
+absl::StatusOr<bool> CheckMirrorChange(const backup::v1::Fence& present,
+                                       const backup::v1::FenceRequest& request) {
+  using Fence = backup::v1::Fence;
+  const Fence& wanted = request.wanted();
+  if (wanted.writer() < present.writer()) {
+    return errors::kMirrorEnded.Status("a later process has taken these keys over");
+  }
+  if (wanted.phase() != Fence::NONE && !backup::IsOfMirror(wanted.phase())) {
+    return Changed(present.phase(), wanted.phase());
+  }
+  if (present.phase() == Fence::NONE) return !request.is_for_region();
+  if (wanted.phase() == Fence::NONE || wanted.writer() > present.writer()) return true;
+  return wanted.phase() > present.phase();
+}
+
 }  // namespace
 
 std::string EncodeFence(uint64_t version, const FenceCommand& command) {
@@ -51,8 +67,15 @@ absl::StatusOr<bool> CheckFenceChange(const backup::v1::Fence& present,
   const Fence& wanted = request.wanted();
   const Fence::Phase from = present.phase();
   if (from != Fence::NONE && present.restore_id() != wanted.restore_id()) {
+    if (backup::IsOfMirror(from)) {
+      return errors::kFenced.Status("the keys are a standby of cluster ", present.backup_id(),
+                                    "; `flotilla mirror promote` ends that");
+    }
     return errors::kFenced.Status("another restore of backup ", present.backup_id(),
                                   " has not ended; repeat its command, or end it with --cancel");
+  }
+  if (backup::IsOfMirror(from) || backup::IsOfMirror(wanted.phase())) {
+    return CheckMirrorChange(present, request);
   }
   if (from != request.seen() && from != wanted.phase()) return Changed(from, wanted.phase());
   const bool has_same_rows = present.commit_ts() == wanted.commit_ts();
@@ -80,9 +103,25 @@ absl::StatusOr<bool> CheckFenceChange(const backup::v1::Fence& present,
   return Changed(from, wanted.phase());
 }
 
+std::string LiftingOf(const Region& region, const KeyRange& deleted) {
+  if (!region.is_fenced()) return "";
+  const backup::v1::Fence present = backup::FenceOf(region.meta());
+  FenceCommand command{present, {}};
+  command.fence.clear_covered();
+  for (const kvrpcpb::KeyRange& range : present.covered()) {
+    if (!deleted.ContainsRange({range.start_key(), range.end_key()})) {
+      *command.fence.add_covered() = range;
+    }
+  }
+  const bool keeps_all = command.fence.covered_size() == present.covered_size();
+  if (keeps_all && !deleted.ContainsRange(region.range())) return "";
+  if (keeps_all || command.fence.covered().empty()) command.fence.Clear();
+  return EncodeFence(region.version(), command);
+}
+
 multiraft::CommandResult ApplyFence(multiraft::ApplyContext& context, PeerId self,
                                     const FenceCommand& command, Region& region,
-                                    PublishedPeer& peer) {
+                                    PublishedPeer& peer, SafePoints* safe_points) {
   multiraft::CommandResult result;
   // The target of a merge has promised to keep its version.
   result.status = region.CheckNotMerging();
@@ -96,6 +135,7 @@ multiraft::CommandResult ApplyFence(multiraft::ApplyContext& context, PeerId sel
   for (const KeyRange& range : command.cleared) {
     DeleteData(context.batch(), range);
     if (command.fence.cleared_ts() == 0) continue;
+    if (safe_points != nullptr) safe_points->RaiseErased(range, command.fence.cleared_ts());
     PutErasure(context.batch(), {Erasure::Kind::kRestore, command.fence.cleared_ts(), range});
   }
   if (!command.cleared.empty()) peer.traffic.range_deleted = true;

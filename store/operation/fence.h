@@ -1,4 +1,5 @@
-// A change of the fence that keeps clients out of a region while it is being restored. Lifecycle:
+// A change of the fence that keeps clients out of a region while it is being restored, and writers
+// while it is a standby. Lifecycle:
 //
 //   1. The leader checks the change against the fence that the region has (CheckFenceChange).
 //   2. Apply: the region's version grows, so that no request which was admitted before takes
@@ -15,6 +16,7 @@
 
 #include "common/multiraft/state_machine.h"
 #include "flotilla/backup.pb.h"
+#include "store/format/safe_points.h"
 #include "store/region/region_index.h"
 
 namespace flotilla::store {
@@ -33,6 +35,9 @@ absl::StatusOr<FenceCommand> DecodeFence(std::string_view body);
 absl::StatusOr<bool> CheckFenceChange(const backup::v1::Fence& present,
                                       const backup::v1::FenceRequest& request);
 
+// The command that frees the engine keys of deleted keyspaces. Empty: they have no fence here.
+std::string LiftingOf(const Region& region, const KeyRange& deleted);
+
 class FenceEffect final : public multiraft::AppliedEffect {
  public:
   explicit FenceEffect(Region region) : region(std::move(region)) {}
@@ -40,9 +45,10 @@ class FenceEffect final : public multiraft::AppliedEffect {
 };
 
 // Writes the new state of the region, whose peer here is `self`, and replaces `region`.
+// `safe_points` may be null.
 multiraft::CommandResult ApplyFence(multiraft::ApplyContext& context, PeerId self,
                                     const FenceCommand& command, Region& region,
-                                    PublishedPeer& peer);
+                                    PublishedPeer& peer, SafePoints* safe_points);
 
 }  // namespace flotilla::store
 

@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "common/backup/fence.h"
 #include "common/base/check.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
@@ -45,7 +46,7 @@ absl::Status CheckPair(const Region& region, const Region& other) {
   };
   if (!AreNeighbours(region.range(), other.range())) return unfit("they are not adjacent");
   if (region.InJointState() || other.InJointState()) return unfit("members are being changed");
-  if (region.is_fenced() || other.is_fenced()) return unfit("a restore is under way");
+  if (!backup::FencesAllowMerge(region.meta(), other.meta())) return unfit("a fence is in the way");
   if (!LiveTogether(region, other)) return unfit("their replicas are on different stores");
   return absl::OkStatus();
 }

@@ -95,7 +95,7 @@ multiraft::CommandResult RegionStateMachine::Execute(multiraft::ApplyContext& co
     case CommandKind::kFence: {
       const auto fence = DecodeFence(command);
       CHECK_OK(fence.status());
-      return ApplyFence(context, self_.peer_id, *fence, *region_, *published_);
+      return ApplyFence(context, self_.peer_id, *fence, *region_, *published_, safe_points_);
     }
     case CommandKind::kErase: {
       const auto erasures = DecodeErasures(command);
@@ -156,9 +156,7 @@ multiraft::CommandResult RegionStateMachine::InstallSnapshot(const raft::Snapsho
   auto meta = installer_->Install(snapshot, self_.peer_id);
   // The log was already reset to the snapshot: that cannot be undone.
   CHECK_OK(meta.status());
-  const auto gc_point = LoadGcPoint(*engine_);
-  CHECK_OK(gc_point.status());
-  if (safe_points_ != nullptr) safe_points_->RaiseGc(*gc_point);
+  CHECK_OK(LoadSafePoints(*engine_, {meta->start_key(), meta->end_key()}, safe_points_));
   auto state = LoadRegionState(*engine_, self_.region_id);
   CHECK_OK(state.status());
   CHECK(state->has_value()) << "region " << self_.region_id << " was installed without a state";

@@ -1,6 +1,7 @@
-// The deletions of ranges, which leave no versions, kept for feeds until garbage collection passes
-// them. They are records of the store, not of a region: splits and merges need not touch them, and
-// a snapshot carries those of its range (peer/snapshot_hub.h). They are no part of a region's hash.
+// The deletions of ranges, which leave no versions, kept for feeds and older snapshots until
+// garbage collection passes them. They are records of the store, not of a region: splits and merges
+// need not touch them, and a snapshot carries those of its range (peer/snapshot_hub.h). They are no
+// part of a region's hash.
 //
 // Thread-safe.
 #ifndef FLOTILLA_STORE_REGION_ERASURES_H_

@@ -57,7 +57,7 @@ void RecentWrites::OnWrite(std::string_view key, uint64_t index) {
 }
 
 void RecentWrites::OnErase(uint64_t index) {
-  if (index != 0) last_erasure_index_ = index;
+  last_erasure_index_ = index;
   ++erasures_;
   MutexLock lock(mutex_);
   if (log_ != nullptr) log_->Notify();

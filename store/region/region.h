@@ -63,7 +63,7 @@ class Region {
   net::Epoch epoch() const { return epoch_; }
   uint64_t version() const { return epoch_.version; }
   const MergeState& merge() const { return merge_; }
-  // A restore is under way (store/operation/fence.h).
+  // It is being restored, or is a standby (store/operation/fence.h).
   bool is_fenced() const { return is_fenced_; }
   bool MergesInto(RegionId target) const {
     return merge_.IsSource() && merge_.other_id() == target;

@@ -1,5 +1,6 @@
 #include "store/region/region_storage.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -206,6 +207,14 @@ void DeleteRegionRecords(engine::WriteBatch& batch, RegionId region_id) {
 
 void DeleteData(engine::WriteBatch& batch, const KeyRange& range) {
   for (const ColumnFamily cf : engine::kDataColumnFamilies) batch.DeleteRange(cf, range);
+}
+
+bool HoldsData(const engine::KvEngine* engine, const KeyRange& range) {
+  return std::ranges::any_of(engine::kDataColumnFamilies, [&](ColumnFamily cf) {
+    const auto records = engine->NewIterator(cf, {.bounds = range, .fill_cache = false});
+    records->SeekToFirst();
+    return records->Valid() || !records->status().ok();
+  });
 }
 
 absl::StatusOr<std::optional<RegionState>> LoadRegionState(const engine::KvEngine& engine,

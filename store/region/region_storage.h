@@ -84,6 +84,8 @@ absl::StatusOr<uint64_t> LoadGcPoint(const engine::KvEngine& engine,
 void DeleteRegionRecords(engine::WriteBatch& batch, RegionId region_id);
 // Deletes the data of `range` in all data column families. REQUIRES: the range is not empty.
 void DeleteData(engine::WriteBatch& batch, const KeyRange& range);
+// Whether DeleteData would delete anything. It is also true if the range cannot be read.
+bool HoldsData(const engine::KvEngine* engine, const KeyRange& range);
 
 absl::StatusOr<std::optional<RegionState>> LoadRegionState(const engine::KvEngine& engine,
                                                            RegionId region_id);

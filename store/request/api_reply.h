@@ -21,7 +21,8 @@ class PessimisticRollbackResponse;
 namespace flotilla::store {
 
 // A transactional record that does not fit the others fails the request and not the store:
-// UnsafeDestroyRange can leave such records. The engine itself stops the store at a damaged file.
+// before release 0.4.0, UnsafeDestroyRange could leave such records. The engine itself stops the
+// store at a damaged file.
 absl::Status WithoutDataLoss(const absl::Status& status);
 
 // Fills `error` with what a client should do about `status`; false when the fault is the request's

@@ -3,13 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
-#include <memory>
 
 #include "absl/strings/str_cat.h"
 #include "common/backup/fence.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "common/errors/region_error.h"
 #include "store/format/command.h"
 #include "tikv/errorpb.pb.h"
@@ -28,12 +27,30 @@ absl::Status DataIsNotReady(const RegionView& view) {
   return errors::FromRegionError(error);
 }
 
-// Clients of the public protocol know this error, and report it without retries.
-absl::Status BeingRestored(const Region& region) {
+absl::Status CheckFence(const Region& region, const std::string& source, Access access) {
+  using Fence = backup::v1::Fence;
+  const Fence fence = backup::FenceOf(region.meta());
+  const bool is_mirrored = backup::IsOfMirror(fence.phase());
+  if (is_mirrored && source == backup::SourceOfMirror(fence.writer())) return absl::OkStatus();
+  if (access == Access::kRead && (!region.is_fenced() || fence.phase() == Fence::STANDBY)) {
+    return absl::OkStatus();
+  }
+  if (source.starts_with(backup::kMirrorSource)) {
+    return errors::kMirrorEnded.Status("region ", region.id().value(),
+                                       " is no longer this process's standby");
+  }
+  if (is_mirrored && access == Access::kWrite) {
+    return errors::kStandby.Status("these keys are a standby of cluster ", fence.backup_id(),
+                                   ", and take no writes until `flotilla mirror promote`");
+  }
+  // Clients of the public protocol know this error, and report it without retries.
   errorpb::Error error;
-  error.set_message(absl::StrCat("region ", region.id().value(), " is being restored from backup ",
-                                 backup::FenceOf(region.meta()).backup_id(),
-                                 "; if `flotilla restore` has stopped, run it again"));
+  error.set_message(
+      is_mirrored
+          ? absl::StrCat("region ", region.id().value(), " is still being copied from cluster ",
+                         fence.backup_id(), " by `flotilla mirror`")
+          : absl::StrCat("region ", region.id().value(), " is being restored from backup ",
+                         fence.backup_id(), "; if `flotilla restore` has stopped, run it again"));
   error.mutable_flashbackinprogress()->set_region_id(region.id().value());
   return errors::FromRegionError(error);
 }
@@ -49,7 +66,8 @@ LocalReader::LocalReader(StoreId store_id, const RegionIndex* index,
       clock_(clock),
       slow_(slow_after) {}
 
-absl::StatusOr<RegionViewPtr> LocalReader::Admit(const kvrpcpb::Context& context) const {
+absl::StatusOr<RegionViewPtr> LocalReader::Admit(const kvrpcpb::Context& context,
+                                                 Access access) const {
   if (context.peer().store_id() != store_id_.value()) [[unlikely]] {
     return errors::StoreNotMatch(StoreId(context.peer().store_id()), store_id_);
   }
@@ -66,9 +84,12 @@ absl::StatusOr<RegionViewPtr> LocalReader::Admit(const kvrpcpb::Context& context
   }
   const uint64_t version = context.region_epoch().version();
   if (version == view->region.version()) [[likely]] {
-    if (!view->region.is_fenced() || context.request_source() == backup::kRestoreSource)
-      return view;
-    return BeingRestored(view->region);
+    const std::string& source = context.request_source();
+    if (access != Access::kAny &&
+        (view->region.is_fenced() || source.starts_with(backup::kMirrorSource))) [[unlikely]] {
+      RETURN_IF_ERROR(CheckFence(view->region, source, access));
+    }
+    return view;
   }
   return errors::EpochNotMatch(absl::StrCat("region ", context.region_id(), " is at version ",
                                             view->region.version(), ", the request at ", version),
@@ -94,41 +115,8 @@ bool LocalReader::IsSettled(const RegionView& view) {
 }
 
 absl::StatusOr<ReadPermit> LocalReader::PermitNow(const kvrpcpb::Context& context) const {
-  ASSIGN_OR_RETURN(RegionViewPtr view, Admit(context));
+  ASSIGN_OR_RETURN(RegionViewPtr view, Admit(context, Access::kAny));
   return ReadPermit::ForReplica(std::move(view));
-}
-
-std::map<RegionId, uint64_t> LocalReader::VersionsIn(const std::vector<KeyRange>& ranges) const {
-  std::map<RegionId, uint64_t> versions;
-  for (const KeyRange& range : ranges) {
-    for (const RegionViewPtr& view : index_->Overlapping(range)) {
-      versions[view->region.id()] = view->region.version();
-    }
-  }
-  return versions;
-}
-
-void LocalReader::CatchUp(const std::vector<KeyRange>& ranges, env::Instant deadline,
-                          absl::AnyInvocable<void() &&> done) {
-  struct Join {
-    std::atomic<size_t> left{1};
-    absl::AnyInvocable<void() &&> done;
-  };
-  const std::map<RegionId, uint64_t> asked = VersionsIn(ranges);
-  const auto join = std::make_shared<Join>();
-  join->done = [this, ranges, deadline, asked, done = std::move(done)]() mutable {
-    // A split or merge that was applied meanwhile has given keys to a group that was not asked.
-    if (clock_->Now() >= deadline || VersionsIn(ranges) == asked) return std::move(done)();
-    CatchUp(ranges, deadline, std::move(done));
-  };
-  const auto finish_one = [join](const absl::Status&) {
-    if (--join->left == 0) std::move(join->done)();
-  };
-  for (const auto& [region_id, version] : asked) {
-    ++join->left;
-    replicator_->Read(region_id, {deadline, version, finish_one, /*awaits_leader=*/true});
-  }
-  finish_one(absl::OkStatus());
 }
 
 void LocalReader::AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, ServeLater serve) {

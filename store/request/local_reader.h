@@ -7,10 +7,8 @@
 #define FLOTILLA_STORE_REQUEST_LOCAL_READER_H_
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -24,6 +22,14 @@
 
 namespace flotilla::store {
 
+// What a request does to the keys decides whether it passes a fence.
+enum class Access {
+  kRead,
+  kWrite,
+  // It reveals and adds no rows, as when it ends a transaction. Or it has passed the fence already.
+  kAny,
+};
+
 class LocalReader {
  public:
   // All must outlive the reader. Reads whose ReadIndex took `slow_after` or longer are logged; 0:
@@ -32,8 +38,8 @@ class LocalReader {
               const env::Clock* clock, env::Duration slow_after = {});
 
   // The region that the request is for, if the request fits it: StoreNotMatch, RegionNotFound,
-  // MismatchPeerId, StaleCommand, EpochNotMatch, FlashbackInProgress otherwise.
-  absl::StatusOr<RegionViewPtr> Admit(const kvrpcpb::Context& context) const;
+  // MismatchPeerId, StaleCommand, EpochNotMatch, FlashbackInProgress, Standby otherwise.
+  absl::StatusOr<RegionViewPtr> Admit(const kvrpcpb::Context& context, Access access) const;
   // How long the request's client waits, and when that is over.
   static env::Duration TimeOf(const kvrpcpb::Context& context);
   static env::Duration TimeOf(uint64_t max_execution_duration_ms);
@@ -43,8 +49,8 @@ class LocalReader {
   // lease, else later on a raft or apply worker's, which it must not block. `context` must live
   // until then.
   template <typename Serve>
-  void Read(const kvrpcpb::Context& context, Serve serve) {
-    absl::StatusOr<RegionViewPtr> view = Admit(context);
+  void Read(const kvrpcpb::Context& context, Access access, Serve serve) {
+    absl::StatusOr<RegionViewPtr> view = Admit(context, access);
     if (!view.ok()) [[unlikely]] {
       serve(std::move(view).status());
       return;
@@ -63,12 +69,8 @@ class LocalReader {
     if (!UseLease(*view)) return std::nullopt;
     return ReadPermit{view, generation};
   }
-  // For the data as they are, however old.
+  // For the data as they are, however old. REQUIRES: the request was admitted.
   absl::StatusOr<ReadPermit> PermitNow(const kvrpcpb::Context& context) const;
-  // Calls `done` once the replicas here that overlap `ranges` have applied all acknowledged writes,
-  // or have found that they cannot, or `deadline` has passed. It must not block.
-  void CatchUp(const std::vector<KeyRange>& ranges, env::Instant deadline,
-               absl::AnyInvocable<void() &&> done);
 
  private:
   using ServeLater = absl::AnyInvocable<void(absl::StatusOr<ReadPermit>) &&>;
@@ -80,7 +82,6 @@ class LocalReader {
     view.peer->lease.NoteUse();
     return true;
   }
-  std::map<RegionId, uint64_t> VersionsIn(const std::vector<KeyRange>& ranges) const;
   void AskGroup(const kvrpcpb::Context& context, RegionViewPtr view, ServeLater serve);
   // A read behind all that was proposed before: for the short time of a split.
   void ReadBehindProposals(const kvrpcpb::Context& context, RegionViewPtr view, ServeLater serve);

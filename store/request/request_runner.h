@@ -25,26 +25,12 @@
 #include "store/request/api_reply.h"
 #include "store/request/local_reader.h"
 #include "store/request/read_stage.h"
+#include "store/request/request_checks.h"
 #include "store/request/write_admission.h"
 #include "store/split/region_splitter.h"
 #include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::store {
-
-// What is checked of a request besides its keys (key_codec.h). Pure.
-absl::Status CheckColumnFamily(std::string_view cf);
-
-// The TTL of the i-th pair.
-absl::StatusOr<uint64_t> TtlOf(const kvrpcpb::RawBatchPutRequest& request, int i);
-
-absl::Status CheckAnswerSize(uint64_t bytes, uint64_t limit);
-
-// The engine ranges of a deletion of transactional keys in [start, end). Under API V2 both bounds
-// must lie in the request's keyspace: unlike those of a read, they are not clipped to it.
-absl::StatusOr<std::vector<KeyRange>> TxnRangesToDelete(const KeyCodec& codec,
-                                                        const kvrpcpb::Context& context,
-                                                        const std::string& start,
-                                                        const std::string& end);
 
 struct KvLimits {
   // Largest command, framing included.
@@ -63,9 +49,6 @@ class HistoryWrites {
   // True: it has taken a write with history. `context` and `permit` live until its callback.
   virtual bool Takes(const kvrpcpb::Context& context, const RegionView& view,
                      multiraft::Proposal& proposal, rpc::Permit* permit) = 0;
-  // Both take ascending engine ranges, at least one. Destroy deletes them here, without a flush.
-  virtual bool MayHaveFeeds(const std::vector<KeyRange>& ranges) const = 0;
-  virtual void Destroy(const std::vector<KeyRange>& ranges, env::Instant limit, rpc::Done done) = 0;
 };
 
 // What handlers need of the store. All must outlive them.
@@ -87,6 +70,8 @@ struct KvDependencies {
   env::ThreadCpuClock thread_cpu = nullptr;
   // Null: no keys have feeds.
   HistoryWrites* history = nullptr;
+  // It erases engine ranges in the whole cluster (resolve/range_destroyer.h).
+  std::function<void(const kvrpcpb::Context&, std::vector<KeyRange>, rpc::Done)> destroy = nullptr;
 };
 
 // May the write make the data grow? Then it needs room on the disks when it is proposed.
@@ -159,7 +144,7 @@ void RequestRunner::Read(const Request& request, Response* response, const absl:
                          bool heavy, rpc::Done done, ReadFunction read) const {
   if (!Begin(request, response, done, fault)) return;
   store_.reader->Read(
-      request.context(),
+      request.context(), ReadAccessOf(request),
       [this, deadline = store_.reader->DeadlineOf(request.context()), response, heavy, read,
        done = std::move(done)](absl::StatusOr<ReadPermit> permit) mutable {
         if (!permit.ok()) return Reply(permit.status(), response, std::move(done));
@@ -178,7 +163,7 @@ void RequestRunner::ReadRange(const Request& request, Response* response, const 
                               bool heavy, rpc::Done done, Open open) const {
   if (!Begin(request, response, done, fault)) return;
   store_.reader->Read(
-      request.context(),
+      request.context(), ReadAccessOf(request),
       [this, deadline = store_.reader->DeadlineOf(request.context()), response, heavy, open,
        done = std::move(done)](absl::StatusOr<ReadPermit> permit) mutable {
         if (!permit.ok()) return Reply(permit.status(), response, std::move(done));
@@ -199,7 +184,7 @@ void RequestRunner::Write(const Request& request, Response* response, Growth gro
                           size_t expected_bytes, rpc::Admitted call, BuildFunction build) const {
   rpc::Done& done = call.done;
   if (!Begin(request, response, done)) return;
-  const auto view = store_.reader->Admit(request.context());
+  const auto view = store_.reader->Admit(request.context(), Access::kWrite);
   if (!view.ok()) [[unlikely]]
     return Reply(view.status(), response, std::move(done));
   WriteCommand command((*view)->region.version(), expected_bytes);

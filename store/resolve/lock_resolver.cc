@@ -58,6 +58,14 @@ void LockResolver::Resolve(std::vector<ExpiredLocks> found) {
   StartJobs();
 }
 
+void LockResolver::ResolveSoon(ExpiredLocks locks) {
+  {
+    MutexLock lock(mutex_);
+    if (waiting_.size() < kMaxRunning) waiting_.push_front(std::move(locks));
+  }
+  StartJobs();
+}
+
 void LockResolver::StartJobs() {
   mutex_.Lock();
   // A job that fails at once calls this again.

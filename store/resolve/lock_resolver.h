@@ -41,6 +41,8 @@ class LockResolver {
 
   // Replaces those that have not been begun.
   void Resolve(std::vector<ExpiredLocks> found);
+  // Resolves these next, unless kMaxRunning others wait already.
+  void ResolveSoon(ExpiredLocks locks);
 
  private:
   struct Job;

@@ -150,14 +150,15 @@ void TxnScheduler::ConfirmLeader(TaskPtr task) {
   if (const auto permit = store_.reader->PermitByLease(task->command.view)) [[likely]]
     return Decide(std::move(task), *permit);
   const kvrpcpb::Context& context = *task->command.context;
-  store_.reader->Read(context, [this,
-                                task = std::move(task)](absl::StatusOr<ReadPermit> permit) mutable {
-    Post([this, task = std::move(task), permit = std::move(permit)](absl::Status status) mutable {
-      if (status.ok()) status = permit.status();
-      if (!status.ok()) return Finish(std::move(task), std::move(status));
-      Decide(std::move(task), *permit);
-    });
-  });
+  store_.reader->Read(context, Access::kAny,
+                      [this, task = std::move(task)](absl::StatusOr<ReadPermit> permit) mutable {
+                        Post([this, task = std::move(task),
+                              permit = std::move(permit)](absl::Status status) mutable {
+                          if (status.ok()) status = permit.status();
+                          if (!status.ok()) return Finish(std::move(task), std::move(status));
+                          Decide(std::move(task), *permit);
+                        });
+                      });
 }
 
 void TxnScheduler::Decide(TaskPtr task, const ReadPermit& permit) {
@@ -165,12 +166,15 @@ void TxnScheduler::Decide(TaskPtr task, const ReadPermit& permit) {
   const RegionView& view = *permit.view;
   // Before the engine is read: it then holds all writes of earlier terms.
   const Term term(view.peer->ready_term.load());
-  if (term == Term()) return Finish(std::move(task), NotLeaderOf(view));
+  if (term == Term() || term != task->term.value_or(term)) {
+    return Finish(std::move(task), NotLeaderOf(view));
+  }
+  if (command.prepare != nullptr) [[unlikely]]
+    return Prepare(std::move(task), term);
   if (task->keeps_place && WaitForTurn(task)) return;
   std::optional<txn::Timestamp> max_ts = task->timestamp;
   if (command.takes_timestamp) {
     if (!max_ts.has_value()) return FetchTimestamp(std::move(task), term);
-    if (term != task->timestamp_term) return Finish(std::move(task), NotLeaderOf(view));
   } else if (command.min_commit_ts.has_value()) {
     // A merge changes the version and not the term.
     const uint64_t key = term.value() << 32 ^ view.region.version();

@@ -51,6 +51,9 @@ struct TxnCommand {
   // earlier reads and writes of them, under any leader.
   bool takes_timestamp = false;
   std::optional<KeyRange> erased;
+  // If set, it runs first, under the latches and in the term of the decision. Its error is the
+  // command's.
+  absl::AnyInvocable<void(rpc::Done) &&> prepare;
   // How long it waits for another transaction's lock.
   env::Duration lock_wait = {};
   // After a wait it takes the lock in spite of a conflict.
@@ -86,9 +89,6 @@ class TxnScheduler final : public env::Stage {
   // empty string.
   void RunInternal(RegionViewPtr view, std::vector<std::string> engine_keys,
                    absl::AnyInvocable<absl::StatusOr<std::string>()> decide, rpc::Done done);
-  // For a deletion that bypasses the log. Calls `erase` on this stage while reads of `range` wait,
-  // with a timestamp as for takes_timestamp, or without PD with one above all reads.
-  void RunUnreplicated(KeyRange range, pdclient::Callback<txn::Timestamp> erase);
   // As ReadGuard::MustWait; the reader resumes on this stage.
   bool MustWait(const ReadSpan& span, txn::Timestamp version,
                 absl::FunctionRef<ReadGuard::Reader()> reader);
@@ -124,6 +124,7 @@ class TxnScheduler final : public env::Stage {
   void Latch(TaskPtr task);
   void ConfirmLeader(TaskPtr task);
   void Decide(TaskPtr task, const ReadPermit& permit);
+  void Prepare(TaskPtr task, Term term);
   void SyncMaxTs(TaskPtr task, uint64_t key);
   void FetchTimestamp(TaskPtr task, Term term);
   // False: it does not wait, and `task` is still the caller's.

@@ -1,5 +1,5 @@
-// The part of TxnScheduler that gives timestamps to writes outside of transactions, for feeds.
-#include <algorithm>
+// The part of TxnScheduler that prepares writes outside of transactions, and gives them timestamps
+// for feeds.
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -18,7 +18,7 @@ void TxnScheduler::FetchTimestamp(TaskPtr task, Term term) {
   claim.memory_keys = std::move(task->command.keys);
   claim.memory = {claim.memory_keys, kNoStart, 0, {}, task->command.erased};
   guard_->Lock(claim.memory);
-  task->timestamp_term = term;
+  task->term = term;
   guard_->Sync([this, task = std::move(task)](absl::StatusOr<txn::Timestamp> now) mutable {
     if (!now.ok()) {
       return Finish(std::move(task),
@@ -34,16 +34,12 @@ void TxnScheduler::FetchTimestamp(TaskPtr task, Term term) {
   });
 }
 
-void TxnScheduler::RunUnreplicated(KeyRange range, pdclient::Callback<txn::Timestamp> erase) {
-  auto lock = std::make_shared<ReadGuard::MemoryLock>(
-      ReadGuard::MemoryLock{{}, kNoStart, 0, {}, std::move(range)});
-  guard_->Lock(*lock);
-  guard_->Sync([this, lock, erase = std::move(erase)](absl::StatusOr<txn::Timestamp> now) mutable {
-    const txn::Timestamp timestamp = std::max(now.value_or(0), lock->min_commit_ts);
-    Post([this, lock, timestamp, erase = std::move(erase)](const absl::Status& status) mutable {
-      std::move(erase)(status.ok() ? absl::StatusOr<txn::Timestamp>(timestamp) : status);
-      for (ReadGuard::Reader& reader : guard_->Unlock(*lock)) Post(std::move(reader.resume));
-    });
+void TxnScheduler::Prepare(TaskPtr task, Term term) {
+  task->term = term;
+  auto prepare = std::exchange(task->command.prepare, nullptr);
+  std::move(prepare)([this, task = std::move(task)](absl::Status status) mutable {
+    if (!status.ok()) return Finish(std::move(task), std::move(status));
+    Resume(std::move(task));
   });
 }
 

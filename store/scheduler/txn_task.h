@@ -31,9 +31,10 @@ struct TxnScheduler::Task : LockWaits::Waiter {
   env::Instant deadline;
   std::unique_ptr<Claim> claim;
   bool has_synced = false;
-  // For takes_timestamp, with the term in which it was fetched.
+  // For takes_timestamp.
   std::optional<txn::Timestamp> timestamp;
-  Term timestamp_term;
+  // The term in which it was prepared, or got its timestamp.
+  std::optional<Term> term;
   // It has left the queue of `engine_key` because the lock was released.
   bool has_turn = false;
   kvrpcpb::KeyError* blocked = nullptr;

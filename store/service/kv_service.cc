@@ -64,7 +64,7 @@ void BindRaw(rpc::MethodBinder& binder, std::string_view name, Method method, Kv
   if constexpr (std::is_same_v<Method, decltype(&KvApi::UnsafeDestroyRange)>) {
     using Request = kvrpcpb::UnsafeDestroyRangeRequest;
     using Response = kvrpcpb::UnsafeDestroyRangeResponse;
-    // The executor's queue bounds these calls.
+    // RangeDestroyer bounds these calls.
     const auto destroy = [api](auto& message, auto* response, env::Duration allowed,
                                rpc::Done done) {
       auto& request = static_cast<Request&>(message);

@@ -88,6 +88,31 @@ absl::Status CheckNotCollected(Timestamp start_ts, Timestamp collected) {
       "; start a new transaction, or protect long ones with a GC barrier");
 }
 
+absl::Status CheckNotErased(Timestamp version, Timestamp erased) {
+  if (version >= erased) return absl::OkStatus();
+  return errors::kReplaced.Status(
+      "a restore or the deletion of a range has replaced these keys at ", erased,
+      ", after timestamp ", version, "; begin anew");
+}
+
+absl::Status CheckErased(const engine::KvEngine& engine, const kvrpcpb::PrewriteRequest& request,
+                         Timestamp erased, kvrpcpb::PrewriteResponse* response, Writes* writes) {
+  // Only a repetition can have committed before the erasure.
+  absl::Status status = request.context().is_retry_request()
+                            ? CheckCollected(engine, request, erased, response, writes)
+                            : CheckNotCollected(request.start_version(), erased);
+  if (!errors::Is(status, errors::kSnapshotTooOld)) return status;
+  *writes = {};
+  response->Clear();
+  kvrpcpb::WriteConflict& conflict = *response->add_errors()->mutable_conflict();
+  conflict.set_start_ts(request.start_version());
+  conflict.set_conflict_commit_ts(erased);
+  conflict.set_key(request.mutations(0).key());
+  conflict.set_primary(request.primary_lock());
+  conflict.set_reason(kvrpcpb::WriteConflict::Optimistic);
+  return absl::OkStatus();
+}
+
 absl::Status CheckCollected(const engine::KvEngine& engine, const kvrpcpb::PrewriteRequest& request,
                             Timestamp collected, kvrpcpb::PrewriteResponse* response,
                             Writes* writes) {

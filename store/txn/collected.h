@@ -13,6 +13,13 @@ namespace flotilla::store::txn {
 // OutOfRange "SnapshotTooOld" if the transaction may take no new locks: its marks may be gone.
 absl::Status CheckNotCollected(Timestamp start_ts, Timestamp collected);
 
+// OutOfRange "Replaced" if the keys were erased after `version`.
+absl::Status CheckNotErased(Timestamp version, Timestamp erased);
+// An erasure takes the same records as garbage collection. But it is a write, so where the function
+// below fails, this one reports a conflict.
+absl::Status CheckErased(const engine::KvEngine& engine, const kvrpcpb::PrewriteRequest& request,
+                         Timestamp erased, kvrpcpb::PrewriteResponse* response, Writes* writes);
+
 // A repetition keeps its answer. Any other prewrite of such a transaction fails as above, or with
 // the region error `undetermined_result` if an earlier copy of it may have committed.
 absl::Status CheckCollected(const engine::KvEngine& engine, const kvrpcpb::PrewriteRequest& request,

@@ -11,13 +11,10 @@
 #include <vector>
 
 #include "client/sdk/key_codec.h"
-#include "common/pdclient/waiter.h"
-#include "common/rpc/channel.h"
-#include "common/rpc/event_loop.h"
-#include "common/rpc/grpc_event_loop.h"
+#include "common/engine/rocks_kv_engine.h"
+#include "common/engine/rocks_options.h"
 #include "tests/cluster/process_cluster.h"
 #include "tests/support/await.h"
-#include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::cluster_test {
 namespace {
@@ -112,31 +109,20 @@ class DamageTest : public ::testing::Test {
     }
     return 0;
   }
-  // Past the log, on that store alone.
-  void DestroyKeysOn(int64_t store) {
-    env::SystemClock clock;
-    rpc::GrpcEventLoop loop("test-rpc", &clock);
-    loop.Start();
-    rpc::ChannelPool pool;
-    std::string address;
-    const toolkit::Json list = cluster_.RunJson({"store", "list"});
-    for (const toolkit::Json& one : list.at("stores")) {
-      if (one.at("id").get<int64_t>() == store) address = one.at("address").get<std::string>();
+  // Past the log, on the victim alone.
+  void LoseAKey() {
+    ASSERT_EQ(cluster_.Down().code, 0);
+    {
+      const auto engine = engine::RocksKvEngine::Open(Dir("data"), {}).value();
+      const client::KeyCodec codec = client::KeyCodec::V2(KeyspaceId(0));
+      const auto batch = engine->NewBatch();
+      batch->Delete(engine::ColumnFamily::kDefault,
+                    codec.ToRegionKey(codec.ToRequestKey(KeyOf(100))));
+      ASSERT_TRUE(engine->Write(*batch).ok());
+      ASSERT_TRUE(engine->Flush().ok());
     }
-    const client::KeyCodec codec = client::KeyCodec::V2(KeyspaceId(0));
-    kvrpcpb::UnsafeDestroyRangeRequest request;
-    request.mutable_context()->set_api_version(kvrpcpb::V2);
-    request.set_start_key(codec.ToRequestKey(KeyOf(100)));
-    request.set_end_key(codec.ToRequestKey(KeyOf(101)));
-    pdclient::Waiter<kvrpcpb::UnsafeDestroyRangeResponse> waiter;
-    rpc::CallUnary<kvrpcpb::UnsafeDestroyRangeResponse>(
-        &loop, pool.Get(address), "tikvpb.Tikv/UnsafeDestroyRange", request, {}, waiter.callback());
-    const auto response = waiter.Wait();
-    EXPECT_TRUE(response.ok()) << response.status();
-    if (response.ok()) {
-      EXPECT_EQ(response->error(), "") << response->ShortDebugString();
-    }
-    loop.Stop();
+    ASSERT_EQ(cluster_.Up().code, 0);
+    ASSERT_TRUE(cluster_.AwaitHealthy(seconds(60)));
   }
 
   std::vector<std::string> flags_ = {"--stores", "3", "--pds", "1"};
@@ -217,7 +203,7 @@ TEST_F(DamageTest, AReplicaThatDiffersIsFoundAndMadeAnew) {
   ASSERT_TRUE(cluster_.AwaitHealthy(seconds(60)));
   EXPECT_EQ(cluster_.Run({"region", "check", "--all"}).code, 0);
   const int64_t store = StoreAt(kVictim);
-  DestroyKeysOn(store);
+  LoseAKey();
   const CommandResult check = cluster_.Run({"region", "check", "--all"});
   EXPECT_EQ(check.code, 1) << check.output;
   EXPECT_THAT(check.output, HasSubstr("differs"));

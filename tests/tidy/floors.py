@@ -21,7 +21,7 @@ FLOOR_OF = dict(FLOORS)
 # them and is above all.
 LAYERS = {
     "store": ["format snapshot tidb", "txn", "region", "concurrency operation range", "split", "request", "scheduler",
-              "kv peer", "coprocessor", "backup consistency expiry feed gc heartbeat import query quorum_loss resolve service"],
+              "kv peer resolve", "coprocessor", "backup consistency expiry feed gc heartbeat import query quorum_loss service"],
     "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "leader", "member", "api founding recovery", "etcd",
            "http service"],
     "client": ["sdk", "example feed query sql toolkit", "backup web", "cli"],

@@ -58,6 +58,7 @@ class Engine : public boundary::TxnEngine {
   TxnClient& client() { return client_; }
   Core& core() { return core_; }
   Services& services() { return services_; }
+  Keeper& keeper() { return *keeper_; }
   // Before closing: deletes the GC barrier, and waits up to `timeout` for that and for the locks of
   // finished transactions to be released.
   void Drain(env::Duration timeout);

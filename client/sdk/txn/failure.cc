@@ -133,6 +133,10 @@ absl::Status ToStatus(const KeyCodec& codec, Timestamp start_ts, const kvrpcpb::
   }
   if (errors::Is(text, errors::kSnapshotTooOld))
     return ToStatus(of(ErrorKind::kSnapshotTooOld, ""));
+  if (errors::Is(text, errors::kReplaced)) {
+    return WithTxnError(errors::Named(errors::kReplaced.name, absl::OutOfRangeError(text)),
+                        of(ErrorKind::kSnapshotTooOld, ""));
+  }
   return errors::Refusal(fmt::format("the store refused transaction {}: ", start_ts),
                          text.empty() ? error.ShortDebugString() : text);
 }

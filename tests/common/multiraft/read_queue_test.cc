@@ -39,29 +39,6 @@ TEST_F(ReadQueueTest, AllThatWaitShareARound) {
   EXPECT_TRUE(queue_.WantsRound());
 }
 
-TEST_F(ReadQueueTest, AReadThatAwaitsALeaderIsAskedAgainAtEachTickUntilItsDeadline) {
-  const env::Instant deadline = env::Instant() + std::chrono::seconds(1);
-  const absl::Status no_leader = absl::UnavailableError("no leader");
-  queue_.Add({.deadline = deadline,
-              .callback = [this](absl::Status status) { outcomes_["patient"] = status; },
-              .awaits_leader = true});
-  Add("other");
-  queue_.FailWaiting(no_leader);
-  EXPECT_EQ(outcomes_, (std::map<std::string, absl::Status>{{"other", no_leader}}));
-  EXPECT_FALSE(queue_.WantsRound());
-  queue_.Tick(env::Instant());
-  for (const uint64_t id : {1, 2}) {
-    ASSERT_TRUE(queue_.WantsRound());
-    queue_.BeginRound(raft::ReadId(id));
-    queue_.OnDropped(raft::ReadId(id), no_leader);
-  }
-  EXPECT_FALSE(queue_.WantsRound());
-  EXPECT_EQ(queue_.size(), 1u);
-  queue_.Tick(deadline);
-  EXPECT_TRUE(absl::IsDeadlineExceeded(outcomes_["patient"]));
-  EXPECT_TRUE(queue_.empty());
-}
-
 TEST_F(ReadQueueTest, RoundsUnderWayAreBounded) {
   for (size_t i = 0; i < ReadQueue::kMaxRounds; ++i) {
     Add("r" + std::to_string(i));

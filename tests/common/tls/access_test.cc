@@ -35,8 +35,8 @@ TEST_F(AccessTest, AtStores) {
   EXPECT_EQ(CallersOf(store_, "import_sstpb.ImportSST/Write"), "client admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.group.v1.Groups/Write"), "client admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.backup.v1.Backups/Export"), "client pd admin");
-  EXPECT_EQ(CallersOf(store_, "flotilla.feed.v1.Feeds/Read"), "client admin");
-  EXPECT_EQ(CallersOf(store_, "flotilla.feed.v1.Feeds/Wait"), "client admin");
+  EXPECT_EQ(CallersOf(store_, "flotilla.feed.v1.Feeds/Read"), "client pd admin");
+  EXPECT_EQ(CallersOf(store_, "flotilla.feed.v1.Feeds/Wait"), "client pd admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.backup.v1.Backups/ChangeFence"), "admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.backup.v1.Backups/Import"), "admin");
   EXPECT_EQ(CallersOf(store_, "flotilla.inspection.v1.Inspection/GetReplica"),
@@ -103,9 +103,12 @@ TEST_F(AccessTest, PdMayMakeBackupsButNotWriteKeys) {
                              "tikvpb.Tikv/KvResolveLock", "tikvpb.Tikv/KVPessimisticRollback"}) {
     EXPECT_EQ(CallersOf(store_, method), "client store pd admin") << method;
   }
-  for (const char* method : {"tikvpb.Tikv/KvPrewrite", "tikvpb.Tikv/KvCommit",
-                             "tikvpb.Tikv/KvDeleteRange", "tikvpb.Tikv/RawDeleteRange"}) {
+  for (const char* method :
+       {"tikvpb.Tikv/KvPrewrite", "tikvpb.Tikv/KvCommit", "tikvpb.Tikv/UnsafeDestroyRange"}) {
     EXPECT_EQ(CallersOf(store_, method), "client admin") << method;
+  }
+  for (const char* method : {"tikvpb.Tikv/KvDeleteRange", "tikvpb.Tikv/RawDeleteRange"}) {
+    EXPECT_EQ(CallersOf(store_, method), "client store admin") << method;
   }
 }
 

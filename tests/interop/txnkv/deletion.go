@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/pingcap/kvproto/pkg/kvrpcpb"
 	"github.com/tikv/client-go/v2/rawkv"
@@ -18,9 +20,13 @@ func checkRangeDeletion(s *session) {
 	}
 	t.commit()
 	s.awaitNoLocks()
-	for _, name := range []string{"22", "62"} {
-		ok(s.begin(twoPC).set(name, "locked").committer(longTTL).PrewriteAllMutations(s.ctx))
-	}
+	running := s.begin(twoPC).set("22", "locked", "62", "locked").committer(longTTL)
+	ok(running.PrewriteAllMutations(s.ctx))
+	impatient, cancel := context.WithTimeout(s.ctx, time.Second)
+	defer cancel()
+	_, err := s.client.DeleteRange(impatient, s.key("20"), s.key("30"), 2)
+	that(err != nil, "the deletion has taken the lock of a running transaction")
+	ok(s.commitPrimary(running))
 	must(s.client.DeleteRange(s.ctx, s.key("20"), s.key("30"), 2))
 	ok(s.client.UnsafeDestroyRange(s.ctx, s.key("60"), s.key("70")))
 	for i := range 10 {

@@ -1,5 +1,4 @@
-// UnsafeDestroyRange bypasses the log, whose replay must not bring the keys back.
-// tests/store/import/destroy_range_test.cc counts the flushes.
+// Once a store has confirmed UnsafeDestroyRange, the rows never return on any replica.
 #include "tests/sim/tidb/tidb_cluster.h"
 
 namespace flotilla::sim {
@@ -33,97 +32,76 @@ class DestroyRangeClusterTest : public TidbClusterTest {
     ASSERT_TRUE(answer.ok()) << answer.status();
     EXPECT_EQ(answer->error(), "");
   }
-  // Returns whether the store had to replay writes.
-  bool ExpectAfterPowerLoss(StoreNode& store) {
-    for (const auto& each : cluster_->stores()) Kill(*each);
-    const auto is_lost = [&](const auto& pair) {
-      return pair.second != kAbsent && ValueOn(store, pair.first) == kAbsent;
-    };
-    const bool replays = std::ranges::any_of(expected_, is_lost);
-    for (const auto& each : cluster_->stores()) Restart(*each);
-    // The store applies this one after all others.
+  void ExpectAfterPowerLoss() {
+    Strike(Mishap::kPowerLoss, KeyAt(0));
+    // The stores apply this one after all others.
     Write(kRows + 1);
-    EXPECT_TRUE(Reaches(store, expected_)) << "round " << round_;
-    return replays;
+    for (const auto& store : cluster_->stores())
+      EXPECT_TRUE(Reaches(*store, expected_)) << "round " << round_;
   }
 
   int64_t round_ = 0;
   Pairs expected_;
 };
 
-TEST_F(DestroyRangeClusterTest, CallsThatShareAFlushAreDurable) {
-  const std::vector<int64_t> numbers = {1, 3, 1, 5, 3};
-  int shared = 0;
-  for (size_t round = 0; round < 15; ++round) {
-    StoreNode& store = node(round % 3);
+TEST_F(DestroyRangeClusterTest, OneCallSurvivesAnyMishapOnAllReplicas) {
+  for (int round = 0; round < 2 * kMishaps; ++round) {
     BeginRound();
-    ASSERT_TRUE(Reaches(store, expected_));
-    const auto flushes = std::make_shared<size_t>();
-    store.disk().engine.SetFlushListener([flushes] { ++*flushes; });
-    std::vector<Pending<Answer>> calls;
-    for (const int64_t number : numbers) calls.push_back(BeginToDestroy(store, number));
-    // The deletions are written, and their flushes meet in the queue.
-    RunUntil([&] { return ValueOn(store, KeyAt(1)) == kAbsent; });
-    store.scheduler().HoldStage("read", true);
-    RunFor(std::chrono::microseconds(random_.Uniform(2000)));
-    store.scheduler().HoldStage("read", false);
-    // The power fails while later calls are under way, whose ranges may come back.
-    const size_t answered = 1 + round % numbers.size();
-    for (const int64_t number : numbers) expected_.erase(KeyAt(number));
-    for (size_t i = 0; i < answered; ++i) {
-      ExpectSuccess(calls[i]);
-      expected_[KeyAt(numbers[i])] = kAbsent;
-    }
-    // The first two calls have different ranges, so neither skips its flush.
-    shared += answered >= 2 && *flushes == 1 ? 1 : 0;
-    ExpectAfterPowerLoss(store);
+    const auto call = BeginToDestroy(node(random_.Uniform(3)), 3);
+    RunFor(std::chrono::microseconds(random_.Uniform(3000)));
+    Strike(static_cast<Mishap>(round % kMishaps), KeyAt(3) + "0");
+    // The store that was asked may have died.
+    if (!Finish(call).ok()) ExpectSuccess(BeginToDestroy(node(0), 3));
+    ExpectAfterPowerLoss();
   }
-  EXPECT_GT(shared, 0);
 }
 
-TEST_F(DestroyRangeClusterTest, ACallThatSkipsItsFlushIsDurable) {
-  int replays = 0;
-  for (size_t round = 0; round < 6; ++round) {
-    StoreNode& store = node(round % 3);
-    BeginRound();
-    ExpectSuccess(BeginToDestroy(store, 1));
-    // This range is empty only by a deletion that is not flushed.
-    ASSERT_TRUE(IsOk(Do(DeleteRange(KeyAt(3), KeyAt(4)))));
-    Write(kRows);
-    const std::string unflushed = EncodeMemcomparable(KeyAt(kRows));
-    for (const int64_t number : {1, 3}) ExpectSuccess(BeginToDestroy(store, number));
-    ASSERT_NE(ValueOn(store, KeyAt(kRows)), kAbsent);
-    EXPECT_FALSE(
-        store.disk().engine.GetFlushed(engine::ColumnFamily::kWrite, unflushed)->has_value());
-    replays += ExpectAfterPowerLoss(store) ? 1 : 0;
-  }
-  EXPECT_GT(replays, 0);
-}
-
-TEST_F(DestroyRangeClusterTest, AFollowerThatLagsDoesNotTakeTheRangeForEmpty) {
-  StoreNode& follower = node(1);
-  HoldApply(follower, true);
+TEST_F(DestroyRangeClusterTest, AFollowerThatLagsDoesNotBringTheRowsBack) {
+  CutOff(node(1));
   BeginRound();
-  const auto call = BeginToDestroy(follower, 1);
-  RunFor(std::chrono::milliseconds(100));
-  ASSERT_EQ(ValueOn(follower, KeyAt(1)), kAbsent);
-  HoldApply(follower, false);
-  ExpectSuccess(call);
-  ExpectAfterPowerLoss(follower);
+  for (const auto& store : {&node(0), &node(2)}) ExpectSuccess(BeginToDestroy(*store, 1));
+  cluster_->HealLinks();
+  ExpectAfterPowerLoss();
 }
 
-TEST_F(DestroyRangeClusterTest, AStoreThatHasJustStartedDoesNotTakeTheRangeForEmpty) {
-  int lost = 0;
-  for (size_t round = 0; round < 6; ++round) {
-    StoreNode& store = node(round % 3);
-    BeginRound();
-    Kill(store);
-    lost += ValueOn(store, KeyAt(5)) == kAbsent ? 1 : 0;
-    Restart(store);
-    ExpectSuccess(BeginToDestroy(store, 5));
-    ExpectAfterPowerLoss(store);
-  }
-  EXPECT_GT(lost, 0);
+TEST_F(DestroyRangeClusterTest, ItFailsWithoutAQuorum) {
+  BeginRound();
+  Kill(node(1));
+  Kill(node(2));
+  kvrpcpb::UnsafeDestroyRangeRequest request;
+  request.set_start_key(KeyAt(1));
+  request.set_end_key(KeyAt(2));
+  const auto answer =
+      Finish(Start<Answer>(node(0), "tikvpb.Tikv/UnsafeDestroyRange", Within(2000, request)));
+  EXPECT_NE(answer.value().error(), "");
+}
+
+TEST_F(DestroyRangeClusterTest, AnEmptyRangeCostsNoLogEntry) {
+  BeginRound();
+  ExpectSuccess(BeginToDestroy(node(0), 1));
+  const store::RegionViewPtr view = ViewOn(node(0), KeyAt(1));
+  const uint64_t before = view->peer->applying;
+  for (const auto& store : cluster_->stores()) ExpectSuccess(BeginToDestroy(*store, 1));
+  EXPECT_EQ(view->peer->applying, before);
+}
+
+TEST_F(DestroyRangeClusterTest, OnlyABackupPassesADroppedTable) {
+  BeginRound();
+  const Timestamp before = Now();
+  ExpectSuccess(BeginToDestroy(node(1), 1));
+  EXPECT_THAT(ValueIn(Do(Get(KeyAt(1), before))), ::testing::HasSubstr("Replaced"));
+  const Route route = Locate(KeyAt(0));
+  backup::v1::ExportRequest request;
+  *request.mutable_context() = route.context;
+  request.add_ranges()->set_start_key(KeyAt(0));
+  request.mutable_ranges(0)->set_end_key(KeyAt(kRows));
+  request.set_version(before);
+  request.set_max_bytes(1 << 20);
+  const auto piece = Finish(Start<backup::v1::ExportResponse>(
+                                *route.leader, "flotilla.backup.v1.Backups/Export", request))
+                         .value();
+  EXPECT_EQ(piece.sums().rows(), kRows - 1u) << piece.error();
+  EXPECT_TRUE(piece.lacks_dropped_table());
 }
 
 }  // namespace

@@ -130,6 +130,10 @@ struct DirectRegion {
     on.executor = &executor;
     on.splitter = &splitter;
     on.slow_score = [this] { return slow_score; };
+    on.destroy = [this](const kvrpcpb::Context&, std::vector<KeyRange> ranges, rpc::Done done) {
+      destroyed = std::move(ranges);
+      std::move(done)(absl::OkStatus());
+    };
     limits = {.max_entry_bytes = 1 << 20, .max_scan_bytes = max_scan_bytes};
     api = std::make_unique<KvApi>(on, limits);
   }
@@ -172,6 +176,8 @@ struct DirectRegion {
   double slow_score = 1;
   std::unique_ptr<LocalReader> reader;
   KvDependencies dependencies;
+  // The engine ranges of the last UnsafeDestroyRange that was accepted.
+  std::vector<KeyRange> destroyed;
   KvLimits limits;
   std::unique_ptr<KvApi> api;
 };

@@ -401,39 +401,6 @@ TEST_F(KvApiTest, AStaleVersionIsRefusedWhenApplied) {
   EXPECT_TRUE(context.batch().empty());
 }
 
-TEST_F(KvApiTest, UnsafeDestroyRangePassesTheLogBy) {
-  for (const char* key : {"c", "d", "e"}) Put(key, "v");
-  const int proposals = region_.replicator.proposals;
-  auto request = Make<kvrpcpb::UnsafeDestroyRangeRequest>();
-  request.set_start_key("c");
-  request.set_end_key("e");
-  EXPECT_EQ(Call(request, &KvApi::UnsafeDestroyRange).error(), "");
-  EXPECT_EQ(region_.replicator.proposals, proposals);
-  region_.engine.Crash();
-  EXPECT_EQ(Keys(Call(ScanRequest("", "", 10), &KvApi::RawScan)), "e ") << "it was flushed";
-  request.set_start_key("z");
-  EXPECT_NE(Call(request, &KvApi::UnsafeDestroyRange).error(), "");
-}
-
-TEST_F(KvApiTest, UnsafeDestroyRangeFirstAppliesWhatWasAcknowledged) {
-  auto request = Make<kvrpcpb::UnsafeDestroyRangeRequest>();
-  request.set_start_key("c");
-  request.set_end_key("e");
-  int late_writes = 0;
-  region_.replicator.during_read = [&] {
-    if (late_writes++ == 0) Put("d", "applied late");
-  };
-  EXPECT_EQ(Call(request, &KvApi::UnsafeDestroyRange).error(), "");
-  EXPECT_EQ(late_writes, 1);
-  EXPECT_EQ(Keys(Call(ScanRequest("", "", 10), &KvApi::RawScan)), "");
-
-  Put("d", "v");
-  region_.replicator.error = absl::DeadlineExceededError("no quorum");
-  EXPECT_EQ(Call(request, &KvApi::UnsafeDestroyRange).error(), "");
-  region_.replicator.error = absl::OkStatus();
-  EXPECT_EQ(Keys(Call(ScanRequest("", "", 10), &KvApi::RawScan)), "");
-}
-
 TEST_F(KvApiTest, SplitKeysAreEncodedAndErrorsOfPdAreRegionErrors) {
   UseApi(ApiVersion::kV2);
   auto request = Make<kvrpcpb::SplitRegionRequest>();

@@ -42,23 +42,18 @@ TEST_F(TxnCallersTest, V1ClientsSplitAtTheirOwnKeys) {
 
 TEST_F(TxnCallersTest, AV1ClientDestroysNoKeyspace) {
   const std::string keys[] = {"meta", "r001raw", "table", "x001txn", "zoo"};
-  const auto batch = region_.engine.NewBatch();
-  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
-    for (const std::string& key : keys) batch->Put(cf, region_.codec->Encode(key) + "ts", "v");
-  }
-  ASSERT_TRUE(region_.engine.Write(*batch).ok());
   kvrpcpb::UnsafeDestroyRangeRequest everything;
   everything.set_start_key("a");
   everything.set_end_key("zz");
   kvrpcpb::UnsafeDestroyRangeResponse response;
   region_.api->UnsafeDestroyRange(everything, &response, [](const absl::Status&) {});
   EXPECT_EQ(response.error(), "");
-  for (const engine::ColumnFamily cf : engine::kDataColumnFamilies) {
-    for (const std::string& key : keys) {
-      EXPECT_EQ(region_.engine.Get(cf, region_.codec->Encode(key) + "ts")->has_value(),
-                key[0] == 'r' || key[0] == 'x')
-          << key;
-    }
+  for (const std::string& key : keys) {
+    const auto has_key = [&](const KeyRange& range) {
+      return range.Contains(region_.codec->Encode(key));
+    };
+    EXPECT_EQ(std::ranges::none_of(region_.destroyed, has_key), key[0] == 'r' || key[0] == 'x')
+        << key;
   }
 }
 
@@ -76,10 +71,7 @@ TEST_F(TxnCallersTest, UnsafeDestroyRangeNeedsBothBoundsInItsKeyspace) {
   };
   constexpr uint32_t kOwn = 0x303031;  // "001"
   for (const std::string mode : {"r", "x"}) {
-    const std::string stored = region_.codec->Encode(mode + "001k");
-    const auto batch = region_.engine.NewBatch();
-    batch->Put(engine::ColumnFamily::kDefault, stored, "v");
-    ASSERT_TRUE(region_.engine.Write(*batch).ok());
+    region_.destroyed.clear();
     const std::pair<std::string, std::string> refused[] = {{"", ""},
                                                            {"", mode + "001z"},
                                                            {mode + "001a", ""},
@@ -94,9 +86,10 @@ TEST_F(TxnCallersTest, UnsafeDestroyRangeNeedsBothBoundsInItsKeyspace) {
     }
     EXPECT_NE(destroy(kvrpcpb::V2, 7, mode + "001", mode + "002"), "");
     EXPECT_NE(destroy(kvrpcpb::V1, 0, mode + "001", mode + "002"), "");
-    EXPECT_TRUE(region_.engine.Get(engine::ColumnFamily::kDefault, stored)->has_value());
+    EXPECT_TRUE(region_.destroyed.empty());
     EXPECT_EQ(destroy(kvrpcpb::V2, kOwn, mode + "001", mode + "002"), "");
-    EXPECT_FALSE(region_.engine.Get(engine::ColumnFamily::kDefault, stored)->has_value());
+    EXPECT_THAT(region_.destroyed,
+                ElementsAre(region_.codec->EncodeRange(mode + "001", mode + "002")));
   }
   for (const ApiVersion version :
        {ApiVersion::kV2, ApiVersion::kV1, ApiVersion::kV1Transactional}) {

@@ -1,0 +1,185 @@
+#include "store/resolve/erasure_check.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "common/backup/fence.h"
+#include "common/base/coding.h"
+#include "common/base/status_macros.h"
+#include "common/locks/resolution.h"
+#include "store/region/region_storage.h"
+#include "store/txn/reader.h"
+
+namespace flotilla::store {
+namespace {
+
+constexpr int kMaxFoundLocks = 256;
+constexpr env::Duration kFindLocksTimeout = std::chrono::seconds(1);
+constexpr env::Duration kSilentStorePause = std::chrono::seconds(5);
+
+absl::StatusOr<bool> HasCommitted(txn::Reader& reader, const std::string& key,
+                                  txn::Timestamp start_ts) {
+  txn::KeyState state(key);
+  RETURN_IF_ERROR(reader.LoadNewest(state));
+  ASSIGN_OR_RETURN(const txn::Timestamp commit_ts, reader.CommitTsOf(state, start_ts));
+  return commit_ts != 0;
+}
+
+}  // namespace
+
+struct ErasureCheck::Job {
+  KeyRange span() const { return {ranges.front().start, ranges.back().end}; }
+
+  std::vector<KeyRange> ranges;
+  rpc::Done done;
+  // The responses of the stores. Each call writes only its own.
+  std::vector<txnpb::FindLocksResponse> found;
+  std::atomic<size_t> unanswered = 0;
+};
+
+void ErasureCheck::Check(std::vector<KeyRange> ranges, rpc::Done done) {
+  std::erase_if(ranges, [&](const KeyRange& one) { return !store_.codec->MayHoldTxnKeys(one); });
+  if (ranges.empty()) return std::move(done)(absl::OkStatus());
+  const auto job = std::make_shared<Job>();
+  job->ranges = std::move(ranges);
+  job->done = std::move(done);
+  Post(job, &ErasureCheck::CheckInside);
+}
+
+void ErasureCheck::Post(const JobPtr& job, absl::Status (ErasureCheck::*step)(const JobPtr&)) {
+  parts_.scheduler->Post([this, job, step](absl::Status status) {
+    if (status.ok()) status = (this->*step)(job);
+    if (!status.ok()) std::move(job->done)(std::move(status));
+  });
+}
+
+absl::Status ErasureCheck::CheckInside(const JobPtr& job) {
+  std::vector<kvrpcpb::LockInfo> locks;
+  for (const KeyRange& range : job->ranges) {
+    RETURN_IF_ERROR(txn::VisitLocks(*store_.engine, range, [&](kvrpcpb::LockInfo& lock) {
+      locks.push_back(std::move(lock));
+      return locks.size() < kMaxFoundLocks;
+    }));
+  }
+  if (!locks.empty()) return Refuse(std::move(locks));
+  if (backup::IsOfTidbTables(job->span()) || !HoldsData(store_.engine, job->span())) {
+    std::move(job->done)(absl::OkStatus());
+    return absl::OkStatus();
+  }
+  parts_.pd->GetAllStores(/*exclude_tombstones=*/true, [this, job](const auto& stores) {
+    if (stores.ok()) return AskStores(job, *stores);
+    std::move(job->done)(absl::UnavailableError(
+        absl::StrCat("erasing a range needs PD: ", stores.status().message())));
+  });
+  return absl::OkStatus();
+}
+
+void ErasureCheck::AskStores(const JobPtr& job, const std::vector<metapb::Store>& stores) {
+  std::vector<StoreId> asked;
+  {
+    MutexLock lock(mutex_);
+    const env::Instant now = store_.clock->Now();
+    std::erase_if(silent_until_, [now](const auto& store) { return store.second <= now; });
+    for (const metapb::Store& store : stores) {
+      if (!silent_until_.contains(StoreId(store.id()))) asked.emplace_back(store.id());
+    }
+  }
+  txnpb::FindLocksRequest request;
+  request.mutable_range()->set_start_key(job->span().start);
+  request.mutable_range()->set_end_key(job->span().end);
+  job->found.resize(asked.size());
+  job->unanswered = asked.size() + 1;
+  const auto count = [this, job] {
+    if (--job->unanswered == 0) Post(job, &ErasureCheck::CheckOutside);
+  };
+  for (size_t i = 0; i < asked.size(); ++i) {
+    parts_.caller->CallStore<txnpb::FindLocksResponse>(
+        asked[i], "flotilla.txn.v1.TxnPeers/FindLocks", request, kFindLocksTimeout,
+        [this, job, count, i, store = asked[i]](absl::StatusOr<txnpb::FindLocksResponse> found) {
+          if (found.ok()) job->found[i] = *std::move(found);
+          if (absl::IsDeadlineExceeded(found.status())) {
+            MutexLock lock(mutex_);
+            silent_until_[store] = store_.clock->Now() + kSilentStorePause;
+          }
+          count();
+        });
+  }
+  count();
+}
+
+absl::Status ErasureCheck::CheckOutside(const JobPtr& job) {
+  const std::shared_ptr<const engine::Snapshot> snapshot = store_.engine->NewSnapshot();
+  txn::Reader reader(*store_.engine, snapshot.get());
+  std::vector<kvrpcpb::LockInfo> locks;
+  for (txnpb::FindLocksResponse& found : job->found) {
+    for (kvrpcpb::LockInfo& lock : *found.mutable_locks()) {
+      // Among so many, one that matters may be missing.
+      bool is_in_the_way = found.has_more();
+      lock.add_secondaries(lock.primary_lock());
+      for (const std::string& key : lock.secondaries()) {
+        if (is_in_the_way || !job->span().Contains(EncodeMemcomparable(key))) continue;
+        ASSIGN_OR_RETURN(is_in_the_way, HasCommitted(reader, key, lock.lock_version()));
+      }
+      if (is_in_the_way) locks.push_back(std::move(lock));
+    }
+  }
+  if (!locks.empty()) return Refuse(std::move(locks));
+  std::move(job->done)(absl::OkStatus());
+  return absl::OkStatus();
+}
+
+absl::Status ErasureCheck::Refuse(std::vector<kvrpcpb::LockInfo> locks) {
+  absl::Status refusal = absl::UnavailableError(
+      absl::StrCat("transaction ", locks.front().lock_version(),
+                   " holds locks that depend on these keys; `flotilla lock list` shows them"));
+  std::map<txn::Timestamp, ExpiredLocks> groups;
+  for (kvrpcpb::LockInfo& lock : locks) {
+    lock.clear_secondaries();
+    ExpiredLocks& group = groups[lock.lock_version()];
+    if (group.lock.key().empty()) group.lock = lock;
+    if (locks::IsPessimistic(lock)) group.pessimistic_keys.push_back(lock.key());
+  }
+  parts_.pd->GetTimestamps(1, [this, groups](const absl::StatusOr<txn::Timestamp>& now) {
+    for (auto at = groups.begin(); now.ok() && at != groups.end(); ++at) {
+      parts_.caller->Locate(EncodeMemcomparable(at->second.lock.key()),
+                            [this, group = at->second, now = *now](auto route) mutable {
+                              if (!route.ok()) return;
+                              group.route = *std::move(route);
+                              group.now = now;
+                              parts_.resolver->ResolveSoon(std::move(group));
+                            });
+    }
+  });
+  return refusal;
+}
+
+void ErasureCheck::FindLocks(const txnpb::FindLocksRequest& request,
+                             txnpb::FindLocksResponse* response, rpc::Done done) {
+  const KeyRange erased{request.range().start_key(), request.range().end_key()};
+  // A transaction stays within its keyspace.
+  const auto keyspace = store_.codec->KeyspaceOfTxnKey(erased.start);
+  const KeyRange all =
+      keyspace.has_value() ? store_.codec->TxnRangeOfKeyspaces(*keyspace, *keyspace) : KeyRange();
+  auto find = [engine = store_.engine, erased, all, response,
+               done = std::move(done)](absl::Status status) mutable {
+    const auto is_outside = [&](const std::string& key) {
+      return !erased.Contains(EncodeMemcomparable(key));
+    };
+    std::set<txn::Timestamp> seen;
+    const auto visit = [&](kvrpcpb::LockInfo& lock) {
+      if (locks::IsPessimistic(lock) || !is_outside(lock.key())) return true;
+      auto& keys = *lock.mutable_secondaries();
+      keys.erase(std::remove_if(keys.begin(), keys.end(), is_outside), keys.end());
+      if (keys.empty() && is_outside(lock.primary_lock())) return true;
+      if (seen.insert(lock.lock_version()).second) *response->add_locks() = std::move(lock);
+      response->set_has_more(response->locks_size() == kMaxFoundLocks);
+      return !response->has_more();
+    };
+    if (status.ok()) status = txn::VisitLocks(*engine, all, visit);
+    std::move(done)(WithoutDataLoss(status));
+  };
+  store_.executor->Run(store_.clock->Now() + kFindLocksTimeout, nullptr, std::move(find));
+}
+
+}  // namespace flotilla::store
