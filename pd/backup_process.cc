@@ -10,8 +10,10 @@
 #include <array>
 #include <cerrno>
 #include <filesystem>
+#include <set>
 #include <string>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -31,12 +33,21 @@ class ExitStatusKeeper {
   ExitStatusKeeper() : before_(signal(SIGCHLD, SIG_DFL)) {}
   ~ExitStatusKeeper() {
     signal(SIGCHLD, before_);
-    // Process 1 of a container may have inherited orphans meanwhile.
-    while (before_ == SIG_IGN && waitpid(-1, nullptr, WNOHANG) > 0) {
-    }
+    ReapOrphans();
   }
   ExitStatusKeeper(const ExitStatusKeeper&) = delete;
   ExitStatusKeeper& operator=(const ExitStatusKeeper&) = delete;
+
+  // Process 1 of a container inherits orphans, and a log may run for ever.
+  void ReapOrphans() const {
+    siginfo_t ended{};
+    while (before_ == SIG_IGN && waitid(P_ALL, 0, &ended, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+           ended.si_pid != 0 && !children.contains(ended.si_pid)) {
+      waitpid(std::exchange(ended.si_pid, 0), nullptr, 0);
+    }
+  }
+
+  std::set<pid_t> children;
 
  private:
   const sighandler_t before_;
@@ -44,9 +55,13 @@ class ExitStatusKeeper {
 
 class BackupProcess final : public BackupRun {
  public:
-  explicit BackupProcess(std::vector<std::string> arguments) {
+  BackupProcess(std::vector<std::string> arguments, std::shared_ptr<ExitStatusKeeper> keeper)
+      : keeper_(std::move(keeper)) {
     const int error = Spawn(arguments);
-    if (error == 0) return;
+    if (error == 0) {
+      keeper_->children.insert(pid_);
+      return;
+    }
     pid_ = 0;
     message_ = absl::StrCat("cannot start ", arguments.front(), ": ",
                             std::generic_category().message(error),
@@ -57,6 +72,7 @@ class BackupProcess final : public BackupRun {
     if (pid_ == 0) return;
     kill(pid_, SIGKILL);
     waitpid(pid_, nullptr, 0);
+    keeper_->children.erase(pid_);
   }
 
   std::optional<absl::Status> Outcome() override {
@@ -64,8 +80,9 @@ class BackupProcess final : public BackupRun {
     int status = 0;
     const pid_t ended = waitpid(pid_, &status, WNOHANG);
     ReadErrors();
+    keeper_->ReapOrphans();
     if (ended == 0) return std::nullopt;
-    pid_ = 0;
+    keeper_->children.erase(std::exchange(pid_, 0));
     if (ended > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0) return absl::OkStatus();
     if (WIFSIGNALED(status)) {
       absl::StrAppend(&message_, "the program was ended by signal ", WTERMSIG(status));
@@ -116,7 +133,7 @@ class BackupProcess final : public BackupRun {
     }
   }
 
-  const ExitStatusKeeper keeper_;
+  const std::shared_ptr<ExitStatusKeeper> keeper_;
   pid_t pid_ = 0;
   FileDescriptor errors_;
   std::string message_;
@@ -129,8 +146,8 @@ std::string BackupProgram() {
   return std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path() / "flotilla";
 }
 
-std::unique_ptr<BackupRun> StartBackupProcess(const std::string& program, const PdConfig& config,
-                                              const backup::v1::Schedule& schedule) {
+std::function<std::unique_ptr<BackupRun>(const backup::v1::Schedule&, bool is_log)> BackupStarter(
+    const std::string& program, const PdConfig& config) {
   // PD's role may not open the stream that carries all commands of clients.
   std::vector<std::string> arguments = {program, "--unary", "--pd=" + config.reachable};
   if (config.security.has_tls()) {
@@ -138,9 +155,16 @@ std::unique_ptr<BackupRun> StartBackupProcess(const std::string& program, const 
                      {"--tls-ca=" + config.security.ca, "--tls-cert=" + config.security.cert,
                       "--tls-key=" + config.security.key});
   }
-  arguments.insert(arguments.end(),
-                   {"backup", "schedule", "run", "--end-with-parent", schedule.name()});
-  return std::make_unique<BackupProcess>(std::move(arguments));
+  arguments.insert(arguments.end(), {"backup", "schedule", "run", "--end-with-parent"});
+  return [arguments, shared = std::weak_ptr<ExitStatusKeeper>()](
+             const backup::v1::Schedule& schedule, bool is_log) mutable {
+    std::vector<std::string> all = arguments;
+    if (is_log) all.emplace_back("--log");
+    all.push_back(schedule.name());
+    auto keeper = shared.expired() ? std::make_shared<ExitStatusKeeper>() : shared.lock();
+    shared = keeper;
+    return std::make_unique<BackupProcess>(std::move(all), std::move(keeper));
+  };
 }
 
 }  // namespace flotilla::pd

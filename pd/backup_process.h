@@ -3,6 +3,7 @@
 #ifndef FLOTILLA_PD_BACKUP_PROCESS_H_
 #define FLOTILLA_PD_BACKUP_PROCESS_H_
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -13,10 +14,10 @@ namespace flotilla::pd {
 
 std::string BackupProgram();
 
-// The process also ends with the calling thread. A failure to start it is the run's outcome. Only
-// one run may exist at a time.
-std::unique_ptr<BackupRun> StartBackupProcess(const std::string& program, const PdConfig& config,
-                                              const backup::v1::Schedule& schedule);
+// Returns BackupScheduler::Parts::start, for one thread. The processes also end with that thread. A
+// failure to start one is the run's outcome.
+std::function<std::unique_ptr<BackupRun>(const backup::v1::Schedule&, bool is_log)> BackupStarter(
+    const std::string& program, const PdConfig& config);
 
 }  // namespace flotilla::pd
 

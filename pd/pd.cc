@@ -355,7 +355,7 @@ absl::Status Pd::Impl::StartServer() {
   leading_.service = std::make_unique<PdService>(parts);
   leading_.backups = std::make_unique<BackupScheduler>(BackupScheduler::Parts{
       &clock_, parts.store, config_.name, std::bind_front(&Leadership::Current, parts.leadership),
-      std::bind_front(&StartBackupProcess, BackupProgram(), config_)});
+      BackupStarter(BackupProgram(), config_)});
   scheduler_.Add(leading_.backups.get());
 
   rpc::ServerOptions options;

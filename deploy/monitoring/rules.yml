@@ -178,6 +178,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The last backup of schedule {{ $labels.schedule }} has failed"
+      - alert: FlotillaRestoreUnfinished
+        expr: max(flotilla_pd_restoring_regions) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} regions are closed to clients by a restore"
+      - alert: FlotillaStandbyBehind
+        expr: max by (source) (flotilla_pd_standby_lag_seconds) > 600 or max by (source) (flotilla_pd_standby_troubles) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby of cluster {{ $labels.source }} lacks changes"
       - alert: FlotillaFeedBehind
         expr: max by (feed) (flotilla_pd_feed_lag_seconds) > 600
         for: 1m

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "pd/api/audit.h"
 #include "pd/meta/backup_jobs.h"
+#include "pd/tso/timestamp.h"
 
 namespace flotilla::pd {
 
@@ -28,7 +29,7 @@ void BackupJobsApi::ChangeJobs(const backup::v1::ChangeJobsRequest& request,
   if (state == nullptr) return;
   const backup::v1::JobsChange& change = request.change();
   absl::Status status = CheckJobsChange(change);
-  status.Update(state->version.load().Check(features::kBackupJobs));
+  status.Update(state->version.load().Check(FeatureOf(change)));
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   *command.mutable_change_backup_jobs() = change;
@@ -45,6 +46,10 @@ void BackupJobsApi::ChangeJobs(const backup::v1::ChangeJobsRequest& request,
     *command.mutable_audit() = AuditNote(request.header(), "delete", "backup schedule " + name)
                                    .Add("schedule", name, "")
                                    .Take();
+  } else if (change.has_promote_mirror()) {
+    const std::string& name = change.promote_mirror();
+    *command.mutable_audit() =
+        AuditNote(request.header(), "promote", "mirror " + name).Add("standby of", name, "").Take();
   }
   ProposeThen(store_, std::move(state), std::move(command), response->mutable_header(),
               std::move(done), [](const meta::v1::Result&) {});
@@ -75,8 +80,20 @@ void BackupJobsApi::AddSamples(metrics::Samples& samples) const {
     samples.AddGauge("flotilla_pd_backup_late",
                      "1 if no backup of the schedule has succeeded for twice its interval",
                      status.plans(i).is_late() ? 1 : 0, labels);
-    samples.AddGauge("flotilla_pd_backup_failed", "1 if the schedule's last run has failed",
-                     jobs.schedules(i).last_run().error().empty() ? 0 : 1, labels);
+    const bool fails =
+        !jobs.schedules(i).last_run().error().empty() || status.plans(i).has_failing_log();
+    samples.AddGauge("flotilla_pd_backup_failed",
+                     "1 if the schedule's last run has failed, or its log is failing",
+                     fails ? 1 : 0, labels);
+  }
+  for (const backup::v1::Mirror& mirror : jobs.mirrors()) {
+    if (mirror.is_promoted()) continue;
+    const auto position_ms = static_cast<int64_t>(mirror.position() >> kLogicalBits);
+    const metrics::Labels labels = {{"source", mirror.name()}};
+    samples.AddGauge("flotilla_pd_standby_lag_seconds", "Age of the state that a standby shows",
+                     static_cast<double>(status.now_ms() - position_ms) / 1000, labels);
+    samples.AddGauge("flotilla_pd_standby_troubles", "Key sets that the mirror cannot copy",
+                     mirror.troubles_size(), labels);
   }
   for (const auto& feed : status.feeds()) {
     samples.AddGauge("flotilla_pd_feed_lag_seconds",

@@ -194,6 +194,8 @@ void KeyspaceApi::DeleteKeyspace(const keyspace::v1::DeleteKeyspaceRequest& requ
   if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
   meta::v1::Command command;
   command.mutable_delete_keyspace()->set_id((*keyspace)->id());
+  command.mutable_delete_keyspace()->set_remembers_name(
+      store_->MayPropose(features::kKeyspaceSuccession));
   *command.mutable_audit() =
       AuditNote(request.header(), "delete", absl::StrCat("keyspace ", request.name()))
           .Add("keyspace", absl::StrCat(request.name(), " with id ", (*keyspace)->id()), "")
@@ -217,6 +219,16 @@ void KeyspaceApi::GetDeletion(const keyspace::v1::GetDeletionRequest& request,
   for (const StoreInfo& store : state->cluster.Stores()) {
     if (store.IsTombstone() || store.meta.physically_destroyed()) continue;
     if (store.purged_version < request.version()) response->add_waiting_stores(store.meta.id());
+  }
+  std::move(done)(absl::OkStatus());
+}
+
+void KeyspaceApi::GetSuccession(const keyspace::v1::GetSuccessionRequest& request,
+                                keyspace::v1::GetSuccessionResponse* response, rpc::Done done) {
+  if (guard_->Enter(request.header(), response->mutable_header(), done) == nullptr) return;
+  if (const auto keyspace = MustRead(store_->reader().Keyspace(request.id()))) {
+    const auto succession = MustRead(store_->reader().Succession(keyspace->name()));
+    if (succession.has_value()) response->set_since_ms(succession->since_ms());
   }
   std::move(done)(absl::OkStatus());
 }

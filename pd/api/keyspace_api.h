@@ -37,6 +37,8 @@ class KeyspaceApi {
                       keyspace::v1::DeleteKeyspaceResponse* response, rpc::Done done);
   void GetDeletion(const keyspace::v1::GetDeletionRequest& request,
                    keyspace::v1::GetDeletionResponse* response, rpc::Done done);
+  void GetSuccession(const keyspace::v1::GetSuccessionRequest& request,
+                     keyspace::v1::GetSuccessionResponse* response, rpc::Done done);
 
  private:
   absl::Status CheckMayDelete(const LeaderState& state) const;

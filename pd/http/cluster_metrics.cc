@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "common/backup/fence.h"
 #include "pd/http/forms.h"
 
 namespace flotilla::pd {
@@ -57,6 +58,7 @@ struct RegionProblems {
   size_t without_majority = 0;
   size_t thin = 0;
   size_t catching_up = 0;
+  size_t restoring = 0;
 };
 
 void Judge(const ClusterView& view, const PlacementRules& rules, const RegionInfo& region,
@@ -76,6 +78,8 @@ void Judge(const ClusterView& view, const PlacementRules& rules, const RegionInf
   problems.without_majority += alive * 2 <= voters;
   problems.thin += voters < VotersOf(rules.At(region.start()));
   problems.catching_up += !region.down_peers.empty() || !region.pending_peers.empty();
+  problems.restoring +=
+      backup::IsFenced(region.meta) && !backup::IsOfMirror(backup::FenceOf(region.meta).phase());
 }
 
 void DescribeRegions(const LeaderState& state, metrics::Samples& samples) {
@@ -92,6 +96,8 @@ void DescribeRegions(const LeaderState& state, metrics::Samples& samples) {
   }
   samples.AddGauge("flotilla_pd_regions", "Regions in the cluster",
                    static_cast<double>(state.cluster.region_count()));
+  samples.AddGauge("flotilla_pd_restoring_regions", "Regions that a restore has fenced",
+                   static_cast<double>(problems.restoring));
   const std::pair<const char*, size_t> by_problem[] = {
       {"no_leader", problems.leaderless},
       {"no_majority", problems.without_majority},

@@ -49,6 +49,29 @@ absl::Status DeleteJob(List& list, const std::string& name, const char* kind) {
   return absl::OkStatus();
 }
 
+// One process at a time saves a mirror, and none after a promotion.
+absl::Status SetMirror(backup::v1::Jobs& jobs, const backup::v1::Mirror& mirror) {
+  auto& mirrors = *jobs.mutable_mirrors();
+  const auto stored = FindJob(mirrors, mirror.name());
+  if (stored == mirrors.end()) {
+    if (mirror.revision() > 1) return absl::NotFoundError("the mirror was ended with --forget");
+  } else if (stored->is_promoted()) {
+    return absl::InvalidArgumentError(
+        "the target was promoted; to make it a standby again, run `flotilla mirror` with --forget "
+        "and then with --replace");
+  } else if (mirror.writer() < stored->writer()) {
+    return absl::InvalidArgumentError("another process has taken the mirror over");
+  } else if (mirror.writer() > stored->writer() && mirror.revision() != stored->revision() + 1) {
+    return absl::AlreadyExistsError("another process has just saved the mirror");
+  } else if (mirror.revision() < stored->revision()) {
+    return absl::OkStatus();
+  }
+  ASSIGN_OR_RETURN(backup::v1::Mirror* const place,
+                   FindOrAddJob(mirrors, mirror.name(), kMaxMirrors, "mirror"));
+  *place = mirror;
+  return absl::OkStatus();
+}
+
 absl::Status ApplyJobsChange(backup::v1::Jobs& jobs, const JobsChange& change, int64_t now_ms) {
   auto& schedules = *jobs.mutable_schedules();
   if (change.has_set_schedule()) {
@@ -62,6 +85,10 @@ absl::Status ApplyJobsChange(backup::v1::Jobs& jobs, const JobsChange& change, i
     const backup::v1::Run& run = change.record_run();
     const auto state = FindJob(schedules, run.schedule());
     if (state == schedules.end()) return absl::OkStatus();
+    if (run.is_log()) {
+      *state->mutable_last_log_failure() = run;
+      return absl::OkStatus();
+    }
     if (IsInFuture(state->set_ms(), now_ms)) state->set_set_ms(run.started_ms());
     // The schedule was replaced during the run.
     if (run.started_ms() < state->set_ms()) return absl::OkStatus();
@@ -75,10 +102,10 @@ absl::Status ApplyJobsChange(backup::v1::Jobs& jobs, const JobsChange& change, i
     }
     *jobs.mutable_last_backup() = change.record_backup();
   } else if (change.has_set_mirror()) {
-    ASSIGN_OR_RETURN(
-        backup::v1::Mirror* const mirror,
-        FindOrAddJob(*jobs.mutable_mirrors(), change.set_mirror().name(), kMaxMirrors, "mirror"));
-    *mirror = change.set_mirror();
+    return SetMirror(jobs, change.set_mirror());
+  } else if (change.has_promote_mirror()) {
+    const auto mirror = FindJob(*jobs.mutable_mirrors(), change.promote_mirror());
+    if (mirror != jobs.mutable_mirrors()->end()) mirror->set_is_promoted(true);
   } else if (change.has_delete_mirror()) {
     return DeleteJob(*jobs.mutable_mirrors(), change.delete_mirror(), "mirror");
   } else {
@@ -90,7 +117,7 @@ absl::Status ApplyJobsChange(backup::v1::Jobs& jobs, const JobsChange& change, i
 }  // namespace
 
 absl::Status CheckJobsChange(const JobsChange& change) {
-  constexpr size_t kMaxChangeBytes = 16 << 10;
+  constexpr size_t kMaxChangeBytes = 64 << 10;
   constexpr size_t kMaxNameBytes = 64;
   if (change.change_case() == JobsChange::CHANGE_NOT_SET || change.has_record_run()) {
     return absl::InvalidArgumentError("the request has no change that a client may make");
@@ -120,7 +147,18 @@ absl::Status CheckJobsChange(const JobsChange& change) {
     return absl::InvalidArgumentError(
         "a schedule needs a location and a token, and keeps at least one backup");
   }
+  if (schedule.keep_for_ms() < 0 || schedule.time_limit_ms() < 0) {
+    return absl::InvalidArgumentError("a schedule's retention and time limit cannot be negative");
+  }
   return absl::OkStatus();
+}
+
+const Feature& FeatureOf(const JobsChange& change) {
+  if (change.has_promote_mirror() || change.set_mirror().writer() != 0) return features::kStandbys;
+  const backup::v1::Schedule& schedule = change.set_schedule();
+  const bool has_options =
+      schedule.keep_for_ms() != 0 || schedule.has_log() || schedule.time_limit_ms() != 0;
+  return has_options ? features::kScheduleOptions : features::kBackupJobs;
 }
 
 MetaCommands::ResultOr MetaCommands::Do(const JobsChange& command) {
@@ -151,6 +189,9 @@ void DescribeJobs(const MetaReader& reader, int64_t now_ms, backup::v1::GetJobsR
     backup::v1::GetJobsResponse::Plan& plan = *response.add_plans();
     plan.set_due_ms(DueMs(state, now_ms));
     plan.set_is_late(IsLate(state, now_ms));
+    // A log that goes on failing is begun, and fails, once in each pause.
+    plan.set_has_failing_log(state.has_last_log_failure() &&
+                             now_ms - state.last_log_failure().ended_ms() < 3 * kLogRetryMs);
   }
   for (const meta::v1::GcBarrier& barrier : MustRead(reader.Barriers())) {
     const std::string& id = barrier.barrier_id();

@@ -73,6 +73,10 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::CreateKeyspace& command)
       AddKeyspace(command.has_history() ? id | kHistoryBit : id, command.name());
   *keyspace.mutable_config() = command.config();
   Put(KeyspaceKey(keyspace.id()), keyspace);
+  if (auto succession = MustRead(reader_->Succession(command.name()))) {
+    succession->set_since_ms(now_ms_);
+    Put(std::string(kSuccessionPrefix) + command.name(), *succession);
+  }
   meta::v1::Result result;
   *result.mutable_keyspace() = std::move(keyspace);
   return result;
@@ -119,6 +123,9 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::DeleteKeyspace& command)
   }
   batch_->Delete(engine::ColumnFamily::kMeta, KeyspaceKey(command.id()));
   batch_->Delete(engine::ColumnFamily::kMeta, KeyspaceNameKey(keyspace->name()));
+  if (command.remembers_name()) {
+    Put(std::string(kSuccessionPrefix) + keyspace->name(), keyspace::v1::Succession());
+  }
   DeletedKeyspaces deleted = MustRead(reader_->DeletedKeyspaces());
   AddDeleted(command.id(), deleted);
   Put(kDeletedKeyspacesKey, deleted);

@@ -36,6 +36,7 @@ inline constexpr std::string_view kRegionLabelPrefix = "m/region_label/";
 inline constexpr std::string_view kRegionPrefix = "m/region/";
 inline constexpr std::string_view kKeyspacePrefix = "m/keyspace/";
 inline constexpr std::string_view kKeyspaceNamePrefix = "m/keyspace_name/";
+inline constexpr std::string_view kSuccessionPrefix = "m/keyspace_succession/";
 inline constexpr std::string_view kDeletedKeyspacesKey = "m/deleted_keyspaces";
 inline constexpr std::string_view kBarrierPrefix = "m/barrier/";
 inline constexpr std::string_view kFindingPrefix = "m/finding/";

@@ -189,6 +189,11 @@ absl::StatusOr<keyspace::v1::DeletedKeyspaces> MetaReader::DeletedKeyspaces() co
   return std::move(deleted).value_or(keyspace::v1::DeletedKeyspaces());
 }
 
+absl::StatusOr<std::optional<keyspace::v1::Succession>> MetaReader::Succession(
+    std::string_view name) const {
+  return Load<keyspace::v1::Succession>(std::string(kSuccessionPrefix).append(name));
+}
+
 absl::StatusOr<backup::v1::Jobs> MetaReader::BackupJobs() const {
   ASSIGN_OR_RETURN(auto jobs, Load<backup::v1::Jobs>(kBackupJobsKey));
   return std::move(jobs).value_or(backup::v1::Jobs());

@@ -76,6 +76,8 @@ class MetaReader {
   absl::StatusOr<std::vector<keyspacepb::KeyspaceMeta>> Keyspaces(uint32_t first,
                                                                   size_t limit) const;
   absl::StatusOr<keyspace::v1::DeletedKeyspaces> DeletedKeyspaces() const;
+  // None: no deleted keyspace had this name.
+  absl::StatusOr<std::optional<keyspace::v1::Succession>> Succession(std::string_view name) const;
   absl::StatusOr<backup::v1::Jobs> BackupJobs() const;
   absl::StatusOr<meta::v1::GcState> Gc() const;
   absl::StatusOr<std::vector<meta::v1::GcBarrier>> Barriers() const;

@@ -243,6 +243,8 @@ void PdService::BindOthers(rpc::MethodBinder& binder) {
               &keyspaces_);
   binder.Bind("flotilla.keyspace.v1.KeyspaceAdmin/GetDeletion", &KeyspaceApi::GetDeletion,
               &keyspaces_);
+  binder.Bind("flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", &KeyspaceApi::GetSuccession,
+              &keyspaces_);
   binder.Bind("flotilla.liveness.v1.Liveness/Ping", &ClusterApi::Ping, &cluster_);
   binder.Bind("flotilla.audit.v1.AuditLog/GetEntries", &AuditApi::GetEntries, &audit_);
   binder.Bind("flotilla.backup.v1.BackupJobs/GetJobs", &BackupJobsApi::GetJobs, &backups_);

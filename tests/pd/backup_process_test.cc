@@ -32,7 +32,7 @@ class BackupProcessTest : public ::testing::Test {
   std::unique_ptr<BackupRun> Start(const std::string& script) {
     std::ofstream(program_) << "#!/bin/sh\n" << script << "\n";
     std::filesystem::permissions(program_, std::filesystem::perms::owner_all);
-    return StartBackupProcess(program_, config_, schedule_);
+    return BackupStarter(program_, config_)(schedule_, /*is_log=*/false);
   }
   // Empty: it has succeeded.
   static std::string ErrorOf(std::unique_ptr<BackupRun> run) {
@@ -72,9 +72,20 @@ TEST_F(BackupProcessTest, AFailureIsOneShortLineOfText) {
   EXPECT_EQ(ErrorOf(Start("printf '%05000dend' 0 >&2; exit 1")), std::string(1021, '0') + "end");
 }
 
+TEST_F(BackupProcessTest, ALogAndARunEndInEitherOrder) {
+  ASSERT_EQ(ErrorOf(Start("case $* in *--log*) echo log >&2; exit 1;; esac")), "");
+  const auto start = BackupStarter(program_, config_);
+  auto run = start(schedule_, /*is_log=*/false);
+  auto log = start(schedule_, /*is_log=*/true);
+  EXPECT_EQ(ErrorOf(std::move(run)), "");
+  run = start(schedule_, /*is_log=*/false);
+  EXPECT_EQ(ErrorOf(std::move(log)), "log");
+  EXPECT_EQ(ErrorOf(std::move(run)), "");
+}
+
 TEST_F(BackupProcessTest, AMissingProgramIsNamed) {
   EXPECT_EQ(
-      ErrorOf(StartBackupProcess(program_, config_, schedule_)),
+      ErrorOf(BackupStarter(program_, config_)(schedule_, /*is_log=*/false)),
       "cannot start " + program_ + ": No such file or directory; install it beside flotilla-pd");
 }
 

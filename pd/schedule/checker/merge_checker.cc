@@ -14,7 +14,7 @@ namespace {
 // `is_unused`: one of the two regions belongs to a deleted keyspace, which will not be filled
 // again.
 std::string WhyKept(const ScheduleView& view, const RegionInfo& region, bool is_unused) {
-  if (backup::IsFenced(region.meta)) return "is being restored";
+  if (!backup::FencesAllowMerge(region.meta, region.meta)) return "is being restored";
   const RegionPast* const past = view.cluster.regions.PastOf(region.id());
   const bool is_new =
       past == nullptr || view.now() - past->range_since < view.config().merge.interval;
@@ -51,7 +51,7 @@ std::optional<Operator> CheckMerge(const ScheduleView& view, const RegionInfo& r
     const bool fits =
         neighbour->approximate_bytes + region.approximate_bytes <= config.max_joined_bytes &&
         neighbour->approximate_keys + region.approximate_keys <= config.max_joined_keys;
-    if (!fits) continue;
+    if (!fits || !backup::FencesAllowMerge(region.meta, neighbour->meta)) continue;
     if (std::string reason = WhyKept(view, *neighbour, is_unused); !reason.empty()) {
       keep(*neighbour, reason);
       continue;

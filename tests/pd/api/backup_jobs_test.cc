@@ -101,11 +101,12 @@ class BackupJobsTest : public LeaderFixture {
 
   std::deque<Started> runs_;
   BackupJobsApi api_{&guard_, &store_, &clock_, &metrics_};
-  BackupScheduler scheduler_{{&clock_, &store_, "pd-1", [this] { return leadership_.Current(); },
-                              [this](const backup::v1::Schedule& schedule) {
-                                runs_.push_back({schedule.name(), std::nullopt});
-                                return std::make_unique<FakeRun>(&runs_.back());
-                              }}};
+  BackupScheduler scheduler_{
+      {&clock_, &store_, "pd-1", [this] { return leadership_.Current(); },
+       [this](const backup::v1::Schedule& schedule, bool is_log) {
+         runs_.push_back({schedule.name() + (is_log ? " log" : ""), std::nullopt});
+         return std::make_unique<FakeRun>(&runs_.back());
+       }}};
 };
 
 TEST_F(BackupJobsTest, AScheduleRunsAtOnceAndThenAtItsTimes) {
@@ -301,6 +302,64 @@ TEST_F(BackupJobsTest, SchedulesAndMirrorsAreBounded) {
   change.set_delete_mirror("0");
   EXPECT_EQ(Change(change), "");
   EXPECT_EQ(Change(change), "there is no mirror 0");
+}
+
+TEST_F(BackupJobsTest, OneProcessAtATimeSavesAMirrorAndNoneAfterItsPromotion) {
+  const auto save = [this](uint64_t writer, uint64_t revision) {
+    JobsChange change;
+    change.mutable_set_mirror()->set_name("7");
+    change.mutable_set_mirror()->set_writer(writer);
+    change.mutable_set_mirror()->set_revision(revision);
+    return Change(change);
+  };
+  EXPECT_THAT(save(10, 1), HasSubstr("cluster version 0.4.0"));
+  leadership_.Current()->version = kRelease0_4;
+  for (const uint64_t revision : {1, 3, 2}) EXPECT_EQ(save(10, revision), "");
+  EXPECT_THAT(save(20, 3), HasSubstr("has just saved"));
+  EXPECT_EQ(save(20, 4), "");
+  EXPECT_THAT(save(10, 5), HasSubstr("has taken the mirror over"));
+  EXPECT_THAT(metrics_.ToText(), HasSubstr("flotilla_pd_standby_lag_seconds{source=\"7\"}"));
+  JobsChange change;
+  change.set_promote_mirror("7");
+  ASSERT_EQ(Change(change), "");
+  for (const uint64_t writer : {20, 30}) EXPECT_THAT(save(writer, 5), HasSubstr("was promoted"));
+  EXPECT_THAT(metrics_.ToText(), Not(HasSubstr("flotilla_pd_standby")));
+  change.set_delete_mirror("7");
+  ASSERT_EQ(Change(change), "");
+  EXPECT_THAT(save(20, 5), HasSubstr("--forget"));
+}
+
+TEST_F(BackupJobsTest, ARunEndsAtItsTimeLimit) {
+  JobsChange change = Hourly("a");
+  change.mutable_set_schedule()->set_time_limit_ms(kMinute);
+  EXPECT_THAT(Change(change), HasSubstr("cluster version 0.4.0"));
+  leadership_.Current()->version = kRelease0_4;
+  ASSERT_EQ(Change(change), "");
+  ASSERT_EQ(RunsAt(0), 1u);
+  clock_.Advance(std::chrono::seconds(61));
+  Poll();
+  EXPECT_FALSE(runs_[0].is_alive);
+  EXPECT_THAT(Jobs().jobs().schedules(0).last_run().error(), HasSubstr("time limit of 60 s"));
+}
+
+TEST_F(BackupJobsTest, ALogRunsBesideTheBackupsAndBeginsAgainAfterAFailure) {
+  leadership_.Current()->version = kRelease0_4;
+  JobsChange change = Hourly("a");
+  change.mutable_set_schedule()->set_has_log(true);
+  ASSERT_EQ(Change(change), "");
+  ASSERT_EQ(RunsAt(0), 2u);
+  EXPECT_EQ(runs_[0].name, "a log");
+  End();
+  runs_[0].outcome = absl::UnknownError("no space");
+  EXPECT_EQ(RunsAt(1), 2u);
+  EXPECT_TRUE(Jobs().plans(0).has_failing_log());
+  EXPECT_THAT(metrics_.ToText(), HasSubstr("flotilla_pd_backup_failed{schedule=\"a\"} 1"));
+  clock_.Advance(std::chrono::milliseconds(kLogRetryMs));
+  ASSERT_EQ(RunsAt(2 * kMinute), 3u);
+  EXPECT_FALSE(Jobs().plans(0).has_failing_log());
+  ASSERT_EQ(Change(Deletion("a")), "");
+  Poll();
+  EXPECT_FALSE(runs_[2].is_alive);
 }
 
 TEST_F(BackupJobsTest, NothingIsProposedThatAnOlderMemberCouldNotApply) {
