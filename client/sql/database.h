@@ -94,6 +94,8 @@ class View {
   Database::Log& log() const { return *log_; }
   // Views with the same number show versions of one history of one file.
   uint64_t lineage() const;
+  // It also changes at each checkpoint, behind which a lineage could hide a restore.
+  uint64_t history() const { return lineage() ^ head_.checkpoint_id; }
   // NotFound, unless the database exists or is the default one.
   absl::Status CheckExists() const;
 

@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <string>
+#include <tuple>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/ascii.h"
+#include "common/base/checksum.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::sql {
@@ -19,7 +22,50 @@ constexpr std::chrono::milliseconds kQueueWait{2000};
 // counter, and keeps its cache if that is the same.
 constexpr uint64_t kFormatVersionsOffset = 18;
 constexpr uint64_t kChangeCounterOffset = 24;
+constexpr uint64_t kPageSizeOffset = 16;
+constexpr uint64_t kSchemaCookieOffset = 40;
+constexpr size_t kFileHeaderBytes = 100;
 constexpr std::string_view kWithoutWal = "\1\1";
+
+absl::Status Replaced() {
+  return absl::FailedPreconditionError(
+      "it was dropped or replaced by an import or a restore: open it again");
+}
+
+uint32_t NumberAt(std::string_view bytes, size_t offset, size_t width) {
+  uint32_t number = 0;
+  for (const char byte : bytes.substr(std::min(offset, bytes.size()), width)) {
+    number = number << 8 | static_cast<uint8_t>(byte);
+  }
+  return number;
+}
+
+// A hash of the leaves of the table sqlite_schema, whose root is page 1
+// (https://www.sqlite.org/fileformat.html#b_tree_pages). SQLite reports a damaged tree itself.
+absl::StatusOr<uint64_t> HashOfSchema(Draft& draft, std::string_view header) {
+  constexpr char kInteriorPage = 5;
+  constexpr size_t kRightChildOffset = 8, kCellsOffset = 12, kCellCountOffset = 3;
+  const uint32_t size = NumberAt(header, kPageSizeOffset, 2);
+  std::string page(size == 1 ? 65536 : std::max<uint32_t>(size, 512), '\0');
+  uint64_t hash = 0;
+  std::vector<uint64_t> numbers = {1};
+  for (uint64_t left = draft.file_bytes() / page.size(); !numbers.empty() && left > 0; --left) {
+    const uint64_t number = std::max<uint64_t>(numbers.back(), 1);
+    numbers.pop_back();
+    RETURN_IF_ERROR(draft.Read((number - 1) * page.size(), page));
+    const size_t start = number == 1 ? kFileHeaderBytes : 0;
+    if (page[start] != kInteriorPage) {
+      hash += Xxh3(std::string_view(page).substr(start));
+      continue;
+    }
+    numbers.push_back(NumberAt(page, start + kRightChildOffset, 4));
+    const size_t cells = std::min<size_t>(NumberAt(page, start + kCellCountOffset, 2), left);
+    for (size_t i = 0; i < cells && numbers.size() < left; ++i) {
+      numbers.push_back(NumberAt(page, NumberAt(page, start + kCellsOffset + 2 * i, 2), 4));
+    }
+  }
+  return hash;
+}
 
 }  // namespace
 
@@ -57,8 +103,7 @@ absl::StatusOr<View> DatabaseFile::ReadNewest() {
                                                        : options_.database->Read(*options_.client));
   is_replaced_ = is_replaced_ || (head_.exists() && view.head().generation != head_.generation);
   if (is_replaced_) {
-    return options_.database->Named(
-        absl::FailedPreconditionError("it was dropped or replaced by an import: open it again"));
+    return options_.database->Named(Replaced());
   }
   if (!options_.may_create) RETURN_IF_ERROR(view.CheckExists());
   return view;
@@ -76,9 +121,32 @@ int DatabaseFile::BeginReading() {
     const bool is_gone = is_replaced_ || absl::IsNotFound(view.status());
     return Fail(view.status(), is_gone ? SQLITE_CANTOPEN : SQLITE_IOERR_RDLOCK);
   }
-  head_ = view->head();
+  const Head head = view->head();
+  const uint64_t history = view->history();
   draft_ = &own_draft_.emplace(*std::move(view), options_.max_changed_bytes);
+  if (head == head_) return SQLITE_OK;
+  // After a restore, other contents can have the change counter that SQLite has cached.
+  is_cache_wrong_ = is_cache_wrong_ || head_.exists();
+  absl::Status status = CheckSchema(history == history_);
+  if (!status.ok()) {
+    Unlock(SQLITE_LOCK_NONE);
+    return Fail(std::move(status), is_replaced_ ? SQLITE_CANTOPEN : SQLITE_IOERR_RDLOCK);
+  }
+  head_ = head;
+  history_ = history;
   return SQLITE_OK;
+}
+
+absl::Status DatabaseFile::CheckSchema(bool is_successor) {
+  std::string header(kFileHeaderBytes, '\0');
+  RETURN_IF_ERROR(draft_->Read(0, header));
+  const std::string cookie = header.substr(kSchemaCookieOffset, 4);
+  if (cookie == schema_cookie_ && is_successor) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const uint64_t hash, HashOfSchema(*draft_, header));
+  is_replaced_ = head_.exists() && cookie == schema_cookie_ && hash != schema_hash_;
+  schema_cookie_ = cookie;
+  schema_hash_ = hash;
+  return is_replaced_ ? options_.database->Named(Replaced()) : absl::OkStatus();
 }
 
 int DatabaseFile::BeginWriting() {
@@ -165,13 +233,16 @@ int DatabaseFile::Commit() {
   if (!is_writing_) return SQLITE_OK;
   draft_->Keep();
   if (writer_ == nullptr) return SQLITE_OK;
-  absl::StatusOr<Head> head = writer_->Commit(*draft_);
+  const std::pair schema(schema_cookie_, schema_hash_);
+  const absl::Status checked = CheckSchema(/*is_successor=*/true);
+  absl::StatusOr<Head> head = checked.ok() ? writer_->Commit(*draft_) : checked;
   is_writing_ = false;
   writer_.reset();
   if (head.ok()) {
     head_ = *head;
     return SQLITE_OK;
   }
+  std::tie(schema_cookie_, schema_hash_) = schema;
   own_draft_.emplace(View(draft_->view()), options_.max_changed_bytes);
   return Fail(head.status(), client::IsUndetermined(head.status()) ? kUndetermined : kNotCommitted);
 }

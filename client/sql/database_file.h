@@ -40,7 +40,7 @@ class DatabaseFile final : public VfsFile {
 
   // From now on SQLite's commits go into `draft`, and the caller commits that. If this fails,
   // SQLite has cached what never happened, so the connection must be closed. REQUIRES: SQLite holds
-  // no lock, and all drafts are of one lineage.
+  // no lock, and all drafts have one history.
   void Lend(Draft* draft, bool is_writable);
 
   // Why the last call failed that did, or OK. SQLite only passes a result code on.
@@ -61,6 +61,9 @@ class DatabaseFile final : public VfsFile {
   int BeginReading();
   int BeginWriting();
   absl::StatusOr<View> ReadNewest();
+  // SQLite keeps what it has parsed as long as the schema cookie is the same. But after a restore,
+  // another schema can get the same cookie. `is_successor`: no restore lies in between.
+  absl::Status CheckSchema(bool is_successor);
   int Commit();
   int OnPragma(char** words);
   int Fail(absl::Status status, int code);
@@ -71,6 +74,9 @@ class DatabaseFile final : public VfsFile {
   std::optional<Draft> own_draft_;
   // What SQLite has read or committed in this transaction, or in the last one.
   Head head_;
+  uint64_t history_ = 0;
+  std::string schema_cookie_;
+  uint64_t schema_hash_ = 0;
   std::unique_ptr<Writer> writer_;
   bool may_write_lent_ = false;
   bool is_writing_ = false;

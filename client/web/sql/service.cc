@@ -214,9 +214,9 @@ absl::Status Service::Read(const EntryPtr& entry, Job& job) {
                                              job.arrival - staleness));
   const sql::Head head = held.view.head();
   sql::Draft draft(std::move(held.view));
-  ASSIGN_OR_RETURN(std::unique_ptr<Sandbox> sandbox, sandboxes_.Take(draft.view().lineage()));
+  ASSIGN_OR_RETURN(std::unique_ptr<Sandbox> sandbox, sandboxes_.Take(draft.view().history()));
   ASSIGN_OR_RETURN(const Results results, RunJob(job, *sandbox, draft));
-  sandboxes_.Return(std::move(sandbox), draft.view().lineage());
+  sandboxes_.Return(std::move(sandbox), draft.view().history());
   if (results.needs_writer) {
     job.on_write = OnWrite::kRun;
     AddWrite(entry, std::move(job));
@@ -308,7 +308,7 @@ absl::StatusOr<sql::Head> Service::RunAndCommit(Entry& entry, sql::Writer& write
   std::unique_ptr<Sandbox> sandbox;
   for (uint64_t result_bytes = 0;;) {
     if (sandbox == nullptr || sandbox->is_altered()) {
-      ASSIGN_OR_RETURN(sandbox, sandboxes_.Take(draft.view().lineage()));
+      ASSIGN_OR_RETURN(sandbox, sandboxes_.Take(draft.view().history()));
     }
     ASSIGN_OR_RETURN(Results results, RunJob(group.jobs.back(), *sandbox, draft));
     result_bytes += results.json.size();
@@ -319,7 +319,7 @@ absl::StatusOr<sql::Head> Service::RunAndCommit(Entry& entry, sql::Writer& write
     group.jobs.push_back(*std::move(next));
   }
   ASSIGN_OR_RETURN(const sql::Head head, writer.Commit(draft));
-  sandboxes_.Return(std::move(sandbox), draft.view().lineage());
+  sandboxes_.Return(std::move(sandbox), draft.view().history());
   return head;
 }
 

@@ -11,6 +11,43 @@ class DatabaseFileTest : public SqlFixture {
   std::string Rows() { return Fresh("SELECT x FROM t"); }
 };
 
+class RestoredFileTest : public DatabaseFileTest {
+ protected:
+  client::RawClient::Pairs Save() { return one_.client->OpenSnapshot()->Scan({}).value(); }
+  void Restore(const client::RawClient::Pairs& saved) {
+    const client::RawClient::Pairs present = Save();
+    const auto replace = [&](client::Transaction& txn) {
+      absl::Status status;
+      for (const client::KeyValue& row : present) status.Update(txn.Delete(row.key));
+      for (const client::KeyValue& row : saved) status.Update(txn.Put(row.key, row.value));
+      return status;
+    };
+    ASSERT_TRUE(one_.client->Run(replace).ok());
+  }
+};
+
+TEST_F(RestoredFileTest, AnOpenConnectionDropsItsPagesAlthoughTheChangeCounterIsTheSame) {
+  const auto saved = Save();
+  ASSERT_EQ(A("UPDATE t SET x = 'wrong'; SELECT x FROM t"), "wrong");
+  Restore(saved);
+  ASSERT_EQ(Fresh("INSERT INTO t VALUES ('second')"), "");
+  EXPECT_EQ(A("INSERT INTO t VALUES ('third'); SELECT x FROM t"), "first;second;third");
+  EXPECT_EQ(Rows(), "first;second;third");
+}
+
+TEST_F(RestoredFileTest, AnOpenConnectionRefusesAnotherSchemaWithTheSameCookie) {
+  // The schema then takes several pages.
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_EQ(A("CREATE TABLE a_table_with_a_long_name_" + std::to_string(i) + "(x)"), "");
+  }
+  const auto saved = Save();
+  ASSERT_EQ(A("CREATE TABLE mistake(x)"), "");
+  Restore(saved);
+  ASSERT_EQ(Fresh("CREATE INDEX i ON t(x)"), "");
+  EXPECT_THAT(A("INSERT INTO t VALUES ('unindexed')"), HasSubstr("open it again"));
+  EXPECT_EQ(B("PRAGMA integrity_check"), "ok");
+}
+
 TEST_F(DatabaseFileTest, ASmallCommitIsOneRequestWithTheChangedBytes) {
   world_.TakeCount("");
   ASSERT_EQ(A("INSERT INTO t VALUES ('second')"), "");
