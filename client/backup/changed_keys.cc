@@ -35,7 +35,7 @@ absl::StatusOr<std::unique_ptr<ChangedKeys>> ChangedKeys::Open() {
 absl::Status ChangedKeys::Check(int code) const {
   if (code == SQLITE_OK || code == SQLITE_DONE) return absl::OkStatus();
   return absl::ResourceExhaustedError(
-      fmt::format("cannot keep the changes of the log in a temporary file (TMPDIR chooses its "
+      fmt::format("cannot keep the changed keys in a temporary file (TMPDIR chooses its "
                   "directory): {}",
                   sqlite3_errstr(code)));
 }
@@ -64,7 +64,7 @@ absl::Status ChangedKeys::Add(int set, const feed::v1::Event& put_or_delete) {
   BindBytes(insert, 2, put_or_delete.key());
   sqlite3_bind_int64(insert, 3, static_cast<int64_t>(put_or_delete.timestamp()));
   sqlite3_bind_int64(insert, 4, static_cast<int64_t>(put_or_delete.expire_at_ms()));
-  if (put_or_delete.kind() == feed::v1::Event::PUT) BindBytes(insert, 5, put_or_delete.value());
+  if (put_or_delete.kind() != feed::v1::Event::DELETE) BindBytes(insert, 5, put_or_delete.value());
   const int code = sqlite3_step(insert);
   sqlite3_reset(insert);
   sqlite3_clear_bindings(insert);
@@ -80,7 +80,7 @@ absl::Status ChangedKeys::Drop(int set, const KeyRange& range, uint64_t timestam
 }
 
 absl::Status ChangedKeys::Visit(int set, const KeyRange& range,
-                                const std::function<void(const Row&)>& visit) {
+                                const std::function<bool(const Row&)>& visit) {
   MutexLock lock(mutex_);
   ASSIGN_OR_RETURN(
       const sql::Statement select,
@@ -89,8 +89,9 @@ absl::Status ChangedKeys::Visit(int set, const KeyRange& range,
   int code = SQLITE_OK;
   while ((code = sqlite3_step(row)) == SQLITE_ROW) {
     const bool is_deleted = sqlite3_column_type(row, 1) == SQLITE_NULL;
-    visit({sql::ColumnBytes(row, 0), sql::ColumnBytes(row, 1),
-           static_cast<uint64_t>(sqlite3_column_int64(row, 2)), is_deleted});
+    const Row changed{sql::ColumnBytes(row, 0), sql::ColumnBytes(row, 1),
+                      static_cast<uint64_t>(sqlite3_column_int64(row, 2)), is_deleted};
+    if (!visit(changed)) return absl::OkStatus();
   }
   return Check(code);
 }

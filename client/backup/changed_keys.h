@@ -1,4 +1,5 @@
-// The last change of each key of a log, in a temporary file that no crash leaves behind.
+// The last change of each key of a log or a mirror, in a temporary file that no crash leaves
+// behind.
 //
 // Thread-safe. All calls block.
 #ifndef FLOTILLA_CLIENT_BACKUP_CHANGED_KEYS_H_
@@ -23,8 +24,8 @@ class ChangedKeys {
   absl::Status Add(int set, const feed::v1::Event& put_or_delete);
   // Drops the changes of `range` before the timestamp.
   absl::Status Drop(int set, const KeyRange& range, uint64_t timestamp);
-  // In key order. A row lives until `visit` returns.
-  absl::Status Visit(int set, const KeyRange& range, const std::function<void(const Row&)>& visit);
+  // In key order. A row lives until `visit` returns, which ends the walk with false.
+  absl::Status Visit(int set, const KeyRange& range, const std::function<bool(const Row&)>& visit);
 
  private:
   ChangedKeys() = default;

@@ -7,9 +7,11 @@
 #include <utility>
 
 #include "client/sdk/partitioning.h"
+#include "common/backup/fence.h"
 #include "common/base/history_keyspace.h"
 #include "common/errors/errors.h"
 #include "flotilla/gc.pb.h"
+#include "flotilla/membership.pb.h"
 
 namespace flotilla::backup {
 namespace {
@@ -76,18 +78,41 @@ absl::Status CheckSameOrder(const KeyspaceMeta& present, const v1::KeySet& set) 
 
 bool HasFeed(const v1::KeySet& set) { return set.transactional() || HasHistory(set.keyspace_id()); }
 
-template <typename Response, typename Request>
-TaskOr<Response> Cluster::CallPd(const char* method, const Request& request) {
-  auto response = co_await runtime_->Await<absl::StatusOr<Response>>(
-      [&](auto done) { pd().CallMethod<Request, Response>(method, request, done); });
-  if (!absl::IsUnimplemented(response.status())) co_return std::move(response);
-  co_return absl::UnimplementedError(
-      fmt::format("this PD is older than the command: it does not support {}", method));
+TaskOr<uint64_t> Cluster::NewTimestamp(uint32_t count) {
+  co_return co_await runtime_->Await<absl::StatusOr<uint64_t>>(
+      [&](auto done) { pd().GetTimestamps(count, done); });
 }
 
-TaskOr<uint64_t> Cluster::NewTimestamp() {
-  co_return co_await runtime_->Await<absl::StatusOr<uint64_t>>(
-      [&](auto done) { pd().GetTimestamps(1, done); });
+StatusTask Cluster::Check(const Feature& feature) {
+  // A new cluster raises its version a moment after its stores have started.
+  constexpr int kAttempts = 10;
+  const membership::v1::GetMembersRequest request;
+  for (int attempt = 1;; ++attempt) {
+    const auto members = co_await CallPd<membership::v1::GetMembersResponse>(
+        "flotilla.membership.v1.Membership/GetMembers", request);
+    if (absl::IsUnimplemented(members.status())) co_return feature.Refusal();
+    CO_RETURN_IF_ERROR(members.status());
+    const std::optional<Release> version = Release::Parse(members->cluster_version());
+    if (!version.has_value()) co_return feature.Refusal();
+    if (version->Has(features::kTransactions) || attempt == kAttempts)
+      co_return version->Check(feature);
+    CO_RETURN_IF_ERROR(co_await runtime_->Sleep(std::chrono::milliseconds(500)));
+  }
+}
+
+TaskOr<std::vector<metapb::Region>> Cluster::FencedRegions() {
+  constexpr int kRegionsOfPage = 1024;
+  std::vector<metapb::Region> fenced;
+  for (KeyRange rest;;) {
+    CO_ASSIGN_OR_RETURN(const std::vector<pdpb::Region> page,
+                        co_await runtime_->Await<absl::StatusOr<std::vector<pdpb::Region>>>(
+                            [&](auto done) { pd().ScanRegions(rest, kRegionsOfPage, done); }));
+    for (const pdpb::Region& region : page) {
+      if (IsFenced(region.region())) fenced.push_back(region.region());
+    }
+    if (page.empty() || page.back().region().end_key().empty()) co_return std::move(fenced);
+    rest.start = page.back().region().end_key();
+  }
 }
 
 TaskOr<size_t> Cluster::CountStores() {
@@ -175,6 +200,39 @@ TaskOr<ClusterKeys> Cluster::OpenByName(const v1::KeySet& set) {
     if (set.transactional()) codec = client::KeyCodec::TxnV2(codec.keyspace());
   }
   co_return ClusterKeys(runtime_, key_sets_->Open(std::move(codec), set.transactional()));
+}
+
+absl::StatusOr<ClusterKeys> Cluster::OpenLike(const v1::KeySet& set) {
+  KeyspaceMeta keyspace;
+  *keyspace.mutable_config() = set.config();
+  ASSIGN_OR_RETURN(client::KeyCodec codec, client::CodecOf(keyspace));
+  if (set.transactional()) codec = client::KeyCodec::TxnV2(codec.keyspace());
+  return ClusterKeys(runtime_, key_sets_->Open(std::move(codec), set.transactional()));
+}
+
+ClusterKeys Cluster::OpenRegions() {
+  return {runtime_, key_sets_->Open(client::KeyCodec::V1(), /*is_transactional=*/false),
+          /*is_for_regions=*/true};
+}
+
+StatusTask Cluster::Isolate(const ClusterKeys& keys, const std::vector<KeyRange>& ranges) {
+  // PD may be cutting at the same keys, and a store refuses a key at which its region begins.
+  constexpr int kAttempts = 4;
+  constexpr env::Duration kPause = std::chrono::milliseconds(250);
+  std::optional<ClusterKeys> splitter = keys;
+  CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await HasKeyspaces());
+  if (has_keyspaces && !keys.codec().is_v2()) {
+    // Stores refuse the borders 'r' and 'x' from a client of plain keys.
+    v1::KeySet any;
+    any.set_keyspace("DEFAULT");
+    CO_ASSIGN_OR_RETURN(splitter, co_await OpenByName(any));
+  }
+  const std::vector<std::string> borders = keys.BordersOf(ranges);
+  for (int attempt = 1;; ++attempt) {
+    const auto regions = co_await splitter->Split(borders);
+    if (regions.ok() || attempt == kAttempts) co_return regions.status();
+    CO_RETURN_IF_ERROR(co_await runtime_->Sleep(kPause));
+  }
 }
 
 TaskOr<ClusterKeys> Cluster::OpenListed(const v1::KeySet& set) {

@@ -10,6 +10,7 @@
 
 #include "client/backup/cluster_keys.h"
 #include "client/backup/runtime.h"
+#include "common/base/release.h"
 #include "flotilla/backup_jobs.pb.h"
 #include "flotilla/backup_manifest.pb.h"
 
@@ -35,8 +36,13 @@ class Cluster {
   Runtime& runtime() const { return *runtime_; }
   uint64_t id() const { return pd().cluster_id().value(); }
 
-  TaskOr<uint64_t> NewTimestamp();
+  // The last of `count` timestamps in a row.
+  TaskOr<uint64_t> NewTimestamp(uint32_t count = 1);
+  // The feature's refusal if the cluster version does not allow it.
+  StatusTask Check(const Feature& feature);
   TaskOr<size_t> CountStores();
+  // As far as PD has heard of them.
+  TaskOr<std::vector<metapb::Region>> FencedRegions();
   // PD moves these regions to different stores, if it can.
   StatusTask Scatter(const std::vector<RegionId>& regions);
 
@@ -49,6 +55,13 @@ class Cluster {
   StatusTask PrepareKeyspace(const v1::KeySet& set, bool creates);
   // The keys of that kind in the keyspace that has the set's name now.
   TaskOr<ClusterKeys> OpenByName(const v1::KeySet& set);
+  // These two serve no data. The first has the order of the set's keys, for a keyspace that does
+  // not exist yet. The keys of the second are the borders of regions, whose fences it changes as a
+  // whole.
+  absl::StatusOr<ClusterKeys> OpenLike(const v1::KeySet& set);
+  ClusterKeys OpenRegions();
+  // Splits regions so that none has both keys of the ranges and others.
+  StatusTask Isolate(const ClusterKeys& keys, const std::vector<KeyRange>& ranges);
   // For a set from ListSets. NotFound: its keyspace is gone, also if another one has its name.
   TaskOr<ClusterKeys> OpenListed(const v1::KeySet& set);
 
@@ -61,11 +74,18 @@ class Cluster {
   TaskOr<v1::Jobs> GetJobs();
   StatusTask ChangeJobs(const v1::JobsChange& change);
 
+  TaskOr<keyspacepb::KeyspaceMeta> FindKeyspace(const std::string& name);
+  template <typename Response, typename Request>
+  TaskOr<Response> CallPd(const char* method, const Request& request) {
+    auto response = co_await runtime_->Await<absl::StatusOr<Response>>(
+        [&](auto done) { pd().CallMethod<Request, Response>(method, request, done); });
+    if (!absl::IsUnimplemented(response.status())) co_return std::move(response);
+    co_return absl::UnimplementedError(
+        std::string("this PD is older than the command: it does not support ") + method);
+  }
+
  private:
   pdclient::PdClient& pd() const { return key_sets_->pd(); }
-  template <typename Response, typename Request>
-  TaskOr<Response> CallPd(const char* method, const Request& request);
-  TaskOr<keyspacepb::KeyspaceMeta> FindKeyspace(const std::string& name);
   TaskOr<std::vector<keyspacepb::KeyspaceMeta>> ListKeyspaces();
 
   Runtime* runtime_;

@@ -3,7 +3,6 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 #include "client/backup/archive.h"
@@ -30,18 +29,55 @@ std::vector<KeyRange> RangesOf(const v1::KeySet& set, bool has_keyspaces) {
   return {KeyRange()};
 }
 
-ClusterFeed::Followed::~Followed() {
+TaskOr<std::map<std::string, v1::KeySet>> ListSetsWithFeeds(Cluster& cluster, const Scope& scope) {
+  // Each has a feed, with its requests and the events that it has read ahead.
+  constexpr size_t kMaxSets = 512;
+  CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await cluster.ListSets(scope));
+  std::map<std::string, v1::KeySet> sets;
+  for (const v1::KeySet& set : contents.sets()) {
+    if (HasFeed(set)) (sets[IdOf(set)] = set).clear_parts();
+  }
+  if (!sets.empty() && sets.size() <= kMaxSets) co_return std::move(sets);
+  co_return absl::FailedPreconditionError(
+      sets.empty()
+          ? "these keys have no feeds: raw keys need a keyspace that was created with --history"
+          : fmt::format("one command follows at most {} sets of keys; choose one with --keyspace",
+                        kMaxSets));
+}
+
+Followed::~Followed() {
   if (feed != nullptr) feed->Cancel();
 }
 
-ClusterFeed::ClusterFeed(Cluster* cluster, Scope scope, feed::Options options, OnBatch on_batch,
-                         OnSet on_set)
+StatusTask Followed::Open(Cluster& cluster, feed::Options options) {
+  CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await cluster.HasKeyspaces());
+  CO_ASSIGN_OR_RETURN(keys, co_await cluster.OpenListed(set));
+  options.ranges = RangesOf(set, has_keyspaces);
+  // A set is that of one keyspace, whichever had its name before.
+  options.follows_name = false;
+  resolved = options.after;
+  CO_ASSIGN_OR_RETURN(feed, feed::Feed::Open(keys->client().source(), options));
+  co_return absl::OkStatus();
+}
+
+absl::StatusOr<std::optional<feed::Batch>> Followed::Take(Runtime& runtime) {
+  ASSIGN_OR_RETURN(std::optional<feed::Batch> batch, feed->Take());
+  if (batch.has_value() && std::exchange(delay, batch->delay).ok() && !delay.ok()) {
+    runtime.Notify(fmt::format("waiting for the {}: {}", NameOf(set), FromAbsl(delay.message())));
+  }
+  return batch;
+}
+
+env::Duration LongerPause(env::Duration pause) {
+  return std::clamp(2 * pause, kShortestIdlePause, kLongestIdlePause);
+}
+
+ClusterFeed::ClusterFeed(Cluster* cluster, Scope scope, feed::Options options, OnBatch on_batch)
     : cluster_(*cluster),
       runtime_(cluster->runtime()),
       scope_(std::move(scope)),
       options_(std::move(options)),
-      on_batch_(std::move(on_batch)),
-      on_set_(std::move(on_set)) {}
+      on_batch_(std::move(on_batch)) {}
 
 uint64_t ClusterFeed::resolved() const {
   uint64_t least = has_listed_ ? options_.after : 0;
@@ -54,53 +90,25 @@ void ClusterFeed::CatchUpWith(uint64_t timestamp) {
   for (const auto& [id, followed] : sets_) followed.feed->CatchUpWith(timestamp);
 }
 
-StatusTask ClusterFeed::Add(const v1::KeySet& set) {
-  CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await cluster_.HasKeyspaces());
-  absl::StatusOr<ClusterKeys> keys = co_await cluster_.OpenListed(set);
-  // Its keyspace was deleted after the listing.
-  if (absl::IsNotFound(keys.status()) && !scope_.keyspace.has_value()) co_return absl::OkStatus();
-  CO_RETURN_IF_ERROR(keys.status());
-  feed::Options options = options_;
-  options.ranges = RangesOf(set, has_keyspaces);
-  CO_ASSIGN_OR_RETURN(auto feed, feed::Feed::Open(keys->client().source(), options));
-  const std::string id = IdOf(set);
-  Followed& followed = sets_[id];
-  followed.set = set;
-  followed.set.clear_parts();
-  followed.resolved = options.with_contents ? 0 : options.after;
-  followed.keys = *std::move(keys);
-  followed.feed = std::move(feed);
-  absl::Status status;
-  if (on_set_) status = co_await on_set_(followed);
-  if (!status.ok()) sets_.erase(id);
-  co_return status;
-}
-
 StatusTask ClusterFeed::Refresh() {
   CO_ASSIGN_OR_RETURN(const uint64_t now, co_await cluster_.NewTimestamp());
-  CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await cluster_.ListSets(scope_));
-  std::set<std::string> listed;
-  for (const v1::KeySet& set : contents.sets()) {
-    const std::string id = IdOf(set);
-    if (!HasFeed(set) || !listed.insert(id).second || sets_.contains(id)) continue;
-    if (listed.size() > kMaxSets) {
-      co_return absl::FailedPreconditionError(fmt::format(
-          "one command follows at most {} sets of keys; choose one with --keyspace", kMaxSets));
-    }
-    CO_RETURN_IF_ERROR(co_await Add(set));
+  CO_ASSIGN_OR_RETURN(const auto listed, co_await ListSetsWithFeeds(cluster_, scope_));
+  for (const auto& entry : listed) {
+    if (sets_.contains(entry.first)) continue;
+    Followed& followed = sets_[entry.first];
+    followed.set = entry.second;
+    const absl::Status opened = co_await followed.Open(cluster_, options_);
+    if (!opened.ok()) sets_.erase(entry.first);
+    // Its keyspace may have been deleted after the listing.
+    if (!absl::IsNotFound(opened) || scope_.keyspace.has_value()) CO_RETURN_IF_ERROR(opened);
   }
   std::erase_if(sets_, [&](const auto& entry) {
     if (listed.contains(entry.first)) return false;
     runtime_.Notify(fmt::format("the {} are deleted or disabled", NameOf(entry.second.set)));
     return true;
   });
-  if (listed.empty()) {
-    co_return absl::FailedPreconditionError(
-        "these keys have no feeds: raw keys need a keyspace that was created with --history");
-  }
   has_listed_ = true;
   options_.after = now;
-  options_.with_contents = false;
   co_return absl::OkStatus();
 }
 
@@ -113,10 +121,10 @@ StatusTask ClusterFeed::Poll() {
     if (is_away) runtime_.Notify(fmt::format("waiting for PD: {}", FromAbsl(listed.message())));
   }
   CO_RETURN_IF_ERROR(co_await runtime_.Sleep(pause_));
-  pause_ = std::clamp(2 * pause_, kShortestIdlePause, kLongestIdlePause);
+  pause_ = LongerPause(pause_);
   for (auto& entry : sets_) {
     Followed& followed = entry.second;
-    absl::StatusOr<std::optional<feed::Batch>> batch = followed.feed->Take();
+    absl::StatusOr<std::optional<feed::Batch>> batch = followed.Take(runtime_);
     if (!batch.ok()) {
       // Stores refuse the keys of a deleted keyspace, which the listing then lacks.
       const std::string failed = entry.first;
@@ -126,10 +134,6 @@ StatusTask ClusterFeed::Poll() {
     if (!batch->has_value()) continue;
     feed::Batch& taken = **batch;
     if (!taken.events.empty()) pause_ = {};
-    if (std::exchange(followed.delay, taken.delay).ok() && !taken.delay.ok()) {
-      runtime_.Notify(fmt::format("waiting for the {}: {}", NameOf(followed.set),
-                                  FromAbsl(taken.delay.message())));
-    }
     CO_RETURN_IF_ERROR(co_await on_batch_(followed, taken));
     followed.resolved = std::max(followed.resolved, taken.resolved);
   }

@@ -60,7 +60,7 @@ StatusTask ClusterKeys::Walk(const std::vector<KeyRange>& ranges, const Request&
     CO_ASSIGN_OR_RETURN(typename Stream::Item piece, co_await next());
     if (!piece.has_value()) co_return false;
     piece->range = FromRequestRange(piece->range);
-    CO_RETURN_IF_ERROR(co_await on_piece(*piece));
+    if (on_piece) CO_RETURN_IF_ERROR(co_await on_piece(*piece));
     co_return true;
   };
   const absl::Status status = co_await runtime_->Repeat(options.concurrency, step);
@@ -152,7 +152,9 @@ StatusTask ClusterKeys::ChangeFences(const std::vector<KeyRange>& ranges,
   request.mutable_context()->set_request_source(kRestoreSource);
   request.set_seen(seen);
   if (wanted.has_value()) *request.mutable_wanted() = *wanted;
-  if (wanted.has_value() && !has_versions()) request.mutable_wanted()->clear_cleared_ts();
+  request.set_is_for_region(is_for_regions_);
+  if (wanted.has_value() && !has_versions() && !is_for_regions_)
+    request.mutable_wanted()->clear_cleared_ts();
   request.set_transactional(is_transactional());
   co_return co_await Walk<&StoreConnection::ChangeFence>(ranges, request, kSmallPieces, on_piece);
 }

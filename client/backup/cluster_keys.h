@@ -30,8 +30,12 @@ class ClusterKeys {
   template <typename Response>
   using OnPiece = std::function<StatusTask(client::Piece<Response>&)>;
 
-  ClusterKeys(Runtime* runtime, std::shared_ptr<client::KeySetClient> client)
-      : runtime_(runtime), client_(std::move(client)), source_(client_->source()) {}
+  ClusterKeys(Runtime* runtime, std::shared_ptr<client::KeySetClient> client,
+              bool is_for_regions = false)
+      : runtime_(runtime),
+        client_(std::move(client)),
+        source_(client_->source()),
+        is_for_regions_(is_for_regions) {}
 
   client::KeySetClient& client() const { return *client_; }
   const client::KeyCodec& codec() const { return source_.core->codec(); }
@@ -55,7 +59,7 @@ class ClusterKeys {
   // Reads or changes the fence of each region in the ranges.
   StatusTask ChangeFences(const std::vector<KeyRange>& ranges,
                           const std::optional<v1::Fence>& wanted, v1::Fence::Phase seen,
-                          const OnPiece<v1::FenceResponse>& on_piece) const;
+                          const OnPiece<v1::FenceResponse>& on_piece = nullptr) const;
   StatusTask Import(std::span<const Row> rows, const v1::Fence& fence) const;
 
  private:
@@ -72,6 +76,7 @@ class ClusterKeys {
   Runtime* runtime_;
   std::shared_ptr<client::KeySetClient> client_;
   client::RangeSource source_;
+  bool is_for_regions_;
 };
 
 }  // namespace flotilla::backup

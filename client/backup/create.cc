@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "client/backup/choice.h"
+#include "client/backup/settings.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/base/utf8.h"
@@ -21,6 +22,7 @@ constexpr env::Duration kShortestSavePause = std::chrono::seconds(1);
 constexpr env::Duration kLongestSavePause = std::chrono::minutes(10);
 // A part with more files would make restores slow, so it is stored anew.
 constexpr int kMaxFilesOfPart = 16;
+constexpr char kDroppedTables[] = "the rows of tables that TiDB had dropped";
 
 // The rows that turn `before` into `now`.
 std::string Difference(const std::vector<Row>& before, const std::vector<Row>& now,
@@ -188,6 +190,7 @@ class Creator {
     summary_.set_schedule(options_.schedule);
     // A keyspace that is created after this listing has no transactional keys at the timestamp.
     CO_ASSIGN_OR_RETURN(contents_, co_await cluster_.ListSets(options_.scope));
+    CO_ASSIGN_OR_RETURN(*contents_.mutable_settings(), co_await ReadSettings(cluster_));
     co_return co_await HoldBackGc();
   }
 
@@ -272,6 +275,11 @@ class Creator {
     part.set_start(piece.range.start);
     part.set_end(piece.range.end);
     *part.mutable_sums() = piece.response.sums();
+    part.set_largest_row_bytes(piece.response.largest_row_bytes());
+    if (piece.response.lacks_dropped_table() &&
+        std::ranges::count(contents_.left_out(), kDroppedTables) == 0) {
+      contents_.add_left_out(kDroppedTables);
+    }
     if (part.sums().rows() > 0) {
       const uint64_t number = runtime_.RandomNumber();
       const std::string& frame = piece.response.rows();

@@ -61,31 +61,6 @@ size_t StartOfBatch(const Log& log, size_t end, uint64_t backup_timestamp) {
   return start;
 }
 
-absl::Status PruneLog(const Archive& archive, const Log& log, const std::vector<Listed>& backups) {
-  uint64_t oldest = UINT64_MAX;
-  for (const Listed& backup : backups) {
-    // It may need anything.
-    if (!backup.summary.ok() && !absl::IsNotFound(backup.summary.status())) return absl::OkStatus();
-    if (backup.summary.ok() && backup.summary->cluster_id() == log.last.cluster_id()) {
-      oldest = std::min(oldest, backup.summary->timestamp());
-    }
-  }
-  if (oldest == UINT64_MAX) return absl::OkStatus();
-  // The last segment that is not needed stays, because a restore reads back until it finds one, and
-  // the log may continue from it.
-  size_t kept = 0;
-  for (size_t needed = log.segments.size(); kept + 1 < needed;) {
-    const size_t middle = (kept + needed) / 2;
-    v1::SegmentHeader header;
-    RETURN_IF_ERROR(LoadSegment(archive, log.segments[middle], header, nullptr));
-    (header.newest() > oldest ? needed : kept) = middle;
-  }
-  for (size_t i = 0; i < kept; ++i) {
-    RETURN_IF_ERROR(archive.location().Delete(PathOf(log.segments[i])));
-  }
-  return absl::OkStatus();
-}
-
 }  // namespace
 
 std::string NewLogName(int64_t wall_ms, uint64_t random) {
@@ -218,10 +193,37 @@ StatusTask VisitSegments(Runtime& runtime, const Archive& archive, const Log& lo
   co_return missing();
 }
 
+absl::Status PruneLog(const Archive& archive, const Log& log, uint64_t oldest) {
+  // The last segment that is not needed stays, because a restore reads back until it finds one, and
+  // the log may continue from it.
+  size_t kept = 0;
+  for (size_t needed = log.segments.size(); kept + 1 < needed;) {
+    const size_t middle = (kept + needed) / 2;
+    v1::SegmentHeader header;
+    RETURN_IF_ERROR(LoadSegment(archive, log.segments[middle], header, nullptr));
+    (header.newest() > oldest ? needed : kept) = middle;
+  }
+  for (size_t i = 0; i < kept; ++i) {
+    RETURN_IF_ERROR(archive.location().Delete(PathOf(log.segments[i])));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status PruneLogs(const Archive& archive) {
   ASSIGN_OR_RETURN(const std::vector<Log> logs, ListLogs(archive));
   ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
-  for (const Log& log : logs) RETURN_IF_ERROR(PruneLog(archive, log, backups));
+  for (const Log& log : logs) {
+    uint64_t oldest = UINT64_MAX;
+    for (const Listed& backup : backups) {
+      // It may need anything.
+      if (!backup.summary.ok() && !absl::IsNotFound(backup.summary.status()))
+        return absl::OkStatus();
+      if (backup.summary.ok() && backup.summary->cluster_id() == log.last.cluster_id()) {
+        oldest = std::min(oldest, backup.summary->timestamp());
+      }
+    }
+    if (oldest != UINT64_MAX) RETURN_IF_ERROR(PruneLog(archive, log, oldest));
+  }
   return absl::OkStatus();
 }
 

@@ -56,6 +56,8 @@ StatusTask VisitSegments(Runtime& runtime, const Archive& archive, const Log& lo
                          uint64_t backup_timestamp, uint64_t until,
                          const std::function<absl::Status(Segment&)>& visit);
 
+// Deletes the segments that no backup from the timestamp `oldest` on needs.
+absl::Status PruneLog(const Archive& archive, const Log& log, uint64_t oldest);
 // Deletes the segments that no backup needs. It needs no key.
 absl::Status PruneLogs(const Archive& archive);
 

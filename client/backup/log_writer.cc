@@ -12,6 +12,7 @@
 #include "client/backup/replay.h"
 #include "client/feed/follow.h"
 #include "common/base/bytes.h"
+#include "common/base/checksum.h"
 #include "common/base/feed_name.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
@@ -41,7 +42,7 @@ class LogWriter {
     if (!continues) CO_RETURN_IF_ERROR(co_await Begin());
     const feed::Options options{
         .after = header_.after(), .by_commit = false, .progress_interval = std::chrono::seconds(2)};
-    feeds_.emplace(&cluster_, scope_, options, std::bind_front(&LogWriter::Add, this), nullptr);
+    feeds_.emplace(&cluster_, scope_, options, std::bind_front(&LogWriter::Add, this));
     if (!continues) {
       CO_RETURN_IF_ERROR(co_await feeds_->Poll());
       CO_RETURN_IF_ERROR(co_await SavePosition(header_.after()));
@@ -169,7 +170,7 @@ class LogWriter {
             ? "making the backup that the log begins with"
             : fmt::format("backup {} is gone, so the log makes another one", backup_id_));
     Progress progress;
-    const CreateOptions options{scope_};
+    const CreateOptions options{scope_, ScheduleOfLog(scope_)};
     CO_ASSIGN_OR_RETURN(const Manifest manifest,
                         co_await CreateBackup(cluster_, archive_, options, progress));
     for (const v1::KeySet& set : manifest.contents.sets()) {
@@ -180,7 +181,7 @@ class LogWriter {
     co_return manifest;
   }
 
-  StatusTask Add(const ClusterFeed::Followed& followed, feed::Batch& batch) {
+  StatusTask Add(const Followed& followed, feed::Batch& batch) {
     for (feed::v1::Event& event : batch.events) {
       v1::SegmentBody::Changes& changes = ChangesOf(followed);
       bytes_ += event.ByteSizeLong();
@@ -193,7 +194,7 @@ class LogWriter {
     co_return absl::OkStatus();
   }
 
-  v1::SegmentBody::Changes& ChangesOf(const ClusterFeed::Followed& followed) {
+  v1::SegmentBody::Changes& ChangesOf(const Followed& followed) {
     v1::SegmentBody::Changes& changes = changes_[IdOf(followed.set)];
     if (!changes.has_set()) *changes.mutable_set() = followed.set;
     return changes;
@@ -269,6 +270,11 @@ class LogWriter {
 };
 
 }  // namespace
+
+std::string ScheduleOfLog(const Scope& scope) {
+  // The names of keyspaces may be encrypted, and this text is not.
+  return scope.keyspace ? fmt::format("(log {:x})", Xxh3(*scope.keyspace)) : "(log)";
+}
 
 StatusTask KeepLog(Cluster& cluster, const Archive& archive, const Scope& scope,
                    LogControl& control) {

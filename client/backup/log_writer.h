@@ -18,6 +18,9 @@ struct LogControl {
   bool has_backup = false;
 };
 
+// What the backups that a log makes have as the name of their schedule.
+std::string ScheduleOfLog(const Scope& scope);
+
 // It continues the newest log of these keys, or begins one, also if that has lost changes or is
 // damaged. It makes the backup that the log needs whenever there is none, and waits out outages.
 StatusTask KeepLog(Cluster& cluster, const Archive& archive, const Scope& scope,

@@ -3,312 +3,355 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <functional>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "client/backup/archive.h"
+#include "client/backup/restore_fences.h"
+#include "client/backup/set_mirror.h"
 #include "client/feed/follow.h"
+#include "client/toolkit/byte_text.h"
+#include "client/toolkit/table.h"
+#include "common/backup/fence.h"
 #include "common/base/bytes.h"
+#include "common/base/checksum.h"
 #include "common/base/feed_name.h"
-#include "common/base/status_macros.h"
-#include "common/base/units.h"
 
 namespace flotilla::backup {
 namespace {
 
-using feed::v1::Event;
-
-// Several commits of the source become one of the target, up to this size. Only a commit beyond the
-// second size is divided.
-constexpr size_t kMirrorBatchBytes = 2 * kMiB;
-constexpr size_t kMaxMirrorBatchBytes = 64 * kMiB;
 constexpr env::Duration kPositionInterval = std::chrono::seconds(1);
+constexpr env::Duration kMirrorTick = std::chrono::milliseconds(50);
 
-// How the two clusters know a mirror.
-struct MirrorNames {
-  static absl::StatusOr<MirrorNames> Of(const Cluster& source, const Cluster& target,
-                                        const Scope& scope) {
-    if (source.id() == target.id()) {
-      return absl::InvalidArgumentError("--to names the cluster that is to be mirrored");
-    }
-    const std::string suffix = scope.keyspace ? "-" + *scope.keyspace : "";
-    return MirrorNames{BarrierOfFeed(fmt::format("mirror-{}{}", target.id(), suffix)),
-                       fmt::format("{}{}", source.id(), suffix)};
-  }
+std::string BarrierOfMirror(uint64_t target_id, const Scope& scope) {
+  return BarrierOfFeed(std::string(kMirrorFeedPrefix) + NameOfMirror(target_id, scope));
+}
 
-  // The first is in the source, and the second in the target.
-  std::string barrier;
-  std::string record;
-};
+// Its name is empty if the target has no such mirror.
+TaskOr<v1::Mirror> LoadMirror(Cluster& target, const std::string& name) {
+  CO_ASSIGN_OR_RETURN(const v1::Jobs jobs, co_await target.GetJobs());
+  const auto found = std::ranges::find(jobs.mirrors(), name, &v1::Mirror::name);
+  co_return found == jobs.mirrors().end() ? v1::Mirror() : *found;
+}
 
-// One set of keys in the target.
-class Copy {
- public:
-  Copy(Runtime* runtime, ClusterKeys keys) : runtime_(*runtime), keys_(std::move(keys)) {}
-
-  bool IsFullBefore(const Event& event) const {
-    const bool continues_commit = event.kind() != Event::CURRENT && event.timestamp() == last_;
-    return bytes_ >= (continues_commit ? kMaxMirrorBatchBytes : kMirrorBatchBytes);
-  }
-  void Add(Event event) {
-    constexpr size_t kBytesOfWrite = 200;
-    bytes_ += kBytesOfWrite + event.key().size() + event.value().size();
-    last_ = event.kind() == Event::CURRENT ? 0 : event.timestamp();
-    Event& write = writes_[event.key()];
-    write = std::move(event);
-  }
-  // The timestamp of the last event.
-  uint64_t last() const { return last_; }
-
-  // These two may be repeated after a failure.
-  StatusTask Flush() {
-    if (writes_.empty()) co_return absl::OkStatus();
-    StatusTask write = keys_.client().raw ? WriteRaw() : Commit();
-    CO_RETURN_IF_ERROR(co_await std::move(write));
-    writes_.clear();
-    bytes_ = 0;
-    co_return absl::OkStatus();
-  }
-  StatusTask DeleteRange(const Event& event) const {
-    client::KeySetClient& keys = keys_.client();
-    const client::Range range{event.key(), event.end_key()};
-    co_return co_await runtime_.Await<absl::Status>([&](auto done) {
-      if (keys.raw) return keys.raw->client.DeleteRangeAsync(range, {}, done);
-      keys.transactions->client().DeleteRangeAsync(range, {}, done);
-    });
-  }
-
-  // All changes up to it are written.
-  uint64_t applied = 0;
-
- private:
-  StatusTask Commit() const {
-    const auto write_all = [this](client::Transaction& txn,
-                                  client::TxnClient::StatusCallback done) {
-      absl::Status status;
-      for (const auto& [key, write] : writes_) {
-        status.Update(write.kind() == Event::DELETE ? txn.Delete(key)
-                                                    : txn.Put(key, write.value()));
-      }
-      std::move(done)(std::move(status));
-    };
-    const auto commit = co_await runtime_.Await<absl::StatusOr<client::CommitResult>>(
-        [&](auto done) { keys_.client().transactions->client().RunAsync(write_all, {}, done); });
-    co_return commit.status();
-  }
-
-  StatusTask WriteRaw() const {
-    const int64_t now_ms = runtime_.clock().WallMillis();
-    client::TimedPairs puts;
-    std::vector<std::string> deletes;
-    for (const auto& [key, write] : writes_) {
-      const int64_t left_ms = static_cast<int64_t>(write.expire_at_ms()) - now_ms;
-      if (write.kind() == Event::DELETE || (write.expire_at_ms() != 0 && left_ms <= 0)) {
-        deletes.push_back(key);
-      } else {
-        const int64_t ttl_seconds = write.expire_at_ms() == 0 ? 0 : (left_ms + 999) / 1000;
-        puts.push_back({key, write.value(), static_cast<uint64_t>(ttl_seconds)});
-      }
-    }
-    client::RawClientImpl& raw = keys_.client().raw->client;
-    CO_RETURN_IF_ERROR(co_await runtime_.Await<absl::Status>(
-        [&](auto done) { raw.BatchPutTimedAsync(std::move(puts), {}, done); }));
-    co_return co_await runtime_.Await<absl::Status>(
-        [&](auto done) { raw.BatchDeleteAsync(std::move(deletes), {}, done); });
-  }
-
-  Runtime& runtime_;
-  const ClusterKeys keys_;
-  std::map<std::string, Event> writes_;
-  size_t bytes_ = 0;
-  uint64_t last_ = 0;
-};
+// Without a phase.
+TaskOr<v1::Fence> NewWriter(Cluster& target, const std::string& name) {
+  v1::Fence fence;
+  fence.set_backup_id(name);
+  fence.set_restore_id(Xxh3(name));
+  CO_ASSIGN_OR_RETURN(const uint64_t now, co_await target.NewTimestamp());
+  fence.set_writer(now);
+  co_return fence;
+}
 
 class Mirrorer {
  public:
-  Mirrorer(Cluster& source, Cluster& target, MirrorNames names, MirrorState& state)
+  Mirrorer(Cluster& source, Cluster& target, const MirrorOptions& options, MirrorState& state)
       : source_(source),
         target_(target),
         runtime_(source.runtime()),
-        names_(std::move(names)),
-        state_(state) {}
+        options_(options),
+        state_(state),
+        parts_{&source, &target, {}, &options, [this] { return Save(); }, &state.events} {}
 
-  StatusTask Run(const Scope& scope) {
-    CO_RETURN_IF_ERROR(co_await Load(scope));
+  StatusTask Run() {
+    absl::Status status = co_await TakeOver();
+    // An earlier process may have saved once more.
+    while (absl::IsAlreadyExists(status) && record_.revision() > 1) status = co_await TakeOver();
+    CO_RETURN_IF_ERROR(status);
     state_.has_begun = true;
-    const feed::Options options{.after = record_.position(),
-                                .with_contents = record_.is_copying(),
-                                .progress_interval = std::chrono::seconds(2)};
-    ClusterFeed feeds(&source_, scope, options, std::bind_front(&Mirrorer::Apply, this),
-                      std::bind_front(&Mirrorer::Admit, this));
-    const Write save = [this] { return SaveRecord(); };
-    for (env::Instant next_save;;) {
-      CO_RETURN_IF_ERROR(co_await feeds.Poll());
-      std::erase_if(copies_,
-                    [&](const auto& entry) { return !feeds.sets().contains(entry.first); });
-      uint64_t position = feeds.resolved();
-      for (const auto& [id, copy] : copies_) position = std::min(position, copy.applied);
-      if (position <= state_.position || runtime_.clock().Now() < next_save) continue;
-      record_.set_position(position);
-      record_.set_is_copying(false);
-      // A disabled keyspace misses changes, so its copy is no longer the mirror's.
-      record_.clear_sets();
-      for (const auto& [id, copy] : copies_) record_.add_sets(id);
-      CO_RETURN_IF_ERROR(co_await Persist(save));
-      // If this fails, the next position saves it.
-      (co_await SavePosition()).IgnoreError();
-      state_.position = position;
-      next_save = runtime_.clock().Now() + kPositionInterval;
+    status = co_await Supervise();
+    for (auto& [id, set] : sets_) set.Stop();
+    const auto is_running = [](const auto& entry) { return entry.second.is_running(); };
+    while (std::ranges::any_of(sets_, is_running)) {
+      (co_await runtime_.Sleep(std::chrono::milliseconds(5))).IgnoreError();
     }
+    if (absl::IsCancelled(status) && is_target_there_ && !sets_.empty())
+      (co_await Save()).IgnoreError();
+    co_return status;
   }
 
  private:
-  using Write = std::function<StatusTask()>;
-
-  StatusTask Load(const Scope& scope) {
-    CO_ASSIGN_OR_RETURN(const v1::Jobs jobs, co_await target_.GetJobs());
-    for (const v1::Mirror& mirror : jobs.mirrors()) {
-      if (mirror.name() == names_.record) record_ = mirror;
+  StatusTask TakeOver() {
+    const std::string name = NameOfMirror(source_.id(), options_.scope);
+    CO_ASSIGN_OR_RETURN(record_, co_await LoadMirror(target_, name));
+    CO_ASSIGN_OR_RETURN(listed_at_, co_await source_.NewTimestamp());
+    CO_ASSIGN_OR_RETURN(parts_.fence, co_await NewWriter(target_, name));
+    const absl::Status allowed = co_await target_.Check(features::kStandbys);
+    if (!absl::IsFailedPrecondition(allowed)) CO_RETURN_IF_ERROR(allowed);
+    if (!allowed.ok()) {
+      parts_.fence.clear_writer();
+      runtime_.Notify(
+          fmt::format("the target does not refuse other writers: {}", FromAbsl(allowed.message())));
     }
+    CO_RETURN_IF_ERROR(co_await CheckSets(/*is_new=*/record_.name().empty()));
     if (record_.name().empty()) {
-      record_.set_name(names_.record);
+      record_.set_position(listed_at_);
       record_.set_is_copying(true);
-      CO_ASSIGN_OR_RETURN(const uint64_t now, co_await source_.NewTimestamp());
-      record_.set_position(now);
     }
-    if (!record_.is_copying()) state_.position = record_.position();
-    CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await source_.ListSets(scope));
+    // Release 0.3.0 saved one position, and may have written anything beyond it.
+    for (int i = record_.copies_size(); i < record_.sets_size(); ++i) {
+      v1::Mirror::Copy& copy = *record_.add_copies();
+      copy.set_set(record_.sets(i));
+      copy.set_position(record_.is_copying() ? 0 : record_.position());
+      copy.set_reach(listed_at_);
+    }
+    record_.set_name(name);
+    record_.set_writer(parts_.fence.writer());
+    CO_RETURN_IF_ERROR(co_await SaveRecord());
+    const absl::Status held = co_await HoldBackGc();
+    if (!absl::IsUnknown(held)) co_return held;
+    if (options_.replaces || record_.is_copying()) co_return absl::OkStatus();
+    co_return absl::FailedPreconditionError(
+        fmt::format("the mirror has lost changes; copy the keys anew with --replace, or end it "
+                    "with --forget: {}",
+                    FromAbsl(held.message())));
+  }
+
+  // A new mirror writes nothing before it knows that no keys of the target are in its way.
+  StatusTask CheckSets(bool is_new) {
+    CO_ASSIGN_OR_RETURN(const v1::Contents contents, co_await source_.ListSets(options_.scope));
     std::vector<std::string> left_out;
     for (const v1::KeySet& set : contents.sets()) {
-      if (!HasFeed(set))
+      if (!HasFeed(set)) {
         left_out.push_back(set.keyspace().empty() ? "(plain keys)" : set.keyspace());
+      } else if (is_new && !options_.replaces) {
+        CO_RETURN_IF_ERROR(co_await CheckUnused(target_, set));
+      }
     }
     if (!left_out.empty()) {
       runtime_.Notify(
           fmt::format("raw keys are not mirrored in these keyspaces, which have no history: {}",
                       fmt::join(left_out, ", ")));
     }
-    // Nothing is written before all keys of the target are known to be the mirror's.
-    for (const v1::KeySet& set : contents.sets()) {
-      if (HasFeed(set)) CO_RETURN_IF_ERROR(co_await Claim(set));
-    }
-    CO_RETURN_IF_ERROR(co_await SaveRecord());
-    const absl::Status held = co_await SavePosition();
-    if (!absl::IsUnknown(held)) co_return held;
-    co_return absl::FailedPreconditionError(fmt::format(
-        "the mirror has lost changes; end it with --forget, empty the target, and begin anew: {}",
-        FromAbsl(held.message())));
+    // On the way back, the target still keeps the changes for the mirror that was promoted.
+    if (is_new) (co_await ForgetInSource(target_, source_.id(), options_.scope)).IgnoreError();
+    co_return absl::OkStatus();
   }
 
-  StatusTask SavePosition() {
-    return source_.SetBarrier(names_.barrier, record_.position(), feed::kPositionTtl);
+  StatusTask Supervise() {
+    for (env::Instant next;;) {
+      const bool is_due = runtime_.clock().Now() >= next;
+      if (is_due) {
+        const absl::Status listed = co_await Refresh();
+        if (!IsOutage(listed) || sets_.empty()) CO_RETURN_IF_ERROR(listed);
+        if (!listed.ok())
+          runtime_.Notify(fmt::format("waiting for PD: {}", FromAbsl(listed.message())));
+        next = runtime_.clock().Now() + kPositionInterval;
+      }
+      uint64_t shown = listed_at_;
+      for (const auto& [id, set] : sets_) {
+        if (set.trouble().ok() && !gone_.contains(id)) shown = std::min(shown, set.shown());
+      }
+      // The first position at which the target is complete is reported at once.
+      if (is_due || (shown >= began_at_ && state_.position < began_at_)) {
+        const absl::Status saved = co_await Save();
+        if (!IsOutage(saved)) CO_RETURN_IF_ERROR(saved);
+        if (saved.ok()) {
+          state_.position = shown;
+          state_.troubles.assign(record_.troubles().begin(), record_.troubles().end());
+          // If this fails, the next position saves it.
+          (co_await HoldBackGc()).IgnoreError();
+        }
+      }
+      CO_RETURN_IF_ERROR(co_await runtime_.Sleep(kMirrorTick));
+    }
+  }
+
+  // Begins to mirror the new sets of the source, and stops those that are gone.
+  StatusTask Refresh() {
+    CO_ASSIGN_OR_RETURN(const uint64_t now, co_await source_.NewTimestamp());
+    CO_ASSIGN_OR_RETURN(const auto listed, co_await ListSetsWithFeeds(source_, options_.scope));
+    listed_at_ = now;
+    began_at_ = std::min(began_at_, now);
+    for (auto& [id, set] : sets_) {
+      if (listed.contains(id) || !gone_.insert(id).second) continue;
+      // A disabled keyspace misses changes, so its copy is no longer the mirror's.
+      runtime_.Notify(fmt::format("the {} are deleted or disabled", NameOf(set.set())));
+      set.Stop();
+    }
+    std::erase_if(sets_, [this](const auto& entry) {
+      return !entry.second.is_running() && gone_.erase(entry.first) > 0;
+    });
+    const bool is_first = sets_.empty();
+    std::vector<SetMirror*> added;
+    for (const auto& [id, set] : listed) {
+      // A keyspace's successor waits until the coroutines of its name have ended.
+      const auto has_name = [&name = set.keyspace(), this](const std::string& other) {
+        return sets_.at(other).set().keyspace() == name;
+      };
+      if (sets_.contains(id) || std::ranges::any_of(gone_, has_name)) continue;
+      std::optional<v1::Mirror::Copy> copy;
+      const auto saved = std::ranges::find(record_.copies(), id, &v1::Mirror::Copy::set);
+      if (is_first && saved != record_.copies().end()) copy = *saved;
+      added.push_back(&sets_.try_emplace(id, &parts_, set, std::move(copy)).first->second);
+    }
+    for (SetMirror* set : added) set->Run();
+    co_return absl::OkStatus();
+  }
+
+  StatusTask Save() {
+    // The record has room for 512 sets, but not for as many sentences.
+    constexpr int kMaxTroubles = 8;
+    constexpr size_t kMaxTroubleBytes = 400;
+    record_.clear_sets();
+    record_.clear_copies();
+    record_.clear_troubles();
+    record_.set_is_copying(false);
+    uint64_t position = listed_at_;
+    for (const auto& [id, set] : sets_) {
+      if (gone_.contains(id)) continue;
+      position = std::min(position, set.needed());
+      record_.set_is_copying(record_.is_copying() || (set.is_copying() && set.trouble().ok()));
+      if (set.copy().has_value()) {
+        record_.add_sets(id);
+        *record_.add_copies() = *set.copy();
+      }
+      if (set.trouble().ok() || record_.troubles_size() == kMaxTroubles) continue;
+      record_.add_troubles(fmt::format(
+          "the {} are not mirrored: {}", NameOf(set.set()),
+          toolkit::ToText(FromAbsl(set.trouble().message()).substr(0, kMaxTroubleBytes))));
+    }
+    record_.set_position(position);
+    return SaveRecord();
   }
 
   StatusTask SaveRecord() {
+    if (record_.writer() != 0) record_.set_revision(record_.revision() + 1);
     v1::JobsChange change;
     *change.mutable_set_mirror() = record_;
-    CO_RETURN_IF_ERROR(co_await target_.ChangeJobs(change));
-    is_record_saved_ = true;
-    co_return absl::OkStatus();
-  }
-
-  // Adds the set to the record, if the target has none of its keys.
-  StatusTask Claim(const v1::KeySet& set) {
-    if (std::ranges::count(record_.sets(), IdOf(set)) > 0) co_return absl::OkStatus();
-    CO_RETURN_IF_ERROR(co_await target_.PrepareKeyspace(set, /*creates=*/true));
-    CO_ASSIGN_OR_RETURN(const ClusterKeys keys, co_await target_.OpenByName(set));
-    CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await source_.HasKeyspaces());
-    CO_ASSIGN_OR_RETURN(const uint64_t now, co_await target_.NewTimestamp());
-    const std::vector<KeyRange> ranges = RangesOf(set, has_keyspaces);
-    CO_ASSIGN_OR_RETURN(const bool has_keys, co_await keys.HasRows(ranges, now));
-    if (has_keys) {
-      co_return absl::AlreadyExistsError(fmt::format(
-          "the target has {} that are not this mirror's; delete them there first", NameOf(set)));
+    const absl::Status status = co_await target_.ChangeJobs(change);
+    is_target_there_ = status.ok();
+    CO_RETURN_IF_ERROR(status);
+    for (const v1::Mirror::Copy& copy : change.set_mirror().copies()) {
+      if (const auto set = sets_.find(copy.set()); set != sets_.end()) set->second.OnSaved(copy);
     }
-    record_.add_sets(IdOf(set));
-    is_record_saved_ = false;
-    co_return absl::OkStatus();
+    co_return status;
   }
 
-  StatusTask Admit(const ClusterFeed::Followed& followed) {
-    const Write admit = [&]() -> StatusTask {
-      CO_RETURN_IF_ERROR(co_await Claim(followed.set));
-      if (!is_record_saved_) CO_RETURN_IF_ERROR(co_await SaveRecord());
-      CO_ASSIGN_OR_RETURN(ClusterKeys keys, co_await target_.OpenByName(followed.set));
-      Copy& copy =
-          copies_.try_emplace(IdOf(followed.set), &runtime_, std::move(keys)).first->second;
-      copy.applied = followed.resolved;
-      co_return absl::OkStatus();
-    };
-    co_return co_await Persist(admit);
-  }
-
-  StatusTask Apply(const ClusterFeed::Followed& followed, feed::Batch& batch) {
-    Copy& copy = copies_.at(IdOf(followed.set));
-    const Write flush = [&] { return copy.Flush(); };
-    for (Event& event : batch.events) {
-      // The deletion that has caused it follows.
-      if (event.kind() == Event::GAP) continue;
-      ++state_.events;
-      if (event.kind() == Event::DELETE_RANGE || copy.IsFullBefore(event)) {
-        CO_RETURN_IF_ERROR(co_await Persist(flush));
-      }
-      if (event.kind() == Event::DELETE_RANGE) {
-        const Write erase = [&] { return copy.DeleteRange(event); };
-        CO_RETURN_IF_ERROR(co_await Persist(erase));
-      } else {
-        copy.Add(std::move(event));
-      }
-    }
-    // The rest of the last commit is still to come.
-    if (copy.last() > batch.resolved) co_return absl::OkStatus();
-    CO_RETURN_IF_ERROR(co_await Persist(flush));
-    copy.applied = std::max(copy.applied, batch.resolved);
-    co_return absl::OkStatus();
-  }
-
-  // Repeats `write` while the target is away. The client has paused between its own attempts.
-  StatusTask Persist(const Write& write) {
-    while (true) {
-      const absl::Status status = co_await write();
-      if (!absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status) &&
-          !client::IsUndetermined(status) && !client::IsRetryable(status)) {
-        co_return status;
-      }
-      runtime_.Notify(fmt::format("waiting for the target: {}", FromAbsl(status.message())));
-      CO_RETURN_IF_ERROR(runtime_.status());
-    }
+  StatusTask HoldBackGc() {
+    return source_.SetBarrier(BarrierOfMirror(target_.id(), options_.scope), record_.position(),
+                              feed::kPositionTtl);
   }
 
   Cluster& source_;
   Cluster& target_;
   Runtime& runtime_;
-  const MirrorNames names_;
+  const MirrorOptions& options_;
   MirrorState& state_;
+  SetMirror::Parts parts_;
   v1::Mirror record_;
-  // The target knows of all sets in the record.
-  bool is_record_saved_ = false;
+  // When the sets were listed first and last. A keyspace that was not there had no keys then.
+  uint64_t began_at_ = UINT64_MAX;
+  uint64_t listed_at_ = 0;
+  bool is_target_there_ = false;
   // The keys are those that IdOf returns.
-  std::map<std::string, Copy> copies_;
+  std::map<std::string, SetMirror> sets_;
+  // These sets are stopped, but their coroutines may still run.
+  std::set<std::string> gone_;
 };
+
+// Returns the number of regions that stay fenced because they are not completely copied.
+TaskOr<size_t> LiftStandby(Cluster& target, const std::string& name, bool lifts_all) {
+  CO_ASSIGN_OR_RETURN(std::optional<v1::Fence> wanted, co_await NewWriter(target, name));
+  CO_ASSIGN_OR_RETURN(const std::vector<Fenced> all, co_await ListFenced(target));
+  const auto standby = std::ranges::find(all, wanted->restore_id(),
+                                         [](const Fenced& one) { return one.fence.restore_id(); });
+  if (standby == all.end()) co_return size_t{0};
+  std::map<v1::Fence::Phase, std::vector<KeyRange>> phases;
+  const ClusterKeys::OnPiece<v1::FenceResponse> note = [&](auto& piece) -> StatusTask {
+    phases[piece.response.fence().phase()].push_back(piece.range);
+    co_return absl::OkStatus();
+  };
+  const ClusterKeys regions = target.OpenRegions();
+  const std::optional<v1::Fence> no_change;
+  CO_RETURN_IF_ERROR(
+      co_await regions.ChangeFences(standby->regions, no_change, v1::Fence::NONE, note));
+  const size_t kept = lifts_all ? 0 : std::exchange(phases[v1::Fence::COPYING], {}).size();
+  // The first step shuts the mirror out, and the second waits for its last transaction.
+  for (const bool lifts : {false, false, true}) {
+    for (const v1::Fence::Phase phase : {v1::Fence::COPYING, v1::Fence::STANDBY}) {
+      std::ranges::sort(phases[phase], {}, &KeyRange::start);
+      wanted->set_phase(lifts ? v1::Fence::NONE : phase);
+      CO_RETURN_IF_ERROR(co_await regions.ChangeFences(phases[phase], wanted, phase));
+    }
+  }
+  if (kept == 0) CO_RETURN_IF_ERROR(co_await AwaitLifted(target, *wanted));
+  co_return kept;
+}
 
 }  // namespace
 
-StatusTask RunMirror(Cluster& source, Cluster& target, const Scope& scope, MirrorState& state) {
-  CO_ASSIGN_OR_RETURN(MirrorNames names, MirrorNames::Of(source, target, scope));
-  Mirrorer mirrorer(source, target, std::move(names), state);
-  co_return co_await mirrorer.Run(scope);
+StatusTask RunMirror(Cluster& source, Cluster& target, const MirrorOptions& options,
+                     MirrorState& state) {
+  if (source.id() == target.id()) {
+    co_return absl::InvalidArgumentError("--to names the cluster that is to be mirrored");
+  }
+  Mirrorer mirrorer(source, target, options, state);
+  co_return co_await mirrorer.Run();
 }
 
-StatusTask ForgetMirror(Cluster& source, Cluster& target, const Scope& scope) {
-  CO_ASSIGN_OR_RETURN(const MirrorNames names, MirrorNames::Of(source, target, scope));
+std::string NameOfMirror(uint64_t source_id, const Scope& scope) {
+  return fmt::format("{}{}", source_id, scope.keyspace ? "-" + *scope.keyspace : "");
+}
+
+TaskOr<std::vector<std::string>> FindMirrors(Cluster& target, std::optional<uint64_t> source_id,
+                                             const std::optional<std::string>& keyspace) {
+  CO_ASSIGN_OR_RETURN(const v1::Jobs jobs, co_await target.GetJobs());
+  CO_ASSIGN_OR_RETURN(const std::vector<Fenced> fenced, co_await ListFenced(target));
+  // A promoted mirror counts only if it has fences left, or if there is no other.
+  std::set<std::string> names, promoted, sources;
+  for (const v1::Mirror& mirror : jobs.mirrors()) {
+    (mirror.is_promoted() ? promoted : names).insert(mirror.name());
+  }
+  for (const Fenced& one : fenced) {
+    if (IsOfMirror(one.fence.phase())) names.insert(one.fence.backup_id());
+  }
+  const auto source_of = [](const std::string& name) { return name.substr(0, name.find('-')); };
+  const auto is_other = [&](const std::string& name) {
+    return (source_id && source_of(name) != std::to_string(*source_id)) ||
+           (keyspace && name != source_of(name) + "-" + *keyspace);
+  };
+  std::erase_if(names, is_other);
+  std::erase_if(promoted, is_other);
+  if (names.empty()) names = promoted;
+  for (const std::string& name : names) sources.insert(source_of(name));
+  if (sources.size() == 1) co_return std::vector(names.begin(), names.end());
+  if (sources.empty()) {
+    co_return absl::NotFoundError(fmt::format("there is no {}mirror to cluster {}",
+                                              source_id || keyspace ? "such " : "", target.id()));
+  }
+  co_return absl::FailedPreconditionError(
+      fmt::format("the target has mirrors from the clusters {}; choose one with --source",
+                  fmt::join(sources, " and ")));
+}
+
+TaskOr<v1::Mirror> Promote(Cluster& target, const std::string& name) {
+  CO_RETURN_IF_ERROR(co_await target.Check(features::kStandbys));
   v1::JobsChange change;
-  change.set_delete_mirror(names.record);
-  const absl::Status in_target = co_await target.ChangeJobs(change);
-  if (!in_target.ok() && !absl::IsNotFound(in_target)) co_return in_target;
-  const absl::Status in_source = co_await source.DeleteBarrier(names.barrier);
-  co_return absl::IsNotFound(in_source) ? in_target : in_source;
+  change.set_promote_mirror(name);
+  CO_RETURN_IF_ERROR(co_await target.ChangeJobs(change));
+  CO_ASSIGN_OR_RETURN(const size_t kept, co_await LiftStandby(target, name, /*lifts_all=*/false));
+  if (kept == 0) co_return co_await LoadMirror(target, name);
+  co_return absl::FailedPreconditionError(fmt::format(
+      "the keys that were completely copied take writes now. But {} had only a part of their keys, "
+      "and stay closed: delete their keyspace, or open them as they are with `flotilla mirror "
+      "--forget`",
+      toolkit::Counted(kept, "region")));
+}
+
+StatusTask ForgetInTarget(Cluster& target, const std::string& name) {
+  v1::JobsChange change;
+  change.set_delete_mirror(name);
+  const absl::Status deleted = co_await target.ChangeJobs(change);
+  if (!absl::IsNotFound(deleted)) CO_RETURN_IF_ERROR(deleted);
+  const absl::StatusOr<size_t> kept = co_await LiftStandby(target, name, /*lifts_all=*/true);
+  co_return kept.ok() ? deleted : kept.status();
+}
+
+StatusTask ForgetInSource(Cluster& source, uint64_t target_id, const Scope& scope) {
+  return source.DeleteBarrier(BarrierOfMirror(target_id, scope));
 }
 
 }  // namespace flotilla::backup

@@ -84,6 +84,8 @@ class Replayer {
     }
     Manifest manifest{base_.summary, {}};
     manifest.summary.set_timestamp(timestamp_);
+    if (base_.contents.has_settings())
+      *manifest.contents.mutable_settings() = base_.contents.settings();
     std::vector<Replayed*> by_age;
     by_age.reserve(sets_.size());
     for (auto& [id, replayed] : sets_) by_age.push_back(&replayed);
@@ -129,8 +131,10 @@ class Replayer {
       return !range.Contains(row.key) || end.empty() || row.key < end;
     });
     std::string& bytes = result.files.emplace_back();
-    RETURN_IF_ERROR(
-        keys_->Visit(replayed.number, range, [&](const Row& row) { PutRow(bytes, row); }));
+    RETURN_IF_ERROR(keys_->Visit(replayed.number, range, [&](const Row& row) {
+      PutRow(bytes, row);
+      return true;
+    }));
     ASSIGN_OR_RETURN(const std::vector<Row> changes, DecodeRows(bytes));
     result.rows = Overlay(result.rows, changes, range);
     return result;
@@ -261,6 +265,9 @@ class Replayer {
             }
             bytes += sizeof(Row) + row.key.size() + row.value.size();
             AddRow(*part->mutable_sums(), row, 0);
+            part->set_largest_row_bytes(
+                std::max(part->largest_row_bytes(), row.key.size() + row.value.size()));
+            return true;
           }));
     }
     return absl::OkStatus();

@@ -6,7 +6,8 @@
 #include <optional>
 #include <utility>
 
-#include "client/backup/restore_target.h"
+#include "client/backup/restore_fences.h"
+#include "client/backup/restore_room.h"
 #include "common/base/bytes.h"
 #include "common/base/checksum.h"
 #include "common/base/status_macros.h"
@@ -15,14 +16,16 @@
 namespace flotilla::backup {
 namespace {
 
-using Fence = v1::Fence;
+using v1::Fence;
 
-// The key sets whose fences change at a time.
-constexpr size_t kTargetsAtOnce = 4;
-
-std::vector<KeyRange> InOrder(std::vector<KeyRange> ranges) {
-  std::ranges::sort(ranges, {}, &KeyRange::start);
-  return ranges;
+Fence FenceFor(const Original& original, const RestoreOptions& options) {
+  Fence fence;
+  fence.set_restore_id(
+      Xxh3(fmt::format("{} {} {} {} {}", original.id, options.keyspace.value_or("*"),
+                       options.new_name, options.replaces, options.prefix)));
+  fence.set_backup_id(original.id);
+  fence.set_replaces(options.replaces);
+  return fence;
 }
 
 class Restorer {
@@ -33,13 +36,8 @@ class Restorer {
         runtime_(cluster.runtime()),
         original_(original),
         options_(options),
-        progress_(progress) {
-    const std::string choice =
-        fmt::format("{} {} {} {} {}", original.id, options.keyspace.value_or("*"), options.new_name,
-                    options.replaces, options.prefix);
-    fence_.set_restore_id(Xxh3(choice));
-    fence_.set_backup_id(original.id);
-  }
+        progress_(progress),
+        fences_(&cluster, &targets_, FenceFor(original, options)) {}
 
   TaskOr<Restored> Run() {
     CO_RETURN_IF_ERROR(ChooseTargets());
@@ -47,43 +45,39 @@ class Restorer {
         co_await runtime_.Offload([this] { return original_.check_files(); });
     has_met_damage_ = absl::IsDataLoss(files);
     CO_RETURN_IF_ERROR(files);
-    CO_RETURN_IF_ERROR(co_await OpenTargets(/*creates=*/true));
-    restored_.was_complete = IsComplete();
-    if (HasOnly(Fence::NONE)) {
-      StatusTask check = options_.replaces ? Verify() : CheckEmpty(Fence::NONE);
-      CO_RETURN_IF_ERROR(co_await std::move(check));
-      CO_RETURN_IF_ERROR(co_await PrepareRegions());
+    CO_RETURN_IF_ERROR(co_await cluster_.Check(features::kRestores));
+    CO_RETURN_IF_ERROR(co_await OpenTargets());
+    const bool is_new = fences_.HasOnly(Fence::NONE);
+    if (is_new) {
+      if (!options_.replaces) CO_RETURN_IF_ERROR(co_await CheckEmpty(Fence::NONE));
+      CO_RETURN_IF_ERROR(co_await CheckSpace(cluster_, targets_, options_.replaces));
+      CO_RETURN_IF_ERROR(co_await Verify());
     }
+    CO_RETURN_IF_ERROR(co_await CreateKeyspaces());
+    if (is_new) CO_RETURN_IF_ERROR(co_await PrepareRegions());
+    restored_.was_complete = fences_.IsComplete();
     progress_.backup_id = original_.manifest.summary.id();
     if (!restored_.was_complete) {
-      continues_ = HasOnly(Fence::WRITING) && !has_two_times_;
+      continues_ = fences_.IsWriting();
       if (!continues_) CO_RETURN_IF_ERROR(co_await FenceAndClear());
       CO_RETURN_IF_ERROR(co_await WriteAll());
     }
-    CO_RETURN_IF_ERROR(co_await SetPhase(Fence::COMPLETE, Fence::WRITING));
-    CO_RETURN_IF_ERROR(co_await Release());
+    CO_RETURN_IF_ERROR(co_await fences_.Finish());
     co_return restored_;
   }
 
   TaskOr<bool> Cancel() {
     CO_RETURN_IF_ERROR(ChooseTargets());
-    CO_RETURN_IF_ERROR(co_await OpenTargets(/*creates=*/false));
-    if (HasOnly(Fence::NONE)) {
+    CO_RETURN_IF_ERROR(co_await OpenTargets());
+    if (fences_.HasOnly(Fence::NONE)) {
       co_return absl::NotFoundError("no restore with these arguments is under way");
     }
-    if (IsComplete()) {
+    if (fences_.IsComplete()) {
       co_return absl::FailedPreconditionError(
           "all rows are restored; run it without --cancel to end it");
     }
-    const bool has_cleared = Has(Fence::CLEARING) || Has(Fence::WRITING) || Has(Fence::COMPLETE);
-    // Regions that an earlier cancel has released may have new keys, also if fenced again since.
-    if (has_cleared) {
-      CO_RETURN_IF_ERROR(
-          co_await SetPhase(Fence::CLEARING, Fence::CLEARING, Fence::WRITING, Fence::COMPLETE));
-      if (options_.replaces)
-        CO_RETURN_IF_ERROR(co_await SetPhase(Fence::CLEARING, Fence::CHECKING));
-    }
-    CO_RETURN_IF_ERROR(co_await Release());
+    const bool has_cleared = fences_.HasCleared();
+    CO_RETURN_IF_ERROR(co_await fences_.Cancel());
     co_return has_cleared;
   }
 
@@ -93,20 +87,6 @@ class Restorer {
  private:
   using Step = std::function<StatusTask(size_t)>;
 
-  bool Has(Fence::Phase phase) const {
-    return std::ranges::any_of(targets_,
-                               [phase](const Target& one) { return one.phases.contains(phase); });
-  }
-  bool HasOnly(Fence::Phase phase) const {
-    return std::ranges::all_of(targets_, [phase](const Target& one) {
-      return one.phases.count(phase) == one.phases.size();
-    });
-  }
-  // Otherwise a second process has cleared a region that the first had written.
-  bool IsComplete() const {
-    return Has(Fence::COMPLETE) && !Has(Fence::CLEARING) && !has_two_times_;
-  }
-
   absl::Status ChooseTargets() {
     const Manifest& manifest = original_.manifest;
     for (const v1::KeySet& source : manifest.contents.sets()) {
@@ -114,6 +94,7 @@ class Restorer {
       Target& target = targets_.emplace_back(Target{&source, source});
       target.set.clear_parts();
       if (!options_.new_name.empty()) target.set.set_keyspace(options_.new_name);
+      sets_.push_back(target.set);
     }
     if (!targets_.empty()) return absl::OkStatus();
     return absl::NotFoundError(fmt::format(
@@ -121,41 +102,42 @@ class Restorer {
         options_.keyspace.value_or("").empty() ? "plain keys" : "keyspace " + *options_.keyspace));
   }
 
-  // Also reads their fences.
-  StatusTask OpenTargets(bool creates) {
-    // All keyspaces are checked before any is created.
-    for (const Target& target : targets_) {
-      CO_RETURN_IF_ERROR(co_await cluster_.PrepareKeyspace(target.set, /*creates=*/false));
-    }
-    for (const Target& target : targets_) {
-      if (creates) CO_RETURN_IF_ERROR(co_await cluster_.PrepareKeyspace(target.set, creates));
+  // It also reads their fences, and changes nothing.
+  StatusTask OpenTargets() {
+    for (const v1::KeySet& set : sets_) {
+      CO_RETURN_IF_ERROR(co_await cluster_.PrepareKeyspace(set, /*creates=*/false));
     }
     // Without rows to write or to replace, a set is left alone.
     std::erase_if(targets_, [this](const Target& target) {
       return !options_.replaces && SumsOf(*target.source).rows() == 0;
     });
     for (Target& target : targets_) {
-      CO_ASSIGN_OR_RETURN(target.keys, co_await cluster_.OpenByName(target.set));
+      absl::StatusOr<ClusterKeys> keys = co_await cluster_.OpenByName(target.set);
+      target.is_absent = absl::IsNotFound(keys.status());
+      CO_ASSIGN_OR_RETURN(target.keys, target.is_absent ? cluster_.OpenLike(target.set) : keys);
       CO_RETURN_IF_ERROR(co_await ChooseRanges(target));
     }
-    const std::optional<Fence> no_change;
-    const Step read = [&](size_t i) {
-      return Change(targets_[i], targets_[i].ranges, no_change, Fence::NONE);
-    };
-    co_return co_await runtime_.ForEach(targets_.size(), kTargetsAtOnce, read);
+    co_return co_await fences_.Read();
   }
 
-  // It has the plain keys of a cluster with keyspaces.
-  TaskOr<bool> IsBesideKeyspaces(const Target& target) {
-    if (!target.set.keyspace().empty()) co_return false;
-    co_return co_await cluster_.HasKeyspaces();
+  StatusTask CreateKeyspaces() {
+    for (const v1::KeySet& set : sets_) {
+      CO_RETURN_IF_ERROR(co_await cluster_.PrepareKeyspace(set, /*creates=*/true));
+    }
+    if (std::ranges::none_of(targets_, &Target::is_absent)) co_return absl::OkStatus();
+    for (Target& target : targets_) {
+      if (!std::exchange(target.is_absent, false)) continue;
+      CO_ASSIGN_OR_RETURN(target.keys, co_await cluster_.OpenByName(target.set));
+    }
+    co_return co_await fences_.Read();
   }
 
   StatusTask ChooseRanges(Target& target) {
     const client::PrefixRange chosen(options_.prefix);
     target.ranges = target.keys->RangesOf({chosen.start, chosen.end});
-    CO_ASSIGN_OR_RETURN(const bool is_beside_keyspaces, co_await IsBesideKeyspaces(target));
-    if (!is_beside_keyspaces) co_return absl::OkStatus();
+    if (!target.set.keyspace().empty()) co_return absl::OkStatus();
+    CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await cluster_.HasKeyspaces());
+    if (!has_keyspaces) co_return absl::OkStatus();
     const bool collides = std::ranges::any_of(target.source->parts(), [](const v1::Part& part) {
       const KeyRange range{part.start(), part.end()};
       return part.sums().rows() > 0 && (range.Overlaps({"r", "s"}) || range.Overlaps({"x", "y"}));
@@ -173,61 +155,6 @@ class Restorer {
     co_return absl::OkStatus();
   }
 
-  // Sets the phase in the regions that had one of the phases `from` last. It is done with each of
-  // these before it begins with the next.
-  template <typename... Phases>
-  StatusTask SetPhase(Fence::Phase phase, Phases... from) {
-    return SetPhaseFrom(phase, {from...});
-  }
-  StatusTask SetPhaseFrom(Fence::Phase phase, std::vector<Fence::Phase> from) {
-    std::optional<Fence> wanted = fence_;
-    wanted->set_phase(phase);
-    if (phase == Fence::CLEARING) {
-      CO_ASSIGN_OR_RETURN(const uint64_t now, co_await cluster_.NewTimestamp());
-      wanted->set_cleared_ts(now);
-    }
-    for (const Fence::Phase seen : from) {
-      const Step change = [&](size_t i) {
-        auto regions = targets_[i].phases.extract(seen);
-        return Change(targets_[i], regions ? std::move(regions.mapped()) : std::vector<KeyRange>(),
-                      wanted, seen);
-      };
-      if (Has(seen)) {
-        CO_RETURN_IF_ERROR(co_await runtime_.ForEach(targets_.size(), kTargetsAtOnce, change));
-      }
-    }
-    co_return absl::OkStatus();
-  }
-
-  StatusTask Change(Target& target, std::vector<KeyRange> ranges,
-                    const std::optional<Fence>& wanted, Fence::Phase seen) {
-    const ClusterKeys::OnPiece<v1::FenceResponse> note =
-        [&](client::Piece<v1::FenceResponse>& piece) -> StatusTask {
-      co_return Note(target, piece.range, piece.response.fence());
-    };
-    ranges = InOrder(std::move(ranges));
-    co_return co_await target.keys->ChangeFences(ranges, wanted, seen, note);
-  }
-
-  StatusTask Release() {
-    return SetPhase(Fence::NONE, Fence::CHECKING, Fence::CLEARING, Fence::COMPLETE);
-  }
-
-  absl::Status Note(Target& target, const KeyRange& region, const Fence& fence) {
-    if (fence.phase() != Fence::NONE && fence.restore_id() != fence_.restore_id()) {
-      return absl::FailedPreconditionError(fmt::format(
-          "another restore, of backup {}, has not ended in the {}; repeat its command, or end it "
-          "with --cancel",
-          fence.backup_id(), NameOf(target.set)));
-    }
-    target.phases[fence.phase()].push_back(region);
-    if (fence.phase() < Fence::WRITING) return absl::OkStatus();
-    has_two_times_ |= fence_.commit_ts() != 0 && fence_.commit_ts() != fence.commit_ts();
-    fence_.set_start_ts(fence.start_ts());
-    fence_.set_commit_ts(fence.commit_ts());
-    return absl::OkStatus();
-  }
-
   TaskOr<PartRows> Read(const Target& target, const v1::Part& part) {
     auto rows =
         co_await runtime_.Offload([&] { return original_.read_part(*target.source, part); });
@@ -235,15 +162,20 @@ class Restorer {
     co_return std::move(rows);
   }
 
-  // Old keys are deleted only for a backup that can be read.
+  // Old keys are deleted only for a backup that can be read, and no restore begins that a row would
+  // stop.
   StatusTask Verify() {
+    const uint64_t limit = co_await MaxRowBytes(cluster_);
     for (const Target& target : targets_) {
       const v1::KeySet& set = *target.source;
       const Step read = [&](size_t i) -> StatusTask {
         const v1::Part& part = set.parts(static_cast<int>(i));
-        if (RangesIn(target, part).empty()) co_return absl::OkStatus();
-        const absl::StatusOr<PartRows> rows = co_await Read(target, part);
-        co_return rows.status();
+        const std::vector<KeyRange> ranges = RangesIn(target, part);
+        if (ranges.empty() || (!options_.replaces && part.largest_row_bytes() <= limit)) {
+          co_return absl::OkStatus();
+        }
+        CO_ASSIGN_OR_RETURN(const PartRows rows, co_await Read(target, part));
+        co_return CheckSizes(target, rows.rows, limit);
       };
       CO_RETURN_IF_ERROR(co_await runtime_.ForEach(set.parts().size(), options_.concurrency, read));
     }
@@ -254,7 +186,8 @@ class Restorer {
     CO_ASSIGN_OR_RETURN(const uint64_t now, co_await cluster_.NewTimestamp());
     for (const Target& target : targets_) {
       if (!target.phases.contains(phase)) continue;
-      const std::vector<KeyRange> ranges = InOrder(target.phases.at(phase));
+      std::vector<KeyRange> ranges = target.phases.at(phase);
+      std::ranges::sort(ranges, {}, &KeyRange::start);
       CO_ASSIGN_OR_RETURN(const bool has_rows, co_await target.keys->HasRows(ranges, now));
       if (!has_rows) continue;
       co_return absl::AlreadyExistsError(fmt::format(
@@ -265,36 +198,14 @@ class Restorer {
     co_return absl::OkStatus();
   }
 
-  // A fence blocks its whole region, so that should have no other keys.
-  StatusTask Isolate(const Target& target) {
-    // PD may be cutting at the same keys, and a store refuses a key at which its region begins.
-    constexpr int kAttempts = 4;
-    constexpr env::Duration kPause = std::chrono::milliseconds(250);
-    std::optional<ClusterKeys> splitter = target.keys;
-    CO_ASSIGN_OR_RETURN(const bool is_beside_keyspaces, co_await IsBesideKeyspaces(target));
-    if (is_beside_keyspaces) {
-      // Stores refuse the borders 'r' and 'x' from a client of plain keys.
-      v1::KeySet any;
-      any.set_keyspace("DEFAULT");
-      CO_ASSIGN_OR_RETURN(splitter, co_await cluster_.OpenByName(any));
-    }
-    const std::vector<std::string> borders = target.keys->BordersOf(target.ranges);
-    for (int attempt = 1;; ++attempt) {
-      const auto regions = co_await splitter->Split(borders);
-      if (regions.ok()) co_return absl::OkStatus();
-      if (attempt == kAttempts) {
-        // For example, a prefix may lie within a key group.
-        runtime_.Notify(fmt::format("the restore also blocks keys next to the {}: {}",
-                                    NameOf(target.set), FromAbsl(regions.status().message())));
-        co_return absl::OkStatus();
-      }
-      CO_RETURN_IF_ERROR(co_await runtime_.Sleep(kPause));
-    }
-  }
-
   StatusTask PrepareRegions() {
     for (const Target& target : targets_) {
-      CO_RETURN_IF_ERROR(co_await Isolate(target));
+      // A fence blocks its whole region. The cut fails, for example, within a key group.
+      const absl::Status cut = co_await cluster_.Isolate(*target.keys, target.ranges);
+      if (!cut.ok()) {
+        runtime_.Notify(fmt::format("the restore also blocks keys next to the {}: {}",
+                                    NameOf(target.set), FromAbsl(cut.message())));
+      }
       if (target.keys->codec().is_hashed()) continue;
       // A failure of these cuts only costs speed.
       const std::vector<std::string> cuts = CutsFor(target);
@@ -306,25 +217,28 @@ class Restorer {
     co_return absl::OkStatus();
   }
 
+  StatusTask FenceAndCheck() {
+    CO_RETURN_IF_ERROR(co_await fences_.Set(Fence::CHECKING, Fence::CHECKING, Fence::NONE));
+    // Transactions can still end behind the fences, and this waits for them.
+    CO_RETURN_IF_ERROR(co_await fences_.Set(Fence::CHECKING, Fence::CHECKING));
+    if (options_.replaces) co_return absl::OkStatus();
+    // A client may have written since the first check.
+    co_return co_await CheckEmpty(Fence::CHECKING);
+  }
+
   StatusTask FenceAndClear() {
-    CO_RETURN_IF_ERROR(co_await SetPhase(Fence::CHECKING, Fence::CHECKING, Fence::NONE));
-    // A client may have written since the first check. Its lock cannot be resolved behind a fence.
-    absl::Status empty;
-    if (!options_.replaces) empty = co_await CheckEmpty(Fence::CHECKING);
-    if (!empty.ok()) {
-      CO_RETURN_IF_ERROR(co_await SetPhase(Fence::NONE, Fence::CHECKING));
-      if (HasOnly(Fence::NONE)) progress_.backup_id.clear();
-      co_return empty;
+    const bool may_retreat = !options_.replaces || !fences_.HasCleared();
+    const absl::Status checked = co_await FenceAndCheck();
+    if (!checked.ok() && may_retreat) {
+      absl::Status lifted = co_await fences_.Read();
+      if (lifted.ok()) lifted = co_await fences_.Set(Fence::NONE, Fence::CHECKING);
+      if (lifted.ok() && fences_.HasOnly(Fence::NONE)) progress_.backup_id.clear();
     }
+    CO_RETURN_IF_ERROR(checked);
     // A region in the phase CLEARING may have a second range that is not cleared yet.
-    CO_RETURN_IF_ERROR(co_await SetPhase(Fence::CLEARING, Fence::CLEARING, Fence::COMPLETE,
-                                         Fence::WRITING, Fence::CHECKING));
-    // They are above those of all reads that were served before the fences.
-    CO_ASSIGN_OR_RETURN(const uint64_t start_ts, co_await cluster_.NewTimestamp());
-    CO_ASSIGN_OR_RETURN(const uint64_t commit_ts, co_await cluster_.NewTimestamp());
-    fence_.set_start_ts(start_ts);
-    fence_.set_commit_ts(commit_ts);
-    CO_RETURN_IF_ERROR(co_await SetPhase(Fence::WRITING, Fence::CLEARING));
+    CO_RETURN_IF_ERROR(co_await fences_.Set(Fence::CLEARING, Fence::CLEARING, Fence::COMPLETE,
+                                            Fence::WRITING, Fence::CHECKING));
+    CO_RETURN_IF_ERROR(co_await fences_.Set(Fence::WRITING, Fence::CLEARING));
     // It follows the changes of phase, each of which would cancel PD's operators.
     if (!new_regions_.empty()) (co_await cluster_.Scatter(new_regions_)).IgnoreError();
     co_return absl::OkStatus();
@@ -373,7 +287,7 @@ class Restorer {
       CO_ASSIGN_OR_RETURN(const bool was_written, co_await IsThere(target, load));
       if (was_written) co_return absl::OkStatus();
     }
-    CO_RETURN_IF_ERROR(co_await target.keys->Import(load.rows, fence_));
+    CO_RETURN_IF_ERROR(co_await target.keys->Import(load.rows, fences_.fence()));
     CO_ASSIGN_OR_RETURN(const bool is_written, co_await IsThere(target, load));
     if (is_written) co_return absl::OkStatus();
     co_return absl::DataLossError(
@@ -393,11 +307,10 @@ class Restorer {
   const Original& original_;
   const RestoreOptions& options_;
   Progress& progress_;
+  // The chosen sets, also those without rows.
+  std::vector<v1::KeySet> sets_;
   std::vector<Target> targets_;
-  // Its phase is not used.
-  Fence fence_;
-  // Two processes have begun to write with timestamps of their own.
-  bool has_two_times_ = false;
+  RestoreFences fences_;
   // An earlier call may have written some parts already.
   bool continues_ = false;
   bool has_met_damage_ = false;

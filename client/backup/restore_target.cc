@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 
 #include "common/base/units.h"
 
@@ -37,6 +38,21 @@ Load LoadOf(const std::vector<Row>& all, const KeyRange& range, size_t arc_bytes
     if (end <= now_ms) ++load.expired;
   }
   return load;
+}
+
+uint64_t LeastBytesOf(const Target& target) {
+  uint64_t bytes = 0;
+  std::set<std::string> counted;
+  for (const v1::Part& part : target.source->parts()) {
+    if (RangesIn(target, part) != std::vector{KeyRange{part.start(), part.end()}}) continue;
+    // The stores compress no better than a backup does.
+    uint64_t stored = 0;
+    for (const v1::File& file : part.files()) {
+      if (counted.insert(file.path()).second) stored += file.bytes();
+    }
+    bytes += std::min(stored, part.sums().bytes());
+  }
+  return bytes;
 }
 
 std::vector<std::string> CutsFor(const Target& target) {

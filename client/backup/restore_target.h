@@ -20,6 +20,8 @@ struct Target {
   // Without parts, and with the name in the cluster.
   v1::KeySet set;
   std::optional<ClusterKeys> keys = {};
+  // Its keyspace does not exist yet, so `keys` only know their order.
+  bool is_absent = false;
   std::vector<KeyRange> ranges = {};
   // The parts of `ranges` in each region, by the phase that the region had last.
   std::map<v1::Fence::Phase, std::vector<KeyRange>> phases = {};
@@ -39,6 +41,8 @@ struct Load {
 std::vector<KeyRange> RangesIn(const Target& target, const v1::Part& part);
 // `all` are in key order.
 Load LoadOf(const std::vector<Row>& all, const KeyRange& range, size_t arc_bytes, uint64_t now_ms);
+// A lower bound of the bytes that each replica of its rows takes on a disk.
+uint64_t LeastBytesOf(const Target& target);
 // The request keys at which regions are cut beforehand.
 std::vector<std::string> CutsFor(const Target& target);
 

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "client/backup/log_files.h"
+#include "client/backup/log_writer.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::backup {
@@ -21,27 +22,47 @@ bool IsOf(const Listed& backup, const v1::Schedule& schedule, uint64_t cluster_i
 // The schedule's backups, if this is its location. It blocks.
 absl::StatusOr<std::vector<Listed>> ListOwn(const Archive& archive, const v1::Schedule& schedule,
                                             uint64_t cluster_id) {
-  const absl::Status marked = archive.location().Get(MarkOf(schedule), 1024).status();
-  if (absl::IsNotFound(marked)) {
-    return absl::FailedPreconditionError(fmt::format(
-        "{} here is not the location that the schedule was set with, because it lacks {}; all PD "
-        "members need the same directory, or S3",
-        archive.name(), MarkOf(schedule)));
-  }
-  RETURN_IF_ERROR(marked);
+  RETURN_IF_ERROR(CheckMark(archive, schedule));
   ASSIGN_OR_RETURN(std::vector<Listed> own, archive.List());
   std::erase_if(own, [&](const Listed& one) { return !IsOf(one, schedule, cluster_id); });
   return own;
 }
 
+// With a retention by time, the backups that the log of these keys has made expire too.
+bool MayExpire(const Listed& backup, const v1::Schedule& schedule, uint64_t cluster_id) {
+  if (IsOf(backup, schedule, cluster_id)) return true;
+  return (schedule.keep_for_ms() != 0 || schedule.has_log()) && backup.is_complete &&
+         backup.summary.ok() && backup.summary->cluster_id() == cluster_id &&
+         backup.summary->schedule() == ScheduleOfLog(ScopeOf(schedule));
+}
+
 // It blocks.
 absl::Status DeleteExpired(const Archive& archive, const v1::Schedule& schedule,
-                           uint64_t cluster_id) {
-  ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
-  for (const std::string& id : ExpiredBackups(backups, schedule, cluster_id)) {
+                           uint64_t cluster_id, int64_t now_ms) {
+  ASSIGN_OR_RETURN(std::vector<Listed> backups, archive.List());
+  for (const std::string& id : ExpiredBackups(backups, schedule, cluster_id, now_ms)) {
     RETURN_IF_ERROR(archive.Delete(id));
+    std::erase_if(backups, [&](const Listed& one) { return one.id == id; });
   }
-  return PruneLogs(archive);
+  RETURN_IF_ERROR(PruneLogs(archive));
+  if (schedule.keep_for_ms() == 0) return absl::OkStatus();
+  // An old backup that was made by hand stays, but must not keep all the log since then.
+  const uint64_t since = client::TimestampAt(
+      std::chrono::milliseconds(std::max<int64_t>(now_ms - schedule.keep_for_ms(), 0)));
+  const auto base = std::find_if(backups.rbegin(), backups.rend(), [&](const Listed& one) {
+    return MayExpire(one, schedule, cluster_id) && one.is_complete &&
+           one.summary->finished() <= since;
+  });
+  if (base == backups.rend()) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const std::vector<Log> logs, ListLogs(archive));
+  for (const Log& log : logs) {
+    if (log.last.cluster_id() != cluster_id || log.last.key_id() != archive.key_id()) continue;
+    ASSIGN_OR_RETURN(const Segment last, ReadSegment(archive, log.segments.back()));
+    if (last.body.has_only() != schedule.has_keyspace() || last.body.only() != schedule.keyspace())
+      continue;
+    RETURN_IF_ERROR(PruneLog(archive, log, base->summary->timestamp()));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -58,29 +79,50 @@ std::string ParentFor(const std::vector<Listed>& own, const v1::Schedule& schedu
   return runs >= schedule.full_every() ? "" : own.back().id;
 }
 
+Scope ScopeOf(const v1::Schedule& schedule) {
+  Scope scope{std::nullopt, schedule.transactional()};
+  if (schedule.has_keyspace()) scope.keyspace = schedule.keyspace();
+  return scope;
+}
+
+absl::Status CheckMark(const Archive& archive, const v1::Schedule& schedule) {
+  absl::Status marked = archive.location().Get(MarkOf(schedule), 1024).status();
+  if (!absl::IsNotFound(marked)) return marked;
+  return absl::FailedPreconditionError(fmt::format(
+      "{} here is not the location that the schedule was set with, because it lacks {}; all PD "
+      "members need the same directory, or S3",
+      archive.name(), MarkOf(schedule)));
+}
+
 absl::Status MarkLocation(const Archive& archive, const v1::Schedule& schedule) {
   return archive.location().Put(MarkOf(schedule), "A schedule of backups writes here.\n",
                                 Location::IfExists::kReplace);
 }
 
 std::vector<std::string> ExpiredBackups(const std::vector<Listed>& backups,
-                                        const v1::Schedule& schedule, uint64_t cluster_id) {
+                                        const v1::Schedule& schedule, uint64_t cluster_id,
+                                        int64_t now_ms) {
   std::vector<std::string> expired;
   std::set<std::string> needed;
   uint32_t kept = 0;
   std::set<int64_t> intervals;
+  // The first time of the span needs a backup that had ended by then.
+  bool lacks_base = schedule.keep_for_ms() != 0;
   for (auto backup = backups.rbegin(); backup != backups.rend(); ++backup) {
     if (absl::IsNotFound(backup->summary.status())) continue;
     // It may need any older one.
     if (!backup->summary.ok()) break;
-    if (IsOf(*backup, schedule, cluster_id)) {
+    if (MayExpire(*backup, schedule, cluster_id)) {
       // Extra runs, such as after a change of the schedule, must not push earlier days out.
       const int64_t time_ms = client::UnixTimeOf(backup->summary->timestamp()).count();
       const bool is_last_of_interval =
           backup->is_complete && intervals.size() < schedule.keep() &&
           intervals.insert((time_ms - schedule.offset_ms()) / schedule.every_ms()).second;
-      const bool is_kept =
-          backup->is_complete ? ++kept <= schedule.keep() || is_last_of_interval : kept == 0;
+      const bool is_kept = backup->is_complete
+                               ? ++kept <= schedule.keep() || is_last_of_interval || lacks_base
+                               : kept == 0;
+      const int64_t ended_ms = client::UnixTimeOf(backup->summary->finished()).count();
+      if (backup->is_complete && ended_ms <= now_ms - schedule.keep_for_ms()) lacks_base = false;
       if (!is_kept && !needed.contains(backup->id)) {
         expired.push_back(backup->id);
         continue;
@@ -99,8 +141,7 @@ TaskOr<Manifest> RunSchedule(Cluster& cluster, const Archive& archive, const v1:
   }));
   CreateOptions options;
   options.schedule = schedule.name();
-  options.scope.is_transactional = schedule.transactional();
-  if (schedule.has_keyspace()) options.scope.keyspace = schedule.keyspace();
+  options.scope = ScopeOf(schedule);
   absl::StatusOr<Manifest> manifest = absl::NotFoundError("");
   options.resumes = !own.empty() && !own.back().is_complete;
   if (options.resumes) manifest = co_await CreateBackup(cluster, archive, options, progress);
@@ -119,8 +160,10 @@ TaskOr<Manifest> RunSchedule(Cluster& cluster, const Archive& archive, const v1:
     manifest = co_await CreateBackup(cluster, archive, options, progress);
   }
   CO_RETURN_IF_ERROR(manifest.status());
-  CO_RETURN_IF_ERROR(
-      co_await runtime.Offload([&] { return DeleteExpired(archive, schedule, cluster.id()); }));
+  // The backup's time is PD's, like those that it is compared with.
+  const int64_t now_ms = client::UnixTimeOf(manifest->summary.finished()).count();
+  CO_RETURN_IF_ERROR(co_await runtime.Offload(
+      [&] { return DeleteExpired(archive, schedule, cluster.id(), now_ms); }));
   co_return std::move(manifest);
 }
 

@@ -22,10 +22,15 @@ std::string ParentFor(const std::vector<Listed>& own, const v1::Schedule& schedu
                       const std::string& key_id, int64_t now_ms);
 
 // The schedule's backups that are neither among its newest `keep` complete ones, nor the last of
-// one of the newest `keep` intervals, nor needed by a remaining backup. They are in an order in
-// which they can be deleted. Pure.
+// one of the newest `keep` intervals, nor needed for the span `keep_for_ms` or by a remaining
+// backup. They are in an order in which they can be deleted. Pure.
 std::vector<std::string> ExpiredBackups(const std::vector<Listed>& backups,
-                                        const v1::Schedule& schedule, uint64_t cluster_id);
+                                        const v1::Schedule& schedule, uint64_t cluster_id,
+                                        int64_t now_ms);
+
+Scope ScopeOf(const v1::Schedule& schedule);
+// FailedPrecondition: this is not the location that the schedule was set with. It blocks.
+absl::Status CheckMark(const Archive& archive, const v1::Schedule& schedule);
 
 }  // namespace flotilla::backup
 

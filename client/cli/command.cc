@@ -68,12 +68,13 @@ CLI::App& CommandTree::AddGroup(CLI::App& parent, const std::string& name,
   return *app;
 }
 
-void CommandTree::Add(CLI::App& parent, const std::string& name, const std::string& description,
-                      std::unique_ptr<Command> command) {
+CLI::App& CommandTree::Add(CLI::App& parent, const std::string& name,
+                           const std::string& description, std::unique_ptr<Command> command) {
   CLI::App* app = parent.add_subcommand(name, description);
   app->fallthrough();
   command->Declare(*app);
   commands_[app] = std::move(command);
+  return *app;
 }
 
 Command* CommandTree::Chosen() {

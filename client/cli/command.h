@@ -109,12 +109,12 @@ class CommandTree {
   CLI::App& root() { return root_; }
   // A group of commands, such as "kv".
   CLI::App& AddGroup(CLI::App& parent, const std::string& name, const std::string& description);
-  void Add(CLI::App& parent, const std::string& name, const std::string& description,
-           std::unique_ptr<Command> command);
+  CLI::App& Add(CLI::App& parent, const std::string& name, const std::string& description,
+                std::unique_ptr<Command> command);
   template <typename C, typename... Args>
-  void Add(CLI::App& parent, const std::string& name, const std::string& description,
-           Args&&... args) {
-    Add(parent, name, description, std::make_unique<C>(std::forward<Args>(args)...));
+  CLI::App& Add(CLI::App& parent, const std::string& name, const std::string& description,
+                Args&&... args) {
+    return Add(parent, name, description, std::make_unique<C>(std::forward<Args>(args)...));
   }
 
   // Returns the command that the parsed command line names; null if it names only a group.

@@ -96,6 +96,7 @@ constexpr CommandScope kCommandScopes[] = {
     {"lock", kKeys},
     {"lock resolve", kKeys | kProgress},
     {"mirror", kCluster | kKeyspace | kProgress},
+    {"mirror promote", kCluster | kKeyspace},
     {"operator", kCluster},
     {"pd", kCluster},
     {"pd member remove", kCluster | kProgress},

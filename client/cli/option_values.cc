@@ -14,9 +14,12 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "client/toolkit/time_text.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/config/value.h"
+#include "common/env/clock.h"
 #include "flotilla/client/prefix_range.h"
 
 namespace flotilla::cli {
@@ -63,6 +66,11 @@ absl::StatusOr<double> ParseSeconds(std::string_view text) {
       fmt::format("'{}' is not a time: use 500ms, 5s, 2m, 1h or 7d", text));
 }
 
+absl::StatusOr<uint64_t> ParseTimestamp(const std::string& text) {
+  if (int64_t number = 0; absl::SimpleAtoi(text, &number) && number > 0) return number;
+  return toolkit::ParseTime(text, env::SystemClock().WallMillis(), toolkit::LocalZone());
+}
+
 absl::StatusOr<std::map<std::string, std::string>> ParseAssignments(
     const std::vector<std::string>& arguments) {
   std::map<std::string, std::string> values;
@@ -98,6 +106,17 @@ CLI::Option* TakeTime(CLI::Option* option, double min, double max, Seconds secon
     return "";
   };
   return option->transform(CLI::Validator(read, ""))->type_name("TIME");
+}
+
+CLI::Option* AddAtOption(CLI::App& app, uint64_t& timestamp, const std::string& purpose) {
+  const auto read = [](std::string& text) -> std::string {
+    const absl::StatusOr<uint64_t> parsed = ParseTimestamp(text);
+    if (parsed.ok()) text = std::to_string(*parsed);
+    return std::string(FromAbsl(parsed.status().message()));
+  };
+  return app.add_option("--at", timestamp, fmt::format("{} {}", purpose, toolkit::kTimeForms))
+      ->transform(CLI::Validator(read, ""))
+      ->type_name("WHEN");
 }
 
 CLI::Option* TakeSize(CLI::Option* option, int64_t max) {

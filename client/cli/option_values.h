@@ -26,6 +26,9 @@ namespace flotilla::cli {
 // "500ms", "5s", "2m", "1h30m", "7d"; a number alone is seconds.
 absl::StatusOr<double> ParseSeconds(std::string_view text);
 
+// A point in time as toolkit::ParseTime reads it, or any timestamp.
+absl::StatusOr<uint64_t> ParseTimestamp(const std::string& text);
+
 // Parses arguments of the form NAME=VALUE. The value is everything after the first '='; spaces
 // around name and value are dropped. InvalidArgument names an argument that lacks a name or '=', or
 // repeats a name.
@@ -45,6 +48,8 @@ enum class Seconds { kAny, kWhole };
 // The option, which holds a number of seconds, takes such a time.
 CLI::Option* TakeTime(CLI::Option* option, double min, double max = 1e10,
                       Seconds seconds = Seconds::kAny);
+// The option, which holds a timestamp, takes what ParseTimestamp does. `purpose` begins its help.
+CLI::Option* AddAtOption(CLI::App& app, uint64_t& timestamp, const std::string& purpose);
 // The option, which holds a number of bytes up to `max`, takes 4096, 64KiB or 1.5MB.
 CLI::Option* TakeSize(CLI::Option* option, int64_t max);
 // The option takes a number from `min` on.

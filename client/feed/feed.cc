@@ -62,7 +62,11 @@ absl::StatusOr<std::shared_ptr<Feed>> Feed::Open(const client::RangeSource& sour
 
 Feed::Feed(const client::RangeSource& source, const Options& options,
            const std::vector<KeyRange>& ranges)
-    : source_(source), first_after_(options.after), progress_(options, ranges) {}
+    : source_(source),
+      first_after_(options.after),
+      progress_(options, ranges),
+      must_check_name_(options.follows_name && options.after != 0 &&
+                       source.core->codec().keyspace().value() != 0) {}
 
 bool Feed::HasNews() const {
   return !end_.ok() || is_delay_new_ ||
@@ -154,18 +158,44 @@ void Feed::ScheduleRounds(env::Instant at) {
   }
   const env::Instant now = core->clock().Now();
   core->executor().PostAfter(std::max(at, now) - now, [self = shared_from_this(), at, core] {
-    bool is_due = false;
+    bool is_due = false, must_check_name = false;
     self->Advance([&] {
       if (self->timer_ != at) return;
       self->timer_ = env::Instant::max();
       is_due = self->asks_pd_ = self->end_.ok() && !core->closing();
+      must_check_name = self->must_check_name_;
     });
-    if (!is_due) return core->EndOperation();
-    core->locator().pd().GetTimestamps(1, [self, core](const absl::StatusOr<Timestamp>& present) {
-      self->Advance([&] { self->OnPresent(present); });
-      core->EndOperation();
-    });
+    is_due ? self->AskPd(must_check_name) : core->EndOperation();
   });
+}
+
+void Feed::AskPd(bool about_name) {
+  client::Core* const core = source_.core;
+  const auto then = [self = shared_from_this(), core](auto handler) {
+    return [self, core, handler](const auto& response) {
+      self->Advance([&] { (*self.*handler)(response); });
+      core->EndOperation();
+    };
+  };
+  if (!about_name) return core->locator().pd().GetTimestamps(1, then(&Feed::OnPresent));
+  keyspace::v1::GetSuccessionRequest request;
+  request.set_id(core->codec().keyspace().value());
+  core->locator().pd().CallMethod<decltype(request), keyspace::v1::GetSuccessionResponse>(
+      "flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", request, then(&Feed::OnSuccession));
+}
+
+void Feed::OnSuccession(const absl::StatusOr<keyspace::v1::GetSuccessionResponse>& succession) {
+  asks_pd_ = false;
+  // An older PD does not know the call.
+  must_check_name_ = IsTemporary(succession.status());
+  if (must_check_name_) {
+    pause_until_ = source_.core->clock().Now() + kRetryPause;
+    return NoteFailure(succession.status());
+  }
+  if (!succession.ok() || client::UnixTimeOf(first_after_).count() >= succession->since_ms())
+    return;
+  NoteFailure(errors::kHistoryLost.Status(
+      "the keyspace was deleted and created again after timestamp ", first_after_));
 }
 
 void Feed::OnPresent(const absl::StatusOr<Timestamp>& present) {

@@ -11,6 +11,7 @@
 
 #include "client/feed/progress.h"
 #include "common/base/mutex.h"
+#include "flotilla/keyspace.pb.h"
 
 namespace flotilla::feed {
 
@@ -47,9 +48,11 @@ class Feed : public std::enable_shared_from_this<Feed> {
   // Sends what is due, and tells the reader what is ready. `change` runs first, under the mutex.
   void Advance(absl::FunctionRef<void()> change);
   void ScheduleRounds(env::Instant at);
-  // These four run under the mutex.
+  void AskPd(bool about_name);
+  // These five run under the mutex.
   void OnPiece(const Progress::Ticket& ticket, absl::StatusOr<Piece> piece);
   void OnPresent(const absl::StatusOr<Timestamp>& present);
+  void OnSuccession(const absl::StatusOr<keyspace::v1::GetSuccessionResponse>& succession);
   void NoteFailure(const absl::Status& status);
   bool HasNews() const;
 
@@ -69,6 +72,8 @@ class Feed : public std::enable_shared_from_this<Feed> {
   // The time of the earliest timer, and whether PD is being asked.
   env::Instant timer_ = env::Instant::max();
   bool asks_pd_ = false;
+  // No round begins before PD has said since when the keyspace has its name.
+  bool must_check_name_;
   // Rounds begin no sooner, so that each has many changes of a busy range.
   env::Instant pause_until_;
   absl::AnyInvocable<void() &&> on_ready_;

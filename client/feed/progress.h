@@ -34,6 +34,8 @@ struct Options {
   Timestamp after = 0;
   bool with_contents = false;
   bool with_old_values = false;
+  // It fails if the keyspace's name belonged to another keyspace at `after`.
+  bool follows_name = true;
   // Otherwise they are in order only for each key.
   bool by_commit = true;
   // How often the resolved timestamp advances while nothing is written.

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstdlib>
 #include <map>
-#include <nlohmann/json.hpp>
 #include <set>
 
 #include "absl/algorithm/container.h"
@@ -15,6 +14,7 @@
 #include "client/toolkit/feed_text.h"
 #include "client/toolkit/gc_notes.h"
 #include "client/toolkit/table.h"
+#include "common/backup/fence.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/pdclient/leader_finder.h"
@@ -215,6 +215,30 @@ void FindDifferences(const ClusterState& state, std::vector<Problem>& problems) 
   }
 }
 
+void FindFences(const ClusterState& state, std::vector<Problem>& problems) {
+  std::set<std::string> mirrors;
+  for (int i = 0; state.backups && i < state.backups->jobs().mirrors_size(); ++i) {
+    const backup::v1::Mirror& mirror = state.backups->jobs().mirrors(i);
+    if (!mirror.is_promoted()) mirrors.insert(mirror.name());
+  }
+  std::map<std::string, RegionComplaint> complaints;
+  for (const pdpb::Region& region : state.regions) {
+    if (!backup::IsFenced(region.region())) continue;
+    const backup::v1::Fence fence = backup::FenceOf(region.region());
+    const bool is_standby = backup::IsOfMirror(fence.phase());
+    if (is_standby && (!state.backups || mirrors.contains(fence.backup_id()))) continue;
+    const std::string what = fmt::format(
+        fmt::runtime(is_standby ? "still closed by the ended mirror from cluster {}: run `flotilla "
+                                  "mirror promote`"
+                                : "closed to clients by the restore of backup {}: if that has "
+                                  "stopped, run it again, or `flotilla restore --cancel`"),
+        ToText(fence.backup_id()));
+    complaints.try_emplace(what, is_standby ? Kind::kStandbyFence : Kind::kRestoreFence, what)
+        .first->second.Add(region.region().id());
+  }
+  for (const auto& [what, complaint] : complaints) complaint.AppendTo(problems);
+}
+
 // Regions must cover the key space without a gap.
 void FindGaps(const ClusterState& state, std::vector<Problem>& problems) {
   if (state.regions.empty()) {
@@ -235,14 +259,6 @@ void FindGaps(const ClusterState& state, std::vector<Problem>& problems) {
   if (!expected_start.empty()) {
     problems.push_back({Kind::kGap, "no region known to PD covers the end of the key space"});
   }
-}
-
-double DataWeight(const steering::v1::StoreDetail& store) {
-  return store.settings().has_region_weight() ? store.settings().region_weight() : 1;
-}
-
-double LeaderWeight(const steering::v1::StoreDetail& store) {
-  return store.settings().has_leader_weight() ? store.settings().leader_weight() : 1;
 }
 
 }  // namespace
@@ -412,6 +428,7 @@ std::vector<Problem> Diagnose(const ClusterState& state) {
   FindRegionProblems(state, problems);
   FindDifferences(state, problems);
   FindGaps(state, problems);
+  FindFences(state, problems);
   return problems;
 }
 
@@ -419,59 +436,6 @@ std::vector<std::string> FindProblems(const ClusterState& state) {
   std::vector<std::string> texts;
   for (Problem& problem : Diagnose(state)) texts.push_back(std::move(problem.text));
   return texts;
-}
-
-std::map<std::string, std::string> LabelsOf(const steering::v1::StoreDetail& store) {
-  std::map<std::string, std::string> labels;
-  for (const metapb::StoreLabel& label : store.store().labels())
-    labels[label.key()] = label.value();
-  return labels;
-}
-
-std::string StateText(const steering::v1::StoreDetail& store) {
-  return store.settings().cordoned() ? store.state() + ", cordoned" : store.state();
-}
-
-std::string LabelsText(const steering::v1::StoreDetail& store) {
-  return absl::StrJoin(LabelsOf(store), " ", absl::PairFormatter("="));
-}
-
-std::string WeightText(const steering::v1::StoreDetail& store) {
-  const double data = DataWeight(store);
-  const double leaders = LeaderWeight(store);
-  return data == leaders ? fmt::format("{:g}", data)
-                         : fmt::format("{:g}, leaders {:g}", data, leaders);
-}
-
-void AddDetail(Json& json, const steering::v1::StoreDetail& store) {
-  json["cordoned"] = store.settings().cordoned();
-  json["region_weight"] = DataWeight(store);
-  json["leader_weight"] = LeaderWeight(store);
-  json["region_bytes"] = store.region_bytes();
-  json["region_score"] = store.region_score();
-  json["leader_score"] = store.leader_score();
-  json["labels"] = LabelsOf(store);
-}
-
-Json StoresToJson(const ClusterState& state) {
-  Json list = Json::array();
-  for (const StoreState& store : state.stores) {
-    Json one{{"id", store.store.id()},
-             {"address", store.store.address()},
-             {"state", StateText(store)},
-             {"version", store.store.version()},
-             {"release", ReleaseOf(store.store)},
-             {"healthy", store.health.ok()},
-             {"peers", store.peers},
-             {"leaders", store.leaders},
-             {"capacity_bytes", store.stats.capacity()},
-             {"available_bytes", store.stats.available()},
-             {"disk_full", store.IsFull()}};
-    if (store.silent_ms >= 0) one["heartbeat_age_ms"] = store.silent_ms;
-    if (store.detail.has_store()) AddDetail(one, store.detail);
-    list.push_back(std::move(one));
-  }
-  return list;
 }
 
 }  // namespace flotilla::toolkit

@@ -129,6 +129,8 @@ struct Problem {
     kReplicaDiffers,
     kNoReplicaAgrees,
     kGap,
+    kRestoreFence,
+    kStandbyFence,
   };
 
   Kind kind;

@@ -5,8 +5,10 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "client/toolkit/table.h"
+#include "common/base/feed_name.h"
 #include "flotilla/client/txn_types.h"
 
 namespace flotilla::toolkit {
@@ -22,7 +24,10 @@ Json ScheduleToJson(const backup::v1::ScheduleState& state,
             {"keyspace", schedule.has_keyspace() ? Json(schedule.keyspace()) : Json()},
             {"every_ms", schedule.every_ms()},
             {"keep", schedule.keep()},
+            {"keep_for_ms", schedule.keep_for_ms() == 0 ? Json() : Json(schedule.keep_for_ms())},
             {"full_every", schedule.full_every()},
+            {"log", schedule.has_log()},
+            {"log_error", plan.has_failing_log() ? Json(state.last_log_failure().error()) : Json()},
             {"encrypted", !schedule.key_file().empty()},
             {"due_ms", plan.due_ms()},
             {"late", plan.is_late()},
@@ -35,6 +40,18 @@ Json ScheduleToJson(const backup::v1::ScheduleState& state,
                       {"member", run.member()},
                       {"error", run.error()}};
   return json;
+}
+
+// The cluster to which the feed mirrors, with the keyspace if it has only one. Empty: it is no
+// mirror.
+std::string TargetOf(const backup::v1::GetJobsResponse::Feed& feed) {
+  if (!feed.name().starts_with(kMirrorFeedPrefix)) return "";
+  const std::string target = feed.name().substr(kMirrorFeedPrefix.size());
+  return !target.empty() && absl::ascii_isdigit(target[0]) ? target : "";
+}
+
+int64_t LagMs(const backup::v1::GetJobsResponse& status, const backup::v1::Mirror& mirror) {
+  return std::max<int64_t>(status.now_ms() - client::UnixTimeOf(mirror.position()).count(), 0);
 }
 
 // The member that AddBytes would add. A document for each event would cost more than reading it.
@@ -84,11 +101,9 @@ std::string ResolvedToJson(uint64_t timestamp) {
 
 Json JobsToJson(const backup::v1::GetJobsResponse& status) {
   const backup::v1::Jobs& jobs = status.jobs();
-  Json json{{"now_ms", status.now_ms()},
-            {"last_backup", Json()},
-            {"schedules", Json::array()},
-            {"feeds", Json::array()},
-            {"mirrors", Json::array()}};
+  Json json{{"now_ms", status.now_ms()},  {"last_backup", Json()},
+            {"schedules", Json::array()}, {"feeds", Json::array()},
+            {"mirrors", Json::array()},   {"mirrored_to", Json::array()}};
   if (const backup::v1::LastBackup& last = jobs.last_backup(); jobs.has_last_backup()) {
     json["last_backup"] = {{"id", last.id()},
                            {"location", last.location()},
@@ -103,12 +118,16 @@ Json JobsToJson(const backup::v1::GetJobsResponse& status) {
                              {"revision", std::to_string(feed.position())},
                              {"lag_ms", feed.lag_ms()},
                              {"expires_in_ms", feed.expires_in_ms()}});
+    if (TargetOf(feed).empty()) continue;
+    json["mirrored_to"].push_back({{"target", TargetOf(feed)}, {"lag_ms", feed.lag_ms()}});
   }
   for (const backup::v1::Mirror& mirror : jobs.mirrors()) {
-    json["mirrors"].push_back(
-        {{"source", mirror.name()},
-         {"copying", mirror.is_copying()},
-         {"lag_ms", status.now_ms() - client::UnixTimeOf(mirror.position()).count()}});
+    if (mirror.is_promoted()) continue;
+    json["mirrors"].push_back({{"source", mirror.name()},
+                               {"copying", mirror.is_copying()},
+                               {"lag_ms", LagMs(status, mirror)},
+                               {"troubles", std::vector<std::string>(mirror.troubles().begin(),
+                                                                     mirror.troubles().end())}});
   }
   return json;
 }
@@ -120,6 +139,22 @@ std::string LastBackupText(const backup::v1::GetJobsResponse& status) {
                      HumanSeconds(std::max<int64_t>(status.now_ms() - last.time_ms(), 0) / 1000),
                      last.has_everything() ? "" : "of a part of the keys, ",
                      ToText(last.location()));
+}
+
+std::string MirrorsText(const backup::v1::GetJobsResponse& status) {
+  std::string text;
+  for (const auto& feed : status.feeds()) {
+    if (TargetOf(feed).empty()) continue;
+    text += fmt::format("mirrored to cluster {}, which is {} behind\n", ToText(TargetOf(feed)),
+                        HumanSeconds(feed.lag_ms() / 1000));
+  }
+  for (const backup::v1::Mirror& mirror : status.jobs().mirrors()) {
+    if (mirror.is_promoted()) continue;
+    text += fmt::format("standby of cluster {}, {} behind{}\n", ToText(mirror.name()),
+                        HumanSeconds(LagMs(status, mirror) / 1000),
+                        mirror.is_copying() ? " and still copying" : "");
+  }
+  return text;
 }
 
 std::vector<std::string> BackupNotes(const backup::v1::GetJobsResponse& status) {
@@ -134,6 +169,18 @@ std::vector<std::string> BackupNotes(const backup::v1::GetJobsResponse& status) 
     } else if (status.plans(i).is_late()) {
       notes.push_back(fmt::format("the backup of schedule {} is late", state.schedule().name()));
     }
+    if (!status.plans(i).has_failing_log()) continue;
+    notes.push_back(fmt::format("the log of schedule {} has failed on PD member {}: {}",
+                                state.schedule().name(), state.last_log_failure().member(),
+                                state.last_log_failure().error()));
+  }
+  for (const backup::v1::Mirror& mirror : status.jobs().mirrors()) {
+    if (mirror.is_promoted()) continue;
+    notes.insert(notes.end(), mirror.troubles().begin(), mirror.troubles().end());
+    if (mirror.is_copying() || LagMs(status, mirror) < kFarBehindMs) continue;
+    notes.emplace_back(
+        "this standby is far behind: start its mirror, or take over with `flotilla mirror "
+        "promote`");
   }
   for (const auto& feed : status.feeds()) {
     if (feed.lag_ms() < kFarBehindMs) continue;

@@ -21,11 +21,13 @@ const char* EventType(const feed::v1::Event& event);
 std::string EventToJson(const feed::v1::Event& event, ByteForm form);
 std::string ResolvedToJson(uint64_t timestamp);
 
-// The last backup, the schedules, the named feeds, and the mirrors that write to the cluster.
+// The last backup, the schedules, the named feeds, and the mirrors from and to the cluster.
 Json JobsToJson(const backup::v1::GetJobsResponse& status);
 // "last backup 3 h ago, to s3://bucket/prod", or that there is none.
 std::string LastBackupText(const backup::v1::GetJobsResponse& status);
-// Schedules that fail or are late, and feeds that are far behind.
+// A line for each mirror from or to this cluster, with its lag.
+std::string MirrorsText(const backup::v1::GetJobsResponse& status);
+// Schedules that fail or are late, feeds that are far behind, and the troubles of mirrors.
 std::vector<std::string> BackupNotes(const backup::v1::GetJobsResponse& status);
 
 }  // namespace flotilla::toolkit

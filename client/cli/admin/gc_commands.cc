@@ -273,9 +273,8 @@ class BarrierListCommand final : public ResultCommand {
 class BarrierSetCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("id", id_, "Name of the barrier; an existing one is replaced")->required();
-    CLI::Option* const at = TakeNumberFrom(
-        app.add_option("--at", timestamp_, "Timestamp that stays readable; default: the present"),
-        1);
+    CLI::Option* const at =
+        AddAtOption(app, timestamp_, "What stays readable, by default the present:");
     TakeTime(app.add_option("--ago", ago_seconds_,
                             "Age of the snapshot that stays readable, such as 5m"),
              0, 3e8)

@@ -198,8 +198,9 @@ Result DescribeCluster(const toolkit::ClusterState& state, const toolkit::Outage
                                  members_text, StoresText(state));
   text += OutageText(outage, state.regions.size());
   if (state.backups) {
-    json["last_backup"] = toolkit::JobsToJson(*state.backups)["last_backup"];
-    text += toolkit::LastBackupText(*state.backups) + "\n";
+    Json jobs = toolkit::JobsToJson(*state.backups);
+    for (const char* name : {"last_backup", "mirrors", "mirrored_to"}) json[name] = jobs[name];
+    text += toolkit::LastBackupText(*state.backups) + "\n" + toolkit::MirrorsText(*state.backups);
   }
   if (problems.empty()) text += "all is well\n";
   for (const std::string& problem : problems) text += "! " + problem + "\n";

@@ -103,6 +103,7 @@ void ArchiveCommand::DeclareConcurrency(CLI::App& app, size_t& concurrency) {
 }
 
 absl::StatusOr<Result> ArchiveCommand::Execute(CommandContext& context) {
+  if (location_.empty()) return WithoutLocation(context);
   if (const absl::Status status = CheckLocation(location_); !status.ok()) {
     return Misuse(std::string(status.message()));
   }

@@ -67,6 +67,11 @@ class ArchiveCommand : public ResultCommand {
                   const std::string& help = "File with the key of an encrypted backup");
   static void DeclareConcurrency(CLI::App& app, size_t& concurrency);
 
+  // For a command that makes the argument optional.
+  virtual absl::StatusOr<Result> WithoutLocation(CommandContext&) {
+    return Misuse("location is required");
+  }
+
   std::string location_;
   std::string key_file_;
   std::string id_;
@@ -84,6 +89,7 @@ class ArchiveCommand : public ResultCommand {
 // `flotilla backup log` and `flotilla backup schedule`.
 void DeclareBackupJobCommands(CommandTree& tree, CLI::App& backup);
 void DeclareRestoreCommand(CommandTree& tree);
+void DeclareMirrorCommands(CommandTree& tree);
 
 }  // namespace flotilla::cli
 

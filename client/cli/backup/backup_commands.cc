@@ -66,6 +66,12 @@ Result Describe(const Manifest& manifest) {
                   Counted(summary.rows(), "key"), HumanBytes(summary.stored_bytes()),
                   summary.key_id().empty() ? "" : ", encrypted", table.Take());
   for (const std::string& id : summary.needs()) result.text += fmt::format("needs backup {}\n", id);
+  if (const backup::v1::Settings& settings = manifest.contents.settings();
+      manifest.contents.has_settings()) {
+    result.json["settings"] = {{"options", settings.options_size()},
+                               {"rules", settings.rules_size()},
+                               {"schedules", settings.schedules_size()}};
+  }
   const auto& left_out = manifest.contents.left_out();
   result.json["left_out"] = std::vector<std::string>(left_out.begin(), left_out.end());
   for (const std::string& text : left_out) result.text += fmt::format("left out: {}\n", text);

@@ -90,9 +90,17 @@ class SetScheduleCommand final : public ArchiveCommand {
              366 * 86400, Seconds::kWhole);
     app.add_option("--at", at_, "Time of day in UTC at which a backup is due, as HH:MM")
         ->capture_default_str();
-    app.add_option("--keep", keep_, "Number of backups to keep, besides those that they need")
-        ->check(CLI::Range(1, 10'000))
-        ->capture_default_str();
+    app.add_option("--keep", keep_,
+                   "Number of backups to keep, besides those that they need; default: 14, or 1 "
+                   "with --keep-for")
+        ->check(CLI::Range(1, 10'000));
+    TakeTime(app.add_option("--keep-for", keep_seconds_,
+                            "Keep the backups and the log of this span, such as 30d"),
+             1, 100.0 * 366 * 86400, Seconds::kWhole);
+    app.add_flag("--log", has_log_, "PD also keeps a continuous log, to restore any time");
+    TakeTime(
+        app.add_option("--time-limit", limit_seconds_, "End a run that takes longer; default: 12h"),
+        1, 366 * 86400, Seconds::kWhole);
     app.add_option("--full-every", full_every_,
                    "One in so many is full; the others are incremental")
         ->check(CLI::Range(1, 1000))
@@ -100,7 +108,7 @@ class SetScheduleCommand final : public ArchiveCommand {
     DeclareKey(app,
                "Encrypt with the key in this file, which every PD member must have at this path");
     AddExamples(app,
-                {"backup schedule set s3://bucket/prod --at 02:30",
+                {"backup schedule set s3://bucket/prod --at 02:30 --log --keep-for 30d",
                  "backup schedule set /mnt/shop --keyspace shop --name shop --every 1h --keep 48"});
   }
 
@@ -124,7 +132,10 @@ class SetScheduleCommand final : public ArchiveCommand {
     schedule.set_location(Absolute(archive.name()));
     schedule.set_every_ms(ToMillis(every_seconds_).count());
     schedule.set_offset_ms(absl::ToUnixMillis(at) % schedule.every_ms());
-    schedule.set_keep(keep_);
+    schedule.set_keep(keep_ != 0 ? keep_ : keep_seconds_ != 0 ? 1 : 14);
+    schedule.set_keep_for_ms(ToMillis(keep_seconds_).count());
+    schedule.set_has_log(has_log_);
+    schedule.set_time_limit_ms(ToMillis(limit_seconds_).count());
     schedule.set_full_every(full_every_);
     schedule.set_key_file(Absolute(key_file_));
     const backup::Scope scope = ScopeOf(context);
@@ -136,6 +147,11 @@ class SetScheduleCommand final : public ArchiveCommand {
     backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/0);
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     RETURN_IF_ERROR(runtime.Run(cluster.ListSets(scope)).status());
+    if (has_log_) RETURN_IF_ERROR(runtime.Run(backup::ListSetsWithFeeds(cluster, scope)).status());
+    // An older PD would store these options and ignore them.
+    if (has_log_ || keep_seconds_ + limit_seconds_ > 0) {
+      RETURN_IF_ERROR(runtime.Run(cluster.Check(features::kScheduleOptions)));
+    }
     ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse status, client::GetBackupJobs(admin->pd()));
     // Deployment scripts set the same schedule again and again. After a failure it means a retry.
     for (const backup::v1::ScheduleState& state : status.jobs().schedules()) {
@@ -160,11 +176,21 @@ class SetScheduleCommand final : public ArchiveCommand {
   std::string name_ = "default";
   double every_seconds_ = 86400;
   std::string at_ = "00:00";
-  uint32_t keep_ = 14;
+  uint32_t keep_ = 0;
+  double keep_seconds_ = 0;
+  double limit_seconds_ = 0;
+  bool has_log_ = false;
   uint32_t full_every_ = 7;
 };
 
 class ListSchedulesCommand final : public ResultCommand {
+  static std::string KeepText(const backup::v1::Schedule& schedule) {
+    const std::chrono::milliseconds span(schedule.keep_for_ms());
+    return fmt::format("{}{}{}", schedule.keep(),
+                       span.count() == 0 ? "" : ", " + config::FormatDuration(span),
+                       schedule.has_log() ? ", log" : "");
+  }
+
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse status, client::GetBackupJobs(admin->pd()));
@@ -176,7 +202,7 @@ class ListSchedulesCommand final : public ResultCommand {
       const int64_t due_ms = status.plans(i).due_ms();
       table.AddRow({schedule.name(), context.console.Text(schedule.location()),
                     config::FormatDuration(std::chrono::milliseconds(schedule.every_ms())),
-                    std::to_string(schedule.keep()),
+                    KeepText(schedule),
                     state.succeeded_ms() == 0 ? "none" : toolkit::UtcText(state.succeeded_ms()),
                     due_ms <= status.now_ms() ? "now" : toolkit::UtcText(due_ms)});
     }
@@ -195,8 +221,16 @@ class DeleteScheduleCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     backup::v1::JobsChange change;
     change.set_delete_schedule(name_);
+    ASSIGN_OR_RETURN(const backup::v1::GetJobsResponse before, client::GetBackupJobs(admin->pd()));
     RETURN_IF_ERROR(client::ChangeBackupJobs(admin->pd(), std::move(change)));
-    return Result{{{"name", name_}}, fmt::format("deleted schedule {}; its backups stay\n", name_)};
+    Result result{{{"name", name_}}, fmt::format("deleted schedule {}; its backups stay\n", name_)};
+    for (const backup::v1::ScheduleState& state : before.jobs().schedules()) {
+      if (state.schedule().name() != name_ || !state.schedule().has_log()) continue;
+      result.text +=
+          "the feed of its log keeps old versions for a day, unless you run `flotilla feed "
+          "delete`\n";
+    }
+    return result;
   }
 
   std::string name_ = "default";
@@ -207,6 +241,7 @@ class RunScheduleCommand final : public ResultCommand {
     app.add_option("name", name_, "Its name")->capture_default_str();
     app.add_flag("--end-with-parent", ends_with_parent_,
                  "Stop when the parent process does; PD sets it");
+    app.add_flag("--log", keeps_log_, "Keep its log instead, until the process is ended");
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
@@ -227,6 +262,12 @@ class RunScheduleCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(backup::Cluster cluster,
                      Connect(context.session, runtime,
                              is_plain ? client::ApiVersion::kV1 : client::ApiVersion::kV2));
+    if (keeps_log_) {
+      RETURN_IF_ERROR(backup::CheckMark(*archive, schedule));
+      backup::LogControl control{[](const backup::v1::SegmentHeader&) {}};
+      const backup::Scope scope = backup::ScopeOf(schedule);
+      RETURN_IF_ERROR(runtime.Run(backup::KeepLog(cluster, *archive, scope, control)));
+    }
     backup::Progress progress;
     ASSIGN_OR_RETURN(const backup::Manifest manifest,
                      WithProgressBar(context, runtime, *archive, "saved", 0, progress.rows,
@@ -239,6 +280,7 @@ class RunScheduleCommand final : public ResultCommand {
 
   std::string name_ = "default";
   bool ends_with_parent_ = false;
+  bool keeps_log_ = false;
   env::PosixFileSystem files_;
 };
 

@@ -12,11 +12,14 @@
 
 #include "client/backup/choice.h"
 #include "client/backup/replay.h"
+#include "client/backup/restore_fences.h"
+#include "client/backup/settings.h"
 #include "client/cli/backup/archive_command.h"
 #include "client/cli/data/kv_keys.h"
 #include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/time_text.h"
+#include "common/backup/fence.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -40,8 +43,17 @@ class RestoreCommand final : public ArchiveCommand {
         ->check(NotEmpty());
     app.add_flag("--replace", options_.replaces,
                  "First delete the keys that exist where it restores");
-    app.add_flag("--yes", yes_, "With --replace: do not ask")->needs("--replace");
-    app.add_flag("--cancel", cancels_, "End an interrupted restore that had the same arguments");
+    app.add_flag("--yes", yes_, "With --replace, or --cancel without a location: do not ask");
+    app.add_flag(
+        "--cancel", cancels_,
+        "End an interrupted restore that had the same arguments, or without a location any");
+    app.get_option("location")->required(false);
+    app.add_flag("--settings", applies_settings_,
+                 "Then also set the backup's options, placement rules and schedules")
+        ->excludes("--cancel");
+    app.add_flag("--only-settings", has_no_keys_, "Set these, and restore no keys")
+        ->excludes("--cancel", "--settings", "--replace", "--as", "--prefix");
+    app_ = &app;
     DeclareKey(app);
     DeclareConcurrency(app, options_.concurrency);
     app.get_option("--cancel")->excludes("--concurrency");
@@ -51,7 +63,37 @@ class RestoreCommand final : public ArchiveCommand {
                  "restore /mnt/backups --keyspace DEFAULT --prefix order/ --replace"});
   }
 
+  absl::StatusOr<Result> WithoutLocation(CommandContext& context) override {
+    if (!cancels_) return Misuse("location is required");
+    if (app_->parse_order().size() > (yes_ ? 2u : 1u) || ScopeOf(context).keyspace.has_value()) {
+      return Misuse("without a location, --cancel ends any restore, and takes only --yes");
+    }
+    backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/0);
+    ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
+    ASSIGN_OR_RETURN(std::vector<backup::Fenced> restores,
+                     runtime.Run(backup::ListFenced(cluster)));
+    std::erase_if(restores, [](const auto& one) { return backup::IsOfMirror(one.fence.phase()); });
+    if (restores.empty()) return absl::NotFoundError("no restore is under way");
+    if (restores.size() > 1) {
+      RETURN_IF_ERROR(Confirm(context.console, yes_,
+                              fmt::format("All {} restores will be cancelled.", restores.size())));
+    }
+    Result result{{{"restores", Json::array()}}, ""};
+    for (const backup::Fenced& restore : restores) {
+      ASSIGN_OR_RETURN(const backup::Outcome outcome,
+                       runtime.Run(backup::EndRestore(cluster, restore)));
+      const char* const ranges = outcome == backup::Outcome::kEmpty      ? "empty"
+                                 : outcome == backup::Outcome::kRestored ? "restored"
+                                                                         : "as they were";
+      result.json["restores"].push_back({{"id", restore.fence.backup_id()}, {"ranges", ranges}});
+      result.text += fmt::format("ended the restore of backup {}; its ranges are {}\n",
+                                 restore.fence.backup_id(), ranges);
+    }
+    return result;
+  }
+
   absl::StatusOr<Result> Use(CommandContext& context, const backup::Archive& archive) override {
+    if (yes_ && !options_.replaces) return Misuse("--yes requires --replace");
     options_.cluster_id = cluster_id_;
     options_.keyspace = ScopeOf(context).keyspace;
     if (!options_.keyspace.has_value() && !(prefix_ + options_.new_name).empty()) {
@@ -67,8 +109,17 @@ class RestoreCommand final : public ArchiveCommand {
     const size_t threads =
         std::max<size_t>(options_.concurrency, at_.empty() ? 0 : backup::kSegmentsAtOnce);
     backup::ThreadRuntime runtime = RuntimeOf(context, threads);
-    ASSIGN_OR_RETURN(backup::Original original, Choose(context, runtime, archive, at));
+    absl::StatusOr<backup::Original> chosen = Choose(context, runtime, archive, at);
+    if (!chosen.ok() && cancels_) {
+      return WithProgress(chosen.status(), "`flotilla restore --cancel` needs no backup");
+    }
+    ASSIGN_OR_RETURN(backup::Original original, std::move(chosen));
     const backup::Manifest& manifest = original.manifest;
+    if ((applies_settings_ || has_no_keys_) && !manifest.contents.has_settings()) {
+      return absl::FailedPreconditionError(
+          fmt::format("backup {} has no settings, because it is older than release 0.4.0",
+                      manifest.summary.id()));
+    }
     ASSIGN_OR_RETURN(backup::Cluster cluster, Connect(context, runtime));
     if (cancels_) {
       ASSIGN_OR_RETURN(const bool is_empty,
@@ -78,19 +129,38 @@ class RestoreCommand final : public ArchiveCommand {
                     fmt::format("cancelled the restore of backup {}; its ranges are {}\n", id,
                                 is_empty ? "empty" : "as they were")};
     }
+    if (has_no_keys_)
+      return WithSettings(runtime, cluster, manifest, {{{"id", manifest.summary.id()}}, ""});
     if (options_.replaces) RETURN_IF_ERROR(Confirm(context.console, yes_, Warning(manifest)));
     backup::Progress progress;
     const absl::StatusOr<backup::Restored> restored =
         WithProgressBar(context, runtime, archive, "restored",
                         options_.keyspace || !at_.empty() ? 0 : manifest.summary.rows(),
                         progress.rows, backup::Restore(cluster, original, options_, progress));
-    if (restored.ok()) return Report(manifest, *restored, progress.rows);
+    if (restored.ok())
+      return WithSettings(runtime, cluster, manifest, Report(manifest, *restored, progress.rows));
     if (progress.backup_id.empty()) return restored.status();
     return WithProgress(
         restored.status(),
         fmt::format("the ranges of backup {} stay unavailable until the same command{} "
                     "continues the restore, or ends it with --cancel",
                     progress.backup_id, at_.empty() ? "" : " with " + original.id));
+  }
+
+  Result WithSettings(backup::ThreadRuntime& runtime, backup::Cluster& cluster,
+                      const backup::Manifest& manifest, Result result) const {
+    if (!applies_settings_ && !has_no_keys_) return result;
+    std::vector<std::string> applied;
+    const absl::Status status =
+        runtime.Run(backup::ApplySettings(cluster, manifest.contents, applied));
+    result.json["settings"] = applied;
+    for (const std::string& setting : applied) result.text += fmt::format("set {}\n", setting);
+    if (applied.empty() && status.ok())
+      result.text += "the settings are those of the backup already\n";
+    if (status.ok()) return result;
+    result.complaint = std::string(status.message()) + "; --only-settings tries again";
+    result.code = ExitCode::kFailed;
+    return result;
   }
 
   absl::StatusOr<backup::Original> Choose(CommandContext& context, backup::ThreadRuntime& runtime,
@@ -182,6 +252,9 @@ class RestoreCommand final : public ArchiveCommand {
   std::string at_;
   bool yes_ = false;
   bool cancels_ = false;
+  bool applies_settings_ = false;
+  bool has_no_keys_ = false;
+  const CLI::App* app_ = nullptr;
 };
 
 }  // namespace

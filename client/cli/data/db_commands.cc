@@ -145,7 +145,8 @@ class ExportDatabaseCommand final : public DatabaseCommand {
         ->required();
     TakeTime(app.add_option("--ago", ago_seconds_,
                             "Export the database as it was this long ago, such as 5m"),
-             0.001, 3e7);
+             0.001, 3e7)
+        ->excludes(AddAtOption(app, at_, "Export the database as of"));
     AddExamples(app, {"db export shop shop.db"});
   }
 
@@ -159,7 +160,8 @@ class ExportDatabaseCommand final : public DatabaseCommand {
                       "programs that use it and delete it, or choose another name",
                       path_, suffix));
     }
-    ASSIGN_OR_RETURN(sql::View view, database->Read(client, {.staleness = ToMillis(ago_seconds_)}));
+    ASSIGN_OR_RETURN(sql::View view, database->Read(client, {.timestamp = at_,
+                                                             .staleness = ToMillis(ago_seconds_)}));
     RETURN_IF_ERROR(view.CheckExists());
     const bool is_piped = path_ == "-" || path_ == "/dev/stdout";
     if (is_piped && (context.console.json || context.console.out_is_terminal)) {
@@ -187,6 +189,7 @@ class ExportDatabaseCommand final : public DatabaseCommand {
 
   std::string path_;
   double ago_seconds_ = 0;
+  client::Timestamp at_ = 0;
 };
 
 }  // namespace

@@ -1,15 +1,12 @@
-// `flotilla watch`, `flotilla feed` and `flotilla mirror`.
+// `flotilla watch` and `flotilla feed`.
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>
-#include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/str_split.h"
-#include "client/backup/mirror.h"
 #include "client/cli/backup/archive_command.h"
 #include "client/cli/option_values.h"
 #include "client/feed/follow.h"
@@ -207,98 +204,6 @@ class DeleteFeedCommand final : public ResultCommand {
   std::string name_;
 };
 
-class MirrorCommand final : public ResultCommand {
-  void Declare(CLI::App& app) override {
-    app.add_option("--to", to_, "Addresses of the target's PD members, host:port[,host:port]")
-        ->required()
-        ->check(NotEmpty());
-    app.add_option("--to-tls-ca", tls_.ca, "PEM file of the target's authority; default: --tls-ca")
-        ->type_name(kFileType);
-    app.add_option("--to-tls-cert", tls_.cert,
-                   "PEM file of your certificate for the target; default: --tls-cert")
-        ->type_name(kFileType);
-    app.add_option("--to-tls-key", tls_.key,
-                   "PEM file of your private key for the target; default: --tls-key")
-        ->type_name(kFileType);
-    auto* once =
-        app.add_flag("--once", once_, "End when the target has all that was written before");
-    app.add_flag("--forget", forgets_, "End the mirror for good; the target keeps its keys")
-        ->excludes(once);
-    AddExamples(app, {"mirror --to standby:2379", "mirror --to new:2379 --keyspace shop --once"});
-  }
-
-  absl::StatusOr<Result> Execute(CommandContext& context) override {
-    client::ClientOptions options = context.client_options;
-    options.pd_addresses = absl::StrSplit(to_, ',', absl::SkipEmpty());
-    if (!tls_.ca.empty()) options.tls.ca = tls_.ca;
-    if (!tls_.cert.empty()) options.tls.cert = tls_.cert;
-    if (!tls_.key.empty()) options.tls.key = tls_.key;
-    const std::unique_ptr<client::Session> session = context.open_session(options);
-    backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/0);
-    ASSIGN_OR_RETURN(backup::Cluster source, Connect(context, runtime));
-    ASSIGN_OR_RETURN(backup::Cluster target, Connect(*session, runtime, options.api_version));
-    const backup::Scope scope = ScopeOf(context);
-    if (forgets_) {
-      RETURN_IF_ERROR(runtime.Run(backup::ForgetMirror(source, target, scope)));
-      return Result{{{"forgotten", true}}, "the mirror has ended\n"};
-    }
-    ASSIGN_OR_RETURN(const uint64_t begun, runtime.Run(source.NewTimestamp()));
-    const SignalRestorer restorer;
-    context.processes.CatchInterrupts();
-    backup::MirrorState last;
-    absl::Status status;
-    bool is_ended = false;
-    {
-      StatusLine line(context.console);
-      status = runtime.Run(backup::RunMirror(source, target, scope, last), [&] {
-        if (last.has_begun) Report(context, line, last);
-        is_ended = once_ && last.position >= begun;
-        if (!is_ended && !context.processes.Pause({})) return context.console.CheckOutput();
-        is_ended |= !once_;
-        return absl::CancelledError("interrupted; the same command continues the mirror");
-      });
-    }
-    if (!is_ended) return status;
-    return Result{StateJson(context, last), StateText(context, last) + "\n"};
-  }
-
-  static int64_t LagMs(const CommandContext& context, const backup::MirrorState& state) {
-    return context.clock.WallMillis() - client::UnixTimeOf(state.position).count();
-  }
-  static Json StateJson(const CommandContext& context, const backup::MirrorState& state) {
-    if (state.position == 0) return {{"copying", true}, {"events", state.events}};
-    return {{"copying", false},
-            {"events", state.events},
-            {"revision", std::to_string(state.position)},
-            {"lag_ms", LagMs(context, state)}};
-  }
-  static std::string StateText(const CommandContext& context, const backup::MirrorState& state) {
-    if (state.position == 0)
-      return fmt::format("copied {} so far", toolkit::Counted(state.events, "key"));
-    return fmt::format("the target is as of {}, {:.1f} s behind",
-                       toolkit::TimestampText(state.position),
-                       static_cast<double>(LagMs(context, state)) / 1000);
-  }
-
-  void Report(const CommandContext& context, StatusLine& line, const backup::MirrorState& state) {
-    if (context.clock.Now() < next_report_) return;
-    // A line that stays is printed less often.
-    const bool stays = !line.is_on() && !context.console.json;
-    next_report_ = context.clock.Now() + std::chrono::seconds(stays ? 60 : 1);
-    line.Show(StateText(context, state));
-    if (once_) return;
-    if (context.console.json)
-      context.console.out << toolkit::DumpJson(StateJson(context, state)) << '\n' << std::flush;
-    if (stays) context.console.out << StateText(context, state) << '\n' << std::flush;
-  }
-
-  std::string to_;
-  client::TlsFiles tls_;
-  bool once_ = false;
-  bool forgets_ = false;
-  env::Instant next_report_;
-};
-
 }  // namespace
 
 void DeclareFeedCommands(CommandTree& tree) {
@@ -307,7 +212,7 @@ void DeclareFeedCommands(CommandTree& tree) {
   tree.Add<CreateFeedCommand>(group, "create", "Create a feed for `watch --feed`");
   tree.Add<ListFeedsCommand>(group, "list", "List feeds, logs and mirrors with their lag");
   tree.Add<DeleteFeedCommand>(group, "delete", "Delete a feed, so that it keeps no old versions");
-  tree.Add<MirrorCommand>(tree.root(), "mirror", "Keep another cluster up to date until Ctrl-C");
+  DeclareMirrorCommands(tree);
 }
 
 }  // namespace flotilla::cli

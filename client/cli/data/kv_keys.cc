@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/numbers.h"
+#include "client/cli/option_values.h"
 #include "client/sdk/range/range_calls.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -44,18 +45,7 @@ absl::StatusOr<std::vector<client::RawClient::Value>> ValuesAt(
 }  // namespace
 
 void DeclareAtOption(CLI::App& app, client::Timestamp& timestamp) {
-  const auto read = [](std::string& text) -> std::string {
-    int64_t number = 0;
-    if (!absl::SimpleAtoi(text, &number) || number <= 0) {
-      return fmt::format("'{}' is not a timestamp as `kv dump` or `txn` prints it", text);
-    }
-    text = std::to_string(number);
-    return "";
-  };
-  app.add_option("--at", timestamp,
-                 "With --transactional: read the keys as of this timestamp; default: now")
-      ->transform(CLI::Validator(read, ""))
-      ->type_name("TIMESTAMP");
+  AddAtOption(app, timestamp, "With --transactional: read the keys as of");
 }
 
 void RefuseEmptyValue(CLI::Option* option, const std::string& advice) {

@@ -230,7 +230,8 @@ class SqlCommand final : public Command {
     app.add_flag("--csv", is_csv_, "Print rows as CSV");
     TakeTime(app.add_option("--ago", ago_seconds_,
                             "Read the database as it was this long ago, such as 5m"),
-             0.001, 3e7);
+             0.001, 3e7)
+        ->excludes(AddAtOption(app, at_, "Read the database as of"));
     AddExamples(app, {"sql 'CREATE TABLE notes(id INTEGER PRIMARY KEY, body TEXT)'",
                       "sql --db shop < schema.sql", "sql --ago 5m --csv 'SELECT * FROM notes'"});
   }
@@ -257,13 +258,14 @@ class SqlCommand final : public Command {
     sql::DatabaseFile::Options options{.database =
                                            std::make_shared<sql::Database>(database_, &cache)};
     ASSIGN_OR_RETURN(options.client, context.session.transactions());
-    ASSIGN_OR_RETURN(client::Snapshot snapshot,
-                     options.client->OpenSnapshot({.staleness = ToMillis(ago_seconds_)}));
+    ASSIGN_OR_RETURN(
+        client::Snapshot snapshot,
+        options.client->OpenSnapshot({.timestamp = at_, .staleness = ToMillis(ago_seconds_)}));
     const auto first = std::make_shared<const client::Snapshot>(std::move(snapshot));
     // Even a statement without a table should report a misspelt database.
     ASSIGN_OR_RETURN(const sql::View view, options.database->Read(first));
     RETURN_IF_ERROR(view.CheckExists());
-    if (ago_seconds_ > 0) options.past = first;
+    if (ago_seconds_ > 0 || at_ != 0) options.past = first;
     return options;
   }
 
@@ -271,6 +273,7 @@ class SqlCommand final : public Command {
   std::string database_ = sql::kDefaultDatabase;
   bool is_csv_ = false;
   double ago_seconds_ = 0;
+  client::Timestamp at_ = 0;
 };
 
 }  // namespace

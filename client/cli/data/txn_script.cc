@@ -36,9 +36,9 @@ struct StatementSyntax {
 };
 
 constexpr StatementSyntax kStatementSyntax[] = {
-    {"begin", StatementKind::kBegin, "[optimistic | pessimistic | --at TIMESTAMP | --ago TIME]",
+    {"begin", StatementKind::kBegin, "[optimistic | pessimistic | --at WHEN | --ago TIME]",
      "--at --ago"},
-    {"get", StatementKind::kGet, "KEY... [--for-update | --at TIMESTAMP | --ago TIME]",
+    {"get", StatementKind::kGet, "KEY... [--for-update | --at WHEN | --ago TIME]",
      "--for-update --at --ago"},
     {"scan", StatementKind::kScan,
      "[--start KEY] [--end KEY] [--prefix KEY] [--limit N] [--reverse] [--keys-only] [--at "
@@ -144,11 +144,7 @@ class StatementParser {
     statement_.for_update = options_.contains("--for-update");
     client::SnapshotOptions snapshot;
     if (options_.contains("--at")) {
-      const std::string& text = options_["--at"];
-      if (!absl::SimpleAtoi(text, &snapshot.timestamp) || snapshot.timestamp == 0 ||
-          snapshot.timestamp > INT64_MAX) {
-        return Wrong(ShownWord(text) + " is not a timestamp as commit prints it");
-      }
+      ASSIGN_OR_RETURN(snapshot.timestamp, ParseTimestamp(options_["--at"]));
       statement_.snapshot = snapshot;
     } else if (options_.contains("--ago")) {
       ASSIGN_OR_RETURN(const double seconds, ParseSeconds(options_["--ago"]));

@@ -20,6 +20,7 @@
 #include "client/cli/option_values.h"
 #include "client/sdk/partitioning.h"
 #include "client/toolkit/table.h"
+#include "client/toolkit/time_text.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "flotilla/pd_recovery.pb.h"
@@ -359,14 +360,11 @@ absl::StatusOr<keyspacepb::KeyspaceMeta> ParseKeyspace(const std::string& text) 
 
 absl::StatusOr<int64_t> ParseTimestampFloor(const std::string& text, int64_t now_ms) {
   int64_t ms = 0;
-  absl::Time time;
-  std::string error;
-  if (text == "now") {
-    ms = now_ms;
-  } else if (absl::SimpleAtoi(text, &ms)) {
+  const absl::StatusOr<uint64_t> time = toolkit::ParseTime(text, now_ms, toolkit::LocalZone());
+  if (absl::SimpleAtoi(text, &ms)) {
     if (ms >= kMaxMilliseconds) ms = (ms >> kTimestampLogicalBits) + 1;
-  } else if (absl::ParseTime(absl::RFC3339_full, text, &time, &error)) {
-    ms = absl::ToUnixMillis(time);
+  } else if (time.ok()) {
+    ms = static_cast<int64_t>(*time >> kTimestampLogicalBits);
   } else {
     return absl::InvalidArgumentError(
         fmt::format("--timestamps-above: \"{}\" is neither \"now\" nor a time such as "

@@ -100,6 +100,13 @@ constexpr Advice kAdvice[] = {
      "region check {region}"},
     {ProblemKind::kGap, false, "A region has not reported to PD since a split or a merge.",
      "This resolves in seconds if the region has a leader.", "region list"},
+    {ProblemKind::kRestoreFence, true, "A restore is under way, or was interrupted.",
+     "Wait for it, or run its command again. To give it up instead, which may leave its ranges "
+     "empty:",
+     "restore --cancel"},
+    {ProblemKind::kStandbyFence, true,
+     "A promotion was interrupted, or these keys were not completely copied.",
+     "Promote the standby again:", "mirror promote"},
 };
 
 // Counts that are older than this are shown with their age.

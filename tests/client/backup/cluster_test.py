@@ -241,6 +241,46 @@ class BackupTest(BackupCase):
         self.assertEqual(restored["id"], own["id"])
         self.assertEqual(restored["left_out"], ["all but keyspace DEFAULT, which alone was backed up"])
 
+    def test_status_shows_a_restore_that_has_stopped_and_it_ends_without_its_backup(self):
+        keys = self.keyspace()
+        self.cli("backup", "create", self.bucket, *keys)
+        copy = ["--keyspace", self.name + "_copy"]
+        self.interrupt("GET", signal.SIGKILL, "restore", self.bucket, *keys, "--as", copy[1])
+        await_that("status names it", lambda: "restore --cancel" in self.old.run("status", code=None).stdout)
+        self.s3.heal()
+        self.assertIn("needs no backup", self.cli("restore", self.folder, "--cancel", code=NOT_FOUND))
+        self.assertEqual([one["ranges"] for one in self.cli("restore", "--cancel")["restores"]], ["empty"])
+        self.assertNotIn("restore", self.old.run("status", code=None).stdout)
+        self.assertEqual(self.checksum(*copy)[0], 0)
+        self.cli("restore", "--cancel", code=NOT_FOUND)
+
+    def test_a_restore_that_a_row_would_stop_touches_nothing(self):
+        keys = self.keyspace()
+        self.old.cli(*keys, "kv", "put", "large", "-", stdin="v" * 100_000)
+        self.cli("backup", "create", self.folder, *keys)
+        small = self.enterContext(Cluster(flags=["--store-flag=--raft.max-entry=64KiB"]))
+        self.assertIn("raft.max-entry, which is 65536", small.cli("restore", self.folder, code=1))
+        self.assertNotIn(self.name, [one["name"] for one in small.cli("keyspace", "list")["keyspaces"]])
+        self.assertEqual(small.cli("restore", self.folder, *keys, "--prefix", "k/")["keys"], ROWS)
+
+    def test_settings_are_restored_on_request_and_rules_follow_their_keyspace(self):
+        old, new = self.enterContext(Cluster()), self.enterContext(Cluster())
+        for cluster, name in (old, "shop"), (new, "first"):
+            cluster.cli("keyspace", "create", name)
+        old.cli("config", "set", "schedule.max-replicas=1")
+        old.cli("placement", "rule", "set", "shop", "--for", "shop", "--override", "--index", 1)
+        old.cli("backup", "create", self.folder)
+        new.cli("restore", self.folder)
+        self.assertNotIn("shop", str(new.cli("placement", "rule", "list")))
+        old.cli("backup", "schedule", "set", old.directory / "nightly")
+        old.cli("backup", "create", self.folder)
+        applied = new.cli("restore", self.folder, "--settings")["settings"]
+        self.assertEqual([text.split()[0] for text in applied], ["option", "placement", "schedule"])
+        self.assertEqual(new.run("placement", "rule", "list").stdout, old.run("placement", "rule", "list").stdout)
+        self.assertEqual(new.cli("restore", self.folder, "--only-settings")["settings"], [])
+        self.assertIn("older than release 0.4.0", new.cli("restore", HERE / "format1", "--key-file", HERE / "format1/key",
+                                                          "--only-settings", code=1))
+
     def test_a_backup_has_the_transactional_keys_of_a_hashed_keyspace(self):
         sets = self.cli("backup", "create", self.folder, "--keyspace", "hashed")["sets"]
         self.assertEqual([(one["transactional"], one["keys"]) for one in sets], [(False, ROWS), (True, 0)])

@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
-"""Continuous logs, schedules and mirrors between real clusters. "failure N" in a name is a line of the table in
+"""Continuous logs and schedules between real clusters. "failure N" in a name is a line of the table in
 docs/internals/backup_internals.md."""
 import concurrent.futures
 import datetime
 import json
 import pathlib
 import signal
-import subprocess
 import sys
 import threading
 import time
@@ -16,61 +15,10 @@ from fake_s3 import FakeS3
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parents[1]))
-from harness import PATIENCE, Cluster, await_that, main  # noqa: E402
+from harness import PATIENCE, await_that, main  # noqa: E402
+from sites import EVENTS, PLAIN, TXN, Job, Site  # noqa: E402
 
 NOT_FOUND, MISMATCH = 3, 8
-TXN, EVENTS, PLAIN = ["--transactional"], ["--keyspace", "events"], ["--api-version", 1, "--transactional"]
-
-
-class Site(Cluster):
-    def begin(self, *words):
-        return self.spawn("--json", *words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-
-    def checksum(self, *keys):
-        result = self.cli(*keys, "kv", "checksum", "--no-hints")
-        return result["keys"], result["checksum"]
-
-    def load(self, keys, prefix, value):
-        self.cli(*keys, "kv", "load", "-", stdin="".join(f"{prefix}{i}\t{value}\n" for i in range(300)))
-
-    def now(self):
-        """A timestamp after all writes so far. All later ones are in a later millisecond."""
-        def timestamp():
-            return int(self.cli(*TXN, "watch", "--prefix", "none", "--until", "now")["revision"])
-        first = timestamp()
-        await_that("the next millisecond", lambda: timestamp() >> 18 > first >> 18)
-        return first | (1 << 18) - 1
-
-    def feeds(self):
-        return {one["name"]: int(one["revision"]) for one in self.cli("feed", "list")["feeds"]}
-
-
-class Job:
-    """A command that runs until it is ended, and reports its position in lines."""
-
-    def __init__(self, site, cleanup, *words):
-        self.process, self.lines = site.begin(*words), []
-        self.reader = threading.Thread(target=lambda: self.lines.extend(map(json.loads, self.process.stdout)))
-        self.reader.start()
-        cleanup(self.end, signal.SIGKILL)
-
-    def reach(self, timestamp):
-        def has_reached():
-            assert self.process.poll() is None, self.process.stderr.read()
-            last = self.lines[-1] if self.lines else {}
-            return int(last.get("timestamp", last.get("revision", 0))) >= timestamp and last
-        return await_that(f"the job reaches {timestamp}", has_reached)
-
-    def end(self, number=None):
-        """Returns the exit code and the errors."""
-        if number:
-            self.process.send_signal(number)
-        if not self.process.stderr.closed:
-            self.process.wait(PATIENCE)
-            self.reader.join()
-            with self.process:
-                self.errors = self.process.stderr.read()
-        return self.process.returncode, self.errors
 
 
 def time_text(timestamp):
@@ -219,37 +167,6 @@ class JobsTest(unittest.TestCase):
         self.assertEqual([one["name"] in site.feeds() for one in (old, new)], [False, True])
         site.cli("feed", "delete", new["name"])
 
-    def test_a_mirror_ends_equal_after_a_kill(self):
-        site, target = self.site, self.enterContext(Site())
-        mirror, sets = ["mirror", "--to", target.pd], [TXN, EVENTS, PLAIN]
-        self.assertIn("--to names the cluster", site.cli("mirror", "--to", site.pd, code=1))
-        target.cli(*TXN, "kv", "put", "own", "1")
-        self.assertIn("not this mirror's", site.cli(*mirror, code=1))
-        target.cli(*TXN, "kv", "delete", "own")
-        job = self.job(*mirror)
-        self.assertGreaterEqual(job.reach(1)["lag_ms"], 0)
-        self.assertEqual([target.checksum(*keys) for keys in sets], [site.checksum(*keys) for keys in sets])
-        self.assertEqual([one["copying"] for one in target.cli("backup", "schedule", "list")["mirrors"]], [False])
-        site.cli("keyspace", "create", "mirrored", "--history")
-        sets.append(["--keyspace", "mirrored"])
-        for keys in sets:
-            site.load(keys, "m/", "first")
-            site.cli(*keys, "kv", "delete", "--prefix", "m/1", "--yes")
-        self.assertIn("no history: DEFAULT", job.end(signal.SIGKILL)[1])
-        for keys in sets:
-            site.cli(*keys, "kv", "put", "m/200", "erased before it was read")
-            site.cli(*keys, "kv", "delete", "--prefix", "m/2", "--yes")
-            site.load(keys, "m/21", "second")
-            site.cli(*keys, "kv", "delete", "m/3")
-        site.cli(*EVENTS, "kv", "put", "m/lease", "1", "--ttl", "10h")
-        self.assertFalse(site.cli(*mirror, "--once")["copying"])
-        self.assertEqual([target.checksum(*keys) for keys in sets], [site.checksum(*keys) for keys in sets])
-        self.assertAlmostEqual(target.cli(*EVENTS, "kv", "ttl", "m/lease")["ttl_seconds"], 36000, delta=900)
-        self.assertEqual(sum(name.startswith("mirror-") for name in site.feeds()), 1)
-        site.cli(*mirror, "--forget")
-        self.assertEqual(sum(name.startswith("mirror-") for name in site.feeds()), 0)
-        site.cli(*mirror, "--forget", code=NOT_FOUND)
-
     def test_a_log_replaces_its_deleted_backup_and_has_the_last_write_when_it_is_stopped(self):
         site, folder, only = self.site, self.site.directory / "moved", ["--keyspace", "moving"]
         site.cli("keyspace", "create", "moving")
@@ -310,6 +227,32 @@ class JobsTest(unittest.TestCase):
         # The library gRPC starts and ends a few threads by itself.
         self.assertLess(threads(), before + 10)
 
+    def test_every_command_takes_the_same_times(self):
+        site = self.enterContext(Site())
+        site.cli(*TXN, "kv", "put", "k", "first")
+        site.cli("sql", "CREATE TABLE t(x); INSERT INTO t VALUES ('first')")
+        at = ["--at", time_text(moment := site.now())]
+        site.cli(*TXN, "kv", "put", "k", "second")
+        site.cli("sql", "UPDATE t SET x = 'second'")
+        self.assertEqual(site.cli(*TXN, "kv", "get", "k", *at)["value"], "first")
+        self.assertEqual(site.cli("sql", *at, "SELECT x FROM t")["rows"], [["first"]])
+        self.assertIn("first", site.run("txn", stdin=f"get k --at '{at[1]}'").stdout)
+        self.assertIn(str(moment), site.run("gc", "barrier", "set", "audit", *at).stdout)
+        site.cli("db", "export", "default", site.directory / "old.db", *at)
+        self.assertIn(b"first", (site.directory / "old.db").read_bytes())
+
+    def test_a_watcher_does_not_resume_in_another_keyspace_of_the_same_name(self):
+        site, keys = self.site, ["--keyspace", "reborn", *TXN]
+        site.cli("keyspace", "create", "reborn")
+        site.cli(*keys, "kv", "put", "old", "1")
+        before = site.now()
+        site.cli(*keys, "watch", "--after", "2s ago", "--until", "now")
+        site.cli("keyspace", "delete", "reborn", "--yes", "--no-wait")
+        site.cli("keyspace", "create", "reborn")
+        after = site.now()
+        self.assertIn("created again", site.cli(*keys, "watch", "--after", before, "--until", "now", code=1))
+        site.cli(*keys, "watch", "--after", after, "--until", "now")
+
     def test_a_log_of_format_1_is_restored(self):
         words = ["restore", HERE / "format1_log", "--key-file", HERE / "format1/key", "--keyspace", "shop"]
         last = {"b": "logged"}
@@ -329,6 +272,26 @@ class ScheduleTest(unittest.TestCase):
         self.assertFalse(site.cli(*words)["changed"])
         self.assertEqual(site.cli("backup", "schedule", "list")["schedules"][0]["last_run"], run)
         self.assertTrue(site.cli(*words, "--keep", 2)["changed"])
+
+    def test_a_schedule_keeps_its_log_with_tls_and_prunes_it_by_time(self):
+        site = self.enterContext(Site(tls=True))
+        folder = site.directory / "logged"
+        by_hand = site.cli("backup", "create", folder)["id"]
+        site.cli("backup", "schedule", "set", folder, "--every", "2s", "--full-every", 1, "--log", "--keep-for", "4s")
+
+        def log():
+            return next(iter(site.cli("backup", "list", folder)["logs"]), {})
+        await_that("the log has a backup", lambda: "from" in log())
+        first = min(folder.glob("log-*/*.changes"))
+        await_that("the first segment is pruned", lambda: not first.exists())
+        site.cli(*TXN, "kv", "put", "k", "logged")
+        moment = site.now()
+        site.cli(*TXN, "kv", "put", "k", "later")
+        await_that("the log has the write", lambda: int(log().get("to_timestamp", 0)) >= moment)
+        site.cli("backup", "schedule", "delete")
+        site.cli("restore", folder, "--at", log()["to_timestamp"], "--keyspace", "DEFAULT", "--as", "restored")
+        self.assertEqual(site.checksum("--keyspace", "restored", *TXN)[0], 1)
+        self.assertEqual(site.cli("backup", "list", folder)["backups"][0]["id"], by_hand)
 
     def test_pd_makes_and_expires_backups_with_tls_also_after_its_leader_is_killed(self):
         s3, bucket = FakeS3(), "s3://bucket/scheduled"

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "client/backup/log_writer.h"
 #include "common/env/random.h"
 
 namespace flotilla::backup {
@@ -36,7 +37,7 @@ class RetentionTest : public ::testing::Test {
 
   // Deletes them in their order, as Archive::Delete would allow it.
   void Expire() {
-    for (const std::string& id : ExpiredBackups(backups_, schedule_, /*cluster_id=*/0)) {
+    for (const std::string& id : ExpiredBackups(backups_, schedule_, /*cluster_id=*/0, now_ms_)) {
       ASSERT_EQ(std::erase_if(backups_, [&](const Listed& one) { return one.id == id; }), 1u);
       for (const Listed& other : backups_) {
         ASSERT_THAT(other.summary->needs(), ::testing::Not(::testing::Contains(id)));
@@ -48,6 +49,25 @@ class RetentionTest : public ::testing::Test {
   std::vector<Listed> backups_;
   int64_t now_ms_ = 1'800'000'000'000;
 };
+
+TEST_F(RetentionTest, ASpanKeepsTheBackupThatItsFirstMomentNeedsAndDropsThoseOfTheLog) {
+  schedule_.set_keep(1);
+  schedule_.set_keep_for_ms(3 * kEveryMs);
+  Add().set_schedule("");
+  Add().set_schedule(ScheduleOfLog({"another keyspace"}));
+  Add().set_schedule(ScheduleOfLog({}));
+  std::vector<std::string> kept = {backups_[0].id, backups_[1].id};
+  for (int run = 0; run < 8; ++run) {
+    Add();
+    for (Listed& one : backups_) one.summary->set_finished(one.summary->timestamp() + (1 << 18));
+    // The fourth newest had not ended at the start of the span.
+    if (run >= 3) kept.push_back(backups_.back().id);
+    Expire();
+  }
+  std::vector<std::string> left;
+  for (const Listed& one : backups_) left.push_back(one.id);
+  EXPECT_EQ(left, kept);
+}
 
 TEST_F(RetentionTest, ExtraRunsDoNotPushEarlierIntervalsOut) {
   Add();
@@ -104,7 +124,8 @@ TEST_F(RetentionTest, OnlyOldBackupsOfTheScheduleThatNoOtherNeedsAreDeleted) {
 TEST_F(RetentionTest, NothingBeforeAnUnreadableBackupIsDeleted) {
   for (int i = 0; i < 5; ++i) Add();
   backups_[1].summary = absl::DataLossError("damaged");
-  EXPECT_THAT(ExpiredBackups(backups_, schedule_, 0), ::testing::ElementsAre(backups_[2].id));
+  EXPECT_THAT(ExpiredBackups(backups_, schedule_, 0, now_ms_),
+              ::testing::ElementsAre(backups_[2].id));
 }
 
 TEST_F(RetentionTest, FullBackupsRecurAlsoIfTheIncrementsBetweenThemHaveExpired) {

@@ -85,7 +85,7 @@ TEST(TxnScriptTest, ErrorsNameTheLineAndTheCause) {
       {"put a 'b", "line 1: unterminated quote"},
       {"put '' b", "the key has 0 bytes"},
       {"get a\\q", "line 1"},
-      {"get a --at yesterday", "'yesterday' is not a timestamp"},
+      {"get a --at yesterday", "'yesterday' is not a time"},
       {"get a --at 5 --for-update", "exclude each other"},
       {"delete --prefix a", "there is no option '--prefix'"},
       {"delete a -- keep b", "comments start with #"},

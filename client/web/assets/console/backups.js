@@ -6,11 +6,12 @@ import { badge, card, command, empty, errorNote, facts, resource, table } from "
 /**
  * @typedef {{name: string, location: string, keyspace: string | null, every_ms: number,
  *   keep: number, due_ms: number, late: boolean, succeeded_ms: number | null,
+ *   log_error: string | null,
  *   last_run: {member: string, error: string} | null}} Schedule
  * @typedef {{now_ms: number, schedules: Schedule[],
  *   last_backup: {id: string, location: string, age_ms: number, everything: boolean} | null,
  *   feeds: {name: string, lag_ms: number, expires_in_ms: number}[],
- *   mirrors: {source: string, copying: boolean, lag_ms: number}[]}} Jobs
+ *   mirrors: {source: string, copying: boolean, lag_ms: number, troubles: string[]}[]}} Jobs
  */
 
 const INTERVAL_MS = 2000;
@@ -22,8 +23,8 @@ const lag = (/** @type {number} */ ms) =>
   (ms < FAR_BEHIND_MS ? duration(ms) : badge("warn", duration(ms)));
 
 /** @param {Schedule} schedule */
-function stateOf({ late, last_run: run }) {
-  if (run && run.error) return badge("bad", "failed");
+function stateOf({ late, last_run: run, log_error: logError }) {
+  if ((run && run.error) || logError) return badge("bad", "failed");
   if (late) return badge("warn", "late");
   return run ? badge("ok", "on time") : badge("", "first backup");
 }
@@ -47,14 +48,18 @@ function cardsOf({ now_ms: now, last_backup: last, schedules, feeds, mirrors }) 
           one.due_ms <= now ? "now" : `in ${duration(one.due_ms - now)}`]), "None."),
       schedules.map(({ name, last_run: run }) => run && run.error && h("p.note.bad", {},
         `Schedule ${name} has failed on PD member ${run.member}: ${run.error}`)),
+      schedules.map(({ name, log_error: error }) => error && h("p.note.bad", {},
+        `The log of schedule ${name} has failed: ${error}`)),
       !schedules.length && command("flotilla backup schedule set s3://BUCKET/PREFIX"))),
     card("Feeds, logs and mirrors", "they keep old versions until they have read them",
       table(["Feed", ">Behind", ">Expires unless read"], feeds.map((one) =>
         [one.name, code(one.name), lag(one.lag_ms), `in ${duration(one.expires_in_ms)}`]),
       "None.")),
-    mirrors.length > 0 && card("Mirrors that write to this cluster", null,
-      table(["Source", ">Behind"], mirrors.map((one) =>
-        [one.source, code(one.source), one.copying ? "copying" : lag(one.lag_ms)]))),
+    mirrors.length > 0 && card("Mirrors that write to this cluster",
+      "their keys refuse other writers until they are promoted", h("div.stack", {},
+        table(["Source", ">Behind"], mirrors.map((one) =>
+          [one.source, code(one.source), one.copying ? "copying" : lag(one.lag_ms)])),
+        mirrors.flatMap((one) => one.troubles).map((text) => h("p.note.bad", {}, text)))),
   ];
 }
 

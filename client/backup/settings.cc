@@ -1,0 +1,112 @@
+#include "client/backup/settings.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+
+#include "common/base/bytes.h"
+#include "common/base/coding.h"
+
+namespace flotilla::backup {
+namespace {
+
+namespace pb = steering::v1;
+
+template <typename Message>
+bool AreSame(const Message& a, const Message& b) {
+  return a.SerializeAsString() == b.SerializeAsString();
+}
+
+absl::Status Refused(const std::string& what, const absl::Status& status) {
+  if (status.ok()) return status;
+  return {status.code(), fmt::format("cannot set {}: {}", what, FromAbsl(status.message()))};
+}
+
+// Moves a rule that lies within a keyspace of the backup to the keyspace that has its name now.
+StatusTask FollowKeyspace(Cluster& cluster, const v1::Contents& contents, pb::PlacementRule& rule) {
+  for (const v1::KeySet& set : contents.sets()) {
+    const auto codec_of = [&set](uint32_t id) {
+      return set.transactional() ? client::KeyCodec::TxnV2(KeyspaceId(id))
+                                 : client::KeyCodec::V2(KeyspaceId(id));
+    };
+    const client::KeyCodec before = codec_of(set.keyspace_id());
+    const auto keys = before.ToRequestBounds({rule.start_key(), rule.end_key()});
+    if (set.keyspace().empty() || !keys.ok() || !before.WholeRange().ContainsRange(*keys)) continue;
+    CO_ASSIGN_OR_RETURN(const auto keyspace, co_await cluster.FindKeyspace(set.keyspace()));
+    const KeyRange now = codec_of(keyspace.id()).WholeRange();
+    const bool is_to_end = keys->end == before.WholeRange().end;
+    rule.set_start_key(EncodeMemcomparable(now.start + keys->start.substr(now.start.size())));
+    rule.set_end_key(
+        EncodeMemcomparable(is_to_end ? now.end : now.start + keys->end.substr(now.start.size())));
+    break;
+  }
+  co_return absl::OkStatus();
+}
+
+}  // namespace
+
+TaskOr<v1::Settings> ReadSettings(Cluster& cluster) {
+  const pb::GetOptionsRequest for_options;
+  const pb::GetPlacementRulesRequest for_rules;
+  const auto options = co_await cluster.CallPd<pb::GetOptionsResponse>(
+      "flotilla.steering.v1.Steering/GetOptions", for_options);
+  const auto rules = co_await cluster.CallPd<pb::GetPlacementRulesResponse>(
+      "flotilla.steering.v1.Steering/GetPlacementRules", for_rules);
+  const absl::StatusOr<v1::Jobs> jobs = co_await cluster.GetJobs();
+  for (const absl::Status* status : {&options.status(), &rules.status(), &jobs.status()}) {
+    if (!absl::IsUnimplemented(*status) && !absl::IsPermissionDenied(*status)) {
+      CO_RETURN_IF_ERROR(*status);
+    }
+  }
+  v1::Settings settings;
+  for (int i = 0; options.ok() && i < options->options_size(); ++i) {
+    const pb::Option& option = options->options(i);
+    if (option.is_set()) (*settings.mutable_options())[option.name()] = option.value();
+  }
+  if (rules.ok()) *settings.mutable_rules() = rules->rules();
+  for (int i = 0; jobs.ok() && i < jobs->schedules_size(); ++i) {
+    *settings.add_schedules() = jobs->schedules(i).schedule();
+  }
+  co_return settings;
+}
+
+StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
+                         std::vector<std::string>& applied) {
+  const v1::Settings& wanted = contents.settings();
+  if (!wanted.options().empty()) {
+    pb::SetOptionsRequest request;
+    *request.mutable_values() = wanted.options();
+    const auto set = co_await cluster.CallPd<pb::SetOptionsResponse>(
+        "flotilla.steering.v1.Steering/SetOptions", request);
+    CO_RETURN_IF_ERROR(Refused("the options", set.status()));
+    for (const pb::Option& option : set->changed()) {
+      applied.push_back(fmt::format("option {} = {}", option.name(), option.value()));
+    }
+  }
+  // The default rule follows the options, and should go on doing so.
+  CO_ASSIGN_OR_RETURN(const v1::Settings present, co_await ReadSettings(cluster));
+  for (const pb::PlacementRule& saved : wanted.rules()) {
+    const std::string name = fmt::format("placement rule {}/{}", saved.group(), saved.id());
+    pb::SetPlacementRuleRequest request;
+    pb::PlacementRule& rule = *request.mutable_rule() = saved;
+    CO_RETURN_IF_ERROR(Refused(name, co_await FollowKeyspace(cluster, contents, rule)));
+    if (std::ranges::any_of(present.rules(), [&](auto& one) { return AreSame(one, rule); }))
+      continue;
+    const auto set = co_await cluster.CallPd<pb::SetPlacementRuleResponse>(
+        "flotilla.steering.v1.Steering/SetPlacementRule", request);
+    CO_RETURN_IF_ERROR(Refused(name, set.status()));
+    applied.push_back(name);
+  }
+  for (const v1::Schedule& schedule : wanted.schedules()) {
+    const auto is_same = [&](auto& one) { return AreSame(one, schedule); };
+    if (std::ranges::any_of(present.schedules(), is_same)) continue;
+    const std::string name = fmt::format("schedule {} to {}", schedule.name(), schedule.location());
+    v1::JobsChange change;
+    *change.mutable_set_schedule() = schedule;
+    CO_RETURN_IF_ERROR(Refused(name, co_await cluster.ChangeJobs(change)));
+    applied.push_back(name);
+  }
+  co_return absl::OkStatus();
+}
+
+}  // namespace flotilla::backup

@@ -1,0 +1,238 @@
+// `flotilla mirror` and `flotilla mirror promote`.
+#include <spdlog/fmt/fmt.h>
+
+#include <CLI/App.hpp>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_split.h"
+#include "client/backup/mirror.h"
+#include "client/cli/backup/archive_command.h"
+#include "client/cli/option_values.h"
+#include "client/toolkit/table.h"
+#include "client/toolkit/time_text.h"
+#include "common/base/bytes.h"
+#include "common/base/status_macros.h"
+
+namespace flotilla::cli {
+namespace {
+
+// The options that name the target of a mirror.
+class TargetCommand : public ResultCommand {
+ protected:
+  void DeclareTarget(CLI::App& app, const std::string& help) {
+    app.add_option("--to", to_, help)->check(NotEmpty());
+    app.add_option("--to-tls-ca", tls_.ca, "PEM file of the target's authority; default: --tls-ca")
+        ->type_name(kFileType);
+    app.add_option("--to-tls-cert", tls_.cert,
+                   "PEM file of your certificate for the target; default: --tls-cert")
+        ->type_name(kFileType);
+    app.add_option("--to-tls-key", tls_.key,
+                   "PEM file of your private key for the target; default: --tls-key")
+        ->type_name(kFileType);
+  }
+  CLI::Option* DeclareSource(CLI::App& app) {
+    return app
+        .add_option_function<uint64_t>(
+            "--source", [this](uint64_t id) { source_id_ = id; },
+            "Id of the source cluster, if the target has mirrors from several")
+        ->check(NotEmpty())
+        ->type_name("ID");
+  }
+
+  // It must outlive the runtime.
+  std::unique_ptr<Session> OpenTarget(const CommandContext& context) const {
+    client::ClientOptions options = context.client_options;
+    if (!to_.empty()) options.pd_addresses = absl::StrSplit(to_, ',', absl::SkipEmpty());
+    if (!tls_.ca.empty()) options.tls.ca = tls_.ca;
+    if (!tls_.cert.empty()) options.tls.cert = tls_.cert;
+    if (!tls_.key.empty()) options.tls.key = tls_.key;
+    return context.open_session(options);
+  }
+
+  std::string to_;
+  std::optional<uint64_t> source_id_;
+
+ private:
+  client::TlsFiles tls_;
+};
+
+class MirrorCommand final : public TargetCommand {
+  void Declare(CLI::App& app) override {
+    DeclareTarget(app, "Addresses of the target's PD members, host:port[,host:port]; required");
+    auto* once =
+        app.add_flag("--once", once_, "End when the target has all that was written before");
+    auto* replace = app.add_flag("--replace", options_.replaces,
+                                 "Delete the target's keys where the mirror has to copy them");
+    app.add_flag("--yes", yes_, "With --replace: do not ask")->needs(replace);
+    auto* forget =
+        app.add_flag("--forget", forgets_, "End the mirror for good; the target keeps its keys")
+            ->excludes(once)
+            ->excludes(replace);
+    DeclareSource(app)->needs(forget);
+    AddExamples(app, {"mirror --to standby:2379", "mirror --to new:2379 --keyspace shop --once",
+                      "mirror promote --to standby:2379"});
+  }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    if (to_.empty()) return Misuse("--to is required");
+    const std::unique_ptr<Session> session = OpenTarget(context);
+    backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/2);
+    options_.scope = ScopeOf(context);
+    absl::StatusOr<backup::Cluster> source = Connect(context, runtime);
+    if (!forgets_) RETURN_IF_ERROR(source.status());
+    ASSIGN_OR_RETURN(backup::Cluster target,
+                     Connect(*session, runtime, context.client_options.api_version));
+    if (forgets_) return Forget(runtime, source, target);
+    if (options_.replaces) {
+      RETURN_IF_ERROR(Confirm(
+          context.console, yes_,
+          fmt::format("The keys of cluster {} at {} will be replaced by those of cluster {}.",
+                      target.id(), to_, source->id())));
+    }
+    ASSIGN_OR_RETURN(const uint64_t begun, runtime.Run(source->NewTimestamp()));
+    const SignalRestorer restorer;
+    context.processes.CatchInterrupts();
+    backup::MirrorState last;
+    absl::Status status;
+    bool is_ended = false;
+    {
+      StatusLine line(context.console);
+      status = runtime.Run(backup::RunMirror(*source, target, options_, last), [&] {
+        if (last.has_begun) Report(context, line, last);
+        is_ended = once_ && last.position >= begun;
+        if (!is_ended && !context.processes.Pause({})) return context.console.CheckOutput();
+        is_ended |= !once_;
+        return absl::CancelledError("interrupted; the same command continues the mirror");
+      });
+    }
+    if (!is_ended) return status;
+    if (once_ && !last.troubles.empty()) {
+      return absl::FailedPreconditionError(
+          fmt::format("the target has all other keys, but {}", fmt::join(last.troubles, "; ")));
+    }
+    return Result{StateJson(context, last), StateText(context, last) + "\n"};
+  }
+
+  absl::StatusOr<Result> Forget(backup::ThreadRuntime& runtime,
+                                absl::StatusOr<backup::Cluster>& source,
+                                backup::Cluster& target) const {
+    const backup::Scope& scope = options_.scope;
+    if (source.ok() && source->id() == target.id()) {
+      source = absl::InvalidArgumentError("--pd and --to name the same cluster");
+    } else if (source.ok() && source->id() != source_id_.value_or(source->id())) {
+      source = absl::InvalidArgumentError("--pd and --source name different clusters");
+    }
+    std::vector<std::string> names;
+    if (source.ok()) {
+      names = {backup::NameOfMirror(source->id(), scope)};
+    } else {
+      ASSIGN_OR_RETURN(names, runtime.Run(backup::FindMirrors(target, source_id_, scope.keyspace)));
+    }
+    absl::Status in_target;
+    for (const std::string& name : names) {
+      in_target = runtime.Run(backup::ForgetInTarget(target, name));
+      if (!absl::IsNotFound(in_target)) RETURN_IF_ERROR(in_target);
+    }
+    const absl::Status in_source =
+        source.ok() ? runtime.Run(backup::ForgetInSource(*source, target.id(), scope))
+                    : source.status();
+    if (absl::IsNotFound(in_source)) RETURN_IF_ERROR(in_target);
+    Result result{{{"forgotten", true}}, "the mirror has ended\n"};
+    if (in_source.ok() || absl::IsNotFound(in_source)) return result;
+    result.complaint = fmt::format(
+        "the source, cluster {}, was not told, and keeps old versions for up to a day: {}",
+        fmt::join(names, ", "), FromAbsl(in_source.message()));
+    return result;
+  }
+
+  static int64_t LagMs(const CommandContext& context, const backup::MirrorState& state) {
+    return context.clock.WallMillis() - client::UnixTimeOf(state.position).count();
+  }
+  static Json StateJson(const CommandContext& context, const backup::MirrorState& state) {
+    if (state.position == 0) return {{"copying", true}, {"events", state.events}};
+    return {{"copying", false},
+            {"events", state.events},
+            {"revision", std::to_string(state.position)},
+            {"lag_ms", LagMs(context, state)}};
+  }
+  static std::string StateText(const CommandContext& context, const backup::MirrorState& state) {
+    if (state.position == 0)
+      return fmt::format("copied {} so far", toolkit::Counted(state.events, "key"));
+    return fmt::format("the target is as of {}, {:.1f} s behind",
+                       toolkit::TimestampText(state.position),
+                       static_cast<double>(LagMs(context, state)) / 1000);
+  }
+
+  void Report(const CommandContext& context, StatusLine& line, const backup::MirrorState& state) {
+    if (context.clock.Now() < next_report_) return;
+    // A line that stays is printed less often.
+    const bool stays = !line.is_on() && !context.console.json;
+    next_report_ = context.clock.Now() + std::chrono::seconds(stays ? 60 : 1);
+    line.Show(StateText(context, state));
+    if (once_) return;
+    if (context.console.json)
+      context.console.out << toolkit::DumpJson(StateJson(context, state)) << '\n' << std::flush;
+    if (stays) context.console.out << StateText(context, state) << '\n' << std::flush;
+  }
+
+  backup::MirrorOptions options_;
+  bool once_ = false;
+  bool yes_ = false;
+  bool forgets_ = false;
+  env::Instant next_report_;
+};
+
+class PromoteCommand final : public TargetCommand {
+  void Declare(CLI::App& app) override {
+    DeclareTarget(app, "Addresses of the standby's PD members; default: --pd");
+    DeclareSource(app);
+    AddExamples(app, {"mirror promote --to standby:2379", "--pd standby:2379 mirror promote"});
+  }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    const std::unique_ptr<Session> session = OpenTarget(context);
+    backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/0);
+    ASSIGN_OR_RETURN(backup::Cluster target,
+                     Connect(*session, runtime, context.client_options.api_version));
+    ASSIGN_OR_RETURN(
+        const std::vector<std::string> names,
+        runtime.Run(backup::FindMirrors(target, source_id_, ScopeOf(context).keyspace)));
+    Result result{{{"promoted", Json::array()}}, ""};
+    absl::Status status;
+    for (const std::string& name : names) {
+      const absl::StatusOr<backup::v1::Mirror> mirror = runtime.Run(backup::Promote(target, name));
+      status.Update(mirror.status());
+      if (!mirror.ok()) continue;
+      const std::vector<std::string> troubles(mirror->troubles().begin(), mirror->troubles().end());
+      result.json["promoted"].push_back({{"source", name},
+                                         {"revision", std::to_string(mirror->position())},
+                                         {"troubles", troubles}});
+      result.text +=
+          fmt::format("cluster {} takes writes now; it has all commits of cluster {} up to {}\n",
+                      target.id(), name, toolkit::TimestampText(mirror->position()));
+      for (const std::string& trouble : troubles) result.text += fmt::format("but {}\n", trouble);
+    }
+    RETURN_IF_ERROR(status);
+    return result;
+  }
+};
+
+}  // namespace
+
+void DeclareMirrorCommands(CommandTree& tree) {
+  CLI::App& mirror = tree.Add<MirrorCommand>(tree.root(), "mirror",
+                                             "Keep a standby cluster up to date until Ctrl-C");
+  CLI::App& promote =
+      tree.Add<PromoteCommand>(mirror, "promote", "Let a standby take writes, without its source");
+  // These would otherwise be accepted before the word `promote`, and be ignored.
+  for (CLI::Option* option :
+       mirror.get_options([](const CLI::Option* one) { return one->get_name() != "--help"; })) {
+    promote.excludes(option);
+  }
+}
+
+}  // namespace flotilla::cli

@@ -1,0 +1,171 @@
+#!/usr/bin/env python3
+"""Mirrors and standbys between real clusters."""
+import pathlib
+import signal
+import sys
+import threading
+import unittest
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(HERE.parents[1]))
+from harness import await_that, main  # noqa: E402
+from sites import EVENTS, PLAIN, TXN, Job, Site  # noqa: E402
+
+NOT_FOUND, UNHEALTHY = 3, 7
+
+
+class MirrorTest(unittest.TestCase):
+    def setUp(self):
+        self.site, self.target = self.enterContext(Site()), self.enterContext(Site())
+        self.mirror = ["mirror", "--to", self.target.pd]
+
+    def job(self, *words):
+        return Job(self.site, self.addCleanup, *words)
+
+    def test_a_mirror_ends_equal_after_a_kill(self):
+        site, target = self.site, self.target
+        mirror, sets = self.mirror, [TXN, EVENTS, PLAIN]
+        site.cli("keyspace", "create", "events", "--history")
+        for keys in sets:
+            site.load(keys, "order/", "first")
+        self.assertIn("--to names the cluster", site.cli("mirror", "--to", site.pd, code=1))
+        target.cli(*TXN, "kv", "put", "own", "1")
+        self.assertIn("not this mirror's", site.cli(*mirror, code=1))
+        target.cli(*TXN, "kv", "delete", "own")
+        job = self.job(*mirror)
+        self.assertGreaterEqual(job.reach(1)["lag_ms"], 0)
+        self.assertEqual([target.checksum(*keys) for keys in sets], [site.checksum(*keys) for keys in sets])
+        self.assertEqual([one["copying"] for one in target.cli("backup", "schedule", "list")["mirrors"]], [False])
+        site.cli("keyspace", "create", "mirrored", "--history")
+        sets.append(["--keyspace", "mirrored"])
+        for keys in sets:
+            site.load(keys, "m/", "first")
+            site.cli(*keys, "kv", "delete", "--prefix", "m/1", "--yes")
+        self.assertIn("no history: DEFAULT", job.end(signal.SIGKILL)[1])
+        for keys in sets:
+            site.cli(*keys, "kv", "put", "m/200", "erased before it was read")
+            site.cli(*keys, "kv", "delete", "--prefix", "m/2", "--yes")
+            site.load(keys, "m/21", "second")
+            site.cli(*keys, "kv", "delete", "m/3")
+        site.cli(*EVENTS, "kv", "put", "m/lease", "1", "--ttl", "10h")
+        self.assertFalse(site.cli(*mirror, "--once")["copying"])
+        self.assertEqual([target.checksum(*keys) for keys in sets], [site.checksum(*keys) for keys in sets])
+        self.assertAlmostEqual(target.cli(*EVENTS, "kv", "ttl", "m/lease")["ttl_seconds"], 36000, delta=900)
+        self.assertEqual(sum(name.startswith("mirror-") for name in site.feeds()), 1)
+        site.cli(*mirror, "--forget")
+        self.assertEqual(sum(name.startswith("mirror-") for name in site.feeds()), 0)
+        site.cli(*mirror, "--forget", code=NOT_FOUND)
+        for keys in sets:
+            target.cli(*keys, "kv", "put", "own", "1")
+
+    def test_a_promotion_shuts_a_running_mirror_out(self):
+        site, target = self.site, self.target
+        site.cli(*TXN, "kv", "put", "k", "mirrored")
+        job = self.job(*self.mirror)
+        job.reach(site.now())
+        self.assertIn("mirror promote", target.cli(*TXN, "kv", "put", "k", "own", code=1))
+        site.cli("backup", "create", site.directory / "b")
+        self.assertIn("standby", target.cli("restore", site.directory / "b", "--replace", "--yes", code=1))
+        self.assertRegex(site.run("status", code=None).stdout, r"mirrored to cluster \d+, which is \d+ s behind")
+        self.assertRegex(target.run("status", code=None).stdout, r"standby of cluster \d+, \d+ s behind")
+        for _ in range(2):
+            self.assertEqual(len(target.cli("mirror", "promote")["promoted"]), 1)
+        site.cli(*TXN, "kv", "put", "k", "too late")
+        self.assertIn("was promoted", job.end()[1])
+        self.assertIn("was promoted", site.cli(*self.mirror, "--replace", "--yes", "--once", code=1))
+        self.assertEqual(target.cli(*TXN, "kv", "get", "k")["value"], "mirrored")
+        target.cli(*TXN, "kv", "put", "k", "own")
+        self.assertNotIn("standby", target.run("status", code=None).stdout)
+        site.cli("mirror", "promote", code=NOT_FOUND)
+
+    def test_a_keyspace_in_trouble_is_named_and_holds_no_other_up(self):
+        site, target, keys = self.site, self.target, ["--keyspace", "again", *TXN]
+        site.cli("keyspace", "create", "again")
+        site.cli(*keys, "kv", "put", "old", "1")
+        site.cli(*self.mirror, "--once")
+        site.cli("keyspace", "delete", "again", "--yes", "--no-wait")
+        site.cli("keyspace", "create", "again")
+        for each in keys, TXN:
+            site.cli(*each, "kv", "put", "new", "1")
+        self.assertIn("keyspace again are not mirrored", site.cli(*self.mirror, "--once", code=1))
+        self.assertIn("keyspace again are not mirrored", target.run("status", code=None).stdout)
+        self.assertEqual(target.checksum(*TXN), site.checksum(*TXN))
+        target.cli(*keys, "kv", "get", "old")
+        for _ in range(2):
+            target.cli("keyspace", "delete", "again", "--yes", "--no-wait")
+            site.cli(*self.mirror, "--once")
+            self.assertEqual(target.checksum(*keys), site.checksum(*keys))
+
+    def test_a_huge_commit_is_whole_or_absent_also_after_a_kill(self):
+        site, target, rows = self.site, self.target, 800
+        site.cli(*self.mirror, "--once")
+        site.run("txn", stdin="begin\n" + "".join(f"put big/{i} {'v' * 100_000}\n" for i in range(rows)) + "commit\n")
+        job = self.job(*self.mirror)
+        await_that("it is being written", lambda: job.lines and target.cli("lock", "list", "--limit", 1)["locks"]
+                   or target.checksum(*TXN)[0])
+        job.end(signal.SIGKILL)
+        self.assertIn(target.checksum(*TXN)[0], (0, rows))
+        site.cli(*self.mirror, "--once")
+        self.assertEqual(target.checksum(*TXN), site.checksum(*TXN))
+
+
+class DrillTest(unittest.TestCase):
+    """The steps of docs/operating/standby.md."""
+
+    def check(self, site):
+        rows = site.cli(*TXN, "kv", "scan", "--prefix", "account/")["rows"]
+        self.assertEqual(sum(int(row["value"]) for row in rows), 200)
+        self.assertEqual(site.cli("sql", "PRAGMA integrity_check")["rows"], [["ok"]])
+        self.assertEqual(site.cli("sql", "SELECT sum(x) FROM t INDEXED BY i")["rows"], [[0]])
+
+    @staticmethod
+    def work(site, step, code=0):
+        transfer = f"begin\nput account/a {step}\nput account/z {200 - step}\ncommit\n"
+        site.run("--timeout", 2, "txn", stdin=transfer, code=code)
+        site.run("--timeout", 2, "sql", f"INSERT INTO t VALUES ({step}), ({-step})", code=code)
+
+    @staticmethod
+    def to(site):
+        files = ("ca", "ca.pem"), ("cert", "admin.pem"), ("key", "admin-key.pem")
+        return ["--to", site.pd, *(f"--to-tls-{option}={site.certs / name}" for option, name in files)]
+
+    def test_the_source_is_lost_under_load_and_comes_back_with_tls(self):
+        main_site, standby = self.enterContext(Site(tls=True)), self.enterContext(Site(tls=True))
+        main_site.cli(*TXN, "region", "split", "account/m")
+        main_site.cli("sql", "CREATE TABLE t(x); CREATE INDEX i ON t(x)")
+        self.work(main_site, 0)
+        job, stop = Job(main_site, self.addCleanup, "mirror", *self.to(standby)), threading.Event()
+
+        def write():
+            for step in itertools.takewhile(lambda _: not stop.is_set(), itertools.count(1)):
+                self.work(main_site, step, code=None)
+        (writer := threading.Thread(target=write)).start()
+        self.addCleanup(writer.join)
+        self.addCleanup(stop.set)
+        for _ in range(3):
+            job.reach(main_site.now())
+            self.check(standby)
+        for server in main_site.servers.values():
+            server.kill()
+        job.end(signal.SIGKILL)
+        stop.set()
+        writer.join()
+        standby.cli("mirror", "promote")
+        self.check(standby)
+        self.work(standby, 77)
+
+        main_site.start()
+        self.assertIn("--replace", standby.cli("mirror", *self.to(main_site), "--once", code=1))
+        standby.cli("mirror", *self.to(main_site), "--replace", "--yes", "--once")
+        self.assertEqual(main_site.feeds(), {})
+        main_site.cli("mirror", "promote")
+        self.check(main_site)
+        self.assertEqual(main_site.checksum(*TXN), standby.checksum(*TXN))
+        main_site.cli("mirror", *self.to(standby), "--forget")
+        main_site.cli("mirror", *self.to(standby), "--replace", "--yes", "--once")
+        self.work(main_site, 78)
+        self.assertIn("mirror promote", standby.cli("sql", "DELETE FROM t", code=1))
+
+
+if __name__ == "__main__":
+    main()
