@@ -17,6 +17,7 @@ flotilla_test(sim_test OPTIMIZED SOURCES simulation_test.cc lost_store_test.cc w
   DEPS flotilla::sim LABELS slow seeds asan TIMEOUT 600)
 file(GLOB txn_scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/*.cc)
 flotilla_test(txn_cluster_test SOURCES ${txn_scenarios} DEPS flotilla::sim LABELS asan)
+flotilla_uses_coroutines(txn_cluster_test)
 file(GLOB tidb_scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/tidb/*.cc)
 flotilla_test(tidb_cluster_test SOURCES ${tidb_scenarios} scenarios/txn_cluster.cc scenarios/txn_requests.cc
   DEPS flotilla::sim LABELS asan)

@@ -15,30 +15,9 @@ namespace flotilla::sim {
 namespace {
 
 using backup::StatusTask;
-using Pairs = testing::SnapshotHistory::Pairs;
 
 constexpr char kCopy[] = "copy";
 constexpr env::Duration kBeforeRepeating = std::chrono::milliseconds(200);
-
-// The transactional keys of the copy, as they are now.
-backup::TaskOr<Pairs> ReadCopy(backup::Cluster& cluster) {
-  backup::v1::KeySet set;
-  set.set_keyspace(kCopy);
-  set.set_transactional(true);
-  CO_ASSIGN_OR_RETURN(const backup::ClusterKeys keys, co_await cluster.OpenByName(set));
-  // An application's scan shares no code with the export that has made the backup.
-  client::TxnClient& client = keys.client().transactions->client();
-  backup::Runtime& runtime = cluster.runtime();
-  CO_ASSIGN_OR_RETURN(const client::Snapshot snapshot,
-                      co_await runtime.Await<absl::StatusOr<client::Snapshot>>(
-                          [&](auto done) { client.OpenSnapshotAsync({}, done); }));
-  CO_ASSIGN_OR_RETURN(const client::RawClient::Pairs rows,
-                      co_await runtime.Await<absl::StatusOr<client::RawClient::Pairs>>(
-                          [&](auto done) { snapshot.ScanAsync({}, {}, done); }));
-  Pairs pairs;
-  for (const client::KeyValue& row : rows) pairs.emplace_back(row.key, row.value);
-  co_return pairs;
-}
 
 }  // namespace
 
@@ -196,7 +175,7 @@ StatusTask BackupClients::Restore(backup::Cluster& cluster, const backup::Archiv
   backup::Progress progress;
   const auto restored = co_await backup::Restore(cluster, *original, restore_options_, progress);
   CO_RETURN_IF_ERROR(restored.status());
-  CO_ASSIGN_OR_RETURN(Pairs pairs, co_await ReadCopy(cluster));
+  CO_ASSIGN_OR_RETURN(Pairs pairs, co_await ScanNow(cluster, kCopy));
   ++tallies_[choice_->backup_id.empty() ? "restore of a log" : "restore"].done;
   cluster_.transactions().OnScan(choice_->scan, {}, std::move(pairs));
   choice_.reset();

@@ -70,7 +70,8 @@ void Cluster::SetTaps() {
   });
   fabric_.SetStreamTap(
       [this](const Endpoint& from, const Endpoint& to, const google::protobuf::Message& message) {
-        if (message.GetDescriptor() == pdpb::RegionHeartbeatRequest::descriptor()) {
+        if (message.GetDescriptor() == pdpb::RegionHeartbeatRequest::descriptor() &&
+            !to.host.starts_with(kStandbyHosts)) {
           regions_.OnHeartbeat(static_cast<const pdpb::RegionHeartbeatRequest&>(message));
         }
         trace_.OnRpc(from.host, to.host, "", nullptr, &message);

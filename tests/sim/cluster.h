@@ -26,6 +26,9 @@
 
 namespace flotilla::sim {
 
+// The hosts of a second cluster on the same network begin with it.
+inline constexpr char kStandbyHosts[] = "standby-";
+
 class Cluster {
  public:
   explicit Cluster(const Plan& plan, const TraceFilter& trace = {});

@@ -46,6 +46,12 @@ FeedClients::FeedClients(Cluster* cluster, testing::Tallies* tallies)
   for (int i = 0; i < 2; ++i) {
     Watch(transactional, NumberedKeys('t', cluster_.plan().txn.keys), /*is_reference=*/false);
   }
+  // Each costs about as many steps as the cluster's other workloads.
+  const env::Random choice = env::Random(cluster->plan().seed).Fork("recovery");
+  if (choice.Fork("mirror").Chance(0.5))
+    mirror_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
+  if (choice.Fork("erasures").Chance(0.7))
+    erasures_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
   backups_.emplace(cluster, tallies, LibraryOptionsIn(cluster_));
   for (; writers_ < kRawWriters; ++writers_) Write();
 }
@@ -132,9 +138,17 @@ void FeedClients::ConfirmLastRead(const Watcher::Changes& before, uint64_t read_
   for (const auto& watcher : watchers_) watcher->Finish();
 }
 
+void FeedClients::Look() {
+  backups_->Look();
+  if (erasures_) erasures_->Look();
+  if (mirror_) mirror_->Look();
+}
+
 void FeedClients::Finish() {
   is_finishing_ = true;
   backups_->Finish();
+  if (erasures_) erasures_->Finish();
+  if (mirror_) mirror_->Finish();
 }
 
 std::string FeedClients::WhoIsBusy() const {
@@ -143,7 +157,15 @@ std::string FeedClients::WhoIsBusy() const {
     if (!watchers_[i]->is_busy()) continue;
     return fmt::format("feed {} stays at {}", i, watchers_[i]->resolved());
   }
-  return backups_->WhoIsBusy();
+  for (const std::string& busy : {backups_->WhoIsBusy(), erasures_ ? erasures_->WhoIsBusy() : "",
+                                  mirror_ ? mirror_->WhoIsBusy() : ""}) {
+    if (!busy.empty()) return busy;
+  }
+  for (const store::RegionViewPtr& view : cluster_.Led()) {
+    if (view->region.is_fenced())
+      return fmt::format("region {} keeps its fence", view->region.id());
+  }
+  return "";
 }
 
 void FeedClients::Check() const {
@@ -154,6 +176,8 @@ void FeedClients::Check() const {
     watchers_[i]->Check(i < 2 ? raw : transactional, i < 2 ? reference.resolved() : UINT64_MAX);
   }
   if (!reference.has_lost_history()) CheckRawChanges(raw);
+  if (erasures_) erasures_->Check();
+  if (mirror_) mirror_->Check();
 }
 
 // Clients do not learn the timestamps of raw writes, so these are checked by their order.

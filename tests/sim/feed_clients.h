@@ -12,6 +12,8 @@
 
 #include "tests/sim/backup_clients.h"
 #include "tests/sim/cluster.h"
+#include "tests/sim/erasure_clients.h"
+#include "tests/sim/mirror_clients.h"
 #include "tests/sim/node/txn_process.h"
 #include "tests/sim/watcher.h"
 
@@ -25,7 +27,7 @@ class FeedClients {
   ~FeedClients();
 
   // REQUIRES: this is outside of all stages.
-  void Look() { backups_->Look(); }
+  void Look();
   // They catch up with the present, and stop. REQUIRES: the cluster is healed.
   void Finish();
   // Empty: nobody.
@@ -57,6 +59,9 @@ class FeedClients {
   // The first is the reference of the raw keys, and the second watches them too.
   std::vector<std::unique_ptr<Watcher>> watchers_;
   std::optional<BackupClients> backups_;
+  // Some runs have none of these.
+  std::optional<ErasureClients> erasures_;
+  std::optional<MirrorClients> mirror_;
   std::vector<Put> puts_;
   uint64_t values_ = 0;
   int writers_ = 0;

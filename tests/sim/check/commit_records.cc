@@ -13,9 +13,9 @@ void WatchCommitRecords(engine::MemoryKvEngine& engine, testing::SnapshotHistory
   engine.SetPutListener(
       [history](engine::ColumnFamily cf, std::string_view engine_key, std::string_view bytes) {
         constexpr size_t kKeyspacePrefixBytes = 4;
-        // The other keyspaces have restored rows and the history of raw keys.
-        if (cf != engine::ColumnFamily::kWrite || engine_key.starts_with('r') ||
-            engine_key.starts_with(std::string_view("x\0\0\1", 4))) {
+        // The other keyspaces have models of their own.
+        if (cf != engine::ColumnFamily::kWrite ||
+            !engine_key.starts_with(std::string_view("x\0\0\0", 4))) {
           return;
         }
         const auto record = store::txn::ParseRecord(engine_key, bytes);

@@ -10,6 +10,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "client/backup/archive.h"
 #include "client/backup/cluster.h"
@@ -29,6 +30,8 @@ class BackupProcess {
     Command command;
     // It crashes at the step with this number, if it gets there.
     uint64_t last_step = UINT64_MAX;
+    // The PD members of a second cluster, if there is one.
+    std::vector<std::string> target = {};
   };
 
   BackupProcess(testing::SimWorld* world, Fabric* fabric, Options options,
@@ -38,6 +41,9 @@ class BackupProcess {
 
   // It neither crashes nor stalls from now on.
   void Heal();
+  // These two are for the command.
+  backup::Cluster& target() { return *target_; }
+  Process& process() { return process_; }
   bool has_crashed() const { return process_.scheduler.stopped(); }
 
  private:
@@ -49,9 +55,21 @@ class BackupProcess {
   const Options options_;
   Process process_;
   std::unique_ptr<SimRuntime> runtime_;
-  std::unique_ptr<Library> library_;
+  // The second one is the target's.
+  std::vector<std::unique_ptr<Library>> libraries_;
+  std::unique_ptr<backup::Cluster> target_;
   bool has_ended_ = false;
 };
+
+using Pairs = std::vector<std::pair<std::string, std::string>>;
+
+// The transactional keys of the keyspace.
+backup::TaskOr<backup::ClusterKeys> OpenKeyspace(backup::Cluster& cluster, std::string name);
+backup::TaskOr<client::Snapshot> OpenSnapshot(backup::Runtime& runtime,
+                                              const backup::ClusterKeys& keys);
+// An application's scan shares no code with the export that backups and mirrors use.
+backup::TaskOr<Pairs> ScanAll(backup::Runtime& runtime, const client::Snapshot& snapshot);
+backup::TaskOr<Pairs> ScanNow(backup::Cluster& cluster, std::string keyspace);
 
 }  // namespace flotilla::sim
 

@@ -66,6 +66,8 @@ void PdNode::Start(env::Random random) {
   parts.metrics = &process.metrics;
   running_->service = std::make_unique<pd::PdService>(parts);
   running_->service->Bind(process.server);
+  // Plans shorten times beyond the limits of the options, which PD could then not describe.
+  process.server.AddUnary("flotilla.steering.v1.Steering/GetOptions", nullptr);
   StartFounding(random.Fork("founding"));
   place_.fabric->Serve(host(), &process.server);
   place_.network->SetHandler(raft_id(),

@@ -70,6 +70,7 @@ class StoreNode {
   // ends at a command that it does not know.
   void SetRelease(std::string release) { release_ = std::move(release); }
   void SetWallSkew(int64_t ms);
+  const store::KeyCodec& codec() const { return codec_; }
   Disk& disk() { return *disk_; }
   const Disk& disk() const { return *disk_; }
   // How often it was started with success.

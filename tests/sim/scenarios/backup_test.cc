@@ -3,8 +3,10 @@
 #include <string>
 #include <vector>
 
+#include "client/backup/restore_room.h"
 #include "common/backup/fence.h"
 #include "common/backup/rows.h"
+#include "tests/sim/node/backup_process.h"
 #include "tests/sim/scenarios/txn_cluster.h"
 
 namespace flotilla::sim {
@@ -66,6 +68,7 @@ class BackupTest : public TxnClusterTest {
   }
   void BeginWriting() {
     ASSERT_TRUE(IsOk(SetPhase(Fence::CHECKING, left_)));
+    fence_.set_cleared_ts(Now());
     ASSERT_TRUE(IsOk(SetPhase(Fence::CLEARING, left_)));
     fence_.set_start_ts(Now());
     fence_.set_commit_ts(Now());
@@ -97,6 +100,15 @@ class BackupTest : public TxnClusterTest {
     request.set_version(version);
     request.set_max_bytes(1000);
     return Invoke(store, left_, &store::BackupApi::Export, request, meanwhile);
+  }
+
+  template <typename Request>
+  static Request From(const std::string& source, Request request) {
+    request.mutable_context()->set_request_source(source);
+    return request;
+  }
+  std::string RefusalOfWrite(const std::string& source, const std::string& key) {
+    return ErrorOf(Do(From(source, Begin(key).OnePhase({key})))).abort();
   }
 
   Fence fence_;
@@ -133,7 +145,7 @@ TEST_F(BackupTest, AFollowerThatLagsExportsEveryAcknowledgedRow) {
 TEST_F(BackupTest, Failure8NoOlderDeletionOrLockHidesARestoredRow) {
   Put(left_, "old");
   Put(Key("b"), "old");
-  const Txn stale = Begin(left_);
+  const Txn stale = Begin(left_, /*ttl_ms=*/100);
   ASSERT_TRUE(IsOk(Do(stale.Prewrite({left_}))));
   const Txn earlier = Begin(left_);
   BeginWriting();
@@ -227,6 +239,102 @@ TEST_F(BackupTest, ARegionBelongsToOneRestoreAndIsNotReleasedHalfWritten) {
     EXPECT_THAT(SetPhase(phase, left_).error(), HasSubstr("another restore of backup first"));
   }
   EXPECT_TRUE(Export(Leader(left_), Now()).region_error().has_flashbackinprogress());
+}
+
+TEST_F(BackupTest, OnlyTheRestoreAndTheEndsOfTransactionsPassAFence) {
+  const Txn running = Begin(left_);
+  ASSERT_TRUE(IsOk(Do(running.Prewrite({left_}))));
+  ASSERT_TRUE(IsOk(SetPhase(Fence::CHECKING, left_)));
+  EXPECT_THAT(SetPhase(Fence::CLEARING, left_).region_error().message(), HasSubstr("holds locks"));
+  const auto is_fenced = [this](auto request) {
+    return Ask(Leader(left_), From(backup::kRestoreSource, request))
+        .region_error()
+        .has_flashbackinprogress();
+  };
+  EXPECT_TRUE(is_fenced(Get(left_, Now())));
+  EXPECT_TRUE(is_fenced(Begin(Key("b")).OnePhase({Key("b")})));
+  EXPECT_TRUE(is_fenced(DeleteRange(Key("b"), Key("c"))));
+  kvrpcpb::ScanLockRequest locks;
+  locks.set_start_key(left_);
+  locks.set_max_version(Now());
+  EXPECT_EQ(Do(locks).locks_size(), 1);
+  EXPECT_TRUE(IsOk(Do(running.Commit({left_}, Now()))));
+  EXPECT_TRUE(IsOk(SetPhase(Fence::CLEARING, left_)));
+}
+
+backup::StatusTask AskForSpace(uint64_t bytes, absl::Status* outcome, backup::Cluster& cluster,
+                               const backup::Archive&) {
+  backup::v1::KeySet set;
+  set.add_parts()->add_files()->set_bytes(bytes);
+  set.mutable_parts(0)->mutable_sums()->set_rows(1);
+  set.mutable_parts(0)->mutable_sums()->set_bytes(2 * bytes);
+  std::vector<backup::Target> targets = {
+      {&set, set, cluster.OpenLike(set).value(), false, {KeyRange()}}};
+  *outcome = co_await CheckSpace(cluster, targets, /*replaces=*/false);
+  co_return absl::OkStatus();
+}
+
+TEST_F(BackupTest, ARestoreNeedsRoomForEachReplica) {
+  RunFor(std::chrono::seconds(15));
+  const uint64_t free = static_cast<uint64_t>(Metric(node(0), "flotilla_disk_available_bytes"));
+  SimLocation location{env::Random(1)};
+  client::ClientOptions library;
+  library.pd_addresses = {cluster_->pd().front()->host()};
+  for (const uint64_t bytes : {free / 2, 2 * free}) {
+    absl::Status outcome = absl::UnknownError("");
+    const BackupProcess process(&cluster_->world(), &cluster_->fabric(),
+                                {"restore" + std::to_string(bytes), library, &location,
+                                 std::bind_front(AskForSpace, bytes, &outcome)},
+                                env::Random(1));
+    ASSERT_TRUE(RunUntil([&] { return !absl::IsUnknown(outcome); }));
+    EXPECT_THAT(outcome.ToString(), HasSubstr(bytes < free ? "OK" : "for 3 replicas"));
+  }
+}
+
+TEST_F(BackupTest, ADeletedKeyspaceLosesItsFences) {
+  BeginWriting();
+  keyspace::v1::DeletedKeyspaces deleted;
+  deleted.set_version(1);
+  deleted.add_ranges()->set_first(1);
+  deleted.mutable_ranges(0)->set_last(1);
+  for (const auto& store : cluster_->stores()) store->codec().deleted_keyspaces().Set(deleted);
+  EXPECT_TRUE(RunUntil([&] { return !ViewOn(Leader(left_), left_)->region.is_fenced(); }));
+}
+
+TEST_F(BackupTest, AStandbyServesAllReadersAndOnlyItsLastWriter) {
+  const std::string first = backup::SourceOfMirror(1), second = backup::SourceOfMirror(2);
+  fence_.set_writer(1);
+  EXPECT_THAT(SetPhase(Fence::COPYING, right_).error(), HasSubstr("not the mirror's"));
+  ASSERT_TRUE(IsOk(SetPhase(Fence::COPYING, left_)));
+  EXPECT_EQ(RefusalOfWrite(first, left_), "");
+  EXPECT_TRUE(IsFenced(left_));
+  ASSERT_TRUE(IsOk(SetPhase(Fence::STANDBY, left_)));
+  EXPECT_EQ(Read(left_), "new");
+  EXPECT_THAT(RefusalOfWrite("", left_), HasSubstr("mirror promote"));
+  EXPECT_THAT(Do(DeleteRange(left_, Key("b"))).error(), HasSubstr("Standby"));
+  fence_.set_writer(2);
+  ASSERT_TRUE(IsOk(SetPhase(Fence::STANDBY, left_)));
+  EXPECT_THAT(RefusalOfWrite(first, left_), HasSubstr("MirrorEnded"));
+  fence_.set_writer(1);
+  EXPECT_THAT(SetPhase(Fence::STANDBY, left_).error(), HasSubstr("MirrorEnded"));
+  fence_.set_writer(2);
+  ASSERT_TRUE(IsOk(SetPhase(Fence::NONE, left_)));
+  EXPECT_THAT(RefusalOfWrite(second, left_), HasSubstr("MirrorEnded"));
+  EXPECT_EQ(RefusalOfWrite("", left_), "");
+}
+
+TEST_F(BackupTest, TheRegionsOfAStandbySplitAndMergeOnlyAmongThemselves) {
+  fence_.set_writer(1);
+  MoveLeader(right_, Leader(left_));
+  ASSERT_TRUE(IsOk(SetPhase(Fence::STANDBY, left_)));
+  Split(Key("f"));
+  EXPECT_THAT(RefusalOfWrite("", Key("g")), HasSubstr("Standby"));
+  BeginMerge(Key("g"), right_);
+  RunFor(std::chrono::seconds(5));
+  EXPECT_FALSE(IsOneRegion(Key("g"), right_));
+  BeginMerge(Key("g"), left_);
+  ASSERT_TRUE(RunUntil([&] { return IsOneRegion(Key("g"), left_); }));
+  EXPECT_THAT(RefusalOfWrite("", Key("g")), HasSubstr("Standby"));
 }
 
 }  // namespace

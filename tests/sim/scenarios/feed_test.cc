@@ -303,22 +303,24 @@ TEST_F(FeedTest, AWaitEndsOnlyWithAWriteToItsRangeOrQuietly) {
   EXPECT_EQ(Metric(node(1), "flotilla_store_feed_bytes"), 0);
 }
 
-TEST_F(FeedTest, ADestroyedRangeIsAnEventUnlessPdComesTooLate) {
-  const auto destroy = [this] {
+TEST_F(FeedTest, ADestroyedRangeIsOneEventUnlessPdComesTooLate) {
+  const auto destroy = [this](StoreNode& store) {
+    kvrpcpb::Context context;
+    Address(store, left_, context);
+    context.set_max_execution_duration_ms(500);
     std::optional<absl::Status> status;
-    node(1).core().txns().history().Destroy(
-        {{EncodeMemcomparable(Key("a")), EncodeMemcomparable(Key("b"))}},
-        node(1).scheduler().Now() + std::chrono::milliseconds(500),
+    store.core().txns().destroyer().Destroy(
+        context, {{EncodeMemcomparable(Key("a")), EncodeMemcomparable(Key("b"))}},
         [&](const absl::Status& outcome) { status = outcome; });
     CHECK(RunUntil([&] { return status.has_value(); }));
     return status == absl::OkStatus();
   };
   const Timestamp written = Put(left_, "old");
   cluster_->pd().front()->scheduler().Pause();
-  EXPECT_FALSE(destroy());
+  EXPECT_FALSE(destroy(node(1)));
   cluster_->pd().front()->scheduler().Resume();
   EXPECT_EQ(Read(left_), "old");
-  EXPECT_TRUE(destroy());
+  for (const auto& store : cluster_->stores()) EXPECT_TRUE(destroy(*store));
   EXPECT_THAT(In(ReadAfter(written)), ElementsAre("GAP a b", "DELETE_RANGE a b"));
 }
 
