@@ -104,7 +104,7 @@ void ErasureClients::Finish() {
 std::string ErasureClients::WhoIsBusy() const {
   return is_done_              ? ""
          : has_operator_ended_ ? "the erased keyspace cannot be read"
-                               : "an erasure does not end";
+                               : "an erasure does not end; " + last_failure_;
 }
 
 StatusTask ErasureClients::Repeat(Step step, backup::Cluster& cluster,
@@ -113,7 +113,7 @@ StatusTask ErasureClients::Repeat(Step step, backup::Cluster& cluster,
     const absl::Status status = co_await (this->*step)(cluster, archive);
     CO_RETURN_IF_ERROR(cluster.runtime().status());
     if (!status.ok() && step == &ErasureClients::Operate)
-      cluster_.Note("erasing: " + status.ToString());
+      cluster_.Note(last_failure_ = "erasing: " + status.ToString());
     CO_RETURN_IF_ERROR(
         co_await cluster.runtime().Sleep(std::chrono::milliseconds(random_.Between(1, 500))));
   }
@@ -188,6 +188,7 @@ StatusTask ErasureClients::Operate(backup::Cluster& cluster, const backup::Archi
     const auto deleted = co_await cluster.CallPd<keyspace::v1::DeleteKeyspaceResponse>(
         "flotilla.keyspace.v1.KeyspaceAdmin/DeleteKeyspace", request);
     CO_RETURN_IF_ERROR(deleted.status());
+    if (restore_.has_value()) abandoned_.insert(backup_.value().summary.id());
     restore_.reset();
     backup_.reset();
     ++tallies_["keyspace deletion"].done;
@@ -196,8 +197,13 @@ StatusTask ErasureClients::Operate(backup::Cluster& cluster, const backup::Archi
   if (restore_.has_value() && random_.Chance(0.3)) co_return co_await EndRestores(cluster);
   if (restore_.has_value() || (!is_finishing_ && random_.Chance(0.4)))
     co_return co_await Restore(cluster, archive);
-  has_operator_ended_ = is_finishing_;
   if (!is_finishing_) co_return co_await Delete(cluster, *keys);
+  CO_ASSIGN_OR_RETURN(const std::vector<backup::Fenced> all, co_await backup::ListFenced(cluster));
+  for (const backup::Fenced& one : all) {
+    if (abandoned_.contains(one.fence.backup_id()))
+      co_return absl::UnavailableError("a deleted keyspace is still fenced");
+  }
+  has_operator_ended_ = true;
   co_return absl::OkStatus();
 }
 

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -80,6 +81,9 @@ class ErasureClients {
   // The restore that may have fences, as an index of `erasures_`, and its backup.
   std::optional<size_t> restore_;
   std::optional<backup::Manifest> backup_;
+  // The backups whose restores were unfinished when the keyspace was deleted.
+  std::set<std::string> abandoned_;
+  std::string last_failure_;
   uint64_t names_ = 0;
   bool is_finishing_ = false;
   bool has_operator_ended_ = false;
