@@ -87,7 +87,10 @@ StatusTask SetMirror::Follow() {
   CO_ASSIGN_OR_RETURN(const bool has_keyspaces, co_await target.HasKeyspaces());
   ranges_ = RangesOf(set_, has_keyspaces);
   if (parts_.fence.writer() != 0) {
-    keys_->client().source().core->set_request_source(SourceOfMirror(parts_.fence.writer()));
+    // A writer copies only once. The save fails if anybody has taken over with an earlier time.
+    CO_ASSIGN_OR_RETURN(writer_, co_await target.NewTimestamp());
+    CO_RETURN_IF_ERROR(co_await parts_.save());
+    keys_->client().source().core->set_request_source(SourceOfMirror(writer_));
   }
   CO_ASSIGN_OR_RETURN(std::unique_ptr<ChangedKeys> changes, ChangedKeys::Open());
   ChangeWriter writer(&runtime_, *keys_, std::move(changes), 2 * parts_.options->batch_bytes);
@@ -139,8 +142,9 @@ TaskOr<uint64_t> SetMirror::Claim(ChangeWriter& writer) {
 }
 
 StatusTask SetMirror::SetFences(Fence::Phase phase) {
-  if (parts_.fence.writer() == 0) co_return absl::OkStatus();
+  if (writer_ == 0) co_return absl::OkStatus();
   std::optional<Fence> wanted = parts_.fence;
+  wanted->set_writer(writer_);
   wanted->set_phase(phase);
   CO_RETURN_IF_ERROR(co_await parts_.target->Isolate(*keys_, ranges_));
   CO_RETURN_IF_ERROR(co_await keys_->ChangeFences(ranges_, wanted, phase));

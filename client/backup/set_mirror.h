@@ -77,6 +77,8 @@ class SetMirror {
   // These two are the target's.
   std::optional<ClusterKeys> keys_;
   std::vector<KeyRange> ranges_;
+  // The fences admit only the present attempt, which has this timestamp of the target.
+  uint64_t writer_ = 0;
   // The timestamp of the contents that are being copied.
   uint64_t copied_at_ = UINT64_MAX;
   uint64_t shown_ = 0;

@@ -185,11 +185,11 @@ groups:
         annotations:
           summary: "{{ $value }} regions are closed to clients by a restore"
       - alert: FlotillaStandbyBehind
-        expr: max by (source) (flotilla_pd_standby_lag_seconds) > 600 or max by (source) (flotilla_pd_standby_troubles) > 0
+        expr: max(flotilla_pd_standby_lag_seconds) > 600 or max(flotilla_pd_standby_troubles) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The standby of cluster {{ $labels.source }} lacks changes"
+          summary: "This standby lacks changes of its source"
       - alert: FlotillaFeedBehind
         expr: max by (feed) (flotilla_pd_feed_lag_seconds) > 600
         for: 1m

@@ -86,15 +86,18 @@ void BackupJobsApi::AddSamples(metrics::Samples& samples) const {
                      "1 if the schedule's last run has failed, or its log is failing",
                      fails ? 1 : 0, labels);
   }
+  int64_t lag_ms = 0;
+  int troubles = 0;
   for (const backup::v1::Mirror& mirror : jobs.mirrors()) {
     if (mirror.is_promoted()) continue;
     const auto position_ms = static_cast<int64_t>(mirror.position() >> kLogicalBits);
-    const metrics::Labels labels = {{"source", mirror.name()}};
-    samples.AddGauge("flotilla_pd_standby_lag_seconds", "Age of the state that a standby shows",
-                     static_cast<double>(status.now_ms() - position_ms) / 1000, labels);
-    samples.AddGauge("flotilla_pd_standby_troubles", "Key sets that the mirror cannot copy",
-                     mirror.troubles_size(), labels);
+    lag_ms = std::max(lag_ms, status.now_ms() - position_ms);
+    troubles += mirror.troubles_size();
   }
+  samples.AddGauge("flotilla_pd_standby_lag_seconds",
+                   "Age of the oldest state that this cluster shows as a standby, or 0",
+                   static_cast<double>(lag_ms) / 1000);
+  samples.AddGauge("flotilla_pd_standby_troubles", "Key sets that mirrors cannot copy", troubles);
   for (const auto& feed : status.feeds()) {
     samples.AddGauge("flotilla_pd_feed_lag_seconds",
                      "Age of the position of a named feed, a continuous log or a mirror",

@@ -3,7 +3,8 @@ flotilla_library(cluster_support SOURCES shell.cc process_usage.cc client_crowd.
 add_subdirectory(chaos)
 
 # Real processes. The parts run side by side, except those that assert times or need the processors to themselves.
-flotilla_test(cluster_test DEPS flotilla::cluster_support PkgConfig::cpphttplib LABELS slow processes TIMEOUT 2400
+flotilla_test(cluster_test DEPS flotilla::cluster_support flotilla::engine PkgConfig::cpphttplib
+  LABELS slow processes TIMEOUT 2400
   SOURCES process_cluster.cc register_writers.cc failover_test.cc durability_test.cc drain_test.cc
   idle_test.cc paused_leader_test.cc catch_up_test.cc refusal_test.cc abuse_test.cc overload_test.cc
   disk_full_test.cc tiny_disk.cc damage_test.cc old_copy_test.cc pd_members_test.cc pd_recovery_test.cc

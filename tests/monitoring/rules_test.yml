@@ -37,7 +37,7 @@ tests:
       - {series: 'flotilla_pd_backup_failed{instance="p1",schedule="daily"}', values: 0x5 1x9 0x105}
       - {series: 'flotilla_pd_feed_lag_seconds{instance="p1",feed="indexer"}', values: 590x120}
       - {series: 'flotilla_pd_restoring_regions{instance="p1"}', values: 0x10 7x3 0x107}
-      - {series: 'flotilla_pd_standby_lag_seconds{instance="p1",source="7"}', values: 590x120}
+      - {series: 'flotilla_pd_standby_lag_seconds{instance="p1"}', values: 590x120}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m, exp_samples: []}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 13m, exp_samples: []}
@@ -250,8 +250,8 @@ tests:
       - {series: 'flotilla_pd_feed_lag_seconds{instance="p2",feed="indexer"}', values: _x58 660x2}
       - {series: 'flotilla_pd_restoring_regions{instance="p1"}', values: 3x57 stale}
       - {series: 'flotilla_pd_restoring_regions{instance="p2"}', values: _x58 3x2}
-      - {series: 'flotilla_pd_standby_lag_seconds{instance="p2",source="7"}', values: _x58 1x2}
-      - {series: 'flotilla_pd_standby_troubles{instance="p2",source="7"}', values: _x58 1x2}
+      - {series: 'flotilla_pd_standby_lag_seconds{instance="p2"}', values: _x58 1x2}
+      - {series: 'flotilla_pd_standby_troubles{instance="p2"}', values: _x58 1x2}
     alert_rule_test:
       - alertname: FlotillaRestoreUnfinished
         eval_time: 1h
@@ -261,8 +261,8 @@ tests:
       - alertname: FlotillaStandbyBehind
         eval_time: 1h
         exp_alerts:
-          - exp_labels: {source: "7", severity: warning}
-            exp_annotations: {summary: "The standby of cluster 7 lacks changes"}
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "This standby lacks changes of its source"}
       - alertname: FlotillaBackupLate
         eval_time: 1h
         exp_alerts:

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Mirrors and standbys between real clusters."""
+import itertools
 import pathlib
 import signal
 import sys
@@ -145,6 +146,7 @@ class DrillTest(unittest.TestCase):
         for _ in range(3):
             job.reach(main_site.now())
             self.check(standby)
+        self.assertTrue(writer.is_alive())
         for server in main_site.servers.values():
             server.kill()
         job.end(signal.SIGKILL)

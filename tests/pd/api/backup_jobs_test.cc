@@ -273,7 +273,7 @@ TEST_F(BackupJobsTest, InvalidSchedulesAreRefused) {
       {[](Schedule& s) { s.set_full_every(0); }, "at least one backup"},
       {[](Schedule& s) { s.clear_location(); }, "needs a location"},
       {[](Schedule& s) { s.set_token("../x"); }, "a token"},
-      {[](Schedule& s) { s.set_location(std::string(20'000, 'a')); }, "the limit is 16384"}};
+      {[](Schedule& s) { s.set_location(std::string(70'000, 'a')); }, "the limit is 65536"}};
   for (const auto& [spoil, error] : cases) {
     JobsChange change = Hourly("a");
     spoil(*change.mutable_set_schedule());
@@ -318,12 +318,12 @@ TEST_F(BackupJobsTest, OneProcessAtATimeSavesAMirrorAndNoneAfterItsPromotion) {
   EXPECT_THAT(save(20, 3), HasSubstr("has just saved"));
   EXPECT_EQ(save(20, 4), "");
   EXPECT_THAT(save(10, 5), HasSubstr("has taken the mirror over"));
-  EXPECT_THAT(metrics_.ToText(), HasSubstr("flotilla_pd_standby_lag_seconds{source=\"7\"}"));
+  EXPECT_THAT(metrics_.ToText(), Not(HasSubstr("flotilla_pd_standby_lag_seconds 0\n")));
   JobsChange change;
   change.set_promote_mirror("7");
   ASSERT_EQ(Change(change), "");
   for (const uint64_t writer : {20, 30}) EXPECT_THAT(save(writer, 5), HasSubstr("was promoted"));
-  EXPECT_THAT(metrics_.ToText(), Not(HasSubstr("flotilla_pd_standby")));
+  EXPECT_THAT(metrics_.ToText(), HasSubstr("flotilla_pd_standby_lag_seconds 0\n"));
   change.set_delete_mirror("7");
   ASSERT_EQ(Change(change), "");
   EXPECT_THAT(save(20, 5), HasSubstr("--forget"));

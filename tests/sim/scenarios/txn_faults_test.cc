@@ -198,22 +198,20 @@ TEST_F(TxnClusterTest, DeleteRangeIsOrderedWithTheCommitsAroundIt) {
   // Such a value is stored apart from its commit record.
   const std::string value(1000, 'v');
   const Txn before = Begin(left_);
-  const Txn after = Begin(Key("b"));
   ASSERT_TRUE(IsOk(Do(before.Prewrite({left_}, value))));
-  ASSERT_TRUE(IsOk(Do(after.Prewrite({Key("b")}, value))));
   Put(Key("k"), "outside");
   const Timestamp commit_ts = Now();
+  EXPECT_TRUE(Await(Send(DeleteRange(left_, Key("k")))).has_region_error());
   HoldApply(node(1), true);
-  const auto early = Send(before.Commit({left_}, commit_ts));
+  const auto commit = Send(before.Commit({left_}, commit_ts));
+  const auto early = Send(Begin(Key("b")).OnePhase({Key("b")}));
   const auto deletion = Send(DeleteRange(left_, Key("k")));
-  const auto late = Send(after.Commit({Key("b")}, commit_ts));
-  const auto fresh = Send(Begin(Key("c")).OnePhase({Key("c")}));
   RunFor(milliseconds(50));
   HoldApply(node(1), false);
+  EXPECT_TRUE(IsOk(Await(commit)));
   EXPECT_TRUE(IsOk(Await(early)));
   EXPECT_TRUE(IsOk(Await(deletion)));
-  EXPECT_TRUE(Await(late).error().has_txn_lock_not_found());
-  EXPECT_TRUE(IsOk(Await(fresh)));
+  EXPECT_TRUE(IsOk(Do(Begin(Key("c")).OnePhase({Key("c")}))));
   for (const std::string& key : {left_, Key("b")}) EXPECT_EQ(Records(key).ShortDebugString(), "");
   EXPECT_EQ(Read(Key("c")), "new");
   EXPECT_EQ(Read(Key("k")), "outside");
