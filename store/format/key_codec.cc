@@ -300,7 +300,9 @@ std::optional<uint32_t> KeyCodec::KeyspaceOfTxnKey(std::string_view key) const {
 bool KeyCodec::MayHoldTxnKeys(const KeyRange& engine_range) const {
   if (version_ != ApiVersion::kV2) return version_ == ApiVersion::kV1Transactional;
   // Cheaper than RawPartOf: it is asked of all regions at intervals.
-  return !engine_range.start.starts_with(kRawMode) || !engine_range.end.starts_with(kRawMode);
+  static const std::string& raw_end = *new std::string(RangeOfMode(kRawMode).end);
+  return !engine_range.start.starts_with(kRawMode) ||
+         (!engine_range.end.starts_with(kRawMode) && engine_range.end != raw_end);
 }
 
 std::string_view KeyCodec::KeyOfRecord(std::string_view record_key) const {
