@@ -76,9 +76,12 @@ std::string PdSync::DeletionOf(const Region& region, const KeyRange& range) cons
   const bool has_txn_keys = parts_.codec->MayHoldTxnKeys(range);
   // A replica whose store has yet to learn of the deletion must refuse older snapshots.
   if (has_txn_keys && parts_.cluster_version->Has(features::kFeeds)) {
-    const auto now = static_cast<uint64_t>(parts_.clock->WallMillis())
+    // Such a replica serves snapshots until it applies this, and PD's clock may be ahead of ours.
+    constexpr uint64_t kLead = uint64_t{30'000} << pdclient::kTimestampLogicalBits;
+    const auto own = static_cast<uint64_t>(parts_.clock->WallMillis())
                      << pdclient::kTimestampLogicalBits;
-    return EncodeErase(region.version(), {{Erasure::Kind::kAllVersions, now, range}});
+    const uint64_t timestamp = std::max(own, pd_time_) + kLead;
+    return EncodeErase(region.version(), {{Erasure::Kind::kAllVersions, timestamp, range}});
   }
   WriteCommand command(region.version(), 2 * kMaxKeyBytes);
   // In one entry, so that no reader finds a commit record without its value.
@@ -137,6 +140,7 @@ bool PdSync::TakeAnswer() {
   }
   if (!answer.has_value()) return true;
   FollowVersion(answer->cluster_version());
+  pd_time_ = std::max(pd_time_, answer->gc().now());
   if (answer->has_deleted()) {
     LOG_INFO("store {}: refusing requests for deleted keyspaces, as of version {} of their list",
              parts_.store_id, answer->deleted().version());

@@ -93,6 +93,8 @@ class PdSync final : public env::Stage {
   env::Instant next_;
   env::Instant next_question_{};
   uint64_t purged_version_ = 0;
+  // The timestamp of the last response.
+  uint64_t pd_time_ = 0;
   const std::shared_ptr<Mailbox> mailbox_ = std::make_shared<Mailbox>();
 };
 
