@@ -38,6 +38,12 @@ StatusTask FollowKeyspace(Cluster& cluster, const v1::Contents& contents, pb::Pl
     rule.set_start_key(EncodeMemcomparable(now.start + keys->start.substr(now.start.size())));
     rule.set_end_key(
         EncodeMemcomparable(is_to_end ? now.end : now.start + keys->end.substr(now.start.size())));
+    // PD names a keyspace's own rules after its id, and the old id may be another keyspace's now.
+    for (const char* suffix : {"", "-txn"}) {
+      if (rule.id() != fmt::format("keyspace-{}{}", set.keyspace_id(), suffix)) continue;
+      rule.set_id(fmt::format("keyspace-{}{}", keyspace.id(), suffix));
+      break;
+    }
     break;
   }
   co_return absl::OkStatus();

@@ -281,6 +281,15 @@ class BackupTest(BackupCase):
         self.assertIn("older than release 0.4.0", new.cli("restore", HERE / "format1", "--key-file", HERE / "format1/key",
                                                           "--only-settings", code=1))
 
+    def test_the_restored_rule_of_a_keyspace_replaces_none_of_another(self):
+        old, new = self.enterContext(Cluster()), self.enterContext(Cluster())
+        old.cli("keyspace", "create", "shop", "--replicas", 1)
+        new.cli("keyspace", "create", "other", "--replicas", 1)
+        old.cli("backup", "create", self.folder, "--keyspace", "shop")
+        new.cli("restore", self.folder, "--settings")
+        rules = new.run("placement", "rule", "list").stdout
+        self.assertEqual((rules.count("other"), rules.count("shop")), (2, 2), rules)
+
     def test_a_backup_has_the_transactional_keys_of_a_hashed_keyspace(self):
         sets = self.cli("backup", "create", self.folder, "--keyspace", "hashed")["sets"]
         self.assertEqual([(one["transactional"], one["keys"]) for one in sets], [(False, ROWS), (True, 0)])
