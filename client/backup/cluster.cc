@@ -182,7 +182,9 @@ StatusTask Cluster::PrepareKeyspace(const v1::KeySet& set, bool creates) {
     const std::map<std::string, std::string> config(set.config().begin(), set.config().end());
     keyspace = co_await runtime_->Await<absl::StatusOr<KeyspaceMeta>>(
         [&](auto done) { pd().CreateKeyspace(set.keyspace(), config, done); });
-    co_return keyspace.status();
+    // The keyspace's other key set may have created it meanwhile.
+    if (!absl::IsAlreadyExists(keyspace.status())) co_return keyspace.status();
+    keyspace = co_await FindKeyspace(set.keyspace());
   }
   CO_RETURN_IF_ERROR(keyspace.status());
   co_return CheckSameOrder(*keyspace, set);

@@ -288,6 +288,19 @@ StatusTask RunMirror(Cluster& source, Cluster& target, const MirrorOptions& opti
   if (source.id() == target.id()) {
     co_return absl::InvalidArgumentError("--to names the cluster that is to be mirrored");
   }
+  CO_ASSIGN_OR_RETURN(const v1::Jobs jobs, co_await source.GetJobs());
+  const std::string of_all = NameOfMirror(target.id(), Scope());
+  for (const v1::Mirror& mirror : jobs.mirrors()) {
+    const bool overlaps =
+        mirror.name() == of_all ||
+        (options.scope.keyspace ? mirror.name() == NameOfMirror(target.id(), options.scope)
+                                : mirror.name().starts_with(of_all + "-"));
+    if (mirror.is_promoted() || !overlaps) continue;
+    co_return absl::FailedPreconditionError(fmt::format(
+        "cluster {} is itself a standby of the target; swap --pd and --to, or let it take over "
+        "first with `flotilla mirror promote`",
+        source.id()));
+  }
   Mirrorer mirrorer(source, target, options, state);
   co_return co_await mirrorer.Run();
 }

@@ -58,7 +58,7 @@ absl::Status SetMirror(backup::v1::Jobs& jobs, const backup::v1::Mirror& mirror)
   } else if (stored->is_promoted()) {
     return absl::InvalidArgumentError(
         "the target was promoted; to make it a standby again, run `flotilla mirror` with --forget "
-        "and then with --replace");
+        "and then with --replace, which deletes all that was written to it since");
   } else if (mirror.writer() < stored->writer()) {
     return absl::InvalidArgumentError("another process has taken the mirror over");
   } else if (mirror.writer() > stored->writer() && mirror.revision() != stored->revision() + 1) {

@@ -79,6 +79,26 @@ class MirrorTest(unittest.TestCase):
         self.assertNotIn("standby", target.run("status", code=None).stdout)
         site.cli("mirror", "promote", code=NOT_FOUND)
 
+    def test_a_standby_does_not_replace_its_own_source(self):
+        site, target = self.site, self.target
+        site.cli(*TXN, "kv", "put", "k", "old")
+        site.cli(*self.mirror, "--once")
+        site.cli(*TXN, "kv", "put", "k", "new")
+        self.assertIn("mirror promote", target.cli("mirror", "--to", site.pd, "--replace", "--yes", "--once", code=1))
+        self.assertEqual(site.cli(*TXN, "kv", "get", "k")["value"], "new")
+        site.cli(*TXN, "kv", "put", "k", "newer")
+
+    def test_the_first_run_copies_keyspaces_with_history(self):
+        for name in "abc":
+            self.site.cli("keyspace", "create", name, "--history")
+        self.site.cli(*TXN, "kv", "put", "k", "v")
+        self.site.cli(*self.mirror, "--once")
+
+    def test_gc_goes_on_in_a_standby(self):
+        self.site.cli(*TXN, "kv", "put", "k", "v")
+        self.site.cli(*self.mirror, "--once")
+        self.target.cli("gc", "run")
+
     def test_a_keyspace_in_trouble_is_named_and_holds_no_other_up(self):
         site, target, keys = self.site, self.target, ["--keyspace", "again", *TXN]
         site.cli("keyspace", "create", "again")
