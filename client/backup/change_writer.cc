@@ -49,7 +49,7 @@ StatusTask ChangeWriter::DeleteRange(const Event& event) {
   CO_RETURN_IF_ERROR(
       co_await runtime_.Offload([&] { return changes_->Drop(0, ranges[0], event.timestamp()); }));
   const client::RangeSource source = keys_.client().source();
-  // Nobody reads a table that TiDB has dropped, and it may be huge.
+  // A table that TiDB has dropped has no readers, and it may be huge.
   if (source.transactions != nullptr && IsOfTidbTables(ranges[0]))
     co_return co_await Erase(ranges[0]);
   CO_ASSIGN_OR_RETURN(const uint64_t now,

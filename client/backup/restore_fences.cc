@@ -52,7 +52,7 @@ StatusTask RestoreFences::SetFrom(Phase phase, std::vector<Phase> from) {
   std::optional<Fence> wanted = fence_;
   wanted->set_phase(phase);
   if (phase == Fence::CLEARING) {
-    // They are above those of all reads that were served before the fences. And nobody else has a
+    // They are above those of all reads that were served before the fences. No other client has a
     // timestamp between them, at which the ranges would look empty.
     CO_ASSIGN_OR_RETURN(const uint64_t last, co_await cluster_.NewTimestamp(/*count=*/3));
     wanted->set_cleared_ts(last - 2);

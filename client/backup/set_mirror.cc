@@ -111,7 +111,7 @@ StatusTask SetMirror::Follow() {
 
 TaskOr<uint64_t> SetMirror::Claim(ChangeWriter& writer) {
   const uint32_t keyspace_id = keys_->codec().keyspace().value();
-  // Somebody has deleted the keyspace in the target.
+  // The target's keyspace was deleted, and with it the copy.
   if (copy_.has_value() && copy_->has_keyspace_id() && copy_->keyspace_id() != keyspace_id) {
     copy_.reset();
   }

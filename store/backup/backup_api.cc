@@ -196,7 +196,7 @@ void BackupApi::ChangeFenceOf(const RegionViewPtr& view, const backup::v1::Fence
   if (!ranges.ok()) return Reply(ranges.status(), response, std::move(done));
   absl::StatusOr<std::string> command = FenceCommandFor(request, view->region, *ranges);
   if (!command.ok()) return Reply(command.status(), response, std::move(done));
-  // Behind a fence nobody takes new locks, so the region's commands need not be excluded.
+  // A fence refuses new locks, so the check need not exclude the region's commands.
   const backup::v1::Fence::Phase from = response->fence().phase();
   const backup::v1::Fence::Phase to = request.wanted().phase();
   const bool awaits_locks = from == backup::v1::Fence::CHECKING
