@@ -97,8 +97,9 @@ void ErasureCheck::AskStores(const JobPtr& job, const std::vector<metapb::Store>
     parts_.caller->CallStore<txnpb::FindLocksResponse>(
         asked[i], "flotilla.txn.v1.TxnPeers/FindLocks", request, kFindLocksTimeout,
         [this, job, count, i, store = asked[i]](absl::StatusOr<txnpb::FindLocksResponse> found) {
-          if (found.ok()) job->found[i] = *std::move(found);
-          if (absl::IsDeadlineExceeded(found.status())) {
+          if (found.ok()) {
+            job->found[i] = *std::move(found);
+          } else if (absl::IsDeadlineExceeded(found.status())) {
             MutexLock lock(mutex_);
             silent_until_[store] = store_.clock->Now() + kSilentStorePause;
           }
