@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/backup/fence.h"
+#include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
 #include "common/locks/resolution.h"
@@ -17,6 +18,19 @@ namespace {
 constexpr int kMaxFoundLocks = 256;
 constexpr env::Duration kFindLocksTimeout = std::chrono::seconds(1);
 constexpr env::Duration kSilentStorePause = std::chrono::seconds(5);
+// After this time, a store that has restarted has replayed its log, or others lead its regions.
+constexpr env::Duration kReplayTime = std::chrono::seconds(30);
+
+// The checksums of ranges add up to that of a larger one if they cover it once.
+uint64_t ChecksumOf(const KeyRange& range) {
+  return (range.end.empty() ? 0 : Xxh3(range.end)) - Xxh3(range.start);
+}
+
+// A transaction stays within its keyspace.
+KeyRange ReachOfTransactions(const KeyCodec& codec, const std::string& engine_key) {
+  const auto keyspace = codec.KeyspaceOfTxnKey(engine_key);
+  return keyspace.has_value() ? codec.TxnRangeOfKeyspaces(*keyspace, *keyspace) : KeyRange();
+}
 
 absl::StatusOr<bool> HasCommitted(txn::Reader& reader, const std::string& key,
                                   txn::Timestamp start_ts) {
@@ -33,8 +47,10 @@ struct ErasureCheck::Job {
 
   std::vector<KeyRange> ranges;
   rpc::Done done;
+  std::vector<StoreId> stores;
+  bool needs_leaders = false;
   // The responses of the stores. Each call writes only its own.
-  std::vector<txnpb::FindLocksResponse> found;
+  std::vector<absl::StatusOr<txnpb::FindLocksResponse>> found;
   std::atomic<size_t> unanswered = 0;
 };
 
@@ -68,55 +84,83 @@ absl::Status ErasureCheck::CheckInside(const JobPtr& job) {
     return absl::OkStatus();
   }
   parts_.pd->GetAllStores(/*exclude_tombstones=*/true, [this, job](const auto& stores) {
-    if (stores.ok()) return AskStores(job, *stores);
-    std::move(job->done)(absl::UnavailableError(
-        absl::StrCat("erasing a range needs PD: ", stores.status().message())));
+    if (!stores.ok()) {
+      return std::move(job->done)(absl::UnavailableError(
+          absl::StrCat("erasing a range needs PD: ", stores.status().message())));
+    }
+    for (const metapb::Store& store : *stores) job->stores.emplace_back(store.id());
+    AskStores(job);
   });
   return absl::OkStatus();
 }
 
-void ErasureCheck::AskStores(const JobPtr& job, const std::vector<metapb::Store>& stores) {
-  std::vector<StoreId> asked;
+void ErasureCheck::AskStores(const JobPtr& job) {
+  std::vector<StoreId> asked = job->stores;
   {
     MutexLock lock(mutex_);
     const env::Instant now = store_.clock->Now();
     std::erase_if(silent_until_, [now](const auto& store) { return store.second <= now; });
-    for (const metapb::Store& store : stores) {
-      if (!silent_until_.contains(StoreId(store.id()))) asked.emplace_back(store.id());
-    }
+    for (const auto& [store, until] : silent_until_) std::erase(asked, store);
   }
+  job->needs_leaders |= asked.size() < job->stores.size();
   txnpb::FindLocksRequest request;
+  request.set_wants_led_ranges(job->needs_leaders);
   request.mutable_range()->set_start_key(job->span().start);
   request.mutable_range()->set_end_key(job->span().end);
   job->found.resize(asked.size());
   job->unanswered = asked.size() + 1;
   const auto count = [this, job] {
-    if (--job->unanswered == 0) Post(job, &ErasureCheck::CheckOutside);
+    if (--job->unanswered == 0) OnAllAsked(job);
   };
   for (size_t i = 0; i < asked.size(); ++i) {
     parts_.caller->CallStore<txnpb::FindLocksResponse>(
         asked[i], "flotilla.txn.v1.TxnPeers/FindLocks", request, kFindLocksTimeout,
         [this, job, count, i, store = asked[i]](absl::StatusOr<txnpb::FindLocksResponse> found) {
-          if (found.ok()) {
-            job->found[i] = *std::move(found);
-          } else if (absl::IsDeadlineExceeded(found.status())) {
+          if (absl::IsDeadlineExceeded(found.status())) {
             MutexLock lock(mutex_);
             silent_until_[store] = store_.clock->Now() + kSilentStorePause;
           }
+          job->found[i] = std::move(found);
           count();
         });
   }
   count();
 }
 
+void ErasureCheck::OnAllAsked(const JobPtr& job) {
+  bool is_complete = job->found.size() == job->stores.size();
+  // A store of release 0.3.0 never responds, and deletions must go on during an upgrade.
+  bool has_old_store = false;
+  uint64_t led = 0;
+  for (const auto& found : job->found) {
+    is_complete &= found.ok() && !found->is_new();
+    has_old_store |= absl::IsUnimplemented(found.status());
+    if (found.ok()) led += found->led_ranges();
+  }
+  if (is_complete || has_old_store ||
+      led == ChecksumOf(ReachOfTransactions(*store_.codec, job->span().start))) {
+    return Post(job, &ErasureCheck::CheckOutside);
+  }
+  if (!std::exchange(job->needs_leaders, true)) return AskStores(job);
+  {
+    // The missing leader may be on a store that was only slow.
+    MutexLock lock(mutex_);
+    if (job->found.size() < job->stores.size()) silent_until_.clear();
+  }
+  std::move(job->done)(absl::UnavailableError(
+      "a region of the keyspace has no leader that responds, and its locks may depend on these "
+      "keys; see `flotilla status`"));
+}
+
 absl::Status ErasureCheck::CheckOutside(const JobPtr& job) {
   const std::shared_ptr<const engine::Snapshot> snapshot = store_.engine->NewSnapshot();
   txn::Reader reader(*store_.engine, snapshot.get());
   std::vector<kvrpcpb::LockInfo> locks;
-  for (txnpb::FindLocksResponse& found : job->found) {
-    for (kvrpcpb::LockInfo& lock : *found.mutable_locks()) {
+  for (auto& found : job->found) {
+    if (!found.ok()) continue;
+    for (kvrpcpb::LockInfo& lock : *found->mutable_locks()) {
       // Among so many, one that matters may be missing.
-      bool is_in_the_way = found.has_more();
+      bool is_in_the_way = found->has_more();
       lock.add_secondaries(lock.primary_lock());
       for (const std::string& key : lock.secondaries()) {
         if (is_in_the_way || !job->span().Contains(EncodeMemcomparable(key))) continue;
@@ -158,12 +202,16 @@ absl::Status ErasureCheck::Refuse(std::vector<kvrpcpb::LockInfo> locks) {
 void ErasureCheck::FindLocks(const txnpb::FindLocksRequest& request,
                              txnpb::FindLocksResponse* response, rpc::Done done) {
   const KeyRange erased{request.range().start_key(), request.range().end_key()};
-  // A transaction stays within its keyspace.
-  const auto keyspace = store_.codec->KeyspaceOfTxnKey(erased.start);
-  const KeyRange all =
-      keyspace.has_value() ? store_.codec->TxnRangeOfKeyspaces(*keyspace, *keyspace) : KeyRange();
-  auto find = [engine = store_.engine, erased, all, response,
+  const KeyRange all = ReachOfTransactions(*store_.codec, erased.start);
+  response->set_is_new(store_.clock->Now() < started_ + kReplayTime);
+  auto find = [engine = store_.engine, index = parts_.index, erased, all, &request, response,
                done = std::move(done)](absl::Status status) mutable {
+    // This comes before the search, which then sees all that these leaders have applied.
+    for (const RegionViewPtr& view :
+         request.wants_led_ranges() ? index->Overlapping(all) : std::vector<RegionViewPtr>()) {
+      if (view->peer->ready_term.load() == 0) continue;
+      response->set_led_ranges(response->led_ranges() + ChecksumOf(view->region.Clip(all)));
+    }
     const auto is_outside = [&](const std::string& key) {
       return !erased.Contains(EncodeMemcomparable(key));
     };

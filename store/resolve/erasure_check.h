@@ -4,8 +4,9 @@
 //  - A lock elsewhere, if its transaction has committed a key in the ranges. That record is how a
 //    resolver learns the outcome, so without it the rest of the commit would be rolled back.
 //
-// All stores are asked for the second kind. If one does not respond, the followers of its regions
-// stand in for it, so that a failed store does not block all deletions.
+// All stores are asked for the second kind. A leader applies a lock before it acknowledges it, but
+// its followers do so later. So if a store does not respond, or may have lost its memory, each
+// region of the keyspace must have a leader among the others. That costs a pass over the regions.
 //
 // Thread-safe, and never blocks.
 #ifndef FLOTILLA_STORE_RESOLVE_ERASURE_CHECK_H_
@@ -29,8 +30,10 @@ class ErasureCheck {
     pdclient::PdClient* pd = nullptr;
     StoreCaller* caller = nullptr;
     LockResolver* resolver = nullptr;
+    const RegionIndex* index = nullptr;
   };
-  ErasureCheck(const KvDependencies& store, const Parts& parts) : store_(store), parts_(parts) {}
+  ErasureCheck(const KvDependencies& store, const Parts& parts)
+      : store_(store), parts_(parts), started_(store.clock->Now()) {}
 
   // Unavailable: a lock is in the way. It is resolved meanwhile unless its transaction is running,
   // so the caller should try again. REQUIRES: the engine ranges ascend and are led here, and they
@@ -46,12 +49,14 @@ class ErasureCheck {
   // Runs `step` on the scheduler's stage, where the engine may be read.
   void Post(const JobPtr& job, absl::Status (ErasureCheck::*step)(const JobPtr&));
   absl::Status CheckInside(const JobPtr& job);
-  void AskStores(const JobPtr& job, const std::vector<metapb::Store>& stores);
+  void AskStores(const JobPtr& job);
+  void OnAllAsked(const JobPtr& job);
   absl::Status CheckOutside(const JobPtr& job);
   absl::Status Refuse(std::vector<kvrpcpb::LockInfo> locks);
 
   const KvDependencies store_;
   const Parts parts_;
+  const env::Instant started_;
   Mutex mutex_;
   // Until then a store is not asked again, because each wait for it holds a region up.
   std::map<StoreId, env::Instant> silent_until_ ABSL_GUARDED_BY(mutex_);

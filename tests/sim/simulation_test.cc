@@ -71,6 +71,7 @@ constexpr FormerFailure kFormerFailures[] = {
     {35, Profile::kTransactions, 20, 12, "a standby showed a keyspace that was being copied anew"},
     {1531, Profile::kTransactions, 20, 12, "a backup of a deleted keyspace was empty"},
     {1671, Profile::kTransactions, 20, 12, "the same"},
+    {1993, Profile::kTransactions, 20, 12, "an erasure missed the lock of a dead leader"},
     {99, Profile::kSwarm, 20, 12, "after a snapshot, a feed had a range deletion twice"},
     {453, Profile::kSwarm, 20, 1, "a soak stopped at it; what it broke is not recorded"},
     {878, Profile::kSwarm, 20, 1, "replicas of a new region differed before its first entry"},

@@ -29,12 +29,29 @@ TEST_F(ErasureTest, ACommitWhosePrimaryKeyIsErasedKeepsItsOtherKeys) {
   const Timestamp commit_ts = Now();
   ASSERT_TRUE(IsOk(Do(txn.Commit({left_}, commit_ts))));
   RunFor(std::chrono::seconds(1));
-  // The followers know of the lock too.
   Kill(node(2));
   ASSERT_TRUE(IsOk(Do(Deletion())));
   EXPECT_EQ(Read(right_), "new");
   EXPECT_TRUE(
       Ask(Leader(left_), txn.Commit({left_}, commit_ts)).region_error().has_undetermined_result());
+}
+
+TEST_F(ErasureTest, ItWaitsForALockThatOnlyADeadLeaderHasApplied) {
+  for (const bool restarts : {false, true}) {
+    MoveLeader(left_, node(1));
+    MoveLeader(right_, node(2));
+    const Txn txn = Begin(left_);
+    const std::string value = restarts ? "second" : "first";
+    ASSERT_TRUE(IsOk(Do(txn.Prewrite({left_}, value))));
+    ASSERT_TRUE(IsOk(Do(txn.Prewrite({right_}, value))));
+    // The followers learn of the commit only with the next message.
+    Kill(node(2));
+    ASSERT_TRUE(IsOk(Do(txn.Commit({left_}, Now()))));
+    if (restarts) Restart(node(2));
+    ASSERT_TRUE(IsOk(Do(Deletion())));
+    EXPECT_EQ(Read(right_), value);
+    if (!restarts) Restart(node(2));
+  }
 }
 
 TEST_F(ErasureTest, AnAsyncCommitWhoseSecondaryKeyIsErasedKeepsItsPrimary) {
