@@ -28,6 +28,8 @@ class DatabaseFile final : public VfsFile {
     char* (*format)(const char*, ...) = nullptr;
     // Null: the file works only on a draft that it is lent. It must outlive the file.
     client::TxnClient* client = nullptr;
+    // It may keep `client` alive.
+    std::shared_ptr<client::TxnClient> owned_client = nullptr;
     std::shared_ptr<Database> database = nullptr;
     // If it is set, all transactions read this snapshot and none writes.
     std::shared_ptr<const client::Snapshot> past = nullptr;

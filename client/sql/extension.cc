@@ -11,6 +11,7 @@
 
 #include "client/sql/database_file.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 
 // It keeps the header from defining macros, which need a global variable.
 #define SQLITE_CORE
@@ -76,25 +77,31 @@ class Extension {
     DatabaseFile::Options options{.format = api_.mprintf,
                                   .may_create = (flags & SQLITE_OPEN_CREATE) != 0};
     RETURN_IF_ERROR(Connect(settings, name, options));
-    if (!options.may_create) {
-      ASSIGN_OR_RETURN(const View view, options.database->Read(*options.client));
-      RETURN_IF_ERROR(view.CheckExists());
+    absl::StatusOr<View> view = options.database->Read(*options.client);
+    // A client is bound to the id of its keyspace, and a restore gives the name a new one.
+    if (errors::Is(view.status(), errors::kKeyspaceDeleted)) {
+      RETURN_IF_ERROR(Connect(settings, name, options));
+      view = options.database->Read(*options.client);
     }
+    if (!options.may_create) RETURN_IF_ERROR(view.ok() ? view->CheckExists() : view.status());
     return options;
   }
 
+  // If `options` has a client already, that one is not used again.
   absl::Status Connect(const client::ClientOptions& settings, const char* name,
                        DatabaseFile::Options& options) {
     const std::string key = fmt::format("{}\n{}\n{}\n{}\n{}\n{}", settings.pd_addresses.front(),
                                         settings.keyspace, static_cast<int>(settings.api_version),
                                         settings.tls.ca, settings.tls.cert, settings.tls.key);
     MutexLock lock(mutex_);
-    if (!clients_.contains(key)) {
+    if (!clients_.contains(key) || clients_[key] == options.owned_client) {
       ASSIGN_OR_RETURN(auto client, client::ConnectTxn(settings));
       clients_[key] = std::move(client);
+      std::erase_if(databases_, [&key](const auto& known) { return known.first.first == key; });
     }
-    options.client = clients_[key].get();
-    std::shared_ptr<Database>& database = databases_[{options.client, name}];
+    options.owned_client = clients_[key];
+    options.client = options.owned_client.get();
+    std::shared_ptr<Database>& database = databases_[{key, name}];
     if (database == nullptr) database = std::make_shared<Database>(name, &cache_);
     options.database = database;
     if (databases_.size() > kMaxKnownDatabases) {
@@ -107,8 +114,8 @@ class Extension {
   Vfs vfs_;
   PageCache cache_;
   Mutex mutex_;
-  std::map<std::string, std::unique_ptr<client::TxnClient>> clients_ ABSL_GUARDED_BY(mutex_);
-  std::map<std::pair<client::TxnClient*, std::string>, std::shared_ptr<Database>> databases_
+  std::map<std::string, std::shared_ptr<client::TxnClient>> clients_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::pair<std::string, std::string>, std::shared_ptr<Database>> databases_
       ABSL_GUARDED_BY(mutex_);
 };
 

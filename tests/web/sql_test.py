@@ -211,6 +211,23 @@ print(db.execute("SELECT name FROM words('17')").fetchall())"""), "[('item 17',)
         self.assertTrue(self.cluster.send("GET", "/nodes?ver=2").json["nodes"][0]["leader"])
         self.assertIn(b"[+]leader ok", self.cluster.send("GET", "/readyz").body)
 
+    def test_a_program_finds_a_keyspace_again_that_was_deleted_and_restored(self):
+        folder, keys = self.cluster.directory / "before-deletion", ["--keyspace", "deleted"]
+        self.cluster.cli("keyspace", "create", "deleted")
+        self.cluster.cli(*keys, "sql", "CREATE TABLE t(x); INSERT INTO t VALUES (1)")
+        self.cluster.cli(*keys, "backup", "create", folder)
+        steps = [self.cluster.command("keyspace", "delete", "deleted", "--yes"), self.cluster.command("restore", folder)]
+        program = LOADER + f"""
+import subprocess
+connections = []
+for steps in [], {steps}:
+    for step in steps:
+        subprocess.run(step, check=True, capture_output=True)
+    connections.append(sqlite3.connect("file:default?vfs=flotilla&keyspace=deleted", uri=True))
+    print(connections[-1].execute("SELECT x FROM t").fetchall())
+"""
+        self.assertEqual(self.run_program(PYTHON, "-c", program).split(), ["[(1,)]"] * 2)
+
     def test_the_extension_says_why_it_cannot_open(self):
         for uri, reason in (("none?mode=rw&", "no database none"), ("default?immutable=1&", "not supported"),
                             ("default?keyspace=none&", "none"), ("a/b?", "cannot name"),
