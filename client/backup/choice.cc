@@ -12,16 +12,19 @@ namespace flotilla::backup {
 namespace {
 
 // The ids of the complete backups that may be the cluster's, from the newest back. There is at
-// least one.
+// least one. `incomplete` gets the newer ones.
 absl::StatusOr<std::vector<std::string>> CandidatesOf(const Archive& archive,
-                                                      std::optional<uint64_t> cluster_id) {
+                                                      std::optional<uint64_t> cluster_id,
+                                                      std::vector<std::string>& incomplete) {
   ASSIGN_OR_RETURN(const std::vector<Listed> backups, archive.List());
   if (!cluster_id.has_value()) RETURN_IF_ERROR(CheckOneCluster(archive, backups));
   std::vector<std::string> ids;
   for (const Listed& one : backups) {
     const bool is_foreign =
         cluster_id && one.summary.ok() && one.summary->cluster_id() != *cluster_id;
-    if (one.is_complete && !is_foreign) ids.push_back(one.id);
+    if (is_foreign) continue;
+    if (one.is_complete) incomplete.clear();
+    (one.is_complete ? ids : incomplete).push_back(one.id);
   }
   std::ranges::reverse(ids);
   if (!ids.empty()) return ids;
@@ -61,13 +64,15 @@ std::string ScopeText(const v1::Contents& contents) {
 }
 
 absl::StatusOr<Manifest> NewestBackup(const Archive& archive, std::optional<uint64_t> cluster_id) {
-  ASSIGN_OR_RETURN(const std::vector<std::string> ids, CandidatesOf(archive, cluster_id));
+  std::vector<std::string> incomplete;
+  ASSIGN_OR_RETURN(const auto ids, CandidatesOf(archive, cluster_id, incomplete));
   return ReadCandidate(archive, ids.front());
 }
 
 absl::StatusOr<Manifest> BackupToRestore(const Archive& archive, std::optional<uint64_t> cluster_id,
-                                         const std::optional<std::string>& keyspace) {
-  ASSIGN_OR_RETURN(const std::vector<std::string> ids, CandidatesOf(archive, cluster_id));
+                                         const std::optional<std::string>& keyspace,
+                                         std::vector<std::string>& incomplete) {
+  ASSIGN_OR_RETURN(const auto ids, CandidatesOf(archive, cluster_id, incomplete));
   ASSIGN_OR_RETURN(Manifest newest, ReadCandidate(archive, ids.front()));
   if (Covers(newest.contents, keyspace)) return newest;
   for (size_t i = 1; i < ids.size(); ++i) {

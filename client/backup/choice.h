@@ -26,9 +26,11 @@ absl::Status CheckOneCluster(const Archive& archive, const std::vector<Listed>& 
 absl::StatusOr<Manifest> NewestBackup(const Archive& archive, std::optional<uint64_t> cluster_id);
 
 // The same among those that have `keyspace`, which is as in Scope. If that is unset and the newest
-// backup has only some keys, then all others must have the same ones.
+// backup has only some keys, then all others must have the same ones. `incomplete` gets the ids of
+// the backups without a manifest that are newer than all complete ones.
 absl::StatusOr<Manifest> BackupToRestore(const Archive& archive, std::optional<uint64_t> cluster_id,
-                                         const std::optional<std::string>& keyspace);
+                                         const std::optional<std::string>& keyspace,
+                                         std::vector<std::string>& incomplete);
 
 // "keyspace shop". REQUIRES: it has only some keys.
 std::string ScopeText(const v1::Contents& contents);

@@ -89,6 +89,10 @@ absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::
                               absl::SimpleAtoi(lower, &timestamp)) {
     return timestamp;
   }
+  if (is_number && (lower.size() == 10 || lower.size() == 13)) {
+    return absl::InvalidArgumentError(fmt::format(
+        "'{}' is not a timestamp of PD; for a Unix time, write @{}", text, lower.substr(0, 10)));
+  }
   const absl::Time now = absl::FromUnixMillis(now_ms);
   std::optional<absl::Time> time;
   absl::string_view rest = lower;

@@ -168,10 +168,16 @@ class RestoreCommand final : public ArchiveCommand {
     // A running log is so far behind at most.
     constexpr int64_t kLogLagMs = 15'000;
     if (at_.empty()) {
-      ASSIGN_OR_RETURN(backup::Manifest manifest,
-                       id_.empty()
-                           ? backup::BackupToRestore(archive, cluster_id_, options_.keyspace)
-                           : archive.Read(id_));
+      std::vector<std::string> incomplete;
+      ASSIGN_OR_RETURN(
+          backup::Manifest manifest,
+          id_.empty() ? backup::BackupToRestore(archive, cluster_id_, options_.keyspace, incomplete)
+                      : archive.Read(id_));
+      if (!incomplete.empty()) {
+        runtime.Notify(fmt::format(
+            "backup {} is newer than {}, but has no manifest: it is unfinished or damaged",
+            incomplete.back(), manifest.summary.id()));
+      }
       return backup::Original::Of(archive, manifest);
     }
     const auto age_ms = [&](uint64_t timestamp) {
@@ -219,8 +225,10 @@ class RestoreCommand final : public ArchiveCommand {
   Result Report(const backup::Manifest& manifest, const backup::Restored& restored,
                 uint64_t rows) const {
     Result result{{{"id", manifest.summary.id()}, {"time", TimeOf(manifest)}},
-                  fmt::format("restored backup {} {}of {} UTC", manifest.summary.id(),
-                              at_.empty() ? "" : "and its log as ", TimeOf(manifest))};
+                  fmt::format("restored backup {} {}of {}", manifest.summary.id(),
+                              at_.empty() ? "" : "and its log as ",
+                              at_.empty() ? TimeOf(manifest) + " UTC"
+                                          : toolkit::TimestampText(manifest.summary.timestamp()))};
     toolkit::AddUint64(result.json, "cluster_id", manifest.summary.cluster_id());
     if (restored.was_complete) {
       result.text += '\n';

@@ -56,7 +56,8 @@ TEST_F(LogTest, ALaterLogCountsOnceItHasABackupAndTwoClustersAreNeverMixed) {
 TEST_F(LogTest, ARestoreWithoutAnIdGuessesNeitherTheKeysNorTheCluster) {
   const auto chosen = [this](std::optional<uint64_t> cluster,
                              const std::optional<std::string>& keyspace) {
-    const absl::StatusOr<Manifest> manifest = BackupToRestore(*archive_, cluster, keyspace);
+    std::vector<std::string> incomplete;
+    const auto manifest = BackupToRestore(*archive_, cluster, keyspace, incomplete);
     return manifest.ok() ? manifest->summary.id() : manifest.status().ToString();
   };
   is_partial_ = true;

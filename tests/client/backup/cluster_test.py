@@ -281,6 +281,22 @@ class BackupTest(BackupCase):
         self.assertIn("older than release 0.4.0", new.cli("restore", HERE / "format1", "--key-file", HERE / "format1/key",
                                                           "--only-settings", code=1))
 
+    def test_the_rule_of_a_missing_keyspace_holds_no_other_setting_up(self):
+        old, new = self.enterContext(Cluster()), self.enterContext(Cluster())
+        old.cli("keyspace", "create", "shop", "--replicas", 1)
+        old.cli("backup", "schedule", "set", old.directory / "nightly")
+        old.cli("backup", "create", self.folder)
+        ended = new.run("restore", self.folder, "--only-settings", code=1)
+        self.assertIn("set schedule", ended.stdout)
+        self.assertIn("shop", ended.stderr)
+
+    def test_a_newer_backup_without_a_manifest_is_named(self):
+        keys = self.keyspace()
+        ids = [self.cli("backup", "create", self.folder, *keys)["id"] for _ in range(2)]
+        (self.folder / ids[1] / "manifest.jsonl").unlink()
+        ended = self.old.run("restore", self.folder, "--replace", "--yes")
+        self.assertIn(f"backup {ids[1]} is newer than {ids[0]}", ended.stderr)
+
     def test_the_restored_rule_of_a_keyspace_replaces_none_of_another(self):
         old, new = self.enterContext(Cluster()), self.enterContext(Cluster())
         old.cli("keyspace", "create", "shop", "--replicas", 1)

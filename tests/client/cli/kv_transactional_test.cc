@@ -153,6 +153,7 @@ TEST_F(KvTransactionalTest, ATimestampIsReportedAndChecked) {
   }
   EXPECT_EQ(Txn({"get", "a", "--at", first}).out, "1\n");
   EXPECT_THAT(Txn({"dump", "--at", "9000000000000000000"}).err, HasSubstr("in the future"));
+  EXPECT_THAT(Txn({"dump", "--at", "1799157800"}).err, HasSubstr("write @1799157800"));
   EXPECT_EQ(Txn({"dump", "--at", ""}).code, ExitCode::kUsage);
   world_.safe_point = world_.NextTimestamp();
   EXPECT_THAT(Txn({"dump", "--at", "5"}).err, HasSubstr("snapshot too old"));
