@@ -12,7 +12,9 @@
 #include "client/backup/set_mirror.h"
 #include "client/feed/follow.h"
 #include "client/toolkit/byte_text.h"
+#include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
+#include "client/toolkit/time_text.h"
 #include "common/backup/fence.h"
 #include "common/base/bytes.h"
 #include "common/base/checksum.h"
@@ -69,6 +71,12 @@ class Mirrorer {
     }
     if (absl::IsCancelled(status) && is_target_there_ && !sets_.empty())
       (co_await Save()).IgnoreError();
+    if (absl::IsCancelled(status) || IsOutage(status)) co_return status;
+    // After a promotion, the source need not keep changes, nor show a lag.
+    const absl::StatusOr<v1::Mirror> last = co_await LoadMirror(target_, record_.name());
+    if (last.ok() && last->is_promoted()) {
+      (co_await ForgetInSource(source_, target_.id(), options_.scope)).IgnoreError();
+    }
     co_return status;
   }
 
@@ -165,6 +173,7 @@ class Mirrorer {
     CO_ASSIGN_OR_RETURN(const auto listed, co_await ListSetsWithFeeds(source_, options_.scope));
     listed_at_ = now;
     began_at_ = std::min(began_at_, now);
+    NoteLeft(listed);
     for (auto& [id, set] : sets_) {
       if (listed.contains(id) || !gone_.insert(id).second) continue;
       // A disabled keyspace misses changes, so its copy is no longer the mirror's.
@@ -188,7 +197,35 @@ class Mirrorer {
       added.push_back(&sets_.try_emplace(id, &parts_, set, std::move(copy)).first->second);
     }
     for (SetMirror* set : added) set->Run();
+    if (record_.left().empty()) co_return absl::OkStatus();
+    CO_ASSIGN_OR_RETURN(const auto present, co_await ListSetsWithFeeds(target_, options_.scope));
+    NameLeft(present);
     co_return absl::OkStatus();
+  }
+
+  void NoteLeft(const std::map<std::string, v1::KeySet>& listed) {
+    constexpr int kMaxLeft = 64;
+    for (const v1::Mirror::Copy& copy : record_.copies()) {
+      const auto is_same = [&](const auto& one) { return one.keyspace_id() == copy.keyspace_id(); };
+      if (listed.contains(copy.set()) || !copy.has_keyspace_id() ||
+          record_.left_size() == kMaxLeft || std::ranges::any_of(record_.left(), is_same)) {
+        continue;
+      }
+      (*record_.add_left() = copy).clear_set();
+    }
+  }
+
+  // It drops the keyspaces that the target has deleted too, or that are mirrored again.
+  void NameLeft(const std::map<std::string, v1::KeySet>& in_target) {
+    std::map<uint32_t, std::string> names;
+    for (const auto& [id, set] : in_target) names[set.keyspace_id()] = set.keyspace();
+    for (const auto& [id, set] : sets_) {
+      if (!gone_.contains(id) && set.copy().has_value()) names.erase(set.copy()->keyspace_id());
+    }
+    for (v1::Mirror::Copy& left : std::exchange(*record_.mutable_left(), {})) {
+      left.set_set(names[left.keyspace_id()]);
+      if (!left.set().empty()) *record_.add_left() = left;
+    }
   }
 
   StatusTask Save() {
@@ -252,13 +289,15 @@ class Mirrorer {
   std::set<std::string> gone_;
 };
 
-// Returns the number of regions that stay fenced because they are not completely copied.
-TaskOr<size_t> LiftStandby(Cluster& target, const std::string& name, bool lifts_all) {
+// Returns the number of regions that stay fenced because they are not completely copied. None: no
+// region was fenced.
+TaskOr<std::optional<size_t>> LiftStandby(Cluster& target, const std::string& name,
+                                          bool lifts_all) {
   CO_ASSIGN_OR_RETURN(std::optional<v1::Fence> wanted, co_await NewWriter(target, name));
   CO_ASSIGN_OR_RETURN(const std::vector<Fenced> all, co_await ListFenced(target));
   const auto standby = std::ranges::find(all, wanted->restore_id(),
                                          [](const Fenced& one) { return one.fence.restore_id(); });
-  if (standby == all.end()) co_return size_t{0};
+  if (standby == all.end()) co_return std::optional<size_t>();
   std::map<v1::Fence::Phase, std::vector<KeyRange>> phases;
   const ClusterKeys::OnPiece<v1::FenceResponse> note = [&](auto& piece) -> StatusTask {
     phases[piece.response.fence().phase()].push_back(piece.range);
@@ -278,7 +317,7 @@ TaskOr<size_t> LiftStandby(Cluster& target, const std::string& name, bool lifts_
     }
   }
   if (kept == 0) CO_RETURN_IF_ERROR(co_await AwaitLifted(target, *wanted));
-  co_return kept;
+  co_return std::optional(kept);
 }
 
 }  // namespace
@@ -286,7 +325,8 @@ TaskOr<size_t> LiftStandby(Cluster& target, const std::string& name, bool lifts_
 StatusTask RunMirror(Cluster& source, Cluster& target, const MirrorOptions& options,
                      MirrorState& state) {
   if (source.id() == target.id()) {
-    co_return absl::InvalidArgumentError("--to names the cluster that is to be mirrored");
+    co_return absl::InvalidArgumentError(
+        "--to names the cluster that --pd names; give it the addresses of the standby");
   }
   CO_ASSIGN_OR_RETURN(const v1::Jobs jobs, co_await source.GetJobs());
   const std::string of_all = NameOfMirror(target.id(), Scope());
@@ -342,16 +382,24 @@ TaskOr<std::vector<std::string>> FindMirrors(Cluster& target, std::optional<uint
 
 TaskOr<v1::Mirror> Promote(Cluster& target, const std::string& name) {
   CO_RETURN_IF_ERROR(co_await target.Check(features::kStandbys));
+  CO_ASSIGN_OR_RETURN(const v1::Mirror before, co_await LoadMirror(target, name));
   v1::JobsChange change;
   change.set_promote_mirror(name);
   CO_RETURN_IF_ERROR(co_await target.ChangeJobs(change));
-  CO_ASSIGN_OR_RETURN(const size_t kept, co_await LiftStandby(target, name, /*lifts_all=*/false));
-  if (kept == 0) co_return co_await LoadMirror(target, name);
+  CO_ASSIGN_OR_RETURN(const auto kept, co_await LiftStandby(target, name, /*lifts_all=*/false));
+  // As a success, this would hide from a script that the mirror before it has copied nothing.
+  if (before.is_promoted() && !kept.has_value()) {
+    co_return absl::AlreadyExistsError(fmt::format(
+        "cluster {} was promoted before, and takes writes; it has no commits of cluster {} after "
+        "{}",
+        target.id(), toolkit::PartnerText(name), toolkit::TimestampText(before.position())));
+  }
+  if (kept.value_or(0) == 0) co_return co_await LoadMirror(target, name);
   co_return absl::FailedPreconditionError(fmt::format(
       "the keys that were completely copied take writes now. But {} had only a part of their keys, "
       "and stay closed: delete their keyspace, or open them as they are with `flotilla mirror "
       "--forget`",
-      toolkit::Counted(kept, "region")));
+      toolkit::Counted(*kept, "region")));
 }
 
 StatusTask ForgetInTarget(Cluster& target, const std::string& name) {
@@ -359,8 +407,10 @@ StatusTask ForgetInTarget(Cluster& target, const std::string& name) {
   change.set_delete_mirror(name);
   const absl::Status deleted = co_await target.ChangeJobs(change);
   if (!absl::IsNotFound(deleted)) CO_RETURN_IF_ERROR(deleted);
-  const absl::StatusOr<size_t> kept = co_await LiftStandby(target, name, /*lifts_all=*/true);
-  co_return kept.ok() ? deleted : kept.status();
+  CO_ASSIGN_OR_RETURN(const auto kept, co_await LiftStandby(target, name, /*lifts_all=*/true));
+  if (deleted.ok() || kept.has_value()) co_return absl::OkStatus();
+  co_return absl::NotFoundError(fmt::format("cluster {} has no mirror from cluster {}", target.id(),
+                                            toolkit::PartnerText(name)));
 }
 
 StatusTask ForgetInSource(Cluster& source, uint64_t target_id, const Scope& scope) {

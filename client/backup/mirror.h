@@ -46,9 +46,9 @@ std::string NameOfMirror(uint64_t source_id, const Scope& scope);
 TaskOr<std::vector<std::string>> FindMirrors(Cluster& target, std::optional<uint64_t> source_id,
                                              const std::optional<std::string>& keyspace);
 
-// Shuts the mirror out and lets all clients write, without the source. It may be repeated. It
-// returns the mirror as it was saved last. FailedPrecondition: some keys were not completely
-// copied; only these stay fenced.
+// Shuts the mirror out and lets all clients write, without the source. It returns the mirror as it
+// was saved last. FailedPrecondition: some keys were not completely copied; only these stay fenced.
+// AlreadyExists: an earlier call has done it all.
 TaskOr<v1::Mirror> Promote(Cluster& target, const std::string& name);
 // The same for all keys, and then the target forgets the mirror. NotFound: it has none.
 StatusTask ForgetInTarget(Cluster& target, const std::string& name);

@@ -177,7 +177,9 @@ StatusTask SetMirror::Apply(feed::Batch& batch, ChangeWriter& writer) {
   if (batch.resolved < std::max(last_, hold_)) co_return co_await writer.Spill();
   CO_RETURN_IF_ERROR(co_await Flush(writer));
   const bool was_copying = is_copying();
-  if (batch.resolved > copy_->position()) trouble_ = absl::OkStatus();
+  if (batch.resolved > copy_->position() && !std::exchange(trouble_, absl::OkStatus()).ok()) {
+    runtime_.Notify(fmt::format("the {} are mirrored again", NameOf(set_)));
+  }
   copy_->set_position(std::max(copy_->position(), batch.resolved));
   if (was_copying) {
     CO_RETURN_IF_ERROR(co_await Persist(parts_.save));

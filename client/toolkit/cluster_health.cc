@@ -219,7 +219,10 @@ void FindFences(const ClusterState& state, std::vector<Problem>& problems) {
   std::set<std::string> mirrors;
   for (int i = 0; state.backups && i < state.backups->jobs().mirrors_size(); ++i) {
     const backup::v1::Mirror& mirror = state.backups->jobs().mirrors(i);
-    if (!mirror.is_promoted()) mirrors.insert(mirror.name());
+    if (mirror.is_promoted()) continue;
+    mirrors.insert(mirror.name());
+    for (const std::string& text : mirror.troubles())
+      problems.push_back({Kind::kNotMirrored, text});
   }
   std::map<std::string, RegionComplaint> complaints;
   for (const pdpb::Region& region : state.regions) {
@@ -227,14 +230,21 @@ void FindFences(const ClusterState& state, std::vector<Problem>& problems) {
     const backup::v1::Fence fence = backup::FenceOf(region.region());
     const bool is_standby = backup::IsOfMirror(fence.phase());
     if (is_standby && (!state.backups || mirrors.contains(fence.backup_id()))) continue;
-    const std::string what = fmt::format(
-        fmt::runtime(is_standby ? "still closed by the ended mirror from cluster {}: run `flotilla "
-                                  "mirror promote`"
-                                : "closed to clients by the restore of backup {}: if that has "
-                                  "stopped, run it again, or `flotilla restore --cancel`"),
+    Kind kind = Kind::kRestoreFence;
+    std::string what = fmt::format(
+        "closed to clients by the restore of backup {}: if that has stopped, run it again, or "
+        "`flotilla restore --cancel`",
         ToText(fence.backup_id()));
-    complaints.try_emplace(what, is_standby ? Kind::kStandbyFence : Kind::kRestoreFence, what)
-        .first->second.Add(region.region().id());
+    if (is_standby) {
+      const bool is_complete = fence.phase() == backup::v1::Fence::STANDBY;
+      kind = is_complete ? Kind::kStandbyFence : Kind::kIncompleteCopy;
+      what = fmt::format("still closed by the ended mirror from cluster {}: {}",
+                         PartnerText(fence.backup_id()),
+                         is_complete ? "run `flotilla mirror promote`"
+                                     : "the copy is incomplete; delete the keyspace, or open it as "
+                                       "it is with `flotilla mirror --forget`");
+    }
+    complaints.try_emplace(what, kind, what).first->second.Add(region.region().id());
   }
   for (const auto& [what, complaint] : complaints) complaint.AppendTo(problems);
 }

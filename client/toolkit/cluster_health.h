@@ -131,6 +131,8 @@ struct Problem {
     kGap,
     kRestoreFence,
     kStandbyFence,
+    kIncompleteCopy,
+    kNotMirrored,
   };
 
   Kind kind;

@@ -8,6 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "client/toolkit/table.h"
+#include "client/toolkit/time_text.h"
 #include "common/base/feed_name.h"
 #include "flotilla/client/txn_types.h"
 
@@ -141,16 +142,35 @@ std::string LastBackupText(const backup::v1::GetJobsResponse& status) {
                      ToText(last.location()));
 }
 
+std::string PartnerText(const std::string& name) {
+  const size_t dash = name.find('-');
+  if (dash == name.npos) return ToText(name);
+  const std::string keyspace = name.substr(dash + 1);
+  return ToText(fmt::format("{} ({})", name.substr(0, dash),
+                            keyspace.empty() ? "plain keys" : "keyspace " + keyspace));
+}
+
+std::vector<std::string> LeftKeyspacesOf(const backup::v1::Mirror& mirror) {
+  std::vector<std::string> texts;
+  for (const backup::v1::Mirror::Copy& left : mirror.left()) {
+    texts.push_back(
+        fmt::format("keyspace {} was deleted or disabled in the source, and {}", ToText(left.set()),
+                    left.position() == 0 ? "is incomplete here"
+                                         : "stays as of " + TimestampText(left.position())));
+  }
+  return texts;
+}
+
 std::string MirrorsText(const backup::v1::GetJobsResponse& status) {
   std::string text;
   for (const auto& feed : status.feeds()) {
     if (TargetOf(feed).empty()) continue;
-    text += fmt::format("mirrored to cluster {}, which is {} behind\n", ToText(TargetOf(feed)),
+    text += fmt::format("mirrored to cluster {}, which is {} behind\n", PartnerText(TargetOf(feed)),
                         HumanSeconds(feed.lag_ms() / 1000));
   }
   for (const backup::v1::Mirror& mirror : status.jobs().mirrors()) {
     if (mirror.is_promoted()) continue;
-    text += fmt::format("standby of cluster {}, {} behind{}\n", ToText(mirror.name()),
+    text += fmt::format("standby of cluster {}, {} behind{}\n", PartnerText(mirror.name()),
                         HumanSeconds(LagMs(status, mirror) / 1000),
                         mirror.is_copying() ? " and still copying" : "");
   }
@@ -176,7 +196,7 @@ std::vector<std::string> BackupNotes(const backup::v1::GetJobsResponse& status) 
   }
   for (const backup::v1::Mirror& mirror : status.jobs().mirrors()) {
     if (mirror.is_promoted()) continue;
-    notes.insert(notes.end(), mirror.troubles().begin(), mirror.troubles().end());
+    for (std::string& text : LeftKeyspacesOf(mirror)) notes.push_back(std::move(text));
     if (mirror.is_copying() || LagMs(status, mirror) < kFarBehindMs) continue;
     notes.emplace_back(
         "this standby is far behind: start its mirror, or take over with `flotilla mirror "

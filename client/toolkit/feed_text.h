@@ -27,7 +27,11 @@ Json JobsToJson(const backup::v1::GetJobsResponse& status);
 std::string LastBackupText(const backup::v1::GetJobsResponse& status);
 // A line for each mirror from or to this cluster, with its lag.
 std::string MirrorsText(const backup::v1::GetJobsResponse& status);
-// Schedules that fail or are late, feeds that are far behind, and the troubles of mirrors.
+// The other cluster of a mirror, given the mirror's name: "7 (keyspace shop)".
+std::string PartnerText(const std::string& name);
+// A sentence for each keyspace of the target that the source no longer has.
+std::vector<std::string> LeftKeyspacesOf(const backup::v1::Mirror& mirror);
+// Schedules that fail or are late, and feeds and mirrors that are far behind.
 std::vector<std::string> BackupNotes(const backup::v1::GetJobsResponse& status);
 
 }  // namespace flotilla::toolkit

@@ -47,8 +47,8 @@ absl::Status CheckFence(const Region& region, const std::string& source, Access 
   errorpb::Error error;
   error.set_message(
       is_mirrored
-          ? absl::StrCat("region ", region.id().value(), " is still being copied from cluster ",
-                         fence.backup_id(), " by `flotilla mirror`")
+          ? absl::StrCat("region ", region.id().value(), " is not completely copied from cluster ",
+                         fence.backup_id(), " by `flotilla mirror`; see `flotilla status`")
           : absl::StrCat("region ", region.id().value(), " is being restored from backup ",
                          fence.backup_id(), "; if `flotilla restore` has stopped, run it again"));
   error.mutable_flashbackinprogress()->set_region_id(region.id().value());

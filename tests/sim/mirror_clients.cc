@@ -146,8 +146,11 @@ StatusTask MirrorClients::LookOnce(backup::Cluster& source, backup::Cluster& tar
   if (position_ != 0 && !is_promoted_ && cluster_.world().now() >= promote_at_) {
     const std::string name = backup::NameOfMirror(source.id(), options_.scope);
     const auto promoted = co_await Promote(target, name);
-    // Another keyspace may still be copied.
-    if (!absl::IsFailedPrecondition(promoted.status())) CO_RETURN_IF_ERROR(promoted.status());
+    // Another keyspace may still be copied, or an attempt that failed may have done it all.
+    const absl::Status& status = promoted.status();
+    if (!absl::IsFailedPrecondition(status) && !absl::IsAlreadyExists(status)) {
+      CO_RETURN_IF_ERROR(status);
+    }
     is_promoted_ = true;
     ++tallies_["promotion"].done;
   }

@@ -2,6 +2,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
+#include <algorithm>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -12,6 +13,7 @@
 #include "client/backup/mirror.h"
 #include "client/cli/backup/archive_command.h"
 #include "client/cli/option_values.h"
+#include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/time_text.h"
 #include "common/base/bytes.h"
@@ -62,7 +64,9 @@ class TargetCommand : public ResultCommand {
 
 class MirrorCommand final : public TargetCommand {
   void Declare(CLI::App& app) override {
-    DeclareTarget(app, "Addresses of the target's PD members, host:port[,host:port]; required");
+    DeclareTarget(app,
+                  "Addresses of the target's PD members, host:port[,host:port]; with --forget, the "
+                  "default is --pd");
     auto* once =
         app.add_flag("--once", once_, "End when the target has all that was written before");
     auto* replace = app.add_flag("--replace", options_.replaces,
@@ -78,7 +82,7 @@ class MirrorCommand final : public TargetCommand {
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
-    if (to_.empty()) return Misuse("--to is required");
+    if (to_.empty() && !forgets_) return Misuse("--to is required");
     const std::unique_ptr<Session> session = OpenTarget(context);
     backup::ThreadRuntime runtime = RuntimeOf(context, /*threads=*/2);
     options_.scope = ScopeOf(context);
@@ -122,7 +126,8 @@ class MirrorCommand final : public TargetCommand {
                                 backup::Cluster& target) const {
     const backup::Scope& scope = options_.scope;
     if (source.ok() && source->id() == target.id()) {
-      source = absl::InvalidArgumentError("--pd and --to name the same cluster");
+      source =
+          absl::InvalidArgumentError("to tell it, name it with --pd and this cluster with --to");
     } else if (source.ok() && source->id() != source_id_.value_or(source->id())) {
       source = absl::InvalidArgumentError("--pd and --source name different clusters");
     }
@@ -207,17 +212,35 @@ class PromoteCommand final : public TargetCommand {
       const absl::StatusOr<backup::v1::Mirror> mirror = runtime.Run(backup::Promote(target, name));
       status.Update(mirror.status());
       if (!mirror.ok()) continue;
-      const std::vector<std::string> troubles(mirror->troubles().begin(), mirror->troubles().end());
+      const std::vector<std::string> troubles = ExceptionsOf(*mirror);
       result.json["promoted"].push_back({{"source", name},
                                          {"revision", std::to_string(mirror->position())},
                                          {"troubles", troubles}});
       result.text +=
-          fmt::format("cluster {} takes writes now; it has all commits of cluster {} up to {}\n",
-                      target.id(), name, toolkit::TimestampText(mirror->position()));
+          fmt::format("cluster {} takes writes now; it has {} commits of cluster {} up to {}\n",
+                      target.id(), troubles.empty() ? "all" : "the", toolkit::PartnerText(name),
+                      toolkit::TimestampText(mirror->position()));
       for (const std::string& trouble : troubles) result.text += fmt::format("but {}\n", trouble);
     }
     RETURN_IF_ERROR(status);
     return result;
+  }
+
+  // The keys for which the mirror's position does not hold, in sentences.
+  static std::vector<std::string> ExceptionsOf(const backup::v1::Mirror& mirror) {
+    std::vector<std::string> texts = toolkit::LeftKeyspacesOf(mirror);
+    // The remedy for a trouble would now delete what may be the only copy.
+    for (const std::string& trouble : mirror.troubles()) {
+      texts.push_back(trouble.substr(0, trouble.find(':')));
+    }
+    uint64_t oldest = mirror.position();
+    for (const backup::v1::Mirror::Copy& copy : mirror.copies()) {
+      if (copy.position() != 0) oldest = std::min(oldest, copy.position());
+    }
+    if (oldest < mirror.position() && !mirror.troubles().empty()) {
+      texts.push_back("some of those are as of " + toolkit::TimestampText(oldest));
+    }
+    return texts;
   }
 };
 

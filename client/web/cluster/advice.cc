@@ -104,9 +104,12 @@ constexpr Advice kAdvice[] = {
      "Wait for it, or run its command again. To give it up instead, which may leave its ranges "
      "empty:",
      "restore --cancel"},
-    {ProblemKind::kStandbyFence, true,
-     "A promotion was interrupted, or these keys were not completely copied.",
+    {ProblemKind::kStandbyFence, true, "A promotion was interrupted.",
      "Promote the standby again:", "mirror promote"},
+    {ProblemKind::kIncompleteCopy, true, "The standby was promoted while these keys were copied.",
+     "Delete their keyspace, or open it as it is:", "mirror --forget"},
+    {ProblemKind::kNotMirrored, false, "The mirror cannot go on with these keys.",
+     "The standby keeps their old state until the cause is removed.", "status"},
 };
 
 // Counts that are older than this are shown with their age.

@@ -69,10 +69,11 @@ class MirrorTest(unittest.TestCase):
         self.assertIn("standby", target.cli("restore", site.directory / "b", "--replace", "--yes", code=1))
         self.assertRegex(site.run("status", code=None).stdout, r"mirrored to cluster \d+, which is \d+ s behind")
         self.assertRegex(target.run("status", code=None).stdout, r"standby of cluster \d+, \d+ s behind")
-        for _ in range(2):
-            self.assertEqual(len(target.cli("mirror", "promote")["promoted"]), 1)
+        self.assertEqual(len(target.cli("mirror", "promote")["promoted"]), 1)
+        self.assertIn("was promoted before", target.cli("mirror", "promote", code=1))
         site.cli(*TXN, "kv", "put", "k", "too late")
         self.assertIn("was promoted", job.end()[1])
+        self.assertNotIn("mirrored to", site.run("status", code=None).stdout)
         self.assertIn("was promoted", site.cli(*self.mirror, "--replace", "--yes", "--once", code=1))
         self.assertEqual(target.cli(*TXN, "kv", "get", "k")["value"], "mirrored")
         target.cli(*TXN, "kv", "put", "k", "own")
@@ -109,13 +110,40 @@ class MirrorTest(unittest.TestCase):
         for each in keys, TXN:
             site.cli(*each, "kv", "put", "new", "1")
         self.assertIn("keyspace again are not mirrored", site.cli(*self.mirror, "--once", code=1))
-        self.assertIn("keyspace again are not mirrored", target.run("status", code=None).stdout)
+        self.assertRegex(target.run("status", code=UNHEALTHY).stdout, "! the .* keyspace again are not mirrored")
         self.assertEqual(target.checksum(*TXN), site.checksum(*TXN))
         target.cli(*keys, "kv", "get", "old")
         for _ in range(2):
             target.cli("keyspace", "delete", "again", "--yes", "--no-wait")
             site.cli(*self.mirror, "--once")
             self.assertEqual(target.checksum(*keys), site.checksum(*keys))
+
+    def test_a_promotion_names_the_keyspaces_that_are_older(self):
+        site, target = self.site, self.target
+        for name in "gone", "again", "both":
+            site.cli("keyspace", "create", name)
+            site.cli("--keyspace", name, *TXN, "kv", "put", "old", "1")
+        site.cli(*self.mirror, "--once")
+        for name in "gone", "again", "both":
+            site.cli("keyspace", "delete", name, "--yes", "--no-wait")
+        site.cli(*self.mirror, "--once")
+        self.assertIn("keyspace both was deleted or disabled", target.run("status", code=None).stdout)
+        target.cli("keyspace", "delete", "both", "--yes", "--no-wait")
+        site.cli("keyspace", "create", "again")
+        site.cli(*self.mirror, "--once", code=1)
+        text = target.run("mirror", "promote").stdout
+        for name in "gone", "again":
+            self.assertRegex(text, f"but keyspace {name} .* stays as of 2")
+        self.assertNotRegex(text, "all commits|--replace|both")
+
+    def test_a_copy_that_a_promotion_interrupts_can_be_opened_without_the_source(self):
+        site, target = self.site, self.enterContext(Site(flags=["--store-flag=--raft.max-entry=64KiB"]))
+        site.cli(*TXN, "kv", "put", "k", "-", stdin="v" * 100_000)
+        site.cli("mirror", "--to", target.pd, "--once", code=1)
+        self.assertIn("--forget", target.cli("mirror", "promote", code=1))
+        self.assertRegex(target.run("status", code=UNHEALTHY).stdout, "incomplete; .*mirror --forget")
+        target.cli("mirror", "--forget")
+        target.cli(*TXN, "kv", "put", "k", "own")
 
     def test_a_huge_commit_is_whole_or_absent_also_after_a_kill(self):
         site, target, rows = self.site, self.target, 800
@@ -187,6 +215,18 @@ class DrillTest(unittest.TestCase):
         main_site.cli("mirror", *self.to(standby), "--replace", "--yes", "--once")
         self.work(main_site, 78)
         self.assertIn("mirror promote", standby.cli("sql", "DELETE FROM t", code=1))
+
+        # In a second round, the first cluster still refuses the mirror that it has shut out.
+        standby.cli("mirror", "promote")
+        self.work(standby, 79)
+        back = ["mirror", *self.to(main_site)]
+        self.assertIn("--forget", standby.cli(*back, "--replace", "--yes", "--once", code=1))
+        main_site.cli("mirror", "promote", code=1)
+        standby.cli(*back, "--forget")
+        standby.cli(*back, "--replace", "--yes", "--once")
+        main_site.cli("mirror", "promote")
+        self.check(main_site)
+        self.assertEqual(main_site.checksum(*TXN), standby.checksum(*TXN))
 
 
 if __name__ == "__main__":
