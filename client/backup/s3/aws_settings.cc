@@ -3,6 +3,7 @@
 #include <spdlog/fmt/fmt.h>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
@@ -28,6 +29,8 @@ std::string SectionNameIn(std::string_view line) {
 absl::StatusOr<bool> ParseAwsSection(std::string text, std::string_view section,
                                      AwsProfile& profile) {
   ASSIGN_OR_RETURN(text, DecodeText(std::move(text)));
+  // Text that is copied from a web page has spaces that do not break.
+  absl::StrReplaceAll({{"\r\n", "\n"}, {"\r", "\n"}, {"\u00a0", " "}}, &text);
   bool is_inside = false;
   bool is_found = false;
   // The setting without a value to which further indented lines belong, and its own indentation.

@@ -22,7 +22,8 @@ TEST(AwsSettingsTest, ASectionIsReadAsEditorsSaveIt) {
   const std::string of_windows = absl::StrReplaceAll(text, {{"\n", "\r\n"}});
   std::string utf16 = "\xff\xfe";
   for (const char c : of_windows) utf16 += {c, '\0'};
-  for (const std::string& saved : {text, "\xef\xbb\xbf" + of_windows, utf16}) {
+  const std::string pasted = absl::StrReplaceAll(text, {{"\n", "\r"}, {" =", "\u00a0="}});
+  for (const std::string& saved : {text, "\xef\xbb\xbf" + of_windows, utf16, pasted}) {
     AwsProfile profile;
     EXPECT_TRUE(ParseAwsSection(saved, "profile ops", profile).value());
     EXPECT_EQ(profile, expected);
