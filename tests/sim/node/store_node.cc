@@ -172,8 +172,9 @@ void StoreNode::Kill(testing::CrashMoment moment) {
     running.core->instructions().OnHeartbeatStreamUp();
     running.core->ReportUnreachable(id_);
   }
-  running.pd.reset();
+  // As in a real store, the callbacks of the cancelled calls may still use the PD client.
   running.process.loop.Stop();
+  running.pd.reset();
   running.core.reset();
   const env::Random crash = running.crash;
   running_.reset();
