@@ -146,6 +146,10 @@ StatusTask SetMirror::SetFences(Fence::Phase phase) {
   std::optional<Fence> wanted = parts_.fence;
   wanted->set_writer(writer_);
   wanted->set_phase(phase);
+  if (phase == Fence::STANDBY && set_.transactional()) {
+    CO_ASSIGN_OR_RETURN(const uint64_t after_copy, co_await parts_.target->NewTimestamp());
+    wanted->set_cleared_ts(after_copy);
+  }
   CO_RETURN_IF_ERROR(co_await parts_.target->Isolate(*keys_, ranges_));
   CO_RETURN_IF_ERROR(co_await keys_->ChangeFences(ranges_, wanted, phase));
   // The repetition waits for the transactions of earlier writers.

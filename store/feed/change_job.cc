@@ -160,8 +160,9 @@ bool ChangeJob::MayHaveLostChanges(const Erasure& erasure) const {
 absl::Status ChangeJob::AddErasure(const Erasure& erasure) {
   if (erasure.kind == Erasure::Kind::kUnknown) {
     return errors::kHistoryLost.Status(
-        "the region has moved, and its deletions of ranges up to timestamp ", erasure.timestamp,
-        " were too many to move with it");
+        "the changes up to timestamp ", erasure.timestamp,
+        " are not known, because a mirror has copied the keys, or their region has moved without "
+        "its many deletions of ranges");
   }
   KeyRange keys;
   if (!erasure.range.start.empty()) {

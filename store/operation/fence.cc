@@ -128,7 +128,17 @@ multiraft::CommandResult ApplyFence(multiraft::ApplyContext& context, PeerId sel
   if (!result.status.ok()) return result;
   metapb::Region meta = region.meta();
   meta.mutable_region_epoch()->set_version(region.version() + 1);
-  backup::SetFence(meta, command.fence);
+  backup::v1::Fence fence = command.fence;
+  if (fence.phase() == fence.STANDBY && fence.cleared_ts() != 0) {
+    // A snapshot from before the end of the copy would have only some of the keys.
+    if (backup::FenceOf(meta).phase() == fence.COPYING) {
+      if (safe_points != nullptr) safe_points->RaiseErased(region.range(), fence.cleared_ts());
+      PutErasure(context.batch(), {Erasure::Kind::kUnknown, fence.cleared_ts(), region.range()});
+    }
+    // Only regions with equal fences merge.
+    fence.clear_cleared_ts();
+  }
+  backup::SetFence(meta, fence);
   region = Region(std::move(meta));
   peer.Publish(region.served_version());
   PutRegionState(context.batch(), StateOf(region, self));

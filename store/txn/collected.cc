@@ -91,7 +91,7 @@ absl::Status CheckNotCollected(Timestamp start_ts, Timestamp collected) {
 absl::Status CheckNotErased(Timestamp version, Timestamp erased) {
   if (version >= erased) return absl::OkStatus();
   return errors::kReplaced.Status(
-      "a restore or the deletion of a range has replaced these keys at ", erased,
+      "a restore, a mirror's copy or the deletion of a range has replaced these keys at ", erased,
       ", after timestamp ", version, "; begin anew");
 }
 

@@ -361,7 +361,7 @@ class BackupTest(BackupCase):
         self.cli("backup", "create", self.folder, *keys)
         self.interrupt("PUT", signal.SIGKILL, "backup", "create", self.bucket, *keys)
         self.cli("restore", self.folder, *keys, "--replace", "--yes")
-        self.assertIn("a restore or the deletion of a range has replaced these keys",
+        self.assertIn("the deletion of a range has replaced these keys",
                       self.cli("backup", "create", self.bucket, "--resume", code=1))
         self.cli("backup", "delete", self.bucket, self.cli("backup", "list", self.bucket)["backups"][0]["id"], "--yes")
         self.cli("backup", "create", self.bucket, *keys)

@@ -323,6 +323,22 @@ TEST_F(BackupTest, AStandbyServesAllReadersAndOnlyItsLastWriter) {
   EXPECT_EQ(RefusalOfWrite("", left_), "");
 }
 
+TEST_F(BackupTest, NoSnapshotOfAStandbyHasAPartOfItsCopy) {
+  fence_.set_writer(1);
+  ASSERT_TRUE(IsOk(SetPhase(Fence::COPYING, left_)));
+  const Timestamp during = Now();
+  EXPECT_EQ(RefusalOfWrite(backup::SourceOfMirror(1), left_), "");
+  fence_.set_cleared_ts(Now());
+  ASSERT_TRUE(IsOk(SetPhase(Fence::STANDBY, left_)));
+  const Timestamp after = Now();
+  // A process that continues the mirror ends no snapshots.
+  fence_.set_writer(2);
+  fence_.set_cleared_ts(Now());
+  ASSERT_TRUE(IsOk(SetPhase(Fence::STANDBY, left_)));
+  EXPECT_THAT(ValueIn(Do(Get(left_, during))), HasSubstr("Replaced"));
+  EXPECT_EQ(ValueIn(Do(Get(left_, after))), "new");
+}
+
 TEST_F(BackupTest, TheRegionsOfAStandbySplitAndMergeOnlyAmongThemselves) {
   fence_.set_writer(1);
   MoveLeader(right_, Leader(left_));
