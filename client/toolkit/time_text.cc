@@ -89,10 +89,6 @@ absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::
                               absl::SimpleAtoi(lower, &timestamp)) {
     return timestamp;
   }
-  if (is_number && (lower.size() == 10 || lower.size() == 13)) {
-    return absl::InvalidArgumentError(fmt::format(
-        "'{}' is not a timestamp of PD; for a Unix time, write @{}", text, lower.substr(0, 10)));
-  }
   const absl::Time now = absl::FromUnixMillis(now_ms);
   std::optional<absl::Time> time;
   absl::string_view rest = lower;
@@ -110,8 +106,10 @@ absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::
   }
   const int64_t ms = time ? absl::ToUnixMillis(*time) : 0;
   if (ms <= 0 || ms >= kLastMs) {
+    const bool is_unix_time = is_number && (lower.size() == 10 || lower.size() == 13);
     return absl::InvalidArgumentError(
-        fmt::format("'{}' is not a time; write {}", text, kTimeForms));
+        fmt::format("'{}' is not a time; write {}{}", text, kTimeForms,
+                    is_unix_time ? "; for a Unix time, write @" + lower.substr(0, 10) : ""));
   }
   return client::TimestampAt(std::chrono::milliseconds(ms + 1)) - 1;
 }
