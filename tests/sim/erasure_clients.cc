@@ -176,6 +176,11 @@ StatusTask ErasureClients::Operate(backup::Cluster& cluster, const backup::Archi
   if (has_operator_ended_) co_return absl::OkStatus();
   const absl::StatusOr<backup::ClusterKeys> keys = co_await OpenKeyspace(cluster, kKeyspace);
   if (absl::IsNotFound(keys.status())) {
+    // A deletion that has failed may have taken effect. The old rows would split their commits in
+    // the new keyspace.
+    if (restore_.has_value()) abandoned_.insert(backup_.value().summary.id());
+    restore_.reset();
+    backup_.reset();
     backup::v1::KeySet set;
     set.set_keyspace(kKeyspace);
     co_return co_await cluster.PrepareKeyspace(set, /*creates=*/true);

@@ -74,6 +74,7 @@ constexpr FormerFailure kFormerFailures[] = {
     {1993, Profile::kTransactions, 20, 12, "an erasure missed the lock of a dead leader"},
     {10995, Profile::kTransactions, 20, 12, "an older snapshot of a standby had half of its copy"},
     {11425, Profile::kTransactions, 20, 12, "a dying store of the simulator used its PD client"},
+    {263, Profile::kStorm, 20, 12, "the workload restored rows of a deleted keyspace"},
     {99, Profile::kSwarm, 20, 12, "after a snapshot, a feed had a range deletion twice"},
     {453, Profile::kSwarm, 20, 1, "a soak stopped at it; what it broke is not recorded"},
     {878, Profile::kSwarm, 20, 1, "replicas of a new region differed before its first entry"},
