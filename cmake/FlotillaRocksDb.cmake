@@ -1,7 +1,7 @@
 # Defines flotilla::rocksdb: our own patched build of RocksDB, or the system's (docs/internals/storage_engine.md). Only targets
 # that include RocksDB's headers link it.
-option(FLOTILLA_SYSTEM_ROCKSDB "Link the installed RocksDB (8.7 or later) instead of building one" OFF)
-option(FLOTILLA_UNSAFE_ROCKSDB "Link the installed RocksDB even if it loses data; only to see tests fail" OFF)
+option(FLOTILLA_SYSTEM_ROCKSDB "Link the installed RocksDB (9.10 or later) instead of building one" OFF)
+option(FLOTILLA_UNSAFE_ROCKSDB "Link the installed RocksDB even if it is too old; only to see tests fail" OFF)
 mark_as_advanced(FLOTILLA_UNSAFE_ROCKSDB)
 
 add_library(flotilla_rocksdb INTERFACE)
@@ -9,8 +9,8 @@ add_library(flotilla::rocksdb ALIAS flotilla_rocksdb)
 
 function(flotilla_use_system_rocksdb)
   find_package(RocksDB CONFIG REQUIRED)
-  if(NOT RocksDB_VERSION VERSION_GREATER_EQUAL 8.7)
-    set(problem "The installed RocksDB ${RocksDB_VERSION} can return incomplete scans and lose writes; 8.7 or later is needed.")
+  if(NOT RocksDB_VERSION VERSION_GREATER_EQUAL 9.10)
+    set(problem "The installed RocksDB ${RocksDB_VERSION} can lose writes and return wrong results; 9.10 or later is needed.")
     if(NOT FLOTILLA_UNSAFE_ROCKSDB)
       message(FATAL_ERROR "${problem} With -DFLOTILLA_SYSTEM_ROCKSDB=OFF, Flotilla builds a patched RocksDB itself.")
     endif()

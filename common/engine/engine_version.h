@@ -6,7 +6,7 @@
 
 namespace flotilla::engine {
 
-// Such as "RocksDB 7.8.3 (built in, 2 patches)" or "RocksDB 9.10.0 (system library)". It is read
+// Such as "RocksDB 9.10.0 (built in, 2 patches)" or "RocksDB 9.10.0 (system library)". It is read
 // from the library that the process has loaded.
 std::string EngineVersion();
 

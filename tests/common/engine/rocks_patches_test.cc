@@ -1,5 +1,5 @@
-// The faults of RocksDB 7.8.3 that cmake/rocksdb/patches correct. Each test of them fails with
-// Debian's library (docs/internals/storage_engine.md).
+// Faults of RocksDB: those that cmake/rocksdb/patches correct (docs/internals/storage_engine.md),
+// and those for which releases before 9.10 are refused.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>

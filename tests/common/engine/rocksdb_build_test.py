@@ -54,7 +54,7 @@ class FetchTest(FolderTest):
             """))
         self.one_line = f"# A comment.\ndeb [trusted=yes] copy:{self.folder}/mirror ./\n"
 
-    def publish(self, content, version="7.8.3-2"):
+    def publish(self, content, version="9.10.0-1"):
         self.write("mirror/Sources", f"Package: rocksdb\nBinary: librocksdb-dev\nVersion: {version}\nDirectory: .\n"
                    f"Checksums-Sha256:\n {hashlib.sha256(content).hexdigest()} {len(content)} {ARCHIVE.name}\n")
         (self.folder / "mirror" / ARCHIVE.name).write_bytes(content)
@@ -77,11 +77,14 @@ class FetchTest(FolderTest):
         self.write("parts/vendor.list", f"deb [trusted=yes] copy:{self.folder}/vendor ./\n")
         self.expect_download()
 
-    def test_debian_13_takes_the_source_of_debian_12(self):
+    def test_debian_12_and_13_take_the_source_of_debian_13(self):
         self.publish(ARCHIVE.read_bytes())
-        self.write("mirror/dists/bookworm/main/source/Sources", (self.folder / "mirror/Sources").read_text())
+        self.write("mirror/dists/trixie/main/source/Sources", (self.folder / "mirror/Sources").read_text())
         mirror = f"copy:{self.folder}/mirror"
-        for name, text in (("sources.list", f"deb [trusted=yes] {mirror} trixie main\n"),
+        for name, text in (("sources.list", f"deb [trusted=yes] {mirror} bookworm main\n"),
+                           ("parts/13.list", f"deb [trusted=yes] {mirror} trixie main\n"),
+                           ("parts/12.sources",
+                            f"Types: deb\nURIs: {mirror}\nSuites: bookworm bookworm-updates\nComponents: main\nTrusted: yes\n"),
                            ("parts/debian.sources",
                             f"Types: deb\nURIs: {mirror}\nSuites: stable stable-updates\nComponents: main\nTrusted: yes\n")):
             with self.subTest(name):
@@ -103,7 +106,7 @@ class FetchTest(FolderTest):
 
     def test_without_the_release_the_error_names_the_remedies(self):
         self.write("sources.list", self.one_line)
-        self.publish(b"a later release", "9.10.0-1")
+        self.publish(b"an earlier release", "7.8.3-2")
         output = self.expect(1, self.start(RECIPE / "fetch"))
         for part in ("none of apt's sources offers it", str(self.cache), "FLOTILLA_SYSTEM_ROCKSDB"):
             self.assertIn(part, output)
@@ -156,12 +159,12 @@ class SystemLibraryTest(FolderTest):
         return self.start("cmake", "--fresh", "-G", "Ninja", "-S", self.folder, "-B", self.folder / "out",
                           f"-DRocksDB_DIR={self.folder}/rocksdb", f"-D{option}=ON")
 
-    def test_it_is_allowed_from_8_7_on(self):
-        for version in ("8.7.0", "8.10.0", "10.1.3"):
+    def test_it_is_allowed_from_9_10_on(self):
+        for version in ("9.10.0", "9.11.2", "10.1.3"):
             self.expect(0, self.configure(version, "FLOTILLA_SYSTEM_ROCKSDB"))
         self.assertFalse(self.cache.exists())
-        for version in ("7.8.3", "8.6.7"):
-            self.assertIn("8.7 or later is needed", self.expect(1, self.configure(version, "FLOTILLA_SYSTEM_ROCKSDB")))
+        for version in ("7.8.3", "9.9.3"):
+            self.assertIn("9.10 or later is needed", self.expect(1, self.configure(version, "FLOTILLA_SYSTEM_ROCKSDB")))
 
     def test_the_unsafe_option_warns(self):
         self.assertIn("Do not store data", self.expect(0, self.configure("7.8.3", "FLOTILLA_UNSAFE_ROCKSDB")))
