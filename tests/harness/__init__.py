@@ -11,10 +11,11 @@
 The programs are those in $FLOTILLA_BIN, or else in build/bin.
 """
 from .cluster import PROGRAMS, ROOT, Cluster, CommandError, Web
+from .disk_model import DiskModel, compile_library
 from .ports import Ports
 from .program import Result, main, stop_on_sigterm
 from .server import Server, http, metrics
 from .waiting import PATIENCE, await_that
 
-__all__ = ["PATIENCE", "PROGRAMS", "ROOT", "Cluster", "CommandError", "Ports", "Result", "Server", "Web", "await_that", "http",
-           "main", "metrics", "stop_on_sigterm"]
+__all__ = ["PATIENCE", "PROGRAMS", "ROOT", "Cluster", "CommandError", "DiskModel", "Ports", "Result", "Server", "Web",
+           "await_that", "compile_library", "http", "main", "metrics", "stop_on_sigterm"]
