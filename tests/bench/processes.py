@@ -1,6 +1,7 @@
 """Server processes under measurement: what they used, from /proc."""
 from __future__ import annotations
 
+import collections
 import dataclasses
 import json
 import os
@@ -14,6 +15,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import Cluster, Ports, Server, stop_on_sigterm  # noqa: E402
 
 TICKS_A_SECOND = os.sysconf("SC_CLK_TCK")
+BALANCE_SECONDS = 300
 
 
 @dataclasses.dataclass
@@ -23,10 +25,11 @@ class Usage:
     disk_bytes: int = 0
     resident_bytes: int = 0
     peak_bytes: int = 0
+    read_bytes: int = 0
 
     def since(self, before: Usage) -> Usage:
         return Usage(self.cpu_seconds - before.cpu_seconds, self.disk_bytes - before.disk_bytes,
-                     self.resident_bytes, self.peak_bytes)
+                     self.resident_bytes, self.peak_bytes, self.read_bytes - before.read_bytes)
 
 
 def usage_of(pids: Iterable[int]) -> Usage:
@@ -38,10 +41,23 @@ def usage_of(pids: Iterable[int]) -> Usage:
         total.cpu_seconds += (int(stat[11]) + int(stat[12])) / TICKS_A_SECOND
         io = dict(line.split(": ") for line in (proc / "io").read_text().splitlines())
         total.disk_bytes += int(io["write_bytes"])
+        total.read_bytes += int(io["read_bytes"])
         status = dict(line.split(":", 1) for line in (proc / "status").read_text().splitlines())
         total.resident_bytes += int(status["VmRSS"].split()[0]) * 1024
         total.peak_bytes += int(status["VmHWM"].split()[0]) * 1024
     return total
+
+
+def threads_of(pid: int) -> dict[int, tuple[str, float]]:
+    """The name and the CPU seconds of each thread, by its id."""
+    threads = {}
+    for task in pathlib.Path("/proc", str(pid), "task").iterdir():
+        try:
+            name, rest = (task / "stat").read_text().split("(", 1)[1].rsplit(")", 1)
+        except (FileNotFoundError, ProcessLookupError):
+            continue  # gRPC's own threads come and go.
+        threads[int(task.name)] = name, sum(map(int, rest.split()[11:13])) / TICKS_A_SECOND
+    return threads
 
 
 def pids_of(program: str, data: pathlib.Path) -> list[int]:
@@ -161,12 +177,27 @@ class Flotilla(Cluster):
         return command + ["--workload", workload, "--duration", f"{seconds}s", "--no-load"]
 
 
-def wait_until_quiet(pids: list[int], seconds: float = 2.0) -> None:
-    """Compactions and elections after a start or a fill shall not count for what comes next."""
+def split_evenly(cluster: Cluster, keys: int, regions: int, is_transactional: bool) -> None:
+    """Divides the keys of `flotilla bench`, and waits until each of three stores leads about a third of the regions."""
+    kind = ["--transactional"] if is_transactional else []
+    cluster.cli(*kind, "--timeout", "60s", "region", "split", *(f"bench/{keys * i // regions:012}" for i in range(1, regions)))
+    deadline = time.monotonic() + BALANCE_SECONDS
+    while time.monotonic() < deadline:
+        led = collections.Counter(region["leader_store"] for region in cluster.cli(*kind, "region", "list")["regions"])
+        # PD tolerates a difference of a few leaders.
+        if regions < 10 or (len(led) == 3 and min(led.values()) > 0.28 * regions):
+            return
+        time.sleep(2)
+    sys.exit(f"the leaders of {regions} regions were not balanced in {BALANCE_SECONDS} s")
+
+
+def wait_until_quiet(pids: list[int], seconds: float = 2.0) -> bool:
+    """Compactions and elections after a start or a fill shall not count for what comes next. Gives up after 30 s."""
     deadline = time.monotonic() + 30
     while time.monotonic() < deadline:
         before = usage_of(pids)
         time.sleep(seconds)
         used = usage_of(pids).since(before)
         if used.cpu_seconds < 0.1 * seconds * len(pids):
-            return
+            return True
+    return False

@@ -10,7 +10,6 @@ one measurement of it. With --minutes it instead writes for so long, and reports
 from __future__ import annotations
 
 import argparse
-import collections
 import contextlib
 import dataclasses
 import pathlib
@@ -18,21 +17,19 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 from typing import Iterator, Union
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 import breakdown  # noqa: E402
 from bench_docs import DOCS, machine, write_docs  # noqa: E402
-from processes import Etcd, Flotilla, pids_of, run_client, usage_of, wait_until_quiet  # noqa: E402
+from processes import Etcd, Flotilla, pids_of, run_client, split_evenly, usage_of, wait_until_quiet  # noqa: E402
 
 System = Union[Etcd, Flotilla]
 # One line of a plot for each name: its points.
 Curves = dict[str, list[tuple[float, float]]]
 
 SAMPLE_SECONDS = 10
-BALANCE_SECONDS = 300
 
 
 @dataclasses.dataclass(frozen=True)
@@ -86,28 +83,12 @@ class Figures:
                 f"  rss {self.resident_mib:5.0f} MiB")
 
 
-def split(system: Flotilla, case: Case) -> None:
-    """Divides the keys evenly, and waits until each store leads about a third of the regions."""
-    keys = [f"bench/{case.keys * i // case.regions:012}" for i in range(1, case.regions)]
-    kind = ["--transactional"] if case.workload == "bank" else []
-    system.cli(*kind, "--timeout", "60s", "region", "split", *keys)
-    deadline = time.monotonic() + BALANCE_SECONDS
-    while time.monotonic() < deadline:
-        regions = system.cli(*kind, "region", "list")["regions"]
-        led = collections.Counter(region["leader_store"] for region in regions)
-        # PD tolerates a difference of a few leaders.
-        if case.regions < 10 or (len(led) == 3 and min(led.values()) > 0.28 * case.regions):
-            return
-        time.sleep(2)
-    sys.exit(f"steady: the leaders of {case.regions} regions were not balanced in {BALANCE_SECONDS} s")
-
-
 @contextlib.contextmanager
 def filled_cluster(system: System, case: Case) -> Iterator[None]:
     system.start()
     try:
         if isinstance(system, Flotilla) and case.regions > 1:
-            split(system, case)
+            split_evenly(system, case.keys, case.regions, case.workload == "bank")
         fill = "fill-bank" if case.workload == "bank" else "fill"
         if run_client(system.load_command(fill, dataclasses.replace(case, clients=256), 0, case.keys, "batch"))["errors"]:
             sys.exit(f"steady: {system.name} could not be filled")
