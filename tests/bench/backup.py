@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 """Measures backup and restore beside `kv dump` and `kv load`, an increment, and the latency of gets during backups.
 
-usage: tests/bench/backup.py [--build-dir DIR] [--values N] [--rounds N] [--transactional]
+usage: tests/bench/backup.py [--build-dir DIR] [--before DIR] [--values N] [--rounds N] [--transactional]
 
 The cluster and the values are those of queries.py. The cases take turns after a warm-up, each load and restore into a new
-keyspace, and the table has the round with the median time. Then the data grow tenfold, for one round.
+keyspace, and the table has the round with the median time. Then the data grow tenfold, for one round. With --before, a
+cluster of that build also loads the dump in each round, and restores are compared with that load.
 """
 import argparse
 import itertools
 import pathlib
 import shlex
+import statistics
 import sys
 import tempfile
 
@@ -21,6 +23,7 @@ CASES = {"backup create": "backup create {work}/{name} --keyspace DEFAULT",
          "restore": "restore {work}/{name} --keyspace DEFAULT --as restored_{name}",
          "kv dump": "kv dump {kind} --no-hints --output {work}/dump.tsv",
          "kv load": "kv load {kind} --keyspace loaded_{name} {work}/dump.tsv"}
+LOAD_BEFORE = "kv load, before"
 
 
 def run_round(cluster: Flotilla, options: argparse.Namespace, name: str, cases: list[str]) -> dict[str, Cost]:
@@ -31,6 +34,21 @@ def run_round(cluster: Flotilla, options: argparse.Namespace, name: str, cases: 
         costs[case] = measure(cluster, cluster.command(), line)
         wait_until_quiet(cluster.pids())
     return costs
+
+
+def load_before(options: argparse.Namespace, name: str) -> Cost:
+    """`kv load` of the latest dump by the older programs, in a new cluster."""
+    with Flotilla(argparse.Namespace(build_dir=options.before, work=options.work / f"before_{name}")) as cluster:
+        return run_round(cluster, options, name, ["kv load"])["kv load"]
+
+
+def run_rounds(cluster: Flotilla, options: argparse.Namespace) -> list[dict[str, Cost]]:
+    rounds = []
+    for name in map(str, range(options.rounds)):
+        rounds.append(run_round(cluster, options, name, list(CASES)))
+        if options.before:
+            rounds[-1][LOAD_BEFORE] = load_before(options, name)
+    return rounds
 
 
 def report(rounds: list[dict[str, Cost]], values: int) -> None:
@@ -53,6 +71,7 @@ def measure_increment(cluster: Flotilla, cli: list[str], options: argparse.Names
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", type=pathlib.Path, default=HERE.parents[1] / "build")
+    parser.add_argument("--before", type=pathlib.Path, metavar="DIR", help="an older build, with bin/flotilla")
     parser.add_argument("--values", type=int, default=1_000_000)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--transactional", action="store_true")
@@ -66,15 +85,21 @@ def main() -> None:
             run_round(cluster, options, "warm", ["backup create"])
             print("| case | values | seconds | CPU, µs/value | network, bytes/value | client, MiB | servers, MiB |\n"
                   "|---|--:|--:|--:|--:|--:|--:|")
-            report([run_round(cluster, options, str(i), list(CASES)) for i in range(options.rounds)], options.values)
+            rounds = run_rounds(cluster, options)
+            report(rounds, options.values)
             increment = measure_increment(cluster, cli, options)
             load(cluster, cli, options.values, 10 * options.values)
             report([run_round(cluster, options, "large", ["backup create", "restore"])], 10 * options.values)
             print(f"\nAn increment after 1 % of the values changed: {100 * increment:.1f} % of the full backup")
+            if options.before:
+                ratio = statistics.median(one["restore"].seconds / one[LOAD_BEFORE].seconds for one in rounds)
+                print(f"A restore takes {ratio:.2f} of the time of the older `kv load`")
             cluster.cli("bench", "--workload", "load")
             backup = f"{shlex.join(plain)} backup create {work}/more --keyspace DEFAULT"
-            for name, beside in ("nothing", ""), ("a backup", backup), ("--concurrency 1", backup + " --concurrency 1"):
-                print(f"p99 of 2,000 gets a second beside {name}: {p99_of_gets(cluster, beside):.2f} ms")
+            loads = {"nothing": "", "a backup": backup, "--concurrency 1": backup + " --concurrency 1"}
+            times = {name: p99_of_gets(cluster, beside) for name, beside in loads.items()}
+            for name, p99 in times.items():
+                print(f"p99 of 2,000 gets a second beside {name}: {p99:.2f} ms, {p99 / times['nothing']:.1f} times")
 
 
 if __name__ == "__main__":

@@ -85,9 +85,10 @@ def report_latency(cluster: Flotilla, cli: list[str], rounds: int) -> None:
     loads = {"nothing": "", "a query": f"{shlex.join(cli)} {GROUP_BY}", "one piece at a time": f"{shlex.join(cli)} {GENTLE}",
              "two unrelated busy loops": f"{loop} & {loop}; wait"}
     times = [{name: p99_of_gets(cluster, beside) for name, beside in loads.items()} for _ in range(rounds)]
-    print("\n| 2,000 gets a second beside | p99, ms |\n|---|--:|")
-    for name in loads:
-        print(f"| {name} | {sorted(one[name] for one in times)[rounds // 2]:.2f} |")
+    print("\n| 2,000 gets a second beside | p99, ms | times |\n|---|--:|--:|")
+    medians = {name: sorted(one[name] for one in times)[rounds // 2] for name in loads}
+    for name, p99 in medians.items():
+        print(f"| {name} | {p99:.2f} | {p99 / medians['nothing']:.1f} |")
 
 
 def report(cluster: Flotilla, cli: list[str], values: int, cases: dict[str, str], rounds: int) -> None:
