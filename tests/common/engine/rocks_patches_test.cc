@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_format.h"
@@ -214,6 +215,72 @@ TEST_F(RocksPatchesTest, ACompactionKeepsWhatWasIngestedBeforeTheFirstWrite) {
   rewrite.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
   Compact(rewrite);
   EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, KeyOf(1)).value(), std::string(100, 'v'));
+}
+
+TEST_F(RocksPatchesTest, TheManifestHasOnlyKeyTypesOfRocksDb7) {
+  constexpr int kHighestType = 0x16;
+  ASSERT_TRUE(engine_->db().SetOptions({{"disable_auto_compactions", "true"}}).ok());
+  // Range tombstones start no table where there are no data below.
+  PutKeys(0, 1000);
+  FlushTable();
+  Compact();
+  PutKeys(0, 1000);
+  const auto snapshot = engine_->NewSnapshot();
+  DeleteKeys(0, 1000);
+  FlushTable();
+  rocksdb::CompactionOptions small;
+  small.output_file_size_limit = 20'000;
+  const auto tables_of = [&](int level) {
+    rocksdb::ColumnFamilyMetaData family;
+    engine_->db().GetColumnFamilyMetaData(&family);
+    return family.levels[level].files;
+  };
+  // The first compaction cuts the range tombstone, and the second starts tables at its pieces.
+  for (const auto& [from, to] : {std::pair(0, 4), std::pair(4, 5)}) {
+    std::vector<std::string> inputs;
+    for (const auto& table : tables_of(from)) inputs.push_back(table.name);
+    ASSERT_TRUE(engine_->db().CompactFiles(small, inputs, to).ok());
+  }
+  ASSERT_GT(tables_of(5).size(), 2);
+  for (const auto& table : tables_of(5)) {
+    for (const std::string& key : {table.smallest, table.largest}) {
+      EXPECT_LE(key.at(key.size() - 8), kHighestType) << table.name;
+    }
+  }
+  for (int i = 0; i < 1000; ++i) {
+    EXPECT_FALSE(engine_->Get(ColumnFamily::kDefault, KeyOf(i)).value().has_value()) << i;
+    EXPECT_TRUE(engine_->Get(ColumnFamily::kDefault, KeyOf(i), {.snapshot = snapshot.get()})
+                    .value()
+                    .has_value())
+        << i;
+  }
+}
+
+TEST_F(RocksPatchesTest, NoTableOfLevel0EnclosesTheSequenceNumbersOfALaterFlush) {
+  // The last level is so large that RocksDB prefers a compaction within level 0.
+  PutKeys(0, 9000);
+  FlushTable();
+  Compact();
+  const auto snapshot = engine_->NewSnapshot();
+  const TableFile file =
+      engine_->ExportRange(*snapshot, ColumnFamily::kDefault, {KeyOf(0), KeyOf(1)}, root_ + "/one")
+          .value();
+  for (int i = 1; i < engine_->db().GetOptions().level0_file_num_compaction_trigger; ++i) {
+    PutKeys(0, 2);
+    FlushTable();
+  }
+  PutKeys(10, 12);
+  CHECK_OK(engine_->IngestFiles({file}));
+  ASSERT_TRUE(engine_->db().WaitForCompact({}).ok());
+  FlushTable();
+
+  rocksdb::ColumnFamilyMetaData family;
+  engine_->db().GetColumnFamilyMetaData(&family);
+  const auto& tables = family.levels[0].files;
+  ASSERT_THAT(tables.size(), testing::AnyOf(1, 2));
+  for (size_t i = 1; i < tables.size(); ++i) {
+    EXPECT_LT(tables[i].largest_seqno, tables[0].largest_seqno);
+  }
 }
 
 TEST(EngineVersionTest, NamesTheReleaseAndWhereTheLibraryIsFrom) {
