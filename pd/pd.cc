@@ -15,6 +15,7 @@
 #include "common/disk/database_mark.h"
 #include "common/disk/disk_reserve.h"
 #include "common/engine/rocks_kv_engine.h"
+#include "common/engine/rocks_table_format.h"
 #include "common/engine/scrubber.h"
 #include "common/env/fail_stop.h"
 #include "common/env/posix_file_system.h"
@@ -69,6 +70,7 @@ struct Storage {
   std::unique_ptr<raftlog::MigratingLogEngine> log_engine;
   std::unique_ptr<engine::RocksKvEngine> meta_engine;
   std::unique_ptr<engine::Scrubber> scrubber;
+  std::optional<engine::TableFormatRaiser> table_format;
 };
 
 // A member that joined later uses the id of its data directory.
@@ -287,6 +289,11 @@ absl::Status Pd::Impl::OpenEngines() {
   storage_.scrubber = std::make_unique<engine::Scrubber>(engine::Scrubber::Parts{
       storage_.meta_engine.get(), &files_, &clock_, &metrics_, &fail_stop_, kScrubInterval});
   scheduler_.Add(storage_.scrubber.get());
+  scheduler_.Add(
+      &storage_.table_format.emplace(storage_.meta_engine.get(), &clock_, &fail_stop_, [this] {
+        return replica_ &&
+               replica_->members().FloorOf(configured_.self().id).Has(features::kTableFormat6);
+      }));
   return absl::OkStatus();
 }
 

@@ -17,6 +17,7 @@
 #include "common/disk/disk_reserve.h"
 #include "common/engine/rocks_kv_engine.h"
 #include "common/engine/rocks_options.h"
+#include "common/engine/rocks_table_format.h"
 #include "common/engine/space_reclaimer.h"
 #include "common/env/clock.h"
 #include "common/env/fail_stop.h"
@@ -156,6 +157,7 @@ struct Storage {
   std::unique_ptr<engine::RocksKvEngine> engine;
   std::unique_ptr<engine::SpaceReclaimer> reclaimer;
   std::optional<PacedScrub> scrub;
+  std::optional<engine::TableFormatRaiser> table_format;
   std::unique_ptr<raftlog::MigratingLogEngine> log_engine;
 };
 
@@ -378,6 +380,9 @@ absl::Status Store::Impl::OpenCore() {
                       }));
   exchange_->scheduler.Add(storage_.reclaimer.get());
   exchange_->scheduler.Add(storage_.scrub->stage());
+  exchange_->scheduler.Add(&storage_.table_format.emplace(
+      storage_.engine.get(), &base_.clock, &base_.fail_stop,
+      [this] { return core_->cluster_version().Has(features::kTableFormat6); }));
   exchange_->scheduler.Add(storage_.log_engine.get());
   exchange_->scheduler.Add(storage_.client_latency.get());
   serving_ = std::make_unique<Serving>(config_, base_, core_.get());

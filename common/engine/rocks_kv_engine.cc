@@ -24,6 +24,7 @@
 #include "common/engine/rocks_sizes.h"
 #include "common/engine/rocks_sorted_batch.h"
 #include "common/engine/rocks_status.h"
+#include "common/engine/rocks_table_format.h"
 #include "common/engine/rocks_verify.h"
 
 namespace flotilla::engine {
@@ -254,7 +255,7 @@ absl::StatusOr<std::unique_ptr<RocksKvEngine>> RocksKvEngine::Open(const std::st
   rocksdb::DB* db = nullptr;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   RETURN_IF_ERROR(FromRocks("open the data engine in " + path,
-                            rocksdb::DB::Open(db_options, path, families, &handles, &db)));
+                            OpenInTableFormat(db_options, path, families, &handles, &db)));
   engine->db_.reset(db);
   std::copy(handles.begin(), handles.end(), engine->handles_.begin());
   garbage->Attach(db, engine->handles_);

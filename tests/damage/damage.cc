@@ -40,12 +40,23 @@ Block TakeHandle(std::string kind, std::string_view& rest) {
   return block;
 }
 
-// The footer names the metaindex block and the index block, and the metaindex block all others.
+bool HasFormat6(std::string_view table) { return table[table.size() - 12] == 6; }
+
+// The footer names the metaindex block and, before format 6, the index block. The metaindex block
+// names all others, but for partitions.
 std::vector<Block> MetaBlocksOf(std::string_view table) {
   std::string_view footer = table.substr(table.size() - kTableFooterBytes + 1);
   std::vector<Block> blocks;
-  blocks.push_back(TakeHandle("metaindex block", footer));
-  blocks.push_back(TakeHandle("index block", footer));
+  if (HasFormat6(table)) {
+    // The block precedes the footer, which has its size after three fields of 4 bytes.
+    const uint64_t size =
+        static_cast<uint8_t>(footer[12]) + 256 * uint64_t{static_cast<uint8_t>(footer[13])};
+    blocks.push_back(
+        {"metaindex block", table.size() - kTableFooterBytes - kBlockTrailerBytes - size, size});
+  } else {
+    blocks.push_back(TakeHandle("metaindex block", footer));
+    blocks.push_back(TakeHandle("index block", footer));
+  }
   std::string_view entries = table.substr(blocks[0].offset, blocks[0].size);
   // The block ends with an offset for each entry and the number of entries, 4 bytes each.
   for (char count = entries[entries.size() - 4]; count > 0; --count) {
@@ -57,6 +68,7 @@ std::vector<Block> MetaBlocksOf(std::string_view table) {
     const std::string_view key = entries.substr(0, key_size);
     entries.remove_prefix(key_size);
     const char* const kind = key == "rocksdb.properties"  ? "properties block"
+                             : key == "rocksdb.index"     ? "index block"
                              : key == "rocksdb.range_del" ? "range tombstone block"
                                                           : "filter block";
     blocks.push_back(TakeHandle(kind, entries));
@@ -86,9 +98,10 @@ class DamageList {
       Add(block.kind, Harm::kFlippedBit, trailer + Pick(kBlockTrailerBytes));
       Add(block.kind, Pick(2) == 0 ? Harm::kUnreadable : Harm::kUnreadableOnce, block.offset);
     }
-    // The kind of checksum and the two handles; the version of the format; the magic number.
+    // The kind of checksum and the two handles, or what format 6 has in their place; the version of
+    // the format; the magic number.
     const uint64_t footer = contents_.size() - kTableFooterBytes;
-    for (const uint64_t offset : {0, 1, 2, 3, 4, 5, 6, 7, 41, 45}) {
+    for (const uint64_t offset : {0, 1, 2, 3, 4, 5, 6, 7, 9, 13, 41, 45}) {
       Add("footer", Harm::kFlippedBit, footer + offset);
     }
     Add("footer", Harm::kUnreadableOnce, footer);

@@ -13,6 +13,7 @@
 #include "common/engine/rocks_kv_engine.h"
 #include "common/engine/rocks_options.h"
 #include "common/engine/rocks_status.h"
+#include "common/engine/rocks_table_format.h"
 #include "common/engine/rocks_verify.h"
 #include "tests/damage/damage.h"
 #include "tests/damage/sample.h"
@@ -100,6 +101,10 @@ class DataDamageTest : public ::testing::Test {
       WriteSampleRound(*engine_, round);
       CHECK_OK(engine_->Flush());
       history_.insert(Dump(*engine_).value());
+      // The last level keeps format 5.
+      if (round == 1) {
+        CHECK_OK(engine::RaiseTableFormat(*engine_));
+      }
       if (round > 1) continue;
       for (const ColumnFamily cf : kFamilies) {
         CHECK_OK(Compact(cf, kLastLevel - round, cf == ColumnFamily::kDefault ? 700 : 300));
