@@ -5,9 +5,22 @@
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
 
+#include <algorithm>
+#include <memory>
+
 #include "common/base/check.h"
 
 namespace flotilla::engine {
+namespace {
+
+std::shared_ptr<rocksdb::Cache> NewBlockCache(uint64_t bytes) {
+  // The clock cache crashes if it has no room for an entry.
+  if (bytes < kMiB) return rocksdb::NewLRUCache(bytes);
+  // Its lookups take no lock, and its table grows with the number of entries.
+  return rocksdb::HyperClockCacheOptions(bytes, /*estimated_entry_charge=*/0).MakeSharedCache();
+}
+
+}  // namespace
 
 rocksdb::CompressionType CompressionOf(const std::string& name) {
   if (name == "none") return rocksdb::kNoCompression;
@@ -30,6 +43,7 @@ rocksdb::DBOptions MakeDbOptions(const RocksKvOptions& options) {
   db.paranoid_checks = true;
   db.db_write_buffer_size = options.total_memtable_bytes;
   db.max_background_jobs = options.background_jobs;
+  db.max_subcompactions = static_cast<uint32_t>(options.subcompactions);
   db.max_open_files = options.max_open_files;
   db.bytes_per_sync = kMiB;
   db.keep_log_file_num = 4;
@@ -41,13 +55,21 @@ rocksdb::DBOptions MakeDbOptions(const RocksKvOptions& options) {
 
 rocksdb::ColumnFamilyOptions MakeColumnFamilyOptions(const RocksKvOptions& options) {
   rocksdb::BlockBasedTableOptions table;
-  table.block_cache = rocksdb::NewLRUCache(options.block_cache_bytes);
-  table.block_size = 16 * kKiB;
+  // docs/internals/storage_engine.md has the measurements behind the cache and the sizes.
+  table.block_cache = NewBlockCache(options.block_cache_bytes);
+  table.block_size = 8 * kKiB;
+  // A miss reads one partition instead of a table's whole filter or index. Smaller partitions are
+  // used too rarely to stay in the cache.
+  table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+  table.partition_filters = true;
+  table.decouple_partitioned_filters = true;
+  table.metadata_block_size = 16 * kKiB;
   table.cache_index_and_filter_blocks = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
   // 10 bits a key let 1 % of the lookups of absent keys through.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10, false));
   table.checksum = rocksdb::kXXH3;
+  // Until rocks_table_format.h raises it.
   table.format_version = 5;
 
   rocksdb::ColumnFamilyOptions family;
@@ -66,7 +88,7 @@ rocksdb::ColumnFamilyOptions MakeColumnFamilyOptions(const RocksKvOptions& optio
   // Flushes are as small as a segment of the Raft log. With RocksDB's defaults, every four of them
   // would be merged with a level of up to 256 MiB.
   family.level0_file_num_compaction_trigger = 8;
-  family.max_bytes_for_level_base = 64 * kMiB;
+  family.max_bytes_for_level_base = std::max(64 * kMiB, 4 * options.memtable_bytes);
   family.target_file_size_base = options.table_file_bytes;
   family.force_consistency_checks = true;
   // RocksDB's own garbage collection rewrites a share of all blob files with each compaction,

@@ -29,6 +29,8 @@ struct RocksKvOptions {
   uint64_t total_memtable_bytes = 192 * kMiB;
   // Threads for flushes and compactions.
   int background_jobs = 2;
+  // Threads that one compaction of level 0 may use, also beyond `background_jobs`.
+  int subcompactions = 1;
   // Size of a table file at the last levels.
   uint64_t table_file_bytes = 64 * kMiB;
   // "none", "lz4" or "zstd", for all levels but the last and for the last one.

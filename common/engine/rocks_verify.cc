@@ -1,8 +1,10 @@
 #include "common/engine/rocks_verify.h"
 
+#include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 #include <rocksdb/file_checksum.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/filter_policy.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/table.h>
 
@@ -214,11 +216,14 @@ class OpenTableFiles final : public rocksdb::FileSystemWrapper {
 
 absl::Status VerifyTable(PieceReader& reader) {
   const auto env = rocksdb::NewCompositeEnv(std::make_shared<OpenTableFiles>(&reader));
-  rocksdb::BlockBasedTableOptions uncached;
-  uncached.no_block_cache = true;
+  // VerifyChecksum skips the partitions of a filter. Open reads them, but only if it has a filter
+  // policy and a cache to offer them to.
+  rocksdb::BlockBasedTableOptions layout;
+  layout.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+  layout.block_cache = rocksdb::NewLRUCache(/*capacity=*/0, /*num_shard_bits=*/0);
   rocksdb::Options options;
   options.env = env.get();
-  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(uncached));
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(layout));
   rocksdb::SstFileReader table(options);
   rocksdb::Status status = table.Open(reader.path());
   if (status.ok()) status = table.VerifyChecksum();
