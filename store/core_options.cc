@@ -33,6 +33,7 @@ multiraft::HostConfig HostConfigOf(const StoreConfig& config) {
   const uint64_t eighth = config.raft.max_queue_bytes / 8;
   host.max_apply_queue_bytes = 2 * eighth / config.raft.apply_workers;
   host.max_log_queue_bytes = eighth;
+  host.max_catch_up_bytes = std::min(host.max_catch_up_bytes, eighth / 2);
   host.max_received_bytes = eighth / config.raft.workers;
   return host;
 }

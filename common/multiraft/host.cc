@@ -75,6 +75,11 @@ class Host::Impl {
       environment.config = &config_;
       environment.clock = dependencies.clock;
       environment.log_engine = dependencies.log_engine;
+      environment.fetcher = &fetchers_.emplace_back(
+          i, raftlog::LogFetcher::Parts{log_engine_, clock_, scheduler, &metrics_.fetches},
+          config.max_round_read_bytes, [inbox = &router_.worker(i)](raftlog::FetchedEntries read) {
+            inbox->Push(std::move(read));
+          });
       environment.flusher = &flusher_;
       environment.log_usage = &log_usage_;
       environment.metrics = &metrics_;
@@ -174,6 +179,7 @@ class Host::Impl {
   Router router_;
   LogFlusher flusher_;
   raftlog::LogWriter log_writer_;
+  std::deque<raftlog::LogFetcher> fetchers_;
   InstallWorker install_worker_{kv_engine_};
   std::vector<std::unique_ptr<ApplyWorker>> apply_workers_;
   std::vector<std::unique_ptr<RaftWorker>> raft_workers_;

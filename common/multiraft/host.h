@@ -1,8 +1,8 @@
 // Any number of Raft groups in one process: a store runs thousands, PD runs one.
 //
-// The host owns the stages (RaftWorkers, LogWriter, ApplyWorkers, Ticker) and the way between them;
-// tenants see groups by id. All methods are thread-safe and never block; what they start is
-// finished by callbacks. ARCHITECTURE.md follows a Put through the folders.
+// The host owns the stages (RaftWorkers, LogWriter, LogFetchers, ApplyWorkers, Ticker) and the way
+// between them; tenants see groups by id. All methods are thread-safe and never block; what they
+// start is finished by callbacks. ARCHITECTURE.md follows a Put through the folders.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_HOST_H_
 #define FLOTILLA_COMMON_MULTIRAFT_HOST_H_
 
@@ -82,8 +82,11 @@ struct HostConfig {
   uint64_t max_received_bytes = 64 << 20;
   // Writes slower than this are logged, with their time by stage; 0: none.
   env::Duration slow_after{0};
-  // What a raft worker reads in a round from the log's disk, for followers that are far behind.
+  // Entries read from the log's disk that may wait for a round of one raft worker.
   uint64_t max_round_read_bytes = 2 << 20;
+  // Entries in flight to followers that are far behind, all groups together. More would overflow
+  // the queues of a store that returns, which drop them.
+  uint64_t max_catch_up_bytes = 16 << 20;
 };
 
 // What the tenant is asked about groups that the host does not have. Called on raft workers.

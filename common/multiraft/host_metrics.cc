@@ -69,6 +69,7 @@ HostMetrics::HostMetrics(metrics::Registry& registry)
       log_bytes(registry.AddGauge("flotilla_raft_log_bytes",
                                   "Size of all Raft logs in bytes, without truncated entries")),
       entry_cache_bytes(registry.AddGauge("flotilla_raft_entry_cache_bytes",
-                                          "Size of the cached Raft log entries in bytes")) {}
+                                          "Size of the cached Raft log entries in bytes")),
+      fetches(registry) {}
 
 }  // namespace flotilla::multiraft

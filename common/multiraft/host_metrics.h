@@ -4,6 +4,7 @@
 #define FLOTILLA_COMMON_MULTIRAFT_HOST_METRICS_H_
 
 #include "common/metrics/registry.h"
+#include "common/raftlog/log_fetcher.h"
 
 namespace flotilla::multiraft {
 
@@ -40,6 +41,7 @@ struct HostMetrics {
   metrics::Counter& flushes_started;
   metrics::Gauge& log_bytes;
   metrics::Gauge& entry_cache_bytes;
+  raftlog::FetchMetrics fetches;
 };
 
 }  // namespace flotilla::multiraft

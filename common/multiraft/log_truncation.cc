@@ -131,7 +131,10 @@ void LogTruncator::MaybeTruncate() {
   history_.MaybeSample(peer_.applied->index, now);
   if (now < next_check_ && peer_.env->log_usage->bytes() <= peer_.env->config->max_total_log_bytes)
     return;
-  next_check_ = now + peer_.env->config->truncate_interval;
+  if (now >= next_check_) {
+    next_check_ = now + peer_.env->config->truncate_interval;
+    peer_.log->MaybeEndCatchUp();
+  }
   Truncate(Tighten(Limits(), *peer_.env->log_usage, peer_.env->config->max_total_log_bytes),
            history_.Old());
 }

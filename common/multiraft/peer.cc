@@ -23,6 +23,16 @@ std::shared_ptr<LeaderLease> LeaseOf(const GroupSpec& spec) {
   return spec.lease != nullptr ? spec.lease : std::make_shared<LeaderLease>();
 }
 
+raftlog::SharedLogParts LogPartsOf(const PeerEnvironment& env) {
+  return {.engine = env.log_engine,
+          .cache = env.entry_cache,
+          .fetcher = env.fetcher,
+          .usage = env.log_usage,
+          .follower_read_bytes = env.config->max_append_bytes,
+          .apply_read_bytes = env.config->max_round_read_bytes / raftlog::LogFetcher::kReaders,
+          .catch_up_bytes = env.config->max_catch_up_bytes};
+}
+
 bool IsOnlyVoter(PeerId peer, const raft::ConfState& conf_state) {
   return conf_state.voters.size() == 1 && conf_state.voters[0] == peer &&
          conf_state.voters_outgoing.empty();
@@ -32,16 +42,9 @@ bool IsOnlyVoter(PeerId peer, const raft::ConfState& conf_state) {
 // have been led by one of the new members, though the data do not know it yet.
 bool HasConfChange(const raftlog::LogEngine& engine, RegionId region_id, Index applied,
                    Index last) {
-  constexpr uint64_t kPageBytes = 1 << 20;
-  for (Index low = applied + 1; low <= last;) {
-    auto page = engine.Entries(region_id, low, last + 1, kPageBytes);
-    CHECK_OK(page.status()) << "region " << region_id;
-    for (const raft::Entry& entry : *page) {
-      if (entry.type == raft::EntryType::kConfChange) return true;
-    }
-    low += page->size();
-  }
-  return false;
+  const absl::StatusOr<bool> found = engine.HasConfChange(region_id, applied + 1, last + 1);
+  CHECK_OK(found.status()) << "region " << region_id;
+  return *found;
 }
 
 }  // namespace
@@ -98,12 +101,8 @@ void Peer::StartNode(const GroupSpec& spec) {
   const env::Instant first_truncation =
       env_->round.now + env::Duration(env_->random.Uniform(interval));
   const auto [stored, is_new] = LoadLog(spec);
-  const raftlog::SharedLogParts shared{.engine = env_->log_engine,
-                                       .cache = env_->entry_cache,
-                                       .budget = env_->read_budget,
-                                       .usage = env_->log_usage};
   log_ = std::make_unique<raftlog::GroupLog>(
-      region_id_, stored, shared,
+      region_id_, stored, LogPartsOf(*env_),
       [this](PeerId to, Index min_index) { return truncator_->SnapshotFor(to, min_index); });
   const bool only_voter =
       IsOnlyVoter(peer_id_, spec.conf_state) &&
@@ -355,7 +354,10 @@ void Peer::PutRecords(LogRecords records, DurableCallback done) {
   if (done) env_->round.durable_callbacks.push_back(std::move(done));
 }
 
-void Peer::SendPostponed() {
+// The node takes what it still needs of the entries in this round, for followers or for apply.
+void Peer::OnFetched(raftlog::FetchedEntries fetched) {
+  const absl::Status status = log_->OnFetched(std::move(fetched));
+  CHECK_OK(status) << "region " << region_id_ << ": the Raft log cannot be read";
   node_->SendPostponed();
   Touch();
 }

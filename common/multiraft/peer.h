@@ -56,11 +56,10 @@ class Peer final : public PeerHandle {
   void Tick();
   void OnPersisted(PersistedAppend append);
   void OnApplied(GroupApplied applied);
+  void OnFetched(raftlog::FetchedEntries fetched);
   // Transfers leadership if the target confirms that it could lead immediately; otherwise does
   // nothing.
   absl::Status OfferLeadership(PeerId target);
-  // It is this group's turn to read its log for followers.
-  void SendPostponed();
   void ReportSnapshot(PeerId to, bool succeeded);
   void ReportUnreachable(StoreId store_id);
 

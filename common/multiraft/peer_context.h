@@ -84,7 +84,7 @@ struct PeerEnvironment {
   HostMetrics* metrics = nullptr;
   env::SlowLog* slow_log = nullptr;
   raftlog::EntryCache* entry_cache = nullptr;
-  raftlog::ReadBudget* read_budget = nullptr;
+  raftlog::LogFetcher* fetcher = nullptr;
   env::Random random{0};
   uint64_t next_read_id = 0;
   Incarnation last_incarnation;

@@ -19,6 +19,7 @@
 #include "common/multiraft/proposal.h"
 #include "common/net/envelope.h"
 #include "common/raft/ready.h"
+#include "common/raftlog/log_fetcher.h"
 
 namespace flotilla::multiraft {
 
@@ -135,7 +136,8 @@ struct GroupStopped {
 using PeerMessage =
     std::variant<ProposeRequest, IndexRead, Received, Pulse, StartGroup, StopGroup, TransferRequest,
                  CampaignRequest, TruncateRequest, TruncateAll, SnapshotReport, UnreachableReport,
-                 InspectRequest, PeerWork, TickAll, Persisted, AppliedGroups, GroupStopped>;
+                 InspectRequest, PeerWork, TickAll, Persisted, AppliedGroups, GroupStopped,
+                 raftlog::FetchedEntries>;
 
 }  // namespace flotilla::multiraft
 

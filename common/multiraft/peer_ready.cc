@@ -34,6 +34,7 @@ void Peer::Advance() {
   OnRoleMayHaveChanged();
   MaybeLeaderReady();
   UpdateLease();
+  log_->DropFetched();
 }
 
 // --- Reads ---------------------------------------------------------------------------------------

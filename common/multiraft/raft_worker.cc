@@ -16,12 +16,10 @@ RaftWorker::RaftWorker(int number, WorkerInbox* inbox, WorkerSinks sinks,
       inbox_(inbox),
       sinks_(std::move(sinks)),
       entry_cache_(environment.config->entry_cache_bytes / environment.config->raft_workers),
-      read_budget_(environment.config->max_round_read_bytes),
       env_(std::move(environment)),
       gatherer_(env_.config->gather_from, env_.config->max_gather_time) {
   env_.tenant = sinks_.tenant;
   env_.entry_cache = &entry_cache_;
-  env_.read_budget = &read_budget_;
   env_.next_read_id = env_.random.Next() >> 1;
   // A number that no other worker has, nor this one after a restart.
   env_.pulses = PulseBook(env_.random.Fork("pulses").Next() | 1, env_.config->heartbeat_ticks);
@@ -34,7 +32,6 @@ RaftWorker::~RaftWorker() = default;
 
 bool RaftWorker::RunOnce() {
   inbox_->TakeAll(taken_);
-  read_budget_.BeginRound();
   env_.round.now = env_.clock->Now();
   if (!taken_.empty()) env_.metrics->rounds.Increment();
   for (PeerMessage& message : taken_) {
@@ -43,20 +40,14 @@ bool RaftWorker::RunOnce() {
   taken_.clear();
   ProposeGathered();
   ReportUnreachableStores();
-  ServePostponed();
   // Advancing a peer may touch it again: what it asks of itself is done in the same round.
   for (size_t i = 0; i < env_.touched.size(); ++i) {
     if (env_.touched[i] != nullptr) env_.touched[i]->Advance();
   }
   env_.touched.clear();
   Flush();
-  return read_budget_.has_waiting();
-}
-
-void RaftWorker::ServePostponed() {
-  while (const std::optional<RegionId> region_id = read_budget_.TakeTurn()) {
-    if (Peer* peer = Find(*region_id)) peer->SendPostponed();
-  }
+  if (fetched_bytes_ > 0) env_.fetcher->Release(std::exchange(fetched_bytes_, 0));
+  return false;
 }
 
 void RaftWorker::ProposeGathered() {
@@ -295,6 +286,12 @@ void RaftWorker::Handle(Persisted& message) {
       peer->OnPersisted(std::move(append));
     }
   }
+}
+
+// A later peer of the group does not know the ticket, and drops the entries.
+void RaftWorker::Handle(raftlog::FetchedEntries& message) {
+  fetched_bytes_ += message.bytes;
+  if (Peer* peer = Find(message.region_id)) peer->OnFetched(std::move(message));
 }
 
 void RaftWorker::Handle(AppliedGroups& message) {

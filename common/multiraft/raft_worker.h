@@ -73,6 +73,7 @@ class RaftWorker final : public env::Stage {
   void Handle(Persisted& message);
   void Handle(AppliedGroups& message);
   void Handle(GroupStopped& message);
+  void Handle(raftlog::FetchedEntries& message);
 
   // Null when the group is not here.
   Peer* Find(RegionId region_id) const;
@@ -82,7 +83,6 @@ class RaftWorker final : public env::Stage {
   bool IsBehind(RegionId region_id, uint64_t times) const;
   void ProposeGathered();
   void Propose(ProposeRequest& message);
-  void ServePostponed();
   void FinishStop(RegionId region_id, StopRequest request);
   void TickInTurn();
   void SendPulses();
@@ -96,7 +96,7 @@ class RaftWorker final : public env::Stage {
   const WorkerSinks sinks_;
   raftlog::EntryCache entry_cache_;
   double reported_cache_bytes_ = 0;
-  raftlog::ReadBudget read_budget_;
+  uint64_t fetched_bytes_ = 0;  // Taken in this round.
   PeerEnvironment env_;
   std::vector<PeerMessage> taken_;
   ProposalGatherer gatherer_;

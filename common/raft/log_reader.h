@@ -26,14 +26,30 @@ class LogReader {
   // OutOfRange below truncated() or beyond last_index().
   virtual absl::StatusOr<Term> TermAt(Index index) const = 0;
 
-  // Entries [low, high), cut once `max_bytes` is passed but never empty.
-  // REQUIRES: first_index() <= low < high <= last_index() + 1.
+  // Entries [low, high), or the first of them: cut once `max_bytes` is passed, but never empty.
+  // REQUIRES: first_index() <= low < high <= last_index() + 1, and one of the next two allows it.
   virtual absl::StatusOr<std::vector<Entry>> Entries(Index low, Index high,
                                                      uint64_t max_bytes) const = 0;
 
-  // False: entries from `low` on should not be read for a follower now, because that would take
-  // long; the owner calls RawNode::SendPostponed later.
-  virtual bool MayReadForFollower(Index /*low*/) { return true; }
+  // False: the entries from `low` on are not in memory. The owner fetches them, and then looks for
+  // a Ready again.
+  virtual bool MayReadForApply(Index /*low*/) { return true; }
+  // How many bytes of the entries from `low` on may be sent now to a follower that has not
+  // acknowledged `inflight_bytes`. 0: none, until it does or the owner calls
+  // RawNode::SendPostponed.
+  virtual uint64_t BytesForFollower(Index /*low*/, uint64_t /*inflight_bytes*/) {
+    return UINT64_MAX;
+  }
+
+  // Whether one of the entries [low, high) changes the members. REQUIRES: they are in the log.
+  virtual absl::StatusOr<bool> HasConfChange(Index low, Index high) const {
+    for (; low < high; ++low) {
+      const absl::StatusOr<std::vector<Entry>> one = Entries(low, low + 1, 0);
+      if (!one.ok()) return one.status();
+      if (one->front().type == EntryType::kConfChange) return true;
+    }
+    return false;
+  }
 
   // A snapshot at `min_index` or later, for `to`. Unavailable while it is being made: the core asks
   // again.

@@ -16,16 +16,7 @@ bool Raft::MayCampaign() const {
   if (!IsVoter(conf_, id()) || log_.unstable().snapshot().has_value()) return false;
   // A committed change of membership that is not applied yet may have changed the voters: an
   // election among the old members could then win beside one among the new ones.
-  Index low = log_.applied() + 1;
-  const Index end = log_.committed() + 1;
-  while (low < end) {
-    std::vector<Entry> page = log_.Slice(low, end, config_.max_unapplied_bytes);
-    for (const Entry& entry : page) {
-      if (entry.type == EntryType::kConfChange) return false;
-    }
-    low += page.size();
-  }
-  return true;
+  return !log_.HasUnappliedConfChange();
 }
 
 void Raft::StartElection(Election election) {

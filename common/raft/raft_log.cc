@@ -174,7 +174,23 @@ Index RaftLog::MaxAppliable() const {
 bool RaftLog::HasNextCommitted() const {
   // Nothing is applied before a snapshot that is still being written, and nothing beside it.
   if (apply_paused_ || unstable_.snapshot().has_value()) return false;
-  return applying_ < MaxAppliable();
+  if (applying_ >= MaxAppliable()) return false;
+  return applying_ + 1 >= unstable_.offset() || reader_->MayReadForApply(applying_ + 1);
+}
+
+bool RaftLog::HasUnappliedConfChange() const {
+  const Index low = applied_ + 1;
+  const Index high = committed_ + 1;
+  const Index unstable_low = std::clamp(unstable_.offset(), low, high);
+  if (low < unstable_low) {
+    const absl::StatusOr<bool> found = reader_->HasConfChange(low, unstable_low);
+    CHECK(found.ok()) << "entries [" << low << ", " << unstable_low << "): " << found.status();
+    if (*found) return true;
+  }
+  std::vector<Entry> entries;
+  if (unstable_low < high) unstable_.CopyTo(unstable_low, high, entries);
+  return std::any_of(entries.begin(), entries.end(),
+                     [](const Entry& entry) { return entry.type == EntryType::kConfChange; });
 }
 
 std::vector<Entry> RaftLog::TakeCommitted() {

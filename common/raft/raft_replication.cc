@@ -41,8 +41,10 @@ bool Raft::MaybeSendAppend(PeerId to, bool even_empty) {
   // that clears the window.
   std::optional<std::vector<Entry>> entries = std::vector<Entry>();
   const bool full = progress->state() == ProgressState::kReplicate && progress->inflights().Full();
-  if (!full && log_.MayReadForFollower(progress->next())) {
-    entries = log_.EntriesFrom(progress->next(), config_.max_append_bytes);
+  const uint64_t room =
+      full ? 0 : log_.BytesForFollower(progress->next(), progress->inflights().bytes());
+  if (room > 0) {
+    entries = log_.EntriesFrom(progress->next(), std::min(room, config_.max_append_bytes));
   }
   if (!entries.has_value()) {
     return even_empty && MaybeSendSnapshot(to, *progress);

@@ -180,7 +180,7 @@ class RawNode {
   void TellCommit();
   // Leader: a round of heartbeats now, and not only when it is due.
   void SendHeartbeats();
-  // Leader: sends what its LogReader did not want to be read before (MayReadForFollower).
+  // Leader: sends what its LogReader did not have in memory before (BytesForFollower).
   void SendPostponed();
   // The last messages to `peer` were probably lost.
   void ReportUnreachable(PeerId peer);

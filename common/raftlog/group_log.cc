@@ -1,5 +1,6 @@
 #include "common/raftlog/group_log.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -8,31 +9,38 @@
 #include "common/base/status_macros.h"
 
 namespace flotilla::raftlog {
+namespace {
+
+// One for apply and for each lagging follower. Beyond that they wait until one has ended.
+constexpr size_t kMaxReads = 8;
+// Tiny entries take more memory than their payloads.
+constexpr uint64_t kMaxEntriesOfRead = 4096;
+
+}  // namespace
 
 GroupLog::GroupLog(RegionId region_id, const GroupState& state, const SharedLogParts& shared,
                    SnapshotSource snapshots)
     : region_id_(region_id),
-      engine_(shared.engine),
-      cache_(shared.cache),
-      budget_(shared.budget),
-      usage_(shared.usage),
+      shared_(shared),
       snapshots_(std::move(snapshots)),
       truncated_(state.truncated),
       last_(state.last),
       bytes_(state.bytes) {
   CHECK_GE(last_.index, truncated_.index) << "region " << region_id_;
-  usage_->AddGroup();
+  shared_.usage->AddGroup();
   Account();
 }
 
 GroupLog::~GroupLog() {
-  cache_->Drop(region_id_);
-  usage_->RemoveGroup(accounted_);
+  ForgetReads();
+  if (catch_up_ != CatchUp::kNone) shared_.usage->EndCatchUp();
+  shared_.cache->Drop(region_id_);
+  shared_.usage->RemoveGroup(accounted_);
 }
 
 void GroupLog::Account() {
   const uint64_t now = footprint();
-  usage_->Move(accounted_, now);
+  shared_.usage->Move(accounted_, now);
   accounted_ = now;
 }
 
@@ -44,7 +52,7 @@ LogChange GroupLog::Submit(raft::LogAppend& append) {
     pending.reset_to = raft::EntryId{append.snapshot->meta.term, append.snapshot->meta.index};
     change.reset_to = pending.reset_to;
     append.snapshot.reset();
-    cache_->Drop(region_id_);
+    shared_.cache->Drop(region_id_);
   }
   if (!append.entries.empty()) {
     pending.first = append.entries.front().index;
@@ -52,7 +60,7 @@ LogChange GroupLog::Submit(raft::LogAppend& append) {
     CHECK_EQ(pending.last.index - pending.first + 1, append.entries.size())
         << "region " << region_id_ << ": an append with a gap";
     for (const raft::Entry& entry : append.entries) pending.bytes += entry.data.size();
-    cache_->Append(region_id_, append.entries);
+    shared_.cache->Append(region_id_, append.entries);
     change.entries = std::move(append.entries);
     append.entries.clear();
   }
@@ -69,6 +77,8 @@ void GroupLog::OnPersisted(const raft::PersistToken& token) {
         done.token.snapshot == token.snapshot)
       << "region " << region_id_ << ": appends become durable in the order of their submission";
 
+  const bool overwrites = done.first != Index(0) && done.first <= last_.index;
+  if (done.reset_to || overwrites) ForgetReads();
   if (done.reset_to) {
     truncated_ = *done.reset_to;
     last_ = *done.reset_to;
@@ -94,7 +104,7 @@ absl::StatusOr<LogChange> GroupLog::Truncate(Index index) {
   bytes_ -= BytesOf(index - truncated_.index);
   truncated_ = {*term, index};
   Account();
-  cache_->TruncateTo(region_id_, index);
+  shared_.cache->TruncateTo(region_id_, index);
 
   LogChange change;
   change.region_id = region_id_;
@@ -110,8 +120,8 @@ absl::StatusOr<Term> GroupLog::TermAt(Index index) const {
         "region %d: no term of index %d: the log holds (%d, %d]", region_id_.value(), index.value(),
         truncated_.index.value(), last_.index.value()));
   }
-  if (const std::optional<Term> term = cache_->TermAt(region_id_, index)) return *term;
-  return engine_->TermAt(region_id_, index);
+  if (const std::optional<Term> term = shared_.cache->TermAt(region_id_, index)) return *term;
+  return shared_.engine->TermAt(region_id_, index);
 }
 
 absl::StatusOr<std::vector<raft::Entry>> GroupLog::Entries(Index low, Index high,
@@ -119,29 +129,68 @@ absl::StatusOr<std::vector<raft::Entry>> GroupLog::Entries(Index low, Index high
   CHECK(truncated_.index < low && low < high && high <= last_.index + 1)
       << "region " << region_id_ << ": entries [" << low << ", " << high << ") of ("
       << truncated_.index << ", " << last_.index << "]";
-  std::vector<raft::Entry> entries = cache_->Entries(region_id_, low, high, max_bytes);
+  std::vector<raft::Entry> entries = shared_.cache->Entries(region_id_, low, high, max_bytes);
   if (!entries.empty()) return entries;
 
-  // What is older than the cache comes from the engine; the cache adds the rest.
-  const Index cached = cache_->FirstIndex(region_id_).value_or(high);
-  const Index end = cached > low && cached < high ? cached : high;
-  ASSIGN_OR_RETURN(entries, engine_->Entries(region_id_, low, end, max_bytes));
   uint64_t bytes = 0;
-  for (const raft::Entry& entry : entries) bytes += entry.data.size();
-  budget_->Spend(bytes + entries.size() * kEntryOverheadBytes);
-  if (end == high || entries.back().index + 1 < end) return entries;
-  if (bytes >= max_bytes) return entries;
-  for (raft::Entry& entry : cache_->Entries(region_id_, end, high, max_bytes - bytes)) {
+  for (const raft::Entry& entry : FetchedFrom(low)) {
     bytes += entry.data.size();
-    if (bytes > max_bytes) break;
-    entries.push_back(std::move(entry));
+    if (entry.index >= high || (!entries.empty() && bytes > max_bytes)) break;
+    entries.push_back(entry);
   }
-  return entries;
+  if (!entries.empty()) return entries;
+  return absl::UnavailableError(
+      absl::StrFormat("region %d: entry %d is not in memory", region_id_.value(), low.value()));
 }
 
-bool GroupLog::MayReadForFollower(Index low) {
-  const std::optional<Index> cached = cache_->FirstIndex(region_id_);
-  return (cached && *cached <= low) || budget_->MayRead(region_id_);
+uint64_t GroupLog::BytesForFollower(Index low, uint64_t inflight_bytes) {
+  if (std::exchange(catch_up_, CatchUp::kActive) == CatchUp::kNone) shared_.usage->BeginCatchUp();
+  const uint64_t share = std::max<uint64_t>(1, shared_.catch_up_bytes / shared_.usage->catch_ups());
+  if (inflight_bytes >= share) return 0;
+  return HasOrFetches(low, std::min(share, shared_.follower_read_bytes)) ? share : 0;
+}
+
+void GroupLog::MaybeEndCatchUp() {
+  if (catch_up_ == CatchUp::kIdle) shared_.usage->EndCatchUp();
+  catch_up_ = catch_up_ == CatchUp::kActive ? CatchUp::kIdle : CatchUp::kNone;
+}
+
+bool GroupLog::HasOrFetches(Index low, uint64_t max_bytes) {
+  const Index cached = shared_.cache->FirstIndex(region_id_).value_or(last_.index + 1);
+  if (cached <= low || !FetchedFrom(low).empty()) return true;
+  const auto is_same = [low](const Read& read) { return read.low == low; };
+  if (reads_.size() < kMaxReads && std::none_of(reads_.begin(), reads_.end(), is_same)) {
+    const Index high = std::min({cached, last_.index + 1, low + kMaxEntriesOfRead});
+    reads_.push_back({low, shared_.fetcher->Submit({region_id_, low, high, max_bytes})});
+  }
+  return false;
+}
+
+std::span<const raft::Entry> GroupLog::FetchedFrom(Index low) const {
+  for (const std::vector<raft::Entry>& entries : fetched_) {
+    if (entries.front().index <= low && low <= entries.back().index) {
+      return std::span(entries).subspan(low - entries.front().index);
+    }
+  }
+  return {};
+}
+
+absl::Status GroupLog::OnFetched(FetchedEntries fetched) {
+  const auto is_it = [&fetched](const Read& read) { return read.ticket == fetched.ticket; };
+  if (std::erase_if(reads_, is_it) == 0) return absl::OkStatus();
+  // The log was truncated or replaced before the read began.
+  if (absl::IsOutOfRange(fetched.entries.status())) return absl::OkStatus();
+  RETURN_IF_ERROR(fetched.entries.status());
+  fetched_.push_back(*std::move(fetched.entries));
+  return absl::OkStatus();
+}
+
+// A read that began before an overwrite was durable may hold the replaced entries. Until then it
+// does no harm, because the core does not ask for the indexes that it is still writing.
+void GroupLog::ForgetReads() {
+  if (!reads_.empty()) shared_.fetcher->Cancel(region_id_);
+  reads_.clear();
+  fetched_.clear();
 }
 
 absl::StatusOr<raft::Snapshot> GroupLog::SnapshotFor(PeerId to, Index min_index) {

@@ -1,5 +1,6 @@
 // A group's log as its RawNode reads it: what is durable, from the cache of recent entries or else
-// from the log engine.
+// from the log engine. It never waits for the disk: it submits a read to the LogFetcher, and the
+// node asks again after OnFetched.
 //
 // The owner reports each append twice: Submit, when the append goes to the log writer, and
 // OnPersisted, when it is durable, before RawNode::OnPersisted of the same token. In between the
@@ -9,10 +10,9 @@
 #ifndef FLOTILLA_COMMON_RAFTLOG_GROUP_LOG_H_
 #define FLOTILLA_COMMON_RAFTLOG_GROUP_LOG_H_
 
-#include <algorithm>
 #include <cstdint>
-#include <deque>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -23,60 +23,26 @@
 #include "common/raft/ready.h"
 #include "common/raftlog/entry_cache.h"
 #include "common/raftlog/log_engine.h"
+#include "common/raftlog/log_fetcher.h"
 
 namespace flotilla::raftlog {
-
-// Limits how much log a raft worker reads from the disk in one round for followers that are far
-// behind. This bounds the delay that such followers cause to other groups.
-//
-// Groups that may not read take turns in later rounds, so that one which needs much delays none.
-//
-// Not thread-safe: each raft worker owns one.
-class ReadBudget {
- public:
-  explicit ReadBudget(uint64_t bytes_per_round)
-      : bytes_per_round_(bytes_per_round), left_(bytes_per_round) {}
-
-  void BeginRound() { left_ = bytes_per_round_; }
-  // Gives the turn to the next waiting group, which keeps it until the next call. Returns nullopt
-  // if no bytes are left or no group waits.
-  std::optional<RegionId> TakeTurn() {
-    turn_.reset();
-    if (left_ == 0 || waiting_.empty()) return std::nullopt;
-    turn_ = waiting_.front();
-    waiting_.pop_front();
-    return turn_;
-  }
-  bool has_waiting() const { return !waiting_.empty(); }
-
-  // False: the group waits for its turn.
-  bool MayRead(RegionId region_id) {
-    if (left_ > 0 && (waiting_.empty() || turn_ == region_id)) return true;
-    if (std::find(waiting_.begin(), waiting_.end(), region_id) == waiting_.end()) {
-      waiting_.push_back(region_id);
-    }
-    return false;
-  }
-  // One read may exceed the remaining budget.
-  void Spend(uint64_t bytes) { left_ -= std::min(left_, bytes); }
-
- private:
-  const uint64_t bytes_per_round_;
-  uint64_t left_;
-  std::optional<RegionId> turn_;
-  std::deque<RegionId> waiting_;  // No group is listed twice.
-};
 
 // An entry's approximate overhead in the log: key, checksum, head and RocksDB's framing.
 inline constexpr uint64_t kEntryOverheadBytes = 64;
 
-// What the groups of a raft worker share. All must outlive their logs; cache and budget belong to
-// the worker's thread.
+// What the groups of a raft worker share. All must outlive their logs; the cache belongs to the
+// worker's thread.
 struct SharedLogParts {
   const LogEngine* engine = nullptr;
   EntryCache* cache = nullptr;
-  ReadBudget* budget = nullptr;
+  LogFetcher* fetcher = nullptr;
   LogUsage* usage = nullptr;
+  // The size of one read, for a follower and for apply; at least one entry.
+  uint64_t follower_read_bytes = 1 << 20;
+  uint64_t apply_read_bytes = 1 << 20;
+  // Stored entries in flight to lagging followers. The groups of the process that have such
+  // followers share it evenly.
+  uint64_t catch_up_bytes = UINT64_MAX;
 };
 
 class GroupLog final : public raft::LogReader {
@@ -105,13 +71,25 @@ class GroupLog final : public raft::LogReader {
   // `index` are durable.
   absl::StatusOr<LogChange> Truncate(Index index);
 
+  // A read has ended. Its entries can be read until DropFetched, unless the log was overwritten
+  // since it was submitted. Returns the error of a disk.
+  absl::Status OnFetched(FetchedEntries fetched);
+  void DropFetched() { fetched_.clear(); }
+  // Call every few seconds. A group that sent no stored entries since the last call leaves its
+  // share of catch_up_bytes to the others.
+  void MaybeEndCatchUp();
+
   raft::EntryId truncated() const override { return truncated_; }
   Index last_index() const override { return last_.index; }
   absl::StatusOr<Term> TermAt(Index index) const override;
+  // Unavailable: entry `low` is not in memory.
   absl::StatusOr<std::vector<raft::Entry>> Entries(Index low, Index high,
                                                    uint64_t max_bytes) const override;
-  // Reads from the cache do not count against the budget.
-  bool MayReadForFollower(Index low) override;
+  bool MayReadForApply(Index low) override { return HasOrFetches(low, shared_.apply_read_bytes); }
+  uint64_t BytesForFollower(Index low, uint64_t inflight_bytes) override;
+  absl::StatusOr<bool> HasConfChange(Index low, Index high) const override {
+    return shared_.engine->HasConfChange(region_id_, low, high);
+  }
   absl::StatusOr<raft::Snapshot> SnapshotFor(PeerId to, Index min_index) override;
 
   // Durable entries, and about their bytes (exact until the first truncation, which drops a
@@ -131,22 +109,33 @@ class GroupLog final : public raft::LogReader {
     uint64_t bytes = 0;
   };
 
+  struct Read {
+    Index low;
+    uint64_t ticket = 0;
+  };
+  enum class CatchUp : uint8_t { kNone, kActive, kIdle };
+
+  // True if entry `low` is in memory. Otherwise makes sure that a read will end.
+  bool HasOrFetches(Index low, uint64_t max_bytes);
+  // The fetched entries from `low` on; empty if there are none.
+  std::span<const raft::Entry> FetchedFrom(Index low) const;
+  void ForgetReads();
   uint64_t BytesOf(uint64_t entries) const;
-  // Updates usage_ with the present footprint.
+  // Updates the usage with the present footprint.
   void Account();
 
   const RegionId region_id_;
-  const LogEngine* const engine_;
-  EntryCache* const cache_;
-  ReadBudget* const budget_;
-  LogUsage* const usage_;
+  const SharedLogParts shared_;
   SnapshotSource snapshots_;
 
   raft::EntryId truncated_;
   raft::EntryId last_;
   uint64_t bytes_ = 0;
-  uint64_t accounted_ = 0;  // The footprint that usage_ knows.
-  Fifo<Pending> pending_;   // In the order of submission.
+  uint64_t accounted_ = 0;   // The footprint that the usage knows.
+  Fifo<Pending> pending_;    // In the order of submission.
+  std::vector<Read> reads_;  // Submitted, and still valid.
+  std::vector<std::vector<raft::Entry>> fetched_;
+  CatchUp catch_up_ = CatchUp::kNone;
 };
 
 }  // namespace flotilla::raftlog

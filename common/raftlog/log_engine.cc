@@ -1,5 +1,8 @@
 #include "common/raftlog/log_engine.h"
 
+#include "common/base/status_macros.h"
+#include "common/base/units.h"
+
 namespace flotilla::raftlog {
 namespace {
 
@@ -19,6 +22,17 @@ size_t LogBatch::ByteSize() const {
   size_t bytes = 0;
   for (const LogChange& change : changes) bytes += change.ByteSize();
   return bytes;
+}
+
+absl::StatusOr<bool> LogEngine::HasConfChange(RegionId region_id, Index low, Index high) const {
+  while (low < high) {
+    ASSIGN_OR_RETURN(const std::vector<raft::Entry> page, Entries(region_id, low, high, kMiB));
+    for (const raft::Entry& entry : page) {
+      if (entry.type == raft::EntryType::kConfChange) return true;
+    }
+    low += page.size();
+  }
+  return false;
 }
 
 }  // namespace flotilla::raftlog

@@ -81,7 +81,10 @@ class LogEngine {
   virtual absl::StatusOr<std::vector<raft::Entry>> Entries(RegionId region_id, Index low,
                                                            Index high,
                                                            uint64_t max_bytes) const = 0;
+  // Raft workers call these two and Load, which the engine on segments answers from memory.
   virtual absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const = 0;
+  // Whether one of the entries [low, high) changes the members. Errors as Entries.
+  virtual absl::StatusOr<bool> HasConfChange(RegionId region_id, Index low, Index high) const;
 
   // `preparation` runs on an engine thread whenever much was written, before the engine writes its
   // memory to tables. The engine waits a bounded time for `done`, because entries that are
@@ -114,12 +117,18 @@ class LogUsage {
     bytes_.fetch_add(after - before, std::memory_order_relaxed);
   }
 
+  // A group begins or ends to send stored entries to a lagging follower.
+  void BeginCatchUp() { catch_ups_.fetch_add(1, std::memory_order_relaxed); }
+  void EndCatchUp() { catch_ups_.fetch_sub(1, std::memory_order_relaxed); }
+
+  uint64_t catch_ups() const { return catch_ups_.load(std::memory_order_relaxed); }
   uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
   uint64_t groups() const { return groups_.load(std::memory_order_relaxed); }
 
  private:
   std::atomic<uint64_t> bytes_{0};  // Differences wrap around, their sum does not.
   std::atomic<uint64_t> groups_{0};
+  std::atomic<uint64_t> catch_ups_{0};
 };
 
 }  // namespace flotilla::raftlog

@@ -50,6 +50,9 @@ class MigratingLogEngine final : public LogEngine, public env::Stage {
   absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const override {
     return Current()->TermAt(region_id, index);
   }
+  absl::StatusOr<bool> HasConfChange(RegionId region_id, Index low, Index high) const override {
+    return Current()->HasConfChange(region_id, low, high);
+  }
   void SetFlushPreparation(FlushPreparation preparation) override;
   uint64_t ApproximateBytes() const override { return Current()->ApproximateBytes(); }
   uint64_t DurablePosition() const override { return Current()->DurablePosition(); }

@@ -194,6 +194,20 @@ absl::StatusOr<Term> SegmentIndex::TermAt(RegionId region_id, Index index) const
   return places.front().term;
 }
 
+absl::StatusOr<bool> SegmentIndex::HasConfChange(RegionId region_id, Index low, Index high) const {
+  if (low >= high) return false;
+  const auto it = groups_.find(region_id);
+  if (it == groups_.end()) return EntriesNotStored(region_id, low, high);
+  const Group& group = it->second;
+  if (low < group.first || high > group.first + group.places.size()) {
+    return EntriesNotStored(region_id, low, high);
+  }
+  for (Index index = low; index < high; ++index) {
+    if (group.places[index - group.first].type == raft::EntryType::kConfChange) return true;
+  }
+  return false;
+}
+
 std::vector<SegmentIndex::Remainder> SegmentIndex::RemaindersOf(uint32_t segment) const {
   std::vector<Remainder> remainders;
   for (const auto& [region_id, group] : groups_) {

@@ -42,6 +42,7 @@ class SegmentIndex {
   absl::StatusOr<std::vector<EntryPlace>> Places(RegionId region_id, Index low, Index high,
                                                  uint64_t max_bytes) const;
   absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const;
+  absl::StatusOr<bool> HasConfChange(RegionId region_id, Index low, Index high) const;
 
   // What must be written again before the segment, the oldest one, is reclaimed.
   std::vector<Remainder> RemaindersOf(uint32_t segment) const;

@@ -352,8 +352,10 @@ absl::StatusOr<bool> SegmentLogEngine::GiveUpOldest(bool at_any_cost) {
     batch.changes.push_back(std::move(remainder.change));
   }
   RETURN_IF_ERROR(WriteFrame(batch, /*moved=*/true));
-  MutexLock lock(mutex_);
-  segments_.erase(oldest.number);
+  {
+    MutexLock lock(mutex_);
+    segments_.erase(oldest.number);
+  }
   // A file that is being read is not written over.
   if (oldest.file.use_count() == 1 && free_.size() < kMaxFree &&
       oldest.bytes <= 2 * options_.segment_bytes) {
@@ -427,6 +429,12 @@ absl::StatusOr<Term> SegmentLogEngine::TermAt(RegionId region_id, Index index) c
   }
   if (!term.ok()) return StopIfDamaged(term.status());
   return term;
+}
+
+absl::StatusOr<bool> SegmentLogEngine::HasConfChange(RegionId region_id, Index low,
+                                                     Index high) const {
+  MutexLock lock(mutex_);
+  return index_.HasConfChange(region_id, low, high);
 }
 
 absl::Status SegmentLogEngine::StopIfDamaged(const absl::Status& status) const {

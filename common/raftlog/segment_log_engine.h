@@ -59,6 +59,7 @@ class SegmentLogEngine final : public LogEngine {
   absl::StatusOr<std::vector<raft::Entry>> Entries(RegionId region_id, Index low, Index high,
                                                    uint64_t max_bytes) const override;
   absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const override;
+  absl::StatusOr<bool> HasConfChange(RegionId region_id, Index low, Index high) const override;
   void SetFlushPreparation(FlushPreparation preparation) override;
   uint64_t ApproximateBytes() const override { return bytes_; }
   uint64_t DurablePosition() const override { return position_; }
@@ -117,7 +118,7 @@ class SegmentLogEngine final : public LogEngine {
   uint64_t offset_ ABSL_GUARDED_BY(writing_) = 0;  // Where the next frame begins.
   std::vector<Segment> free_ ABSL_GUARDED_BY(writing_);
 
-  // Taken after writing_.
+  // Taken after writing_. Raft workers take it too, so it is never held while the disk works.
   mutable Mutex mutex_;
   SegmentIndex index_ ABSL_GUARDED_BY(mutex_);
   // The segments that are needed, without a gap. The last one is written to.

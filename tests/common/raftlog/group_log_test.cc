@@ -5,18 +5,25 @@
 
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "tests/common/raftlog/log_engine_under_test.h"
 #include "tests/memory/memory_log_engine.h"
+#include "tests/support/sim_world.h"
 
 namespace flotilla::raftlog {
 namespace {
 
 constexpr RegionId kRegion{9};
+constexpr uint64_t kMaxHeldBytes = 1000;
+constexpr uint64_t kCatchUpBytes = 600;
 
 class GroupLogTest : public ::testing::Test {
  protected:
-  void SetUp() override { Open(); }
+  void SetUp() override {
+    process_.Start();
+    Open();
+  }
 
   // As after a restart: from what the engine holds.
   void Open() {
@@ -25,7 +32,27 @@ class GroupLogTest : public ::testing::Test {
         kRegion, engine_.Load(kRegion).value_or(GroupState{}), Shared(),
         [](PeerId, Index) { return absl::UnavailableError("being made"); });
   }
-  SharedLogParts Shared() { return {&engine_, &cache_, &budget_, &usage_}; }
+  SharedLogParts Shared() {
+    return {.engine = &engine_,
+            .cache = &cache_,
+            .fetcher = &fetcher_,
+            .usage = &usage_,
+            .catch_up_bytes = kCatchUpBytes};
+  }
+  // Runs the readers until they have nothing to do.
+  void Fetch() {
+    while (world_.Step()) {
+    }
+  }
+  // As a raft worker does.
+  absl::Status Deliver() {
+    absl::Status status;
+    for (FetchedEntries& fetched : std::exchange(fetched_, {})) {
+      fetcher_.Release(fetched.bytes);
+      status.Update(log_->OnFetched(std::move(fetched)));
+    }
+    return status;
+  }
   void Write(LogChange change) {
     LogBatch batch;
     batch.changes.push_back(std::move(change));
@@ -43,14 +70,27 @@ class GroupLogTest : public ::testing::Test {
     log_->OnPersisted(append.token);
   }
   std::vector<raft::Entry> Read(uint64_t low, uint64_t high, uint64_t max_bytes = UINT64_MAX) {
+    if (!log_->MayReadForApply(Index(low))) {
+      Fetch();
+      EXPECT_TRUE(Deliver().ok());
+    }
     const auto entries = log_->Entries(Index(low), Index(high), max_bytes);
+    log_->DropFetched();
     EXPECT_TRUE(entries.ok()) << entries.status();
     return entries.value_or(std::vector<raft::Entry>{});
   }
 
   MemoryLogEngine engine_;
   EntryCache cache_{1 << 20};
-  ReadBudget budget_{1000};
+  testing::SimWorld world_{1};
+  testing::SimScheduler process_{&world_};
+  metrics::Registry registry_;
+  FetchMetrics metrics_{registry_};
+  std::vector<FetchedEntries> fetched_;
+  LogFetcher fetcher_{0,
+                      {&engine_, &process_, &process_, &metrics_},
+                      kMaxHeldBytes,
+                      [this](FetchedEntries fetched) { fetched_.push_back(std::move(fetched)); }};
   LogUsage usage_;
   std::unique_ptr<GroupLog> log_;
 };
@@ -107,15 +147,12 @@ TEST_F(GroupLogTest, WhatIsNotCachedComesFromTheEngine) {
   EXPECT_EQ(cache_.bytes(), 0);
   EXPECT_EQ(Read(2, 11), AppendOf(1, 2, 10).entries);
   EXPECT_EQ(log_->TermAt(Index(5)).value(), Term(1));
-  // A part from each.
+  // A read ends where the cache begins.
   Persist(AppendOf(2, 11, 15));
-  std::vector<raft::Entry> expected = AppendOf(1, 8, 10).entries;
-  for (const raft::Entry& entry : AppendOf(2, 11, 13).entries) expected.push_back(entry);
-  EXPECT_EQ(Read(8, 14), expected);
-  expected.resize(4);
-  EXPECT_EQ(Read(8, 14, 16), expected);
-  expected.resize(2);
-  EXPECT_EQ(Read(8, 14, 8), expected);
+  EXPECT_EQ(Read(8, 14), AppendOf(1, 8, 10).entries);
+  EXPECT_EQ(Read(11, 14), AppendOf(2, 11, 13).entries);
+  EXPECT_EQ(Read(8, 14, 8), AppendOf(1, 8, 9).entries);
+  EXPECT_EQ(Read(8, 9), AppendOf(1, 8, 8).entries);
 }
 
 TEST_F(GroupLogTest, ASnapshotReplacesTheLog) {
@@ -188,8 +225,9 @@ TEST_F(GroupLogTest, DamageBelowTheCacheIsReported) {
   Persist(AppendOf(1, 1, 10));
   Open();
   engine_.Corrupt(kRegion, Index(3));
-  EXPECT_EQ(log_->Entries(Index(1), Index(5), UINT64_MAX).status().code(),
-            absl::StatusCode::kDataLoss);
+  EXPECT_FALSE(log_->MayReadForApply(Index(1)));
+  Fetch();
+  EXPECT_EQ(Deliver().code(), absl::StatusCode::kDataLoss);
   EXPECT_EQ(log_->Truncate(Index(3)).status().code(), absl::StatusCode::kDataLoss);
 }
 
@@ -203,21 +241,93 @@ TEST_F(GroupLogDeathTest, OnPersistedMustComeInOrder) {
   EXPECT_DEATH(log_->OnPersisted(second.token), "in the order of their submission");
 }
 
-TEST_F(GroupLogTest, TheDiskIsReadForFollowersAsFarAsTheBudgetGoes) {
+TEST_F(GroupLogTest, EntriesAreReadOnceAndKeptForOneRound) {
   Persist(AppendOf(1, 1, 4));
-  EXPECT_TRUE(log_->MayReadForFollower(Index(1)));
-  budget_.Spend(1000);
-  // What is in the cache costs nothing.
-  EXPECT_TRUE(log_->MayReadForFollower(Index(1)));
+  EXPECT_GT(log_->BytesForFollower(Index(1), 0), 0) << "cached";
   cache_.TruncateTo(kRegion, Index(2));
-  EXPECT_FALSE(log_->MayReadForFollower(Index(1)));
-  EXPECT_TRUE(log_->MayReadForFollower(Index(3)));
-  budget_.BeginRound();
-  ASSERT_EQ(budget_.TakeTurn(), kRegion);
-  ASSERT_TRUE(log_->MayReadForFollower(Index(1)));
-  EXPECT_EQ(Read(1, 3).size(), 2u);
-  for (int i = 0; i < 10; ++i) Read(1, 3);
-  EXPECT_FALSE(log_->MayReadForFollower(Index(1)));
+  EXPECT_EQ(log_->BytesForFollower(Index(1), 0), 0);
+  EXPECT_FALSE(log_->MayReadForApply(Index(1)));
+  EXPECT_EQ(log_->Entries(Index(1), Index(3), 100).status().code(), absl::StatusCode::kUnavailable);
+  Fetch();
+  EXPECT_EQ(fetched_.size(), 1);
+  ASSERT_TRUE(Deliver().ok());
+  EXPECT_GT(log_->BytesForFollower(Index(1), 0), 0);
+  EXPECT_TRUE(log_->MayReadForApply(Index(2)));
+  log_->DropFetched();
+  EXPECT_FALSE(log_->MayReadForApply(Index(2)));
+}
+
+TEST_F(GroupLogTest, AReadThatAnOverwriteOvertookIsDropped) {
+  Persist(AppendOf(1, 1, 10));
+  Open();
+  ASSERT_FALSE(log_->MayReadForApply(Index(5)));
+  Fetch();
+  Persist(AppendOf(2, 5, 8));
+  cache_.Drop(kRegion);
+  ASSERT_TRUE(Deliver().ok());
+  EXPECT_EQ(Read(5, 9), AppendOf(2, 5, 8).entries);
+  // Also if it has arrived in the round in which the overwrite becomes durable.
+  ASSERT_FALSE(log_->MayReadForApply(Index(5)));
+  Fetch();
+  ASSERT_TRUE(Deliver().ok());
+  Persist(AppendOf(3, 6, 8));
+  cache_.Drop(kRegion);
+  EXPECT_EQ(Read(6, 9), AppendOf(3, 6, 8).entries);
+}
+
+TEST_F(GroupLogTest, AReadOfAnEarlierPeerIsDropped) {
+  Persist(AppendOf(1, 1, 10));
+  Open();
+  ASSERT_FALSE(log_->MayReadForApply(Index(1)));
+  Fetch();
+  ASSERT_FALSE(log_->MayReadForApply(Index(2)));
+  Write(Append(kRegion, 2, 1, 10));
+  Open();
+  ASSERT_FALSE(log_->MayReadForApply(Index(1)));
+  ASSERT_TRUE(Deliver().ok());
+  EXPECT_EQ(Read(1, 11), AppendOf(2, 1, 10).entries);
+  EXPECT_THAT(registry_.ToText(), ::testing::HasSubstr("flotilla_raftlog_read_seconds_count 2\n"));
+  EXPECT_THAT(registry_.ToText(), ::testing::HasSubstr("flotilla_raftlog_waiting_reads 0\n"));
+}
+
+TEST_F(GroupLogTest, AReadOfTruncatedEntriesIsNoError) {
+  Persist(AppendOf(1, 1, 10));
+  Open();
+  ASSERT_EQ(log_->BytesForFollower(Index(1), 0), 0);
+  Write(log_->Truncate(Index(4)).value());
+  Fetch();
+  EXPECT_TRUE(Deliver().ok());
+  EXPECT_EQ(Read(5, 11), AppendOf(1, 5, 10).entries);
+}
+
+TEST_F(GroupLogTest, ReadsAndTheirResultsAreBounded) {
+  Persist(AppendOf(1, 1, 100));
+  Open();
+  for (uint64_t low = 1; low <= 50; ++low) ASSERT_FALSE(log_->MayReadForApply(Index(low)));
+  size_t reads = 0;
+  for (Fetch(); !fetched_.empty(); Fetch()) {
+    EXPECT_GT(fetched_.front().bytes, kMaxHeldBytes);
+    EXPECT_LE(fetched_.size(), LogFetcher::kReaders);
+    reads += fetched_.size();
+    ASSERT_TRUE(Deliver().ok());
+  }
+  EXPECT_EQ(reads, 8);
+}
+
+TEST_F(GroupLogTest, GroupsWithLaggingFollowersShareOneWindow) {
+  Persist(AppendOf(1, 1, 4));
+  EXPECT_EQ(log_->BytesForFollower(Index(1), kCatchUpBytes - 1), kCatchUpBytes);
+  EXPECT_EQ(log_->BytesForFollower(Index(1), kCatchUpBytes), 0);
+  GroupState state;
+  state.last = {Term(1), Index(3)};
+  GroupLog other(RegionId(10), state, Shared(), nullptr);
+  other.BytesForFollower(Index(1), 0);
+  other.MaybeEndCatchUp();
+  EXPECT_EQ(log_->BytesForFollower(Index(1), 0), kCatchUpBytes / 2);
+  other.MaybeEndCatchUp();
+  EXPECT_EQ(log_->BytesForFollower(Index(1), 0), kCatchUpBytes);
+  log_.reset();
+  EXPECT_EQ(usage_.catch_ups(), 0);
 }
 
 }  // namespace

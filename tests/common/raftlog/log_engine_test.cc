@@ -131,6 +131,18 @@ TEST_P(LogEngineTest, EveryTypeAndAnyBytesOfAnEntryAreKept) {
   EXPECT_EQ(engine().Entries(kOne, Index(1), Index(3), UINT64_MAX).value(), change.entries);
 }
 
+TEST_P(LogEngineTest, AChangeOfMembersIsFoundInItsRange) {
+  LogChange change = Append(kOne, 1, 1, 5);
+  change.entries[2].type = raft::EntryType::kConfChange;
+  ASSERT_TRUE(engine().Write({{change}}).ok());
+  EXPECT_TRUE(engine().HasConfChange(kOne, Index(3), Index(4)).value());
+  EXPECT_TRUE(engine().HasConfChange(kOne, Index(1), Index(6)).value());
+  EXPECT_FALSE(engine().HasConfChange(kOne, Index(1), Index(3)).value());
+  EXPECT_FALSE(engine().HasConfChange(kOne, Index(4), Index(6)).value());
+  EXPECT_FALSE(engine().HasConfChange(kTwo, Index(1), Index(1)).value());
+  EXPECT_TRUE(absl::IsOutOfRange(engine().HasConfChange(kOne, Index(4), Index(7)).status()));
+}
+
 TEST_P(LogEngineTest, EntriesAreCutByBytesButNeverEmpty) {
   Write(Append(kOne, 1, 1, 10));  // 4 bytes each.
   const auto count = [this](uint64_t max_bytes) {

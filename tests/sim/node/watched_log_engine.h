@@ -72,6 +72,9 @@ class WatchedLogEngine final : public raftlog::LogEngine {
   absl::StatusOr<Term> TermAt(RegionId region_id, Index index) const override {
     return Checked(log_->TermAt(region_id, index));
   }
+  absl::StatusOr<bool> HasConfChange(RegionId region_id, Index low, Index high) const override {
+    return Checked(log_->HasConfChange(region_id, low, high));
+  }
   void SetFlushPreparation(raftlog::FlushPreparation preparation) override {
     log_->SetFlushPreparation(std::move(preparation));
   }
