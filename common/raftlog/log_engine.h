@@ -94,6 +94,8 @@ class LogEngine {
 
   // Returns the approximate size of the logs on disk.
   virtual uint64_t ApproximateBytes() const = 0;
+  // The last Write left space to reclaim, so as not to take long. An empty one continues with that.
+  virtual bool IsReclaiming() const { return false; }
 
   // Grows with each Write that changed something. After reopening, it is at least what it was when
   // the last Write returned. A lower value means that the files are an older copy, or that the disk

@@ -98,6 +98,7 @@ double LogWriter::SlowScoreNow() {
 
 bool LogWriter::RunOnce() {
   inbox_.TakeAll(taken_);
+  if (taken_.empty() && engine_->IsReclaiming()) taken_.emplace_back();
   if (failed_) taken_.clear();
   if (taken_.empty()) return false;
   metrics_->waiting.Set(static_cast<double>(taken_.size()));
@@ -125,7 +126,7 @@ void LogWriter::WriteOut(size_t first, size_t last) {
     batch_.changes.insert(batch_.changes.end(), std::make_move_iterator(changes.begin()),
                           std::make_move_iterator(changes.end()));
   }
-  if (!batch_.changes.empty()) {
+  if (!batch_.changes.empty() || engine_->IsReclaiming()) {
     const env::Instant start = clock_->Now();
     slow_score_.OnBegin(start);
     const absl::Status written = engine_->Write(batch_);

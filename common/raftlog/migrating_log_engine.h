@@ -55,6 +55,7 @@ class MigratingLogEngine final : public LogEngine, public env::Stage {
   }
   void SetFlushPreparation(FlushPreparation preparation) override;
   uint64_t ApproximateBytes() const override { return Current()->ApproximateBytes(); }
+  bool IsReclaiming() const override { return Current()->IsReclaiming(); }
   uint64_t DurablePosition() const override { return Current()->DurablePosition(); }
 
   std::string_view name() const override { return "log-migration"; }

@@ -33,19 +33,34 @@ raft::EntryId SegmentIndex::Group::last() const {
   return {places.back().term, first + (places.size() - 1)};
 }
 
-uint64_t SegmentIndex::Group::EntryBytes() const {
+void SegmentIndex::Count(std::span<const EntryPlace> places) {
+  for (const EntryPlace& place : places) {
+    entry_bytes_ += place.bytes + kEntryBytes;
+    if (place.bytes > 0) payload_bytes_[place.segment] += place.bytes;
+  }
+}
+
+uint64_t SegmentIndex::Forget(std::span<const EntryPlace> places) {
   uint64_t bytes = 0;
-  for (const EntryPlace& place : places) bytes += place.bytes + kEntryBytes;
+  for (const EntryPlace& place : places) {
+    if (place.segment == 0) continue;
+    bytes += place.bytes + kEntryBytes;
+    if (place.bytes == 0) continue;
+    const auto it = payload_bytes_.find(place.segment);
+    it->second -= place.bytes;
+    if (it->second == 0) payload_bytes_.erase(it);
+  }
+  entry_bytes_ -= bytes;
   return bytes;
 }
 
 void SegmentIndex::Apply(const StoredChange& change, bool moved, uint32_t segment) {
   Group& group = groups_[change.region_id];
-  if (change.clear || change.reset_to) dropped_bytes_ += group.EntryBytes();
+  if (change.clear || change.reset_to) dropped_bytes_ += Forget(group.places);
   if (change.clear) group = Group();
   if (change.reset_to) {
     group.truncated = *change.reset_to;
-    group.places.clear();
+    group.places = std::vector<EntryPlace>();
   }
   if (!change.entries.empty()) moved ? Place(change, group) : Append(change, group);
   if (change.hard_state) group.hard_state = change.hard_state;
@@ -100,9 +115,11 @@ void SegmentIndex::CheckAppends(const LogBatch& batch) const {
 void SegmentIndex::Append(const StoredChange& change, Group& group) {
   if (group.places.empty() || change.first < group.first) {
     group.first = change.first;
-    group.places.clear();
   }
-  group.places.resize(change.first - group.first);
+  const uint64_t kept = change.first - group.first;
+  if (kept < group.places.size()) Forget(std::span(group.places).subspan(kept));
+  group.places.resize(kept);
+  Count(change.entries);
   group.places.insert(group.places.end(), change.entries.begin(), change.entries.end());
 }
 
@@ -115,6 +132,8 @@ void SegmentIndex::Place(const StoredChange& change, Group& group) {
   }
   const uint64_t offset = change.first - group.first;
   places.resize(std::max<uint64_t>(places.size(), offset + change.entries.size()));
+  Forget(std::span(places).subspan(offset, change.entries.size()));
+  Count(change.entries);
   std::copy(change.entries.begin(), change.entries.end(),
             places.begin() + static_cast<ptrdiff_t>(offset));
 }
@@ -125,8 +144,7 @@ uint64_t SegmentIndex::Truncate(const raft::EntryId& position, Group& group) {
   std::vector<EntryPlace>& places = group.places;
   if (places.empty() || position.index < group.first) return 0;
   const uint64_t dropped = std::min<uint64_t>(position.index - group.first + 1, places.size());
-  uint64_t bytes = 0;
-  for (uint64_t i = 0; i < dropped; ++i) bytes += places[i].bytes + kEntryBytes;
+  const uint64_t bytes = Forget(std::span(places).first(dropped));
   places.erase(places.begin(), places.begin() + static_cast<ptrdiff_t>(dropped));
   group.first += dropped;
   if (places.capacity() > 4 * places.size() + 16) places.shrink_to_fit();
@@ -234,10 +252,15 @@ std::vector<SegmentIndex::Remainder> SegmentIndex::RemaindersOf(uint32_t segment
   return remainders;
 }
 
+uint64_t SegmentIndex::PayloadBytesIn(uint32_t segment) const {
+  const auto it = payload_bytes_.find(segment);
+  return it == payload_bytes_.end() ? 0 : it->second;
+}
+
 uint64_t SegmentIndex::LiveBytes() const {
-  uint64_t bytes = 0;
+  uint64_t bytes = entry_bytes_;
   for (const auto& [region_id, group] : groups_) {
-    bytes += kGroupBytes + group.EntryBytes();
+    bytes += kGroupBytes;
     for (const auto& [name, value] : group.records) bytes += value.size();
   }
   return bytes;

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -46,6 +47,8 @@ class SegmentIndex {
 
   // What must be written again before the segment, the oldest one, is reclaimed.
   std::vector<Remainder> RemaindersOf(uint32_t segment) const;
+  // The size of the payloads that are still needed of the segment.
+  uint64_t PayloadBytesIn(uint32_t segment) const;
   // Returns the approximate space that all groups would need without obsolete data.
   uint64_t LiveBytes() const;
   // Returns true, and restarts the count, once entries of at least `bytes` were dropped.
@@ -64,18 +67,23 @@ class SegmentIndex {
 
     raft::EntryId start() const { return truncated.value_or(raft::EntryId{}); }
     raft::EntryId last() const;
-    uint64_t EntryBytes() const;
     bool empty() const { return !hard_state && !truncated && records.empty() && places.empty(); }
   };
 
-  static void Append(const StoredChange& change, Group& group);
+  void Append(const StoredChange& change, Group& group);
   // Puts copies in their places and replaces nothing else.
-  static void Place(const StoredChange& change, Group& group);
+  void Place(const StoredChange& change, Group& group);
   // Returns the bytes that it dropped.
-  static uint64_t Truncate(const raft::EntryId& position, Group& group);
+  uint64_t Truncate(const raft::EntryId& position, Group& group);
+  // These keep the sums below, so that no decision has to walk through a large log. Forget returns
+  // the bytes that it subtracted from entry_bytes_.
+  void Count(std::span<const EntryPlace> places);
+  uint64_t Forget(std::span<const EntryPlace> places);
   static absl::StatusOr<GroupState> StateOf(RegionId region_id, const Group& group);
 
   absl::flat_hash_map<RegionId, Group> groups_;
+  absl::flat_hash_map<uint32_t, uint64_t> payload_bytes_;  // By segment.
+  uint64_t entry_bytes_ = 0;
   uint64_t dropped_bytes_ = 0;
 };
 

@@ -1,6 +1,7 @@
 #include "common/raftlog/segment_log_engine.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "absl/strings/numbers.h"
@@ -11,6 +12,7 @@
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
 #include "common/env/thread_scheduler.h"
+#include "common/raftlog/segment_reads.h"
 
 namespace flotilla::raftlog {
 namespace {
@@ -250,16 +252,28 @@ absl::Status SegmentLogEngine::Write(const LogBatch& batch) {
   RETURN_IF_ERROR(WriteFrame(batch, /*moved=*/false));
   {
     MutexLock lock(mutex_);
-    if (!index_.TakeDropped(options_.segment_bytes)) return absl::OkStatus();
+    if (!index_.TakeDropped(options_.segment_bytes) && !is_reclaiming_) return absl::OkStatus();
   }
   // The next segment may begin much later, and a full disk needs the space now.
   return GiveUpOld(/*at_any_cost=*/false);
 }
 
+bool SegmentLogEngine::IsFarTooLarge() const {
+  MutexLock lock(mutex_);
+  return segments_.size() > 2 * index_.LiveBytes() / options_.segment_bytes + 4;
+}
+
 absl::Status SegmentLogEngine::GiveUpOld(bool at_any_cost) {
-  for (bool given_up = true; given_up;) {
+  bool given_up = true;
+  for (uint64_t bytes = 0; given_up && (at_any_cost || bytes < options_.max_reclaimed_bytes);
+       bytes += options_.segment_bytes) {
+    ASSIGN_OR_RETURN(given_up, GiveUpOldest(at_any_cost));
+    if (given_up || offset_ == 0 || !IsFarTooLarge()) continue;
+    // The copies do not fit, and an idle store would not begin the next segment for a long time.
+    RETURN_IF_ERROR(BeginSegment());
     ASSIGN_OR_RETURN(given_up, GiveUpOldest(at_any_cost));
   }
+  is_reclaiming_ = given_up;
   return absl::OkStatus();
 }
 
@@ -320,6 +334,14 @@ absl::Status SegmentLogEngine::WriteFrame(const LogBatch& batch, bool moved) {
   return absl::OkStatus();
 }
 
+bool SegmentLogEngine::IsWorthCopying(uint64_t bytes) const {
+  // What does not fit in the newest segment is moved when the next one begins.
+  if (offset_ > 0 && offset_ + bytes > options_.segment_bytes) return false;
+  if (bytes <= options_.segment_bytes / kCheapShare) return true;
+  const uint64_t limit = 2 * index_.LiveBytes() + 2 * options_.segment_bytes;
+  return segments_.size() * options_.segment_bytes > limit;
+}
+
 absl::StatusOr<bool> SegmentLogEngine::GiveUpOldest(bool at_any_cost) {
   Segment oldest;
   std::vector<SegmentIndex::Remainder> remainders;
@@ -327,28 +349,18 @@ absl::StatusOr<bool> SegmentLogEngine::GiveUpOldest(bool at_any_cost) {
     MutexLock lock(mutex_);
     if (segments_.size() == 1) return false;
     oldest = segments_.begin()->second;
+    uint64_t bytes = index_.PayloadBytesIn(oldest.number);
+    // Also before the remainders are collected, which takes long in a large log.
+    if (!at_any_cost && !IsWorthCopying(bytes)) return false;
     remainders = index_.RemaindersOf(oldest.number);
-    uint64_t bytes = 0;
     for (const SegmentIndex::Remainder& remainder : remainders) {
-      for (const EntryPlace& place : remainder.places) bytes += place.bytes;
       for (const auto& [name, value] : remainder.change.records) bytes += value.size();
     }
-    // What does not fit in the newest segment is moved when the next one begins.
-    const bool fits = offset_ == 0 || offset_ + bytes <= options_.segment_bytes;
-    if (!at_any_cost && !fits) return false;
-    const uint64_t limit = 2 * index_.LiveBytes() + 2 * options_.segment_bytes;
-    if (!at_any_cost && bytes > options_.segment_bytes / kCheapShare &&
-        segments_.size() * options_.segment_bytes <= limit) {
-      return false;
-    }
+    if (!at_any_cost && !IsWorthCopying(bytes)) return false;
   }
+  RETURN_IF_ERROR(ReadRemainders(*oldest.file, oldest.bytes, remainders));
   LogBatch batch;
   for (SegmentIndex::Remainder& remainder : remainders) {
-    for (size_t i = 0; i < remainder.places.size(); ++i) {
-      raft::Entry& entry = remainder.change.entries[i];
-      ASSIGN_OR_RETURN(entry, ReadEntry(remainder.change.region_id, entry.index,
-                                        remainder.places[i], *oldest.file));
-    }
     batch.changes.push_back(std::move(remainder.change));
   }
   RETURN_IF_ERROR(WriteFrame(batch, /*moved=*/true));
@@ -384,20 +396,6 @@ absl::StatusOr<GroupState> SegmentLogEngine::Load(RegionId region_id) const {
   return index_.Load(region_id);
 }
 
-absl::StatusOr<raft::Entry> SegmentLogEngine::ReadEntry(RegionId region_id, Index index,
-                                                        const EntryPlace& place,
-                                                        const env::ReadableFile& file) {
-  std::string stored;
-  RETURN_IF_ERROR(file.ReadAt(place.offset, kChecksumBytes + place.bytes, stored));
-  if (!EntryMatches(region_id, place.term, index, stored)) {
-    return absl::DataLossError(
-        absl::StrFormat("raft log of region %d: entry %d does not match its checksum",
-                        region_id.value(), index.value()));
-  }
-  stored.erase(0, kChecksumBytes);
-  return raft::Entry{place.term, index, place.type, Bytes(std::move(stored))};
-}
-
 absl::StatusOr<std::vector<raft::Entry>> SegmentLogEngine::Entries(RegionId region_id, Index low,
                                                                    Index high,
                                                                    uint64_t max_bytes) const {
@@ -413,10 +411,12 @@ absl::StatusOr<std::vector<raft::Entry>> SegmentLogEngine::Entries(RegionId regi
   if (!places.ok()) return StopIfDamaged(places.status());
   std::vector<raft::Entry> entries;
   entries.reserve(places->size());
-  for (size_t i = 0; i < places->size(); ++i) {
-    auto entry = ReadEntry(region_id, low + i, (*places)[i], *files[i]);
-    if (!entry.ok()) return StopIfDamaged(entry.status());
-    entries.push_back(*std::move(entry));
+  for (size_t first = 0, end = 0; first < files.size(); first = end) {
+    while (end < files.size() && files[end] == files[first]) ++end;
+    const absl::Status status =
+        ReadEntries(*files[first], region_id, low + first,
+                    std::span(*places).subspan(first, end - first), entries);
+    if (!status.ok()) return StopIfDamaged(status);
   }
   return entries;
 }

@@ -29,6 +29,8 @@ namespace flotilla::raftlog {
 struct SegmentLogOptions {
   // A segment is this long, unless a single write is longer.
   uint64_t segment_bytes = 16 * kMiB;
+  // Segments of this size in all are reclaimed at a time; further writes continue with the rest.
+  uint64_t max_reclaimed_bytes = 32 * kMiB;
   // The salt of a new log: any number that clients cannot know.
   uint64_t salt = 0;
   // A new log starts at this DurablePosition.
@@ -62,6 +64,7 @@ class SegmentLogEngine final : public LogEngine {
   absl::StatusOr<bool> HasConfChange(RegionId region_id, Index low, Index high) const override;
   void SetFlushPreparation(FlushPreparation preparation) override;
   uint64_t ApproximateBytes() const override { return bytes_; }
+  bool IsReclaiming() const override { return is_reclaiming_; }
   uint64_t DurablePosition() const override { return position_; }
 
   // Reclaims all segments but a new one. For tests and benchmarks.
@@ -99,9 +102,10 @@ class SegmentLogEngine final : public LogEngine {
   // Rewrites what is still needed of the oldest segment. False: that is too much, so it is kept.
   absl::StatusOr<bool> GiveUpOldest(bool at_any_cost) ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_);
 
-  static absl::StatusOr<raft::Entry> ReadEntry(RegionId region_id, Index index,
-                                               const EntryPlace& place,
-                                               const env::ReadableFile& file);
+  bool IsFarTooLarge() const;
+  // Whether the oldest segment is reclaimed now, if `bytes` of it have to be copied.
+  bool IsWorthCopying(uint64_t bytes) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(writing_, mutex_);
+
   absl::Status StopIfDamaged(const absl::Status& status) const;
 
   env::FileSystem* const files_;
@@ -111,6 +115,7 @@ class SegmentLogEngine final : public LogEngine {
   std::unique_ptr<env::FileLock> lock_;
   std::atomic<uint64_t> position_{0};  // The sequence number of the last frame.
   std::atomic<uint64_t> bytes_{0};     // The total size of all files.
+  std::atomic<bool> is_reclaiming_{false};
 
   // Held by the current write until its sync has ended.
   Mutex writing_;

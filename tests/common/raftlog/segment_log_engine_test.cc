@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -17,6 +18,7 @@
 #include "common/env/posix_file_system.h"
 #include "common/env/random.h"
 #include "common/env/updatable_file.h"
+#include "common/raftlog/log_writer.h"
 #include "tests/common/raftlog/log_engine_under_test.h"
 #include "tests/support/await.h"
 
@@ -39,6 +41,8 @@ class TornDisk {
     return std::make_unique<File>(this, *std::move(file));
   }
 
+  std::function<void()> on_read;
+
  private:
   static constexpr size_t kBlock = 512;
 
@@ -47,6 +51,7 @@ class TornDisk {
     File(TornDisk* disk, std::unique_ptr<env::UpdatableFile> file)
         : disk_(disk), file_(std::move(file)) {}
     absl::Status ReadAt(uint64_t offset, size_t max_bytes, std::string& out) const override {
+      if (disk_->on_read) disk_->on_read();
       return file_->ReadAt(offset, max_bytes, out);
     }
     // The last write before a sync is the one that matters: the others are zeros.
@@ -143,6 +148,7 @@ class SegmentLogEngineTest : public ::testing::Test {
   absl::StatusOr<std::unique_ptr<SegmentLogEngine>> Open(env::FileSystem* files) {
     SegmentLogOptions options;
     options.segment_bytes = kSegment;
+    options.max_reclaimed_bytes = max_reclaimed_bytes_;
     options.open = [this](const std::string& path) { return disk_.Open(path); };
     return SegmentLogEngine::Open(files, dir_, options);
   }
@@ -151,6 +157,7 @@ class SegmentLogEngineTest : public ::testing::Test {
                            ::testing::UnitTest::GetInstance()->current_test_info()->name();
   env::PosixFileSystem files_;
   TornDisk disk_{1};
+  uint64_t max_reclaimed_bytes_ = SegmentLogOptions().max_reclaimed_bytes;
 };
 
 // An append to a log of which the last `kept` entries are needed.
@@ -314,6 +321,40 @@ TEST_F(SegmentLogEngineTest, ATruncationFreesTheSpaceWithoutFurtherWrites) {
 }
 
 // The process dies after it renamed a file, the next one writes to it, and power is cut.
+TEST_F(SegmentLogEngineTest, TheWriterReclaimsALongLogAFewSegmentsAtATime) {
+  max_reclaimed_bytes_ = 2 * kSegment;
+  auto engine = Open().value();
+  ASSERT_TRUE(engine->Write({{Quiet()}}).ok());
+  for (uint64_t i = 1; i <= 200; ++i) ASSERT_TRUE(engine->Write(AppendOne(i, 1000, 3000)).ok());
+  const uint64_t position = engine->DurablePosition();
+  ASSERT_TRUE(engine->Write(AppendOne(201, 1, 10)).ok());
+  EXPECT_EQ(engine->DurablePosition(), position + 3) << "a sync for the write and for two segments";
+  const env::ManualClock clock;
+  metrics::Registry metrics;
+  LogWriter writer(engine.get(), &clock, nullptr, &metrics);
+  for (int runs = 0; writer.RunOnce(); ++runs) ASSERT_LT(runs, 100);
+  EXPECT_LE(engine->ApproximateBytes(), 8 * kSegment) << "four in use at most, and four spare";
+  ExpectLog(*engine, 201, 1);
+  ExpectQuiet(*engine);
+}
+
+// With a lock held during the read, the writes inside it would never end.
+TEST_F(SegmentLogEngineTest, AReadThatHangsStopsNoWriteAndKeepsItsSegment) {
+  auto engine = Open().value();
+  for (uint64_t i = 1; i <= 5; ++i) ASSERT_TRUE(engine->Write(AppendOne(i, 5, 1000)).ok());
+  int reads = 0;
+  disk_.on_read = [&] {
+    if (++reads > 1) return;
+    for (uint64_t i = 6; i <= 200; ++i) ASSERT_TRUE(engine->Write(AppendOne(i, 1, 1000)).ok());
+    EXPECT_EQ(engine->TermAt(kOne, Index(200)).value(), Term(1));
+    reads = 1;  // Writes may read what they copy.
+  };
+  const auto entries = engine->Entries(kOne, Index(1), Index(6), UINT64_MAX);
+  ASSERT_TRUE(entries.ok()) << entries.status();
+  EXPECT_EQ(entries->back(), AppendOne(5, 5, 1000).changes[0].entries[0]);
+  EXPECT_EQ(reads, 1) << "the entries lie close together";
+}
+
 TEST_F(SegmentLogEngineTest, WritesToAFileWhoseNameWasNotSyncedAreNotLost) {
   UnsyncedNames names(&files_);
   constexpr uint64_t kKept = 5;

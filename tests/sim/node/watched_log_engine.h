@@ -79,6 +79,7 @@ class WatchedLogEngine final : public raftlog::LogEngine {
     log_->SetFlushPreparation(std::move(preparation));
   }
   uint64_t ApproximateBytes() const override { return log_->ApproximateBytes(); }
+  bool IsReclaiming() const override { return log_->IsReclaiming(); }
   uint64_t DurablePosition() const override { return log_->DurablePosition(); }
 
  private:

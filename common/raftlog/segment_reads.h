@@ -1,0 +1,28 @@
+// Reads entries from a segment, with one read for those that lie close together.
+#ifndef FLOTILLA_COMMON_RAFTLOG_SEGMENT_READS_H_
+#define FLOTILLA_COMMON_RAFTLOG_SEGMENT_READS_H_
+
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "common/env/file_system.h"
+#include "common/raft/types.h"
+#include "common/raftlog/segment_format.h"
+#include "common/raftlog/segment_index.h"
+
+namespace flotilla::raftlog {
+
+// Appends the group's entries from `low` on to `entries`; all `places` are in `file`. DataLoss: one
+// does not match its checksum.
+absl::Status ReadEntries(const env::ReadableFile& file, RegionId region_id, Index low,
+                         std::span<const EntryPlace> places, std::vector<raft::Entry>& entries);
+
+// Fills in the payloads of the remainders of `file`, which has `file_bytes`. Errors as above.
+absl::Status ReadRemainders(const env::ReadableFile& file, uint64_t file_bytes,
+                            std::vector<SegmentIndex::Remainder>& remainders);
+
+}  // namespace flotilla::raftlog
+
+#endif  // FLOTILLA_COMMON_RAFTLOG_SEGMENT_READS_H_
