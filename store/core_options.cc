@@ -31,10 +31,12 @@ multiraft::HostConfig HostConfigOf(const StoreConfig& config) {
   // stores may fill both to twice their limits. The rest is for messages: those that a worker has
   // taken, and as many that wait.
   const uint64_t eighth = config.raft.max_queue_bytes / 8;
-  host.max_apply_queue_bytes = 2 * eighth / config.raft.apply_workers;
+  host.max_apply_queue_bytes = 2 * eighth;
   host.max_log_queue_bytes = eighth;
   host.max_catch_up_bytes = std::min(host.max_catch_up_bytes, eighth / 2);
-  host.max_received_bytes = eighth / config.raft.workers;
+  // One large entry must not make a worker drop the heartbeats behind it.
+  host.max_received_bytes =
+      std::max(eighth / config.raft.workers, std::min(eighth, config.raft.max_entry_bytes));
   return host;
 }
 

@@ -71,7 +71,7 @@ struct HostConfig {
   uint64_t max_total_log_bytes = 192 << 20;
   // A log is not truncated for fewer entries than that.
   uint64_t min_truncated_entries = 128;
-  // Committed entries that may wait for one apply worker; beyond it proposals are refused with
+  // Committed entries that may wait for all apply workers; beyond it proposals are refused with
   // ServerIsBusy, and beyond twice that the entries of leaders elsewhere are dropped until it
   // caught up.
   uint64_t max_apply_queue_bytes = 256ull << 20;

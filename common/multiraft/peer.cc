@@ -166,6 +166,7 @@ void Peer::Retire() {
   if (soft_state_.role == raft::Role::kLeader) env_->metrics->leaders.Decrement();
   env_->metrics->groups.Decrement();
   hibernation_->Stop();
+  env_->delayed_responses.erase(region_id_);
   const absl::Status gone = env_->tenant->GroupNotFound(region_id_);
   proposer_->FailAll(gone);
   reads_.FailAll(gone);

@@ -105,6 +105,7 @@ class Peer final : public PeerHandle {
   void OnRoleMayHaveChanged();
   void DeferCommit(raft::LogAppend& append, bool worth_a_sync);
   bool OutlivesSnapshots(const std::vector<raft::Entry>& entries) const;
+  bool DelaysResponse(raft::Message& message);
   void HandleAppend(raft::LogAppend append);
   void HandleCommitted(std::vector<raft::Entry> entries);
   void Send(raft::Message message);

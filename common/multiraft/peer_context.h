@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <vector>
 
 #include "common/base/check.h"
@@ -31,6 +32,9 @@ struct Round {
   // Read after the inbox was emptied and before anything in it was handled: no read that is
   // answered in this round began later, and no heartbeat that is sent in it began earlier.
   env::Instant now;
+
+  // What waited for all apply workers when the round began.
+  uint64_t apply_queue_bytes = 0;
 
   std::vector<net::Envelope> messages;
 
@@ -95,9 +99,13 @@ struct PeerEnvironment {
   uint64_t withheld_bytes = 0;
   // The time that the last entry took from proposal to commit.
   env::Duration commit_time{};
+  // See Peer::DelaysResponse.
+  std::map<RegionId, net::Envelope> delayed_responses;
   // Peers that have something to Advance, filled by Peer::Touch; null where one left meanwhile.
   std::vector<class Peer*> touched;
   Round round;
+
+  bool IsApplyBusy() const { return round.apply_queue_bytes > config->max_apply_queue_bytes / 4; }
 };
 
 // What the parts of one peer share. The peer owns all of it but `env`.

@@ -148,10 +148,26 @@ bool Peer::OutlivesSnapshots(const std::vector<raft::Entry>& entries) const {
   });
 }
 
+// A follower that catches up writes its log faster than it applies it. Its apply queue would fill
+// until the store refuses proposals and drops entries. So it delays the responses that no commit
+// waits for, which keeps the leaders' windows closed (RaftWorker::SendDelayedResponses).
+bool Peer::DelaysResponse(raft::Message& message) {
+  const auto* response = std::get_if<raft::AppendResponse>(&message.body);
+  if (response == nullptr || message.to == peer_id_ || response->index > node_->commit()) {
+    return false;
+  }
+  net::Envelope envelope;
+  if (Outgoing(message, envelope)) env_->delayed_responses[region_id_] = std::move(envelope);
+  return true;
+}
+
 void Peer::HandleAppend(raft::LogAppend append) {
   if (append.empty()) return;
   std::vector<raft::Message> messages = std::move(append.messages);
   append.messages.clear();
+  if (env_->IsApplyBusy()) {
+    std::erase_if(messages, [this](raft::Message& message) { return DelaysResponse(message); });
+  }
   const bool writes = append.snapshot || !append.entries.empty() || append.hard_state;
   if (!writes && writes_.under_way == 0) {
     // What the messages acknowledge is durable already.

@@ -33,6 +33,11 @@ RaftWorker::~RaftWorker() = default;
 bool RaftWorker::RunOnce() {
   inbox_->TakeAll(taken_);
   env_.round.now = env_.clock->Now();
+  env_.round.apply_queue_bytes = 0;
+  for (const ApplyWorker* applier : sinks_.apply_workers) {
+    env_.round.apply_queue_bytes += applier->queued_bytes();
+  }
+  if (!env_.IsApplyBusy()) SendDelayedResponses();
   if (!taken_.empty()) env_.metrics->rounds.Increment();
   for (PeerMessage& message : taken_) {
     std::visit([this](auto& m) { Handle(m); }, message);
@@ -48,6 +53,14 @@ bool RaftWorker::RunOnce() {
   Flush();
   if (fetched_bytes_ > 0) env_.fetcher->Release(std::exchange(fetched_bytes_, 0));
   return false;
+}
+
+// Through the log writer, because what they acknowledge may not be durable yet.
+void RaftWorker::SendDelayedResponses() {
+  for (auto& [region_id, envelope] : env_.delayed_responses) {
+    env_.round.after_durable.push_back(std::move(envelope));
+  }
+  env_.delayed_responses.clear();
 }
 
 void RaftWorker::ProposeGathered() {
@@ -96,10 +109,8 @@ Peer* RaftWorker::Find(RegionId region_id, Incarnation incarnation) const {
   return peer != nullptr && peer->incarnation() == incarnation ? peer : nullptr;
 }
 
-bool RaftWorker::IsBehind(RegionId region_id, uint64_t times) const {
-  const ApplyWorker& applier =
-      *sinks_.apply_workers[region_id.value() % sinks_.apply_workers.size()];
-  return applier.queued_bytes() > times * env_.config->max_apply_queue_bytes ||
+bool RaftWorker::IsBehind(uint64_t times) const {
+  return env_.round.apply_queue_bytes > times * env_.config->max_apply_queue_bytes ||
          sinks_.log_writer->queued_bytes() > times * env_.config->max_log_queue_bytes;
 }
 
@@ -107,7 +118,7 @@ void RaftWorker::Propose(ProposeRequest& message) {
   Peer* peer = Find(message.region_id);
   if (peer == nullptr) {
     std::move(message.proposal.callback)(sinks_.tenant->GroupNotFound(message.region_id));
-  } else if (IsBehind(message.region_id, 1)) {
+  } else if (IsBehind(1)) {
     env_.metrics->requests_busy.Increment();
     std::move(message.proposal.callback)(sinks_.tenant->Busy());
   } else {
@@ -126,7 +137,7 @@ void RaftWorker::Handle(IndexRead& message) {
 void RaftWorker::Handle(Received& message) {
   const RegionId region_id = message.envelope.region_id;
   if (Peer* peer = Find(region_id)) {
-    peer->Step(std::move(message.envelope), /*overloaded=*/IsBehind(region_id, 2));
+    peer->Step(std::move(message.envelope), /*overloaded=*/IsBehind(2));
   } else if (stopping_.contains(region_id)) {
     env_.metrics->messages_dropped.Increment();
   } else {
@@ -252,6 +263,8 @@ void RaftWorker::Handle(TickAll&) {
   env_.metrics->log_bytes.Set(static_cast<double>(env_.log_usage->bytes()));
   env_.pulses.Tick();
   env_.withheld_bytes = 0;
+  // Followers catch up slowly even if other groups keep the apply queue long.
+  if (env_.pulses.now() % env_.duty_ticks == 0) SendDelayedResponses();
   TickInTurn();
   // The gauge is the sum over all workers.
   const auto cached = static_cast<double>(entry_cache_.bytes());

@@ -80,7 +80,8 @@ class RaftWorker final : public env::Stage {
   // The peer that the completion belongs to; null when it left meanwhile.
   Peer* Find(RegionId region_id, Incarnation incarnation) const;
   // True if the apply queue or the log write queue exceeds `times` its limit.
-  bool IsBehind(RegionId region_id, uint64_t times) const;
+  bool IsBehind(uint64_t times) const;
+  void SendDelayedResponses();
   void ProposeGathered();
   void Propose(ProposeRequest& message);
   void FinishStop(RegionId region_id, StopRequest request);

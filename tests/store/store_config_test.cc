@@ -48,6 +48,13 @@ TEST_F(StoreConfigTest, WritesUnderWayFitIntoASmallReserve) {
   EXPECT_EQ(CoreOptionsOf(config_).writes.max_bytes, usual);
 }
 
+TEST_F(StoreConfigTest, ManyWorkersLeaveRoomForOneBusyRegion) {
+  EXPECT_EQ(Read("[raft]\nworkers = 16\napply-workers = 16\nmax-queues = '128MiB'"), "");
+  const StoreCoreOptions options = CoreOptionsOf(config_);
+  EXPECT_GE(options.host.max_received_bytes, options.host.max_entry_bytes);
+  EXPECT_GT(options.host.max_apply_queue_bytes, options.writes.max_bytes);
+}
+
 TEST_F(StoreConfigTest, PlansGetHalfOfTheCoresUnlessANumberIsSet) {
   config_.memory.budget_bytes = 2 * kGiB;
   EXPECT_EQ(PlanWorkersOf(config_, 96), 2);

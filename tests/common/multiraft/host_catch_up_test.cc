@@ -159,5 +159,28 @@ TEST_F(HostCatchUpTest, ManyGroupsDoNotOverflowTheQueuesOfAReturningStore) {
   EXPECT_EQ(Metric(kAway, "flotilla_raft_peer_messages_dropped_total"), 0);
 }
 
+TEST_F(HostCatchUpTest, AReturningStoreTakesEntriesNoFasterThanItAppliesThem) {
+  multiraft::HostConfig host;
+  host.apply_workers = 2;
+  host.max_catch_up_bytes = 2000;
+  host.max_apply_queue_bytes = 40'000;
+  Start({.seed = 4, .regions = 40, .host = host});
+  Write(30);
+  cluster_->Restart(kAway);
+  SimScheduler& process = cluster_->process(kAway);
+  double longest = 0;
+  for (int i = 0; i < 10; ++i) {
+    for (const char* stage : {"apply-0", "apply-1"}) process.HoldStage(stage, true);
+    cluster_->world().RunFor(milliseconds(400));
+    longest = std::max(longest, Metric(kAway, "flotilla_apply_queue_bytes"));
+    for (const char* stage : {"apply-0", "apply-1"}) process.HoldStage(stage, false);
+    cluster_->world().RunFor(milliseconds(1));
+  }
+  EXPECT_GT(longest, host.max_apply_queue_bytes / 4) << "or the limit was not tried";
+  EXPECT_LT(longest, host.max_apply_queue_bytes) << "proposals are refused";
+  AwaitCaughtUp();
+  EXPECT_EQ(Metric(kAway, "flotilla_raft_peer_messages_dropped_total"), 0);
+}
+
 }  // namespace
 }  // namespace flotilla::testing
