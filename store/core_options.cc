@@ -9,6 +9,23 @@
 namespace flotilla::store {
 namespace {
 
+uint64_t TotalLogBytesOf(const StoreConfig& config) {
+  const uint64_t given = config.raft.max_total_log_bytes;
+  return given != 0 ? given : multiraft::HostConfig().max_total_log_bytes;
+}
+
+void FitLogLimits(const StoreConfig& config, multiraft::HostConfig& host) {
+  // Beyond that, a snapshot of the region is cheaper than its log.
+  const uint64_t by_region = std::max(host.max_log_bytes, config.region.split_bytes / 4 * 3);
+  host.max_log_bytes = config.raft.max_log_bytes != 0 ? config.raft.max_log_bytes : by_region;
+  host.max_total_log_bytes = TotalLogBytesOf(config);
+  if (config.raft.max_total_log_bytes != 0) return;
+  // The segments may take twice as much. Each is an open file, and a start reads them all.
+  host.max_grown_log_bytes = 256 * LogOptionsOf(config).segments.segment_bytes;
+  // The index takes 24 bytes for an entry, in vectors that double. It gets 4 % of the memory.
+  host.max_grown_log_entries = config.memory.budget_bytes / 25 / 48;
+}
+
 multiraft::HostConfig HostConfigOf(const StoreConfig& config) {
   multiraft::HostConfig host;
   host.raft_workers = config.raft.workers;
@@ -23,8 +40,7 @@ multiraft::HostConfig HostConfigOf(const StoreConfig& config) {
   host.max_gather_time = config.raft.max_gather;
   host.slow_after = config.log.slow_requests;
   host.max_entry_bytes = config.raft.max_entry_bytes;
-  host.max_log_bytes = config.raft.max_log_bytes;
-  host.max_total_log_bytes = config.raft.max_total_log_bytes;
+  FitLogLimits(config, host);
   host.max_log_entries = config.raft.max_log_entries;
   host.entry_cache_bytes = config.raft.entry_cache_bytes;
   // Half of it is for what waits to be applied, a quarter for the log's disk: leaders on other
@@ -111,7 +127,7 @@ raftlog::MigratingLogOptions LogOptionsOf(const StoreConfig& config) {
   log.rocks.block_cache_bytes = std::min(32 * kMiB, config.storage.block_cache_bytes / 8);
   // Each segment is an open file, so the largest logs must fit into a few hundred.
   log.segments.segment_bytes = std::max(std::min(config.storage.log_memtable_bytes, 8 * kMiB),
-                                        std::min(config.raft.max_total_log_bytes / 128, kGiB));
+                                        std::min(TotalLogBytesOf(config) / 128, kGiB));
   return log;
 }
 

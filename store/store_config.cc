@@ -181,6 +181,16 @@ void AddAdmission(config::OptionSet& options, StoreConfig& config) {
   });
 }
 
+absl::Status CheckLogSizes(const StoreConfig& config) {
+  if (config.raft.max_log_bytes != 0 && config.raft.max_log_bytes < kMiB) {
+    return absl::InvalidArgumentError("raft.max-log must be 0 or at least 1 MiB");
+  }
+  if (config.raft.max_total_log_bytes != 0 && config.raft.max_total_log_bytes < 4 * kMiB) {
+    return absl::InvalidArgumentError("raft.max-total-log must be 0 or at least 4 MiB");
+  }
+  return absl::OkStatus();
+}
+
 void AddRaft(config::OptionSet& options, StoreConfig& config) {
   options.Add(&config.raft.tick, {"raft.tick", "Duration of a Raft tick."},
               {milliseconds(10), milliseconds(10'000)});
@@ -218,13 +228,16 @@ void AddRaft(config::OptionSet& options, StoreConfig& config) {
                   {"raft.max-log",
                    "Size of Raft log entries kept per region for slow followers. A follower that "
                    "is further behind gets a snapshot; meanwhile the log may be four times as "
-                   "large, within raft.max-total-log."},
-                  {kMiB, 16 * kGiB});
+                   "large, within raft.max-total-log. 0: three quarters of region-split-size, at "
+                   "least 64 MiB."},
+                  {0, 16 * kGiB});
   options.AddSize(&config.raft.max_total_log_bytes,
                   {"raft.max-total-log",
-                   "Total size of Raft log entries kept for slow followers, all regions. "
+                   "Total size of Raft log entries kept for slow followers, all regions. 0: a "
+                   "twentieth of the disk, from 192 MiB to 2 GiB; less if it fills up. "
                    "docs/internals/log_format.md has the maximum size of the log directory."},
-                  {4 * kMiB, 1024 * kGiB});
+                  {0, 1024 * kGiB});
+  options.AddCheck([&config] { return CheckLogSizes(config); });
   options.Add(&config.raft.max_log_entries,
               {"raft.max-log-entries",
                "Number of Raft log entries kept per region for slow followers.", "entries"},

@@ -71,10 +71,10 @@ struct StoreConfig {
     std::chrono::milliseconds rest_after{10'000};
     std::chrono::milliseconds max_gather{5};
     uint64_t max_entry_bytes = 8ull << 20;
-    uint64_t max_log_bytes = 64ull << 20;
+    uint64_t max_log_bytes = 0;  // 0: by the size of a region.
     uint64_t entry_cache_bytes = 0;
     uint64_t max_queue_bytes = 0;
-    uint64_t max_total_log_bytes = 192ull << 20;
+    uint64_t max_total_log_bytes = 0;  // 0: by the disk and the memory.
     uint64_t max_log_entries = 1'000'000;
     int workers = 1;
     int apply_workers = 1;

@@ -28,6 +28,7 @@ multiraft::Host MakeHost(multiraft::HostConfig config, StoreId store_id,
   dependencies.tenant = manager;
   dependencies.metrics = deps.metrics;
   dependencies.fail_stop = deps.fail_stop;
+  dependencies.disk = deps.disk;
   return multiraft::Host(config, dependencies);
 }
 

@@ -82,6 +82,7 @@ class Host::Impl {
           });
       environment.flusher = &flusher_;
       environment.log_usage = &log_usage_;
+      environment.disk = dependencies.disk;
       environment.metrics = &metrics_;
       environment.slow_log = &slow_log_;
       environment.random = env::Random(dependencies.random.Next());

@@ -13,6 +13,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
+#include "common/disk/disk_reserve.h"
 #include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
 #include "common/env/fail_stop.h"
@@ -62,13 +63,18 @@ struct HostConfig {
   uint64_t entry_cache_bytes = 256ull << 20;
   // Interval at which each group's log is checked for truncation.
   env::Duration truncate_interval = std::chrono::seconds(2);
-  // Entries and bytes kept for slow followers before a log is truncated beneath them; a quarter of
-  // it for followers that do not respond, and four times as much for those that get a snapshot.
+  // Entries and bytes kept for slow followers before a log is truncated beneath them; four times
+  // as much for those that get a snapshot.
   uint64_t max_log_entries = 100'000;
   uint64_t max_log_bytes = 64 << 20;
   // Total log size kept for slow followers, all groups. Beyond it logs are truncated although
   // followers need them, the largest first.
   uint64_t max_total_log_bytes = 192 << 20;
+  // The logs may grow beyond that, up to these limits, as far as the disk allows (TotalLogLimit),
+  // but not for a follower that has been silent for `max_absence`.
+  uint64_t max_grown_log_bytes = 0;
+  uint64_t max_grown_log_entries = UINT64_MAX;
+  env::Duration max_absence = std::chrono::minutes(30);
   // A log is not truncated for fewer entries than that.
   uint64_t min_truncated_entries = 128;
   // Committed entries that may wait for all apply workers; beyond it proposals are refused with
@@ -128,6 +134,8 @@ struct HostDependencies {
   metrics::Registry* metrics = nullptr;
   // Called when the Raft log cannot be written; null: the process aborts.
   env::FailStop* fail_stop = nullptr;
+  // The disk of the log; null: it has room.
+  const disk::DiskReserve* disk = nullptr;
 };
 
 // By the index of the type in raft::MessageBody.

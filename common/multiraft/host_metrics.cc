@@ -68,6 +68,9 @@ HostMetrics::HostMetrics(metrics::Registry& registry)
                               "Flushes of the data engine started to allow log truncation")),
       log_bytes(registry.AddGauge("flotilla_raft_log_bytes",
                                   "Size of all Raft logs in bytes, without truncated entries")),
+      log_limit_bytes(
+          registry.AddGauge("flotilla_raft_log_limit_bytes",
+                            "Size up to which all Raft logs are kept for lagging followers")),
       entry_cache_bytes(registry.AddGauge("flotilla_raft_entry_cache_bytes",
                                           "Size of the cached Raft log entries in bytes")),
       fetches(registry) {}

@@ -40,6 +40,7 @@ struct HostMetrics {
   metrics::Counter& entries_truncated;
   metrics::Counter& flushes_started;
   metrics::Gauge& log_bytes;
+  metrics::Gauge& log_limit_bytes;
   metrics::Gauge& entry_cache_bytes;
   raftlog::FetchMetrics fetches;
 };

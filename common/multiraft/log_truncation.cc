@@ -58,6 +58,15 @@ Index NeededByFollowers(const TruncationView& view, const raft::NodeStatus& stat
 
 }  // namespace
 
+uint64_t TotalLogLimit(const HostConfig& config, const raftlog::LogUsage& usage,
+                       const env::DiskSpace& disk) {
+  uint64_t grown = std::min({config.max_grown_log_bytes, disk.capacity / 20, disk.available / 2});
+  if (const uint64_t entries = usage.entries(); entries > config.max_grown_log_entries) {
+    grown = std::min(grown, usage.bytes() / entries * config.max_grown_log_entries);
+  }
+  return std::max(config.max_total_log_bytes, grown);
+}
+
 TruncationLimits Tighten(TruncationLimits limits, const raftlog::LogUsage& usage,
                          uint64_t max_total_bytes) {
   const uint64_t total = usage.bytes();
@@ -129,14 +138,43 @@ TruncationLimits LogTruncator::Limits() const {
 void LogTruncator::MaybeTruncate() {
   const env::Instant now = peer_.env->round.now;
   history_.MaybeSample(peer_.applied->index, now);
-  if (now < next_check_ && peer_.env->log_usage->bytes() <= peer_.env->config->max_total_log_bytes)
-    return;
   if (now >= next_check_) {
     next_check_ = now + peer_.env->config->truncate_interval;
     peer_.log->MaybeEndCatchUp();
+    WatchAbsence(now);
+  } else if (peer_.env->log_usage->bytes() <= peer_.env->total_log_limit) {
+    return;
   }
-  Truncate(Tighten(Limits(), *peer_.env->log_usage, peer_.env->config->max_total_log_bytes),
+  const raftlog::LogUsage& usage = *peer_.env->log_usage;
+  const uint64_t base = peer_.env->config->max_total_log_bytes;
+  TruncationLimits limits = Limits();
+  // Logs grow for lagging followers only, not to save small truncations.
+  if (usage.bytes() > base / 2) limits.min_entries = 1;
+  Truncate(Tighten(limits, usage, IsAbsenceLong() ? base : peer_.env->total_log_limit),
            history_.Old());
+}
+
+void LogTruncator::WatchAbsence(env::Instant now) {
+  const raft::RawNode& node = *peer_.node;
+  const Index applied = peer_.applied->index;
+  bool is_absent = false;
+  if (node.role() == raft::Role::kLeader && node.MinMatch() < applied) {
+    for (const auto& [peer, progress] : node.Status().progress) {
+      is_absent |= peer != peer_.id && !progress.recently_active && progress.match < applied;
+    }
+  }
+  absent_since_ = is_absent ? std::optional(absent_since_.value_or(now)) : std::nullopt;
+}
+
+bool LogTruncator::IsAbsenceLong() const {
+  return absent_since_ && peer_.env->round.now - *absent_since_ >= peer_.env->config->max_absence;
+}
+
+// The leader remembers it too, for the time between stepping down and its successor's heartbeat.
+Index LogTruncator::UpdateNeededFrom() {
+  const Index match = peer_.node->MinMatch();
+  needed_from_ = match < history_.Previous() && !IsAbsenceLong() ? match + 1 : Index();
+  return needed_from_;
 }
 
 void LogTruncator::TrimCache() {
@@ -160,6 +198,11 @@ void LogTruncator::Truncate(const TruncationLimits& limits, Index kept_after) {
   if (peer_.log->entry_count() < limits.min_entries &&
       peer_.log->footprint() <= limits.max_bytes / 2)
     return;
+  // The last quarter of the limit is for the groups that are led here, which need it for certain.
+  if (needed_from_ != Index() &&
+      peer_.env->log_usage->bytes() <= peer_.env->total_log_limit / 4 * 3) {
+    kept_after = std::min(kept_after, needed_from_ - 1);
+  }
   const TruncationView view{
       .truncated = peer_.log->truncated().index,
       .entries = peer_.log->entry_count(),

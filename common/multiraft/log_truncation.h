@@ -7,9 +7,11 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "common/base/ids.h"
 #include "common/env/clock.h"
+#include "common/env/file_system.h"
 #include "common/multiraft/peer_context.h"
 #include "common/raft/raw_node.h"
 #include "common/raftlog/log_engine.h"
@@ -29,6 +31,12 @@ struct TruncationLimits {
   // A truncation that frees fewer entries is skipped, unless the log is over a limit.
   uint64_t min_entries = 128;
 };
+
+// How much all logs together may hold now: max_total_log_bytes, and more up to the limits for grown
+// logs, a twentieth of the disk, and half of its free space. So the logs are back at
+// max_total_log_bytes before the disk is full.
+uint64_t TotalLogLimit(const HostConfig& config, const raftlog::LogUsage& usage,
+                       const env::DiskSpace& disk);
 
 // The limits of each group while all logs of the process together hold `usage` of
 // `max_total_bytes`.
@@ -75,6 +83,7 @@ class AppliedHistory {
   // These return the index that was applied kRecent or kOld intervals ago, or one interval earlier.
   Index Recent() const { return samples_[kRecent]; }
   Index Old() const { return samples_[kOld]; }
+  Index Previous() const { return samples_[1]; }
 
  private:
   env::Instant next_{};
@@ -88,7 +97,7 @@ struct TruncationView {
   Index applied;
   // What the data engine has flushed: the log below it is never needed for replay.
   Index flushed;
-  // What was applied some time ago.
+  // What was applied some time ago, or less if the leader has reported that a member lags.
   Index applied_before;
   // Where the snapshots of followers begin, SnapshotsUnderWay.
   std::map<PeerId, Index> snapshots{};
@@ -98,8 +107,8 @@ struct TruncationView {
 //  - Never above flushed.
 //  - A leader keeps what its followers have not got yet, within the limits: a follower that needs
 //    few entries keeps them even if another needs too many.
-//  - A follower, which does not know about the others, keeps what was applied a short time ago: if
-//    it becomes the leader, followers that kept up with the old leader need no snapshot.
+//  - A follower keeps what follows `applied_before`: if it becomes the leader, the others need no
+//    snapshot.
 Index TruncationPoint(const TruncationView& view, const raft::NodeStatus& status,
                       const TruncationLimits& limits);
 
@@ -126,6 +135,11 @@ class LogTruncator {
   // Drops all entries that are not needed any more, however few.
   void TruncateBeforeFlush();
 
+  // On a leader: the first entry that a lagging member lacks; 0: none. Heartbeats carry it, so that
+  // followers keep their logs too. Leaders move while a store is away, to balance the others.
+  Index UpdateNeededFrom();
+  void OnNeededFrom(Index index) { needed_from_ = index; }
+
   // On a leader: the log after a follower's snapshot is kept.
   absl::StatusOr<raft::Snapshot> SnapshotFor(PeerId to, Index min_index);
   void OnSnapshotSent(PeerId to, bool succeeded);
@@ -140,7 +154,10 @@ class LogTruncator {
 
  private:
   TruncationLimits Limits() const;
-  // A follower keeps the entries after `kept_after`.
+  // On a leader: notes whether a lagging follower is silent.
+  void WatchAbsence(env::Instant now);
+  bool IsAbsenceLong() const;
+  // A follower keeps the entries after `kept_after`, and those that a lagging member needs.
   void Truncate(const TruncationLimits& limits, Index kept_after);
   void Truncate(Index index);
 
@@ -150,6 +167,8 @@ class LogTruncator {
   SnapshotsUnderWay snapshots_;
   Index trimmed_to_;  // The cache has no earlier entries.
   Index last_effect_;
+  Index needed_from_{1};  // Until the first heartbeat, any member may lag.
+  std::optional<env::Instant> absent_since_;
   bool installing_ = false;
 };
 

@@ -245,6 +245,9 @@ void Peer::Step(net::Envelope envelope, bool overloaded) {
   }
   const bool from_leader = IsFromLeader(message.body) && message.term >= node_->term();
   if (!hibernation_->StaysHibernatedFor(envelope)) Wake(/*notify_leader=*/!from_leader);
+  if (from_leader && std::holds_alternative<raft::Heartbeat>(message.body)) {
+    truncator_->OnNeededFrom(envelope.log_needed_from);
+  }
   const Hibernation::Notice notice = Hibernation::NoticeOf(envelope);
   if (envelope.lease_ms > 0) lease_.OnFollowerLimit(std::chrono::milliseconds(envelope.lease_ms));
   if (!node_->Step(std::move(message)).ok()) env_->metrics->messages_dropped.Increment();

@@ -85,6 +85,8 @@ struct PeerEnvironment {
   const raftlog::LogEngine* log_engine = nullptr;
   LogFlusher* flusher = nullptr;
   raftlog::LogUsage* log_usage = nullptr;
+  const disk::DiskReserve* disk = nullptr;
+  uint64_t total_log_limit = 0;  // TotalLogLimit, as of this tick.
   HostMetrics* metrics = nullptr;
   env::SlowLog* slow_log = nullptr;
   raftlog::EntryCache* entry_cache = nullptr;

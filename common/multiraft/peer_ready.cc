@@ -222,6 +222,7 @@ bool Peer::Outgoing(raft::Message& message, net::Envelope& envelope) {
     append->commit = std::min(append->commit, CommitToSendWith(*append));
   } else if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body)) {
     heartbeat->commit = std::min(heartbeat->commit, applied_.index);
+    envelope.log_needed_from = truncator_->UpdateNeededFrom();
     commit_.due = std::max(commit_.due, applied_.index);
     commit_.withheld_bytes = 0;
   } else if (auto* request = std::get_if<raft::VoteRequest>(&message.body)) {

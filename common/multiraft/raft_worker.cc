@@ -261,6 +261,10 @@ void RaftWorker::Handle(PeerWork& message) {
 
 void RaftWorker::Handle(TickAll&) {
   env_.metrics->log_bytes.Set(static_cast<double>(env_.log_usage->bytes()));
+  env::DiskSpace space{.capacity = UINT64_MAX, .available = UINT64_MAX};
+  if (env_.disk != nullptr) space = {env_.disk->capacity(), env_.disk->available()};
+  env_.total_log_limit = TotalLogLimit(*env_.config, *env_.log_usage, space);
+  env_.metrics->log_limit_bytes.Set(static_cast<double>(env_.total_log_limit));
   env_.pulses.Tick();
   env_.withheld_bytes = 0;
   // Followers catch up slowly even if other groups keep the apply queue long.

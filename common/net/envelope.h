@@ -40,6 +40,8 @@ struct Envelope {
   // On a heartbeat response: the longest lease that the sender's election timeout allows. 0:
   // unknown.
   uint32_t lease_ms = 0;
+  // On a heartbeat: the first log index that a lagging member lacks. 0: none lags.
+  Index log_needed_from;
   HibernationNote hibernation;
   // On an append or its response: the sender stays hibernated.
   bool stays_hibernated = false;

@@ -36,12 +36,14 @@ GroupLog::~GroupLog() {
   if (catch_up_ != CatchUp::kNone) shared_.usage->EndCatchUp();
   shared_.cache->Drop(region_id_);
   shared_.usage->RemoveGroup(accounted_);
+  shared_.usage->MoveEntries(accounted_entries_, 0);
 }
 
 void GroupLog::Account() {
   const uint64_t now = footprint();
   shared_.usage->Move(accounted_, now);
   accounted_ = now;
+  shared_.usage->MoveEntries(std::exchange(accounted_entries_, entry_count()), entry_count());
 }
 
 LogChange GroupLog::Submit(raft::LogAppend& append) {

@@ -131,7 +131,8 @@ class GroupLog final : public raft::LogReader {
   raft::EntryId truncated_;
   raft::EntryId last_;
   uint64_t bytes_ = 0;
-  uint64_t accounted_ = 0;   // The footprint that the usage knows.
+  uint64_t accounted_ = 0;  // The footprint that the usage knows.
+  uint64_t accounted_entries_ = 0;
   Fifo<Pending> pending_;    // In the order of submission.
   std::vector<Read> reads_;  // Submitted, and still valid.
   std::vector<std::vector<raft::Entry>> fetched_;

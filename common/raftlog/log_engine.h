@@ -119,16 +119,21 @@ class LogUsage {
     bytes_.fetch_add(after - before, std::memory_order_relaxed);
   }
 
+  void MoveEntries(uint64_t before, uint64_t after) {
+    entries_.fetch_add(after - before, std::memory_order_relaxed);
+  }
   // A group begins or ends to send stored entries to a lagging follower.
   void BeginCatchUp() { catch_ups_.fetch_add(1, std::memory_order_relaxed); }
   void EndCatchUp() { catch_ups_.fetch_sub(1, std::memory_order_relaxed); }
 
   uint64_t catch_ups() const { return catch_ups_.load(std::memory_order_relaxed); }
   uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
+  uint64_t entries() const { return entries_.load(std::memory_order_relaxed); }
   uint64_t groups() const { return groups_.load(std::memory_order_relaxed); }
 
  private:
   std::atomic<uint64_t> bytes_{0};  // Differences wrap around, their sum does not.
+  std::atomic<uint64_t> entries_{0};
   std::atomic<uint64_t> groups_{0};
   std::atomic<uint64_t> catch_ups_{0};
 };

@@ -297,6 +297,7 @@ void EncodeEnvelope(const net::Envelope& envelope, raft::v1::Envelope* out) {
   }
   out->set_disk_full(envelope.disk_full);
   out->set_lease_ms(envelope.lease_ms);
+  out->set_log_needed_from(envelope.log_needed_from.value());
   out->set_stays_resting(envelope.stays_hibernated);
   if (envelope.hibernation.worker != 0) {
     out->mutable_rest()->set_worker(envelope.hibernation.worker);
@@ -337,6 +338,7 @@ absl::StatusOr<net::Envelope> DecodeEnvelope(raft::v1::Envelope* in, StoreId fro
   if (!in->context().empty()) envelope.context = Bytes(std::move(*in->mutable_context()));
   envelope.disk_full = in->disk_full();
   envelope.lease_ms = in->lease_ms();
+  envelope.log_needed_from = Index(in->log_needed_from());
   envelope.stays_hibernated = in->stays_resting();
   envelope.hibernation = {in->rest().worker(), Index(in->rest().at())};
   envelope.message.from = PeerId(message->from());

@@ -105,7 +105,7 @@ absl::Status UnpackOne(PackedReader& in, net::Envelope& envelope) {
 }  // namespace
 
 bool TryPack(const net::Envelope& envelope, Packed* out) {
-  if (!envelope.context.empty() || envelope.disk_full ||
+  if (!envelope.context.empty() || envelope.disk_full || envelope.log_needed_from != Index() ||
       envelope.hibernation != net::HibernationNote{}) {
     return false;
   }

@@ -182,5 +182,54 @@ TEST_F(HostCatchUpTest, AReturningStoreTakesEntriesNoFasterThanItAppliesThem) {
   EXPECT_EQ(Metric(kAway, "flotilla_raft_peer_messages_dropped_total"), 0);
 }
 
+class GrownLogTest : public HostCatchUpTest {
+ protected:
+  static constexpr uint64_t kBase = 10'000;
+
+  // The logs of both stores that are up have grown far beyond kBase.
+  void SetUp() override {
+    multiraft::HostConfig host;
+    host.max_total_log_bytes = kBase;
+    host.max_grown_log_bytes = 100 * kBase;
+    host.min_truncated_entries = 1;
+    host.max_absence = seconds(60);
+    Start({.seed = 5, .regions = 3, .host = host, .flush_at_bytes = 500});
+    Write(100);
+    cluster_->world().RunFor(seconds(20));
+    for (const int store : {kLeader, kOther}) ASSERT_GT(LogBytes(store), 5 * kBase) << store;
+  }
+  double LogBytes(int store) { return Metric(store, "flotilla_raft_log_bytes"); }
+};
+
+TEST_F(GrownLogTest, AStoreCatchesUpFromTheLogOfALeaderThatWasAFollower) {
+  Transfer(1, kOther);
+  cluster_->world().RunFor(seconds(10));
+  Transfer(1, kLeader);
+  Transfer(2, kOther);
+  cluster_->Restart(kAway);
+  AwaitCaughtUp();
+  EXPECT_EQ(Snapshots(), 0);
+  cluster_->world().RunFor(seconds(10));
+  for (const int store : {kLeader, kOther, kAway}) EXPECT_LT(LogBytes(store), kBase) << store;
+}
+
+TEST_F(GrownLogTest, ARestartedFollowerKeepsItsLogUntilItHearsFromALeader) {
+  cluster_->FlushData(kOther);
+  cluster_->Crash(kOther);
+  cluster_->network().Isolate(StoreId(kOther));
+  cluster_->Restart(kOther);
+  cluster_->world().RunFor(seconds(5));
+  EXPECT_GT(LogBytes(kOther), 5 * kBase);
+  cluster_->network().Heal();
+}
+
+TEST_F(GrownLogTest, AStoreThatStaysAwayKeepsNoLargeLogs) {
+  cluster_->world().RunFor(seconds(60));
+  for (const int store : {kLeader, kOther}) EXPECT_LE(LogBytes(store), kBase) << store;
+  cluster_->Restart(kAway);
+  AwaitCaughtUp();
+  EXPECT_EQ(Snapshots(), 3);
+}
+
 }  // namespace
 }  // namespace flotilla::testing

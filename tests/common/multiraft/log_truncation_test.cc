@@ -174,6 +174,25 @@ TEST_F(TightenTest, EqualLogsAreAllLargerThanTheMean) {
   EXPECT_EQ(Point(), 250u);
 }
 
+TEST(TotalLogLimitTest, FollowsTheDiskAndTheNumberOfEntries) {
+  HostConfig config;
+  config.max_total_log_bytes = 100;
+  raftlog::LogUsage usage;
+  const auto limit = [&](uint64_t capacity, uint64_t available) {
+    return TotalLogLimit(config, usage, {capacity, available});
+  };
+  EXPECT_EQ(limit(100'000, 100'000), 100u);
+  config.max_grown_log_bytes = 1000;
+  config.max_grown_log_entries = 50;
+  EXPECT_EQ(limit(100'000, 100'000), 1000u);
+  EXPECT_EQ(limit(10'000, 10'000), 500u);
+  EXPECT_EQ(limit(10'000, 600), 300u);
+  EXPECT_EQ(limit(10'000, 0), 100u);
+  usage.Move(0, 600);
+  usage.MoveEntries(0, 60);
+  EXPECT_EQ(limit(100'000, 100'000), 500u);
+}
+
 class SnapshotsUnderWayTest : public ::testing::Test {
  protected:
   // Where the snapshot for `peer` begins; 0: there is none.

@@ -209,6 +209,7 @@ TEST_F(GroupLogTest, UsageFollowsWhatAllLogsHold) {
   EXPECT_EQ(usage_.bytes(), 7 * kEntry);
   ASSERT_TRUE(log_->Truncate(Index(5)).ok());
   EXPECT_EQ(usage_.bytes(), 2 * kEntry);
+  EXPECT_EQ(usage_.entries(), 2);
   raft::LogAppend append = AppendOf(3, 21, 21);
   append.snapshot.emplace();
   append.snapshot->meta.index = Index(20);
@@ -218,6 +219,7 @@ TEST_F(GroupLogTest, UsageFollowsWhatAllLogsHold) {
   EXPECT_EQ(usage_.bytes(), kEntry);
   log_.reset();
   EXPECT_EQ(usage_.bytes(), 0);
+  EXPECT_EQ(usage_.entries(), 0);
   EXPECT_EQ(usage_.groups(), 0);
 }
 

@@ -25,6 +25,7 @@ net::Envelope Wrap(raft::MessageBody body) {
   envelope.epoch = {3, 4};
   envelope.context = Bytes("hint");
   envelope.lease_ms = 810;
+  envelope.log_needed_from = Index(17);
   envelope.stays_hibernated = true;
   envelope.hibernation = {0xfedcba9876543210, Index(42)};
   envelope.message = {PeerId(11), PeerId(12), Term(7), std::move(body)};
@@ -83,6 +84,7 @@ TEST(RaftCodecTest, EveryKindSurvives) {
     EXPECT_EQ(got->region_id, sent.region_id);
     EXPECT_EQ(got->hibernation, sent.hibernation);
     EXPECT_EQ(got->lease_ms, sent.lease_ms);
+    EXPECT_EQ(got->log_needed_from, sent.log_needed_from);
     EXPECT_EQ(got->stays_hibernated, sent.stays_hibernated);
     EXPECT_EQ(got->from_store, sent.from_store);
     EXPECT_EQ(got->to_store, sent.to_store);

@@ -64,10 +64,11 @@ TEST(RaftPackingTest, EachKindSurvivesInOrder) {
 }
 
 TEST(RaftPackingTest, WhatWouldBeLostIsNotPacked) {
-  std::vector<net::Envelope> envelopes(3, Plain(raft::Heartbeat{}));
+  std::vector<net::Envelope> envelopes(4, Plain(raft::Heartbeat{}));
   envelopes[0].context = Bytes("hint");
   envelopes[1].disk_full = true;
   envelopes[2].hibernation = {9, Index(42)};
+  envelopes[3].log_needed_from = Index(17);
   envelopes.push_back(Plain(TwoEntries(raft::EntryType::kConfChange)));
   envelopes.push_back(Plain(raft::VoteRequest{}));
   envelopes.push_back(net::MakePulse(StoreId(1), StoreId(2), 9));
