@@ -274,6 +274,21 @@ void DrawTenthEdition(env::Random random, multiraft::HostConfig& host) {
   host.max_withheld_bytes = OneOf<uint64_t>(random, {256 << 10, 300, 0});
 }
 
+// Stores differ in their workers, catch up through tiny windows, and read their logs slowly.
+void DrawThirteenthEdition(env::Random random, Profile profile, Plan& plan) {
+  multiraft::HostConfig& host = plan.store.core.host;
+  plan.store.max_workers = OneOf(random, {0, 4});
+  host.max_catch_up_bytes = OneOf<uint64_t>(random, {16 << 20, 2000});
+  host.max_apply_queue_bytes = OneOf<uint64_t>(random, {256 << 20, 256 << 20, 5000});
+  if (random.Chance(0.3)) {
+    host.max_grown_log_bytes = std::exchange(host.max_total_log_bytes, 20'000);
+    host.max_absence = seconds(3);
+  }
+  if (profile == Profile::kStorm || (profile != Profile::kQuiet && random.Chance(0.3))) {
+    plan.faults.push_back({"slow-log-reads", random.Between(1, 4)});
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<Profile> ProfileOf(std::string_view name) {
@@ -303,6 +318,7 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   // Feeds resolve locks and keep regions awake, which would hide faults if all runs had them.
   // A store that takes two requests at once would refuse nearly all others beside theirs.
   if (edition >= 12) plan.txn.has_feeds = seed % 2 == 1 && plan.store.core.in_flight.requests > 2;
+  if (edition >= 13) DrawThirteenthEdition(env::Random(seed).Fork("plan 13"), profile, plan);
   return plan;
 }
 
@@ -344,6 +360,10 @@ std::string Plan::Describe() const {
       host.max_round_read_bytes, host.max_log_queue_bytes, host.max_received_bytes,
       host.hibernate_after_ticks, host.max_hibernation_ticks, host.gather_from,
       host.max_withheld_bytes);
+  text += fmt::format(
+      "workers drawn at each start up to {}; catch-up {}, apply queue {}, logs of {} grow to {}\n",
+      store.max_workers, host.max_catch_up_bytes, host.max_apply_queue_bytes,
+      host.max_total_log_bytes, host.max_grown_log_bytes);
   text += fmt::format(
       "clients: {}, {} ms a request, {} ms in all, batches of {}, pages of {}, {:.2f} of reads to "
       "any replica\n",

@@ -59,6 +59,10 @@ void SimCluster::Start(int store) {
   if (options_.election_ticks.contains(store)) {
     options.host.election_timeout_ticks = options_.election_ticks.at(store);
   }
+  if (options_.max_workers > 0) {
+    options.host.raft_workers = 1 + static_cast<int>(random_.Uniform(options_.max_workers));
+    options.host.apply_workers = 1 + static_cast<int>(random_.Uniform(options_.max_workers));
+  }
   options.clock = node.process.get();
   options.random = env::Random(random_.Next());
   options.scheduler = node.process.get();

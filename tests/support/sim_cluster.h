@@ -32,6 +32,8 @@ struct SimClusterOptions {
   multiraft::HostConfig host = {};
   // By store, the election timeouts that differ from that of `host`.
   std::map<int, int> election_ticks = {};
+  // Each start of a store draws its numbers of raft and apply workers, up to this; 0: as in `host`.
+  int max_workers = 0;
   // Clocks of the stores run fast or slow by up to so much.
   int64_t max_drift_ppm = 0;
   uint64_t flush_at_bytes = 64 << 20;

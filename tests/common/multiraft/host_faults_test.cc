@@ -131,6 +131,7 @@ class FaultyRun {
     options.host.max_hibernation_ticks = hibernation.Chance(0.5) ? 20 : 400;
     env::Random snapshots = env::Random(seed).Fork("snapshots");
     if (snapshots.Chance(0.3)) options.snapshot_takes = milliseconds(snapshots.Between(50, 2000));
+    if (env::Random(seed).Fork("workers").Chance(0.3)) options.max_workers = 4;
     return options;
   }
 

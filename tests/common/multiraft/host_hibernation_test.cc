@@ -29,7 +29,7 @@ class HostHibernationTest : public ::testing::Test {
   explicit HostHibernationTest(int regions = 3) : regions_(regions) {}
 
   void Start(uint64_t seed, uint32_t max_hibernation_ticks = 100'000) {
-    SimClusterOptions options{.seed = seed, .regions = regions_};
+    SimClusterOptions options{.seed = seed, .regions = regions_, .max_workers = max_workers_};
     options.host.hibernate_after_ticks = 5;
     options.host.max_hibernation_ticks = max_hibernation_ticks;
     cluster_ = std::make_unique<SimCluster>(options);
@@ -75,6 +75,7 @@ class HostHibernationTest : public ::testing::Test {
     return cluster_->store(store).Lease(RegionId(region))->ValidAt(cluster_->process(store).Now());
   }
 
+  int max_workers_ = 0;
   const int regions_;
   std::unique_ptr<SimCluster> cluster_;
 };
@@ -327,6 +328,30 @@ TEST_F(HostHibernationTest, AMemberThatLacksEntriesIgnoresAnOldOffer) {
   EXPECT_EQ(cluster_->store(static_cast<int>(behind.value())).Storage(RegionId(1)).Get(KeyOf(1)),
             ValueOf(1, 2));
   cluster_->network().SetFilter(nullptr);
+}
+
+class MixedWorkersTest : public HostHibernationTest {
+ protected:
+  MixedWorkersTest() : HostHibernationTest(12) { max_workers_ = 5; }
+};
+
+TEST_F(MixedWorkersTest, StoresWithDifferentNumbersOfWorkersHibernateAndRestart) {
+  Start(7);
+  for (int round = 0; round < 6; ++round) {
+    const auto sent = [&] { return cluster_->Inspect(1, 1 + round)->messages_sent; };
+    const multiraft::MessageCounts before = sent();
+    cluster_->world().RunFor(seconds(5));
+    EXPECT_EQ(sent(), before);
+    for (const int store : {1, 2, 3}) EXPECT_TRUE(IsHibernated(store)) << store;
+    const int victim = 1 + round % 3;
+    cluster_->Crash(victim);
+    for (int region = 1; region <= 12; ++region) {
+      ASSERT_TRUE(cluster_->Put(region, KeyOf(region), ValueOf(region, 2 + round), seconds(6)));
+    }
+    cluster_->Restart(victim);
+    ASSERT_TRUE(AwaitHibernation());
+  }
+  EXPECT_THAT(cluster_->history().violations(), IsEmpty());
 }
 
 }  // namespace

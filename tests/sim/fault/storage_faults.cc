@@ -31,6 +31,34 @@ bool SlowStage(Cluster& cluster, env::Random& random) {
   if (random.Chance(0.3)) return SlowStageOf(cluster, AnyOf(cluster.pd(), random), random);
   return SlowStageOf(cluster, AnyOf(cluster.stores(), random), random);
 }
+
+// A store's reads of its log begin late, and the log changes before their results arrive. Some hang
+// until the next strike.
+bool SlowLogReads(Cluster& cluster, env::Random& random) {
+  StoreNode& node = AnyOf(cluster.stores(), random);
+  if (!node.IsServing()) return false;
+  const auto step = [&node](bool stays_held) {
+    if (!node.IsUp()) return;
+    testing::SimScheduler& process = node.scheduler();
+    for (const std::string_view name : process.StageNames()) {
+      if (!name.starts_with("log-read-")) continue;
+      process.HoldStage(name, false);
+      if (!node.IsServing() || process.paused()) continue;
+      process.RunStage(name);
+      process.HoldStage(name, stays_held);
+    }
+  };
+  cluster.Note(fmt::format("log reads of {} are slow", node.host()));
+  for (uint64_t steps = random.Between(2, 6); steps > 0; --steps) {
+    step(/*stays_held=*/true);
+    cluster.world().RunFor(std::chrono::milliseconds(random.Uniform(300)));
+  }
+  if (random.Chance(0.2)) return true;
+  cluster.Note(fmt::format("log reads of {} are fast again", node.host()));
+  step(/*stays_held=*/false);
+  return true;
+}
+
 bool Flush(Cluster& cluster, env::Random& random) {
   StoreNode& node = AnyOf(cluster.stores(), random);
   if (!node.IsServing()) return false;
@@ -97,6 +125,7 @@ bool Damage(Cluster& cluster, env::Random& random) {
 
 void AddStorageFaults(Faults& faults) {
   faults.push_back(std::make_unique<SimpleFault>("slow-stage", SlowStage));
+  faults.push_back(std::make_unique<SimpleFault>("slow-log-reads", SlowLogReads));
   faults.push_back(std::make_unique<SimpleFault>("flush", Flush));
   faults.push_back(std::make_unique<SimpleFault>("fail-sync", FailSync));
   faults.push_back(std::make_unique<SimpleFault>("full-disk", FillDisk));

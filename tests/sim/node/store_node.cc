@@ -112,6 +112,11 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   RETURN_IF_ERROR(store::EnsureClusterBootstrapped(disk_->engine, pd, self));
   const store::StartingData data{&disk_->files, kDataDir, disk_->log.engine().DurablePosition()};
   store::StoreCoreOptions core_options = options_.core;
+  if (options_.max_workers > 0) {
+    env::Random workers = random.Fork("workers");
+    core_options.host.raft_workers = 1 + static_cast<int>(workers.Uniform(options_.max_workers));
+    core_options.host.apply_workers = 1 + static_cast<int>(workers.Uniform(options_.max_workers));
+  }
   ASSIGN_OR_RETURN(core_options.generation,
                    store::RegisterStore(data, pd, self, random.Fork("generation")));
   running.connector = std::make_unique<store::GrpcSnapshotConnector>(

@@ -27,6 +27,8 @@ struct StoreNodeOptions {
   store::StoreCoreOptions core;
   DiskOptions disk;
   uint64_t reserve_bytes = 1000;
+  // Each start draws its numbers of raft and apply workers, up to this; 0: as in `core`.
+  int max_workers = 0;
   std::vector<std::string> pd;
 };
 
