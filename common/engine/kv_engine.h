@@ -4,6 +4,8 @@
 // durable after the next flush, which takes all column families at one point in the order of
 // writes: what a crash leaves is a consistent prefix. See docs/internals/durability.md.
 //
+// Reads wait for the disk unless a ReadAttempt (read_attempt.h) forbids it.
+//
 // Thread-safe. rocks_kv_engine.h is the production engine, tests/memory has its twin with a crash
 // model; both pass tests/common/engine's conformance tests.
 #ifndef FLOTILLA_COMMON_ENGINE_KV_ENGINE_H_

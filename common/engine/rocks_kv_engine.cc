@@ -2,21 +2,16 @@
 
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
-#include <rocksdb/file_checksum.h>
-#include <rocksdb/sst_file_writer.h>
 #include <rocksdb/write_batch.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstdio>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "common/base/check.h"
-#include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "common/engine/read_attempt.h"
+#include "common/engine/rocks_disk_reads.h"
 #include "common/engine/rocks_garbage.h"
 #include "common/engine/rocks_merge_room.h"
 #include "common/engine/rocks_metrics.h"
@@ -33,8 +28,6 @@ namespace {
 using Properties = rocksdb::DB::Properties;
 
 constexpr const char* kFamilyNames[kColumnFamilyCount] = {"default", "lock", "write", "meta"};
-// After so many bytes RocksKvOptions::on_exported is called.
-constexpr uint64_t kExportedPiece = 16 * kKiB;
 
 // Greater than every key.
 const std::string& EndOfKeys() {
@@ -42,33 +35,11 @@ const std::string& EndOfKeys() {
   return end;
 }
 
-// Gives RocksDB a checksum that covers every byte written to a file (but for the padding of
-// block_align, which is off).
-class FileDigest final : public rocksdb::FileChecksumGenFactory {
- public:
-  uint64_t value() const { return stream_.Digest(); }
-
-  std::unique_ptr<rocksdb::FileChecksumGenerator> CreateFileChecksumGenerator(
-      const rocksdb::FileChecksumGenContext& /*context*/) override {
-    return std::make_unique<Generator>(&stream_);
-  }
-  const char* Name() const override { return "XXH3"; }
-
- private:
-  class Generator final : public rocksdb::FileChecksumGenerator {
-   public:
-    explicit Generator(Xxh3Stream* stream) : stream_(stream) {}
-    void Update(const char* data, size_t size) override { stream_->Add({data, size}); }
-    void Finalize() override {}
-    std::string GetChecksum() const override { return std::to_string(stream_->Digest()); }
-    const char* Name() const override { return "XXH3"; }
-
-   private:
-    Xxh3Stream* const stream_;
-  };
-
-  Xxh3Stream stream_;
-};
+absl::Status FillMetaCache(const KvEngine& engine) {
+  const std::unique_ptr<Iterator> records = engine.NewIterator(ColumnFamily::kMeta);
+  for (records->SeekToFirst(); records->Valid();) records->Next();
+  return records->status();
+}
 
 rocksdb::WriteOptions UnloggedWrite() {
   rocksdb::WriteOptions options;
@@ -183,9 +154,14 @@ class RocksKvEngine::RocksSnapshot final : public Snapshot {
   RocksSnapshot(const RocksSnapshot&) = delete;
   RocksSnapshot& operator=(const RocksSnapshot&) = delete;
 
-  static const rocksdb::Snapshot* Of(const Snapshot* snapshot) {
-    if (snapshot == nullptr) return nullptr;
-    return static_cast<const RocksSnapshot*>(snapshot)->snapshot_;
+  static rocksdb::ReadOptions OptionsOf(const ReadOptions& options) {
+    rocksdb::ReadOptions read;
+    if (options.snapshot != nullptr) {
+      read.snapshot = static_cast<const RocksSnapshot*>(options.snapshot)->snapshot_;
+    }
+    read.fill_cache = options.fill_cache;
+    if (!ReadAttempt::MayUseDisk()) read.read_tier = rocksdb::kBlockCacheTier;
+    return read;
   }
 
  private:
@@ -197,9 +173,7 @@ class RocksKvEngine::RocksIterator final : public Iterator {
  public:
   RocksIterator(const RocksKvEngine* engine, ColumnFamily cf, const ReadOptions& options)
       : engine_(engine), bounds_(options.bounds), lower_(bounds_.start), upper_(bounds_.end) {
-    rocksdb::ReadOptions read;
-    read.snapshot = RocksSnapshot::Of(options.snapshot);
-    read.fill_cache = options.fill_cache;
+    rocksdb::ReadOptions read = RocksSnapshot::OptionsOf(options);
     // Bounds let RocksDB pass over tables, and end a search in a deleted range, early.
     if (!bounds_.start.empty()) read.iterate_lower_bound = &lower_;
     if (!bounds_.end.empty()) read.iterate_upper_bound = &upper_;
@@ -216,7 +190,9 @@ class RocksKvEngine::RocksIterator final : public Iterator {
   std::string_view key() const override { return FromSlice(it_->key()); }
   std::string_view value() const override { return FromSlice(it_->value()); }
   absl::Status status() const override {
-    return engine_->OutcomeOf("data engine: scan", it_->status());
+    const rocksdb::Status status = it_->status();
+    if (status.IsIncomplete()) return ReadAttempt::OnMiss();
+    return engine_->OutcomeOf("data engine: scan", status);
   }
 
  private:
@@ -243,14 +219,13 @@ absl::StatusOr<std::unique_ptr<RocksKvEngine>> RocksKvEngine::Open(const std::st
   family_options.table_properties_collector_factories.push_back(garbage);
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   for (const char* name : kFamilyNames) families.emplace_back(name, family_options);
-  // Region states are small, and PD's metadata are read as a whole.
-  families[static_cast<size_t>(ColumnFamily::kMeta)].options.enable_blob_files = false;
+  AdaptToMeta(options, families[static_cast<size_t>(ColumnFamily::kMeta)].options);
 
   auto engine =
       std::unique_ptr<RocksKvEngine>(new RocksKvEngine(garbage, std::move(listener), options));
-  if (options.keep_free_bytes > 0) {
-    engine->env_ = LimitMerges(options.env, options.keep_free_bytes);
-    db_options.env = engine->env_.get();
+  if (options.env == nullptr) db_options.env = engine->envs_.emplace_back(WatchDiskReads()).get();
+  if (const uint64_t keep_free = options.keep_free_bytes; keep_free > 0) {
+    db_options.env = engine->envs_.emplace_back(LimitMerges(db_options.env, keep_free)).get();
   }
   rocksdb::DB* db = nullptr;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
@@ -260,6 +235,7 @@ absl::StatusOr<std::unique_ptr<RocksKvEngine>> RocksKvEngine::Open(const std::st
   std::copy(handles.begin(), handles.end(), engine->handles_.begin());
   garbage->Attach(db, engine->handles_);
   engine->metrics_ = std::make_unique<RocksMetrics>("data", options.metrics, db, statistics);
+  if (options.meta_cache_bytes > 0) RETURN_IF_ERROR(FillMetaCache(*engine));
   return engine;
 }
 
@@ -300,17 +276,17 @@ absl::Status RocksKvEngine::Write(WriteBatch& batch) {
 
 absl::StatusOr<bool> RocksKvEngine::GetTo(ColumnFamily cf, std::string_view key, std::string& value,
                                           const ReadOptions& options) const {
-  rocksdb::ReadOptions read;
-  read.snapshot = RocksSnapshot::Of(options.snapshot);
-  read.fill_cache = options.fill_cache;
+  const rocksdb::ReadOptions read = RocksSnapshot::OptionsOf(options);
   // Pinned: the value is copied once, from the block or memtable to its place.
   rocksdb::PinnableSlice pinned;
   const rocksdb::Status status = db_->Get(read, handle(cf), ToSlice(key), &pinned);
   if (status.IsNotFound()) return false;
+  if (status.IsIncomplete()) return ReadAttempt::OnMiss();
   if (!status.ok()) {
     return OutcomeOf("data engine: read of key " + rocksdb::Slice(ToSlice(key)).ToString(true),
                      status);
   }
+  RETURN_IF_ERROR(ReadAttempt::Spend(pinned.size()));
   value.append(pinned.data(), pinned.size());
   return true;
 }
@@ -380,87 +356,6 @@ uint64_t RocksKvEngine::UnflushedGarbage() const { return garbage_->UnflushedByt
 
 void RocksKvEngine::SetFlushListener(absl::AnyInvocable<void() const> listener) {
   listener_->SetFlushListener(std::move(listener));
-}
-
-absl::StatusOr<TableFile> RocksKvEngine::ExportRange(const Snapshot& snapshot, ColumnFamily cf,
-                                                     const KeyRange& range, const std::string& path,
-                                                     uint64_t max_bytes) const {
-  TableFile table{.cf = cf, .path = path, .size_bytes = 0, .key_count = 0};
-  ReadOptions read;
-  read.snapshot = &snapshot;
-  read.bounds = range;
-  read.fill_cache = false;
-  RocksIterator it(this, cf, read);
-  it.SeekToFirst();
-  if (!it.Valid()) {
-    RETURN_IF_ERROR(it.status());
-    return table;
-  }
-  rocksdb::Options options(rocksdb::DBOptions(), db_->GetOptions(handle(cf)));
-  const auto digest = std::make_shared<FileDigest>();
-  options.file_checksum_gen_factory = digest;
-  options.table_properties_collector_factories.clear();
-  rocksdb::EnvOptions file_options;
-  // As MakeDbOptions: a large file's sync holds up those of the log.
-  file_options.bytes_per_sync = kMiB;
-  // Written in pieces as small as those that on_exported paces.
-  file_options.writable_file_max_buffer_size = kExportedPiece;
-  rocksdb::SstFileWriter writer(file_options, options, handle(cf),
-                                /*invalidate_page_cache=*/false);
-  const std::string what = "data engine: export to " + path;
-  RETURN_IF_ERROR(FromRocks(what, writer.Open(path)));
-  uint64_t written = 0;
-  for (; it.Valid(); it.Next()) {
-    RETURN_IF_ERROR(FromRocks(what, writer.Put(ToSlice(it.key()), ToSlice(it.value()))));
-    ++table.key_count;
-    written += it.key().size() + it.value().size();
-    if (writer.FileSize() > max_bytes) break;  // Refused below.
-    if (on_exported_ != nullptr && written >= kExportedPiece) {
-      on_exported_(std::exchange(written, 0));
-    }
-  }
-  RETURN_IF_ERROR(it.status());
-  rocksdb::ExternalSstFileInfo info;
-  RETURN_IF_ERROR(FromRocks(what, writer.Finish(&info)));
-  if (info.file_size > max_bytes) {
-    return absl::ResourceExhaustedError(
-        absl::StrCat(what, ": it has more than ", max_bytes, " bytes"));
-  }
-  table.size_bytes = info.file_size;
-  table.checksum = digest->value();
-  return table;
-}
-
-absl::Status RocksKvEngine::IngestFiles(const std::vector<TableFile>& files) {
-  // RocksDB unlinks what it moves, and an installation must be repeatable: it gets second names.
-  bool linked = true;
-  std::vector<std::string> links;
-  for (const TableFile& file : files) {
-    const std::string link = file.path + ".ingest";
-    ::unlink(link.c_str());
-    linked = linked && ::link(file.path.c_str(), link.c_str()) == 0;
-    links.push_back(link);
-  }
-  std::vector<rocksdb::IngestExternalFileArg> arguments;
-  for (const ColumnFamily cf : kDataColumnFamilies) {
-    rocksdb::IngestExternalFileArg argument;
-    argument.column_family = handle(cf);
-    argument.options.move_files = linked;
-    argument.options.failed_move_fall_back_to_copy = true;
-    argument.options.verify_checksums_before_ingest =
-        !std::all_of(files.begin(), files.end(), [](const auto& file) { return file.is_verified; });
-    // The number of a file's keys stays in the manifest: the file keeps its checksum.
-    argument.options.write_global_seqno = false;
-    for (size_t i = 0; i < files.size(); ++i) {
-      CHECK(files[i].cf != ColumnFamily::kMeta) << files[i].path << ": cannot ingest metadata";
-      if (files[i].cf == cf) argument.external_files.push_back(linked ? links[i] : files[i].path);
-    }
-    if (!argument.external_files.empty()) arguments.push_back(std::move(argument));
-  }
-  rocksdb::Status status;
-  if (!arguments.empty()) status = db_->IngestExternalFiles(arguments);
-  for (const std::string& link : links) ::unlink(link.c_str());
-  return FromRocks("data engine: ingest " + std::to_string(files.size()) + " files", status);
 }
 
 uint64_t RocksKvEngine::ApproximateBytes(const KeyRange& range) const {

@@ -97,7 +97,8 @@ class RocksKvEngine final : public KvEngine {
   env::FailStop* const fail_stop_;
   const std::function<void(uint64_t bytes)> on_exported_;
   std::atomic<double> blob_expansion_{1};
-  std::unique_ptr<rocksdb::Env> env_;  // Null: the default one.
+  // Each uses the file system of the one before it.
+  std::vector<std::unique_ptr<rocksdb::Env>> envs_;
   std::unique_ptr<rocksdb::DB> db_;
   std::array<rocksdb::ColumnFamilyHandle*, kColumnFamilyCount> handles_{};
   std::unique_ptr<RocksMetrics> metrics_;

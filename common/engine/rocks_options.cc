@@ -41,6 +41,8 @@ rocksdb::DBOptions MakeDbOptions(const RocksKvOptions& options) {
   // An orderly stop calls Flush.
   db.avoid_flush_during_shutdown = true;
   db.paranoid_checks = true;
+  // Otherwise the last reader of an obsolete table deletes it, and waits for the disk.
+  db.avoid_unnecessary_blocking_io = true;
   db.db_write_buffer_size = options.total_memtable_bytes;
   db.max_background_jobs = options.background_jobs;
   db.max_subcompactions = static_cast<uint32_t>(options.subcompactions);
@@ -98,6 +100,20 @@ rocksdb::ColumnFamilyOptions MakeColumnFamilyOptions(const RocksKvOptions& optio
   family.blob_file_size = options.table_file_bytes;
   family.blob_compression_type = family.bottommost_compression;
   return family;
+}
+
+void AdaptToMeta(const RocksKvOptions& options, rocksdb::ColumnFamilyOptions& family) {
+  // Region states are small, and PD's metadata are read as a whole.
+  family.enable_blob_files = false;
+  if (options.meta_cache_bytes == 0) return;
+  auto table = *family.table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
+  table.block_cache = rocksdb::NewLRUCache(options.meta_cache_bytes);
+  table.cache_index_and_filter_blocks = false;
+  table.index_type = rocksdb::BlockBasedTableOptions::kBinarySearch;
+  table.partition_filters = false;
+  family.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  // This check reads each new table through the cache, before the table is used.
+  family.paranoid_file_checks = true;
 }
 
 }  // namespace flotilla::engine

@@ -23,6 +23,9 @@ namespace flotilla::engine {
 struct RocksKvOptions {
   // Cache of uncompressed blocks, index and filter blocks included, for all column families.
   uint64_t block_cache_bytes = 256 * kMiB;
+  // A separate cache for the column family kMeta, which is filled whenever one of its tables is
+  // written or opened: raft workers read it, and must not wait for the disk. 0: none.
+  uint64_t meta_cache_bytes = 0;
   // A column family's memtable is flushed, with all others, when it has grown to this.
   uint64_t memtable_bytes = 64 * kMiB;
   // All memtables together, those that are being flushed included; beyond it a flush starts.
@@ -65,6 +68,8 @@ rocksdb::CompressionType CompressionOf(const std::string& name);
 // Options of the database and, for every column family alike, of its tables.
 rocksdb::DBOptions MakeDbOptions(const RocksKvOptions& options);
 rocksdb::ColumnFamilyOptions MakeColumnFamilyOptions(const RocksKvOptions& options);
+// Changes a copy of those options into the ones of kMeta.
+void AdaptToMeta(const RocksKvOptions& options, rocksdb::ColumnFamilyOptions& family);
 
 }  // namespace flotilla::engine
 

@@ -7,6 +7,7 @@
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
+#include "common/engine/read_attempt.h"
 #include "tests/memory/memory_store.h"
 
 namespace flotilla::engine {
@@ -121,6 +122,7 @@ class MemoryKvEngine::ViewIterator final : public Iterator {
 
  private:
   void Take(absl::StatusOr<std::optional<MemoryStore::KeyValue>> found) {
+    if (absl::Status fetched = engine_->Fetch(); !fetched.ok()) found = std::move(fetched);
     status_ = found.status();
     at_ = found.ok() ? *std::move(found) : std::nullopt;
   }
@@ -159,8 +161,10 @@ absl::Status MemoryKvEngine::Write(WriteBatch& batch) {
 absl::StatusOr<std::optional<std::string>> MemoryKvEngine::Get(ColumnFamily cf,
                                                                std::string_view key,
                                                                const ReadOptions& options) const {
+  RETURN_IF_ERROR(Fetch());
   auto found = store_->Get(cf, key, View::Of(options));
   if (!found.ok()) return Outcome(found.status());
+  if (found->has_value()) RETURN_IF_ERROR(ReadAttempt::Spend((*found)->size()));
   return found;
 }
 
@@ -177,6 +181,13 @@ absl::StatusOr<std::optional<std::string>> MemoryKvEngine::GetFlushed(ColumnFami
   auto found = store_->GetFlushed(cf, key);
   if (!found.ok()) return Outcome(found.status());
   return found;
+}
+
+absl::Status MemoryKvEngine::Fetch() const {
+  if (misses_ == nullptr || !misses_()) return absl::OkStatus();
+  if (!ReadAttempt::MayUseDisk()) return ReadAttempt::OnMiss();
+  const DiskWait wait(/*is_large=*/false);
+  return absl::OkStatus();
 }
 
 absl::Status MemoryKvEngine::Outcome(const absl::Status& status) const {

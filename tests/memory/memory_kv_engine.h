@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -73,12 +74,17 @@ class MemoryKvEngine final : public KvEngine {
   using PutListener =
       absl::AnyInvocable<void(ColumnFamily, std::string_view key, std::string_view value) const>;
   void SetPutListener(PutListener listener) { put_listener_ = std::move(listener); }
+  // Asked for each get and each move of an iterator; true: what it reads is not in memory. Set it
+  // while nothing reads.
+  void SetCache(std::function<bool()> misses) { misses_ = std::move(misses); }
 
  private:
   class View;
   class ViewIterator;
 
   void FlushAndTell();
+  // Fails if the read needs the disk and may not use it.
+  absl::Status Fetch() const;
   // As production's: damage stops the process.
   absl::Status Outcome(const absl::Status& status) const;
 
@@ -87,6 +93,7 @@ class MemoryKvEngine final : public KvEngine {
   const std::shared_ptr<MemoryStore> store_;
   absl::AnyInvocable<void() const> flush_listener_;
   PutListener put_listener_;
+  std::function<bool()> misses_;
   env::FailStop* fail_stop_ = nullptr;
   std::atomic<bool> fails_next_flush_{false};
 };
