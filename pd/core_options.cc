@@ -1,6 +1,7 @@
 #include "pd/core_options.h"
 
 #include "common/base/units.h"
+#include "common/rpc/process.h"
 
 namespace flotilla::pd {
 
@@ -31,6 +32,27 @@ ReplicaOptions MakeReplicaOptions(const PdConfig& config) {
   options.host.slow_after = config.log.slow_requests;
   options.host.entry_cache_bytes = 16 * kMiB;
   options.schedule = config.schedule;
+  return options;
+}
+
+rpc::ServerOptions ServerOptionsOf(const PdConfig& config, const tls::Guard& guard,
+                                   const rpc::FurtherLoops& loops) {
+  // Tables of a few megabytes of metadata, the log, our own connections.
+  constexpr size_t kOtherFiles = 1024;
+  rpc::ServerOptions options;
+  options.listen_address = config.listen;
+  options.name = "pd";
+  options.further_loops = loops.all();
+  options.spread_methods = {"pdpb.PD/Tso"};
+  options.guard = guard;
+  options.slow_after = config.log.slow_requests;
+  options.max_receive_bytes = kMaxMetadataBytes;
+  options.max_parsing_bytes = kMaxMetadataBytes / 2;
+  options.max_connections = rpc::FitConnections(config.server.max_connections, kOtherFiles);
+  options.max_connections_per_address = config.server.max_connections_per_address;
+  // Its requests are small, and thousands of clients may connect at once.
+  options.probes_bandwidth = false;
+  options.max_streams = 2 * options.max_connections;
   return options;
 }
 

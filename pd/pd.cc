@@ -11,6 +11,7 @@
 #include "common/base/mutex.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
+#include "common/config/cpu_budget.h"
 #include "common/config/own_address.h"
 #include "common/disk/database_mark.h"
 #include "common/disk/disk_reserve.h"
@@ -24,7 +25,6 @@
 #include "common/metrics/registry.h"
 #include "common/raftlog/migrating_log_engine.h"
 #include "common/rpc/grpc_event_loop.h"
-#include "common/rpc/process.h"
 #include "common/rpc/server.h"
 #include "common/tcp/listen_socket.h"
 #include "common/tls/guard.h"
@@ -44,9 +44,6 @@
 namespace flotilla::pd {
 namespace {
 
-// Tables of a few megabytes of metadata, the log, our own connections.
-constexpr size_t kOtherFiles = 1024;
-
 // Time for responses in flight before the process restarts.
 constexpr std::chrono::milliseconds kLastAnswers{100};
 
@@ -58,10 +55,6 @@ constexpr char kLostData[] =
     "Restore it from the same disk. The member cannot start without it, because the other members "
     "rely on its votes and acknowledgements; if it is lost, replace the member "
     "(docs/operating/repair.md, \"A PD member that lost its data\")";
-
-// All metadata go into one message to a member that was away for long: about 90 bytes a region and
-// its keys. With more than that it could never catch up.
-constexpr size_t kMaxMetadataBytes = 512 * kMiB;
 
 // The data directory.
 struct Storage {
@@ -134,6 +127,7 @@ class Pd::Impl {
   env::ExitOnDiskFailure fail_stop_;
   metrics::Registry metrics_;
   rpc::GrpcEventLoop loop_{"pd-rpc", &clock_, rpc::GrpcEventLoop::Priority::kBeforeWorkers};
+  rpc::FurtherLoops further_loops_{loop_, config::RpcThreadsFor(config_.cpu_budget_cores)};
   const tls::Guard guard_{config_.security, tls::Role::kPd, &metrics_};
   rpc::ChannelPool channels_{{.identity = guard_.identity}};
   // By which this member comes to take part in Raft.
@@ -365,18 +359,8 @@ absl::Status Pd::Impl::StartServer() {
       BackupStarter(BackupProgram(), config_)});
   scheduler_.Add(leading_.backups.get());
 
-  rpc::ServerOptions options;
-  options.listen_address = config_.listen;
-  options.name = "pd";
-  options.guard = guard_;
-  options.slow_after = config_.log.slow_requests;
-  options.max_receive_bytes = kMaxMetadataBytes;
-  options.max_connections = rpc::FitConnections(config_.server.max_connections, kOtherFiles);
-  options.max_connections_per_address = config_.server.max_connections_per_address;
-  // Its requests are small, and thousands of clients may connect at once.
-  options.probes_bandwidth = false;
-  options.max_streams = 2 * options.max_connections;
-  server_ = std::make_unique<rpc::Server>(options, &loop_, &metrics_);
+  server_ = std::make_unique<rpc::Server>(ServerOptionsOf(config_, guard_, further_loops_), &loop_,
+                                          &metrics_);
   server_->ShareWith(http_.get());
   leading_.service->Bind(*server_);
   entry_.founding->Bind(*server_);
@@ -385,6 +369,7 @@ absl::Status Pd::Impl::StartServer() {
   server_->AddStream("flotilla.raft.v1.RaftTransport/Exchange", receiver_->acceptor());
   RETURN_IF_ERROR(server_->Start());
   loop_.Start();
+  further_loops_.Start();
   return absl::OkStatus();
 }
 
@@ -448,6 +433,7 @@ Pd::Impl::~Impl() {
   if (transport_ != nullptr) transport_->Stop();
   if (storage_.scrubber != nullptr) storage_.scrubber->Stop();
   scheduler_.Stop();
+  further_loops_.Stop();
   loop_.Stop();
   // Requests still pending in the replica are answered, without effect, while the loop's memory
   // still exists.

@@ -8,7 +8,9 @@
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
 #include "common/config/address.h"
+#include "common/config/cpu_budget.h"
 #include "common/config/own_address.h"
+#include "common/env/process.h"
 
 namespace flotilla::pd {
 namespace {
@@ -164,6 +166,7 @@ absl::StatusOr<std::vector<Member>> MembersOf(const PdConfig& config) {
 void AddOptions(config::OptionSet& options, PdConfig& config) {
   AddAddresses(options, config);
   config::AddConnectionLimits(options, config.server);
+  config::AddCpuBudget(options, config.cpu_budget_cores, env::UsableCores());
   config::AddSecurity(options, config.security,
                       {{"listen", &config.listen}, {"status-address", &config.status_address}});
   AddStorage(options, config);

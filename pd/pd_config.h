@@ -30,6 +30,7 @@ struct PdConfig {
   std::vector<std::string> join;
 
   config::ConnectionLimits server;
+  int cpu_budget_cores = 0;
   config::Security security;
 
   struct {

@@ -4,7 +4,9 @@
 #include <chrono>
 
 #include "absl/strings/str_cat.h"
-#include "common/env/process.h"
+#include "common/rpc/process.h"
+#include "store/cpu_budget.h"
+#include "store/memory_budget.h"
 
 namespace flotilla::store {
 namespace {
@@ -86,14 +88,6 @@ WriteLimits WriteLimitsOf(const StoreConfig& config, const multiraft::HostConfig
 
 }  // namespace
 
-int PlanWorkersOf(const StoreConfig& config, int cores) {
-  if (config.plan_workers != 0) return config.plan_workers;
-  // The other half of the cores is for short requests. Each worker may build one large answer.
-  constexpr uint64_t kMaxByDefault = 8;
-  const uint64_t affordable = std::min(config.memory.budget_bytes / kGiB, kMaxByDefault);
-  return std::max(1, std::min(cores / 2, static_cast<int>(affordable)));
-}
-
 StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
   StoreCoreOptions options;
   options.host = HostConfigOf(config);
@@ -103,7 +97,8 @@ StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
   options.kv = {.max_entry_bytes = config.raft.max_entry_bytes,
                 .max_scan_bytes = config.storage.max_scan_bytes};
   options.query.is_enabled = config.serves_queries;
-  options.plan_workers = PlanWorkersOf(config, env::UsableCores());
+  options.reads = ReadPoolSizeOf(config);
+  options.query.heap_bytes *= options.reads.piece_threads;
   options.in_flight = {.requests = config.admission.max_requests,
                        .bytes = config.admission.max_bytes};
   options.writes = WriteLimitsOf(config, options.host);
@@ -117,6 +112,32 @@ StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
   options.consistency.interval = config.live.consistency_interval;
   options.consistency.bytes_per_second = config.live.consistency_bytes_per_second;
   options.consistency.timeout = config.consistency.timeout;
+  return options;
+}
+
+rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& guard,
+                                   rpc::InFlight* in_flight, const rpc::FurtherLoops& loops) {
+  rpc::ServerOptions options;
+  options.listen_address = config.listen;
+  options.name = "store";
+  options.further_loops = loops.all();
+  options.spread_methods = {"tikvpb.Tikv/",        "flotilla.raft.v1.RaftTransport/",
+                            "flotilla.group.v1.",  "flotilla.dataset.v1.",
+                            "flotilla.backup.v1.", "flotilla.query.v1."};
+  options.guard = guard;
+  options.in_flight = in_flight;
+  options.slow_after = config.log.slow_requests;
+  options.max_connections = rpc::FitConnections(
+      config.server.max_connections,
+      static_cast<size_t>(config.storage.max_open_tables) + kFilesBesidesTables);
+  options.max_connections_per_address = config.server.max_connections_per_address;
+  // Each client has one; those of other stores must find room as well.
+  options.max_streams = 2 * options.max_connections;
+  // The largest write always fits, also where a client sends it along with others.
+  options.max_receive_bytes =
+      std::max(config.storage.max_message_bytes, config.raft.max_entry_bytes + 16 * kMiB);
+  options.max_parsing_bytes = in_flight->max_parsing_bytes();
+  options.transport_memory_bytes = TransportBytesOf(config);
   return options;
 }
 
@@ -135,8 +156,14 @@ engine::RocksKvOptions DataOptionsOf(const StoreConfig& config) {
   engine::RocksKvOptions data;
   data.block_cache_bytes =
       config.storage.block_cache_bytes - LogOptionsOf(config).rocks.block_cache_bytes;
+  // A region has about 300 bytes, in up to nine tables.
+  data.meta_cache_bytes = std::min(data.block_cache_bytes / 16, 64 * kMiB);
+  data.block_cache_bytes -= data.meta_cache_bytes;
+  data.max_open_files = config.storage.max_open_tables;
   data.memtable_bytes = config.storage.memtable_bytes;
   data.total_memtable_bytes = 3 * config.storage.memtable_bytes;
+  data.background_jobs = config.storage.background_jobs;
+  data.subcompactions = std::max(1, data.background_jobs / 2);
   data.min_blob_bytes = config.storage.min_blob_bytes;
   data.garbage_bytes = std::min(data.garbage_bytes, data.memtable_bytes);
   // As much as a critical disk has: the log engine writes into it.

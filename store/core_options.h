@@ -4,14 +4,16 @@
 
 #include "common/engine/rocks_options.h"
 #include "common/raftlog/migrating_log_engine.h"
+#include "common/rpc/server.h"
 #include "store/store_config.h"
 #include "store/store_core.h"
 
 namespace flotilla::store {
 
-// `config`: after FitMemory. The rest of the options is the process's.
+// `config`: after FitMemory and FitThreads. The rest of the options is the process's.
 StoreCoreOptions CoreOptionsOf(const StoreConfig& config);
-int PlanWorkersOf(const StoreConfig& config, int cores);
+rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& guard,
+                                   rpc::InFlight* in_flight, const rpc::FurtherLoops& loops);
 engine::RocksKvOptions DataOptionsOf(const StoreConfig& config);
 raftlog::MigratingLogOptions LogOptionsOf(const StoreConfig& config);
 

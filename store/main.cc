@@ -7,6 +7,7 @@
 #include <thread>
 #include <vector>
 
+#include "common/allocator/allocator.h"
 #include "common/base/log.h"
 #include "common/base/mutex.h"
 #include "common/config/command_line.h"
@@ -14,7 +15,10 @@
 #include "common/engine/engine_version.h"
 #include "common/env/fail_stop.h"
 #include "common/env/process.h"
+#include "common/env/thread_scheduler.h"
+#include "common/metrics/process.h"
 #include "common/rpc/process.h"
+#include "store/memory_watch.h"
 #include "store/store.h"
 #include "store/store_config.h"
 
@@ -96,6 +100,13 @@ int Run(int argc, char** argv) {
     stop = true;
     stop.notify_all();
   });
+
+  const env::SystemClock clock;
+  MemoryWatch memory(started_with.memory.budget_bytes, &clock, &metrics::ResidentBytes,
+                     &KeepFreedMemory);
+  env::ThreadScheduler memory_thread(&clock);
+  memory_thread.Add(&memory);
+  memory_thread.Start();
 
   auto store = Store::Start(started_with, config_json);
   if (!store.ok()) {

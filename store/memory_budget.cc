@@ -20,9 +20,12 @@ constexpr uint64_t kRestPercent = 10;
 // Memtables of one engine that exist at once: one being written, the others on their way to disk.
 constexpr uint64_t kMemtables = 3;
 
-// A write costs 13 % less CPU with these than with 64 MiB, since more of it is in the processor's
-// cache; with 4 MiB it costs more again.
-constexpr uint64_t kMaxMemtable = 16 * kMiB;
+// On two cores, a write costs 13 % less CPU with memtables of 16 MiB than with 64 MiB, since more
+// of it is in the processor's cache; with 4 MiB it costs more again. More cores fill them faster,
+// and small flushes would multiply the work of compactions.
+uint64_t MaxMemtableFor(int cores) {
+  return std::clamp<uint64_t>(8 * static_cast<uint64_t>(cores), 16, 256) * kMiB;
+}
 
 uint64_t PercentOf(uint64_t bytes, uint64_t percent) { return bytes / 100 * percent; }
 
@@ -56,7 +59,8 @@ absl::Status FitMemory(StoreConfig& config, uint64_t limit_bytes) {
     const uint64_t limit = limit_bytes == 0 ? kUnknownLimit : limit_bytes;
     budget = std::max(limit / kPartOfMachine / kMiB * kMiB, kMinBudget);
   }
-  FillIn(config.storage.memtable_bytes, budget, 3, 4 * kMiB, kMaxMemtable);
+  FillIn(config.storage.memtable_bytes, budget, 3, 4 * kMiB,
+         MaxMemtableFor(config.cpu.budget_cores));
   // Larger than the data's: large values fill a small one before their entries are truncated, and
   // are written to tables of the log for nothing.
   FillIn(config.storage.log_memtable_bytes, budget, 2, 3 * kMiB, 48 * kMiB);
@@ -65,6 +69,10 @@ absl::Status FitMemory(StoreConfig& config, uint64_t limit_bytes) {
   FillIn(config.raft.max_queue_bytes, budget, 10, 8 * kMiB, 1 * kGiB);
   FillIn(config.admission.max_bytes, budget, 8, 8 * kMiB, 1 * kGiB);
   FillIn(config.transport.max_bytes, budget, 10, 16 * kMiB, 1 * kGiB);
+  // An answer exists twice while it is serialized. It has no share, because it is rare and brief.
+  if (config.storage.max_scan_bytes == 0) {
+    config.storage.max_scan_bytes = std::clamp(budget / 4, 16 * kMiB, 256 * kMiB);
+  }
 
   uint64_t sum = PercentOf(budget, kRestPercent);
   std::string parts;
@@ -77,6 +85,16 @@ absl::Status FitMemory(StoreConfig& config, uint64_t limit_bytes) {
       absl::StrCat("memory.budget (", Size(budget), ") is too small: ", parts, "and ", kRestPercent,
                    " % of it are for the rest, together ", Size(sum),
                    "; raise it, or lower some of them (0: a share of the budget)"));
+}
+
+void FitOpenTables(StoreConfig& config, uint64_t max_open_files) {
+  if (config.storage.max_open_tables != 0) return;
+  // An open table takes some tens of KiB. With tables of 64 MiB, this covers 64 times the budget.
+  const uint64_t by_memory = config.memory.budget_bytes / kMiB;
+  const uint64_t for_others = config.server.max_connections + kFilesBesidesTables;
+  const uint64_t by_limit = max_open_files - std::min(max_open_files, for_others);
+  config.storage.max_open_tables =
+      static_cast<int>(std::clamp<uint64_t>(std::min(by_memory, by_limit), 4096, 1 << 20));
 }
 
 void ReportShares(const StoreConfig& config, metrics::Registry& metrics) {

@@ -26,6 +26,12 @@ std::vector<MemoryShare> MemorySharesOf(const StoreConfig& config);
 // `limit_bytes` then. InvalidArgument, naming every share, when they do not fit.
 absl::Status FitMemory(StoreConfig& config, uint64_t limit_bytes);
 
+// The open files of the log engine, of snapshots, and of the store's own connections.
+inline constexpr uint64_t kFilesBesidesTables = 1024;
+
+// Fills in storage.max-open-tables if it is 0. REQUIRES: FitMemory.
+void FitOpenTables(StoreConfig& config, uint64_t max_open_files);
+
 // flotilla_memory_budget_bytes{share}.
 void ReportShares(const StoreConfig& config, metrics::Registry& metrics);
 

@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/mutex.h"
 #include "common/base/status_macros.h"
+#include "common/config/cpu_budget.h"
 #include "common/config/own_address.h"
 #include "common/disk/database_mark.h"
 #include "common/disk/disk_reserve.h"
@@ -30,7 +31,6 @@
 #include "common/rpc/channel.h"
 #include "common/rpc/grpc_event_loop.h"
 #include "common/rpc/method_metrics.h"
-#include "common/rpc/process.h"
 #include "common/rpc/server.h"
 #include "common/rpc/store_commands.h"
 #include "common/tcp/listen_socket.h"
@@ -67,28 +67,6 @@ void Pause(env::Duration time) {
   never.WaitFor(mutex, time);
 }
 
-rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& guard,
-                                   rpc::InFlight* in_flight) {
-  // The log engine, snapshots, our own connections.
-  constexpr size_t kFilesBesidesTables = 1024;
-  rpc::ServerOptions options;
-  options.listen_address = config.listen;
-  options.name = "store";
-  options.guard = guard;
-  options.in_flight = in_flight;
-  options.slow_after = config.log.slow_requests;
-  options.max_connections = rpc::FitConnections(
-      config.server.max_connections, engine::RocksKvOptions().max_open_files + kFilesBesidesTables);
-  options.max_connections_per_address = config.server.max_connections_per_address;
-  // Each client has one; those of other stores must find room as well.
-  options.max_streams = 2 * options.max_connections;
-  // The largest write always fits, also where a client sends it along with others.
-  options.max_receive_bytes =
-      std::max(config.storage.max_message_bytes, config.raft.max_entry_bytes + 16 * kMiB);
-  options.transport_memory_bytes = TransportBytesOf(config);
-  return options;
-}
-
 std::vector<const metrics::Histogram*> LatenciesOfClients(metrics::Registry& metrics) {
   std::vector<const metrics::Histogram*> latencies;
   for (const auto& [method, cost] : rpc::kStoreCommands) {
@@ -106,6 +84,7 @@ struct Foundation {
       : fail_stop(config.data_dir, !config.log.file.empty()),
         random(env::Random::SystemSeed()),
         loop("rpc", &clock, rpc::GrpcEventLoop::Priority::kBeforeWorkers),
+        further_loops(loop, config::RpcThreadsFor(config.cpu.budget_cores)),
         guard(config.security, tls::Role::kStore, &metrics),
         pool({.identity = guard.identity}),
         pd(PdOptions(config, &metrics), &loop, &pool, random.Fork("pd")) {}
@@ -133,6 +112,7 @@ struct Foundation {
   metrics::Registry metrics;
   env::Random random;
   rpc::GrpcEventLoop loop;
+  rpc::FurtherLoops further_loops;
   const tls::Guard guard;
   rpc::ChannelPool pool;
   pdclient::GrpcPdClient pd;
@@ -163,11 +143,16 @@ struct Storage {
 
 // The stages' threads, and the transport to other stores. Destroyed when no stage runs any more.
 struct Exchange {
-  Exchange(Foundation& base, const StoreIdentity& identity, net::UnreachableHandler on_unreachable)
+  Exchange(Foundation& base, const StoreIdentity& identity, int streams,
+           net::UnreachableHandler on_unreachable)
       : scheduler(&base.clock),
         connector({identity.store_id, identity.cluster_id}, &base.loop, &base.pool,
                   base.Resolver()),
-        transport({.store_id = identity.store_id, .cluster_id = identity.cluster_id, .backoff = {}},
+        transport({.store_id = identity.store_id,
+                   .cluster_id = identity.cluster_id,
+                   .backoff = {},
+                   .replication_streams = streams,
+                   .further_loops = base.further_loops.all<rpc::EventLoop>()},
                   &base.loop, &base.pool, base.Resolver(), std::move(on_unreachable),
                   &base.metrics) {}
 
@@ -184,7 +169,8 @@ struct Serving {
             [core](net::Envelope envelope) { core->OnEnvelope(std::move(envelope)); },
             &base.metrics, &core->host().gates().requests),
         inspection(&core->index(), &core->host(), &base.metrics, &base.clock, ApiVersionOf(config)),
-        server(ServerOptionsOf(config, base.guard, &core->in_flight()), &base.loop, &base.metrics),
+        server(ServerOptionsOf(config, base.guard, &core->in_flight(), base.further_loops),
+               &base.loop, &base.metrics),
         http({.listen_address = config.status_address,
               .guard = base.guard,
               .registry = &base.metrics,
@@ -249,6 +235,7 @@ absl::Status Store::Impl::Start() {
   storage_.writer->SetWaker(storage_.writer_thread->Add(storage_.writer.get()));
   storage_.writer_thread->Start();
   base_.loop.Start();
+  base_.further_loops.Start();
   // A store that has data opens them before it needs PD, which may have lost its own.
   ASSIGN_OR_RETURN(const auto known, ReadIdentity(base_.files, config_.data_dir));
   if (known.has_value()) {
@@ -345,8 +332,9 @@ absl::Status Store::Impl::OpenEngines() {
 }
 
 absl::Status Store::Impl::OpenCore() {
-  exchange_ = std::make_unique<Exchange>(
-      base_, storage_.identity, [this](StoreId store_id) { core_->ReportUnreachable(store_id); });
+  exchange_ =
+      std::make_unique<Exchange>(base_, storage_.identity, config_.raft.workers,
+                                 [this](StoreId store_id) { core_->ReportUnreachable(store_id); });
   StoreDependencies dependencies;
   dependencies.codec = &codec_;
   dependencies.clock = &base_.clock;
@@ -470,6 +458,7 @@ Store::Impl::~Impl() {
     StopStages();
   }
   if (core_ != nullptr) core_->StopGroups();
+  base_.further_loops.Stop();
   base_.loop.Stop();
   serving_.reset();
   core_.reset();

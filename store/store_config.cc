@@ -4,8 +4,11 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
+#include "common/config/cpu_budget.h"
 #include "common/config/own_address.h"
 #include "common/env/process.h"
+#include "common/rpc/process.h"
+#include "store/cpu_budget.h"
 #include "store/memory_budget.h"
 
 namespace flotilla::store {
@@ -76,7 +79,37 @@ void AddMemory(config::OptionSet& options, StoreConfig& config) {
                    "Memory limit of this process, shared by caches, memtables and queues. 0: a "
                    "quarter of the memory of the machine or its control group."},
                   {0, 64 * 1024 * kGiB});
-  options.AddCheck([&config] { return FitMemory(config, env::MemoryLimitBytes()); });
+  options.Add(
+      &config.storage.max_open_tables,
+      {"storage.max-open-tables",
+       "Table and blob files that stay open; reading another one costs several disk reads. "
+       "0: 1,024 for each GiB of memory.budget as far as `ulimit -n` allows, at least 4,096.",
+       "files"},
+      {0, 1 << 20});
+  options.AddCheck([&config] {
+    absl::Status status = FitMemory(config, env::MemoryLimitBytes());
+    FitOpenTables(config, rpc::MaxOpenFiles());
+    return status;
+  });
+}
+
+// REQUIRES: both budgets are there.
+void AddThreads(config::OptionSet& options, StoreConfig& config) {
+  options.Add(
+      &config.storage.background_jobs,
+      {"storage.background-jobs",
+       "Threads for flushes and compactions. 0: half of cpu.budget, at least 2.", "threads"},
+      {0, 64});
+  options.Add(&config.storage.disk_reads,
+              {"storage.disk-reads",
+               "Gets and transactional commands that may wait for the disk at once; each takes a "
+               "thread. 0: 16 for each core of cpu.budget, from 64 to 256.",
+               "threads"},
+              {0, 1024});
+  options.AddCheck([&config] {
+    FitThreads(config);
+    return absl::OkStatus();
+  });
 }
 
 void AddStorage(config::OptionSet& options, StoreConfig& config) {
@@ -118,19 +151,18 @@ void AddStorage(config::OptionSet& options, StoreConfig& config) {
        "Disk space kept in reserve. With less of it free, writes that add data are refused; reads, "
        "deletions and replication from other leaders continue. 0: none."},
       {0, 1024 * kGiB});
-  options.AddSize(&config.storage.max_scan_bytes,
-                  {"storage.max-scan",
-                   "Maximum response size of one read, keys and values. Larger reads are refused, "
-                   "never truncated. Should be larger than a region."},
-                  {kMiB, 1 * kGiB});
+  AddShare(options, &config.storage.max_scan_bytes, "storage.max-scan",
+           "Maximum response size of one read, keys and values. Larger reads are refused, never "
+           "truncated. Should be larger than a region.",
+           kMiB, kGiB);
   options.Add(&config.serves_queries,
               {"query.enabled",
-               "Run the SQL of map/reduce queries, on one background thread. If false, queries "
+               "Run the SQL of map/reduce queries, in the background. If false, queries "
                "that reach this store fail."});
   options.Add(&config.plan_workers,
               {"coprocessor.workers",
-               "Threads that run TiDB's long statements. 0: one for every two cores and each GiB "
-               "of memory.budget, at most 8.",
+               "Cores for TiDB's long statements. 0: half of cpu.budget, and at most one for each "
+               "GiB of memory.budget.",
                "threads"},
               {0, 64});
   options.AddSize(
@@ -242,10 +274,14 @@ void AddRaft(config::OptionSet& options, StoreConfig& config) {
               {"raft.max-log-entries",
                "Number of Raft log entries kept per region for slow followers.", "entries"},
               {128, 100'000'000});
-  options.Add(&config.raft.workers,
-              {"raft.workers", "Threads that run the Raft groups.", "threads"}, {1, 64});
+  options.Add(
+      &config.raft.workers,
+      {"raft.workers", "Threads that run the Raft groups. 0: a quarter of cpu.budget.", "threads"},
+      {0, 64});
   options.Add(&config.raft.apply_workers,
-              {"raft.apply-workers", "Threads that apply committed entries.", "threads"}, {1, 64});
+              {"raft.apply-workers",
+               "Threads that apply committed entries. 0: a quarter of cpu.budget.", "threads"},
+              {0, 64});
   options.AddCheck([&config]() -> absl::Status {
     if (config.raft.heartbeat_ticks * 2 < config.raft.election_ticks) return absl::OkStatus();
     return absl::InvalidArgumentError(absl::StrCat(
@@ -339,7 +375,9 @@ void AddOptions(config::OptionSet& options, StoreConfig& config) {
   AddRegion(options, config);
   AddConsistency(options, config);
   AddScrub(options, config);
+  config::AddCpuBudget(options, config.cpu.budget_cores, env::UsableCores());
   AddMemory(options, config);
+  AddThreads(options, config);
   config::AddLiveStoreOptions(options, config.live);
   options.Add(&config.log.file, {"log.file", "File to log to. Empty: standard error."});
   options.Add(&config.log.slow_requests,

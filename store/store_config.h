@@ -36,6 +36,11 @@ struct StoreConfig {
     uint64_t budget_bytes = 0;
   } memory;
 
+  // 0, here and for the numbers of threads below: left to FitThreads (store/cpu_budget.h).
+  struct {
+    int budget_cores = 0;
+  } cpu;
+
   struct {
     uint64_t max_bytes = 0;
   } transport;
@@ -48,12 +53,14 @@ struct StoreConfig {
     uint64_t log_memtable_bytes = 0;
     uint64_t min_blob_bytes = 32ull << 10;
     uint64_t reserve_bytes = 512ull << 20;
-    uint64_t max_scan_bytes = 256ull << 20;
+    uint64_t max_scan_bytes = 0;
     uint64_t max_message_bytes = 2047ull << 20;
+    int background_jobs = 0;
+    int disk_reads = 0;
+    int max_open_tables = 0;
   } storage;
 
   bool serves_queries = true;
-  // 0: by the cores and the memory.
   int plan_workers = 0;
 
   struct {
@@ -76,8 +83,8 @@ struct StoreConfig {
     uint64_t max_queue_bytes = 0;
     uint64_t max_total_log_bytes = 0;  // 0: by the disk and the memory.
     uint64_t max_log_entries = 1'000'000;
-    int workers = 1;
-    int apply_workers = 1;
+    int workers = 0;
+    int apply_workers = 0;
   } raft;
 
   struct {

@@ -65,7 +65,7 @@ StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* 
 StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& options, StoreCore& store)
     : kv(deps, options.kv),
       groups(deps, options.kv, &store.splits_.groups, &store.reports_.cluster_version),
-      pieces(deps, &store.in_flight_, store.deps_.metrics),
+      pieces(deps, store.reads_.pieces()),
       queries(deps, options.query, &pieces, store.deps_.metrics),
       backups(deps, options.kv,
               {&pieces, &store.txns_.erasure_check(), &store.reports_.cluster_version,
@@ -117,7 +117,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
       admission_(&write_limiter_, deps_.clock),
       reader_(identity.store_id, &index_, &host_, deps_.clock, options.host.slow_after),
       in_flight_(options.in_flight, deps_.metrics),
-      reads_(deps_.clock, &in_flight_, options.host.slow_after, deps_.metrics),
+      reads_(options.reads, deps_.clock, &in_flight_, deps_.metrics, options.host.slow_after),
       splits_(deps_, &host_, options, PartsOfExpiry(options.expiry_interval)),
       reports_{
           ClusterVersion(),
@@ -141,15 +141,8 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      .heartbeat = &reports_.heartbeat,
                      .clock = deps_.clock}),
       txns_(PartsOfRequests(nullptr), options.kv,
-            {&index_,
-             deps_.engine,
-             &reports_.cluster_version,
-             deps_.pd,
-             deps_.loop,
-             deps_.pool,
-             deps_.background(),
-             {deps_.clock, &in_flight_, deps_.metrics, options.plan_workers,
-              options.host.slow_after}}),
+            {&index_, deps_.engine, &reports_.cluster_version, deps_.pd, deps_.loop, deps_.pool,
+             deps_.background(), reads_.plans()}),
       apis_(PartsOfRequests(&txns_.history()), options, *this) {
   AddStages();
 }
@@ -157,7 +150,6 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
 void StoreCore::AddStages() {
   admission_.SetWaker(deps_.scheduler->Add(&admission_));
   reads_.AddStages(*deps_.scheduler);
-  apis_.pieces.AddStages(*deps_.scheduler);
   splits_.checker.SetWaker(deps_.scheduler->Add(&splits_.checker));
   splits_.expiry.SetWaker(deps_.scheduler->Add(&splits_.expiry));
   txns_.AddStages(*deps_.scheduler);
@@ -173,6 +165,7 @@ StoreCore::~StoreCore() { StopGroups(); }
 
 void StoreCore::StopGroups() {
   apis_.imports->Stop();
+  reads_.Stop();
   txns_.Stop();
   host_.Stop();
   consistency_.checker().Stop();
@@ -188,7 +181,9 @@ KvDependencies StoreCore::PartsOfRequests(HistoryWrites* history) {
       .reader = &reader_,
       .replicator = &host_,
       .admission = &admission_,
-      .executor = &reads_,
+      .executor = reads_.scans(),
+      .key_executor = reads_.keys(),
+      .in_flight = &in_flight_,
       .splitter = &splits_.for_clients,
       .slow_score = [host = &host_] { return host->SlowScore(); },
       .thread_cpu = deps_.thread_cpu,
@@ -207,7 +202,7 @@ SurvivorsApi::Parts StoreCore::PartsOfSurvivors() {
           .host = &host_,
           .manager = &manager_,
           .pd = deps_.pd,
-          .executor = &reads_,
+          .executor = reads_.scans(),
           .fail_stop = deps_.fail_stop};
 }
 

@@ -41,7 +41,7 @@
 #include "store/query/query_api.h"
 #include "store/quorum_loss/survivors_api.h"
 #include "store/region/disk_room.h"
-#include "store/request/read_stage.h"
+#include "store/request/read_pool.h"
 #include "store/request/write_admission.h"
 #include "store/request/write_limiter.h"
 #include "store/service/batch_commands.h"
@@ -65,7 +65,7 @@ struct StoreCoreOptions {
   SplitLimits split;
   KvLimits kv;
   QueryLimits query;
-  int plan_workers = 1;
+  ReadPoolSize reads;
   WriteLimits writes;
   rpc::InFlightLimits in_flight;
   SnapshotOptions snapshot;
@@ -214,7 +214,7 @@ class StoreCore {
   WriteAdmission admission_;
   LocalReader reader_;
   rpc::InFlight in_flight_;
-  ReadStage reads_;
+  ReadPool reads_;
   Splits splits_;
   Reports reports_;
   InstructionHandler instructions_;

@@ -19,7 +19,7 @@ Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, 
       caller_(store.cluster_id, parts.pd, parts.loop, parts.pool),
       reporter_(store.store_id, &scheduler_, &caller_, store.clock),
       resolver_(&caller_, store.codec),
-      erasure_check_(store, {&scheduler_, parts.pd, &caller_, &resolver_, parts.index}),
+      erasure_check_(store, {parts.pd, &caller_, &resolver_, parts.index}),
       destroyer_(store.codec, parts.pd, parts.loop, &caller_),
       resolved_({.store_id = store.store_id,
                  .cluster_id = store.cluster_id,
@@ -50,8 +50,7 @@ Transactions::Transactions(const KvDependencies& store, const KvLimits& limits, 
             .metrics = parts.background.metrics,
             .safe_ts_in = std::bind_front(&ResolvedTimestamps::SafeTsIn, &resolved_),
             .check_erasure = std::bind_front(&ErasureCheck::Check, &erasure_check_)}),
-      coprocessor_(store, limits, &api_, parts.background.metrics, &plans_),
-      plans_(parts.plans),
+      coprocessor_(store, limits, &api_, parts.background.metrics, parts.plans),
       gc_({.index = parts.index,
            .engine = parts.engine,
            .codec = store.codec,
@@ -73,7 +72,6 @@ void Transactions::AddStages(env::Scheduler& stages) {
   resolved_.SetWaker(stages.Add(&resolved_));
   gc_.collector().SetWaker(stages.Add(&gc_.collector()));
   feeds_.SetWaker(stages.Add(&feeds_));
-  plans_.AddStages(stages);
 }
 
 void Transactions::Stop() {

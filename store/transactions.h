@@ -14,7 +14,6 @@
 #include "store/gc/garbage_collection.h"
 #include "store/kv/history_writer.h"
 #include "store/kv/txn_api.h"
-#include "store/request/read_pool.h"
 #include "store/resolve/deadlock_detector.h"
 #include "store/resolve/erasure_check.h"
 #include "store/resolve/lock_resolver.h"
@@ -35,7 +34,7 @@ class Transactions {
     rpc::EventLoop* loop = nullptr;
     rpc::ChannelPool* pool = nullptr;
     Background background;
-    ReadPool::Parts plans;
+    ReadExecutor* plans = nullptr;
   };
   Transactions(const KvDependencies& store, const KvLimits& limits, const Parts& parts);
 
@@ -83,8 +82,6 @@ class Transactions {
   TxnReader reader_;
   TxnApi api_;
   CoprocessorApi coprocessor_;
-  // Its jobs end before the parts that they use.
-  ReadPool plans_;
   GarbageCollection gc_;
   HistoryWriter history_;
   FeedApi feeds_;

@@ -53,6 +53,13 @@ int OpenFiles() {
 
 }  // namespace
 
+uint64_t ResidentBytes() {
+  uint64_t size = 0;
+  uint64_t resident = 0;
+  std::ifstream("/proc/self/statm") >> size >> resident;
+  return resident * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+}
+
 void DescribeProcess(Samples& samples) {
   rusage usage{};
   if (getrusage(RUSAGE_SELF, &usage) == 0) {
@@ -60,10 +67,9 @@ void DescribeProcess(Samples& samples) {
                        SecondsOf(usage.ru_utime) + SecondsOf(usage.ru_stime));
   }
   constexpr int kStartTicks = 22;
-  constexpr int kResidentPages = 24;
-  if (const uint64_t pages = StatField(kResidentPages); pages > 0) {
+  if (const uint64_t bytes = ResidentBytes(); bytes > 0) {
     samples.AddGauge("process_resident_memory_bytes", "Resident memory in bytes",
-                     static_cast<double>(pages) * static_cast<double>(sysconf(_SC_PAGESIZE)));
+                     static_cast<double>(bytes));
   }
   if (const uint64_t boot = BootTime(); boot > 0) {
     const double ticks = static_cast<double>(StatField(kStartTicks));

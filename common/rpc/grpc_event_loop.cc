@@ -17,6 +17,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/ascii.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/env/clock.h"
@@ -49,6 +50,16 @@ GrpcEventLoop::GrpcEventLoop(std::string name, const env::Clock* clock, Priority
       priority_(priority),
       builder_(std::make_unique<grpc::ServerBuilder>()),
       queue_(builder_->AddCompletionQueue()),
+      wake_alarm_(std::make_unique<grpc::Alarm>()),
+      wake_completion_(std::make_unique<WakeCompletion>(this)) {
+  CHECK(name_.size() <= 15);
+}
+
+GrpcEventLoop::GrpcEventLoop(GrpcEventLoop& first, int number)
+    : name_(first.name_ + "-" + std::to_string(number)),
+      clock_(first.clock_),
+      priority_(first.priority_),
+      queue_(first.builder_->AddCompletionQueue()),
       wake_alarm_(std::make_unique<grpc::Alarm>()),
       wake_completion_(std::make_unique<WakeCompletion>(this)) {
   CHECK(name_.size() <= 15);
@@ -176,6 +187,8 @@ void GrpcEventLoop::MaybeShutDown() {
 
 void GrpcEventLoop::TakePriority() {
   if (priority_ == Priority::kNormal || env::SetThreadNice(kNice)) return;
+  // The first loop of the process speaks for all.
+  if (absl::ascii_isdigit(name_.back())) return;
   LOG_INFO(
       "thread {} runs at normal priority: a higher one requires CAP_SYS_NICE, or an RLIMIT_NICE of "
       "{} (ulimit -e)",
@@ -223,6 +236,18 @@ void GrpcEventLoop::Run() {
       if (std::exchange(pause_.gathers, false)) poll(nullptr, 0, kGatherTime.count());
     }
   }
+}
+
+FurtherLoops::FurtherLoops(GrpcEventLoop& first, int threads) {
+  for (int i = 1; i < threads; ++i) loops_.push_back(std::make_unique<GrpcEventLoop>(first, i));
+}
+
+void FurtherLoops::Start() {
+  for (const auto& loop : loops_) loop->Start();
+}
+
+void FurtherLoops::Stop() {
+  for (const auto& loop : loops_) loop->Stop();
 }
 
 }  // namespace flotilla::rpc

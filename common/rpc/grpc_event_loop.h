@@ -1,6 +1,6 @@
-// The event loop of production: one gRPC completion queue, polled by one thread. All RPCs of this
-// process go through it, those of servers and clients alike; docs/internals/request_path.md says
-// why.
+// The event loop of production: one gRPC completion queue, polled by one thread. It serves the RPCs
+// of servers and clients alike. On two cores a process has only one;
+// docs/internals/request_path.md says why.
 //
 // Thread-safe. Handlers and callbacks run on the loop thread and must not block it.
 #ifndef FLOTILLA_COMMON_RPC_GRPC_EVENT_LOOP_H_
@@ -52,6 +52,9 @@ class GrpcEventLoop final : public EventLoop {
 
   // `name`: of the thread, at most 15 characters. `clock` must outlive the loop.
   GrpcEventLoop(std::string name, const env::Clock* clock, Priority priority = Priority::kNormal);
+  // A further loop for the server of `first`, called NAME-`number`. REQUIRES: that server has not
+  // started. Stop this loop before `first`.
+  GrpcEventLoop(GrpcEventLoop& first, int number);
   // Stops first.
   ~GrpcEventLoop() override;
   GrpcEventLoop(const GrpcEventLoop&) = delete;
@@ -153,6 +156,26 @@ class GrpcEventLoop final : public EventLoop {
     std::set<Timer> waiting;
     uint64_t next_order = 0;
   } timers_;
+};
+
+// The loops of a server besides its first one.
+class FurtherLoops {
+ public:
+  // `threads` includes `first`, which must outlive these and be stopped after them.
+  FurtherLoops(GrpcEventLoop& first, int threads);
+
+  void Start();
+  void Stop();
+  template <typename Loop = GrpcEventLoop>
+  std::vector<Loop*> all() const {
+    std::vector<Loop*> loops;
+    loops.reserve(loops_.size());
+    for (const auto& loop : loops_) loops.push_back(loop.get());
+    return loops;
+  }
+
+ private:
+  std::vector<std::unique_ptr<GrpcEventLoop>> loops_;
 };
 
 }  // namespace flotilla::rpc

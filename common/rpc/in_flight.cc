@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/errors/region_error.h"
+#include "common/rpc/parsing_cost.h"
 
 namespace flotilla::rpc {
 namespace {
@@ -78,15 +79,21 @@ void InFlight::Grow(size_t requests, size_t bytes) {
   bytes_.fetch_add(bytes, std::memory_order_relaxed);
 }
 
-void InFlight::Leave(size_t requests, size_t bytes) {
+void InFlight::AddAnswer(size_t bytes) {
+  bytes_.fetch_add(bytes, std::memory_order_relaxed);
+  answer_bytes_.fetch_add(bytes, std::memory_order_relaxed);
+}
+
+void InFlight::Leave(size_t requests, size_t bytes, size_t answer_bytes) {
+  if (answer_bytes != 0) answer_bytes_.fetch_sub(answer_bytes, std::memory_order_relaxed);
   requests_.fetch_sub(requests);
   bytes_.fetch_sub(bytes);
   if (is_awaited_.load() && HasRoom()) [[unlikely]]
     WakeWaiting();
 }
 
-absl::Status InFlight::CheckBytes() const {
-  return bytes() <= limits_.bytes ? absl::OkStatus() : busy_;
-}
+size_t InFlight::max_parsing_bytes() const { return std::max(limits_.bytes, kMinParsingBytes); }
+
+absl::Status InFlight::CheckBytes() const { return HasRoomFor(0) ? absl::OkStatus() : busy_; }
 
 }  // namespace flotilla::rpc

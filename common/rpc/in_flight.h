@@ -5,6 +5,7 @@
 #ifndef FLOTILLA_COMMON_RPC_IN_FLIGHT_H_
 #define FLOTILLA_COMMON_RPC_IN_FLIGHT_H_
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <functional>
@@ -33,15 +34,23 @@ class InFlight {
   bool TryEnter(size_t requests, size_t bytes);
   // Calls `wake` once when TryEnter succeeds again, at once if it would. Any thread may.
   void AwaitRoom(std::function<void()> wake);
-  // Responses, and requests that are being refused, take memory too and count.
+  // Requests that are being refused, or have grown by parsing, take memory too and count.
   void Grow(size_t requests, size_t bytes);
-  void Leave(size_t requests, size_t bytes);
-  // ServerIsBusy while more bytes are in flight than may be: no large answers should be made then.
+  void AddAnswer(size_t bytes);
+  // `answer_bytes` are the part of `bytes` that AddAnswer has counted.
+  void Leave(size_t requests, size_t bytes, size_t answer_bytes = 0);
+  // ServerIsBusy while there is no room for any answer.
   absl::Status CheckBytes() const;
-  // False while an answer of this size would have other requests refused, and waiting can help.
+  // False while an answer of this size would have other requests refused, and waiting can help. It
+  // cannot if requests take the room, because those may be waiting themselves.
   bool HasRoomFor(size_t answer_bytes) const {
-    return bytes() + answer_bytes <= limits_.bytes || bytes() <= of_a_stream_.bytes;
+    return bytes() + answer_bytes <= limits_.bytes ||
+           answer_bytes_.load(std::memory_order_relaxed) <= of_a_stream_.bytes;
   }
+
+  // What the objects of one parsed request may take; see parsing_cost.h.
+  size_t max_parsing_bytes() const;
+  size_t free_bytes() const { return limits_.bytes - std::min(bytes(), limits_.bytes); }
 
   // What one stream may have, so that others find room; it is not read any further then.
   const InFlightLimits& of_a_stream() const { return of_a_stream_; }
@@ -63,6 +72,7 @@ class InFlight {
   metrics::Gauge& bytes_gauge_;
   std::atomic<size_t> requests_{0};
   std::atomic<size_t> bytes_{0};
+  std::atomic<size_t> answer_bytes_{0};
   std::atomic<bool> is_awaited_{false};
   Mutex mutex_;
   std::vector<std::function<void()>> waiting_ ABSL_GUARDED_BY(mutex_);

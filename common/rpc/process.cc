@@ -91,6 +91,11 @@ void OnHangup(config::OptionSet& options, int argc, const char* const* argv,
   }
 }
 
+size_t MaxOpenFiles() {
+  rlimit limit = {};
+  return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_max : 0;
+}
+
 size_t FitConnections(size_t wanted, size_t other_files) {
   rlimit limit = {};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return wanted;

@@ -36,6 +36,9 @@ using ApplyChanges = std::function<void(std::vector<std::string>& changed)>;
 void OnHangup(config::OptionSet& options, int argc, const char* const* argv,
               const ApplyChanges& apply);
 
+// The limit of open files to which a server raises its own.
+size_t MaxOpenFiles();
+
 // How many connections a server may have in this process, besides which `other_files` files may be
 // open: `wanted`, or fewer, with a warning in the log, where the limit of open files is lower. If
 // that limit is below twice `other_files`, connections get half of it.

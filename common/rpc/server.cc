@@ -10,6 +10,7 @@
 #include <grpcpp/server_builder.h>
 
 #include <algorithm>
+#include <deque>
 #include <utility>
 #include <vector>
 
@@ -80,9 +81,14 @@ tcp::ConnectionAcceptorOptions AcceptorOptions(const ServerOptions& options) {
 class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
  public:
   Impl(ServerOptions options, GrpcEventLoop* loop, metrics::Registry* registry)
-      : core_(std::move(options), loop, registry),
+      : core_(std::move(options), registry),
+        loop_(loop),
         acceptor_(AcceptorOptions(core_.options), &loop->clock(), registry) {
-    core_.caller_check.OnStale([this](const std::string& peer) { acceptor_.EndSoon(peer); });
+    loops_.emplace_back(&core_, loop);
+    for (GrpcEventLoop* further : core_.options.further_loops) loops_.emplace_back(&core_, further);
+    for (Loop& on : loops_) {
+      on.caller_check.OnStale([this](const std::string& peer) { acceptor_.EndSoon(peer); });
+    }
   }
 
   void AddUnary(std::string_view method, std::unique_ptr<UnaryHandler> handler);
@@ -98,25 +104,33 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
   HealthService* health() { return &health_; }
 
  private:
+  // Its methods belong to its thread.
+  struct Loop : ServerLoop {
+    using ServerLoop::ServerLoop;
+    std::vector<std::unique_ptr<UnaryMethod>> unary_methods;
+    std::vector<std::unique_ptr<StreamMethod>> stream_methods;
+  };
+
+  bool Serves(const Loop& on, std::string_view method) const;
   void AddHealth();
   void SetLimits(grpc::ServerBuilder* builder) const;
   void TakeConnections();
-  void OfferCalls();
-  void RecheckCallers();
+  void OfferCalls(Loop& on);
+  void RecheckCallers(Loop& on);
   void BeginDrain(env::Duration grace);
   // True while this process may have to answer more than it was asked so far.
   bool HasPart();
   void DrainTick();
-  // True when none is left of the streams that answer requests, nor a call.
-  bool EndStreamsOfRequests();
+  // Those that answer requests, or the others.
+  void EndQuietStreams(bool of_requests);
   // Probably no unary call will arrive any more, or the time to wait for that is over.
   bool ClientsAreGone() const;
-  void EndOtherStreams();
 
   ServerCore core_;
+  // The first of `loops_`. It drains the server.
+  GrpcEventLoop* const loop_;
   HealthService health_;
-  std::vector<std::unique_ptr<UnaryMethod>> unary_methods_;
-  std::vector<std::unique_ptr<StreamMethod>> stream_methods_;
+  std::deque<Loop> loops_;
   std::shared_ptr<grpc::ServerCredentials> credentials_;
   std::unique_ptr<grpc::Server> grpc_server_;
   // Hands connections over to gRPC's, which must not get any before it runs or after.
@@ -136,6 +150,12 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
   Server::HasPart has_part_ ABSL_GUARDED_BY(mutex_);
 };
 
+bool Server::Impl::Serves(const Loop& on, std::string_view method) const {
+  return on.loop == loop_ ||
+         std::ranges::any_of(core_.options.spread_methods,
+                             [method](const auto& prefix) { return method.starts_with(prefix); });
+}
+
 void Server::Impl::AddUnary(std::string_view method, std::unique_ptr<UnaryHandler> handler) {
   CHECK(!running());
   const auto& descriptor = Describe(method);
@@ -143,8 +163,13 @@ void Server::Impl::AddUnary(std::string_view method, std::unique_ptr<UnaryHandle
   CHECK(handler->NewRequest()->GetDescriptor() == descriptor.input_type()) << method;
   CHECK(handler->NewResponse()->GetDescriptor() == descriptor.output_type()) << method;
   health_.AddService(descriptor.service()->full_name());
-  unary_methods_.push_back(
-      std::make_unique<UnaryMethod>(std::string(method), std::move(handler), &core_));
+  const int index = core_.service.Add(method, DynamicService::Kind::kUnary);
+  const std::shared_ptr<UnaryHandler> shared = std::move(handler);
+  for (Loop& on : loops_) {
+    if (!Serves(on, method)) continue;
+    on.unary_methods.push_back(
+        std::make_unique<UnaryMethod>(std::string(method), index, shared, &on));
+  }
 }
 
 void Server::Impl::AddStream(std::string_view method, StreamAcceptor acceptor) {
@@ -152,8 +177,12 @@ void Server::Impl::AddStream(std::string_view method, StreamAcceptor acceptor) {
   const auto& descriptor = Describe(method);
   CHECK(descriptor.client_streaming() || descriptor.server_streaming()) << method;
   health_.AddService(descriptor.service()->full_name());
-  stream_methods_.push_back(
-      std::make_unique<StreamMethod>(std::string(method), std::move(acceptor), &core_));
+  const int index = core_.service.Add(method, DynamicService::Kind::kStream);
+  for (Loop& on : loops_) {
+    if (!Serves(on, method)) continue;
+    on.stream_methods.push_back(
+        std::make_unique<StreamMethod>(std::string(method), index, acceptor, &on));
+  }
 }
 
 void Server::Impl::AddHealth() {
@@ -184,7 +213,7 @@ absl::Status Server::Impl::Start() {
   RETURN_IF_ERROR(acceptor_.Listen(core_.options.listen_address));
   guard.WarnIfOpen(core_.options.listen_address);
   AddHealth();
-  std::unique_ptr<grpc::ServerBuilder> builder = core_.loop->TakeServerBuilder();
+  std::unique_ptr<grpc::ServerBuilder> builder = loop_->TakeServerBuilder();
   SetKeepalive(core_.options, builder.get());
   SetLimits(builder.get());
   if (core_.options.minimal_stack) builder->AddChannelArgument(GRPC_ARG_MINIMAL_STACK, 1);
@@ -198,7 +227,7 @@ absl::Status Server::Impl::Start() {
     return absl::InternalError(ToAbsl(fmt::format(
         "cannot serve at {}: gRPC could not start the server", core_.options.listen_address)));
   }
-  core_.loop->Post([self = shared_from_this()] { self->OfferCalls(); });
+  for (Loop& on : loops_) on.loop->Post([self = shared_from_this(), &on] { self->OfferCalls(on); });
   TakeConnections();
   health_.SetServing(true);
   return absl::OkStatus();
@@ -219,53 +248,53 @@ void Server::Impl::TakeConnections() {
     return is_http ? http_->Serve(fd, std::move(on_http2)) : serve(fd);
   };
   acceptor_.Start(std::make_unique<tcp::ConnectionSorter>(has_tls, core_.options.handshake_timeout,
-                                                          &core_.loop->clock(), sort));
+                                                          &loop_->clock(), sort));
 }
 
-void Server::Impl::OfferCalls() {
-  for (const auto& method : unary_methods_) {
+void Server::Impl::OfferCalls(Loop& on) {
+  for (const auto& method : on.unary_methods) {
     for (int i = 0; i < core_.options.accepts_per_method; ++i) method->AcceptOne();
   }
-  for (const auto& method : stream_methods_) method->AcceptOne();
-  if (core_.caller_check.is_needed()) RecheckCallers();
+  for (const auto& method : on.stream_methods) method->AcceptOne();
+  if (on.caller_check.is_needed()) RecheckCallers(on);
 }
 
-void Server::Impl::RecheckCallers() {
-  for (const auto& method : stream_methods_) {
+void Server::Impl::RecheckCallers(Loop& on) {
+  for (const auto& method : on.stream_methods) {
     // A stream that ends stays in the set until its operations have come back.
     for (const std::shared_ptr<ServerStream>& stream : method->open()) stream->RecheckCaller();
   }
   // When the loop stops it runs the timers at once.
-  if (core_.loop->stopping()) return;
-  core_.loop->RunAfter(kCallerInterval, [weak = weak_from_this()] {
-    if (const std::shared_ptr<Impl> self = weak.lock()) self->RecheckCallers();
+  if (on.loop->stopping()) return;
+  on.loop->RunAfter(kCallerInterval, [weak = weak_from_this(), &on] {
+    if (const std::shared_ptr<Impl> self = weak.lock()) self->RecheckCallers(on);
   });
 }
 
 void Server::Impl::BeginDrain(env::Duration grace) {
   core_.draining = Draining::kRequests;
-  const env::Instant now = core_.loop->clock().Now();
+  const env::Instant now = loop_->clock().Now();
   impatient_at_ = now + grace / 4;
   hurry_at_ = now + grace * 3 / 4;
   DrainTick();
 }
 
 bool Server::Impl::ClientsAreGone() const {
-  const env::Instant now = core_.loop->clock().Now();
-  return now >= impatient_at_ || now - core_.last_unary_call >= core_.options.drain_quiet;
+  const env::Instant now = loop_->clock().Now();
+  return now >= impatient_at_ || now - core_.last_unary_call.load() >= core_.options.drain_quiet;
 }
 
-bool Server::Impl::EndStreamsOfRequests() {
-  bool all_ended = core_.unary_calls == 0 && ClientsAreGone();
-  for (const auto& method : stream_methods_) {
-    // Ending takes a stream out of the set later, when its operations have come back.
-    for (const std::shared_ptr<ServerStream>& stream : method->open()) {
-      if (!stream->AnswersRequests()) continue;
-      all_ended = false;
-      stream->EndIfQuiet();
-    }
+void Server::Impl::EndQuietStreams(bool of_requests) {
+  for (Loop& on : loops_) {
+    on.loop->Post([self = shared_from_this(), &on, of_requests] {
+      for (const auto& method : on.stream_methods) {
+        // Ending takes a stream out of the set later, when its operations have come back.
+        for (const std::shared_ptr<ServerStream>& stream : method->open()) {
+          if (stream->AnswersRequests() == of_requests) stream->EndIfQuiet();
+        }
+      }
+    });
   }
-  return all_ended;
 }
 
 bool Server::Impl::HasPart() {
@@ -273,24 +302,18 @@ bool Server::Impl::HasPart() {
   return !all_ended_ && has_part_ && has_part_();
 }
 
-void Server::Impl::EndOtherStreams() {
-  core_.draining = Draining::kAll;
-  for (const auto& method : stream_methods_) {
-    for (const std::shared_ptr<ServerStream>& stream : method->open()) {
-      if (!stream->AnswersRequests()) stream->EndIfQuiet();
-    }
-  }
-}
-
 void Server::Impl::DrainTick() {
   // What a request waits for may come on another stream: the new leader of a region reports to the
   // old one, on a Raft stream, that a write is committed. So those are closed last.
-  const env::Instant now = core_.loop->clock().Now();
+  const env::Instant now = loop_->clock().Now();
   if (now >= impatient_at_) core_.refuses_requests = true;
   const bool has_part = HasPart();
-  const bool all_answered = EndStreamsOfRequests() && !has_part;
+  const bool all_answered =
+      core_.unary_calls == 0 && ClientsAreGone() && core_.request_streams == 0 && !has_part;
+  EndQuietStreams(/*of_requests=*/true);
   if (all_answered || now >= hurry_at_) {
-    EndOtherStreams();
+    core_.draining = Draining::kAll;
+    EndQuietStreams(/*of_requests=*/false);
   } else if (has_part || core_.unary_calls > 0) {
     // The others' streams may have ended before it was given this.
     core_.draining = Draining::kRequests;
@@ -301,22 +324,22 @@ void Server::Impl::DrainTick() {
     drained_.NotifyAll();
   } else if (!all_ended_) {
     // The server may be gone by then, its time for draining being over.
-    core_.loop->RunAfter(kQuietInterval, [weak = weak_from_this()] {
+    loop_->RunAfter(kQuietInterval, [weak = weak_from_this()] {
       if (const std::shared_ptr<Impl> self = weak.lock()) self->DrainTick();
     });
   }
 }
 
 bool Server::Impl::Shutdown(env::Duration grace, Server::HasPart has_part) {
-  CHECK(!core_.loop->InLoopThread());
+  CHECK(!loop_->InLoopThread());
   {
     MutexLock lock(mutex_);
     has_part_ = std::move(has_part);
   }
   health_.SetServing(false);
-  const env::Clock& clock = core_.loop->clock();
+  const env::Clock& clock = loop_->clock();
   const env::Instant deadline = clock.Now() + grace;
-  core_.loop->Post([self = shared_from_this(), grace] { self->BeginDrain(grace); });
+  loop_->Post([self = shared_from_this(), grace] { self->BeginDrain(grace); });
   {
     MutexLock lock(mutex_);
     while (!all_ended_ && clock.Now() < deadline) {

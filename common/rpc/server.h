@@ -15,6 +15,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -23,6 +24,7 @@
 #include "common/rpc/grpc_event_loop.h"
 #include "common/rpc/in_flight.h"
 #include "common/rpc/method_binder.h"
+#include "common/rpc/parsing_cost.h"
 #include "common/rpc/stream.h"
 #include "common/tls/guard.h"
 
@@ -37,10 +39,17 @@ struct ServerOptions {
   std::string listen_address = "127.0.0.1:0";
   // Prefix of the metrics' label `server`, such as "store" or "pd".
   std::string name = "server";
+  // Loops that were made from the server's own, and outlive the server. Connections are spread over
+  // all loops, but these serve only the methods whose names begin with one of `spread_methods`. The
+  // handlers of such methods must be thread-safe.
+  std::vector<GrpcEventLoop*> further_loops = {};
+  std::vector<std::string> spread_methods = {};
   // Access control. Empty: plaintext, and all rights for every client.
   tls::Guard guard = {};
   // Largest message that is accepted; a larger one fails its call with RESOURCE_EXHAUSTED.
   size_t max_receive_bytes = 64 << 20;
+  // A message that would take this much more memory when parsed fails with RESOURCE_EXHAUSTED.
+  size_t max_parsing_bytes = kMinParsingBytes;
   // Connections that may be open at once; more are closed as soon as they are there.
   size_t max_connections = 10'000;
   // Open connections of one client address, so that one faulty client leaves room for the others.

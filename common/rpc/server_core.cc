@@ -1,6 +1,10 @@
 #include "common/rpc/server_core.h"
 
+#include <grpcpp/support/proto_buffer_reader.h>
+
 #include <utility>
+
+#include "common/base/status_macros.h"
 
 namespace flotilla::rpc {
 
@@ -26,10 +30,8 @@ bool LiveCalls::WaitForNone(env::Duration timeout) {
   return true;
 }
 
-ServerCore::ServerCore(ServerOptions server_options, GrpcEventLoop* event_loop,
-                       metrics::Registry* metrics_registry)
+ServerCore::ServerCore(ServerOptions server_options, metrics::Registry* metrics_registry)
     : options(std::move(server_options)),
-      loop(event_loop),
       registry(metrics_registry),
       open_streams(registry->AddGauge("flotilla_rpc_open_streams", "Open streams",
                                       {{"server", options.name}})),
@@ -39,8 +41,23 @@ ServerCore::ServerCore(ServerOptions server_options, GrpcEventLoop* event_loop,
       expired(registry->AddCounter("flotilla_rpc_expired_total",
                                    "Calls that arrived after their deadline and were not executed",
                                    {{"server", options.name}})),
-      caller_check(options.guard, &loop->clock(), options.name, registry),
       region_errors(registry, options.name),
       slow(options.slow_after) {}
+
+absl::Status ParseRequest(const ServerCore& core, grpc::ByteBuffer& bytes,
+                          google::protobuf::Message& request, size_t& extra_bytes) {
+  extra_bytes = 0;
+  if (bytes.Length() > kAlwaysParsedBytes) [[unlikely]] {
+    grpc::ProtoBufferReader reader(&bytes);
+    google::protobuf::io::CodedInputStream input(&reader);
+    ASSIGN_OR_RETURN(extra_bytes,
+                     ParsingCost(input, *request.GetDescriptor(), core.options.max_parsing_bytes));
+  }
+  using Traits = grpc::SerializationTraits<google::protobuf::MessageLite>;
+  // The same message as gRPC's own.
+  return Traits::Deserialize(&bytes, &request).ok()
+             ? absl::OkStatus()
+             : absl::InternalError("Unable to parse request");
+}
 
 }  // namespace flotilla::rpc

@@ -2,7 +2,7 @@
 #ifndef FLOTILLA_COMMON_RPC_SERVER_CORE_H_
 #define FLOTILLA_COMMON_RPC_SERVER_CORE_H_
 
-#include <google/protobuf/message_lite.h>
+#include <google/protobuf/message.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
 #include <grpcpp/impl/rpc_service_method.h>
 #include <grpcpp/impl/service_type.h>
@@ -80,28 +80,45 @@ enum class Draining {
 absl::Status ShuttingDown();
 
 struct ServerCore {
-  ServerCore(ServerOptions options, GrpcEventLoop* loop, metrics::Registry* registry);
+  ServerCore(ServerOptions options, metrics::Registry* registry);
 
   const ServerOptions options;
-  GrpcEventLoop* const loop;
   metrics::Registry* const registry;
   metrics::Gauge& open_streams;
   metrics::Counter& refused;
   metrics::Counter& expired;
-  CallerCheck caller_check;
   RegionErrorCounters region_errors;
   env::SlowLog slow;
   DynamicService service;
   // Unary calls that a handler has and has not answered.
   std::atomic<size_t> unary_calls{0};
   LiveCalls live_calls;
-  // Loop thread only.
-  size_t stream_count = 0;
-  env::Instant last_unary_call;
-  Draining draining = Draining::kNo;
+  std::atomic<size_t> stream_count{0};
+  // Those among them that answer requests.
+  std::atomic<size_t> request_streams{0};
+  std::atomic<env::Instant> last_unary_call{};
+  std::atomic<Draining> draining{Draining::kNo};
   // No more requests are read or handled, even from clients that keep sending.
-  bool refuses_requests = false;
+  std::atomic<bool> refuses_requests{false};
 };
+
+// What the calls on one loop of a server share.
+struct ServerLoop {
+  ServerLoop(ServerCore* server, GrpcEventLoop* event_loop)
+      : core(server),
+        loop(event_loop),
+        caller_check(core->options.guard, &loop->clock(), core->options.name, core->registry) {}
+
+  ServerCore* const core;
+  GrpcEventLoop* const loop;
+  // Loop thread only.
+  CallerCheck caller_check;
+};
+
+// Parses a request, and sets `extra_bytes` to what it takes beyond its size. Internal: it is no
+// such message. ResourceExhausted: see ServerOptions::max_parsing_bytes.
+absl::Status ParseRequest(const ServerCore& core, grpc::ByteBuffer& bytes,
+                          google::protobuf::Message& request, size_t& extra_bytes);
 
 }  // namespace flotilla::rpc
 

@@ -15,9 +15,9 @@ namespace flotilla::rpc {
 
 ServerStream::ServerStream(StreamMethod* method)
     : method_(method),
-      loop_(method->core()->loop),
+      loop_(method->loop()),
       context_(std::make_unique<grpc::ServerContext>()),
-      stream_(std::make_unique<grpc::ServerAsyncReaderWriter<Message, Message>>(context_.get())) {}
+      stream_(std::make_unique<Transport>(context_.get())) {}
 
 ServerStream::~ServerStream() = default;
 
@@ -26,7 +26,7 @@ void ServerStream::Accept() {
   method_->core()->live_calls.Add();
   context_->AsyncNotifyWhenDone(done_.HandOver());
   ServerCore* const core = method_->core();
-  core->service.RequestStream(method_->index(), context_.get(), stream_.get(), core->loop->queue(),
+  core->service.RequestStream(method_->index(), context_.get(), stream_.get(), loop_->queue(),
                               &accepted_);
 }
 
@@ -45,7 +45,7 @@ void ServerStream::OnAccepted(bool ok) {
     return;
   }
   handler_ = *std::move(handler);
-  incoming_ = handler_->NewIncoming();
+  incoming_.message = handler_->NewIncoming();
   outgoing_ = handler_->NewOutgoing();
   Pump();
 }
@@ -61,9 +61,7 @@ void ServerStream::OnRead(bool ok) {
     // by one Pump after the last of them: else each answer would cost a system call. A Wake on
     // another thread that finds the flag set happened after its push, which that Pump sees.
     pump_scheduled_.store(true);
-    handler_->OnIncoming(incoming_.get());
-    incoming_->Clear();
-    if (!progress_.broken) {
+    if (Deliver() && !progress_.broken) {
       if (handler_->HasFullMessage()) MaybeWrite();
       MaybeRead();
       PumpBeforeWaiting();
@@ -73,6 +71,24 @@ void ServerStream::OnRead(bool ok) {
   }
   Pump();
   MaybeEnd();
+}
+
+bool ServerStream::Deliver() {
+  // A message that is reused keeps the memory of its largest content.
+  constexpr size_t kKeptBytes = 4 << 20;
+  const size_t bytes = incoming_.bytes.Length();
+  size_t extra_bytes = 0;
+  const absl::Status status =
+      ParseRequest(*method_->core(), incoming_.bytes, *incoming_.message, extra_bytes);
+  incoming_.bytes.Clear();
+  if (!status.ok()) {
+    caller_status_ = status;
+    return false;
+  }
+  handler_->OnIncoming(incoming_.message.get());
+  if (bytes + extra_bytes > kKeptBytes) incoming_.message = handler_->NewIncoming();
+  incoming_.message->Clear();
+  return true;
 }
 
 void ServerStream::PumpBeforeWaiting() {
@@ -133,7 +149,7 @@ void ServerStream::MaybeRead() {
   if (method_->core()->refuses_requests && AnswersRequests()) return;
   if (!caller_status_.ok()) return;
   progress_.reading = true;
-  stream_->Read(incoming_.get(), read_.HandOver());
+  stream_->Read(&incoming_.bytes, read_.HandOver());
 }
 
 void ServerStream::MaybeWrite() {
@@ -216,12 +232,14 @@ void ServerStream::Close(absl::Status status) {
   Wake();
 }
 
-StreamMethod::StreamMethod(const std::string& name, StreamAcceptor acceptor, ServerCore* core)
-    : core_(core),
-      callers_(core->caller_check.Describe(name)),
+StreamMethod::StreamMethod(const std::string& name, int index, StreamAcceptor acceptor,
+                           ServerLoop* on)
+    : on_(on),
+      core_(on->core),
+      callers_(on->caller_check.Describe(name)),
       acceptor_(std::move(acceptor)),
-      index_(core->service.Add(name, DynamicService::Kind::kStream)),
-      metrics_(core->registry, core->options.name, name) {}
+      index_(index),
+      metrics_(core_->registry, core_->options.name, name) {}
 
 void StreamMethod::AcceptOne() { std::make_shared<ServerStream>(this)->Accept(); }
 
@@ -243,6 +261,7 @@ absl::StatusOr<std::shared_ptr<StreamHandler>> StreamMethod::Open(
     return Refusal(ShuttingDown());
   }
   ++core_->stream_count;
+  if (handler->EndsOnlyWhenQuiet()) ++core_->request_streams;
   core_->open_streams.Increment();
   open_.insert(stream);
   return handler;
@@ -257,6 +276,7 @@ absl::Status StreamMethod::Refusal(absl::Status status) {
 void StreamMethod::OnEnded(const std::shared_ptr<ServerStream>& stream,
                            const absl::Status& status) {
   if (!status.ok() && !absl::IsCancelled(status)) metrics_.errors.Increment();
+  if (stream->AnswersRequests()) --core_->request_streams;
   --core_->stream_count;
   core_->open_streams.Decrement();
   open_.erase(stream);

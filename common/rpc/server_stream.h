@@ -45,7 +45,7 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
   std::string peer() const override { return peer_; }
 
  private:
-  using Message = google::protobuf::MessageLite;
+  using Transport = grpc::ServerAsyncReaderWriter<google::protobuf::MessageLite, grpc::ByteBuffer>;
 
   // Operations under way, and what has happened.
   struct Progress {
@@ -66,6 +66,8 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
   void OnWritten(bool ok);
   void OnFinished(bool ok);
   void OnDone(bool ok);
+  // False: the message is refused, and the stream is about to end.
+  bool Deliver();
   // Starts whatever can be started.
   void Pump();
   // Like Pump, after the messages that have already arrived were handled.
@@ -83,7 +85,7 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
   GrpcEventLoop* const loop_;
   // Null after the end, because holders of this control may outlive the server.
   std::unique_ptr<grpc::ServerContext> context_;
-  std::unique_ptr<grpc::ServerAsyncReaderWriter<Message, Message>> stream_;
+  std::unique_ptr<Transport> stream_;
   MemberCompletion<ServerStream> accepted_{this, &ServerStream::OnAccepted};
   MemberCompletion<ServerStream> read_{this, &ServerStream::OnRead};
   MemberCompletion<ServerStream> written_{this, &ServerStream::OnWritten};
@@ -93,7 +95,10 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
   // Keeps the stream alive while gRPC holds pointers into it.
   std::shared_ptr<ServerStream> self_;
   std::shared_ptr<StreamHandler> handler_;
-  std::unique_ptr<google::protobuf::Message> incoming_;
+  struct {
+    grpc::ByteBuffer bytes;
+    std::unique_ptr<google::protobuf::Message> message;
+  } incoming_;
   std::unique_ptr<google::protobuf::Message> outgoing_;
   std::string peer_;
   Progress progress_;
@@ -109,12 +114,13 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
 
 class StreamMethod {
  public:
-  StreamMethod(const std::string& name, StreamAcceptor acceptor, ServerCore* core);
+  // The method on one loop. `index` is that of `name` in the server's service.
+  StreamMethod(const std::string& name, int index, StreamAcceptor acceptor, ServerLoop* on);
 
   // Loop thread.
   void AcceptOne();
   absl::Status CheckCaller(const grpc::ServerContext& context) const {
-    return core_->caller_check.Check(callers_, context);
+    return on_->caller_check.Check(callers_, context);
   }
   // ResourceExhausted when the server has too many streams, Unavailable when it drains (see
   // Draining); what CallerCheck says of the caller in `context`.
@@ -124,12 +130,14 @@ class StreamMethod {
   std::set<std::shared_ptr<ServerStream>>& open() { return open_; }
 
   ServerCore* core() { return core_; }
+  GrpcEventLoop* loop() { return on_->loop; }
   int index() const { return index_; }
 
  private:
   // Counts it.
   absl::Status Refusal(absl::Status status);
 
+  ServerLoop* const on_;
   ServerCore* const core_;
   const CallerCheck::Method callers_;
   const StreamAcceptor acceptor_;

@@ -77,7 +77,7 @@ void UnaryCall::Accept() {
   ServerCore* const core = method_->core();
   core->live_calls.Add();
   core->service.RequestUnary(method_->index(), &*context_, &incoming_, &*writer_,
-                             core->loop->queue(), this);
+                             method_->loop()->queue(), this);
 }
 
 void UnaryCall::OnCompletion(bool ok) {
@@ -98,8 +98,8 @@ void UnaryCall::OnCompletion(bool ok) {
 
 void UnaryCall::Handle() {
   ServerCore* const core = method_->core();
-  started_ = core->loop->clock().Now();
-  core->last_unary_call = started_;
+  started_ = method_->loop()->clock().Now();
+  core->last_unary_call.store(started_, std::memory_order_relaxed);
   method_->metrics().requests.Increment();
   const env::Duration allowed = TimeLeft(*context_);
   Admitted call{[this](absl::Status status) { AnswerOnLoop(std::move(status)); }};
@@ -121,8 +121,7 @@ bool UnaryCall::CheckCall(env::Duration allowed) {
     Answer(ShuttingDown());
     return false;
   }
-  if (const absl::Status status = core->caller_check.Check(method_->callers(), *context_);
-      !status.ok()) {
+  if (const absl::Status status = method_->CheckCaller(*context_); !status.ok()) {
     TellNotExecuted(*context_);
     Answer(status);
     return false;
@@ -159,19 +158,27 @@ bool UnaryCall::Enter(env::Duration allowed, std::unique_ptr<Permit>& permit) {
 }
 
 bool UnaryCall::Parse() {
-  if (MessageTraits::Deserialize(&incoming_, request_.get()).ok()) {
-    method_->NameCaller(*context_, *request_);
-    return true;
+  ServerCore* const core = method_->core();
+  size_t extra_bytes = 0;
+  if (const absl::Status status = ParseRequest(*core, incoming_, *request_, extra_bytes);
+      !status.ok()) {
+    Answer(status);
+    return false;
   }
-  // The same message as gRPC's own.
-  Answer(absl::InternalError("Unable to parse request"));
-  return false;
+  if (counted_bytes_ > 0 && extra_bytes > 0) {
+    core->options.in_flight->Grow(0, extra_bytes);
+    counted_bytes_ += extra_bytes;
+  }
+  request_bytes_ += extra_bytes;
+  method_->NameCaller(*context_, *request_);
+  return true;
 }
 
 void UnaryCall::Refuse(const absl::Status& error) {
   ServerCore* const core = method_->core();
-  core->loop->Gather();
-  method_->metrics().OnEnded(Outcome::kError, env::Seconds(core->loop->clock().Now() - started_));
+  method_->loop()->Gather();
+  method_->metrics().OnEnded(Outcome::kError,
+                             env::Seconds(method_->loop()->clock().Now() - started_));
   core->unary_calls.fetch_sub(1);
   writer_->Finish(method_->Refusal(error), grpc::Status::OK, HandOver());
 }
@@ -179,10 +186,11 @@ void UnaryCall::Refuse(const absl::Status& error) {
 // gRPC is called by the loop thread alone: when two threads contend for a connection, it hands the
 // work to a thread of its own, which costs more than the way here.
 void UnaryCall::AnswerOnLoop(absl::Status status) {
-  GrpcEventLoop* const loop = method_->core()->loop;
+  GrpcEventLoop* const loop = method_->loop();
   if (counted_bytes_ > 0) {
     const size_t bytes = response_->ByteSizeLong();
-    method_->core()->options.in_flight->Grow(0, bytes);
+    method_->core()->options.in_flight->AddAnswer(bytes);
+    answer_bytes_ = bytes;
     counted_bytes_ += bytes;
     // All requests wait for the loop thread, and it takes a millisecond to copy and free a MiB.
     if (bytes > kLargeResponseBytes && status.ok() && !loop->InLoopThread() &&
@@ -200,7 +208,7 @@ void UnaryCall::AnswerOnLoop(absl::Status status) {
 
 void UnaryCall::Measure(const absl::Status& status) {
   ServerCore* const core = method_->core();
-  const env::Instant now = core->loop->clock().Now();
+  const env::Instant now = method_->loop()->clock().Now();
   const errorpb::Error* const region_error =
       status.ok() ? method_->handler()->RegionErrorIn(*response_) : nullptr;
   if (region_error != nullptr) core->region_errors.Count(*region_error);
@@ -236,7 +244,7 @@ void UnaryCall::Answer(const absl::Status& status) {
 void UnaryCall::Reset() {
   taken_ = false;
   if (const size_t bytes = std::exchange(counted_bytes_, 0); bytes > 0) {
-    method_->core()->options.in_flight->Leave(1, bytes);
+    method_->core()->options.in_flight->Leave(1, bytes, std::exchange(answer_bytes_, 0));
   }
   writer_.reset();
   context_.reset();
@@ -248,14 +256,14 @@ void UnaryCall::Reset() {
   response_->Clear();
 }
 
-UnaryMethod::UnaryMethod(const std::string& name, std::unique_ptr<UnaryHandler> handler,
-                         ServerCore* core)
+UnaryMethod::UnaryMethod(const std::string& name, int index, std::shared_ptr<UnaryHandler> handler,
+                         ServerLoop* on)
     : name_(name),
-      core_(core),
-      callers_(core->caller_check.Describe(name)),
+      on_(on),
+      callers_(on->caller_check.Describe(name)),
       handler_(std::move(handler)),
-      index_(core->service.Add(name, DynamicService::Kind::kUnary)),
-      metrics_(core->registry, core->options.name, name),
+      index_(index),
+      metrics_(on->core->registry, on->core->options.name, name),
       header_(HeaderOf(*handler_->NewRequest())),
       takes_caller_note_(TakesCallerNote(*handler_->NewRequest()->GetDescriptor())) {}
 
@@ -281,7 +289,7 @@ const grpc::ByteBuffer& UnaryMethod::Refusal(const absl::Status& error) {
     refused_with_ = error;
     refused_kind_ = errors::KindOf(*handler_->RegionErrorIn(*response));
   }
-  core_->region_errors.Count(refused_kind_);
+  on_->core->region_errors.Count(refused_kind_);
   return refusal_;
 }
 
@@ -294,7 +302,7 @@ void UnaryMethod::NameCaller(const grpc::ServerContext& context,
     header = static_cast<pdpb::RequestHeader*>(
         request.GetReflection()->MutableMessage(&request, header_));
   }
-  const CallerCheck::Caller caller = core_->caller_check.Identify(context);
+  const CallerCheck::Caller caller = on_->caller_check.Identify(context);
   header->set_caller_id(CallerIdOf(caller.name, header->caller_id()));
   header->set_caller_component(caller.address);
   if (header_ != nullptr) return;
@@ -303,7 +311,7 @@ void UnaryMethod::NameCaller(const grpc::ServerContext& context,
 }
 
 void UnaryMethod::Recycle(UnaryCall* call) {
-  core_->live_calls.Remove();
+  on_->core->live_calls.Remove();
   std::unique_ptr<UnaryCall> owned(call);
   if (free_.size() < kMaxFreeCalls) free_.push_back(std::move(owned));
 }

@@ -51,6 +51,7 @@ class UnaryCall final : public Completion {
   env::Instant started_;
   // In the server's InFlight; 0: not counted.
   size_t counted_bytes_ = 0;
+  size_t answer_bytes_ = 0;
   size_t request_bytes_ = 0;
   std::optional<grpc::ServerContext> context_;
   std::optional<grpc::ServerAsyncResponseWriter<grpc::ByteBuffer>> writer_;
@@ -63,7 +64,9 @@ class UnaryCall final : public Completion {
 
 class UnaryMethod {
  public:
-  UnaryMethod(const std::string& name, std::unique_ptr<UnaryHandler> handler, ServerCore* core);
+  // The method on one loop. `index` is that of `name` in the server's service.
+  UnaryMethod(const std::string& name, int index, std::shared_ptr<UnaryHandler> handler,
+              ServerLoop* on);
   ~UnaryMethod();
 
   // Loop thread. One more offer.
@@ -76,18 +79,21 @@ class UnaryMethod {
   // time, and made once.
   const grpc::ByteBuffer& Refusal(const absl::Status& error);
 
-  ServerCore* core() { return core_; }
+  ServerCore* core() { return on_->core; }
+  GrpcEventLoop* loop() { return on_->loop; }
+  absl::Status CheckCaller(const grpc::ServerContext& context) const {
+    return on_->caller_check.Check(callers_, context);
+  }
   UnaryHandler* handler() { return handler_.get(); }
-  const CallerCheck::Method& callers() const { return callers_; }
   const MethodMetrics& metrics() const { return metrics_; }
   const std::string& name() const { return name_; }
   int index() const { return index_; }
 
  private:
   const std::string name_;
-  ServerCore* const core_;
+  ServerLoop* const on_;
   const CallerCheck::Method callers_;
-  const std::unique_ptr<UnaryHandler> handler_;
+  const std::shared_ptr<UnaryHandler> handler_;
   const int index_;
   const MethodMetrics metrics_;
   // The request's field of type pdpb.RequestHeader; null if it has none.

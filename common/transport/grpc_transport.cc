@@ -49,8 +49,9 @@ struct GrpcTransport::Shared {
 // The queue and the stream of one lane to one store.
 class GrpcTransport::Link final : public StreamDelegate, public std::enable_shared_from_this<Link> {
  public:
-  Link(std::shared_ptr<Shared> shared, StoreId to, Lane lane)
+  Link(std::shared_ptr<Shared> shared, EventLoop* loop, StoreId to, Lane lane)
       : shared_(std::move(shared)),
+        loop_(loop),
         to_(to),
         lane_(lane),
         queue_(shared_->options.max_queue_messages, shared_->options.max_queue_bytes),
@@ -58,12 +59,12 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
 
   // Separate from construction: the stream keeps its delegate.
   void Open(env::Random random) {
-    stream_ = std::make_shared<ReconnectingStream>(
-        shared_->loop, "flotilla.raft.v1.RaftTransport/Exchange", shared_->options.backoff, random,
-        shared_from_this());
+    stream_ =
+        std::make_shared<ReconnectingStream>(loop_, "flotilla.raft.v1.RaftTransport/Exchange",
+                                             shared_->options.backoff, random, shared_from_this());
   }
   void Close() {
-    shared_->loop->Post([self = shared_from_this()] { self->closed_ = true; });
+    loop_->Post([self = shared_from_this()] { self->closed_ = true; });
     stream_->Stop();
   }
 
@@ -80,10 +81,9 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
     shared_->resolver(to_, [self = shared_from_this(),
                             done = std::move(done)](absl::StatusOr<std::string> address) mutable {
       if (!address.ok()) return std::move(done)(std::move(address).status());
-      self->shared_->loop->Post(
-          [self, address = *std::move(address), done = std::move(done)]() mutable {
-            std::move(done)(self->ChannelTo(address));
-          });
+      self->loop_->Post([self, address = *std::move(address), done = std::move(done)]() mutable {
+        std::move(done)(self->ChannelTo(address));
+      });
     });
   }
 
@@ -145,7 +145,7 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
   }
 
  private:
-  env::Instant Now() const { return shared_->loop->clock().Now(); }
+  env::Instant Now() const { return loop_->clock().Now(); }
 
   std::shared_ptr<Channel> ChannelTo(const std::string& address) {
     if (channel_ == nullptr || channel_->address() != address) {
@@ -157,10 +157,10 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
   }
 
   void KeepLooking() {
-    if (looking_ || closed_ || !watch_.is_watching() || shared_->loop->stopping()) return;
+    if (looking_ || closed_ || !watch_.is_watching() || loop_->stopping()) return;
     looking_ = true;
     const env::Duration look = std::min(Shared::kLongestLook, shared_->options.stall.timeout / 4);
-    shared_->loop->RunAfter(look, [self = shared_from_this()] { self->Look(); });
+    loop_->RunAfter(look, [self = shared_from_this()] { self->Look(); });
   }
 
   void Look() {
@@ -181,6 +181,7 @@ class GrpcTransport::Link final : public StreamDelegate, public std::enable_shar
   }
 
   const std::shared_ptr<Shared> shared_;
+  EventLoop* const loop_;
   const StoreId to_;
   const Lane lane_;
   StreamQueue<net::Envelope> queue_;
@@ -205,7 +206,7 @@ GrpcTransport::~GrpcTransport() { Stop(); }
 
 void GrpcTransport::Send(net::Envelope envelope) {
   CHECK(envelope.to_store != shared_->options.store_id);
-  const std::shared_ptr<Link> link = LinkTo(envelope.to_store, LaneOf(envelope.message.body));
+  const std::shared_ptr<Link> link = LinkTo(envelope.to_store, LaneOf(envelope));
   if (link == nullptr) {
     shared_->dropped.Increment();
     return;
@@ -219,7 +220,7 @@ void GrpcTransport::SendAll(std::vector<net::Envelope>& envelopes) {
   absl::flat_hash_map<std::pair<StoreId, Lane>, std::shared_ptr<Link>> used;
   for (net::Envelope& envelope : envelopes) {
     CHECK(envelope.to_store != shared_->options.store_id);
-    const Lane lane = LaneOf(envelope.message.body);
+    const Lane lane = LaneOf(envelope);
     std::shared_ptr<Link>& link = used[{envelope.to_store, lane}];
     if (link == nullptr) link = LinkTo(envelope.to_store, lane);
     if (link == nullptr) {
@@ -236,17 +237,19 @@ void GrpcTransport::SendAll(std::vector<net::Envelope>& envelopes) {
 
 // An append that overtakes the one before it is rejected, and so is what answers out of order
 // understood late; nothing else of Raft's depends on an order.
-GrpcTransport::Lane GrpcTransport::LaneOf(const raft::MessageBody& body) {
+GrpcTransport::Lane GrpcTransport::LaneOf(const net::Envelope& envelope) const {
+  const raft::MessageBody& body = envelope.message.body;
   const bool replicates = std::holds_alternative<raft::AppendRequest>(body) ||
                           std::holds_alternative<raft::AppendResponse>(body) ||
                           std::holds_alternative<raft::AppendRejection>(body) ||
                           std::holds_alternative<raft::InstallSnapshot>(body) ||
                           std::holds_alternative<raft::ForwardedProposal>(body);
-  return replicates ? Lane::kReplication : Lane::kLiveness;
+  const auto streams = static_cast<uint64_t>(shared_->options.replication_streams);
+  return replicates ? 1 + static_cast<Lane>(envelope.region_id.value() % streams) : 0;
 }
 
 std::string_view GrpcTransport::Name(Lane lane) {
-  return lane == Lane::kReplication ? "replication" : "heartbeats and votes";
+  return lane == 0 ? "heartbeats and votes" : "replication";
 }
 
 std::shared_ptr<GrpcTransport::Link> GrpcTransport::LinkTo(StoreId store_id, Lane lane) {
@@ -254,7 +257,10 @@ std::shared_ptr<GrpcTransport::Link> GrpcTransport::LinkTo(StoreId store_id, Lan
   if (stopped_) return nullptr;
   std::shared_ptr<Link>& link = links_[{store_id, lane}];
   if (link == nullptr) {
-    link = std::make_shared<Link>(shared_, store_id, lane);
+    const std::vector<EventLoop*>& further = shared_->options.further_loops;
+    const size_t number = lane == 0 ? 0 : ++links_made_ % (further.size() + 1);
+    link = std::make_shared<Link>(shared_, number == 0 ? shared_->loop : further[number - 1],
+                                  store_id, lane);
     // Jitter needs no secret: stores differ by their ids.
     link->Open(env::Random(shared_->options.store_id.value() << 32 | store_id.value()));
   }
@@ -271,7 +277,7 @@ void GrpcTransport::Stop() {
 
 void GrpcTransport::Forget(StoreId store_id) {
   MutexLock lock(mutex_);
-  for (const Lane lane : {Lane::kReplication, Lane::kLiveness}) {
+  for (Lane lane = 0; lane <= shared_->options.replication_streams; ++lane) {
     const auto found = links_.find({store_id, lane});
     if (found == links_.end()) continue;
     found->second->Close();

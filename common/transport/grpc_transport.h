@@ -1,7 +1,8 @@
 // The network between the members of Raft groups, over gRPC: two streams to each other store, each
 // on a connection of its own, carrying the messages of all regions in batches
 // (proto/flotilla/raft.proto). What replicates goes by the one, in order and as large as it is;
-// heartbeats and votes by the other, so that on a narrow link they do not wait behind it.
+// heartbeats and votes by the other, so that on a narrow link they do not wait behind it. A store
+// with many cores has several streams of the first kind, each for some of the regions.
 //
 // Thread-safe. Messages are queued and encoded on the loop thread. They are dropped, and the store
 // reported unreachable, when its queue is full or its stream breaks; Raft repeats what matters. A
@@ -41,6 +42,10 @@ struct GrpcTransportOptions {
   size_t max_batch_bytes = 1 << 20;
   BackoffOptions backoff;
   StallWatchOptions stall = {};
+  // To each store.
+  int replication_streams = 1;
+  // The streams are spread over these and the transport's own loop. They must outlive it.
+  std::vector<EventLoop*> further_loops = {};
 };
 
 // Finds a store's host:port. Called on the loop thread before each attempt to connect; must not
@@ -70,14 +75,16 @@ class GrpcTransport final : public net::Transport {
   struct Shared;
   class Link;
 
-  enum class Lane { kReplication, kLiveness };
+  // 0 is for heartbeats and votes, and the others are for replication.
+  using Lane = int;
 
-  static Lane LaneOf(const raft::MessageBody& body);
+  Lane LaneOf(const net::Envelope& envelope) const;
   static std::string_view Name(Lane lane);
   std::shared_ptr<Link> LinkTo(StoreId store_id, Lane lane);
 
   const std::shared_ptr<Shared> shared_;
   Mutex mutex_;
+  size_t links_made_ ABSL_GUARDED_BY(mutex_) = 0;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
   std::map<std::pair<StoreId, Lane>, std::shared_ptr<Link>> links_ ABSL_GUARDED_BY(mutex_);
 };

@@ -51,35 +51,37 @@ void ReadGuard::Sync(pdclient::Callback<txn::Timestamp> done) {
   });
 }
 
-txn::Timestamp ReadGuard::Lock(MemoryLock& lock) {
-  MutexLock guard(mutex_);
-  for (const std::string& key : lock.keys) locks_.emplace(key, &lock);
-  if (lock.range.has_value()) range_locks_.push_back(&lock);
+txn::Timestamp ReadGuard::Lock(RegionId region_id, MemoryLock& lock) {
+  Shard& shard = shards_[ShardOf(region_id)];
+  MutexLock guard(shard.mutex);
+  for (const std::string& key : lock.keys) shard.locks.emplace(key, &lock);
+  if (lock.range.has_value()) shard.range_locks.push_back(&lock);
   const txn::Timestamp max_ts = max_ts_.load();
   lock.min_commit_ts = std::max(lock.min_commit_ts, max_ts + 1);
   return max_ts;
 }
 
-std::vector<ReadGuard::Reader> ReadGuard::Unlock(MemoryLock& lock) {
-  MutexLock guard(mutex_);
-  for (const std::string& key : std::exchange(lock.keys, {})) locks_.erase(key);
-  if (std::exchange(lock.range, std::nullopt).has_value()) std::erase(range_locks_, &lock);
+std::vector<ReadGuard::Reader> ReadGuard::Unlock(RegionId region_id, MemoryLock& lock) {
+  Shard& shard = shards_[ShardOf(region_id)];
+  MutexLock guard(shard.mutex);
+  for (const std::string& key : std::exchange(lock.keys, {})) shard.locks.erase(key);
+  if (std::exchange(lock.range, std::nullopt).has_value()) std::erase(shard.range_locks, &lock);
   readers_ -= lock.readers.size();
   return std::exchange(lock.readers, {});
 }
 
-ReadGuard::MemoryLock* ReadGuard::FindLock(const ReadSpan& span, txn::Timestamp version) const {
+ReadGuard::MemoryLock* ReadGuard::Shard::Find(const ReadSpan& span, txn::Timestamp version) const {
   for (const std::string& key : span.keys) {
-    const auto at = locks_.find(key);
-    if (at != locks_.end() && at->second->min_commit_ts <= version) return at->second;
+    const auto at = locks.find(key);
+    if (at != locks.end() && at->second->min_commit_ts <= version) return at->second;
   }
   for (const KeyRange& range : span.ranges) {
-    for (auto at = locks_.lower_bound(range.start); at != locks_.end() && range.Contains(at->first);
+    for (auto at = locks.lower_bound(range.start); at != locks.end() && range.Contains(at->first);
          ++at) {
       if (at->second->min_commit_ts <= version) return at->second;
     }
   }
-  for (MemoryLock* const lock : range_locks_) {
+  for (MemoryLock* const lock : range_locks) {
     const KeyRange& locked = *lock->range;
     const auto has_key = [&](const std::string& key) { return locked.Contains(key); };
     const auto overlaps = [&](const KeyRange& range) { return locked.Overlaps(range); };
@@ -95,8 +97,9 @@ bool ReadGuard::MustWait(const ReadSpan& span, txn::Timestamp version,
                          absl::FunctionRef<Reader()> reader) {
   // A read of the newest value may be ordered before a commit that was not answered yet.
   if (version == txn::kMaxTimestamp) return false;
-  MutexLock guard(mutex_);
-  MemoryLock* const lock = FindLock(span, version);
+  Shard& shard = shards_[ShardOf(span.region_id)];
+  MutexLock guard(shard.mutex);
+  MemoryLock* const lock = shard.Find(span, version);
   if (lock == nullptr) return false;
   lock->readers.push_back(reader());
   ++readers_;
@@ -106,30 +109,34 @@ bool ReadGuard::MustWait(const ReadSpan& span, txn::Timestamp version,
 std::vector<ReadGuard::Reader> ReadGuard::TakeExpired(env::Instant now) {
   std::vector<Reader> expired;
   if (!has_readers()) return expired;
-  MutexLock guard(mutex_);
-  std::vector<MemoryLock*> all = range_locks_;
-  for (const auto& [key, lock] : locks_) {
-    if (key == lock->keys.front()) all.push_back(lock);
-  }
-  for (MemoryLock* const lock : all) {
-    auto& readers = lock->readers;
-    const auto late = std::partition(readers.begin(), readers.end(),
-                                     [now](const Reader& reader) { return reader.deadline > now; });
-    std::move(late, readers.end(), std::back_inserter(expired));
-    readers.erase(late, readers.end());
+  for (Shard& shard : shards_) {
+    MutexLock guard(shard.mutex);
+    std::vector<MemoryLock*> all = shard.range_locks;
+    for (const auto& [key, lock] : shard.locks) {
+      if (key == lock->keys.front()) all.push_back(lock);
+    }
+    for (MemoryLock* const lock : all) {
+      auto& readers = lock->readers;
+      const auto late = std::partition(readers.begin(), readers.end(), [now](const Reader& reader) {
+        return reader.deadline > now;
+      });
+      std::move(late, readers.end(), std::back_inserter(expired));
+      readers.erase(late, readers.end());
+    }
   }
   readers_ -= expired.size();
   return expired;
 }
 
-txn::Timestamp ReadGuard::OldestStartIn(const KeyRange& range) const {
+txn::Timestamp ReadGuard::OldestStartIn(RegionId region_id, const KeyRange& range) const {
+  const Shard& shard = shards_[ShardOf(region_id)];
   txn::Timestamp oldest = txn::kMaxTimestamp;
-  MutexLock guard(mutex_);
-  for (auto at = locks_.lower_bound(range.start); at != locks_.end() && range.Contains(at->first);
-       ++at) {
+  MutexLock guard(shard.mutex);
+  for (auto at = shard.locks.lower_bound(range.start);
+       at != shard.locks.end() && range.Contains(at->first); ++at) {
     oldest = std::min(oldest, at->second->start_ts);
   }
-  for (const MemoryLock* const lock : range_locks_) {
+  for (const MemoryLock* const lock : shard.range_locks) {
     if (lock->range->Overlaps(range)) oldest = std::min(oldest, lock->start_ts);
   }
   return oldest;

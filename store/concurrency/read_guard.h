@@ -7,10 +7,14 @@
 // So a read either is below the commit or waits until the prewrite is settled. Reads that another
 // store served are covered by a timestamp from PD, fetched after this store took the region over.
 //
+// A read looks only at the memory locks of its own region. A prewrite of the region that had the
+// key before a split or merge was either applied before that, or is refused.
+//
 // Thread-safe.
 #ifndef FLOTILLA_STORE_CONCURRENCY_READ_GUARD_H_
 #define FLOTILLA_STORE_CONCURRENCY_READ_GUARD_H_
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -24,6 +28,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
+#include "common/base/ids.h"
 #include "common/base/key_range.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
@@ -36,6 +41,7 @@ namespace flotilla::store {
 struct ReadSpan {
   std::span<const std::string> keys = {};
   std::span<const KeyRange> ranges = {};
+  RegionId region_id = {};
 };
 
 class ReadGuard {
@@ -75,21 +81,30 @@ class ReadGuard {
 
   // Returns the max-read timestamp, and raises the lock's min_commit_ts above it.
   // REQUIRES: the caller holds the latches of the keys.
-  txn::Timestamp Lock(MemoryLock& lock);
+  txn::Timestamp Lock(RegionId region_id, MemoryLock& lock);
   // Returns the reads that waited for it.
-  std::vector<Reader> Unlock(MemoryLock& lock);
+  std::vector<Reader> Unlock(RegionId region_id, MemoryLock& lock);
   // True if a commit at or below `version` may be under way in `span`; `reader()` then waits for
   // it.
   bool MustWait(const ReadSpan& span, txn::Timestamp version, absl::FunctionRef<Reader()> reader);
   std::vector<Reader> TakeExpired(env::Instant now);
   bool has_readers() const { return readers_.load() != 0; }
   // Returns the oldest start timestamp of the range's memory locks; the maximum if it has none.
-  txn::Timestamp OldestStartIn(const KeyRange& range) const;
+  txn::Timestamp OldestStartIn(RegionId region_id, const KeyRange& range) const;
 
  private:
+  // The memory locks of some regions.
+  struct alignas(64) Shard {
+    MemoryLock* Find(const ReadSpan& span, txn::Timestamp version) const
+        ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex);
+
+    mutable Mutex mutex;
+    absl::btree_map<std::string_view, MemoryLock*> locks ABSL_GUARDED_BY(mutex);
+    std::vector<MemoryLock*> range_locks ABSL_GUARDED_BY(mutex);
+  };
+
   void Raise(txn::Timestamp version);
-  MemoryLock* FindLock(const ReadSpan& span, txn::Timestamp version) const
-      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  size_t ShardOf(RegionId region_id) const { return region_id.value() % shards_.size(); }
 
   pdclient::PdClient* const pd_;
   const env::Clock* const clock_;
@@ -97,9 +112,7 @@ class ReadGuard {
   // PD's time minus the monotonic clock, as of the last answer.
   std::atomic<int64_t> pd_offset_ms_{INT64_MIN / 2};
   std::atomic<size_t> readers_{0};
-  mutable Mutex mutex_;
-  absl::btree_map<std::string_view, MemoryLock*> locks_ ABSL_GUARDED_BY(mutex_);
-  std::vector<MemoryLock*> range_locks_ ABSL_GUARDED_BY(mutex_);
+  std::array<Shard, 31> shards_;
 };
 
 }  // namespace flotilla::store

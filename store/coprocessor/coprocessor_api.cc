@@ -11,6 +11,7 @@
 #include "common/base/checksum.h"
 #include "common/base/mutex.h"
 #include "common/errors/errors.h"
+#include "common/rpc/parsing_cost.h"
 #include "store/coprocessor/row_source.h"
 #include "store/kv/scan.h"
 #include "store/tidb/plan/plan.h"
@@ -70,6 +71,31 @@ bool Ascend(const std::vector<KeyRange>& ranges) {
            return a.end.empty() || b.start < a.end;
          }) == ranges.end();
 }
+
+// Counts what the plan takes when it is parsed among the requests in flight, until it is destroyed.
+class PlanReservation {
+ public:
+  // Null: the plan is small, or the store counts nothing.
+  static absl::StatusOr<std::unique_ptr<PlanReservation>> Make(const coprocessor::Request& request,
+                                                               rpc::InFlight* in_flight) {
+    const google::protobuf::Descriptor* const type = Plan::MessageOf(request.tp());
+    if (in_flight == nullptr || type == nullptr) return nullptr;
+    ASSIGN_OR_RETURN(const size_t bytes,
+                     rpc::ParsingCost(request.data(), *type, in_flight->max_parsing_bytes()));
+    return bytes == 0 ? nullptr : std::make_unique<PlanReservation>(in_flight, bytes);
+  }
+
+  PlanReservation(rpc::InFlight* in_flight, size_t bytes) : in_flight_(in_flight), bytes_(bytes) {
+    in_flight_->Grow(0, bytes_);
+  }
+  ~PlanReservation() { in_flight_->Leave(0, bytes_); }
+  PlanReservation(const PlanReservation&) = delete;
+  PlanReservation& operator=(const PlanReservation&) = delete;
+
+ private:
+  rpc::InFlight* const in_flight_;
+  const size_t bytes_;
+};
 
 }  // namespace
 
@@ -246,6 +272,14 @@ CoprocessorApi::~CoprocessorApi() = default;
 
 void CoprocessorApi::Coprocessor(const coprocessor::Request& request,
                                  coprocessor::Response* response, rpc::Done done) {
+  auto reservation = PlanReservation::Make(request, shared_->store.in_flight);
+  if (!reservation.ok()) return Reply(reservation.status(), response, std::move(done));
+  if (*reservation != nullptr) [[unlikely]] {
+    done = [held = *std::move(reservation), done = std::move(done)](absl::Status status) mutable {
+      held.reset();
+      std::move(done)(std::move(status));
+    };
+  }
   const auto prepare = [&](TxnRead& read) -> absl::Status {
     read.version = request.start_ts();
     read.executor = executor_;

@@ -123,14 +123,16 @@ absl::Status HistoryWriter::Decide(Write& write, txn::Timestamp timestamp,
   }
   std::string before;
   if (write.swap) {
-    const CompareAndSwapOutcome outcome = Compare(engine, *write.swap, before);
+    ASSIGN_OR_RETURN(const CompareAndSwapOutcome outcome, Compare(engine, *write.swap, before));
     write.payload = EncodeOutcome(outcome);
     if (!outcome.swapped) return absl::OkStatus();
   }
-  if (auto refusal =
-          write.group ? RefusalOf(engine, *write.group, *write.view->peer) : std::nullopt) {
-    write.payload = std::move(refusal->payload);
-    return refusal->status;
+  if (write.group) {
+    ASSIGN_OR_RETURN(auto refusal, RefusalOf(engine, *write.group, *write.view->peer));
+    if (refusal.has_value()) {
+      write.payload = std::move(refusal->payload);
+      return refusal->status;
+    }
   }
   WriteCommand command(version, 3 * write.proposal.command.size());
   const int64_t now_ms = store_.clock->WallMillis();

@@ -93,11 +93,8 @@ class PieceReader::Job final : public RangeJob {
   std::string key_;
 };
 
-PieceReader::PieceReader(const KvDependencies& store, const rpc::InFlight* in_flight,
-                         metrics::Registry* metrics)
-    : store_(store),
-      stage_(store.clock, in_flight, {}, metrics, ReadStage::Purpose::kPieces),
-      runner_(WithExecutor(store, &stage_), {}) {}
+PieceReader::PieceReader(const KvDependencies& store, ReadExecutor* executor)
+    : store_(WithExecutor(store, executor)), runner_(store_, {}) {}
 
 absl::StatusOr<std::vector<KeyRange>> PieceReader::RawRangesOf(const Call& call,
                                                                const Ranges& ranges) const {
@@ -121,7 +118,7 @@ absl::Status PieceReader::Prepare(const Call& call, const Ranges& ranges, TxnRea
   read.version = call.version;
   read.is_heavy = true;
   read.checks_erasures = !call.is_raw && call.on_dropped_table == nullptr;
-  read.executor = &stage_;
+  read.executor = store_.executor;
   if (call.is_raw) {
     ASSIGN_OR_RETURN(read.ranges, RawRangesOf(call, ranges));
     return absl::OkStatus();

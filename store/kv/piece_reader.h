@@ -1,5 +1,5 @@
 // Reads a piece of a region, raw or transactional, for queries and backups. What they do with a
-// piece cannot pause, so these jobs have a stage of their own, which runs in the background.
+// piece cannot pause, so these jobs have a lane of their own, which runs in the background.
 //
 // A request has the fields context, ranges, key_prefix_bytes and version, and its response locks
 // and resume_key, as in proto/flotilla/query.proto.
@@ -15,12 +15,12 @@
 #include <utility>
 
 #include "store/kv/txn_api.h"
-#include "store/request/read_stage.h"
+#include "store/request/read_executor.h"
 #include "store/request/request_runner.h"
 
 namespace flotilla::store {
 
-// What becomes of the rows of one piece. It is used on the stage's thread.
+// What becomes of the rows of one piece. One thread of the lane uses it at a time.
 class PieceSink {
  public:
   virtual ~PieceSink() = default;
@@ -36,10 +36,8 @@ class PieceReader {
   using MakeSink = std::function<std::unique_ptr<PieceSink>()>;
 
   // All must outlive it.
-  PieceReader(const KvDependencies& store, const rpc::InFlight* in_flight,
-              metrics::Registry* metrics);
+  PieceReader(const KvDependencies& store, ReadExecutor* executor);
 
-  void AddStages(env::Scheduler& scheduler) { stage_.AddStages(scheduler); }
   // Before the first read. `txn` must outlive the reads.
   void Connect(TxnApi* txn) { txn_ = txn; }
 
@@ -70,7 +68,6 @@ class PieceReader {
 
   const KvDependencies store_;
   TxnApi* txn_ = nullptr;
-  ReadStage stage_;
   const RequestRunner runner_;
 };
 

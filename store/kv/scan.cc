@@ -7,6 +7,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/status_macros.h"
+#include "common/engine/read_attempt.h"
 #include "common/errors/errors.h"
 #include "store/txn/scan.h"
 
@@ -176,7 +177,7 @@ absl::Status MeteredScan::Step(engine::Budget& budget) {
     const auto took = static_cast<uint64_t>((setting_.thread_cpu() - begin).count());
     traffic_.scan_cpu_ns.fetch_add(timed_for * took, std::memory_order_relaxed);
   }
-  if (!engine::IsPaused(status)) Count();
+  if (!engine::IsPaused(status) && !engine::ReadAttempt::HasFailed()) Count();
   return status;
 }
 

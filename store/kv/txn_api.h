@@ -149,7 +149,12 @@ void TxnApi::Read(const Request& request, Response* response, rpc::Done done, Pr
   if constexpr (std::is_invocable_v<Serve, const TxnRead&, RegionSnapshot&>) {
     read.open = std::move(serve);
   } else {
-    read.serve = std::move(serve);
+    read.serve = [response, serve = std::move(serve)](const TxnRead& asked, const auto& limits) {
+      absl::Status status = serve(asked, limits);
+      // The read may be repeated.
+      if (!status.ok()) *response = Response();
+      return status;
+    };
   }
   read.done = [response, done = std::move(done)](const absl::Status& status) mutable {
     Reply(WithoutDataLoss(status), response, std::move(done));

@@ -73,11 +73,12 @@ void TxnApi::KvGet(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* res
     read.version = request.version();
     return AddKey(request.context(), *read.view, request.key(), read.keys);
   };
-  const auto serve = [this, &request, response](const TxnRead& read, const txn::ReadLimits&) {
-    absl::Status status = txn::Get(*store_.engine, request, response);
+  const auto serve = [this, &request, response](const TxnRead& read,
+                                                const txn::ReadLimits&) -> absl::Status {
+    RETURN_IF_ERROR(txn::Get(*store_.engine, request, response));
     read.view->peer->traffic.CountGet(read.keys.front(),
                                       request.key().size() + response->value().size());
-    return status;
+    return absl::OkStatus();
   };
   Read(request, response, std::move(done), prepare, serve);
 }

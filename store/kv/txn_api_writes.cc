@@ -118,7 +118,11 @@ void TxnApi::Run(TxnCommand command, Response* response, Decide decide) {
                        TxnDecision& decision) mutable -> absl::Status {
     response->Clear();
     txn::Writes writes;
-    RETURN_IF_ERROR(decide(max_ts, &writes));
+    if (absl::Status status = decide(max_ts, &writes); !status.ok()) {
+      // The command may wait to be decided again, and must not keep values meanwhile.
+      *response = Response();
+      return status;
+    }
     Encode(std::move(writes), version, decision);
     if constexpr (std::is_same_v<Response, kvrpcpb::PessimisticLockResponse>) {
       if (response->errors_size() == 1 && response->errors(0).has_locked()) {
@@ -229,6 +233,7 @@ void TxnApi::KvPessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
   command->start_ts = request.start_version();
   command->forces_lock = request.wake_up_mode() == kvrpcpb::WakeUpModeForceLock;
   command->holds_locks = !request.is_first_lock();
+  command->returns_values = request.return_values();
   const bool reads = request.return_values() || request.check_existence() ||
                      std::ranges::any_of(request.mutations(), [](const auto& mutation) {
                        return mutation.assertion() == kvrpcpb::NotExist;
@@ -397,7 +402,7 @@ void TxnApi::KvResolveLock(const kvrpcpb::ResolveLockRequest& request,
   if (!command.has_value()) return;
   Run(*std::move(command), response, [this, &request, response](auto, txn::Writes* writes) {
     absl::Status status = txn::ResolveLock(*store_.engine, request, response, writes);
-    metrics_.resolved.Increment(static_cast<double>(writes->unlocked.size()));
+    if (status.ok()) metrics_.resolved.Increment(static_cast<double>(writes->unlocked.size()));
     return status;
   });
 }

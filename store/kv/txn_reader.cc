@@ -77,7 +77,8 @@ void TxnReader::ReadAtLeader(TxnRead read, env::Instant deadline) {
     };
     return ReadGuard::Reader{until, std::move(resume)};
   };
-  if (parts_.scheduler->MustWait({read.keys, read.ranges}, read.version, wait)) [[unlikely]]
+  const ReadSpan span{read.keys, read.ranges, view.region.id()};
+  if (parts_.scheduler->MustWait(span, read.version, wait)) [[unlikely]]
     return;
   if (auto permit = store_.reader->PermitByLease(read.view)) [[likely]]
     return Serve(std::move(read), *std::move(permit));
@@ -98,15 +99,19 @@ void TxnReader::AwaitPermit(TxnRead read, std::optional<uint64_t> term) {
 
 void TxnReader::Serve(TxnRead read, absl::StatusOr<ReadPermit> permit) {
   if (!permit.ok()) return std::move(read.done)(std::move(permit).status());
-  if (read.serve != nullptr && !read.is_heavy) [[likely]]
-    return std::move(read.done)(ServeNow(read, *permit));
+  if (read.serve != nullptr && !read.is_heavy) [[likely]] {
+    auto status = TryReadKeys(store_.in_flight, [&] { return ServeNow(read, *permit); });
+    if (status.has_value()) [[likely]]
+      return std::move(read.done)(*std::move(status));
+  }
   const env::Instant deadline = store_.reader->DeadlineOf(*read.context);
   if (read.serve != nullptr) {
-    auto work = [this, read = std::move(read),
-                 permit = *std::move(permit)](absl::Status status) mutable {
-      std::move(read.done)(status.ok() ? ServeNow(read, permit) : std::move(status));
+    ReadExecutor* const executor = store_.ExecutorForKeys(read.is_heavy);
+    rpc::Done done = std::move(read.done);
+    auto serve = [this, read = std::move(read), permit = *std::move(permit)]() mutable {
+      return ServeNow(read, permit);
     };
-    return store_.executor->Run(deadline, nullptr, std::move(work));
+    return executor->Run(deadline, ReadKeys(store_.in_flight, std::move(serve)), std::move(done));
   }
   ReadExecutor* const executor = read.executor == nullptr ? store_.executor : read.executor;
   RangeRead range{*std::move(permit), deadline, read.is_heavy, nullptr, std::move(read.done)};

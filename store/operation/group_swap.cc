@@ -67,18 +67,19 @@ absl::StatusOr<GroupSwapOutcome> DecodeGroupSwapOutcome(std::string_view payload
   return outcome;
 }
 
-std::optional<multiraft::CommandResult> RefusalOf(const engine::KvEngine& engine,
-                                                  const GroupSwap& command, PublishedPeer& peer) {
+absl::StatusOr<std::optional<multiraft::CommandResult>> RefusalOf(const engine::KvEngine& engine,
+                                                                  const GroupSwap& command,
+                                                                  PublishedPeer& peer) {
   multiraft::CommandResult refusal;
   bool holds = true;
   std::string stored;
   for (const GroupSwap::Condition& condition : command.conditions) {
     stored.clear();
-    const auto found = engine.GetTo(engine::ColumnFamily::kDefault, condition.key, stored);
-    CHECK_OK(found.status());
+    ASSIGN_OR_RETURN(const bool found,
+                     engine.GetTo(engine::ColumnFamily::kDefault, condition.key, stored));
     peer.traffic.CountGet(condition.key, condition.key.size() + stored.size());
     std::optional<std::string_view> current;
-    if (*found) {
+    if (found) {
       const auto value = ParseStoredValue(stored);
       CHECK_OK(value.status());
       if (!value->ExpiredAt(static_cast<int64_t>(command.now_ms))) current = value->value;
@@ -102,7 +103,9 @@ multiraft::CommandResult ApplyGroupSwap(multiraft::ApplyContext& context,
                                         PublishedPeer& peer) {
   // Entries before this one may wait in the batch.
   context.WriteOut();
-  if (auto refusal = RefusalOf(engine, command, peer)) return *std::move(refusal);
+  auto refusal = RefusalOf(engine, command, peer);
+  CHECK_OK(refusal.status());
+  if (refusal->has_value()) return **std::move(refusal);
   return ApplyWrite(context, command.operations, peer);
 }
 

@@ -54,8 +54,9 @@ multiraft::CommandResult ApplyGroupSwap(multiraft::ApplyContext& context,
                                         const engine::KvEngine& engine, const GroupSwap& command,
                                         PublishedPeer& peer);
 // The result of the command if a condition does not hold in the engine.
-std::optional<multiraft::CommandResult> RefusalOf(const engine::KvEngine& engine,
-                                                  const GroupSwap& command, PublishedPeer& peer);
+absl::StatusOr<std::optional<multiraft::CommandResult>> RefusalOf(const engine::KvEngine& engine,
+                                                                  const GroupSwap& command,
+                                                                  PublishedPeer& peer);
 
 }  // namespace flotilla::store
 

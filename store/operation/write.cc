@@ -3,6 +3,7 @@
 #include <string>
 
 #include "common/base/check.h"
+#include "common/base/status_macros.h"
 #include "store/format/command.h"
 #include "store/format/value_format.h"
 
@@ -67,12 +68,12 @@ multiraft::CommandResult ApplyWrite(multiraft::ApplyContext& context, std::strin
   return {};
 }
 
-CompareAndSwapOutcome Compare(const engine::KvEngine& engine, const CompareAndSwap& command,
-                              std::string& stored) {
-  const auto found = engine.GetTo(engine::ColumnFamily::kDefault, command.key, stored);
-  CHECK_OK(found.status());
+absl::StatusOr<CompareAndSwapOutcome> Compare(const engine::KvEngine& engine,
+                                              const CompareAndSwap& command, std::string& stored) {
+  ASSIGN_OR_RETURN(const bool found,
+                   engine.GetTo(engine::ColumnFamily::kDefault, command.key, stored));
   CompareAndSwapOutcome outcome;
-  if (*found) {
+  if (found) {
     const auto present = ParseStoredValue(stored);
     CHECK_OK(present.status());
     outcome.existed = !present->ExpiredAt(static_cast<int64_t>(command.now_ms));
@@ -90,7 +91,9 @@ multiraft::CommandResult ApplyCompareAndSwap(multiraft::ApplyContext& context,
   CHECK_OK(command.status());
   context.WriteOut();
   std::string stored;
-  const CompareAndSwapOutcome outcome = Compare(engine, *command, stored);
+  const auto compared = Compare(engine, *command, stored);
+  CHECK_OK(compared.status());
+  const CompareAndSwapOutcome& outcome = *compared;
   Sample(peer.traffic, command->key, command->key.size() + command->replacement.size());
   if (outcome.swapped) {
     if (command->remove) {

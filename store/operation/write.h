@@ -22,8 +22,8 @@ multiraft::CommandResult ApplyWrite(multiraft::ApplyContext& context, std::strin
                                     PublishedPeer& peer);
 
 // What the command finds in the engine. The outcome points into `stored`, which must be empty.
-CompareAndSwapOutcome Compare(const engine::KvEngine& engine, const CompareAndSwap& command,
-                              std::string& stored);
+absl::StatusOr<CompareAndSwapOutcome> Compare(const engine::KvEngine& engine,
+                                              const CompareAndSwap& command, std::string& stored);
 
 // Applies the body of a kCompareAndSwap. The payload of the result is a CompareAndSwapOutcome.
 multiraft::CommandResult ApplyCompareAndSwap(multiraft::ApplyContext& context,

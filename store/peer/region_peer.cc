@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/engine/read_attempt.h"
 #include "common/errors/region_error.h"
 #include "common/multiraft/transferee.h"
 #include "store/format/command.h"
@@ -226,6 +227,9 @@ void RegionPeer::ReportLeadership() {
   if (view_ == nullptr) return;
   // PD moves regions without data in bulk, so the first report has a size too.
   if (published_->approximate_bytes.load() == 0) {
+    // A raft worker must not wait for the disk. A table whose index is not in memory counts in
+    // full.
+    const engine::ReadAttempt attempt(engine::ReadAttempt::Reach::kMemory);
     const uint64_t bytes = env_.engine->ApproximateBytes(view_->region.range());
     published_->approximate_bytes = bytes;
     growth_.OnEstimated(bytes);

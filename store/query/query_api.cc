@@ -23,7 +23,7 @@ class QueryApi::Sink final : public PieceSink {
   }
   absl::Status Finish() override {
     api_->keys_.Increment(static_cast<double>(piece_.size()));
-    absl::Status status = api_->mapper_.Run(request_.sql(), piece_, *response_);
+    absl::Status status = api_->RunMap(request_.sql(), piece_, *response_);
     if (status.ok()) return status;
     const bool is_at_limit = absl::IsResourceExhausted(status);
     if (is_at_limit) api_->stopped_.Increment();
@@ -43,12 +43,30 @@ class QueryApi::Sink final : public PieceSink {
 QueryApi::QueryApi(const KvDependencies& store, const QueryLimits& limits, PieceReader* pieces,
                    metrics::Registry* metrics)
     : limits_(limits),
+      clock_(store.clock),
+      thread_cpu_(store.thread_cpu),
       pieces_(pieces),
       keys_(metrics->AddCounter("flotilla_store_query_keys_total",
                                 "Keys over which map statements were run")),
       stopped_(metrics->AddCounter("flotilla_store_query_pieces_stopped_total",
-                                   "Map statements stopped at a limit of time, memory or output")),
-      mapper_(limits_, store.clock, store.thread_cpu) {}
+                                   "Map statements stopped at a limit of time, memory or output")) {
+}
+
+absl::Status QueryApi::RunMap(std::string_view sql, const Piece& piece,
+                              query::v1::MapResponse& response) {
+  std::unique_ptr<Mapper> mapper;
+  {
+    MutexLock lock(mutex_);
+    if (mappers_.empty())
+      mappers_.push_back(std::make_unique<Mapper>(limits_, clock_, thread_cpu_));
+    mapper = std::move(mappers_.back());
+    mappers_.pop_back();
+  }
+  absl::Status status = mapper->Run(sql, piece, response);
+  MutexLock lock(mutex_);
+  mappers_.push_back(std::move(mapper));
+  return status;
+}
 
 void QueryApi::Bind(rpc::MethodBinder& binder) {
   binder.Bind("flotilla.query.v1.Queries/Map", &QueryApi::Map, this);

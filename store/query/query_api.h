@@ -5,6 +5,11 @@
 #ifndef FLOTILLA_STORE_QUERY_QUERY_API_H_
 #define FLOTILLA_STORE_QUERY_QUERY_API_H_
 
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "common/base/mutex.h"
 #include "common/metrics/registry.h"
 #include "common/rpc/method_binder.h"
 #include "store/kv/piece_reader.h"
@@ -24,13 +29,17 @@ class QueryApi {
   class Sink;
 
   void Map(const query::v1::MapRequest& request, query::v1::MapResponse* response, rpc::Done done);
+  absl::Status RunMap(std::string_view sql, const Piece& piece, query::v1::MapResponse& response);
 
   const QueryLimits limits_;
+  const env::Clock* const clock_;
+  const env::ThreadCpuClock thread_cpu_;
   PieceReader* const pieces_;
   metrics::Counter& keys_;
   metrics::Counter& stopped_;
-  // Only the thread of the pieces uses it.
-  Mapper mapper_;
+  Mutex mutex_;
+  // Those that no thread uses. There is at most one for each thread of the pieces.
+  std::vector<std::unique_ptr<Mapper>> mappers_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::store

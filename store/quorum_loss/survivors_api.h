@@ -20,7 +20,7 @@
 #include "flotilla/recovery.pb.h"
 #include "store/peer/region_manager.h"
 #include "store/quorum_loss/revival.h"
-#include "store/request/read_stage.h"
+#include "store/request/read_executor.h"
 
 namespace flotilla::store {
 

@@ -1,4 +1,4 @@
-// Work on a range that is done in steps, so that others get their turn in between. ReadStage runs
+// Work on a range that is done in steps, so that others get their turn in between. ReadLane runs
 // the jobs of clients, and a PacedStage those in the background.
 #ifndef FLOTILLA_STORE_RANGE_RANGE_JOB_H_
 #define FLOTILLA_STORE_RANGE_RANGE_JOB_H_

@@ -21,8 +21,24 @@ ByStart::const_iterator FirstCandidate(const ByStart& by_start, std::string_view
 
 }  // namespace
 
+// Keeps Find out for its lifetime.
+class RegionIndex::Change {
+ public:
+  explicit Change(RegionIndex* index) ABSL_NO_THREAD_SAFETY_ANALYSIS : index_(index) {
+    for (Stripe& stripe : index_->stripes_) stripe.mutex.Lock();
+  }
+  ~Change() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    for (Stripe& stripe : index_->stripes_) stripe.mutex.Unlock();
+  }
+  Change(const Change&) = delete;
+  Change& operator=(const Change&) = delete;
+
+ private:
+  RegionIndex* const index_;
+};
+
 RegionViewPtr RegionIndex::Find(RegionId region_id) const {
-  MutexLock lock(mutex_);
+  MutexLock lock(stripes_[region_id.value() % stripes_.size()].mutex);
   const auto it = by_id_.find(region_id);
   return it == by_id_.end() ? nullptr : it->second;
 }
@@ -59,6 +75,7 @@ size_t RegionIndex::size() const {
 
 void RegionIndex::Put(std::vector<RegionViewPtr> views) {
   MutexLock lock(mutex_);
+  const Change change(this);
   PutLocked(std::move(views));
 }
 
@@ -90,6 +107,7 @@ std::vector<RegionViewPtr> RegionIndex::PutJoined(RegionViewPtr view) {
     const Region& held = it->second->region;
     if (held.MergesInto(id) && held.range().Overlaps(range)) taken_in.push_back(it->second);
   }
+  const Change change(this);
   for (const RegionViewPtr& source : taken_in) RemoveLocked(source->region.id());
   PutLocked({std::move(view)});
   return taken_in;
@@ -98,12 +116,14 @@ std::vector<RegionViewPtr> RegionIndex::PutJoined(RegionViewPtr view) {
 bool RegionIndex::Update(RegionViewPtr view) {
   MutexLock lock(mutex_);
   if (!by_id_.contains(view->region.id())) return false;
+  const Change change(this);
   PutLocked({std::move(view)});
   return true;
 }
 
 void RegionIndex::Remove(RegionId region_id) {
   MutexLock lock(mutex_);
+  const Change change(this);
   RemoveLocked(region_id);
 }
 

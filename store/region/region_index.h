@@ -9,6 +9,7 @@
 #ifndef FLOTILLA_STORE_REGION_REGION_INDEX_H_
 #define FLOTILLA_STORE_REGION_REGION_INDEX_H_
 
+#include <array>
 #include <atomic>
 #include <functional>
 #include <map>
@@ -200,13 +201,21 @@ class RegionIndex {
   std::vector<metapb::Region> WithSiblings(const RegionView& view) const;
 
  private:
+  class Change;
+  struct alignas(64) Stripe {
+    Mutex mutex;
+  };
+
   void PutLocked(std::vector<RegionViewPtr> views) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void RemoveLocked(RegionId region_id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   RegionViewPtr ObstacleLocked(RegionId region_id, const KeyRange& range) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   mutable Mutex mutex_;
-  absl::flat_hash_map<RegionId, RegionViewPtr> by_id_ ABSL_GUARDED_BY(mutex_);
+  // Every request calls Find, which therefore takes only one of these. A change takes all.
+  mutable std::array<Stripe, 17> stripes_;
+  // `mutex_` or any stripe suffices to read it.
+  absl::flat_hash_map<RegionId, RegionViewPtr> by_id_;
   std::map<std::string, RegionViewPtr, std::less<>> by_start_ ABSL_GUARDED_BY(mutex_);
   std::map<RegionId, KeyRange> reserved_ ABSL_GUARDED_BY(mutex_);
 };

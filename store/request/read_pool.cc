@@ -1,50 +1,62 @@
 #include "store/request/read_pool.h"
 
-#include <algorithm>
-#include <atomic>
+#include <string>
 #include <utility>
 
 namespace flotilla::store {
+namespace {
 
-struct ReadPool::Worker {
-  Worker(const Parts& parts, int number)
-      : stage(parts.clock, parts.in_flight, parts.slow_after, nullptr, ReadStage::Purpose::kPlans,
-              number) {}
-
-  // It outlives the stage, which ends its reads when it is destroyed.
-  std::atomic<size_t> unfinished{0};
-  ReadStage stage;
-};
-
-ReadPool::ReadPool(const Parts& parts)
-    : workers_(MakeWorkers(parts)), figures_(parts.metrics, [this](metrics::Samples& samples) {
-        size_t unfinished = 0;
-        for (const auto& worker : workers_) unfinished += worker->unfinished.load();
-        samples.AddGauge("flotilla_store_plans", "Long plans of TiDB that wait or run",
-                         static_cast<double>(unfinished));
-      }) {}
-
-ReadPool::~ReadPool() = default;
-
-std::vector<std::unique_ptr<ReadPool::Worker>> ReadPool::MakeWorkers(const Parts& parts) {
-  std::vector<std::unique_ptr<Worker>> workers(parts.workers);
-  for (int i = 0; i < parts.workers; ++i) workers[i] = std::make_unique<Worker>(parts, i);
-  return workers;
+ReadLane::Options OptionsOf(std::string name, const ReadPoolSize& size,
+                            ReadPoolSize::Lane ReadPoolSize::*lane, env::Duration slow_after) {
+  return {.name = std::move(name),
+          .cores = (size.*lane).cores,
+          .threads = (size.*lane).threads,
+          .large_waits = size.large_waits,
+          .has_only_keys = lane == &ReadPoolSize::keys,
+          .slow_after = slow_after};
 }
+
+}  // namespace
+
+ReadPool::ReadPool(const ReadPoolSize& size, const env::Clock* clock,
+                   const rpc::InFlight* in_flight, metrics::Registry* metrics,
+                   env::Duration slow_after)
+    : keys_(clock, in_flight, OptionsOf("keys", size, &ReadPoolSize::keys, slow_after)),
+      scans_(clock, in_flight, OptionsOf("read", size, &ReadPoolSize::scans, slow_after)),
+      plans_(clock, in_flight, OptionsOf("plans", size, &ReadPoolSize::plans, slow_after)),
+      pieces_(clock, in_flight,
+              {.name = "pieces",
+               .cores = size.piece_threads,
+               .threads = size.piece_threads,
+               .in_background = true}),
+      figures_(metrics, [this](metrics::Samples& samples) { Describe(samples); }) {}
 
 void ReadPool::AddStages(env::Scheduler& scheduler) {
-  for (const auto& worker : workers_) worker->stage.AddStages(scheduler);
+  for (ReadLane* lane : {&keys_, &scans_, &plans_, &pieces_}) lane->AddStages(scheduler);
 }
 
-void ReadPool::Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) {
-  Worker& worker = **std::ranges::min_element(
-      workers_, {}, [](const auto& one) { return one->unfinished.load(); });
-  ++worker.unfinished;
-  worker.stage.Run(deadline, std::move(job),
-                   [&worker, work = std::move(work)](absl::Status status) mutable {
-                     --worker.unfinished;
-                     std::move(work)(std::move(status));
-                   });
+void ReadPool::Stop() {
+  for (ReadLane* lane : {&keys_, &scans_, &plans_, &pieces_}) lane->Stop();
+}
+
+void ReadPool::Describe(metrics::Samples& samples) const {
+  const auto add = [&samples](const char* name, const char* help, size_t value) {
+    samples.AddGauge(name, help, static_cast<double>(value));
+  };
+  add("flotilla_store_reads_waiting", "Queued long reads", scans_.load().waiting);
+  add("flotilla_store_key_reads_waiting", "Queued reads of keys that are not in memory",
+      keys_.load().waiting);
+  add("flotilla_store_plans", "Long plans of TiDB that wait or run", plans_.load().unfinished);
+  add("flotilla_store_pieces_waiting", "Queued pieces of queries and backups",
+      pieces_.load().waiting);
+  size_t on_disk = 0;
+  for (const ReadLane* lane : {&keys_, &scans_, &plans_, &pieces_}) on_disk += lane->load().on_disk;
+  add("flotilla_store_disk_reads_in_flight", "Requests that wait for a read of the disk", on_disk);
+  samples.AddHistogram("flotilla_store_read_wait_seconds", "Queueing time of long reads",
+                       scans_.wait_seconds());
+  samples.AddHistogram("flotilla_store_key_read_wait_seconds",
+                       "Queueing time of reads of keys that are not in memory",
+                       keys_.wait_seconds());
 }
 
 }  // namespace flotilla::store

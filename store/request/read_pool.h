@@ -1,41 +1,54 @@
-// The stages that run TiDB's plans. TiDB asks for many regions at once, and one thread would limit
-// all its statements to one core of the store.
+// Runs all reads that leave the thread which has received them. Each kind has a lane with cores of
+// its own, so that no kind starves another; queries and backups get only what the others leave.
 //
 // Thread-safe.
 #ifndef FLOTILLA_STORE_REQUEST_READ_POOL_H_
 #define FLOTILLA_STORE_REQUEST_READ_POOL_H_
 
-#include <memory>
-#include <vector>
-
-#include "store/request/read_stage.h"
+#include "store/request/read_lane.h"
 
 namespace flotilla::store {
 
-class ReadPool final : public ReadExecutor {
- public:
-  struct Parts {
-    const env::Clock* clock = nullptr;
-    const rpc::InFlight* in_flight = nullptr;
-    metrics::Registry* metrics = nullptr;
-    int workers = 1;
-    env::Duration slow_after = {};
+// The defaults are the least with which reads overlap.
+struct ReadPoolSize {
+  struct Lane {
+    int cores = 1;
+    int threads = 2;
   };
+  Lane keys;
+  Lane scans;
+  Lane plans;
+  int piece_threads = 1;
+  // See ReadLane::Options.
+  int large_waits = 1;
+};
 
-  // The parts must outlive it.
-  explicit ReadPool(const Parts& parts);
-  ~ReadPool() override;
+class ReadPool {
+ public:
+  // All must outlive it. Reads that took `slow_after` or longer are logged; 0: none.
+  ReadPool(const ReadPoolSize& size, const env::Clock* clock, const rpc::InFlight* in_flight,
+           metrics::Registry* metrics, env::Duration slow_after = {});
 
   void AddStages(env::Scheduler& scheduler);
-  // The read goes to the stage that has the fewest, and stays there.
-  void Run(env::Instant deadline, std::unique_ptr<RangeJob> job, Work work) override;
+  // Unfinished and later reads fail with Unavailable. REQUIRES: no stage runs any more.
+  void Stop();
+
+  // Gets, short batches and transactional commands whose keys are not in memory.
+  ReadExecutor* keys() { return &keys_; }
+  // Scans, checksums and long batches.
+  ReadExecutor* scans() { return &scans_; }
+  // TiDB's plans.
+  ReadExecutor* plans() { return &plans_; }
+  // Pieces of queries and backups.
+  ReadExecutor* pieces() { return &pieces_; }
 
  private:
-  struct Worker;
+  void Describe(metrics::Samples& samples) const;
 
-  static std::vector<std::unique_ptr<Worker>> MakeWorkers(const Parts& parts);
-
-  const std::vector<std::unique_ptr<Worker>> workers_;
+  ReadLane keys_;
+  ReadLane scans_;
+  ReadLane plans_;
+  ReadLane pieces_;
   const metrics::Source figures_;
 };
 

@@ -8,8 +8,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -24,7 +22,7 @@
 #include "store/format/key_codec.h"
 #include "store/request/api_reply.h"
 #include "store/request/local_reader.h"
-#include "store/request/read_stage.h"
+#include "store/request/read_executor.h"
 #include "store/request/request_checks.h"
 #include "store/request/write_admission.h"
 #include "store/split/region_splitter.h"
@@ -63,6 +61,9 @@ struct KvDependencies {
   // Null: writes are not limited.
   WriteAdmission* admission = nullptr;
   ReadExecutor* executor = nullptr;
+  // For short reads of keys that are not in memory. Null: `executor`, which has the long reads.
+  ReadExecutor* key_executor = nullptr;
+  rpc::InFlight* in_flight = nullptr;  // Null: answers need no room.
   RegionSplitter* splitter = nullptr;
   // The slow score, from 1 (healthy) to 100. Thread-safe.
   std::function<double()> slow_score;
@@ -72,6 +73,10 @@ struct KvDependencies {
   HistoryWrites* history = nullptr;
   // It erases engine ranges in the whole cluster (resolve/range_destroyer.h).
   std::function<void(const kvrpcpb::Context&, std::vector<KeyRange>, rpc::Done)> destroy = nullptr;
+
+  ReadExecutor* ExecutorForKeys(bool is_heavy) const {
+    return is_heavy || key_executor == nullptr ? executor : key_executor;
+  }
 };
 
 // May the write make the data grow? Then it needs room on the disks when it is proposed.
@@ -91,7 +96,7 @@ class RequestRunner {
              const absl::Status& fault = absl::OkStatus()) const;
 
   // A linearizable read: `read(permit)` fills in the response and returns a status. `heavy` ones
-  // run on the executor.
+  // run on an executor, and others are repeated there if their keys are not in memory.
   template <typename Request, typename Response, typename ReadFunction>
   void Read(const Request& request, Response* response, const absl::Status& fault, bool heavy,
             rpc::Done done, ReadFunction read) const;
@@ -148,13 +153,22 @@ void RequestRunner::Read(const Request& request, Response* response, const absl:
       [this, deadline = store_.reader->DeadlineOf(request.context()), response, heavy, read,
        done = std::move(done)](absl::StatusOr<ReadPermit> permit) mutable {
         if (!permit.ok()) return Reply(permit.status(), response, std::move(done));
-        if (!heavy) return Reply(read(*permit), response, std::move(done));
-        auto work = [response, read, permit = *std::move(permit),
-                     done = std::move(done)](absl::Status status) mutable {
-          if (status.ok()) status = read(permit);
-          Reply(status, response, std::move(done));
+        const auto fill = [response, read](const ReadPermit& held) {
+          absl::Status status = read(held);
+          if (!status.ok()) *response = Response();
+          return status;
         };
-        store_.executor->Run(deadline, nullptr, std::move(work));
+        if (!heavy) {
+          const auto status = TryReadKeys(store_.in_flight, [&] { return fill(*permit); });
+          if (status.has_value()) [[likely]]
+            return Reply(*status, response, std::move(done));
+        }
+        store_.ExecutorForKeys(heavy)->Run(
+            deadline,
+            ReadKeys(store_.in_flight, [fill, held = *std::move(permit)] { return fill(held); }),
+            [response, done = std::move(done)](const absl::Status& status) mutable {
+              Reply(status, response, std::move(done));
+            });
       });
 }
 

@@ -64,10 +64,11 @@ void ErasureCheck::Check(std::vector<KeyRange> ranges, rpc::Done done) {
 }
 
 void ErasureCheck::Post(const JobPtr& job, absl::Status (ErasureCheck::*step)(const JobPtr&)) {
-  parts_.scheduler->Post([this, job, step](absl::Status status) {
+  auto work = [this, job, step](absl::Status status) {
     if (status.ok()) status = (this->*step)(job);
     if (!status.ok()) std::move(job->done)(std::move(status));
-  });
+  };
+  store_.ExecutorForKeys(/*is_heavy=*/false)->Run(env::Instant::max(), nullptr, std::move(work));
 }
 
 absl::Status ErasureCheck::CheckInside(const JobPtr& job) {

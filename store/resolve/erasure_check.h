@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "flotilla/txn.pb.h"
+#include "store/request/request_runner.h"
 #include "store/resolve/lock_resolver.h"
-#include "store/scheduler/txn_scheduler.h"
 
 namespace flotilla::store {
 
@@ -26,7 +26,6 @@ class ErasureCheck {
  public:
   // All must outlive it.
   struct Parts {
-    TxnScheduler* scheduler = nullptr;
     pdclient::PdClient* pd = nullptr;
     StoreCaller* caller = nullptr;
     LockResolver* resolver = nullptr;

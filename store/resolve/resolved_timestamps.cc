@@ -216,7 +216,7 @@ std::optional<ResolvedTimestamps::Candidate> ResolvedTimestamps::Examine(const R
   const uint64_t term = peer.ready_term.load();
   if (term == 0 || peer.applied_version.load() != view->region.version()) return std::nullopt;
   // Memory locks first: one that is gone by now is in the engine.
-  txn::Timestamp oldest = parts_.guard->OldestStartIn(view->region.range());
+  txn::Timestamp oldest = parts_.guard->OldestStartIn(view->region.id(), view->region.range());
   const uint64_t visible = peer.applied.load();
   bool may_have_locks = true;
   {

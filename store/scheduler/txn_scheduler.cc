@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/coding.h"
 #include "store/scheduler/txn_task.h"
 
 namespace flotilla::store {
@@ -42,7 +41,7 @@ TxnScheduler::TxnScheduler(const KvDependencies& store, const KvLimits& limits, 
                          static_cast<double>(waits_.size()));
         samples.AddGauge("flotilla_txn_latch_waiters",
                          "Commands that wait for an earlier command on the same key",
-                         static_cast<double>(unlatched_.size()));
+                         static_cast<double>(CountUnlatched()));
       }) {}
 
 TxnScheduler::~TxnScheduler() { Stop(); }
@@ -108,10 +107,7 @@ void TxnScheduler::Latch(TaskPtr task) {
   const bool is_large = task->command.keys.size() > limits_.max_inline_pairs;
   std::unique_ptr<rpc::Permit> permit = std::move(task->command.permit);
   Wakeups wakeups;
-  {
-    MutexLock lock(mutex_);
-    Enqueue(std::move(task), wakeups);
-  }
+  Enqueue(std::move(task), wakeups);
   // A command that waits gives up its permit, for which the command ahead of it may be waiting.
   if (wakeups.latched.empty()) return Deliver(std::move(wakeups));
   task = std::move(wakeups.latched.front());
@@ -124,18 +120,29 @@ void TxnScheduler::Enqueue(TaskPtr task, Wakeups& wakeups) {
   Claim& claim = *task->claim;
   const std::vector<std::string>& keys = task->command.keys;
   const RegionId region_id = task->command.view->region.id();
+  Shard& shard = ShardOf(region_id);
+  MutexLock lock(shard.mutex);
   bool holds = false;
   if (keys.empty()) {
-    holds = latches_.AcquireRegion(claim, region_id);
+    holds = shard.latches.AcquireRegion(claim, region_id);
   } else if (task->has_turn && keys.size() == 1) {
-    holds = latches_.AcquireNext(claim, region_id, keys.front());
+    holds = shard.latches.AcquireNext(claim, region_id, keys.front());
   } else {
-    holds = latches_.Acquire(claim, region_id, keys);
+    holds = shard.latches.Acquire(claim, region_id, keys);
   }
   if (holds) return wakeups.latched.push_back(std::move(task));
-  claim.arrival = ++arrivals_;
-  unlatched_.emplace(claim.arrival, std::move(task));
-  wakeups.starts_sweeps |= !std::exchange(is_sweeping_, true);
+  claim.arrival = ++shard.arrivals;
+  shard.unlatched.emplace(claim.arrival, std::move(task));
+  wakeups.starts_sweeps |= !is_sweeping_.exchange(true);
+}
+
+size_t TxnScheduler::CountUnlatched() const {
+  size_t count = 0;
+  for (const Shard& shard : shards_) {
+    MutexLock lock(shard.mutex);
+    count += shard.unlatched.size();
+  }
+  return count;
 }
 
 void TxnScheduler::Resume(TaskPtr task) {
@@ -182,14 +189,40 @@ void TxnScheduler::Decide(TaskPtr task, const ReadPermit& permit) {
       Claim& claim = *task->claim;
       claim.memory_keys = std::move(command.keys);
       claim.memory = {claim.memory_keys, command.start_ts, *command.min_commit_ts, {}};
-      max_ts = guard_->Lock(claim.memory);
+      max_ts = guard_->Lock(view.region.id(), claim.memory);
     } else if (!std::exchange(task->has_synced, true)) {
       return SyncMaxTs(std::move(task), key);
     }
   }
-  TxnDecision decision;
-  const absl::Status decided = command.decide(max_ts, decision);
+  task->decided_in = term;
+  Evaluate(std::move(task), permit, max_ts);
+}
+
+void TxnScheduler::Evaluate(TaskPtr task, const ReadPermit& permit,
+                            std::optional<txn::Timestamp> max_ts) {
+  const auto decide = [own = task.get(), max_ts] {
+    own->decision = {};
+    return own->command.decide(max_ts, own->decision);
+  };
+  // Other commands must not wait for room: the requests that take it may wait for their latches.
+  const rpc::InFlight* const room = task->command.returns_values ? store_.in_flight : nullptr;
+  if (const auto decided = TryReadKeys(room, decide)) [[likely]]
+    return Conclude(std::move(task), permit, *decided);
+  const env::Instant deadline = task->deadline;
+  store_.ExecutorForKeys(/*is_heavy=*/false)
+      ->Run(deadline, ReadKeys(room, decide),
+            [this, permit, task = std::move(task)](const absl::Status& decided) mutable {
+              Conclude(std::move(task), permit, decided);
+            });
+}
+
+void TxnScheduler::Conclude(TaskPtr task, const ReadPermit& permit, const absl::Status& decided) {
+  const RegionView& view = *permit.view;
+  const TxnDecision& decision = task->decision;
   absl::Status status = permit.CheckAfterRead();
+  // Latches do not hold back another leader, whose writes may have been applied between two reads.
+  if (status.ok() && view.peer->ready_term.load() != task->decided_in.value()) [[unlikely]]
+    status = NotLeaderOf(view);
   status.Update(decided);
   if (status.ok() && decision.command.size() > limits_.max_entry_bytes) {
     status = errors::RaftEntryTooLarge(view.region.id(), decision.command.size(),
@@ -197,7 +230,7 @@ void TxnScheduler::Decide(TaskPtr task, const ReadPermit& permit) {
   }
   if (status.ok() && decision.blocked != nullptr && WaitForLock(task, *decision.blocked)) return;
   if (!status.ok() || decision.command.empty()) return Finish(std::move(task), std::move(status));
-  Propose(std::move(task), std::move(decision), term);
+  Propose(std::move(task));
 }
 
 // If PD does not answer, the commit falls back to two phases.
@@ -208,53 +241,9 @@ void TxnScheduler::SyncMaxTs(TaskPtr task, uint64_t key) {
   });
 }
 
-bool TxnScheduler::WaitForTurn(TaskPtr& task) {
-  const env::Instant now = store_.clock->Now();
-  if (task->has_turn || now >= task->deadline || is_stopped_) return false;
-  std::unique_ptr<rpc::Permit> permit;
-  std::unique_ptr<Claim> claim;
-  Wakeups wakeups;
-  {
-    MutexLock lock(mutex_);
-    if (!waits_.AddIfBehind(*task, task->command.keys.front(), now, now + kWakeDelay)) return false;
-    permit = std::move(task->command.permit);
-    claim = std::move(task->claim);
-    task.release()->blocked = nullptr;
-    wakeups.starts_sweeps = !std::exchange(is_sweeping_, true);
-  }
-  Deliver(std::move(wakeups));
-  return true;
-}
-
-bool TxnScheduler::WaitForLock(TaskPtr& task, kvrpcpb::KeyError& error) {
-  const env::Instant now = store_.clock->Now();
-  if (task->id != 0 && task->holder != error.locked().lock_version()) task->holder_changed = now;
-  if (now >= task->until || is_stopped_) {
-    if (task->holder_changed.has_value()) {
-      error.mutable_locked()->set_duration_to_last_update_ms(
-          static_cast<uint64_t>(std::max<int64_t>(env::Millis(now - *task->holder_changed), 1)));
-    }
-    return false;
-  }
-  task->blocked = &error;
-  task->command.permit.reset();
-  // Released after the task is in the queue, so that it cannot miss the lock's release.
-  const std::unique_ptr<Claim> claim = std::move(task->claim);
-  Wakeups wakeups;
-  {
-    MutexLock lock(mutex_);
-    waits_.OnLocked(EncodeMemcomparable(error.locked().key()), error.locked().lock_version(), now);
-    PassTurn(*task, wakeups);
-    waits_.Add(*task.release(), error.locked(), now);
-    wakeups.starts_sweeps |= !std::exchange(is_sweeping_, true);
-    wakeups.waits_changed = waits_.has_changes();
-  }
-  Deliver(std::move(wakeups));
-  return true;
-}
-
-void TxnScheduler::Propose(TaskPtr task, TxnDecision decision, Term term) {
+void TxnScheduler::Propose(TaskPtr task) {
   TxnCommand& command = task->command;
+  TxnDecision& decision = task->decision;
   if (command.permit == nullptr && store_.admission != nullptr) {
     command.permit = store_.admission->AcquireUrgent(decision.command.size());
   }
@@ -264,7 +253,7 @@ void TxnScheduler::Propose(TaskPtr task, TxnDecision decision, Term term) {
   const RegionId region_id = command.view->region.id();
   multiraft::Proposal proposal;
   proposal.command = std::move(decision.command);
-  proposal.term = term;
+  proposal.term = task->decided_in;
   proposal.deadline = task->deadline;
   proposal.epoch_version = command.view->region.version();
   proposal.adds_data = command.adds_data;
@@ -293,44 +282,34 @@ void TxnScheduler::Finish(TaskPtr task, absl::Status status) {
   std::move(done)(std::move(status));
 }
 
-void TxnScheduler::PassTurn(Task& task, Wakeups& wakeups) {
-  if (!std::exchange(task.has_turn, false)) return;
-  if (task.command.forces_lock) return WakeFirst(task.engine_key, wakeups);
-  // The task's client has a moment to come back with a newer timestamp.
-  waits_.RetryAllBy(task.engine_key, store_.clock->Now() + kWakeDelay);
-}
-
-void TxnScheduler::WakeFirst(const std::string& key, Wakeups& wakeups) {
-  TaskPtr first(static_cast<Task*>(waits_.TakeFirst(key)));
-  if (first == nullptr) return waits_.RetryAllBy(key, store_.clock->Now() + kWakeDelay);
-  first->has_turn = true;
-  Enqueue(std::move(first), wakeups);
-}
-
 // Whether the proposal took effect is not known here. If it did not, a waiter is woken in vain, or
 // later than it could be.
 void TxnScheduler::Release(Claim& claim) {
   if (claim.memory.is_held()) {
-    for (ReadGuard::Reader& reader : guard_->Unlock(claim.memory)) Post(std::move(reader.resume));
+    for (ReadGuard::Reader& reader : guard_->Unlock(claim.region_id, claim.memory))
+      Post(std::move(reader.resume));
   }
   Wakeups wakeups;
-  {
+  // A waiter for one of these keys was added under its latch, and so before this claim got it.
+  if (has_waits_) {
     MutexLock lock(mutex_);
-    if (!waits_.empty()) {
-      const env::Instant now = store_.clock->Now();
-      for (const std::string& key : claim.locked) waits_.OnLocked(key, claim.start_ts, now);
-      for (const std::string& key : claim.unlocked) {
-        waits_.OnUnlocked(key, now);
-        // While the latch is still held, so that no newcomer gets the lock first.
-        WakeFirst(key, wakeups);
-      }
-      wakeups.waits_changed = waits_.has_changes();
+    const env::Instant now = store_.clock->Now();
+    for (const std::string& key : claim.locked) waits_.OnLocked(key, claim.start_ts, now);
+    for (const std::string& key : claim.unlocked) {
+      waits_.OnUnlocked(key, now);
+      // While the latch is still held, so that no newcomer gets the lock first.
+      WakeFirst(key, wakeups);
     }
+    wakeups.waits_changed = waits_.has_changes();
+  }
+  {
+    Shard& shard = ShardOf(claim.region_id);
+    MutexLock lock(shard.mutex);
     std::vector<Latches::Ticket*> holders;
-    latches_.Release(claim, holders);
+    shard.latches.Release(claim, holders);
     for (Latches::Ticket* holder : holders) {
       // Missing if a sweep is about to fail it.
-      auto waiting = unlatched_.extract(static_cast<Claim*>(holder)->arrival);
+      auto waiting = shard.unlatched.extract(static_cast<Claim*>(holder)->arrival);
       if (!waiting.empty()) wakeups.latched.push_back(std::move(waiting.mapped()));
     }
   }
@@ -352,12 +331,7 @@ bool TxnScheduler::MustWait(const ReadSpan& span, txn::Timestamp version,
                             absl::FunctionRef<ReadGuard::Reader()> reader) {
   if (!guard_->MustWait(span, version, reader)) [[likely]]
     return false;
-  Wakeups wakeups;
-  {
-    MutexLock lock(mutex_);
-    wakeups.starts_sweeps = !std::exchange(is_sweeping_, true);
-  }
-  Deliver(std::move(wakeups));
+  Deliver({.latched = {}, .starts_sweeps = !is_sweeping_.exchange(true)});
   return true;
 }
 
@@ -376,9 +350,15 @@ bool TxnScheduler::RunOnce() {
   const env::Instant now = store_.clock->Now();
   if (next_sweep_.has_value() && now < *next_sweep_) return false;
   if (next_sweep_.has_value()) Sweep(now);
-  MutexLock lock(mutex_);
-  is_sweeping_ = !unlatched_.empty() || !waits_.empty() || guard_->has_readers();
-  next_sweep_ = is_sweeping_ ? std::optional(now + kSweepInterval) : std::nullopt;
+  // This comes first, so that a wait which the following lines do not see wakes the stage.
+  is_sweeping_ = false;
+  {
+    MutexLock lock(mutex_);
+    has_waits_ = !waits_.empty();
+  }
+  const bool has_waiting = has_waits_ || guard_->has_readers() || CountUnlatched() > 0;
+  if (has_waiting) is_sweeping_ = true;
+  next_sweep_ = has_waiting ? std::optional(now + kSweepInterval) : std::nullopt;
   return false;
 }
 
@@ -395,11 +375,14 @@ void TxnScheduler::Sweep(env::Instant now) {
       Enqueue(TaskPtr(static_cast<Task*>(waiter)), wakeups);
     }
     wakeups.waits_changed = waits_.has_changes();
-    for (auto& [arrival, task] : unlatched_) {
+  }
+  for (Shard& shard : shards_) {
+    MutexLock lock(shard.mutex);
+    for (auto& [arrival, task] : shard.unlatched) {
       if (task->deadline <= now || !task->command.view->IsLedHere())
         failed.push_back(std::move(task));
     }
-    std::erase_if(unlatched_, [](const auto& entry) { return entry.second == nullptr; });
+    std::erase_if(shard.unlatched, [](const auto& entry) { return entry.second == nullptr; });
   }
   const absl::Status late =
       is_stopped_ ? StoreIsStopping()
@@ -414,47 +397,11 @@ void TxnScheduler::Sweep(env::Instant now) {
 
 void TxnScheduler::Stop() {
   is_stopped_ = true;
-  {
-    MutexLock lock(mutex_);
-    is_sweeping_ = false;
-  }
+  is_sweeping_ = false;
   Sweep(env::Instant::max());
   std::vector<rpc::Done> posted;
   inbox_.TakeAll(posted);
   for (rpc::Done& work : posted) std::move(work)(StoreIsStopping());
-}
-
-void TxnScheduler::TakeWaitChanges(txnpb::DetectRequest& request) {
-  MutexLock lock(mutex_);
-  waits_.TakeChanges(store_.clock->Now(), request);
-}
-
-void TxnScheduler::ForgetWaitReports() {
-  MutexLock lock(mutex_);
-  waits_.ForgetReports();
-}
-
-void TxnScheduler::OnDeadlock(const txnpb::DetectResponse::Cycle& cycle) {
-  const auto& chain = cycle.wait_chain();
-  if (chain.size() < 2) return;
-  TaskPtr task;
-  Wakeups wakeups;
-  {
-    MutexLock lock(mutex_);
-    task.reset(static_cast<Task*>(waits_.Take(cycle.id(), *chain.rbegin())));
-    // It waited for its turn, and has not seen the lock yet.
-    if (task != nullptr && task->blocked == nullptr) Enqueue(std::exchange(task, nullptr), wakeups);
-  }
-  if (task == nullptr) return Deliver(std::move(wakeups));
-  SetDeadlock(*task->command.context, cycle, *task->blocked);
-  deadlocks_.Increment();
-  Finish(std::move(task), absl::OkStatus());
-}
-
-void TxnScheduler::ListWaiters(const KeyRange& engine_range, size_t limit,
-                               txnpb::ListWaitersResponse& response) const {
-  MutexLock lock(mutex_);
-  waits_.List(engine_range, limit, store_.clock->Now(), response);
 }
 
 }  // namespace flotilla::store

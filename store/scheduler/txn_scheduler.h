@@ -4,10 +4,13 @@
 // command on those keys sees its outcome.
 //
 // Thread-safe, and never blocks. A command that need not wait is decided on the caller's thread.
-// Large ones, and those that waited, are decided on this stage.
+// Large ones, and those that waited, are decided on this stage. If the keys are not in memory, the
+// decision is repeated on an executor, and the command keeps its latches meanwhile.
 #ifndef FLOTILLA_STORE_SCHEDULER_TXN_SCHEDULER_H_
 #define FLOTILLA_STORE_SCHEDULER_TXN_SCHEDULER_H_
 
+#include <array>
+#include <atomic>
 #include <chrono>
 #include <map>
 #include <memory>
@@ -62,9 +65,12 @@ struct TxnCommand {
   bool holds_locks = false;
   bool keeps_place = false;
   bool adds_data = false;
+  // Its response has values, which need room among the answers in flight.
+  bool returns_values = false;
   // Null: the write does not wait for its turn.
   std::unique_ptr<rpc::Permit> permit;
-  // Fills in the response. Called again after each wait for a lock. `max_ts`: see txn::Prewrite.
+  // Fills in the response. It is called again after each wait for a lock, and if one of its reads
+  // has failed for want of the disk. `max_ts`: see txn::Prewrite.
   absl::AnyInvocable<absl::Status(std::optional<txn::Timestamp> max_ts, TxnDecision&)> decide;
   // OK: the response is valid. errors::IsUndetermined: the writes may have been applied.
   rpc::Done done;
@@ -118,24 +124,37 @@ class TxnScheduler final : public env::Stage {
     bool starts_sweeps = false;
     bool waits_changed = false;
   };
+  // The latches of some regions. Commands of different regions never conflict: one that was decided
+  // before a split or merge is refused when it is applied after it.
+  struct alignas(64) Shard {
+    mutable Mutex mutex;
+    Latches latches ABSL_GUARDED_BY(mutex);
+    // The tasks that wait for latches, in order of arrival.
+    std::map<uint64_t, TaskPtr> unlatched ABSL_GUARDED_BY(mutex);
+    uint64_t arrivals ABSL_GUARDED_BY(mutex) = 0;
+  };
 
   // The steps of a command, in order.
   void AwaitTurn(TaskPtr task);
   void Latch(TaskPtr task);
   void ConfirmLeader(TaskPtr task);
   void Decide(TaskPtr task, const ReadPermit& permit);
+  void Evaluate(TaskPtr task, const ReadPermit& permit, std::optional<txn::Timestamp> max_ts);
+  void Conclude(TaskPtr task, const ReadPermit& permit, const absl::Status& decided);
   void Prepare(TaskPtr task, Term term);
   void SyncMaxTs(TaskPtr task, uint64_t key);
   void FetchTimestamp(TaskPtr task, Term term);
   // False: it does not wait, and `task` is still the caller's.
   bool WaitForTurn(TaskPtr& task);
   bool WaitForLock(TaskPtr& task, kvrpcpb::KeyError& error);
-  void Propose(TaskPtr task, TxnDecision decision, Term term);
+  void Propose(TaskPtr task);
   void Finish(TaskPtr task, absl::Status status);
   void Release(Claim& claim);
 
   void Resume(TaskPtr task);
-  void Enqueue(TaskPtr task, Wakeups& wakeups) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  Shard& ShardOf(RegionId region_id) { return shards_[region_id.value() % shards_.size()]; }
+  void Enqueue(TaskPtr task, Wakeups& wakeups);
+  size_t CountUnlatched() const;
   void WakeFirst(const std::string& key, Wakeups& wakeups) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // The task was woken for a lock and does not take it: the next waiters get their turn.
   void PassTurn(Task& task, Wakeups& wakeups) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -152,14 +171,14 @@ class TxnScheduler final : public env::Stage {
   std::vector<rpc::Done> taken_;
   std::optional<env::Instant> next_sweep_;
   std::atomic<bool> is_stopped_{false};
+  std::atomic<bool> is_sweeping_{false};
+  std::array<Shard, 31> shards_;
+  // It is taken before that of a shard.
   mutable Mutex mutex_;
-  Latches latches_ ABSL_GUARDED_BY(mutex_);
-  // The tasks that wait for latches, in order of arrival.
-  std::map<uint64_t, TaskPtr> unlatched_ ABSL_GUARDED_BY(mutex_);
-  uint64_t arrivals_ ABSL_GUARDED_BY(mutex_) = 0;
   // Owns the tasks that wait for locks.
   LockWaits waits_ ABSL_GUARDED_BY(mutex_);
-  bool is_sweeping_ ABSL_GUARDED_BY(mutex_) = false;
+  // False: `waits_` is empty. It changes under the mutex.
+  std::atomic<bool> has_waits_{false};
   metrics::Counter& deadlocks_;
   metrics::Histogram& lock_wait_seconds_;
   const metrics::Source figures_;

@@ -17,7 +17,7 @@ void TxnScheduler::FetchTimestamp(TaskPtr task, Term term) {
   Claim& claim = *task->claim;
   claim.memory_keys = std::move(task->command.keys);
   claim.memory = {claim.memory_keys, kNoStart, 0, {}, task->command.erased};
-  guard_->Lock(claim.memory);
+  guard_->Lock(claim.region_id, claim.memory);
   task->term = term;
   guard_->Sync([this, task = std::move(task)](absl::StatusOr<txn::Timestamp> now) mutable {
     if (!now.ok()) {

@@ -17,7 +17,7 @@ struct TxnScheduler::Claim final : multiraft::Settlement, Latches::Ticket {
   ~Claim() override { scheduler->Release(*this); }
 
   TxnScheduler* const scheduler;
-  // In `unlatched_`.
+  // In its shard's `unlatched`.
   uint64_t arrival = 0;
   ReadGuard::MemoryLock memory;
   std::vector<std::string> memory_keys;
@@ -35,6 +35,9 @@ struct TxnScheduler::Task : LockWaits::Waiter {
   std::optional<txn::Timestamp> timestamp;
   // The term in which it was prepared, or got its timestamp.
   std::optional<Term> term;
+  // The latest decision, and the term in which its reads began.
+  TxnDecision decision;
+  Term decided_in;
   // It has left the queue of `engine_key` because the lock was released.
   bool has_turn = false;
   kvrpcpb::KeyError* blocked = nullptr;

@@ -1,8 +1,5 @@
 #include "store/service/batch_commands.h"
 
-#include <google/protobuf/io/coded_stream.h>
-#include <google/protobuf/wire_format_lite.h>
-
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -12,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/mutex.h"
+#include "common/rpc/parsing_cost.h"
 #include "common/rpc/store_commands.h"
 #include "flotilla/batch_frame.pb.h"
 #include "store/request/api_reply.h"
@@ -34,6 +32,7 @@ constexpr size_t kEnoughAnswers = 64;
 // to keep it: it is handled in pieces of this size, as there is room for them, instead of being
 // refused.
 constexpr size_t kLargeBytes = 1 << 20;
+constexpr int kManyRequests = 8192;
 // What a stream has in flight of a large message. A client has four streams, and a store lets so
 // many writes wait (WriteLimits::max_waiting_bytes).
 constexpr size_t kLargeShare = 24 << 20;
@@ -53,7 +52,9 @@ class BatchCommands final
         metrics_(std::move(metrics)),
         control_(std::move(control)) {}
   // Releases what was still in flight on a broken stream.
-  ~BatchCommands() override { in_flight_->Leave(outstanding_.load(), outstanding_bytes_.load()); }
+  ~BatchCommands() override {
+    in_flight_->Leave(outstanding_.load(), outstanding_bytes_.load(), answer_bytes_.load());
+  }
 
   void OnMessage(BatchCommandsFrame* message) override;
   bool Fill(BatchCommandsResponse* message) override;
@@ -115,6 +116,8 @@ class BatchCommands final
   void AttachFeedback(env::Instant now, BatchCommandsResponse* message);
   // Acquires the permit of a write; true if it got none, and was answered.
   bool Refuse(BatchCommand write, std::string& unparsed, Item& item);
+  // Counts what the request will take beyond its size; false if that is too much, and was answered.
+  bool MakeRoomToParse(const std::string& unparsed, Item& item);
   void Gather();
   // Passes on the client's address if it reads a snapshot that holds garbage collection back.
   void MaybeNameReader(const BatchCommandsRequest::Request& request);
@@ -134,7 +137,7 @@ class BatchCommands final
       (api->*method)(request, response, finish);
     }
   }
-  void Shrink(size_t requests, size_t bytes);
+  void Shrink(size_t requests, size_t bytes, size_t answer_bytes = 0);
   void Push(Answer answer);
   void Close(absl::Status status);
   // Null once the stream is closed.
@@ -150,6 +153,7 @@ class BatchCommands final
   // both.
   std::atomic<size_t> outstanding_{0};
   std::atomic<size_t> outstanding_bytes_{0};
+  std::atomic<size_t> answer_bytes_{0};
   Mutex mutex_;
   std::shared_ptr<rpc::StreamControl> control_ ABSL_GUARDED_BY(mutex_);
   std::vector<Answer> answers_ ABSL_GUARDED_BY(mutex_);
@@ -170,7 +174,7 @@ void BatchCommands::OnMessage(BatchCommandsFrame* message) {
   }
   if (message->requests().empty()) return;
   const size_t bytes = message->ByteSizeLong();
-  if (bytes > kLargeBytes) {
+  if (bytes > kLargeBytes || message->requests_size() > kManyRequests) {
     large_ = std::make_unique<BatchCommandsFrame>();
     large_->Swap(message);
     next_ = 0;
@@ -190,7 +194,7 @@ void BatchCommands::HandleLarge() {
     const int from = next_;
     size_t bytes = 0;
     int end = from;
-    for (; end < large_->requests_size(); ++end) {
+    for (; end < std::min(large_->requests_size(), from + kManyRequests); ++end) {
       const size_t more = large_->requests(end).size();
       if (end > from && bytes + more > kLargeBytes) break;
       bytes += more;
@@ -237,6 +241,7 @@ void BatchCommands::Handle(BatchCommandsFrame* message, int from, int end, size_
       if (Refuse(write, unparsed, item)) continue;
       if (hold == nullptr) hold = std::make_unique<env::WakeGate::Hold>(&apis_.gates->requests);
     }
+    if (!MakeRoomToParse(unparsed, item)) continue;
     const bool is_parsed = item.request.ParseFromString(unparsed);
     // Not all of a large message should be there twice.
     if (message == large_.get()) std::string().swap(unparsed);
@@ -270,6 +275,23 @@ bool BatchCommands::Refuse(BatchCommand write, std::string& unparsed, Item& item
   return true;
 }
 
+bool BatchCommands::MakeRoomToParse(const std::string& unparsed, Item& item) {
+  if (unparsed.size() <= rpc::kAlwaysParsedBytes) [[likely]]
+    return true;
+  absl::StatusOr<size_t> cost = rpc::ParsingCost(
+      unparsed, *BatchCommandsRequest::Request::descriptor(), in_flight_->max_parsing_bytes());
+  if (cost.ok()) {
+    item.batch->bytes += *cost;
+    outstanding_bytes_.fetch_add(*cost);
+    in_flight_->Grow(0, *cost);
+    return true;
+  }
+  const BatchCommand command = RefusableIn(unparsed);
+  command == BatchCommand::CMD_NOT_SET ? item.Finish(cost.status())
+                                       : Dispatch(command, cost.status(), item);
+  return false;
+}
+
 void BatchCommands::MaybeNameReader(const BatchCommandsRequest::Request& request) {
   if (!request.has_get() && !request.has_scan() && !request.has_batchget() &&
       !request.has_coprocessor()) {
@@ -299,10 +321,10 @@ void BatchCommands::Batch::Leave() {
   delete this;
 }
 
-void BatchCommands::Shrink(size_t requests, size_t bytes) {
+void BatchCommands::Shrink(size_t requests, size_t bytes, size_t answer_bytes) {
   outstanding_.fetch_sub(requests);
   outstanding_bytes_.fetch_sub(bytes);
-  in_flight_->Leave(requests, bytes);
+  in_flight_->Leave(requests, bytes, answer_bytes);
 }
 
 void BatchCommands::Item::Finish(const absl::Status& status) {
@@ -317,7 +339,8 @@ void BatchCommands::Item::Finish(const absl::Status& status) {
   }
   Answer answer{id, response.ByteSizeLong(), owner->came, std::move(response)};
   stream->outstanding_bytes_.fetch_add(answer.bytes);
-  stream->in_flight_->Grow(0, answer.bytes);
+  stream->answer_bytes_.fetch_add(answer.bytes);
+  stream->in_flight_->AddAnswer(answer.bytes);
   // Before the answer wakes the stream, which may then read again.
   owner->Leave();
   stream->Push(std::move(answer));
@@ -372,7 +395,8 @@ bool BatchCommands::Fill(BatchCommandsResponse* message) {
     ++count;
   }
   AttachFeedback(now, message);
-  Shrink(count, bytes);
+  answer_bytes_.fetch_sub(bytes);
+  Shrink(count, bytes, bytes);
   return true;
 }
 
@@ -406,64 +430,6 @@ void BatchCommands::Dispatch(BatchCommand command, const absl::Status& refusal, 
 }
 
 }  // namespace
-
-using Request = tikvpb::BatchCommandsRequest::Request;
-using google::protobuf::internal::WireFormatLite;
-using google::protobuf::io::CodedInputStream;
-
-namespace {
-
-CodedInputStream Read(std::string_view request) {
-  return CodedInputStream(reinterpret_cast<const uint8_t*>(request.data()),
-                          static_cast<int>(request.size()));
-}
-
-// Enters the message that comes next, and returns its field number; 0 when something else comes.
-int Enter(CodedInputStream& input) {
-  uint32_t size = 0;
-  const uint32_t tag = input.ReadTag();
-  if (WireFormatLite::GetTagWireType(tag) != WireFormatLite::WIRETYPE_LENGTH_DELIMITED ||
-      !input.ReadVarint32(&size)) {
-    return 0;
-  }
-  input.PushLimit(static_cast<int>(size));
-  return WireFormatLite::GetTagFieldNumber(tag);
-}
-
-}  // namespace
-
-uint64_t MaxExecutionMsIn(std::string_view request) {
-  // The context is the first field of every command.
-  constexpr int kContext = kvrpcpb::RawPutRequest::kContextFieldNumber;
-  constexpr int kField = kvrpcpb::Context::kMaxExecutionDurationMsFieldNumber;
-  CodedInputStream input = Read(request);
-  if (Enter(input) == 0 || Enter(input) != kContext) return 0;
-  while (const uint32_t tag = input.ReadTag()) {
-    uint64_t value = 0;
-    if (WireFormatLite::GetTagFieldNumber(tag) == kField) {
-      return input.ReadVarint64(&value) ? value : 0;
-    }
-    if (!WireFormatLite::SkipField(&input, tag)) return 0;
-  }
-  return 0;
-}
-
-BatchCommand WriteIn(std::string_view request) {
-  CodedInputStream input = Read(request);
-  const uint32_t tag = input.ReadTag();
-  if (WireFormatLite::GetTagWireType(tag) != WireFormatLite::WIRETYPE_LENGTH_DELIMITED) {
-    return Request::CMD_NOT_SET;
-  }
-  switch (WireFormatLite::GetTagFieldNumber(tag)) {
-#define FLOTILLA_IF_WRITE(COST, NAME, MESSAGE, FIELD) \
-  case Request::k##MESSAGE:                           \
-    return rpc::IsWrite(rpc::CommandCost::COST) ? Request::k##MESSAGE : Request::CMD_NOT_SET;
-    FLOTILLA_STREAM_COMMANDS(FLOTILLA_IF_WRITE)
-#undef FLOTILLA_IF_WRITE
-    default:
-      return Request::CMD_NOT_SET;
-  }
-}
 
 rpc::StreamAcceptor BatchCommandsAcceptor(CommandApis apis, rpc::InFlight* in_flight,
                                           std::shared_ptr<CommandMetrics> metrics) {

@@ -58,6 +58,8 @@ using BatchCommand = tikvpb::BatchCommandsRequest::Request::CmdCase;
 // The write that it begins with; CMD_NOT_SET when it is anything else. A request with more than one
 // command, which no client sends, may turn out to be another one.
 BatchCommand WriteIn(std::string_view request);
+// Likewise, for any command whose response can hold a refusal.
+BatchCommand RefusableIn(std::string_view request);
 
 // How long its client waits, by its context; 0: not specified.
 uint64_t MaxExecutionMsIn(std::string_view request);

@@ -8,8 +8,9 @@ namespace {
 
 // Other threads are busy with work on which no client waits, or which a split does not move.
 bool ServesRequests(const std::string& thread) {
-  return thread == "rpc" || thread == "read" || thread == "txn" || thread.starts_with("raft-") ||
-         thread.starts_with("apply-") || thread.starts_with("plans-");
+  const std::string kind = thread.substr(0, thread.find('-'));
+  return kind == "rpc" || kind == "read" || kind == "keys" || kind == "txn" || kind == "raft" ||
+         kind == "apply" || kind == "plans";
 }
 
 env::Duration MaxNeeded(const env::CpuTimes& before, const env::CpuTimes& now) {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <utility>
 
-#include "store/request/read_stage.h"
+#include "store/request/read_executor.h"
 #include "store/split/split_checker.h"
 
 namespace flotilla::store {

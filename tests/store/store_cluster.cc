@@ -44,7 +44,7 @@ SimStore::SimStore(const Parts& parts, const StoreClusterOptions& options)
   OpenSnapshots(parts);
   reader_ = std::make_unique<LocalReader>(parts.id, &index_, host_.get(), parts.process);
   in_flight_ = std::make_unique<rpc::InFlight>(rpc::InFlightLimits{}, &metrics_);
-  reads_ = std::make_unique<ReadStage>(parts.process, in_flight_.get());
+  reads_ = std::make_unique<ReadLane>(parts.process, in_flight_.get(), ReadLane::Options{});
   reads_->AddStages(*parts.process);
   splitter_ = std::make_unique<PdRegionSplitter>(parts.pd, host_.get(), &groups_, parts.process);
   split_checker_ = std::make_unique<SplitChecker>(

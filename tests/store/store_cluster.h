@@ -17,7 +17,7 @@
 #include "store/peer/region_manager.h"
 #include "store/peer/snapshot_hub.h"
 #include "store/request/local_reader.h"
-#include "store/request/read_stage.h"
+#include "store/request/read_lane.h"
 #include "store/snapshot/service.h"
 #include "store/split/region_splitter.h"
 #include "store/split/split_checker.h"
@@ -183,7 +183,7 @@ class SimStore {
   std::unique_ptr<multiraft::Host> host_;
   std::unique_ptr<LocalReader> reader_;
   std::unique_ptr<rpc::InFlight> in_flight_;
-  std::unique_ptr<ReadStage> reads_;
+  std::unique_ptr<ReadLane> reads_;
   const ClusterVersion version_{kRelease0_2};
   KeyGroups groups_;
   std::unique_ptr<PdRegionSplitter> splitter_;

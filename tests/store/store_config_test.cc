@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/config/cpu_budget.h"
 #include "store/bootstrap.h"
 #include "store/core_options.h"
 
@@ -40,7 +41,7 @@ TEST_F(StoreConfigTest, AnAdvertisedHostHasThePortOfTheStore) {
 }
 
 TEST_F(StoreConfigTest, WritesUnderWayFitIntoASmallReserve) {
-  config_.raft.max_queue_bytes = 512 << 20;
+  EXPECT_EQ(Read("[raft]\nmax-queues = '512MiB'\n[memory]\nbudget = '8GiB'"), "");
   const uint64_t usual = CoreOptionsOf(config_).writes.max_bytes;
   config_.storage.reserve_bytes = 16 << 20;
   EXPECT_EQ(CoreOptionsOf(config_).writes.max_bytes, 4 << 20);
@@ -70,15 +71,40 @@ TEST_F(StoreConfigTest, LogsGrowInSmallSegmentsUnlessTheirSizeIsSet) {
   EXPECT_THAT(Read("[raft]\nmax-total-log = '1MiB'"), HasSubstr("at least 4 MiB"));
 }
 
-TEST_F(StoreConfigTest, PlansGetHalfOfTheCoresUnlessANumberIsSet) {
-  config_.memory.budget_bytes = 2 * kGiB;
-  EXPECT_EQ(PlanWorkersOf(config_, 96), 2);
-  config_.memory.budget_bytes = 64 * kGiB;
-  EXPECT_EQ(PlanWorkersOf(config_, 1), 1);
-  EXPECT_EQ(PlanWorkersOf(config_, 6), 3);
-  EXPECT_EQ(PlanWorkersOf(config_, 96), 8);
-  EXPECT_EQ(Read("[coprocessor]\nworkers = 12"), "");
-  EXPECT_EQ(CoreOptionsOf(config_).plan_workers, 12);
+TEST_F(StoreConfigTest, TwoCoresHaveOneThreadOfEachKind) {
+  EXPECT_EQ(Read("[cpu]\nbudget = 2\n[memory]\nbudget = '8GiB'"), "");
+  const StoreCoreOptions options = CoreOptionsOf(config_);
+  EXPECT_EQ(config::RpcThreadsFor(2), 1);
+  EXPECT_EQ(options.host.raft_workers, 1);
+  EXPECT_EQ(options.host.apply_workers, 1);
+  EXPECT_EQ(options.reads.scans.cores, 1);
+  EXPECT_EQ(options.reads.plans.cores, 1);
+  EXPECT_EQ(options.reads.piece_threads, 1);
+  EXPECT_EQ(DataOptionsOf(config_).background_jobs, 2);
+  EXPECT_EQ(DataOptionsOf(config_).memtable_bytes, 16 * kMiB);
+}
+
+TEST_F(StoreConfigTest, ThreadsFollowTheCpuBudgetUnlessTheirNumberIsSet) {
+  EXPECT_EQ(Read("[cpu]\nbudget = 16\n[memory]\nbudget = '32GiB'\n[raft]\napply-workers = 7"), "");
+  const StoreCoreOptions options = CoreOptionsOf(config_);
+  EXPECT_EQ(config::RpcThreadsFor(16), 12);
+  EXPECT_EQ(options.host.raft_workers, 4);
+  EXPECT_EQ(options.host.apply_workers, 7);
+  EXPECT_EQ(options.reads.keys.threads, 256);
+  EXPECT_EQ(options.reads.plans.cores, 8);
+  EXPECT_EQ(options.reads.piece_threads, 8);
+  EXPECT_EQ(DataOptionsOf(config_).background_jobs, 8);
+  EXPECT_EQ(DataOptionsOf(config_).memtable_bytes, 128 * kMiB);
+}
+
+TEST_F(StoreConfigTest, LittleMemoryLimitsLongReadsAndTheirAnswers) {
+  EXPECT_EQ(Read("[cpu]\nbudget = 96\n[memory]\nbudget = '512MiB'\n[coprocessor]\nworkers = 12"),
+            "");
+  const StoreCoreOptions options = CoreOptionsOf(config_);
+  EXPECT_EQ(options.reads.scans.cores, 1);
+  EXPECT_EQ(options.reads.plans.cores, 12);
+  EXPECT_EQ(options.reads.large_waits, 5);
+  EXPECT_EQ(options.kv.max_scan_bytes, 128 * kMiB);
 }
 
 TEST_F(StoreConfigTest, TransactionalIsAFormOfApiVersion1) {

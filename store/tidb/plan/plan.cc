@@ -7,6 +7,7 @@
 #include "common/base/status_macros.h"
 #include "store/tidb/plan/translation.h"
 #include "tidb/analyze.pb.h"
+#include "tidb/select.pb.h"
 
 namespace flotilla::store::tidb {
 namespace {
@@ -56,6 +57,12 @@ absl::StatusOr<std::unique_ptr<Plan>> MakeChecksum(const PlanRequest& request) {
 }
 
 }  // namespace
+
+const google::protobuf::Descriptor* Plan::MessageOf(int64_t type) {
+  if (type == PlanRequest::kSelect) return tipb::DAGRequest::descriptor();
+  if (type == PlanRequest::kAnalyze) return tipb::AnalyzeReq::descriptor();
+  return type == PlanRequest::kChecksum ? tipb::ChecksumRequest::descriptor() : nullptr;
+}
 
 absl::StatusOr<std::unique_ptr<Plan>> Plan::Make(const PlanRequest& request) {
   switch (request.type) {

@@ -16,6 +16,10 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 
+namespace google::protobuf {
+class Descriptor;
+}  // namespace google::protobuf
+
 namespace flotilla::store::tidb {
 
 struct PlanRequest {
@@ -61,6 +65,8 @@ class Plan {
 
   // InvalidArgument, with its name, for anything in the request that is malformed or unknown.
   static absl::StatusOr<std::unique_ptr<Plan>> Make(const PlanRequest& request);
+  // The message that the data of such a request hold; null if the type is unknown.
+  static const google::protobuf::Descriptor* MessageOf(int64_t type);
   virtual ~Plan() = default;
 
   virtual Reading reading() const { return {}; }

@@ -64,18 +64,22 @@ class Box {
 // Bind to `server`, Start, use, Stop; at most one life.
 class TestServer {
  public:
-  explicit TestServer(ServerOptions options = {})
-      : loop_("test-server", &clock_), server_(std::move(options), &loop_, &registry_) {}
+  explicit TestServer(ServerOptions options = {}, int threads = 1)
+      : loop_("test-server", &clock_),
+        further_(loop_, threads),
+        server_(WithLoops(std::move(options)), &loop_, &registry_) {}
   ~TestServer() { Stop(std::chrono::seconds(0)); }
 
   void Start() {
     loop_.Start();
+    further_.Start();
     const absl::Status status = server_.Start();
     ASSERT_TRUE(status.ok()) << status;
     port_ = server_.port();
   }
   void Stop(env::Duration grace) {
     server_.Shutdown(grace);
+    further_.Stop();
     loop_.Stop();
   }
 
@@ -86,9 +90,15 @@ class TestServer {
   std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
 
  private:
+  ServerOptions WithLoops(ServerOptions options) const {
+    options.further_loops = further_.all();
+    return options;
+  }
+
   env::SystemClock clock_;
   metrics::Registry registry_;
   GrpcEventLoop loop_;
+  FurtherLoops further_;
   Server server_;
   int port_ = 0;
 };

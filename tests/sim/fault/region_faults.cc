@@ -103,7 +103,13 @@ bool RemoveUnderReads(Cluster& cluster, env::Random& random) {
   const RegionId region = view->region.id();
   cluster.Note(fmt::format("long reads on {} wait; region {} moves to peer {}", node->host(),
                            region, heir->id()));
-  node->scheduler().HoldStage("read", true);
+  const auto hold_reads = [node](bool hold) {
+    for (const std::string_view stage : node->scheduler().StageNames()) {
+      if (!stage.starts_with("read-") && !stage.starts_with("keys-")) continue;
+      node->scheduler().HoldStage(stage, hold);
+    }
+  };
+  hold_reads(true);
   cluster.world().RunFor(milliseconds(random.Between(20, 300)));
   if (node->IsServing()) {
     node->core().host().TransferLeadership(region, PeerId(heir->id()), [](absl::Status) {});
@@ -119,7 +125,7 @@ bool RemoveUnderReads(Cluster& cluster, env::Random& random) {
         cluster, [&] { return ViewOn(*node, region) == nullptr; }, kPatience);
   }
   cluster.Note(fmt::format("reads on {} go on", node->host()));
-  if (node->IsUp()) node->scheduler().HoldStage("read", false);
+  if (node->IsUp()) hold_reads(false);
   return true;
 }
 

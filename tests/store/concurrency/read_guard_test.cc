@@ -48,18 +48,18 @@ TEST_F(ReadGuardTest, AReadWaitsOnlyForACommitThatItMightSee) {
   ASSERT_TRUE(RaiseAfterCheck(pd_.Now()).ok());
   const std::vector<std::string> keys = {"b", "d"};
   ReadGuard::MemoryLock lock{keys, 7, 0, {}};
-  const txn::Timestamp max_ts = guard_.Lock(lock);
+  const txn::Timestamp max_ts = guard_.Lock({}, lock);
   const std::vector<KeyRange> between = {{"c", "d"}};
   const std::vector<KeyRange> over = {{"c", ""}};
   EXPECT_FALSE(MustWait({.keys = keys}, max_ts));
   EXPECT_FALSE(MustWait({.keys = keys}, txn::kMaxTimestamp));
   EXPECT_FALSE(MustWait({.ranges = between}, max_ts + 1));
   EXPECT_TRUE(MustWait({.keys = keys}, max_ts + 1));
-  EXPECT_EQ(guard_.OldestStartIn(over.front()), 7u);
+  EXPECT_EQ(guard_.OldestStartIn({}, over.front()), 7u);
   clock_.Advance(std::chrono::seconds(1));
   EXPECT_TRUE(MustWait({.ranges = over}, max_ts + 1));
   EXPECT_EQ(guard_.TakeExpired(clock_.Now()).size(), 1u);
-  EXPECT_EQ(guard_.Unlock(lock).size(), 1u);
+  EXPECT_EQ(guard_.Unlock({}, lock).size(), 1u);
   EXPECT_FALSE(guard_.has_readers());
   EXPECT_FALSE(MustWait({.keys = keys}, max_ts + 1));
 }

@@ -265,9 +265,10 @@ TEST_F(CoprocessorTest, PlansOnSeveralThreadsGiveTheAnswersOfOne) {
     ASSERT_EQ(expected.back().size(), row_counts[i % std::size(dags)]);
   }
   const rpc::InFlight in_flight({.requests = 100, .bytes = 1 << 30}, &region_.metrics);
-  ReadPool pool({&region_.clock, &in_flight, &region_.metrics, 2});
+  ReadPool pool({.keys = {}, .scans = {}, .plans = {2, 2}}, &region_.clock, &in_flight,
+                &region_.metrics);
   metrics::Registry metrics;
-  CoprocessorApi api(region_.dependencies, {}, &txns_.api, &metrics, &pool);
+  CoprocessorApi api(region_.dependencies, {}, &txns_.api, &metrics, pool.plans());
   std::vector<coprocessor::Response> responses(requests.size());
   std::latch unanswered(std::ssize(requests));
   env::ThreadScheduler threads(&region_.clock);

@@ -1,0 +1,287 @@
+// Long reads wait in the order of their deadlines, and not for ever.
+#include "store/request/read_lane.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <functional>
+#include <latch>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/engine/read_attempt.h"
+#include "common/env/thread_scheduler.h"
+#include "common/errors/region_error.h"
+#include "store/request/read_pool.h"
+#include "tikv/errorpb.pb.h"
+
+namespace flotilla::store {
+namespace {
+
+using std::chrono::seconds;
+using testing::HasSubstr;
+
+// Its answer grows by `bytes` with each of its steps.
+class SteppingJob final : public RangeJob {
+ public:
+  SteppingJob(int steps, uint64_t bytes, uint64_t* total)
+      : steps_(steps), bytes_(bytes), total_(total) {}
+  ~SteppingJob() override { *total_ -= held_; }
+  absl::Status Step(engine::Budget&) override {
+    held_ += bytes_;
+    *total_ += bytes_;
+    return --steps_ > 0 ? engine::Paused() : absl::OkStatus();
+  }
+  uint64_t held_bytes() const override { return held_; }
+
+ private:
+  int steps_;
+  const uint64_t bytes_;
+  uint64_t held_ = 0;
+  uint64_t* const total_;
+};
+
+struct Stages final : env::Scheduler {
+  env::Waker* Add(env::Stage* stage) override {
+    all.push_back(stage);
+    return nullptr;
+  }
+  void Start() override {}
+  void Stop() override {}
+  std::vector<env::Stage*> all;
+};
+
+class ReadLaneTest : public ::testing::Test {
+ protected:
+  ReadLaneTest() { lane_.AddStages(stages_); }
+
+  bool Turn() { return stages_.all[0]->RunOnce(); }
+  void Run(const std::string& name, env::Duration allowed, int steps = 0, uint64_t bytes = 0) {
+    auto job = steps == 0 ? nullptr : std::make_unique<SteppingJob>(steps, bytes, &held_bytes_);
+    lane_.Run(clock_.Now() + allowed, std::move(job), [this, name](const absl::Status& status) {
+      log_.push_back(name + " " + std::string(absl::StatusCodeToString(status.code())));
+    });
+  }
+  void RunAll() {
+    while (Turn()) {
+    }
+  }
+
+  env::ManualClock clock_;
+  metrics::Registry metrics_;
+  rpc::InFlight in_flight_{{.requests = 10, .bytes = 1000}, &metrics_};
+  std::vector<std::string> log_;
+  uint64_t held_bytes_ = 0;
+  Stages stages_;
+  ReadLane lane_{&clock_, &in_flight_, {}};
+};
+
+TEST_F(ReadLaneTest, TheSoonestDeadlineIsServedFirst) {
+  Run("late", seconds(60));
+  Run("soon", seconds(1));
+  Run("second of soon", seconds(1));
+  EXPECT_TRUE(Turn());
+  // Whoever comes meanwhile need not wait for all the others.
+  Run("sooner", std::chrono::milliseconds(1));
+  RunAll();
+  EXPECT_EQ(log_,
+            (std::vector<std::string>{"soon OK", "sooner OK", "second of soon OK", "late OK"}));
+}
+
+TEST_F(ReadLaneTest, WhatWaitedPastItsDeadlineIsNotServed) {
+  Run("a", seconds(1));
+  Run("b", seconds(3));
+  EXPECT_EQ(lane_.load().waiting, 2u);
+  clock_.Advance(seconds(2));
+  RunAll();
+  EXPECT_EQ(lane_.wait_seconds().Collect().histogram.sample_sum, 2);
+  EXPECT_EQ(log_, (std::vector<std::string>{"a DEADLINE_EXCEEDED", "b OK"}));
+}
+
+TEST_F(ReadLaneTest, AShortReadPassesLongOnes) {
+  for (int i = 0; i < 4; ++i) Run("large", seconds(1), 400, 512 << 10);
+  Run("checksum", seconds(1), 1000);
+  for (int i = 0; i < 100; ++i) Turn();
+  Run("short", seconds(9), 3, 1000);
+  for (int i = 0; i < 12; ++i) Turn();
+  EXPECT_EQ(log_, std::vector<std::string>{"short OK"});
+  RunAll();
+  EXPECT_EQ(log_.size(), 6u);
+}
+
+TEST_F(ReadLaneTest, OnlyOneAnswerAtATimeGrowsLarge) {
+  constexpr uint64_t kStepBytes = 1 << 20;
+  for (int i = 0; i < 300; ++i) Run("large", seconds(1), 200, kStepBytes);
+  uint64_t peak = 0;
+  while (Turn()) peak = std::max(peak, held_bytes_);
+  EXPECT_EQ(log_.size(), 300u);
+  EXPECT_GE(std::ranges::count(log_, "large OK"), ptrdiff_t{ReadLane::kMaxLong});
+  EXPECT_LE(peak, 200 * kStepBytes + (ReadQueue::kMaxBegun + ReadLane::kMaxLong) *
+                                         (kLargeAnswerBytes + kStepBytes));
+}
+
+TEST_F(ReadLaneTest, LargeReadsThatCannotGoOnBlockNoShortOneAndEndAtTheirDeadlines) {
+  in_flight_.AddAnswer(900);
+  Run("first", seconds(60), 100, 1 << 20);
+  RunAll();
+  for (size_t i = 0; i < ReadLane::kMaxLong; ++i) Run("large", seconds(1), 100, 1 << 20);
+  RunAll();
+  Run("short", seconds(9), 3, 1);
+  RunAll();
+  EXPECT_EQ(log_, (std::vector<std::string>{"large RESOURCE_EXHAUSTED", "short OK"}));
+  clock_.Advance(seconds(2));
+  RunAll();
+  EXPECT_EQ(std::ranges::count(log_, "large DEADLINE_EXCEEDED"), ptrdiff_t{ReadLane::kMaxLong - 1});
+}
+
+TEST_F(ReadLaneTest, UnderOverloadMostLongReadsStillEndInTime) {
+  // Together they need 30 s.
+  for (int i = 0; i < 60; ++i) Run("sum", seconds(20), 500);
+  while (Turn()) clock_.Advance(std::chrono::milliseconds(1));
+  EXPECT_GE(std::ranges::count(log_, "sum OK"), 35);
+}
+
+TEST_F(ReadLaneTest, ALargeAnswerWaitsForThoseThatAreBeingSent) {
+  in_flight_.AddAnswer(900);
+  Run("large", seconds(1), 100, 1 << 20);
+  Run("small", seconds(1), 100, 1);
+  RunAll();
+  EXPECT_EQ(log_, std::vector<std::string>{"small OK"});
+  EXPECT_TRUE(stages_.all[0]->next_deadline().has_value());
+  in_flight_.Leave(0, 900, 900);
+  RunAll();
+  EXPECT_EQ(log_.back(), "large OK");
+  EXPECT_FALSE(stages_.all[0]->next_deadline().has_value());
+}
+
+TEST_F(ReadLaneTest, ALargeAnswerDoesNotWaitForRequests) {
+  in_flight_.Grow(1, 2000);
+  Run("large", seconds(1), 100, 1 << 20);
+  RunAll();
+  EXPECT_EQ(log_, std::vector<std::string>{"large OK"});
+}
+
+TEST_F(ReadLaneTest, ShortReadsShareATurnBesideALongOne) {
+  Run("long", seconds(9), 1000);
+  for (int i = 0; i < 100; ++i) Turn();
+  for (int i = 0; i < 300; ++i) Run("short", seconds(1), 1);
+  for (int i = 0; i < 320; ++i) Turn();
+  EXPECT_EQ(log_.size(), 300u);
+  for (int i = 0; i < 895; ++i) Turn();
+  EXPECT_EQ(log_.back(), "long OK") << "it has had turns meanwhile";
+}
+
+TEST_F(ReadLaneTest, AReadEndsAtItsDeadlineAlsoAfterItHasBegun) {
+  Run("a", seconds(1), 1000, 1);
+  EXPECT_TRUE(Turn());
+  clock_.Advance(seconds(2));
+  EXPECT_TRUE(Turn());
+  EXPECT_EQ(log_, std::vector<std::string>{"a DEADLINE_EXCEEDED"});
+  EXPECT_EQ(held_bytes_, 0u);
+}
+
+TEST_F(ReadLaneTest, TooManyAreRefusedAndRoomComesBack) {
+  for (size_t i = 0; i < ReadLane::kMaxWaiting; ++i) Run("read", seconds(1));
+  EXPECT_TRUE(log_.empty());
+  absl::Status refused;
+  lane_.Run(clock_.Now() + seconds(1), nullptr,
+            [&](absl::Status status) { refused = std::move(status); });
+  errorpb::Error error;
+  ASSERT_TRUE(errors::ToRegionError(refused, &error));
+  EXPECT_TRUE(error.has_server_is_busy());
+  EXPECT_TRUE(Turn());
+  Run("next", seconds(9));
+  RunAll();
+  EXPECT_EQ(log_.size(), ReadLane::kMaxWaiting + 1);
+  EXPECT_EQ(log_.back(), "next OK");
+}
+
+TEST_F(ReadLaneTest, NothingIsReadWhileAnswersTakeTooMuch) {
+  in_flight_.AddAnswer(1001);
+  Run("a", seconds(1));
+  RunAll();
+  in_flight_.Leave(0, 1001, 1001);
+  Run("b", seconds(1));
+  RunAll();
+  EXPECT_EQ(log_, (std::vector<std::string>{"a RESOURCE_EXHAUSTED", "b OK"}));
+}
+
+TEST_F(ReadLaneTest, AStoppedLaneFailsWhatWaitsAndWhatComes) {
+  Run("begun", seconds(1), 10);
+  Turn();
+  Run("new", seconds(1));
+  lane_.Stop();
+  Run("late", seconds(1));
+  EXPECT_EQ(log_,
+            (std::vector<std::string>{"new UNAVAILABLE", "begun UNAVAILABLE", "late UNAVAILABLE"}));
+}
+
+// A job runs the other workers from within its step, as their threads would run meanwhile.
+class OverlapTest : public ReadLaneTest {
+ protected:
+  // Queues ten reads on one core and four threads; returns how many were under way at once.
+  int MostAtOnce(bool waits, bool is_large = false) {
+    ReadLane lane(&clock_, &in_flight_, {.cores = 1, .threads = 4, .large_waits = 2});
+    Stages workers;
+    lane.AddStages(workers);
+    size_t running = 0, most = 0, ended = 0;
+    const auto read = [&] {
+      most = std::max(most, ++running);
+      std::optional<engine::DiskWait> wait;
+      if (waits) wait.emplace(is_large);
+      if (running < workers.all.size()) workers.all[running]->RunOnce();
+      --running;
+      return absl::OkStatus();
+    };
+    for (int i = 0; i < 10; ++i) {
+      lane.Run(clock_.Now() + seconds(1), ReadKeys(nullptr, read),
+               [&](const absl::Status& status) { ended += status.ok() ? 1 : 0; });
+    }
+    while (workers.all[0]->RunOnce()) {
+    }
+    EXPECT_EQ(ended, 10u);
+    EXPECT_EQ(lane.load().on_disk + lane.load().unfinished, 0u);
+    return static_cast<int>(most);
+  }
+};
+
+TEST_F(OverlapTest, OnlyAsManyComputeAsThereAreCores) { EXPECT_EQ(MostAtOnce(false), 1); }
+TEST_F(OverlapTest, AReadThatWaitsForTheDiskLeavesItsCore) { EXPECT_EQ(MostAtOnce(true), 4); }
+TEST_F(OverlapTest, FewWaitForLargeValuesAtOnce) { EXPECT_EQ(MostAtOnce(true, true), 3); }
+
+TEST_F(ReadLaneTest, ThreadsServeOtherReadsWhileSomeHang) {
+  constexpr int kHung = 7;
+  constexpr int kOthers = 2000;
+  ReadPool pool({.keys = {1, kHung + 1}, .scans = {}, .plans = {}}, &clock_, &in_flight_,
+                &metrics_);
+  env::ThreadScheduler threads(&clock_);
+  pool.AddStages(threads);
+  threads.Start();
+  std::latch hanging(kHung), disk(1), hung_ended(kHung), others_ended(kOthers);
+  const auto run = [&](std::function<void()> read, std::latch* ended) {
+    pool.keys()->Run(env::Instant::max(), nullptr, [read, ended](const absl::Status& status) {
+      EXPECT_TRUE(status.ok()) << status;
+      read();
+      ended->count_down();
+    });
+  };
+  const auto hang = [&] {
+    const engine::DiskWait wait(/*is_large=*/false);
+    hanging.count_down();
+    disk.wait();
+  };
+  for (int i = 0; i < kHung; ++i) run(hang, &hung_ended);
+  hanging.wait();
+  EXPECT_THAT(metrics_.ToText(), HasSubstr("flotilla_store_disk_reads_in_flight 7"));
+  for (int i = 0; i < kOthers; ++i) run([] {}, &others_ended);
+  others_ended.wait();
+  disk.count_down();
+  hung_ended.wait();
+  threads.Stop();
+}
+
+}  // namespace
+}  // namespace flotilla::store
