@@ -289,6 +289,12 @@ void DrawThirteenthEdition(env::Random random, Profile profile, Plan& plan) {
   }
 }
 
+void DrawDiskReads(env::Random random, StoreNodeOptions& store) {
+  store.disk.miss_chance = OneOf<double>(random, {0, 0.02, 0.2, 1});
+  store.disk.max_read_time = milliseconds(OneOf<int>(random, {0, 30, 600}));
+  store.core.reads.keys = {OneOf<int>(random, {1, 2}), 3};
+}
+
 }  // namespace
 
 absl::StatusOr<Profile> ProfileOf(std::string_view name) {
@@ -319,6 +325,9 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   // A store that takes two requests at once would refuse nearly all others beside theirs.
   if (edition >= 12) plan.txn.has_feeds = seed % 2 == 1 && plan.store.core.in_flight.requests > 2;
   if (edition >= 13) DrawThirteenthEdition(env::Random(seed).Fork("plan 13"), profile, plan);
+  if (edition >= 13 && profile != Profile::kQuiet) {
+    DrawDiskReads(env::Random(seed).Fork("disk reads"), plan.store);
+  }
   return plan;
 }
 

@@ -81,6 +81,12 @@ void SimScheduler::HoldStage(std::string_view name, bool hold) {
   }
 }
 
+void SimScheduler::DelayStages(std::string_view prefix, env::Duration delay) {
+  for (auto& slot : slots_) {
+    if (slot->name().starts_with(prefix)) slot->Delay(world_->now() + delay);
+  }
+}
+
 void SimScheduler::RunStage(std::string_view name) {
   for (auto& slot : slots_) {
     if (slot->name() == name && slot->CanRun(world_->now())) slot->Run();
@@ -97,11 +103,13 @@ void SimScheduler::Slot::Run() {
   // As the thread scheduler does: what comes while the stage runs wakes it again.
   woken_ = false;
   bool again = true;
+  process_->running_stage_ = name();
   try {
     again = stage_->RunOnce();
   } catch (const ProcessEnded&) {
     // A network that delivered to the process goes on.
   }
+  process_->running_stage_ = {};
   if (again) {
     woken_ = true;
     return;

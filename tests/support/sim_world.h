@@ -8,6 +8,7 @@
 #ifndef FLOTILLA_TESTS_SUPPORT_SIM_WORLD_H_
 #define FLOTILLA_TESTS_SUPPORT_SIM_WORLD_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -92,6 +93,10 @@ class SimScheduler final : public env::Scheduler, public env::Clock {
   bool stopped() const { return !running_; }
   // The stage of that name alone does not run while it is held.
   void HoldStage(std::string_view name, bool hold);
+  // The stages whose names begin with `prefix` do not run for so long.
+  void DelayStages(std::string_view prefix, env::Duration delay);
+  // The name of the stage that is running; empty if none is.
+  std::string_view running_stage() const { return running_stage_; }
   // One run of the stage right now, if it has something to do.
   void RunStage(std::string_view name);
   std::vector<std::string_view> StageNames() const;
@@ -99,24 +104,31 @@ class SimScheduler final : public env::Scheduler, public env::Clock {
   // For SimWorld: a stage and what is known of it.
   class Slot final : public env::Waker {
    public:
-    Slot(env::Stage* stage, const SimScheduler* process) : stage_(stage), process_(process) {}
+    Slot(env::Stage* stage, SimScheduler* process) : stage_(stage), process_(process) {}
     void Wake() override { woken_ = true; }
     // At that time of the world's.
-    bool CanRun(env::Instant now) const { return !held_ && (woken_ || due_ <= now); }
+    bool CanRun(env::Instant now) const {
+      return !held_ && (woken_ || due_ <= now) && not_before_ <= now;
+    }
     std::string_view name() const { return stage_->name(); }
     void Hold(bool hold) { held_ = hold; }
+    void Delay(env::Instant until) { not_before_ = std::max(not_before_, until); }
     // The time of the world's to look again at; the end of time: it waits to be woken or let go.
-    env::Instant LooksAt() const { return held_ ? env::Instant::max() : looks_at_; }
+    env::Instant LooksAt() const {
+      if (held_) return env::Instant::max();
+      return woken_ ? not_before_ : std::max(looks_at_, not_before_);
+    }
     void Run();
 
    private:
     env::Stage* const stage_;
-    const SimScheduler* const process_;
+    SimScheduler* const process_;
     bool woken_ = true;  // Each stage runs once when its process starts.
     bool held_ = false;
     // Of the stage's deadline, by the world's clock: its first moment, and SimScheduler::ToWorld.
     env::Instant due_ = env::Instant::max();
     env::Instant looks_at_ = env::Instant::max();
+    env::Instant not_before_{};
   };
   bool runs() const { return running_ && !paused_; }
   const std::vector<std::unique_ptr<Slot>>& slots() const { return slots_; }
@@ -134,6 +146,7 @@ class SimScheduler final : public env::Scheduler, public env::Clock {
   int64_t wall_skew_ms_ = 0;
   bool running_ = false;
   bool paused_ = false;
+  std::string_view running_stage_;
   std::vector<std::unique_ptr<Slot>> slots_;
 };
 

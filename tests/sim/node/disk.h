@@ -19,6 +19,9 @@ struct DiskOptions {
   uint64_t flush_at_bytes = 64 << 20;
   // Whenever a segment of the log is full, the data are flushed and all logs truncated.
   uint64_t segment_bytes = 256 << 10;
+  // That a read of the data is not in memory, and how long such a read may then wait.
+  double miss_chance = 0;
+  env::Duration max_read_time = {};
 };
 
 struct Disk {
@@ -58,6 +61,7 @@ struct Disk {
     log.Crash(random.Fork("log"));
     files.CrashTorn(random);
     engine.SetFailStop(nullptr);
+    engine.SetCache(nullptr);
   }
 
   const DiskOptions options;

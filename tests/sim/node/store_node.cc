@@ -1,5 +1,6 @@
 #include "tests/sim/node/store_node.h"
 
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
+#include "common/engine/read_attempt.h"
 #include "common/pdclient/grpc_pd_client.h"
 #include "store/bootstrap.h"
 #include "store/snapshot/grpc_snapshot.h"
@@ -28,6 +30,22 @@ pdclient::GrpcPdClientOptions PdOptions(const StoreNodeOptions& options,
   pd.endpoints = options.pd;
   pd.metrics = metrics;
   return pd;
+}
+
+// A stage cannot wait in the midst of a read. So a miss delays the stages that will repeat it.
+std::function<bool()> CacheOf(const DiskOptions& disk, testing::SimScheduler* process,
+                              env::Random random) {
+  return [disk, process, random]() mutable {
+    const bool is_attempt = !engine::ReadAttempt::MayUseDisk();
+    const std::string_view stage = process->running_stage();
+    CHECK(is_attempt || (stage != "rpc" && stage != "txn")) << stage << " may wait for the disk";
+    if (disk.miss_chance == 0 || stage.empty() || !random.Chance(disk.miss_chance)) return false;
+    if (!is_attempt || !random.Chance(0.2)) return true;
+    const env::Duration longest = disk.max_read_time / (random.Chance(0.03) ? 1 : 100);
+    const env::Duration delay(random.Uniform(static_cast<uint64_t>(longest.count()) + 1));
+    for (const char* lane : {"keys-", "read-", "plans-"}) process->DelayStages(lane, delay);
+    return true;
+  };
 }
 
 }  // namespace
@@ -78,6 +96,8 @@ absl::Status StoreNode::Start(env::Random random) {
   CHECK(!IsUp());
   running_ = std::make_unique<Running>(*this, random);
   disk_->engine.SetFailStop(&running_->process);
+  disk_->engine.SetCache(
+      CacheOf(options_.disk, &running_->process.scheduler, random.Fork("cache")));
   WatchCommitRecords(disk_->engine, place_.transactions);
   absl::Status status;
   try {
