@@ -28,6 +28,11 @@ foreach(program flotilla flotilla-pd flotilla-store)
   endif()
 endforeach()
 
+flotilla_test(many_cores_test DEPS flotilla::cluster_support PkgConfig::cpphttplib LABELS slow processes tsan TIMEOUT 600
+  SOURCES process_cluster.cc register_writers.cc many_cores_test.cc)
+target_compile_definitions(many_cores_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+add_dependencies(many_cores_test flotilla flotilla-pd flotilla-store)
+
 flotilla_test(chaos_test DEPS flotilla::cluster_support LABELS slow alone TIMEOUT 600 SOURCES chaos_test.cc)
 target_compile_definitions(chaos_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 add_dependencies(chaos_test flotilla-chaos)
@@ -39,3 +44,15 @@ flotilla_test(narrow_link_test DEPS flotilla::chaos PkgConfig::cpphttplib LABELS
   SOURCES narrow_link_test.cc)
 target_compile_definitions(narrow_link_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 add_dependencies(narrow_link_test flotilla-chaos)
+
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+function(flotilla_hung_read_test name cases)
+  add_custom_target(${name} DEPENDS flotilla flotilla-pd flotilla-store)
+  add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/hung_read_test.py ${cases})
+  set_tests_properties(${name} PROPERTIES TIMEOUT 600 ${ARGN}
+    ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;FLOTILLA_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+endfunction()
+flotilla_hung_read_test(cluster_hung_read_test HungReadTest)
+flotilla_hung_read_test(cluster_hung_read_time_test HungReadTimeTest RUN_SERIAL TRUE)
+set_tests_properties(cluster_hung_read_test PROPERTIES LABELS "slow;processes")
+set_tests_properties(cluster_hung_read_time_test PROPERTIES LABELS "slow;processes;alone")

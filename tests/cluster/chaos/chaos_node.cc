@@ -54,6 +54,8 @@ absl::Status ChaosNode::Start(const std::vector<std::string>& arguments) {
                                    "--status-address",
                                    fmt::format("{}:{}", wire_.address(), kStatusPort),
                                    "--insecure"};
+  // Every second node has the threads of a large server, so that both layouts meet every fault.
+  if (plan_.seed % 2 == 0) line.emplace_back("--cpu.budget=16");
   line.insert(line.end(), arguments.begin(), arguments.end());
   absl::StatusOr<int> pid = absl::UnknownError("not started");
   // A process that is started in the room belongs to its network.
