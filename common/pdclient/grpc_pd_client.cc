@@ -193,6 +193,16 @@ void GrpcPdClient::GetTimestamps(uint32_t count, Callback<Timestamp> done) {
   shared_->tso->Get(count, std::move(done));
 }
 
+std::shared_ptr<TsoStream> GrpcPdClient::OpenTsoStream(rpc::EventLoop* loop) const {
+  const GrpcPdClientOptions& options = shared_->options;
+  auto stream = std::make_shared<TsoStream>(
+      loop, shared_->finder,
+      TsoStream::Limits{options.call_timeout, options.max_waiting_timestamps, options.tso_stall},
+      StalledCounter(options.metrics, "tso"));
+  stream->Open(options.backoff, shared_->random.Fork(std::to_string(shared_->calls.fetch_add(1))));
+  return stream;
+}
+
 void GrpcPdClient::SendRegionHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) {
   shared_->heartbeats->Send(std::move(heartbeat));
 }

@@ -17,6 +17,8 @@
 
 namespace flotilla::pdclient {
 
+class TsoStream;
+
 struct GrpcPdClientOptions {
   // Some of PD's members, "host:port" or "http://host:port". At least one.
   std::vector<std::string> endpoints;
@@ -64,6 +66,10 @@ class GrpcPdClient final : public PdClient {
   void Call(std::string_view method, std::unique_ptr<Message> request,
             std::unique_ptr<Message> response,
             absl::AnyInvocable<void(absl::Status, std::unique_ptr<Message>) &&> done) override;
+
+  // A further stream of timestamps to the same leader, which runs and calls back on `loop`. The
+  // caller stops it. Thread-safe.
+  std::shared_ptr<TsoStream> OpenTsoStream(rpc::EventLoop* loop) const;
 
  private:
   struct Shared;
