@@ -218,14 +218,21 @@ void StartGroupSwap(RawClient& client, const GroupRequest& request, const Caller
 
 extern "C" {
 
-Client* flotilla_client_v1_connect(const Settings* settings, Done done, void* context) {
-  auto connection = std::make_unique<ClusterConnection>(OptionsOf(*settings));
+Client* flotilla_client_v2_connect(const SettingsV2* settings, Done done, void* context) {
+  ClientOptions options = OptionsOf(settings->v1);
+  options.threads = settings->threads;
+  auto connection = std::make_unique<ClusterConnection>(options);
   if (const absl::Status status = connection->OpenKeyspace(); !status.ok()) {
     Caller{done, context}(status);
     return nullptr;
   }
   RawClient* const raw = &connection->raw();
   return new Client{std::move(connection), raw};
+}
+
+Client* flotilla_client_v1_connect(const Settings* settings, Done done, void* context) {
+  const SettingsV2 with_one_thread{*settings, 1};
+  return flotilla_client_v2_connect(&with_one_thread, done, context);
 }
 
 void flotilla_client_v1_close(Client* client) { delete client; }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <climits>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -110,6 +111,11 @@ rpc::ChannelOptions ChannelsWith(std::shared_ptr<const tls::Identity> identity,
           .probes_bandwidth = probes_bandwidth};
 }
 
+std::unique_ptr<RpcThreads> ThreadsFor(const ClientOptions& options, rpc::EventLoop* first) {
+  const size_t limit = RpcThreads::LimitFor(options.threads);
+  return limit == 1 ? nullptr : std::make_unique<RpcThreads>(first, limit);
+}
+
 }  // namespace
 
 // What the clients of all keyspaces have in common.
@@ -122,20 +128,32 @@ struct ClusterConnection::Shared {
                   owner->random_.Fork("stores"), owner->gates_),
         parts{&owner->clock_, &executor,         &owner->pd_,   &connector,
               &metrics,       &owner->registry_, ProcessLabel()},
-        key_sets(parts, owner->options_, owner->random_.Fork("key sets")) {}
+        key_sets(parts, owner->options_, owner->random_.Fork("key sets")) {
+    RpcThreads* const threads = owner->threads_.get();
+    if (threads == nullptr) return;
+    data_parts.pd = &spreading_pd.emplace(&owner->pd_, threads);
+    data_parts.connector =
+        &spreading_connector.emplace(&owner->loop_, &owner->pool_, owner->options_.transport,
+                                     owner->random_.Fork("threads"), owner->gates_, threads);
+  }
 
   ClientMetrics metrics;
   Executor executor;
   ExecutorDriver driver;
   GrpcStoreConnector connector;
   const txn::Engine::Parts parts;
+  // They use only the first thread, because they are destroyed on it while the others run.
   KeySets key_sets;
+  // Set if there may be several threads.
+  std::optional<SpreadingPdClient> spreading_pd;
+  std::optional<GrpcStoreConnector> spreading_connector;
+  txn::Engine::Parts data_parts = parts;
 };
 
 // What serves the keys of the keyspace that the options name.
 struct ClusterConnection::DataPath {
   DataPath(ClusterConnection* owner, KeyCodec codec)
-      : raw(owner->shared().parts, std::move(codec), owner->options_, owner->random_),
+      : raw(owner->shared().data_parts, std::move(codec), owner->options_, owner->random_),
         regions(&raw.core, &owner->pd_) {}
 
   RawEngine raw;
@@ -149,6 +167,7 @@ ClusterConnection::ClusterConnection(const ClientOptions& options, env::BatchGat
       gates_(gates),
       random_(env::Random::SystemSeed()),
       loop_("client-rpc", &clock_),
+      threads_(ThreadsFor(options, &loop_)),
       identity_(IdentityOf(options, &registry_)),
       pool_(ChannelsWith(identity_, /*probes_bandwidth=*/true)),
       pd_pool_(ChannelsWith(identity_, /*probes_bandwidth=*/false)),
@@ -172,7 +191,10 @@ ClusterConnection::~ClusterConnection() {
     shared_->key_sets.Drain(options_.request_timeout);
     shared_->key_sets.StartClosing();
     shared_->connector.Shutdown();
+    if (shared_->spreading_connector) shared_->spreading_connector->Shutdown();
   }
+  // Their callbacks may still ask PD or set timers, which the first thread serves.
+  if (threads_ != nullptr) threads_->Stop();
   loop_.Stop();
   data_path_.reset();
   shared_.reset();
@@ -253,8 +275,9 @@ absl::Status ClusterConnection::OpenTransactions() {
                     options_.keyspace));
   }
   path.transactions = std::make_unique<txn::Engine>(
-      shared_->parts, raw_codec.is_v2() ? KeyCodec::TxnV2(raw_codec.keyspace()) : KeyCodec::TxnV1(),
-      options_, random_.Fork("transactions"));
+      shared_->data_parts,
+      raw_codec.is_v2() ? KeyCodec::TxnV2(raw_codec.keyspace()) : KeyCodec::TxnV1(), options_,
+      random_.Fork("transactions"));
   return absl::OkStatus();
 }
 

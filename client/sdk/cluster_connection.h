@@ -7,6 +7,7 @@
 #include "absl/status/statusor.h"
 #include "client/sdk/admin.h"
 #include "client/sdk/raw_client_impl.h"
+#include "client/sdk/rpc_threads.h"
 #include "client/sdk/server_probe.h"
 #include "common/env/clock.h"
 #include "common/env/random.h"
@@ -28,7 +29,7 @@ class Engine;
 // Thread-safe but for opening and destruction.
 class ClusterConnection {
  public:
-  // Starts the threads; connects to no server yet. `gates` may be null, and must outlive it.
+  // Starts the first thread; connects to no server yet. `gates` may be null, and must outlive it.
   explicit ClusterConnection(const ClientOptions& options, env::BatchGates* gates = nullptr);
   // Ends operations under way, and waits for their callbacks.
   ~ClusterConnection();
@@ -76,6 +77,8 @@ class ClusterConnection {
   env::Random random_;
   metrics::Registry registry_;
   rpc::GrpcEventLoop loop_;
+  // Null: `loop_` is the only one.
+  const std::unique_ptr<RpcThreads> threads_;
   // Null: the cluster has no TLS.
   const std::shared_ptr<const tls::Identity> identity_;
   rpc::ChannelPool pool_;

@@ -1,5 +1,5 @@
 // Runs what must happen later (a retry after its wait) or apart from the caller's stack (a retry at
-// once, which must not recurse). In production the client's RPC thread drives it.
+// once, which must not recurse). In production the client's first RPC thread drives it.
 //
 // Thread-safe. The number of waiting tasks is bounded by the operations in flight, which the client
 // limits. Tasks must not block.

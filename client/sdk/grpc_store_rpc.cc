@@ -66,14 +66,8 @@ absl::Status FromUnary(const absl::Status& status) {
 
 class GrpcStoreConnector::Connection final : public StoreConnection {
  public:
-  Connection(rpc::EventLoop* loop, rpc::ChannelPool* pool, std::string address,
-             std::shared_ptr<rpc::Channel> channel, std::shared_ptr<rpc::BatchClient> batch)
-      : loop_(loop),
-        pool_(pool),
-        address_(std::move(address)),
-        channel_(std::move(channel)),
-        uses_batch_(batch != nullptr),
-        batch_(std::move(batch)) {}
+  Connection(const Parts& parts, std::string address, const env::Random& random)
+      : parts_(parts), address_(std::move(address)), random_(random) {}
 
 #define FLOTILLA_CALL(COST, NAME, MESSAGE, FIELD)                                           \
   void NAME(const kvrpcpb::MESSAGE##Request& request, kvrpcpb::MESSAGE##Response* response, \
@@ -145,34 +139,64 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
       std::move(done)(std::move(status));
     };
     CallMethod("flotilla.feed.v1.Feeds/Wait", request, response, deadline, std::move(end),
-               pool_->Get(address_, *lane));
+               parts_.pool->Get(address_, *lane));
   }
   void Open() override {
-    if (!uses_batch_) {
+    const Line line = LineOf(nullptr);
+    if (line.channel == nullptr) return;
+    if (!uses_batch()) {
       return rpc::CallUnary<grpc::health::v1::HealthCheckResponse>(
-          loop_, channel_, "grpc.health.v1.Health/Check", grpc::health::v1::HealthCheckRequest(),
-          {.timeout = kOpenTimeout}, [](const auto&) {});
+          line.loop, line.channel, "grpc.health.v1.Health/Check",
+          grpc::health::v1::HealthCheckRequest(), {.timeout = kOpenTimeout}, [](const auto&) {});
     }
     BatchRequest command;
     command.mutable_empty();
-    if (const auto stream = batch()) stream->Send(command, kOpenTimeout, [](const auto&) {});
+    line.stream->Send(command, kOpenTimeout, [](const auto&) {});
   }
 
   void Shutdown() {
-    std::shared_ptr<rpc::BatchClient> batch;
+    std::vector<Line> lines;
     {
       MutexLock lock(mutex_);
       is_shut_down_ = true;
-      batch = std::move(batch_);
+      lines.swap(lines_);
     }
-    // Its destructor ends calls in flight through their callbacks, which may re-enter this object.
+    // A stream's destructor ends calls in flight through their callbacks, which may re-enter this
+    // object.
   }
 
  private:
-  // Null after Shutdown.
-  std::shared_ptr<rpc::BatchClient> batch() {
+  // The connection of one thread.
+  struct Line {
+    rpc::EventLoop* loop = nullptr;
+    std::shared_ptr<rpc::Channel> channel;
+    // Null with unary transport.
+    std::shared_ptr<rpc::BatchClient> stream;
+  };
+
+  bool uses_batch() const { return parts_.transport == Transport::kBatch; }
+  // Null: the client has one thread.
+  RpcThreads::Turn TakeTurn() const {
+    return parts_.threads == nullptr ? nullptr : parts_.threads->Take();
+  }
+
+  // A null `thread` is the first one. The result is empty after Shutdown.
+  Line LineOf(const RpcThreads::Thread* thread) {
+    const size_t number = thread == nullptr ? 0 : thread->number;
     MutexLock lock(mutex_);
-    return batch_;
+    if (is_shut_down_) return {};
+    if (lines_.size() <= number) lines_.resize(number + 1);
+    Line& line = lines_[number];
+    if (line.channel != nullptr) return line;
+    line.loop = thread == nullptr ? parts_.loop : thread->loop;
+    // The positive numbers are those of waits.
+    line.channel = parts_.pool->Get(address_, -static_cast<int>(number));
+    if (uses_batch()) {
+      line.stream = std::make_shared<rpc::BatchClient>(
+          line.loop, line.channel, parts_.batch,
+          number == 0 ? random_ : random_.Fork(std::to_string(number)));
+    }
+    return line;
   }
 
   // A store takes only 512 calls at a time on a connection, so waits have connections of their own.
@@ -187,22 +211,26 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
   }
 
   env::Duration TimeUntil(env::Instant deadline) const {
-    return std::max<env::Duration>(deadline - loop_->clock().Now(), std::chrono::milliseconds(1));
+    return std::max<env::Duration>(deadline - parts_.loop->clock().Now(),
+                                   std::chrono::milliseconds(1));
   }
 
   // A command that the stream knows: by its arms of the stream's messages, or as a unary call.
   template <auto kRequestArm, auto kResponseArm, typename Request, typename Response>
   void Call(const char* method, const Request& request, Response* response, env::Instant deadline,
             rpc::Done done) {
-    if (!uses_batch_ || request.ByteSizeLong() > kLargeBytes) {
+    if (!uses_batch() || request.ByteSizeLong() > kLargeBytes) {
       return Unary(method, request, response, deadline, std::move(done));
     }
-    const std::shared_ptr<rpc::BatchClient> stream = batch();
+    RpcThreads::Turn turn = TakeTurn();
+    const std::shared_ptr<rpc::BatchClient> stream = LineOf(turn.get()).stream;
     if (stream == nullptr) return std::move(done)(ShutDown());
     BatchRequest command;
     *(command.*kRequestArm)() = request;
     stream->Send(std::move(command), TimeUntil(deadline),
-                 [response, done = std::move(done)](absl::StatusOr<BatchResponse> answer) mutable {
+                 [response, turn = std::move(turn),
+                  done = std::move(done)](absl::StatusOr<BatchResponse> answer) mutable {
+                   turn.reset();
                    if (!answer.ok()) return std::move(done)(FromBatch(answer.status()));
                    response->Swap(((*answer).*kResponseArm)());
                    std::move(done)(absl::OkStatus());
@@ -231,38 +259,37 @@ class GrpcStoreConnector::Connection final : public StoreConnection {
   void CallMethod(const std::string& method, const Request& request, Response* response,
                   env::Instant deadline, rpc::Done done,
                   const std::shared_ptr<rpc::Channel>& own_channel = nullptr) {
-    {
-      MutexLock lock(mutex_);
-      if (is_shut_down_) return std::move(done)(ShutDown());
-    }
+    // A wait is no load for a thread.
+    RpcThreads::Turn turn = own_channel == nullptr ? TakeTurn() : nullptr;
+    const Line line = LineOf(turn.get());
+    if (line.channel == nullptr) return std::move(done)(ShutDown());
     rpc::CallOptions options;
     options.timeout = TimeUntil(deadline);
-    rpc::CallUnary<Response>(
-        loop_, own_channel != nullptr ? own_channel : channel_, method, request, options,
-        [response, done = std::move(done)](absl::StatusOr<Response> answer) mutable {
-          if (!answer.ok()) return std::move(done)(FromUnary(answer.status()));
-          response->Swap(&*answer);
-          std::move(done)(absl::OkStatus());
-        });
+    rpc::CallUnary<Response>(line.loop, own_channel != nullptr ? own_channel : line.channel, method,
+                             request, options,
+                             [response, turn = std::move(turn),
+                              done = std::move(done)](absl::StatusOr<Response> answer) mutable {
+                               turn.reset();
+                               if (!answer.ok()) return std::move(done)(FromUnary(answer.status()));
+                               response->Swap(&*answer);
+                               std::move(done)(absl::OkStatus());
+                             });
   }
 
-  rpc::EventLoop* const loop_;
-  rpc::ChannelPool* const pool_;
+  const Parts parts_;
   const std::string address_;
-  const std::shared_ptr<rpc::Channel> channel_;
-  const bool uses_batch_;
+  const env::Random random_;
   Mutex mutex_;
   bool is_shut_down_ ABSL_GUARDED_BY(mutex_) = false;
-  std::shared_ptr<rpc::BatchClient> batch_ ABSL_GUARDED_BY(mutex_);
+  // By the number of their thread.
+  std::vector<Line> lines_ ABSL_GUARDED_BY(mutex_);
   std::vector<std::shared_ptr<const int>> lanes_ ABSL_GUARDED_BY(mutex_);
 };
 
 GrpcStoreConnector::GrpcStoreConnector(rpc::EventLoop* loop, rpc::ChannelPool* pool,
                                        Transport transport, env::Random random,
-                                       env::BatchGates* gates)
-    : loop_(loop), pool_(pool), transport_(transport), random_(random) {
-  batch_options_.gates = gates;
-}
+                                       env::BatchGates* gates, RpcThreads* threads)
+    : parts_{loop, pool, threads, transport, {.backoff = {}, .gates = gates}}, random_(random) {}
 
 GrpcStoreConnector::~GrpcStoreConnector() = default;
 
@@ -270,14 +297,7 @@ std::shared_ptr<StoreConnection> GrpcStoreConnector::Connect(const std::string& 
   MutexLock lock(mutex_);
   std::shared_ptr<Connection>& connection = connections_[address];
   if (connection != nullptr) return connection;
-  std::shared_ptr<rpc::Channel> channel = pool_->Get(address);
-  std::shared_ptr<rpc::BatchClient> batch;
-  if (transport_ == Transport::kBatch && !is_shut_down_) {
-    batch =
-        std::make_shared<rpc::BatchClient>(loop_, channel, batch_options_, random_.Fork(address));
-  }
-  connection =
-      std::make_shared<Connection>(loop_, pool_, address, std::move(channel), std::move(batch));
+  connection = std::make_shared<Connection>(parts_, address, random_.Fork(address));
   if (is_shut_down_) connection->Shutdown();
   return connection;
 }

@@ -1,5 +1,5 @@
 // Stores over gRPC: commands that the batch stream knows go on one stream a store, or all as unary
-// calls, as ClientOptions::transport says.
+// calls, as ClientOptions::transport says. Each RPC thread has its own connection and stream.
 #ifndef FLOTILLA_CLIENT_SDK_GRPC_STORE_RPC_H_
 #define FLOTILLA_CLIENT_SDK_GRPC_STORE_RPC_H_
 
@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "client/sdk/rpc_threads.h"
 #include "client/sdk/store_rpc.h"
 #include "common/base/mutex.h"
 #include "common/env/random.h"
@@ -19,9 +20,11 @@ namespace flotilla::client {
 
 class GrpcStoreConnector final : public StoreConnector {
  public:
-  // `loop`, `pool` and `gates`, which may be null, must outlive it and its connections.
+  // All must outlive it and its connections. `gates` may be null. So may `threads`, of which `loop`
+  // is the first.
   GrpcStoreConnector(rpc::EventLoop* loop, rpc::ChannelPool* pool, Transport transport,
-                     env::Random random, env::BatchGates* gates = nullptr);
+                     env::Random random, env::BatchGates* gates = nullptr,
+                     RpcThreads* threads = nullptr);
   ~GrpcStoreConnector() override;
 
   std::shared_ptr<StoreConnection> Connect(const std::string& address) override;
@@ -31,10 +34,16 @@ class GrpcStoreConnector final : public StoreConnector {
  private:
   class Connection;
 
-  rpc::EventLoop* const loop_;
-  rpc::ChannelPool* const pool_;
-  const Transport transport_;
-  rpc::BatchClientOptions batch_options_;
+  // What all connections are made with.
+  struct Parts {
+    rpc::EventLoop* loop;
+    rpc::ChannelPool* pool;
+    RpcThreads* threads;
+    Transport transport;
+    rpc::BatchClientOptions batch;
+  };
+
+  const Parts parts_;
   Mutex mutex_;
   bool is_shut_down_ ABSL_GUARDED_BY(mutex_) = false;
   env::Random random_ ABSL_GUARDED_BY(mutex_);

@@ -29,7 +29,7 @@ foreach(program flotilla flotilla-pd flotilla-store)
 endforeach()
 
 flotilla_test(many_cores_test DEPS flotilla::cluster_support PkgConfig::cpphttplib LABELS slow processes tsan TIMEOUT 600
-  SOURCES process_cluster.cc register_writers.cc many_cores_test.cc)
+  SOURCES process_cluster.cc register_writers.cc many_cores_test.cc client_threads_test.cc)
 target_compile_definitions(many_cores_test PRIVATE FLOTILLA_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 add_dependencies(many_cores_test flotilla flotilla-pd flotilla-store)
 

@@ -69,7 +69,8 @@ TEST_F(ManyCoresTest, AllKindsOfRequestsRunSideBySide) {
   };
   RunTogether({bench({"--workload", "load"})});
   const auto load = [&](std::vector<std::string> words) {
-    words.insert(words.end(), {"--warm-up", "0s", "--duration", "4s", "--concurrency", "8"});
+    words.insert(words.end(),
+                 {"--warm-up", "0s", "--duration", "4s", "--concurrency", "12", "--threads", "4"});
     return bench(std::move(words));
   };
   const std::vector<std::string> query = {"query", "--count"};

@@ -87,6 +87,11 @@ class BenchCommand final : public ResultCommand {
         ->capture_default_str();
     app.add_option("--transport", transport_, "batch or unary RPCs; --unary selects the latter")
         ->check(CLI::IsMember({"batch", "unary"}));
+    app.add_option("--threads", threads_,
+                   "Maximum RPC threads of the client, each with its own connections; 0: three "
+                   "quarters of the cores")
+        ->check(CLI::Range(0, 64))
+        ->capture_default_str();
     app.add_option("--key-prefix", options_.key_prefix, "Prefix of the keys used")
         ->capture_default_str();
     app.add_option("--seed", seed_, "Random seed of keys and values; 0: a new one for each run")
@@ -109,6 +114,7 @@ class BenchCommand final : public ResultCommand {
     client::ClientOptions client_options = context.client_options;
     if (transport_ == "batch") client_options.transport = client::Transport::kBatch;
     if (transport_ == "unary") client_options.transport = client::Transport::kUnary;
+    client_options.threads = threads_;
     context.processes.CatchInterrupts();
     options_.is_interrupted = [&context] { return context.processes.Pause(env::Duration::zero()); };
     const std::unique_ptr<Session> session = context.open_session(client_options);
@@ -342,6 +348,7 @@ class BenchCommand final : public ResultCommand {
   std::string warm_up_ = "0s";
   std::string interval_ = "0s";
   std::string transport_;
+  uint32_t threads_ = 1;
   uint64_t seed_ = 0;
   Json intervals_ = Json::array();
   bool no_load_ = false;

@@ -1,7 +1,7 @@
 // Runs a workload against a cluster and measures it.
 //
 // A number of slots each keep one operation in flight: the answer's callback begins the next one,
-// so that one thread serves all and the client takes little of the machine that it measures. With a
+// so that few threads serve all and the client takes little of the machine that it measures. With a
 // rate, a slot waits for its turn, and the latency counts from when the turn came, not from when
 // the operation could begin.
 #ifndef FLOTILLA_CLIENT_CLI_BENCH_BENCH_RUNNER_H_

@@ -116,9 +116,10 @@ class InstalledTest(unittest.TestCase):
         library = next(PREFIX.glob("lib/**/libflotilla_client.so"))
         archive = next(PREFIX.glob("lib/**/libflotilla_client.a"))
         shown = {line.split()[-1] for line in run("nm", "--dynamic", "--defined-only", library).splitlines()}
-        self.assertEqual({name for name in shown if not name.startswith("flotilla_client_v1_")}, set())
+        self.assertEqual({name for name in shown if not name.startswith("flotilla_client_v")}, set())
         self.assertGreater(len(shown), 3)
-        self.assertIn("flotilla_client_v1_watch", shown)
+        for name in "v1_watch", "v1_connect", "v2_connect":
+            self.assertIn("flotilla_client_" + name, shown)
         lines = [line.split() for line in run("nm", "--extern-only", "--defined-only", archive).splitlines()]
         names = {line[2] for line in lines if len(line) == 3 and line[1] != "u"}
         self.assertEqual(names, shown)

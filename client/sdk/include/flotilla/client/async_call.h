@@ -3,8 +3,8 @@
 //
 // In a coroutine, `co_await call`:
 //   - begins the call and resumes the coroutine with its result, on the executor of the
-//     AsyncClient. Without an executor that is the client's thread, where callbacks run: up to its
-//     next suspension the coroutine must neither block nor destroy the client. A call that ends
+//     AsyncClient. Without an executor that is a thread of the client, where callbacks run: up to
+//     its next suspension the coroutine must neither block nor destroy the client. A call that ends
 //     at once, as one with a wrong argument, does not suspend the coroutine.
 //   - is cancelled by a std::stop_token (StopWith): the coroutine resumes with Cancelled, or, if it
 //     was a write that had begun, Undetermined. The call continues without it.

@@ -68,6 +68,12 @@ struct ClientOptions {
 
   // The time to reach PD and to learn the keyspace before Connect gives up.
   std::chrono::milliseconds connect_timeout{10'000};
+
+  // Maximum RPC threads, up to 64; 0: three quarters of the usable cores, so one on two cores. Each
+  // has its own connections to the stores, and is started when the others are busy. With more than
+  // one, callbacks and coroutines run concurrently, and operations that are in flight together may
+  // reach a store in any order.
+  uint32_t threads = 1;
 };
 
 }  // namespace flotilla::client

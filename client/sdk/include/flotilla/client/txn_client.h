@@ -12,7 +12,7 @@
 // transaction, txn_types.h the options, txn_error.h the errors; docs/using/transactions.md is the
 // manual.
 //
-// Callbacks run on the client's thread, or before the call returns. They must not block, and so
+// Callbacks run on the client's threads, or before the call returns. They must not block, and so
 // must not use the blocking forms or destroy the client.
 #ifndef FLOTILLA_CLIENT_TXN_CLIENT_H_
 #define FLOTILLA_CLIENT_TXN_CLIENT_H_

@@ -211,12 +211,12 @@ inline absl::StatusOr<boundary::Client*> OpenConnection(const ClientOptions& opt
   for (const std::string& address : options.pd_addresses) {
     pd_addresses.push_back(View(address));
   }
-  const boundary::Settings settings = SettingsOf(options, pd_addresses);
+  const boundary::SettingsV2 settings{SettingsOf(options, pd_addresses), options.threads};
   absl::Status failure;
   const boundary::Done fail = [](void* context, const boundary::Answer* answer) {
     *static_cast<absl::Status*>(context) = StatusOf(*answer);
   };
-  boundary::Client* const client = boundary::flotilla_client_v1_connect(&settings, fail, &failure);
+  boundary::Client* const client = boundary::flotilla_client_v2_connect(&settings, fail, &failure);
   if (client == nullptr) return failure;
   return client;
 }

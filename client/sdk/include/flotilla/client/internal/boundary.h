@@ -44,6 +44,11 @@ struct Settings {
   uint64_t scan_page_rows = 0;
 };
 
+struct SettingsV2 {
+  Settings v1;
+  uint32_t threads = 1;
+};
+
 enum Command : int32_t {
   kGet,
   kPut,
@@ -116,6 +121,8 @@ using Done = void (*)(void* context, const Answer* answer);
 extern "C" {
 
 // Null after a failure, which `done` gets before the function returns.
+Client* flotilla_client_v2_connect(const SettingsV2* settings, Done done, void* context);
+// The same with one thread, for programs that were compiled with the headers of 0.1.0 to 0.3.0.
 Client* flotilla_client_v1_connect(const Settings* settings, Done done, void* context);
 // Ends all operations and waits until their `done` have returned.
 void flotilla_client_v1_close(Client* client);
