@@ -25,7 +25,7 @@ struct Mail;
 // the connection is closed.
 //
 // Thread-safe, and no call blocks but those named *AndWait. Callbacks run exactly once, on the
-// server's loop thread or before the call returns; they must not block. Of Respond and BeginStream
+// thread of its loop or before the call returns; they must not block. Of Respond and BeginStream
 // only the first call counts. The exchange may outlive the server.
 class Exchange {
  public:
@@ -106,8 +106,8 @@ struct Admission {
   size_t max_body_bytes = 0;
 };
 
-// Takes the place of Server's routes and of its gate. Called on the server's loop thread, and
-// must not block.
+// Takes the place of Server's routes and of its gate. Called on the thread of the connection's
+// loop, so concurrently if there are several, and must not block.
 class Service {
  public:
   virtual ~Service() = default;

@@ -42,12 +42,6 @@ bool IsAnswered(Connection::Phase phase) {
   return phase == Phase::kServed || phase == Phase::kSending || phase == Phase::kLingering;
 }
 
-std::unique_ptr<tls::HttpSessions> SessionsFor(const ServerOptions& options) {
-  std::shared_ptr<const tls::Identity> identity = options.guard.identity;
-  if (options.service != nullptr) identity = options.identity;
-  return identity == nullptr ? nullptr : std::make_unique<tls::HttpSessions>(identity);
-}
-
 Limits LimitsFor(const ServerOptions& options) {
   Limits limits{.body_bytes = options.max_body_bytes, .target_bytes = options.max_target_bytes};
   limits.header_bytes = std::max(limits.header_bytes, 2 * limits.target_bytes);
@@ -58,16 +52,17 @@ Limits LimitsFor(const ServerOptions& options) {
 
 }  // namespace
 
-Loop::Loop(const ServerOptions& options, Check gate, Respond respond, metrics::Registry* registry)
+Loop::Loop(const ServerOptions& options, LoopGroup* group, size_t number, Check gate,
+           Respond respond, metrics::Registry* registry)
     : options_(options),
+      group_(group),
+      number_(number),
       gate_(std::move(gate)),
       respond_(std::move(respond)),
-      sessions_(SessionsFor(options_)),
       metrics_(MakeMetrics(options_.name, registry)),
       epoll_(epoll_create1(EPOLL_CLOEXEC)),
       pools_(options_.service == nullptr ? std::make_unique<Pools>(options_) : nullptr),
-      mailbox_(std::make_shared<Mailbox>(options_.gates == nullptr ? nullptr
-                                                                   : &options_.gates->responses)) {}
+      mailbox_(group->member(number).mailbox) {}
 
 Loop::~Loop() { Stop(); }
 
@@ -89,12 +84,9 @@ absl::Status Loop::Start() {
     return absl::UnavailableError("cannot serve HTTP: the process has no file descriptor left");
   }
   thread_ = std::thread([this] { Run(); });
-  pthread_setname_np(thread_.native_handle(), "http");
+  const std::string name = number_ == 0 ? "http" : "http-" + std::to_string(number_);
+  pthread_setname_np(thread_.native_handle(), name.c_str());
   return absl::OkStatus();
-}
-
-void Loop::Add(FileDescriptor socket, OnHttp2 on_http2) {
-  mailbox_->Add({std::move(socket), std::move(on_http2)});
 }
 
 void Loop::Stop() {
@@ -111,11 +103,11 @@ void Loop::Run() {
   while (!stops_at_.has_value() || (!clients_.empty() && clock_.Now() < *stops_at_)) {
     RunRound(events, Wait(events));
     if (const env::Instant now = clock_.Now(); now >= next_sweep_) Sweep(now);
-    if (bytes_ > options_.max_request_bytes) DropLargest();
-    while (pools_ == nullptr && unsent_bytes_ > options_.max_unsent_bytes) DropSlowestReader();
+    LimitMemory();
     if (stops_at_.has_value()) DropIdle();
   }
   while (!clients_.empty()) Remove(clients_.begin());
+  PublishMemory();
 }
 
 int Loop::Wait(std::span<epoll_event> events) {
@@ -183,10 +175,14 @@ void Loop::TakeMail() {
 }
 
 void Loop::Admit(Mailbox::Newcomer newcomer) {
-  if (clients_.size() >= options_.max_connections) DropOldest();
-  if (clients_.size() >= options_.max_connections) return metrics_.dropped_for_room.Increment();
+  if (group_->AddConnection() > options_.max_connections && !DropOldest()) {
+    group_->RemoveConnection();
+    if (!group_->PassOn(number_, std::move(newcomer))) metrics_.dropped_for_room.Increment();
+    return;
+  }
+  metrics_.open.Increment();
   std::unique_ptr<tls::HttpSession> session;
-  if (sessions_ != nullptr) session = sessions_->Begin(newcomer.socket.get());
+  if (group_->sessions() != nullptr) session = group_->sessions()->Begin(newcomer.socket.get());
   const Id id = next_id_++;
   Client client;
   client.on_http2 = std::move(newcomer.on_http2);
@@ -201,7 +197,6 @@ void Loop::Admit(Mailbox::Newcomer newcomer) {
                                                    LimitsFor(options_), max_discarded,
                                                    HooksFor(client.driver.get()));
   Follow(clients_.emplace(id, std::move(client)).first);
-  metrics_.open.Set(static_cast<double>(clients_.size()));
 }
 
 Connection::Hooks Loop::HooksFor(ExchangeDriver* driver) const {
@@ -242,7 +237,8 @@ void Loop::Follow(Clients::iterator at) {
     return Remove(at);
   }
   SetDeadline(client);
-  Count(client);
+  Count(client, client.connection->request_bytes() + client.request_bytes,
+        client.connection->unsent_bytes());
   Watch(id, client);
 }
 
@@ -318,16 +314,12 @@ void Loop::SetStreamDeadline(Client& client) {
   }
 }
 
-void Loop::Count(Client& client) {
-  const size_t bytes = client.connection->request_bytes() + client.request_bytes;
-  const size_t unsent_bytes = client.connection->unsent_bytes();
-  bytes_ += bytes - std::exchange(client.bytes, bytes);
-  unsent_bytes_ += unsent_bytes - std::exchange(client.unsent_bytes, unsent_bytes);
-  HoldHandlers();
-}
-
-void Loop::HoldHandlers() {
-  if (pools_ != nullptr) pools_->handlers.Hold(unsent_bytes_ > options_.max_unsent_bytes);
+void Loop::Count(Client& client, size_t request_bytes, size_t unsent_bytes) {
+  memory_.is_largest_stale |= std::max(request_bytes, client.bytes) > kSmallRequestBytes ||
+                              unsent_bytes != client.unsent_bytes;
+  memory_.request_bytes += request_bytes - std::exchange(client.bytes, request_bytes);
+  memory_.unsent_bytes += unsent_bytes - std::exchange(client.unsent_bytes, unsent_bytes);
+  if (pools_ != nullptr) pools_->handlers.Hold(memory_.unsent_bytes > options_.max_unsent_bytes);
 }
 
 void Loop::Watch(Id id, Client& client) {
@@ -352,11 +344,10 @@ void Loop::Watch(Id id, Client& client) {
 }
 
 void Loop::Remove(Clients::iterator at) {
-  bytes_ -= at->second.bytes;
-  unsent_bytes_ -= at->second.unsent_bytes;
+  Count(at->second, /*request_bytes=*/0, /*unsent_bytes=*/0);
+  group_->RemoveConnection();
   clients_.erase(at);
-  HoldHandlers();
-  metrics_.open.Set(static_cast<double>(clients_.size()));
+  metrics_.open.Decrement();
 }
 
 void Loop::Sweep(env::Instant now) {
@@ -386,15 +377,46 @@ void Loop::DropIdle() {
   }
 }
 
-void Loop::DropOldest() {
+bool Loop::DropOldest() {
   auto oldest = clients_.end();
   for (auto at = clients_.begin(); at != clients_.end(); ++at) {
     if (at->second.phase == Phase::kServed) continue;
     if (oldest == clients_.end() || at->second.since < oldest->second.since) oldest = at;
   }
-  if (oldest == clients_.end()) return;
+  if (oldest == clients_.end()) return false;
   metrics_.dropped_for_room.Increment();
   Remove(oldest);
+  return true;
+}
+
+void Loop::PublishMemory() {
+  LoopGroup::Member& own = group_->member(number_);
+  if (std::exchange(memory_.is_largest_stale, false)) {
+    size_t request = 0;
+    size_t unsent = 0;
+    for (const auto& [id, client] : clients_) {
+      if (client.phase == Phase::kReading) request = std::max(request, client.bytes);
+      unsent = std::max(unsent, client.unsent_bytes);
+    }
+    own.requests.largest.store(request > kSmallRequestBytes ? request : 0);
+    own.unsent.largest.store(unsent);
+  }
+  own.requests.total.store(memory_.request_bytes);
+  own.unsent.total.store(memory_.unsent_bytes);
+}
+
+void Loop::LimitMemory() {
+  using Member = LoopGroup::Member;
+  PublishMemory();
+  while (group_->MustDrop(number_, &Member::requests, options_.max_request_bytes)) {
+    DropLargest();
+    PublishMemory();
+  }
+  while (pools_ == nullptr &&
+         group_->MustDrop(number_, &Member::unsent, options_.max_unsent_bytes)) {
+    DropSlowestReader();
+    PublishMemory();
+  }
 }
 
 void Loop::DropLargest() {

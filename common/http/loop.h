@@ -7,7 +7,8 @@
 // answered whatever other clients do.
 //
 // With a service, requests go to it on the loop's thread instead (exchange.h). A request on an
-// open connection then costs one read and one write; waiting and waking are shared by all.
+// open connection then costs one read and one write; waiting and waking are shared by all. A
+// server with a service may have several loops, each with its own connections (loop_group.h).
 #ifndef FLOTILLA_COMMON_HTTP_LOOP_H_
 #define FLOTILLA_COMMON_HTTP_LOOP_H_
 
@@ -30,11 +31,11 @@
 #include "common/env/log_window.h"
 #include "common/http/connection.h"
 #include "common/http/exchange_driver.h"
+#include "common/http/loop_group.h"
 #include "common/http/mailbox.h"
 #include "common/http/server.h"
 #include "common/http/workers.h"
 #include "common/metrics/registry.h"
-#include "common/tls/http_session.h"
 
 namespace flotilla::http {
 
@@ -47,15 +48,15 @@ class Loop {
   // Why a request is refused, or nothing.
   using Check = std::function<std::optional<Error>(const Connection&, const Message&)>;
 
-  // `gate` and `respond` are unused if the options have a service.
-  Loop(const ServerOptions& options, Check gate, Respond respond, metrics::Registry* registry);
+  // It is member `number` of `group`, which must outlive it and brings its connections. `gate` and
+  // `respond` are unused if the options have a service.
+  Loop(const ServerOptions& options, LoopGroup* group, size_t number, Check gate, Respond respond,
+       metrics::Registry* registry);
   // REQUIRES: never started, or stopped.
   ~Loop();
 
   // Unavailable: the process has no file descriptor left.
   absl::Status Start();
-  // Serves a connection that was accepted. Thread-safe. `on_http2`: see Server::Serve.
-  void Add(FileDescriptor socket, OnHttp2 on_http2);
   // Closes all connections; requests that a handler has are answered before, if that does not take
   // long. Returns when no handler runs any more. Idempotent.
   void Stop();
@@ -77,7 +78,7 @@ class Loop {
     uint32_t events = 0;
     // The socket became ready while the request was served.
     bool woke_early = false;
-    // Memory, as it is counted in `bytes_` and `unsent_bytes_`. The request's: while a handler has
+    // Memory, as it is counted in `memory_`. The request's: while a handler has
     // it, or it waits for one.
     size_t request_bytes = 0;
     size_t bytes = 0;
@@ -105,6 +106,14 @@ class Loop {
     metrics::Counter& timed_out;
   };
 
+  struct Memory {
+    // The sums over all clients.
+    size_t request_bytes = 0;
+    size_t unsent_bytes = 0;
+    // The clients that would be dropped first may have changed since they were published.
+    bool is_largest_stale = false;
+  };
+
   static Metrics MakeMetrics(const std::string& name, metrics::Registry* registry);
   void Run();
   // Both return the number of `events` that they have filled.
@@ -124,26 +133,29 @@ class Loop {
   void OnFailedHandshake(const Connection& connection);
   void SetDeadline(Client& client);
   void SetStreamDeadline(Client& client);
-  void Count(Client& client);
-  void HoldHandlers();
+  void Count(Client& client, size_t request_bytes, size_t unsent_bytes);
   void Watch(Id id, Client& client);
   void Remove(Clients::iterator at);
   // Ends the connections whose time is over.
   void Sweep(env::Instant now);
   // The server stops: ends those that wait for no response.
   void DropIdle();
-  // Closes the connection that has been inactive longest.
-  void DropOldest();
+  // Closes the connection that has been inactive longest. False: all are being served.
+  bool DropOldest();
+  void PublishMemory();
+  // Drops connections if all loops together hold too much, and this one has the largest.
+  void LimitMemory();
   // Ends the one with the largest request that is still on its way.
   void DropLargest();
   // Ends the one with the most unsent bytes. A service cannot be paused as handlers are.
   void DropSlowestReader();
 
   const ServerOptions options_;
+  LoopGroup* const group_;
+  const size_t number_;
   const Check gate_;
   const Respond respond_;
   const env::SystemClock clock_;
-  const std::unique_ptr<tls::HttpSessions> sessions_;
   const Metrics metrics_;
   const FileDescriptor epoll_;
   // Null with a service.
@@ -158,9 +170,7 @@ class Loop {
   env::Instant next_sweep_ = env::Instant::max();
   // Set once the server stops.
   std::optional<env::Instant> stops_at_;
-  // The sum over all clients.
-  size_t bytes_ = 0;
-  size_t unsent_bytes_ = 0;
+  Memory memory_;
   env::LogWindow failed_handshakes_;
 };
 

@@ -48,6 +48,10 @@ void Mailbox::RequestStop() {
   Deliver([](Contents& contents) { contents.stopping = true; });
 }
 
+void Mailbox::Wake() {
+  Deliver([](Contents&) {});
+}
+
 bool Mailbox::BeginWait() {
   MutexLock lock(mutex_);
   is_waiting_ = !has_news_;

@@ -48,6 +48,8 @@ class Mailbox : public std::enable_shared_from_this<Mailbox> {
   struct Newcomer {
     FileDescriptor socket;
     std::function<void(env::Instant now)> on_http2;
+    // By the loops that had no room for it.
+    size_t refusals = 0;
   };
   struct Contents {
     std::vector<Newcomer> newcomers;
@@ -66,6 +68,8 @@ class Mailbox : public std::enable_shared_from_this<Mailbox> {
   // Cancels the mail if the mailbox is closed.
   void Post(Mail mail);
   void RequestStop();
+  // Makes the loop run a round.
+  void Wake();
 
   // Called by the loop before it waits. False: there is something to take, so it must not block.
   bool BeginWait();

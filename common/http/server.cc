@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include <exception>
+#include <functional>
 #include <limits>
 #include <memory>
 #include <regex>
@@ -20,6 +21,7 @@
 #include "common/http/encoding.h"
 #include "common/http/gate.h"
 #include "common/http/loop.h"
+#include "common/http/loop_group.h"
 #include "common/http/router.h"
 #include "common/tcp/connection_acceptor.h"
 #include "common/tls/access.h"
@@ -81,18 +83,15 @@ class Server::Impl {
       : options_(options),
         metrics_(options.registry == nullptr ? &own_metrics_ : options.registry),
         gate_(options.guard, options.host_names),
-        loop_(
-            options,
-            [this](const Connection& connection, const Message& request) {
-              return gate_.Check(connection, request);
-            },
-            [this](const Message& request, const std::string& caller) {
-              return Respond(request, caller);
-            },
-            metrics_),
+        group_(options),
         acceptor_(AcceptorOptions(options), &clock_, metrics_) {
     // OpenSSL writes to connections that clients have closed.
     signal(SIGPIPE, SIG_IGN);
+    for (size_t number = 0; number < group_.size(); ++number) {
+      loops_.push_back(std::make_unique<Loop>(options, &group_, number,
+                                              std::bind_front(&Gate::Check, &gate_),
+                                              std::bind_front(&Impl::Respond, this), metrics_));
+    }
   }
 
   absl::Status Start() {
@@ -100,7 +99,7 @@ class Server::Impl {
     const bool listens = !options_.listen_address.empty();
     if (listens) RETURN_IF_ERROR(acceptor_.Listen(options_.listen_address));
     if (options_.service == nullptr) options_.guard.WarnIfOpen(options_.listen_address);
-    RETURN_IF_ERROR(loop_.Start());
+    for (const auto& loop : loops_) RETURN_IF_ERROR(loop->Start());
     started_ = true;
     if (listens) acceptor_.Start([this](int socket) { Serve(socket, nullptr); });
     return absl::OkStatus();
@@ -108,11 +107,12 @@ class Server::Impl {
 
   void Stop() {
     acceptor_.Stop();
-    loop_.Stop();
+    group_.RequestStop();
+    for (const auto& loop : loops_) loop->Stop();
   }
 
   void Serve(int socket, Loop::OnHttp2 on_http2) {
-    loop_.Add(FileDescriptor(socket), std::move(on_http2));
+    group_.Add({FileDescriptor(socket), std::move(on_http2)});
   }
 
   void Add(std::string method, std::string_view pattern, Handler handler) {
@@ -135,7 +135,8 @@ class Server::Impl {
   // By the number of their route.
   std::vector<Handler> handlers_;
   Gate gate_;
-  Loop loop_;
+  LoopGroup group_;
+  std::vector<std::unique_ptr<Loop>> loops_;
   tcp::ConnectionAcceptor acceptor_;
   bool started_ = false;
 };

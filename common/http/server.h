@@ -84,7 +84,10 @@ struct ServerOptions {
   Service* service = nullptr;
   // With a service: the certificate of the listener. Null: plaintext.
   std::shared_ptr<const tls::Identity> identity = nullptr;
-  // With a service that relays requests to stores: the loop holds `requests` during each round of
+  // With a service: the threads among which the connections are divided. The limits above hold for
+  // all of them together.
+  size_t loops = 1;
+  // With a service that relays requests to stores: a loop holds `requests` during each round of
   // its sockets. Must outlive the server and its exchanges.
   env::BatchGates* gates = nullptr;
 };

@@ -33,7 +33,7 @@ class HttpExchangeTest : public ::testing::Test, public Service {
   using ExchangePtr = std::shared_ptr<Exchange>;
 
   Admission Admit(const Message& head, const std::string&) override {
-    return {std::make_shared<Exchange>("Fixed: yes\r\n"), head.method == "PUT", 10};
+    return {std::make_shared<Exchange>("Fixed: yes\r\n"), head.method == "PUT", max_body_bytes_};
   }
   void Serve(ExchangePtr exchange) override {
     const Box<bool> passed;
@@ -81,6 +81,7 @@ class HttpExchangeTest : public ::testing::Test, public Service {
 
   // More than the buffers of a connection hold.
   const std::string huge_ = std::string(24 << 20, 'x');
+  size_t max_body_bytes_ = 10;
   env::BatchGates gates_;
   Box<bool> was_gate_open_;
   Box<std::vector<ExchangePtr>> served_;
@@ -265,6 +266,57 @@ TEST_F(HttpExchangeTest, UnsentResponsesAreBoundedInMemory) {
   AwaitLoop();
   AwaitLoop();
   EXPECT_LT(connection.ReceiveAll().size(), huge_.size());
+}
+
+TEST_F(HttpExchangeTest, SeveralLoopsShareTheLimitOfConnections) {
+  Start({.max_connections = 2, .loops = 4});
+  RawConnection busy(port());
+  const ExchangePtr waiting = Ask(busy);
+  RawConnection idle(port());
+  Ask(idle)->Respond({.body = "done"});
+  ASSERT_THAT(idle.ReceiveUntil("done"), EndsWith("done"));
+  // Its own loop and the next two have no connection to close.
+  RawConnection newcomer(port());
+  const ExchangePtr admitted = Ask(newcomer);
+  EXPECT_TRUE(idle.AwaitClose());
+  EXPECT_TRUE(RawConnection(port()).AwaitClose());
+  waiting->Respond({.body = "late"});
+  EXPECT_THAT(busy.ReceiveUntil("late"), EndsWith("late"));
+}
+
+TEST_F(HttpExchangeTest, TheSlowestReaderOfAllLoopsIsDropped) {
+  // Either response fits by itself, and the two do not, whatever the sockets take.
+  Start({.request_timeout = std::chrono::hours(1), .max_unsent_bytes = 52 << 20, .loops = 2});
+  RawConnection slowest(port());
+  const ExchangePtr larger = Ask(slowest);
+  RawConnection slow(port());
+  const ExchangePtr smaller = Ask(slow);
+  const Box<bool> dropped = WatchClose(larger);
+  larger->BeginStream({.body = huge_ + huge_});
+  for (int i = 0; i < 4; ++i) AwaitLoop();
+  EXPECT_FALSE(dropped.Get());
+  smaller->BeginStream({.body = huge_});
+  EXPECT_TRUE(Happens(dropped));
+  for (int i = 0; i < 4; ++i) AwaitLoop();
+  EXPECT_FALSE(smaller->is_closed());
+}
+
+TEST_F(HttpExchangeTest, TheLargestRequestOfAllLoopsIsDropped) {
+  max_body_bytes_ = 8 << 20;
+  Start({.request_timeout = std::chrono::hours(1), .max_request_bytes = 3 << 20, .loops = 4});
+  const auto begin = [](RawConnection& connection, size_t bytes) {
+    connection.Send(fmt::format("POST / HTTP/1.1\r\nHost: h\r\nContent-Length: {}\r\n\r\n{}",
+                                bytes + 1, std::string(bytes, 'x')));
+  };
+  // Buffers grow by doubling, so that the first holds at most 3 MiB, and any other less than it.
+  RawConnection largest(port());
+  begin(largest, 1400 << 10);
+  std::vector<std::unique_ptr<RawConnection>> others(4);
+  for (auto& other : others) {
+    other = std::make_unique<RawConnection>(port());
+    begin(*other, 500 << 10);
+  }
+  EXPECT_THAT(largest.ReceiveUntil("later"), StartsWith("HTTP/1.1 503"));
 }
 
 TEST_F(HttpExchangeTest, OnlyAStalledClientTimesOut) {
