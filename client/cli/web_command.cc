@@ -67,6 +67,11 @@ class WebCommand final : public Command {
     app.add_option("--local-cluster", local_cluster_,
                    "Directory of the `flotilla up` that runs the cluster, for the restart command "
                    "that the console suggests");
+    app.add_option("--cpu-budget", options_.cpu_budget,
+                   "Cores that the server may keep busy; the numbers of its threads follow from "
+                   "it. 0: those of the machine or its control group")
+        ->check(CLI::Range(0, 1024))
+        ->capture_default_str();
     app.add_option("--log-level", log_level_, "Lowest level of log lines on standard error")
         ->check(CLI::IsMember({"trace", "debug", "info", "warning", "error"}))
         ->capture_default_str();

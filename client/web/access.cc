@@ -110,21 +110,31 @@ Access::Access(const TokenWatcher* tokens, const tls::Identity* identity,
 
 absl::Status Access::Refuse(Refusals& refusals, const std::string& peer, absl::Status status) {
   refusals.total->Increment();
-  if (const std::optional<size_t> count = refusals.window.OnEvent(clock_->Now())) {
+  std::optional<size_t> count;
+  {
+    MutexLock lock(mutex_);
+    count = refusals.window.OnEvent(clock_->Now());
+  }
+  if (count.has_value()) {
     LOG_WARN("web: request from {} refused: {} ({} refused since the last such line)", peer,
              FromAbsl(status.message()), *count);
   }
   return status;
 }
 
-absl::Status Access::CheckHost(const http::Message& request, const std::string& peer) {
+bool Access::IsOwnHost(const http::Message& request) {
+  MutexLock lock(mutex_);
   if (identity_ != nullptr && identity_->Current() != certificate_) {
     certificate_ = identity_->Current();
     std::vector<std::string> names = tls::PeerCertificate::Read(certificate_->cert)->names();
     names.insert(names.end(), hosts_.begin(), hosts_.end());
     host_names_ = http::HostNames(names);
   }
-  if (host_names_.Allows(request)) return absl::OkStatus();
+  return host_names_.Allows(request);
+}
+
+absl::Status Access::CheckHost(const http::Message& request, const std::string& peer) {
+  if (IsOwnHost(request)) return absl::OkStatus();
   return Refuse(bad_hosts_, peer,
                 absl::PermissionDeniedError(fmt::format(
                     "the Host header \"{}\" does not name this server: use its address, "

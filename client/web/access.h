@@ -4,7 +4,7 @@
 // A login keeps no state on the server: the browser holds the token in a cookie that scripts cannot
 // read, and each request is checked against the token file.
 //
-// Thread: the HTTP loop's.
+// Thread-safe.
 #ifndef FLOTILLA_CLIENT_WEB_ACCESS_H_
 #define FLOTILLA_CLIENT_WEB_ACCESS_H_
 
@@ -18,6 +18,7 @@
 #include "client/web/call.h"
 #include "client/web/router.h"
 #include "client/web/token_watcher.h"
+#include "common/base/mutex.h"
 #include "common/env/log_window.h"
 #include "common/http/host_names.h"
 #include "common/http/origins.h"
@@ -51,9 +52,11 @@ class Access {
   // Refusals for one reason.
   struct Refusals {
     metrics::Counter* total;
+    // Guarded by `mutex_`.
     env::LogWindow window = {};
   };
 
+  bool IsOwnHost(const http::Message& request);
   absl::StatusOr<Caller> Authenticate(std::string_view token, const std::string& peer);
   absl::Status Refuse(Refusals& refusals, const std::string& peer, absl::Status status);
   void LogIn(Call& call);
@@ -65,9 +68,10 @@ class Access {
   const std::vector<std::string> hosts_;
   const http::Origins origins_;
   const env::Clock* const clock_;
+  Mutex mutex_;
   // With the names of `certificate_`.
-  http::HostNames host_names_;
-  std::shared_ptr<const tls::Material> certificate_;
+  http::HostNames host_names_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<const tls::Material> certificate_ ABSL_GUARDED_BY(mutex_);
   Refusals bad_hosts_;
   Refusals bad_origins_;
   Refusals bad_tokens_;

@@ -39,6 +39,7 @@ Assets::Assets(const std::vector<EmbeddedFile>& files) {
 
 std::optional<http::Response> Assets::Get(const http::Message& request) {
   std::string path(request.RawPath());
+  MutexLock lock(mutex_);
   if (files_.contains(path + "/index.html")) {
     // Relative, because a proxy may have removed a prefix.
     const std::string location = path.substr(path.rfind('/') + 1) + "/";

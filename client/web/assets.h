@@ -8,6 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/mutex.h"
+
 namespace flotilla::http {
 struct Message;
 struct Response;
@@ -24,7 +26,7 @@ struct EmbeddedFile {
 // Generated.
 std::vector<EmbeddedFile> EmbeddedFiles();
 
-// Not thread-safe.
+// Thread-safe.
 class Assets {
  public:
   // The contents must outlive it.
@@ -42,7 +44,8 @@ class Assets {
     std::string gzipped = {};
   };
 
-  std::map<std::string, File, std::less<>> files_;
+  Mutex mutex_;
+  std::map<std::string, File, std::less<>> files_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::web

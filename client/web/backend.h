@@ -66,7 +66,7 @@ class Backend final : private env::Stage {
   // callback must not block. NotFound: there is no such keyspace. Unavailable: PD is unreachable,
   // or all cached clients are in use.
   void Open(std::string_view name, OnOpened callback);
-  // Not on the loop thread, nor in a callback.
+  // Not on an HTTP loop, nor in a callback.
   Opened OpenAndWait(std::string_view name);
   // A new session for the keys outside of all keyspaces, such as TiDB's. Its calls block.
   std::unique_ptr<client::Session> OpenPlainKeys() const;

@@ -108,11 +108,13 @@ std::vector<CallPtr> OpenStreams::List() {
 }
 
 absl::Status OpenStreams::Add(const CallPtr& call) {
-  if (Count() >= limit_) {
+  // It forgets those that have ended.
+  List();
+  MutexLock lock(mutex_);
+  if (calls_.size() >= limit_) {
     return absl::UnavailableError(
         fmt::format("{} streams are open, which is the limit: try again later", limit_));
   }
-  MutexLock lock(mutex_);
   calls_.push_back(call);
   return absl::OkStatus();
 }

@@ -27,7 +27,7 @@ using Handler = std::function<void(const CallPtr& call)>;
 
 // Where a handler runs. A request for which a pool has no room is refused with 503.
 enum class RunOn {
-  // The thread that serves all connections: the handler must not block.
+  // One of the threads that serve the connections: the handler must not block.
   kLoop,
   // A pool for calls that block for a moment, such as those of the admin API.
   kWorker,

@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/config/address.h"
+#include "common/env/process.h"
 #include "common/env/wake_gate.h"
 #include "common/http/server.h"
 #include "common/metrics/process.h"
@@ -28,8 +29,17 @@ constexpr size_t kMaxUrlBytes = 32 << 10;
 // Each for all requests, and for all unsent responses.
 constexpr size_t kMaxBufferedBytes = 256 << 20;
 
-client::ClientOptions WithPdTimeout(client::ClientOptions options) {
+// The HTTP loops and the client of the cluster each do about half of the work of a request.
+uint32_t ThreadsOfEachKind(int cpu_budget) {
+  constexpr int kMaxThreads = 32;
+  const int cores = cpu_budget > 0 ? cpu_budget : env::UsableCores();
+  return static_cast<uint32_t>(std::clamp(cores / 2, 1, kMaxThreads));
+}
+
+client::ClientOptions ClientOptionsOf(const WebOptions& web) {
+  client::ClientOptions options = web.client;
   options.connect_timeout = std::min(options.connect_timeout, kPdCallTimeout);
+  options.threads = ThreadsOfEachKind(web.cpu_budget);
   return options;
 }
 
@@ -83,7 +93,7 @@ class WebServer::Impl {
  public:
   Impl(WebOptions options, client::SessionFactory open_session)
       : options_(std::move(options)),
-        backend_(WithGates(std::move(open_session), &gates_), WithPdTimeout(options_.client),
+        backend_(WithGates(std::move(open_session), &gates_), ClientOptionsOf(options_),
                  options_.max_keyspaces, options_.poll_interval, &metrics_),
         services_{&backend_, &clock_, &metrics_},
         router_(&metrics_),
@@ -121,6 +131,7 @@ class WebServer::Impl {
                             .max_target_bytes = kMaxUrlBytes,
                             .service = dispatcher_.get(),
                             .identity = identity_,
+                            .loops = ThreadsOfEachKind(options_.cpu_budget),
                             .gates = &gates_});
     RETURN_IF_ERROR(http_->Start());
     address_.port = http_->port();

@@ -40,6 +40,10 @@ struct WebOptions {
   bool insecure = false;
   client::ClientOptions client;
 
+  // The cores that the server may keep busy; 0: those of the machine or its control group. Half as
+  // many threads serve HTTP, and the client of a keyspace may have as many.
+  int cpu_budget = 0;
+
   size_t max_connections = 2048;
   size_t max_streams = 1280;
   size_t max_keyspaces = 32;

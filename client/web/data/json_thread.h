@@ -1,5 +1,5 @@
-// A thread that parses and formats large JSON, which would delay all other requests on the
-// server's loop or on the thread of the cluster's client.
+// A thread that parses and formats large JSON, which would delay the other requests on an HTTP
+// loop or on a thread of the cluster's client.
 //
 // Thread-safe.
 #ifndef FLOTILLA_CLIENT_WEB_DATA_JSON_THREAD_H_

@@ -1,7 +1,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <atomic>
+#include <future>
+#include <set>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "client/web/assets.h"
@@ -191,6 +195,58 @@ TEST(WebServerTest, EventStreamsAreLimitedAndEndWithTheServer) {
   server.web().Stop();
   EXPECT_TRUE(open.AwaitClose());
   EXPECT_EQ(stops, 1);
+}
+
+TEST(WebServerTest, ThreadsFollowTheCpuBudget) {
+  for (const auto& [cores, threads] : {std::pair(1, 1u), {2, 1u}, {16, 8u}}) {
+    const rpc::Box<std::set<std::thread::id>> loops;
+    const auto note = [&](const CallPtr& call) {
+      loops.Update([](auto& ids) { ids.insert(std::this_thread::get_id()); });
+      call->Respond({});
+    };
+    TestServerOptions options;
+    options.web.cpu_budget = cores;
+    TestServer server(
+        [&](Router& router, const Services&) { router.Add({.method = "GET", .path = "/x"}, note); },
+        options);
+    for (int i = 0; i < 16; ++i) EXPECT_EQ(server.Send("GET", "/x").status, 200);
+    EXPECT_EQ(loops.Get().size(), threads);
+    EXPECT_EQ(server.web().services().backend->options().threads, threads);
+  }
+}
+
+TEST(WebServerTest, ManyLoopsShareFilesAccessControlAndTheLimitOfStreams) {
+  constexpr int kClients = 16;
+  TestServerOptions options;
+  options.web.cpu_budget = 16;
+  options.web.max_streams = 5;
+  TestServer server(
+      [](Router& router, const Services& services) {
+        AddKeyspaceRoute(router, services);
+        router.Add({.method = "GET", .path = "/events", .streams_response = true},
+                   [](const CallPtr& call) {
+                     call->BeginEvents();
+                     call->WhenClosed([call] {});
+                   });
+      },
+      options);
+  std::vector<rpc::RawConnection> streams(kClients);
+  std::atomic<int> accepted = 0;
+  const auto visit = [&](int i) {
+    const std::string host = "h" + std::to_string(i);
+    EXPECT_EQ(server.Send("GET", "/", "", {{"Accept-Encoding", "gzip"}, {"Host", host}}).status,
+              200);
+    EXPECT_EQ(server.Send("GET", "/", "", {{"Host", host + ".example.com"}}).status, 403);
+    EXPECT_EQ(server.Send("PUT", "/keys/" + host, "v").status, 200);
+    EXPECT_TRUE(streams[i].Connect(server.port()));
+    EXPECT_TRUE(streams[i].Send("GET /events HTTP/1.1\r\nHost: h\r\n\r\n"));
+    accepted += streams[i].ReceiveUntil("\r\n\r\n").starts_with("HTTP/1.1 200");
+  };
+  std::vector<std::future<void>> visits;
+  visits.reserve(kClients);
+  for (int i = 0; i < kClients; ++i) visits.push_back(std::async(std::launch::async, visit, i));
+  for (std::future<void>& one : visits) one.get();
+  EXPECT_EQ(accepted, 5);
 }
 
 TEST(WebServerTest, StartsWhileTheClusterIsDownAndConnectsLater) {
