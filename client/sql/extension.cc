@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include <chrono>
 #include <cstdlib>
 #include <map>
 #include <memory>
@@ -23,6 +24,7 @@ namespace {
 constexpr char kVfsName[] = "flotilla";
 // Beyond this, databases without an open file forget their logs.
 constexpr size_t kMaxKnownDatabases = 64;
+constexpr std::chrono::seconds kProbeTimeout{2};
 
 // It lives as long as the process, so that programs which open a database for each request keep
 // their connections to the cluster and their cache.
@@ -77,14 +79,24 @@ class Extension {
     DatabaseFile::Options options{.format = api_.mprintf,
                                   .may_create = (flags & SQLITE_OPEN_CREATE) != 0};
     RETURN_IF_ERROR(Connect(settings, name, options));
-    absl::StatusOr<View> view = options.database->Read(*options.client);
+    absl::Status status = Probe(options);
     // A client is bound to the id of its keyspace, and a restore gives the name a new one.
-    if (errors::Is(view.status(), errors::kKeyspaceDeleted)) {
+    if (errors::Is(status, errors::kKeyspaceDeleted)) {
       RETURN_IF_ERROR(Connect(settings, name, options));
-      view = options.database->Read(*options.client);
+      status = Probe(options);
     }
-    if (!options.may_create) RETURN_IF_ERROR(view.ok() ? view->CheckExists() : view.status());
+    if (!options.may_create) RETURN_IF_ERROR(status);
     return options;
+  }
+
+  // Reads the database only if it must exist. Otherwise any key shows whether the keyspace is gone,
+  // and waiting out an outage is left to the first statement.
+  static absl::Status Probe(const DatabaseFile::Options& options) {
+    if (options.may_create) {
+      return options.client->Get(kVfsName, {.timeout = kProbeTimeout}).status();
+    }
+    ASSIGN_OR_RETURN(const View view, options.database->Read(*options.client));
+    return view.CheckExists();
   }
 
   // If `options` has a client already, that one is not used again.

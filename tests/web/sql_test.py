@@ -21,7 +21,7 @@ import urllib.parse
 from http_api_cluster import ApiCluster
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from harness import PROGRAMS, await_that, main, transcript  # noqa: E402
+from harness import PROGRAMS, Cluster, await_that, main, transcript  # noqa: E402
 
 LIBRARIES = PROGRAMS.parent / "lib"
 PAGE = (transcript.DOCS / "using/sql.md").read_text()
@@ -227,6 +227,18 @@ for steps in [], {steps}:
     print(connections[-1].execute("SELECT x FROM t").fetchall())
 """
         self.assertEqual(self.run_program(PYTHON, "-c", program).split(), ["[(1,)]"] * 2)
+
+    def test_opening_does_not_wait_out_an_outage(self):
+        cluster = self.enterContext(Cluster())
+        cluster.stores[0].kill()
+        program = LOADER + f"""
+import time
+began = time.monotonic()
+sqlite3.connect("file:default?vfs=flotilla&pd={cluster.pd}", uri=True)
+print(time.monotonic() - began)
+"""
+        # A read would give up after 20 seconds.
+        self.assertLess(float(self.run_program(PYTHON, "-c", program)), 15)
 
     def test_the_extension_says_why_it_cannot_open(self):
         for uri, reason in (("none?mode=rw&", "no database none"), ("default?immutable=1&", "not supported"),
