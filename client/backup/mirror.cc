@@ -204,11 +204,11 @@ class Mirrorer {
   }
 
   void NoteLeft(const std::map<std::string, v1::KeySet>& listed) {
-    constexpr int kMaxLeft = 64;
     for (const v1::Mirror::Copy& copy : record_.copies()) {
       const auto is_same = [&](const auto& one) { return one.keyspace_id() == copy.keyspace_id(); };
       if (listed.contains(copy.set()) || !copy.has_keyspace_id() ||
-          record_.left_size() == kMaxLeft || std::ranges::any_of(record_.left(), is_same)) {
+          record_.left_size() == toolkit::kMaxLeftKeyspaces ||
+          std::ranges::any_of(record_.left(), is_same)) {
         continue;
       }
       (*record_.add_left() = copy).clear_set();
@@ -230,13 +230,14 @@ class Mirrorer {
 
   StatusTask Save() {
     // The record has room for 512 sets, but not for as many sentences.
-    constexpr int kMaxTroubles = 8;
+    constexpr uint64_t kMaxTroubles = 8;
     constexpr size_t kMaxTroubleBytes = 400;
     record_.clear_sets();
     record_.clear_copies();
     record_.clear_troubles();
     record_.set_is_copying(false);
     uint64_t position = listed_at_;
+    uint64_t troubles = 0;
     for (const auto& [id, set] : sets_) {
       if (gone_.contains(id)) continue;
       position = std::min(position, set.needed());
@@ -245,10 +246,14 @@ class Mirrorer {
         record_.add_sets(id);
         *record_.add_copies() = *set.copy();
       }
-      if (set.trouble().ok() || record_.troubles_size() == kMaxTroubles) continue;
+      if (set.trouble().ok() || ++troubles > kMaxTroubles) continue;
       record_.add_troubles(fmt::format(
           "the {} are not mirrored: {}", NameOf(set.set()),
           toolkit::ToText(FromAbsl(set.trouble().message()).substr(0, kMaxTroubleBytes))));
+    }
+    if (troubles > kMaxTroubles) {
+      record_.add_troubles(fmt::format("the keys of {} are not mirrored either",
+                                       toolkit::Counted(troubles - kMaxTroubles, "more key set")));
     }
     record_.set_position(position);
     return SaveRecord();

@@ -158,6 +158,11 @@ std::vector<std::string> LeftKeyspacesOf(const backup::v1::Mirror& mirror) {
                     left.position() == 0 ? "is incomplete here"
                                          : "stays as of " + TimestampText(left.position())));
   }
+  if (mirror.left_size() >= kMaxLeftKeyspaces) {
+    texts.push_back(fmt::format(
+        "more keyspaces may have been deleted or disabled in the source; a mirror records only {}",
+        kMaxLeftKeyspaces));
+  }
   return texts;
 }
 

@@ -29,7 +29,9 @@ std::string LastBackupText(const backup::v1::GetJobsResponse& status);
 std::string MirrorsText(const backup::v1::GetJobsResponse& status);
 // The other cluster of a mirror, given the mirror's name: "7 (keyspace shop)".
 std::string PartnerText(const std::string& name);
-// A sentence for each keyspace of the target that the source no longer has.
+// A mirror records at most so many keyspaces of the target that the source no longer has.
+inline constexpr int kMaxLeftKeyspaces = 64;
+// A sentence for each of them, and one more if the record is full.
 std::vector<std::string> LeftKeyspacesOf(const backup::v1::Mirror& mirror);
 // Schedules that fail or are late, and feeds and mirrors that are far behind.
 std::vector<std::string> BackupNotes(const backup::v1::GetJobsResponse& status);

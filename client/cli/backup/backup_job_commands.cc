@@ -208,6 +208,10 @@ class ListSchedulesCommand final : public ResultCommand {
     }
     Result result{toolkit::JobsToJson(status), table.Take()};
     for (const std::string& note : toolkit::BackupNotes(status)) result.text += "! " + note + "\n";
+    for (const backup::v1::Mirror& mirror : status.jobs().mirrors()) {
+      if (mirror.is_promoted()) continue;
+      for (const std::string& trouble : mirror.troubles()) result.text += "! " + trouble + "\n";
+    }
     return result;
   }
 };

@@ -65,8 +65,8 @@ class TargetCommand : public ResultCommand {
 class MirrorCommand final : public TargetCommand {
   void Declare(CLI::App& app) override {
     DeclareTarget(app,
-                  "Addresses of the target's PD members, host:port[,host:port]; with --forget, the "
-                  "default is --pd");
+                  "Addresses of the target's PD members, host:port[,host:port]; required, except "
+                  "with --forget, where the default is --pd");
     auto* once =
         app.add_flag("--once", once_, "End when the target has all that was written before");
     auto* replace = app.add_flag("--replace", options_.replaces,
@@ -207,11 +207,17 @@ class PromoteCommand final : public TargetCommand {
         const std::vector<std::string> names,
         runtime.Run(backup::FindMirrors(target, source_id_, ScopeOf(context).keyspace)));
     Result result{{{"promoted", Json::array()}}, ""};
-    absl::Status status;
     for (const std::string& name : names) {
       const absl::StatusOr<backup::v1::Mirror> mirror = runtime.Run(backup::Promote(target, name));
-      status.Update(mirror.status());
-      if (!mirror.ok()) continue;
+      if (names.size() == 1) RETURN_IF_ERROR(mirror.status());
+      if (!mirror.ok()) {
+        result.json["failed"].push_back(
+            {{"source", name}, {"error", std::string(mirror.status().message())}});
+        result.text += fmt::format("the promotion has failed for the mirror of cluster {}\n",
+                                   toolkit::PartnerText(name));
+        result.code = context.console.Explain(mirror.status());
+        continue;
+      }
       const std::vector<std::string> troubles = ExceptionsOf(*mirror);
       result.json["promoted"].push_back({{"source", name},
                                          {"revision", std::to_string(mirror->position())},
@@ -222,16 +228,15 @@ class PromoteCommand final : public TargetCommand {
                       toolkit::TimestampText(mirror->position()));
       for (const std::string& trouble : troubles) result.text += fmt::format("but {}\n", trouble);
     }
-    RETURN_IF_ERROR(status);
     return result;
   }
 
   // The keys for which the mirror's position does not hold, in sentences.
   static std::vector<std::string> ExceptionsOf(const backup::v1::Mirror& mirror) {
     std::vector<std::string> texts = toolkit::LeftKeyspacesOf(mirror);
-    // The remedy for a trouble would now delete what may be the only copy.
+    // The remedy, which follows a semicolon, would now delete what may be the only copy.
     for (const std::string& trouble : mirror.troubles()) {
-      texts.push_back(trouble.substr(0, trouble.find(':')));
+      texts.push_back(trouble.substr(0, trouble.find("; ")));
     }
     uint64_t oldest = mirror.position();
     for (const backup::v1::Mirror::Copy& copy : mirror.copies()) {

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Mirrors and standbys between real clusters."""
 import itertools
+import json
 import pathlib
 import signal
 import sys
@@ -111,12 +112,54 @@ class MirrorTest(unittest.TestCase):
             site.cli(*each, "kv", "put", "new", "1")
         self.assertIn("keyspace again are not mirrored", site.cli(*self.mirror, "--once", code=1))
         self.assertRegex(target.run("status", code=UNHEALTHY).stdout, "! the .* keyspace again are not mirrored")
+        self.assertRegex(target.run("backup", "schedule", "list").stdout, "! the .* keyspace again are not mirrored")
         self.assertEqual(target.checksum(*TXN), site.checksum(*TXN))
         target.cli(*keys, "kv", "get", "old")
         for _ in range(2):
             target.cli("keyspace", "delete", "again", "--yes", "--no-wait")
             site.cli(*self.mirror, "--once")
             self.assertEqual(target.checksum(*keys), site.checksum(*keys))
+
+    def recreate(self, *names):
+        """Gives the target keyspaces that the source has deleted and created again."""
+        for name in names:
+            self.site.cli("keyspace", "create", name)
+            self.site.cli("--keyspace", name, *TXN, "kv", "put", "old", "1")
+        self.site.cli(*self.mirror, "--once")
+        for name in names:
+            self.site.cli("keyspace", "delete", name, "--yes", "--no-wait")
+            self.site.cli("keyspace", "create", name)
+
+    def test_a_running_mirror_reports_the_end_of_a_trouble(self):
+        def troubles():
+            return self.target.cli("backup", "schedule", "list")["mirrors"][0]["troubles"]
+        self.recreate("again")
+        job = self.job(*self.mirror)
+        await_that("the trouble is recorded", troubles)
+        self.target.cli("keyspace", "delete", "again", "--yes", "--no-wait")
+        await_that("the trouble has ended", lambda: not troubles())
+        self.assertRegex(job.end(signal.SIGINT)[1], "(?s)keyspace again are not mirrored.*keyspace again are mirrored again")
+
+    def test_a_promotion_gives_the_reasons_of_troubles_and_counts_those_beyond_its_list(self):
+        self.recreate(*"abcdefghij")
+        self.site.cli(*self.mirror, "--once", code=1)
+        text = self.target.run("mirror", "promote").stdout
+        self.assertEqual(text.count("that are not this mirror's\n"), 8, text)
+        self.assertIn("but the keys of 2 more key sets are not mirrored", text)
+        self.assertNotIn("--replace", text)
+
+    def test_a_mirror_that_cannot_be_promoted_does_not_hide_the_others(self):
+        site, target = self.site, self.enterContext(Site(flags=["--store-flag=--raft.max-entry=64KiB"]))
+        for name, size, code in ("large", 100_000, 1), ("small", 1, 0):
+            site.cli("keyspace", "create", name)
+            site.cli("--keyspace", name, *TXN, "kv", "put", "k", "-", stdin="v" * size)
+            site.cli("mirror", "--to", target.pd, "--keyspace", name, "--once", code=code)
+        ended = target.run("--json", "mirror", "promote", code=1)
+        result = json.loads(ended.stdout)
+        self.assertEqual([[one["source"].split("-")[1] for one in result[part]] for part in ("promoted", "failed")],
+                         [["small"], ["large"]])
+        self.assertIn("--forget", ended.stderr)
+        self.assertRegex(site.run("mirror", "--help").stdout, r"--to [^-]*required")
 
     def test_a_promotion_names_the_keyspaces_that_are_older(self):
         site, target = self.site, self.target

@@ -53,6 +53,14 @@ TEST(FeedTextTest, ABackupOfAPartIsNotShownAsOneOfEverything) {
   EXPECT_EQ(JobsToJson(status)["last_backup"]["age_ms"], 0);
 }
 
+TEST(FeedTextTest, AFullListOfLeftKeyspacesMayBeIncomplete) {
+  backup::v1::Mirror mirror;
+  for (int i = 1; i < kMaxLeftKeyspaces; ++i) mirror.add_left()->set_set("shop");
+  EXPECT_THAT(LeftKeyspacesOf(mirror).back(), ::testing::StartsWith("keyspace shop"));
+  mirror.add_left()->set_set("shop");
+  EXPECT_THAT(LeftKeyspacesOf(mirror).back(), ::testing::StartsWith("more keyspaces may have"));
+}
+
 TEST(FeedTextTest, OnlySchedulesAndFeedsInTroubleHaveNotes) {
   backup::v1::GetJobsResponse status;
   for (const std::string_view name : {"well", "late", "failed"}) {
