@@ -91,14 +91,14 @@ StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
   }
   // The default rule follows the options, and should go on doing so.
   CO_ASSIGN_OR_RETURN(const v1::Settings present, co_await ReadSettings(cluster));
-  absl::Status without_keyspace;
+  std::vector<std::string> without_keyspace;
   for (const pb::PlacementRule& saved : wanted.rules()) {
     const std::string name = fmt::format("placement rule {}/{}", saved.group(), saved.id());
     pb::SetPlacementRuleRequest request;
     pb::PlacementRule& rule = *request.mutable_rule() = saved;
     const absl::Status moved = Refused(name, co_await FollowKeyspace(cluster, contents, rule));
     if (absl::IsNotFound(moved)) {
-      without_keyspace.Update(moved);
+      without_keyspace.emplace_back(moved.message());
       continue;
     }
     CO_RETURN_IF_ERROR(moved);
@@ -118,7 +118,8 @@ StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
     CO_RETURN_IF_ERROR(Refused(name, co_await cluster.ChangeJobs(change)));
     applied.push_back(name);
   }
-  co_return without_keyspace;
+  if (without_keyspace.empty()) co_return absl::OkStatus();
+  co_return absl::NotFoundError(fmt::format("{}", fmt::join(without_keyspace, "; ")));
 }
 
 }  // namespace flotilla::backup

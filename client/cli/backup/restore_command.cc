@@ -130,7 +130,7 @@ class RestoreCommand final : public ArchiveCommand {
                                 is_empty ? "empty" : "as they were")};
     }
     if (has_no_keys_)
-      return WithSettings(runtime, cluster, manifest, {{{"id", manifest.summary.id()}}, ""});
+      return Finish(runtime, cluster, manifest, {{{"id", manifest.summary.id()}}, ""});
     if (options_.replaces) RETURN_IF_ERROR(Confirm(context.console, yes_, Warning(manifest)));
     backup::Progress progress;
     const absl::StatusOr<backup::Restored> restored =
@@ -138,7 +138,7 @@ class RestoreCommand final : public ArchiveCommand {
                         options_.keyspace || !at_.empty() ? 0 : manifest.summary.rows(),
                         progress.rows, backup::Restore(cluster, original, options_, progress));
     if (restored.ok())
-      return WithSettings(runtime, cluster, manifest, Report(manifest, *restored, progress.rows));
+      return Finish(runtime, cluster, manifest, Report(manifest, *restored, progress.rows));
     if (progress.backup_id.empty()) return restored.status();
     return WithProgress(
         restored.status(),
@@ -147,8 +147,10 @@ class RestoreCommand final : public ArchiveCommand {
                     progress.backup_id, at_.empty() ? "" : " with " + original.id));
   }
 
-  Result WithSettings(backup::ThreadRuntime& runtime, backup::Cluster& cluster,
-                      const backup::Manifest& manifest, Result result) const {
+  // Completes `result`, and applies the settings if that was asked for.
+  Result Finish(backup::ThreadRuntime& runtime, backup::Cluster& cluster,
+                const backup::Manifest& manifest, Result result) const {
+    if (!incomplete_.empty()) result.json["newer_without_manifest"] = incomplete_;
     if (!applies_settings_ && !has_no_keys_) return result;
     std::vector<std::string> applied;
     const absl::Status status =
@@ -164,19 +166,18 @@ class RestoreCommand final : public ArchiveCommand {
   }
 
   absl::StatusOr<backup::Original> Choose(CommandContext& context, backup::ThreadRuntime& runtime,
-                                          const backup::Archive& archive, uint64_t at) const {
+                                          const backup::Archive& archive, uint64_t at) {
     // A running log is so far behind at most.
     constexpr int64_t kLogLagMs = 15'000;
     if (at_.empty()) {
-      std::vector<std::string> incomplete;
-      ASSIGN_OR_RETURN(
-          backup::Manifest manifest,
-          id_.empty() ? backup::BackupToRestore(archive, cluster_id_, options_.keyspace, incomplete)
-                      : archive.Read(id_));
-      if (!incomplete.empty()) {
+      ASSIGN_OR_RETURN(backup::Manifest manifest,
+                       id_.empty() ? backup::BackupToRestore(archive, cluster_id_,
+                                                             options_.keyspace, incomplete_)
+                                   : archive.Read(id_));
+      if (!incomplete_.empty()) {
         runtime.Notify(fmt::format(
             "backup {} is newer than {}, but has no manifest: it is unfinished or damaged",
-            incomplete.back(), manifest.summary.id()));
+            incomplete_.back(), manifest.summary.id()));
       }
       return backup::Original::Of(archive, manifest);
     }
@@ -258,6 +259,8 @@ class RestoreCommand final : public ArchiveCommand {
   backup::RestoreOptions options_;
   std::string prefix_;
   std::string at_;
+  // The backups without a manifest that are newer than the chosen one.
+  std::vector<std::string> incomplete_;
   bool yes_ = false;
   bool cancels_ = false;
   bool applies_settings_ = false;

@@ -283,12 +283,14 @@ class BackupTest(BackupCase):
 
     def test_the_rule_of_a_missing_keyspace_holds_no_other_setting_up(self):
         old, new = self.enterContext(Cluster()), self.enterContext(Cluster())
-        old.cli("keyspace", "create", "shop", "--replicas", 1)
+        for name in "shop", "stock":
+            old.cli("keyspace", "create", name, "--replicas", 1)
         old.cli("backup", "schedule", "set", old.directory / "nightly")
         old.cli("backup", "create", self.folder)
         ended = new.run("restore", self.folder, "--only-settings", code=1)
         self.assertIn("set schedule", ended.stdout)
-        self.assertIn("shop", ended.stderr)
+        for name in "shop", "stock":
+            self.assertIn(f"there is no keyspace {name}", ended.stderr)
 
     def test_a_newer_backup_without_a_manifest_is_named(self):
         keys = self.keyspace()
@@ -296,6 +298,7 @@ class BackupTest(BackupCase):
         (self.folder / ids[1] / "manifest.jsonl").unlink()
         ended = self.old.run("restore", self.folder, "--replace", "--yes")
         self.assertIn(f"backup {ids[1]} is newer than {ids[0]}", ended.stderr)
+        self.assertEqual(self.cli("restore", self.folder, "--replace", "--yes")["newer_without_manifest"], ids[1:])
 
     def test_the_restored_rule_of_a_keyspace_replaces_none_of_another(self):
         old, new = self.enterContext(Cluster()), self.enterContext(Cluster())

@@ -190,6 +190,23 @@ class JobsTest(unittest.TestCase):
                 self.assertLess(site.cli("restore", folder, "--at", "latest", *only, "--as", "older", *how)["id"], newest)
                 self.assertEqual(site.checksum("--keyspace", "older", *TXN), site.checksum(*only, *TXN))
 
+    def test_a_time_is_exact_to_the_millisecond(self):
+        site, folder, only = self.site, self.site.directory / "exact", ["--keyspace", "exact"]
+        site.cli("keyspace", "create", "exact")
+        site.cli(*only, *TXN, "kv", "put", "k", "first")
+        log = self.begin_log(self.addCleanup, folder, *only)
+        before = site.now()
+        site.cli(*only, *TXN, "kv", "put", "k", "second")
+        events = site.run("--json", *only, *TXN, "watch", "--after", before, "--until", "now").stdout.splitlines()
+        commit, = (int(event["revision"]) for event in map(json.loads, events) if event["type"] == "put")
+        log.reach(site.now())
+        log.end(signal.SIGTERM)
+        site.cli("feed", "delete", log.lines[0]["log"])
+        for value, at in ("first", commit - (1 << 18)), ("second", commit):
+            report = site.run("restore", folder, "--at", time_text(at), *only, "--as", f"exact_{value}").stdout
+            self.assertIn(f".{(at >> 18) % 1000:03} UTC", report)
+            self.assertEqual(site.cli("--keyspace", f"exact_{value}", *TXN, "kv", "get", "k")["value"], value)
+
     def test_a_log_that_has_just_lost_its_backup_does_not_claim_success(self):
         site, folder = self.site, self.site.directory / "baseless"
         log = self.begin_log(self.addCleanup, folder, *EVENTS)
