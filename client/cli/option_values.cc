@@ -67,9 +67,8 @@ absl::StatusOr<double> ParseSeconds(std::string_view text) {
 }
 
 absl::StatusOr<uint64_t> ParseTimestamp(const std::string& text) {
-  // Unix times in seconds and milliseconds have so many digits.
-  const bool is_unix_time = text.size() == 10 || text.size() == 13;
-  if (int64_t number = 0; !is_unix_time && absl::SimpleAtoi(text, &number) && number > 0)
+  int64_t number = 0;
+  if (!toolkit::LooksLikeUnixTime(text) && absl::SimpleAtoi(text, &number) && number > 0)
     return number;
   return toolkit::ParseTime(text, env::SystemClock().WallMillis(), toolkit::LocalZone());
 }

@@ -106,12 +106,15 @@ absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::
   }
   const int64_t ms = time ? absl::ToUnixMillis(*time) : 0;
   if (ms <= 0 || ms >= kLastMs) {
-    const bool is_unix_time = is_number && (lower.size() == 10 || lower.size() == 13);
-    return absl::InvalidArgumentError(
-        fmt::format("'{}' is not a time; write {}{}", text, kTimeForms,
-                    is_unix_time ? "; for a Unix time, write @" + lower.substr(0, 10) : ""));
+    return absl::InvalidArgumentError(fmt::format(
+        "'{}' is not a time; write {}{}", text, kTimeForms,
+        LooksLikeUnixTime(lower) ? "; for a Unix time, write @" + lower.substr(0, 10) : ""));
   }
   return client::TimestampAt(std::chrono::milliseconds(ms + 1)) - 1;
+}
+
+bool LooksLikeUnixTime(std::string_view text) {
+  return (text.size() == 10 || text.size() == 13) && std::ranges::all_of(text, absl::ascii_isdigit);
 }
 
 absl::TimeZone LocalZone() {

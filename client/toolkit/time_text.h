@@ -20,6 +20,9 @@ inline constexpr char kTimeForms[] =
 // InvalidArgument: it has none of those forms, or a change of the clocks makes it ambiguous.
 absl::StatusOr<uint64_t> ParseTime(std::string_view text, int64_t now_ms, absl::TimeZone local);
 
+// Whether `text` is a number with as many digits as a Unix time in seconds or milliseconds.
+bool LooksLikeUnixTime(std::string_view text);
+
 // The zone in which `date` prints times. Unlike abseil's, it also follows a TZ such as "JST-9".
 absl::TimeZone LocalZone();
 
