@@ -159,6 +159,7 @@ engine::RocksKvOptions DataOptionsOf(const StoreConfig& config) {
   // A region has about 300 bytes, in up to nine tables.
   data.meta_cache_bytes = std::min(data.block_cache_bytes / 16, 64 * kMiB);
   data.block_cache_bytes -= data.meta_cache_bytes;
+  data.has_partitions = false;
   data.max_open_files = config.storage.max_open_tables;
   data.memtable_bytes = config.storage.memtable_bytes;
   data.total_memtable_bytes = 3 * config.storage.memtable_bytes;

@@ -10,6 +10,9 @@
 
 namespace flotilla::store {
 
+// Whole filters and indexes of so many times the block cache take about a fifth of it.
+inline constexpr uint64_t kCachesBeforePartitions = 8;
+
 // `config`: after FitMemory and FitThreads. The rest of the options is the process's.
 StoreCoreOptions CoreOptionsOf(const StoreConfig& config);
 rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& guard,

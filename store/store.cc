@@ -370,7 +370,8 @@ absl::Status Store::Impl::OpenCore() {
   exchange_->scheduler.Add(storage_.scrub->stage());
   exchange_->scheduler.Add(&storage_.table_format.emplace(
       storage_.engine.get(), &base_.clock, &base_.fail_stop,
-      [this] { return core_->cluster_version().Has(features::kTableFormat6); }));
+      [this] { return core_->cluster_version().Has(features::kTableFormat6); },
+      kCachesBeforePartitions * config_.storage.block_cache_bytes));
   exchange_->scheduler.Add(storage_.log_engine.get());
   exchange_->scheduler.Add(storage_.client_latency.get());
   serving_ = std::make_unique<Serving>(config_, base_, core_.get());

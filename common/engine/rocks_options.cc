@@ -62,8 +62,10 @@ rocksdb::ColumnFamilyOptions MakeColumnFamilyOptions(const RocksKvOptions& optio
   table.block_size = 8 * kKiB;
   // A miss reads one partition instead of a table's whole filter or index. Smaller partitions are
   // used too rarely to stay in the cache.
-  table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
-  table.partition_filters = true;
+  if (options.has_partitions) {
+    table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+    table.partition_filters = true;
+  }
   table.decouple_partitioned_filters = true;
   table.metadata_block_size = 16 * kKiB;
   table.cache_index_and_filter_blocks = true;

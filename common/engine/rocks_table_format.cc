@@ -22,6 +22,19 @@ rocksdb::BlockBasedTableOptions TableOptionsOf(const rocksdb::ColumnFamilyOption
   return *family.table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
 }
 
+// It looks each time, because RocksDB may revert a change of options that races with a flush.
+absl::Status MaybePartition(RocksKvEngine& engine) {
+  for (const ColumnFamily cf : kDataColumnFamilies) {
+    if (TableOptionsOf(engine.db().GetOptions(engine.handle(cf))).partition_filters) continue;
+    RETURN_IF_ERROR(FromRocks(
+        "data engine: turn on partitions",
+        engine.db().SetOptions(engine.handle(cf),
+                               {{"block_based_table_factory",
+                                 "{index_type=kTwoLevelIndexSearch;partition_filters=true}"}})));
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 rocksdb::Status OpenInTableFormat(const rocksdb::DBOptions& options, const std::string& path,
@@ -64,22 +77,28 @@ absl::Status RaiseTableFormat(RocksKvEngine& engine) {
 }
 
 TableFormatRaiser::TableFormatRaiser(RocksKvEngine* engine, const env::Clock* clock,
-                                     env::FailStop* fail_stop, std::function<bool()> is_allowed)
-    : engine_(engine), clock_(clock), fail_stop_(fail_stop), is_allowed_(std::move(is_allowed)) {
-  if (TableOptionsOf(engine->db().GetOptions()).format_version < 6) next_ = clock->Now();
-}
+                                     env::FailStop* fail_stop, std::function<bool()> is_allowed,
+                                     uint64_t partition_above_bytes)
+    : engine_(engine),
+      clock_(clock),
+      fail_stop_(fail_stop),
+      is_allowed_(std::move(is_allowed)),
+      partition_above_bytes_(partition_above_bytes),
+      has_format_6_(TableOptionsOf(engine->db().GetOptions()).format_version >= 6),
+      next_(clock->Now()) {}
 
 bool TableFormatRaiser::RunOnce() {
-  if (!next_.has_value() || clock_->Now() < *next_) return false;
-  if (!is_allowed_()) {
-    next_ = clock_->Now() + kFormatPollInterval;
-    return false;
+  if (clock_->Now() < next_) return false;
+  next_ = clock_->Now() + kFormatPollInterval;
+  if (!has_format_6_ && is_allowed_()) {
+    has_format_6_ = true;
+    if (const absl::Status status = RaiseTableFormat(*engine_); !status.ok()) {
+      env::StopForDisk(fail_stop_, status);
+    }
   }
-  next_.reset();
-  if (const absl::Status status = RaiseTableFormat(*engine_); !status.ok()) {
-    env::StopForDisk(fail_stop_, status);
-  }
-  return true;
+  // It fails if the disk has no room for the file of options, which nothing reads.
+  if (engine_->DiskBytes() > partition_above_bytes_) MaybePartition(*engine_).IgnoreError();
+  return false;
 }
 
 }  // namespace flotilla::engine

@@ -38,12 +38,16 @@ rocksdb::Status OpenInTableFormat(const rocksdb::DBOptions& options, const std::
 // stay until they are compacted. Writes to the disk. REQUIRES: the engine has format 5.
 absl::Status RaiseTableFormat(RocksKvEngine& engine);
 
-// Calls RaiseTableFormat once that is allowed. Thread: its own.
+// Calls RaiseTableFormat once that is allowed. It also gives new tables partitions once the files
+// exceed `partition_above_bytes`: they slow down reads from the cache, and pay only when whole
+// filters and indexes would crowd it.
+//
+// Thread: its own.
 class TableFormatRaiser final : public env::Stage {
  public:
   // The pointers must outlive it. A failed write stops the process.
   TableFormatRaiser(RocksKvEngine* engine, const env::Clock* clock, env::FailStop* fail_stop,
-                    std::function<bool()> is_allowed);
+                    std::function<bool()> is_allowed, uint64_t partition_above_bytes = UINT64_MAX);
 
   std::string_view name() const override { return "table-format"; }
   bool RunOnce() override;
@@ -55,7 +59,9 @@ class TableFormatRaiser final : public env::Stage {
   const env::Clock* const clock_;
   env::FailStop* const fail_stop_;
   const std::function<bool()> is_allowed_;
-  std::optional<env::Instant> next_;  // Nothing: the engine has format 6.
+  const uint64_t partition_above_bytes_;
+  bool has_format_6_;
+  env::Instant next_;
 };
 
 }  // namespace flotilla::engine

@@ -90,8 +90,7 @@ TEST_F(RocksTableFormatTest, Format6IsWrittenOnceItIsAllowedAndAfterARestart) {
 
   is_allowed = true;
   clock.Advance(std::chrono::seconds(1));
-  EXPECT_TRUE(raiser.RunOnce());
-  EXPECT_EQ(raiser.next_deadline(), std::nullopt);
+  raiser.RunOnce();
   for (const bool restarts : {false, true}) {
     if (restarts) Open();
     for (int cf = 0; cf < kColumnFamilyCount; ++cf) {
@@ -101,8 +100,31 @@ TEST_F(RocksTableFormatTest, Format6IsWrittenOnceItIsAllowedAndAfterARestart) {
     }
     EXPECT_EQ(FormatOf(Export()), 6);
   }
-  EXPECT_EQ(TableFormatRaiser(engine_.get(), &clock, nullptr, nullptr).next_deadline(),
-            std::nullopt);
+  // It must not raise the format again.
+  TableFormatRaiser(engine_.get(), &clock, nullptr, nullptr).RunOnce();
+}
+
+TEST_F(RocksTableFormatTest, TablesGetPartitionsOnceTheDataAreLarge) {
+  RocksKvOptions options;
+  options.has_partitions = false;
+  engine_.reset();
+  engine_ = RocksKvEngine::Open(root_ + "/db", options).value();
+  const auto count_partitioned = [this] {
+    rocksdb::TablePropertiesCollection tables;
+    CHECK(engine_->db().GetPropertiesOfAllTables(&tables).ok());
+    return std::ranges::count_if(tables,
+                                 [](const auto& one) { return one.second->index_partitions > 0; });
+  };
+  FlushTable();
+  env::ManualClock clock;
+  TableFormatRaiser raiser(
+      engine_.get(), &clock, nullptr, [] { return false; }, engine_->DiskBytes());
+  for (const int expected : {0, 1}) {
+    clock.Advance(std::chrono::seconds(1));
+    raiser.RunOnce();
+    EXPECT_EQ(Scrub(FlushTable()), absl::OkStatus());
+    EXPECT_EQ(count_partitioned(), expected);
+  }
 }
 
 TEST_F(RocksTableFormatTest, AnOlderReleaseIsRefusedWithTheRemedy) {
