@@ -6,6 +6,7 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/net/region_shard.h"
 
 namespace flotilla::multiraft {
 namespace {
@@ -62,7 +63,7 @@ Peer::Peer(GroupSpec spec, PeerEnvironment* environment)
   ApplyRoundOf().tasks.push_back(StartApplying{
       .region_id = region_id_,
       .incarnation = incarnation_,
-      .raft_worker = static_cast<int>(region_id_.value() % env_->config->raft_workers),
+      .raft_worker = static_cast<int>(net::ShardOf(region_id_, env_->config->raft_workers)),
       .applied = applied_,
       .state_machine = std::move(spec.state_machine)});
   StartNode(spec);
@@ -389,7 +390,7 @@ void Peer::ReportUnreachable(StoreId store_id) {
 }
 
 ApplyRound& Peer::ApplyRoundOf() {
-  return env_->round.apply[region_id_.value() % env_->round.apply.size()];
+  return env_->round.apply[net::ShardOf(region_id_, env_->round.apply.size())];
 }
 
 }  // namespace flotilla::multiraft

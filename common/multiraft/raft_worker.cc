@@ -175,7 +175,7 @@ void RaftWorker::Handle(StopGroup& message) {
   peers_.erase(it);
   peer->Retire();
   // The log is cleared only when no entry of the group is under way to the data any more.
-  env_.round.apply[region_id.value() % env_.round.apply.size()].tasks.push_back(
+  env_.round.apply[net::ShardOf(region_id, env_.round.apply.size())].tasks.push_back(
       StopApplying{region_id, request.clear_log});
   stopping_.emplace(region_id, std::move(request));
 }

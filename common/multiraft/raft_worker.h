@@ -1,8 +1,8 @@
 // The stage that owns peers: it drains its inbox, lets each message change its peer, then takes
 // from every touched peer what its node wants done, and hands all of it on in one piece.
 //
-// Thread: its own; worker i owns the groups with region_id % N == i for life, so that no peer needs
-// a lock. Place in the pipeline: callers and transport -> RaftWorker -> transport, LogWriter,
+// Thread: its own; a worker owns the groups of its shard (net::ShardOf) for life, so that no peer
+// needs a lock. Place in the pipeline: callers and transport -> RaftWorker -> transport, LogWriter,
 // ApplyWorker -> completions back to RaftWorker.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_RAFT_WORKER_H_
 #define FLOTILLA_COMMON_MULTIRAFT_RAFT_WORKER_H_

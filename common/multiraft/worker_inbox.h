@@ -12,6 +12,7 @@
 
 #include "common/env/inbox.h"
 #include "common/multiraft/peer_message.h"
+#include "common/net/region_shard.h"
 
 namespace flotilla::multiraft {
 
@@ -79,7 +80,7 @@ class WorkerInbox {
   env::Inbox<PeerMessage> inbox_;
 };
 
-// Finds the worker of a region: worker i owns the groups with region_id % N == i for life.
+// Finds the worker of a region: a group has the same one for life.
 //
 // Thread-safe.
 class Router {
@@ -93,7 +94,7 @@ class Router {
   int workers() const { return static_cast<int>(inboxes_.size()); }
   WorkerInbox& worker(int i) const { return *inboxes_[i]; }
   int IndexOf(RegionId region_id) const {
-    return static_cast<int>(region_id.value() % inboxes_.size());
+    return static_cast<int>(net::ShardOf(region_id, inboxes_.size()));
   }
   WorkerInbox& WorkerOf(RegionId region_id) const { return *inboxes_[IndexOf(region_id)]; }
 

@@ -6,6 +6,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/net/region_shard.h"
 #include "common/rpc/reconnecting_stream.h"
 #include "common/rpc/stream_queue.h"
 #include "common/transport/raft_codec.h"
@@ -245,7 +246,7 @@ GrpcTransport::Lane GrpcTransport::LaneOf(const net::Envelope& envelope) const {
                           std::holds_alternative<raft::InstallSnapshot>(body) ||
                           std::holds_alternative<raft::ForwardedProposal>(body);
   const auto streams = static_cast<uint64_t>(shared_->options.replication_streams);
-  return replicates ? 1 + static_cast<Lane>(envelope.region_id.value() % streams) : 0;
+  return replicates ? 1 + static_cast<Lane>(net::ShardOf(envelope.region_id, streams)) : 0;
 }
 
 std::string_view GrpcTransport::Name(Lane lane) {
