@@ -18,7 +18,7 @@ from harness import await_that  # noqa: E402
 
 MARKUP = "<img src=x onerror=alert(1)>"
 # Of a connection that the test breaks.
-NETWORK_ERRORS = r"net::ERR_(CONNECTION_|INCOMPLETE_CHUNKED|EMPTY_RESPONSE)"
+NETWORK_ERRORS = r"net::ERR_(CONNECTION_|SOCKET_NOT_CONNECTED|INCOMPLETE_CHUNKED|EMPTY_RESPONSE)"
 
 
 class ConsoleTest(ClusterCase):

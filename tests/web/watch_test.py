@@ -236,7 +236,7 @@ class WatchTest(Case):
         # Only for raw keys does a command delete a range as a whole.
         pages = [self.open(self.cluster.url + "/#/settings") for _ in SPACES]
         for page, (space, keyspace) in zip(pages, SPACES):
-            page.allow(r"net::ERR_(CONNECTION_|INCOMPLETE_CHUNKED|EMPTY_RESPONSE)|status of (401|503)")
+            page.allow(r"net::ERR_(CONNECTION_|SOCKET_NOT_CONNECTED|INCOMPLETE_CHUNKED|EMPTY_RESPONSE)|status of (401|503)")
             page.eval(recipe.replace("/watch/txn?", f"/watch/{space}?{keyspace}&"))
         wait_for({"config/a": "1", "config/b": "2", "config/c": "3"})
         write(put("config/a", "4"), delete("config/b"))

@@ -379,7 +379,8 @@ TEST_F(RocksKvEngineDeathTest, AFlushThatFailsStopsTheProcess) {
         const auto batch = engine->NewBatch();
         batch->Put(ColumnFamily::kDefault, "k", "v");
         CHECK_OK(engine->Write(*batch));
-        CHECK_OK(files_.RemoveAll(root_));
+        // A removal would race with RocksDB's own, which deletes obsolete files in the background.
+        CHECK_OK(files_.Rename(root_ + "/db", root_ + "/gone"));
         (void)engine->Flush();
       },
       "the disk cannot be trusted; stopping");
