@@ -92,7 +92,7 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
   }
 
   void AddUnary(std::string_view method, std::unique_ptr<UnaryHandler> handler);
-  void AddStream(std::string_view method, StreamAcceptor acceptor);
+  void AddStream(std::string_view method, const StreamAcceptor& acceptor);
   void ShareWith(http::Server* http) { http_ = http; }
   absl::Status Start();
   // False when handlers still hold calls.
@@ -172,7 +172,7 @@ void Server::Impl::AddUnary(std::string_view method, std::unique_ptr<UnaryHandle
   }
 }
 
-void Server::Impl::AddStream(std::string_view method, StreamAcceptor acceptor) {
+void Server::Impl::AddStream(std::string_view method, const StreamAcceptor& acceptor) {
   CHECK(!running());
   const auto& descriptor = Describe(method);
   CHECK(descriptor.client_streaming() || descriptor.server_streaming()) << method;
@@ -366,7 +366,7 @@ void Server::AddUnary(std::string_view method, std::unique_ptr<UnaryHandler> han
 }
 
 void Server::AddStream(std::string_view method, StreamAcceptor acceptor) {
-  impl_->AddStream(method, std::move(acceptor));
+  impl_->AddStream(method, acceptor);
 }
 
 void Server::ShareWith(http::Server* http) { impl_->ShareWith(http); }

@@ -1,7 +1,7 @@
 // The server's side of the Raft transport: takes batches off the streams of other stores and hands
 // their envelopes on. Bind its acceptor to "flotilla.raft.v1.RaftTransport/Exchange".
 //
-// Thread: the handler is called on the loop thread.
+// Thread-safe. The handler is called on the loop of each stream.
 #ifndef FLOTILLA_COMMON_TRANSPORT_RAFT_RECEIVER_H_
 #define FLOTILLA_COMMON_TRANSPORT_RAFT_RECEIVER_H_
 

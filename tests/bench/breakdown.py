@@ -16,7 +16,7 @@ from harness import metrics  # noqa: E402
 Totals = dict[str, float]
 
 # The columns of CPU time, and the names of their threads. The first match counts.
-THREADS = {"rpc": r"rpc", "raft": r"raft-\d+", "log": r"log-writer", "apply": r"apply-\d+", "RocksDB": r"rocksdb.*",
+THREADS = {"rpc": r"rpc(-\d+)?", "raft": r"raft-\d+", "log": r"log-writer", "apply": r"apply-\d+", "RocksDB": r"rocksdb.*",
            "others": r".*"}
 KERNEL = "in the kernel"
 # The columns of counts, and their metrics.
