@@ -5,11 +5,13 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <string>
 #include <system_error>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/file_descriptor.h"
 #include "common/base/units.h"
@@ -29,9 +31,11 @@ class WatchedFile final : public rocksdb::FSRandomAccessFile {
  public:
   WatchedFile(FileDescriptor file, std::string path)
       : file_(std::move(file)), path_(std::move(path)), has_blobs_(path_.ends_with(".blob")) {}
+  ~WatchedFile() override { uses_.load(std::memory_order_acquire); }
 
   IOStatus Read(uint64_t offset, size_t size, const IOOptions&, rocksdb::Slice* result,
                 char* scratch, IODebugContext*) const override {
+    const absl::Cleanup used = [this] { NoteUse(); };
     *result = {scratch, 0};
     const bool may_wait = ReadAttempt::MayUseDisk();
     size_t done = !may_wait || DiskWait::IsWatched() ? ReadCached(offset, size, scratch) : 0;
@@ -54,6 +58,7 @@ class WatchedFile final : public rocksdb::FSRandomAccessFile {
   // The read that follows reports any error.
   IOStatus Prefetch(uint64_t offset, size_t size, const IOOptions&, IODebugContext*) override {
     if (ReadAttempt::MayUseDisk()) ::readahead(file_.get(), static_cast<off_t>(offset), size);
+    NoteUse();
     return IOStatus::OK();
   }
 
@@ -64,6 +69,10 @@ class WatchedFile final : public rocksdb::FSRandomAccessFile {
   }
 
  private:
+  // RocksDB's reference counts order each use before the destructor, but ThreadSanitizer does not
+  // see inside that library.
+  void NoteUse() const { uses_.fetch_add(1, std::memory_order_release); }
+
   // Returns how much the page cache has. File systems without RWF_NOWAIT never have anything.
   size_t ReadCached(uint64_t offset, size_t size, char* to) const {
     const iovec buffer{to, size};
@@ -79,6 +88,7 @@ class WatchedFile final : public rocksdb::FSRandomAccessFile {
   const FileDescriptor file_;
   const std::string path_;
   const bool has_blobs_;
+  mutable std::atomic<uint32_t> uses_{0};
 };
 
 class WatchedFileSystem final : public rocksdb::FileSystemWrapper {

@@ -45,6 +45,9 @@ class HttpExchangeTest : public ::testing::Test, public Service {
     return {error.status, "refused: " + error.message};
   }
 
+  // The loops call this object, so they end before its destructor begins.
+  void TearDown() override { server_.reset(); }
+
   void Start(ServerOptions options = {}) {
     options.service = this;
     server_ = std::make_unique<Server>(options);
