@@ -84,7 +84,7 @@ TEST_F(ReadLaneTest, TheSoonestDeadlineIsServedFirst) {
   Run("soon", seconds(1));
   Run("second of soon", seconds(1));
   EXPECT_TRUE(Turn());
-  // Whoever comes meanwhile need not wait for all the others.
+  // A read that arrives later with an earlier deadline runs before the queued ones.
   Run("sooner", std::chrono::milliseconds(1));
   RunAll();
   EXPECT_EQ(log_,
