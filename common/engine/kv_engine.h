@@ -14,8 +14,10 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -89,6 +91,15 @@ struct TableFile {
   bool is_verified = false;
 };
 
+// Keys and their values, in strictly ascending order of the keys.
+using SortedRows = std::span<const std::pair<std::string_view, std::string_view>>;
+
+// What BuildTable has returned, here or in another process with the same kind of engine.
+struct Table {
+  ColumnFamily cf = ColumnFamily::kDefault;
+  std::string_view bytes;
+};
+
 class KvEngine {
  public:
   virtual ~KvEngine() = default;
@@ -130,6 +141,13 @@ class KvEngine {
   // Takes the files in, all or nothing; they are copied or moved. REQUIRES: their ranges hold no
   // key.
   virtual absl::Status IngestFiles(const std::vector<TableFile>& files) = 0;
+
+  // Returns the content of a table file. Unavailable: compactions are behind, and one more table
+  // could stall all writes. REQUIRES: there are rows.
+  virtual absl::StatusOr<std::string> BuildTable(ColumnFamily cf, SortedRows rows) const = 0;
+  // Puts the rows of all tables, or none. They are durable at once, before earlier writes of other
+  // keys. REQUIRES: one thread calls it at a time, with at most one table for each column family.
+  virtual absl::Status IngestTables(std::span<const Table> tables) = 0;
 
   // About the bytes of keys and values in `range`, as they were written and not as compressed, in
   // the data column families. What is in memory alone need not be counted.

@@ -65,6 +65,8 @@ class RocksKvEngine final : public KvEngine {
   // Hard links the files into the database where the file system can, and copies them otherwise;
   // the files at their own paths stay.
   absl::Status IngestFiles(const std::vector<TableFile>& files) override;
+  absl::StatusOr<std::string> BuildTable(ColumnFamily cf, SortedRows rows) const override;
+  absl::Status IngestTables(std::span<const Table> tables) override;
   uint64_t ApproximateBytes(const KeyRange& range) const override;
 
   // Bytes of tables and blob files on disk.
@@ -91,6 +93,8 @@ class RocksKvEngine final : public KvEngine {
                 const RocksKvOptions& options);
   absl::Status OutcomeOf(std::string_view what, const rocksdb::Status& status) const;
   absl::Status StartOrWaitForFlush(bool wait);
+  // With `moves`, the files are gone from their paths if it succeeds.
+  absl::Status Ingest(const std::vector<TableFile>& files, bool moves);
 
   const std::shared_ptr<RocksGarbage> garbage_;
   const std::shared_ptr<Listener> listener_;

@@ -21,6 +21,8 @@
 namespace flotilla::env {
 namespace {
 
+thread_local bool is_in_background = false;
+
 sigset_t TakenSignals() {
   sigset_t signals;
   sigemptyset(&signals);
@@ -154,7 +156,27 @@ int AwaitStop(const std::function<void()>& on_hangup) {
 
 bool SetThreadNice(int nice) {
   // To Linux a thread's id is a process's; POSIX would mean all threads.
-  return setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), nice) == 0;
+  if (setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), nice) != 0) return false;
+  is_in_background = nice >= kBackgroundNice;
+  return true;
+}
+
+void ShareCore(uint64_t bytes) {
+  constexpr uint64_t kBytesOfAnyWork = 64;
+  constexpr uint64_t kBytesBetweenLooks = 4096;
+  constexpr Duration kShortestRun = std::chrono::microseconds(250);
+  thread_local uint64_t since_look = 0;
+  thread_local Instant next_yield;
+  if (!is_in_background || (since_look += kBytesOfAnyWork + bytes) < kBytesBetweenLooks) return;
+  since_look = 0;
+  const SystemClock clock;
+  const Instant before = clock.Now();
+  if (before < next_yield) return;
+  sched_yield();
+  // Where all cores are busy, each yield forfeits a slice. The thread keeps about a tenth of a
+  // core, as by its nice value.
+  const Instant after = clock.Now();
+  next_yield = after + std::max(kShortestRun, (after - before) / 8);
 }
 
 int ThreadNice() { return getpriority(PRIO_PROCESS, static_cast<id_t>(gettid())); }

@@ -32,6 +32,11 @@ bool SetThreadNice(int nice);
 // The calling thread's.
 int ThreadNice();
 
+// Long computations call this after each row, or after other work on so many bytes. On a thread of
+// kBackgroundNice it then leaves the core to others several times a millisecond. A nice value alone
+// lets a thread finish its slice of some milliseconds, and counts only within a control group.
+void ShareCore(uint64_t bytes);
+
 // The least of the machine's memory (proc/meminfo) and of the limits of the control groups that the
 // process is in (proc/self/cgroup, both versions). 0 when none can be read. `root` is "/" but in
 // tests.

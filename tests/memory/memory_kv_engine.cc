@@ -46,13 +46,12 @@ class MemoryWriteBatch final : public WriteBatch {
   size_t byte_size_ = 0;
 };
 
-absl::StatusOr<MemoryStore::Rows> ReadTable(const env::FileSystem& files, const TableFile& file) {
-  ASSIGN_OR_RETURN(const std::string data, env::ReadFile(files, file.path, kMaxTableBytes));
+absl::StatusOr<MemoryStore::Rows> ParseTable(std::string_view data, const std::string& name) {
   const absl::Status malformed =
-      absl::DataLossError(absl::StrFormat("table %s does not match its checksum", file.path));
+      absl::DataLossError(absl::StrFormat("table %s does not match its checksum", name));
   if (data.size() < kTrailerBytes) return malformed;
-  std::string_view rest = std::string_view(data).substr(0, data.size() - kTrailerBytes);
-  std::string_view trailer = std::string_view(data).substr(rest.size());
+  std::string_view rest = data.substr(0, data.size() - kTrailerBytes);
+  std::string_view trailer = data.substr(rest.size());
   uint64_t checksum = 0;
   if (!GetBigEndian64(trailer, checksum) || checksum != Xxh3(rest)) return malformed;
   MemoryStore::Rows rows;
@@ -260,10 +259,38 @@ absl::StatusOr<TableFile> MemoryKvEngine::ExportRange(const Snapshot& snapshot, 
 absl::Status MemoryKvEngine::IngestFiles(const std::vector<TableFile>& files) {
   std::vector<std::pair<ColumnFamily, MemoryStore::Rows>> tables;
   for (const TableFile& file : files) {
-    ASSIGN_OR_RETURN(MemoryStore::Rows rows, ReadTable(*files_, file));
+    ASSIGN_OR_RETURN(const std::string data, env::ReadFile(*files_, file.path, kMaxTableBytes));
+    ASSIGN_OR_RETURN(MemoryStore::Rows rows, ParseTable(data, file.path));
     tables.emplace_back(file.cf, std::move(rows));
   }
-  store_->Ingest(tables);
+  store_->Ingest(tables, /*may_overwrite=*/false);
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::string> MemoryKvEngine::BuildTable(ColumnFamily /*cf*/, SortedRows rows) const {
+  CHECK(!rows.empty());
+  std::string data;
+  for (size_t i = 0; i < rows.size(); ++i) {
+    CHECK(i == 0 || rows[i - 1].first < rows[i].first) << "the rows of a table are out of order";
+    PutLengthPrefixed(data, rows[i].first);
+    PutLengthPrefixed(data, rows[i].second);
+  }
+  PutBigEndian64(data, Xxh3(data));
+  return data;
+}
+
+absl::Status MemoryKvEngine::IngestTables(std::span<const Table> tables) {
+  std::vector<std::pair<ColumnFamily, MemoryStore::Rows>> parsed;
+  for (const Table& table : tables) {
+    ASSIGN_OR_RETURN(MemoryStore::Rows rows, ParseTable(table.bytes, "in memory"));
+    parsed.emplace_back(table.cf, std::move(rows));
+  }
+  store_->Ingest(parsed, /*may_overwrite=*/true);
+  for (const auto& [cf, rows] : parsed) {
+    for (const auto& [key, value] : rows) {
+      if (put_listener_) put_listener_(cf, key, value);
+    }
+  }
   return absl::OkStatus();
 }
 

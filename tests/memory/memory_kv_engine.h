@@ -51,6 +51,8 @@ class MemoryKvEngine final : public KvEngine {
                                         const KeyRange& range, const std::string& path,
                                         uint64_t max_bytes = UINT64_MAX) const override;
   absl::Status IngestFiles(const std::vector<TableFile>& files) override;
+  absl::StatusOr<std::string> BuildTable(ColumnFamily cf, SortedRows rows) const override;
+  absl::Status IngestTables(std::span<const Table> tables) override;
   uint64_t ApproximateBytes(const KeyRange& range) const override;
 
   // Writes that a crash may keep, oldest first: those since the last flush.
@@ -70,7 +72,7 @@ class MemoryKvEngine final : public KvEngine {
   void Damage(ColumnFamily cf, const std::string& key, uint64_t bit);
   // Of the process that has the engine open.
   void SetFailStop(env::FailStop* fail_stop) { fail_stop_ = fail_stop; }
-  // Called with each Put of a batch that is written. Set it while nothing writes.
+  // Called with each Put of a batch, and each row of IngestTables. Set it while nothing writes.
   using PutListener =
       absl::AnyInvocable<void(ColumnFamily, std::string_view key, std::string_view value) const>;
   void SetPutListener(PutListener listener) { put_listener_ = std::move(listener); }

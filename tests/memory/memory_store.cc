@@ -220,7 +220,8 @@ bool MemoryStore::OverlapsUnflushed(ColumnFamily cf, const Rows& rows) const {
   return false;
 }
 
-void MemoryStore::Ingest(const std::vector<std::pair<ColumnFamily, Rows>>& tables) {
+void MemoryStore::Ingest(const std::vector<std::pair<ColumnFamily, Rows>>& tables,
+                         bool may_overwrite) {
   MutexLock lock(mutex_);
   bool overlaps_unflushed = false;
   for (const auto& [cf, rows] : tables) {
@@ -228,7 +229,7 @@ void MemoryStore::Ingest(const std::vector<std::pair<ColumnFamily, Rows>>& table
     overlaps_unflushed |= OverlapsUnflushed(cf, rows);
     for (auto it = table(cf).lower_bound(rows.front().first);
          it != table(cf).end() && it->first <= rows.back().first; ++it) {
-      CHECK(!it->second.back().value) << "a table is taken in over a live key";
+      CHECK(may_overwrite || !it->second.back().value) << "a table is taken in over a live key";
     }
   }
   if (overlaps_unflushed) FlushLocked();

@@ -71,7 +71,7 @@ class MemoryStore {
   uint64_t UnflushedBytes() const;
   // Adds rows that become visible and durable at once. What waits for a flush in their ranges is
   // flushed first, with all the rest. REQUIRES: no live key lies between a table's first and last.
-  void Ingest(const std::vector<std::pair<ColumnFamily, Rows>>& tables);
+  void Ingest(const std::vector<std::pair<ColumnFamily, Rows>>& tables, bool may_overwrite);
   uint64_t Bytes(const KeyRange& range) const;
   // Nothing becomes durable any more until the crash, whatever is flushed or taken in.
   void Freeze();

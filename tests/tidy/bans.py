@@ -44,8 +44,8 @@ CODE = [
         headers_only=True),
     Ban("singleton", r"(?<!UnitTest::)\bGetInstance\b|\bSingleton\b|\bInstance\s*\(\s*\)", "an object passed by constructor"),
     Ban("thread-local", r"\bthread_local\b", "state of the stage or object that owns it",
-        # RocksDB passes nothing of a caller on to its files.
-        ("common/engine/read_attempt.cc",)),
+        # RocksDB passes nothing of a caller on to its files, and a priority belongs to its thread.
+        ("common/engine/read_attempt.cc", "common/env/process.cc")),
     Ban("assert", r"(?<![\w.])assert\s*\(", "CHECK of common/base/check.h: on in release too"),
     # A simulated process ends in the midst of what it does, which has no answer to go on with.
     Ban("throw", r"\bthrow\b", "absl::Status", ("tests/sim/node/process.h",)),

@@ -28,6 +28,7 @@ constexpr ColumnFamily kLock = ColumnFamily::kLock;
 constexpr ColumnFamily kMeta = ColumnFamily::kMeta;
 
 using Rows = std::vector<std::pair<std::string, std::string>>;
+using Views = std::vector<SortedRows::value_type>;
 
 class KvEngineTest : public ::testing::TestWithParam<const char*> {
  protected:
@@ -345,6 +346,30 @@ TEST_P(KvEngineTest, FilesTakenInAreDurableAndTheDeletionBeforeThemToo) {
   DeleteRange({"b", "c"});
   ASSERT_TRUE(engine().IngestFiles({*file}).ok());
   EXPECT_THAT(Scan(), ElementsAre(Pair("b", "good")));
+}
+
+TEST_P(KvEngineTest, TablesReplaceOlderValuesAndMayComeTwice) {
+  Put("b", "old");
+  const auto before = engine().NewSnapshot();
+  const auto values = engine().BuildTable(kDefault, Views{{"a", "1"}, {"b", "2"}}).value();
+  const auto records = engine().BuildTable(kLock, Views{{"a", "w"}}).value();
+  const std::vector<Table> tables = {{kDefault, values}, {kLock, records}};
+  ASSERT_TRUE(engine().IngestTables(tables).ok());
+  EXPECT_THAT(Scan(), ElementsAre(Pair("a", "1"), Pair("b", "2")));
+  EXPECT_THAT(Get("a", kLock), Optional(std::string("w")));
+  EXPECT_THAT(Scan({}, before.get()), ElementsAre(Pair("b", "old")));
+  Put("a", "later");
+  EXPECT_THAT(Get("a"), Optional(std::string("later")));
+  ASSERT_TRUE(engine().IngestTables(tables).ok());
+  EXPECT_THAT(Scan(), ElementsAre(Pair("a", "1"), Pair("b", "2")));
+}
+
+TEST_P(KvEngineTest, ATableIsDurableBeforeEarlierWritesOfOtherKeys) {
+  Put("a", "earlier");
+  const std::string table = engine().BuildTable(kDefault, Views{{"b", "ingested"}}).value();
+  ASSERT_TRUE(engine().IngestTables(std::vector<Table>{{kDefault, table}}).ok());
+  subject_->Crash();
+  EXPECT_THAT(Scan(), ElementsAre(Pair("b", "ingested")));
 }
 
 TEST_P(KvEngineTest, ADamagedFileIsRefusedAsAWhole) {

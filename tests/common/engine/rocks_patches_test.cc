@@ -10,6 +10,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdarg>
+#include <filesystem>
 #include <fstream>
 #include <memory>
 #include <string>
@@ -115,6 +116,23 @@ class RocksPatchesTest : public ::testing::Test {
     CHECK(status.ok()) << status.ToString();
   }
 
+  absl::Status IngestKey(const std::string& key) {
+    const std::pair<std::string_view, std::string_view> row{key, "value"};
+    const auto bytes = engine_->BuildTable(ColumnFamily::kDefault, {&row, 1});
+    if (!bytes.ok()) return bytes.status();
+    const Table table{ColumnFamily::kDefault, *bytes};
+    return engine_->IngestTables({&table, 1});
+  }
+  std::vector<std::string> TablePaths() {
+    CHECK(engine_->db().WaitForCompact({}).ok());
+    std::vector<rocksdb::LiveFileMetaData> tables;
+    engine_->db().GetLiveFilesMetaData(&tables);
+    std::vector<std::string> paths;
+    paths.reserve(tables.size());
+    for (const auto& table : tables) paths.push_back(table.db_path + table.name);
+    return paths;
+  }
+
   void ExpectScansToReportDamageAt(const std::string& table, int offset) {
     engine_.reset();
     std::fstream file(table, std::ios::in | std::ios::out | std::ios::binary);
@@ -134,6 +152,32 @@ class RocksPatchesTest : public ::testing::Test {
   env::PosixFileSystem files_;
   std::unique_ptr<RocksKvEngine> engine_;
 };
+
+TEST_F(RocksPatchesTest, ATableThatIsIngestedBesideASnapshotIsNotRewritten) {
+  auto snapshot = engine_->NewSnapshot();
+  ASSERT_TRUE(IngestKey("ingested").ok());
+  const std::vector<std::string> before = TablePaths();
+  PutKeys(0, 1);
+  snapshot.reset();
+  EXPECT_EQ(TablePaths(), before);
+}
+
+TEST_F(RocksPatchesTest, NoTableIsBuiltThatCouldStallWrites) {
+  const HeldMerges held;
+  int ingested = 0;
+  // Each overlaps the one before it.
+  while (IngestKey("key").ok()) ASSERT_LT(++ingested, 20);
+  EXPECT_GT(ingested, 8);
+  EXPECT_TRUE(absl::IsUnavailable(IngestKey("key")));
+}
+
+TEST_F(RocksPatchesTest, ASecondNameThatACrashLeftOfATableIsNotOverwritten) {
+  ASSERT_TRUE(IngestKey("first").ok());
+  std::filesystem::create_hard_link(TablePaths().at(0), root_ + "/db/ingesting-default");
+  ASSERT_TRUE(IngestKey("second").ok());
+  Open();
+  EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, "first").value(), "value");
+}
 
 // About the middle of a table of 1,000 keys.
 constexpr int kMiddleOfTable = 55'000;

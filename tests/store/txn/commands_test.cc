@@ -54,6 +54,10 @@ class WatchedEngine final : public engine::KvEngine {
     return Unused();
   }
   absl::Status IngestFiles(const std::vector<engine::TableFile>&) override { return Unused(); }
+  absl::StatusOr<std::string> BuildTable(ColumnFamily, engine::SortedRows) const override {
+    return Unused();
+  }
+  absl::Status IngestTables(std::span<const engine::Table>) override { return Unused(); }
   uint64_t ApproximateBytes(const KeyRange&) const override { return 0; }
 
   mutable int gets = 0;
