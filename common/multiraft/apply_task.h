@@ -49,14 +49,19 @@ struct SnapshotApplied {
   CommandResult result;
 };
 
+// Likewise after StateMachine::Ingest.
+struct EntryIngested {
+  RegionId region_id;
+};
+
 // The group is being removed: earlier tasks are applied and written first. Reply: GroupStopped.
 struct StopApplying {
   RegionId region_id;
   bool clears_log = false;
 };
 
-using ApplyTask =
-    std::variant<StartApplying, ApplyEntries, ApplySnapshot, SnapshotApplied, StopApplying>;
+using ApplyTask = std::variant<StartApplying, ApplyEntries, ApplySnapshot, SnapshotApplied,
+                               EntryIngested, StopApplying>;
 
 // All that a raft worker has for one apply worker after one round: one push, one wake-up.
 struct ApplyRound {

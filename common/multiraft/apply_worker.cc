@@ -34,9 +34,14 @@ bool InstallWorker::RunOnce() {
   while (!waiting_.empty() && installed.size() < kMaxAtOnce) {
     InstallTask task = std::move(waiting_.front());
     waiting_.pop_front();
-    CommandResult result = task.state_machine->InstallSnapshot(task.snapshot);
-    installed.emplace_back(std::move(task), std::move(result));
+    CommandResult result = std::move(task.install)();
+    if (task.needs_flush) {
+      installed.emplace_back(std::move(task), std::move(result));
+    } else {
+      std::move(task.done)(std::move(result));
+    }
   }
+  if (installed.empty()) return false;
   CHECK_OK(engine_->Flush()) << "the data engine refuses to flush";
   for (auto& [task, result] : installed) std::move(task.done)(std::move(result));
   return !waiting_.empty();
@@ -80,9 +85,12 @@ void ApplyWorker::Handle(ApplyTask& task) {
 }
 
 bool ApplyWorker::HoldIfInstalling(ApplyTask& task) {
-  if (std::holds_alternative<SnapshotApplied>(task)) return false;
+  if (std::holds_alternative<SnapshotApplied>(task) ||
+      std::holds_alternative<EntryIngested>(task)) {
+    return false;
+  }
   const auto it = groups_.find(std::visit([](const auto& t) { return t.region_id; }, task));
-  if (it == groups_.end() || !it->second->installing) return false;
+  if (it == groups_.end() || !it->second->is_lent) return false;
   if (const auto* entries = std::get_if<ApplyEntries>(&task)) held_bytes_ += entries->bytes;
   it->second->held.push_back(std::move(task));
   return true;
@@ -112,8 +120,16 @@ void ApplyWorker::Run(StopApplying& task) {
 void ApplyWorker::Run(ApplyEntries& task) {
   Group& group = GroupOf(task.region_id);
   auto pending = task.pending.begin();
-  for (const raft::Entry& entry : task.entries) {
+  for (auto next = task.entries.begin(); next != task.entries.end(); ++next) {
+    const raft::Entry& entry = *next;
     CHECK_EQ(entry.index, group.applied.index + 1) << "region " << task.region_id;
+    if (MaybeIngest(group, entry)) [[unlikely]] {
+      task.entries.erase(task.entries.begin(), next);
+      task.pending.erase(task.pending.begin(), pending);
+      held_bytes_ += task.bytes;
+      group.held.emplace_back(std::move(task));
+      return;
+    }
     PendingEntry* waiting = nullptr;
     if (pending != task.pending.end() && pending->at.index == entry.index) {
       waiting = &*pending++;
@@ -134,6 +150,35 @@ void ApplyWorker::Run(ApplyEntries& task) {
     ++batch_entries_;
     if (batch_->ByteSize() >= kMaxBatchBytes) WriteBatchOut();
   }
+}
+
+bool ApplyWorker::MaybeIngest(Group& group, const raft::Entry& entry) {
+  if (std::exchange(group.is_next_ingested, false) || entry.type != raft::EntryType::kNormal) {
+    return false;
+  }
+  CommandFrameReader frame(entry.data.view());
+  std::string_view command;
+  if (!frame.Next(command) || !group.state_machine->NeedsIngestion(command)) [[likely]]
+    return false;
+  CHECK(frame.AtEnd()) << "an ingestion must be proposed with own_entry";
+  WriteBatchOut();
+  group.is_lent = true;
+  const auto ingest = [machine = group.state_machine.get(), entry] {
+    std::string_view own;
+    CommandFrameReader(entry.data.view()).Next(own);
+    machine->Ingest({entry.term, entry.index}, own);
+    return CommandResult();
+  };
+  deps_.installer->Submit({ingest, [this, region_id = group.region_id](CommandResult) {
+                             SubmitOne(EntryIngested{region_id});
+                           }});
+  return true;
+}
+
+void ApplyWorker::Run(EntryIngested& task) {
+  Group& group = GroupOf(task.region_id);
+  group.is_next_ingested = true;
+  ResumeHeld(group);
 }
 
 void ApplyWorker::ApplyCommands(Group& group, const raft::Entry& entry, PendingEntry* pending) {
@@ -178,13 +223,20 @@ void ApplyWorker::Run(ApplySnapshot& task) {
   const raft::SnapshotMeta& meta = task.snapshot.meta;
   CHECK_GT(meta.index, group.applied.index) << "region " << task.region_id;
   group.installing = meta;
-  deps_.installer->Submit({.state_machine = group.state_machine.get(),
-                           .snapshot = std::move(task.snapshot),
-                           .done = [this, region_id = task.region_id](CommandResult result) {
-                             ApplyRound round;
-                             round.tasks.push_back(SnapshotApplied{region_id, std::move(result)});
-                             Submit(std::move(round));
-                           }});
+  group.is_lent = true;
+  auto install = [machine = group.state_machine.get(), snapshot = std::move(task.snapshot)] {
+    return machine->InstallSnapshot(snapshot);
+  };
+  auto done = [this, region_id = task.region_id](CommandResult result) {
+    SubmitOne(SnapshotApplied{region_id, std::move(result)});
+  };
+  deps_.installer->Submit({std::move(install), std::move(done), /*needs_flush=*/true});
+}
+
+void ApplyWorker::SubmitOne(ApplyTask task) {
+  ApplyRound round;
+  round.tasks.push_back(std::move(task));
+  Submit(std::move(round));
 }
 
 void ApplyWorker::Run(SnapshotApplied& task) {
@@ -199,6 +251,11 @@ void ApplyWorker::Run(SnapshotApplied& task) {
   deps_.metrics->snapshots_installed.Increment();
   Report(group, meta.conf_state);
   SendReports();
+  ResumeHeld(group);
+}
+
+void ApplyWorker::ResumeHeld(Group& group) {
+  group.is_lent = false;
   // Among them may be the next snapshot, which holds what follows it, or the group's end.
   std::vector<ApplyTask> held = std::exchange(group.held, {});
   for (ApplyTask& next : held) {

@@ -2,8 +2,8 @@
 // to a bound of bytes, with each group's applied position in the same batch.
 //
 // Thread: its own; it owns the state machines of its groups. Place in the pipeline: RaftWorker ->
-// ApplyWorker -> callbacks of the proposals, then Applied -> RaftWorker. Snapshots are installed by
-// the InstallWorker.
+// ApplyWorker -> callbacks of the proposals, then Applied -> RaftWorker. Snapshots and tables are
+// installed by the InstallWorker.
 #ifndef FLOTILLA_COMMON_MULTIRAFT_APPLY_WORKER_H_
 #define FLOTILLA_COMMON_MULTIRAFT_APPLY_WORKER_H_
 
@@ -33,16 +33,17 @@
 namespace flotilla::multiraft {
 
 struct InstallTask {
-  // No other thread calls it until `done` has been called.
-  StateMachine* state_machine = nullptr;
-  raft::Snapshot snapshot;
-  // On this stage's thread, once the state is flushed.
+  // It calls a state machine, which no other thread does until `done` has been called.
+  absl::AnyInvocable<CommandResult() &&> install;
+  // On this stage's thread.
   absl::AnyInvocable<void(CommandResult) &&> done;
+  // The engine is flushed between the two.
+  bool needs_flush = false;
 };
 
-// The stage that replaces the states of groups by snapshots. That takes files to be checked and
-// flushes to be waited for; meanwhile the apply workers proceed with all other groups, of which
-// this store may lead some.
+// The stage that replaces the states of groups by snapshots, and ingests tables. That takes files
+// to be checked and flushes to be waited for; meanwhile the apply workers proceed with all other
+// groups, of which this store may lead some.
 //
 // Thread: its own. Place in the pipeline: ApplyWorker -> InstallWorker -> the same ApplyWorker,
 // which keeps what follows for the group until then.
@@ -112,7 +113,10 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
     bool dirty = false;  // Listed in dirty_: applied moved since the last write.
     std::vector<AppliedEvent> events;
     // While the install worker has the state machine, `held` keeps what follows.
+    bool is_lent = false;
     std::optional<raft::SnapshotMeta> installing;
+    // The entry after `applied` has been ingested.
+    bool is_next_ingested = false;
     std::vector<ApplyTask> held;
   };
   struct Answer {
@@ -134,13 +138,18 @@ class ApplyWorker final : public env::Stage, private ApplyContext {
   void WriteOut() override;
 
   void Handle(ApplyTask& task);
-  // True: a snapshot is being installed in the task's group, which keeps the task until then.
+  // True: the install worker has the task's group, which keeps the task until then.
   bool HoldIfInstalling(ApplyTask& task);
   void Run(StartApplying& task);
   void Run(ApplyEntries& task);
   void Run(ApplySnapshot& task);
   void Run(SnapshotApplied& task);
+  void Run(EntryIngested& task);
   void Run(StopApplying& task);
+  // True: the install worker has got the entry's command, which is to be applied afterwards.
+  bool MaybeIngest(Group& group, const raft::Entry& entry);
+  void SubmitOne(ApplyTask task);
+  void ResumeHeld(Group& group);
   void ApplyCommands(Group& group, const raft::Entry& entry, PendingEntry* pending);
   void ApplyConfChange(Group& group, const raft::Entry& entry, PendingEntry* pending);
   // Keeps the answer until its writes are visible, and the effect for the raft worker.

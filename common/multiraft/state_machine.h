@@ -2,9 +2,9 @@
 // live.
 //
 // A StateMachine belongs to one group. One thread at a time calls it: that group's ApplyWorker, and
-// for InstallSnapshot the InstallWorker. Apply is a pure function of (applied state, entry): it
-// reads no clock, no configuration and no local flag, because every replica, and every replay after
-// a crash, must come to the same state.
+// for Ingest and InstallSnapshot the InstallWorker. Apply is a pure function of (applied state,
+// entry): it reads no clock, no configuration and no local flag, because every replica, and every
+// replay after a crash, must come to the same state.
 //
 // Its calls, in the order of the log: Apply or ApplyConfChange for every committed entry after
 // GroupSpec::applied, PersistApplied before each write of the shared batch, InstallSnapshot in
@@ -59,6 +59,13 @@ class StateMachine {
 
   // Applies one proposed command. Writes to context.batch() only.
   virtual CommandResult Apply(ApplyContext& context, std::string_view command) = 0;
+
+  // True: the command's data bypass the batch, so Ingest is called before Apply. It must have been
+  // proposed with Proposal::own_entry.
+  virtual bool NeedsIngestion(std::string_view /*command*/) const { return false; }
+  // May block, while other groups go on. All earlier entries are visible. It is repeated after a
+  // crash, unless the position of its entry was flushed.
+  virtual void Ingest(raft::EntryId /*at*/, std::string_view /*command*/) {}
 
   // Applies a committed change of membership. When the result's status is not OK the change is
   // skipped by this and every other replica, and the configuration stays as it is.

@@ -23,6 +23,25 @@ using testing::KvGroupStorage;
 
 constexpr RegionId kRegion(1);
 
+// Notes its calls. The command "table" is an ingestion.
+struct IngestingMachine final : StateMachine {
+  explicit IngestingMachine(std::vector<std::string>* its_calls) : calls(its_calls) {}
+  bool NeedsIngestion(std::string_view command) const override { return command == "table"; }
+  void Ingest(raft::EntryId at, std::string_view) override { Note("ingest", at); }
+  CommandResult Apply(ApplyContext& context, std::string_view) override {
+    Note("apply", context.at());
+    return {};
+  }
+  void PersistApplied(ApplyContext&, raft::EntryId applied) override { Note("write", applied); }
+  CommandResult ApplyConfChange(ApplyContext&, const raft::ConfChange&) override { return {}; }
+  CommandResult InstallSnapshot(const raft::Snapshot&) override { return {}; }
+  void Note(const std::string& call, raft::EntryId at) const {
+    calls->push_back(call + " " + std::to_string(at.index.value()));
+  }
+
+  std::vector<std::string>* const calls;
+};
+
 class ApplyWorkerTest : public ::testing::Test {
  protected:
   ApplyWorkerTest() {
@@ -215,6 +234,35 @@ TEST_F(ApplyWorkerTest, ASnapshotReplacesTheStateInItsPlace) {
   ASSERT_TRUE(installed.installed.has_value());
   EXPECT_EQ(installed.installed->voters, snapshot.meta.conf_state.voters);
   EXPECT_EQ(installed.at, (raft::EntryId{Term(3), Index(10)}));
+}
+
+TEST_F(ApplyWorkerTest, AnIngestionHoldsUpOnlyWhatFollowsInItsGroup) {
+  constexpr RegionId kIngesting(3);
+  std::vector<std::string> calls;
+  round_.tasks.push_back(
+      StartApplying{kIngesting, Incarnation(7), 0, {}, std::make_unique<IngestingMachine>(&calls)});
+  AddEntry(kIngesting, {"put"}, "k");
+  // One task has all the group's entries.
+  for (const char* command : {"table", "table", "put"}) {
+    AddEntry(kIngesting, {command}, "k");
+    auto last = std::get<ApplyEntries>(std::move(round_.tasks.back()));
+    round_.tasks.pop_back();
+    auto& all = std::get<ApplyEntries>(round_.tasks.back());
+    all.entries.push_back(last.entries[0]);
+    all.pending.push_back(std::move(last.pending[0]));
+    all.bytes += last.bytes;
+  }
+  AddEntry(kRegion, {Put("k", "other")}, "k");
+  Run();
+  EXPECT_THAT(seen_, ElementsAre("nothing", "other"));
+  EXPECT_EQ(worker_.queued_bytes(), 400U);
+  Install();
+  EXPECT_EQ(seen_.size(), 3U);
+  Install();
+  EXPECT_EQ(seen_.size(), 5U);
+  EXPECT_EQ(worker_.queued_bytes(), 0U);
+  EXPECT_THAT(calls, ElementsAre("apply 1", "write 1", "ingest 2", "apply 2", "write 2", "ingest 3",
+                                 "apply 3", "apply 4", "write 4"));
 }
 
 TEST_F(ApplyWorkerTest, SnapshotsThatWaitShareAFlush) {
