@@ -26,7 +26,8 @@ using tikvpb::BatchCommandsResponse;
 // What goes into one message.
 constexpr size_t kMaxAnswers = 1024;
 constexpr size_t kMaxAnswerBytes = 1 << 20;
-// This many answers are worth a message of their own.
+// This many answers of one region are worth a message of their own: the client can then work while
+// the store does. A client of many regions has other stores' answers to work on.
 constexpr size_t kEnoughAnswers = 64;
 // Clients pack whatever they have into one message, and to send a large one again costs more than
 // to keep it: it is handled in pieces of this size, as there is room for them, instead of being
@@ -59,6 +60,7 @@ class BatchCommands final
   void OnMessage(BatchCommandsFrame* message) override;
   bool Fill(BatchCommandsResponse* message) override;
   bool HasFullMessage() override {
+    if (of_last_region_ < kEnoughAnswers) return false;
     MutexLock lock(mutex_);
     return answers_.size() >= kEnoughAnswers;
   }
@@ -127,6 +129,8 @@ class BatchCommands final
   void Run(rpc::CommandCost cost, const absl::Status& refusal, const Request& request,
            Response* response, Item& item, Api* api,
            void (Api::*method)(const Request&, Response*, Call)) {
+    const uint64_t region_id = request.context().region_id();
+    of_last_region_ = std::exchange(last_region_, region_id) == region_id ? of_last_region_ + 1 : 1;
     // One word: it needs no allocation.
     const auto finish = [item = &item](absl::Status status) { item->Finish(status); };
     if (!refusal.ok() && cost != rpc::CommandCost::kControl) [[unlikely]]
@@ -160,6 +164,9 @@ class BatchCommands final
   // Loop thread only: answers that were taken and did not fit the last message.
   std::vector<Answer> filling_;
   size_t filled_ = 0;
+  // So many of the last requests were for this region.
+  uint64_t last_region_ = 0;
+  size_t of_last_region_ = 0;
   // A large message, and the first of its requests that waits for room.
   std::unique_ptr<BatchCommandsFrame> large_;
   int next_ = 0;
