@@ -274,14 +274,17 @@ void AddRaft(config::OptionSet& options, StoreConfig& config) {
               {"raft.max-log-entries",
                "Number of Raft log entries kept per region for slow followers.", "entries"},
               {128, 100'000'000});
-  options.Add(
-      &config.raft.workers,
-      {"raft.workers", "Threads that run the Raft groups. 0: a quarter of cpu.budget.", "threads"},
-      {0, 64});
-  options.Add(&config.raft.apply_workers,
-              {"raft.apply-workers",
-               "Threads that apply committed entries. 0: a quarter of cpu.budget.", "threads"},
+  options.Add(&config.raft.workers,
+              {"raft.workers",
+               "Threads that run the Raft groups. 0: a quarter of cpu.budget, and at most one for "
+               "each 32MiB of raft.max-queues.",
+               "threads"},
               {0, 64});
+  options.Add(
+      &config.raft.apply_workers,
+      {"raft.apply-workers",
+       "Threads that apply committed entries. 0: as the default of raft.workers.", "threads"},
+      {0, 64});
   options.AddCheck([&config]() -> absl::Status {
     if (config.raft.heartbeat_ticks * 2 < config.raft.election_ticks) return absl::OkStatus();
     return absl::InvalidArgumentError(absl::StrCat(

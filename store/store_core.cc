@@ -51,6 +51,13 @@ DiskUsage DescribeDisk(multiraft::Host* host, disk::DiskReserve* disk,
 
 }  // namespace
 
+StoreCore::Writes::Writes(const StoreCoreOptions& options, StoreCore& store)
+    : limiter(options.writes, store.deps_.clock, store.deps_.metrics),
+      admission(&limiter, store.deps_.clock),
+      tables({store.deps_.engine, store.deps_.codec, &store.reports_.cluster_version,
+              store.reads_.pieces(), store.deps_.metrics, options.kv.max_entry_bytes},
+             options.min_table_bytes) {}
+
 StoreCore::Splits::Splits(const StoreDependencies& deps, multiraft::Replicator* replicator,
                           const StoreCoreOptions& options, const ExpirySweeper::Parts& of_expiry)
     : groups(deps.codec, deps.pd, deps.clock),
@@ -68,8 +75,8 @@ StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& option
       pieces(deps, store.reads_.pieces()),
       queries(deps, options.query, &pieces, store.deps_.metrics),
       backups(deps, options.kv,
-              {&pieces, &store.txns_.erasure_check(), &store.reports_.cluster_version,
-               store.deps_.metrics}),
+              {&pieces, store.reads_.pieces(), &store.txns_.erasure_check(),
+               &store.reports_.cluster_version, store.deps_.metrics}),
       imports(std::make_unique<ImportApi>(
           deps, options.kv,
           ImportApi::Parts{&store.txns_.api(),
@@ -113,11 +120,11 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                 .codec = deps_.codec},
                options.peer),
       host_(MakeHost(options.host, identity.store_id, deps_, &manager_)),
-      write_limiter_(options.writes, deps_.clock, deps_.metrics),
-      admission_(&write_limiter_, deps_.clock),
       reader_(identity.store_id, &index_, &host_, deps_.clock, options.host.slow_after),
       in_flight_(options.in_flight, deps_.metrics),
-      reads_(options.reads, deps_.clock, &in_flight_, deps_.metrics, options.host.slow_after),
+      reads_(options.reads, deps_.clock, &in_flight_, deps_.metrics, options.host.slow_after,
+             deps_.are_clients_well),
+      writes_(options, *this),
       splits_(deps_, &host_, options, PartsOfExpiry(options.expiry_interval)),
       reports_{
           ClusterVersion(),
@@ -148,7 +155,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
 }
 
 void StoreCore::AddStages() {
-  admission_.SetWaker(deps_.scheduler->Add(&admission_));
+  writes_.admission.SetWaker(deps_.scheduler->Add(&writes_.admission));
   reads_.AddStages(*deps_.scheduler);
   splits_.checker.SetWaker(deps_.scheduler->Add(&splits_.checker));
   splits_.expiry.SetWaker(deps_.scheduler->Add(&splits_.expiry));
@@ -180,13 +187,14 @@ KvDependencies StoreCore::PartsOfRequests(HistoryWrites* history) {
       .clock = deps_.clock,
       .reader = &reader_,
       .replicator = &host_,
-      .admission = &admission_,
+      .admission = &writes_.admission,
       .executor = reads_.scans(),
       .key_executor = reads_.keys(),
       .in_flight = &in_flight_,
       .splitter = &splits_.for_clients,
       .slow_score = [host = &host_] { return host->SlowScore(); },
       .thread_cpu = deps_.thread_cpu,
+      .tables = &writes_.tables,
       .history = history,
       .destroy =
           [this](const kvrpcpb::Context& context, std::vector<KeyRange> ranges, rpc::Done done) {

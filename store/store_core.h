@@ -67,6 +67,7 @@ struct StoreCoreOptions {
   QueryLimits query;
   ReadPoolSize reads;
   WriteLimits writes;
+  uint64_t min_table_bytes = TableMaker::kMinBytes;
   rpc::InFlightLimits in_flight;
   SnapshotOptions snapshot;
   ConsistencyOptions consistency;
@@ -152,6 +153,13 @@ class StoreCore {
   InstructionHandler& instructions() { return instructions_; }
 
  private:
+  // What clients' writes pass before they are proposed.
+  struct Writes {
+    Writes(const StoreCoreOptions& options, StoreCore& store);
+    WriteLimiter limiter;
+    WriteAdmission admission;
+    TableMaker tables;
+  };
   // What the store does to regions that it leads, because of what is in them.
   struct Splits {
     Splits(const StoreDependencies& deps, multiraft::Replicator* replicator,
@@ -210,11 +218,10 @@ class StoreCore {
   RegionManager manager_;
   std::unique_ptr<SnapshotService> snapshots_;
   multiraft::Host host_;
-  WriteLimiter write_limiter_;
-  WriteAdmission admission_;
   LocalReader reader_;
   rpc::InFlight in_flight_;
   ReadPool reads_;
+  Writes writes_;
   Splits splits_;
   Reports reports_;
   InstructionHandler instructions_;

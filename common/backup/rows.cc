@@ -3,6 +3,7 @@
 #include <zstd.h>
 
 #include <algorithm>
+#include <memory>
 
 #include "common/base/check.h"
 #include "common/base/checksum.h"
@@ -36,20 +37,33 @@ absl::StatusOr<std::vector<Row>> DecodeRows(std::string_view bytes) {
   return rows;
 }
 
-std::string Compress(std::string_view rows) {
+std::string Compress(std::string_view rows, const std::function<void(uint64_t)>& on_progress) {
+  constexpr size_t kStepBytes = 32 * kKiB;
+  const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(ZSTD_createCCtx(),
+                                                                     &ZSTD_freeCCtx);
+  const auto check = [](size_t result) {
+    CHECK(ZSTD_isError(result) == 0) << ZSTD_getErrorName(result);
+    return result;
+  };
+  check(ZSTD_CCtx_setParameter(context.get(), ZSTD_c_compressionLevel, 1));
+  // Decompress needs the size in the frame's header.
+  check(ZSTD_CCtx_setPledgedSrcSize(context.get(), rows.size()));
   std::string frame(ZSTD_compressBound(rows.size()), '\0');
-  const size_t size =
-      ZSTD_compress(frame.data(), frame.size(), rows.data(), rows.size(), /*compressionLevel=*/1);
-  CHECK(ZSTD_isError(size) == 0) << ZSTD_getErrorName(size);
-  frame.resize(size);
+  ZSTD_outBuffer out{frame.data(), frame.size(), 0};
+  do {
+    ZSTD_inBuffer in{rows.data(), std::min(rows.size(), kStepBytes), 0};
+    rows.remove_prefix(in.size);
+    const ZSTD_EndDirective end = rows.empty() ? ZSTD_e_end : ZSTD_e_flush;
+    CHECK_EQ(check(ZSTD_compressStream2(context.get(), &out, &in, end)), 0U);
+    if (on_progress != nullptr) on_progress(in.size);
+  } while (!rows.empty());
+  frame.resize(out.pos);
   return frame;
 }
 
-absl::StatusOr<std::string> Decompress(std::string_view frame) {
-  // A piece may end with a row as large as the largest log entry that a store can be allowed.
-  constexpr uint64_t kMaxBytes = 512 * kMiB;
+absl::StatusOr<std::string> Decompress(std::string_view frame, uint64_t max_bytes) {
   const uint64_t size = ZSTD_getFrameContentSize(frame.data(), frame.size());
-  if (size > kMaxBytes) return absl::DataLossError("it is no compressed piece");
+  if (size > max_bytes) return absl::DataLossError("it is no compressed piece");
   std::string rows(size, '\0');
   if (ZSTD_decompress(rows.data(), rows.size(), frame.data(), frame.size()) != size) {
     return absl::DataLossError("it cannot be decompressed");

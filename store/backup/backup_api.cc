@@ -9,6 +9,7 @@
 #include "common/backup/rows.h"
 #include "common/base/status_macros.h"
 #include "common/base/units.h"
+#include "common/env/process.h"
 #include "common/errors/errors.h"
 #include "store/operation/fence.h"
 #include "store/txn/records.h"
@@ -37,7 +38,7 @@ class ExportSink final : public PieceSink {
   absl::Status Finish() override {
     *response_->mutable_sums() = sums_;
     response_->set_largest_row_bytes(largest_bytes_);
-    if (!rows_.empty()) response_->set_rows(backup::Compress(rows_));
+    if (!rows_.empty()) response_->set_rows(backup::Compress(rows_, &env::ShareCore));
     exported_->Increment(static_cast<double>(rows_.size()));
     return absl::OkStatus();
   }
@@ -216,8 +217,8 @@ void BackupApi::ChangeFenceOf(const RegionViewPtr& view, const backup::v1::Fence
   parts_.erasure_check->Check(*std::move(ranges), std::move(change));
 }
 
-absl::StatusOr<std::string> BackupApi::WriteFor(const backup::v1::ImportRequest& request,
-                                                const Region& region) const {
+absl::Status BackupApi::CheckWriting(const backup::v1::ImportRequest& request,
+                                     const Region& region) const {
   RETURN_IF_ERROR(CheckContext(request.context(), request.transactional()));
   const backup::v1::Fence fence = backup::FenceOf(region.meta());
   if (fence.phase() != fence.WRITING || fence.restore_id() != request.fence().restore_id() ||
@@ -225,10 +226,22 @@ absl::StatusOr<std::string> BackupApi::WriteFor(const backup::v1::ImportRequest&
     return errors::kFenceChanged.Status(
         "another process has finished, cancelled or begun again this restore");
   }
-  const absl::StatusOr<std::vector<backup::Row>> rows = backup::DecodeRows(request.rows());
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::string> BackupApi::WriteFor(const backup::v1::ImportRequest& request,
+                                                const Region& region) const {
+  absl::StatusOr<std::string> plain = "";
+  if (request.is_compressed()) {
+    plain = backup::Decompress(request.rows(), backup::kMaxCompressedImportBytes);
+    if (!plain.ok()) return absl::InvalidArgumentError(plain.status().message());
+  }
+  const std::string& bytes = request.is_compressed() ? *plain : request.rows();
+  const absl::StatusOr<std::vector<backup::Row>> rows = backup::DecodeRows(bytes);
   if (!rows.ok()) return absl::InvalidArgumentError(rows.status().message());
+  const backup::v1::Fence fence = backup::FenceOf(region.meta());
   const KeyCodec& codec = *store_.codec;
-  WriteCommand command(region.version(), 2 * request.rows().size());
+  WriteCommand command(region.version(), bytes.size() + bytes.size() / 2);
   std::string key, engine_key;
   for (const backup::Row& row : *rows) {
     key.assign(request.key_prefix()).append(row.key);
@@ -245,7 +258,13 @@ absl::StatusOr<std::string> BackupApi::WriteFor(const backup::v1::ImportRequest&
       RETURN_IF_ERROR(codec.CheckRawKey(request.context(), key));
       RETURN_IF_ERROR(region.CheckKey(command.Put(codec, key, row.value, row.expire_at_ms)));
     }
+    // Tiny rows with a long prefix grow without such a bound.
+    if (command.ByteSize() > 2 * max_entry_bytes_) {
+      return errors::RaftEntryTooLarge(region.id(), command.ByteSize(), max_entry_bytes_);
+    }
+    env::ShareCore(row.value.size());
   }
+  imported_.Increment(static_cast<double>(bytes.size()));
   return std::move(command).Take();
 }
 
@@ -256,13 +275,31 @@ void BackupApi::Import(const backup::v1::ImportRequest& request,
   auto serve = [this, &request, response,
                 done = std::move(done)](const absl::StatusOr<ReadPermit>& permit) mutable {
     if (!permit.ok()) return Reply(permit.status(), response, std::move(done));
-    absl::StatusOr<std::string> command = WriteFor(request, permit->view->region);
-    if (!command.ok()) return Reply(command.status(), response, std::move(done));
-    imported_.Increment(static_cast<double>(request.rows().size()));
-    runner_.Propose(request.context(), *permit->view, ProposalOf(*std::move(command), true),
-                    response, {std::move(done)}, [](const multiraft::Applied&) {});
+    if (absl::Status status = CheckWriting(request, permit->view->region); !status.ok()) {
+      return Reply(status, response, std::move(done));
+    }
+    parts_.executor->Run(store_.reader->DeadlineOf(request.context()), nullptr,
+                         [this, view = permit->view, &request, response,
+                          done = std::move(done)](const absl::Status& status) mutable {
+                           if (!status.ok()) return Reply(status, response, std::move(done));
+                           ImportInto(*view, request, response, std::move(done));
+                         });
   };
   store_.reader->Read(request.context(), Access::kAny, std::move(serve));
+}
+
+// It takes one turn, so that the rows of only one request for each thread are decompressed.
+void BackupApi::ImportInto(const RegionView& view, const backup::v1::ImportRequest& request,
+                           backup::v1::ImportResponse* response, rpc::Done done) {
+  absl::StatusOr<std::string> write = WriteFor(request, view.region);
+  if (!write.ok()) return Reply(write.status(), response, std::move(done));
+  multiraft::Proposal proposal = ProposalOf(*std::move(write), true);
+  if (store_.tables->Wants(proposal.command, /*is_bulk=*/true)) {
+    proposal.command = store_.tables->ConvertNow(std::move(proposal.command));
+    proposal.own_entry = true;
+  }
+  runner_.Propose(request.context(), view, std::move(proposal), response, {std::move(done)},
+                  [](const multiraft::Applied&) {});
 }
 
 }  // namespace flotilla::store

@@ -1,5 +1,6 @@
 // The service Backups (proto/flotilla/backup.proto). A store never sees a backup's location, its
-// credentials or its key: it returns compressed pieces, and takes rows that it proposes as writes.
+// credentials or its key: it returns compressed pieces, and takes rows that it proposes as writes
+// or tables.
 //
 // Thread-safe. Handlers never block.
 #ifndef FLOTILLA_STORE_BACKUP_BACKUP_API_H_
@@ -19,6 +20,8 @@ class BackupApi {
   // All must outlive it.
   struct Parts {
     PieceReader* pieces = nullptr;
+    // For the rows of restores.
+    ReadExecutor* executor = nullptr;
     ErasureCheck* erasure_check = nullptr;
     const ClusterVersion* version = nullptr;
     metrics::Registry* metrics = nullptr;
@@ -41,8 +44,11 @@ class BackupApi {
                                               const std::vector<KeyRange>& ranges) const;
   void ChangeFenceOf(const RegionViewPtr& view, const backup::v1::FenceRequest& request,
                      backup::v1::FenceResponse* response, rpc::Done done);
+  absl::Status CheckWriting(const backup::v1::ImportRequest& request, const Region& region) const;
   absl::StatusOr<std::string> WriteFor(const backup::v1::ImportRequest& request,
                                        const Region& region) const;
+  void ImportInto(const RegionView& view, const backup::v1::ImportRequest& request,
+                  backup::v1::ImportResponse* response, rpc::Done done);
 
   const KvDependencies store_;
   const RequestRunner runner_;

@@ -51,13 +51,13 @@ void ReadGuard::Sync(pdclient::Callback<txn::Timestamp> done) {
   });
 }
 
-txn::Timestamp ReadGuard::Lock(RegionId region_id, MemoryLock& lock) {
+txn::Timestamp ReadGuard::Lock(RegionId region_id, MemoryLock& lock, Commit commit) {
   Shard& shard = shards_[ShardOf(region_id)];
   MutexLock guard(shard.mutex);
   for (const std::string& key : lock.keys) shard.locks.emplace(key, &lock);
   if (lock.range.has_value()) shard.range_locks.push_back(&lock);
   const txn::Timestamp max_ts = max_ts_.load();
-  lock.min_commit_ts = std::max(lock.min_commit_ts, max_ts + 1);
+  if (commit == Commit::kToBeChosen) lock.min_commit_ts = std::max(lock.min_commit_ts, max_ts + 1);
   return max_ts;
 }
 

@@ -79,9 +79,11 @@ class ReadGuard {
   // Raises it to a new timestamp from PD, and returns that.
   void Sync(pdclient::Callback<txn::Timestamp> done);
 
-  // Returns the max-read timestamp, and raises the lock's min_commit_ts above it.
+  enum class Commit { kToBeChosen, kDecided };
+  // Returns the max-read timestamp, and raises the lock's min_commit_ts above it unless the commit
+  // is decided.
   // REQUIRES: the caller holds the latches of the keys.
-  txn::Timestamp Lock(RegionId region_id, MemoryLock& lock);
+  txn::Timestamp Lock(RegionId region_id, MemoryLock& lock, Commit commit = Commit::kToBeChosen);
   // Returns the reads that waited for it.
   std::vector<Reader> Unlock(RegionId region_id, MemoryLock& lock);
   // True if a commit at or below `version` may be under way in `span`; `reader()` then waits for

@@ -33,6 +33,8 @@ enum class CommandKind : uint8_t {
   // Only where it is 0.3.0 or later.
   kFence = 9,
   kErase = 10,
+  // Only where it is 0.4.0 or later.
+  kIngest = 11,
 };
 
 struct CommandHeader {

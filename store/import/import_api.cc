@@ -61,6 +61,11 @@ bool IsServerBusy(const absl::Status& status) {
   return errors::ToRegionError(status, &error) && error.has_server_is_busy();
 }
 
+bool IsEntryTooLarge(const absl::Status& status) {
+  errorpb::Error error;
+  return errors::ToRegionError(status, &error) && error.has_raft_entry_too_large();
+}
+
 absl::Status CheckSpool(const Spool* spool, const SSTMeta& asked, const Region& region) {
   if (spool == nullptr || spool->state == Spool::State::kWriting) {
     return errors::kUnknownUpload.Status(
@@ -114,6 +119,8 @@ struct ImportApi::Ingestion {
   // The one that is under way, and its pairs.
   std::string piece;
   std::vector<ImportedPair> pairs;
+  // Several pieces of a spool may be proposed together.
+  bool joins_pieces = true;
 };
 
 ImportApi::ImportApi(const KvDependencies& store, const KvLimits& limits, const Parts& parts)
@@ -232,15 +239,36 @@ void ImportApi::GoOn(const IngestionPtr& ingestion, absl::Status status) {
   Finish(*ingestion, status);
 }
 
+// One piece is too small for a table.
+absl::StatusOr<uint64_t> ImportApi::ReadPieces(Ingestion& ingestion) {
+  // So many have at most about 30,000 keys.
+  constexpr int kMaxPieces = 16;
+  constexpr uint64_t kBytesOfAllIngestions = 16 << 20;
+  Spool& spool = *ingestion.spools[ingestion.next];
+  const bool joins =
+      ingestion.joins_pieces && store_.tables != nullptr && store_.tables->is_enabled();
+  const uint64_t enough =
+      std::min(kBytesOfAllIngestions / static_cast<uint64_t>(ingestions_.load()),
+               limits_.max_entry_bytes / 3);
+  ASSIGN_OR_RETURN(uint64_t behind, spools_.ReadPiece(spool, spool.ingested, ingestion.piece));
+  std::string next;
+  for (int i = 1; joins && i < kMaxPieces && behind < spool.bytes; ++i) {
+    ASSIGN_OR_RETURN(const uint64_t end, spools_.ReadPiece(spool, behind, next));
+    if (ingestion.piece.size() + next.size() > enough) break;
+    ingestion.piece += next;
+    behind = end;
+  }
+  return behind;
+}
+
 absl::Status ImportApi::ProposePiece(const IngestionPtr& ingestion) {
   if (store_.clock->Now() >= ingestion->deadline) {
     return absl::DeadlineExceededError("the ingestion is not complete");
   }
-  Spool& spool = *ingestion->spools[ingestion->next];
   TxnCommand command;
   command.context = ingestion->context;
   ASSIGN_OR_RETURN(command.view, store_.reader->Admit(*command.context, Access::kWrite));
-  ASSIGN_OR_RETURN(const uint64_t behind, spools_.ReadPiece(spool, ingestion->piece));
+  ASSIGN_OR_RETURN(const uint64_t behind, ReadPieces(*ingestion));
   ASSIGN_OR_RETURN(ingestion->pairs, ParsePiece(ingestion->piece));
   for (const ImportedPair& pair : ingestion->pairs) {
     command.keys.push_back(store_.codec->Encode(pair.key));
@@ -249,6 +277,7 @@ absl::Status ImportApi::ProposePiece(const IngestionPtr& ingestion) {
                                                       LocalReader::TimeOf(*command.context)));
   command.takes_timestamp = true;
   command.adds_data = true;
+  command.is_bulk = true;
   command.decide = [engine = store_.engine, ingestion, version = command.view->region.version()](
                        std::optional<txn::Timestamp> now, TxnDecision& decision) -> absl::Status {
     ASSIGN_OR_RETURN(decision.command,
@@ -261,7 +290,10 @@ absl::Status ImportApi::ProposePiece(const IngestionPtr& ingestion) {
         ingestion->spools[ingestion->next]->ingested = behind;
         ingested_.Increment(static_cast<double>(ingestion->pairs.size()));
       }
-      GoOn(ingestion, status.ok() ? outcome : status);
+      // Keys that have versions already take more room in an entry.
+      const bool tries_less =
+          IsEntryTooLarge(outcome) && std::exchange(ingestion->joins_pieces, false);
+      GoOn(ingestion, status.ok() && !tries_less ? outcome : status);
     });
   };
   parts_.scheduler->Run(std::move(command));

@@ -1,7 +1,7 @@
 // The service ImportSST (proto/tikv/import_sstpb.proto), with which TiDB builds indexes and loads
-// files. There are no SST files: Write spools the pairs (upload.h), and Ingest proposes them piece
-// by piece as ordinary commits (imported_version.h). It is not atomic, but repeating it is
-// harmless.
+// files. Write spools the pairs (upload.h), and Ingest proposes them piece by piece as commits
+// (imported_version.h), which become tables where the range is empty. It is not atomic, but
+// repeating it is harmless.
 //
 // Thread: its own, for the files. The handlers are thread-safe, and never block.
 #ifndef FLOTILLA_STORE_IMPORT_IMPORT_API_H_
@@ -69,6 +69,8 @@ class ImportApi final : public env::Stage {
              import_sstpb::IngestResponse* response, rpc::Done done);
   absl::Status ClaimSpools(Ingestion& ingestion);
   void GoOn(const IngestionPtr& ingestion, absl::Status status);
+  // Returns the offset behind them.
+  absl::StatusOr<uint64_t> ReadPieces(Ingestion& ingestion);
   absl::Status ProposePiece(const IngestionPtr& ingestion);
   void Finish(Ingestion& ingestion, const absl::Status& status);
 

@@ -101,12 +101,13 @@ absl::Status Spools::Append(Spool& spool, std::string_view piece) {
   return spool.file->Append(piece);
 }
 
-absl::StatusOr<uint64_t> Spools::ReadPiece(Spool& spool, std::string& piece) const {
+absl::StatusOr<uint64_t> Spools::ReadPiece(Spool& spool, uint64_t offset,
+                                           std::string& piece) const {
   spool.used_at = parts_.clock->Now();
   ASSIGN_OR_RETURN(const auto file, parts_.files->NewReadableFile(spool.path));
-  RETURN_IF_ERROR(file->ReadAt(spool.ingested, kPieceHeaderBytes, piece));
+  RETURN_IF_ERROR(file->ReadAt(offset, kPieceHeaderBytes, piece));
   std::string_view header = piece;
-  const uint64_t start = spool.ingested + kPieceHeaderBytes;
+  const uint64_t start = offset + kPieceHeaderBytes;
   uint64_t size = 0;
   uint64_t checksum = 0;
   if (!GetBigEndian64(header, size) || !GetBigEndian64(header, checksum) ||

@@ -63,8 +63,8 @@ class Spools {
   // These two return ResourceExhausted beyond a limit, and Append Aborted for a removed spool.
   absl::StatusOr<std::shared_ptr<Spool>> Create(const import_sstpb::SSTMeta& meta);
   absl::Status Append(Spool& spool, std::string_view piece);
-  // Replaces `piece` by the first one that is not ingested, and returns the offset behind it.
-  absl::StatusOr<uint64_t> ReadPiece(Spool& spool, std::string& piece) const;
+  // Replaces `piece` by the one at `offset`, and returns the offset behind it.
+  absl::StatusOr<uint64_t> ReadPiece(Spool& spool, uint64_t offset, std::string& piece) const;
 
   // Null: there is none.
   std::shared_ptr<Spool> Find(const std::string& uuid) const;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/base/status_macros.h"
+#include "common/env/process.h"
 #include "common/errors/errors.h"
 #include "store/txn/collected.h"
 #include "store/txn/scan.h"
@@ -46,6 +47,7 @@ class PieceReader::Job final : public RangeJob {
 
   // `key` is in request form. False: the piece is full.
   bool Add(std::string_view key, const RawCursor::Row& row) {
+    env::ShareCore(key.size() + row.value.size());
     if (sink_->Add(key.substr(std::min(call_.key_prefix_bytes, key.size())), row)) return true;
     *call_.resume_key = std::string(key) + '\0';
     return false;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_set.h"
+#include "common/base/request_sources.h"
 #include "common/base/status_macros.h"
 #include "store/kv/txn_api.h"
 #include "store/kv/txn_request_checks.h"
@@ -196,6 +197,7 @@ void TxnApi::KvPrewrite(const kvrpcpb::PrewriteRequest& request,
     return mutation.op() == kvrpcpb::Insert || mutation.op() == kvrpcpb::CheckNotExists;
   });
   if (reads) command->reads_at = request.start_version();
+  command->is_bulk = IsBulk(request.context());
   if (may_commit) command->min_commit_ts = request.min_commit_ts();
   Run(*std::move(command), response,
       [this, &request, response, may_commit](auto max_ts, txn::Writes* writes) -> absl::Status {
@@ -265,6 +267,8 @@ void TxnApi::KvCommit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResp
                       rpc::Done done) {
   auto command = Begin(request, request.keys(), response, std::move(done), /*may_commit=*/true);
   if (!command.has_value()) return;
+  command->start_ts = request.start_version();
+  command->is_deferrable = request.context().request_source() == kDecidedSource;
   RunChecked(*std::move(command), request, response, &txn::Commit);
 }
 

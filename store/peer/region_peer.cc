@@ -232,7 +232,7 @@ void RegionPeer::ReportLeadership() {
     const engine::ReadAttempt attempt(engine::ReadAttempt::Reach::kMemory);
     const uint64_t bytes = env_.engine->ApproximateBytes(view_->region.range());
     published_->approximate_bytes = bytes;
-    growth_.OnEstimated(bytes);
+    growth_.OnEstimated(bytes, published_->traffic);
   }
   Report();
 }

@@ -10,6 +10,7 @@
 #include "store/operation/erase.h"
 #include "store/operation/fence.h"
 #include "store/operation/group_swap.h"
+#include "store/operation/ingest.h"
 #include "store/operation/merge.h"
 #include "store/operation/remove_expired.h"
 #include "store/operation/split.h"
@@ -39,27 +40,43 @@ RegionStateMachine::RegionStateMachine(PeerIdentity self, std::optional<Region> 
   if (region_.has_value()) published_->Publish(region_->served_version());
 }
 
-multiraft::CommandResult RegionStateMachine::Apply(multiraft::ApplyContext& context,
-                                                   std::string_view command) {
-  multiraft::CommandResult result;
-  if (removed_) {
-    result.status = NotAppliedHere(self_.region_id);
-    return result;
-  }
+absl::StatusOr<CommandHeader> RegionStateMachine::Admit(std::string_view& command) const {
+  if (removed_) return NotAppliedHere(self_.region_id);
   CHECK(region_.has_value()) << "region " << self_.region_id
                              << " has a committed entry and no state";
-  const auto header = TakeCommandHeader(command);
+  auto header = TakeCommandHeader(command);
   CHECK_OK(header.status());
   // The proposer's checks hold for the version that it saw: keys that were in the region then may
   // be a child's now.
-  result.status = region_->CheckVersion(header->version);
+  RETURN_IF_ERROR(region_->CheckVersion(header->version));
   // A source's keys may be served by the target as soon as all replicas are flushed: nothing that
   // comes later may change them.
-  if (result.status.ok() && region_->merge().IsSource() && header->kind != CommandKind::kMerge) {
-    result.status = region_->CheckNotMerging();
+  if (region_->merge().IsSource() && header->kind != CommandKind::kMerge) {
+    RETURN_IF_ERROR(region_->CheckNotMerging());
   }
-  if (!result.status.ok()) return result;
+  return header;
+}
+
+multiraft::CommandResult RegionStateMachine::Apply(multiraft::ApplyContext& context,
+                                                   std::string_view command) {
+  const absl::StatusOr<CommandHeader> header = Admit(command);
+  if (!header.ok()) return {header.status(), {}, nullptr};
+  if (header->kind != CommandKind::kIngest) replays_only_ingestions_ = false;
   return Execute(context, *header, command);
+}
+
+bool RegionStateMachine::NeedsIngestion(std::string_view command) const {
+  return command.starts_with(static_cast<char>(CommandKind::kIngest)) && Admit(command).ok();
+}
+
+void RegionStateMachine::Ingest(raft::EntryId at, std::string_view command) {
+  CHECK_OK(Admit(command).status());
+  const auto ingest = DecodeIngest(command);
+  CHECK_OK(ingest.status());
+  if (!std::exchange(replays_only_ingestions_, true)) {
+    CHECK_OK(engine_->Flush());
+  }
+  CHECK_OK(IngestTables(*engine_, *ingest, at.index.value(), *published_));
 }
 
 multiraft::CommandResult RegionStateMachine::Execute(multiraft::ApplyContext& context,
@@ -70,6 +87,9 @@ multiraft::CommandResult RegionStateMachine::Execute(multiraft::ApplyContext& co
   switch (header.kind) {
     case CommandKind::kWrite:
       return ApplyWrite(context, command, *published_);
+    case CommandKind::kIngest:
+      CountIngested(DecodeIngest(command).value(), *published_);
+      return result;
     case CommandKind::kCompareAndSwap:
       return ApplyCompareAndSwap(context, *engine_, command, *published_);
     case CommandKind::kGroupSwap: {
@@ -134,6 +154,7 @@ multiraft::CommandResult RegionStateMachine::ApplyConfChange(multiraft::ApplyCon
     return result;
   }
   CHECK(region_.has_value());
+  replays_only_ingestions_ = false;
   const uint64_t served = region_->served_version();
   result = ApplyMemberChange(context, self_.peer_id, change, *region_, removed_);
   if (removed_) {

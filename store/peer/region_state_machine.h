@@ -50,6 +50,8 @@ class RegionStateMachine final : public multiraft::StateMachine {
 
   multiraft::CommandResult Apply(multiraft::ApplyContext& context,
                                  std::string_view command) override;
+  bool NeedsIngestion(std::string_view command) const override;
+  void Ingest(raft::EntryId at, std::string_view command) override;
   multiraft::CommandResult ApplyConfChange(multiraft::ApplyContext& context,
                                            const raft::ConfChange& change) override;
   void PersistApplied(multiraft::ApplyContext& context, raft::EntryId applied) override;
@@ -57,6 +59,8 @@ class RegionStateMachine final : public multiraft::StateMachine {
   absl::Status PrepareForLossOfLog() override;
 
  private:
+  // Takes the header from the front of `command`, or refuses it.
+  absl::StatusOr<CommandHeader> Admit(std::string_view& command) const;
   // `command` is without its header, whose version is the region's.
   multiraft::CommandResult Execute(multiraft::ApplyContext& context, CommandHeader header,
                                    std::string_view command);
@@ -70,6 +74,9 @@ class RegionStateMachine final : public multiraft::StateMachine {
   std::optional<Region> region_;
   // This peer was removed: its data are deleted and must not come back by what follows in the log.
   bool removed_ = false;
+  // A crash would replay nothing but ingestions here. At first that is unknown: the split that has
+  // made the region may not be flushed.
+  bool replays_only_ingestions_ = false;
 };
 
 }  // namespace flotilla::store

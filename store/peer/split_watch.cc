@@ -31,7 +31,22 @@ uint64_t GrowthStep(uint64_t limit, uint64_t size, bool is_replaced) {
 
 }  // namespace
 
+void GrowthWatch::AddIngested(PublishedPeer& peer) {
+  const Written now{peer.traffic.bytes_ingested.load(), peer.traffic.keys_ingested.load()};
+  const Written before = std::exchange(ingested_, now);
+  const Written added{now.bytes - before.bytes, now.keys - before.keys};
+  // Only a measurement finds the keys at which to split.
+  if (added.keys == 0 || (peer.approximate_bytes + added.bytes) / kStepsOfFull >= limits_.bytes ||
+      (peer.approximate_keys + added.keys) / kStepsOfFull >= limits_.keys) {
+    return;
+  }
+  peer.approximate_bytes += added.bytes;
+  peer.approximate_keys += added.keys;
+  measured_ = {measured_.bytes + added.bytes, measured_.keys + added.keys};
+}
+
 bool GrowthWatch::ShouldMeasure(PublishedPeer& peer) {
+  AddIngested(peer);
   const Written written{peer.traffic.bytes_written.load(), peer.traffic.keys_written.load()};
   const bool is_quiet = written == std::exchange(seen_, written);
   const uint64_t bytes = written.bytes - measured_.bytes;

@@ -36,7 +36,10 @@ class GrowthWatch {
 
   // The size is what the engine estimated, which may leave out what is in memory. That of small
   // regions is rough: it will be measured.
-  void OnEstimated(uint64_t bytes) { is_rough_ = bytes < limits_.bytes; }
+  void OnEstimated(uint64_t bytes, const PeerTraffic& traffic) {
+    is_rough_ = bytes < limits_.bytes;
+    ingested_ = {traffic.bytes_ingested.load(), traffic.keys_ingested.load()};
+  }
   // Call at equal intervals. True: measure it now; it will not be asked for again.
   bool ShouldMeasure(PublishedPeer& peer);
 
@@ -50,7 +53,11 @@ class GrowthWatch {
     bool operator==(const Written&) const = default;
   };
 
+  // Tables replace nothing, so they are added to the size without reading them.
+  void AddIngested(PublishedPeer& peer);
+
   const Limits limits_;
+  Written ingested_;      // By the last call.
   Written seen_;          // By the last call.
   Written measured_;      // When the region was measured.
   bool is_rough_ = true;  // A new region has its share of the one that was split.

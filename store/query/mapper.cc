@@ -7,6 +7,7 @@
 #include "absl/strings/escaping.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
+#include "common/env/process.h"
 
 namespace flotilla::store {
 namespace {
@@ -37,6 +38,8 @@ absl::Status Mapper::Open() {
 void Mapper::LimitTime() {
   const env::Duration cpu_before = thread_cpu_ == nullptr ? env::Duration() : thread_cpu_();
   connection_->CheckWith([this, cpu_before, next_look = clock_->Now() + limits_.time]() mutable {
+    // It is called every few rows.
+    env::ShareCore(4 * kKiB);
     // The CPU clock takes a system call, and cannot run faster than the other.
     const env::Instant now = clock_->Now();
     if (now < next_look) return absl::OkStatus();

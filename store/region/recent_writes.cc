@@ -56,6 +56,14 @@ void RecentWrites::OnWrite(std::string_view key, uint64_t index) {
   log_->Notify();
 }
 
+void RecentWrites::OnUnknownWrites(uint64_t index) {
+  MutexLock lock(mutex_);
+  last_index_ = index;
+  if (log_ == nullptr) return;
+  log_->unknown_until = std::max(log_->unknown_until, index);
+  log_->Notify();
+}
+
 void RecentWrites::OnErase(uint64_t index) {
   last_erasure_index_ = index;
   ++erasures_;

@@ -36,7 +36,8 @@ class RecentWrites {
 
   // The entry at `index` writes `key`. REQUIRES: it is not visible in the engine yet.
   void OnWrite(std::string_view key, uint64_t index);
-  // Likewise for the deletion of a range.
+  // Likewise for any keys, and for the deletion of a range.
+  void OnUnknownWrites(uint64_t index);
   void OnErase(uint64_t index);
   uint64_t erasures() const { return erasures_.load(); }
   uint64_t last_erasure_index() const { return last_erasure_index_.load(); }

@@ -34,6 +34,9 @@ namespace flotilla::store {
 struct PeerTraffic {
   std::atomic<uint64_t> bytes_written{0};
   std::atomic<uint64_t> keys_written{0};
+  // The part of those two that came as tables, into ranges that had no keys.
+  std::atomic<uint64_t> bytes_ingested{0};
+  std::atomic<uint64_t> keys_ingested{0};
   std::atomic<uint64_t> bytes_read{0};
   // Counts point reads, including those of keys that did not exist.
   std::atomic<uint64_t> keys_read{0};
@@ -76,8 +79,8 @@ struct PeerExpiry {
   // starts; read by its apply worker.
   KeyRange raw_keys;
 
-  void OnWritten(int64_t expire_at_ms) {
-    written.fetch_add(1, std::memory_order_relaxed);
+  void OnWritten(int64_t expire_at_ms, uint64_t values = 1) {
+    written.fetch_add(values, std::memory_order_relaxed);
     if (expire_at_ms < first_ms.load(std::memory_order_relaxed)) first_ms = expire_at_ms;
   }
   // Takes over a share of the parent's figures after a split into `pieces` regions.

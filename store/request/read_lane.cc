@@ -30,16 +30,19 @@ class ReadLane::Worker final : public env::Stage, public engine::DiskWait::Liste
   enum class State { kIdle, kSearching, kComputing, kOnDisk, kInLargeTurn };
 
   Worker(ReadLane* lane, int number)
-      : lane_(lane), name_(fmt::format("{}-{}", lane->options_.name, number)) {}
+      : lane_(lane), name_(fmt::format("{}-{}", lane->options_.name, number)) {
+    if (lane->options_.are_clients_well != nullptr) pauses.emplace(lane->options_.are_clients_well);
+  }
 
   std::string_view name() const override { return name_; }
   bool in_background() const override { return lane_->options_.in_background; }
-  bool RunOnce() override { return lane_->RunTurn(*this); }
+  bool RunOnce() override { return pauses ? lane_->RunPacedTurn(*this) : lane_->RunTurn(*this); }
   std::optional<env::Instant> next_deadline() const override { return lane_->NextLook(*this); }
   void OnWaitBegun(bool is_large) override { lane_->OnWaitBegun(*this, is_large); }
   void OnWaitEnded() override { lane_->OnWaitEnded(*this); }
 
   env::Waker* waker = nullptr;
+  std::optional<DutyCycle> pauses;
   // The lane's mutex guards these two.
   State state = State::kIdle;
   bool has_large_value = false;
@@ -105,7 +108,8 @@ ReadLane::Load ReadLane::load() const {
 }
 
 ReadQueue::Cores ReadLane::FreeCores() const {
-  return {busy_.computing < options_.cores, busy_.in_large_turns < options_.cores};
+  return {busy_.computing < options_.cores,
+          busy_.in_large_turns < std::min(options_.cores, options_.large_waits)};
 }
 
 // One worker searches at a time, and summons the next when it has found a turn.
@@ -140,6 +144,14 @@ std::optional<ReadLane::Read> ReadLane::TakeTurn(Worker& worker) {
   }
   WakeIfAny(next);
   return read;
+}
+
+// A worker that pauses counts as searching, so it is not replaced by another.
+bool ReadLane::RunPacedTurn(Worker& worker) {
+  const env::Instant start = clock_->Now();
+  if (start < worker.pauses->next() || !RunTurn(worker)) return false;
+  worker.pauses->OnWorked(start, clock_->Now());
+  return true;
 }
 
 bool ReadLane::RunTurn(Worker& worker) {
@@ -240,6 +252,7 @@ void ReadLane::OnWaitEnded(Worker& worker) {
 
 std::optional<env::Instant> ReadLane::NextLook(const Worker& worker) const {
   MutexLock lock(mutex_);
+  if (worker.pauses && worker.state == Worker::State::kSearching) return worker.pauses->next();
   if (!queue_.has_large_reads() || idle_.empty() || idle_.back() != &worker) return std::nullopt;
   return clock_->Now() + kLookInterval;
 }

@@ -2,8 +2,8 @@
 //
 // A lane has more threads than cores. Only as many compute as it has cores; one that waits for the
 // disk hands its core to the next. So reads from memory cause few context switches, and reads from
-// the disk overlap. Turns of large answers have as many cores again, and keep them while they wait:
-// that bounds the memory of such answers, and they delay no short read.
+// the disk overlap. Turns of large answers have up to as many cores again, and keep them while they
+// wait: that bounds the memory of such answers, and they delay no short read.
 //
 // Thread-safe.
 #ifndef FLOTILLA_STORE_REQUEST_READ_LANE_H_
@@ -21,6 +21,7 @@
 #include "common/metrics/registry.h"
 #include "store/request/read_executor.h"
 #include "store/request/read_queue.h"
+#include "store/snapshot/pacer.h"
 
 namespace flotilla::store {
 
@@ -36,7 +37,8 @@ class ReadLane final : public ReadExecutor {
     std::string name = "read";
     int cores = 1;
     int threads = 1;
-    // So many turns may wait for large values at once. A further one keeps its core.
+    // So many turns may wait for large values at once, and so many may be those of large answers.
+    // A further one that waits keeps its core.
     int large_waits = 1;
     bool in_background = false;
     // Its reads hold no memory between turns. So they begin even while the answers in flight take
@@ -44,6 +46,8 @@ class ReadLane final : public ReadExecutor {
     bool has_only_keys = false;
     // Reads that took this long are logged; 0: none.
     env::Duration slow_after = {};
+    // If it is set, the threads pause between turns while clients suffer.
+    Pacer::AreClientsWell are_clients_well = nullptr;
   };
   struct Load {
     // They have not begun.
@@ -70,6 +74,7 @@ class ReadLane final : public ReadExecutor {
   class Worker;
   using Read = ReadQueue::Read;
 
+  bool RunPacedTurn(Worker& worker);
   bool RunTurn(Worker& worker);
   std::optional<Read> TakeTurn(Worker& worker);
   absl::Status Step(Read& read, engine::Budget& budget);

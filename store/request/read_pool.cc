@@ -20,7 +20,7 @@ ReadLane::Options OptionsOf(std::string name, const ReadPoolSize& size,
 
 ReadPool::ReadPool(const ReadPoolSize& size, const env::Clock* clock,
                    const rpc::InFlight* in_flight, metrics::Registry* metrics,
-                   env::Duration slow_after)
+                   env::Duration slow_after, Pacer::AreClientsWell are_clients_well)
     : keys_(clock, in_flight, OptionsOf("keys", size, &ReadPoolSize::keys, slow_after)),
       scans_(clock, in_flight, OptionsOf("read", size, &ReadPoolSize::scans, slow_after)),
       plans_(clock, in_flight, OptionsOf("plans", size, &ReadPoolSize::plans, slow_after)),
@@ -28,7 +28,9 @@ ReadPool::ReadPool(const ReadPoolSize& size, const env::Clock* clock,
               {.name = "pieces",
                .cores = size.piece_threads,
                .threads = size.piece_threads,
-               .in_background = true}),
+               .large_waits = size.piece_threads,
+               .in_background = true,
+               .are_clients_well = std::move(are_clients_well)}),
       figures_(metrics, [this](metrics::Samples& samples) { Describe(samples); }) {}
 
 void ReadPool::AddStages(env::Scheduler& scheduler) {

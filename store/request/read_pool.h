@@ -27,7 +27,8 @@ class ReadPool {
  public:
   // All must outlive it. Reads that took `slow_after` or longer are logged; 0: none.
   ReadPool(const ReadPoolSize& size, const env::Clock* clock, const rpc::InFlight* in_flight,
-           metrics::Registry* metrics, env::Duration slow_after = {});
+           metrics::Registry* metrics, env::Duration slow_after = {},
+           Pacer::AreClientsWell are_clients_well = nullptr);
 
   void AddStages(env::Scheduler& scheduler);
   // Unfinished and later reads fail with Unavailable. REQUIRES: no stage runs any more.
@@ -39,7 +40,7 @@ class ReadPool {
   ReadExecutor* scans() { return &scans_; }
   // TiDB's plans.
   ReadExecutor* plans() { return &plans_; }
-  // Pieces of queries and backups.
+  // Pieces of queries and backups, and the tables of bulk writes.
   ReadExecutor* pieces() { return &pieces_; }
 
  private:

@@ -7,77 +7,22 @@
 #define FLOTILLA_STORE_REQUEST_REQUEST_RUNNER_H_
 
 #include <cstdint>
-#include <functional>
+#include <string>
 #include <utility>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "common/engine/kv_engine.h"
 #include "common/env/clock.h"
 #include "common/errors/region_error.h"
 #include "common/multiraft/proposal.h"
 #include "common/rpc/done.h"
 #include "store/format/command.h"
-#include "store/format/key_codec.h"
 #include "store/request/api_reply.h"
-#include "store/request/local_reader.h"
-#include "store/request/read_executor.h"
+#include "store/request/kv_dependencies.h"
 #include "store/request/request_checks.h"
-#include "store/request/write_admission.h"
-#include "store/split/region_splitter.h"
 #include "tikv/kvrpcpb.pb.h"
 
 namespace flotilla::store {
-
-struct KvLimits {
-  // Largest command, framing included.
-  uint64_t max_entry_bytes = 8 << 20;
-  // Keys and values in the answer to one request. What a region holds should fit in: clients of the
-  // public protocol cannot ask for less.
-  uint64_t max_scan_bytes = 256 << 20;
-  // Scans and batches up to so many pairs are served on the thread of the request.
-  uint32_t max_inline_pairs = 64;
-};
-
-// The writes that feeds need to know of (history_writer.h). Thread-safe.
-class HistoryWrites {
- public:
-  virtual ~HistoryWrites() = default;
-  // True: it has taken a write with history. `context` and `permit` live until its callback.
-  virtual bool Takes(const kvrpcpb::Context& context, const RegionView& view,
-                     multiraft::Proposal& proposal, rpc::Permit* permit) = 0;
-};
-
-// What handlers need of the store. All must outlive them.
-struct KvDependencies {
-  StoreId store_id;
-  ClusterId cluster_id;
-  const KeyCodec* codec = nullptr;
-  engine::KvEngine* engine = nullptr;
-  const env::Clock* clock = nullptr;
-  LocalReader* reader = nullptr;
-  multiraft::Replicator* replicator = nullptr;
-  // Null: writes are not limited.
-  WriteAdmission* admission = nullptr;
-  ReadExecutor* executor = nullptr;
-  // For short reads of keys that are not in memory. Null: `executor`, which has the long reads.
-  ReadExecutor* key_executor = nullptr;
-  rpc::InFlight* in_flight = nullptr;  // Null: answers need no room.
-  RegionSplitter* splitter = nullptr;
-  // The slow score, from 1 (healthy) to 100. Thread-safe.
-  std::function<double()> slow_score;
-  // Null: the CPU time of scans is not measured.
-  env::ThreadCpuClock thread_cpu = nullptr;
-  // Null: no keys have feeds.
-  HistoryWrites* history = nullptr;
-  // It erases engine ranges in the whole cluster (resolve/range_destroyer.h).
-  std::function<void(const kvrpcpb::Context&, std::vector<KeyRange>, rpc::Done)> destroy = nullptr;
-
-  ReadExecutor* ExecutorForKeys(bool is_heavy) const {
-    return is_heavy || key_executor == nullptr ? executor : key_executor;
-  }
-};
 
 // May the write make the data grow? Then it needs room on the disks when it is proposed.
 enum class Growth { kShrinks, kGrows };
@@ -122,6 +67,10 @@ class RequestRunner {
                                                           env::Duration allowed) const;
 
  private:
+  template <typename Response, typename Finish>
+  void ProposeAsItIs(const kvrpcpb::Context& context, const RegionView& view,
+                     multiraft::Proposal proposal, Response* response, rpc::Admitted call,
+                     Finish finish) const;
   // Proposes when it is the write's turn.
   void Send(RegionId region_id, multiraft::Proposal proposal, rpc::Permit* permit) const;
 
@@ -215,6 +164,28 @@ template <typename Response, typename Finish>
 void RequestRunner::Propose(const kvrpcpb::Context& context, const RegionView& view,
                             multiraft::Proposal proposal, Response* response, rpc::Admitted call,
                             Finish finish) const {
+  proposal.deadline = store_.reader->DeadlineOf(context);
+  if (store_.tables == nullptr || proposal.own_entry ||
+      !store_.tables->Wants(proposal.command, IsBulk(context))) [[likely]]
+    return ProposeAsItIs(context, view, std::move(proposal), response, std::move(call), finish);
+  // Other writes must not wait for their turn behind work in the background.
+  call.permit.reset();
+  std::string write = std::exchange(proposal.command, {});
+  const env::Instant deadline = proposal.deadline;
+  auto propose = [this, &context, view, proposal = std::move(proposal), response,
+                  call = std::move(call), finish](absl::StatusOr<std::string> command) mutable {
+    if (!command.ok()) return Reply(command.status(), response, std::move(call.done));
+    proposal.command = *std::move(command);
+    proposal.own_entry = true;
+    ProposeAsItIs(context, view, std::move(proposal), response, std::move(call), finish);
+  };
+  store_.tables->Convert(std::move(write), deadline, std::move(propose));
+}
+
+template <typename Response, typename Finish>
+void RequestRunner::ProposeAsItIs(const kvrpcpb::Context& context, const RegionView& view,
+                                  multiraft::Proposal proposal, Response* response,
+                                  rpc::Admitted call, Finish finish) const {
   const RegionId region_id = view.region.id();
   const size_t bytes = proposal.command.size();
   if (bytes > max_entry_bytes_) [[unlikely]]
@@ -230,7 +201,6 @@ void RequestRunner::Propose(const kvrpcpb::Context& context, const RegionView& v
     call.permit = *std::move(permit);
   }
   rpc::Permit* const permit = call.permit.get();
-  proposal.deadline = store_.reader->DeadlineOf(context);
   proposal.epoch_version = view.region.version();
   proposal.callback = [response, finish,
                        call = std::move(call)](absl::StatusOr<multiraft::Applied> applied) mutable {

@@ -42,11 +42,31 @@ TxnScheduler::TxnScheduler(const KvDependencies& store, const KvLimits& limits, 
         samples.AddGauge("flotilla_txn_latch_waiters",
                          "Commands that wait for an earlier command on the same key",
                          static_cast<double>(CountUnlatched()));
+        samples.AddGauge("flotilla_txn_deferred_commits",
+                         "Commits of decided transactions that wait for their region's next entry",
+                         static_cast<double>(deferred_.size()));
       }) {}
 
 TxnScheduler::~TxnScheduler() { Stop(); }
 
 void TxnScheduler::Run(TxnCommand command) {
+  const RegionId region_id = command.view->region.id();
+  // A request may be waiting for one of the commit's locks.
+  if (command.is_deferrable && !has_waits_ && command.view->IsLedHere() &&
+      deferred_.Add(command, store_.clock->Now())) {
+    if (is_stopped_) [[unlikely]]
+      return Stop();
+    return Deliver({.latched = {}, .starts_sweeps = !is_sweeping_.exchange(true)});
+  }
+  StartAll(deferred_.Take(region_id));
+  Start(std::move(command));
+}
+
+void TxnScheduler::StartAll(std::vector<TxnCommand> commits) {
+  for (TxnCommand& commit : commits) Start(std::move(commit));
+}
+
+void TxnScheduler::Start(TxnCommand command) {
   auto task = std::make_unique<Task>();
   task->command = std::move(command);
   task->since = store_.clock->Now();
@@ -193,6 +213,12 @@ void TxnScheduler::Decide(TaskPtr task, const ReadPermit& permit) {
     } else if (!std::exchange(task->has_synced, true)) {
       return SyncMaxTs(std::move(task), key);
     }
+  } else if (command.is_deferrable) {
+    // Reads wait for it, instead of finding locks that their clients would have to resolve.
+    Claim& claim = *task->claim;
+    claim.memory_keys = std::move(command.keys);
+    claim.memory = {claim.memory_keys, command.start_ts, command.start_ts, {}};
+    guard_->Lock(view.region.id(), claim.memory, ReadGuard::Commit::kDecided);
   }
   task->decided_in = term;
   Evaluate(std::move(task), permit, max_ts);
@@ -206,10 +232,11 @@ void TxnScheduler::Evaluate(TaskPtr task, const ReadPermit& permit,
   };
   // Other commands must not wait for room: the requests that take it may wait for their latches.
   const rpc::InFlight* const room = task->command.returns_values ? store_.in_flight : nullptr;
-  if (const auto decided = TryReadKeys(room, decide)) [[likely]]
+  const bool is_bulk = task->command.is_bulk;
+  if (const auto decided = is_bulk ? std::nullopt : TryReadKeys(room, decide)) [[likely]]
     return Conclude(std::move(task), permit, *decided);
   const env::Instant deadline = task->deadline;
-  store_.ExecutorForKeys(/*is_heavy=*/false)
+  store_.ExecutorForKeys(/*is_heavy=*/is_bulk)
       ->Run(deadline, ReadKeys(room, decide),
             [this, permit, task = std::move(task)](const absl::Status& decided) mutable {
               Conclude(std::move(task), permit, decided);
@@ -230,7 +257,23 @@ void TxnScheduler::Conclude(TaskPtr task, const ReadPermit& permit, const absl::
   }
   if (status.ok() && decision.blocked != nullptr && WaitForLock(task, *decision.blocked)) return;
   if (!status.ok() || decision.command.empty()) return Finish(std::move(task), std::move(status));
-  Propose(std::move(task));
+  const bool makes_tables =
+      store_.tables != nullptr && store_.tables->Wants(decision.command, task->command.is_bulk);
+  makes_tables ? MakeTables(std::move(task)) : Propose(std::move(task));
+}
+
+void TxnScheduler::MakeTables(TaskPtr task) {
+  // Other writes must not wait for their turn behind work in the background.
+  task->command.permit.reset();
+  std::string write = std::exchange(task->decision.command, {});
+  const env::Instant deadline = task->deadline;
+  store_.tables->Convert(
+      std::move(write), deadline,
+      [this, task = std::move(task)](absl::StatusOr<std::string> command) mutable {
+        if (!command.ok()) return Finish(std::move(task), command.status());
+        task->decision.command = *std::move(command);
+        Propose(std::move(task), /*own_entry=*/true);
+      });
 }
 
 // If PD does not answer, the commit falls back to two phases.
@@ -241,7 +284,7 @@ void TxnScheduler::SyncMaxTs(TaskPtr task, uint64_t key) {
   });
 }
 
-void TxnScheduler::Propose(TaskPtr task) {
+void TxnScheduler::Propose(TaskPtr task, bool own_entry) {
   TxnCommand& command = task->command;
   TxnDecision& decision = task->decision;
   if (command.permit == nullptr && store_.admission != nullptr) {
@@ -253,6 +296,7 @@ void TxnScheduler::Propose(TaskPtr task) {
   const RegionId region_id = command.view->region.id();
   multiraft::Proposal proposal;
   proposal.command = std::move(decision.command);
+  proposal.own_entry = own_entry;
   proposal.term = task->decided_in;
   proposal.deadline = task->deadline;
   proposal.epoch_version = command.view->region.version();
@@ -329,6 +373,7 @@ void TxnScheduler::Deliver(Wakeups wakeups) {
 
 bool TxnScheduler::MustWait(const ReadSpan& span, txn::Timestamp version,
                             absl::FunctionRef<ReadGuard::Reader()> reader) {
+  StartAll(deferred_.TakeIfRead(span));
   if (!guard_->MustWait(span, version, reader)) [[likely]]
     return false;
   Deliver({.latched = {}, .starts_sweeps = !is_sweeping_.exchange(true)});
@@ -356,13 +401,15 @@ bool TxnScheduler::RunOnce() {
     MutexLock lock(mutex_);
     has_waits_ = !waits_.empty();
   }
-  const bool has_waiting = has_waits_ || guard_->has_readers() || CountUnlatched() > 0;
+  const bool has_waiting =
+      has_waits_ || deferred_.size() > 0 || guard_->has_readers() || CountUnlatched() > 0;
   if (has_waiting) is_sweeping_ = true;
   next_sweep_ = has_waiting ? std::optional(now + kSweepInterval) : std::nullopt;
   return false;
 }
 
 void TxnScheduler::Sweep(env::Instant now) {
+  StartAll(deferred_.TakeDue(now));
   std::vector<TaskPtr> failed;
   Wakeups wakeups;
   {

@@ -25,56 +25,10 @@
 #include "store/concurrency/lock_waits.h"
 #include "store/concurrency/read_guard.h"
 #include "store/request/request_runner.h"
+#include "store/scheduler/deferred_commits.h"
+#include "store/scheduler/txn_command.h"
 
 namespace flotilla::store {
-
-struct TxnDecision {
-  // For the log; empty: nothing is written.
-  std::string command;
-  // Engine keys.
-  std::vector<std::string> locked;
-  std::vector<std::string> unlocked;
-  // The `locked` error in the response, if the command may wait for that lock.
-  kvrpcpb::KeyError* blocked = nullptr;
-};
-
-struct TxnCommand {
-  // Lives until `done` is called.
-  const kvrpcpb::Context* context = nullptr;
-  RegionViewPtr view;
-  // Engine keys. None: the command excludes all others of the region.
-  std::vector<std::string> keys;
-  txn::Timestamp start_ts = 0;
-  // The command is also a read at this version.
-  txn::Timestamp reads_at = 0;
-  // Set if the store chooses the commit timestamp: its lower bound.
-  std::optional<txn::Timestamp> min_commit_ts;
-  // It needs a timestamp of its own, which `decide` gets instead of the max-read timestamp. That is
-  // fetched from PD while reads of its keys wait, or of `erased` if it has none. So it is above all
-  // earlier reads and writes of them, under any leader.
-  bool takes_timestamp = false;
-  std::optional<KeyRange> erased;
-  // If set, it runs first, under the latches and in the term of the decision. Its error is the
-  // command's.
-  absl::AnyInvocable<void(rpc::Done) &&> prepare;
-  // How long it waits for another transaction's lock.
-  env::Duration lock_wait = {};
-  // After a wait it takes the lock in spite of a conflict.
-  bool forces_lock = false;
-  // See LockWaits::Waiter.
-  bool holds_locks = false;
-  bool keeps_place = false;
-  bool adds_data = false;
-  // Its response has values, which need room among the answers in flight.
-  bool returns_values = false;
-  // Null: the write does not wait for its turn.
-  std::unique_ptr<rpc::Permit> permit;
-  // Fills in the response. It is called again after each wait for a lock, and if one of its reads
-  // has failed for want of the disk. `max_ts`: see txn::Prewrite.
-  absl::AnyInvocable<absl::Status(std::optional<txn::Timestamp> max_ts, TxnDecision&)> decide;
-  // OK: the response is valid. errors::IsUndetermined: the writes may have been applied.
-  rpc::Done done;
-};
 
 class TxnScheduler final : public env::Stage {
  public:
@@ -95,7 +49,7 @@ class TxnScheduler final : public env::Stage {
   // empty string.
   void RunInternal(RegionViewPtr view, std::vector<std::string> engine_keys,
                    absl::AnyInvocable<absl::StatusOr<std::string>()> decide, rpc::Done done);
-  // As ReadGuard::MustWait; the reader resumes on this stage.
+  // As ReadGuard::MustWait, also for deferred commits; the reader resumes on this stage.
   bool MustWait(const ReadSpan& span, txn::Timestamp version,
                 absl::FunctionRef<ReadGuard::Reader()> reader);
   // Calls `work` on this stage with OK, or at once with an error if the store is stopping.
@@ -135,6 +89,8 @@ class TxnScheduler final : public env::Stage {
   };
 
   // The steps of a command, in order.
+  void Start(TxnCommand command);
+  void StartAll(std::vector<TxnCommand> commits);
   void AwaitTurn(TaskPtr task);
   void Latch(TaskPtr task);
   void ConfirmLeader(TaskPtr task);
@@ -147,7 +103,8 @@ class TxnScheduler final : public env::Stage {
   // False: it does not wait, and `task` is still the caller's.
   bool WaitForTurn(TaskPtr& task);
   bool WaitForLock(TaskPtr& task, kvrpcpb::KeyError& error);
-  void Propose(TaskPtr task);
+  void MakeTables(TaskPtr task);
+  void Propose(TaskPtr task, bool own_entry = false);
   void Finish(TaskPtr task, absl::Status status);
   void Release(Claim& claim);
 
@@ -173,6 +130,7 @@ class TxnScheduler final : public env::Stage {
   std::atomic<bool> is_stopped_{false};
   std::atomic<bool> is_sweeping_{false};
   std::array<Shard, 31> shards_;
+  DeferredCommits deferred_;
   // It is taken before that of a shard.
   mutable Mutex mutex_;
   // Owns the tasks that wait for locks.

@@ -4,6 +4,14 @@
 
 namespace flotilla::store {
 
+void DutyCycle::OnWorked(env::Instant from, env::Instant until) {
+  if (from - next_ > kShortWork) busy_since_ = from;
+  next_ = until;
+  if (until - busy_since_ < kShortWork) return;
+  const auto share = static_cast<int64_t>(share_.RateAt(until));
+  next_ += std::min((until - from) * (static_cast<int64_t>(kWhole) - share) / share, kMaxPause);
+}
+
 void WorkPace::OnDone(uint64_t bytes) {
   {
     MutexLock lock(mutex_);

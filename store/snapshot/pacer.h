@@ -80,6 +80,30 @@ class Pacer {
   RateLimit floor_{0};
 };
 
+// The pauses of a thread whose work cannot be measured in bytes. It takes none while clients are
+// served as usual, and otherwise up to twice as long as it has worked.
+class DutyCycle {
+ public:
+  // ClientLatency learns what is usual only while it is not asked, so short jobs do not ask.
+  static constexpr env::Duration kShortWork = std::chrono::milliseconds(500);
+  // Requests that wait for the thread must not miss their deadlines because of a pause.
+  static constexpr env::Duration kMaxPause = std::chrono::milliseconds(100);
+
+  explicit DutyCycle(Pacer::AreClientsWell are_clients_well)
+      : share_(kWhole, std::move(are_clients_well), kWhole / 3) {}
+
+  void OnWorked(env::Instant from, env::Instant until);
+  // When the next work may begin.
+  env::Instant next() const { return next_; }
+
+ private:
+  static constexpr uint64_t kWhole = 3000;
+
+  Pacer share_;
+  env::Instant busy_since_{};
+  env::Instant next_{};
+};
+
 // Throttles a thread that processes a whole region: reading and writing it takes more of the
 // machine than sending it does, and it affects clients as much.
 //

@@ -100,8 +100,18 @@ void GapIndex::OnWrite(std::string_view key, uint64_t index) {
     writes_.emplace_back(index, key);
     return;
   }
+  ForgetWrites(index);
+}
+
+void GapIndex::OnUnknownWrites(uint64_t index) {
+  MutexLock lock(mutex_);
+  gaps_ = nullptr;
+  ForgetWrites(index);
+}
+
+void GapIndex::ForgetWrites(uint64_t until) {
   decltype(writes_)().swap(writes_);
-  unknown_until_ = index;
+  unknown_until_ = until;
   write_bytes_ = 0;
   keeps_writes_ = false;
 }

@@ -60,12 +60,15 @@ class GapIndex {
   // A lock or commit record of `key` is written by the entry at `index`. REQUIRES: it is not
   // visible in the engine yet.
   void OnWrite(std::string_view key, uint64_t index);
+  // Likewise for any keys.
+  void OnUnknownWrites(uint64_t index);
   // `found` hold in a snapshot that has the entries up to `applied`. They are dropped if the keys
   // of later entries are not known; the next attempt then knows them.
   void Add(Gaps found, uint64_t generation, uint64_t applied);
 
  private:
   void Replace(Gaps gaps) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void ForgetWrites(uint64_t until) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   Mutex mutex_;
   uint64_t generation_ ABSL_GUARDED_BY(mutex_) = 0;

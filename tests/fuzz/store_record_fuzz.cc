@@ -8,6 +8,7 @@
 #include "store/operation/conf_change.h"
 #include "store/operation/fence.h"
 #include "store/operation/group_swap.h"
+#include "store/operation/ingest.h"
 #include "store/operation/merge.h"
 #include "store/operation/remove_expired.h"
 #include "store/operation/split.h"
@@ -90,6 +91,7 @@ bool Decodes(std::string_view command) {
   }
   if (header->kind == store::CommandKind::kCollect) return store::DecodeCollect(command).ok();
   if (header->kind == store::CommandKind::kFence) return store::DecodeFence(command).ok();
+  if (header->kind == store::CommandKind::kIngest) return store::DecodeIngest(command).ok();
   if (header->kind == store::CommandKind::kErase) return store::DecodeErasures(command).ok();
   if (header->kind == store::CommandKind::kGroupSwap) return store::DecodeGroupSwap(command).ok();
   if (header->kind == store::CommandKind::kSplit) {

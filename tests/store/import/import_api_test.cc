@@ -144,6 +144,20 @@ TEST_F(ImportTest, ManySmallPairsWithOldVersionsFitIntoEntries) {
   EXPECT_GT(region_.replicator.proposals, 2);
 }
 
+TEST_F(ImportTest, PiecesAreJoinedIntoTablesWhereNoKeysAre) {
+  txns_.version.Raise(kRelease0_4);
+  Pairs pairs;
+  // With their older versions, joined pieces of these are too large for an entry.
+  for (int i = 0; i < 9000; ++i) pairs["k" + std::to_string(i)] = std::string(255, 'v');
+  EXPECT_EQ(Import(pairs, Now()), "");
+  EXPECT_GT(region_.replicator.ingestions, 0);
+  for (auto& [key, value] : pairs) value = "2";
+  const int ingestions = region_.replicator.ingestions;
+  EXPECT_EQ(Import(pairs, Now()), "");
+  EXPECT_EQ(region_.replicator.ingestions, ingestions);
+  for (const char* key : {"k0", "k4500", "k999"}) EXPECT_EQ(Get(key), "2");
+}
+
 TEST_F(ImportTest, OnlyWhatWasWrittenForThisRegionIsIngested) {
   const auto meta = Spooled({{"c", "1"}}, Now());
   auto other = meta;

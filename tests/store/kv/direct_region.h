@@ -44,6 +44,11 @@ class DirectReplicator final : public multiraft::Replicator {
     const absl::Status status = error.ok() ? peer->CheckProposal(proposal) : error;
     if (!status.ok()) return std::move(proposal.callback)(status);
     DirectContext context(engine);
+    if (machine->NeedsIngestion(proposal.command)) {
+      CHECK(proposal.own_entry);
+      ++ingestions;
+      machine->Ingest(context.at(), proposal.command);
+    }
     auto result = machine->Apply(context, proposal.command);
     context.WriteOut();
     if (!result.status.ok()) return std::move(proposal.callback)(result.status);
@@ -60,6 +65,7 @@ class DirectReplicator final : public multiraft::Replicator {
   RegionPeer* peer = nullptr;
   absl::Status error;
   int proposals = 0;
+  int ingestions = 0;
   int reads = 0;
   std::function<void()> while_waiting;  // Before a proposal has its turn.
   std::function<void()> during_read;    // While the group looks for the index.

@@ -41,8 +41,11 @@ struct DirectTxns {
   explicit DirectTxns(DirectRegion* on)
       : region(on),
         pd(&on->clock),
+        tables({&on->engine, on->codec.get(), &version, &on->executor, &on->metrics,
+                on->limits.max_entry_bytes},
+               /*min_bytes=*/100'000),
         guard(&pd, &on->clock),
-        scheduler(on->dependencies, on->limits, &guard, &on->metrics),
+        scheduler(WithTables(on->dependencies), on->limits, &guard, &on->metrics),
         reader(on->dependencies, on->limits,
                {&guard, &scheduler, &safe_points, [](const RegionView&) { return uint64_t{0}; },
                 [](const TxnRead&, rpc::Done done) { std::move(done)(errors::StaleCommand()); }}),
@@ -52,6 +55,10 @@ struct DirectTxns {
     on->published->ready_term = on->published->term.load();
   }
 
+  KvDependencies WithTables(KvDependencies dependencies) const {
+    dependencies.tables = &tables;
+    return dependencies;
+  }
   // Lets time pass until all waits are over.
   void Drain() {
     for (int i = 0; i < 8; ++i) {
@@ -66,6 +73,7 @@ struct DirectTxns {
   TimestampPd pd;
   ClusterVersion version{kRelease0_2};
   SafePoints safe_points;
+  TableMaker tables;
   ReadGuard guard;
   TxnScheduler scheduler;
   TxnReader reader;

@@ -12,7 +12,7 @@ class GrowthWatchTest : public ::testing::Test {
  protected:
   // An empty region that was measured.
   void Settle() {
-    watch_.OnEstimated(0);
+    watch_.OnEstimated(0, peer_.traffic);
     EXPECT_TRUE(ShouldMeasure()) << "the data of a region that was split may be in memory alone";
   }
   void Write(uint64_t bytes) {
@@ -106,10 +106,10 @@ TEST_F(GrowthWatchTest, DeletedKeysCount) {
 }
 
 TEST_F(GrowthWatchTest, EstimatesOfSmallRegionsAreChecked) {
-  watch_.OnEstimated(5 * kMiB);
+  watch_.OnEstimated(5 * kMiB, peer_.traffic);
   EXPECT_TRUE(ShouldMeasure());
   EXPECT_FALSE(ShouldMeasure()) << "once is enough";
-  watch_.OnEstimated(50 * kMiB);
+  watch_.OnEstimated(50 * kMiB, peer_.traffic);
   EXPECT_FALSE(ShouldMeasure()) << "that would read all data after a restart";
 }
 
@@ -142,6 +142,23 @@ TEST_F(GrowthWatchTest, S68_ARegionThatCannotBeSplitIsMeasuredEverMoreRarely) {
   }
   EXPECT_LT(measured_bytes, 12 * kWrites * kMiB);
   EXPECT_GT(peer_.approximate_bytes.load(), kWrites * kMiB * 3 / 4);
+}
+
+TEST_F(GrowthWatchTest, TablesAreCountedWithoutMeasuringUntilASplitIsNear) {
+  const auto ingest = [this] {
+    Write(10 * kMiB);
+    peer_.traffic.bytes_ingested += 10 * kMiB;
+    peer_.traffic.keys_ingested += 1;
+  };
+  Settle();
+  for (uint64_t tables = 1; tables <= 4; ++tables) {
+    ingest();
+    EXPECT_FALSE(ShouldMeasure());
+    EXPECT_FALSE(ShouldMeasure());
+    EXPECT_EQ(peer_.approximate_bytes, tables * 10 * kMiB);
+  }
+  ingest();
+  EXPECT_TRUE(ShouldMeasure());
 }
 
 }  // namespace

@@ -91,6 +91,60 @@ TEST_F(ReadLaneTest, TheSoonestDeadlineIsServedFirst) {
             (std::vector<std::string>{"soon OK", "sooner OK", "second of soon OK", "late OK"}));
 }
 
+TEST_F(ReadLaneTest, BackgroundWorkGetsAThirdOfTheTimeWhileClientsSuffer) {
+  bool are_well = true;
+  int questions = 0;
+  const auto ask = [&] {
+    ++questions;
+    return are_well;
+  };
+  ReadLane lane(&clock_, &in_flight_, {.are_clients_well = ask});
+  Stages workers;
+  lane.AddStages(workers);
+  // Returns the share of the time in which it has worked.
+  const auto work = [&](int jobs) {
+    constexpr std::chrono::milliseconds kJob(10);
+    const env::Instant start = clock_.Now();
+    for (int i = 0; i < jobs; ++i) {
+      lane.Run(env::Instant::max(), nullptr, [&](const absl::Status&) { clock_.Advance(kJob); });
+      while (!workers.all[0]->RunOnce()) {
+        clock_.Advance(workers.all[0]->next_deadline().value() - clock_.Now());
+      }
+    }
+    return env::Seconds(jobs * kJob) / env::Seconds(clock_.Now() - start);
+  };
+  clock_.Advance(seconds(10));
+  EXPECT_EQ(work(10), 1);
+  EXPECT_EQ(questions, 0) << "short work must not keep ClientLatency from learning";
+  EXPECT_EQ(work(200), 1);
+  are_well = false;
+  work(200);
+  EXPECT_NEAR(work(200), 1.0 / 3, 0.01);
+  are_well = true;
+  work(200);
+  EXPECT_EQ(work(200), 1);
+}
+
+TEST_F(ReadLaneTest, ManyCoresBuildNoMoreLargeAnswersAtOnceThanMemoryAllows) {
+  ReadLane lane(&clock_, &in_flight_, {.cores = 4, .threads = 4, .large_waits = 2});
+  Stages workers;
+  lane.AddStages(workers);
+  size_t running = 0, most = 0;
+  const auto answer = [&](const absl::Status&) {
+    most = std::max(most, ++running);
+    while (running < workers.all.size() && workers.all[running]->RunOnce()) {
+    }
+    --running;
+  };
+  for (int i = 0; i < 8; ++i) {
+    lane.Run(env::Instant::max(), std::make_unique<SteppingJob>(2, 5 << 20, &held_bytes_), answer);
+  }
+  while (workers.all[0]->RunOnce()) {
+  }
+  EXPECT_EQ(lane.load().unfinished, 0U);
+  EXPECT_LE(most, 2U);
+}
+
 TEST_F(ReadLaneTest, WhatWaitedPastItsDeadlineIsNotServed) {
   Run("a", seconds(1));
   Run("b", seconds(3));

@@ -1,0 +1,15 @@
+// Values of Context::request_source by which our clients tell a store that it may take its time.
+// Stores that do not know them serve such requests like any other.
+#ifndef FLOTILLA_COMMON_BASE_REQUEST_SOURCES_H_
+#define FLOTILLA_COMMON_BASE_REQUEST_SOURCES_H_
+
+namespace flotilla {
+
+// The writes of a bulk load, which may become tables.
+inline constexpr char kLoadSource[] = "flotilla-load";
+// A commit for which no caller waits, because its transaction is decided.
+inline constexpr char kDecidedSource[] = "flotilla-txn";
+
+}  // namespace flotilla
+
+#endif  // FLOTILLA_COMMON_BASE_REQUEST_SOURCES_H_
