@@ -311,21 +311,22 @@ absl::Status Archive::CheckStored(const v1::Part& part) const {
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::string> Archive::ReadFile(const v1::File& file) const {
+absl::StatusOr<std::string> Archive::ReadFile(const v1::File& file, std::string& frame) const {
   absl::StatusOr<std::string> data = ReadStored(file);
   RETURN_IF_ERROR(data.status());
   if (cipher_) data = cipher_->Decrypt(*data, file.path());
-  if (data.ok()) data = Decompress(*data);
+  if (data.ok()) data = Decompress(frame = *std::move(data));
   return data.ok() ? std::move(data) : Damaged(file.path(), FromAbsl(data.status().message()));
 }
 
 absl::StatusOr<PartRows> Archive::ReadPart(const v1::KeySet& set, const v1::Part& part) const {
   PartRows result;
   for (const v1::File& file : part.files()) {
-    ASSIGN_OR_RETURN(result.files.emplace_back(), ReadFile(file));
+    ASSIGN_OR_RETURN(result.files.emplace_back(), ReadFile(file, result.frame));
     const absl::StatusOr<std::vector<Row>> rows = DecodeRows(result.files.back());
     if (!rows.ok()) return Damaged(file.path(), FromAbsl(rows.status().message()));
     result.rows = Overlay(result.rows, *rows, {part.start(), part.end()});
+    if (result.files.size() > 1 || result.rows.size() != rows->size()) result.frame.clear();
   }
   v1::Sums sums;
   const size_t arc_bytes = ArcBytesOf(set);

@@ -40,6 +40,8 @@ struct Listed {
 struct PartRows {
   std::deque<std::string> files;
   std::vector<Row> rows;
+  // If it is not empty, the compressed form of exactly these rows.
+  std::string frame = {};
 };
 
 // "raw keys of keyspace shop".
@@ -105,7 +107,8 @@ class Archive {
   absl::Status DecodeContents(std::string_view summary_line, std::string_view line,
                               Manifest& manifest) const;
   absl::StatusOr<std::string> ReadStored(const v1::File& file) const;
-  absl::StatusOr<std::string> ReadFile(const v1::File& file) const;
+  // Returns the rows, and leaves their compressed form in `frame`.
+  absl::StatusOr<std::string> ReadFile(const v1::File& file, std::string& frame) const;
 
   const std::string name_;
   const std::unique_ptr<Location> location_;

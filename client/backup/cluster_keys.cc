@@ -159,23 +159,35 @@ StatusTask ClusterKeys::ChangeFences(const std::vector<KeyRange>& ranges,
   co_return co_await Walk<&StoreConnection::ChangeFence>(ranges, request, kSmallPieces, on_piece);
 }
 
-StatusTask ClusterKeys::Import(std::span<const Row> rows, const v1::Fence& fence) const {
+StatusTask ClusterKeys::Import(std::span<const Row> rows, std::string_view frame,
+                               const v1::Fence& fence, bool as_tables) const {
   v1::ImportRequest request;
   request.mutable_context()->set_request_source(kRestoreSource);
   *request.mutable_fence() = fence;
   request.set_transactional(is_transactional());
   request.set_key_prefix(codec().WholeRange().start);
-  size_t max_bytes = kImportBytes;
+  // A whole piece with its framing becomes one table. Raw keys with history get none.
+  const bool is_large = as_tables && (is_transactional() || !has_versions());
+  size_t max_bytes = is_large ? kMaxCompressedImportBytes : kImportBytes;
+  const size_t all = rows.size();
   size_t count = 0;
+  size_t sent_bytes = 0;
   // A large row goes alone, so that its log entry is no larger than the one that wrote it.
   const auto fit = [&](const KeyRange& part, v1::ImportRequest& fitted) {
+    constexpr size_t kMaxFramingBytes = 16;
     const KeyRange keys = FromRequestRange(part);
-    std::string& bytes = *fitted.mutable_rows();
-    bytes.clear();
+    sent_bytes = 0;
     for (count = 0; count < rows.size() && keys.Contains(rows[count].key); ++count) {
-      if (count > 0 && bytes.size() + rows[count].value.size() > max_bytes) break;
-      PutRow(bytes, rows[count]);
+      const size_t more = rows[count].key.size() + rows[count].value.size() + kMaxFramingBytes;
+      if (count > 0 && sent_bytes + more > max_bytes) break;
+      sent_bytes += more;
     }
+    fitted.set_is_compressed(is_large && count == all && !frame.empty() && sent_bytes <= max_bytes);
+    std::string& bytes = *fitted.mutable_rows();
+    bytes = fitted.is_compressed() ? frame : "";
+    if (fitted.is_compressed()) return;
+    bytes.reserve(sent_bytes);
+    for (const Row& row : rows.first(count)) PutRow(bytes, row);
   };
   const auto send = [&](auto done) {
     client::PieceCall<&StoreConnection::Import>::Run(
@@ -186,7 +198,7 @@ StatusTask ClusterKeys::Import(std::span<const Row> rows, const v1::Fence& fence
     const auto sent =
         co_await runtime_->Await<absl::StatusOr<client::Piece<v1::ImportResponse>>>(send);
     if (count > 1 && errors::Is(sent.status(), errors::kRaftEntryTooLarge)) {
-      max_bytes /= 2;
+      max_bytes = sent_bytes / 2;
       continue;
     }
     CO_RETURN_IF_ERROR(sent.status());

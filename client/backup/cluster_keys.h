@@ -60,7 +60,10 @@ class ClusterKeys {
   StatusTask ChangeFences(const std::vector<KeyRange>& ranges,
                           const std::optional<v1::Fence>& wanted, v1::Fence::Phase seen,
                           const OnPiece<v1::FenceResponse>& on_piece = nullptr) const;
-  StatusTask Import(std::span<const Row> rows, const v1::Fence& fence) const;
+  // `frame` is empty, or the compressed form of `rows`. `as_tables`: the stores take that form, and
+  // turn large requests into tables.
+  StatusTask Import(std::span<const Row> rows, std::string_view frame, const v1::Fence& fence,
+                    bool as_tables) const;
 
  private:
   template <auto kMethod, typename Request, typename Response>

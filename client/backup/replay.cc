@@ -123,6 +123,7 @@ class Replayer {
       const auto base =
           std::prev(std::ranges::upper_bound(parts, range.start, {}, &v1::Part::start));
       ASSIGN_OR_RETURN(result, archive_.ReadPart(*replayed.base, *base));
+      result.frame.clear();
     }
     std::erase_if(result.rows, [&](const Row& row) {
       const auto next = replayed.deleted.upper_bound(row.key);

@@ -46,6 +46,7 @@ class Restorer {
     has_met_damage_ = absl::IsDataLoss(files);
     CO_RETURN_IF_ERROR(files);
     CO_RETURN_IF_ERROR(co_await cluster_.Check(features::kRestores));
+    as_tables_ = (co_await cluster_.Check(features::kTableIngestion)).ok();
     CO_RETURN_IF_ERROR(co_await OpenTargets());
     const bool is_new = fences_.HasOnly(Fence::NONE);
     if (is_new) {
@@ -275,19 +276,21 @@ class Restorer {
       const auto now_ms = static_cast<uint64_t>(runtime_.clock().WallMillis());
       const Load load = co_await runtime_.Offload(
           [&] { return LoadOf(read.rows, range, ArcBytesOf(target.set), now_ms); });
-      if (!load.rows.empty()) CO_RETURN_IF_ERROR(co_await Write(target, load));
+      const std::string_view frame(read.frame.data(),
+                                   load.rows.size() == read.rows.size() ? read.frame.size() : 0);
+      if (!load.rows.empty()) CO_RETURN_IF_ERROR(co_await Write(target, load, frame));
       progress_.rows += load.rows.size();
       restored_.expired += load.expired;
     }
     co_return absl::OkStatus();
   }
 
-  StatusTask Write(const Target& target, const Load& load) {
+  StatusTask Write(const Target& target, const Load& load, std::string_view frame) {
     if (continues_ && load.lasting.rows() == load.rows.size()) {
       CO_ASSIGN_OR_RETURN(const bool was_written, co_await IsThere(target, load));
       if (was_written) co_return absl::OkStatus();
     }
-    CO_RETURN_IF_ERROR(co_await target.keys->Import(load.rows, fences_.fence()));
+    CO_RETURN_IF_ERROR(co_await target.keys->Import(load.rows, frame, fences_.fence(), as_tables_));
     CO_ASSIGN_OR_RETURN(const bool is_written, co_await IsThere(target, load));
     if (is_written) co_return absl::OkStatus();
     co_return absl::DataLossError(
@@ -313,6 +316,7 @@ class Restorer {
   RestoreFences fences_;
   // An earlier call may have written some parts already.
   bool continues_ = false;
+  bool as_tables_ = false;
   bool has_met_damage_ = false;
   std::vector<RegionId> new_regions_;
   Restored restored_;

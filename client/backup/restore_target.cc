@@ -30,6 +30,9 @@ std::vector<KeyRange> RangesIn(const Target& target, const v1::Part& part) {
 
 Load LoadOf(const std::vector<Row>& all, const KeyRange& range, size_t arc_bytes, uint64_t now_ms) {
   Load load{.range = range, .soon_ms = now_ms + kExpiryMargin.count()};
+  if (!all.empty() && range.Contains(all.front().key) && range.Contains(all.back().key)) {
+    load.rows.reserve(all.size());
+  }
   for (auto row = std::ranges::lower_bound(all, std::string_view(range.start), {}, &Row::key);
        row != all.end() && range.Contains(row->key); ++row) {
     const uint64_t end = row->expire_at_ms == 0 ? UINT64_MAX : row->expire_at_ms;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/request_sources.h"
+
 namespace flotilla::client {
 
 RawEngine::RawEngine(const txn::Engine::Parts& parts, KeyCodec codec, const ClientOptions& options,
@@ -16,13 +18,26 @@ RawEngine::RawEngine(const txn::Engine::Parts& parts, KeyCodec codec, const Clie
       client(&core, /*connector=*/nullptr, parts.registry) {}
 
 std::shared_ptr<KeySetClient> KeySets::Open(KeyCodec codec, bool is_transactional) {
+  return Open(std::move(codec), is_transactional, options_);
+}
+
+std::shared_ptr<KeySetClient> KeySets::OpenForLoading(KeyCodec codec, bool is_transactional) {
+  ClientOptions options = options_;
+  options.batch_keys = options.batch_bytes = SIZE_MAX;
+  std::shared_ptr<KeySetClient> client = Open(std::move(codec), is_transactional, options);
+  client->source().core->set_request_source(kLoadSource);
+  return client;
+}
+
+std::shared_ptr<KeySetClient> KeySets::Open(KeyCodec codec, bool is_transactional,
+                                            const ClientOptions& options) {
   auto client = std::make_shared<KeySetClient>();
   MutexLock lock(mutex_);
   const env::Random random(random_.Next());
   if (is_transactional) {
-    client->transactions.emplace(parts_, std::move(codec), options_, random);
+    client->transactions.emplace(parts_, std::move(codec), options, random);
   } else {
-    client->raw.emplace(parts_, std::move(codec), options_, random);
+    client->raw.emplace(parts_, std::move(codec), options, random);
   }
   if (is_closing_) client->source().core->StartClosing();
   if (clients_.size() >= next_sweep_) DropUnused();

@@ -50,6 +50,9 @@ class KeySets {
   // operations are under way.
   std::shared_ptr<KeySetClient> Open(KeyCodec codec, bool is_transactional);
 
+  // Likewise. This one sends batches of megabytes whole, and lets the stores make tables of them.
+  std::shared_ptr<KeySetClient> OpenForLoading(KeyCodec codec, bool is_transactional);
+
   // These apply to all clients, as in txn::Engine and Core.
   void Drain(env::Duration timeout);
   void StartClosing();
@@ -58,6 +61,8 @@ class KeySets {
  private:
   static constexpr size_t kFirstSweep = 64;
 
+  std::shared_ptr<KeySetClient> Open(KeyCodec codec, bool is_transactional,
+                                     const ClientOptions& options);
   void DropUnused() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const txn::Engine::Parts parts_;

@@ -295,6 +295,12 @@ void DrawDiskReads(env::Random random, StoreNodeOptions& store) {
   store.core.reads.keys = {OneOf<int>(random, {1, 2}), 3};
 }
 
+// Puts become tables, and commits wait for their region's next entry.
+void DrawFourteenthEdition(env::Random random, Plan& plan) {
+  if (random.Chance(0.25)) plan.store.core.min_table_bytes = 0;
+  plan.txn.defers_commits = random.Chance(0.5);
+}
+
 }  // namespace
 
 absl::StatusOr<Profile> ProfileOf(std::string_view name) {
@@ -328,6 +334,7 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
   if (edition >= 13 && profile != Profile::kQuiet) {
     DrawDiskReads(env::Random(seed).Fork("disk reads"), plan.store);
   }
+  if (edition >= 14) DrawFourteenthEdition(env::Random(seed).Fork("plan 14"), plan);
   return plan;
 }
 
@@ -370,9 +377,10 @@ std::string Plan::Describe() const {
       host.hibernate_after_ticks, host.max_hibernation_ticks, host.gather_from,
       host.max_withheld_bytes);
   text += fmt::format(
-      "workers drawn at each start up to {}; catch-up {}, apply queue {}, logs of {} grow to {}\n",
+      "workers drawn at each start up to {}; catch-up {}, apply queue {}, logs of {} grow to {}; "
+      "tables from {}\n",
       store.max_workers, host.max_catch_up_bytes, host.max_apply_queue_bytes,
-      host.max_total_log_bytes, host.max_grown_log_bytes);
+      host.max_total_log_bytes, host.max_grown_log_bytes, store.core.min_table_bytes);
   text += fmt::format(
       "clients: {}, {} ms a request, {} ms in all, batches of {}, pages of {}, {:.2f} of reads to "
       "any replica\n",
@@ -382,9 +390,10 @@ std::string Plan::Describe() const {
   if (txn.clients > 0) {
     text += fmt::format(
         "transactions: {} clients of {}, {} keys, pauses {} ms, struck in {:.2f} of locking calls; "
-        "retention {} ms{}\n",
+        "retention {} ms{}{}\n",
         txn.clients, txn.slots, txn.keys, ms(txn.max_pause), txn.strike_chance,
-        ms(schedule.gc.retention), txn.has_feeds ? "; feeds and backups" : "");
+        ms(schedule.gc.retention), txn.has_feeds ? "; feeds and backups" : "",
+        txn.defers_commits ? "; deferred commits" : "");
   }
   text += fmt::format(
       "raft messages: drop {:.3f}, double {:.3f}, repeat {:.3f}, delay {} us, {} bytes/s; rpc: "

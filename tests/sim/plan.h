@@ -49,6 +49,8 @@ struct TxnPlan {
   double strike_chance = 0;
   // Feeds, backups and restores run beside them (feed_clients.h).
   bool has_feeds = false;
+  // Clients let stores delay commits, as if they were busy.
+  bool defers_commits = false;
 };
 
 struct Plan {
@@ -79,7 +81,7 @@ struct Plan {
 
   // Plans have editions: what a later one has added is drawn apart, so that a seed of an earlier
   // edition still has the plan that it had.
-  static constexpr int kEdition = 13;
+  static constexpr int kEdition = 14;
   static Plan Draw(uint64_t seed, Profile profile, int edition = kEdition);
   // In a few lines, for people.
   std::string Describe() const;

@@ -72,6 +72,7 @@ void TxnClients::StartProcess(Seat& seat, TxnProcess::Hook on_connected) {
 void TxnClients::StartWorker(Seat& seat) {
   StartProcess(seat, [this, &seat](TxnProcess& process) {
     process.SetLockingHook([this, &seat](TxnProcess&) { MaybeStrike(seat); });
+    if (plan_.defers_commits) process.DeferCommits();
     for (int slot = 0; slot < plan_.slots; ++slot) Work(seat);
   });
 }

@@ -321,7 +321,8 @@ class LoadCommand final : public ResultCommand {
     }
     if (!next.ok()) return Name(next.status());
     ProgressBar progress(context.console, context.clock, "loaded", FileBytes(file_));
-    ASSIGN_OR_RETURN(const std::unique_ptr<Loader> loader, Loader::Open(context, batches_));
+    ASSIGN_OR_RETURN(const std::unique_ptr<Loader> loader,
+                     Loader::Open(context, batches_, /*is_large=*/next->has_value()));
     bool is_writing = true;
     const auto add = [&](Loader::Record record) {
       if (verify_) verifier.Add(record.pair);

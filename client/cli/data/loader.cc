@@ -2,30 +2,55 @@
 
 #include <spdlog/fmt/fmt.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "client/cli/data/kv_keys.h"
 #include "client/toolkit/table.h"
 #include "common/base/checksum.h"
+#include "common/base/history_keyspace.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::cli {
 namespace {
 
 constexpr size_t kLoadBatchKeys = 256;
 constexpr size_t kLoadBatchBytes = 256 * 1024;
+// A run ends with the record that reaches this size. Each key of a transaction also has a lock if
+// its batch spans two regions.
+constexpr size_t kRawRunBytes = 4 << 20;
+constexpr size_t kTxnRunBytes = 2 << 20;
+constexpr size_t kRecordOverheadBytes = 48;
+constexpr size_t kMaxBulkBatches = 4;
+// Stores keep larger values outside of tables, where compactions do not copy them.
+constexpr size_t kMaxBulkValueBytes = 32 << 10;
 
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Loader>> Loader::Open(const CommandContext& context,
-                                                     size_t batches_in_flight) {
-  std::unique_ptr<Loader> loader(new Loader(batches_in_flight));
+                                                     size_t batches_in_flight, bool is_large) {
+  std::unique_ptr<Loader> loader(new Loader(&context, batches_in_flight));
   if (context.transactional) {
-    ASSIGN_OR_RETURN(loader->transactions_, context.session.transactions());
+    ASSIGN_OR_RETURN(loader->client_.transactions, context.session.transactions());
   } else {
-    ASSIGN_OR_RETURN(loader->raw_, context.session.data_sets());
+    ASSIGN_OR_RETURN(loader->client_.raw, context.session.data_sets());
   }
+  if (is_large) RETURN_IF_ERROR(loader->OpenBulkClient());
   return loader;
+}
+
+absl::Status Loader::OpenBulkClient() {
+  ASSIGN_OR_RETURN(client::RegionAdmin* const regions, context_.regions());
+  const client::KeyCodec& codec = regions->codec();
+  // A ring scatters ascending keys, and raw keys with history get no tables.
+  const bool has_history =
+      !context_.transactional && codec.is_v2() && HasHistory(codec.keyspace().value());
+  if (codec.is_hashed() || has_history) return absl::OkStatus();
+  ASSIGN_OR_RETURN(client::KeySets* const key_sets, context_.session.key_sets());
+  bulk_client_ = key_sets->OpenForLoading(codec, context_.transactional);
+  collects_runs_ = true;
+  return absl::OkStatus();
 }
 
 Loader::~Loader() {
@@ -34,15 +59,56 @@ Loader::~Loader() {
 }
 
 bool Loader::Add(Record record) {
+  const client::TimedPair& pair = record.pair;
+  if (!collects_runs_ || pair.value.size() >= kMaxBulkValueBytes ||
+      (!run_.empty() && pair.key <= run_.back().pair.key)) {
+    return EndRuns() && AddToBatch(std::move(record));
+  }
+  run_bytes_ += pair.key.size() + pair.value.size() + kRecordOverheadBytes;
+  run_.push_back(std::move(record));
+  return run_bytes_ < (context_.transactional ? kTxnRunBytes : kRawRunBytes) || SendRun();
+}
+
+void Loader::Append(Record record) {
   batch_.bytes += record.pair.key.size() + record.pair.value.size();
   batch_.key_hashes.push_back(Xxh3(record.pair.key));
   batch_.pairs.push_back(std::move(record.pair));
   batch_.last_line = record.last_line;
-  return (batch_.pairs.size() < kLoadBatchKeys && batch_.bytes < kLoadBatchBytes) || Send();
+}
+
+bool Loader::AddToBatch(Record record) {
+  Append(std::move(record));
+  return (batch_.pairs.size() < kLoadBatchKeys && batch_.bytes < kLoadBatchBytes) ||
+         Send(/*is_bulk=*/false);
+}
+
+bool Loader::SendRun() {
+  if (!IsRangeOfRunEmpty()) return EndRuns();
+  for (Record& record : run_) Append(std::move(record));
+  run_.clear();
+  run_bytes_ = 0;
+  return Send(/*is_bulk=*/true);
+}
+
+// If the cluster does not answer, the ordinary batches report that.
+bool Loader::IsRangeOfRunEmpty() const {
+  const absl::StatusOr<KeyView> view = KeyView::Open(context_, {.is_long_lived = false});
+  if (!view.ok()) return false;
+  const client::Range range{run_.front().pair.key, run_.back().pair.key};
+  const auto present = view->Scan(range, {.limit = 1, .key_only = true}).NextPage();
+  return present.ok() && present->empty();
+}
+
+bool Loader::EndRuns() {
+  collects_runs_ = false;
+  for (Record& record : std::exchange(run_, {})) {
+    if (!AddToBatch(std::move(record))) return false;
+  }
+  return true;
 }
 
 absl::Status Loader::Finish() {
-  if (!batch_.pairs.empty()) Send();
+  if (EndRuns() && !batch_.pairs.empty()) Send(/*is_bulk=*/false);
   MutexLock lock(mutex_);
   AwaitInFlight(0);
   return status_.ok() ? status_ : WithProgress(status_, DescribeProgress());
@@ -53,11 +119,11 @@ uint64_t Loader::records_written() const {
   return records_written_;
 }
 
-bool Loader::Send() {
+bool Loader::Send(bool is_bulk) {
   Batch batch = std::exchange(batch_, Batch());
   {
     MutexLock lock(mutex_);
-    AwaitInFlight(batches_in_flight_ - 1);
+    AwaitInFlight(std::min(batches_in_flight_, is_bulk ? kMaxBulkBatches : SIZE_MAX) - 1);
     for (const uint64_t hash : batch.key_hashes) {
       if (keys_in_flight_.contains(hash)) AwaitInFlight(0);
     }
@@ -67,15 +133,33 @@ bool Loader::Send() {
   }
   batch.first_line = std::exchange(last_sent_line_, batch.last_line) + 1;
   client::TimedPairs pairs = std::exchange(batch.pairs, {});
-  Write(std::move(pairs),
-        [this, batch = std::move(batch)](const absl::Status& status) { OnWritten(batch, status); });
+  auto done = [this, batch = std::move(batch)](const absl::Status& status) {
+    OnWritten(batch, status);
+  };
+  is_bulk ? WriteBulk(std::move(pairs), std::move(done))
+          : Write(client_, std::move(pairs), std::move(done));
   return true;
 }
 
-void Loader::Write(client::TimedPairs pairs, client::RawClient::StatusCallback done) {
-  if (raw_ != nullptr) {
+void Loader::WriteBulk(client::TimedPairs pairs, client::RawClient::StatusCallback done) {
+  const Client bulk = context_.transactional
+                          ? Client{.transactions = &bulk_client_->transactions->client()}
+                          : Client{.raw = &bulk_client_->raw->client};
+  auto maybe_repeat = [this, pairs, done = std::move(done)](const absl::Status& status) mutable {
+    if (!errors::Is(status, errors::kRaftEntryTooLarge)) return std::move(done)(status);
+    // The stores have a low raft.max-entry. The ordinary client cuts the batch into requests.
+    collects_runs_ = false;
+    Write(client_, std::move(pairs), std::move(done));
+  };
+  Write(bulk, std::move(pairs), std::move(maybe_repeat));
+}
+
+void Loader::Write(Client client, client::TimedPairs pairs,
+                   client::RawClient::StatusCallback done) {
+  if (client.raw != nullptr) {
     // Nothing else is to write these keys while they are loaded.
-    return raw_->BatchPutTimedAsync(std::move(pairs), {.resend_unanswered = true}, std::move(done));
+    return client.raw->BatchPutTimedAsync(std::move(pairs), {.resend_unanswered = true},
+                                          std::move(done));
   }
   auto put_all = [pairs = std::move(pairs)](client::Transaction& txn,
                                             client::RawClient::StatusCallback buffered) {
@@ -83,7 +167,7 @@ void Loader::Write(client::TimedPairs pairs, client::RawClient::StatusCallback d
     for (const client::TimedPair& pair : pairs) status.Update(txn.Put(pair.key, pair.value));
     std::move(buffered)(std::move(status));
   };
-  transactions_->RunAsync(
+  client.transactions->RunAsync(
       std::move(put_all), {},
       [done = std::move(done)](const absl::StatusOr<client::CommitResult>& commit) mutable {
         std::move(done)(commit.status());
@@ -99,7 +183,7 @@ void Loader::OnWritten(const Batch& batch, const absl::Status& status) {
     // One undetermined batch makes the result undetermined.
     if (status_.ok() || (is_undetermined && !client::IsUndetermined(status_))) status_ = status;
     // The regions of a raw batch write their parts independently.
-    failures_[batch.first_line] = {batch.last_line, is_undetermined || raw_ != nullptr};
+    failures_[batch.first_line] = {batch.last_line, is_undetermined || client_.raw != nullptr};
   }
   for (const uint64_t hash : batch.key_hashes) keys_in_flight_.erase(hash);
   --in_flight_;

@@ -1,12 +1,16 @@
 // Writes many records in parallel: cuts them into batches and keeps a bounded number of batches in
 // flight. A batch of transactional keys is one transaction.
 //
+// A large input goes in bulk batches, which the stores turn into tables, for as long as its keys
+// ascend and their range is empty.
+//
 // Two records of one key are written in the order in which they came: a batch that holds a key
 // which is in flight waits for it. Add and Finish are called by one thread; answers come on the
 // client's.
 #ifndef FLOTILLA_CLIENT_CLI_DATA_LOADER_H_
 #define FLOTILLA_CLIENT_CLI_DATA_LOADER_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -16,6 +20,7 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "client/cli/command.h"
+#include "client/sdk/key_sets.h"
 #include "common/base/mutex.h"
 
 namespace flotilla::cli {
@@ -27,9 +32,9 @@ class Loader {
     uint64_t last_line = 0;  // The input line on which the record ends.
   };
 
-  // The session of `context` must outlive it.
+  // `context` must outlive it.
   static absl::StatusOr<std::unique_ptr<Loader>> Open(const CommandContext& context,
-                                                      size_t batches_in_flight);
+                                                      size_t batches_in_flight, bool is_large);
   // Waits for what is in flight.
   ~Loader();
 
@@ -53,17 +58,37 @@ class Loader {
     bool may_be_written = false;
   };
 
-  explicit Loader(size_t batches_in_flight) : batches_in_flight_(batches_in_flight) {}
+  // One of the two is set.
+  struct Client {
+    client::DataSetClient* raw = nullptr;
+    client::TxnClient* transactions = nullptr;
+  };
 
-  bool Send();
-  void Write(client::TimedPairs pairs, client::RawClient::StatusCallback done);
+  Loader(const CommandContext* context, size_t batches_in_flight)
+      : context_(*context), batches_in_flight_(batches_in_flight) {}
+
+  absl::Status OpenBulkClient();
+  void Append(Record record);
+  bool AddToBatch(Record record);
+  bool SendRun();
+  bool IsRangeOfRunEmpty() const;
+  // The run, and all that follows, goes in ordinary batches.
+  bool EndRuns();
+  bool Send(bool is_bulk);
+  void WriteBulk(client::TimedPairs pairs, client::RawClient::StatusCallback done);
+  static void Write(Client client, client::TimedPairs pairs,
+                    client::RawClient::StatusCallback done);
   void OnWritten(const Batch& batch, const absl::Status& status);
   void AwaitInFlight(size_t at_most) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::string DescribeProgress() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  // One of the two is set.
-  client::DataSetClient* raw_ = nullptr;
-  client::TxnClient* transactions_ = nullptr;
+  const CommandContext& context_;
+  Client client_;
+  std::shared_ptr<client::KeySetClient> bulk_client_;
+  std::atomic<bool> collects_runs_{false};
+  // The records of the next bulk batch, and about their size in a log entry.
+  std::vector<Record> run_;
+  size_t run_bytes_ = 0;
   const size_t batches_in_flight_;
   Batch batch_;
   uint64_t last_sent_line_ = 0;

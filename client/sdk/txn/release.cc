@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "client/sdk/txn/failure.h"
+#include "common/base/request_sources.h"
 
 namespace flotilla::client::txn {
 namespace {
@@ -52,6 +53,7 @@ class Releaser final : public TxnFanout<kMethod> {
 void CommitKeys(Services* services, Release release, Timestamp commit_ts, StatusCallback callback) {
   kvrpcpb::CommitRequest request;
   request.set_commit_version(commit_ts);
+  if (services->MayDeferCommits()) request.mutable_context()->set_request_source(kDecidedSource);
   Releaser<&StoreConnection::KvCommit>::Run(services, std::move(release), std::move(request),
                                             std::move(callback));
 }

@@ -88,6 +88,11 @@ size_t Services::background() const {
   return background_;
 }
 
+bool Services::MayDeferCommits() const {
+  const size_t operations = background();
+  return operations >= busy_from_ && operations < core_->options().max_in_flight / 16;
+}
+
 void Services::AwaitBackground(env::Duration timeout) {
   const env::Instant deadline = Now() + timeout;
   MutexLock lock(mutex_);

@@ -75,6 +75,11 @@ class Services {
   void CleanUp(absl::AnyInvocable<void(StatusCallback) &&> start);
   RetryBudget BackgroundBudget() const { return core_->RangeBudgetFor({}); }
   size_t background() const;
+  // Whether stores may delay commits, to save log entries. Only a busy client lets them, because it
+  // waits for its commits when it closes, and they count against max_in_flight.
+  bool MayDeferCommits() const;
+  // The background work from which on it is busy. Tests set it before the first operation.
+  void set_busy_from(size_t operations) { busy_from_ = operations; }
   // Blocks until no background work is left, or for `timeout`.
   void AwaitBackground(env::Duration timeout);
 
@@ -85,6 +90,7 @@ class Services {
   pdclient::PdClient* const pd_;
   TxnMetrics metrics_;
   DecidedCache decided_;
+  size_t busy_from_ = 8;
   mutable Mutex mutex_;
   CondVar idle_;
   size_t background_ ABSL_GUARDED_BY(mutex_) = 0;

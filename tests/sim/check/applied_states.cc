@@ -52,6 +52,7 @@ void AppliedStates::LookAt(Cluster& cluster, StoreNode& node) {
     CHECK_OK(taken_in.status());
     if (*taken_in) continue;
     cluster.logs().OnApplied(node.id(), id, region.applied);
+    if (cluster.logs().IsFollowedByIngestion(id, region.applied.index)) continue;
     const State state{node.id(), HashOf(node, region.state, cluster.plan().txn.clients > 0)};
     const auto [known, is_new] = states_.emplace(std::pair(id, region.applied.index), state);
     if (is_new || known->second.hash == state.hash) continue;

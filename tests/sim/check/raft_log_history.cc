@@ -8,6 +8,8 @@
 
 #include "common/base/check.h"
 #include "common/base/checksum.h"
+#include "common/multiraft/command_frame.h"
+#include "store/format/command.h"
 #include "store/region/region_storage.h"
 
 namespace flotilla::sim {
@@ -34,6 +36,15 @@ void RaftLogHistory::OnWritten(StoreId store, const raftlog::LogBatch& written,
       CHECK_OK(tombstone.status());
       region.removed.emplace(tombstone->peer_id, clock_->Now());
     }
+    for (const raft::Entry& entry : change.entries) {
+      if (entry.type != raft::EntryType::kNormal) continue;
+      std::string_view command;
+      if (!multiraft::CommandFrameReader(entry.data.view()).Next(command)) {
+        region.without_commands.insert(entry.index);
+      } else if (command.starts_with(static_cast<char>(store::CommandKind::kIngest))) {
+        region.ingestions.insert(entry.index);
+      }
+    }
     if (change.hard_state) CheckCommits(store, change, log);
   }
   // Of each region the newest: what came before it may have been replaced by it already.
@@ -42,6 +53,13 @@ void RaftLogHistory::OnWritten(StoreId store, const raftlog::LogBatch& written,
     if (change->entries.empty() || !seen.insert(change->region_id).second) continue;
     CheckEntries(store, *change, log);
   }
+}
+
+bool RaftLogHistory::IsFollowedByIngestion(RegionId region_id, Index applied) {
+  const Region& region = regions_[region_id];
+  Index next = applied + 1;
+  while (!region.ingestions.contains(next) && region.without_commands.contains(next)) ++next;
+  return region.ingestions.contains(next);
 }
 
 void RaftLogHistory::CheckEntries(StoreId store, const raftlog::LogChange& change,

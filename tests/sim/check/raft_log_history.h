@@ -10,6 +10,7 @@
 #define FLOTILLA_TESTS_SIM_CHECK_RAFT_LOG_HISTORY_H_
 
 #include <map>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -32,6 +33,8 @@ class RaftLogHistory {
   void OnSend(const net::Envelope& envelope);
   // The position is applied.
   void OnApplied(StoreId store, RegionId region, raft::EntryId applied);
+  // Whether a replica that has applied so far may have the tables of later entries already.
+  bool IsFollowedByIngestion(RegionId region, Index applied);
 
  private:
   struct Logged {
@@ -46,6 +49,9 @@ class RaftLogHistory {
   struct Region {
     std::map<raft::EntryId, Logged> logged;
     std::map<Index, Committed> committed;
+    // In any term.
+    std::set<Index> ingestions;
+    std::set<Index> without_commands;
     Term newest;  // Of all entries.
     // How far the commits of a store were looked at.
     std::map<StoreId, Index> looked_at;

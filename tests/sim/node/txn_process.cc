@@ -80,6 +80,8 @@ void TxnProcess::Connect() {
       });
 }
 
+void TxnProcess::DeferCommits() { library_->engine->services().set_busy_from(0); }
+
 void TxnProcess::Crash() { process_.OnDiskFailure(absl::AbortedError("crashed")); }
 
 client::TxnClient& TxnProcess::txn() { return library_->engine->client(); }

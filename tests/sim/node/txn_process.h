@@ -32,6 +32,8 @@ class TxnProcess final : public testing::SnapshotWorkload::Client {
   void SetLockingHook(Hook hook) { on_locking_ = std::move(hook); }
   // Instead of that of the options. Stores serve it also if PD does not know it.
   void UseKeyspace(std::optional<KeyspaceId> keyspace) { keyspace_ = keyspace; }
+  // REQUIRES: connected.
+  void DeferCommits();
   // It sends and receives nothing from now on.
   void Crash();
 

@@ -353,5 +353,25 @@ TEST_F(BackupTest, TheRegionsOfAStandbySplitAndMergeOnlyAmongThemselves) {
   EXPECT_THAT(RefusalOfWrite("", Key("g")), HasSubstr("Standby"));
 }
 
+TEST_F(BackupTest, CompressedRowsAreRestoredUpToALimit) {
+  BeginWriting();
+  const auto import = [this](const std::string& frame) {
+    backup::v1::ImportRequest request;
+    *request.mutable_fence() = fence_;
+    request.set_key_prefix(Key(""));
+    request.set_rows(frame);
+    request.set_is_compressed(true);
+    return AsRestore(left_, &store::BackupApi::Import, request).error();
+  };
+  std::string rows;
+  backup::PutRow(rows, {"a", "restored"});
+  EXPECT_THAT(import(rows), HasSubstr("no compressed piece"));
+  EXPECT_EQ(import(backup::Compress(rows)), "");
+  backup::PutRow(rows, {"b", std::string(backup::kMaxCompressedImportBytes, 'v')});
+  EXPECT_THAT(import(backup::Compress(rows)), HasSubstr("no compressed piece"));
+  Release(left_);
+  EXPECT_EQ(Read(left_) + Read(Key("b")), std::string("restored") + kAbsent);
+}
+
 }  // namespace
 }  // namespace flotilla::sim
