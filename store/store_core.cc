@@ -1,5 +1,6 @@
 #include "store/store_core.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/log.h"
@@ -76,7 +77,8 @@ StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& option
       queries(deps, options.query, &pieces, store.deps_.metrics),
       backups(deps, options.kv,
               {&pieces, store.reads_.pieces(), &store.txns_.erasure_check(),
-               &store.reports_.cluster_version, store.deps_.metrics}),
+               &store.reports_.cluster_version, store.deps_.metrics,
+               std::min<uint64_t>(options.in_flight.bytes / 4, 16 * kMiB)}),
       imports(std::make_unique<ImportApi>(
           deps, options.kv,
           ImportApi::Parts{&store.txns_.api(),

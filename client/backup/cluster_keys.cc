@@ -1,5 +1,7 @@
 #include "client/backup/cluster_keys.h"
 
+#include <algorithm>
+
 #include "client/sdk/admin.h"
 #include "client/sdk/range/range_stream.h"
 #include "common/backup/fence.h"
@@ -17,6 +19,18 @@ constexpr uint64_t kPieceBytes = 8 * kMiB;
 constexpr size_t kImportBytes = 256 * kKiB;
 // For fences and sums, which return little.
 constexpr client::StreamOptions kSmallPieces{.concurrency = 16};
+
+size_t RequestBytesFor(std::span<const Row> rows, std::string_view frame, ImportLimits limits) {
+  // Stores keep larger values outside of tables, where compactions do not copy them.
+  constexpr size_t kLargeValueBytes = 32 * kKiB;
+  size_t bytes = 0;
+  for (const Row& row : rows) bytes += row.value.size();
+  if (limits.table_bytes == 0 || bytes / kLargeValueBytes >= rows.size()) return kImportBytes;
+  // A table is somewhat larger than the frame, and must fit into an entry.
+  const uint64_t fits = limits.entry_bytes / 5 * 3;
+  const bool shrinks_enough = !frame.empty() && frame.size() <= fits;
+  return std::max(kImportBytes, std::min(limits.table_bytes, shrinks_enough ? UINT64_MAX : fits));
+}
 
 }  // namespace
 
@@ -160,15 +174,15 @@ StatusTask ClusterKeys::ChangeFences(const std::vector<KeyRange>& ranges,
 }
 
 StatusTask ClusterKeys::Import(std::span<const Row> rows, std::string_view frame,
-                               const v1::Fence& fence, bool as_tables) const {
+                               const v1::Fence& fence, ImportLimits limits) const {
   v1::ImportRequest request;
   request.mutable_context()->set_request_source(kRestoreSource);
   *request.mutable_fence() = fence;
   request.set_transactional(is_transactional());
   request.set_key_prefix(codec().WholeRange().start);
-  // A whole piece with its framing becomes one table. Raw keys with history get none.
-  const bool is_large = as_tables && (is_transactional() || !has_versions());
-  size_t max_bytes = is_large ? kMaxCompressedImportBytes : kImportBytes;
+  // Raw keys with history get no tables.
+  if (!is_transactional() && has_versions()) limits.table_bytes = 0;
+  size_t max_bytes = RequestBytesFor(rows, frame, limits);
   const size_t all = rows.size();
   size_t count = 0;
   size_t sent_bytes = 0;
@@ -182,7 +196,8 @@ StatusTask ClusterKeys::Import(std::span<const Row> rows, std::string_view frame
       if (count > 0 && sent_bytes + more > max_bytes) break;
       sent_bytes += more;
     }
-    fitted.set_is_compressed(is_large && count == all && !frame.empty() && sent_bytes <= max_bytes);
+    fitted.set_is_compressed(count == all && !frame.empty() && max_bytes > kImportBytes &&
+                             sent_bytes <= max_bytes);
     std::string& bytes = *fitted.mutable_rows();
     bytes = fitted.is_compressed() ? frame : "";
     if (fitted.is_compressed()) return;

@@ -25,6 +25,12 @@ namespace flotilla::backup {
 // In a cluster with keyspaces, no plain key begins with 'r' or 'x'.
 std::vector<KeyRange> PlainRangesBesideKeyspaces();
 
+// What one of the stores has said of itself (FenceResponse).
+struct ImportLimits {
+  uint64_t entry_bytes = UINT64_MAX;
+  uint64_t table_bytes = 0;
+};
+
 class ClusterKeys {
  public:
   template <typename Response>
@@ -60,10 +66,9 @@ class ClusterKeys {
   StatusTask ChangeFences(const std::vector<KeyRange>& ranges,
                           const std::optional<v1::Fence>& wanted, v1::Fence::Phase seen,
                           const OnPiece<v1::FenceResponse>& on_piece = nullptr) const;
-  // `frame` is empty, or the compressed form of `rows`. `as_tables`: the stores take that form, and
-  // turn large requests into tables.
+  // `frame` is empty, or the compressed form of `rows`.
   StatusTask Import(std::span<const Row> rows, std::string_view frame, const v1::Fence& fence,
-                    bool as_tables) const;
+                    ImportLimits limits) const;
 
  private:
   template <auto kMethod, typename Request, typename Response>

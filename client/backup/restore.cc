@@ -46,8 +46,8 @@ class Restorer {
     has_met_damage_ = absl::IsDataLoss(files);
     CO_RETURN_IF_ERROR(files);
     CO_RETURN_IF_ERROR(co_await cluster_.Check(features::kRestores));
-    as_tables_ = (co_await cluster_.Check(features::kTableIngestion)).ok();
     CO_RETURN_IF_ERROR(co_await OpenTargets());
+    limits_ = co_await AskLimits(cluster_);
     const bool is_new = fences_.HasOnly(Fence::NONE);
     if (is_new) {
       if (!options_.replaces) CO_RETURN_IF_ERROR(co_await CheckEmpty(Fence::NONE));
@@ -166,7 +166,7 @@ class Restorer {
   // Old keys are deleted only for a backup that can be read, and no restore begins that a row would
   // stop.
   StatusTask Verify() {
-    const uint64_t limit = co_await MaxRowBytes(cluster_);
+    const uint64_t limit = limits_.entry_bytes;
     for (const Target& target : targets_) {
       const v1::KeySet& set = *target.source;
       const Step read = [&](size_t i) -> StatusTask {
@@ -290,7 +290,7 @@ class Restorer {
       CO_ASSIGN_OR_RETURN(const bool was_written, co_await IsThere(target, load));
       if (was_written) co_return absl::OkStatus();
     }
-    CO_RETURN_IF_ERROR(co_await target.keys->Import(load.rows, frame, fences_.fence(), as_tables_));
+    CO_RETURN_IF_ERROR(co_await target.keys->Import(load.rows, frame, fences_.fence(), limits_));
     CO_ASSIGN_OR_RETURN(const bool is_written, co_await IsThere(target, load));
     if (is_written) co_return absl::OkStatus();
     co_return absl::DataLossError(
@@ -314,9 +314,9 @@ class Restorer {
   std::vector<v1::KeySet> sets_;
   std::vector<Target> targets_;
   RestoreFences fences_;
+  ImportLimits limits_;
   // An earlier call may have written some parts already.
   bool continues_ = false;
-  bool as_tables_ = false;
   bool has_met_damage_ = false;
   std::vector<RegionId> new_regions_;
   Restored restored_;

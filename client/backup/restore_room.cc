@@ -71,17 +71,18 @@ StatusTask CheckSpace(Cluster& cluster, const std::vector<Target>& targets, bool
       toolkit::HumanBytes(usable)));
 }
 
-client::Task<uint64_t> MaxRowBytes(Cluster& cluster) {
-  uint64_t limit = 0;
+client::Task<ImportLimits> AskLimits(Cluster& cluster) {
+  ImportLimits limits;
   const ClusterKeys::OnPiece<v1::FenceResponse> note = [&](auto& piece) -> StatusTask {
-    limit = piece.response.max_entry_bytes();
+    const v1::FenceResponse& told = piece.response;
+    if (told.max_entry_bytes() != 0) limits = {told.max_entry_bytes(), told.max_table_bytes()};
     co_return absl::OkStatus();
   };
   const ClusterKeys regions = cluster.OpenRegions();
   const std::vector<KeyRange> first = {{"", std::string(1, '\0')}};
   const std::optional<v1::Fence> no_change;
   (co_await regions.ChangeFences(first, no_change, v1::Fence::NONE, note)).IgnoreError();
-  co_return limit == 0 ? UINT64_MAX : limit;
+  co_return limits;
 }
 
 absl::Status CheckSizes(const Target& target, const std::vector<Row>& rows, uint64_t limit) {

@@ -14,9 +14,9 @@ namespace flotilla::backup {
 // space counts as free.
 StatusTask CheckSpace(Cluster& cluster, const std::vector<Target>& targets, bool replaces);
 
-// The raft.max-entry of some store, or the highest number if that store does not tell it.
-client::Task<uint64_t> MaxRowBytes(Cluster& cluster);
-// FailedPrecondition: one of the rows in the target's ranges is above that limit.
+// Those of some store, or the defaults if it does not tell them.
+client::Task<ImportLimits> AskLimits(Cluster& cluster);
+// FailedPrecondition: one of the rows in the target's ranges is above the limit of an entry.
 absl::Status CheckSizes(const Target& target, const std::vector<Row>& rows, uint64_t limit);
 
 }  // namespace flotilla::backup

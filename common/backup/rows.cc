@@ -61,9 +61,15 @@ std::string Compress(std::string_view rows, const std::function<void(uint64_t)>&
   return frame;
 }
 
-absl::StatusOr<std::string> Decompress(std::string_view frame, uint64_t max_bytes) {
-  const uint64_t size = ZSTD_getFrameContentSize(frame.data(), frame.size());
-  if (size > max_bytes) return absl::DataLossError("it is no compressed piece");
+uint64_t DecompressedBytes(std::string_view frame) {
+  return ZSTD_getFrameContentSize(frame.data(), frame.size());
+}
+
+absl::StatusOr<std::string> Decompress(std::string_view frame) {
+  // A piece may end with a row as large as the largest log entry that a store can be allowed.
+  constexpr uint64_t kMaxBytes = 512 * kMiB;
+  const uint64_t size = DecompressedBytes(frame);
+  if (size > kMaxBytes) return absl::DataLossError("it is no compressed piece");
   std::string rows(size, '\0');
   if (ZSTD_decompress(rows.data(), rows.size(), frame.data(), frame.size()) != size) {
     return absl::DataLossError("it cannot be decompressed");

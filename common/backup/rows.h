@@ -33,11 +33,10 @@ absl::StatusOr<std::vector<Row>> DecodeRows(std::string_view bytes);
 // `on_progress`, if it is set, gets the bytes of each step of about 100 us.
 std::string Compress(std::string_view rows,
                      const std::function<void(uint64_t)>& on_progress = nullptr);
-// DataLoss: it is not one whole frame, or is larger than `max_bytes`. A piece may end with a row as
-// large as the largest log entry that a store can be allowed.
-absl::StatusOr<std::string> Decompress(std::string_view frame, uint64_t max_bytes = 512 << 20);
-// Of an ImportRequest's rows, before compression.
-inline constexpr uint64_t kMaxCompressedImportBytes = 16 << 20;
+// DataLoss: it is not one whole frame, or is larger than any piece.
+absl::StatusOr<std::string> Decompress(std::string_view frame);
+// What its header says. It is above any limit if there is no such header.
+uint64_t DecompressedBytes(std::string_view frame);
 
 // `arc_bytes` stand before the user's key.
 void AddRow(v1::Sums& sums, const Row& row, size_t arc_bytes);

@@ -193,6 +193,7 @@ void BackupApi::ChangeFenceOf(const RegionViewPtr& view, const backup::v1::Fence
                               backup::v1::FenceResponse* response, rpc::Done done) {
   *response->mutable_fence() = backup::FenceOf(view->region.meta());
   response->set_max_entry_bytes(max_entry_bytes_);
+  if (store_.tables->is_enabled()) response->set_max_table_bytes(parts_.max_table_bytes);
   absl::StatusOr<std::vector<KeyRange>> ranges = RangesOf(*store_.codec, request, view->region);
   if (!ranges.ok()) return Reply(ranges.status(), response, std::move(done));
   absl::StatusOr<std::string> command = FenceCommandFor(request, view->region, *ranges);
@@ -233,7 +234,12 @@ absl::StatusOr<std::string> BackupApi::WriteFor(const backup::v1::ImportRequest&
                                                 const Region& region) const {
   absl::StatusOr<std::string> plain = "";
   if (request.is_compressed()) {
-    plain = backup::Decompress(request.rows(), backup::kMaxCompressedImportBytes);
+    // The client has the limit of another store. After this error it sends fewer rows.
+    if (const uint64_t size = backup::DecompressedBytes(request.rows());
+        size > parts_.max_table_bytes) {
+      return errors::RaftEntryTooLarge(region.id(), size, parts_.max_table_bytes);
+    }
+    plain = backup::Decompress(request.rows());
     if (!plain.ok()) return absl::InvalidArgumentError(plain.status().message());
   }
   const std::string& bytes = request.is_compressed() ? *plain : request.rows();

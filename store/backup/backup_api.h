@@ -25,6 +25,8 @@ class BackupApi {
     ErasureCheck* erasure_check = nullptr;
     const ClusterVersion* version = nullptr;
     metrics::Registry* metrics = nullptr;
+    // Of the rows in one request. They exist about four times while they become a table.
+    uint64_t max_table_bytes = 0;
   };
   BackupApi(const KvDependencies& store, const KvLimits& limits, const Parts& parts);
 

@@ -10,7 +10,6 @@
 #include "common/base/checksum.h"
 #include "common/base/history_keyspace.h"
 #include "common/base/status_macros.h"
-#include "common/errors/errors.h"
 
 namespace flotilla::cli {
 namespace {
@@ -60,10 +59,10 @@ Loader::~Loader() {
 
 bool Loader::Add(Record record) {
   const client::TimedPair& pair = record.pair;
-  if (!collects_runs_ || pair.value.size() >= kMaxBulkValueBytes ||
-      (!run_.empty() && pair.key <= run_.back().pair.key)) {
-    return EndRuns() && AddToBatch(std::move(record));
-  }
+  const bool may_be_in_run = collects_runs_ && pair.value.size() < kMaxBulkValueBytes;
+  const bool ends_run = !run_.empty() && (!may_be_in_run || pair.key <= run_.back().pair.key);
+  if (ends_run && !SendRunInBatches()) return false;
+  if (!may_be_in_run) return AddToBatch(std::move(record));
   run_bytes_ += pair.key.size() + pair.value.size() + kRecordOverheadBytes;
   run_.push_back(std::move(record));
   return run_bytes_ < (context_.transactional ? kTxnRunBytes : kRawRunBytes) || SendRun();
@@ -83,10 +82,11 @@ bool Loader::AddToBatch(Record record) {
 }
 
 bool Loader::SendRun() {
-  if (!IsRangeOfRunEmpty()) return EndRuns();
-  for (Record& record : run_) Append(std::move(record));
-  run_.clear();
+  if (!IsRangeOfRunEmpty()) return SendRunInBatches();
+  std::vector<Record> run = std::exchange(run_, {});
   run_bytes_ = 0;
+  if (!batch_.pairs.empty() && !Send(/*is_bulk=*/false)) return false;
+  for (Record& record : run) Append(std::move(record));
   return Send(/*is_bulk=*/true);
 }
 
@@ -99,16 +99,16 @@ bool Loader::IsRangeOfRunEmpty() const {
   return present.ok() && present->empty();
 }
 
-bool Loader::EndRuns() {
-  collects_runs_ = false;
-  for (Record& record : std::exchange(run_, {})) {
-    if (!AddToBatch(std::move(record))) return false;
-  }
-  return true;
+bool Loader::SendRunInBatches() {
+  bool is_writing = true;
+  for (Record& record : run_) is_writing = is_writing && AddToBatch(std::move(record));
+  run_.clear();
+  run_bytes_ = 0;
+  return is_writing;
 }
 
 absl::Status Loader::Finish() {
-  if (EndRuns() && !batch_.pairs.empty()) Send(/*is_bulk=*/false);
+  if (SendRunInBatches() && !batch_.pairs.empty()) Send(/*is_bulk=*/false);
   MutexLock lock(mutex_);
   AwaitInFlight(0);
   return status_.ok() ? status_ : WithProgress(status_, DescribeProgress());
@@ -146,8 +146,11 @@ void Loader::WriteBulk(client::TimedPairs pairs, client::RawClient::StatusCallba
                           ? Client{.transactions = &bulk_client_->transactions->client()}
                           : Client{.raw = &bulk_client_->raw->client};
   auto maybe_repeat = [this, pairs, done = std::move(done)](const absl::Status& status) mutable {
-    if (!errors::Is(status, errors::kRaftEntryTooLarge)) return std::move(done)(status);
-    // The stores have a low raft.max-entry. The ordinary client cuts the batch into requests.
+    const bool may_be_too_large =
+        absl::IsInvalidArgument(status) || absl::IsResourceExhausted(status);
+    if (!may_be_too_large) return std::move(done)(status);
+    // The stores may have a low raft.max-entry or little memory. The ordinary client cuts the batch
+    // into requests.
     collects_runs_ = false;
     Write(client_, std::move(pairs), std::move(done));
   };

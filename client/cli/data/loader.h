@@ -1,8 +1,8 @@
 // Writes many records in parallel: cuts them into batches and keeps a bounded number of batches in
 // flight. A batch of transactional keys is one transaction.
 //
-// A large input goes in bulk batches, which the stores turn into tables, for as long as its keys
-// ascend and their range is empty.
+// In a large input, each long run of ascending keys whose range is empty goes in one bulk batch,
+// which the stores turn into tables.
 //
 // Two records of one key are written in the order in which they came: a batch that holds a key
 // which is in flight waits for it. Add and Finish are called by one thread; answers come on the
@@ -72,8 +72,7 @@ class Loader {
   bool AddToBatch(Record record);
   bool SendRun();
   bool IsRangeOfRunEmpty() const;
-  // The run, and all that follows, goes in ordinary batches.
-  bool EndRuns();
+  bool SendRunInBatches();
   bool Send(bool is_bulk);
   void WriteBulk(client::TimedPairs pairs, client::RawClient::StatusCallback done);
   static void Write(Client client, client::TimedPairs pairs,

@@ -21,12 +21,12 @@ TEST(RestoreRowsTest, AnOversizedWriteIsDividedWhereverItIsRefused) {
   for (const client::testing::Script& refusal : client::testing::OversizedWrites()) {
     cli.cluster().ClearRequests();
     cli.cluster().AddScript(0, refusal);
-    EXPECT_EQ(runtime.Run(keys.Import(rows, "", {}, /*as_tables=*/true)), absl::OkStatus());
+    EXPECT_EQ(runtime.Run(keys.Import(rows, "", {}, {})), absl::OkStatus());
     EXPECT_EQ(cli.cluster().requests().size(), 3u) << "both rows, then each alone";
     // A single row cannot be divided.
     cli.cluster().AddScript(0, refusal);
-    EXPECT_TRUE(absl::IsInvalidArgument(
-        runtime.Run(keys.Import(std::span(rows).first(1), "", {}, /*as_tables=*/true))));
+    EXPECT_TRUE(
+        absl::IsInvalidArgument(runtime.Run(keys.Import(std::span(rows).first(1), "", {}, {}))));
   }
 }
 

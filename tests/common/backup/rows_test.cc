@@ -38,15 +38,15 @@ TEST(BackupRowsTest, SumsLeaveOutTheArcAndNoticeAnotherExpiry) {
   EXPECT_FALSE(AreEqual(plain, later));
 }
 
-TEST(BackupRowsTest, LargeRowsAreCompressedInStepsAndDecompressedUpToALimit) {
+TEST(BackupRowsTest, LargeRowsAreCompressedInSteps) {
   uint64_t largest_step = 0;
   const std::string bytes(1 << 20, 'r');
   const std::string frame =
       Compress(bytes, [&](uint64_t step) { largest_step = std::max(largest_step, step); });
   EXPECT_GT(largest_step, 0U);
   EXPECT_LE(largest_step, 64U << 10);
-  EXPECT_EQ(Decompress(frame, bytes.size()).value(), bytes);
-  EXPECT_TRUE(absl::IsDataLoss(Decompress(frame, bytes.size() - 1).status()));
+  EXPECT_EQ(DecompressedBytes(frame), bytes.size());
+  EXPECT_EQ(Decompress(frame).value(), bytes);
   EXPECT_EQ(Decompress(Compress("")).value(), "");
 }
 

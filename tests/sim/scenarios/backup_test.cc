@@ -361,14 +361,15 @@ TEST_F(BackupTest, CompressedRowsAreRestoredUpToALimit) {
     request.set_key_prefix(Key(""));
     request.set_rows(frame);
     request.set_is_compressed(true);
-    return AsRestore(left_, &store::BackupApi::Import, request).error();
+    request.set_transactional(true);
+    return Invoke(Leader(left_), left_, &store::BackupApi::Import, request);
   };
   std::string rows;
   backup::PutRow(rows, {"a", "restored"});
-  EXPECT_THAT(import(rows), HasSubstr("no compressed piece"));
-  EXPECT_EQ(import(backup::Compress(rows)), "");
-  backup::PutRow(rows, {"b", std::string(backup::kMaxCompressedImportBytes, 'v')});
-  EXPECT_THAT(import(backup::Compress(rows)), HasSubstr("no compressed piece"));
+  EXPECT_THAT(import(backup::Compress(rows) + "x").error(), HasSubstr("cannot be decompressed"));
+  EXPECT_TRUE(IsOk(import(backup::Compress(rows))));
+  backup::PutRow(rows, {"b", std::string(SetPhase(Fence::WRITING, left_).max_table_bytes(), 'v')});
+  EXPECT_TRUE(import(backup::Compress(rows)).region_error().has_raft_entry_too_large());
   Release(left_);
   EXPECT_EQ(Read(left_) + Read(Key("b")), std::string("restored") + kAbsent);
 }
