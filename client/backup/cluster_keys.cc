@@ -174,15 +174,15 @@ StatusTask ClusterKeys::ChangeFences(const std::vector<KeyRange>& ranges,
 }
 
 StatusTask ClusterKeys::Import(std::span<const Row> rows, std::string_view frame,
-                               const v1::Fence& fence, ImportLimits limits) const {
+                               const v1::Fence& fence, ImportLimits& limits) const {
   v1::ImportRequest request;
   request.mutable_context()->set_request_source(kRestoreSource);
   *request.mutable_fence() = fence;
   request.set_transactional(is_transactional());
   request.set_key_prefix(codec().WholeRange().start);
   // Raw keys with history get no tables.
-  if (!is_transactional() && has_versions()) limits.table_bytes = 0;
-  size_t max_bytes = RequestBytesFor(rows, frame, limits);
+  const bool has_history = !is_transactional() && has_versions();
+  size_t max_bytes = has_history ? kImportBytes : RequestBytesFor(rows, frame, limits);
   const size_t all = rows.size();
   size_t count = 0;
   size_t sent_bytes = 0;
@@ -214,6 +214,13 @@ StatusTask ClusterKeys::Import(std::span<const Row> rows, std::string_view frame
         co_await runtime_->Await<absl::StatusOr<client::Piece<v1::ImportResponse>>>(send);
     if (count > 1 && errors::Is(sent.status(), errors::kRaftEntryTooLarge)) {
       max_bytes = sent_bytes / 2;
+      continue;
+    }
+    const bool is_late =
+        absl::IsDeadlineExceeded(sent.status()) || absl::IsUnavailable(sent.status());
+    if (is_late && count > 1 && sent_bytes > kImportBytes) {
+      limits.table_bytes = 0;
+      max_bytes = kImportBytes;
       continue;
     }
     CO_RETURN_IF_ERROR(sent.status());

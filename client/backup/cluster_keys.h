@@ -66,9 +66,10 @@ class ClusterKeys {
   StatusTask ChangeFences(const std::vector<KeyRange>& ranges,
                           const std::optional<v1::Fence>& wanted, v1::Fence::Phase seen,
                           const OnPiece<v1::FenceResponse>& on_piece = nullptr) const;
-  // `frame` is empty, or the compressed form of `rows`.
+  // `frame` is empty, or the compressed form of `rows`. If a large request gets no answer in time,
+  // `limits` is changed so that all later ones are small.
   StatusTask Import(std::span<const Row> rows, std::string_view frame, const v1::Fence& fence,
-                    ImportLimits limits) const;
+                    ImportLimits& limits) const;
 
  private:
   template <auto kMethod, typename Request, typename Response>

@@ -24,6 +24,7 @@ std::shared_ptr<KeySetClient> KeySets::Open(KeyCodec codec, bool is_transactiona
 std::shared_ptr<KeySetClient> KeySets::OpenForLoading(KeyCodec codec, bool is_transactional) {
   ClientOptions options = options_;
   options.batch_keys = options.batch_bytes = SIZE_MAX;
+  options.request_timeout = options.timeout;
   std::shared_ptr<KeySetClient> client = Open(std::move(codec), is_transactional, options);
   client->source().core->set_request_source(kLoadSource);
   return client;

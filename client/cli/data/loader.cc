@@ -48,7 +48,6 @@ absl::Status Loader::OpenBulkClient() {
   if (codec.is_hashed() || has_history) return absl::OkStatus();
   ASSIGN_OR_RETURN(client::KeySets* const key_sets, context_.session.key_sets());
   bulk_client_ = key_sets->OpenForLoading(codec, context_.transactional);
-  collects_runs_ = true;
   return absl::OkStatus();
 }
 
@@ -59,7 +58,8 @@ Loader::~Loader() {
 
 bool Loader::Add(Record record) {
   const client::TimedPair& pair = record.pair;
-  const bool may_be_in_run = collects_runs_ && pair.value.size() < kMaxBulkValueBytes;
+  const bool may_be_in_run = bulk_client_ != nullptr && is_fast_enough_ && !was_bulk_refused_ &&
+                             pair.value.size() < kMaxBulkValueBytes;
   const bool ends_run = !run_.empty() && (!may_be_in_run || pair.key <= run_.back().pair.key);
   if (ends_run && !SendRunInBatches()) return false;
   if (!may_be_in_run) return AddToBatch(std::move(record));
@@ -151,7 +151,7 @@ void Loader::WriteBulk(client::TimedPairs pairs, client::RawClient::StatusCallba
     if (!may_be_too_large) return std::move(done)(status);
     // The stores may have a low raft.max-entry or little memory. The ordinary client cuts the batch
     // into requests.
-    collects_runs_ = false;
+    was_bulk_refused_ = true;
     Write(client_, std::move(pairs), std::move(done));
   };
   Write(bulk, std::move(pairs), std::move(maybe_repeat));
@@ -181,6 +181,14 @@ void Loader::OnWritten(const Batch& batch, const absl::Status& status) {
   MutexLock lock(mutex_);
   if (status.ok()) {
     records_written_ += batch.key_hashes.size();
+    bytes_written_ += batch.bytes;
+    // All bulk batches in flight must pass in half of the timeout.
+    const double timeouts =
+        env::Seconds(context_.clock.Now() - start_) / env::Seconds(context_.client_options.timeout);
+    const double needed = 2 * timeouts * kMaxBulkBatches * kRawRunBytes;
+    if (static_cast<double>(bytes_written_) > std::max<double>(needed, kLoadBatchBytes)) {
+      is_fast_enough_ = true;
+    }
   } else {
     const bool is_undetermined = client::IsUndetermined(status);
     // One undetermined batch makes the result undetermined.

@@ -2,7 +2,8 @@
 // flight. A batch of transactional keys is one transaction.
 //
 // In a large input, each long run of ascending keys whose range is empty goes in one bulk batch,
-// which the stores turn into tables.
+// which the stores turn into tables. That begins once ordinary batches have shown that the
+// connection is fast enough for it.
 //
 // Two records of one key are written in the order in which they came: a batch that holds a key
 // which is in flight waits for it. Add and Finish are called by one thread; answers come on the
@@ -84,7 +85,9 @@ class Loader {
   const CommandContext& context_;
   Client client_;
   std::shared_ptr<client::KeySetClient> bulk_client_;
-  std::atomic<bool> collects_runs_{false};
+  std::atomic<bool> is_fast_enough_{false};
+  std::atomic<bool> was_bulk_refused_{false};
+  const env::Instant start_ = context_.clock.Now();
   // The records of the next bulk batch, and about their size in a log entry.
   std::vector<Record> run_;
   size_t run_bytes_ = 0;
@@ -98,6 +101,7 @@ class Loader {
   // Hashes of the keys in flight: a collision costs a wait, nothing else.
   absl::flat_hash_set<uint64_t> keys_in_flight_ ABSL_GUARDED_BY(mutex_);
   uint64_t records_written_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t bytes_written_ ABSL_GUARDED_BY(mutex_) = 0;
   absl::Status status_ ABSL_GUARDED_BY(mutex_);
   std::map<uint64_t, Failure> failures_ ABSL_GUARDED_BY(mutex_);  // By first line.
 };

@@ -74,6 +74,22 @@ TEST_F(LoadDumpTest, AFileIsCheckedToItsEndBeforeAnythingIsWritten) {
   EXPECT_EQ(cli_.cluster().entries().size(), 100'000u);
 }
 
+TEST_F(LoadDumpTest, ALargeSortedInputGoesInBulkUnlessTheConnectionIsSlow) {
+  std::string text;
+  for (int i = 0; i < 13'000; ++i) text += fmt::format("{:05}\t{}\n", i, std::string(1000, 'x'));
+  const auto requests_of_load = [&](std::chrono::seconds first_answer) {
+    CliHarness cli;
+    client::testing::Script delay;
+    delay.before = [&] { cli.clock().Advance(first_answer); };
+    cli.cluster().AddScript(0, delay);
+    EXPECT_EQ(cli.Run({"kv", "load", "--batches", "1", "-"}, text).code, ExitCode::kOk);
+    EXPECT_EQ(cli.cluster().entries().size(), 13'000u);
+    return cli.cluster().requests().size();
+  };
+  EXPECT_LT(requests_of_load(std::chrono::seconds(0)), 30u);
+  EXPECT_GT(requests_of_load(std::chrono::seconds(10)), 90u);
+}
+
 TEST_F(LoadDumpTest, WhatIsNoRecordIsRefusedByReason) {
   for (const auto& [text, complaint] : std::vector<std::pair<std::string, std::string>>{
            {"\x1f\x8b\x08 packed", "compressed by gzip"},
