@@ -1,7 +1,9 @@
 #include "common/engine/rocks_options.h"
 
+#include <malloc.h>
 #include <rocksdb/cache.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/memory_allocator.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
 
@@ -9,15 +11,32 @@
 #include <memory>
 
 #include "common/base/check.h"
+#include "common/engine/block_pool.h"
 
 namespace flotilla::engine {
 namespace {
+
+class PooledBlocks final : public rocksdb::MemoryAllocator {
+ public:
+  const char* Name() const override { return "flotilla.PooledBlocks"; }
+  void* Allocate(size_t bytes) override { return pool_.Allocate(bytes); }
+  void Deallocate(void* block) override { pool_.Free(block); }
+  // The cache counts this for a block.
+  size_t UsableSize(void* block, size_t /*bytes*/) const override {
+    return malloc_usable_size(block);
+  }
+
+ private:
+  BlockPool pool_;
+};
 
 std::shared_ptr<rocksdb::Cache> NewBlockCache(uint64_t bytes) {
   // The clock cache crashes if it has no room for an entry.
   if (bytes < kMiB) return rocksdb::NewLRUCache(bytes);
   // Its lookups take no lock, and its table grows with the number of entries.
-  return rocksdb::HyperClockCacheOptions(bytes, /*estimated_entry_charge=*/0).MakeSharedCache();
+  rocksdb::HyperClockCacheOptions options(bytes, /*estimated_entry_charge=*/0);
+  options.memory_allocator = std::make_shared<PooledBlocks>();
+  return options.MakeSharedCache();
 }
 
 }  // namespace
