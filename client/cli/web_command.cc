@@ -93,7 +93,7 @@ class WebCommand final : public Command {
     options_.client = context.client_options;
     options_.max_connections = rpc::FitConnections(options_.max_connections, kWebOtherFiles);
     web::WebServer server(options_, context.open_session);
-    if (const absl::Status status = sql::CheckName(sql_.database); !status.ok()) {
+    if (const absl::Status status = CheckDatabaseName(sql_.database); !status.ok()) {
       return console.Fail(status);
     }
     sql_.has_tls = !options_.https_cert.empty();

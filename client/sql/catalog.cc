@@ -102,15 +102,16 @@ absl::StatusOr<std::vector<Listed>> ListDatabases(client::TxnClient& client) {
   std::vector<Listed> all;
   bool has_default = false;
   // The head is the first key of a database, so one row of each is enough.
-  for (client::Range rest = client::PrefixRange(std::string(kKeyPrefix));;) {
+  for (client::Range rest = client::PrefixRange(std::string(kDatabasesPrefix));;) {
     ASSIGN_OR_RETURN(const auto rows, snapshot.Scan(rest, {.limit = 1}));
     if (rows.empty()) break;
     const std::string& key = rows.front().key;
-    std::string name = key.substr(0, key.find('/', kKeyPrefix.size())).substr(kKeyPrefix.size());
+    std::string name =
+        key.substr(0, key.find('/', kDatabasesPrefix.size())).substr(kDatabasesPrefix.size());
     const Keys keys(name);
     rest.start =
         key.starts_with(keys.prefix()) ? client::PrefixRange(keys.prefix()).end : key + '\0';
-    if (key != keys.head() || !CheckName(name).ok()) continue;
+    if (key != keys.head() || !CheckDatabaseName(name).ok()) continue;
     has_default = has_default || name == kDefaultDatabase;
     all.push_back({std::move(name), DecodeHead(rows.front().value)});
   }

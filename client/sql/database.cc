@@ -73,7 +73,7 @@ struct Database::Log {
 
 Database::Database(std::string name, PageCache* cache, uint64_t seed)
     : name_(std::move(name)), keys_(name_), cache_(cache), random_(seed) {
-  CHECK_OK(CheckName(name_));
+  CHECK_OK(CheckDatabaseName(name_));
 }
 
 uint64_t Database::NewId() {

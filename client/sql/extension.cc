@@ -56,7 +56,7 @@ class Extension {
   }
 
   absl::StatusOr<DatabaseFile::Options> OptionsOf(const char* name, int flags) {
-    RETURN_IF_ERROR(CheckName(name));
+    RETURN_IF_ERROR(CheckDatabaseName(name));
     if (api_.uri_boolean(name, "nolock", 0) != 0 || api_.uri_boolean(name, "immutable", 0) != 0) {
       return absl::InvalidArgumentError("nolock and immutable are not supported: use mode=ro");
     }

@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <cstring>
 
-#include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/coding.h"
@@ -14,7 +12,6 @@
 namespace flotilla::sql {
 namespace {
 
-constexpr size_t kMaxNameBytes = 64;
 constexpr uint64_t kHeadFormat = 1;
 // Patches compare words, because a range costs a few bytes itself.
 constexpr size_t kWordBytes = 8;
@@ -36,19 +33,7 @@ bool VisitRanges(std::string_view patch, Visitor visit) {
 
 }  // namespace
 
-absl::Status CheckName(std::string_view name) {
-  const auto is_allowed = [](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '_' || c == '-' || c == '.';
-  };
-  if (!name.empty() && name.size() <= kMaxNameBytes && std::ranges::all_of(name, is_allowed)) {
-    return absl::OkStatus();
-  }
-  return absl::InvalidArgumentError(
-      fmt::format("'{}' cannot name a database: use 1 to {} letters, digits, '_', '-' and '.'",
-                  absl::CHexEscape(ToAbsl(name.substr(0, 2 * kMaxNameBytes))), kMaxNameBytes));
-}
-
-Keys::Keys(std::string_view name) : prefix_(fmt::format("{}{}/", kKeyPrefix, name)) {}
+Keys::Keys(std::string_view name) : prefix_(PrefixOfDatabase(name)) {}
 
 std::string Keys::Record(uint64_t version) const {
   return fmt::format("{}log/{:016x}", prefix_, ~version);

@@ -9,6 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/base/database_name.h"
 
 namespace flotilla::sql {
 
@@ -19,12 +20,8 @@ inline constexpr uint64_t kMaxPages = uint64_t{1} << 32;
 inline constexpr uint64_t kMaxLogRecords = 2048;
 // It exists without being created.
 inline constexpr char kDefaultDatabase[] = "default";
-inline constexpr std::string_view kKeyPrefix = "_sql/";
 
 constexpr uint64_t PagesOf(uint64_t bytes) { return (bytes + kPageBytes - 1) / kPageBytes; }
-
-// InvalidArgument: a database cannot have this name.
-absl::Status CheckName(std::string_view name);
 
 // The keys of one database. Head, lock and log are neighbours, so most commits have one phase.
 class Keys {

@@ -63,7 +63,7 @@ class DatabaseCommand : public ResultCommand {
                                            const Target& database) = 0;
 
   absl::StatusOr<Result> Execute(CommandContext& context) final {
-    RETURN_IF_ERROR(sql::CheckName(name_));
+    RETURN_IF_ERROR(CheckDatabaseName(name_));
     ASSIGN_OR_RETURN(client::TxnClient* const client, context.session.transactions());
     // No page is read twice.
     sql::PageCache cache(/*max_bytes=*/0);

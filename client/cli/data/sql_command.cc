@@ -254,7 +254,7 @@ class SqlCommand final : public Command {
  private:
   absl::StatusOr<sql::DatabaseFile::Options> Connect(CommandContext& context,
                                                      sql::PageCache& cache) const {
-    RETURN_IF_ERROR(sql::CheckName(database_));
+    RETURN_IF_ERROR(CheckDatabaseName(database_));
     sql::DatabaseFile::Options options{.database =
                                            std::make_shared<sql::Database>(database_, &cache)};
     ASSIGN_OR_RETURN(options.client, context.session.transactions());

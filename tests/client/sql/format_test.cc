@@ -57,9 +57,9 @@ TEST(SqlFormatTest, DamageIsRefused) {
 }
 
 TEST(SqlFormatTest, NamesCannotReachOtherKeys) {
-  EXPECT_TRUE(CheckName("Shop-2.db").ok());
+  EXPECT_TRUE(CheckDatabaseName("Shop-2.db").ok());
   for (const std::string& name : {std::string(), std::string("a/head"), std::string(65, 'a')}) {
-    EXPECT_TRUE(absl::IsInvalidArgument(CheckName(name))) << name;
+    EXPECT_TRUE(absl::IsInvalidArgument(CheckDatabaseName(name))) << name;
   }
 }
 
