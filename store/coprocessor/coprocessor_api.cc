@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstdlib>
+#include <filesystem>
 #include <iterator>
 #include <map>
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/checksum.h"
 #include "common/base/mutex.h"
@@ -34,12 +37,12 @@ class Zones {
     if (name == "System" || name == "Local") return local_;
     MutexLock lock(mutex_);
     if (const auto found = zones_.find(name); found != zones_.end()) return found->second;
-    // Abseil would take a path for a name, and remembers every name for ever.
+    // Abseil would take a path for a name.
     const auto is_plain = [](char c) {
       return absl::ascii_isalnum(c) || c == '/' || c == '_' || c == '+' || c == '-';
     };
     if (name.size() > kMaxNameBytes || !absl::ascii_isalpha(name[0]) ||
-        !std::ranges::all_of(name, is_plain) || zones_.size() >= kMaxNames) {
+        !std::ranges::all_of(name, is_plain) || !IsInstalled(name) || zones_.size() >= kMaxNames) {
       return std::nullopt;
     }
     absl::TimeZone zone;
@@ -49,6 +52,18 @@ class Zones {
  private:
   static constexpr size_t kMaxNameBytes = 64;
   static constexpr size_t kMaxNames = 4096;
+
+  // Abseil remembers every name for ever. With invented ones, or with many spellings of one path, a
+  // client could fill the table for all others.
+  static bool IsInstalled(const std::string& name) {
+    if (name == "UTC") return true;
+    if (absl::StrContains(name, "//") || absl::StrContains(name, "posix/posix")) return false;
+    const char* const chosen = std::getenv("TZDIR");
+    const std::filesystem::path directory =
+        chosen != nullptr && *chosen != '\0' ? chosen : "/usr/share/zoneinfo";
+    std::error_code error;
+    return std::filesystem::is_regular_file(directory / name, error);
+  }
 
   const absl::TimeZone local_ = absl::LocalTimeZone();
   Mutex mutex_;

@@ -249,6 +249,18 @@ TEST_F(CoprocessorTest, AZoneIsANameAndNeverAPath) {
   }
 }
 
+TEST_F(CoprocessorTest, InventedZonesLeaveRoomForRealOnes) {
+  Dag dag = Scan();
+  for (int i = 0; i < 4200; ++i) {
+    dag.message.set_time_zone_name("Nowhere/" + std::to_string(i));
+    Select(RequestOf(dag));
+  }
+  dag.message.set_time_zone_name("Europe//Oslo");
+  EXPECT_THAT(Select(RequestOf(dag)), ElementsAre(HasSubstr("error 1298")));
+  dag.message.set_time_zone_name("Europe/Oslo");
+  EXPECT_THAT(Select(RequestOf(dag)), IsEmpty());
+}
+
 TEST_F(CoprocessorTest, PlansOnSeveralThreadsGiveTheAnswersOfOne) {
   for (int64_t value = 0; value < 6; ++value) Write(500 * value, 500 * (value + 1), value);
   const tipb::Expr count = NodeOf(tipb::Count, TypeCode::kLongLong, {Ref(0)});
