@@ -26,7 +26,7 @@ foreach(folder
     common/base common/allocator
     common/env common/config common/metrics common/raft common/sqlite common/backup
     common/net common/engine common/errors common/disk common/tls
-    common/raftlog common/tcp common/locks
+    common/raftlog common/tcp common/locks common/auth
     common/http
     common/rpc
     common/multiraft common/pdclient common/transport

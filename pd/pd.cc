@@ -92,7 +92,7 @@ class Pd::Impl {
   void Drain(env::Duration limit);
   const tls::Guard& guard() const { return guard_; }
   int port() const { return server_->port(); }
-  int status_port() const { return config_.status_address.empty() ? 0 : http_->port(); }
+  int status_port() const { return config_.status_address.empty() ? 0 : http_.server->port(); }
 
  private:
   absl::Status OpenFounding();
@@ -129,6 +129,8 @@ class Pd::Impl {
   rpc::GrpcEventLoop loop_{"pd-rpc", &clock_, rpc::GrpcEventLoop::Priority::kBeforeWorkers};
   rpc::FurtherLoops further_loops_{loop_, config::RpcThreadsFor(config_.cpu_budget_cores)};
   const tls::Guard guard_{config_.security, tls::Role::kPd, &metrics_};
+  const std::unique_ptr<auth::Directory> users_ =
+      guard_.access == nullptr ? nullptr : std::make_unique<auth::Directory>(&clock_, &metrics_);
   rpc::ChannelPool channels_{{.identity = guard_.identity}};
   // By which this member comes to take part in Raft.
   struct {
@@ -145,8 +147,10 @@ class Pd::Impl {
     std::unique_ptr<PdService> service;
     std::unique_ptr<BackupScheduler> backups;
   } leading_;
-  std::unique_ptr<HttpApi> http_api_;
-  std::unique_ptr<http::Server> http_;
+  struct {
+    std::unique_ptr<HttpApi> api;
+    std::unique_ptr<http::Server> server;
+  } http_;
   std::unique_ptr<rpc::Server> server_;
 };
 
@@ -167,7 +171,7 @@ absl::Status Pd::Impl::Start(std::string config_json) {
   MakeHttp(std::move(config_json));
   RETURN_IF_ERROR(StartServer());
   scheduler_.Start();
-  RETURN_IF_ERROR(http_->Start());
+  RETURN_IF_ERROR(http_.server->Start());
   BeginToTakePart();
   LOG_INFO("PD member {} ({}): serves at {}", configured_.self().name, configured_.self().id,
            config_.listen);
@@ -353,15 +357,19 @@ absl::Status Pd::Impl::StartServer() {
   parts.network = {&loop_, &channels_};
   parts.metrics = &metrics_;
   parts.has_tls = config_.security.has_tls();
+  parts.users = users_.get();
+  parts.roles = guard_.access.get();
   leading_.service = std::make_unique<PdService>(parts);
+  leading_.service->AddStages(scheduler_);
   leading_.backups = std::make_unique<BackupScheduler>(BackupScheduler::Parts{
       &clock_, parts.store, config_.name, std::bind_front(&Leadership::Current, parts.leadership),
       BackupStarter(BackupProgram(), config_)});
   scheduler_.Add(leading_.backups.get());
 
-  server_ = std::make_unique<rpc::Server>(ServerOptionsOf(config_, guard_, further_loops_), &loop_,
-                                          &metrics_);
-  server_->ShareWith(http_.get());
+  rpc::ServerOptions options = ServerOptionsOf(config_, guard_, further_loops_);
+  options.users = users_.get();
+  server_ = std::make_unique<rpc::Server>(std::move(options), &loop_, &metrics_);
+  server_->ShareWith(http_.server.get());
   leading_.service->Bind(*server_);
   entry_.founding->Bind(*server_);
   OpenRecovery();
@@ -377,10 +385,11 @@ void Pd::Impl::MakeHttp(std::string config_json) {
   http::ServerOptions options;
   options.listen_address = config_.status_address;
   options.guard = guard_;
+  options.users = users_.get();
   options.registry = &metrics_;
   options.host_names = {config_.listen, config_.advertise, config_.status_address};
   for (const Member& member : configured_.all()) options.host_names.push_back(member.address);
-  http_ = std::make_unique<http::Server>(options);
+  http_.server = std::make_unique<http::Server>(options);
   HttpApi::Parts parts;
   parts.clock = &clock_;
   parts.members = &replica_->members();
@@ -398,8 +407,8 @@ void Pd::Impl::MakeHttp(std::string config_json) {
                    .cert = config_.security.cert,
                    .key = config_.security.key};
   parts.config_json = std::move(config_json);
-  http_api_ = std::make_unique<HttpApi>(std::move(parts));
-  http_api_->Bind(*http_);
+  http_.api = std::make_unique<HttpApi>(std::move(parts));
+  http_.api->Bind(*http_.server);
 }
 
 // Waits while this member leads: the next one must be found before clients are disconnected.
@@ -420,7 +429,7 @@ void Pd::Impl::Drain(env::Duration limit) {
     AwaitSuccessor(clock_.Now() + limit / 4);
   }
   server_->Shutdown(std::max<env::Duration>(end - clock_.Now() - limit / 4, {}));
-  if (http_ != nullptr) http_->Stop();
+  if (http_.server != nullptr) http_.server->Stop();
   if (absl::Status status = storage_.meta_engine->Flush(); !status.ok()) {
     LOG_WARN("PD member: could not flush the metadata, the next start replays the Raft log: {}",
              status.ToString());
@@ -429,7 +438,7 @@ void Pd::Impl::Drain(env::Duration limit) {
 
 Pd::Impl::~Impl() {
   if (server_ != nullptr) server_->Shutdown(env::Duration(0));
-  if (http_ != nullptr) http_->Stop();
+  if (http_.server != nullptr) http_.server->Stop();
   if (transport_ != nullptr) transport_->Stop();
   if (storage_.scrubber != nullptr) storage_.scrubber->Stop();
   scheduler_.Stop();

@@ -317,6 +317,11 @@ Release AskClusterVersion(pdclient::PdClient& pd) {
                      : kRelease0_1;
 }
 
+absl::Status FetchRights(const RightsFollower& follower, pdclient::PdClient& pd) {
+  return AskUntilAnswered<absl::Status>("users and grants",
+                                        [&](auto done) { follower.Ask(pd, std::move(done)); });
+}
+
 absl::StatusOr<ClusterId> WaitForPd(pdclient::PdClient& pd) {
   const auto members = AskUntilAnswered<absl::StatusOr<pdpb::GetMembersResponse>>(
       "PD's members", [&pd](auto done) { pd.GetMembers(std::move(done)); });

@@ -28,6 +28,7 @@
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
 #include "store/format/key_codec.h"
+#include "store/heartbeat/rights_follower.h"
 #include "store/store_config.h"
 
 namespace flotilla::store {
@@ -55,6 +56,9 @@ absl::StatusOr<std::optional<StoreIdentity>> ReadIdentity(const env::FileSystem&
 absl::Status CheckKeyFormat(const env::FileSystem& files, const std::string& dir,
                             pdclient::PdClient& pd, rpc::EventLoop& loop, rpc::ChannelPool& pool,
                             ApiVersion api_version);
+
+// Returns when the store's directory of users is as PD has it.
+absl::Status FetchRights(const RightsFollower& follower, pdclient::PdClient& pd);
 
 // The identity of the data in `dir`, made if the directory is empty. FailedPrecondition when it is
 // another cluster's, of another API version, or not a store's at all; or of another store than

@@ -116,7 +116,8 @@ StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
 }
 
 rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& guard,
-                                   rpc::InFlight* in_flight, const rpc::FurtherLoops& loops) {
+                                   const auth::Directory* users, rpc::InFlight* in_flight,
+                                   const rpc::FurtherLoops& loops) {
   rpc::ServerOptions options;
   options.listen_address = config.listen;
   options.name = "store";
@@ -125,6 +126,7 @@ rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& 
                             "flotilla.group.v1.",  "flotilla.dataset.v1.",
                             "flotilla.backup.v1.", "flotilla.query.v1."};
   options.guard = guard;
+  options.users = users;
   options.in_flight = in_flight;
   options.slow_after = config.log.slow_requests;
   options.max_connections = rpc::FitConnections(

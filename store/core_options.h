@@ -16,7 +16,8 @@ inline constexpr uint64_t kCachesBeforePartitions = 8;
 // `config`: after FitMemory and FitThreads. The rest of the options is the process's.
 StoreCoreOptions CoreOptionsOf(const StoreConfig& config);
 rpc::ServerOptions ServerOptionsOf(const StoreConfig& config, const tls::Guard& guard,
-                                   rpc::InFlight* in_flight, const rpc::FurtherLoops& loops);
+                                   const auth::Directory* users, rpc::InFlight* in_flight,
+                                   const rpc::FurtherLoops& loops);
 engine::RocksKvOptions DataOptionsOf(const StoreConfig& config);
 raftlog::MigratingLogOptions LogOptionsOf(const StoreConfig& config);
 

@@ -30,9 +30,7 @@
 #include "common/raftlog/migrating_log_engine.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/grpc_event_loop.h"
-#include "common/rpc/method_metrics.h"
 #include "common/rpc/server.h"
-#include "common/rpc/store_commands.h"
 #include "common/tcp/listen_socket.h"
 #include "common/tls/guard.h"
 #include "common/transport/grpc_transport.h"
@@ -67,15 +65,6 @@ void Pause(env::Duration time) {
   never.WaitFor(mutex, time);
 }
 
-std::vector<const metrics::Histogram*> LatenciesOfClients(metrics::Registry& metrics) {
-  std::vector<const metrics::Histogram*> latencies;
-  for (const auto& [method, cost] : rpc::kStoreCommands) {
-    if (cost != rpc::CommandCost::kRead && cost != rpc::CommandCost::kWrite) continue;
-    latencies.push_back(&rpc::MethodMetrics(&metrics, "store", std::string(method)).seconds);
-  }
-  return latencies;
-}
-
 }  // namespace
 
 // What outlives all else: time, files, network.
@@ -86,6 +75,8 @@ struct Foundation {
         loop("rpc", &clock, rpc::GrpcEventLoop::Priority::kBeforeWorkers),
         further_loops(loop, config::RpcThreadsFor(config.cpu.budget_cores)),
         guard(config.security, tls::Role::kStore, &metrics),
+        users(guard.access == nullptr ? nullptr
+                                      : std::make_unique<auth::Directory>(&clock, &metrics)),
         pool({.identity = guard.identity}),
         pd(PdOptions(config, &metrics), &loop, &pool, random.Fork("pd")) {}
 
@@ -114,6 +105,8 @@ struct Foundation {
   rpc::GrpcEventLoop loop;
   rpc::FurtherLoops further_loops;
   const tls::Guard guard;
+  // Null without TLS.
+  const std::unique_ptr<auth::Directory> users;
   rpc::ChannelPool pool;
   pdclient::GrpcPdClient pd;
 };
@@ -169,10 +162,12 @@ struct Serving {
             [core](net::Envelope envelope) { core->OnEnvelope(std::move(envelope)); },
             &base.metrics, &core->host().gates().requests),
         inspection(&core->index(), &core->host(), &base.metrics, &base.clock, ApiVersionOf(config)),
-        server(ServerOptionsOf(config, base.guard, &core->in_flight(), base.further_loops),
+        server(ServerOptionsOf(config, base.guard, base.users.get(), &core->in_flight(),
+                               base.further_loops),
                &base.loop, &base.metrics),
         http({.listen_address = config.status_address,
               .guard = base.guard,
+              .users = base.users.get(),
               .registry = &base.metrics,
               .host_names = {config.listen, config.advertise, config.status_address}}) {}
 
@@ -219,6 +214,7 @@ class Store::Impl {
   Storage storage_;
   std::shared_ptr<PdAddressBook> pd_addresses_;
   std::shared_ptr<PdCopy> pd_copy_;
+  std::shared_ptr<RightsFollower> rights_;
   std::unique_ptr<Exchange> exchange_;
   std::unique_ptr<StoreCore> core_;
   std::unique_ptr<Serving> serving_;
@@ -262,6 +258,12 @@ absl::Status Store::Impl::Start() {
   const StartingData data{&base_.files, config_.data_dir, storage_.log_engine->DurablePosition()};
   ASSIGN_OR_RETURN(storage_.generation,
                    RegisterStore(data, base_.pd, self, base_.random.Fork("generation")));
+  if (base_.users != nullptr) {
+    rights_ =
+        std::make_shared<RightsFollower>(identity->store_id, codec_.version(), base_.users.get());
+    RETURN_IF_ERROR(FetchRights(*rights_, base_.pd));
+    rights_->Follow(&base_.pd, &base_.loop);
+  }
   RETURN_IF_ERROR(OpenCore());
   return Serve();
 }

@@ -90,7 +90,9 @@ StoreCore::Apis::Apis(const KvDependencies& deps, const StoreCoreOptions& option
       lock_waits(std::make_unique<LockWaitApi>(&store.txns_.scheduler())),
       survivors(store.PartsOfSurvivors()),
       commands(std::make_shared<CommandMetrics>(deps.clock, store.deps_.metrics,
-                                                options.host.slow_after)) {}
+                                                options.host.slow_after)),
+      users({deps.codec, deps.engine, &store.index_, &store.txns_.guard(), &store.txns_.api(),
+             &store.txns_.resolver()}) {}
 
 StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& identity,
                      const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes)
@@ -315,8 +317,10 @@ absl::Status StoreCore::Recover() {
   return absl::OkStatus();
 }
 
-void StoreCore::Bind(rpc::MethodBinder& binder) {
-  BindKvService(binder, {&apis_.kv, &txns_.api(), &host_.gates(), &txns_.coprocessor()},
+void StoreCore::Bind(rpc::MethodBinder& server) {
+  GuardedBinder binder(&server, &apis_.users);
+  BindKvService(binder,
+                {&apis_.kv, &txns_.api(), &host_.gates(), &txns_.coprocessor(), &apis_.users},
                 &in_flight_, apis_.commands);
   txns_.Bind(binder);
   BindDataSetService(binder, &apis_.kv, &txns_.api());

@@ -125,7 +125,7 @@ class StoreCore {
   ~StoreCore();
 
   // What clients and other stores call.
-  void Bind(rpc::MethodBinder& binder);
+  void Bind(rpc::MethodBinder& server);
   // Does what PD asks for, from now on.
   void FollowPd() { deps_.pd->SetHeartbeatListener(&instructions_); }
 
@@ -193,6 +193,7 @@ class StoreCore {
     std::unique_ptr<LockWaitApi> lock_waits;
     SurvivorsApi survivors;
     std::shared_ptr<CommandMetrics> commands;
+    UserGuard users;
   };
 
   StoreCore(const StoreCoreOptions& options, const StoreIdentity& identity,

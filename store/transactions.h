@@ -51,6 +51,7 @@ class Transactions {
   ErasureCheck& erasure_check() { return erasure_check_; }
   RangeDestroyer& destroyer() { return destroyer_; }
   TxnScheduler& scheduler() { return scheduler_; }
+  LockResolver& resolver() { return resolver_; }
   SafePoints& safe_points() { return safe_points_; }
   GarbageCollection& gc() { return gc_; }
   const ReadGuard& guard() const { return guard_; }

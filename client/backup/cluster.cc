@@ -156,7 +156,10 @@ TaskOr<bool> Cluster::HasKeyspaces() {
   const absl::StatusOr<bool> asked = co_await keys.HasRows(no_keys, /*timestamp=*/0);
   const bool is_v1 = api_version_ == client::ApiVersion::kV1 &&
                      errors::Is(asked.status(), errors::kApiVersionNotMatched);
-  if (!is_v1) CO_RETURN_IF_ERROR(asked.status());
+  // A user may lack the default keyspace. If the options are wrong, its later reads fail.
+  const bool is_users = api_version_ == client::ApiVersion::kV2 &&
+                        errors::Is(asked.status(), errors::kPermissionDenied);
+  if (!is_v1 && !is_users) CO_RETURN_IF_ERROR(asked.status());
   has_keyspaces_ = !is_v1;
   co_return !is_v1;
 }

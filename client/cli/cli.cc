@@ -72,6 +72,8 @@ void DeclareAll(CommandTree& tree) {
   DeclareConfigCommands(tree);
   DeclarePdCommands(tree);
   DeclareKeyspaceCommands(tree);
+  DeclareUserCommands(tree);
+  DeclareGrantCommands(tree);
   DeclareGcCommands(tree);
   DeclareRingCommand(tree);
   DeclareRecoverCommand(tree);

@@ -193,6 +193,8 @@ void DeclarePdRecoverCommand(CommandTree& tree, CLI::App& pd);
 void DeclareRingCommand(CommandTree& tree);
 void DeclareRecoverCommand(CommandTree& tree);
 void DeclareKeyspaceCommands(CommandTree& tree);
+void DeclareUserCommands(CommandTree& tree);
+void DeclareGrantCommands(CommandTree& tree);
 void DeclareGcCommands(CommandTree& tree);
 void DeclareStatusCommands(CommandTree& tree);
 void DeclareLocalClusterCommands(CommandTree& tree);

@@ -64,6 +64,7 @@ struct CommandScope {
 constexpr char kNamedKeyspace[] = "its argument names the keyspace";
 
 constexpr CommandScope kCommandScopes[] = {
+    {"access", kCluster},
     {"audit", kCluster},
     {"backup", kLocal},
     {"backup create", kCluster | kKeyspace | kProgress},
@@ -85,6 +86,8 @@ constexpr CommandScope kCommandScopes[] = {
     {"gc", kCluster | kTxnKeys},
     {"gc run", kCluster | kTxnKeys | kBytes | kProgress},
     {"gc status", kCluster | kTxnKeys | kBytes},
+    {"grant", kCluster | kKeyspace | kBytes},
+    {"group", kCluster},
     {"keyspace", kCluster},
     {"keyspace create", kCluster | kBytes, kNamedKeyspace},
     {"keyspace delete", kCluster | kProgress, kNamedKeyspace},
@@ -112,6 +115,7 @@ constexpr CommandScope kCommandScopes[] = {
     {"region show", kKeys},
     {"region split", kKeys},
     {"restore", kCluster | kKeyspace | kBytes | kProgress},
+    {"revoke", kCluster | kKeyspace | kBytes},
     {"ring", kCluster, kNamedKeyspace},
     {"scheduler", kCluster},
     {"sql", kCluster | kKeyspace},
@@ -120,6 +124,7 @@ constexpr CommandScope kCommandScopes[] = {
     {"store remove", kCluster | kProgress},
     {"txn", kKeys},
     {"up", kCluster | kTxnKeys},
+    {"user", kCluster},
     {"watch", kKeys},
     {"web", kCluster | kKeyspace},
     {"web token", kLocal},

@@ -211,7 +211,7 @@ absl::Status ClusterConnection::ReachPd() {
   RETURN_IF_ERROR(address_status_);
   if (identity_ != nullptr) RETURN_IF_ERROR(identity_->status());
   const absl::Status asked = AskPd();
-  if (asked.ok()) return asked;
+  if (asked.ok() || absl::IsPermissionDenied(asked)) return asked;
   return absl::UnavailableError(fmt::format("cannot reach PD at {}: {}",
                                             fmt::join(options_.pd_addresses, ", "),
                                             FromAbsl(Explain(asked).message())));

@@ -100,6 +100,9 @@ Reaction ReactToMessage(const errorpb::Error& error) {
 }
 
 Reaction ReactToFinalArm(const errorpb::Error& error) {
+  if (errors::Is(error.message(), errors::kPermissionDenied)) {
+    return Fail("request_fault", errors::Refusal("", error.message()));
+  }
   // Without a size it stands for any fault of the request (errors::RequestFault).
   if (error.has_raft_entry_too_large() && error.raft_entry_too_large().entry_size() == 0) {
     return Fail("request_fault", errors::Named(errors::NameIn(error.message()),

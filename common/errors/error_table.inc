@@ -33,6 +33,7 @@ FLOTILLA_ERROR(kKeyTooLarge, "KeyTooLarge", kInvalidArgument, "a key has more th
 FLOTILLA_ERROR(kInvalidKeyMode, "InvalidKeyMode", kInvalidArgument, "a key of API V2 does not begin with `r` or `x` and a keyspace id, or one of an API V1 transaction does")
 FLOTILLA_ERROR(kKeyspaceMismatch, "KeyspaceMismatch", kInvalidArgument, "the context has another keyspace than the key")
 FLOTILLA_ERROR(kKeyspaceDeleted, "KeyspaceDeleted", kInvalidArgument, "the key's keyspace was deleted")
+FLOTILLA_ERROR(kPermissionDenied, "PermissionDenied", kPermissionDenied, "the [user](../operating/users.md) lacks a right on a key or a range of the request")
 FLOTILLA_ERROR(kApiVersionNotMatched, "ApiVersionNotMatched", kInvalidArgument, "the context has another API version than the cluster, or the cluster holds no keys of this kind")
 FLOTILLA_ERROR(kInvalidRange, "InvalidRange", kInvalidArgument, "the end is before the start (KvScan returns no pairs), or a [bound](#bounds-of-deletions) is not allowed")
 FLOTILLA_ERROR(kInvalidCf, "InvalidCf", kInvalidArgument, "the column family is not `default`")

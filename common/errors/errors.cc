@@ -26,8 +26,10 @@ absl::Status Named(std::string_view name, absl::Status status) {
 }
 
 absl::Status Refusal(std::string_view preface, std::string_view message) {
-  return Named(NameIn(message),
-               absl::FailedPreconditionError(std::string(preface).append(message)));
+  const absl::StatusCode code = Is(message, kPermissionDenied)
+                                    ? kPermissionDenied.code
+                                    : absl::StatusCode::kFailedPrecondition;
+  return Named(NameIn(message), {code, std::string(preface).append(message)});
 }
 
 absl::Status Reworded(const absl::Status& status, std::string_view message) {

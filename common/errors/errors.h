@@ -20,7 +20,7 @@ inline constexpr char kNameMark[] = "flotilla/error";
 std::string_view NameIn(std::string_view message);
 // Gives `status` that name, unless it is empty.
 absl::Status Named(std::string_view name, absl::Status status);
-// FailedPrecondition with a server's `message` after `preface`, and with its name.
+// A server's `message` after `preface`, with its name. PermissionDenied or FailedPrecondition.
 absl::Status Refusal(std::string_view preface, std::string_view message);
 // Another message, with the code and the payloads by which callers recognize the error.
 absl::Status Reworded(const absl::Status& status, std::string_view message);

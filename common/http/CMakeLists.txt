@@ -1,2 +1,2 @@
 flotilla_library(http DEPS flotilla::base flotilla::env flotilla::config flotilla::metrics flotilla::tls flotilla::tcp
-    ZLIB::ZLIB)
+    flotilla::auth ZLIB::ZLIB)

@@ -10,8 +10,9 @@
 
 namespace flotilla::http {
 
-Gate::Gate(tls::Guard guard, const std::vector<std::string>& host_names)
-    : guard_(std::move(guard)), host_names_(host_names) {}
+Gate::Gate(tls::Guard guard, const auth::Directory* users,
+           const std::vector<std::string>& host_names)
+    : guard_(std::move(guard)), users_(users), host_names_(host_names) {}
 
 std::optional<Error> Gate::Check(const Connection& connection, const Message& request) {
   if (request.IsServerCheck()) return std::nullopt;
@@ -38,7 +39,7 @@ std::optional<Error> Gate::CheckRole(const Connection& connection, const Message
   const tls::Roles visitors = tls::AccessPolicy::VisitorsOf(request.RawPath(), changes);
   if (visitors.Meets(tls::Role::kAnybody)) return std::nullopt;
   const tls::PeerCertificate* const certificate = connection.certificate().get();
-  std::vector<std::string> names;
+  auth::Credentials credentials;
   if (certificate != nullptr) {
     // It was good when the connection was made.
     const absl::Status health =
@@ -49,10 +50,12 @@ std::optional<Error> Gate::CheckRole(const Connection& connection, const Message
                                     "({}): connect again with a valid one",
                                     FromAbsl(health.message()))};
     }
-    names = certificate->names();
+    credentials = {certificate->names(), certificate->serial(),
+                   guard_.access->RolesOf(certificate->names())};
   }
   // The path stays out of the message, which goes into the log.
-  const absl::Status status = guard_.access->Check(names, visitors, request.method + " over HTTP");
+  const absl::Status status = auth::Identify(users_, std::move(credentials))
+                                  ->CheckCall({request.method + " over HTTP", visitors});
   if (status.ok()) return std::nullopt;
   return Error{absl::IsUnauthenticated(status) ? 401 : 403,
                std::string(FromAbsl(status.message()))};

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "common/auth/caller.h"
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
 #include "common/http/connection.h"
@@ -27,8 +28,8 @@ namespace flotilla::http {
 
 class Gate {
  public:
-  // `host_names`: see ServerOptions.
-  Gate(tls::Guard guard, const std::vector<std::string>& host_names);
+  // See ServerOptions.
+  Gate(tls::Guard guard, const auth::Directory* users, const std::vector<std::string>& host_names);
 
   // Why the request is refused, which is logged; nothing: it is allowed.
   std::optional<Error> Check(const Connection& connection, const Message& request);
@@ -39,6 +40,7 @@ class Gate {
   std::optional<Error> CheckHost(const Message& request);
 
   const tls::Guard guard_;
+  const auth::Directory* const users_;
   const env::SystemClock clock_;
   HostNames host_names_;
   env::LogWindow refusals_;

@@ -82,7 +82,7 @@ class Server::Impl {
   explicit Impl(const ServerOptions& options)
       : options_(options),
         metrics_(options.registry == nullptr ? &own_metrics_ : options.registry),
-        gate_(options.guard, options.host_names),
+        gate_(options.guard, options.users, options.host_names),
         group_(options),
         acceptor_(AcceptorOptions(options), &clock_, metrics_) {
     // OpenSSL writes to connections that clients have closed.

@@ -25,6 +25,10 @@
 #include "common/metrics/registry.h"
 #include "common/tls/guard.h"
 
+namespace flotilla::auth {
+class Directory;
+}  // namespace flotilla::auth
+
 namespace flotilla::http {
 
 class Service;
@@ -63,6 +67,8 @@ struct ServerOptions {
   size_t max_body_bytes = 1 << 20;
   // Access control. Empty: plaintext, and all rights for every client.
   tls::Guard guard = {};
+  // The users and revoked certificates; null: there are none. Must outlive the server.
+  const auth::Directory* users = nullptr;
   // The metrics' label `server`.
   std::string name = "http";
   // Must outlive the server. Null: no metrics.

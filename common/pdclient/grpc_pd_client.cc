@@ -112,7 +112,9 @@ class GrpcPdClient::PendingCall final : public std::enable_shared_from_this<Pend
 
   void Start() {
     shared_->finder->WithLeader([self = shared_from_this()](auto leader) {
-      if (!leader.ok()) {
+      if (absl::IsPermissionDenied(leader.status())) {
+        std::move(self->done_)(leader.status(), nullptr);
+      } else if (!leader.ok()) {
         self->Retry(leader.status());
       } else {
         self->Attempt(*leader);

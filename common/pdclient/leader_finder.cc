@@ -104,7 +104,8 @@ void LeaderFinder::OnAnswer(const std::shared_ptr<Round>& round, const std::stri
   absl::Status status = answer.status();
   if (status.ok()) status = CheckCluster(*answer);
   if (!status.ok()) {
-    if (round->error.ok()) {
+    // A refusal says more than a member that is down.
+    if (round->error.ok() || absl::IsPermissionDenied(status)) {
       round->error = absl::Status(status.code(), ToAbsl(fmt::format("PD member {}: {}", address,
                                                                     FromAbsl(status.message()))));
     }
@@ -130,7 +131,9 @@ void LeaderFinder::OnAnswer(const std::shared_ptr<Round>& round, const std::stri
 void LeaderFinder::OnSearched(const absl::StatusOr<pdpb::GetMembersResponse>& answer) {
   absl::StatusOr<std::shared_ptr<rpc::Channel>> leader =
       absl::UnavailableError("no PD member knows a leader");
-  if (!answer.ok()) {
+  if (absl::IsPermissionDenied(answer.status())) {
+    leader = answer.status();
+  } else if (!answer.ok()) {
     leader = absl::UnavailableError(
         ToAbsl(fmt::format("no PD member answers; {}", FromAbsl(answer.status().message()))));
   } else if (answer->leader().client_urls_size() > 0) {

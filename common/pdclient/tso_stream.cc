@@ -153,13 +153,19 @@ void TsoStream::OnDown(const absl::Status& status, bool was_up) {
   if (channel_ != nullptr) finder_->Invalidate(std::exchange(channel_, nullptr));
   given_up_ = false;
   watch_.OnDown();
-  MutexLock lock(mutex_);
-  while (!sent_.empty()) {
-    std::vector<Waiter>& waiters = sent_.back().waiters;
-    waiting_.insert(waiting_.begin(), std::make_move_iterator(waiters.begin()),
-                    std::make_move_iterator(waiters.end()));
-    sent_.pop_back();
+  decltype(waiting_) refused;
+  {
+    MutexLock lock(mutex_);
+    while (!sent_.empty()) {
+      std::vector<Waiter>& waiters = sent_.back().waiters;
+      waiting_.insert(waiting_.begin(), std::make_move_iterator(waiters.begin()),
+                      std::make_move_iterator(waiters.end()));
+      sent_.pop_back();
+    }
+    // Another stream would be refused too.
+    if (absl::IsPermissionDenied(status)) refused.swap(waiting_);
   }
+  for (Waiter& waiter : refused) std::move(waiter.done)(status);
 }
 
 void TsoStream::ScheduleSweep() {

@@ -13,6 +13,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_replace.h"
+#include "common/auth/directory.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
 
@@ -30,11 +31,6 @@ std::string_view ValueOf(const grpc::AuthContext& caller, const char* property) 
   return {values.front().data(), values.front().size()};
 }
 
-// Extracts the address from gRPC's "ipv4:127.0.0.1:1234" or "ipv6:%5B::1%5D:1234".
-std::string AddressOf(const std::string& peer) {
-  return absl::StrReplaceAll(peer.substr(peer.find(':') + 1), {{"%5B", "["}, {"%5D", "]"}});
-}
-
 // As long as the web server's token names may be.
 constexpr size_t kMaxClaimedBytes = 64;
 
@@ -46,22 +42,27 @@ constexpr const char* kPackages[] = {"etcdserverpb", "meta_storagepb", "pdextra"
 
 }  // namespace
 
-CallerCheck::CallerCheck(const tls::Guard& guard, const env::Clock* clock,
-                         const std::string& server, metrics::Registry* registry)
+CallerCheck::CallerCheck(const tls::Guard& guard, const auth::Directory* users,
+                         const env::Clock* clock, const std::string& server,
+                         metrics::Registry* registry)
     : guard_(guard),
+      users_(users),
       clock_(clock),
       denied_(registry->AddCounter("flotilla_rpc_denied_total",
                                    "Calls and streams refused because the caller lacks the role",
                                    {{"server", server}})) {}
 
-CallerCheck::Method CallerCheck::Describe(const std::string& name) const {
-  return {name, guard_.access == nullptr ? tls::Role::kAnybody : guard_.access->CallersOf(name)};
+auth::Method CallerCheck::Describe(const std::string& name) const {
+  if (guard_.access == nullptr) return {name, tls::Role::kAnybody};
+  return auth::DescribeMethod(*guard_.access, name);
 }
 
-absl::Status CallerCheck::Check(const Method& method, const grpc::ServerContext& context) {
-  if (guard_.access == nullptr) return absl::OkStatus();
-  absl::Status status = CheckRights(method, context);
-  if (status.ok()) return status;
+absl::StatusOr<auth::CallerPtr> CallerCheck::Check(const auth::Method& method,
+                                                   const grpc::ServerContext& context) {
+  if (guard_.access == nullptr) return nullptr;
+  absl::StatusOr<auth::CallerPtr> caller = Identify(context);
+  absl::Status status = caller.ok() ? (*caller)->CheckCall(method) : caller.status();
+  if (status.ok()) return caller;
   denied_.Increment();
   if (const std::optional<size_t> count = window_.OnEvent(clock_->Now())) {
     LOG_WARN("call from {} refused: {} ({} refused since the last such line)", context.peer(),
@@ -70,33 +71,37 @@ absl::Status CallerCheck::Check(const Method& method, const grpc::ServerContext&
   return status;
 }
 
-CallerCheck::Caller CallerCheck::Identify(const grpc::ServerContext& context) {
-  Caller caller{.name = "", .address = AddressOf(context.peer())};
-  const std::shared_ptr<const grpc::AuthContext> shown = context.auth_context();
-  if (guard_.access == nullptr || shown == nullptr) return caller;
-  const Known* const known = Find(*shown);
-  if (known != nullptr && !known->certificate->names().empty()) {
-    caller.name = known->certificate->names().front();
-  }
-  return caller;
+bool CallerCheck::IsCurrent(const auth::Caller& caller) const {
+  return users_ == nullptr || users_->version() == caller.version;
 }
 
-absl::Status CallerCheck::CheckRights(const Method& method, const grpc::ServerContext& context) {
-  const std::shared_ptr<const grpc::AuthContext> caller = context.auth_context();
-  const Known* const known = caller == nullptr ? nullptr : Find(*caller);
-  if (known == nullptr) return guard_.access->Check({}, method.callers, method.name);
+// gRPC writes "ipv4:127.0.0.1:1234" or "ipv6:%5B::1%5D:1234".
+std::string CallerCheck::AddressOf(const grpc::ServerContext& context) {
+  const std::string peer = context.peer();
+  return absl::StrReplaceAll(peer.substr(peer.find(':') + 1), {{"%5B", "["}, {"%5D", "]"}});
+}
+
+absl::StatusOr<auth::CallerPtr> CallerCheck::Identify(const grpc::ServerContext& context) {
+  const std::shared_ptr<const grpc::AuthContext> shown = context.auth_context();
+  Known* const known = shown == nullptr ? nullptr : Find(*shown);
+  if (known == nullptr) return auth::Identify(users_, {});
+  const std::vector<std::string>& names = known->certificate->names();
   if (!known->health.ok()) {
-    if (end_ != nullptr) end_(AddressOf(context.peer()));
+    if (end_ != nullptr) end_(AddressOf(context));
     return absl::UnavailableError(ToAbsl(
         fmt::format("the certificate of \"{}\" that this connection was made with is not accepted "
                     "any more ({}): connect again with a valid one",
-                    known->certificate->names().empty() ? "" : known->certificate->names().front(),
-                    FromAbsl(known->health.message()))));
+                    names.empty() ? "" : names.front(), FromAbsl(known->health.message()))));
   }
-  return guard_.access->Check(known->certificate->names(), method.callers, method.name);
+  const tls::Roles roles = guard_.access->RolesOf(names);
+  if (known->caller == nullptr || known->caller->credentials.roles != roles ||
+      !IsCurrent(*known->caller)) {
+    known->caller = auth::Identify(users_, {names, known->certificate->serial(), roles});
+  }
+  return known->caller;
 }
 
-const CallerCheck::Known* CallerCheck::Find(const grpc::AuthContext& caller) {
+CallerCheck::Known* CallerCheck::Find(const grpc::AuthContext& caller) {
   const std::string_view own = ValueOf(caller, GRPC_X509_PEM_CERT_PROPERTY_NAME);
   auto at = known_.find(own);
   if (at == known_.end() || !at->second.health.ok()) {
@@ -121,6 +126,11 @@ void CallerCheck::Look(Known& known) const {
   }
   known.health = known.certificate->Check(tls::PeerCertificate::End::kClient, material->ca, now);
   known.checked_by = material;
+}
+
+std::string CallerNameOf(const StreamControl& stream) {
+  const auth::CallerPtr caller = stream.caller();
+  return caller == nullptr ? "" : caller->name;
 }
 
 std::string CallerIdOf(std::string_view certificate_name, std::string_view claim) {

@@ -1,5 +1,5 @@
 // Authorizes each call before a handler sees it, and open streams periodically. Internal to
-// common/rpc, except for the notes and kTokenClaimPrefix.
+// common/rpc, except for what follows the class.
 //
 // gRPC verifies a certificate only when the connection is made. Here it is checked once a second
 // against the current CAs and name lists, so revoking rights also affects open connections.
@@ -18,9 +18,12 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "common/auth/caller.h"
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
 #include "common/metrics/registry.h"
+#include "common/rpc/stream.h"
 #include "common/tls/guard.h"
 #include "tikv/pdpb.pb.h"
 
@@ -33,34 +36,27 @@ namespace flotilla::rpc {
 
 class CallerCheck {
  public:
-  // A method with the roles that may call it.
-  struct Method {
-    std::string name;
-    tls::Roles callers;
-  };
-
-  // `guard` may be empty: all callers have all rights. `server` is the metrics' label.
-  CallerCheck(const tls::Guard& guard, const env::Clock* clock, const std::string& server,
-              metrics::Registry* registry);
+  // `guard` may be empty: all callers have all rights. `users` may be null. `server` is the
+  // metrics' label.
+  CallerCheck(const tls::Guard& guard, const auth::Directory* users, const env::Clock* clock,
+              const std::string& server, metrics::Registry* registry);
 
   // `end` is to close the connection of a peer, "127.0.0.1:1234", whose certificate is not accepted
   // any more: its holder may have a new one, and shows it only when it connects. Before any Check.
   void OnStale(std::function<void(const std::string& peer)> end) { end_ = std::move(end); }
 
   bool is_needed() const { return guard_.access != nullptr; }
-  Method Describe(const std::string& name) const;
-  // OK; what AccessPolicy::Check says; or Unavailable: a new connection would be refused because
-  // the certificate has expired or its authority was removed. The caller may have a better one by
-  // now.
-  absl::Status Check(const Method& method, const grpc::ServerContext& context);
+  auth::Method Describe(const std::string& name) const;
+  // Returns the caller, null without TLS; what Caller::CheckCall says; or Unavailable: a new
+  // connection would be refused because the certificate has expired or its authority was removed.
+  // The caller may have a better one by now.
+  absl::StatusOr<auth::CallerPtr> Check(const auth::Method& method,
+                                        const grpc::ServerContext& context);
+  // False: users or grants have changed since Check returned it.
+  bool IsCurrent(const auth::Caller& caller) const;
 
-  // The caller's identity: the first name of its certificate, empty without TLS, and
   // "127.0.0.1:1234".
-  struct Caller {
-    std::string name;
-    std::string address;
-  };
-  Caller Identify(const grpc::ServerContext& context);
+  static std::string AddressOf(const grpc::ServerContext& context);
 
  private:
   struct Known {
@@ -70,6 +66,8 @@ class CallerCheck {
     env::Instant next_look{};
     // By whose authorities it was checked.
     std::shared_ptr<const tls::Material> checked_by = nullptr;
+    // As of its last call.
+    auth::CallerPtr caller = nullptr;
   };
   // Looks up texts without a copy.
   struct Hash : std::hash<std::string_view> {
@@ -77,11 +75,12 @@ class CallerCheck {
   };
 
   // Null: it has shown no certificate.
-  const Known* Find(const grpc::AuthContext& caller);
+  Known* Find(const grpc::AuthContext& caller);
   void Look(Known& known) const;
-  absl::Status CheckRights(const Method& method, const grpc::ServerContext& context);
+  absl::StatusOr<auth::CallerPtr> Identify(const grpc::ServerContext& context);
 
   const tls::Guard guard_;
+  const auth::Directory* const users_;
   const env::Clock* const clock_;
   std::function<void(const std::string& peer)> end_;
   metrics::Counter& denied_;
@@ -89,6 +88,9 @@ class CallerCheck {
   // By their PEM texts.
   std::unordered_map<std::string, Known, Hash, std::equal_to<>> known_;
 };
+
+// Empty without TLS. For the shares of what callers have in common (common/base/fair_shares.h).
+std::string CallerNameOf(const StreamControl& stream);
 
 // The caller's name and address in a request, where its handler finds them: for audit logs.
 //

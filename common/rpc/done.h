@@ -13,6 +13,10 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 
+namespace flotilla::auth {
+struct Caller;
+}  // namespace flotilla::auth
+
 namespace flotilla::rpc {
 
 using Done = absl::AnyInvocable<void(absl::Status) &&>;
@@ -30,11 +34,13 @@ class Permit {
   virtual void OnExecuted() = 0;
 };
 
-// What the handler of a limited request gets in place of Done.
+// What a handler gets in place of Done if its request is limited, or it looks at the caller.
 struct Admitted {
   Done done;
   // Null: the caller has not asked for one, and the handler does.
   std::unique_ptr<Permit> permit = nullptr;
+  // Null: the server has no TLS, or calls itself. Then everything is allowed.
+  std::shared_ptr<const auth::Caller> caller = nullptr;
 };
 
 }  // namespace flotilla::rpc

@@ -262,7 +262,7 @@ void Server::Impl::OfferCalls(Loop& on) {
 void Server::Impl::RecheckCallers(Loop& on) {
   for (const auto& method : on.stream_methods) {
     // A stream that ends stays in the set until its operations have come back.
-    for (const std::shared_ptr<ServerStream>& stream : method->open()) stream->RecheckCaller();
+    for (const auto& [stream, slot] : method->open()) stream->RecheckCaller();
   }
   // When the loop stops it runs the timers at once.
   if (on.loop->stopping()) return;
@@ -289,7 +289,7 @@ void Server::Impl::EndQuietStreams(bool of_requests) {
     on.loop->Post([self = shared_from_this(), &on, of_requests] {
       for (const auto& method : on.stream_methods) {
         // Ending takes a stream out of the set later, when its operations have come back.
-        for (const std::shared_ptr<ServerStream>& stream : method->open()) {
+        for (const auto& [stream, slot] : method->open()) {
           if (stream->AnswersRequests() == of_requests) stream->EndIfQuiet();
         }
       }

@@ -28,6 +28,10 @@
 #include "common/rpc/stream.h"
 #include "common/tls/guard.h"
 
+namespace flotilla::auth {
+class Directory;
+}  // namespace flotilla::auth
+
 namespace flotilla::http {
 class Server;
 }  // namespace flotilla::http
@@ -46,6 +50,8 @@ struct ServerOptions {
   std::vector<std::string> spread_methods = {};
   // Access control. Empty: plaintext, and all rights for every client.
   tls::Guard guard = {};
+  // The users and revoked certificates; null: there are none. Must outlive the server.
+  const auth::Directory* users = nullptr;
   // Largest message that is accepted; a larger one fails its call with RESOURCE_EXHAUSTED.
   size_t max_receive_bytes = 64 << 20;
   // A message that would take this much more memory when parsed fails with RESOURCE_EXHAUSTED.
@@ -66,7 +72,7 @@ struct ServerOptions {
   // Limit of the calls among them that can be refused with ServerIsBusy. Null: there is no other
   // limit. Must outlive the server.
   InFlight* in_flight = nullptr;
-  // Bidirectional streams that may be open at once; more are refused likewise.
+  // Bidirectional streams that one caller may have open (FairShares); more are refused likewise.
   size_t max_streams = 10'000;
   // Calls and streams on one connection; more wait at the client. gRPC keeps those that the loop
   // thread has not looked at in a line, in which messages of Raft wait behind the calls of all

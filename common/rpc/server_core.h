@@ -15,6 +15,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "common/base/fair_shares.h"
 #include "common/base/mutex.h"
 #include "common/env/log_window.h"
 #include "common/metrics/registry.h"
@@ -93,6 +94,7 @@ struct ServerCore {
   // Unary calls that a handler has and has not answered.
   std::atomic<size_t> unary_calls{0};
   LiveCalls live_calls;
+  FairShares stream_shares{options.max_streams};
   std::atomic<size_t> stream_count{0};
   // Those among them that answer requests.
   std::atomic<size_t> request_streams{0};
@@ -107,7 +109,8 @@ struct ServerLoop {
   ServerLoop(ServerCore* server, GrpcEventLoop* event_loop)
       : core(server),
         loop(event_loop),
-        caller_check(core->options.guard, &loop->clock(), core->options.name, core->registry) {}
+        caller_check(core->options.guard, core->options.users, &loop->clock(), core->options.name,
+                     core->registry) {}
 
   ServerCore* const core;
   GrpcEventLoop* const loop;

@@ -38,8 +38,9 @@ void ServerStream::OnAccepted(bool ok) {
   }
   method_->AcceptOne();
   peer_ = context_->peer();
+  CheckCaller();
   absl::StatusOr<std::shared_ptr<StreamHandler>> handler =
-      method_->Open(shared_from_this(), *context_);
+      method_->Open(shared_from_this(), client_.status);
   if (!handler.ok()) {
     Refuse(handler.status());
     return;
@@ -73,7 +74,24 @@ void ServerStream::OnRead(bool ok) {
   MaybeEnd();
 }
 
+bool ServerStream::CheckCaller() {
+  absl::StatusOr<auth::CallerPtr> caller = method_->CheckCaller(*context_);
+  client_.status = caller.status();
+  if (caller.ok()) client_.caller = *std::move(caller);
+  return client_.status.ok();
+}
+
+std::string ServerStream::Metadata(std::string_view key) const {
+  if (context_ == nullptr) return "";
+  const auto found = context_->client_metadata().find({key.data(), key.size()});
+  if (found == context_->client_metadata().end()) return "";
+  return {found->second.data(), found->second.size()};
+}
+
 bool ServerStream::Deliver() {
+  if (client_.caller != nullptr && !method_->IsCurrent(*client_.caller) && !CheckCaller()) {
+    return false;
+  }
   // A message that is reused keeps the memory of its largest content.
   constexpr size_t kKeptBytes = 4 << 20;
   const size_t bytes = incoming_.bytes.Length();
@@ -82,7 +100,7 @@ bool ServerStream::Deliver() {
       ParseRequest(*method_->core(), incoming_.bytes, *incoming_.message, extra_bytes);
   incoming_.bytes.Clear();
   if (!status.ok()) {
-    caller_status_ = status;
+    client_.status = status;
     return false;
   }
   handler_->OnIncoming(incoming_.message.get());
@@ -137,8 +155,8 @@ void ServerStream::Pump() {
   }
   if (close_with.has_value()) {
     Finish(*std::move(close_with));
-  } else if (!caller_status_.ok() && (!AnswersRequests() || !handler_->HasOutstanding())) {
-    Refuse(caller_status_);
+  } else if (!client_.status.ok() && (!AnswersRequests() || !handler_->HasOutstanding())) {
+    Refuse(client_.status);
   } else if (progress_.half_closed && !handler_->HasOutstanding()) {
     Finish(absl::OkStatus());
   }
@@ -147,7 +165,7 @@ void ServerStream::Pump() {
 void ServerStream::MaybeRead() {
   if (progress_.reading || progress_.half_closed || !handler_->ReadyToRead()) return;
   if (method_->core()->refuses_requests && AnswersRequests()) return;
-  if (!caller_status_.ok()) return;
+  if (!client_.status.ok()) return;
   progress_.reading = true;
   stream_->Read(&incoming_.bytes, read_.HandOver());
 }
@@ -178,9 +196,7 @@ void ServerStream::EndIfQuiet() {
 }
 
 void ServerStream::RecheckCaller() {
-  if (progress_.finishing || !caller_status_.ok()) return;
-  caller_status_ = method_->CheckCaller(*context_);
-  if (!caller_status_.ok()) Pump();
+  if (!progress_.finishing && client_.status.ok() && !CheckCaller()) Pump();
 }
 
 void ServerStream::Refuse(absl::Status status) {
@@ -244,14 +260,15 @@ StreamMethod::StreamMethod(const std::string& name, int index, StreamAcceptor ac
 void StreamMethod::AcceptOne() { std::make_shared<ServerStream>(this)->Accept(); }
 
 absl::StatusOr<std::shared_ptr<StreamHandler>> StreamMethod::Open(
-    const std::shared_ptr<ServerStream>& stream, const grpc::ServerContext& context) {
+    const std::shared_ptr<ServerStream>& stream, const absl::Status& caller_status) {
   metrics_.requests.Increment();
-  if (absl::Status status = CheckCaller(context); !status.ok()) {
+  if (!caller_status.ok()) {
     metrics_.errors.Increment();
-    return status;
+    return caller_status;
   }
   if (core_->draining == Draining::kAll) return Refusal(ShuttingDown());
-  if (core_->stream_count >= core_->options.max_streams) {
+  auto slot = core_->stream_shares.Take(CallerNameOf(*stream));
+  if (slot == nullptr) {
     return Refusal(absl::ResourceExhaustedError(ToAbsl(
         fmt::format("more than {} streams are open on this server", core_->options.max_streams))));
   }
@@ -263,7 +280,7 @@ absl::StatusOr<std::shared_ptr<StreamHandler>> StreamMethod::Open(
   ++core_->stream_count;
   if (handler->EndsOnlyWhenQuiet()) ++core_->request_streams;
   core_->open_streams.Increment();
-  open_.insert(stream);
+  open_.emplace(stream, std::move(slot));
   return handler;
 }
 

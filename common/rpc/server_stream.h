@@ -9,9 +9,9 @@
 #include <grpcpp/support/async_stream.h>
 
 #include <atomic>
+#include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -43,6 +43,8 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
   void Close(absl::Status status) override;
   void Gather() override { loop_->Gather(); }
   std::string peer() const override { return peer_; }
+  auth::CallerPtr caller() const override { return client_.caller; }
+  std::string Metadata(std::string_view key) const override;
 
  private:
   using Transport = grpc::ServerAsyncReaderWriter<google::protobuf::MessageLite, grpc::ByteBuffer>;
@@ -66,6 +68,8 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
   void OnWritten(bool ok);
   void OnFinished(bool ok);
   void OnDone(bool ok);
+  // Updates `client_`, and returns whether it may have the stream.
+  bool CheckCaller();
   // False: the message is refused, and the stream is about to end.
   bool Deliver();
   // Starts whatever can be started.
@@ -103,8 +107,11 @@ class ServerStream final : public StreamControl, public std::enable_shared_from_
   std::string peer_;
   Progress progress_;
   absl::Status final_status_;
-  // Not OK: why nothing is read any more.
-  absl::Status caller_status_;
+  struct {
+    auth::CallerPtr caller;
+    // Not OK: why nothing is read any more.
+    absl::Status status;
+  } client_;
 
   // True while a Pump is on its way or bound to follow, so that a Wake needs no other one.
   std::atomic<bool> pump_scheduled_{false};
@@ -119,15 +126,16 @@ class StreamMethod {
 
   // Loop thread.
   void AcceptOne();
-  absl::Status CheckCaller(const grpc::ServerContext& context) const {
+  absl::StatusOr<auth::CallerPtr> CheckCaller(const grpc::ServerContext& context) const {
     return on_->caller_check.Check(callers_, context);
   }
-  // ResourceExhausted when the server has too many streams, Unavailable when it drains (see
-  // Draining); what CallerCheck says of the caller in `context`.
+  bool IsCurrent(const auth::Caller& caller) const { return on_->caller_check.IsCurrent(caller); }
+  // Returns `caller_status` unless it is OK; ResourceExhausted when the caller has too many
+  // streams; Unavailable when the server drains (see Draining).
   absl::StatusOr<std::shared_ptr<StreamHandler>> Open(const std::shared_ptr<ServerStream>& stream,
-                                                      const grpc::ServerContext& context);
+                                                      const absl::Status& caller_status);
   void OnEnded(const std::shared_ptr<ServerStream>& stream, const absl::Status& status);
-  std::set<std::shared_ptr<ServerStream>>& open() { return open_; }
+  const auto& open() const { return open_; }
 
   ServerCore* core() { return core_; }
   GrpcEventLoop* loop() { return on_->loop; }
@@ -139,11 +147,11 @@ class StreamMethod {
 
   ServerLoop* const on_;
   ServerCore* const core_;
-  const CallerCheck::Method callers_;
+  const auth::Method callers_;
   const StreamAcceptor acceptor_;
   const int index_;
   const MethodMetrics metrics_;
-  std::set<std::shared_ptr<ServerStream>> open_;
+  std::map<std::shared_ptr<ServerStream>, std::unique_ptr<FairShares::Slot>> open_;
 };
 
 }  // namespace flotilla::rpc

@@ -14,8 +14,13 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "absl/status/status.h"
+
+namespace flotilla::auth {
+struct Caller;
+}  // namespace flotilla::auth
 
 namespace flotilla::rpc {
 
@@ -32,6 +37,11 @@ class StreamControl {
   virtual void Gather() {}
   // The address of the other end, for logs.
   virtual std::string peer() const = 0;
+  // These two are for a server's handler, on the loop thread. The client has the rights that hold
+  // for its last message; null: the server has no TLS.
+  virtual std::shared_ptr<const auth::Caller> caller() const { return nullptr; }
+  // A value that the client has sent along when it opened the stream; empty: none.
+  virtual std::string Metadata(std::string_view /*key*/) const { return ""; }
 };
 
 class StreamHandler {

@@ -103,11 +103,14 @@ void UnaryCall::Handle() {
   method_->metrics().requests.Increment();
   const env::Duration allowed = TimeLeft(*context_);
   Admitted call{[this](absl::Status status) { AnswerOnLoop(std::move(status)); }};
-  if (!CheckCall(allowed) || !Enter(allowed, call.permit) || !Parse()) return;
+  if (!CheckCall(allowed, call.caller) || !Enter(allowed, call.permit) ||
+      !Parse(call.caller.get())) {
+    return;
+  }
   method_->handler()->Handle(*request_, response_.get(), allowed, std::move(call));
 }
 
-bool UnaryCall::CheckCall(env::Duration allowed) {
+bool UnaryCall::CheckCall(env::Duration allowed, auth::CallerPtr& caller) {
   ServerCore* const core = method_->core();
   if (core->unary_calls.fetch_add(1) >= core->options.max_unary_calls) {
     core->refused.Increment();
@@ -121,11 +124,13 @@ bool UnaryCall::CheckCall(env::Duration allowed) {
     Answer(ShuttingDown());
     return false;
   }
-  if (const absl::Status status = method_->CheckCaller(*context_); !status.ok()) {
+  absl::StatusOr<auth::CallerPtr> checked = method_->CheckCaller(*context_);
+  if (!checked.ok()) {
     TellNotExecuted(*context_);
-    Answer(status);
+    Answer(checked.status());
     return false;
   }
+  caller = *std::move(checked);
   if (allowed <= env::Duration::zero()) {
     core->expired.Increment();
     TellNotExecuted(*context_);
@@ -157,7 +162,7 @@ bool UnaryCall::Enter(env::Duration allowed, std::unique_ptr<Permit>& permit) {
   return true;
 }
 
-bool UnaryCall::Parse() {
+bool UnaryCall::Parse(const auth::Caller* caller) {
   ServerCore* const core = method_->core();
   size_t extra_bytes = 0;
   if (const absl::Status status = ParseRequest(*core, incoming_, *request_, extra_bytes);
@@ -170,7 +175,7 @@ bool UnaryCall::Parse() {
     counted_bytes_ += extra_bytes;
   }
   request_bytes_ += extra_bytes;
-  method_->NameCaller(*context_, *request_);
+  method_->NameCaller(*context_, caller, *request_);
   return true;
 }
 
@@ -293,7 +298,7 @@ const grpc::ByteBuffer& UnaryMethod::Refusal(const absl::Status& error) {
   return refusal_;
 }
 
-void UnaryMethod::NameCaller(const grpc::ServerContext& context,
+void UnaryMethod::NameCaller(const grpc::ServerContext& context, const auth::Caller* caller,
                              google::protobuf::Message& request) const {
   if (header_ == nullptr && !takes_caller_note_) return;
   pdpb::RequestHeader note;
@@ -302,9 +307,9 @@ void UnaryMethod::NameCaller(const grpc::ServerContext& context,
     header = static_cast<pdpb::RequestHeader*>(
         request.GetReflection()->MutableMessage(&request, header_));
   }
-  const CallerCheck::Caller caller = on_->caller_check.Identify(context);
-  header->set_caller_id(CallerIdOf(caller.name, header->caller_id()));
-  header->set_caller_component(caller.address);
+  header->set_caller_id(
+      CallerIdOf(caller == nullptr ? "" : std::string_view(caller->name), header->caller_id()));
+  header->set_caller_component(CallerCheck::AddressOf(context));
   if (header_ != nullptr) return;
   PutCallerNote(note, request);
   PutTimeNote(TimeLeft(context), request);

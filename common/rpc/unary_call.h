@@ -35,9 +35,9 @@ class UnaryCall final : public Completion {
   void Handle();
   // Each false, and answered, when the call must not run: its caller may not make it or does not
   // wait any more, too much is in flight or the handler has no room, its request is no message.
-  bool CheckCall(env::Duration allowed);
+  bool CheckCall(env::Duration allowed, auth::CallerPtr& caller);
   bool Enter(env::Duration allowed, std::unique_ptr<Permit>& permit);
-  bool Parse();
+  bool Parse(const auth::Caller* caller);
   void Refuse(const absl::Status& error);
   void AnswerOnLoop(absl::Status status);
   void Answer(const absl::Status& status);
@@ -74,14 +74,15 @@ class UnaryMethod {
   void Recycle(UnaryCall* call);
   // Writes the caller's identity into a request to PD (PutCallerNote), over whatever the caller
   // wrote there.
-  void NameCaller(const grpc::ServerContext& context, google::protobuf::Message& request) const;
+  void NameCaller(const grpc::ServerContext& context, const auth::Caller* caller,
+                  google::protobuf::Message& request) const;
   // A response with this region error, which is counted. Under overload it is the same one all the
   // time, and made once.
   const grpc::ByteBuffer& Refusal(const absl::Status& error);
 
   ServerCore* core() { return on_->core; }
   GrpcEventLoop* loop() { return on_->loop; }
-  absl::Status CheckCaller(const grpc::ServerContext& context) const {
+  absl::StatusOr<auth::CallerPtr> CheckCaller(const grpc::ServerContext& context) const {
     return on_->caller_check.Check(callers_, context);
   }
   UnaryHandler* handler() { return handler_.get(); }
@@ -92,7 +93,7 @@ class UnaryMethod {
  private:
   const std::string name_;
   ServerLoop* const on_;
-  const CallerCheck::Method callers_;
+  const auth::Method callers_;
   const std::shared_ptr<UnaryHandler> handler_;
   const int index_;
   const MethodMetrics metrics_;

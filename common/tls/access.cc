@@ -102,6 +102,7 @@ constexpr Rule kRules[] = {
     {"pdpb.PD/StoreHeartbeat", Role::kStore},
     {"flotilla.registry.v1.StoreRegistry/", Role::kStore},
     {"flotilla.liveness.v1.Liveness/", Role::kStore},
+    {"flotilla.auth.v1.Auth/Follow", Role::kStore},
     {"flotilla.repair.v1.Repair/ReportCheck", Role::kStore},
     {"flotilla.pdrecovery.v1.PdRecovery/RefreshCopy", Role::kStore},
 
@@ -203,17 +204,19 @@ Roles AccessPolicy::RolesOf(const std::vector<std::string>& names) const {
   return RolesBy(lists_, names);
 }
 
-absl::Status AccessPolicy::Check(const std::vector<std::string>& names, Roles roles,
-                                 std::string_view what) const {
-  if (RolesOf(names).Meets(roles)) return absl::OkStatus();
+absl::Status CheckRoles(const std::vector<std::string>& names, Roles held, Roles wanted,
+                        std::string_view what) {
+  if (held.Meets(wanted)) return absl::OkStatus();
   if (names.empty()) {
-    return absl::UnauthenticatedError(ToAbsl(fmt::format(
-        "{} requires a certificate with the role {}; none was presented", what, roles.ToString())));
+    return absl::UnauthenticatedError(
+        ToAbsl(fmt::format("{} requires a certificate with the role {}; none was presented", what,
+                           wanted.ToString())));
   }
   return absl::PermissionDeniedError(
       ToAbsl(fmt::format("{} requires the role {}, which the certificate of \"{}\" does not have "
-                         "(see the server's options security.*-names)",
-                         what, roles.ToString(), names.front())));
+                         "(see the server's options security.*-names{})",
+                         what, wanted.ToString(), names.front(),
+                         held == Role::kAnybody ? ", and `flotilla user list`" : "")));
 }
 
 }  // namespace flotilla::tls

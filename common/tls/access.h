@@ -32,6 +32,7 @@ class Roles {
 
   constexpr Roles operator|(Roles other) const { return Roles(bits_ | other.bits_); }
   constexpr bool Meets(Roles other) const { return (bits_ & other.bits_) != 0; }
+  constexpr bool operator==(const Roles&) const = default;
   // "client or admin".
   std::string ToString() const;
 
@@ -41,6 +42,11 @@ class Roles {
 };
 
 constexpr Roles operator|(Role a, Role b) { return Roles(a) | b; }
+
+// Whether a certificate with these `names` and the roles `held` may do `what`, which takes one of
+// the roles `wanted`. Unauthenticated: there is no certificate. PermissionDenied names the roles.
+absl::Status CheckRoles(const std::vector<std::string>& names, Roles held, Roles wanted,
+                        std::string_view what);
 
 class AccessPolicy {
  public:
@@ -66,11 +72,10 @@ class AccessPolicy {
 
   // Returns the roles of a certificate with these names.
   Roles RolesOf(const std::vector<std::string>& names) const;
-  // Whether a caller whose certificate has these names may do `what`, which takes one of `roles`.
-  // Unauthenticated: there is no certificate. PermissionDenied, with its first name and the roles:
-  // it has none of them.
   absl::Status Check(const std::vector<std::string>& names, Roles roles,
-                     std::string_view what) const;
+                     std::string_view what) const {
+    return CheckRoles(names, RolesOf(names), roles, what);
+  }
 
  private:
   const Role self_;

@@ -18,6 +18,15 @@ namespace {
 // Not what is in it.
 void FreeStack(STACK_OF(X509) * stack) { sk_X509_free(stack); }
 
+std::string SerialOf(const X509* certificate) {
+  const ASN1_INTEGER* const serial = X509_get0_serialNumber(certificate);
+  const unsigned char* const bytes = ASN1_STRING_get0_data(serial);
+  const std::string digits =
+      fmt::format("{:02X}", fmt::join(bytes, bytes + ASN1_STRING_length(serial), ""));
+  const size_t first = digits.find_first_not_of('0');
+  return first == std::string::npos ? "0" : digits.substr(first);
+}
+
 // A server whose certificate is refused by others would appear to work.
 absl::Status CheckServer(const Material& material, const AccessPolicy& access) {
   const std::shared_ptr<const PeerCertificate> own = PeerCertificate::Read(material.cert);
@@ -44,7 +53,9 @@ std::shared_ptr<const PeerCertificate> PeerCertificate::Read(std::string_view ch
 }
 
 PeerCertificate::PeerCertificate(const std::vector<X509*>& chain)
-    : names_(NamesOf(chain.front())), expiry_(std::numeric_limits<int64_t>::max()) {
+    : names_(NamesOf(chain.front())),
+      serial_(SerialOf(chain.front())),
+      expiry_(std::numeric_limits<int64_t>::max()) {
   for (X509* const certificate : chain) {
     expiry_ = std::min(expiry_, ToUnixSeconds(X509_get0_notAfter(certificate)));
     X509_up_ref(certificate);

@@ -32,6 +32,9 @@ class PeerCertificate {
   // The common name, then the alternative names. They say what its holder may do (AccessPolicy).
   const std::vector<std::string>& names() const { return names_; }
 
+  // Upper-case hexadecimal digits without leading zeros.
+  const std::string& serial() const { return serial_; }
+
   // When the first one of the chain expires, in seconds since the epoch.
   int64_t expiry() const { return expiry_; }
 
@@ -45,6 +48,7 @@ class PeerCertificate {
  private:
   std::vector<std::shared_ptr<x509_st>> chain_;
   std::vector<std::string> names_;
+  std::string serial_;
   int64_t expiry_;
 };
 

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
+#include "pd/api/barrier_change.h"
 #include "pd/gc/gc_rules.h"
 #include "pd/leader/gc_driver.h"
 #include "pd/leader/gc_status.h"
@@ -21,7 +22,6 @@ namespace {
 
 // The scope of clients that use no keyspace.
 constexpr uint32_t kNullKeyspace = 0xFFFFFFFF;
-constexpr char kGcWorker[] = "gc_worker";
 
 enum class ScopeUse { kRead, kBarrier, kAdvance };
 
@@ -58,17 +58,8 @@ constexpr ScopeUse kScopeUseOf = std::is_same_v<Request, pdpb::SetGCBarrierReque
                                      ? ScopeUse::kBarrier
                                      : ScopeUse::kAdvance;
 
-void FillBarrier(const LeaderState& state, const pdpb::RequestHeader& caller, const std::string& id,
-                 uint64_t ts, int64_t expires_at_ms, meta::v1::Command& command) {
-  meta::v1::GcBarrier* barrier = command.mutable_set_gc_barrier()->mutable_barrier();
-  barrier->set_barrier_id(id);
-  barrier->set_barrier_ts(ts);
-  barrier->set_expires_at_ms(expires_at_ms);
-  if (state.version.load().Has(features::kBarrierCallers)) barrier->set_caller(CallerText(caller));
-}
-
 // The service that holds the transaction safe point where it is: a barrier just there, else GC.
-void DescribeLowestService(const MetaStore& store, int64_t now_ms,
+void DescribeLowestService(const MetaStore& store, const auth::Caller* caller, int64_t now_ms,
                            pdpb::UpdateServiceGCSafePointResponse* response) {
   const MetaReader reader = store.reader();
   const meta::v1::GcState state = MustRead(reader.Gc());
@@ -77,7 +68,8 @@ void DescribeLowestService(const MetaStore& store, int64_t now_ms,
   response->set_min_safe_point(state.txn_safe_point());
   const std::vector<meta::v1::GcBarrier> barriers = AllBarriers(reader);
   const meta::v1::GcBarrier* lowest = LowestBarrier(barriers, now_ms);
-  if (lowest != nullptr && lowest->barrier_ts() <= state.txn_safe_point()) {
+  if (lowest != nullptr && lowest->barrier_ts() <= state.txn_safe_point() &&
+      MaySee(caller, *lowest)) {
     response->set_service_id(lowest->barrier_id());
     response->set_ttl(BarrierTtlSeconds(*lowest, now_ms));
   }
@@ -89,6 +81,21 @@ bool EndsRoundOfTidb(const MetaReader& reader, uint64_t target) {
   if (MustRead(reader.Gc()).tidb_since_ms() == 0) return false;
   const auto announced = MustRead(reader.Etcd(kEtcdSafePointKey));
   return announced.has_value() && announced->value() == absl::StrCat(target);
+}
+
+// Leaves a user the safe points and its own barriers: the rest has keys and addresses of others.
+void HideOthers(const MetaStore& store, const auth::Caller& user,
+                gc::v1::GetStatusResponse& status) {
+  status.clear_unresolved();
+  status.clear_reader();
+  status.clear_application();
+  for (int i = status.barriers_size() - 1; i >= 0; --i) {
+    const std::string& id = status.barriers(i).barrier_id();
+    const auto stored = MustRead(store.reader().Barrier(id));
+    if (stored.has_value() && MaySee(&user, *stored)) continue;
+    status.mutable_barrier_callers()->erase(id);
+    status.mutable_barriers()->DeleteSubrange(i, 1);
+  }
 }
 
 absl::Status CheckRun(const LeaderState& state, const gc::v1::RunRequest& request) {
@@ -156,7 +163,8 @@ absl::Status CheckSafePoint(const MetaStore& store, const env::Clock& clock, uin
 }
 
 void GcApi::GetGCState(const pdpb::GetGCStateRequest& request, pdpb::GetGCStateResponse* response,
-                       rpc::Done done) {
+                       rpc::Admitted call) {
+  rpc::Done& done = call.done;
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   if (absl::Status status = CheckScope(*store_, request, ScopeUse::kRead); !status.ok()) {
@@ -172,7 +180,7 @@ void GcApi::GetGCState(const pdpb::GetGCStateRequest& request, pdpb::GetGCStateR
   if (!request.exclude_gc_barriers()) {
     const int64_t now_ms = clock_->WallMillis();
     for (const meta::v1::GcBarrier& barrier : MustRead(reader.Barriers())) {
-      if (!IsBarrierExpired(barrier, now_ms))
+      if (!IsBarrierExpired(barrier, now_ms) && MaySee(call.caller.get(), barrier))
         DescribeBarrier(barrier, now_ms, answer->add_gc_barriers());
     }
   }
@@ -229,17 +237,19 @@ void GcApi::AdvanceGCSafePoint(const pdpb::AdvanceGCSafePointRequest& request,
 }
 
 void GcApi::SetGCBarrier(const pdpb::SetGCBarrierRequest& request,
-                         pdpb::SetGCBarrierResponse* response, rpc::Done done) {
+                         pdpb::SetGCBarrierResponse* response, rpc::Admitted call) {
+  rpc::Done& done = call.done;
   Change(
       request, response, std::move(done),
-      [&](const LeaderState& state, meta::v1::Command& command, int64_t now_ms) {
+      [&](const LeaderState&, meta::v1::Command& command, int64_t now_ms) -> absl::Status {
         if (request.ttl_seconds() <= 0) {
           return absl::InvalidArgumentError(
               absl::StrCat("GC barrier with a TTL of ", request.ttl_seconds(), " s"));
         }
-        FillBarrier(state, request.header(), request.barrier_id(), request.barrier_ts(),
-                    BarrierExpiryMs(request.ttl_seconds(), now_ms), command);
-        return CheckSafePoint(*store_, *clock_, request.barrier_ts());
+        RETURN_IF_ERROR(CheckSafePoint(*store_, *clock_, request.barrier_ts()));
+        return BarrierChange(store_, call.caller.get(), &request.header(), request.barrier_id(),
+                             now_ms)
+            .Set(request.barrier_ts(), request.ttl_seconds(), command);
       },
       [](const meta::v1::Result& result, int64_t now_ms, pdpb::SetGCBarrierResponse* response) {
         DescribeBarrier(result.barrier(), now_ms, response->mutable_new_barrier_info());
@@ -247,12 +257,14 @@ void GcApi::SetGCBarrier(const pdpb::SetGCBarrierRequest& request,
 }
 
 void GcApi::DeleteGCBarrier(const pdpb::DeleteGCBarrierRequest& request,
-                            pdpb::DeleteGCBarrierResponse* response, rpc::Done done) {
+                            pdpb::DeleteGCBarrierResponse* response, rpc::Admitted call) {
+  rpc::Done& done = call.done;
   Change(
       request, response, std::move(done),
-      [&](const LeaderState&, meta::v1::Command& command, int64_t) {
-        command.mutable_delete_gc_barrier()->set_barrier_id(request.barrier_id());
-        return absl::OkStatus();
+      [&](const LeaderState&, meta::v1::Command& command, int64_t now_ms) {
+        return BarrierChange(store_, call.caller.get(), &request.header(), request.barrier_id(),
+                             now_ms)
+            .Delete(command);
       },
       [](const meta::v1::Result& result, int64_t now_ms, pdpb::DeleteGCBarrierResponse* response) {
         if (!result.has_barrier()) return;
@@ -289,43 +301,47 @@ void GcApi::UpdateGCSafePoint(const pdpb::UpdateGCSafePointRequest& request,
 
 void GcApi::UpdateServiceGCSafePoint(const pdpb::UpdateServiceGCSafePointRequest& request,
                                      pdpb::UpdateServiceGCSafePointResponse* response,
-                                     rpc::Done done) {
+                                     rpc::Admitted call) {
+  rpc::Done& done = call.done;
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   const int64_t now_ms = clock_->WallMillis();
-  const bool removes = request.service_id() != kGcWorker && request.ttl() <= 0;
-  const absl::Status status =
-      removes ? absl::OkStatus() : CheckSafePoint(*store_, *clock_, request.safe_point());
-  if (!status.ok()) return FinishWithError(status, response->mutable_header(), std::move(done));
+  const BarrierChange change(store_, call.caller.get(), &request.header(), request.service_id(),
+                             now_ms);
   meta::v1::Command command;
-  if (request.service_id() == kGcWorker) {
+  const auto plan = [&]() -> absl::Status {
+    if (request.service_id() != kGcWorker && request.ttl() <= 0) return change.Delete(command);
+    RETURN_IF_ERROR(CheckSafePoint(*store_, *clock_, request.safe_point()));
+    if (request.service_id() != kGcWorker)
+      return change.Set(request.safe_point(), request.ttl(), command);
+    RETURN_IF_ERROR(change.AdvanceSafePoint(request.safe_point(), command));
     NoteGcApplication(*store_, *state, *clock_, CallerText(request.header()), request.safe_point());
-    command.mutable_advance_txn_safe_point()->set_target(request.safe_point());
-  } else if (removes) {
-    command.mutable_delete_gc_barrier()->set_barrier_id(request.service_id());
-  } else {
-    FillBarrier(*state, request.header(), request.service_id(), request.safe_point(),
-                BarrierExpiryMs(request.ttl(), now_ms), command);
+    return absl::OkStatus();
+  };
+  if (const absl::Status status = plan(); !status.ok()) {
+    return FinishWithError(status, response->mutable_header(), std::move(done));
   }
-  store_->Propose(state->term, std::move(command),
-                  [this, state, now_ms, response,
-                   done = std::move(done)](absl::StatusOr<meta::v1::Result> result) mutable {
-                    // An older point is not an error here: the response has the lowest one,
-                    // which shows the caller that its own is not protected.
-                    if (!result.ok() && !absl::IsFailedPrecondition(result.status())) {
-                      return FinishWithError(result.status(), response->mutable_header(),
-                                             std::move(done));
-                    }
-                    DescribeLowestService(*store_, now_ms, response);
-                    std::move(done)(absl::OkStatus());
-                  });
+  auto answer = [this, state, now_ms, response,
+                 call = std::move(call)](const absl::StatusOr<meta::v1::Result>& result) mutable {
+    // An older point is not an error here: the response has the lowest one, which shows the caller
+    // that its own is not protected.
+    if (!result.ok() && !absl::IsFailedPrecondition(result.status())) {
+      return FinishWithError(result.status(), response->mutable_header(), std::move(call.done));
+    }
+    DescribeLowestService(*store_, call.caller.get(), now_ms, response);
+    std::move(call.done)(absl::OkStatus());
+  };
+  ProposeAudited(store_, state->term, std::move(command), std::move(answer));
 }
 
 void GcApi::GetStatus(const gc::v1::GetStatusRequest& request, gc::v1::GetStatusResponse* response,
-                      rpc::Done done) {
+                      rpc::Admitted call) {
+  rpc::Done& done = call.done;
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   DescribeGc(*state, store_->reader(), *clock_, *response);
+  if (call.caller != nullptr && call.caller->is_limited())
+    HideOthers(*store_, *call.caller, *response);
   std::move(done)(absl::OkStatus());
 }
 

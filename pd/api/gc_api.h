@@ -27,15 +27,15 @@ class GcApi {
       : guard_(guard), store_(store), clock_(clock) {}
 
   void GetGCState(const pdpb::GetGCStateRequest& request, pdpb::GetGCStateResponse* response,
-                  rpc::Done done);
+                  rpc::Admitted call);
   void AdvanceTxnSafePoint(const pdpb::AdvanceTxnSafePointRequest& request,
                            pdpb::AdvanceTxnSafePointResponse* response, rpc::Done done);
   void AdvanceGCSafePoint(const pdpb::AdvanceGCSafePointRequest& request,
                           pdpb::AdvanceGCSafePointResponse* response, rpc::Done done);
   void SetGCBarrier(const pdpb::SetGCBarrierRequest& request, pdpb::SetGCBarrierResponse* response,
-                    rpc::Done done);
+                    rpc::Admitted call);
   void DeleteGCBarrier(const pdpb::DeleteGCBarrierRequest& request,
-                       pdpb::DeleteGCBarrierResponse* response, rpc::Done done);
+                       pdpb::DeleteGCBarrierResponse* response, rpc::Admitted call);
 
   // --- The older forms --------------------------------------------------------------------------
   void GetGCSafePoint(const pdpb::GetGCSafePointRequest& request,
@@ -47,11 +47,12 @@ class GcApi {
   // A service's safe point is a barrier of its name; the service "gc_worker" asks for the
   // transaction safe point instead. Answers the lowest of all.
   void UpdateServiceGCSafePoint(const pdpb::UpdateServiceGCSafePointRequest& request,
-                                pdpb::UpdateServiceGCSafePointResponse* response, rpc::Done done);
+                                pdpb::UpdateServiceGCSafePointResponse* response,
+                                rpc::Admitted call);
 
   // --- The admin API ----------------------------------------------------------------------------
   void GetStatus(const gc::v1::GetStatusRequest& request, gc::v1::GetStatusResponse* response,
-                 rpc::Done done);
+                 rpc::Admitted call);
   void Run(const gc::v1::RunRequest& request, gc::v1::RunResponse* response, rpc::Done done);
   void Resume(const gc::v1::ResumeRequest& request, gc::v1::ResumeResponse* response,
               rpc::Done done);

@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/status_macros.h"
+#include "pd/api/visible_regions.h"
 #include "pd/schedule/placement/placement_rules.h"
 #include "pd/schedule/ring_plan.h"
 
@@ -90,30 +91,38 @@ void FillSize(const RegionInfo& region, steering::v1::RegionSize* size) {
 }  // namespace
 
 void RegionApi::GetRegion(const pdpb::GetRegionRequest& request, pdpb::GetRegionResponse* response,
-                          rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+                          rpc::Admitted call) {
+  const auto state =
+      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
-  AnswerRegion(state->cluster.GetRegionByKey(request.region_key()), response, std::move(done));
+  const VisibleRegions visible(&state->cluster, call.caller.get());
+  AnswerRegion(visible.GetRegionByKey(request.region_key()), response, std::move(call.done));
 }
 
 void RegionApi::GetPrevRegion(const pdpb::GetRegionRequest& request,
-                              pdpb::GetRegionResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+                              pdpb::GetRegionResponse* response, rpc::Admitted call) {
+  const auto state =
+      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
-  AnswerRegion(state->cluster.GetPreviousRegion(request.region_key()), response, std::move(done));
+  const VisibleRegions visible(&state->cluster, call.caller.get());
+  AnswerRegion(visible.GetPreviousRegion(request.region_key()), response, std::move(call.done));
 }
 
 void RegionApi::GetRegionByID(const pdpb::GetRegionByIDRequest& request,
-                              pdpb::GetRegionResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+                              pdpb::GetRegionResponse* response, rpc::Admitted call) {
+  const auto state =
+      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
-  AnswerRegion(state->cluster.GetRegion(RegionId(request.region_id())), response, std::move(done));
+  const VisibleRegions visible(&state->cluster, call.caller.get());
+  AnswerRegion(visible.GetRegion(RegionId(request.region_id())), response, std::move(call.done));
 }
 
 void RegionApi::QueryRegion(const pdpb::QueryRegionRequest& request,
-                            pdpb::QueryRegionResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+                            pdpb::QueryRegionResponse* response, rpc::Admitted call) {
+  const auto state =
+      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
+  const VisibleRegions visible(&state->cluster, call.caller.get());
   const auto add = [response](const RegionPtr& region) -> uint64_t {
     if (region == nullptr) return 0;
     const uint64_t id = region->meta.id();
@@ -122,41 +131,45 @@ void RegionApi::QueryRegion(const pdpb::QueryRegionRequest& request,
     return id;
   };
   for (const std::string& key : request.keys()) {
-    response->add_key_id_map(add(state->cluster.GetRegionByKey(key)));
+    response->add_key_id_map(add(visible.GetRegionByKey(key)));
   }
   for (const std::string& key : request.prev_keys()) {
-    response->add_prev_key_id_map(add(state->cluster.GetPreviousRegion(key)));
+    response->add_prev_key_id_map(add(visible.GetPreviousRegion(key)));
   }
-  for (const uint64_t id : request.ids()) add(state->cluster.GetRegion(RegionId(id)));
-  std::move(done)(absl::OkStatus());
+  for (const uint64_t id : request.ids()) add(visible.GetRegion(RegionId(id)));
+  std::move(call.done)(absl::OkStatus());
 }
 
 void RegionApi::ScanRegions(const pdpb::ScanRegionsRequest& request,
-                            pdpb::ScanRegionsResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+                            pdpb::ScanRegionsResponse* response, rpc::Admitted call) {
+  const auto state =
+      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
+  const VisibleRegions visible(&state->cluster, call.caller.get());
   const KeyRange range{request.start_key(), request.end_key()};
   if (const absl::Status status = CheckRange(range); !status.ok()) {
-    return FinishWithError(status, response->mutable_header(), std::move(done));
+    return FinishWithError(status, response->mutable_header(), std::move(call.done));
   }
   std::vector<RegionPtr> regions;
-  if (!range.IsEmpty()) regions = state->cluster.ScanRegions(range, ScanLimit(request.limit()));
+  if (!range.IsEmpty()) regions = visible.ScanRegions(range, ScanLimit(request.limit()));
   for (const RegionPtr& region : regions) {
     // Older clients read the two lists side by side: an unknown leader is an empty peer.
     *response->add_region_metas() = region->meta;
     *response->add_leaders() = region->leader;
     FillRegion(*region, response->add_regions());
   }
-  std::move(done)(absl::OkStatus());
+  std::move(call.done)(absl::OkStatus());
 }
 
 void RegionApi::BatchScanRegions(const pdpb::BatchScanRegionsRequest& request,
-                                 pdpb::BatchScanRegionsResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+                                 pdpb::BatchScanRegionsResponse* response, rpc::Admitted call) {
+  const auto state =
+      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
+  const VisibleRegions visible(&state->cluster, call.caller.get());
   const absl::StatusOr<std::vector<KeyRange>> ranges = MergedRanges(request);
   if (!ranges.ok()) {
-    return FinishWithError(ranges.status(), response->mutable_header(), std::move(done));
+    return FinishWithError(ranges.status(), response->mutable_header(), std::move(call.done));
   }
   const size_t limit = ScanLimit(request.limit());
   RegionId last;
@@ -165,7 +178,7 @@ void RegionApi::BatchScanRegions(const pdpb::BatchScanRegionsRequest& request,
     if (limit != 0 && room == 0) break;
     // The first region may be the one in which the last range ended, and one more than the limit
     // shows that the range continues.
-    std::vector<RegionPtr> regions = state->cluster.ScanRegions(range, limit == 0 ? 0 : room + 2);
+    std::vector<RegionPtr> regions = visible.ScanRegions(range, limit == 0 ? 0 : room + 2);
     const size_t shared = !regions.empty() && regions.front()->id() == last ? 1 : 0;
     const bool cut = limit != 0 && regions.size() > room + shared;
     if (cut) regions.resize(room + shared);
@@ -181,33 +194,39 @@ void RegionApi::BatchScanRegions(const pdpb::BatchScanRegionsRequest& request,
     }
     if (!regions.empty()) last = regions.back()->id();
   }
-  std::move(done)(absl::OkStatus());
+  std::move(call.done)(absl::OkStatus());
 }
 
 void RegionApi::GetRegionSizes(const steering::v1::GetRegionSizesRequest& request,
-                               steering::v1::GetRegionSizesResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+                               steering::v1::GetRegionSizesResponse* response, rpc::Admitted call) {
+  const auto state =
+      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
+  const VisibleRegions visible(&state->cluster, call.caller.get());
   const KeyRange range{request.start_key(), request.end_key()};
   const std::shared_ptr<const Directives> directives = state->directives.Get();
   std::vector<RegionPtr> regions;
-  if (!range.IsEmpty()) regions = state->cluster.ScanRegions(range, kSizesPerPage);
+  if (!range.IsEmpty()) regions = visible.ScanRegions(range, kSizesPerPage);
   for (const RegionPtr& region : regions) {
-    if (!region->HasLeader()) continue;
+    if (!region->HasLeader() || VisibleRegions::IsStandIn(*region)) continue;
     steering::v1::RegionSize* const size = response->add_regions();
     FillSize(*region, size);
     size->set_wanted_voters(VotersOf(directives->rules.At(region->start())));
   }
   if (regions.size() == kSizesPerPage) response->set_next_key(regions.back()->end());
-  std::move(done)(absl::OkStatus());
+  std::move(call.done)(absl::OkStatus());
 }
 
 void RegionApi::GetHotKeys(const steering::v1::GetHotKeysRequest& request,
-                           steering::v1::GetHotKeysResponse* response, rpc::Done done) {
-  const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
+                           steering::v1::GetHotKeysResponse* response, rpc::Admitted call) {
+  const auto state =
+      guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
-  for (registry::v1::HotKey& key : state->hot_keys.Get()) *response->add_keys() = std::move(key);
-  std::move(done)(absl::OkStatus());
+  const VisibleRegions visible(&state->cluster, call.caller.get());
+  for (registry::v1::HotKey& key : state->hot_keys.Get()) {
+    if (visible.Shows(key.key())) *response->add_keys() = std::move(key);
+  }
+  std::move(call.done)(absl::OkStatus());
 }
 
 void RegionApi::GetRingPlan(const steering::v1::GetRingPlanRequest& request,

@@ -1,4 +1,5 @@
-// Routes: the region of a key, and its leader. From the leader's view in memory.
+// Routes: the region of a key, and its leader. From the leader's view in memory, as far as the
+// caller may see it (visible_regions.h).
 //
 // Thread-safe.
 #ifndef FLOTILLA_PD_API_REGION_API_H_
@@ -19,25 +20,25 @@ class RegionApi {
 
   // No region in the answer: none is known for the key.
   void GetRegion(const pdpb::GetRegionRequest& request, pdpb::GetRegionResponse* response,
-                 rpc::Done done);
+                 rpc::Admitted call);
   void GetPrevRegion(const pdpb::GetRegionRequest& request, pdpb::GetRegionResponse* response,
-                     rpc::Done done);
+                     rpc::Admitted call);
   void GetRegionByID(const pdpb::GetRegionByIDRequest& request, pdpb::GetRegionResponse* response,
-                     rpc::Done done);
+                     rpc::Admitted call);
   // One message of the QueryRegion stream.
   void QueryRegion(const pdpb::QueryRegionRequest& request, pdpb::QueryRegionResponse* response,
-                   rpc::Done done);
+                   rpc::Admitted call);
   // Without a limit, here and below: all regions of the range.
   void ScanRegions(const pdpb::ScanRegionsRequest& request, pdpb::ScanRegionsResponse* response,
-                   rpc::Done done);
+                   rpc::Admitted call);
   // Each region once, in the order of keys. A limit leaves out regions at the end only. Header
   // error REGIONS_NOT_CONTAIN_ALL_KEY_RANGE: a range that must be covered is not.
   void BatchScanRegions(const pdpb::BatchScanRegionsRequest& request,
-                        pdpb::BatchScanRegionsResponse* response, rpc::Done done);
+                        pdpb::BatchScanRegionsResponse* response, rpc::Admitted call);
   void GetRegionSizes(const steering::v1::GetRegionSizesRequest& request,
-                      steering::v1::GetRegionSizesResponse* response, rpc::Done done);
+                      steering::v1::GetRegionSizesResponse* response, rpc::Admitted call);
   void GetHotKeys(const steering::v1::GetHotKeysRequest& request,
-                  steering::v1::GetHotKeysResponse* response, rpc::Done done);
+                  steering::v1::GetHotKeysResponse* response, rpc::Admitted call);
   void GetRingPlan(const steering::v1::GetRingPlanRequest& request,
                    steering::v1::GetRingPlanResponse* response, rpc::Done done);
 

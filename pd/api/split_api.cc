@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "common/auth/caller.h"
 #include "pd/api/audit.h"
 #include "pd/schedule/scheduler/scheduler.h"
 
@@ -88,6 +89,19 @@ bool HoldsTablesOfTidb(const MetaReader& reader, const metapb::Region& region) {
 }
 
 uint64_t Percentage(size_t part, size_t whole) { return whole == 0 ? 100 : part * 100 / whole; }
+
+// A user must own some keys of each region.
+absl::Status CheckOwns(const auth::Caller* caller, const Cluster& cluster,
+                       const std::vector<RegionId>& ids) {
+  if (caller == nullptr || !caller->rights.has_value()) return absl::OkStatus();
+  const auth::KeySet& owned = caller->rights->boundaries(auth::kOwner);
+  for (const RegionId id : ids) {
+    const RegionPtr region = cluster.GetRegion(id);
+    if (region == nullptr || owned.Hull({region->start(), region->end()}).has_value()) continue;
+    return caller->Refuse(absl::StrCat("lacks the right owner on the keys of region ", id.value()));
+  }
+  return absl::OkStatus();
+}
 
 }  // namespace
 
@@ -180,7 +194,8 @@ std::vector<RegionId> SplitApi::Scatter(LeaderState& state, const std::vector<Re
 }
 
 void SplitApi::ScatterRegion(const pdpb::ScatterRegionRequest& request,
-                             pdpb::ScatterRegionResponse* response, rpc::Done done) {
+                             pdpb::ScatterRegionResponse* response, rpc::Admitted call) {
+  rpc::Done& done = call.done;
   const auto state = guard_->EnterBootstrapped(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   std::vector<RegionId> regions;
@@ -194,6 +209,9 @@ void SplitApi::ScatterRegion(const pdpb::ScatterRegionRequest& request,
       return std::move(done)(absl::OkStatus());
     }
     regions.push_back(id);
+  }
+  if (absl::Status status = CheckOwns(call.caller.get(), state->cluster, regions); !status.ok()) {
+    return std::move(done)(std::move(status));
   }
   const std::vector<RegionId> failed = Scatter(*state, regions);
   for (const RegionId id : failed) response->add_failed_regions_id(id.value());

@@ -40,7 +40,7 @@ class SplitApi {
                     rpc::Done done);
   // Spreads the regions' leaders over the stores of their peers; the peers stay where they are.
   void ScatterRegion(const pdpb::ScatterRegionRequest& request,
-                     pdpb::ScatterRegionResponse* response, rpc::Done done);
+                     pdpb::ScatterRegionResponse* response, rpc::Admitted call);
   void SplitAndScatterRegions(const pdpb::SplitAndScatterRegionsRequest& request,
                               pdpb::SplitAndScatterRegionsResponse* response, rpc::Done done);
   // The operator under way for the region, or its last one. Header error REGION_NOT_FOUND: none is

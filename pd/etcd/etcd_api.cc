@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "common/auth/caller.h"
 #include "common/rpc/caller_check.h"
 #include "pd/meta/etcd_txn.h"
 
@@ -33,6 +34,14 @@ void EtcdApi::FillHeader(int64_t revision, etcdserverpb::ResponseHeader* header)
   if (applied.has_value()) header->set_raft_term(applied->term());
 }
 
+void EtcdApi::SyncAndRead(const google::protobuf::Message& origin, rpc::Done read) {
+  router_.Sync(rpc::CallerNoteOf(origin),
+               [this, &origin, read = std::move(read)](absl::Status synced) mutable {
+                 if (!synced.ok()) return std::move(read)(std::move(synced));
+                 keys_->reads().Run(origin, std::move(read));
+               });
+}
+
 void EtcdApi::AskLeader(const google::protobuf::Message& origin, meta::v1::EtcdCall call,
                         etcdserverpb::ResponseHeader* header, rpc::Done done, OnAnswer fill) {
   auto on_answer = [this, header, done = std::move(done),
@@ -41,6 +50,7 @@ void EtcdApi::AskLeader(const google::protobuf::Message& origin, meta::v1::EtcdC
     if (answer.ok() && fill != nullptr) std::move(fill)(*answer);
     std::move(done)(answer.status());
   };
+  *call.mutable_caller() = rpc::CallerNoteOf(origin);
   router_.Call(std::move(call), rpc::TimeNoteOf(origin), std::move(on_answer));
 }
 
@@ -57,7 +67,6 @@ void EtcdApi::Transact(const google::protobuf::Message& origin, etcdserverpb::Tx
   });
   if (writes) {
     meta::v1::EtcdCall call;
-    *call.mutable_caller() = rpc::CallerNoteOf(origin);
     *call.mutable_command()->mutable_txn() = WithoutNote(std::move(txn));
     return AskLeader(origin, std::move(call), nullptr, std::move(done),
                      [fill = std::move(fill)](meta::v1::EtcdAnswer& answer) mutable {
@@ -73,8 +82,8 @@ void EtcdApi::Transact(const google::protobuf::Message& origin, etcdserverpb::Tx
     if (response.ok()) std::move(fill)(*response);
     std::move(done)(response.status());
   };
-  if (is_serializable) return read(absl::OkStatus());
-  router_.Sync(std::move(read));
+  if (is_serializable) return keys_->reads().Run(origin, std::move(read));
+  SyncAndRead(origin, std::move(read));
 }
 
 template <typename Response>
@@ -90,11 +99,18 @@ void EtcdApi::TransactOne(const google::protobuf::Message& origin, RequestOp ope
 }
 
 void EtcdApi::Range(const etcdserverpb::RangeRequest& request,
-                    etcdserverpb::RangeResponse* response, rpc::Done done) {
+                    etcdserverpb::RangeResponse* response, rpc::Admitted call) {
+  // The clients of a keyspace put a prefix before that key.
+  const bool reads_safe_point = request.key().ends_with(kEtcdSafePointKey) &&
+                                request.range_end().empty() && request.revision() == 0;
+  if (call.caller != nullptr && call.caller->rights.has_value() && !reads_safe_point) {
+    absl::Status status = call.caller->Refuse("may read no etcd key but the GC safe point");
+    if (!status.ok()) return std::move(call.done)(std::move(status));
+  }
   RequestOp operation;
   *operation.mutable_request_range() = request;
   TransactOne(request, std::move(operation), &ResponseOp::mutable_response_range, response,
-              std::move(done));
+              std::move(call.done));
 }
 
 void EtcdApi::Put(const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response,
@@ -119,7 +135,7 @@ void EtcdApi::Put(const etcdserverpb::PutRequest& request, etcdserverpb::PutResp
   };
   // A follower that is behind may not know yet that the version was raised.
   if (needs_old_way() && keys_->leadership().Current() == nullptr) {
-    return router_.Sync(std::move(put));
+    return SyncAndRead(request, std::move(put));
   }
   put(absl::OkStatus());
 }
@@ -176,7 +192,6 @@ void EtcdApi::LeaseGrant(const etcdserverpb::LeaseGrantRequest& request,
 void EtcdApi::LeaseRevoke(const etcdserverpb::LeaseRevokeRequest& request,
                           etcdserverpb::LeaseRevokeResponse* response, rpc::Done done) {
   meta::v1::EtcdCall call;
-  *call.mutable_caller() = rpc::CallerNoteOf(request);
   call.mutable_command()->set_revoke(request.id());
   AskLeader(request, std::move(call), response->mutable_header(), std::move(done));
 }
@@ -195,7 +210,8 @@ void EtcdApi::LeaseKeepAlive(const etcdserverpb::LeaseKeepAliveRequest& request,
 void EtcdApi::LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveRequest& request,
                               etcdserverpb::LeaseTimeToLiveResponse* response, rpc::Done done) {
   // The keys come from this member's state.
-  router_.Sync([this, &request, response, done = std::move(done)](absl::Status synced) mutable {
+  SyncAndRead(request, [this, &request, response,
+                        done = std::move(done)](absl::Status synced) mutable {
     if (!synced.ok()) return std::move(done)(std::move(synced));
     meta::v1::EtcdCall call;
     call.set_time_to_live(request.id());
@@ -212,9 +228,9 @@ void EtcdApi::LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveRequest& reques
   });
 }
 
-void EtcdApi::LeaseLeases(const etcdserverpb::LeaseLeasesRequest&,
+void EtcdApi::LeaseLeases(const etcdserverpb::LeaseLeasesRequest& request,
                           etcdserverpb::LeaseLeasesResponse* response, rpc::Done done) {
-  router_.Sync([this, response, done = std::move(done)](absl::Status synced) mutable {
+  SyncAndRead(request, [this, response, done = std::move(done)](absl::Status synced) mutable {
     if (!synced.ok()) return std::move(done)(std::move(synced));
     FillHeader(keys_->Revision(), response->mutable_header());
     for (const meta::v1::EtcdLease& lease : MustRead(keys_->reader().EtcdLeases())) {

@@ -24,8 +24,9 @@ class EtcdApi {
   EtcdApi(const Members* members, SharedKeys* keys, MemberNetwork network = {})
       : members_(members), keys_(keys), router_(members, keys, network) {}
 
+  // A user may read only the safe point, which client-go needs.
   void Range(const etcdserverpb::RangeRequest& request, etcdserverpb::RangeResponse* response,
-             rpc::Done done);
+             rpc::Admitted call);
   void Put(const etcdserverpb::PutRequest& request, etcdserverpb::PutResponse* response,
            rpc::Done done);
   void DeleteRange(const etcdserverpb::DeleteRangeRequest& request,
@@ -62,6 +63,8 @@ class EtcdApi {
   using OnTxn = absl::AnyInvocable<void(etcdserverpb::TxnResponse&) &&>;
   using OnAnswer = absl::AnyInvocable<void(meta::v1::EtcdAnswer&) &&>;
 
+  // Calls `read` as KeyReads::Run does, once this member has all that was acknowledged before.
+  void SyncAndRead(const google::protobuf::Message& origin, rpc::Done read);
   // In these two, `fill` moves a successful answer into the response.
   void Transact(const google::protobuf::Message& origin, etcdserverpb::TxnRequest txn,
                 rpc::Done done, OnTxn fill);

@@ -50,12 +50,15 @@ void EtcdRouter::Call(EtcdCall call, env::Duration allowed, OnAnswer done) {
   const auto pending = std::make_shared<Pending>(
       Pending{std::move(call), std::move(done), now + std::min(allowed, kPatience),
               now + std::min<env::Duration>(allowed, std::chrono::minutes(1))});
-  if (++waiting_ <= kMaxWaiting) return Attempt(pending);
+  pending->slot = waiting_.Take(pending->call.caller().caller_id());
+  if (pending->slot != nullptr) return Attempt(pending);
   Finish(pending, absl::ResourceExhaustedError("etcdserver: too many requests"));
 }
 
-void EtcdRouter::Sync(rpc::Done done) {
-  Call(EtcdCall(), kPatience,
+void EtcdRouter::Sync(const pdpb::RequestHeader& caller, rpc::Done done) {
+  EtcdCall call;
+  *call.mutable_caller() = caller;
+  Call(std::move(call), kPatience,
        [done = std::move(done)](const absl::StatusOr<EtcdAnswer>& answer) mutable {
          std::move(done)(answer.status());
        });
@@ -127,7 +130,7 @@ void EtcdRouter::Retry(const PendingPtr& pending, absl::Status why) {
 }
 
 void EtcdRouter::Finish(const PendingPtr& pending, absl::StatusOr<EtcdAnswer> answer) {
-  --waiting_;
+  pending->slot = nullptr;
   std::move(pending->done)(std::move(answer));
 }
 

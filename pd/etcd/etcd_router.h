@@ -9,13 +9,13 @@
 #ifndef FLOTILLA_PD_ETCD_ETCD_ROUTER_H_
 #define FLOTILLA_PD_ETCD_ETCD_ROUTER_H_
 
-#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <memory>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "common/base/fair_shares.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/done.h"
 #include "common/rpc/event_loop.h"
@@ -40,7 +40,7 @@ class EtcdRouter {
   // For how long a call waits for a leader.
   static constexpr env::Duration kPatience = std::chrono::seconds(7);
   static constexpr env::Duration kRetryInterval = std::chrono::milliseconds(50);
-  // Calls that were forwarded or wait for a leader.
+  // Calls of one caller (FairShares) that were forwarded or wait for a leader.
   static constexpr size_t kMaxWaiting = 4096;
 
   // All must outlive the calls.
@@ -51,8 +51,9 @@ class EtcdRouter {
   // version is below 0.3.0. Other errors are the call's refusal.
   // The client waits for `allowed`.
   void Call(meta::v1::EtcdCall call, env::Duration allowed, OnAnswer done);
-  // OK: this member has applied everything that was acknowledged before.
-  void Sync(rpc::Done done);
+  // OK: this member has applied everything that was acknowledged before. `done` may run on the Raft
+  // worker.
+  void Sync(const pdpb::RequestHeader& caller, rpc::Done done);
 
   // The leader's side.
   void Serve(const meta::v1::EtcdCall& call, meta::v1::EtcdAnswer* answer, rpc::Done done);
@@ -66,6 +67,7 @@ class EtcdRouter {
     env::Instant deadline;
     // The end of the client's time, but at most a minute away.
     env::Instant abandoned;
+    std::unique_ptr<FairShares::Slot> slot = nullptr;
   };
   using PendingPtr = std::shared_ptr<Pending>;
 
@@ -74,7 +76,7 @@ class EtcdRouter {
   void OnAttempt(const PendingPtr& pending, absl::StatusOr<meta::v1::EtcdAnswer> answer);
   // Fails the call with `why` if its time is over.
   void Retry(const PendingPtr& pending, absl::Status why);
-  void Finish(const PendingPtr& pending, absl::StatusOr<meta::v1::EtcdAnswer> answer);
+  static void Finish(const PendingPtr& pending, absl::StatusOr<meta::v1::EtcdAnswer> answer);
 
   void Execute(const meta::v1::EtcdCall& call, OnAnswer done);
   meta::v1::EtcdAnswer AnswerFromTimers(LeaderState& state, const meta::v1::EtcdCall& call) const;
@@ -82,7 +84,7 @@ class EtcdRouter {
   const Members* const members_;
   SharedKeys* const keys_;
   const MemberNetwork network_;
-  std::atomic<size_t> waiting_{0};
+  FairShares waiting_{kMaxWaiting};
 };
 
 }  // namespace flotilla::pd

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/rpc/caller_check.h"
 #include "pd/meta/etcd_space.h"
 
 namespace flotilla::pd {
@@ -40,8 +41,11 @@ void EtcdWatchStream::Tick() {
   const bool has_leader = api_->keys().leadership().leader() != PeerId();
   leaderless_ticks_ = has_leader ? 0 : leaderless_ticks_ + 1;
   if (leaderless_ticks_ >= kLeaderlessTicks) {
-    // With etcd's own text for this, clients would end their watches instead of resuming them.
-    return control_->Close(absl::UnavailableError("this member of PD has lost its leader"));
+    // At etcd's own text clients end their watches, which those want that require a leader. At any
+    // other they resume them.
+    const bool requires_leader = control_->Metadata("hasleader") == "true";
+    return control_->Close(absl::UnavailableError(
+        requires_leader ? "etcdserver: no leader" : "this member of PD has lost its leader"));
   }
   if (owes_progress_) control_->Wake();
   if (++ticks_ < kProgressTicks) return;
@@ -120,7 +124,9 @@ absl::StatusOr<int64_t> EtcdWatchStream::Create(const WatchCreateRequest& reques
   if (!is_new) {
     return absl::InvalidArgumentError("mvcc: duplicate watch ID provided on the WatchStream");
   }
-  if (absl::Status status = history_->Add(&at->second, at->second.keys.range); !status.ok()) {
+  absl::Status status =
+      history_->Add(&at->second, at->second.keys.range, rpc::CallerNameOf(*control_));
+  if (!status.ok()) {
     watches_.erase(at);
     return status;
   }

@@ -49,9 +49,13 @@ void GlobalConfigApi::StoreGlobalConfig(const pdpb::StoreGlobalConfigRequest& re
 
 void GlobalConfigApi::LoadGlobalConfig(const pdpb::LoadGlobalConfigRequest& request,
                                        pdpb::LoadGlobalConfigResponse* response, rpc::Done done) {
-  keys_->Sync([this, &request, response, done = std::move(done)](absl::Status status) mutable {
+  auto read = [this, &request, response, done = std::move(done)](absl::Status status) mutable {
     if (status.ok()) Load(request, response);
     std::move(done)(std::move(status));
+  };
+  keys_->Sync([this, &request, read = std::move(read)](absl::Status synced) mutable {
+    if (!synced.ok()) return read(std::move(synced));
+    keys_->reads().Run(request, std::move(read));
   });
 }
 

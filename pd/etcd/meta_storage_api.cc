@@ -74,10 +74,18 @@ void MetaStorageApi::FillHeader(meta_storagepb::ResponseHeader* header) const {
 
 void MetaStorageApi::Get(const meta_storagepb::GetRequest& request,
                          meta_storagepb::GetResponse* response, rpc::Done done) {
-  absl::Status status = Check(request.header());
-  if (!status.ok()) return std::move(done)(std::move(status));
+  keys_->reads().Run(
+      request, [this, &request, response, done = std::move(done)](absl::Status status) mutable {
+        if (status.ok()) status = Check(request.header());
+        if (!status.ok()) return std::move(done)(std::move(status));
+        Read(request, response, std::move(done));
+      });
+}
+
+void MetaStorageApi::Read(const meta_storagepb::GetRequest& request,
+                          meta_storagepb::GetResponse* response, rpc::Done done) const {
   FillHeader(response->mutable_header());
-  status = CheckKey(request.key());
+  absl::Status status = CheckKey(request.key());
   if (status.ok() && request.revision() > 0 &&
       request.revision() != response->header().revision()) {
     status = absl::InvalidArgumentError(

@@ -39,6 +39,8 @@ class MetaStorageApi {
   void FillCompacted(int64_t first, meta_storagepb::WatchResponse* response) const;
 
  private:
+  void Read(const meta_storagepb::GetRequest& request, meta_storagepb::GetResponse* response,
+            rpc::Done done) const;
   // Unavailable: this member does not lead. FailedPrecondition: the request is for another cluster.
   absl::Status Check(const meta_storagepb::RequestHeader& request) const;
   void FillHeader(meta_storagepb::ResponseHeader* header) const;

@@ -20,6 +20,7 @@
 #include "common/env/clock.h"
 #include "etcd/mvccpb.pb.h"
 #include "flotilla/pd_meta.pb.h"
+#include "pd/etcd/key_reads.h"
 #include "pd/leader/leadership.h"
 #include "pd/meta/etcd_space.h"
 #include "pd/meta/meta_reader.h"
@@ -56,9 +57,10 @@ class SharedKeys {
 
   // All must outlive it.
   SharedKeys(const Leadership* leadership, MetaStore* store, const env::Clock* clock)
-      : leadership_(leadership), store_(store), clock_(clock) {}
+      : leadership_(leadership), store_(store), clock_(clock), reads_(clock) {}
 
-  // OK: what any leader has acknowledged is seen by Find. On any member.
+  // OK: what any leader has acknowledged is seen by Find. On any member. The callback may run on
+  // the Raft worker, so it must leave the reading to reads().
   void Sync(MetaStore::ReadCallback callback) const { store_->Read(std::move(callback)); }
   // In the order of keys, with revisions as clients see them. `range_end` as in etcd: empty for the
   // one key, a zero byte for all from `key` on.
@@ -82,6 +84,7 @@ class SharedKeys {
   void Run(const std::shared_ptr<LeaderState>& state, const pdpb::RequestHeader& caller,
            const meta::v1::EtcdCommand& etcd, MetaStore::Callback done);
 
+  KeyReads& reads() { return reads_; }
   MetaReader reader() const { return store_->reader(); }
   const Leadership& leadership() const { return *leadership_; }
   const env::Clock& clock() const { return *clock_; }
@@ -96,6 +99,7 @@ class SharedKeys {
   const Leadership* const leadership_;
   MetaStore* const store_;
   const env::Clock* const clock_;
+  KeyReads reads_;
 };
 
 }  // namespace flotilla::pd

@@ -10,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/rpc/caller_check.h"
 #include "common/rpc/method_binder.h"
 #include "common/rpc/stream.h"
 #include "pd/etcd/shared_keys.h"
@@ -37,7 +38,7 @@ class WatchStream final : public rpc::TypedStreamHandler<Request, Response>, pub
     if (watch_.has_value()) return;
     absl::StatusOr<KeyWatch> watch = api_->BeginWatch(*request);
     absl::Status status = watch.status();
-    if (status.ok()) status = history_->Add(this, watch->range);
+    if (status.ok()) status = history_->Add(this, watch->range, rpc::CallerNameOf(*control_));
     if (!status.ok()) return control_->Close(std::move(status));
     watch_ = *std::move(watch);
     control_->Wake();

@@ -20,6 +20,7 @@
 
 namespace flotilla::pd {
 
+// Of one owner (FairShares).
 inline constexpr size_t kMaxGcBarriers = 1000;
 inline constexpr size_t kMaxGcBarrierIdBytes = 256;
 // How far beyond PD's newest timestamp a safe point or barrier may lie: room for callers that

@@ -66,13 +66,13 @@ struct Admin {
 
   // Calls `method` for this cluster and blocks until it is done. The error may be the call's own
   // or that of the response's header.
-  template <typename Api, typename Request, typename Response>
-  absl::StatusOr<Response> Call(Api& api, void (Api::*method)(const Request&, Response*, rpc::Done),
+  template <typename Api, typename Request, typename Response, typename Reply>
+  absl::StatusOr<Response> Call(Api& api, void (Api::*method)(const Request&, Response*, Reply),
                                 Request request) const {
     request.mutable_header()->set_cluster_id(ClusterId());
     Response response;
     pdclient::StatusWaiter waiter;
-    (api.*method)(request, &response, waiter.callback());
+    (api.*method)(request, &response, Reply{waiter.callback()});
     absl::Status status = waiter.Wait();
     if (status.ok()) status = HeaderStatus(response.header());
     if (!status.ok()) return status;
@@ -103,8 +103,8 @@ struct PageCall {
   Admin& admin;
 
   // See Admin::Call. The audit log names the request's sender.
-  template <typename Api, typename Request, typename Response>
-  absl::StatusOr<Response> Ask(Api& api, void (Api::*method)(const Request&, Response*, rpc::Done),
+  template <typename Api, typename Request, typename Response, typename Reply>
+  absl::StatusOr<Response> Ask(Api& api, void (Api::*method)(const Request&, Response*, Reply),
                                Request message) const {
     message.mutable_header()->set_caller_component(request.caller);
     return admin.Call(api, method, std::move(message));

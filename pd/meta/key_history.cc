@@ -111,13 +111,15 @@ size_t KeyHistory::watchers() const {
   return watchers_.size();
 }
 
-absl::Status KeyHistory::Add(KeyWatcher* watcher, const KeyRange& range) {
-  MutexLock lock(mutex_);
-  if (watchers_.size() >= kMaxWatchers) {
+absl::Status KeyHistory::Add(KeyWatcher* watcher, const KeyRange& range,
+                             const std::string& caller) {
+  std::unique_ptr<FairShares::Slot> slot = shares_.Take(caller);
+  if (slot == nullptr) {
     return absl::ResourceExhaustedError(
         absl::StrCat("more than ", kMaxWatchers, " clients watch keys at this member of PD"));
   }
-  watchers_[watcher] = {range, forgotten_};
+  MutexLock lock(mutex_);
+  watchers_[watcher] = {range, forgotten_, std::move(slot)};
   return absl::OkStatus();
 }
 

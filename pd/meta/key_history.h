@@ -16,11 +16,13 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/status/statusor.h"
+#include "common/base/fair_shares.h"
 #include "common/base/key_range.h"
 #include "common/base/mutex.h"
 #include "common/multiraft/state_machine.h"
@@ -54,6 +56,7 @@ class KeyHistory {
   // Retention limits: the oldest changes are dropped first, but never the last one.
   static constexpr size_t kMaxEvents = kMaxEtcdHistoryEvents;
   static constexpr size_t kMaxBytes = kMaxEtcdHistoryBytes;
+  // Of one caller (FairShares).
   static constexpr size_t kMaxWatchers = 4096;
   // Limits the size of a page, but a change is never split.
   static constexpr size_t kPageBytes = 1 << 20;
@@ -79,8 +82,8 @@ class KeyHistory {
   int64_t last() const;
   size_t watchers() const;
 
-  // ResourceExhausted: there are too many. The watcher must live until Remove.
-  absl::Status Add(KeyWatcher* watcher, const KeyRange& range);
+  // ResourceExhausted: the caller of this name has too many. The watcher must live until Remove.
+  absl::Status Add(KeyWatcher* watcher, const KeyRange& range, const std::string& caller = "");
   void Remove(KeyWatcher* watcher);
 
  private:
@@ -93,12 +96,14 @@ class KeyHistory {
     KeyRange range;
     // The last revision that is not kept and may have changed the range.
     int64_t missed;
+    std::unique_ptr<FairShares::Slot> slot;
   };
 
   void Append(const meta::v1::EtcdEvents& events) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   int64_t Last() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void DropOldest() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
+  FairShares shares_{kMaxWatchers};
   mutable Mutex mutex_;
   // The revision of the last change that is not kept.
   int64_t forgotten_ ABSL_GUARDED_BY(mutex_) = 0;

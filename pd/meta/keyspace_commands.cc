@@ -12,6 +12,7 @@
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/meta/meta_reader.h"
+#include "pd/meta/rights_editor.h"
 
 namespace flotilla::pd {
 namespace {
@@ -77,6 +78,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::CreateKeyspace& command)
     succession->set_since_ms(now_ms_);
     Put(std::string(kSuccessionPrefix) + command.name(), *succession);
   }
+  RightsEditor(reader_, batch_, now_ms_).OnKeyspaceCreated();
   meta::v1::Result result;
   *result.mutable_keyspace() = std::move(keyspace);
   return result;
@@ -129,6 +131,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::DeleteKeyspace& command)
   DeletedKeyspaces deleted = MustRead(reader_->DeletedKeyspaces());
   AddDeleted(command.id(), deleted);
   Put(kDeletedKeyspacesKey, deleted);
+  RightsEditor(reader_, batch_, now_ms_).OnKeyspaceDeleted(keyspace->name());
   meta::v1::Result result;
   *result.mutable_keyspace() = *std::move(keyspace);
   return result;

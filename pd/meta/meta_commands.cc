@@ -3,12 +3,14 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "common/base/fair_shares.h"
 #include "common/base/status_macros.h"
 #include "pd/gc/gc_rules.h"
 #include "pd/keyspace/keyspace_rules.h"
 #include "pd/meta/cluster_version.h"
 #include "pd/meta/meta_keys.h"
 #include "pd/meta/meta_reader.h"
+#include "pd/meta/rights_editor.h"
 #include "pd/meta/store_memory.h"
 
 namespace flotilla::pd {
@@ -122,6 +124,8 @@ MetaCommands::ResultOr MetaCommands::CarryNewer(const meta::v1::Command& command
       return Do(command.resume_gc());
     case meta::v1::Command::kSetRuleBundles:
       return Do(command.set_rule_bundles());
+    case meta::v1::Command::kChangeRights:
+      return Do(command.change_rights());
     default:
       return absl::InvalidArgumentError("metadata command without a known body");
   }
@@ -271,20 +275,26 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::AdvanceGcSafePoint& comm
 }
 
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::SetGcBarrier& command) {
-  const meta::v1::GcBarrier& barrier = command.barrier();
+  meta::v1::GcBarrier barrier = command.barrier();
   RETURN_IF_ERROR(CheckBarrier(MustRead(reader_->Gc()), barrier));
   bool known = false;
   size_t standing = 0;
+  size_t of_owner = 0;
   for (const meta::v1::GcBarrier& other : MustRead(reader_->Barriers())) {
     if (other.barrier_id() == barrier.barrier_id()) {
       known = true;
+      // An administrator who reads a user's feed does not take it away.
+      if (!other.owner().empty() && !IsBarrierExpired(other, now_ms_)) {
+        barrier.set_owner(other.owner());
+      }
     } else if (IsBarrierExpired(other, now_ms_)) {
       batch_->Delete(kMeta, BarrierKey(other.barrier_id()));
     } else {
       ++standing;
+      if (other.owner() == barrier.owner()) ++of_owner;
     }
   }
-  if (!known && standing >= kMaxGcBarriers) {
+  if (!known && !FairShares::Allows(kMaxGcBarriers, of_owner, standing)) {
     return absl::ResourceExhaustedError(absl::StrCat("more than ", kMaxGcBarriers, " GC barriers"));
   }
   Put(BarrierKey(barrier.barrier_id()), barrier);
@@ -356,6 +366,13 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::RecordFinding& command) 
 }
 
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::RecordAudit&) { return meta::v1::Result(); }
+
+MetaCommands::ResultOr MetaCommands::Do(const auth::v1::RightsChange& command) {
+  ASSIGN_OR_RETURN(const uint64_t version, RightsEditor(reader_, batch_, now_ms_).Apply(command));
+  meta::v1::Result result;
+  result.set_rights_version(version);
+  return result;
+}
 
 void MetaCommands::Record(audit::v1::Entry entry) {
   const uint64_t id = MustRead(reader_->LastAuditId()) + 1;

@@ -47,6 +47,7 @@ class MetaCommands {
   // The audit log.
   void Record(audit::v1::Entry entry);
   ResultOr Do(const meta::v1::RecordAudit& command);
+  ResultOr Do(const auth::v1::RightsChange& command);
   // In keyspace_commands.cc.
   ResultOr Do(const meta::v1::DeleteKeyspace& command);
   ResultOr Do(const meta::v1::CreateKeyspace& command);

@@ -50,6 +50,9 @@ inline constexpr std::string_view kEtcdTotalsKey = "m/etcd_index/totals";
 inline constexpr std::string_view kExternalTimestampKey = "m/external_timestamp";
 inline constexpr std::string_view kAuditHeadKey = "m/audit_head";
 inline constexpr std::string_view kAuditPrefix = "m/audit/";
+inline constexpr std::string_view kRightsHeadKey = "m/rights/head";
+inline constexpr std::string_view kPrincipalPrefix = "m/rights/principal/";
+inline constexpr std::string_view kRevokedPrefix = "m/rights/revoked/";
 inline constexpr std::string_view kMemberPrefix = "m/member/";
 inline constexpr std::string_view kRemovedMemberPrefix = "m/removed_member/";
 

@@ -204,6 +204,10 @@ absl::StatusOr<meta::v1::GcState> MetaReader::Gc() const {
   return std::move(state).value_or(meta::v1::GcState());
 }
 
+absl::StatusOr<std::optional<meta::v1::GcBarrier>> MetaReader::Barrier(std::string_view id) const {
+  return Load<meta::v1::GcBarrier>(BarrierKey(id));
+}
+
 absl::StatusOr<std::vector<meta::v1::GcBarrier>> MetaReader::Barriers() const {
   return LoadAll<meta::v1::GcBarrier>(PrefixRange(kBarrierPrefix));
 }
@@ -256,6 +260,24 @@ absl::StatusOr<std::vector<meta::v1::EtcdEvents>> MetaReader::EtcdChanges(int64_
 absl::StatusOr<uint64_t> MetaReader::ExternalTimestamp() const {
   ASSIGN_OR_RETURN(const auto stored, Load<meta::v1::ExternalTimestamp>(kExternalTimestampKey));
   return stored.has_value() ? stored->timestamp() : 0;
+}
+
+absl::StatusOr<auth::v1::Head> MetaReader::RightsHead() const {
+  ASSIGN_OR_RETURN(auto head, Load<auth::v1::Head>(kRightsHeadKey));
+  return std::move(head).value_or(auth::v1::Head());
+}
+
+absl::StatusOr<std::optional<auth::v1::Principal>> MetaReader::Principal(
+    std::string_view name) const {
+  return Load<auth::v1::Principal>(std::string(kPrincipalPrefix).append(name));
+}
+
+absl::StatusOr<std::vector<auth::v1::Principal>> MetaReader::Principals() const {
+  return LoadAll<auth::v1::Principal>(PrefixRange(kPrincipalPrefix));
+}
+
+absl::StatusOr<std::vector<auth::v1::Certificate>> MetaReader::RevokedCertificates() const {
+  return LoadAll<auth::v1::Certificate>(PrefixRange(kRevokedPrefix));
 }
 
 absl::StatusOr<uint64_t> MetaReader::LastAuditId() const {

@@ -80,6 +80,7 @@ class MetaReader {
   absl::StatusOr<std::optional<keyspace::v1::Succession>> Succession(std::string_view name) const;
   absl::StatusOr<backup::v1::Jobs> BackupJobs() const;
   absl::StatusOr<meta::v1::GcState> Gc() const;
+  absl::StatusOr<std::optional<meta::v1::GcBarrier>> Barrier(std::string_view id) const;
   absl::StatusOr<std::vector<meta::v1::GcBarrier>> Barriers() const;
   absl::StatusOr<std::optional<mvccpb::KeyValue>> Etcd(std::string_view key) const;
   // Keys in [first, last); an empty `last` is the end of all keys.
@@ -96,6 +97,12 @@ class MetaReader {
   absl::StatusOr<std::vector<meta::v1::EtcdEvents>> EtcdChanges(int64_t revision) const;
   // 0: none was set.
   absl::StatusOr<uint64_t> ExternalTimestamp() const;
+
+  // All zero before the first change of users or rights.
+  absl::StatusOr<auth::v1::Head> RightsHead() const;
+  absl::StatusOr<std::optional<auth::v1::Principal>> Principal(std::string_view name) const;
+  absl::StatusOr<std::vector<auth::v1::Principal>> Principals() const;
+  absl::StatusOr<std::vector<auth::v1::Certificate>> RevokedCertificates() const;
 
   // 0: the audit log is empty.
   absl::StatusOr<uint64_t> LastAuditId() const;

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <deque>
 #include <memory>
+#include <type_traits>
 #include <utility>
 
 #include "common/base/mutex.h"
@@ -18,11 +19,13 @@
 
 namespace flotilla::pd {
 
-template <typename Api, typename Request, typename Response>
-class CallStream final : public rpc::TypedStreamHandler<Request, Response>,
-                         public std::enable_shared_from_this<CallStream<Api, Request, Response>> {
+// `Reply` is rpc::Done or rpc::Admitted.
+template <typename Api, typename Request, typename Response, typename Reply = rpc::Done>
+class CallStream final
+    : public rpc::TypedStreamHandler<Request, Response>,
+      public std::enable_shared_from_this<CallStream<Api, Request, Response, Reply>> {
  public:
-  using Method = void (Api::*)(const Request&, Response*, rpc::Done);
+  using Method = void (Api::*)(const Request&, Response*, Reply);
 
   // `api` must outlive the stream. Further requests are read when fewer than `max_pending` wait for
   // their response to leave.
@@ -57,10 +60,11 @@ class CallStream final : public rpc::TypedStreamHandler<Request, Response>,
       MutexLock lock(mutex_);
       calls_.push_back(call);
     }
-    (api_->*method_)(call->request, &call->response,
-                     [self = this->shared_from_this(), call](absl::Status status) {
-                       self->OnAnswer(*call, std::move(status));
-                     });
+    Reply reply{[self = this->shared_from_this(), call](absl::Status status) {
+      self->OnAnswer(*call, std::move(status));
+    }};
+    if constexpr (std::is_same_v<Reply, rpc::Admitted>) reply.caller = control_->caller();
+    (api_->*method_)(call->request, &call->response, std::move(reply));
   }
 
   void OnAnswer(Call& call, absl::Status status) {
@@ -94,13 +98,13 @@ class CallStream final : public rpc::TypedStreamHandler<Request, Response>,
 };
 
 // `api` must outlive the streams.
-template <typename Api, typename Request, typename Response>
+template <typename Api, typename Request, typename Response, typename Reply>
 void BindCallStream(rpc::MethodBinder& binder, std::string_view name,
-                    void (Api::*method)(const Request&, Response*, rpc::Done), Api* api,
+                    void (Api::*method)(const Request&, Response*, Reply), Api* api,
                     size_t max_pending) {
   binder.AddStream(name, [=](std::shared_ptr<rpc::StreamControl> control) {
-    return std::make_shared<CallStream<Api, Request, Response>>(method, api, max_pending,
-                                                                std::move(control));
+    return std::make_shared<CallStream<Api, Request, Response, Reply>>(method, api, max_pending,
+                                                                       std::move(control));
   });
 }
 

@@ -32,7 +32,7 @@ SharedKeyService::SharedKeyService(const ServiceParts& parts)
       resource_groups_(parts.leadership, &keys_, parts.clock),
       metrics_(parts.metrics, [this](metrics::Samples& samples) { AddMetrics(samples); }) {}
 
-void SharedKeyService::AddMetrics(metrics::Samples& samples) const {
+void SharedKeyService::AddMetrics(metrics::Samples& samples) {
   const meta::v1::EtcdTotals totals = EtcdTotalsOf(keys_.reader());
   int64_t keys = 0;
   for (const meta::v1::EtcdTotals::Use& group : totals.groups()) keys += group.keys();
@@ -46,6 +46,8 @@ void SharedKeyService::AddMetrics(metrics::Samples& samples) const {
                      static_cast<double>(totals.expired_leases()));
   samples.AddGauge("flotilla_pd_etcd_watches", "Watches of etcd keys that this member serves",
                    static_cast<double>(history_->watchers()));
+  samples.AddGauge("flotilla_pd_etcd_reads_waiting", "Reads of etcd keys that wait at this member",
+                   static_cast<double>(keys_.reads().waiting()));
 }
 
 void SharedKeyService::BindEtcd(rpc::MethodBinder& binder) {
@@ -119,7 +121,14 @@ PdService::PdService(const Parts& parts)
       shared_keys_(parts),
       external_timestamp_(&guard_, parts.store),
       audit_(&guard_, parts.store),
-      backups_(&guard_, parts.store, parts.clock, parts.metrics) {}
+      backups_(&guard_, parts.store, parts.clock, parts.metrics),
+      auth_({&guard_, parts.store, parts.clock, parts.users, parts.roles}) {}
+
+void PdService::AddStages(env::Scheduler& stages) {
+  KeyReads& reads = shared_keys_.reads();
+  reads.SetWaker(stages.Add(&reads));
+  if (auth_.has_users()) stages.Add(&auth_);
+}
 
 void PdService::Bind(rpc::MethodBinder& binder) {
   BindCluster(binder);
@@ -247,6 +256,10 @@ void PdService::BindOthers(rpc::MethodBinder& binder) {
               &keyspaces_);
   binder.Bind("flotilla.liveness.v1.Liveness/Ping", &ClusterApi::Ping, &cluster_);
   binder.Bind("flotilla.audit.v1.AuditLog/GetEntries", &AuditApi::GetEntries, &audit_);
+  binder.Bind("flotilla.auth.v1.Auth/Get", &AuthApi::Get, &auth_);
+  binder.Bind("flotilla.auth.v1.Auth/Change", &AuthApi::Change, &auth_);
+  binder.Bind("flotilla.auth.v1.Auth/GetSpread", &AuthApi::GetSpread, &auth_);
+  binder.Bind("flotilla.auth.v1.Auth/Follow", &AuthApi::Follow, &auth_);
   binder.Bind("flotilla.backup.v1.BackupJobs/GetJobs", &BackupJobsApi::GetJobs, &backups_);
   binder.Bind("flotilla.backup.v1.BackupJobs/ChangeJobs", &BackupJobsApi::ChangeJobs, &backups_);
   binder.Bind("flotilla.backup.v1.BackupJobs/RecordBackup", &BackupJobsApi::RecordBackup,

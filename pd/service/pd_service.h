@@ -6,6 +6,7 @@
 #include "common/metrics/registry.h"
 #include "common/rpc/method_binder.h"
 #include "pd/api/audit.h"
+#include "pd/api/auth_api.h"
 #include "pd/api/backup_jobs_api.h"
 #include "pd/api/cluster_api.h"
 #include "pd/api/gc_api.h"
@@ -39,6 +40,9 @@ struct ServiceParts {
   metrics::Registry* metrics = nullptr;
   MemberNetwork network;
   bool has_tls = false;
+  // Both or neither; see AuthApi.
+  auth::Directory* users = nullptr;
+  const tls::AccessPolicy* roles = nullptr;
 };
 
 // The RPCs that read, change and watch shared keys, bound to their handlers.
@@ -48,11 +52,12 @@ class SharedKeyService {
 
   // The service must outlive the calls.
   void Bind(rpc::MethodBinder& binder);
+  KeyReads& reads() { return keys_.reads(); }
 
  private:
   void BindEtcd(rpc::MethodBinder& binder);
   void BindResourceGroups(rpc::MethodBinder& binder);
-  void AddMetrics(metrics::Samples& samples) const;
+  void AddMetrics(metrics::Samples& samples);
 
   KeyHistory* const history_;
   rpc::EventLoop* const loop_;
@@ -71,6 +76,8 @@ class PdService {
 
   // Binds every method. The service must outlive the calls.
   void Bind(rpc::MethodBinder& binder);
+  // Before the first call.
+  void AddStages(env::Scheduler& stages);
 
  private:
   void BindCluster(rpc::MethodBinder& binder);
@@ -99,6 +106,7 @@ class PdService {
   ExternalTimestampApi external_timestamp_;
   AuditApi audit_;
   BackupJobsApi backups_;
+  AuthApi auth_;
 };
 
 }  // namespace flotilla::pd

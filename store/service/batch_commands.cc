@@ -87,6 +87,8 @@ class BatchCommands final
     env::Instant came;
     // The whole batch is refused with this status if too much was in flight.
     absl::Status refusal;
+    // Null unless the client is held to grants.
+    auth::CallerPtr user;
 
     // One of the requests, or their dispatch, is over; may delete the batch.
     void Leave();
@@ -98,6 +100,8 @@ class BatchCommands final
     BatchCommandsResponse::Response response;
     // A write's permit stays here until its handler takes it.
     std::unique_ptr<rpc::Permit> permit;
+    // Set if the request has gone to the guard.
+    UserCall call;
 
     // May delete the batch, and the item with it.
     void Finish(const absl::Status& status);
@@ -126,15 +130,18 @@ class BatchCommands final
   // Executes the item's request, which is a `command`, or answers it with the `refusal`.
   void Dispatch(BatchCommand command, const absl::Status& refusal, Item& item);
   template <typename Api, typename Request, typename Response, typename Call>
-  void Run(rpc::CommandCost cost, const absl::Status& refusal, const Request& request,
-           Response* response, Item& item, Api* api,
-           void (Api::*method)(const Request&, Response*, Call)) {
+  void Run(rpc::CommandCost cost, const absl::Status& refusal, Request& request, Response* response,
+           Item& item, Api* api, void (Api::*method)(const Request&, Response*, Call)) {
     const uint64_t region_id = request.context().region_id();
     of_last_region_ = std::exchange(last_region_, region_id) == region_id ? of_last_region_ + 1 : 1;
     // One word: it needs no allocation.
     const auto finish = [item = &item](absl::Status status) { item->Finish(status); };
     if (!refusal.ok() && cost != rpc::CommandCost::kControl) [[unlikely]]
       return Reply(refusal, response, finish);
+    if (item.batch->user != nullptr) {
+      item.call = {item.batch->user.get(), &request, response};
+      if (rpc::Done done = finish; !apis_.users->Admit(item.call, done)) return;
+    }
     if constexpr (std::is_same_v<Call, rpc::Admitted>) {
       (api->*method)(request, response, {finish, std::move(item.permit)});
     } else {
@@ -172,6 +179,8 @@ class BatchCommands final
   int next_ = 0;
   std::atomic<bool> awaits_room_{false};
   env::Instant next_feedback_{};
+  // As of the last message.
+  auth::CallerPtr user_;
 };
 
 void BatchCommands::OnMessage(BatchCommandsFrame* message) {
@@ -180,6 +189,10 @@ void BatchCommands::OnMessage(BatchCommandsFrame* message) {
     return;
   }
   if (message->requests().empty()) return;
+  const auto control = Control();
+  if (control == nullptr) return;
+  user_ = control->caller();
+  if (user_ != nullptr && !user_->rights.has_value()) user_ = nullptr;
   const size_t bytes = message->ByteSizeLong();
   if (bytes > kLargeBytes || message->requests_size() > kManyRequests) {
     large_ = std::make_unique<BatchCommandsFrame>();
@@ -231,6 +244,7 @@ void BatchCommands::Handle(BatchCommandsFrame* message, int from, int end, size_
   batch->bytes = bytes;
   batch->came = metrics_->Now();
   batch->refusal = std::move(refusal);
+  batch->user = user_;
   const auto count = static_cast<size_t>(end - from);
   batch->items.resize(count);
   // One more, so that the batch lives until all its requests were dispatched.
@@ -344,6 +358,7 @@ void BatchCommands::Item::Finish(const absl::Status& status) {
     stream->Close(status);
     return owner->Leave();
   }
+  if (call.user != nullptr) stream->apis_.users->Screen(call);
   Answer answer{id, response.ByteSizeLong(), owner->came, std::move(response)};
   stream->outstanding_bytes_.fetch_add(answer.bytes);
   stream->answer_bytes_.fetch_add(answer.bytes);
@@ -409,13 +424,13 @@ bool BatchCommands::Fill(BatchCommandsResponse* message) {
 
 void BatchCommands::Dispatch(BatchCommand command, const absl::Status& refusal, Item& item) {
   using Request = BatchCommandsRequest::Request;
-  const Request& request = item.request;
+  Request& request = item.request;
   BatchCommandsResponse::Response& response = item.response;
   switch (command) {
-#define FLOTILLA_RUN(COST, MESSAGE, FIELD, ...)                                                    \
-  case Request::k##MESSAGE:                                                                        \
-    return Run(rpc::CommandCost::COST, refusal, request.FIELD(), response.mutable_##FIELD(), item, \
-               __VA_ARGS__);
+#define FLOTILLA_RUN(COST, MESSAGE, FIELD, ...)                             \
+  case Request::k##MESSAGE:                                                 \
+    return Run(rpc::CommandCost::COST, refusal, *request.mutable_##FIELD(), \
+               response.mutable_##FIELD(), item, __VA_ARGS__);
 #define FLOTILLA_RAW(COST, NAME, ...) FLOTILLA_RUN(COST, __VA_ARGS__, apis_.raw, &KvApi::NAME)
 #define FLOTILLA_TXN(COST, NAME, ...) FLOTILLA_RUN(COST, __VA_ARGS__, apis_.txn, &TxnApi::NAME)
     FLOTILLA_RAW_STREAM_COMMANDS(FLOTILLA_RAW)
@@ -424,7 +439,7 @@ void BatchCommands::Dispatch(BatchCommand command, const absl::Status& refusal, 
 #undef FLOTILLA_RAW
 #undef FLOTILLA_RUN
     case Request::kCoprocessor:
-      return Run(rpc::CommandCost::kScan, refusal, request.coprocessor(),
+      return Run(rpc::CommandCost::kScan, refusal, *request.mutable_coprocessor(),
                  response.mutable_coprocessor(), item, apis_.coprocessor,
                  &CoprocessorApi::Coprocessor);
     case Request::kEmpty:

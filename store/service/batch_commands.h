@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
@@ -17,6 +18,7 @@
 #include "store/coprocessor/coprocessor_api.h"
 #include "store/kv/kv_api.h"
 #include "store/kv/txn_api.h"
+#include "store/service/user_guard.h"
 #include "tikv/tikvpb.pb.h"
 
 namespace flotilla::store {
@@ -51,6 +53,9 @@ class CommandMetrics {
   std::map<Response::CmdCase, Command> commands_;  // Never changed once made.
 };
 
+// The histograms of the reads and writes of a few keys, by which background work is paced.
+std::vector<const metrics::Histogram*> LatenciesOfClients(metrics::Registry& metrics);
+
 // What the first bytes of a request in a batch (tikvpb.BatchCommandsRequest.Request) show, so that
 // a write that is refused needs no parsing.
 using BatchCommand = tikvpb::BatchCommandsRequest::Request::CmdCase;
@@ -69,6 +74,8 @@ struct CommandApis {
   TxnApi* txn = nullptr;
   env::BatchGates* gates = nullptr;
   CoprocessorApi* coprocessor = nullptr;
+  // May be null only where no caller is a user.
+  const UserGuard* users = nullptr;
 };
 
 // APIs and limit must outlive the server.

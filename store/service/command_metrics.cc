@@ -73,4 +73,13 @@ void CommandMetrics::OnAnswer(const Response& response, env::Instant came, env::
   }
 }
 
+std::vector<const metrics::Histogram*> LatenciesOfClients(metrics::Registry& metrics) {
+  std::vector<const metrics::Histogram*> latencies;
+  for (const auto& [method, cost] : rpc::kStoreCommands) {
+    if (cost != rpc::CommandCost::kRead && cost != rpc::CommandCost::kWrite) continue;
+    latencies.push_back(&rpc::MethodMetrics(&metrics, "store", std::string(method)).seconds);
+  }
+  return latencies;
+}
+
 }  // namespace flotilla::store

@@ -94,8 +94,8 @@ std::string SeedOf() {
 
 template <auto method>
 struct Unary;
-template <typename Api, typename Request, typename Response,
-          void (Api::*method)(const Request&, Response*, rpc::Done)>
+template <typename Api, typename Request, typename Response, typename Reply,
+          void (Api::*method)(const Request&, Response*, Reply)>
 struct Unary<method> {
   struct Pending {
     Request request;
@@ -108,11 +108,11 @@ struct Unary<method> {
     if (!as_is) KnowTheCluster(pd, pending->request);
     ++pd.unanswered;
     (std::get<Api*>(pd.apis)->*method)(
-        pending->request, &pending->response, [&pd, pending](absl::Status) {
+        pending->request, &pending->response, Reply{[&pd, pending](absl::Status) {
           CHECK_EQ(++pending->answers, 1) << pending->request.DebugString();
           --pd.unanswered;
           pending->response.SerializeAsString();
-        });
+        }});
   }
   static constexpr Call kCall = {&Run, &SeedOf<Request>};
 };

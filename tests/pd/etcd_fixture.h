@@ -34,8 +34,8 @@ class EtcdFixture : public LeaderFixture {
   explicit EtcdFixture(ScheduleConfig schedule = {}) : LeaderFixture(std::move(schedule)) {}
 
   // The call's status is in `status_`.
-  template <typename Request, typename Response>
-  Response Etcd(void (EtcdApi::*method)(const Request&, Response*, rpc::Done),
+  template <typename Request, typename Response, typename Reply>
+  Response Etcd(void (EtcdApi::*method)(const Request&, Response*, Reply),
                 const std::string& text) {
     return CallAsIs(etcd_, method, FromText<Request>(text));
   }

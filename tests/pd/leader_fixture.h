@@ -65,21 +65,21 @@ class LeaderFixture : public testing::Test {
   }
 
   // Calls a handler with the cluster's id in the header.
-  template <typename Api, typename Request, typename Response>
-  Response Call(Api& api, void (Api::*method)(const Request&, Response*, rpc::Done),
-                Request request) {
+  template <typename Api, typename Request, typename Response, typename Reply>
+  Response Call(Api& api, void (Api::*method)(const Request&, Response*, Reply), Request request) {
     request.mutable_header()->set_cluster_id(ClusterIdNow());
     return CallAsIs(api, method, request);
   }
   // The RPC's status is in `status_`; it stays Unknown until the handler answers.
-  template <typename Api, typename Request, typename Response>
-  Response CallAsIs(Api& api, void (Api::*method)(const Request&, Response*, rpc::Done),
+  template <typename Api, typename Request, typename Response, typename Reply>
+  Response CallAsIs(Api& api, void (Api::*method)(const Request&, Response*, Reply),
                     const Request& request) {
     status_ = absl::UnknownError("not answered");
     // A handler may answer after this.
     const auto response = std::make_shared<Response>();
-    (api.*method)(request, response.get(),
-                  [this, response](absl::Status status) { status_ = std::move(status); });
+    Reply reply{[this, response](absl::Status status) { status_ = std::move(status); }};
+    if constexpr (std::is_same_v<Reply, rpc::Admitted>) reply.caller = caller_;
+    (api.*method)(request, response.get(), std::move(reply));
     return *response;
   }
 
@@ -138,6 +138,8 @@ class LeaderFixture : public testing::Test {
   ClusterApi cluster_api_{&guard_, &store_};
   StoreRegistryApi registry_api_{&guard_, &store_};
   HeartbeatApi heartbeat_api_{&guard_, &store_, &metrics_};
+  // Of the following calls.
+  std::shared_ptr<const auth::Caller> caller_;
   SharedKeys shared_keys_{&leadership_, &store_, &clock_};
   absl::Status status_;
 };

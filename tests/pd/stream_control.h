@@ -15,7 +15,13 @@ class RecordingControl final : public rpc::StreamControl {
   void Wake() override { ++wakes; }
   void Close(absl::Status status) override { closed = std::move(status); }
   std::string peer() const override { return "test"; }
+  std::shared_ptr<const auth::Caller> caller() const override { return client; }
+  std::string Metadata(std::string_view key) const override {
+    return key == "hasleader" && requires_leader ? "true" : "";
+  }
 
+  std::shared_ptr<const auth::Caller> client;
+  bool requires_leader = false;
   int wakes = 0;
   std::optional<absl::Status> closed;
 };

@@ -21,6 +21,9 @@ flotilla_uses_coroutines(txn_cluster_test)
 file(GLOB tidb_scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/tidb/*.cc)
 flotilla_test(tidb_cluster_test SOURCES ${tidb_scenarios} scenarios/txn_cluster.cc scenarios/txn_requests.cc
   DEPS flotilla::sim LABELS asan)
+file(GLOB user_scenarios CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/users/*.cc)
+flotilla_test(users_cluster_test SOURCES ${user_scenarios} scenarios/txn_cluster.cc scenarios/txn_requests.cc
+  DEPS flotilla::sim LABELS asan)
 # The other half of the 1,000 seeds, so that the two run side by side.
 add_custom_target(sim_more_seeds_test DEPENDS sim_test)
 add_test(NAME sim_more_seeds_test COMMAND sim_test --gtest_filter=*PromisesHold*)

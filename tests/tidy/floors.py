@@ -8,7 +8,7 @@ FLOORS = [
     ("common/env", 1), ("common/config", 1), ("common/metrics", 1), ("common/raft", 1),
     ("common/sqlite", 1), ("common/backup", 1),
     ("common/net", 2), ("common/engine", 2), ("common/errors", 2), ("common/disk", 2), ("common/tls", 2),
-    ("common/raftlog", 3), ("common/tcp", 3), ("common/locks", 3),
+    ("common/raftlog", 3), ("common/tcp", 3), ("common/locks", 3), ("common/auth", 3),
     ("common/http", 4),
     ("common/rpc", 5),
     ("common/multiraft", 6), ("common/pdclient", 6), ("common/transport", 6),

@@ -1,13 +1,9 @@
 // `flotilla cert`: a CA and a certificate for each role, for development and small clusters.
-#include <fcntl.h>
 #include <spdlog/fmt/fmt.h>
-#include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <CLI/App.hpp>
 #include <algorithm>
-#include <cerrno>
 #include <filesystem>
 #include <sstream>
 #include <string>
@@ -15,23 +11,19 @@
 #include <vector>
 
 #include "client/cli/admin/cert_files.h"
+#include "client/cli/admin/rights_client.h"
 #include "client/cli/command.h"
+#include "client/cli/option_values.h"
 #include "client/toolkit/table.h"
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/config/address.h"
-#include "common/env/posix_file_system.h"
 #include "common/tls/certificate_authority.h"
 
 namespace flotilla::cli {
 namespace {
 
-constexpr int64_t kHour = 3600;
-constexpr int64_t kDay = 24 * kHour;
 constexpr int64_t kAuthorityDays = 3650;
-constexpr uint64_t kMaxPemBytes = 1 << 20;
-constexpr mode_t kForAll = 0644;
-constexpr mode_t kForOwner = 0600;
 
 struct CertRole {
   const char* name;
@@ -48,42 +40,6 @@ constexpr CertRole kCertRoles[] = {
     {"web", "flotilla-web", true, "HTTPS of `flotilla web`; no rights in the cluster"},
     {"tidb", "flotilla-admin", true, "TiDB, whose servers also call each other; as administrators"},
 };
-
-// The file is never more readable than `mode` allows.
-absl::Status WriteNewFile(const std::string& path, const std::string& text, mode_t mode) {
-  unlink(path.c_str());
-  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-  if (fd < 0) return absl::ErrnoToStatus(errno, "cannot write " + path);
-  // A short write on a full disk does not set errno.
-  errno = ENOSPC;
-  const bool written =
-      write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size()) && fsync(fd) == 0;
-  const absl::Status failure = absl::ErrnoToStatus(errno, "cannot write " + path);
-  close(fd);
-  return written ? absl::OkStatus() : failure;
-}
-
-// Both files are complete before either is replaced: a full disk leaves the old pair, and readers
-// see a mismatch only between two renames.
-absl::Status WritePair(const std::string& directory, const std::string& holder,
-                       const tls::KeyPair& pair) {
-  const std::string key = KeyPath(directory, holder);
-  const std::string cert = CertPath(directory, holder);
-  absl::Status status = WriteNewFile(key + ".new", pair.key, kForOwner);
-  if (status.ok()) status = WriteNewFile(cert + ".new", pair.cert, kForAll);
-  for (const std::string& path : {key, cert}) {
-    const std::string next = path + ".new";
-    if (status.ok() && rename(next.c_str(), path.c_str()) != 0) {
-      status = absl::ErrnoToStatus(errno, "cannot write " + path);
-    }
-    if (!status.ok()) unlink(next.c_str());
-  }
-  return status;
-}
-
-std::string DateOf(int64_t unix_seconds) {
-  return toolkit::UtcText(unix_seconds * 1000).substr(0, 10);
-}
 
 std::vector<std::string> HostsOfThisMachine() {
   std::vector<std::string> hosts = {"localhost", "127.0.0.1", "::1"};
@@ -108,29 +64,45 @@ class CertCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("--dir", directory_, "Directory of the files; created if it does not exist")
         ->required();
-    app.add_option("--host", hosts_,
-                   "Name or address by which other machines reach the servers, besides this "
-                   "machine's name and localhost; can be repeated");
+    CLI::Option* const host =
+        app.add_option("--host", hosts_,
+                       "Name or address by which other machines reach the servers, besides this "
+                       "machine's name and localhost; can be repeated");
     app.add_option("--days", days_, "Validity of the certificates in days")
         ->check(CLI::Range(1, 36500))
         ->capture_default_str();
     CLI::Option* const renew =
         app.add_flag("--renew", renew_,
                      "Create new certificates with the existing authority, for the same hosts");
-    app.add_flag("--replace", replace_, "Replace the existing authority by a new one")
-        ->excludes(renew);
-    AddExamples(app,
-                {"cert --dir certs --host 10.0.0.1 --host 10.0.0.2", "cert --dir certs --renew"});
+    CLI::Option* const replace =
+        app.add_flag("--replace", replace_, "Replace the existing authority by a new one")
+            ->excludes(renew);
+    CLI::Option* const out =
+        app.add_option("--out", user_directory_, "With --user: directory for the user's files")
+            ->check(NotEmpty());
+    out->needs(
+        app.add_option("--user", user_,
+                       "Issue one certificate for this user of the running cluster, and no other")
+            ->check(NotEmpty())
+            ->needs(out)
+            ->excludes(host, renew, replace));
+    AddExamples(app, {"cert --dir certs --host 10.0.0.1 --host 10.0.0.2",
+                      "cert --dir certs --renew", "cert --dir certs --user shop --out shop"});
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     now_ = context.clock.WallMillis() / 1000;
+    if (!user_.empty()) {
+      ASSIGN_OR_RETURN(
+          const UserCertificate issued,
+          IssueCertificate(directory_, user_, user_directory_, ValidityOf(now_, days_)));
+      return DeliverCertificate(context, issued);
+    }
     RETURN_IF_ERROR(MakeAll());
     return Describe();
   }
 
-  // Allows for clock skew.
-  tls::Validity GoodFor(int64_t days) const { return {now_ - kHour, now_ + days * kDay}; }
+  tls::Validity GoodFor(int64_t days) const { return ValidityOf(now_, days); }
 
   absl::Status MakeAll() {
     std::error_code error;
@@ -141,13 +113,8 @@ class CertCommand final : public ResultCommand {
     for (const std::string& text : std::exchange(hosts_, {})) AddHosts(HostsIn(text));
     AddHosts(HostsOfThisMachine());
     ASSIGN_OR_RETURN(const tls::CertificateAuthority authority,
-                     renew_ ? LoadAuthority() : NewAuthority());
+                     renew_ ? OldAuthority() : NewAuthority());
     const int64_t authority_expiry = tls::ExpiryOf(authority.pair().cert);
-    if (authority_expiry <= now_) {
-      return absl::FailedPreconditionError(
-          fmt::format("the authority {} expired on {}: --replace creates a new one",
-                      CertPath(directory_, "ca"), DateOf(authority_expiry)));
-    }
     // Servers warn only of the expiry of their own certificate, so that must not be later.
     ends_with_authority_ = authority_expiry < GoodFor(days_).until;
     expiry_ = std::min(authority_expiry, GoodFor(days_).until);
@@ -179,20 +146,12 @@ class CertCommand final : public ResultCommand {
   }
 
   // Renewed certificates keep the host names of the existing ones.
-  absl::StatusOr<tls::CertificateAuthority> LoadAuthority() {
-    const env::PosixFileSystem files;
-    tls::KeyPair pair;
-    ASSIGN_OR_RETURN(pair.cert, env::ReadFile(files, CertPath(directory_, "ca"), kMaxPemBytes));
-    ASSIGN_OR_RETURN(pair.key, env::ReadFile(files, KeyPath(directory_, "ca"), kMaxPemBytes));
+  absl::StatusOr<tls::CertificateAuthority> OldAuthority() {
     for (const CertRole& role : kCertRoles) {
-      const auto old = env::ReadFile(files, CertPath(directory_, role.name), kMaxPemBytes);
+      const auto old = ReadPem(CertPath(directory_, role.name));
       if (role.is_server && old.ok()) AddHosts(tls::HostsOf(*old));
     }
-    auto authority = tls::CertificateAuthority::Load(std::move(pair));
-    if (authority.ok()) return authority;
-    return absl::Status(
-        authority.status().code(),
-        fmt::format("{}: {}", CertPath(directory_, "ca"), FromAbsl(authority.status().message())));
+    return LoadAuthority(directory_, now_);
   }
 
   void AddHosts(const std::vector<std::string>& more) {
@@ -238,6 +197,8 @@ class CertCommand final : public ResultCommand {
 
   std::string directory_;
   std::vector<std::string> hosts_;
+  std::string user_;
+  std::string user_directory_;
   int64_t days_ = 365;
   bool renew_ = false;
   bool replace_ = false;

@@ -4,6 +4,7 @@
 
 #include "client/sdk/txn/engine.h"
 #include "common/base/bytes.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::client {
 
@@ -21,7 +22,9 @@ RangeSource RangeSource::Of(boundary::TxnHandle* snapshot) {
 
 absl::Status PieceOpBase::Explain(absl::Status status, const google::protobuf::Message& request) {
   // With TLS, an older store takes an unknown method for one of administrators.
-  const bool may_be_unknown = absl::IsUnimplemented(status) || absl::IsPermissionDenied(status);
+  const bool may_be_unknown =
+      absl::IsUnimplemented(status) ||
+      (absl::IsPermissionDenied(status) && !errors::Is(status, errors::kPermissionDenied));
   if (!may_be_unknown || request.GetTypeName().starts_with("kvrpcpb.")) return status;
   return {status.code(),
           std::string(FromAbsl(status.message())) + "; the store may be older than release 0.3.0"};

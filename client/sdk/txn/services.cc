@@ -33,7 +33,9 @@ void Services::AskForTimestamp(RetryBudget budget, Callback<Timestamp> callback)
   if (core_->closing()) return std::move(callback)(absl::CancelledError("the client is closed"));
   pd_->GetTimestamps(1, [this, budget, callback = std::move(callback)](
                             absl::StatusOr<Timestamp> timestamp) mutable {
-    if (timestamp.ok()) return std::move(callback)(*timestamp);
+    if (timestamp.ok() || absl::IsPermissionDenied(timestamp.status())) {
+      return std::move(callback)(std::move(timestamp));
+    }
     if (core_->closing()) return AskForTimestamp(budget, std::move(callback));
     const auto wait = budget.Next(BackoffKind::kPd, core_->jitter(), Now());
     if (!wait) {

@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "common/auth/caller.h"
 #include "tests/pd/etcd_watcher.h"
 
 namespace flotilla::pd {
@@ -66,6 +67,10 @@ TEST_F(EtcdWatchTest, WatchesAndUnsentRepliesAreBounded) {
   EXPECT_TRUE(client_.stream->ReadyToRead());
   client_.Create("key:'a'");
   EXPECT_THAT(client_.Take(), ::testing::HasSubstr("canceled: more than 4096"));
+  client_.control->client = auth::Identify(nullptr, {{"another"}, "1"});
+  client_.Create("key:'a'");
+  EXPECT_THAT(client_.Take(), ::testing::EndsWith(" created]"))
+      << "one caller cannot take them all";
 }
 
 TEST_F(EtcdWatchTest, ProgressFollowsTheEventsAndNeverLiesBeforeAStart) {
@@ -121,6 +126,13 @@ TEST_F(EtcdWatchTest, AMemberWithoutALeaderSendsItsWatchersAway) {
   EXPECT_FALSE(client_.control->closed.has_value()) << "an election may take so long";
   Tick(1);
   EXPECT_TRUE(absl::IsUnavailable(client_.control->closed.value_or(absl::OkStatus())));
+}
+
+TEST_F(EtcdWatchTest, AWatchThatRequiresALeaderEndsWithEtcdsWords) {
+  client_.control->requires_leader = true;
+  leadership_.OnLeaderChange(PeerId());
+  Tick(EtcdWatchStream::kLeaderlessTicks);
+  EXPECT_EQ(client_.control->closed, absl::UnavailableError("etcdserver: no leader"));
 }
 
 }  // namespace

@@ -102,13 +102,13 @@ class LoneLeader {
 
  private:
   // Without Raft and threads handlers answer at once.
-  template <typename Api, typename Request, typename Response>
-  Response Call(Api& api, void (Api::*method)(const Request&, Response*, rpc::Done),
-                Request request, Response response) {
+  template <typename Api, typename Request, typename Response, typename Reply>
+  Response Call(Api& api, void (Api::*method)(const Request&, Response*, Reply), Request request,
+                Response response) {
     request.mutable_header()->set_cluster_id(kClusterId);
     absl::Status outcome = absl::UnknownError("not answered");
     (api.*method)(request, &response,
-                  [&outcome](absl::Status status) { outcome = std::move(status); });
+                  Reply{[&outcome](absl::Status status) { outcome = std::move(status); }});
     CHECK_OK(outcome);
     CHECK(!response.header().has_error()) << response.header().error().message();
     return response;

@@ -95,9 +95,8 @@ class EtcdClusterTest : public ::testing::Test {
           std::move(done)(loses_answers_ ? absl::UnavailableError("connection reset") : status);
         });
   }
-  template <typename Request, typename Response>
-  absl::StatusOr<Response> At(size_t i,
-                              void (EtcdApi::*method)(const Request&, Response*, rpc::Done),
+  template <typename Request, typename Response, typename Reply>
+  absl::StatusOr<Response> At(size_t i, void (EtcdApi::*method)(const Request&, Response*, Reply),
                               const std::string& text) {
     return cluster_.Call(apis_[i]->etcd, method, FromText<Request>(text), std::chrono::seconds(20));
   }

@@ -209,8 +209,8 @@ class PdCluster {
     return conf_state.voters_outgoing.empty() ? conf_state.voters.size() : 0;
   }
   // Calls a handler that may answer later. DeadlineExceeded: not within `patience`.
-  template <typename Api, typename Request, typename Response>
-  absl::StatusOr<Response> Call(Api& api, void (Api::*method)(const Request&, Response*, rpc::Done),
+  template <typename Api, typename Request, typename Response, typename Reply>
+  absl::StatusOr<Response> Call(Api& api, void (Api::*method)(const Request&, Response*, Reply),
                                 std::type_identity_t<Request> request, env::Duration patience) {
     struct Pending {
       Request request;
@@ -220,7 +220,7 @@ class PdCluster {
     auto call = std::make_shared<Pending>();
     call->request = std::move(request);
     (api.*method)(call->request, &call->response,
-                  [call](absl::Status status) { call->status = std::move(status); });
+                  Reply{[call](absl::Status status) { call->status = std::move(status); }});
     world_.RunUntil([&] { return call->status.has_value(); }, patience);
     if (!call->status.has_value()) return absl::DeadlineExceededError("no answer");
     if (!call->status->ok()) return *call->status;

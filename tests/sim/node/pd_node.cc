@@ -64,7 +64,13 @@ void PdNode::Start(env::Random random) {
   parts.store = &running_->replica->store();
   parts.keys = &running_->replica->keys();
   parts.metrics = &process.metrics;
+  if (options_.has_users) {
+    parts.users = &process.users.emplace(&process.scheduler, &process.metrics);
+    process.server.Guard(tls::Role::kPd, parts.users);
+    parts.roles = process.server.policy();
+  }
   running_->service = std::make_unique<pd::PdService>(parts);
+  if (options_.has_users) running_->service->AddStages(process.scheduler);
   running_->service->Bind(process.server);
   // Plans shorten times beyond the limits of the options, which PD could then not describe.
   process.server.AddUnary("flotilla.steering.v1.Steering/GetOptions", nullptr);
@@ -126,6 +132,8 @@ std::unique_ptr<Disk> PdNode::ExchangeDisk(std::unique_ptr<Disk> disk) {
   CHECK(!IsUp());
   return std::exchange(disk_, std::move(disk));
 }
+
+const SimServer& PdNode::server() const { return running_->process.server; }
 
 pd::Replica& PdNode::replica() { return *running_->replica; }
 

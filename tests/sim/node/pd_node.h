@@ -20,6 +20,8 @@ namespace flotilla::sim {
 struct PdNodeOptions {
   pd::ReplicaOptions replica;
   DiskOptions disk;
+  // It enforces grants; see SimServer::Identify.
+  bool has_users = false;
 };
 
 class PdNode {
@@ -48,6 +50,7 @@ class PdNode {
   // REQUIRES: it is up.
   testing::SimScheduler& scheduler();
   pd::Replica& replica();
+  const SimServer& server() const;
   // Why it has stopped itself, and waits to be killed; OK: it has not. REQUIRES: it is up.
   const absl::Status& death() const;
   Disk& disk() { return *disk_; }

@@ -56,6 +56,8 @@ class Process final : public env::FailStop {
   absl::Status death;
   metrics::Registry metrics;
   testing::SimScheduler scheduler;
+  // Only in a cluster that tells its callers apart.
+  std::optional<auth::Directory> users;
   SimEventLoop loop;
   rpc::ChannelPool pool;
   SimServer server;

@@ -77,6 +77,7 @@ struct StoreNode::Running {
   std::unique_ptr<store::GrpcSnapshotConnector> connector;
   std::optional<WatchedLogEngine> log;
   std::unique_ptr<store::StoreCore> core;
+  std::shared_ptr<store::RightsFollower> rights;
 };
 
 StoreNode::StoreNode(const Place& place, const StoreNodeOptions& options, std::string name,
@@ -139,6 +140,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   }
   ASSIGN_OR_RETURN(core_options.generation,
                    store::RegisterStore(data, pd, self, random.Fork("generation")));
+  if (options_.has_users) RETURN_IF_ERROR(FollowRights(running, pd));
   running.connector = std::make_unique<store::GrpcSnapshotConnector>(
       store::SnapshotOrigin{identity.store_id, identity.cluster_id}, &process.loop, &process.pool,
       running.Resolver());
@@ -170,6 +172,18 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   running.core->FollowPd();
   return absl::OkStatus();
 }
+
+absl::Status StoreNode::FollowRights(Running& running, pdclient::PdClient& starting_pd) {
+  Process& process = running.process;
+  auth::Directory* const users = &process.users.emplace(&process.scheduler, &process.metrics);
+  process.server.Guard(tls::Role::kStore, users);
+  running.rights = std::make_shared<store::RightsFollower>(id_, codec_.version(), users);
+  RETURN_IF_ERROR(store::FetchRights(*running.rights, starting_pd));
+  running.rights->Follow(running.pd.get(), &process.loop);
+  return absl::OkStatus();
+}
+
+const SimServer& StoreNode::server() const { return running_->process.server; }
 
 void StoreNode::CheckPromises() {
   for (const store::RegionViewPtr& view : core().index().All()) {

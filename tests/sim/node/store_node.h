@@ -30,6 +30,8 @@ struct StoreNodeOptions {
   // Each start draws its numbers of raft and apply workers, up to this; 0: as in `core`.
   int max_workers = 0;
   std::vector<std::string> pd;
+  // It enforces grants; see SimServer::Identify.
+  bool has_users = false;
 };
 
 class StoreNode {
@@ -86,11 +88,13 @@ class StoreNode {
   const metrics::Registry& metrics() const;
   // REQUIRES: it is serving.
   store::StoreCore& core();
+  const SimServer& server() const;
 
  private:
   struct Running;
 
   absl::Status Open(Running& running, env::Random random);
+  absl::Status FollowRights(Running& running, pdclient::PdClient& starting_pd);
   // What the peers hold is held against what they promised.
   void CheckPromises();
 

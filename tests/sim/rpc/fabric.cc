@@ -257,9 +257,14 @@ void Fabric::Call(const Endpoint& from, const std::string& address, const std::s
                                          : absl::UnimplementedError(method));
           return;
         }
+        auth::CallerPtr caller = server->Identify(call->client.host);
+        if (absl::Status refusal = server->CheckCall(caller, method); !refusal.ok()) {
+          return call->Finish(std::move(refusal));
+        }
         call->response = handler->NewResponse();
         handler->Handle(*call->request, call->response.get(), allowed,
-                        {[call](absl::Status status) { call->Finish(std::move(status)); }});
+                        {[call](absl::Status status) { call->Finish(std::move(status)); }, nullptr,
+                         std::move(caller)});
       },
       [call, lost] {
         if (call->answer) std::move(std::exchange(call->answer, nullptr))(lost, nullptr);
@@ -293,7 +298,11 @@ void Fabric::Open(const std::shared_ptr<StreamEnd>& end, const std::string& addr
           answer([refusal = ConnectionRefused(to.host)](StreamEnd& e) { e.Break(refusal); });
           return;
         }
-        auto server = std::make_shared<StreamEnd>(host.loop, from.host);
+        if (absl::Status refusal = host.server->CheckCall(host.server->Identify(from.host), method);
+            !refusal.ok()) {
+          return answer([refusal](StreamEnd& e) { e.Break(refusal); });
+        }
+        auto server = std::make_shared<StreamEnd>(host.loop, from.host, host.server);
         connection->second.server = server;
         answer([to, peer = std::weak_ptr(server)](StreamEnd& e) { e.Connected(to, peer); });
         server->StartAsServer(*acceptor, from, client);

@@ -6,10 +6,12 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "common/auth/directory.h"
 #include "common/rpc/method_binder.h"
 
 namespace flotilla::sim {
@@ -32,8 +34,33 @@ class SimServer final : public rpc::MethodBinder {
     const auto found = streams_.find(method);
     return found == streams_.end() ? nullptr : &found->second;
   }
+  const auto& unary_methods() const { return unary_; }
+  const auto& stream_methods() const { return streams_; }
+
+  // From now on it tells its callers apart, as with TLS. `users` must outlive the calls.
+  void Guard(tls::Role self, const auth::Directory* users) {
+    policy_.emplace(config::Security(), self);
+    users_ = users;
+  }
+  // Null: it has no guard.
+  const tls::AccessPolicy* policy() const { return policy_.has_value() ? &*policy_ : nullptr; }
+  // The name of a host stands for its certificate: "user-NAME" is that of a user, and other
+  // clients are administrators.
+  auth::CallerPtr Identify(const std::string& host) const {
+    if (!policy_.has_value()) return nullptr;
+    std::string name = host.starts_with("user-") ? host.substr(5) : "flotilla-admin";
+    if (host.starts_with("store")) name = "flotilla-store";
+    if (host.starts_with("pd")) name = "flotilla-pd";
+    return auth::Identify(users_, {{name}, "1", policy_->RolesOf({name})});
+  }
+  absl::Status CheckCall(const auth::CallerPtr& caller, const std::string& method) const {
+    if (caller == nullptr || !policy_.has_value()) return absl::OkStatus();
+    return caller->CheckCall(auth::DescribeMethod(*policy_, method));
+  }
 
  private:
+  std::optional<tls::AccessPolicy> policy_;
+  const auth::Directory* users_ = nullptr;
   std::map<std::string, std::unique_ptr<rpc::UnaryHandler>> unary_;
   std::map<std::string, rpc::StreamAcceptor> streams_;
 };

@@ -4,8 +4,13 @@
 
 #include "common/base/check.h"
 #include "tests/sim/rpc/sim_event_loop.h"
+#include "tests/sim/rpc/sim_server.h"
 
 namespace flotilla::sim {
+
+std::shared_ptr<const auth::Caller> StreamEnd::caller() const {
+  return server_ == nullptr ? nullptr : server_->Identify(peer_);
+}
 
 void StreamEnd::StartAsClient(std::shared_ptr<rpc::ClientStreamHandler> handler) {
   client_handler_ = handler.get();

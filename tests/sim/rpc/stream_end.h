@@ -20,7 +20,9 @@ class StreamEnd final : public rpc::StreamControl, public std::enable_shared_fro
  public:
   using Message = google::protobuf::Message;
 
-  StreamEnd(SimEventLoop* loop, std::string peer) : loop_(loop), peer_(std::move(peer)) {}
+  // `server` is null at the client's end.
+  StreamEnd(SimEventLoop* loop, std::string peer, const SimServer* server = nullptr)
+      : loop_(loop), peer_(std::move(peer)), server_(server) {}
 
   // It waits for Connected.
   void StartAsClient(std::shared_ptr<rpc::ClientStreamHandler> handler);
@@ -40,6 +42,7 @@ class StreamEnd final : public rpc::StreamControl, public std::enable_shared_fro
   void Wake() override;
   void Close(absl::Status status) override;
   std::string peer() const override { return peer_; }
+  std::shared_ptr<const auth::Caller> caller() const override;
 
   SimEventLoop* loop() { return loop_; }
 
@@ -59,6 +62,7 @@ class StreamEnd final : public rpc::StreamControl, public std::enable_shared_fro
 
   SimEventLoop* const loop_;
   const std::string peer_;
+  const SimServer* const server_;
   std::shared_ptr<rpc::StreamHandler> handler_;  // Null when it is over.
   rpc::ClientStreamHandler* client_handler_ = nullptr;
   Endpoint other_process_;

@@ -1,0 +1,73 @@
+// The sender of a call, and what it may do. Without TLS there is none, and everything is allowed.
+//
+// Thread-safe: nothing changes once it was made. A change of rights makes a new one.
+#ifndef FLOTILLA_COMMON_AUTH_CALLER_H_
+#define FLOTILLA_COMMON_AUTH_CALLER_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "common/auth/rights.h"
+#include "common/tls/access.h"
+
+namespace flotilla::auth {
+
+class Directory;
+
+// What a certificate says of its holder.
+struct Credentials {
+  std::vector<std::string> names;
+  std::string serial;
+  tls::Roles roles = tls::Role::kAnybody;
+};
+
+// A method of a server, or a page.
+struct Method {
+  std::string name;
+  tls::Roles callers = tls::Role::kAdmin;
+  // Its handler keeps a user to the keys of its grants.
+  bool admits_users = false;
+};
+
+// For "package.Service/Method".
+Method DescribeMethod(const tls::AccessPolicy& policy, const std::string& name);
+
+struct Caller {
+  bool is_admin() const { return credentials.roles.Meets(tls::Role::kAdmin); }
+  // It gets nothing but what `rights` allow.
+  bool is_limited() const { return rights.has_value() && !only_logs; }
+
+  // All of these return PermissionDenied, unless the refusal is only logged. The last three
+  // require `rights`.
+  absl::Status CheckCall(const Method& method) const;
+  absl::Status CheckKey(Right right, std::string_view key) const;
+  absl::Status CheckRange(Right right, std::string_view start, std::string_view end) const;
+  // `reason` follows the user's name: "may not ...".
+  absl::Status Refuse(std::string_view reason) const;
+
+  Credentials credentials;
+  // The user's, or else the first name of the certificate.
+  std::string name;
+  bool is_revoked = false;
+  // Nothing: its roles decide.
+  std::optional<Rights> rights = std::nullopt;
+  // Its roles still decide, and what `rights` would not allow is logged.
+  bool only_logs = false;
+  // It has made this from its state of `version`, and outlives it. Null: the server has no users.
+  const Directory* directory = nullptr;
+  uint64_t version = 0;
+};
+
+using CallerPtr = std::shared_ptr<const Caller>;
+
+// `directory` may be null.
+CallerPtr Identify(const Directory* directory, Credentials credentials);
+
+}  // namespace flotilla::auth
+
+#endif  // FLOTILLA_COMMON_AUTH_CALLER_H_

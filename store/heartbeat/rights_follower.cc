@@ -1,0 +1,36 @@
+#include "store/heartbeat/rights_follower.h"
+
+#include <utility>
+
+namespace flotilla::store {
+
+void RightsFollower::Ask(pdclient::PdClient& pd, pdclient::StatusCallback done) const {
+  auth::v1::FollowRequest request;
+  request.set_store_id(store_id_.value());
+  request.set_version(directory_->version());
+  request.set_key_format(static_cast<auth::v1::KeyFormat>(api_version_));
+  pd.CallMethod<auth::v1::FollowRequest, auth::v1::FollowResponse>(
+      "flotilla.auth.v1.Auth/Follow", std::move(request),
+      [directory = directory_,
+       done = std::move(done)](absl::StatusOr<auth::v1::FollowResponse> response) mutable {
+        if (response.ok() && response->has_state())
+          directory->Set(std::move(*response->mutable_state()));
+        // An older PD has no users.
+        std::move(done)(absl::IsUnimplemented(response.status()) ? absl::OkStatus()
+                                                                 : response.status());
+      });
+}
+
+void RightsFollower::Follow(pdclient::PdClient* pd, rpc::EventLoop* loop) {
+  Ask(*pd, [weak = weak_from_this(), directory = directory_, known = directory_->version(), pd,
+            loop](const absl::Status&) {
+    if (loop->stopping()) return;
+    // Commands wait until all stores have reported a change, so that is done at once.
+    loop->RunAfter(directory->version() == known ? kInterval : env::Duration(0), [weak, pd, loop] {
+      const std::shared_ptr<RightsFollower> self = weak.lock();
+      if (self != nullptr && !loop->stopping()) self->Follow(pd, loop);
+    });
+  });
+}
+
+}  // namespace flotilla::store

@@ -1,0 +1,236 @@
+// Users and grants in PD, and what users may do there.
+#include "tests/common/auth/users.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "common/env/random.h"
+#include "pd/api/auth_api.h"
+#include "pd/api/gc_api.h"
+#include "pd/api/visible_regions.h"
+#include "pd/meta/rights_editor.h"
+#include "pd/tso/timestamp.h"
+#include "tests/pd/etcd_fixture.h"
+
+namespace flotilla::pd {
+namespace {
+
+using ::testing::HasSubstr;
+
+class PdUsersTest : public EtcdFixture {
+ protected:
+  PdUsersTest() {
+    Bootstrap();
+    meta::v1::Command raise;
+    raise.mutable_raise_cluster_version()->set_version("0.4.0");
+    CHECK_OK(store_.Apply(raise).status());
+    CHECK_OK(store_.Apply(FromText<meta::v1::Command>("create_keyspace { name: 'own' }")).status());
+    Call(api_, &AuthApi::Follow,
+         FromText<auth::v1::FollowRequest>("store_id: 1 key_format: FORMAT_V2"));
+    CHECK_EQ(Change("name: 'ada' create {}"), "");
+    CHECK_EQ(
+        Change("name: 'ada' grant { scope { keyspace: 'own' prefix: 'a' } right: RIGHT_OWNER }"),
+        "");
+  }
+
+  void Become(const std::string& name) { caller_ = users_.Named({name}); }
+  // These return the refusal, or an empty text.
+  template <typename Api, typename Request, typename Response, typename Reply>
+  std::string Try(Api& api, void (Api::*method)(const Request&, Response*, Reply),
+                  const std::string& text) {
+    auto request = FromText<Request>(text);
+    if (caller_ != nullptr) request.mutable_header()->set_caller_id(caller_->name);
+    const Response response = Call(api, method, request);
+    return std::string(status_.message()) + response.header().error().message();
+  }
+  std::string Change(const std::string& text) {
+    std::string refusal = Try(api_, &AuthApi::Change, "change {" + text + "}");
+    api_.RunOnce();
+    return refusal;
+  }
+  std::string SetBarrier(const std::string& id, int64_t seconds, int64_t age_seconds = 0) {
+    const Timestamp at{clock_.WallMillis() - age_seconds * 1000, 0};
+    return Try(gc_, &GcApi::SetGCBarrier,
+               absl::StrCat("barrier_id: '", id, "' barrier_ts: ", at.Packed(),
+                            " ttl_seconds: ", seconds));
+  }
+  std::string DeleteBarrier(const std::string& id) {
+    return Try(gc_, &GcApi::DeleteGCBarrier, "barrier_id: '" + id + "'");
+  }
+  std::string LastAudit() {
+    const uint64_t id = MustRead(store_.reader().LastAuditId());
+    const audit::v1::Entry entry = MustRead(store_.reader().AuditEntries(id, id)).front();
+    return absl::StrCat(entry.who(), " ", entry.action(), " ", entry.subject());
+  }
+
+  auth::TestUsers users_;
+  AuthApi api_{{&guard_, &store_, &clock_, &users_.directory, &users_.policy}};
+  GcApi gc_{&guard_, &store_, &clock_};
+};
+
+TEST_F(PdUsersTest, WrongChangesAreRefusedWithTheReason) {
+  const uint64_t version = users_.directory.version();
+  for (const auto& [change, reason] : std::map<std::string, std::string>{
+           {"name: 'ada' create { is_group: true }", "the user ada exists already"},
+           {"name: 'a b' create {}", "cannot name a user"},
+           {"name: 'flotilla-admin' create {}", "a name of administrators"},
+           {"name: 'bob' create { groups: 'ada' }", "there is no group ada"},
+           {"name: 'ada' remove { is_group: true }", "there is no group ada"},
+           {"name: 'bob' grant { right: RIGHT_READ }", "there is no user or group bob"},
+           {"name: 'ada' grant { scope { keyspace: 'none' } right: RIGHT_READ }", "does not exist"},
+           {"name: 'ada' grant { scope { keyspace: 'own' } }", "no grant on exactly keyspace own"},
+           {"name: 'ada' grant { scope { prefix: 'rx' } right: RIGHT_READ }",
+            "cannot begin with r"},
+           {"name: 'ada' grant { scope { database: 'a/b' } right: RIGHT_READ }",
+            "cannot name a database"},
+           {"revoke_certificate { serial: 'xyz' }", "hexadecimal"},
+           {"settings { barrier_life_seconds: 0 }", "a minute to ten years"},
+           {"name: 'ada'", "no change"}}) {
+    EXPECT_THAT(Change(change), HasSubstr(reason)) << change;
+  }
+  EXPECT_EQ(users_.directory.version(), version);
+}
+
+TEST_F(PdUsersTest, AnOwnerGrantsOnlyWithinItsKeys) {
+  ASSERT_EQ(Change("name: 'bob' create {}"), "");
+  Become("ada");
+  EXPECT_EQ(
+      Change("name: 'bob' grant { scope { keyspace: 'own' prefix: 'ab' } right: RIGHT_WRITE }"),
+      "");
+  EXPECT_EQ(LastAudit(), "ada change user bob");
+  EXPECT_THAT(Change("name: 'ada' grant { scope { keyspace: 'own' } right: RIGHT_READ }"),
+              HasSubstr("lacks the right owner"));
+  EXPECT_THAT(Change("name: 'bob' remove {}"), HasSubstr("requires the role admin"));
+  EXPECT_EQ(Call(api_, &AuthApi::Get, auth::v1::GetRequest()).state().principals_size(), 1);
+  Become("bob");
+  EXPECT_THAT(
+      Change("name: 'bob' grant { scope { keyspace: 'own' prefix: 'ab' } right: RIGHT_OWNER }"),
+      HasSubstr("lacks the right owner"));
+}
+
+TEST_F(PdUsersTest, NothingComesBackWithAName) {
+  for (const char* change :
+       {"name: 'team' create { is_group: true }", "name: 'ada' join_group: 'team'",
+        "name: 'team' remove { is_group: true }", "name: 'bob' create {}",
+        "name: 'bob' add_certificate { serial: 'B0B' }", "name: 'bob' remove {}",
+        "name: 'bob' create {}"}) {
+    ASSERT_EQ(Change(change), "") << change;
+  }
+  EXPECT_TRUE(users_.Named({"bob"}, "B0B")->is_revoked);
+  ASSERT_TRUE(store_.Apply(FromText<meta::v1::Command>("delete_keyspace { id: 1 }")).ok());
+  api_.RunOnce();
+  EXPECT_EQ(users_.directory.state()->principals(0).ShortDebugString(), "name: \"ada\"");
+  EXPECT_EQ(users_.directory.state()->head().grants(), 0);
+}
+
+TEST_F(PdUsersTest, TheGrantsOfOneUserAreBounded) {
+  auto command =
+      FromText<meta::v1::Command>("change_rights { name: 'ada' grant { right: RIGHT_READ } }");
+  for (int i = 1; i <= kMaxOwnGrants; ++i) {
+    command.mutable_change_rights()->mutable_grant()->mutable_scope()->set_prefix(absl::StrCat(i));
+    ASSERT_EQ(store_.Apply(command).ok(), i < kMaxOwnGrants);
+  }
+}
+
+TEST_F(PdUsersTest, OnlyAdministratorsAdvanceGcOrTouchTheBarriersOfTidb) {
+  Put("/tidb/server/minstartts/1", "5");
+  Become("flotilla-client");
+  for (const char* request : {"service_id: 'gc_worker' TTL: 1 safe_point: 3",
+                              "service_id: '/tidb/server/minstartts/1'"}) {
+    EXPECT_THAT(Try(gc_, &GcApi::UpdateServiceGCSafePoint, request),
+                HasSubstr("requires the role admin"));
+  }
+  EXPECT_THAT(DeleteBarrier("/tidb/server/minstartts/1"), HasSubstr("requires the role admin"));
+  EXPECT_EQ(MustRead(store_.reader().Gc()).txn_safe_point(), 0U);
+  Become("flotilla-admin");
+  EXPECT_EQ(DeleteBarrier("/tidb/server/minstartts/1"), "");
+}
+
+TEST_F(PdUsersTest, AUserHasOnlyItsOwnBarriersAndNotForLong) {
+  Become("flotilla-admin");
+  ASSERT_EQ(SetBarrier("nightly", 7200), "");
+  Become("ada");
+  EXPECT_THAT(SetBarrier("nightly", 1), HasSubstr("belongs to another user"));
+  EXPECT_THAT(DeleteBarrier("nightly"), HasSubstr("belongs to another user"));
+  EXPECT_THAT(SetBarrier("own", auth::kDefaultBarrierLifeSeconds + 1), HasSubstr("--barrier-life"));
+  EXPECT_THAT(SetBarrier("own", 60, auth::kDefaultBarrierLifeSeconds), HasSubstr("--barrier-life"));
+  ASSERT_EQ(SetBarrier("feed-own", 86'400), "");
+  EXPECT_EQ(LastAudit(), "ada set feed own");
+  EXPECT_EQ(Call(gc_, &GcApi::GetStatus, gc::v1::GetStatusRequest()).barriers_size(), 1);
+  EXPECT_EQ(Call(gc_, &GcApi::GetGCState, pdpb::GetGCStateRequest()).gc_state().gc_barriers_size(),
+            1);
+  Become("flotilla-admin");
+  ASSERT_EQ(SetBarrier("feed-own", 86'400), "");
+  Become("ada");
+  EXPECT_EQ(DeleteBarrier("feed-own"), "") << "it is still hers";
+}
+
+TEST_F(PdUsersTest, TheAuditLogHasTheBarriersThatMatter) {
+  Become("flotilla-admin");
+  ASSERT_EQ(SetBarrier("short", 60), "");
+  ASSERT_EQ(SetBarrier("long", 7200), "");
+  const uint64_t entries = MustRead(store_.reader().LastAuditId());
+  ASSERT_EQ(SetBarrier("long", 7200) + SetBarrier("txn", 60) + DeleteBarrier("txn"), "");
+  EXPECT_EQ(MustRead(store_.reader().LastAuditId()), entries);
+  EXPECT_EQ(LastAudit(), "flotilla-admin set GC barrier long");
+  Become("flotilla-client");
+  ASSERT_EQ(DeleteBarrier("short"), "");
+  EXPECT_EQ(LastAudit(), "flotilla-client delete GC barrier short");
+}
+
+TEST_F(PdUsersTest, OneUserCannotTakeAllBarriers) {
+  Become("ada");
+  int count = 0;
+  while (SetBarrier(absl::StrCat("b", count), 60).empty()) ++count;
+  EXPECT_EQ(count, 1000);
+  Become("flotilla-client");
+  EXPECT_EQ(SetBarrier("other", 60), "");
+}
+
+TEST_F(PdUsersTest, AUserReadsNoEtcdKeyButTheSafePoint) {
+  Put("/tidb/secret", "1");
+  Become("ada");
+  EXPECT_EQ(All(), "");
+  EXPECT_TRUE(absl::IsPermissionDenied(status_));
+  Etcd(&EtcdApi::Range, "key: '/tidb/store/gcworker/saved_safe_point'");
+  EXPECT_TRUE(status_.ok()) << status_;
+}
+
+// Letters stand for keys. Those outside the grants must not appear as boundaries.
+TEST(VisibleRegionsTest, TheyCoverAllKeysAndHaveOnlyTheUsersBoundaries) {
+  env::Random random(53);
+  env::ManualClock clock;
+  for (int round = 0; round < 300; ++round) {
+    Cluster cluster(&clock);
+    std::string grants;
+    std::string start;
+    for (std::string letter = "a"; letter <= "i"; ++letter[0]) {
+      if (random.Chance(0.4))
+        grants += "grants { scope { prefix: '" + letter + "' } right: RIGHT_READ }";
+      if (letter != "i" && random.Chance(0.5)) continue;
+      const std::string end = letter == "i" ? "" : letter + (random.Chance(0.5) ? "5" : "");
+      cluster.LoadRegion(
+          MakeRegion(static_cast<uint64_t>(letter[0]), std::exchange(start, end), end, {1}));
+    }
+    auth::TestUsers users;
+    users.Set("head { key_format: FORMAT_V1 } principals { name: 'u' " + grants + "}");
+    const auth::CallerPtr user = users.Named({"u"});
+    const VisibleRegions visible(&cluster, user.get());
+    RegionPtr previous;
+    for (const RegionPtr& region : visible.ScanRegions({}, 0)) {
+      SCOPED_TRACE(absl::StrCat(round, ": ", region->meta.ShortDebugString()));
+      const std::string& key = region->start();
+      ASSERT_EQ(key, previous == nullptr ? "" : previous->end());
+      ASSERT_TRUE(key.empty() || user->rights->keys(auth::kRead).Covers(key, key));
+      ASSERT_EQ(visible.Shows(key), !VisibleRegions::IsStandIn(*region));
+      ASSERT_EQ(visible.GetRegion(region->id())->start(), key);
+      ASSERT_EQ(visible.GetRegionByKey(key + "0")->id(), region->id());
+      ASSERT_TRUE(previous == nullptr || visible.GetPreviousRegion(key)->id() == previous->id());
+      previous = region;
+    }
+    ASSERT_EQ(previous->end(), "");
+  }
+}
+
+}  // namespace
+}  // namespace flotilla::pd

@@ -1,0 +1,280 @@
+// Generated from the methods that stores and PD serve: a user who owns one keyspace calls each of
+// them, with a key of another keyspace in each field in turn.
+#include <algorithm>
+#include <array>
+#include <set>
+#include <string_view>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "common/base/coding.h"
+#include "flotilla/batch_frame.pb.h"
+#include "store/service/unsupported.h"
+#include "tests/sim/users/users_cluster.h"
+
+namespace flotilla::sim {
+namespace {
+
+using google::protobuf::FieldDescriptor;
+using google::protobuf::Message;
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+// With the prefix it fills one group of the memcomparable form, so a search finds it there too.
+constexpr char kSecret[] = "QZQZ";
+
+// Any other field of bytes counts as a key, so a new one must be checked or be listed here.
+constexpr std::array<std::string_view, 8> kWithoutKeys = {
+    "context", "value", "previous_value", "data", "sql",
+    // Handlers ignore these in requests, or use them only within the request's range.
+    "error", "bookmark", "key_range"};
+
+// A new method of a store needs a rule for its keys, or a line here.
+constexpr std::array<std::string_view, 11> kNotForUsers = {"flotilla.backup.v1.Backups/ChangeFence",
+                                                           "flotilla.backup.v1.Backups/Import",
+                                                           "flotilla.recovery.v1.",
+                                                           "flotilla.repair.v1.",
+                                                           "flotilla.snapshot.v1.",
+                                                           "flotilla.txn.v1.TxnPeers/",
+                                                           "import_sstpb.ImportSST/",
+                                                           "tikvpb.Tikv/GetLockWaitInfo",
+                                                           "tikvpb.Tikv/MvccGetByStartTs",
+                                                           "flotilla.raft.v1.",
+                                                           "flotilla.inspection.v1."};
+
+struct KeyField {
+  Message* holder;
+  const FieldDescriptor* field;
+  // Of a repeated field; otherwise -1.
+  int index;
+
+  void Set(const std::string& key) const {
+    index < 0 ? holder->GetReflection()->SetString(holder, field, key)
+              : holder->GetReflection()->SetRepeatedString(holder, field, index, key);
+  }
+};
+
+// Gives each list two elements, and each key field a key of the user's keyspace.
+void FillKeys(Message& message, char mode, std::vector<KeyField>& keys, int depth = 0) {
+  const google::protobuf::Reflection& fields = *message.GetReflection();
+  for (int i = 0; i < message.GetDescriptor()->field_count(); ++i) {
+    const FieldDescriptor* const field = message.GetDescriptor()->field(i);
+    if (std::ranges::count(kWithoutKeys, field->name()) > 0 || field->name() == "header") continue;
+    // Only requests to PD have alternatives. Setting a second one would destroy the first.
+    const auto* const choice = field->real_containing_oneof();
+    if (choice != nullptr && fields.HasOneof(message, choice)) continue;
+    for (int index = field->is_repeated() ? 0 : -1; index < (field->is_repeated() ? 2 : 0);
+         ++index) {
+      if (field->type() == FieldDescriptor::TYPE_BYTES) {
+        if (index >= 0) fields.AddString(&message, field, "");
+        keys.push_back({&message, field, index});
+        keys.back().Set(mode + Key(field->name().starts_with("end") ? "c" : "b").substr(1));
+      } else if (field->type() == FieldDescriptor::TYPE_MESSAGE && !field->is_map() && depth < 3) {
+        FillKeys(index < 0 ? *fields.MutableMessage(&message, field)
+                           : *fields.AddMessage(&message, field),
+                 mode, keys, depth + 1);
+      }
+    }
+  }
+}
+
+struct NamedControl final : rpc::StreamControl {
+  void Wake() override {}
+  void Close(absl::Status status) override { ADD_FAILURE() << status; }
+  std::string peer() const override { return "test"; }
+  auth::CallerPtr caller() const override { return user; }
+
+  auth::CallerPtr user;
+};
+
+class EveryMethodTest : public UsersClusterTest {
+ protected:
+  // Returns the text of the outcome.
+  using Sender = std::function<std::string(Message& request)>;
+
+  void SetUp() override {
+    UsersClusterTest::SetUp();
+    Put(foreign_, kSecret);
+    Split(foreign_);
+    ASSERT_TRUE(IsOk(Do(Begin(foreign_).Prewrite({foreign_}, kSecret))));
+    RunFor(std::chrono::seconds(1));
+  }
+
+  void TryEachField(const Message& type, const std::string& name, const Sender& send) {
+    for (const char mode : {'r', 'x'}) {
+      // The first request has only the user's own keys.
+      for (size_t foreign = 0, count = 0; foreign <= count; ++foreign) {
+        const std::unique_ptr<Message> request(type.New());
+        std::vector<KeyField> keys;
+        FillKeys(*request, mode, keys);
+        count = keys.size();
+        if (foreign == 0) {
+          EXPECT_THAT(send(*request), Not(HasSubstr("PermissionDenied"))) << name;
+          continue;
+        }
+        keys[foreign - 1].Set(mode + Key("k", 2).substr(1));
+        const std::string outcome = send(*request);
+        EXPECT_THAT(outcome, HasSubstr("PermissionDenied: user owner lacks the right"))
+            << name << ", " << keys[foreign - 1].field->full_name();
+        EXPECT_THAT(outcome, HasSubstr("keyspace other")) << name;
+        ++refused_;
+      }
+    }
+  }
+
+  static bool IsNotForUsers(const std::string& method) {
+    const auto begins = [&method](std::string_view prefix) { return method.starts_with(prefix); };
+    const auto is_it = [&method](const store::UnsupportedCommand& command) {
+      return method == "tikvpb.Tikv/" + std::string(command.method);
+    };
+    return std::ranges::any_of(kNotForUsers, begins) ||
+           std::ranges::any_of(store::UnsupportedCommands(), is_it);
+  }
+
+  const std::string foreign_ = Key(kSecret, 2);
+  int refused_ = 0;
+};
+
+TEST_F(EveryMethodTest, AStoreChecksEachKeyOfEachCall) {
+  const std::string before = Records(foreign_).ShortDebugString();
+  const SimServer& server = Leader(foreign_).server();
+  for (const auto& entry : server.unary_methods()) {
+    const std::string& method = entry.first;
+    const rpc::UnaryHandler& handler = *entry.second;
+    const Sender send = [&](Message& request) {
+      const std::unique_ptr<Message> response = handler.NewResponse();
+      const absl::Status status = CallAs("owner", server, method, request, response.get());
+      return status.ToString() + response->ShortDebugString();
+    };
+    if (IsNotForUsers(method)) {
+      EXPECT_THAT(send(*handler.NewRequest()), HasSubstr("PERMISSION_DENIED")) << method;
+    } else {
+      TryEachField(*handler.NewRequest(), method, send);
+    }
+  }
+  for (const auto& [method, acceptor] : server.stream_methods()) {
+    EXPECT_EQ(server.CheckCall(server.Identify("user-owner"), method).ok(),
+              method == "tikvpb.Tikv/BatchCommands")
+        << method;
+  }
+  EXPECT_GT(refused_, 150);
+  EXPECT_EQ(Records(foreign_).ShortDebugString(), before);
+}
+
+TEST_F(EveryMethodTest, AStoreChecksEachKeyOfEachCommandInABatch) {
+  const SimServer& server = Leader(foreign_).server();
+  const auto control = std::make_shared<NamedControl>();
+  control->user = server.Identify("user-owner");
+  const auto stream = (*server.FindStream("tikvpb.Tikv/BatchCommands"))(control);
+  const google::protobuf::Descriptor& commands =
+      *tikvpb::BatchCommandsRequest::Request::descriptor();
+  for (int i = 0; i < commands.field_count(); ++i) {
+    tikvpb::BatchCommandsRequest::Request command;
+    Message& body = *command.GetReflection()->MutableMessage(&command, commands.field(i));
+    TryEachField(body, commands.field(i)->name(), [&](const Message& request) {
+      body.CopyFrom(request);
+      batch::v1::BatchCommandsFrame frame;
+      frame.add_requests(command.SerializeAsString());
+      frame.add_request_ids(1);
+      stream->OnIncoming(&frame);
+      tikvpb::BatchCommandsResponse response;
+      EXPECT_TRUE(
+          RunUntil([&] { return response.responses_size() > 0 || stream->FillNext(&response); }));
+      return response.ShortDebugString();
+    });
+  }
+  stream->OnClosed(absl::OkStatus());
+  EXPECT_GT(refused_, 100);
+}
+
+TEST_F(EveryMethodTest, ReadersWriteNothingAndWritersSplitNothing) {
+  AddUser("writer", "scope { keyspace: 'own' } right: RIGHT_WRITE");
+  const SimServer& server = node(0).server();
+  const auto refused_to = [&](const char* user) {
+    std::set<std::string> refused;
+    for (const auto& [method, handler] : server.unary_methods()) {
+      if (IsNotForUsers(method)) continue;
+      const std::unique_ptr<Message> request = handler->NewRequest();
+      const std::unique_ptr<Message> response = handler->NewResponse();
+      std::vector<KeyField> keys;
+      FillKeys(*request, 'x', keys);
+      CallAs(user, server, method, *request, response.get()).IgnoreError();
+      if (absl::StrContains(response->ShortDebugString(), "PermissionDenied")) {
+        refused.insert(method.substr(method.find('/') + 1));
+      }
+    }
+    return refused;
+  };
+  EXPECT_THAT(refused_to("writer"), ::testing::ElementsAre("SplitRegion", "UnsafeDestroyRange"));
+  EXPECT_EQ(refused_to("reader"),
+            (std::set<std::string>{"KvBatchRollback", "KvCheckSecondaryLocks", "KvCleanup",
+                                   "KvCommit", "KvDeleteRange", "KvPessimisticLock", "KvPrewrite",
+                                   "KvTxnHeartBeat", "RawBatchDelete", "RawBatchPut",
+                                   "RawCompareAndSwap", "RawDelete", "RawDeleteRange", "RawPut",
+                                   "SplitRegion", "UnsafeDestroyRange", "Write"}));
+}
+
+TEST_F(EveryMethodTest, AReverseScanHasItsBoundsChecked) {
+  kvrpcpb::ScanRequest scan = Scan(Key("c"), Now());
+  scan.set_reverse(true);
+  EXPECT_THAT(As("reader", scan).error().abort(), HasSubstr("PermissionDenied"))
+      << "down to all keys";
+  scan.set_end_key(Key("b"));
+  EXPECT_TRUE(IsOk(As("reader", scan)));
+}
+
+TEST_F(EveryMethodTest, NoAnswerOfPdHasAKeyOfAnotherKeyspace) {
+  const google::protobuf::LogSilencer about_unknown_fields;
+  const SimServer& server = cluster_->PdLeader()->server();
+  const uint64_t cluster_id = cluster_->clients().front()->pd().cluster_id().value();
+  const auto methods_that_tell = [&](const char* user) {
+    std::set<std::string> telling;
+    for (const auto& [method, handler] : server.unary_methods()) {
+      // An administrator is asked only for what users may call too.
+      if (!server.CheckCall(server.Identify("user-owner"), method).ok()) continue;
+      for (const std::string& key : {EncodeMemcomparable(Key("Z", 2)), std::string()}) {
+        const std::unique_ptr<Message> request = handler->NewRequest();
+        const std::unique_ptr<Message> response = handler->NewResponse();
+        std::vector<KeyField> keys;
+        FillKeys(*request, 'x', keys);
+        for (const KeyField& field : keys)
+          field.Set(field.field->name().starts_with("end") ? "" : key);
+        const uint64_t region_id = ViewOn(Leader(foreign_), foreign_)->region.id().value();
+        google::protobuf::TextFormat::Parser parser;
+        parser.AllowUnknownField(true);
+        parser.MergeFromString(
+            absl::StrCat("header { cluster_id: ", cluster_id, "} region_id: ", region_id),
+            request.get());
+        CallAs(user, server, method, *request, response.get()).IgnoreError();
+        if (absl::StrContains(response->SerializeAsString(), kSecret)) telling.insert(method);
+      }
+    }
+    return telling;
+  };
+  EXPECT_THAT(methods_that_tell("owner"), ::testing::IsEmpty());
+  EXPECT_THAT(methods_that_tell("flotilla-admin"),
+              ::testing::IsSupersetOf({"pdpb.PD/GetRegion", "pdpb.PD/GetPrevRegion",
+                                       "pdpb.PD/GetRegionByID", "pdpb.PD/ScanRegions",
+                                       "pdpb.PD/BatchScanRegions"}));
+}
+
+TEST_F(EveryMethodTest, RegionErrorsHaveNoKeyOfAnotherKeyspace) {
+  StoreNode& leader = Leader(foreign_);
+  for (const uint64_t epochs_behind : {0, 1}) {
+    kvrpcpb::GetRequest request = Get(left_, Now());
+    Address(leader, foreign_, *request.mutable_context());
+    request.mutable_context()->set_keyspace_id(1);
+    metapb::RegionEpoch& epoch = *request.mutable_context()->mutable_region_epoch();
+    epoch.set_version(epoch.version() - epochs_behind);
+    for (const std::string user : {"flotilla-admin", "owner"}) {
+      kvrpcpb::GetResponse response;
+      ASSERT_TRUE(CallAs(user, leader.server(), "tikvpb.Tikv/KvGet", request, &response).ok());
+      EXPECT_TRUE(response.has_region_error());
+      EXPECT_EQ(absl::StrContains(response.SerializeAsString(), kSecret), user != "owner")
+          << response.ShortDebugString();
+    }
+  }
+}
+
+}  // namespace
+}  // namespace flotilla::sim
