@@ -4,6 +4,7 @@
 //	txnkv --pd ADDRESSES --api-version 1|2 checks           each feature once; ends with garbage collection
 //	txnkv --pd ADDRESSES --until FILE endure                a bank and a file system, until FILE exists
 //	txnkv --pd ADDRESSES --cluster DIR/cluster.json kill    kills a store, then the PD leader
+//	txnkv --pd ADDRESSES --certs DIR users                  as users that have only the keys of --prefix
 //
 // The checks delete all transactional keys of their keyspace: use a cluster made for the test.
 // Prints a line for each check and exits with 1 if one failed.
@@ -30,6 +31,7 @@ type options struct {
 	prefix    string
 	until     string
 	cluster   string
+	certs     string
 	flotilla  string
 	only      string
 	seed      int64
@@ -72,6 +74,21 @@ var commands = map[string][]check{
 		{"keys of other forms", checkOtherKeyForms},
 		{"S57 S58 garbage collection", checkGarbageCollection},
 	},
+	"users": {
+		{"commits", checkCommitModes},
+		{"random transactions against a model", checkAgainstModel},
+		{"large transaction", checkLargeTransaction},
+		{"abandoned after the primary's commit", checkAbandonedAfterCommit},
+		{"abandoned before the commit", checkAbandonedBeforeCommit},
+		{"abandoned async commits", checkAbandonedAsyncCommit},
+		{"abandoned pessimistic lock", checkAbandonedPessimisticLock},
+		{"locking reads", checkLockingReads},
+		{"follower reads", checkFollowerReads},
+		{"stale reads", checkStaleReads},
+		{"metadata of a file system", checkFileSystem},
+		{"keys of others", checkForeignKeys},
+		{"a user that may only read meets locks", checkReader},
+	},
 	"endure": {{"S70 bank transfers and a file system", endure}},
 	"kill": {
 		{"S48 deadlock while the detector's store is killed", checkDeadlockWithoutDetector},
@@ -87,6 +104,7 @@ func main() {
 	flag.StringVar(&opts.prefix, "prefix", "check", "first bytes of the keys")
 	flag.StringVar(&opts.until, "until", "", "endure ends once this file exists")
 	flag.StringVar(&opts.cluster, "cluster", "", "for kill: the cluster.json that `flotilla up` wrote")
+	flag.StringVar(&opts.certs, "certs", "", "for users: the directory with ca.pem and the certificates of shop and ada")
 	flag.StringVar(&opts.flotilla, "flotilla", "flotilla", "the command-line tool, which transfers leaders")
 	flag.StringVar(&opts.only, "only", "", "run the checks whose name contains this")
 	flag.Int64Var(&opts.seed, "seed", 1, "seed of the random choices")
@@ -95,10 +113,13 @@ func main() {
 	opts.pd = strings.Split(*pd, ",")
 	checks, known := commands[flag.Arg(0)]
 	if !known || opts.version < 1 || opts.version > 2 {
-		fmt.Fprintln(os.Stderr, "txnkv: use --api-version 1 or 2, and the command checks, endure or kill")
+		fmt.Fprintln(os.Stderr, "txnkv: use --api-version 1 or 2, and the command checks, users, endure or kill")
 		os.Exit(2)
 	}
 	log.SetLevel(zap.ErrorLevel)
+	if opts.certs != "" {
+		actAs(opts.certs, "shop")
+	}
 	if err := run(opts, checks); err != nil {
 		fmt.Fprintf(os.Stderr, "txnkv: %v\n", err)
 		os.Exit(1)

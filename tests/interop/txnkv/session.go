@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pingcap/kvproto/pkg/kvrpcpb"
 	tikverr "github.com/tikv/client-go/v2/error"
 	"github.com/tikv/client-go/v2/kv"
 	"github.com/tikv/client-go/v2/tikv"
@@ -190,9 +192,18 @@ func (s *session) expectAt(ts uint64, pairs ...string) {
 
 func (s *session) expect(pairs ...string) { s.expectAt(s.now(), pairs...) }
 
-// Scanning locks does not resolve them.
-func (s *session) locks() []*txnkv.Lock {
-	return must(tikv.StoreProbe{KVStore: s.client.KVStore}.ScanLocks(s.ctx, s.key(""), s.end(), s.now()))
+// Scanning locks does not resolve them. The client's own scan has no end, which a user of a prefix is refused.
+func (s *session) locks() (locks []*txnkv.Lock) {
+	for from := s.key(""); len(from) > 0 && bytes.Compare(from, s.end()) < 0; {
+		response, region := sendTo[kvrpcpb.ScanLockResponse](s, from, tikvrpc.CmdScanLock,
+			&kvrpcpb.ScanLockRequest{MaxVersion: s.now(), StartKey: from, EndKey: s.end()})
+		that(response.Error == nil, "scanning locks: %v", response.Error)
+		for _, lock := range response.Locks {
+			locks = append(locks, txnkv.NewLock(lock))
+		}
+		from = region.EndKey
+	}
+	return locks
 }
 
 func (s *session) awaitNoLocks() {
@@ -201,13 +212,19 @@ func (s *session) awaitNoLocks() {
 
 // Sends one request to the region of `key`, through the client's own codec and retries.
 func send[Response any](s *session, key []byte, command tikvrpc.CmdType, request any) *Response {
+	response, _ := sendTo[Response](s, key, command, request)
+	return response
+}
+
+// Also tells which region has answered.
+func sendTo[Response any](s *session, key []byte, command tikvrpc.CmdType, request any) (*Response, *tikv.KeyLocation) {
 	backoff := tikv.NewBackoffer(s.ctx, math.MaxInt32)
 	for {
-		region := must(s.client.GetRegionCache().LocateKey(backoff, key)).Region
-		response := must(s.client.SendReq(backoff, tikvrpc.NewRequest(command, request), region, 30*time.Second))
+		region := must(s.client.GetRegionCache().LocateKey(backoff, key))
+		response := must(s.client.SendReq(backoff, tikvrpc.NewRequest(command, request), region.Region, 30*time.Second))
 		regionError := must(response.GetRegionError())
 		if regionError == nil {
-			return response.Resp.(*Response)
+			return response.Resp.(*Response), region
 		}
 		ok(backoff.Backoff(tikv.BoRegionMiss(), errors.New(regionError.String())))
 	}
