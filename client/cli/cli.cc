@@ -54,7 +54,8 @@ void TakeGuardedArguments(CLI::App& app) {
 void DeclareAll(CommandTree& tree) {
   DeclareLocalClusterCommands(tree);
   DeclareCertCommand(tree);
-  DeclareStatusCommands(tree);
+  DeclareStatusCommand(tree);
+  DeclareAuditCommand(tree);
   DeclareWebCommand(tree);
   DeclareKvCommands(tree);
   DeclareTxnCommand(tree);

@@ -1,5 +1,4 @@
-// What a cluster reports of itself. `flotilla status`: all of it at a glance, once or again and
-// again.
+// `flotilla status`: what a cluster reports of itself, at a glance, once or again and again.
 #include <spdlog/fmt/fmt.h>
 
 #include <CLI/App.hpp>
@@ -272,51 +271,11 @@ class StatusCommand final : public ResultCommand {
   double interval_seconds_ = 2;
 };
 
-// `flotilla audit`: who changed what in the cluster.
-
-class AuditCommand final : public ResultCommand {
-  void Declare(CLI::App& app) override {
-    app.add_option("--limit", limit_, "Maximum number of changes; 0: all that PD keeps")
-        ->capture_default_str();
-    AddExamples(app, {"audit", "audit --limit 0 --json"});
-  }
-
-  absl::StatusOr<Result> Execute(CommandContext& context) override {
-    ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
-    // One extra entry shows whether there are more.
-    ASSIGN_OR_RETURN(std::vector<audit::v1::Entry> entries,
-                     admin->AuditLog(limit_ == 0 ? 0 : limit_ + 1));
-    const bool has_more = limit_ != 0 && entries.size() > limit_;
-    if (has_more) entries.resize(limit_);
-    Json list = Json::array();
-    toolkit::Table table({"TIME (UTC)", "WHO", "FROM", "WHAT", "CHANGE"});
-    for (const audit::v1::Entry& entry : entries) {
-      std::string text;
-      for (const audit::v1::Change& change : entry.changes()) {
-        text += fmt::format("{}{}: {} -> {}", text.empty() ? "" : "; ", change.name(),
-                            change.before().empty() ? "nothing" : change.before(),
-                            change.after().empty() ? "nothing" : change.after());
-      }
-      list.push_back(toolkit::AuditEntryToJson(entry));
-      table.AddRow({toolkit::UtcText(entry.at_ms()), entry.who().empty() ? "(no TLS)" : entry.who(),
-                    entry.address(), entry.action() + " " + entry.subject(), std::move(text)});
-    }
-    Result result{{{"entries", std::move(list)}}, table.Take()};
-    if (has_more) NoteLimit(result, limit_);
-    return result;
-  }
-
-  size_t limit_ = 50;
-};
-
 }  // namespace
 
-void DeclareStatusCommands(CommandTree& tree) {
+void DeclareStatusCommand(CommandTree& tree) {
   tree.Add<StatusCommand>(tree.root(), "status",
                           "Show PD members, stores and problems of the cluster");
-
-  tree.Add<AuditCommand>(tree.root(), "audit",
-                         "List administrative changes: caller, change, old and new value");
 }
 
 }  // namespace flotilla::cli

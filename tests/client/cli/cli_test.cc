@@ -216,30 +216,6 @@ TEST(CliTest, AKeyspaceIsDeletedWithItsKeysOnlyWhenThatWasMeant) {
   EXPECT_EQ(cli.RunJson({"keyspace", "delete", "mine", "--yes"}).at("keys").get<int64_t>(), 1);
 }
 
-TEST(CliTest, TheAuditLogTellsWhoChangedWhat) {
-  CliHarness cli;
-  for (uint64_t id = 1; id <= 5; ++id) {
-    audit::v1::Entry& entry = cli.steering().audit_log.emplace_back();
-    entry.set_id(id);
-    entry.set_at_ms(1'700'000'000'000);
-    entry.set_who("admin");
-    entry.set_address("10.0.0.5:4711");
-    entry.set_action("change");
-    entry.set_subject("store " + std::to_string(id));
-    entry.add_changes()->set_name("data weight");
-    entry.mutable_changes(0)->set_after("2");
-  }
-  const std::string table = cli.Run({"audit"}).out;
-  EXPECT_THAT(table, HasSubstr("2023-11-14 22:13:20  admin  10.0.0.5:4711  change store 5"));
-  EXPECT_THAT(table, HasSubstr("data weight: nothing -> 2"));
-  const Json json = cli.RunJson({"audit", "--limit", "3"});
-  const Json& entries = json.at("entries");
-  ASSERT_EQ(entries.size(), 3u);
-  EXPECT_EQ(entries[2].at("subject").get<std::string>(), "store 3");
-  EXPECT_EQ(entries[2].at("changes")[0].at("after").get<std::string>(), "2");
-  EXPECT_EQ(cli.RunJson({"audit", "--limit", "0"}).at("entries").size(), 5u);
-}
-
 TEST(CliTest, StoresCountTheirLeaders) {
   CliHarness cli;
   cli.cluster().TransferLeader(cli.cluster().Split("m"), 3);
