@@ -119,7 +119,8 @@ class UsersTest(unittest.TestCase):
         cluster.cli("cert", "--dir", cluster.certs, "--user", "bot", "--out", cluster.directory / "bot")
         self.assertEqual(cluster.as_user("bot", *ORDERS, "kv", "checksum", "--prefix", "bot/")["keys"], 0)
         load.kill()
-        self.assertIn("that you are using", cluster.refusal("admin", "revoke", "--cert", cluster.files_of("admin")["FLOTILLA_CERT"]))
+        own = cluster.files_of("admin")["FLOTILLA_CERT"]
+        self.assertIn("that you are using", cluster.refusal("admin", "revoke", "--cert", own))
         self.assertIn("revoke certificate", cluster.run("audit").stdout.replace("  ", " "))
 
     def test_the_role_client_keeps_its_rights_until_it_is_restricted(self) -> None:
@@ -129,7 +130,8 @@ class UsersTest(unittest.TestCase):
         cluster.cli("access", "set", "--mode", "log")
         cluster.as_user("client", *read)
         harness.await_that("a store logs it", lambda: any(
-            "would refuse a request: PermissionDenied: user flotilla-client" in store.log.read_text() for store in cluster.stores))
+            "would refuse a request: PermissionDenied: user flotilla-client" in store.log.read_text()
+            for store in cluster.stores))
         cluster.cli("access", "set", "--mode", "enforce")
         self.assertIn("lacks the right read", cluster.refusal("client", *read))
         self.assertEqual(cluster.page_status("client", cluster.stores[0].status_port, "/status"), 403)
