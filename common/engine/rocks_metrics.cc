@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/base/log.h"
+#include "common/engine/compaction_priority.h"
 #include "common/engine/rocks_status.h"
-#include "common/env/process.h"
 
 namespace flotilla::engine {
 namespace {
@@ -128,10 +128,15 @@ RocksListener::RocksListener(std::string engine, metrics::Registry* metrics,
                                         "Compactions retried after ENOSPC", {{"engine", engine_}});
 }
 
-// On a thread that does nothing but compactions.
+RocksListener::~RocksListener() { ForgetWriteStalls(this); }
+
 void RocksListener::OnCompactionBegin(rocksdb::DB* /*db*/,
                                       const rocksdb::CompactionJobInfo& /*info*/) {
-  env::SetThreadNice(env::kBackgroundNice);
+  AdoptCompactionThread();
+}
+
+void RocksListener::OnStallConditionsChanged(const rocksdb::WriteStallInfo& info) {
+  NoteWriteStall(this, info.cf_name, info.condition.cur != rocksdb::WriteStallCondition::kNormal);
 }
 
 void RocksListener::OnTableFileCreated(const rocksdb::TableFileCreationInfo& info) {

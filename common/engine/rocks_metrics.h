@@ -84,8 +84,10 @@ class RocksListener : public rocksdb::EventListener {
   // `engine` names it in metrics and messages: "data". `metrics` may be null; without `fail_stop`
   // the process aborts when the disk fails.
   RocksListener(std::string engine, metrics::Registry* metrics, env::FailStop* fail_stop);
+  ~RocksListener() override;
 
   void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override;
+  void OnStallConditionsChanged(const rocksdb::WriteStallInfo& info) override;
   void OnTableFileCreated(const rocksdb::TableFileCreationInfo& info) override;
   void OnBlobFileCreated(const rocksdb::BlobFileCreationInfo& info) override;
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override;
