@@ -6,6 +6,7 @@
 
 #include "common/base/coding.h"
 #include "common/base/log.h"
+#include "common/engine/read_attempt.h"
 #include "common/engine/rocks_status.h"
 
 namespace flotilla::engine {
@@ -24,7 +25,10 @@ rocksdb::TablePropertiesCollection TablesIn(rocksdb::DB& db, rocksdb::ColumnFami
                                             const rocksdb::Range& range) {
   rocksdb::TablePropertiesCollection tables;
   const rocksdb::Status status = db.GetPropertiesOfTablesInRange(family, &range, 1, &tables);
-  if (!status.ok()) LOG_WARN("data engine: cannot read the sizes of tables: {}", status.ToString());
+  // A caller that may not wait for the disk knows that tables which are not open are left out.
+  if (!status.ok() && !ReadAttempt::HasFailed()) {
+    LOG_WARN("data engine: cannot read the sizes of tables: {}", status.ToString());
+  }
   return tables;
 }
 

@@ -228,7 +228,7 @@ void RegionPeer::ReportLeadership() {
   // PD moves regions without data in bulk, so the first report has a size too.
   if (published_->approximate_bytes.load() == 0) {
     // A raft worker must not wait for the disk. A table whose index is not in memory counts in
-    // full.
+    // full, and one that is not open may be left out.
     const engine::ReadAttempt attempt(engine::ReadAttempt::Reach::kMemory);
     const uint64_t bytes = env_.engine->ApproximateBytes(view_->region.range());
     published_->approximate_bytes = bytes;

@@ -1,8 +1,10 @@
 // Reads that may use only memory, on RocksDB.
 #include "common/engine/read_attempt.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <memory>
@@ -72,6 +74,16 @@ TEST_F(ReadAttemptTest, ATableThatIsNotOpenGivesNoEmptyValue) {
     CHECK_OK(engine_->Flush());
   }
   for (int i = 0; i < 30; ++i) EXPECT_EQ(Try("k" + std::to_string(i)), "failed") << i;
+
+  for (const auto& entry : std::filesystem::directory_iterator(root_)) {
+    const int file = open(entry.path().c_str(), O_RDONLY | O_CLOEXEC);
+    posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED);
+    close(file);
+  }
+  ::testing::internal::CaptureStderr();
+  const ReadAttempt attempt(Reach::kMemory);
+  engine_->ApproximateBytes({});
+  EXPECT_EQ(::testing::internal::GetCapturedStderr(), "") << "a miss is no fault of the disk";
 }
 
 TEST_F(ReadAttemptTest, ABlobIsNeverInMemoryAndALargeValueIsNotCopied) {
