@@ -102,6 +102,9 @@ def restart_seconds(cluster: Filled) -> float:
 
 def endure(cluster: Filled, row: Row, options: argparse.Namespace) -> Figures:
     figures = measure(cluster, row.clients, options.warm_up, options.hour_seconds, disk_of(cluster, row))
+    # These tell the engine's own stalls from those of the machine.
+    figures["held_back_seconds"] = cluster.stores[0].metric("flotilla_engine_stall_seconds_total")
+    figures["slow_lines"] = [line for line in cluster.stores[0].log.read_text().splitlines() if " slow: " in line]
     # The reads of compactions shall not count for the gets.
     await_that("the compactions end", lambda: wait_until_quiet(cluster.pids(), 1), 3600)
     gets = measure(cluster, [Clients("read", 128)], options.warm_up, options.seconds, disk_of(cluster, row))
@@ -136,8 +139,9 @@ def run_row(setting: Setting, name: str, row: Row, options: argparse.Namespace) 
 COLUMNS = {"ops/s": "{per_second:,.0f}", "mean ms": "{mean_ms:.2f}", "p99 ms": "{p99_ms:.1f}", "CPU us/op": "{cpu_us:.1f}",
            "read B/op": "{read_bytes:,.0f}", "written B/op": "{written_bytes:,.0f}", "table reads/op": "{table_reads:.2f}",
            "device reads/op": "{device_reads:.2f}", "busiest thread": "{thread} {thread_percent:.1f} %", "cores": "{cores:.1f}"}
-HOUR_COLUMNS = {"longest stall, ms": "{max_ms:,.0f}", "table reads/get": "{table_reads_of_get:.2f}",
-                "device reads/get": "{device_reads_of_get:.2f}", "restart after a kill, s": "{restart_after_kill_seconds:.1f}",
+HOUR_COLUMNS = {"longest stall, ms": "{max_ms:,.0f}", "writes held back by RocksDB, s": "{held_back_seconds:.1f}",
+                "table reads/get": "{table_reads_of_get:.2f}", "device reads/get": "{device_reads_of_get:.2f}",
+                "restart after a kill, s": "{restart_after_kill_seconds:.1f}",
                 "restart, s": "{restart_seconds:.1f}", "peak MiB": "{peak_mib:,.0f}"}
 
 
