@@ -64,7 +64,7 @@ class InstallTest(unittest.TestCase):
 
     def test_a_page_has_terms_examples_escapes_and_exit_codes(self):
         page = self.man("flotilla-cert")
-        self.assertRegex(page, r"\n +--renew Excludes: --replace\n +Create new certificates")
+        self.assertRegex(page, r"\n +--renew Excludes: --replace --user\n +Create new certificates")
         self.assertRegex(page, r"\n +--days \S.*(=365|\[365\])\n +Validity")
         self.assertRegex(page, r"\nEXAMPLES\n +flotilla cert --dir certs --host .*\n +flotilla cert --dir certs --renew\n")
         self.assertIn(r"\xHH", page)

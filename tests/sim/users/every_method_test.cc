@@ -221,6 +221,12 @@ TEST_F(EveryMethodTest, AReverseScanHasItsBoundsChecked) {
       << "down to all keys";
   scan.set_end_key(Key("b"));
   EXPECT_TRUE(IsOk(As("reader", scan)));
+
+  AddUser("ends", "scope { keyspace: 'own' prefix: 'a' } right: RIGHT_READ");
+  Change("name: 'ends' grant { scope { keyspace: 'own' prefix: 'c' } right: RIGHT_READ }");
+  scan.set_end_key(Key("a"));
+  EXPECT_THAT(As("ends", scan).error().abort(), HasSubstr("PermissionDenied"))
+      << "over the keys between two grants";
 }
 
 TEST_F(EveryMethodTest, NoAnswerOfPdHasAKeyOfAnotherKeyspace) {
