@@ -27,8 +27,8 @@ class PdUsersTest : public EtcdFixture {
     CHECK_OK(store_.Apply(FromText<meta::v1::Command>("create_keyspace { name: 'own' }")).status());
     Call(api_, &AuthApi::Follow,
          FromText<auth::v1::FollowRequest>("store_id: 1 key_format: FORMAT_V2"));
-    CHECK_EQ(Change("name: 'ada' create {}"), "");
-    CHECK_EQ(
+    EXPECT_EQ(Change("name: 'ada' create {}"), "");
+    EXPECT_EQ(
         Change("name: 'ada' grant { scope { keyspace: 'own' prefix: 'a' } right: RIGHT_OWNER }"),
         "");
   }
