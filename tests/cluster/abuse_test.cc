@@ -203,11 +203,16 @@ size_t OpenFilesOf(int pid) {
 }
 
 TEST_F(AbuseTest, AStoreWithoutFileDescriptorsWaitsForThem) {
-  // A new store compacts its first table, and stops if it cannot open the file for that.
-  ASSERT_TRUE(Await(seconds(60), [&] {
+  // A new store compacts its first table and changes to the newest table format. It stops if it
+  // cannot open the files for that.
+  const auto has_logged = [&](const char* file, const char* text) {
     std::ostringstream log;
-    log << std::ifstream(cluster_.directory() + "/store-1/data/LOG").rdbuf();
-    return log.str().find("compaction_finished") != std::string::npos;
+    log << std::ifstream(cluster_.directory() + file).rdbuf();
+    return log.str().find(text) != std::string::npos;
+  };
+  ASSERT_TRUE(Await(seconds(60), [&] {
+    return has_logged("/store-1/data/LOG", "compaction_finished") &&
+           has_logged("/logs/store-1.log", "have format 6");
   }));
   const int pid = cluster_.PidOf("store-1");
   const rlimit former = SetOpenFiles(pid, OpenFilesOf(pid) + 4);
