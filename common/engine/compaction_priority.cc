@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <set>
 #include <utility>
 
@@ -19,7 +20,9 @@ struct CompactionThreads {
     return *threads;
   }
 
-  void SetPriority() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
+  void SetPriority() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
+    // The id of a thread that has ended may become that of another process.
+    std::erase_if(ids, [](pid_t id) { return tgkill(getpid(), id, 0) != 0; });
     for (const pid_t id : ids) {
       setpriority(PRIO_PROCESS, static_cast<id_t>(id), stalls.empty() ? env::kBackgroundNice : 0);
     }
@@ -30,26 +33,13 @@ struct CompactionThreads {
   std::set<std::pair<const void*, std::string>> stalls ABSL_GUARDED_BY(mutex);
 };
 
-// The id of a thread that has ended may become that of another process.
-struct AdoptedThread {
-  AdoptedThread() {
-    CompactionThreads& threads = CompactionThreads::Get();
-    MutexLock lock(threads.mutex);
-    threads.ids.insert(gettid());
-    threads.SetPriority();
-  }
-  ~AdoptedThread() {
-    CompactionThreads& threads = CompactionThreads::Get();
-    MutexLock lock(threads.mutex);
-    threads.ids.erase(gettid());
-  }
-  AdoptedThread(const AdoptedThread&) = delete;
-  AdoptedThread& operator=(const AdoptedThread&) = delete;
-};
-
 }  // namespace
 
-void AdoptCompactionThread() { thread_local const AdoptedThread adopted; }
+void AdoptCompactionThread() {
+  CompactionThreads& threads = CompactionThreads::Get();
+  MutexLock lock(threads.mutex);
+  if (threads.ids.insert(gettid()).second) threads.SetPriority();
+}
 
 void NoteWriteStall(const void* engine, const std::string& family, bool is_stalled) {
   CompactionThreads& threads = CompactionThreads::Get();
