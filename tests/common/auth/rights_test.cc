@@ -108,7 +108,7 @@ TEST_F(CallerTest, TheModeDecidesWhatTheRoleClientIsWorth) {
   EXPECT_FALSE(Call(on_trial, "etcdserverpb.KV/Put").ok()) << "the role never allowed it";
   EXPECT_THAT(users_.metrics.ToText(),
               HasSubstr("flotilla_auth_refusals_total{outcome=\"logged\"} 2"));
-  EXPECT_TRUE(users_.Named({"ada"})->is_limited()) << "the mode gives nobody more rights";
+  EXPECT_TRUE(users_.Named({"ada"})->is_limited()) << "a user stays limited in this mode";
   SetMode("ENFORCE");
   EXPECT_FALSE(users_.Named({"flotilla-client"})->CheckKey(kRead, "k").ok());
   EXPECT_FALSE(users_.Named({"flotilla-admin", "ada"})->rights.has_value());
