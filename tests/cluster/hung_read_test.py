@@ -45,11 +45,18 @@ class Scene(harness.Cluster):
         rows = "".join(f"{cold_key(number)}\t{cold_value(number)}\n" for number in range(COLD_KEYS))
         for kind in KINDS:
             self.cli(*kind, "kv", "load", "--format", "tsv", "-", stdin=rows)
+        # A follower that applied the rows only after its restart would have them in memory.
+        harness.await_that("all stores have applied the rows", self.has_applied_all)
         # A graceful stop flushes the memtables, and the block cache is empty after the start.
         self.stop()
         self.start()
         for scheduler in "balance-leader", "hot-region":
             self.cli("scheduler", "pause", scheduler)
+
+    def has_applied_all(self) -> bool:
+        states = [json.loads(harness.http(store.status_port, f"/debug/region/{self.region_on(store)['id']}"))["raft"]
+                  for store in self.stores]
+        return len({state[index] for state in states for index in ("applied_index", "last_index")}) == 1
 
     def is_warm(self) -> bool:
         before = self.disk.reads
