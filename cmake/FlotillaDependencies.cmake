@@ -39,6 +39,7 @@ if(NOT FLOTILLA_SDK_ONLY)
   # For TiDB's expressions: its statistics and wide decimals.
   find_library(FLOTILLA_MURMURHASH libmurmurhash.a REQUIRED)
   pkg_check_modules(gmp REQUIRED IMPORTED_TARGET gmp)
+  pkg_check_modules(jose REQUIRED IMPORTED_TARGET jose libcrypto)
 endif()
 if(FLOTILLA_BUILD_TESTS)
   find_package(GTest CONFIG REQUIRED)

@@ -22,6 +22,7 @@
 #include "common/env/posix_file_system.h"
 #include "common/env/thread_scheduler.h"
 #include "common/http/server.h"
+#include "common/jwt/jwt.h"
 #include "common/metrics/registry.h"
 #include "common/raftlog/migrating_log_engine.h"
 #include "common/rpc/grpc_event_loop.h"
@@ -130,7 +131,8 @@ class Pd::Impl {
   rpc::FurtherLoops further_loops_{loop_, config::RpcThreadsFor(config_.cpu_budget_cores)};
   const tls::Guard guard_{config_.security, tls::Role::kPd, &metrics_};
   const std::unique_ptr<auth::Directory> users_ =
-      guard_.access == nullptr ? nullptr : std::make_unique<auth::Directory>(&clock_, &metrics_);
+      guard_.access == nullptr ? nullptr
+                               : std::make_unique<auth::Directory>(&clock_, &metrics_, jwt::Read);
   rpc::ChannelPool channels_{{.identity = guard_.identity}};
   // By which this member comes to take part in Raft.
   struct {

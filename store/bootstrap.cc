@@ -322,6 +322,11 @@ absl::Status FetchRights(const RightsFollower& follower, pdclient::PdClient& pd)
                                         [&](auto done) { follower.Ask(pd, std::move(done)); });
 }
 
+absl::Status FetchQuotas(UsageReport& report, pdclient::PdClient& pd) {
+  return AskUntilAnswered<absl::Status>(
+      "the quotas", [&](auto done) { report.FetchQuotas(pd, std::move(done)); });
+}
+
 absl::StatusOr<ClusterId> WaitForPd(pdclient::PdClient& pd) {
   const auto members = AskUntilAnswered<absl::StatusOr<pdpb::GetMembersResponse>>(
       "PD's members", [&pd](auto done) { pd.GetMembers(std::move(done)); });

@@ -29,6 +29,7 @@
 #include "common/rpc/event_loop.h"
 #include "store/format/key_codec.h"
 #include "store/heartbeat/rights_follower.h"
+#include "store/heartbeat/usage_report.h"
 #include "store/store_config.h"
 
 namespace flotilla::store {
@@ -59,6 +60,8 @@ absl::Status CheckKeyFormat(const env::FileSystem& files, const std::string& dir
 
 // Returns when the store's directory of users is as PD has it.
 absl::Status FetchRights(const RightsFollower& follower, pdclient::PdClient& pd);
+// Likewise for the quotas.
+absl::Status FetchQuotas(UsageReport& report, pdclient::PdClient& pd);
 
 // The identity of the data in `dir`, made if the directory is empty. FailedPrecondition when it is
 // another cluster's, of another API version, or not a store's at all; or of another store than

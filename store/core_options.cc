@@ -101,6 +101,7 @@ StoreCoreOptions CoreOptionsOf(const StoreConfig& config) {
   options.query.heap_bytes *= options.reads.piece_threads;
   options.in_flight = {.requests = config.admission.max_requests,
                        .bytes = config.admission.max_bytes};
+  options.shared_delay = config.admission.shared_delay;
   options.writes = WriteLimitsOf(config, options.host);
   options.snapshot.registry.root = absl::StrCat(config.data_dir, "/snapshot");
   options.snapshot.registry.max_bytes = config.snapshot.max_bytes;

@@ -26,6 +26,7 @@
 #include "common/env/random.h"
 #include "common/env/thread_scheduler.h"
 #include "common/http/server.h"
+#include "common/jwt/jwt.h"
 #include "common/pdclient/grpc_pd_client.h"
 #include "common/raftlog/migrating_log_engine.h"
 #include "common/rpc/channel.h"
@@ -75,8 +76,9 @@ struct Foundation {
         loop("rpc", &clock, rpc::GrpcEventLoop::Priority::kBeforeWorkers),
         further_loops(loop, config::RpcThreadsFor(config.cpu.budget_cores)),
         guard(config.security, tls::Role::kStore, &metrics),
-        users(guard.access == nullptr ? nullptr
-                                      : std::make_unique<auth::Directory>(&clock, &metrics)),
+        users(guard.access == nullptr
+                  ? nullptr
+                  : std::make_unique<auth::Directory>(&clock, &metrics, jwt::Read)),
         pool({.identity = guard.identity}),
         pd(PdOptions(config, &metrics), &loop, &pool, random.Fork("pd")) {}
 
@@ -353,7 +355,9 @@ absl::Status Store::Impl::OpenCore() {
   dependencies.metrics = &base_.metrics;
   dependencies.fail_stop = &base_.fail_stop;
   dependencies.disk = storage_.disk.get();
+  dependencies.users = base_.users.get();
   dependencies.thread_cpu = &env::ThreadCpuTime;
+  dependencies.process_cpu = &env::ProcessCpuTime;
   dependencies.are_clients_well = storage_.AreClientsWell();
   dependencies.cpu_times = [] { return env::ReadCpuTimes(); };
   // As if the process manager had asked for it: leaders are transferred, and nothing else is to do.
@@ -377,7 +381,7 @@ absl::Status Store::Impl::OpenCore() {
   exchange_->scheduler.Add(storage_.log_engine.get());
   exchange_->scheduler.Add(storage_.client_latency.get());
   serving_ = std::make_unique<Serving>(config_, base_, core_.get());
-  return absl::OkStatus();
+  return FetchQuotas(core_->usage(), base_.pd);
 }
 
 absl::Status Store::Impl::Serve() {
@@ -436,7 +440,7 @@ void Store::Impl::Drain(env::Duration limit) {
   const env::Duration usual = limit / 4;
   const env::Duration grace =
       has_successors ? std::max(begin + limit * 5 / 8 - base_.clock.Now(), usual) : usual;
-  core_->txns().feeds().CutWaitsShort();
+  core_->CutWaitsShort();
   // A region may elect this store once more while the server shuts down. It then transfers
   // leadership again, for which it needs the messages of others.
   serving_->server.Shutdown(grace, [&] { return HandOver() > 0 && has_successors; });

@@ -191,6 +191,11 @@ void AddAdmission(config::OptionSet& options, StoreConfig& config) {
                "fewer are in progress at a time and the others wait for their turn. A write is "
                "refused with ServerIsBusy only if it would wait too long for its client."},
               {milliseconds(5), milliseconds(10'000)});
+  options.Add(&config.admission.shared_delay,
+              {"admission.shared-delay",
+               "While several keyspaces use the store, how much a busy one may add to the latency "
+               "of the others. More gives it more throughput. 0: keyspaces get no fair shares."},
+              {milliseconds(0), milliseconds(10'000)});
   options.AddSize(&config.admission.min_write_bytes,
                   {"admission.min-writes",
                    "Lower bound of the adaptive limit on writes in progress: what one sync of a "

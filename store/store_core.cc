@@ -98,6 +98,7 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                      const StoreDependencies& dependencies, std::function<uint64_t()> used_bytes)
     : identity_(identity),
       deps_(dependencies),
+      tenants_({options.shared_delay, options.in_flight}, deps_.clock, deps_.metrics),
       room_(identity.store_id, deps_.disk, deps_.metrics),
       members_(deps_.pd, deps_.transport, deps_.metrics),
       hub_(deps_.engine, &index_),
@@ -144,7 +145,9 @@ StoreCore::StoreCore(const StoreCoreOptions& options, const StoreIdentity& ident
                                                                    .clock = deps_.clock,
                                                                    .metrics = deps_.metrics,
                                                                    .fail_stop = deps_.fail_stop}),
-          PdSync(PartsOfSync())},
+          PdSync(PartsOfSync()),
+          UsageReport({identity.store_id, &tenants_, deps_.pd, deps_.users, deps_.process_cpu},
+                      {&index_, deps_.codec, [this](auto view) { splits_.checker.Check(view); }})},
       instructions_({.host = &host_,
                      .manager = &manager_,
                      .splitter = &splits_.splitter,
@@ -170,11 +173,19 @@ void StoreCore::AddStages() {
   deps_.scheduler->Add(&reports_.position);
   deps_.scheduler->Add(&reports_.sync);
   deps_.scheduler->Add(deps_.disk);
+  deps_.scheduler->Add(&reports_.usage);
+  tenants_.Connect(deps_.scheduler->Add(&tenants_), &host_.gates().requests);
 }
 
 StoreCore::~StoreCore() { StopGroups(); }
 
+void StoreCore::CutWaitsShort() {
+  txns_.feeds().CutWaitsShort();
+  tenants_.Stop(absl::OkStatus());
+}
+
 void StoreCore::StopGroups() {
+  tenants_.Stop(absl::UnavailableError("the store is stopping"));
   apis_.imports->Stop();
   reads_.Stop();
   txns_.Stop();
@@ -318,10 +329,11 @@ absl::Status StoreCore::Recover() {
 }
 
 void StoreCore::Bind(rpc::MethodBinder& server) {
-  GuardedBinder binder(&server, &apis_.users);
-  BindKvService(binder,
-                {&apis_.kv, &txns_.api(), &host_.gates(), &txns_.coprocessor(), &apis_.users},
-                &in_flight_, apis_.commands);
+  GuardedBinder binder(&server, &apis_.users, &tenants_);
+  BindKvService(
+      binder,
+      {&apis_.kv, &txns_.api(), &host_.gates(), &txns_.coprocessor(), &apis_.users, &tenants_},
+      &in_flight_, apis_.commands);
   txns_.Bind(binder);
   BindDataSetService(binder, &apis_.kv, &txns_.api());
   apis_.groups.Bind(binder);

@@ -33,6 +33,7 @@
 #include "store/heartbeat/instruction_handler.h"
 #include "store/heartbeat/pd_sync.h"
 #include "store/heartbeat/store_heartbeat.h"
+#include "store/heartbeat/usage_report.h"
 #include "store/kv/group_api.h"
 #include "store/kv/kv_api.h"
 #include "store/live_options.h"
@@ -69,6 +70,7 @@ struct StoreCoreOptions {
   WriteLimits writes;
   uint64_t min_table_bytes = TableMaker::kMinBytes;
   rpc::InFlightLimits in_flight;
+  env::Duration shared_delay = Tenants::Options().shared_delay;
   SnapshotOptions snapshot;
   ConsistencyOptions consistency;
   // Where imported pairs wait to be ingested, and how many bytes of them may.
@@ -103,8 +105,11 @@ struct StoreDependencies {
   env::FailStop* fail_stop = nullptr;
   // May be empty.
   OnStoreRemoved on_removed;
-  // Null: the CPU time of regions is not measured.
+  // Null without TLS.
+  const auth::Directory* users = nullptr;
+  // Null: the CPU time of regions, or of keyspaces, is not measured.
   env::ThreadCpuClock thread_cpu = nullptr;
+  env::ThreadCpuClock process_cpu = nullptr;
   // May be empty; see CpuWatch.
   CpuProbe cpu_times;
   // May be empty; see Pacer.
@@ -135,6 +140,8 @@ class StoreCore {
   void ReportUnreachable(StoreId store_id) { host_.ReportUnreachable(store_id); }
   // Asks other members to lead; returns how many regions this store still leads. Thread-safe.
   size_t TransferLeadersAway(size_t attempt) { return manager_.TransferLeadersAway(attempt); }
+  // For a store that drains: feeds and quotas hold no request back any more. Thread-safe.
+  void CutWaitsShort();
   // Fails the pending requests of all groups, while their callers still exist. The network may
   // still call. REQUIRES: no stage runs any more.
   void StopGroups();
@@ -145,6 +152,8 @@ class StoreCore {
   LiveOptions& live_options() { return reports_.live; }
   RegionIndex& index() { return index_; }
   rpc::InFlight& in_flight() { return in_flight_; }
+  Tenants& tenants() { return tenants_; }
+  UsageReport& usage() { return reports_.usage; }
   Transactions& txns() { return txns_; }
   BackupApi& backups() { return apis_.backups; }
   multiraft::Host& host() { return host_; }
@@ -179,6 +188,7 @@ class StoreCore {
     StoreHeartbeat heartbeat;
     PositionReport position;
     PdSync sync;
+    UsageReport usage;
   };
 
   // What is asked of the store by name of a method.
@@ -211,6 +221,7 @@ class StoreCore {
 
   const StoreIdentity identity_;
   const StoreDependencies deps_;
+  Tenants tenants_;
   RegionIndex index_;
   DiskRoom room_;
   MemberFinder members_;

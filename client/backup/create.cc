@@ -190,7 +190,8 @@ class Creator {
     summary_.set_schedule(options_.schedule);
     // A keyspace that is created after this listing has no transactional keys at the timestamp.
     CO_ASSIGN_OR_RETURN(contents_, co_await cluster_.ListSets(options_.scope));
-    CO_ASSIGN_OR_RETURN(*contents_.mutable_settings(), co_await ReadSettings(cluster_));
+    CO_ASSIGN_OR_RETURN(*contents_.mutable_settings(),
+                        co_await ReadSettings(cluster_, /*with_users=*/!contents_.has_only()));
     co_return co_await HoldBackGc();
   }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/auth/state_changes.h"
 #include "common/base/bytes.h"
 #include "common/base/coding.h"
 
@@ -49,9 +50,67 @@ StatusTask FollowKeyspace(Cluster& cluster, const v1::Contents& contents, pb::Pl
   co_return absl::OkStatus();
 }
 
+bool IsWithheld(const absl::Status& status) {
+  return absl::IsUnimplemented(status) || absl::IsPermissionDenied(status);
+}
+
+StatusTask ReadTeams(Cluster& cluster, bool with_users, v1::Settings& settings) {
+  const usage::v1::GetUsageRequest for_quotas;
+  const auto usage = co_await cluster.CallPd<usage::v1::GetUsageResponse>(
+      "flotilla.usage.v1.Usage/GetUsage", for_quotas);
+  if (!usage.ok()) co_return IsWithheld(usage.status()) ? absl::OkStatus() : usage.status();
+  for (const usage::v1::KeyspaceUsage& row : usage->keyspaces()) {
+    if (row.has_quota()) *settings.add_quotas() = row.quota();
+  }
+  if (!with_users) co_return absl::OkStatus();
+  auth::v1::GetRequest for_rights;
+  for_rights.set_known_version(0);
+  const auto rights =
+      co_await cluster.CallPd<auth::v1::GetResponse>("flotilla.auth.v1.Auth/Get", for_rights);
+  if (!rights.ok()) co_return IsWithheld(rights.status()) ? absl::OkStatus() : rights.status();
+  if (rights->has_state()) *settings.mutable_rights() = rights->state();
+  co_return absl::OkStatus();
+}
+
+// What is left out because its keyspace is gone goes to `without_keyspace`.
+StatusTask ApplyTeams(Cluster& cluster, const v1::Settings& wanted, const v1::Settings& present,
+                      std::vector<std::string>& applied,
+                      std::vector<std::string>& without_keyspace) {
+  const auto note = [&](const std::string& name, const absl::Status& status) {
+    if (absl::IsNotFound(status)) {
+      without_keyspace.emplace_back(Refused(name, status).message());
+      return absl::OkStatus();
+    }
+    if (status.ok()) applied.push_back(name);
+    return Refused(name, status);
+  };
+  for (const usage::v1::Quota& quota : wanted.quotas()) {
+    const auto is_same = [&quota](usage::v1::Quota one) {
+      one.set_keyspace_id(quota.keyspace_id());
+      return AreSame(one, quota);
+    };
+    if (std::ranges::any_of(present.quotas(), is_same)) continue;
+    usage::v1::SetQuotaRequest request;
+    *request.mutable_change() = quota;
+    const auto set = co_await cluster.CallPd<usage::v1::SetQuotaResponse>(
+        "flotilla.usage.v1.Usage/SetQuota", request);
+    CO_RETURN_IF_ERROR(note("the quota of keyspace " + quota.keyspace(), set.status()));
+  }
+  const std::vector<auth::NamedChange> changes =
+      auth::ChangesToAdd(wanted.rights(), present.rights());
+  for (const auth::NamedChange& one : changes) {
+    auth::v1::ChangeRequest request;
+    *request.mutable_change() = one.change;
+    const auto made =
+        co_await cluster.CallPd<auth::v1::ChangeResponse>("flotilla.auth.v1.Auth/Change", request);
+    CO_RETURN_IF_ERROR(note(one.text, made.status()));
+  }
+  co_return absl::OkStatus();
+}
+
 }  // namespace
 
-TaskOr<v1::Settings> ReadSettings(Cluster& cluster) {
+TaskOr<v1::Settings> ReadSettings(Cluster& cluster, bool with_users) {
   const pb::GetOptionsRequest for_options;
   const pb::GetPlacementRulesRequest for_rules;
   const auto options = co_await cluster.CallPd<pb::GetOptionsResponse>(
@@ -60,9 +119,7 @@ TaskOr<v1::Settings> ReadSettings(Cluster& cluster) {
       "flotilla.steering.v1.Steering/GetPlacementRules", for_rules);
   const absl::StatusOr<v1::Jobs> jobs = co_await cluster.GetJobs();
   for (const absl::Status* status : {&options.status(), &rules.status(), &jobs.status()}) {
-    if (!absl::IsUnimplemented(*status) && !absl::IsPermissionDenied(*status)) {
-      CO_RETURN_IF_ERROR(*status);
-    }
+    if (!IsWithheld(*status)) CO_RETURN_IF_ERROR(*status);
   }
   v1::Settings settings;
   for (int i = 0; options.ok() && i < options->options_size(); ++i) {
@@ -73,6 +130,7 @@ TaskOr<v1::Settings> ReadSettings(Cluster& cluster) {
   for (int i = 0; jobs.ok() && i < jobs->schedules_size(); ++i) {
     *settings.add_schedules() = jobs->schedules(i).schedule();
   }
+  CO_RETURN_IF_ERROR(co_await ReadTeams(cluster, with_users, settings));
   co_return settings;
 }
 
@@ -90,7 +148,8 @@ StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
     }
   }
   // The default rule follows the options, and should go on doing so.
-  CO_ASSIGN_OR_RETURN(const v1::Settings present, co_await ReadSettings(cluster));
+  CO_ASSIGN_OR_RETURN(const v1::Settings present,
+                      co_await ReadSettings(cluster, wanted.has_rights()));
   std::vector<std::string> without_keyspace;
   for (const pb::PlacementRule& saved : wanted.rules()) {
     const std::string name = fmt::format("placement rule {}/{}", saved.group(), saved.id());
@@ -118,6 +177,7 @@ StatusTask ApplySettings(Cluster& cluster, const v1::Contents& contents,
     CO_RETURN_IF_ERROR(Refused(name, co_await cluster.ChangeJobs(change)));
     applied.push_back(name);
   }
+  CO_RETURN_IF_ERROR(co_await ApplyTeams(cluster, wanted, present, applied, without_keyspace));
   if (without_keyspace.empty()) co_return absl::OkStatus();
   co_return absl::NotFoundError(fmt::format("{}", fmt::join(without_keyspace, "; ")));
 }

@@ -75,6 +75,7 @@ void DeclareAll(CommandTree& tree) {
   DeclareKeyspaceCommands(tree);
   DeclareUserCommands(tree);
   DeclareGrantCommands(tree);
+  DeclareTokenCommands(tree);
   DeclareGcCommands(tree);
   DeclareRingCommand(tree);
   DeclareRecoverCommand(tree);

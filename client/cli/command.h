@@ -195,6 +195,8 @@ void DeclareRecoverCommand(CommandTree& tree);
 void DeclareKeyspaceCommands(CommandTree& tree);
 void DeclareUserCommands(CommandTree& tree);
 void DeclareGrantCommands(CommandTree& tree);
+void DeclareTokenCommands(CommandTree& tree);
+void DeclareQuotaCommands(CommandTree& tree, CLI::App& keyspace);
 void DeclareGcCommands(CommandTree& tree);
 void DeclareStatusCommand(CommandTree& tree);
 void DeclareAuditCommand(CommandTree& tree);

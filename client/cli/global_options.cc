@@ -42,6 +42,7 @@ constexpr OptionKind kOptionKinds[] = {
     {"--tls-ca", kAddress, kNoRequests},
     {"--tls-cert", kAddress, kNoRequests},
     {"--tls-key", kAddress, kNoRequests},
+    {"--token-file", kAddress, kNoRequests},
     {"--api-version", kProtocol, kNoRequests},
     {"--unary", kProtocol, kNoRequests},
     {"--timeout", kProtocol, kNoRequests},
@@ -88,9 +89,12 @@ constexpr CommandScope kCommandScopes[] = {
     {"gc status", kCluster | kTxnKeys | kBytes},
     {"grant", kCluster | kKeyspace | kBytes},
     {"group", kCluster},
+    {"issuer", kCluster},
     {"keyspace", kCluster},
+    {"keyspace audit", kCluster, kNamedKeyspace},
     {"keyspace create", kCluster | kBytes, kNamedKeyspace},
     {"keyspace delete", kCluster | kProgress, kNamedKeyspace},
+    {"keyspace usage", kCluster, kNamedKeyspace},
     {"kv", kKeys},
     {"kv delete", kKeys | kProgress},
     {"kv dump", kKeys | kProgress},
@@ -107,6 +111,7 @@ constexpr CommandScope kCommandScopes[] = {
     {"placement", kCluster},
     {"placement rule set", kCluster | kTxnKeys, "--for names the keyspace of a rule"},
     {"query", kKeys | kProgress},
+    {"quota", kCluster, kNamedKeyspace},
     {"recover", kKeys | kProgress},
     {"region", kCluster | kProgress},
     {"region key", kKeys},
@@ -122,6 +127,7 @@ constexpr CommandScope kCommandScopes[] = {
     {"status", kCluster},
     {"store", kCluster},
     {"store remove", kCluster | kProgress},
+    {"token", kCluster},
     {"txn", kKeys},
     {"up", kCluster | kTxnKeys},
     {"user", kCluster},
@@ -158,6 +164,11 @@ void GlobalOptions::Declare(CLI::App& root) {
                   "For TLS: PEM file of your certificate; default: FLOTILLA_CERT");
   root.add_option("--tls-key", key,
                   "For TLS: PEM file of your certificate's private key; default: FLOTILLA_KEY");
+  root.add_option("--token-file", token_file,
+                  "File with your token or JWT, instead of a certificate; default: "
+                  "FLOTILLA_TOKEN_FILE, or the token in FLOTILLA_TOKEN")
+      ->check(NotEmpty())
+      ->excludes("--tls-cert", "--tls-key");
   root.add_option("--keyspace", keyspace, "Keyspace of commands that work on keys")
       ->capture_default_str();
   root.add_option("--api-version", api_version,
@@ -186,6 +197,13 @@ client::ClientOptions GlobalOptions::ToClientOptions(const CliEnvironment& envir
   client::ClientOptions options;
   options.tls = {given(ca, "FLOTILLA_CA"), given(cert, "FLOTILLA_CERT"),
                  given(key, "FLOTILLA_KEY")};
+  // An option goes before the environment, and there a token before a certificate.
+  if (cert.empty() && key.empty()) {
+    options.token_file = given(token_file, "FLOTILLA_TOKEN_FILE");
+    if (token_file.empty()) options.token = given("", "FLOTILLA_TOKEN");
+    if (!options.token.empty() || !options.token_file.empty())
+      options.tls = {options.tls.ca, "", ""};
+  }
   const std::string addresses = given(pd, "FLOTILLA_PD");
   if (!addresses.empty()) {
     options.pd_addresses = absl::StrSplit(addresses, ',', absl::SkipEmpty());

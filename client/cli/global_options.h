@@ -15,6 +15,7 @@ struct GlobalOptions {
   std::string ca;
   std::string cert;
   std::string key;
+  std::string token_file;
   std::string keyspace = "DEFAULT";
   int api_version = 2;
   bool transactional = false;

@@ -328,17 +328,42 @@ absl::StatusOr<std::vector<StoreId>> Admin::StoresWithDeletedKeys(uint64_t versi
 }
 
 absl::StatusOr<std::vector<audit::v1::Entry>> Admin::AuditLog(size_t limit) {
-  std::vector<audit::v1::Entry> entries;
-  while (limit == 0 || entries.size() < limit) {
-    audit::v1::GetEntriesRequest request;
-    if (!entries.empty()) request.set_before_id(entries.back().id());
-    if (limit > 0) request.set_limit(static_cast<uint32_t>(limit - entries.size()));
-    ASSIGN_OR_RETURN(const auto page, CallPd<audit::v1::GetEntriesResponse>(
-                                          pd_, "flotilla.audit.v1.AuditLog/GetEntries", request));
-    entries.insert(entries.end(), page.entries().begin(), page.entries().end());
-    if (page.entries().empty() || entries.back().id() <= 1) break;
+  ASSIGN_OR_RETURN(const auto log, AuditLog(limit, 0, /*with_writes=*/false));
+  return std::vector(log.entries().begin(), log.entries().end());
+}
+
+absl::StatusOr<audit::v1::GetEntriesResponse> Admin::AuditLog(size_t limit, uint64_t after_id,
+                                                              bool with_writes) {
+  audit::v1::GetEntriesRequest request;
+  request.set_after_id(after_id);
+  request.set_with_writes(with_writes);
+  audit::v1::GetEntriesResponse log;
+  for (bool is_first = true;; is_first = false) {
+    const auto count = static_cast<size_t>(log.entries_size());
+    if (limit > 0)
+      request.set_limit(static_cast<uint32_t>(std::min<size_t>(limit - count, UINT32_MAX)));
+    ASSIGN_OR_RETURN(auto page, CallPd<audit::v1::GetEntriesResponse>(
+                                    pd_, "flotilla.audit.v1.AuditLog/GetEntries", request));
+    // An older PD has one trail, without gaps, and ignores `after_id`.
+    const uint64_t latest = page.entries().empty() ? 0 : page.entries(0).id();
+    if (is_first) log.set_last_id(page.has_last_id() ? page.last_id() : latest);
+    log.set_dropped_id(page.dropped_id());
+    if (page.entries().empty()) {
+      if (!page.has_last_id() && !is_first) log.set_dropped_id(request.before_id() - 1);
+      return log;
+    }
+    request.set_before_id(page.entries().rbegin()->id());
+    for (audit::v1::Entry& entry : *page.mutable_entries()) {
+      if (entry.id() > after_id) *log.add_entries() = std::move(entry);
+    }
+    const bool is_full = limit > 0 && static_cast<size_t>(log.entries_size()) >= limit;
+    if (is_full || request.before_id() - 1 <= after_id) return log;
   }
-  return entries;
+}
+
+absl::StatusOr<usage::v1::GetUsageResponse> Admin::Usage() {
+  return CallPd<usage::v1::GetUsageResponse>(pd_, "flotilla.usage.v1.Usage/GetUsage",
+                                             usage::v1::GetUsageRequest(), "usage and quotas");
 }
 
 absl::StatusOr<pdpb::Region> RegionAdmin::HolderOf(std::string_view request_key) {

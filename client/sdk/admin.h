@@ -20,6 +20,7 @@
 #include "flotilla/client/raw_client.h"
 #include "flotilla/keyspace.pb.h"
 #include "flotilla/membership.pb.h"
+#include "flotilla/usage.pb.h"
 
 namespace flotilla::client {
 
@@ -96,6 +97,10 @@ class Admin {
 
   // The latest first; all that PD keeps if `limit` is 0.
   absl::StatusOr<std::vector<audit::v1::Entry>> AuditLog(size_t limit);
+  // Likewise for those above `after_id`, in one response for all pages.
+  absl::StatusOr<audit::v1::GetEntriesResponse> AuditLog(size_t limit, uint64_t after_id,
+                                                         bool with_writes);
+  absl::StatusOr<usage::v1::GetUsageResponse> Usage();
 
  private:
   pdclient::PdClient* const pd_;

@@ -221,6 +221,8 @@ extern "C" {
 Client* flotilla_client_v2_connect(const SettingsV2* settings, Done done, void* context) {
   ClientOptions options = OptionsOf(settings->v1);
   options.threads = settings->threads;
+  options.token = Copy(settings->token);
+  options.token_file = Copy(settings->token_file);
   auto connection = std::make_unique<ClusterConnection>(options);
   if (const absl::Status status = connection->OpenKeyspace(); !status.ok()) {
     Caller{done, context}(status);

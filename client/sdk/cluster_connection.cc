@@ -96,10 +96,9 @@ ClientOptions WithParsedAddresses(ClientOptions options, absl::Status* status) {
 
 std::shared_ptr<const tls::Identity> IdentityOf(const ClientOptions& options,
                                                 metrics::Registry* metrics) {
-  const TlsFiles& files = options.tls;
-  if (!HasTls(files)) return nullptr;
-  return std::make_shared<const tls::Identity>(tls::Files{files.ca, files.cert, files.key},
-                                               metrics);
+  const tls::Files files = IdentityFilesOf(options);
+  if (!HasTls(options.tls) && !files.has_token()) return nullptr;
+  return std::make_shared<const tls::Identity>(files, metrics);
 }
 
 rpc::ChannelOptions ChannelsWith(std::shared_ptr<const tls::Identity> identity,
@@ -117,6 +116,14 @@ std::unique_ptr<RpcThreads> ThreadsFor(const ClientOptions& options, rpc::EventL
 }
 
 }  // namespace
+
+tls::Files IdentityFilesOf(const ClientOptions& options) {
+  return {.ca = options.tls.ca,
+          .cert = options.tls.cert,
+          .key = options.tls.key,
+          .token = options.token,
+          .token_file = options.token_file};
+}
 
 // What the clients of all keyspaces have in common.
 struct ClusterConnection::Shared {
@@ -231,6 +238,11 @@ absl::Status ClusterConnection::Explain(const absl::Status& failure) const {
   const rpc::Protocol mine = identity_ == nullptr ? rpc::Protocol::kPlaintext : rpc::Protocol::kTls;
   for (const std::string& address : options_.pd_addresses) {
     const rpc::Protocol theirs = rpc::ProbeProtocol(address, kProbeTimeout);
+    if (theirs == mine && IdentityFilesOf(options_).has_token()) {
+      return absl::UnavailableError(fmt::format(
+          "{}; a cluster takes tokens only after its first `flotilla token create` or `issuer set`",
+          FromAbsl(failure.message())));
+    }
     if (theirs == rpc::Protocol::kUnknown || theirs == mine) continue;
     return absl::UnavailableError(
         mine == rpc::Protocol::kPlaintext

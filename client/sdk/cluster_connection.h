@@ -26,6 +26,8 @@ namespace txn {
 class Engine;
 }  // namespace txn
 
+tls::Files IdentityFilesOf(const ClientOptions& options);
+
 // Thread-safe but for opening and destruction.
 class ClusterConnection {
  public:

@@ -100,7 +100,8 @@ Reaction ReactToMessage(const errorpb::Error& error) {
 }
 
 Reaction ReactToFinalArm(const errorpb::Error& error) {
-  if (errors::Is(error.message(), errors::kPermissionDenied)) {
+  if (errors::Is(error.message(), errors::kPermissionDenied) ||
+      errors::Is(error.message(), errors::kQuotaExceeded)) {
     return Fail("request_fault", errors::Refusal("", error.message()));
   }
   // Without a size it stands for any fault of the request (errors::RequestFault).

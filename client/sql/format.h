@@ -29,7 +29,7 @@ class Keys {
   explicit Keys(std::string_view name);
 
   const std::string& prefix() const { return prefix_; }
-  std::string head() const { return prefix_ + "head"; }
+  std::string head() const { return prefix_ + kDatabaseHeadKey; }
   // It holds the generation that an import is writing.
   std::string import() const { return prefix_ + "import"; }
   std::string lock() const { return prefix_ + "lock"; }

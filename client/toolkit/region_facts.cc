@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/algorithm/container.h"
+#include "absl/strings/ascii.h"
 #include "client/toolkit/table.h"
 
 namespace flotilla::toolkit {
@@ -117,6 +118,7 @@ Json AuditEntryToJson(const audit::v1::Entry& entry) {
         {{"name", change.name()}, {"before", change.before()}, {"after", change.after()}});
   }
   return {{"id", entry.id()},
+          {"trail", absl::AsciiStrToLower(audit::v1::Trail_Name(entry.trail()))},
           {"at_ms", entry.at_ms()},
           {"who", entry.who()},
           {"address", entry.address()},

@@ -11,6 +11,7 @@
 #include "common/base/bytes.h"
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
+#include "common/errors/errors.h"
 #include "common/tls/guard.h"
 #include "common/tls/secret.h"
 
@@ -102,6 +103,7 @@ Access::Access(const TokenWatcher* tokens, const tls::Identity* identity,
       hosts_(std::move(hosts)),
       origins_(hosts_, origins),
       clock_(services.clock),
+      users_(services.backend == nullptr ? nullptr : &services.backend->users()),
       host_names_(hosts_),
       bad_hosts_{RefusalCounter(services, "host")},
       bad_origins_{RefusalCounter(services, "origin")},
@@ -152,11 +154,20 @@ absl::StatusOr<Caller> Access::Authenticate(std::string_view token, const std::s
   }
   const std::shared_ptr<const Tokens> tokens = tokens_->Current();
   if (const Caller* const caller = FindToken(*tokens, tls::Sha256(token))) return *caller;
-  return Refuse(bad_tokens_, peer, absl::UnauthenticatedError("the token is invalid or revoked"));
+  // Only the holder of a user's token learns more than that it is invalid.
+  const absl::StatusOr<auth::CallerPtr> user =
+      users_ == nullptr ? absl::UnauthenticatedError("there is no cluster")
+                        : users_->Authenticate(token);
+  if (user.ok()) return Caller{(*user)->name, Role::kWrite, "", std::string(token)};
+  const bool has_reason = auth::IsJwt(token) || errors::Is(user.status(), errors::kTokenExpired);
+  return Refuse(bad_tokens_, peer,
+                absl::UnauthenticatedError(has_reason ? user.status().message()
+                                                      : "the token is invalid or revoked"));
 }
 
 absl::StatusOr<Caller> Access::Authorize(const http::Message& request, const std::string& peer,
-                                         Role role, bool takes_basic) {
+                                         const Route& route) {
+  const Role role = route.role;
   const bool is_own = origins_.IsOwn(request);
   if (!is_own && !origins_.IsListed(request)) {
     return Refuse(bad_origins_, peer, ForeignOrigin(request));
@@ -165,8 +176,14 @@ absl::StatusOr<Caller> Access::Authorize(const http::Message& request, const std
   if (role == Role::kNone) return Caller{};
   // A page of another origin must not act with the login of the console's user.
   std::string token = TokenIn(request, /*takes_cookie=*/is_own);
-  if (token.empty() && takes_basic) token = BasicCredentialsOf(request).second;
+  if (token.empty() && route.takes_basic) token = BasicCredentialsOf(request).second;
   ASSIGN_OR_RETURN(Caller caller, Authenticate(token, peer));
+  if (caller.is_user() && !route.admits_users) {
+    return Refuse(
+        bad_roles_, peer,
+        absl::PermissionDeniedError(fmt::format("user {} may not call {} {}, which no grant allows",
+                                                Shown(caller.name), route.method, route.path)));
+  }
   if (caller.role >= role) return caller;
   return Refuse(bad_roles_, peer,
                 absl::PermissionDeniedError(fmt::format(
@@ -197,6 +214,10 @@ void Access::LogIn(Call& call) {
   const std::string_view token = Trimmed(body["token"].get_ref<const std::string&>(), " \t\r\n");
   const absl::StatusOr<Caller> caller = Authenticate(token, call.peer());
   if (!caller.ok()) return call.Fail(caller.status());
+  if (caller->is_user()) {
+    return call.Fail(absl::PermissionDeniedError(
+        "the console shows all keyspaces, so it needs a token of `flotilla web token create`"));
+  }
   http::Response response{.body = DescribeSession(*caller) + "\n"};
   if (tokens_ != nullptr) response.headers = {{"Set-Cookie", CookieFor(call.request(), token)}};
   call.Respond(response);
@@ -204,7 +225,7 @@ void Access::LogIn(Call& call) {
 
 void Access::AddRoutes(Router& router) {
   const std::string path = "/api/session";
-  router.Add({.method = "GET", .path = path, .role = Role::kRead},
+  router.Add({.method = "GET", .path = path, .role = Role::kRead, .admits_users = true},
              [this](const CallPtr& call) { call->RespondJson(DescribeSession(call->caller())); });
   router.Add(
       {.method = "POST", .path = path, .role = Role::kNone, .max_body_bytes = kMaxLoginBytes},

@@ -2,7 +2,8 @@
 // log in.
 //
 // A login keeps no state on the server: the browser holds the token in a cookie that scripts cannot
-// read, and each request is checked against the token file.
+// read, and each request is checked against the token file. A token that is not in it may be that
+// of a user of the cluster.
 //
 // Thread-safe.
 #ifndef FLOTILLA_CLIENT_WEB_ACCESS_H_
@@ -40,8 +41,8 @@ class Access {
   absl::Status CheckHost(const http::Message& request, const std::string& peer);
   // Refuses what a browser sends for a page of an origin that is not listed, and callers without
   // the role. Unauthenticated or PermissionDenied.
-  absl::StatusOr<Caller> Authorize(const http::Message& request, const std::string& peer, Role role,
-                                   bool takes_basic = false);
+  absl::StatusOr<Caller> Authorize(const http::Message& request, const std::string& peer,
+                                   const Route& route);
 
   const http::Origins& origins() const { return origins_; }
 
@@ -68,6 +69,7 @@ class Access {
   const std::vector<std::string> hosts_;
   const http::Origins origins_;
   const env::Clock* const clock_;
+  const auth::Directory* const users_;
   Mutex mutex_;
   // With the names of `certificate_`.
   http::HostNames host_names_ ABSL_GUARDED_BY(mutex_);

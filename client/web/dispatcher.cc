@@ -4,6 +4,7 @@
 
 #include <exception>
 #include <functional>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -121,10 +122,21 @@ absl::Status OpenStreams::Add(const CallPtr& call) {
 
 void OpenStreams::AbortRevoked(const Tokens& tokens) {
   for (const CallPtr& call : List()) {
+    if (call->caller().is_user()) continue;
     const Caller* const token = FindToken(tokens, call->caller().digest);
     if ((token == nullptr ? Role::kNone : token->role) >= call->setup().entry->route.role) continue;
     LOG_INFO("web: stream to {} closed: token {} was revoked", call->peer(), call->caller().name);
     call->Fail(absl::UnauthenticatedError("the token was revoked during the request"));
+  }
+}
+
+void OpenStreams::AbortRevoked(const auth::Directory& users) {
+  std::map<std::string, absl::Status> verdicts;
+  for (const CallPtr& call : List()) {
+    if (!call->caller().is_user()) continue;
+    const auto [verdict, is_new] = verdicts.try_emplace(call->caller().user_token);
+    if (is_new) verdict->second = users.Authenticate(verdict->first).status();
+    if (!verdict->second.ok()) call->Fail(absl::UnauthenticatedError(verdict->second.message()));
   }
 }
 
@@ -197,7 +209,9 @@ std::vector<std::pair<std::string, std::string>> Dispatcher::CorsHeaders(
 
 // It allows any path, so that the page can read the error of a wrong one.
 http::Response Dispatcher::Preflight(const http::Message& head, const std::string& peer) {
-  const absl::Status status = access_->Authorize(head, peer, Role::kNone).status();
+  const absl::Status status =
+      access_->Authorize(head, peer, {.method = "OPTIONS", .path = "", .role = Role::kNone})
+          .status();
   if (!status.ok()) return ToApiError(status).ToResponse();
   http::Response response{204, "", ""};
   if (!access_->origins().IsListed(head)) return response;
@@ -217,8 +231,7 @@ absl::StatusOr<Call::Setup> Dispatcher::Prepare(const http::Message& head, const
                                                 Router::Match match) {
   Call::Setup setup;
   setup.entry = match.entry;
-  ASSIGN_OR_RETURN(setup.caller, access_->Authorize(head, peer, match.entry->route.role,
-                                                    match.entry->route.takes_basic));
+  ASSIGN_OR_RETURN(setup.caller, access_->Authorize(head, peer, match.entry->route));
   RETURN_IF_ERROR(http::CheckEscapes(head.RawQuery()));
   setup.query = http::ParseQuery(head.RawQuery());
   RETURN_IF_ERROR(CheckQuery(setup.query, match.entry->route));
@@ -275,11 +288,14 @@ void Dispatcher::OpenKeyspace(const CallPtr& call) {
   if (!call->setup().entry->route.opens_keyspace) return Dispatch(call);
   const std::string_view name =
       call->Query("keyspace").value_or(services_.backend->options().keyspace);
-  services_.backend->Open(name, [this, call](Backend::Opened keyspace) {
-    if (!keyspace.ok()) return call->Fail(keyspace.status());
-    call->SetKeyspace(*std::move(keyspace));
-    Dispatch(call);
-  });
+  services_.backend->Open(
+      name,
+      [this, call](Backend::Opened keyspace) {
+        if (!keyspace.ok()) return call->Fail(keyspace.status());
+        call->SetKeyspace(*std::move(keyspace));
+        Dispatch(call);
+      },
+      call->caller().user_token);
 }
 
 void Dispatcher::Dispatch(const CallPtr& call) {

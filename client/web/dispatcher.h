@@ -32,6 +32,7 @@ class OpenStreams {
   absl::Status Add(const CallPtr& call);
   // Aborts those whose token is not among `tokens` with a sufficient role.
   void AbortRevoked(const Tokens& tokens);
+  void AbortRevoked(const auth::Directory& users);
   size_t Count() { return List().size(); }
 
  private:

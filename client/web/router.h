@@ -55,6 +55,9 @@ struct Route {
   bool takes_preconditions = false;
   // The token may also come as the password of HTTP Basic.
   bool takes_basic = false;
+  // Users of the cluster may call it. The handler must reach the cluster only through
+  // Call::keyspace(), whose clients have the caller's token, and keep nothing for other callers.
+  bool admits_users = false;
 };
 
 class Router {

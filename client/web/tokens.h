@@ -33,7 +33,11 @@ struct Caller {
   Role role = Role::kNone;
   // SHA-256 of the token, 32 bytes.
   std::string digest = {};
+  // Set for a user of the cluster, who is not in the file. Its requests go to the cluster with this
+  // token, so its grants limit them. Its role is kWrite.
+  std::string user_token = {};
 
+  bool is_user() const { return !user_token.empty(); }
   bool operator==(const Caller&) const = default;
 };
 

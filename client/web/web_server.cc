@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/sdk/cluster_connection.h"
 #include "client/web/access.h"
 #include "client/web/dispatcher.h"
 #include "client/web/token_watcher.h"
@@ -135,7 +136,10 @@ class WebServer::Impl {
                             .gates = &gates_});
     RETURN_IF_ERROR(http_->Start());
     address_.port = http_->port();
-    backend_.Start();
+    // Without a token file everybody is an administrator anyway.
+    const bool admits_users = tokens_ != nullptr && !options_.client.tls.cert.empty();
+    const std::function<void()> end_streams = [this] { streams_.AbortRevoked(backend_.users()); };
+    backend_.Start(admits_users ? end_streams : nullptr);
     return absl::OkStatus();
   }
 
@@ -161,12 +165,13 @@ class WebServer::Impl {
  private:
   absl::Status ReadCredentials() {
     // The SDK reports bad files only when it connects, which would look like an outage.
-    if (const client::TlsFiles& files = options_.client.tls;
-        !(files.ca + files.cert + files.key).empty()) {
+    if (const tls::Files files = client::IdentityFilesOf(options_.client);
+        !(files.ca + files.cert + files.key).empty() || files.has_token()) {
       metrics::Registry unused;
-      RETURN_IF_ERROR(tls::Identity({files.ca, files.cert, files.key}, &unused).status());
+      RETURN_IF_ERROR(tls::Identity(files, &unused).status());
       if (options_.tokens.empty()) {
-        LOG_WARN("web: without --tokens, every client has the rights of {}", files.cert);
+        LOG_WARN("web: without --tokens, every client has the rights of {}",
+                 files.has_token() ? "this server's token" : files.cert);
       }
     }
     if (!options_.https_cert.empty()) {

@@ -47,6 +47,7 @@ constexpr std::string_view kUserMethods[] = {
     "flotilla.gc.v1.GcAdmin/GetStatus",
     "flotilla.steering.v1.Steering/GetHotKeys",
     "flotilla.steering.v1.Steering/GetRegionSizes",
+    "flotilla.usage.v1.Usage/GetUsage",
     "pdpb.PD/BatchScanRegions",
     "pdpb.PD/DeleteGCBarrier",
     "pdpb.PD/GetGCState",
@@ -69,16 +70,21 @@ Method DescribeMethod(const tls::AccessPolicy& policy, const std::string& name) 
 }
 
 absl::Status Caller::CheckCall(const Method& method) const {
+  const auto noted = [this](absl::Status refusal) {
+    if (directory != nullptr) directory->NoteRefusal(name, refusal);
+    return refusal;
+  };
   if (is_revoked) {
-    return absl::PermissionDeniedError(absl::StrCat("the certificate of \"", absl::CHexEscape(name),
-                                                    "\" with the serial number ",
-                                                    credentials.serial, " was revoked"));
+    return noted(absl::PermissionDeniedError(
+        absl::StrCat("the certificate of \"", absl::CHexEscape(name), "\" with the serial number ",
+                     credentials.serial, " was revoked")));
   }
   if (rights.has_value() && method.admits_users) return absl::OkStatus();
   if (!is_limited()) {
     absl::Status status =
         tls::CheckRoles(credentials.names, credentials.roles, method.callers, method.name);
-    if (!status.ok() || !rights.has_value()) return status;
+    if (!status.ok()) return noted(std::move(status));
+    if (!rights.has_value()) return status;
   }
   return Refuse(absl::StrCat("may not call ", method.name, ", which no grant allows"));
 }

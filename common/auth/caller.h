@@ -19,11 +19,14 @@ namespace flotilla::auth {
 
 class Directory;
 
-// What a certificate says of its holder.
+// What a certificate or a token says of its holder.
 struct Credentials {
   std::vector<std::string> names;
+  // Of a token: its digest.
   std::string serial;
   tls::Roles roles = tls::Role::kAnybody;
+  // Of a token only, in seconds since the Unix epoch; 0: never.
+  int64_t expires_at = 0;
 };
 
 // A method of a server, or a page.

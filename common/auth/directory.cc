@@ -1,5 +1,6 @@
 #include "common/auth/directory.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -10,12 +11,16 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
+#include "common/base/usage.h"
+#include "common/errors/errors.h"
 
 namespace flotilla::auth {
 namespace {
 
-// Further callers share one window.
-constexpr size_t kMaxLogWindows = 1000;
+// Further callers are counted together.
+constexpr size_t kMaxRefusedCallers = 1000;
+// For an issuer whose clock is ahead.
+constexpr int64_t kClockSkewSeconds = 60;
 // The mode and the id of a keyspace.
 constexpr size_t kKeyspaceBytes = 4;
 
@@ -46,6 +51,15 @@ std::string KeyspaceText(const v1::State& state, std::string_view key) {
                       name == state.keyspace_names().end() ? absl::StrCat(id) : name->second);
 }
 
+// Certificates may hold any bytes, and the audit log only text.
+std::string Printable(std::string_view bytes) {
+  constexpr size_t kMaxBytes = 500;
+  std::string text(bytes.substr(0, kMaxBytes));
+  std::ranges::replace_if(
+      text, [](char c) { return c < ' ' || c > '~'; }, '?');
+  return text;
+}
+
 }  // namespace
 
 struct Directory::Table {
@@ -54,16 +68,17 @@ struct Directory::Table {
     return found != principals.end() && found->second->is_group() == is_group ? found->second
                                                                               : nullptr;
   }
-  // With those of its groups. `user` may be null.
-  Rights RightsOf(const v1::Principal* user) const {
+  // With those of its groups, and of further `groups`. `user` may be null.
+  Rights RightsOf(const v1::Principal* user, std::vector<std::string> groups = {}) const {
     std::vector<const v1::Grant*> grants;
     if (user != nullptr) {
       for (const v1::Grant& grant : user->grants()) grants.push_back(&grant);
-      for (const std::string& name : user->groups()) {
-        const v1::Principal* const group = Find(name, /*is_group=*/true);
-        if (group == nullptr) continue;
-        for (const v1::Grant& grant : group->grants()) grants.push_back(&grant);
-      }
+      groups.insert(groups.end(), user->groups().begin(), user->groups().end());
+    }
+    for (const std::string& name : groups) {
+      const v1::Principal* const group = Find(name, /*is_group=*/true);
+      if (group == nullptr) continue;
+      for (const v1::Grant& grant : group->grants()) grants.push_back(&grant);
     }
     return {grants, state.head().key_format()};
   }
@@ -71,6 +86,8 @@ struct Directory::Table {
   v1::State state;
   absl::flat_hash_map<std::string, const v1::Principal*> principals;
   absl::flat_hash_set<std::string> revoked;
+  // By their digests.
+  absl::flat_hash_map<std::string, Claims> tokens;
 };
 
 v1::Settings SettingsOf(const v1::Head& head) {
@@ -81,8 +98,9 @@ v1::Settings SettingsOf(const v1::Head& head) {
   return settings;
 }
 
-Directory::Directory(const env::Clock* clock, metrics::Registry* metrics)
+Directory::Directory(const env::Clock* clock, metrics::Registry* metrics, JwtReader read_jwt)
     : clock_(clock),
+      read_jwt_(read_jwt),
       refused_(RefusalCounter(metrics, "refused")),
       logged_(RefusalCounter(metrics, "logged")),
       table_(std::make_shared<Table>()) {}
@@ -92,6 +110,9 @@ void Directory::Set(v1::State state) {
   table->state = std::move(state);
   for (const v1::Principal& principal : table->state.principals()) {
     table->principals[principal.name()] = &principal;
+    for (const v1::Certificate& token : principal.tokens()) {
+      table->tokens[token.serial()] = {.user = principal.name(), .expires_at = token.expires_at()};
+    }
   }
   for (const v1::Certificate& revoked : table->state.revoked()) {
     table->revoked.insert(revoked.serial());
@@ -130,13 +151,93 @@ void Directory::Describe(Caller& caller) const {
   caller.only_logs = is_client && mode == v1::Settings::LOG;
 }
 
+absl::StatusOr<CallerPtr> Directory::Authenticate(std::string_view token) const {
+  auto caller = std::make_shared<Caller>();
+  caller->name = "(unknown token)";
+  absl::Status status = DescribeHolder(token, *caller);
+  if (status.ok()) return caller;
+  NoteRefusal(caller->name, status);
+  return status;
+}
+
+absl::Status Directory::DescribeHolder(std::string_view token, Caller& caller) const {
+  const std::shared_ptr<const Table> current = table();
+  const std::string digest = DigestOf(token);
+  const std::string what = "the token " + digest.substr(0, kTokenIdDigits);
+  absl::StatusOr<Claims> claims = absl::PermissionDeniedError(what + " is not known");
+  if (const auto own = current->tokens.find(digest); own != current->tokens.end()) {
+    claims = own->second;
+  } else if (IsJwt(token) && read_jwt_ != nullptr) {
+    claims = read_jwt_(token, current->state.head());
+  }
+  if (claims.ok()) caller.name = claims->user;
+  if (current->revoked.contains(digest)) return absl::PermissionDeniedError(what + " was revoked");
+  if (!claims.ok()) return claims.status();
+  const int64_t now = clock_->WallMillis() / 1000;
+  if (claims->expires_at != 0 && now >= claims->expires_at) {
+    return errors::kTokenExpired.Status(what, " expired ", now - claims->expires_at, " s ago");
+  }
+  if (now + kClockSkewSeconds < claims->not_before) {
+    return absl::PermissionDeniedError(what + " is not valid yet");
+  }
+  const v1::Principal* const user = current->Find(claims->user, /*is_group=*/false);
+  const auto exists = [&](const std::string& group) { return current->Find(group, true); };
+  if (user == nullptr && std::ranges::none_of(claims->groups, exists)) {
+    return absl::PermissionDeniedError(absl::StrCat(what,
+                                                    " is valid, but there is neither the user ",
+                                                    Printable(claims->user), " nor a group of it"));
+  }
+  caller.credentials = {{claims->user}, digest, tls::Role::kAnybody, claims->expires_at};
+  caller.rights = current->RightsOf(user, claims->groups);
+  caller.directory = this;
+  caller.version = current->state.head().version();
+  return absl::OkStatus();
+}
+
+Directory::Refusals& Directory::RefusalsOf(const std::string& name) const {
+  const bool has_room = refusals_.size() < kMaxRefusedCallers || refusals_.contains(name);
+  return refusals_[has_room ? name : kOtherNames];
+}
+
+void Directory::NoteRefusal(const std::string& name, const absl::Status& refusal,
+                            bool is_only_logged) const {
+  MutexLock lock(mutex_);
+  Refusals& refusals = RefusalsOf(name);
+  ++refusals.count;
+  refusals.last = refusal;
+  refusals.is_only_logged = is_only_logged;
+}
+
+std::vector<audit::v1::Entry> Directory::TakeRefusals() const {
+  std::vector<audit::v1::Entry> entries;
+  const env::Instant now = clock_->Now();
+  MutexLock lock(mutex_);
+  std::erase_if(refusals_, [now](const auto& one) {
+    return one.second.count == 0 && now >= one.second.next_entry;
+  });
+  for (auto& [name, refusals] : refusals_) {
+    if (now < refusals.next_entry) continue;
+    refusals.next_entry = now + env::LogWindow::kLength;
+    const uint64_t count = std::exchange(refusals.count, 0);
+    audit::v1::Entry& entry = entries.emplace_back();
+    entry.set_trail(audit::v1::EVENTS);
+    entry.set_who(name.empty() ? "(no certificate)" : Printable(name));
+    entry.set_action(refusals.is_only_logged ? "would refuse" : "refuse");
+    entry.set_subject(absl::StrCat(count, count == 1 ? " request" : " requests"));
+    audit::v1::Change& last = *entry.add_changes();
+    last.set_name("last");
+    last.set_after(Printable(FromAbsl(refusals.last.message())));
+  }
+  return entries;
+}
+
 void Directory::OnRefused(const Caller& caller, const absl::Status& refusal) const {
   (caller.only_logs ? logged_ : refused_).Increment();
+  NoteRefusal(caller.name, refusal, caller.only_logs);
   std::optional<size_t> count;
   {
     MutexLock lock(mutex_);
-    const bool has_window = windows_.size() < kMaxLogWindows || windows_.contains(caller.name);
-    count = windows_[has_window ? caller.name : ""].OnEvent(clock_->Now());
+    count = RefusalsOf(caller.name).window.OnEvent(clock_->Now());
   }
   if (!count.has_value()) return;
   LOG_WARN("{} a request: {} ({} since the last such line)",

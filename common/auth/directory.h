@@ -11,12 +11,16 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "absl/status/statusor.h"
 #include "common/auth/caller.h"
+#include "common/auth/token.h"
 #include "common/base/mutex.h"
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
 #include "common/metrics/registry.h"
+#include "flotilla/audit.pb.h"
 
 namespace flotilla::auth {
 
@@ -28,8 +32,8 @@ v1::Settings SettingsOf(const v1::Head& head);
 
 class Directory {
  public:
-  // Both must outlive it.
-  Directory(const env::Clock* clock, metrics::Registry* metrics);
+  // The first two must outlive it. Without the third, no JWT is valid.
+  Directory(const env::Clock* clock, metrics::Registry* metrics, JwtReader read_jwt = nullptr);
 
   void Set(v1::State state);
   // 0: nothing was ever set in this cluster.
@@ -38,25 +42,51 @@ class Directory {
 
   // Fills in what follows from the caller's credentials.
   void Describe(Caller& caller) const;
-  // Counts and logs it.
+  // The user of a token. It has no role. PermissionDenied, which is noted, says why there is none.
+  absl::StatusOr<CallerPtr> Authenticate(std::string_view token) const;
+  // False: ask again for the holder of these credentials.
+  bool IsCurrent(const Caller& caller) const {
+    const int64_t expiry = caller.credentials.expires_at;
+    return version() == caller.version && (expiry == 0 || clock_->WallMillis() / 1000 < expiry);
+  }
+
+  // Counts, logs and notes it.
   void OnRefused(const Caller& caller, const absl::Status& refusal) const;
+  // For the audit log.
+  void NoteRefusal(const std::string& name, const absl::Status& refusal,
+                   bool is_only_logged = false) const;
+  // A caller gets one entry in a LogWindow, which counts its refusals and has the last.
+  std::vector<audit::v1::Entry> TakeRefusals() const;
+
   // For refusals: `"k" of keyspace orders`, and `the keys from "a" up to "b" of keyspace orders`.
   std::string DescribeKey(std::string_view key) const;
   std::string DescribeRange(std::string_view start, std::string_view end) const;
 
  private:
   struct Table;
+  struct Refusals {
+    env::LogWindow window;
+    // These three are not in the audit log yet.
+    uint64_t count = 0;
+    absl::Status last;
+    bool is_only_logged = false;
+    env::Instant next_entry{};
+  };
 
   std::shared_ptr<const Table> table() const;
+  // `caller` gets a name as soon as it is known.
+  absl::Status DescribeHolder(std::string_view token, Caller& caller) const;
+  Refusals& RefusalsOf(const std::string& name) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const env::Clock* const clock_;
+  const JwtReader read_jwt_;
   metrics::Counter& refused_;
   metrics::Counter& logged_;
   std::atomic<uint64_t> version_{0};
   mutable Mutex mutex_;
   std::shared_ptr<const Table> table_ ABSL_GUARDED_BY(mutex_);
   // By caller, so that a busy one does not hide the others.
-  mutable std::map<std::string, env::LogWindow> windows_ ABSL_GUARDED_BY(mutex_);
+  mutable std::map<std::string, Refusals> refusals_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::auth

@@ -19,6 +19,9 @@ inline std::string PrefixOfDatabase(std::string_view name) {
   return std::string(kDatabasesPrefix).append(name).append("/");
 }
 
+// The key of a database that exists until it is dropped, after the prefix.
+inline constexpr char kDatabaseHeadKey[] = "head";
+
 }  // namespace flotilla
 
 #endif  // FLOTILLA_COMMON_BASE_DATABASE_NAME_H_

@@ -66,6 +66,8 @@ class ManualClock final : public Clock {
 using ThreadCpuClock = Duration (*)();
 
 Duration ThreadCpuTime();
+// Likewise of all threads together.
+Duration ProcessCpuTime();
 
 // How long a thread waits at most before it looks at the clock again.
 // SystemClock advances while the machine is suspended. The system's waits do not count that time:

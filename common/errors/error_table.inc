@@ -34,6 +34,8 @@ FLOTILLA_ERROR(kInvalidKeyMode, "InvalidKeyMode", kInvalidArgument, "a key of AP
 FLOTILLA_ERROR(kKeyspaceMismatch, "KeyspaceMismatch", kInvalidArgument, "the context has another keyspace than the key")
 FLOTILLA_ERROR(kKeyspaceDeleted, "KeyspaceDeleted", kInvalidArgument, "the key's keyspace was deleted")
 FLOTILLA_ERROR(kPermissionDenied, "PermissionDenied", kPermissionDenied, "the [user](../operating/users.md) lacks a right on a key or a range of the request")
+FLOTILLA_ERROR(kTokenExpired, "TokenExpired", kPermissionDenied, "the [token](../operating/users.md#tokens) has expired")
+FLOTILLA_ERROR(kQuotaExceeded, "QuotaExceeded", kResourceExhausted, "the write would add data to a keyspace that has reached the size of its [quota](../operating/quotas.md#size)")
 FLOTILLA_ERROR(kApiVersionNotMatched, "ApiVersionNotMatched", kInvalidArgument, "the context has another API version than the cluster, or the cluster holds no keys of this kind")
 FLOTILLA_ERROR(kInvalidRange, "InvalidRange", kInvalidArgument, "the end is before the start (KvScan returns no pairs), or a [bound](#bounds-of-deletions) is not allowed")
 FLOTILLA_ERROR(kInvalidCf, "InvalidCf", kInvalidArgument, "the column family is not `default`")

@@ -26,9 +26,10 @@ absl::Status Named(std::string_view name, absl::Status status) {
 }
 
 absl::Status Refusal(std::string_view preface, std::string_view message) {
-  const absl::StatusCode code = Is(message, kPermissionDenied)
-                                    ? kPermissionDenied.code
-                                    : absl::StatusCode::kFailedPrecondition;
+  absl::StatusCode code = absl::StatusCode::kFailedPrecondition;
+  for (const Error& error : {kPermissionDenied, kQuotaExceeded}) {
+    if (Is(message, error)) code = error.code;
+  }
   return Named(NameIn(message), {code, std::string(preface).append(message)});
 }
 

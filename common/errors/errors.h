@@ -20,7 +20,8 @@ inline constexpr char kNameMark[] = "flotilla/error";
 std::string_view NameIn(std::string_view message);
 // Gives `status` that name, unless it is empty.
 absl::Status Named(std::string_view name, absl::Status status);
-// A server's `message` after `preface`, with its name. PermissionDenied or FailedPrecondition.
+// A server's `message` after `preface`, with its name. It is FailedPrecondition, unless a grant
+// or a quota is the reason.
 absl::Status Refusal(std::string_view preface, std::string_view message);
 // Another message, with the code and the payloads by which callers recognize the error.
 absl::Status Reworded(const absl::Status& status, std::string_view message);

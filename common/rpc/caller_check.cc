@@ -12,16 +12,18 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_replace.h"
 #include "common/auth/directory.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
 
 namespace flotilla::rpc {
 namespace {
 
 constexpr env::Duration kLookInterval = std::chrono::seconds(1);
-// Certificates that are remembered; beyond it all are read again.
+// Certificates that are remembered, and tokens; beyond it all are read again.
 constexpr size_t kMaxKnown = 10'000;
 
 // The first value of a property; empty: none.
@@ -72,16 +74,33 @@ absl::StatusOr<auth::CallerPtr> CallerCheck::Check(const auth::Method& method,
 }
 
 bool CallerCheck::IsCurrent(const auth::Caller& caller) const {
-  return users_ == nullptr || users_->version() == caller.version;
+  return users_ == nullptr || users_->IsCurrent(caller);
 }
 
-// gRPC writes "ipv4:127.0.0.1:1234" or "ipv6:%5B::1%5D:1234".
 std::string CallerCheck::AddressOf(const grpc::ServerContext& context) {
-  const std::string peer = context.peer();
-  return absl::StrReplaceAll(peer.substr(peer.find(':') + 1), {{"%5B", "["}, {"%5D", "]"}});
+  return AddressIn(context.peer());
+}
+
+absl::StatusOr<auth::CallerPtr> CallerCheck::IdentifyByToken(std::string_view authorization) {
+  const auto known = by_token_.find(authorization);
+  if (known != by_token_.end() && IsCurrent(*known->second)) return known->second;
+  constexpr std::string_view kBearer = "bearer ";
+  if (!absl::StartsWithIgnoreCase(ToAbsl(authorization), ToAbsl(kBearer))) {
+    return absl::PermissionDeniedError("the header authorization must be \"Bearer TOKEN\"");
+  }
+  ASSIGN_OR_RETURN(auth::CallerPtr caller,
+                   users_->Authenticate(authorization.substr(kBearer.size())));
+  if (by_token_.size() >= kMaxKnown) by_token_.clear();
+  return by_token_[std::string(authorization)] = std::move(caller);
 }
 
 absl::StatusOr<auth::CallerPtr> CallerCheck::Identify(const grpc::ServerContext& context) {
+  if (users_ != nullptr) {
+    const auto header = context.client_metadata().find("authorization");
+    if (header != context.client_metadata().end()) {
+      return IdentifyByToken({header->second.data(), header->second.size()});
+    }
+  }
   const std::shared_ptr<const grpc::AuthContext> shown = context.auth_context();
   Known* const known = shown == nullptr ? nullptr : Find(*shown);
   if (known == nullptr) return auth::Identify(users_, {});

@@ -3,6 +3,8 @@
 //
 // gRPC verifies a certificate only when the connection is made. Here it is checked once a second
 // against the current CAs and name lists, so revoking rights also affects open connections.
+// A call with the header `authorization: Bearer TOKEN` is that token's user's, whatever its
+// certificate.
 //
 // Thread: the loop thread, but for construction.
 #ifndef FLOTILLA_COMMON_RPC_CALLER_CHECK_H_
@@ -52,7 +54,7 @@ class CallerCheck {
   // The caller may have a better one by now.
   absl::StatusOr<auth::CallerPtr> Check(const auth::Method& method,
                                         const grpc::ServerContext& context);
-  // False: users or grants have changed since Check returned it.
+  // False: users or grants have changed since Check returned it, or its token has expired.
   bool IsCurrent(const auth::Caller& caller) const;
 
   // "127.0.0.1:1234".
@@ -78,6 +80,8 @@ class CallerCheck {
   Known* Find(const grpc::AuthContext& caller);
   void Look(Known& known) const;
   absl::StatusOr<auth::CallerPtr> Identify(const grpc::ServerContext& context);
+  // `authorization` is the value of that header.
+  absl::StatusOr<auth::CallerPtr> IdentifyByToken(std::string_view authorization);
 
   const tls::Guard guard_;
   const auth::Directory* const users_;
@@ -87,6 +91,7 @@ class CallerCheck {
   env::LogWindow window_;
   // By their PEM texts.
   std::unordered_map<std::string, Known, Hash, std::equal_to<>> known_;
+  std::unordered_map<std::string, auth::CallerPtr, Hash, std::equal_to<>> by_token_;
 };
 
 // Empty without TLS. For the shares of what callers have in common (common/base/fair_shares.h).

@@ -9,6 +9,7 @@
 #define FLOTILLA_COMMON_RPC_DONE_H_
 
 #include <memory>
+#include <string>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -34,6 +35,16 @@ class Permit {
   virtual void OnExecuted() = 0;
 };
 
+// The transport's side of a call, until it is answered.
+class Origin {
+ public:
+  virtual ~Origin() = default;
+  // The caller's host and port. Any thread may ask.
+  virtual std::string address() const = 0;
+  // The text ends the line in the log, if the call is slow.
+  virtual void SetLabel(absl::AnyInvocable<std::string() const> label) = 0;
+};
+
 // What a handler gets in place of Done if its request is limited, or it looks at the caller.
 struct Admitted {
   Done done;
@@ -41,6 +52,8 @@ struct Admitted {
   std::unique_ptr<Permit> permit = nullptr;
   // Null: the server has no TLS, or calls itself. Then everything is allowed.
   std::shared_ptr<const auth::Caller> caller = nullptr;
+  // Null: there is no transport.
+  Origin* origin = nullptr;
 };
 
 }  // namespace flotilla::rpc

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/auth/directory.h"
 #include "common/base/bytes.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
@@ -111,6 +112,18 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
     std::vector<std::unique_ptr<StreamMethod>> stream_methods;
   };
 
+  // One way into gRPC's server.
+  struct Entrance {
+    void Open(grpc::ServerBuilder& builder, std::shared_ptr<grpc::ServerCredentials> with) {
+      credentials = std::move(with);
+      connections = builder.experimental().AddExternalConnectionAcceptor(
+          grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD, credentials);
+    }
+
+    std::shared_ptr<grpc::ServerCredentials> credentials;
+    std::unique_ptr<grpc::experimental::ExternalConnectionAcceptor> connections;
+  };
+
   bool Serves(const Loop& on, std::string_view method) const;
   void AddHealth();
   void SetLimits(grpc::ServerBuilder* builder) const;
@@ -131,13 +144,14 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
   GrpcEventLoop* const loop_;
   HealthService health_;
   std::deque<Loop> loops_;
-  std::shared_ptr<grpc::ServerCredentials> credentials_;
+  Entrance usual_;
+  // For a cluster with tokens: it demands no certificate.
+  Entrance for_tokens_;
   std::unique_ptr<grpc::Server> grpc_server_;
   // Hands connections over to gRPC's, which must not get any before it runs or after.
   tcp::ConnectionAcceptor acceptor_;
   http::Server* http_ = nullptr;
   PlaintextRefusal plaintext_refusal_;
-  std::unique_ptr<grpc::experimental::ExternalConnectionAcceptor> connections_;
   std::shared_ptr<Impl> self_;
   // Loop thread only. From the first on a draining server waits for no client to fall silent, from
   // the second on for no request's answer.
@@ -217,10 +231,11 @@ absl::Status Server::Impl::Start() {
   SetKeepalive(core_.options, builder.get());
   SetLimits(builder.get());
   if (core_.options.minimal_stack) builder->AddChannelArgument(GRPC_ARG_MINIMAL_STACK, 1);
-  credentials_ = guard.identity == nullptr ? grpc::InsecureServerCredentials()
-                                           : ToServerCredentials(guard.identity);
-  connections_ = builder->experimental().AddExternalConnectionAcceptor(
-      grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD, credentials_);
+  usual_.Open(*builder, guard.identity == nullptr ? grpc::InsecureServerCredentials()
+                                                  : ToServerCredentials(guard.identity));
+  if (guard.identity != nullptr && core_.options.users != nullptr) {
+    for_tokens_.Open(*builder, ToServerCredentials(guard.identity, /*needs_certificate=*/false));
+  }
   builder->RegisterService(&core_.service);
   grpc_server_ = builder->BuildAndStart();
   if (grpc_server_ == nullptr) {
@@ -237,7 +252,9 @@ void Server::Impl::TakeConnections() {
   const auto serve = [this](int fd) {
     grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters connection;
     connection.fd = fd;
-    connections_->HandleNewConnection(&connection);
+    const bool admits_tokens =
+        for_tokens_.connections != nullptr && core_.options.users->state()->head().admits_tokens();
+    (admits_tokens ? for_tokens_ : usual_).connections->HandleNewConnection(&connection);
   };
   const bool has_tls = core_.options.guard.identity != nullptr;
   if (http_ == nullptr && !has_tls) return acceptor_.Start(serve);

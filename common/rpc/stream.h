@@ -17,12 +17,18 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "absl/strings/str_replace.h"
 
 namespace flotilla::auth {
 struct Caller;
 }  // namespace flotilla::auth
 
 namespace flotilla::rpc {
+
+// "127.0.0.1:1234" of gRPC's "ipv4:127.0.0.1:1234" or "ipv6:%5B::1%5D:1234".
+inline std::string AddressIn(const std::string& peer) {
+  return absl::StrReplaceAll(peer.substr(peer.find(':') + 1), {{"%5B", "["}, {"%5D", "]"}});
+}
 
 class StreamControl {
  public:

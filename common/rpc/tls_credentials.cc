@@ -18,16 +18,17 @@ namespace {
 // gRPC's C++ interface has no credentials with such a callback.
 class ReloadingCredentials final : public grpc::ServerCredentials {
  public:
-  explicit ReloadingCredentials(std::shared_ptr<const tls::Identity> identity)
+  ReloadingCredentials(std::shared_ptr<const tls::Identity> identity,
+                       grpc_ssl_client_certificate_request_type request)
       : identity_(std::move(identity)),
         credentials_(grpc_ssl_server_credentials_create_with_options(
-            grpc_ssl_server_credentials_create_options_using_config_fetcher(
-                GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY, &Fetch, this))) {}
+            grpc_ssl_server_credentials_create_options_using_config_fetcher(request, &Fetch,
+                                                                            this))) {}
   ~ReloadingCredentials() override { grpc_server_credentials_release(credentials_); }
 
   void SetAuthMetadataProcessor(
       const std::shared_ptr<grpc::AuthMetadataProcessor>& /*processor*/) override {
-    CHECK(false) << "callers are identified only by their certificates";
+    CHECK(false) << "CallerCheck identifies the callers";
   }
 
  private:
@@ -58,12 +59,17 @@ class ReloadingCredentials final : public grpc::ServerCredentials {
 }  // namespace
 
 std::shared_ptr<grpc::ServerCredentials> ToServerCredentials(
-    std::shared_ptr<const tls::Identity> identity) {
-  return std::make_shared<ReloadingCredentials>(std::move(identity));
+    std::shared_ptr<const tls::Identity> identity, bool needs_certificate) {
+  return std::make_shared<ReloadingCredentials>(
+      std::move(identity), needs_certificate
+                               ? GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY
+                               : GRPC_SSL_REQUEST_CLIENT_CERTIFICATE_AND_VERIFY);
 }
 
 std::shared_ptr<grpc::ChannelCredentials> ToChannelCredentials(const tls::Material& material) {
-  return grpc::SslCredentials({material.ca, material.key, material.cert});
+  auto tls = grpc::SslCredentials({material.ca, material.key, material.cert});
+  if (material.token.empty()) return tls;
+  return grpc::CompositeChannelCredentials(tls, grpc::AccessTokenCredentials(material.token));
 }
 
 }  // namespace flotilla::rpc

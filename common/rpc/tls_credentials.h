@@ -11,10 +11,10 @@
 
 namespace flotilla::rpc {
 
-// For a server: each connection gets the identity as it is then. A client must show a certificate
-// of the authorities. The result must outlive the server.
+// For a server: each connection gets the identity as it is then. A client's certificate must be
+// one of the authorities. The result must outlive the server.
 std::shared_ptr<grpc::ServerCredentials> ToServerCredentials(
-    std::shared_ptr<const tls::Identity> identity);
+    std::shared_ptr<const tls::Identity> identity, bool needs_certificate = true);
 
 // For a client; it takes servers whose certificate is for the host that it dials.
 std::shared_ptr<grpc::ChannelCredentials> ToChannelCredentials(const tls::Material& material);

@@ -103,6 +103,7 @@ void UnaryCall::Handle() {
   method_->metrics().requests.Increment();
   const env::Duration allowed = TimeLeft(*context_);
   Admitted call{[this](absl::Status status) { AnswerOnLoop(std::move(status)); }};
+  call.origin = this;
   if (!CheckCall(allowed, call.caller) || !Enter(allowed, call.permit) ||
       !Parse(call.caller.get())) {
     return;
@@ -225,8 +226,8 @@ void UnaryCall::Measure(const absl::Status& status) {
   // A feed's Wait is slow by design.
   if (core->slow.IsSlow(now - started_) && !method_->name().ends_with("Wait")) [[unlikely]] {
     core->slow.Write(now, [&] {
-      return fmt::format("{} of {} took {:.3f} s", method_->name(), context_->peer(),
-                         env::Seconds(now - started_));
+      return fmt::format("{} of {} took {:.3f} s{}", method_->name(), context_->peer(),
+                         env::Seconds(now - started_), label_ == nullptr ? "" : label_());
     });
   }
 }
@@ -248,6 +249,7 @@ void UnaryCall::Answer(const absl::Status& status) {
 
 void UnaryCall::Reset() {
   taken_ = false;
+  label_ = nullptr;
   if (const size_t bytes = std::exchange(counted_bytes_, 0); bytes > 0) {
     method_->core()->options.in_flight->Leave(1, bytes, std::exchange(answer_bytes_, 0));
   }

@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "common/rpc/method_binder.h"
@@ -23,7 +24,7 @@ namespace flotilla::rpc {
 class UnaryMethod;
 
 // One call, from the offer to take one to the answer; then used again for another one.
-class UnaryCall final : public Completion {
+class UnaryCall final : public Completion, private Origin {
  public:
   explicit UnaryCall(UnaryMethod* method);
 
@@ -32,6 +33,11 @@ class UnaryCall final : public Completion {
   void OnCompletion(bool ok) override;
 
  private:
+  std::string address() const override { return CallerCheck::AddressOf(*context_); }
+  void SetLabel(absl::AnyInvocable<std::string() const> label) override {
+    label_ = std::move(label);
+  }
+
   void Handle();
   // Each false, and answered, when the call must not run: its caller may not make it or does not
   // wait any more, too much is in flight or the handler has no room, its request is no message.
@@ -49,6 +55,7 @@ class UnaryCall final : public Completion {
   // Under way: a handler has it, or its answer is being sent. Otherwise it waits for a call.
   bool taken_ = false;
   env::Instant started_;
+  absl::AnyInvocable<std::string() const> label_;
   // In the server's InFlight; 0: not counted.
   size_t counted_bytes_ = 0;
   size_t answer_bytes_ = 0;

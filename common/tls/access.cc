@@ -77,6 +77,9 @@ constexpr Rule kRules[] = {
     {"flotilla.gc.v1.GcAdmin/GetStatus", kEverybody},
     {"flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", kEverybody},
     {"flotilla.backup.v1.BackupJobs/GetJobs", kEverybody},
+    {"flotilla.usage.v1.Usage/GetUsage", kEverybody},
+    // For the backups that PD runs.
+    {"flotilla.auth.v1.Auth/Get", Role::kAdmin | Role::kPd},
     // Keys of users: for roles that may read them.
     {"flotilla.steering.v1.Steering/GetHotKeys", kClients},
     {"flotilla.steering.v1.Steering/Get", kEverybody},
@@ -103,6 +106,7 @@ constexpr Rule kRules[] = {
     {"flotilla.registry.v1.StoreRegistry/", Role::kStore},
     {"flotilla.liveness.v1.Liveness/", Role::kStore},
     {"flotilla.auth.v1.Auth/Follow", Role::kStore},
+    {"flotilla.usage.v1.Usage/Report", Role::kStore},
     {"flotilla.repair.v1.Repair/ReportCheck", Role::kStore},
     {"flotilla.pdrecovery.v1.PdRecovery/RefreshCopy", Role::kStore},
 

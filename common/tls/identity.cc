@@ -4,6 +4,7 @@
 #include <openssl/x509.h>
 #include <poll.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -19,6 +20,9 @@ namespace {
 
 // Bundles of all public authorities have a quarter of it.
 constexpr uint64_t kMaxPemFileBytes = 1 << 20;
+
+// gRPC takes 8 KiB for all headers of a call.
+constexpr size_t kMaxTokenBytes = 7000;
 
 constexpr char kNoCertificate[] = "has no certificate in PEM format, or a truncated one";
 
@@ -86,10 +90,12 @@ void Identity::Look() {
   const absl::StatusOr<int64_t> expiry = found.ok() ? Check(*found) : found.status();
   const std::shared_ptr<const Material> before = Current();
   if (expiry.ok() && (before == nullptr || *found != *before)) {
-    expiry_.Set(static_cast<double>(*expiry));
-    WarnOfReaders(files_.key);
-    LOG_INFO("TLS: using the certificate in {}, valid for {} hours", files_.cert,
-             (*expiry - clock_.WallMillis() / 1000) / 3600);
+    if (!files_.has_token()) {
+      expiry_.Set(static_cast<double>(*expiry));
+      WarnOfReaders(files_.key);
+      LOG_INFO("TLS: using the certificate in {}, valid for {} hours", files_.cert,
+               (*expiry - clock_.WallMillis() / 1000) / 3600);
+    }
     MutexLock lock(mutex_);
     current_ = std::make_shared<const Material>(*std::move(found));
   }
@@ -112,7 +118,41 @@ void Identity::OnProblem(const absl::Status& problem) {
   }
 }
 
+absl::StatusOr<std::string> Identity::ReadText(const std::string& path) const {
+  RETURN_IF_ERROR(CheckReadable(path));
+  ASSIGN_OR_RETURN(std::string bytes, env::ReadFile(file_system_, path, kMaxPemFileBytes));
+  absl::StatusOr<std::string> decoded = DecodeText(std::move(bytes));
+  if (!decoded.ok()) return InvalidFileError(path, FromAbsl(decoded.status().message()));
+  return decoded;
+}
+
+absl::StatusOr<Material> Identity::ReadWithToken() const {
+  if (files_.ca.empty()) {
+    return absl::InvalidArgumentError(
+        "a token is sent only over TLS: give the file of the authorities too (--tls-ca)");
+  }
+  if (!files_.cert.empty() || !files_.key.empty() ||
+      (!files_.token.empty() && !files_.token_file.empty())) {
+    return absl::InvalidArgumentError("give only one of a certificate, a token and a token's file");
+  }
+  Material material;
+  ASSIGN_OR_RETURN(material.ca, ReadText(files_.ca));
+  std::string text = files_.token;
+  if (text.empty()) {
+    ASSIGN_OR_RETURN(text, ReadText(files_.token_file));
+  }
+  material.token = Trimmed(text, " \t\r\n");
+  if (!material.token.empty() && material.token.size() <= kMaxTokenBytes &&
+      std::ranges::all_of(material.token, [](char c) { return c > ' ' && c <= '~'; })) {
+    return material;
+  }
+  return InvalidFileError(
+      files_.token.empty() ? files_.token_file : "the token",
+      fmt::format("a token is one word of 1 to {} ASCII characters", kMaxTokenBytes));
+}
+
 absl::StatusOr<Material> Identity::Read() const {
+  if (files_.has_token()) return ReadWithToken();
   Material material;
   const std::pair<const std::string*, std::string*> parts[] = {
       {&files_.ca, &material.ca}, {&files_.cert, &material.cert}, {&files_.key, &material.key}};
@@ -123,11 +163,7 @@ absl::StatusOr<Material> Identity::Read() const {
           "TLS requires three files: of the authorities, of a certificate, and of its key; one is "
           "missing");
     }
-    RETURN_IF_ERROR(CheckReadable(*path));
-    ASSIGN_OR_RETURN(std::string bytes, env::ReadFile(file_system_, *path, kMaxPemFileBytes));
-    absl::StatusOr<std::string> decoded = DecodeText(std::move(bytes));
-    if (!decoded.ok()) return InvalidFileError(*path, FromAbsl(decoded.status().message()));
-    *text = *std::move(decoded);
+    ASSIGN_OR_RETURN(*text, ReadText(*path));
   }
   return material;
 }
@@ -136,6 +172,7 @@ absl::StatusOr<int64_t> Identity::Check(const Material& material) const {
   if (files_.has_ca && ReadCertificates(material.ca).empty()) {
     return InvalidFileError(files_.ca, kNoCertificate);
   }
+  if (files_.has_token()) return 0;
   const std::vector<X509Ptr> chain = ReadCertificates(material.cert);
   if (chain.empty()) return InvalidFileError(files_.cert, kNoCertificate);
   const KeyPtr key = ReadKey(material.key);

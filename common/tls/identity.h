@@ -32,6 +32,11 @@ struct Files {
   std::string key;
   // False for a listener that asks for no client certificates: `ca` is unused.
   bool has_ca = true;
+  // A client may have one of these in the place of certificate and key: a token, or its file.
+  std::string token = {};
+  std::string token_file = {};
+
+  bool has_token() const { return !token.empty() || !token_file.empty(); }
 };
 
 // Texts in PEM form that belong together.
@@ -39,6 +44,7 @@ struct Material {
   std::string ca;
   std::string cert;
   std::string key;
+  std::string token = {};
   bool operator==(const Material&) const = default;
 };
 
@@ -69,7 +75,9 @@ class Identity final : private env::Stage {
   void Look();
   absl::Status Mismatch() const;
   void OnProblem(const absl::Status& problem);
+  absl::StatusOr<std::string> ReadText(const std::string& path) const;
   absl::StatusOr<Material> Read() const;
+  absl::StatusOr<Material> ReadWithToken() const;
   // Expiry time in seconds since the epoch. InvalidArgument: the contents are invalid.
   absl::StatusOr<int64_t> Check(const Material& material) const;
 

@@ -190,6 +190,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "This standby lacks changes of its source"
+      - alert: FlotillaQuotaNearlySpent
+        expr: max by (keyspace) (flotilla_keyspace_bytes / (flotilla_keyspace_quota_bytes > 0)) >= 0.9
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} has {{ $value | humanizePercentage }} of its size quota"
       - alert: FlotillaFeedBehind
         expr: max by (feed) (flotilla_pd_feed_lag_seconds) > 600
         for: 1m

@@ -1,12 +1,15 @@
 #include "pd/api/audit.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
 #include "pd/meta/member.h"
+#include "pd/meta/meta_commands.h"
 
 namespace flotilla::pd {
 namespace {
@@ -51,8 +54,11 @@ std::string AuditText(const audit::v1::Entry& entry) {
   };
   for (int i = 0; i < entry.changes_size(); ++i) {
     const audit::v1::Change& change = entry.changes(i);
-    absl::StrAppend(&text, i == 0 ? ": " : "; ", change.name(), " was ",
-                    or_nothing(change.before()), ", is ", or_nothing(change.after()));
+    absl::StrAppend(&text, i == 0 ? ": " : "; ", change.name());
+    if (entry.trail() == audit::v1::CHANGES) {
+      absl::StrAppend(&text, " was ", or_nothing(change.before()), ", is");
+    }
+    absl::StrAppend(&text, " ", or_nothing(change.after()));
   }
   return text;
 }
@@ -87,18 +93,50 @@ void RecordAudit(MetaStore* store, const LeaderState& state, audit::v1::Entry en
                  });
 }
 
+void RecordActivity(MetaStore* store, const LeaderState& state, meta::v1::RecordActivity activity,
+                    rpc::Done done) {
+  for (const audit::v1::Entry& entry : activity.entries()) {
+    if (entry.trail() == audit::v1::EVENTS) LOG_INFO("audit: {}", Cut(AuditText(entry)));
+  }
+  if (activity.entries().empty() || !store->MayPropose(features::kQuotas)) {
+    return std::move(done)(absl::OkStatus());
+  }
+  meta::v1::Command command;
+  *command.mutable_record_activity() = std::move(activity);
+  store->Propose(state.term, std::move(command),
+                 [done = std::move(done)](const absl::StatusOr<meta::v1::Result>& result) mutable {
+                   std::move(done)(result.status());
+                 });
+}
+
 void AuditApi::GetEntries(const audit::v1::GetEntriesRequest& request,
                           audit::v1::GetEntriesResponse* response, rpc::Done done) {
   if (guard_->Enter(request.header(), response->mutable_header(), done) == nullptr) return;
-  const auto last_id = store_->reader().LastAuditId();
-  if (!last_id.ok()) return std::move(done)(last_id.status());
-  uint64_t last = *last_id;
+  const MetaReader reader = store_->reader().Frozen();
+  const auto head = reader.AuditHead();
+  if (!head.ok()) return std::move(done)(head.status());
+  response->set_last_id(head->last_id());
+  uint64_t last = head->last_id();
   if (request.before_id() > 0) last = std::min(last, request.before_id() - 1);
-  const uint64_t limit = request.limit() == 0 ? kMaxAuditEntriesPerPage
-                                              : std::min(request.limit(), kMaxAuditEntriesPerPage);
-  const auto entries = store_->reader().AuditEntries(last - std::min(last, limit) + 1, last);
-  if (!entries.ok()) return std::move(done)(entries.status());
-  response->mutable_entries()->Assign(entries->rbegin(), entries->rend());
+  const size_t limit = request.limit() == 0 ? kMaxAuditEntriesPerPage
+                                            : std::min(request.limit(), kMaxAuditEntriesPerPage);
+  std::vector<audit::v1::Entry> entries;
+  for (const audit::v1::Trail trail : {audit::v1::CHANGES, audit::v1::EVENTS, audit::v1::WRITES}) {
+    if (trail == audit::v1::WRITES && !request.with_writes()) continue;
+    const uint64_t dropped = DroppedAuditId(*head, trail);
+    response->set_dropped_id(std::max(response->dropped_id(), dropped));
+    const uint64_t after = std::max(request.after_id(), dropped);
+    if (last <= after) continue;
+    size_t left = limit;
+    const absl::Status status = reader.VisitAudit(trail, last, after + 1, [&](auto& entry) {
+      entries.push_back(std::move(entry));
+      return --left > 0;
+    });
+    if (!status.ok()) return std::move(done)(status);
+  }
+  std::ranges::sort(entries, std::greater(), &audit::v1::Entry::id);
+  entries.resize(std::min(entries.size(), limit));
+  for (audit::v1::Entry& entry : entries) *response->add_entries() = std::move(entry);
   std::move(done)(absl::OkStatus());
 }
 

@@ -52,6 +52,11 @@ void RecordAudit(
     MetaStore* store, const LeaderState& state, audit::v1::Entry entry,
     absl::AnyInvocable<void() &&> then = [] {});
 
+// Appends refusals, destructive calls and audited writes. `done` learns whether they are
+// replicated; it gets OK also while the cluster's version allows only the log file.
+void RecordActivity(MetaStore* store, const LeaderState& state, meta::v1::RecordActivity activity,
+                    rpc::Done done);
+
 class AuditApi {
  public:
   // Both must outlive the API.

@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "common/base/database_name.h"
 #include "common/base/status_macros.h"
+#include "common/jwt/jwt.h"
 #include "pd/api/audit.h"
 #include "pd/keyspace/hash_ring.h"
 
@@ -47,13 +48,57 @@ absl::Status CheckPrincipalName(const std::string& name) {
 }
 
 absl::Status CheckSerial(const std::string& serial) {
-  if (!serial.empty() && serial.size() <= kMaxSerialDigits && (serial == "0" || serial[0] != '0') &&
+  const bool is_number =
+      !serial.empty() && serial.size() <= kMaxSerialDigits && (serial == "0" || serial[0] != '0');
+  if ((is_number || serial.size() == auth::kDigestDigits) &&
       serial.find_first_not_of("0123456789ABCDEF") == std::string::npos) {
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(
       absl::StrCat("a serial number has 1 to ", kMaxSerialDigits,
                    " upper-case hexadecimal digits, without leading zeros"));
+}
+
+// Also leaves only the keys that can be used.
+absl::Status PrepareIssuer(auth::v1::Issuer& issuer) {
+  constexpr size_t kMaxName = 32;
+  constexpr size_t kMaxText = 1000;
+  constexpr size_t kMaxKeys = 32 << 10;
+  const auto is_plain = [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-';
+  };
+  if (issuer.name().empty() || issuer.name().size() > kMaxName || issuer.name().front() == '-' ||
+      !std::ranges::all_of(issuer.name(), is_plain)) {
+    return absl::InvalidArgumentError(absl::StrCat("the name of an issuer has 1 to ", kMaxName,
+                                                   " letters, digits and inner hyphens"));
+  }
+  if (issuer.keys().empty()) return absl::OkStatus();
+  for (const std::string* text : {&issuer.url(), &issuer.audience(), &issuer.user_claim()}) {
+    if (!text->empty() && std::max(text->size(), issuer.groups_claim().size()) <= kMaxText)
+      continue;
+    return absl::InvalidArgumentError(absl::StrCat(
+        "an issuer's URL, audience and claims have 1 to ", kMaxText, " characters each"));
+  }
+  ASSIGN_OR_RETURN(*issuer.mutable_keys(), jwt::SigningKeysIn(issuer.keys()));
+  if (issuer.keys().size() <= kMaxKeys) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("the keys of an issuer can have at most ", kMaxKeys, " bytes"));
+}
+
+audit::v1::Entry DescribeIssuerChange(const auth::v1::Head& head, const pdpb::RequestHeader& caller,
+                                      const auth::v1::Issuer& after) {
+  const auto known = std::ranges::find(head.issuers(), after.name(), &auth::v1::Issuer::name);
+  const auth::v1::Issuer before = known == head.issuers().end() ? auth::v1::Issuer() : *known;
+  const auto keys = [](const auth::v1::Issuer& one) {
+    return one.keys().empty() ? "" : auth::DigestOf(one.keys()).substr(0, auth::kTokenIdDigits);
+  };
+  return AuditNote(caller, after.keys().empty() ? "delete" : "change", "issuer " + after.name())
+      .Add("URL", before.url(), after.url())
+      .Add("audience", before.audience(), after.audience())
+      .Add("user claim", before.user_claim(), after.user_claim())
+      .Add("groups claim", before.groups_claim(), after.groups_claim())
+      .Add("hash of the keys", keys(before), keys(after))
+      .Take();
 }
 
 absl::Status CheckRightsSettings(const auth::v1::Settings& settings) {
@@ -106,8 +151,15 @@ audit::v1::Entry DescribeRightsChange(const MetaReader& reader, const pdpb::Requ
              absl::StrCat(after.barrier_life_seconds(), " s"))
         .Take();
   }
+  if (change.has_issuer()) {
+    return DescribeIssuerChange(MustRead(reader.RightsHead()), caller, change.issuer());
+  }
   if (change.has_revoke_certificate()) {
-    return AuditNote(caller, "revoke", "certificate " + change.revoke_certificate().serial())
+    const std::string& serial = change.revoke_certificate().serial();
+    return AuditNote(caller, "revoke",
+                     serial.size() == auth::kDigestDigits
+                         ? "token " + serial.substr(0, auth::kTokenIdDigits)
+                         : "certificate " + serial)
         .Add("state", "valid", "revoked")
         .Take();
   }
@@ -131,6 +183,7 @@ audit::v1::Entry DescribeRightsChange(const MetaReader& reader, const pdpb::Requ
   }
   return note.Add("group", change.leave_group(), change.join_group())
       .Add("certificate", "", change.add_certificate().serial())
+      .Add("token", "", change.add_token().serial().substr(0, auth::kTokenIdDigits))
       .Take();
 }
 
@@ -145,8 +198,9 @@ auth::v1::State PartOfUser(const auth::v1::State& all, const std::string& name) 
     }
   }
   for (const auth::v1::Certificate& revoked : all.revoked()) {
-    if (std::ranges::count(user->certificates(), revoked.serial(), &auth::v1::Certificate::serial) >
-        0) {
+    const auto is_it = [&](const auto& one) { return one.serial() == revoked.serial(); };
+    if (std::ranges::any_of(user->certificates(), is_it) ||
+        std::ranges::any_of(user->tokens(), is_it)) {
       *own.add_revoked() = revoked;
     }
   }
@@ -161,6 +215,14 @@ AuthApi::AuthApi(const Parts& parts) : parts_(parts) {
 
 bool AuthApi::RunOnce() {
   Refresh();
+  meta::v1::RecordActivity refusals;
+  for (audit::v1::Entry& entry : parts_.directory->TakeRefusals()) {
+    *refusals.add_entries() = std::move(entry);
+  }
+  // The refusals of the other members are only in their log files.
+  if (const auto state = parts_.guard->leadership().Current()) {
+    RecordActivity(parts_.store, *state, std::move(refusals), [](const absl::Status&) {});
+  }
   next_refresh_ = parts_.clock->Now() + kInterval;
   return false;
 }
@@ -184,12 +246,18 @@ void AuthApi::Get(const auth::v1::GetRequest& request, auth::v1::GetResponse* re
   if (parts_.guard->Enter(request.header(), response->mutable_header(), call.done) == nullptr)
     return;
   if (parts_.directory == nullptr) {
+    if (request.has_known_version()) return std::move(call.done)(absl::OkStatus());
     return FinishWithError(NoUsersWithoutTls(), response->mutable_header(), std::move(call.done));
   }
   Refresh();
   const std::shared_ptr<const auth::v1::State> state = parts_.directory->state();
-  const bool sees_all = call.caller == nullptr || call.caller->is_admin();
-  *response->mutable_state() = sees_all ? *state : PartOfUser(*state, call.caller->name);
+  const bool sees_all = call.caller == nullptr ||
+                        call.caller->credentials.roles.Meets(tls::Role::kAdmin | tls::Role::kPd);
+  if (!request.has_known_version()) {
+    *response->mutable_state() = sees_all ? *state : PartOfUser(*state, call.caller->name);
+  } else if (sees_all && request.known_version() != state->head().version()) {
+    *response->mutable_state() = *state;
+  }
   std::move(call.done)(absl::OkStatus());
 }
 
@@ -219,6 +287,7 @@ absl::Status AuthApi::Prepare(const auth::Caller* caller, RightsChange& change) 
                                     tls::Role::kAdmin, "changing users, groups and certificates"));
   }
   if (change.has_settings()) return CheckRightsSettings(change.settings());
+  if (change.has_issuer()) return PrepareIssuer(*change.mutable_issuer());
   if (change.has_revoke_certificate()) {
     if (caller != nullptr && caller->credentials.serial == change.revoke_certificate().serial()) {
       return absl::FailedPreconditionError(
@@ -233,6 +302,7 @@ absl::Status AuthApi::Prepare(const auth::Caller* caller, RightsChange& change) 
   RETURN_IF_ERROR(CheckPrincipalName(change.name()));
   if (change.has_grant()) return PrepareGrant(caller, change);
   if (change.has_add_certificate()) RETURN_IF_ERROR(CheckSerial(change.add_certificate().serial()));
+  if (change.has_add_token()) RETURN_IF_ERROR(CheckSerial(change.add_token().serial()));
   // No grant would limit the holder of such a certificate.
   const tls::Roles roles = parts_.roles->RolesOf({change.name()});
   if ((change.has_create() || change.has_add_certificate()) &&

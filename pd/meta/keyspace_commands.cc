@@ -115,6 +115,24 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::UpdateKeyspaceState& com
   return result;
 }
 
+MetaCommands::ResultOr MetaCommands::Do(const usage::v1::Quota& change) {
+  if (!MustRead(reader_->Keyspace(change.keyspace_id())).has_value()) {
+    return absl::NotFoundError(absl::StrCat("keyspace \"", change.keyspace(), "\" does not exist"));
+  }
+  usage::v1::Quota quota = MustRead(reader_->Quota(change.keyspace_id()));
+  const bool is_new = quota.keyspace().empty();
+  quota.MergeFrom(change);
+  if (quota.size_bytes() == 0 && quota.requests_per_second() == 0 && !quota.audits_writes()) {
+    batch_->Delete(engine::ColumnFamily::kMeta, QuotaKey(quota.keyspace_id()));
+  } else if (is_new && MustRead(reader_->Quotas()).size() >= kMaxQuotas) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("at most ", kMaxQuotas, " keyspaces can have a quota or audited writes"));
+  } else {
+    Put(QuotaKey(quota.keyspace_id()), quota);
+  }
+  return meta::v1::Result();
+}
+
 MetaCommands::ResultOr MetaCommands::Do(const meta::v1::DeleteKeyspace& command) {
   std::optional<keyspacepb::KeyspaceMeta> keyspace = MustRead(reader_->Keyspace(command.id()));
   if (!keyspace.has_value()) {
@@ -125,6 +143,7 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::DeleteKeyspace& command)
   }
   batch_->Delete(engine::ColumnFamily::kMeta, KeyspaceKey(command.id()));
   batch_->Delete(engine::ColumnFamily::kMeta, KeyspaceNameKey(keyspace->name()));
+  batch_->Delete(engine::ColumnFamily::kMeta, QuotaKey(command.id()));
   if (command.remembers_name()) {
     Put(std::string(kSuccessionPrefix) + keyspace->name(), keyspace::v1::Succession());
   }

@@ -126,6 +126,10 @@ MetaCommands::ResultOr MetaCommands::CarryNewer(const meta::v1::Command& command
       return Do(command.set_rule_bundles());
     case meta::v1::Command::kChangeRights:
       return Do(command.change_rights());
+    case meta::v1::Command::kSetQuota:
+      return Do(command.set_quota());
+    case meta::v1::Command::kRecordActivity:
+      return Do(command.record_activity());
     default:
       return absl::InvalidArgumentError("metadata command without a known body");
   }
@@ -365,26 +369,11 @@ MetaCommands::ResultOr MetaCommands::Do(const meta::v1::RecordFinding& command) 
   return meta::v1::Result();
 }
 
-MetaCommands::ResultOr MetaCommands::Do(const meta::v1::RecordAudit&) { return meta::v1::Result(); }
-
 MetaCommands::ResultOr MetaCommands::Do(const auth::v1::RightsChange& command) {
   ASSIGN_OR_RETURN(const uint64_t version, RightsEditor(reader_, batch_, now_ms_).Apply(command));
   meta::v1::Result result;
   result.set_rights_version(version);
   return result;
-}
-
-void MetaCommands::Record(audit::v1::Entry entry) {
-  const uint64_t id = MustRead(reader_->LastAuditId()) + 1;
-  entry.set_id(id);
-  entry.set_at_ms(now_ms_);
-  Put(AuditKey(id), entry);
-  if (id > kMaxAuditEntries) {
-    batch_->Delete(engine::ColumnFamily::kMeta, AuditKey(id - kMaxAuditEntries));
-  }
-  meta::v1::AuditHead head;
-  head.set_last_id(id);
-  Put(kAuditHeadKey, head);
 }
 
 }  // namespace flotilla::pd

@@ -21,8 +21,14 @@ namespace flotilla::pd {
 
 inline constexpr size_t kMaxStores = 16'384;
 inline constexpr size_t kMaxRegionLabelRules = 1000;
-// Entries of the audit log that are kept.
+// What the audit log keeps: so many changes, and so much of each other trail.
 inline constexpr uint64_t kMaxAuditEntries = 5000;
+inline constexpr uint64_t kMaxTrailBytes = 8 << 20;
+// Each store gets all of them once a second.
+inline constexpr size_t kMaxQuotas = 1000;
+
+// The latest entry of the trail that is no longer kept; 0: there is none.
+uint64_t DroppedAuditId(const meta::v1::AuditHead& head, audit::v1::Trail trail);
 
 // The GC barriers, also expired ones. From cluster version 0.2.0 on, each key under
 // kEtcdMinStartPrefix counts as a barrier of that name.
@@ -44,11 +50,13 @@ class MetaCommands {
   ResultOr Carry(const meta::v1::Command& command);
   // The commands that were added after release 0.1.0.
   ResultOr CarryNewer(const meta::v1::Command& command);
-  // The audit log.
+  ResultOr Do(const auth::v1::RightsChange& command);
+  // In audit_commands.cc.
   void Record(audit::v1::Entry entry);
   ResultOr Do(const meta::v1::RecordAudit& command);
-  ResultOr Do(const auth::v1::RightsChange& command);
+  ResultOr Do(const meta::v1::RecordActivity& command);
   // In keyspace_commands.cc.
+  ResultOr Do(const usage::v1::Quota& change);
   ResultOr Do(const meta::v1::DeleteKeyspace& command);
   ResultOr Do(const meta::v1::CreateKeyspace& command);
   ResultOr Do(const meta::v1::UpdateKeyspaceState& command);

@@ -64,7 +64,10 @@ std::string EtcdChangeKey(int64_t revision) {
   return JoinId(kEtcdChangePrefix, static_cast<uint64_t>(revision));
 }
 
-std::string AuditKey(uint64_t id) { return JoinId(kAuditPrefix, id); }
+std::string AuditKey(uint64_t id, int trail) {
+  return trail == 0 ? JoinId(kAuditPrefix, id) : JoinId(JoinId(kActivityPrefix, trail), id);
+}
+std::string QuotaKey(uint32_t keyspace_id) { return JoinId(kQuotaPrefix, keyspace_id); }
 
 std::string MemberKey(uint64_t id) { return JoinId(kMemberPrefix, id); }
 

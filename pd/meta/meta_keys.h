@@ -50,6 +50,9 @@ inline constexpr std::string_view kEtcdTotalsKey = "m/etcd_index/totals";
 inline constexpr std::string_view kExternalTimestampKey = "m/external_timestamp";
 inline constexpr std::string_view kAuditHeadKey = "m/audit_head";
 inline constexpr std::string_view kAuditPrefix = "m/audit/";
+// The trails of the audit log other than CHANGES.
+inline constexpr std::string_view kActivityPrefix = "m/activity/";
+inline constexpr std::string_view kQuotaPrefix = "m/quota/";
 inline constexpr std::string_view kRightsHeadKey = "m/rights/head";
 inline constexpr std::string_view kPrincipalPrefix = "m/rights/principal/";
 inline constexpr std::string_view kRevokedPrefix = "m/rights/revoked/";
@@ -75,7 +78,8 @@ std::string EtcdLeaseKey(int64_t id);
 // Has an empty value, and exists while `key` is attached to the lease.
 std::string EtcdLeasedKey(int64_t lease, std::string_view key);
 std::string EtcdChangeKey(int64_t revision);
-std::string AuditKey(uint64_t id);
+std::string AuditKey(uint64_t id, int trail = 0);
+std::string QuotaKey(uint32_t keyspace_id);
 std::string MemberKey(uint64_t id);
 std::string RemovedMemberKey(uint64_t id);
 

@@ -1,5 +1,6 @@
 #include "pd/meta/meta_reader.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -280,14 +281,37 @@ absl::StatusOr<std::vector<auth::v1::Certificate>> MetaReader::RevokedCertificat
   return LoadAll<auth::v1::Certificate>(PrefixRange(kRevokedPrefix));
 }
 
-absl::StatusOr<uint64_t> MetaReader::LastAuditId() const {
-  ASSIGN_OR_RETURN(const auto head, Load<meta::v1::AuditHead>(kAuditHeadKey));
-  return head.has_value() ? head->last_id() : 0;
+absl::StatusOr<usage::v1::Quota> MetaReader::Quota(uint32_t keyspace_id) const {
+  ASSIGN_OR_RETURN(const auto stored, Load<usage::v1::Quota>(QuotaKey(keyspace_id)));
+  usage::v1::Quota quota = stored.value_or(usage::v1::Quota());
+  quota.set_keyspace_id(keyspace_id);
+  return quota;
 }
 
-absl::StatusOr<std::vector<audit::v1::Entry>> MetaReader::AuditEntries(uint64_t first,
-                                                                       uint64_t last) const {
-  return LoadAll<audit::v1::Entry>({AuditKey(first), AuditKey(last + 1)});
+absl::StatusOr<std::vector<usage::v1::Quota>> MetaReader::Quotas() const {
+  return LoadAll<usage::v1::Quota>(PrefixRange(kQuotaPrefix));
+}
+
+absl::StatusOr<meta::v1::AuditHead> MetaReader::AuditHead() const {
+  ASSIGN_OR_RETURN(const auto head, Load<meta::v1::AuditHead>(kAuditHeadKey));
+  return head.value_or(meta::v1::AuditHead());
+}
+
+absl::Status MetaReader::VisitAudit(audit::v1::Trail trail, uint64_t from, uint64_t to,
+                                    absl::FunctionRef<bool(audit::v1::Entry&)> visit) const {
+  engine::ReadOptions options = HowToRead();
+  options.bounds = {AuditKey(std::min(from, to), trail), AuditKey(std::max(from, to) + 1, trail)};
+  const auto it = engine_->NewIterator(kMeta, options);
+  const bool ascends = from <= to;
+  for (ascends ? it->SeekToFirst() : it->SeekToLast(); it->Valid();
+       ascends ? it->Next() : it->Prev()) {
+    audit::v1::Entry entry;
+    if (!entry.ParseFromArray(it->value().data(), static_cast<int>(it->value().size()))) {
+      return Unreadable(it->key());
+    }
+    if (!visit(entry)) return absl::OkStatus();
+  }
+  return it->status();
 }
 
 absl::StatusOr<std::optional<membership::v1::Member>> MetaReader::Member(uint64_t id) const {

@@ -104,10 +104,16 @@ class MetaReader {
   absl::StatusOr<std::vector<auth::v1::Principal>> Principals() const;
   absl::StatusOr<std::vector<auth::v1::Certificate>> RevokedCertificates() const;
 
-  // 0: the audit log is empty.
-  absl::StatusOr<uint64_t> LastAuditId() const;
-  // Entries from `first` to `last`, those that are still kept.
-  absl::StatusOr<std::vector<audit::v1::Entry>> AuditEntries(uint64_t first, uint64_t last) const;
+  // With only the keyspace's id if it has none.
+  absl::StatusOr<usage::v1::Quota> Quota(uint32_t keyspace_id) const;
+  absl::StatusOr<std::vector<usage::v1::Quota>> Quotas() const;
+
+  // All zero while the audit log is empty.
+  absl::StatusOr<meta::v1::AuditHead> AuditHead() const;
+  // Visits a trail's entries from the id `from` to `to`, which may be lower, until `visit` returns
+  // false.
+  absl::Status VisitAudit(audit::v1::Trail trail, uint64_t from, uint64_t to,
+                          absl::FunctionRef<bool(audit::v1::Entry&)> visit) const;
 
   // PD's own members, as far as their names and addresses were recorded.
   absl::StatusOr<std::optional<membership::v1::Member>> Member(uint64_t id) const;

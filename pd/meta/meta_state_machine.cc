@@ -30,6 +30,7 @@ bool IsRoutine(const meta::v1::Command& command) {
     case meta::v1::Command::kSaveTsoLimit:
     case meta::v1::Command::kUpdateRegions:
     case meta::v1::Command::kRecordFinding:
+    case meta::v1::Command::kRecordActivity:
     case meta::v1::Command::kSaveStorePosition:
       return true;
     default:

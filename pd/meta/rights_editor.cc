@@ -41,6 +41,7 @@ absl::Status RightsEditor::Edit(const auth::v1::RightsChange& change) {
   if (change.has_create()) return Create(change.name(), change.create());
   if (change.has_remove()) return Remove(change.name(), change.remove().is_group());
   if (change.has_revoke_certificate()) return Revoke({change.revoke_certificate()});
+  if (change.has_issuer()) return SetIssuer(change.issuer());
   if (change.has_settings()) {
     head_.mutable_settings()->MergeFrom(change.settings());
     return absl::OkStatus();
@@ -53,7 +54,10 @@ absl::Status RightsEditor::Edit(const auth::v1::RightsChange& change) {
   } else if (change.has_join_group()) {
     RETURN_IF_ERROR(Join(change.join_group(), principal));
   } else if (change.has_add_certificate()) {
-    RETURN_IF_ERROR(AddCertificate(change.add_certificate(), principal));
+    RETURN_IF_ERROR(AddCertificate(change.add_certificate(), *principal.mutable_certificates()));
+  } else if (change.has_add_token()) {
+    RETURN_IF_ERROR(AddCertificate(change.add_token(), *principal.mutable_tokens()));
+    head_.set_admits_tokens(true);
   } else if (LeaveGroup(change.leave_group(), principal) == 0) {
     return absl::NotFoundError(
         absl::StrCat("user ", change.name(), " is not in the group ", change.leave_group()));
@@ -99,7 +103,9 @@ absl::Status RightsEditor::Remove(const std::string& name, bool is_group) {
     }
   } else {
     // Otherwise they would come back to life with the next user of this name.
-    RETURN_IF_ERROR(Revoke({gone.certificates().begin(), gone.certificates().end()}));
+    std::vector<auth::v1::Certificate> own(gone.certificates().begin(), gone.certificates().end());
+    own.insert(own.end(), gone.tokens().begin(), gone.tokens().end());
+    RETURN_IF_ERROR(Revoke(own));
   }
   batch_->Delete(kMeta, std::string(kPrincipalPrefix) + name);
   head_.set_principals(head_.principals() - 1);
@@ -139,18 +145,46 @@ absl::Status RightsEditor::SetGrant(const auth::v1::Grant& grant, auth::v1::Prin
   return absl::OkStatus();
 }
 
-absl::Status RightsEditor::AddCertificate(const auth::v1::Certificate& certificate,
-                                          auth::v1::Principal& user) const {
+absl::Status RightsEditor::AddCertificate(
+    const auth::v1::Certificate& certificate,
+    google::protobuf::RepeatedPtrField<auth::v1::Certificate>& own) const {
   std::set<std::string> dead = {certificate.serial()};
   for (const auto& revoked : MustRead(reader_->RevokedCertificates()))
     dead.insert(revoked.serial());
-  EraseFrom(user.mutable_certificates(), [&](const auth::v1::Certificate& one) {
+  EraseFrom(&own, [&](const auth::v1::Certificate& one) {
     return HasExpired(one) || dead.contains(one.serial());
   });
-  if (user.certificates_size() >= kMaxOwnCertificates) {
-    return TooManyRights("a user", kMaxOwnCertificates, "valid certificates: revoke one first");
+  // Those that have just expired are kept for a clear refusal, but only while there is room.
+  if (own.size() >= kMaxOwnCertificates) {
+    EraseFrom(&own, [this](const auth::v1::Certificate& one) {
+      return one.expires_at() != 0 && one.expires_at() < now_ms_ / 1000;
+    });
   }
-  *user.add_certificates() = certificate;
+  if (own.size() >= kMaxOwnCertificates) {
+    return TooManyRights("a user", kMaxOwnCertificates,
+                         "valid certificates, and as many tokens: revoke one first");
+  }
+  *own.Add() = certificate;
+  return absl::OkStatus();
+}
+
+absl::Status RightsEditor::SetIssuer(const auth::v1::Issuer& issuer) {
+  const int erased = EraseFrom(head_.mutable_issuers(), [&](const auth::v1::Issuer& one) {
+    return one.name() == issuer.name();
+  });
+  if (issuer.keys().empty()) {
+    return erased > 0 ? absl::OkStatus()
+                      : absl::NotFoundError(absl::StrCat("there is no issuer ", issuer.name()));
+  }
+  const auto other = std::ranges::find(head_.issuers(), issuer.url(), &auth::v1::Issuer::url);
+  if (other != head_.issuers().end()) {
+    return absl::AlreadyExistsError(
+        absl::StrCat("the issuer ", other->name(), " has this URL already"));
+  }
+  if (head_.issuers_size() >= kMaxIssuers)
+    return TooManyRights("a cluster", kMaxIssuers, "issuers");
+  *head_.add_issuers() = issuer;
+  head_.set_admits_tokens(true);
   return absl::OkStatus();
 }
 

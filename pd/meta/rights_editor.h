@@ -20,9 +20,11 @@ namespace flotilla::pd {
 inline constexpr int kMaxPrincipals = 10'000;
 inline constexpr int kMaxGrants = 20'000;
 inline constexpr int kMaxRevokedCertificates = 10'000;
+inline constexpr int kMaxIssuers = 16;
 // Of one principal.
 inline constexpr int kMaxOwnGrants = 1000;
 inline constexpr int kMaxOwnGroups = 32;
+// Likewise of its tokens.
 inline constexpr int kMaxOwnCertificates = 32;
 
 class RightsEditor {
@@ -47,8 +49,10 @@ class RightsEditor {
   absl::Status Remove(const std::string& name, bool is_group);
   absl::Status Join(const std::string& group, auth::v1::Principal& user) const;
   absl::Status SetGrant(const auth::v1::Grant& grant, auth::v1::Principal& principal);
+  // `own` are a user's certificates, or its tokens.
   absl::Status AddCertificate(const auth::v1::Certificate& certificate,
-                              auth::v1::Principal& user) const;
+                              google::protobuf::RepeatedPtrField<auth::v1::Certificate>& own) const;
+  absl::Status SetIssuer(const auth::v1::Issuer& issuer);
   absl::Status Revoke(const std::vector<auth::v1::Certificate>& certificates);
   bool HasExpired(const auth::v1::Certificate& certificate) const;
   void Save(const auth::v1::Principal& principal);

@@ -20,8 +20,8 @@ using pdrecovery::v1::Copy;
 using pdrecovery::v1::Position;
 
 // In order. A recovery rebuilds the index of the etcd keys.
-constexpr std::string_view kReported[] = {kEtcdIndexPrefix, kFindingPrefix, kRegionPrefix,
-                                          kStoreMemoryPrefix};
+constexpr std::string_view kReported[] = {kActivityPrefix, kEtcdIndexPrefix, kFindingPrefix,
+                                          kRegionPrefix, kStoreMemoryPrefix};
 
 // "store" of "m/store/1".
 absl::StatusOr<std::map<std::string, meta::v1::Snapshot>> ReadByKind(const MetaReader& reader) {

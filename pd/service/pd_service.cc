@@ -120,14 +120,15 @@ PdService::PdService(const Parts& parts)
       policies_(&guard_, parts.store, parts.clock),
       shared_keys_(parts),
       external_timestamp_(&guard_, parts.store),
-      audit_(&guard_, parts.store),
       backups_(&guard_, parts.store, parts.clock, parts.metrics),
-      auth_({&guard_, parts.store, parts.clock, parts.users, parts.roles}) {}
+      teams_{AuthApi({&guard_, parts.store, parts.clock, parts.users, parts.roles}),
+             UsageApi(&guard_, parts.store, parts.clock, parts.metrics),
+             AuditApi(&guard_, parts.store)} {}
 
 void PdService::AddStages(env::Scheduler& stages) {
   KeyReads& reads = shared_keys_.reads();
   reads.SetWaker(stages.Add(&reads));
-  if (auth_.has_users()) stages.Add(&auth_);
+  if (teams_.auth.has_users()) stages.Add(&teams_.auth);
 }
 
 void PdService::Bind(rpc::MethodBinder& binder) {
@@ -255,11 +256,14 @@ void PdService::BindOthers(rpc::MethodBinder& binder) {
   binder.Bind("flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", &KeyspaceApi::GetSuccession,
               &keyspaces_);
   binder.Bind("flotilla.liveness.v1.Liveness/Ping", &ClusterApi::Ping, &cluster_);
-  binder.Bind("flotilla.audit.v1.AuditLog/GetEntries", &AuditApi::GetEntries, &audit_);
-  binder.Bind("flotilla.auth.v1.Auth/Get", &AuthApi::Get, &auth_);
-  binder.Bind("flotilla.auth.v1.Auth/Change", &AuthApi::Change, &auth_);
-  binder.Bind("flotilla.auth.v1.Auth/GetSpread", &AuthApi::GetSpread, &auth_);
-  binder.Bind("flotilla.auth.v1.Auth/Follow", &AuthApi::Follow, &auth_);
+  binder.Bind("flotilla.audit.v1.AuditLog/GetEntries", &AuditApi::GetEntries, &teams_.audit);
+  binder.Bind("flotilla.auth.v1.Auth/Get", &AuthApi::Get, &teams_.auth);
+  binder.Bind("flotilla.auth.v1.Auth/Change", &AuthApi::Change, &teams_.auth);
+  binder.Bind("flotilla.auth.v1.Auth/GetSpread", &AuthApi::GetSpread, &teams_.auth);
+  binder.Bind("flotilla.auth.v1.Auth/Follow", &AuthApi::Follow, &teams_.auth);
+  binder.Bind("flotilla.usage.v1.Usage/GetUsage", &UsageApi::GetUsage, &teams_.usage);
+  binder.Bind("flotilla.usage.v1.Usage/SetQuota", &UsageApi::SetQuota, &teams_.usage);
+  binder.Bind("flotilla.usage.v1.Usage/Report", &UsageApi::Report, &teams_.usage);
   binder.Bind("flotilla.backup.v1.BackupJobs/GetJobs", &BackupJobsApi::GetJobs, &backups_);
   binder.Bind("flotilla.backup.v1.BackupJobs/ChangeJobs", &BackupJobsApi::ChangeJobs, &backups_);
   binder.Bind("flotilla.backup.v1.BackupJobs/RecordBackup", &BackupJobsApi::RecordBackup,

@@ -20,6 +20,7 @@
 #include "pd/api/split_api.h"
 #include "pd/api/store_steering_api.h"
 #include "pd/api/tso_api.h"
+#include "pd/api/usage_api.h"
 #include "pd/etcd/etcd_api.h"
 #include "pd/etcd/global_config_api.h"
 #include "pd/etcd/meta_storage_api.h"
@@ -104,9 +105,13 @@ class PdService {
   PolicyApi policies_;
   SharedKeyService shared_keys_;
   ExternalTimestampApi external_timestamp_;
-  AuditApi audit_;
   BackupJobsApi backups_;
-  AuthApi auth_;
+  // What many teams need to share a cluster.
+  struct {
+    AuthApi auth;
+    UsageApi usage;
+    AuditApi audit;
+  } teams_;
 };
 
 }  // namespace flotilla::pd

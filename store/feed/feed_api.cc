@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/auth/caller.h"
 #include "common/base/status_macros.h"
 #include "common/errors/errors.h"
 #include "store/feed/change_job.h"
@@ -99,7 +100,8 @@ void FeedApi::Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse*
 }
 
 void FeedApi::Wait(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response,
-                   rpc::Done done) {
+                   rpc::Admitted call) {
+  rpc::Done& done = call.done;
   // Whatever is wrong, the Read that follows an empty response names it.
   const absl::StatusOr<RegionViewPtr> view = store_.reader->Admit(request.context(), Access::kRead);
   if (!view.ok() || request.context().cluster_id() != store_.cluster_id.value() ||
@@ -112,17 +114,19 @@ void FeedApi::Wait(const feed::v1::WaitRequest& request, feed::v1::WaitResponse*
       !store_.codec->TxnRanges(request.context(), start, request.range().end_key()).ok()) {
     return std::move(done)(absl::OkStatus());
   }
-  if (++waiter_count_ > kMaxWaiters) {
-    --waiter_count_;
+  auto slot = shares_.Take(call.caller == nullptr ? "" : call.caller->name);
+  if (slot == nullptr) {
     return std::move(done)(absl::ResourceExhaustedError(
         absl::StrCat("feeds wait for ", kMaxWaiters, " ranges here, which is the limit")));
   }
+  ++waiter_count_;
   const PublishedPeer& peer = *(*view)->peer;
   const uint64_t wait_ms = std::min<uint64_t>(request.wait_ms(), env::Millis(kLongestWait));
   arrived_.PushCompletion(
       {*view, store_.codec->EncodeRange(request.range().start_key(), request.range().end_key()),
        request.after(), request.bookmark().index(), peer.generation.load(), peer.recent.erasures(),
-       store_.clock->Now() + std::chrono::milliseconds(wait_ms), response, std::move(done)});
+       store_.clock->Now() + std::chrono::milliseconds(wait_ms), response, std::move(done),
+       std::move(slot)});
   if (is_stopped_) Stop();
 }
 
@@ -150,6 +154,7 @@ bool FeedApi::IsQuiet(Waiter& waiter) {
 
 void FeedApi::End(Waiter& waiter) {
   --waiter_count_;
+  waiter.slot.reset();
   std::exchange(waiter.done, nullptr)(absl::OkStatus());
 }
 

@@ -14,6 +14,7 @@
 #include <set>
 #include <vector>
 
+#include "common/base/fair_shares.h"
 #include "common/env/inbox.h"
 #include "common/env/stage.h"
 #include "common/metrics/registry.h"
@@ -25,6 +26,7 @@ namespace flotilla::store {
 
 class FeedApi final : public env::Stage {
  public:
+  // Of one caller; see FairShares.
   static constexpr size_t kMaxWaiters = 20'000;
   static constexpr env::Duration kLongestWait = std::chrono::seconds(30);
 
@@ -47,7 +49,8 @@ class FeedApi final : public env::Stage {
   void Stop();
 
   void Read(const feed::v1::ReadRequest& request, feed::v1::ReadResponse* response, rpc::Done done);
-  void Wait(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response, rpc::Done done);
+  void Wait(const feed::v1::WaitRequest& request, feed::v1::WaitResponse* response,
+            rpc::Admitted call);
 
   std::string_view name() const override { return "feed"; }
   bool RunOnce() override;
@@ -67,6 +70,7 @@ class FeedApi final : public env::Stage {
     feed::v1::WaitResponse* response = nullptr;
     // Null: it was answered.
     rpc::Done done;
+    std::unique_ptr<FairShares::Slot> slot;
   };
 
   absl::Status Prepare(const feed::v1::ReadRequest& request, TxnRead& read) const;
@@ -82,6 +86,7 @@ class FeedApi final : public env::Stage {
   const Parts parts_;
   const std::shared_ptr<RecentWrites::StoreBytes> recent_bytes_;
   env::Waker* waker_ = nullptr;
+  FairShares shares_{kMaxWaiters};
   env::Inbox<Waiter> arrived_{SIZE_MAX};
   // A region is there at most once for each call of Examine or IsQuiet.
   env::Inbox<RegionId> written_{SIZE_MAX};

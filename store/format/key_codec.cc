@@ -297,6 +297,12 @@ std::optional<uint32_t> KeyCodec::KeyspaceOfTxnKey(std::string_view key) const {
   return KeyspaceOf(key);
 }
 
+std::optional<uint32_t> KeyCodec::KeyspaceOfKey(std::string_view key) const {
+  if (version_ != ApiVersion::kV2 || key.size() < kPrefixBytes) return std::nullopt;
+  if (key[0] != kRawMode && key[0] != kTxnMode) return std::nullopt;
+  return KeyspaceOf(key);
+}
+
 bool KeyCodec::MayHoldTxnKeys(const KeyRange& engine_range) const {
   if (version_ != ApiVersion::kV2) return version_ == ApiVersion::kV1Transactional;
   // Cheaper than RawPartOf: it is asked of all regions at intervals.

@@ -109,6 +109,8 @@ class KeyCodec {
   std::vector<KeyRange> TxnSpace() const;
   // None: the key is of API V1.
   std::optional<uint32_t> KeyspaceOfTxnKey(std::string_view key) const;
+  // The same for raw keys too. A region's boundary begins as its key does.
+  std::optional<uint32_t> KeyspaceOfKey(std::string_view key) const;
   // The part of an engine range that holds raw keys of keyspaces with history; it may be empty.
   KeyRange HistoryPartOf(const KeyRange& engine_range) const;
   bool MayHaveHistory(const KeyRange& engine_range) const;

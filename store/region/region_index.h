@@ -134,6 +134,8 @@ struct PublishedPeer {
   // As of the last split check; 0 before it.
   std::atomic<uint64_t> approximate_bytes{0};
   std::atomic<uint64_t> approximate_keys{0};
+  // The part of `traffic.bytes_written` that these two take into account.
+  std::atomic<uint64_t> written_when_measured{0};
 
   void ShowLeader(PeerId now, Term in_term, bool is_self) {
     leader = now.value();

@@ -35,8 +35,10 @@ class CommandMetrics {
   CommandMetrics(const env::Clock* clock, metrics::Registry* registry, env::Duration slow_after);
 
   env::Instant Now() const { return clock_->Now(); }
-  // The answer to a command that came at `came` leaves `now`.
-  void OnAnswer(const Response& response, env::Instant came, env::Instant now);
+  // The answer to a command that came at `came` leaves `now`. `label` ends the line of a slow one.
+  // Returns false if the answer is an error.
+  bool OnAnswer(const Response& response, env::Instant came, env::Instant now,
+                absl::FunctionRef<std::string()> label);
 
  private:
   struct Command {
@@ -74,8 +76,9 @@ struct CommandApis {
   TxnApi* txn = nullptr;
   env::BatchGates* gates = nullptr;
   CoprocessorApi* coprocessor = nullptr;
-  // May be null only where no caller is a user.
+  // Both may be null where no caller is a user, and nothing is counted by keyspace.
   const UserGuard* users = nullptr;
+  Tenants* tenants = nullptr;
 };
 
 // APIs and limit must outlive the server.

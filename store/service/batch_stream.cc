@@ -1,4 +1,4 @@
-#include "store/service/batch_commands.h"
+#include "store/service/batch_stream.h"
 
 #include <algorithm>
 #include <atomic>
@@ -19,16 +19,9 @@
 namespace flotilla::store {
 namespace {
 
-using batch::v1::BatchCommandsFrame;
-using tikvpb::BatchCommandsRequest;
-using tikvpb::BatchCommandsResponse;
-
 // What goes into one message.
 constexpr size_t kMaxAnswers = 1024;
 constexpr size_t kMaxAnswerBytes = 1 << 20;
-// This many answers of one region are worth a message of their own: the client can then work while
-// the store does. A client of many regions has other stores' answers to work on.
-constexpr size_t kEnoughAnswers = 64;
 // Clients pack whatever they have into one message, and to send a large one again costs more than
 // to keep it: it is handled in pieces of this size, as there is room for them, instead of being
 // refused.
@@ -42,146 +35,7 @@ constexpr int kMaxHeldRequests = 128;
 // Interval at which a stream's client gets the store's health.
 constexpr env::Duration kFeedbackInterval = std::chrono::seconds(1);
 
-class BatchCommands final
-    : public rpc::TypedStreamHandler<BatchCommandsFrame, BatchCommandsResponse>,
-      public std::enable_shared_from_this<BatchCommands> {
- public:
-  BatchCommands(CommandApis apis, rpc::InFlight* in_flight, std::shared_ptr<CommandMetrics> metrics,
-                std::shared_ptr<rpc::StreamControl> control)
-      : apis_(apis),
-        in_flight_(in_flight),
-        metrics_(std::move(metrics)),
-        control_(std::move(control)) {}
-  // Releases what was still in flight on a broken stream.
-  ~BatchCommands() override {
-    in_flight_->Leave(outstanding_.load(), outstanding_bytes_.load(), answer_bytes_.load());
-  }
-
-  void OnMessage(BatchCommandsFrame* message) override;
-  bool Fill(BatchCommandsResponse* message) override;
-  bool HasFullMessage() override {
-    if (of_last_region_ < kEnoughAnswers) return false;
-    MutexLock lock(mutex_);
-    return answers_.size() >= kEnoughAnswers;
-  }
-  bool ReadyToRead() override {
-    return large_ == nullptr && outstanding_.load() < in_flight_->of_a_stream().requests &&
-           outstanding_bytes_.load() < in_flight_->of_a_stream().bytes;
-  }
-  bool HasOutstanding() override { return outstanding_.load() != 0 || large_ != nullptr; }
-  void OnClosed(const absl::Status&) override {
-    large_ = nullptr;
-    MutexLock lock(mutex_);
-    control_.reset();
-  }
-
- private:
-  struct Item;
-  // One message's requests and their responses, which the handlers point to until all are done. It
-  // keeps the stream alive, and deletes itself with its last item.
-  struct Batch {
-    std::shared_ptr<BatchCommands> stream;
-    std::vector<Item> items;
-    std::atomic<size_t> left;
-    size_t bytes = 0;
-    env::Instant came;
-    // The whole batch is refused with this status if too much was in flight.
-    absl::Status refusal;
-    // Null unless the client is held to grants.
-    auth::CallerPtr user;
-
-    // One of the requests, or their dispatch, is over; may delete the batch.
-    void Leave();
-  };
-  struct Item {
-    Batch* batch = nullptr;
-    uint64_t id = 0;
-    BatchCommandsRequest::Request request;
-    BatchCommandsResponse::Response response;
-    // A write's permit stays here until its handler takes it.
-    std::unique_ptr<rpc::Permit> permit;
-    // Set if the request has gone to the guard.
-    UserCall call;
-
-    // May delete the batch, and the item with it.
-    void Finish(const absl::Status& status);
-  };
-  struct Answer {
-    uint64_t id;
-    size_t bytes;
-    env::Instant came;
-    BatchCommandsResponse::Response response;
-  };
-
-  // The requests [from, end) of a message, which are in flight.
-  void Handle(BatchCommandsFrame* message, int from, int end, size_t bytes, absl::Status refusal);
-  // As much of the large message as there is room for.
-  void HandleLarge();
-  void AwaitRoom();
-  // Sends the client the store's health: on request, and at intervals.
-  void AttachFeedback(env::Instant now, BatchCommandsResponse* message);
-  // Acquires the permit of a write; true if it got none, and was answered.
-  bool Refuse(BatchCommand write, std::string& unparsed, Item& item);
-  // Counts what the request will take beyond its size; false if that is too much, and was answered.
-  bool MakeRoomToParse(const std::string& unparsed, Item& item);
-  void Gather();
-  // Passes on the client's address if it reads a snapshot that holds garbage collection back.
-  void MaybeNameReader(const BatchCommandsRequest::Request& request);
-  // Executes the item's request, which is a `command`, or answers it with the `refusal`.
-  void Dispatch(BatchCommand command, const absl::Status& refusal, Item& item);
-  template <typename Api, typename Request, typename Response, typename Call>
-  void Run(rpc::CommandCost cost, const absl::Status& refusal, Request& request, Response* response,
-           Item& item, Api* api, void (Api::*method)(const Request&, Response*, Call)) {
-    const uint64_t region_id = request.context().region_id();
-    of_last_region_ = std::exchange(last_region_, region_id) == region_id ? of_last_region_ + 1 : 1;
-    // One word: it needs no allocation.
-    const auto finish = [item = &item](absl::Status status) { item->Finish(status); };
-    if (!refusal.ok() && cost != rpc::CommandCost::kControl) [[unlikely]]
-      return Reply(refusal, response, finish);
-    if (item.batch->user != nullptr) {
-      item.call = {item.batch->user.get(), &request, response};
-      if (rpc::Done done = finish; !apis_.users->Admit(item.call, done)) return;
-    }
-    if constexpr (std::is_same_v<Call, rpc::Admitted>) {
-      (api->*method)(request, response, {finish, std::move(item.permit)});
-    } else {
-      (api->*method)(request, response, finish);
-    }
-  }
-  void Shrink(size_t requests, size_t bytes, size_t answer_bytes = 0);
-  void Push(Answer answer);
-  void Close(absl::Status status);
-  // Null once the stream is closed.
-  std::shared_ptr<rpc::StreamControl> Control() {
-    MutexLock lock(mutex_);
-    return control_;
-  }
-
-  const CommandApis apis_;
-  rpc::InFlight* const in_flight_;
-  const std::shared_ptr<CommandMetrics> metrics_;
-  // What this stream has of in_flight_: requests until their answers are sent, and the bytes of
-  // both.
-  std::atomic<size_t> outstanding_{0};
-  std::atomic<size_t> outstanding_bytes_{0};
-  std::atomic<size_t> answer_bytes_{0};
-  Mutex mutex_;
-  std::shared_ptr<rpc::StreamControl> control_ ABSL_GUARDED_BY(mutex_);
-  std::vector<Answer> answers_ ABSL_GUARDED_BY(mutex_);
-  // Loop thread only: answers that were taken and did not fit the last message.
-  std::vector<Answer> filling_;
-  size_t filled_ = 0;
-  // So many of the last requests were for this region.
-  uint64_t last_region_ = 0;
-  size_t of_last_region_ = 0;
-  // A large message, and the first of its requests that waits for room.
-  std::unique_ptr<BatchCommandsFrame> large_;
-  int next_ = 0;
-  std::atomic<bool> awaits_room_{false};
-  env::Instant next_feedback_{};
-  // As of the last message.
-  auth::CallerPtr user_;
-};
+}  // namespace
 
 void BatchCommands::OnMessage(BatchCommandsFrame* message) {
   if (message->requests_size() != message->request_ids_size()) {
@@ -191,8 +45,10 @@ void BatchCommands::OnMessage(BatchCommandsFrame* message) {
   if (message->requests().empty()) return;
   const auto control = Control();
   if (control == nullptr) return;
-  user_ = control->caller();
-  if (user_ != nullptr && !user_->rights.has_value()) user_ = nullptr;
+  if (auth::CallerPtr caller = control->caller(); caller != caller_) {
+    caller_ = std::move(caller);
+    account_ = nullptr;
+  }
   const size_t bytes = message->ByteSizeLong();
   if (bytes > kLargeBytes || message->requests_size() > kManyRequests) {
     large_ = std::make_unique<BatchCommandsFrame>();
@@ -244,7 +100,7 @@ void BatchCommands::Handle(BatchCommandsFrame* message, int from, int end, size_
   batch->bytes = bytes;
   batch->came = metrics_->Now();
   batch->refusal = std::move(refusal);
-  batch->user = user_;
+  batch->caller = caller_;
   const auto count = static_cast<size_t>(end - from);
   batch->items.resize(count);
   // One more, so that the batch lives until all its requests were dispatched.
@@ -258,6 +114,7 @@ void BatchCommands::Handle(BatchCommandsFrame* message, int from, int end, size_
     item.batch = batch;
     item.id = message->request_ids(i);
     std::string& unparsed = *message->mutable_requests(i);
+    item.ticket.bytes = unparsed.size();
     if (const BatchCommand write = WriteIn(unparsed); write != BatchCommand::CMD_NOT_SET) {
       if (Refuse(write, unparsed, item)) continue;
       if (hold == nullptr) hold = std::make_unique<env::WakeGate::Hold>(&apis_.gates->requests);
@@ -324,11 +181,24 @@ void BatchCommands::MaybeNameReader(const BatchCommandsRequest::Request& request
   SnapshotReaders* const readers = apis_.txn->readers();
   if (readers == nullptr || !readers->WantsCaller(version)) [[likely]]
     return;
-  if (const auto control = Control(); control != nullptr) {
-    // Without gRPC's "ipv4:".
-    const std::string peer = control->peer();
-    readers->SetCaller(version, peer.substr(peer.find(':') + 1));
+  readers->SetCaller(version, address_);
+}
+
+bool BatchCommands::TryEnter(const Demand& demand, Item& item) {
+  if (!demand.is_counted) return true;
+  if (account_ == nullptr || account_->tenant->id != demand.keyspace) [[unlikely]] {
+    account_ =
+        apis_.tenants->accounts().Find(demand.keyspace, caller_ == nullptr ? "" : caller_->name);
   }
+  item.ticket.account = account_;
+  item.ticket.demand = demand;
+  item.ticket.came = item.batch->came;
+  return apis_.tenants->TryEnter(item.ticket);
+}
+
+void BatchCommands::Audit(const Item& item) {
+  AuditedRequest entries(apis_.tenants, &apis_.users->codec(), *item.ticket.account, address_);
+  item.kind->audit(*item.call.request, *item.call.response, entries);
 }
 
 void BatchCommands::Gather() {
@@ -359,7 +229,9 @@ void BatchCommands::Item::Finish(const absl::Status& status) {
     return owner->Leave();
   }
   if (call.user != nullptr) stream->apis_.users->Screen(call);
-  Answer answer{id, response.ByteSizeLong(), owner->came, std::move(response)};
+  if (ticket.is_audited) [[unlikely]]
+    stream->Audit(*this);
+  Answer answer{id, response.ByteSizeLong(), owner->came, std::move(response), std::move(ticket)};
   stream->outstanding_bytes_.fetch_add(answer.bytes);
   stream->answer_bytes_.fetch_add(answer.bytes);
   stream->in_flight_->AddAnswer(answer.bytes);
@@ -411,7 +283,11 @@ bool BatchCommands::Fill(BatchCommandsResponse* message) {
   while (filled_ < filling_.size() && count < kMaxAnswers && bytes < kMaxAnswerBytes) {
     Answer& answer = filling_[filled_++];
     bytes += answer.bytes;
-    metrics_->OnAnswer(answer.response, answer.came, now);
+    const Account* const account = answer.ticket.account.get();
+    const bool is_success = metrics_->OnAnswer(answer.response, answer.came, now, [&] {
+      return account == nullptr ? "" : apis_.tenants->accounts().LabelOf(*account);
+    });
+    if (account != nullptr) apis_.tenants->End(answer.ticket, !is_success, answer.bytes, now);
     message->add_request_ids(answer.id);
     message->add_responses()->Swap(&answer.response);
     ++count;
@@ -450,8 +326,6 @@ void BatchCommands::Dispatch(BatchCommand command, const absl::Status& refusal, 
       return item.Finish(absl::OkStatus());
   }
 }
-
-}  // namespace
 
 rpc::StreamAcceptor BatchCommandsAcceptor(CommandApis apis, rpc::InFlight* in_flight,
                                           std::shared_ptr<CommandMetrics> metrics) {

@@ -23,18 +23,7 @@ const errorpb::Error* ErrorIn(const Response& response) {
 
 template <auto kAnswer>
 bool HasKeyErrorIn(const Response& response) {
-  const auto& answer = (response.*kAnswer)();
-  if constexpr (requires { answer.errors_size(); }) {
-    return answer.errors_size() > 0;
-  } else if constexpr (requires { answer.has_error(); }) {
-    return answer.has_error();
-  } else if constexpr (requires { answer.error().empty(); }) {
-    return !answer.error().empty();
-  } else if constexpr (requires { answer.other_error(); }) {
-    return answer.has_locked() || !answer.other_error().empty();
-  } else {
-    return false;
-  }
+  return HasKeyError((response.*kAnswer)());
 }
 
 }  // namespace
@@ -54,9 +43,10 @@ CommandMetrics::CommandMetrics(const env::Clock* clock, metrics::Registry* regis
 #undef FLOTILLA_ADD
 }
 
-void CommandMetrics::OnAnswer(const Response& response, env::Instant came, env::Instant now) {
+bool CommandMetrics::OnAnswer(const Response& response, env::Instant came, env::Instant now,
+                              absl::FunctionRef<std::string()> label) {
   const auto it = commands_.find(response.cmd_case());
-  if (it == commands_.end()) return;
+  if (it == commands_.end()) return true;
   const Command& command = it->second;
   command.metrics.requests.Increment();
   using Outcome = rpc::MethodMetrics::Outcome;
@@ -68,9 +58,11 @@ void CommandMetrics::OnAnswer(const Response& response, env::Instant came, env::
   command.metrics.OnEnded(outcome, env::Seconds(now - came));
   if (slow_.IsSlow(now - came)) [[unlikely]] {
     slow_.Write(now, [&] {
-      return fmt::format("{} in a batch took {:.3f} s", command.name, env::Seconds(now - came));
+      return fmt::format("{} in a batch took {:.3f} s{}", command.name, env::Seconds(now - came),
+                         label());
     });
   }
+  return outcome == Outcome::kSuccess;
 }
 
 std::vector<const metrics::Histogram*> LatenciesOfClients(metrics::Registry& metrics) {

@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "common/rpc/store_commands.h"
-#include "store/request/api_reply.h"
 #include "store/service/user_keys.h"
 
 namespace flotilla::store {
@@ -15,8 +14,13 @@ namespace {
 
 class GuardedMethod final : public rpc::UnaryHandler {
  public:
-  GuardedMethod(std::unique_ptr<rpc::UnaryHandler> handler, const UserGuard* guard)
-      : handler_(std::move(handler)), guard_(guard) {}
+  GuardedMethod(std::unique_ptr<rpc::UnaryHandler> handler, const UserGuard* guard,
+                Tenants* tenants)
+      : handler_(std::move(handler)),
+        guard_(guard),
+        tenants_(tenants),
+        kind_(guard->KindOfCall(
+            {nullptr, handler_->NewRequest().get(), handler_->NewResponse().get()})) {}
 
   void Handle(Message& request, Message* response, env::Duration allowed,
               rpc::Admitted call) override {
@@ -29,7 +33,20 @@ class GuardedMethod final : public rpc::UnaryHandler {
       };
       if (!guard_->Admit(user, call.done)) return;
     }
-    handler_->Handle(request, response, allowed, std::move(call));
+    const Demand demand =
+        kind_ == nullptr ? Demand{.is_counted = false} : kind_->demand(request, guard_->codec());
+    if (!demand.is_counted) return handler_->Handle(request, response, allowed, std::move(call));
+    Ticket& ticket = AddTicket(demand, request, response, call);
+    if (tenants_->TryEnter(ticket)) [[likely]]
+      return handler_->Handle(request, response, allowed, std::move(call));
+    // Other writes must not wait for their turn behind it.
+    call.permit.reset();
+    tenants_->Wait(ticket, std::min(allowed, kind_->allowed(request)),
+                   [this, &request, response, allowed,
+                    call = std::move(call)](const absl::Status& turn) mutable {
+                     if (!turn.ok()) return kind_->refuse(turn, response, std::move(call.done));
+                     handler_->Handle(request, response, allowed, std::move(call));
+                   });
   }
 
   std::unique_ptr<Message> NewRequest() const override { return handler_->NewRequest(); }
@@ -47,25 +64,39 @@ class GuardedMethod final : public rpc::UnaryHandler {
   }
 
  private:
+  // It lives until the call is answered.
+  Ticket& AddTicket(const Demand& demand, const Message& request, const Message* response,
+                    rpc::Admitted& call) {
+    auto owned = std::make_unique<Ticket>();
+    Ticket& ticket = *owned;
+    ticket.account =
+        tenants_->accounts().Find(demand.keyspace, call.caller == nullptr ? "" : call.caller->name);
+    ticket.demand = demand;
+    ticket.bytes = request.ByteSizeLong();
+    ticket.came = tenants_->clock().Now();
+    if (call.origin != nullptr) {
+      call.origin->SetLabel(
+          [this, account = ticket.account] { return tenants_->accounts().LabelOf(*account); });
+    }
+    call.done = [this, &request, response, origin = call.origin, owned = std::move(owned),
+                 done = std::move(call.done)](absl::Status status) mutable {
+      if (owned->is_audited && status.ok()) {
+        AuditedRequest entries(tenants_, &guard_->codec(), *owned->account,
+                               origin == nullptr ? "" : origin->address());
+        kind_->audit(request, *response, entries);
+      }
+      tenants_->End(*owned, !status.ok() || kind_->has_failed(*response),
+                    owned->demand.writes ? 0 : response->ByteSizeLong(), tenants_->clock().Now());
+      std::move(done)(std::move(status));
+    };
+    return ticket;
+  }
+
   const std::unique_ptr<rpc::UnaryHandler> handler_;
   const UserGuard* const guard_;
+  Tenants* const tenants_;
+  const RequestKind* const kind_;
 };
-
-// Clients take the status of an RPC for an outage, so a refusal goes into the response.
-template <typename Response>
-void RefuseUser(const absl::Status& refusal, Response* response, rpc::Done done) {
-  if constexpr (std::is_same_v<Response, kvrpcpb::CommitResponse> ||
-                std::is_same_v<Response, kvrpcpb::PrewriteResponse>) {
-    // An earlier attempt may have committed. After a key error clients would report a failure, but
-    // after a region error they still know that the outcome is undetermined.
-    *response->mutable_region_error() = errors::RequestFault(std::string(refusal.message()));
-    std::move(done)(absl::OkStatus());
-  } else if constexpr (requires { response->mutable_region_error(); }) {
-    Reply(refusal, response, std::move(done));
-  } else {
-    std::move(done)(refusal);
-  }
-}
 
 // As PD shows them (pd/api/visible_regions.h).
 void CutRegions(const auth::Rights& rights,
@@ -133,13 +164,21 @@ UserGuard::UserGuard(const LockProxy::Parts& parts) : codec_(parts.codec), locks
 template <typename Request, typename Response>
 void UserGuard::AddRule() {
   rules_[{Request::descriptor(), Response::descriptor()}] = {
-      &UserGuard::AdmitAs<Request, Response>, &UserGuard::ScreenAs<Request, Response>};
+      &UserGuard::AdmitAs<Request, Response>, &UserGuard::ScreenAs<Request, Response>,
+      &KindOf<Request, Response>::kValue};
 }
 
 const UserGuard::Rule* UserGuard::RuleOf(const UserCall& call) const {
   const auto found =
       rules_.find(Types(call.request->GetDescriptor(), call.response->GetDescriptor()));
   return found == rules_.end() ? nullptr : &found->second;
+}
+
+const RequestKind* UserGuard::KindOfCall(const UserCall& call) const {
+  if (const Rule* const rule = RuleOf(call)) return rule->kind;
+  // Users may not restore, but a restore is audited.
+  if (call.request->GetDescriptor() != backup::v1::FenceRequest::descriptor()) return nullptr;
+  return &KindOf<backup::v1::FenceRequest, backup::v1::FenceResponse>::kValue;
 }
 
 bool UserGuard::Admit(const UserCall& call, rpc::Done& done) const {
@@ -164,7 +203,7 @@ bool UserGuard::AdmitAs(const UserCall& call, rpc::Done& done) const {
   KeyCheck check(call.user, codec_);
   check.Add(request);
   if (!check.status().ok()) [[unlikely]] {
-    RefuseUser(check.status(), response, std::move(done));
+    RefuseRequest(check.status(), response, std::move(done));
     return false;
   }
   if (!call.user->is_limited()) return true;
@@ -236,7 +275,7 @@ void UserGuard::ScreenKeyError(const auth::Rights& rights, kvrpcpb::KeyError& er
 }
 
 void GuardedBinder::AddUnary(std::string_view method, std::unique_ptr<rpc::UnaryHandler> handler) {
-  server_->AddUnary(method, std::make_unique<GuardedMethod>(std::move(handler), guard_));
+  server_->AddUnary(method, std::make_unique<GuardedMethod>(std::move(handler), guard_, tenants_));
 }
 
 }  // namespace flotilla::store

@@ -14,6 +14,7 @@
 #include "common/auth/caller.h"
 #include "common/rpc/method_binder.h"
 #include "store/service/lock_proxy.h"
+#include "store/service/request_kind.h"
 
 namespace flotilla::store {
 
@@ -34,10 +35,15 @@ class UserGuard {
   // For every response before it leaves.
   void Screen(const UserCall& call) const;
 
+  // Of the messages of `call`. Null: they are not those of a client's request.
+  const RequestKind* KindOfCall(const UserCall& call) const;
+  const KeyCodec& codec() const { return *codec_; }
+
  private:
   struct Rule {
     bool (UserGuard::*admit)(const UserCall&, rpc::Done&) const;
     void (UserGuard::*screen)(const UserCall&) const;
+    const RequestKind* kind;
   };
   using Types = std::pair<const google::protobuf::Descriptor*, const google::protobuf::Descriptor*>;
 
@@ -56,12 +62,13 @@ class UserGuard {
   absl::flat_hash_map<Types, Rule> rules_;
 };
 
-// Binds unary methods behind the guard. The handler of a stream must ask the guard itself.
+// Binds unary methods behind the guard and the keyspaces' queues. The handler of a stream must ask
+// them itself.
 class GuardedBinder final : public rpc::MethodBinder {
  public:
-  // `guard` must outlive the calls.
-  GuardedBinder(rpc::MethodBinder* server, const UserGuard* guard)
-      : server_(server), guard_(guard) {}
+  // The last two must outlive the calls.
+  GuardedBinder(rpc::MethodBinder* server, const UserGuard* guard, Tenants* tenants)
+      : server_(server), guard_(guard), tenants_(tenants) {}
 
   void AddUnary(std::string_view method, std::unique_ptr<rpc::UnaryHandler> handler) override;
   void AddStream(std::string_view method, rpc::StreamAcceptor acceptor) override {
@@ -71,6 +78,7 @@ class GuardedBinder final : public rpc::MethodBinder {
  private:
   rpc::MethodBinder* const server_;
   const UserGuard* const guard_;
+  Tenants* const tenants_;
 };
 
 }  // namespace flotilla::store

@@ -195,6 +195,7 @@ void SplitChecker::TakeRequests() {
 bool SplitChecker::BeginJob(env::Instant /*now*/) {
   for (; !order_.empty() && !measurer_.has_value(); order_.pop_front()) {
     running_ = std::move(waiting_.extract(order_.front()).mapped());
+    written_ = running_.view->peer->traffic.bytes_written.load();
     // A region that was split or merged meanwhile is skipped. What came of it is looked at by its
     // own check (RegionPeer::OnApplied).
     absl::StatusOr<RegionSnapshot> snapshot = RegionSnapshot::OfReplica(engine_, running_.view);
@@ -220,6 +221,7 @@ void SplitChecker::EndJob(const absl::Status& status) {
   const Region& region = request.view->region;
   request.view->peer->approximate_bytes = measure.bytes;
   request.view->peer->approximate_keys = measure.keys;
+  request.view->peer->written_when_measured = written_;
   std::vector<std::string> keys = measure.split_keys;
   if (keys.empty() || !under_way_->Begin(request)) return;
   if (keys.size() > kMaxNewRegions) keys.resize(kMaxNewRegions);

@@ -123,6 +123,8 @@ class SplitChecker final : public PacedStage {
   std::deque<RegionId> order_;
   std::map<RegionId, Request> waiting_;
   Request running_;
+  // Its PeerTraffic::bytes_written before the snapshot was taken.
+  uint64_t written_ = 0;
   std::optional<RegionMeasurer> measurer_;
 };
 

@@ -2,13 +2,18 @@
 """Teams share a cluster with TLS, each with the certificate and the commands that the manual gives it."""
 from __future__ import annotations
 
+import base64
+import json
 import pathlib
+import re
 import ssl
 import subprocess
 import sys
+import time
 import unittest
 import urllib.error
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
@@ -22,7 +27,7 @@ class Teams(harness.Cluster):
         harness.await_that("all stores know the cluster version",
                            lambda: all("cluster version is now" in store.log.read_text() for store in self.stores))
         self.cli("keyspace", "create", "orders")
-        self.cli("keyspace", "create", "billing")
+        self.cli("keyspace", "create", "billing", "--history")
         self.cli(*BILLING, "kv", "put", "secret", "1")
 
     def add_user(self, name: str, *grant: str) -> None:
@@ -30,8 +35,20 @@ class Teams(harness.Cluster):
         if grant:
             self.cli("grant", name, *grant)
 
+    def add_token(self, user: str, *options: str) -> str:
+        """The name USER.token then stands for it."""
+        token = self.run("token", "create", user, *options).stdout
+        (self.directory / f"{user}.token").write_text(token)
+        return token.strip()
+
+    def audited(self, pattern: str) -> None:
+        harness.await_that(f"the audit log has {pattern}",
+                           lambda: re.search(pattern, self.run("audit", "--writes", "--limit", 0).stdout))
+
     def files_of(self, name: str) -> dict[str, str]:
         assert self.certs
+        if name.endswith(".token"):
+            return {"FLOTILLA_TOKEN_FILE": str(self.directory / name)}
         stem = self.certs / name if name in ("client", "admin") else self.directory / name / name
         return {"FLOTILLA_CA": str(stem.parent / "ca.pem"), "FLOTILLA_CERT": f"{stem}.pem", "FLOTILLA_KEY": f"{stem}-key.pem"}
 
@@ -52,6 +69,211 @@ class Teams(harness.Cluster):
                 return int(response.status)
         except urllib.error.HTTPError as error:
             return error.code
+
+
+def base64url(data: bytes) -> str:
+    return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+
+class Issuer:
+    """Signs with the openssl program, as Kubernetes does: RS256, and a key id."""
+
+    def __init__(self, directory: pathlib.Path) -> None:
+        self.key = directory / "issuer.pem"
+        self.openssl("genrsa", "-out", self.key, "2048")
+        modulus = bytes.fromhex(self.openssl("rsa", "-in", self.key, "-noout", "-modulus").decode().split("=")[1])
+        self.keys = json.dumps({"keys": [{"use": "sig", "kty": "RSA", "kid": "1", "alg": "RS256", "n": base64url(modulus),
+                                          "e": "AQAB"}]})
+
+    @staticmethod
+    def openssl(*words: object, stdin: bytes = b"") -> bytes:
+        return subprocess.run(["openssl", *map(str, words)], input=stdin, capture_output=True, check=True).stdout
+
+    def sign(self, seconds: int, **more: object) -> str:
+        claims = {"iss": "https://cluster.test", "aud": ["flotilla"], "sub": "system:serviceaccount:shop:api",
+                  "exp": int(time.time()) + seconds} | more
+        text = ".".join(base64url(json.dumps(part).encode()) for part in ({"alg": "RS256", "kid": "1"}, claims))
+        return f"{text}.{base64url(self.openssl('dgst', '-sha256', '-sign', self.key, stdin=text.encode()))}"
+
+
+def ask(web: harness.Web, token: str, method: str, path: str, body: bytes | None = None,
+        headers: dict[str, str] | None = None) -> tuple[int, str]:
+    headers = {"Authorization": f"Bearer {token}"} | (headers or {})
+    request = urllib.request.Request(web.url + path.lstrip("/"), body, headers, method=method)
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=harness.PATIENCE) as response:
+            return response.status, response.read().decode(errors="replace")
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()
+
+
+class TokensTest(unittest.TestCase):
+    cluster: Teams
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(Teams(stores=1, tls=True))
+
+    def test_a_token_has_its_users_rights_until_it_is_revoked(self) -> None:
+        cluster = self.cluster
+        cluster.add_user("job", "write", *ORDERS)
+        cluster.add_token("job")
+        # The environment still has the administrator's certificate.
+        cluster.as_user("job.token", *ORDERS, "kv", "put", "k", "1")
+        self.assertIn("user job lacks the right read", cluster.refusal("job.token", *BILLING, "kv", "get", "secret"))
+        self.assertIn("may not call", cluster.refusal("job.token", "quota", "set", "orders", "--size", "none"))
+        watch = cluster.spawn(*ORDERS, TXN, "watch", env=cluster.environment | cluster.files_of("job.token"),
+                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        token, = (one for one in cluster.cli("token", "list")["tokens"] if one["user"] == "job")
+        cluster.cli("token", "revoke", token["id"].lower())
+        self.assertIn("was revoked", watch.communicate(timeout=harness.PATIENCE)[1])
+        cluster.as_user("job", *ORDERS, "kv", "get", "k")
+        cluster.audited(r"job +refuse \d+ request.*was revoked")
+        cluster.add_token("job", "--expires", "1s")
+        harness.await_that("it expires", lambda: "TokenExpired" in cluster.run(
+            *ORDERS, "kv", "get", "k", code=None, variables=cluster.files_of("job.token")).stderr)
+
+    def test_expired_tokens_make_room(self) -> None:
+        cluster = self.cluster
+        cluster.add_user("hourly")
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda _: cluster.run("token", "create", "hourly", "--expires", "1s"), range(32)))
+        harness.await_that("it gets another", lambda: cluster.run("token", "create", "hourly", code=None).returncode == 0)
+
+    def test_one_user_leaves_clients_of_the_web_server_to_others(self) -> None:
+        cluster, tokens = self.cluster, self.cluster.directory / "none.txt"
+        for name in "greedy", "modest":
+            cluster.add_user(name, "read", *ORDERS)
+        with ThreadPoolExecutor(8) as pool:
+            modest, last, *first = pool.map(cluster.add_token, ["modest"] + ["greedy"] * 9)
+        tokens.touch()
+        web = cluster.serve("--tokens", tokens)
+        harness.await_that("it is ready", lambda: ask(web, modest, "GET", "/ready")[0] == 200)
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        watches = [self.enterContext(opener.open(urllib.request.Request(
+            web.url + "watch/txn?keyspace=orders", headers={"Authorization": f"Bearer {token}"}))) for token in first]
+        self.assertIn("user greedy has requests running with 8 other", ask(web, last, "GET", "/raw/none?keyspace=orders")[1])
+        self.assertEqual(ask(web, modest, "GET", "/raw/none?keyspace=orders")[0], 404)
+        for watch in watches:
+            watch.close()
+        cluster.cli("user", "delete", "greedy", "--yes")
+        admin = cluster.cli("web", "token", "create", "root", "--role", "admin", "--tokens", tokens)["token"]
+        harness.await_that("it closes the clients of dead tokens",
+                           lambda: re.search(r"open_keyspaces 1\b", ask(web, admin, "GET", "/metrics")[1]))
+
+    def test_a_client_outlives_its_jwts(self) -> None:
+        cluster, issuer, user = self.cluster, Issuer(self.cluster.directory), "k8s:system:serviceaccount:shop:api"
+        cluster.cli("issuer", "set", "k8s", "--url", "https://cluster.test", "--keys", "-", stdin=issuer.keys)
+        file = cluster.directory / "pod.token"
+        file.write_text(issuer.sign(600))
+        self.assertIn(f"neither the user {user}", cluster.refusal("pod.token", *ORDERS, "kv", "scan"))
+        cluster.cli("user", "create", user)
+        cluster.cli("grant", user, "write", *ORDERS)
+        shell = cluster.spawn(*ORDERS, "kv", "shell", env=cluster.environment | cluster.files_of("pod.token"),
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        assert shell.stdin and shell.stdout
+        file.write_text(first := issuer.sign(8))
+        print("put pod first\nget pod", file=shell.stdin, flush=True)
+        harness.await_that("it has written", lambda: "first" in shell.stdout.readline())
+        file.write_text(issuer.sign(600))
+        harness.await_that("the first one expires", lambda: "TokenExpired" in cluster.run(
+            *ORDERS, "kv", "get", "pod", code=None, variables={"FLOTILLA_TOKEN": first}).stderr)
+        output = shell.communicate("put pod second\nget pod\n", timeout=harness.PATIENCE)[0]
+        self.assertEqual((shell.returncode, output.split()[-1]), (0, "second"), output)
+        cluster.cli("token", "revoke", "--file", file)
+        self.assertIn("was revoked", cluster.refusal("pod.token", *ORDERS, "kv", "get", "pod"))
+        file.write_text(issuer.sign(600, aud="other"))
+        self.assertIn("not for the audience flotilla", cluster.refusal("pod.token", *ORDERS, "kv", "get", "pod"))
+
+    def test_every_http_route_acts_with_the_rights_of_its_caller(self) -> None:
+        cluster, tokens = self.cluster, self.cluster.directory / "tokens.txt"
+        cluster.cli(*BILLING, TXN, "kv", "put", "secret", "1")
+        cluster.cli(*BILLING, "sql", "CREATE TABLE secret(x)")
+        cluster.add_user("site", "write", *ORDERS)
+        token = cluster.add_token("site")
+        admin = cluster.cli("web", "token", "create", "root", "--role", "admin", "--tokens", tokens)["token"]
+        web = cluster.serve("--tokens", tokens)
+        harness.await_that("it is ready", lambda: ask(web, token, "GET", "/ready")[0] == 200)
+        # The server has the keyspace open, and the database in its cache.
+        self.assertIn("secret", ask(web, admin, "GET", "/db/query?keyspace=billing&level=none&q=SELECT+*+FROM+sqlite_schema")[1])
+
+        def sums() -> list[dict[str, Any]]:
+            found = [cluster.cli(*BILLING, *kind, "kv", "checksum") for kind in ([], [TXN])]
+            return [{name: value for name, value in one.items() if "timestamp" not in name} for one in found]
+
+        before = sums()
+
+        routes = set(re.findall(r'method="(\w+)".*route="([^"]+)"', ask(web, admin, "GET", "/metrics")[1]))
+        self.assertGreater(len(routes), 50)
+        without_keys = {"/health", "/ready", "/readyz", "/status", "/nodes", "/api/session"}
+        batch = b'{"operations":[{"op":"put","key":"secret","value":"2"}]}'
+        bodies = {"/raw": batch, "/txn": batch, "/query": b'{"count":true}', "/db/load": b"CREATE TABLE loaded(x);",
+                  "/boot": b"CREATE TABLE booted(x);", "/db/query": b'["SELECT 1"]',
+                  "/import/raw": b'{"key":"secret","value":"2"}\n', "/import/txn": b'{"key":"secret","value":"2"}\n'}
+        for method, route in sorted(routes):
+            if route in without_keys:
+                continue
+            path = re.sub(r"{key\.\.\.}", "secret", route)
+            path = re.sub(r"{\w+}", "1", path) + "?keyspace=billing" + "&q=SELECT+1" * ((method, route) == ("GET", "/db/query"))
+            body = bodies.get(route, b'["CREATE TABLE IF NOT EXISTS t(x)"]') if method in ("POST", "PUT") else None
+            with self.subTest(method=method, route=route):
+                status, text = ask(web, token, method, path, body)
+                self.assertEqual(status, 403, text)
+                self.assertRegex(text, "user site (lacks the right|may not call)")
+        self.assertEqual(sums(), before)
+
+        self.assertLess(ask(web, token, "PUT", "/raw/own?keyspace=orders", b"1")[0], 300)
+        self.assertEqual(ask(web, token, "POST", "/db/execute?keyspace=orders", b'["CREATE TABLE own(x)"]')[0], 200)
+        cluster.cli("user", "delete", "site", "--yes")
+        self.assertIn(ask(web, token, "GET", "/raw/own?keyspace=orders")[0], (401, 403))
+        harness.await_that("the server forgets it", lambda: ask(web, token, "GET", "/api/session")[0] == 401)
+
+
+class QuotasTest(unittest.TestCase):
+    def test_usage_quotas_audit_and_their_backup(self) -> None:
+        cluster = self.enterContext(Teams(stores=1, tls=True))
+        cluster.add_user("shop", "write", *ORDERS)
+        token = cluster.add_token("shop")
+        (tokens := cluster.directory / "tokens.txt").touch()
+        web = cluster.serve("--tokens", tokens)
+        cluster.cli("quota", "set", "orders", "--size", "100.0 KiB", "--requests", "20,000/s")
+        for option in "--size", "--requests":
+            self.assertIn("or none", cluster.run("quota", "set", "orders", option, 0, code=2).stderr)
+        self.assertEqual(len(cluster.as_user("shop", *ORDERS, "region", "list")["regions"]), 1)
+        self.assertIn("lacks the right", cluster.refusal("shop", *BILLING, "region", "key", "secret"))
+        cluster.as_user("shop", *ORDERS, "kv", "put", "lease", "1")
+        cluster.cli("keyspace", "audit", "orders", "on")
+        cluster.as_user("shop", *ORDERS, "db", "create", "notes")
+        cluster.as_user("shop", *ORDERS, "kv", "put", "large", "-", stdin="x" * 200_000)
+
+        def put() -> subprocess.CompletedProcess[str]:
+            return cluster.run(*ORDERS, "kv", "put", "more", "1", code=None, variables=cluster.files_of("shop"))
+
+        harness.await_that("the size is spent", lambda: put().returncode)
+        self.assertIn("QuotaExceeded: keyspace orders has reached its size of 100KiB", put().stderr)
+        self.assertIn("QuotaExceeded", cluster.refusal("shop", *ORDERS, TXN, "kv", "put", "more", "1"))
+        status, text = ask(web, token, "DELETE", "/raw/lease?keyspace=orders", headers={"If-Match": "*"})
+        self.assertEqual(status, 204, text)
+        orders, = cluster.as_user("shop", "keyspace", "usage")["keyspaces"]
+        self.assertGreater(orders["bytes"], 200_000)
+        self.assertEqual([user["name"] for user in orders["users"]], ["shop"])
+        cluster.as_user("shop", *ORDERS, "db", "drop", "notes", "--yes")
+        cluster.as_user("shop", *ORDERS, "kv", "delete", "--prefix", "la", "--yes")
+        harness.await_that("it recovers", lambda: put().returncode == 0)
+        for pattern in "drop from keyspace orders +database: notes", 'delete from keyspace orders +raw keys: "la"', 'put: "more"':
+            cluster.audited(r"shop +127\.0\.0\.1:\d+ .*" + pattern)
+
+        cluster.cli("backup", "create", cluster.directory / "all")
+        other = self.enterContext(harness.Cluster(tls=True))
+        harness.await_that("it has users", lambda: other.run("user", "create", "first", code=None).returncode == 0)
+        self.assertIn("whole cluster", other.run(*ORDERS, "restore", cluster.directory / "all", "--settings", code=2).stderr)
+        other.cli("restore", cluster.directory / "all", "--settings")
+        self.assertEqual(other.cli("quota", "list"), cluster.cli("quota", "list"))
+        self.assertEqual(other.cli("access", "show"), cluster.cli("access", "show"))
+        harness.await_that("the token works", lambda: other.run(
+            *ORDERS, "kv", "get", "more", code=None, variables={"FLOTILLA_TOKEN": token}).returncode == 0)
+        self.assertEqual(other.cli("restore", cluster.directory / "all", "--only-settings")["settings"], [])
+        harness.await_that("the restore is audited", lambda: "restore into keyspace orders" in other.run("audit").stdout)
 
 
 class UsersTest(unittest.TestCase):

@@ -45,7 +45,9 @@ class WebRequestTarget final : public FuzzTarget {
     http::CheckEscapes(request.target).IgnoreError();
     CHECK_LE(http::ParseQuery(request.RawQuery()).size(), request.RawQuery().size());
     access_.CheckHost(request, "fuzzer").IgnoreError();
-    CHECK(!access_.Authorize(request, "fuzzer", web::Role::kRead).ok());
+    web::Route route;
+    route.role = web::Role::kRead;
+    CHECK(!access_.Authorize(request, "fuzzer", route).ok());
   }
 
   std::vector<std::string> Seeds() const override {

@@ -248,6 +248,10 @@ tests:
       - {series: 'flotilla_pd_backup_failed{instance="p1",schedule="daily"}', values: 1x57 stale}
       - {series: 'flotilla_pd_backup_failed{instance="p2",schedule="daily"}', values: _x58 1x2}
       - {series: 'flotilla_pd_feed_lag_seconds{instance="p2",feed="indexer"}', values: _x58 660x2}
+      - {series: 'flotilla_keyspace_bytes{instance="p2",keyspace="orders"}', values: _x58 95x2}
+      - {series: 'flotilla_keyspace_quota_bytes{instance="p2",keyspace="orders"}', values: _x58 100x2}
+      - {series: 'flotilla_keyspace_bytes{instance="p2",keyspace="free"}', values: _x58 95x2}
+      - {series: 'flotilla_keyspace_quota_bytes{instance="p2",keyspace="free"}', values: _x58 0x2}
       - {series: 'flotilla_pd_restoring_regions{instance="p1"}', values: 3x57 stale}
       - {series: 'flotilla_pd_restoring_regions{instance="p2"}', values: _x58 3x2}
       - {series: 'flotilla_pd_standby_lag_seconds{instance="p2"}', values: _x58 1x2}
@@ -273,6 +277,11 @@ tests:
         exp_alerts:
           - exp_labels: {schedule: daily, severity: warning}
             exp_annotations: {summary: "The last backup of schedule daily has failed"}
+      - alertname: FlotillaQuotaNearlySpent
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {keyspace: orders, severity: warning}
+            exp_annotations: {summary: "Keyspace orders has 95% of its size quota"}
       - alertname: FlotillaFeedBehind
         eval_time: 1h
         exp_alerts:

@@ -83,6 +83,15 @@ class LeaderFixture : public testing::Test {
     return *response;
   }
 
+  std::vector<audit::v1::Entry> AuditedChanges() const {
+    std::vector<audit::v1::Entry> entries;
+    CHECK_OK(store_.reader().VisitAudit(audit::v1::CHANGES, 1, UINT32_MAX, [&](auto& entry) {
+      entries.push_back(entry);
+      return true;
+    }));
+    return entries;
+  }
+
   uint64_t ClusterIdNow() { return store_.reader().Cluster()->cluster_id(); }
 
   // Store 1 with region 2, peer 3, as a store's first start does.

@@ -301,6 +301,13 @@ void DrawFourteenthEdition(env::Random random, Plan& plan) {
   plan.txn.defers_commits = random.Chance(0.5);
 }
 
+// Grants and quotas change. Backups and feeds would give up at the first refusal.
+void DrawFifteenthEdition(env::Random random, Profile profile, Plan& plan) {
+  if (profile == Profile::kQuiet || plan.txn.has_feeds || !random.Chance(0.4)) return;
+  plan.pd.has_users = plan.store.has_users = plan.txn.are_users = true;
+  plan.faults.insert(plan.faults.end(), {{"grant", 4}, {"quota", 3}, {"neighbour", 1}});
+}
+
 }  // namespace
 
 absl::StatusOr<Profile> ProfileOf(std::string_view name) {
@@ -335,6 +342,7 @@ Plan Plan::Draw(uint64_t seed, Profile profile, int edition) {
     DrawDiskReads(env::Random(seed).Fork("disk reads"), plan.store);
   }
   if (edition >= 14) DrawFourteenthEdition(env::Random(seed).Fork("plan 14"), plan);
+  if (edition >= 15) DrawFifteenthEdition(env::Random(seed).Fork("plan 15"), profile, plan);
   return plan;
 }
 

@@ -51,6 +51,8 @@ struct TxnPlan {
   bool has_feeds = false;
   // Clients let stores delay commits, as if they were busy.
   bool defers_commits = false;
+  // They are the user "app", whose grant comes and goes (fault/team_faults.cc).
+  bool are_users = false;
 };
 
 struct Plan {
@@ -81,7 +83,7 @@ struct Plan {
 
   // Plans have editions: what a later one has added is drawn apart, so that a seed of an earlier
   // edition still has the plan that it had.
-  static constexpr int kEdition = 14;
+  static constexpr int kEdition = 15;
   static Plan Draw(uint64_t seed, Profile profile, int edition = kEdition);
   // In a few lines, for people.
   std::string Describe() const;

@@ -46,6 +46,7 @@ Report Simulation::Run() {
   if (!started.ok()) {
     cluster_.violations().Add("the cluster does not start: " + started.ToString());
   } else {
+    ResetRights();
     if (plan_.txn.clients > 0) StartTransactions();
     for (const auto& client : cluster_.clients()) {
       drivers_.push_back(
@@ -64,6 +65,12 @@ Report Simulation::Run() {
   report_.notes = cluster_.notes();
   // The end of the cluster still counts in the report.
   return report_;
+}
+
+void Simulation::ResetRights() {
+  if (plan_.txn.are_users && !MendRights(cluster_)) {
+    cluster_.violations().Add("liveness: PD does not take a grant or a quota");
+  }
 }
 
 void Simulation::StartTransactions() {
@@ -152,6 +159,7 @@ void Simulation::Liveness() {
   const auto behind = [this] { return feed_clients_->WhoIsBusy(); };
   if (feed_clients_ != nullptr && !Await("feeds and backups", behind, kAnswerLimit)) return;
   if (txn_clients_ != nullptr) txn_clients_->CrashAll();
+  ResetRights();
   const env::Instant half_time = cluster_.world().now() + kSettleLimit / 2;
   AppliedIndexes at_half_time;
   const auto unsettled = [&] {

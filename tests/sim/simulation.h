@@ -53,6 +53,7 @@ class Simulation {
   Report Run();
 
  private:
+  void ResetRights();
   void StartTransactions();
   void Safety();
   void Liveness();

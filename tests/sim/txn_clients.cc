@@ -64,9 +64,10 @@ void TxnClients::StartProcess(Seat& seat, TxnProcess::Hook on_connected) {
   client::ClientOptions options = cluster_.plan().client.library;
   options.pd_addresses.clear();
   for (auto& member : cluster_.pd()) options.pd_addresses.push_back(member->host());
-  seat.process = std::make_unique<TxnProcess>(&cluster_.world(), &cluster_.fabric(),
-                                              fmt::format("txn{}", ++processes_), options,
-                                              env::Random(random_.Next()), std::move(on_connected));
+  seat.process = std::make_unique<TxnProcess>(
+      &cluster_.world(), &cluster_.fabric(),
+      fmt::format("{}{}", plan_.are_users && !is_finishing_ ? "user-app." : "txn", ++processes_),
+      options, env::Random(random_.Next()), std::move(on_connected));
 }
 
 void TxnClients::StartWorker(Seat& seat) {

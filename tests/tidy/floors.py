@@ -9,7 +9,7 @@ FLOORS = [
     ("common/sqlite", 1), ("common/backup", 1),
     ("common/net", 2), ("common/engine", 2), ("common/errors", 2), ("common/disk", 2), ("common/tls", 2),
     ("common/raftlog", 3), ("common/tcp", 3), ("common/locks", 3), ("common/auth", 3),
-    ("common/http", 4),
+    ("common/http", 4), ("common/jwt", 4),
     ("common/rpc", 5),
     ("common/multiraft", 6), ("common/pdclient", 6), ("common/transport", 6),
     ("store", 7), ("pd", 7), ("client", 7),
@@ -20,7 +20,7 @@ FLOOR_OF = dict(FLOORS)
 # The folders inside store/, pd/ and client/, from the lowest layer up. What lies directly in store/ or pd/ assembles
 # them and is above all.
 LAYERS = {
-    "store": ["format snapshot tidb", "txn", "region", "concurrency operation range", "split", "request", "scheduler",
+    "store": ["format snapshot tidb", "txn", "region", "concurrency operation range", "split", "request tenant", "scheduler",
               "kv peer resolve", "coprocessor", "backup consistency expiry feed gc heartbeat import query quorum_loss service"],
     "pd": ["id keyspace tso", "cluster gc", "schedule", "meta", "leader", "member", "api founding recovery", "etcd",
            "http service"],

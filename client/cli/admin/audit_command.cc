@@ -18,7 +18,7 @@
 namespace flotilla::cli {
 namespace {
 
-using AuditEntries = std::vector<audit::v1::Entry>;
+using AuditLog = audit::v1::GetEntriesResponse;
 
 constexpr std::chrono::milliseconds kAuditPollInterval{500};
 
@@ -29,47 +29,42 @@ toolkit::Table NewAuditTable() {
 std::vector<std::string> AuditRow(const audit::v1::Entry& entry) {
   std::string text;
   for (const audit::v1::Change& change : entry.changes()) {
-    text += fmt::format("{}{}: {} -> {}", text.empty() ? "" : "; ", change.name(),
-                        change.before().empty() ? "nothing" : change.before(),
-                        change.after().empty() ? "nothing" : change.after());
+    text += fmt::format("{}{}: ", text.empty() ? "" : "; ", change.name());
+    if (entry.trail() == audit::v1::CHANGES) {
+      text += (change.before().empty() ? "nothing" : change.before()) + " -> ";
+    }
+    text += change.after().empty() ? "nothing" : change.after();
   }
   return {toolkit::UtcText(entry.at_ms()), entry.who().empty() ? "(no TLS)" : entry.who(),
           entry.address(), entry.action() + " " + entry.subject(), std::move(text)};
 }
 
-// All entries with higher ids, the latest first.
-absl::StatusOr<AuditEntries> AuditEntriesAfter(client::Admin& admin, uint64_t id) {
-  AuditEntries entries;
-  for (size_t limit = 4;; limit *= 16) {
-    ASSIGN_OR_RETURN(entries, admin.AuditLog(limit));
-    if (entries.size() < limit || entries.back().id() - 1 <= id) break;
-  }
-  const uint64_t latest = entries.empty() ? 0 : entries.front().id();
-  if (latest < id) {
+// All entries with higher ids.
+absl::StatusOr<AuditLog> AuditLogAfter(client::Admin& admin, uint64_t id, bool with_writes) {
+  ASSIGN_OR_RETURN(AuditLog log, admin.AuditLog(0, id, with_writes));
+  if (log.last_id() < id) {
     return absl::OutOfRangeError(
         fmt::format("the audit log ends at entry {}, before {}: this is another cluster, or PD was "
                     "recovered",
-                    latest, id));
+                    log.last_id(), id));
   }
-  if (!entries.empty() && entries.back().id() - 1 > id) {
-    return absl::OutOfRangeError(
-        fmt::format("PD no longer keeps the entries {0} to {1}. To skip them, use --after {1}",
-                    id + 1, entries.back().id() - 1));
-  }
-  std::erase_if(entries, [id](const audit::v1::Entry& entry) { return entry.id() <= id; });
-  return entries;
+  if (log.dropped_id() <= id) return log;
+  return absl::OutOfRangeError(
+      fmt::format("PD no longer keeps all the entries {0} to {1}. To skip them, use --after {1}",
+                  id + 1, log.dropped_id()));
 }
 
 class AuditCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     auto* const limit =
-        app.add_option("--limit", limit_, "Maximum number of past changes; 0: all that PD keeps")
+        app.add_option("--limit", limit_, "Maximum number of past entries; 0: all that PD keeps")
             ->capture_default_str();
     auto* const follow = app.add_flag(
-        "--follow,-f", follows_, "Print a line for each change, the oldest first, until Ctrl-C");
+        "--follow,-f", follows_, "Print a line for each entry, the oldest first, until Ctrl-C");
     app.add_option("--after", after_, "With --follow: resume after the entry with this id")
         ->needs(follow)
         ->excludes(limit);
+    app.add_flag("--writes", with_writes_, "Also the writes of audited keyspaces");
     AddExamples(app, {"audit", "audit --limit 0 --json", "audit --follow --after 812 --json"});
   }
 
@@ -77,12 +72,12 @@ class AuditCommand final : public ResultCommand {
     ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
     if (follows_) return Follow(context, *admin);
     // One extra entry shows whether there are more.
-    ASSIGN_OR_RETURN(AuditEntries entries, admin->AuditLog(limit_ == 0 ? 0 : limit_ + 1));
-    const bool has_more = limit_ != 0 && entries.size() > limit_;
-    if (has_more) entries.resize(limit_);
+    ASSIGN_OR_RETURN(AuditLog log, admin->AuditLog(limit_ == 0 ? 0 : limit_ + 1, 0, with_writes_));
+    const bool has_more = limit_ != 0 && static_cast<size_t>(log.entries_size()) > limit_;
+    if (has_more) log.mutable_entries()->RemoveLast();
     Json list = Json::array();
     toolkit::Table table = NewAuditTable();
-    for (const audit::v1::Entry& entry : entries) {
+    for (const audit::v1::Entry& entry : log.entries()) {
       list.push_back(toolkit::AuditEntryToJson(entry));
       table.AddRow(AuditRow(entry));
     }
@@ -98,17 +93,18 @@ class AuditCommand final : public ResultCommand {
     std::optional<uint64_t> last = after_;
     bool is_waiting = false;
     do {
-      auto entries = last.has_value() ? AuditEntriesAfter(admin, *last) : admin.AuditLog(limit_);
-      if (absl::IsUnavailable(entries.status()) || absl::IsDeadlineExceeded(entries.status())) {
+      auto log = last.has_value() ? AuditLogAfter(admin, *last, with_writes_)
+                                  : admin.AuditLog(limit_, 0, with_writes_);
+      if (absl::IsUnavailable(log.status()) || absl::IsDeadlineExceeded(log.status())) {
         if (!std::exchange(is_waiting, true))
-          console.err << "waiting for PD: " << entries.status().message() << "\n";
+          console.err << "waiting for PD: " << log.status().message() << "\n";
         continue;
       }
-      RETURN_IF_ERROR(entries.status());
+      RETURN_IF_ERROR(log.status());
       is_waiting = false;
-      last = entries->empty() ? last.value_or(0) : entries->front().id();
-      std::ranges::reverse(*entries);
-      for (const audit::v1::Entry& entry : *entries) {
+      last = log->last_id();
+      std::reverse(log->mutable_entries()->begin(), log->mutable_entries()->end());
+      for (const audit::v1::Entry& entry : log->entries()) {
         if (console.json) {
           console.out << toolkit::DumpJson(toolkit::AuditEntryToJson(entry)) << "\n";
         } else {
@@ -124,14 +120,16 @@ class AuditCommand final : public ResultCommand {
 
   size_t limit_ = 50;
   bool follows_ = false;
+  bool with_writes_ = false;
   std::optional<uint64_t> after_;
 };
 
 }  // namespace
 
 void DeclareAuditCommand(CommandTree& tree) {
-  tree.Add<AuditCommand>(tree.root(), "audit",
-                         "List administrative changes: caller, change, old and new value");
+  tree.Add<AuditCommand>(
+      tree.root(), "audit",
+      "List administrative changes, refusals and destructive calls, with their callers");
 }
 
 }  // namespace flotilla::cli

@@ -196,6 +196,8 @@ class AccessShowCommand final : public ResultCommand {
         auth::v1::Settings::Mode_IsValid(settings.mode()) ? kMeanings[settings.mode()] : "unknown",
         BarrierLifeText(settings));
     for (const auth::v1::Certificate& revoked : state.revoked()) {
+      // `flotilla token list` has these.
+      if (revoked.serial().size() == auth::kDigestDigits) continue;
       json["revoked"].push_back(revoked.serial());
       text += fmt::format("the certificate {} is revoked\n", revoked.serial());
     }

@@ -283,6 +283,7 @@ void DeclareKeyspaceCommands(CommandTree& tree) {
   tree.Add<KeyspaceListCommand>(keyspace, "list", "List the keyspaces");
   tree.Add<KeyspaceCreateCommand>(keyspace, "create", "Create a keyspace");
   tree.Add<KeyspaceDeleteCommand>(keyspace, "delete", "Delete a keyspace with all its keys");
+  DeclareQuotaCommands(tree, keyspace);
 }
 
 }  // namespace flotilla::cli

@@ -20,6 +20,13 @@ constexpr size_t kRegionsPerPage = 1000;
 // A new region reports to PD once it has elected a leader.
 constexpr double kSplitReportSeconds = 5;
 
+// Users see the regions of their keys, but only roles see sizes and the results of checks.
+template <typename Facts>
+absl::StatusOr<Facts> UnlessRefused(absl::StatusOr<Facts> facts) {
+  if (absl::IsPermissionDenied(facts.status())) return Facts();
+  return facts;
+}
+
 class ListCommand final : public Command {
  public:
   void Declare(CLI::App& app) override {
@@ -56,7 +63,7 @@ class ListCommand final : public Command {
     const client::KeyCodec& codec = regions->codec();
     KeyRange rest = all_ ? KeyRange() : codec.ToRegionRange(codec.WholeRange());
     RegionFacts facts;
-    ASSIGN_OR_RETURN(facts.checks, toolkit::LoadChecks(*admin));
+    ASSIGN_OR_RETURN(facts.checks, UnlessRefused(toolkit::LoadChecks(*admin)));
     toolkit::Table table = MakeRegionTable();
     size_t count = 0;
     bool has_more = true;
@@ -64,7 +71,8 @@ class ListCommand final : public Command {
       const size_t max = limit_ == 0 ? kRegionsPerPage : std::min(kRegionsPerPage, limit_ - count);
       ASSIGN_OR_RETURN(const std::vector<pdpb::Region> page, admin->Regions(rest, max));
       const std::string end = page.empty() ? "" : page.back().region().end_key();
-      ASSIGN_OR_RETURN(facts.figures, toolkit::LoadFigures(*admin, {rest.start, end}));
+      ASSIGN_OR_RETURN(facts.figures,
+                       UnlessRefused(toolkit::LoadFigures(*admin, {rest.start, end})));
       for (const pdpb::Region& region : page) {
         if (console.json) {
           list.Append(RegionToJson(codec, region, console, facts));
@@ -99,8 +107,8 @@ absl::StatusOr<Result> Describe(CommandContext& context, const pdpb::Region& reg
   ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
   const KeyRange range{region.region().start_key(), region.region().end_key()};
   RegionFacts facts;
-  ASSIGN_OR_RETURN(facts.checks, toolkit::LoadChecks(*admin));
-  ASSIGN_OR_RETURN(facts.figures, toolkit::LoadFigures(*admin, range));
+  ASSIGN_OR_RETURN(facts.checks, UnlessRefused(toolkit::LoadChecks(*admin)));
+  ASSIGN_OR_RETURN(facts.figures, UnlessRefused(toolkit::LoadFigures(*admin, range)));
   toolkit::Table table = MakeRegionTable();
   AddRegionRow(table, regions->codec(), region, context.console, facts);
   return Result{RegionToJson(regions->codec(), region, context.console, facts), table.Take()};

@@ -167,9 +167,10 @@ class PrincipalDeleteCommand final : public ResultCommand {
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     const std::string what = fmt::format("{} {}", is_group_ ? "group" : "user", name_);
-    RETURN_IF_ERROR(Confirm(context.console, yes_,
-                            fmt::format("The {} will be deleted with its grants{}.", what,
-                                        is_group_ ? "" : ", and its certificates revoked")));
+    RETURN_IF_ERROR(
+        Confirm(context.console, yes_,
+                fmt::format("The {} will be deleted with its grants{}.", what,
+                            is_group_ ? "" : ", and its certificates and tokens revoked")));
     auth::v1::RightsChange change = ChangeOf(name_);
     change.mutable_remove()->set_is_group(is_group_);
     RETURN_IF_ERROR(ChangeRights(context, std::move(change)));
@@ -245,8 +246,8 @@ void DeclareUserCommands(CommandTree& tree) {
   tree.Add<UserListCommand>(user, "list", "List the users");
   tree.Add<UserShowCommand>(user, "show", "Show a user's grants and certificates");
   tree.Add<UserCreateCommand>(user, "create", "Create a user without any rights");
-  tree.Add<PrincipalDeleteCommand>(user, "delete", "Delete a user, and revoke its certificates",
-                                   false);
+  tree.Add<PrincipalDeleteCommand>(user, "delete",
+                                   "Delete a user, and revoke its certificates and tokens", false);
   CLI::App& group = tree.AddGroup(tree.root(), "group", "Groups of users, who share its grants");
   tree.Add<UserGroupListCommand>(group, "list", "List the groups and their users");
   tree.Add<UserGroupCreateCommand>(group, "create", "Create a group");

@@ -70,7 +70,9 @@ Result Describe(const Manifest& manifest) {
       manifest.contents.has_settings()) {
     result.json["settings"] = {{"options", settings.options_size()},
                                {"rules", settings.rules_size()},
-                               {"schedules", settings.schedules_size()}};
+                               {"schedules", settings.schedules_size()},
+                               {"quotas", settings.quotas_size()},
+                               {"users_and_groups", settings.rights().principals_size()}};
   }
   const auto& left_out = manifest.contents.left_out();
   result.json["left_out"] = std::vector<std::string>(left_out.begin(), left_out.end());

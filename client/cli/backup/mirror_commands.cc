@@ -52,6 +52,7 @@ class TargetCommand : public ResultCommand {
     if (!tls_.ca.empty()) options.tls.ca = tls_.ca;
     if (!tls_.cert.empty()) options.tls.cert = tls_.cert;
     if (!tls_.key.empty()) options.tls.key = tls_.key;
+    if (!tls_.cert.empty()) options.token = options.token_file = "";
     return context.open_session(options);
   }
 

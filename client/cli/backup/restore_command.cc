@@ -49,7 +49,7 @@ class RestoreCommand final : public ArchiveCommand {
         "End an interrupted restore that had the same arguments, or without a location any");
     app.get_option("location")->required(false);
     app.add_flag("--settings", applies_settings_,
-                 "Then also set the backup's options, placement rules and schedules")
+                 "Then also set the backup's options, placement rules, schedules, quotas and users")
         ->excludes("--cancel");
     app.add_flag("--only-settings", has_no_keys_, "Set these, and restore no keys")
         ->excludes("--cancel", "--settings", "--replace", "--as", "--prefix");
@@ -98,6 +98,10 @@ class RestoreCommand final : public ArchiveCommand {
     options_.keyspace = ScopeOf(context).keyspace;
     if (!options_.keyspace.has_value() && !(prefix_ + options_.new_name).empty()) {
       return Misuse("--as and --prefix need --keyspace; the default one is called DEFAULT");
+    }
+    if (options_.keyspace.has_value() && (applies_settings_ || has_no_keys_)) {
+      return Misuse(
+          "settings are the whole cluster's: apply them with --only-settings and no --keyspace");
     }
     ASSIGN_OR_RETURN(options_.prefix, toolkit::FromText(prefix_, context.console.form));
     uint64_t at = backup::kLatest;

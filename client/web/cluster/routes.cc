@@ -9,6 +9,7 @@
 #include "client/sdk/backup_jobs.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/feed_text.h"
+#include "client/toolkit/usage_json.h"
 #include "client/web/cluster/advice.h"
 #include "client/web/cluster/monitor.h"
 #include "client/web/cluster/transactions.h"
@@ -99,6 +100,12 @@ absl::StatusOr<toolkit::Json> DescribeBackups(Backend& backend) {
   return toolkit::JobsToJson(status);
 }
 
+absl::StatusOr<toolkit::Json> DescribeUsage(Backend& backend) {
+  ASSIGN_OR_RETURN(client::Admin* const admin, backend.admin());
+  ASSIGN_OR_RETURN(const usage::v1::GetUsageResponse usage, admin->Usage());
+  return toolkit::UsageToJson(usage);
+}
+
 void Respond(Call& call, absl::StatusOr<toolkit::Json> json) {
   if (!json.ok()) return call.Fail(json.status());
   call.RespondJson(toolkit::DumpJson(*std::move(json)));
@@ -180,6 +187,8 @@ void AddClusterRoutes(Router& router, const Services& services, const std::strin
   router.Add(
       {.method = "GET", .path = "/api/backups", .role = Role::kRead, .run_on = RunOn::kWorker},
       [backend](const CallPtr& call) { Respond(*call, DescribeBackups(*backend)); });
+  router.Add({.method = "GET", .path = "/api/usage", .role = Role::kRead, .run_on = RunOn::kWorker},
+             [backend](const CallPtr& call) { Respond(*call, DescribeUsage(*backend)); });
   AddChangeRoutes(router, backend, [running] { running->monitor.Refresh(); });
 }
 

@@ -73,6 +73,7 @@ void AddDataRoutes(Router& router, const Services& services) {
   for (const Space space : {Space::kRaw, Space::kTxn}) {
     const auto add = [&](Route route, DataHandler handler) {
       route.opens_keyspace = true;
+      route.admits_users = true;
       route.takes_preconditions = route.path.ends_with("{key...}");
       router.Add(std::move(route), [space, handler, resources](const CallPtr& call) {
         ServeData(call, space, handler, *resources);

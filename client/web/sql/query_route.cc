@@ -222,7 +222,11 @@ class QueryService {
 void AddQueryRoute(Router& router, const Services& services, size_t max_result_bytes) {
   const auto service = std::make_shared<QueryService>(services, max_result_bytes);
   router.AtStop([service] { service->Stop(); });
-  router.Add({.method = "POST", .path = "/query", .role = Role::kRead, .opens_keyspace = true},
+  router.Add({.method = "POST",
+              .path = "/query",
+              .role = Role::kRead,
+              .opens_keyspace = true,
+              .admits_users = true},
              [service](const CallPtr& call) { service->Submit(call); });
 }
 

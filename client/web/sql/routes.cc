@@ -104,7 +104,11 @@ Json NodeOf(const Call& call, bool has_tls) {
 void AddStatusRoutes(Router& router, Backend* backend, bool has_tls) {
   using Describe = std::function<Json(const Call&, Json node)>;
   const auto add = [&router, has_tls](const char* path, const Describe& describe) {
-    router.Add({.method = "GET", .path = path, .role = Role::kRead, .takes_basic = true},
+    router.Add({.method = "GET",
+                .path = path,
+                .role = Role::kRead,
+                .takes_basic = true,
+                .admits_users = true},
                [has_tls, describe](const CallPtr& call) {
                  const absl::Status status =
                      CheckParameters(call->query(), {"pretty", "ver", "nonvoters"});
@@ -148,6 +152,7 @@ void AddSqlRoutes(Router& router, const Services& services, const SqlOptions& op
   const auto add = [&router](Route route, Handler handler) {
     route.opens_keyspace = true;
     route.takes_basic = true;
+    route.admits_users = true;
     route.max_body_bytes = rqlite::kMaxBodyBytes;
     router.Add(std::move(route), std::move(handler));
   };

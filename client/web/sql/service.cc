@@ -145,7 +145,7 @@ std::optional<env::Instant> Service::next_deadline() const {
 absl::StatusOr<Service::EntryPtr> Service::EntryOf(const Call& call, const std::string& name) {
   RETURN_IF_ERROR(call.keyspace().transactions.status());
   RETURN_IF_ERROR(CheckDatabaseName(name));
-  const std::pair key(call.keyspace().name, name);
+  const std::array key{call.keyspace().name, call.keyspace().user_token, name};
   MutexLock lock(mutex_);
   if (!entries_.contains(key) && entries_.size() >= kMaxOpenDatabases) {
     auto oldest = entries_.end();

@@ -9,6 +9,7 @@
 #ifndef FLOTILLA_CLIENT_WEB_SQL_SERVICE_H_
 #define FLOTILLA_CLIENT_WEB_SQL_SERVICE_H_
 
+#include <array>
 #include <atomic>
 #include <deque>
 #include <functional>
@@ -89,8 +90,8 @@ class Service final : private env::Stage {
   SandboxPool sandboxes_;
   std::atomic<bool> is_stopping_{false};
   Mutex mutex_;
-  // By keyspace and name.
-  std::map<std::pair<std::string, std::string>, EntryPtr> entries_ ABSL_GUARDED_BY(mutex_);
+  // By keyspace, user and name. Users share no pages and no commits, because stores check them.
+  std::map<std::array<std::string, 3>, EntryPtr> entries_ ABSL_GUARDED_BY(mutex_);
   uint64_t uses_ ABSL_GUARDED_BY(mutex_) = 0;
   http::Workers readers_;
   http::Workers writers_;

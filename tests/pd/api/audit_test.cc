@@ -67,6 +67,36 @@ TEST_F(AuditTest, TellsWhoChangedWhatAndWhatItWas) {
   EXPECT_EQ(Entries(3, 1).size(), 1u);
 }
 
+TEST_F(AuditTest, NoTrailPushesOutAnother) {
+  const auto record = [this](audit::v1::Trail trail, size_t bytes) {
+    meta::v1::Command command;
+    audit::v1::Entry& entry = *command.mutable_record_activity()->add_entries();
+    entry.set_trail(trail);
+    entry.set_subject(std::string(bytes, 's'));
+    CHECK_OK(store_.Apply(command).status());
+  };
+  SetWeight(2);
+  record(audit::v1::EVENTS, 1);
+  for (int i = 0; i < 20; ++i) record(audit::v1::WRITES, kMaxTrailBytes / 10);
+  audit::v1::GetEntriesRequest request;
+  auto log = Call(audit_, &AuditApi::GetEntries, request);
+  EXPECT_EQ(log.entries_size(), 2);
+  EXPECT_EQ(log.dropped_id(), 0U);
+  request.set_with_writes(true);
+  log = Call(audit_, &AuditApi::GetEntries, request);
+  EXPECT_EQ(log.entries_size(), 2 + 9);
+  EXPECT_EQ(log.dropped_id(), 2 + 11U);
+  EXPECT_EQ(log.last_id(), 22U);
+
+  meta::v1::Command change;
+  change.mutable_record_audit();
+  change.mutable_audit()->set_action("fill");
+  for (uint64_t i = 0; i <= kMaxAuditEntries; ++i) CHECK_OK(store_.Apply(change).status());
+  EXPECT_EQ(AuditedChanges().size(), kMaxAuditEntries);
+  EXPECT_EQ(AuditedChanges().front().id(), 24U);
+  EXPECT_EQ(Entries(23).size(), 1U) << "the event";
+}
+
 TEST_F(AuditTest, OutlivesTheLeaderAndIsBounded) {
   SetWeight(2);
   meta::v1::Command command;

@@ -315,15 +315,14 @@ TEST_F(RegionApiTest, AskBatchSplitGivesIdsForRegionsAndPeers) {
   }
   EXPECT_EQ(ids.size(), 8u);
   // Splits by size are the stores' own.
-  const auto audited = [this] { return *store_.reader().AuditEntries(1, 1000); };
-  ASSERT_EQ(audited().size(), 1u) << "a client has asked a store";
-  EXPECT_EQ(audited()[0].action(), "begin to split");
-  EXPECT_EQ(audited()[0].changes(0).after(), std::to_string(response.ids(0).new_region_id()) +
-                                                 ", " +
-                                                 std::to_string(response.ids(1).new_region_id()));
+  ASSERT_EQ(AuditedChanges().size(), 1u) << "a client has asked a store";
+  EXPECT_EQ(AuditedChanges()[0].action(), "begin to split");
+  EXPECT_EQ(AuditedChanges()[0].changes(0).after(),
+            std::to_string(response.ids(0).new_region_id()) + ", " +
+                std::to_string(response.ids(1).new_region_id()));
   request.set_reason(pdpb::SIZE);
   Call(split_api_, &SplitApi::AskBatchSplit, request);
-  EXPECT_EQ(audited().size(), 1u);
+  EXPECT_EQ(AuditedChanges().size(), 1u);
   ASSERT_TRUE(Report(*MakeRegion(2, "", "", {1}, 5), sink_).ok());
   EXPECT_TRUE(Call(split_api_, &SplitApi::AskBatchSplit, request).header().has_error());
   request.set_split_count(kMaxSplitCount + 1);
@@ -420,16 +419,15 @@ TEST_F(RegionApiTest, SplitRegionsAnswersWhenTheRegionsAreCut) {
   EXPECT_TRUE(answered);
   EXPECT_EQ(response.finished_percentage(), 100u);
   EXPECT_EQ(response.regions_id_size(), 2);
-  const auto audited = [this] { return *store_.reader().AuditEntries(1, 1000); };
-  ASSERT_EQ(audited().size(), 1u);
-  EXPECT_EQ(AuditText(audited()[0]),
+  ASSERT_EQ(AuditedChanges().size(), 1u);
+  EXPECT_EQ(AuditText(AuditedChanges()[0]),
             "admin at 10.0.0.5:4711: split regions: new was nothing, is region " +
                 std::to_string(response.regions_id(0)) + " from 64, region " +
                 std::to_string(response.regions_id(1)) + " from 70");
   // Now there is nothing to split.
   split_api_.SplitRegions(request, &response, [](const absl::Status&) {});
   RunFor(seconds(1));
-  EXPECT_EQ(audited().size(), 1u);
+  EXPECT_EQ(AuditedChanges().size(), 1u);
 }
 
 TEST_F(RegionApiTest, SplitRegionsGivesUpHonestly) {

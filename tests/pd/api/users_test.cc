@@ -58,8 +58,7 @@ class PdUsersTest : public EtcdFixture {
     return Try(gc_, &GcApi::DeleteGCBarrier, "barrier_id: '" + id + "'");
   }
   std::string LastAudit() {
-    const uint64_t id = MustRead(store_.reader().LastAuditId());
-    const audit::v1::Entry entry = MustRead(store_.reader().AuditEntries(id, id)).front();
+    const audit::v1::Entry entry = AuditedChanges().back();
     return absl::StrCat(entry.who(), " ", entry.action(), " ", entry.subject());
   }
 
@@ -169,9 +168,9 @@ TEST_F(PdUsersTest, TheAuditLogHasTheBarriersThatMatter) {
   Become("flotilla-admin");
   ASSERT_EQ(SetBarrier("short", 60), "");
   ASSERT_EQ(SetBarrier("long", 7200), "");
-  const uint64_t entries = MustRead(store_.reader().LastAuditId());
+  const uint64_t entries = AuditedChanges().size();
   ASSERT_EQ(SetBarrier("long", 7200) + SetBarrier("txn", 60) + DeleteBarrier("txn"), "");
-  EXPECT_EQ(MustRead(store_.reader().LastAuditId()), entries);
+  EXPECT_EQ(AuditedChanges().size(), entries);
   EXPECT_EQ(LastAudit(), "flotilla-admin set GC barrier long");
   Become("flotilla-client");
   ASSERT_EQ(DeleteBarrier("short"), "");

@@ -230,9 +230,9 @@ TEST_F(EtcdApiTest, GrantsAreChecked) {
 
 TEST_F(EtcdApiTest, OnlyConfigurationIsAudited) {
   Put("/tidb/ddl/global_schema_version", "5", Grant(60));
-  EXPECT_EQ(MustRead(store_.reader().LastAuditId()), 0u);
+  EXPECT_EQ(AuditedChanges().size(), 0u);
   Etcd(&EtcdApi::Txn, "success {request_put {key:'/global/config/a' value:'1'}}");
-  EXPECT_EQ(MustRead(store_.reader().AuditEntries(1, 1)).at(0).changes(0).after(), "1");
+  EXPECT_EQ(AuditedChanges().at(0).changes(0).after(), "1");
 }
 
 TEST_F(EtcdApiTest, AWriteIsAnsweredAfterItsAuditEntry) {
@@ -245,7 +245,7 @@ TEST_F(EtcdApiTest, AWriteIsAnsweredAfterItsAuditEntry) {
   EXPECT_EQ(status_.message(), "not answered");
   store_.Release();
   EXPECT_TRUE(status_.ok()) << status_;
-  EXPECT_EQ(MustRead(store_.reader().LastAuditId()), 1u);
+  EXPECT_EQ(AuditedChanges().size(), 1u);
 }
 
 TEST_F(EtcdApiTest, SplitsOfTidbsTablesAreNotAudited) {
@@ -256,7 +256,7 @@ TEST_F(EtcdApiTest, SplitsOfTidbsTablesAreNotAudited) {
   *request.mutable_region() = MustRead(store_.reader().Regions()).at(0);
   request.set_split_count(1);
   EXPECT_EQ(Call(splits, &SplitApi::AskBatchSplit, request).ids_size(), 1);
-  EXPECT_EQ(MustRead(store_.reader().LastAuditId()), 0u);
+  EXPECT_EQ(AuditedChanges().size(), 0u);
 }
 
 // What a client knows of a key: value, create revision, mod revision and version.

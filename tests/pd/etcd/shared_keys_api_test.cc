@@ -239,9 +239,9 @@ TEST_F(SharedKeysApiTest, ChangedConfigurationIsInTheAuditLog) {
   CallAsIs(config_, &GlobalConfigApi::StoreGlobalConfig, request);
   // What clients write as they run is not.
   Put("/tidb/server/info", "up");
-  const auto entries = store_.reader().AuditEntries(1, 10);
-  ASSERT_EQ(entries->size(), 1u);
-  EXPECT_EQ(AuditText(entries->front()),
+  const auto entries = AuditedChanges();
+  ASSERT_EQ(entries.size(), 1u);
+  EXPECT_EQ(AuditText(entries.front()),
             "admin at unknown: change shared configuration: /global/config/a was nothing, is "
             "1\\x00\\xff");
 }

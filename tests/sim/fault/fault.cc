@@ -11,6 +11,7 @@ Faults MakeFaults() {
   AddRegionFaults(faults);
   AddCopyFaults(faults);
   AddMergeFaults(faults);
+  AddTeamFaults(faults);
   return faults;
 }
 

@@ -52,6 +52,11 @@ void AddControlFaults(Faults& faults);
 void AddRegionFaults(Faults& faults);
 void AddCopyFaults(Faults& faults);
 void AddMergeFaults(Faults& faults);
+void AddTeamFaults(Faults& faults);
+
+// Lets the user "app" write, lifts the quota, and waits until all stores know. False: PD has not
+// taken the changes. REQUIRES: the cluster is healthy, and has users.
+bool MendRights(Cluster& cluster);
 
 // Lets the world go on until `done`, and looks now and then. False: not in time.
 bool Await(Cluster& cluster, const std::function<bool()>& done, env::Duration patience);

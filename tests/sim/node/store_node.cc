@@ -161,6 +161,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
   dependencies.metrics = &process.metrics;
   dependencies.disk = running.reserve.get();
   dependencies.fail_stop = &process;
+  dependencies.users = process.users.has_value() ? &*process.users : nullptr;
   ASSIGN_OR_RETURN(running.core, store::StoreCore::Open(core_options, identity, dependencies,
                                                         [] { return uint64_t{0}; }));
   CheckPromises();

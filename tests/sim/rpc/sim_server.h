@@ -44,11 +44,12 @@ class SimServer final : public rpc::MethodBinder {
   }
   // Null: it has no guard.
   const tls::AccessPolicy* policy() const { return policy_.has_value() ? &*policy_ : nullptr; }
-  // The name of a host stands for its certificate: "user-NAME" is that of a user, and other
-  // clients are administrators.
+  // The name of a host stands for its certificate: "user-NAME" and "user-NAME.1" are those of a
+  // user, and other clients are administrators.
   auth::CallerPtr Identify(const std::string& host) const {
     if (!policy_.has_value()) return nullptr;
-    std::string name = host.starts_with("user-") ? host.substr(5) : "flotilla-admin";
+    std::string name =
+        host.starts_with("user-") ? host.substr(5, host.find('.') - 5) : "flotilla-admin";
     if (host.starts_with("store")) name = "flotilla-store";
     if (host.starts_with("pd")) name = "flotilla-pd";
     return auth::Identify(users_, {{name}, "1", policy_->RolesOf({name})});

@@ -87,8 +87,8 @@ class FeedTest : public TxnClusterTest {
     *request.mutable_bookmark() = last.bookmark();
     request.set_after(last.resolved());
     request.set_wait_ms(ms);
-    Leader(left_).core().txns().feeds().Wait(request, &call->response,
-                                             [call](const absl::Status&) { call->is_done = true; });
+    Leader(left_).core().txns().feeds().Wait(
+        request, &call->response, {[call](const absl::Status&) { call->is_done = true; }});
     return call;
   }
 

@@ -113,7 +113,9 @@ TEST_F(InspectionTest, RefusalsAndConflictsAreErrorsAndNotThroughput) {
   answers[2].mutable_rawput()->set_error("refused");
   answers[3].mutable_prewrite()->add_errors()->mutable_conflict();
   answers[4].mutable_get()->mutable_error()->mutable_locked();
-  for (const auto& answer : answers) commands.OnAnswer(answer, clock_.Now(), clock_.Now());
+  for (const auto& answer : answers) {
+    commands.OnAnswer(answer, clock_.Now(), clock_.Now(), [] { return std::string(); });
+  }
   const GetLoadResponse load = Load(api);
   EXPECT_EQ(load.writes(0), 1u);
   EXPECT_EQ(load.reads(0), 0u);

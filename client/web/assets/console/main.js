@@ -14,6 +14,7 @@ import { settingsView } from "./settings.js";
 import { sqlView } from "./sql.js";
 import { storeView } from "./store.js";
 import { transactionsView } from "./transactions.js";
+import { usageView } from "./usage.js";
 import { badge, errorNote, errorText, field, toast } from "./widgets.js";
 
 /** @typedef {import("./widgets.js").View} View */
@@ -27,6 +28,7 @@ const VIEWS = new Map(Object.entries({
   region: regionView,
   store: storeView,
   transactions: transactionsView,
+  usage: usageView,
   backups: backupsView,
   scheduling: schedulingView,
   settings: settingsView,

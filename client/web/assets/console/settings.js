@@ -10,8 +10,9 @@ import {
 
 /** @typedef {import("./model.js").Option} Option */
 /**
- * @typedef {{id: number, at_ms: number, who: string, address: string, action: string,
- *   subject: string, changes: {name: string, before: string, after: string}[]}} AuditEntry
+ * @typedef {{id: number, trail: string, at_ms: number, who: string, address: string,
+ *   action: string, subject: string,
+ *   changes: {name: string, before: string, after: string}[]}} AuditEntry
  */
 
 /** @param {string} value */
@@ -63,9 +64,11 @@ function auditItem({ id, at_ms: at, who, address, subject, changes, ...entry }) 
   return h("li", { key: id },
     h("p", {}, h("strong", {}, `${entry.action} ${subject}`)),
     changes.map(({ name, before, after }) =>
-      h("p.small", {}, `${name}: `, valueOf(before), " → ", valueOf(after))),
+      h("p.small", {}, `${name}: `, entry.trail === "changes" && [valueOf(before), " → "],
+        valueOf(after))),
     h("p.muted.small", {},
-      `${new Date(at).toLocaleDateString("sv")} ${clock(at)} · ${who || "no TLS"} at ${address}`));
+      `${new Date(at).toLocaleDateString("sv")} ${clock(at)} · ${who || "no TLS"}`,
+      address && ` at ${address}`));
 }
 
 /** @returns {import("./widgets.js").View} */
@@ -114,6 +117,6 @@ export function settingsView() {
 
   const root = h("div.split", {}, h("h1.visually-hidden", {}, "Settings"),
     card("Options", [h("label.check", {}, onlySet, "Only those set"), filter], options),
-    card("Audit trail", "the latest 100 changes", audit));
+    card("Audit trail", "the latest 100 entries", audit));
   return { root, update, navigate: ({ query }) => (filter.value = query.get("filter") || "") };
 }

@@ -35,7 +35,7 @@ struct ClientOptions {
   // others are learnt from it.
   std::vector<std::string> pd_addresses = {"127.0.0.1:2379"};
 
-  // All three, or none for a cluster without TLS.
+  // All three, only `ca` beside a token, or none for a cluster without TLS.
   TlsFiles tls;
 
   ApiVersion api_version = ApiVersion::kV2;
@@ -74,6 +74,11 @@ struct ClientOptions {
   // one, callbacks and coroutines run concurrently, and operations that are in flight together may
   // reach a store in any order.
   uint32_t threads = 1;
+
+  // A user's token or JWT, in the place of tls.cert and tls.key; at most one of the two. The file
+  // is read again when it changes, as that of a Kubernetes service account does.
+  std::string token = {};
+  std::string token_file = {};
 };
 
 }  // namespace flotilla::client

@@ -211,7 +211,8 @@ inline absl::StatusOr<boundary::Client*> OpenConnection(const ClientOptions& opt
   for (const std::string& address : options.pd_addresses) {
     pd_addresses.push_back(View(address));
   }
-  const boundary::SettingsV2 settings{SettingsOf(options, pd_addresses), options.threads};
+  const boundary::SettingsV2 settings{SettingsOf(options, pd_addresses), options.threads,
+                                      View(options.token), View(options.token_file)};
   absl::Status failure;
   const boundary::Done fail = [](void* context, const boundary::Answer* answer) {
     *static_cast<absl::Status*>(context) = StatusOf(*answer);

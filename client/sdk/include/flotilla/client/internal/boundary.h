@@ -47,6 +47,8 @@ struct Settings {
 struct SettingsV2 {
   Settings v1;
   uint32_t threads = 1;
+  Bytes token = {};
+  Bytes token_file = {};
 };
 
 enum Command : int32_t {

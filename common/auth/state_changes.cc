@@ -1,0 +1,101 @@
+#include "common/auth/state_changes.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "common/auth/directory.h"
+#include "common/base/bytes.h"
+
+namespace flotilla::auth {
+namespace {
+
+class ChangeList {
+ public:
+  v1::RightsChange& Add(std::string text, const std::string& principal = "") {
+    changes.push_back({std::move(text), {}});
+    changes.back().change.set_name(principal);
+    return changes.back().change;
+  }
+
+  void AddPrincipal(const v1::Principal& wanted, const v1::Principal* present) {
+    const std::string& name = wanted.name();
+    const std::string subject = absl::StrCat(wanted.is_group() ? "group " : "user ", name);
+    // If one of the other kind has the name, PD says so.
+    if (present == nullptr || present->is_group() != wanted.is_group()) {
+      Add(subject, name).mutable_create()->set_is_group(wanted.is_group());
+      present = &v1::Principal::default_instance();
+    }
+    for (const std::string& group : wanted.groups()) {
+      if (std::ranges::count(present->groups(), group) > 0) continue;
+      Add(absl::StrCat(subject, " in group ", group), name).set_join_group(group);
+    }
+    for (const v1::Grant& grant : wanted.grants()) {
+      const auto is_same = [&grant](const v1::Grant& one) {
+        return IsSameScope(one.scope(), grant.scope()) && one.right() == grant.right();
+      };
+      if (std::ranges::any_of(present->grants(), is_same)) continue;
+      *Add(absl::StrCat("right ", ToAbsl(NameOf(grant.right())), " of ", name, " on ",
+                        TextOf(grant.scope())),
+           name)
+           .mutable_grant() = grant;
+    }
+    const auto lacks = [this](const auto& own, const v1::Certificate& one) {
+      return !revoked.contains(one.serial()) &&
+             std::ranges::count(own, one.serial(), &v1::Certificate::serial) == 0;
+    };
+    for (const v1::Certificate& one : wanted.certificates()) {
+      if (!lacks(present->certificates(), one)) continue;
+      *Add("a certificate of " + subject, name).mutable_add_certificate() = one;
+    }
+    for (const v1::Certificate& one : wanted.tokens()) {
+      if (lacks(present->tokens(), one))
+        *Add("a token of " + subject, name).mutable_add_token() = one;
+    }
+  }
+
+  std::set<std::string> revoked;
+  std::vector<NamedChange> changes;
+};
+
+}  // namespace
+
+std::vector<NamedChange> ChangesToAdd(const v1::State& wanted, const v1::State& present) {
+  ChangeList list;
+  for (const v1::Certificate& one : present.revoked()) list.revoked.insert(one.serial());
+  for (const v1::Certificate& one : wanted.revoked()) {
+    if (!list.revoked.insert(one.serial()).second) continue;
+    *list.Add("the revocation of " + one.serial()).mutable_revoke_certificate() = one;
+  }
+  std::map<std::string, const v1::Principal*> known;
+  for (const v1::Principal& one : present.principals()) known[one.name()] = &one;
+  for (const bool of_groups : {true, false}) {
+    for (const v1::Principal& one : wanted.principals()) {
+      if (one.is_group() == of_groups) list.AddPrincipal(one, known[one.name()]);
+    }
+  }
+  // The cluster's own keys of an issuer are newer.
+  for (const v1::Issuer& issuer : wanted.head().issuers()) {
+    if (std::ranges::count(present.head().issuers(), issuer.name(), &v1::Issuer::name) > 0)
+      continue;
+    *list.Add("issuer " + issuer.name()).mutable_issuer() = issuer;
+  }
+  const v1::Settings& settings = wanted.head().settings();
+  const v1::Settings now = SettingsOf(present.head());
+  if (settings.has_barrier_life_seconds() &&
+      settings.barrier_life_seconds() != now.barrier_life_seconds()) {
+    list.Add("the life of barriers")
+        .mutable_settings()
+        ->set_barrier_life_seconds(settings.barrier_life_seconds());
+  }
+  if (settings.mode() > now.mode()) {
+    list.Add("access mode " + NameOf(settings.mode()))
+        .mutable_settings()
+        ->set_mode(settings.mode());
+  }
+  return std::move(list.changes);
+}
+
+}  // namespace flotilla::auth

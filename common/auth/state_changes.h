@@ -1,0 +1,24 @@
+// The changes that bring the users of a backup into a cluster. Pure.
+#ifndef FLOTILLA_COMMON_AUTH_STATE_CHANGES_H_
+#define FLOTILLA_COMMON_AUTH_STATE_CHANGES_H_
+
+#include <string>
+#include <vector>
+
+#include "flotilla/auth.pb.h"
+
+namespace flotilla::auth {
+
+struct NamedChange {
+  // "user shop".
+  std::string text;
+  v1::RightsChange change;
+};
+
+// Adds to `present` what it lacks of `wanted`, and removes nothing. No revoked certificate or token
+// becomes valid at any step, and the mode is never loosened.
+std::vector<NamedChange> ChangesToAdd(const v1::State& wanted, const v1::State& present);
+
+}  // namespace flotilla::auth
+
+#endif  // FLOTILLA_COMMON_AUTH_STATE_CHANGES_H_

@@ -1,0 +1,1 @@
+flotilla_library(jwt DEPS flotilla::base flotilla::auth PkgConfig::jose)

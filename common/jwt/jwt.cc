@@ -1,0 +1,177 @@
+#include "common/jwt/jwt.h"
+
+extern "C" {
+#include <jose/jws.h>
+#include <jose/openssl.h>
+}
+
+#include <algorithm>
+#include <memory>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "common/base/bytes.h"
+
+namespace flotilla::jwt {
+namespace {
+
+// With "none" or an HMAC, whoever knows the public keys could sign.
+constexpr std::string_view kAlgorithms[] = {"RS256", "RS384", "RS512", "PS256", "PS384",
+                                            "PS512", "ES256", "ES384", "ES512"};
+constexpr int kMinRsaBits = 2048;
+
+struct Release {
+  void operator()(json_t* json) const { json_decref(json); }
+  void operator()(jose_cfg_t* config) const { jose_cfg_decref(config); }
+  void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
+};
+using JsonPtr = std::unique_ptr<json_t, Release>;
+using ConfigPtr = std::unique_ptr<jose_cfg_t, Release>;
+
+// By default the library writes its errors to stderr.
+ConfigPtr SilentConfig() {
+  ConfigPtr config(jose_cfg());
+  jose_cfg_set_err_func(
+      config.get(), [](void*, const char*, int, uint64_t, const char*, va_list) {}, nullptr);
+  return config;
+}
+
+// Null: it is no JSON. Jansson's accessors take null, and values of other types.
+JsonPtr Parse(std::string_view text) {
+  return JsonPtr(json_loadb(text.data(), text.size(), JSON_REJECT_DUPLICATES, nullptr));
+}
+
+JsonPtr Decode(const std::string& part) {
+  std::string text;
+  return absl::WebSafeBase64Unescape(part, &text) ? Parse(text) : nullptr;
+}
+
+std::string TextOf(const json_t* value) {
+  return json_is_string(value) ? json_string_value(value) : "";
+}
+
+std::string TextIn(const json_t* object, const std::string& name) {
+  return TextOf(json_object_get(object, name.c_str()));
+}
+
+// The member is one text, or a list of them.
+std::vector<std::string> TextsIn(const json_t* object, const std::string& name) {
+  const json_t* const value = json_object_get(object, name.c_str());
+  if (json_is_string(value)) return {TextOf(value)};
+  std::vector<std::string> texts(json_array_size(value));
+  for (size_t i = 0; i < texts.size(); ++i) texts[i] = TextOf(json_array_get(value, i));
+  return texts;
+}
+
+int64_t TimeIn(const json_t* claims, const char* name) {
+  return static_cast<int64_t>(
+      std::clamp(json_number_value(json_object_get(claims, name)), 0.0, 1e15));
+}
+
+bool CanVerify(json_t* key) {
+  const std::string type = TextIn(key, "kty");
+  if ((type != "RSA" && type != "EC") || TextIn(key, "use") == "enc") return false;
+  const std::unique_ptr<EVP_PKEY, Release> parsed(
+      jose_openssl_jwk_to_EVP_PKEY(SilentConfig().get(), key));
+  return parsed != nullptr && (type == "EC" || EVP_PKEY_bits(parsed.get()) >= kMinRsaBits);
+}
+
+bool IsSignedBy(const std::vector<std::string>& parts, const json_t* header,
+                const auth::v1::Issuer& issuer) {
+  const JsonPtr signed_text(json_pack("{s:s,s:s,s:s}", "protected", parts[0].c_str(), "payload",
+                                      parts[1].c_str(), "signature", parts[2].c_str()));
+  const JsonPtr set = Parse(issuer.keys());
+  const json_t* const keys = json_object_get(set.get(), "keys");
+  const std::string id = TextIn(header, "kid");
+  for (size_t i = 0; signed_text != nullptr && i < json_array_size(keys); ++i) {
+    const json_t* const key = json_array_get(keys, i);
+    if (!id.empty() && !TextIn(key, "kid").empty() && id != TextIn(key, "kid")) continue;
+    if (jose_jws_ver(SilentConfig().get(), signed_text.get(), nullptr, key, false)) return true;
+  }
+  return false;
+}
+
+absl::Status Invalid(const auto&... parts) {
+  return absl::PermissionDeniedError(absl::StrCat("the JWT ", parts...));
+}
+
+std::string Shown(const std::string& text) { return absl::CHexEscape(text.substr(0, 200)); }
+
+}  // namespace
+
+absl::StatusOr<std::string> SigningKeysIn(std::string_view text) {
+  const JsonPtr given = Parse(text);
+  if (!json_is_object(given.get())) {
+    return absl::InvalidArgumentError(R"(the keys are no JWK set, which is {"keys":[...]})");
+  }
+  const json_t* const list = json_object_get(given.get(), "keys");
+  const JsonPtr usable(json_array());
+  for (size_t i = 0; i < (list == nullptr ? 1 : json_array_size(list)); ++i) {
+    json_t* const key = list == nullptr ? given.get() : json_array_get(list, i);
+    if (json_object_get(key, "d") != nullptr || json_object_get(key, "k") != nullptr) {
+      return absl::InvalidArgumentError("the set holds a secret key: give only public ones");
+    }
+    // Certificate chains are most of a provider's set, and are not used.
+    json_object_del(key, "x5c");
+    if (CanVerify(key)) json_array_append(usable.get(), key);
+  }
+  if (json_array_size(usable.get()) == 0) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the set has no key for signatures with ECDSA, or with RSA of at least ",
+                     kMinRsaBits, " bits"));
+  }
+  std::string keys(json_dumpb(usable.get(), nullptr, 0, JSON_COMPACT), ' ');
+  json_dumpb(usable.get(), keys.data(), keys.size(), JSON_COMPACT);
+  return absl::StrCat(R"({"keys":)", keys, "}");
+}
+
+absl::StatusOr<auth::Claims> Read(std::string_view token, const auth::v1::Head& head) {
+  const std::vector<std::string> parts = absl::StrSplit(ToAbsl(token), '.');
+  const bool is_text = std::ranges::all_of(token, [](char c) { return c > ' ' && c <= '~'; });
+  if (parts.size() != 3 || !is_text) return Invalid("is malformed");
+  const JsonPtr header = Decode(parts[0]);
+  const JsonPtr payload = Decode(parts[1]);
+  if (!json_is_object(header.get()) || !json_is_object(payload.get())) {
+    return Invalid("is malformed");
+  }
+  const std::string algorithm = TextIn(header.get(), "alg");
+  if (std::ranges::count(kAlgorithms, algorithm) == 0) {
+    return Invalid("has the algorithm \"", Shown(algorithm), "\", which is not RSA or ECDSA");
+  }
+  if (json_object_get(header.get(), "crit") != nullptr) {
+    return Invalid("has critical extensions, which are not supported");
+  }
+  const std::string url = TextIn(payload.get(), "iss");
+  const auto issuer = std::ranges::find(head.issuers(), url, &auth::v1::Issuer::url);
+  if (issuer == head.issuers().end()) {
+    return Invalid("is from \"", Shown(url), "\", which is not in `flotilla issuer list`");
+  }
+  if (!IsSignedBy(parts, header.get(), *issuer)) {
+    return Invalid(
+        "is not signed with a known key of its issuer; after a change of keys, "
+        "repeat `flotilla issuer set ",
+        issuer->name(), "`");
+  }
+  if (std::ranges::count(TextsIn(payload.get(), "aud"), issuer->audience()) == 0) {
+    return Invalid("is not for the audience ", issuer->audience());
+  }
+  const std::string user = TextIn(payload.get(), issuer->user_claim());
+  auth::Claims claims{.user = absl::StrCat(issuer->name(), ":", user),
+                      .not_before = TimeIn(payload.get(), "nbf"),
+                      .expires_at = TimeIn(payload.get(), "exp")};
+  if (user.empty()) return Invalid("lacks the claim ", issuer->user_claim());
+  if (claims.expires_at == 0) return Invalid("lacks the claim exp");
+  if (issuer->groups_claim().empty()) return claims;
+  for (const std::string& group : TextsIn(payload.get(), issuer->groups_claim())) {
+    claims.groups.push_back(absl::StrCat(issuer->name(), ":", group));
+  }
+  return claims;
+}
+
+int64_t ExpiryOf(std::string_view token) {
+  const std::vector<std::string> parts = absl::StrSplit(ToAbsl(token), '.');
+  return parts.size() == 3 ? TimeIn(Decode(parts[1]).get(), "exp") : 0;
+}
+
+}  // namespace flotilla::jwt

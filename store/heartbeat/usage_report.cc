@@ -1,0 +1,116 @@
+#include "store/heartbeat/usage_report.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+#include <vector>
+
+namespace flotilla::store {
+namespace {
+
+using usage::v1::ReportRequest;
+using usage::v1::ReportResponse;
+
+constexpr char kReportMethod[] = "flotilla.usage.v1.Usage/Report";
+// Between two looks whether PD has answered, and between reports while audited writes pile up.
+constexpr env::Duration kReportPause = std::chrono::milliseconds(50);
+
+}  // namespace
+
+UsageReport::UsageReport(const Parts& parts, KeyspaceSizes sizes)
+    : parts_(parts),
+      sizes_(std::move(sizes)),
+      sent_at_(parts.tenants->clock().Now()),
+      next_report_(sent_at_ + kInterval),
+      next_look_(next_report_) {}
+
+void UsageReport::FetchQuotas(pdclient::PdClient& pd, pdclient::StatusCallback done) {
+  ReportRequest request;
+  request.set_store_id(parts_.store_id.value());
+  pd.CallMethod<ReportRequest, ReportResponse>(
+      kReportMethod, std::move(request),
+      [this, done = std::move(done)](const absl::StatusOr<ReportResponse>& answer) mutable {
+        if (answer.ok()) Follow(*answer);
+        // An older PD has no quotas.
+        std::move(done)(absl::IsUnimplemented(answer.status()) ? absl::OkStatus()
+                                                               : answer.status());
+      });
+}
+
+bool UsageReport::RunOnce() {
+  const env::Instant now = parts_.tenants->clock().Now();
+  std::optional<absl::StatusOr<ReportResponse>> answer;
+  {
+    MutexLock lock(mailbox_->mutex);
+    answer.swap(mailbox_->answer);
+  }
+  if (answer.has_value() && sent_entries_.has_value()) {
+    AuditBuffer& audit = parts_.tenants->audit();
+    if (answer->ok() || absl::IsUnimplemented(answer->status())) audit.Confirm(*sent_entries_);
+    sent_entries_.reset();
+    if (answer->ok()) Follow(**answer);
+    if (answer->ok() && audit.bytes() > AuditBuffer::kMaxReportBytes) next_report_ = now;
+  }
+  if (!sent_entries_.has_value() && now >= next_report_) Send(now);
+  next_look_ = sent_entries_.has_value() ? now + kReportPause : next_report_;
+  return false;
+}
+
+void UsageReport::Send(env::Instant now) {
+  Tenants& tenants = *parts_.tenants;
+  next_report_ = now + kInterval;
+  ReportRequest request;
+  request.set_store_id(parts_.store_id.value());
+  request.set_seconds(env::Seconds(std::max(now - std::exchange(sent_at_, now), kReportPause)));
+  const env::Duration cpu = parts_.process_cpu == nullptr ? cpu_ : parts_.process_cpu();
+  std::set<uint32_t> keyspaces;
+  for (usage::v1::Use& use : tenants.accounts().Take(cpu - std::exchange(cpu_, cpu))) {
+    keyspaces.insert(use.keyspace_id());
+    *request.add_uses() = std::move(use);
+  }
+  for (usage::v1::Size& size : sizes_.Survey()) {
+    keyspaces.insert(size.keyspace_id());
+    if (size.bytes() + size.unmeasured_bytes() > 0) *request.add_sizes() = std::move(size);
+  }
+  for (const uint32_t id : keyspaces) {
+    if (!tenants.accounts().HasName(id)) request.add_unnamed(id);
+  }
+  for (usage::v1::Demand& demand : tenants.TakeDemands(request.seconds())) {
+    *request.add_demands() = std::move(demand);
+  }
+  // While the buffer is full, the directory goes on counting.
+  if (parts_.users != nullptr && !tenants.audit().is_full()) {
+    for (audit::v1::Entry& entry : parts_.users->TakeRefusals()) {
+      entry.set_at_ms(tenants.clock().WallMillis());
+      entry.set_subject(entry.subject() + " at store " + std::to_string(parts_.store_id.value()));
+      tenants.audit().Add(std::move(entry));
+    }
+  }
+  tenants.audit().Peek(*request.mutable_entries());
+  sent_entries_ = request.entries_size();
+  parts_.pd->CallMethod<ReportRequest, ReportResponse>(
+      kReportMethod, std::move(request),
+      [mailbox = mailbox_](absl::StatusOr<ReportResponse> answer) {
+        MutexLock lock(mailbox->mutex);
+        mailbox->answer = std::move(answer);
+      });
+}
+
+void UsageReport::Follow(const ReportResponse& answer) {
+  Accounts& accounts = parts_.tenants->accounts();
+  for (const auto& [id, name] : answer.names()) accounts.SetName(id, name);
+  sizes_.Follow(answer, parts_.tenants->clock().Now());
+  std::vector<TenantLimits> all;
+  for (const usage::v1::Allowance& allowance : answer.allowances()) {
+    const usage::v1::Quota& quota = allowance.quota();
+    accounts.SetName(quota.keyspace_id(), quota.keyspace());
+    TenantLimits& limits = all.emplace_back(TenantLimits{quota.keyspace_id()});
+    if (quota.requests_per_second() > 0)
+      limits.requests_per_second = allowance.requests_per_second();
+    if (sizes_.IsSpent(quota.keyspace_id())) limits.spent_bytes = quota.size_bytes();
+    limits.is_audited = quota.audits_writes();
+  }
+  parts_.tenants->SetLimits(all);
+}
+
+}  // namespace flotilla::store

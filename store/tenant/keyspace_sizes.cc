@@ -1,0 +1,100 @@
+#include "store/tenant/keyspace_sizes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/usage.h"
+
+namespace flotilla::store {
+namespace {
+
+// Measurements for quotas take half of the least that the split checker may read.
+constexpr double kMeasuredPerSecond = 64 << 20;
+
+}  // namespace
+
+KeyspaceSizes::KeyspaceSizes(const RegionIndex* index, const KeyCodec* codec, Measure measure)
+    : index_(index), codec_(codec), measure_(std::move(measure)) {
+  if (codec_->version() != ApiVersion::kV2) return;
+  of_default_ = {codec_->RangeOfKeyspaces(0, 0), codec_->TxnRangeOfKeyspaces(0, 0)};
+}
+
+// PD cuts the regions at the borders of each keyspace but the default one.
+uint32_t KeyspaceSizes::KeyspaceOf(const KeyRange& region) const {
+  const auto overlaps = [&](const KeyRange& keys) { return !Intersection(keys, region).IsEmpty(); };
+  if (std::ranges::any_of(of_default_, overlaps)) return 0;
+  return codec_->KeyspaceOfKey(region.start).value_or(kPlainKeys);
+}
+
+std::vector<usage::v1::Size> KeyspaceSizes::Survey() {
+  std::map<uint32_t, usage::v1::Size> sizes;
+  std::map<RegionId, Led> before = std::exchange(led_, {});
+  for (const RegionViewPtr& view : index_->All()) {
+    if (!view->IsLedHere()) continue;
+    const PublishedPeer& peer = *view->peer;
+    const uint64_t measured = peer.written_when_measured.load();
+    const uint64_t written = peer.traffic.bytes_written.load();
+    auto known = before.extract(view->region.id());
+    Led& led = known ? led_.insert(std::move(known)).position->second
+                     : led_[view->region.id()] = {.written_before = written};
+    led.keyspace = KeyspaceOf(view->region.range());
+    led.unmeasured_bytes = written - std::min(written, std::max(measured, led.written_before));
+    usage::v1::Size& size = sizes[led.keyspace];
+    size.set_keyspace_id(led.keyspace);
+    size.set_bytes(size.bytes() + peer.approximate_bytes.load());
+    size.set_keys(size.keys() + peer.approximate_keys.load());
+    size.set_unmeasured_bytes(size.unmeasured_bytes() + led.unmeasured_bytes);
+  }
+  std::vector<usage::v1::Size> list;
+  list.reserve(sizes.size());
+  for (auto& [id, size] : sizes) list.push_back(std::move(size));
+  return list;
+}
+
+void KeyspaceSizes::Follow(const usage::v1::ReportResponse& answer, env::Instant now) {
+  std::map<uint32_t, Verdict> before = std::exchange(verdicts_, {});
+  std::vector<uint32_t> nearly_full;
+  for (const usage::v1::Allowance& allowance : answer.allowances()) {
+    const uint64_t quota = allowance.quota().size_bytes();
+    if (quota == 0) continue;
+    const usage::v1::Size& size = allowance.size();
+    const uint32_t keyspace = allowance.quota().keyspace_id();
+    if (size.bytes() + 2 * size.unmeasured_bytes() >= quota) nearly_full.push_back(keyspace);
+    Verdict& verdict = verdicts_[keyspace] = before[keyspace];
+    if (verdict.is_spent == (size.bytes() + size.unmeasured_bytes() >= quota)) {
+      verdict.doubted_since.reset();
+    } else if (!verdict.doubted_since.has_value()) {
+      verdict.doubted_since = now;
+    } else if (now - *verdict.doubted_since >= kSteadyFor) {
+      verdict = {.is_spent = !verdict.is_spent};
+    }
+  }
+  std::ranges::sort(nearly_full);
+  if (!nearly_full.empty() && now >= next_measurement_) MaybeMeasure(nearly_full, now);
+}
+
+void KeyspaceSizes::MaybeMeasure(const std::vector<uint32_t>& keyspaces, env::Instant now) {
+  std::vector<std::pair<uint64_t, RegionId>> written;
+  for (const auto& [id, led] : led_) {
+    if (led.unmeasured_bytes == 0 || !std::ranges::binary_search(keyspaces, led.keyspace)) continue;
+    written.emplace_back(led.unmeasured_bytes, id);
+  }
+  std::ranges::sort(written, std::greater());
+  std::chrono::duration<double> takes{0};
+  for (const auto& [bytes, id] : written) {
+    const RegionViewPtr view = index_->Find(id);
+    if (view == nullptr) continue;
+    takes += std::chrono::duration<double>(
+        static_cast<double>(view->peer->approximate_bytes.load()) / kMeasuredPerSecond);
+    measure_(view);
+    if (takes >= std::chrono::seconds(1)) break;
+  }
+  next_measurement_ = now + std::chrono::duration_cast<env::Duration>(takes);
+}
+
+bool KeyspaceSizes::IsSpent(uint32_t keyspace) const {
+  const auto verdict = verdicts_.find(keyspace);
+  return verdict != verdicts_.end() && verdict->second.is_spent;
+}
+
+}  // namespace flotilla::store

@@ -1,0 +1,1 @@
+flotilla_test(common_jwt_test DEPS flotilla::jwt LABELS asan)
