@@ -16,7 +16,7 @@ extern "C" {
 namespace flotilla::jwt {
 namespace {
 
-// With "none" or an HMAC, whoever knows the public keys could sign.
+// "none" and HMACs are excluded, because the public keys would suffice to forge a token.
 constexpr std::string_view kAlgorithms[] = {"RS256", "RS384", "RS512", "PS256", "PS384",
                                             "PS512", "ES256", "ES384", "ES512"};
 constexpr int kMinRsaBits = 2048;

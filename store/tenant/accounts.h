@@ -1,6 +1,6 @@
 // Counts the requests of each caller in each keyspace, from one report to PD to the next.
 //
-// Thread-safe. Counting takes no lock, so whoever sends many requests keeps its Account.
+// Thread-safe. Find locks and counting does not, so a stream caches its Account.
 #ifndef FLOTILLA_STORE_TENANT_ACCOUNTS_H_
 #define FLOTILLA_STORE_TENANT_ACCOUNTS_H_
 
@@ -66,13 +66,13 @@ class Accounts {
   static constexpr size_t kMaxTenants = 4096;
 
   std::shared_ptr<Account> Find(uint32_t keyspace, const std::string& user);
-  // For a keyspace with a quota, which is told apart whatever the limit.
+  // For a keyspace with a quota, which gets its own Tenant also beyond kMaxTenants.
   std::shared_ptr<Tenant> Pin(uint32_t keyspace);
   // Empties the counter that this generation is about to use, in all tenants.
   void ClearPlaces(uint64_t generation);
 
   // Returns what was counted since the last call, in which the process has used `cpu`. Forgets the
-  // accounts and tenants that nobody holds.
+  // accounts and tenants that are no longer referenced.
   std::vector<usage::v1::Use> Take(env::Duration cpu);
 
   // "keyspace orders", or with its id until PD has told the name.

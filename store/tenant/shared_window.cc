@@ -65,7 +65,7 @@ bool SharedWindow::Adjust(env::Instant now, bool has_waiters) {
   served_at_ = now;
   const env::Duration idle = std::ranges::min(idle_);
   const env::Duration target = probes_ == 0 ? delay_ : idle + std::max(delay_, idle / 2);
-  // A window that holds nobody back, and delays nobody, needs no probe.
+  // A probe is needed only if requests wait, or if their latency exceeds the target.
   if (now >= next_probe_ && (has_waiters || mean_ > target)) {
     BeginProbe(now);
   } else if (mean_ <= target) {

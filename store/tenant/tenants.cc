@@ -229,7 +229,7 @@ void Tenants::Advance(Queue& queue, env::Instant now, Turns& turns) {
     first.ticket->demand.needs_share ? queue.for_share.push_back(std::move(first)) : let_in(first);
   }
   has_waiters_ |= !queue.for_share.empty();
-  // Before the look at the room, so that whoever leaves after it wakes the stage.
+  // The flag is set before HasRoom, so that a request that ends after that check wakes the stage.
   if (!queue.for_share.empty()) queue.tenant->awaits_share = true;
   for (; !queue.for_share.empty() && HasRoom(*queue.tenant); queue.for_share.pop_front()) {
     let_in(queue.for_share.front());

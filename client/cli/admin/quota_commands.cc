@@ -36,8 +36,8 @@ std::string RateQuotaText(const Quota& quota) {
   return rate == 0 ? "none" : toolkit::WithCommas(rate) + "/s";
 }
 
-// These two take what the command prints. PD takes 0 for no limit, but whoever types it means the
-// opposite.
+// Both readers accept the command's own output. They refuse 0, which PD would take for no limit
+// although the operator wants to block the keyspace.
 std::optional<uint64_t> ReadSizeQuota(const std::string& text) {
   if (text == "none") return 0;
   const int64_t bytes = config::ParseSize(absl::StrReplaceAll(text, {{" ", ""}})).value_or(0);
