@@ -1,5 +1,6 @@
 #include "store/live_options.h"
 
+#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -92,9 +93,18 @@ void LiveOptions::Update() {
   present_ = live;
 }
 
-std::map<std::string, std::string> LiveOptions::InUse() const {
+std::string LiveOptions::ToJson(std::string_view at_start) const {
   MutexLock lock(mutex_);
-  return TextsOf(present_);
+  config::LiveStoreOptions live = present_;
+  config::OptionSet options("flotilla-store", "");
+  config::AddLiveStoreOptions(options, live);
+  const auto parse = [](std::string_view text) {
+    return nlohmann::ordered_json::parse(text, nullptr, /*allow_exceptions=*/false);
+  };
+  nlohmann::ordered_json json = parse(at_start);
+  json.merge_patch(parse(options.ToJson()));
+  json["in-use"] = TextsOf(live);
+  return json.dump();
 }
 
 }  // namespace flotilla::store

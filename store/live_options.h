@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/base/mutex.h"
@@ -35,8 +36,9 @@ class LiveOptions {
   // Changes the store's own values until its configuration is read again. It changes all or none.
   // FailedPrecondition: one of the options is set through PD, which takes precedence.
   absl::Status SetOwn(const std::map<std::string, std::string>& texts);
-  // The values in use, by name.
-  std::map<std::string, std::string> InUse() const;
+  // The options with which the store was started, as JSON, updated with the values in use. The
+  // member `in-use` repeats those that can change, by their whole names.
+  std::string ToJson(std::string_view at_start) const;
 
  private:
   void Update() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -281,9 +281,7 @@ absl::Status Store::Impl::AddKeeper() {
 
 void Store::Impl::AddDebugService() {
   diagnostics::DebugService::Parts parts{&base_.clock, &base_.metrics, storage_.disk.get()};
-  parts.pages["config"] = [this] {
-    return ConfigToJson(config_json_, core_->live_options().InUse());
-  };
+  parts.pages["config"] = [this] { return core_->live_options().ToJson(config_json_); };
   parts.pages["regions"] = [this] { return RegionsToJson(core_->index()); };
   parts.pages["region-metrics"] = [this] {
     metrics::Samples samples;
@@ -317,8 +315,7 @@ absl::Status Store::Impl::ServeStatus() {
   AddStatusRoutes(serving_->http,
                   {.cluster_id = storage_.identity.cluster_id,
                    .store_id = storage_.identity.store_id,
-                   .config_json = config_json_,
-                   .live_options = [this] { return core_->live_options().InUse(); },
+                   .config_json = [this] { return core_->live_options().ToJson(config_json_); },
                    .set_options = std::bind_front(&LiveOptions::SetOwn, &core_->live_options()),
                    .index = &core_->index(),
                    .has_caught_up = [this] { return core_->catch_up().is_done(); },

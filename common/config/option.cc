@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_join.h"
+#include "common/base/utf8.h"
 #include "spdlog/fmt/fmt.h"
 
 namespace flotilla::config {
@@ -97,6 +98,17 @@ struct Object {
   }
 };
 
+// A path can have any bytes, but JSON only UTF-8.
+std::string ReplaceInvalidUtf8(std::string_view bytes) {
+  std::string text;
+  while (!bytes.empty()) {
+    const size_t length = Utf8Length(bytes);
+    text += length == 0 ? "\ufffd" : bytes.substr(0, length);
+    bytes.remove_prefix(std::max<size_t>(length, 1));
+  }
+  return text;
+}
+
 constexpr std::string_view kCommonFlags =
     "  --config FILE.toml\n"
     "      Reads options from a TOML file; flags win over it.\n"
@@ -179,7 +191,7 @@ std::string RenderJson(const std::vector<Option>& options) {
     object->values.emplace_back(rest,
                                 is_hidden ? "\"(hidden)\"" : ToJson(option.kind, option.get()));
   }
-  return root.Render();
+  return ReplaceInvalidUtf8(root.Render());
 }
 
 }  // namespace flotilla::config

@@ -13,10 +13,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
-#include "common/base/check.h"
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
-#include "common/config/live_store_options.h"
 #include "common/config/option_set.h"
 #include "common/http/server.h"
 #include "common/metrics/process.h"
@@ -154,9 +152,7 @@ class StatusPages {
     json.Key("serving").Bool(sources_.serving()).EndObject();
     return {.body = json.text()};
   }
-  http::Response Config() const {
-    return {.body = ConfigToJson(sources_.config_json, sources_.live_options())};
-  }
+  http::Response Config() const { return {.body = sources_.config_json()}; }
   http::Response Health() const {
     if (sources_.serving()) return {.body = R"({"health":"serving"})"};
     return {.status = 503, .body = R"({"health":"draining"})"};
@@ -245,23 +241,6 @@ http::Response StatusPages::Region(const http::Request& request) const {
 }
 
 }  // namespace
-
-std::string ConfigToJson(std::string_view at_start,
-                         const std::map<std::string, std::string>& live) {
-  config::LiveStoreOptions values;
-  config::OptionSet options("flotilla-store", "");
-  config::AddLiveStoreOptions(options, values);
-  for (const auto& [name, text] : live) CHECK_OK(config::SetText(options, name, text));
-  const auto parse = [](std::string_view text) {
-    return nlohmann::ordered_json::parse(text, nullptr, /*allow_exceptions=*/false);
-  };
-  nlohmann::ordered_json json = parse(at_start);
-  // A path that is not UTF-8 cannot be parsed.
-  if (json.is_discarded()) return std::string(at_start);
-  json.merge_patch(parse(options.ToJson()));
-  json["in-use"] = live;
-  return json.dump();
-}
 
 std::string RegionsToJson(const RegionIndex& index) {
   std::string text = "[";

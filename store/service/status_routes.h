@@ -5,7 +5,6 @@
 #include <functional>
 #include <map>
 #include <string>
-#include <string_view>
 
 #include "common/base/ids.h"
 #include "common/http/server.h"
@@ -20,8 +19,6 @@ namespace flotilla::store {
 // Replicas that have metrics of their own; with more of them, those that are used most.
 inline constexpr size_t kMaxMeasuredReplicas = 5000;
 
-// The options in use. The member `in-use` repeats those that can change, by their whole names.
-std::string ConfigToJson(std::string_view at_start, const std::map<std::string, std::string>& live);
 // All regions, a line each.
 std::string RegionsToJson(const RegionIndex& index);
 // Describes one region, with its Raft status and the queues of the stages that all regions share.
@@ -34,9 +31,8 @@ void DescribeRegions(const RegionIndex& index, metrics::Samples& samples);
 struct StatusSources {
   ClusterId cluster_id;
   StoreId store_id;
-  std::string config_json;  // The configuration with which the store was started.
-  // Returns the values of the options that may change while the store runs, by name.
-  std::function<std::map<std::string, std::string>()> live_options;
+  // Returns the options in use.
+  std::function<std::string()> config_json;
   // Changes some of them, as LiveOptions::SetOwn does.
   std::function<absl::Status(const std::map<std::string, std::string>&)> set_options;
   const RegionIndex* index = nullptr;

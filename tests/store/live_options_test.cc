@@ -3,12 +3,30 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <nlohmann/json.hpp>
 #include <vector>
 
 namespace flotilla::store {
 namespace {
 
 using ::testing::ElementsAre;
+
+std::string ValueInUse(const LiveOptions& options, const std::string& name) {
+  return nlohmann::json::parse(options.ToJson("{}")).at("in-use").at(name);
+}
+
+TEST(LiveOptionsTest, JsonHasTheValuesInUseBesideAPathThatIsNotUtf8) {
+  std::string path = "/caf\xe9";
+  config::LiveStoreOptions own;
+  config::OptionSet at_start("flotilla-store", "");
+  at_start.Add(&path, {"data-dir", "A path."});
+  config::AddLiveStoreOptions(at_start, own);
+  LiveOptions options(own, [](const auto&, const auto&) {});
+  options.Apply({{"snapshot.bytes-per-second", "8MiB"}});
+  nlohmann::json json = nlohmann::json::parse(options.ToJson(at_start.ToJson()));
+  EXPECT_EQ(json["data-dir"], "/caf\ufffd");
+  EXPECT_EQ(json["snapshot"]["bytes-per-second"], "8MiB");
+}
 
 TEST(LiveOptionsTest, WhatIsSetThroughPdHoldsUntilItIsReset) {
   config::LiveStoreOptions own;
@@ -25,7 +43,7 @@ TEST(LiveOptionsTest, WhatIsSetThroughPdHoldsUntilItIsReset) {
   ASSERT_EQ(changes.size(), 1u);
   EXPECT_EQ(changes[0].snapshot_bytes_per_second, 8u << 20);
   EXPECT_EQ(changes[0].consistency_interval, own.consistency_interval);
-  EXPECT_EQ(options.InUse().at("snapshot.bytes-per-second"), "8MiB");
+  EXPECT_EQ(ValueInUse(options, "snapshot.bytes-per-second"), "8MiB");
   options.Apply({});
   ASSERT_EQ(changes.size(), 2u);
   EXPECT_EQ(changes[1], own);
@@ -38,7 +56,7 @@ TEST(LiveOptionsTest, AStoreTakesAllOptionsOfARequestOrNone) {
   EXPECT_TRUE(
       absl::IsInvalidArgument(options.SetOwn({{kName, "9MiB"}, {"split.qps-threshold", "1"}})));
   EXPECT_FALSE(options.SetOwn({{kName, "fast"}}).ok());
-  EXPECT_EQ(options.InUse().at(kName), "8MiB");
+  EXPECT_EQ(ValueInUse(options, kName), "8MiB");
   options.Apply({{kName, "7MiB"}});
   EXPECT_TRUE(absl::IsFailedPrecondition(options.SetOwn({{kName, "9MiB"}})));
 }
@@ -55,7 +73,7 @@ TEST(LiveOptionsTest, WhatIsSetThroughPdWinsOverAReloadedConfiguration) {
   options.Reload(own, changed);
   EXPECT_THAT(changed, ElementsAre("raft.workers")) << "the others need no restart";
   EXPECT_THAT(levels, ElementsAre("error", "error"));
-  EXPECT_EQ(options.InUse().at("consistency-check.interval"), "1h");
+  EXPECT_EQ(ValueInUse(options, "consistency-check.interval"), "1h");
   options.Apply({});
   EXPECT_THAT(levels, ElementsAre("error", "error", "debug")) << "as it is configured now";
   own.log_level = "warning";
