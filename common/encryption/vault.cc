@@ -15,6 +15,7 @@
 #include "common/base/text_input.h"
 #include "common/crypt/ciphers.h"
 #include "common/env/posix_file_system.h"
+#include "common/tls/identity.h"
 
 namespace flotilla::encryption {
 namespace {
@@ -68,6 +69,8 @@ absl::StatusOr<VaultAnswer> PostToVault(const config::Encryption& options, const
   if (!options.vault_ca.empty()) {
     curl_easy_setopt(curl, CURLOPT_CAINFO, options.vault_ca.c_str());
     curl_easy_setopt(curl, CURLOPT_CAPATH, nullptr);
+  } else if (const std::string ca_file = tls::SystemCaFile(); !ca_file.empty()) {
+    curl_easy_setopt(curl, CURLOPT_CAINFO, ca_file.c_str());
   }
   if (const CURLcode code = curl_easy_perform(curl); code != CURLE_OK) {
     return absl::UnavailableError(

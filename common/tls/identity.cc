@@ -43,6 +43,17 @@ absl::Status InvalidFileError(const std::string& path, std::string_view what) {
 
 }  // namespace
 
+std::string SystemCaFile() {
+  // Those of Debian and Ubuntu, of Red Hat's systems, and of SUSE.
+  constexpr const char* kPaths[] = {"/etc/ssl/certs/ca-certificates.crt",
+                                    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+                                    "/etc/ssl/ca-bundle.pem"};
+  for (const char* const path : kPaths) {
+    if (env::PosixFileSystem().Exists(path)) return path;
+  }
+  return "";
+}
+
 Identity::Identity(Files files, metrics::Registry* metrics, Rule rule, const Pause& pause)
     : files_(std::move(files)),
       rule_(std::move(rule)),

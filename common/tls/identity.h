@@ -39,6 +39,10 @@ struct Files {
   bool has_token() const { return !token.empty() || !token_file.empty(); }
 };
 
+// The file with the authorities that this system trusts, or "". Libcurl looks only where the
+// distribution that built it has them, but the archive runs on other distributions too.
+std::string SystemCaFile();
+
 // Texts in PEM form that belong together.
 struct Material {
   std::string ca;

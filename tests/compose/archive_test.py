@@ -1,16 +1,21 @@
 """Other systems than Debian 12: the relocatable archive, and the quickstart in a container."""
+import http.server
 import os
 import pathlib
 import re
 import shutil
+import ssl
 import subprocess
 import tarfile
 import tempfile
+import threading
 import unittest
 
 import engine
 from engine import harness, run
 from harness import transcript
+
+BARE = "flotilla-test:bare"
 
 
 def make_bare_image(name):
@@ -24,12 +29,25 @@ def make_bare_image(name):
         run("docker", "import", f"{folder}/root.tar", name)
 
 
+class Refusal(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.rfile.read(int(self.headers["Content-Length"] or 0))
+        self.send_error(403)
+
+    do_POST = do_GET
+
+    def log_message(self, *_):
+        pass
+
+
 class ArchiveTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         shutil.unpack_archive(run(engine.ROOT / "deploy/make-archive", engine.BUILD).splitlines()[-1], folder)
         cls.top, = folder.iterdir()
+        make_bare_image(BARE)
+        cls.addClassCleanup(run, "docker", "rmi", BARE)
 
     def follow_tutorial(self, image):
         """The page's `flotilla` runs in the container, and its other commands outside."""
@@ -48,9 +66,29 @@ class ArchiveTest(unittest.TestCase):
         self.assertGreater(transcript.check(self, page, cluster.directory, PATH=f"{cluster.directory}:{os.environ['PATH']}"), 20)
 
     def test_the_tutorial_with_only_a_c_library_and_a_shell(self):
-        make_bare_image("flotilla-test:bare")
-        self.addCleanup(run, "docker", "rmi", "flotilla-test:bare")
-        self.follow_tutorial("flotilla-test:bare")
+        self.follow_tutorial(BARE)
+
+    def test_s3_and_vault_are_trusted_by_the_authorities_of_each_distribution(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        run(self.top / "bin/flotilla", "cert", "--dir", folder, "--host", "127.0.0.1")
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(folder / "web.pem", folder / "web-key.pem")
+        server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Refusal))
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+        url, port = f"https://127.0.0.1:{server.server_port}", self.enterContext(harness.Ports()).base
+        variables = f"AWS_ENDPOINT_URL={url}", "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret"
+        commands = ("flotilla backup list s3://bucket/daily",
+                    f"flotilla-pd --data-dir /tmp/pd --listen 127.0.0.1:{port} --status-address 127.0.0.1:{port + 1} "
+                    f"--encryption.vault-key {url}/v1/transit/keys/flotilla")
+        for path in ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+                     "/etc/ssl/ca-bundle.pem"):
+            for command in commands:
+                with self.subTest(path=path, command=command):
+                    self.assertRegex(run("docker", "run", "--rm", "--network", "host", "--volume", f"{self.top}:/opt:ro",
+                                         "--volume", f"{folder}/ca.pem:{path}:ro", *(f"--env={one}" for one in variables),
+                                         BARE, "/bin/sh", "-c", f"! /opt/bin/{command}"), r" 403\b")
 
     def test_the_tutorial_on_debian_13_without_our_packages(self):
         run(engine.ROOT / "tests/compose/need-image", "debian:trixie-slim", "base-image")
@@ -81,6 +119,7 @@ class OtherSystemTest(unittest.TestCase):
         (clone / "build/CMakeCache.txt").touch()
         refused = subprocess.run(["deploy/quickstart"], capture_output=True, text=True, check=False, **options)
         self.assertIn("FLOTILLA_ENGINE=none", refused.stderr, "a native build is not overwritten")
+        self.assertIn("nothing of it is running", run("deploy/quickstart", "--stop", **options))
         shutil.rmtree(clone / "build")
         self.assertIn("Open the console", run("deploy/quickstart", "--port-base", ports.base, **options))
         self.assertTrue((clone / "build-container/bin/flotilla-store").exists())

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "common/tls/identity.h"
 
 namespace flotilla::backup {
 namespace {
@@ -79,7 +80,8 @@ std::string UriEncoded(std::string_view text, std::string_view kept) {
   return encoded;
 }
 
-CurlClient::CurlClient(std::string ca_file) : ca_file_(std::move(ca_file)) {
+CurlClient::CurlClient(std::string ca_file)
+    : ca_file_(ca_file.empty() ? tls::SystemCaFile() : std::move(ca_file)) {
   curl_global_init(CURL_GLOBAL_DEFAULT);
 }
 
