@@ -403,8 +403,10 @@ absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_
 absl::StatusOr<ClusterState> CollectClusterState(client::Session& session, int64_t now_wall_ms) {
   ASSIGN_OR_RETURN(client::Admin* const admin, session.admin());
   ASSIGN_OR_RETURN(ClusterState state, LoadClusterState(*admin, now_wall_ms));
-  // It fails with an older PD, and for a caller that is no administrator.
-  const auto seen = admin->pd_members().Describe().value_or(membership::v1::GetMembersResponse());
+  auto described = admin->pd_members().Describe();
+  // An older PD lacks the call.
+  if (absl::IsUnimplemented(described.status())) described.emplace();
+  ASSIGN_OR_RETURN(const auto seen, std::move(described));
   for (MemberState& member : state.members) {
     member.health = session.probe().CheckHealth(member.address);
     for (const membership::v1::MemberDetail& one : seen.members()) {

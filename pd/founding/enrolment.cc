@@ -129,9 +129,11 @@ void Enrolment::LogWait() {
   std::vector<std::string> waits;
   for (const auto& [address, why] : unheard_) waits.push_back(absl::StrCat(address, ": ", why));
   if (waits.empty()) waits.emplace_back("the members that respond have no leader");
-  LOG_WARN("{}: {}. If most members have lost their data, run `flotilla pd recover`",
-           is_new_ ? "PD member: waiting to join" : "PD member: no PD leader",
-           absl::StrJoin(waits, "; "));
+  LOG_WARN(
+      "{}: {}. Start the members that are down; `flotilla pd recover` is only for a majority that "
+      "has lost its data",
+      is_new_ ? "PD member: waiting to join" : "PD member: no PD leader",
+      absl::StrJoin(waits, "; "));
 }
 
 }  // namespace flotilla::pd

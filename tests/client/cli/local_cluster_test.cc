@@ -428,6 +428,12 @@ TEST_F(LocalClusterTest, UpWaitsForAnElectionThatOutlastsACall) {
   EXPECT_EQ(cli_.steering().membership.timeouts, 0);
 }
 
+TEST_F(LocalClusterTest, StatusFailsIfTheLeaderDoesNotReportItsMembers) {
+  ASSERT_EQ(cli_.Run({"status"}).code, ExitCode::kOk);
+  cli_.steering().membership.timeouts = 1000;
+  EXPECT_EQ(cli_.Run({"status"}).code, ExitCode::kUnavailable);
+}
+
 TEST_F(LocalClusterTest, InTheForegroundAnInterruptStopsAll) {
   cli_.processes().interrupt_after_pauses = 3;
   const CliResult result =
