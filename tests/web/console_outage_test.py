@@ -60,6 +60,24 @@ class OutageTest(ClusterCase):
         page.goto(f"{self.cluster.web.url}#/store/999999")
         page.wait_text("main", "There is no such store")
 
+    def test_the_bars_of_the_logs_have_a_scale(self):
+        page = self.view(f"region/{self.cluster.cli('region', 'key', 'load')['id']}")
+        self.assertRegex(page.wait_text(".replica .log-scale", "index"), r"^index [\d,]+$")
+
+    def test_an_ordinary_round_of_gc_is_no_warning(self):
+        page = self.view("transactions")
+        # A real round is too short to be seen reliably.
+        page.eval("""() => {
+            const real = fetch;
+            window.fetch = async (url, options) => {
+                const response = await real(url, options);
+                if (!String(url).endsWith("api/gc")) return response;
+                return Response.json({ ...await response.json(), notes: [], unresolved_count: 1, unresolved: ["a", "b"] });
+            };
+        }""")
+        page.wait_text("[aria-label='Garbage collection'] .note", "resolving old locks")
+        self.assertEqual(page.texts("[aria-label='Garbage collection'] .note.warn"), [])
+
     def test_locks_their_transaction_and_gc_are_shown_to_readers_only(self):
         barrier = self.cluster.cli("gc", "barrier", "set", MARKUP)
         self.type_transaction(f"begin pessimistic\nget '{MARKUP}' other --for-update\n")
@@ -117,6 +135,8 @@ class OutageTest(ClusterCase):
                 f"store/{survivor}": ("[data-key=Replicas]", "unavailable"),
                 "transactions": (".gaps", "did not answer"),
                 "scheduling": ("[aria-label='Planned operators'] a.unavailable", str(region["id"])),
+                "servers": ("main td .badge.bad[title]", "no answer"),
+                "encryption": ("main td .badge.bad[title]", "no answer"),
                 "settings": ("#health", "Unavailable"),
             }.items():
                 page.goto(f"{self.cluster.web.url}#/{name}")

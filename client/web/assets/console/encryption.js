@@ -1,7 +1,9 @@
 // The view Encryption: the keys of each server, and the size of their files.
 import { h, patch } from "./dom.js";
 import { NONE, size } from "./format.js";
-import { badge, card, command, empty, errorNote, resource, table } from "./widgets.js";
+import {
+  badge, card, command, empty, errorNote, noAnswerBadge, resource, table,
+} from "./widgets.js";
 
 /**
  * @typedef {{id: string, created_at_ms: number, bytes: number, is_current: boolean}} DataKey
@@ -16,7 +18,7 @@ const INTERVAL_MS = 2000;
 
 /** @param {Server} server */
 function stateOf({ error, state, is_retiring: isRetiring }) {
-  if (error) return h("div.row", {}, badge("bad", "no answer"), error);
+  if (error) return noAnswerBadge(error);
   const tone = state === "on" ? "ok" : state === "off" ? "" : "warn";
   return h("div.row", {}, badge(tone, state || ""), isRetiring && badge("info", "retiring"));
 }

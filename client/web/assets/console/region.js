@@ -73,12 +73,16 @@ export function lagText({ lag, leader, pending }) {
  * @param {Raft[]} all
  */
 function logBar(raft, all) {
-  const end = Math.max(...all.map((other) => other.last));
-  const span = Math.max(20, 2 * (end - Math.min(...all.map((other) => other.applied))));
+  const end = Math.max(1, ...all.map((other) => other.last));
+  const behind = end - Math.min(...all.map((other) => other.applied));
+  const span = Math.min(end, Math.max(20, 2 * behind));
   const part = (/** @type {string} */ kind, /** @type {number} */ index) =>
     h(`span.${kind}`, { style: { width: `${100 * (1 - (end - index) / span)}%` } });
-  return h("div.log", { "aria-hidden": "true" },
-    part("appended", raft.last), part("committed", raft.commit), part("applied", raft.applied));
+  return h("div", { "aria-hidden": "true" },
+    h("div.log", {},
+      part("appended", raft.last), part("committed", raft.commit), part("applied", raft.applied)),
+    h("div.log-scale.small.muted", {},
+      h("span", {}, `index ${whole(end - span)}`), h("span", {}, whole(end))));
 }
 
 /** @param {Replica} replica @param {Replica[]} replicas */

@@ -1,7 +1,9 @@
 // The view Servers: CPU, memory and disk of each store and PD member, and the slowest requests.
 import { h, patch } from "./dom.js";
 import { NONE, clock, duration, latency, size } from "./format.js";
-import { badge, card, command, empty, errorNote, meter, resource, table } from "./widgets.js";
+import {
+  card, command, empty, errorNote, meter, noAnswerBadge, resource, table,
+} from "./widgets.js";
 
 /**
  * @typedef {{ended_at_ms: number, seconds: number, text: string}} SlowRequest
@@ -30,7 +32,7 @@ function share(used, all, text) {
  * @returns {Row}
  */
 function serverRow({ name, address, error, vitals: now }, earlier) {
-  if (!now) return [name, name, address, badge("bad", error), NONE, NONE, NONE, NONE];
+  if (!now) return [name, name, address, noAnswerBadge(error), NONE, NONE, NONE, NONE];
   const before = earlier && earlier.uptime_ms < now.uptime_ms ? earlier : START;
   const cores = 1000 * (now.cpu_seconds - before.cpu_seconds) / (now.uptime_ms - before.uptime_ms);
   const syncs = now.syncs - before.syncs;

@@ -43,7 +43,7 @@ export function loadNote(stores) {
 
 export function storesCard() {
   const titles = ["Store", "State", ">Leaders", ">Replicas", ">Reads/s", ">Writes/s", ">Errors/s",
-    ">p99", ">Data", "Disk", "Labels", "Release"];
+    ">p99", ">Files", "Disk", "Labels", "Release"];
   return card("Stores", null, table(titles, model.stores.map((store) => [
     store.id,
     h("a.nowrap", { href: `#/store/${store.id}` }, storeChip(store.id), " ", store.address),
@@ -77,7 +77,7 @@ function summaryCard(store, regions) {
       ["Leaders", whole(store.leaders)],
       ["Replicas", [whole(store.peers), " ",
         stopped > 0 && badge("bad", `${whole(stopped)} unavailable`)]],
-      ["Data", size(store.used_bytes)],
+      ["Files", size(store.used_bytes)],
       ["Disk", diskCell(store)],
       ["Slow score", store.slow_score ? `${store.slow_score} of 100` : NONE],
       ["Weights", store.region_weight === undefined ? NONE

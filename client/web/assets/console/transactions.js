@@ -103,9 +103,9 @@ function gcCards(gc) {
       ]),
       gc.notes.map((note) =>
         h(note.needs_attention ? "p.note.warn" : "p.note", {}, `${sentence(note.text)}.`)),
-      gc.unresolved_count > 0 && h("div.note.warn", {},
-        `Waiting for the locks of ${counted(gc.unresolved_count, "key range")} to be resolved`,
-        gc.unresolved.length > 0 && ", such as:",
+      // Every round does this. One that takes too long has a warning among the notes.
+      gc.unresolved_count > 0 && h("div.note", {},
+        "The stores are resolving old locks", gc.unresolved.length > 0 ? ", for example in:" : ".",
         h("ul.ranges", {}, gc.unresolved.map((text) => h("li", {}, sentence(text))))),
       gc.collecting.length > 0 && h("p.row.small", {}, "Collecting:",
         gc.collecting.map(({ store, regions }) =>

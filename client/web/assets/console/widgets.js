@@ -37,6 +37,9 @@ export const empty = (text) => h("p.empty", {}, text);
 /** @param {string} tone ok, warn, bad, info or "". @param {Child} text */
 export const badge = (tone, text) => h(`span.badge.${tone}`, {}, text);
 
+/** @param {string} [error] Why a server has not answered. It is too long for a table's cell. */
+export const noAnswerBadge = (error) => h("span.badge.bad", { title: error }, "no answer");
+
 /**
  * @param {string[]} titles One that begins with > is over numbers.
  * @param {[string | number, ...Child[]][]} rows Each begins with its key.
