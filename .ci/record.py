@@ -57,6 +57,10 @@ class Repository:
         """Whether HEAD has the files of `commit`, apart from the record."""
         return set(self.git("diff", "--name-only", commit, "HEAD", "--").split()) <= {RECORD}
 
+    def has_product_of(self, commit: str) -> bool:
+        """Whether only tests, CI and the manual have changed from `commit` to HEAD."""
+        return not self.git("diff", "--name-only", commit, "HEAD", "--", ":!tests", ":!.ci", ":!docs", ":!*.md")
+
     def is_shallow(self) -> bool:
         return self.git("rev-parse", "--is-shallow-repository").strip() == "true"
 

@@ -92,3 +92,11 @@ def table(rows: Sequence[Standing]) -> str:
         *(row(one.step.name, one.minutes, MAX_STEP_MINUTES, one.describe()) for one in rows),
         row("total", sum(one.minutes or 0 for one in rows), MAX_TOTAL_MINUTES,
             f"{sum(one.is_overdue for one in rows)} of {len(rows)} steps are overdue")])
+
+
+def describe_coverage(rows: Sequence[Standing], repository: Repository) -> str:
+    missing = [one.step.name for one in rows
+               if not (one.is_passing and one.entry and math.isfinite(one.age) and repository.has_product_of(one.entry.commit))]
+    if not missing:
+        return "Every step has passed since the last change to the product."
+    return f"Not passed since the last change to the product: {' '.join(missing)}"

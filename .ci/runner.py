@@ -31,10 +31,11 @@ from steps import ANALYSIS, BUILD, GATE, ROOT, ROTATION, WHOLE_ANALYSIS, Step, a
 class Runner:
     """Runs steps, and collects their results. A failure does not stop later steps, unless they need the failed build."""
 
-    def __init__(self, repository: Repository, dry_run: bool) -> None:
+    def __init__(self, repository: Repository, dry_run: bool, clone: str | None = None) -> None:
         self.repository = repository
         self.record = Record(repository.root)
         self.dry_run = dry_run
+        self.clone_folder = repository.root / (f"build-rotation-{clone}" if clone else "build-rotation")
         self.results: list[Result] = []
         self.builds: dict[pathlib.Path, Outcome] = {}
 
@@ -96,7 +97,7 @@ class Runner:
 
     @contextlib.contextmanager
     def clone_of(self, commit: str) -> Iterator[pathlib.Path]:
-        folder = self.repository.root / "build-rotation"
+        folder = self.clone_folder
         if self.dry_run:
             yield folder
             return
@@ -173,6 +174,7 @@ def parse_arguments(words: Sequence[str], gate: Sequence[Step], rotating: Sequen
     mode.add_argument("--full", action="store_true", help="the gate, and each step that has not passed on HEAD's files")
     mode.add_argument("--status", action="store_true", help="list the steps of the rotation, the stalest first")
     parser.add_argument("--base", metavar="COMMIT", help="clang-tidy analyses the changes since this commit")
+    parser.add_argument("--clone", metavar="NAME", help="run the named steps in build-rotation-NAME/, beside another run")
     parser.add_argument("--dry-run", action="store_true", help="print the commands instead of running them")
     arguments = parser.parse_args(words)
     known = [step.name for step in (BUILD, *gate, *rotating)]
@@ -183,15 +185,18 @@ def parse_arguments(words: Sequence[str], gate: Sequence[Step], rotating: Sequen
         parser.error("names of steps cannot be combined with --next, --full or --status")
     if arguments.base and (arguments.next or arguments.status or (arguments.steps and ANALYSIS.name not in arguments.steps)):
         parser.error(f"--base applies only to the step {ANALYSIS.name}, which would not run")
+    if arguments.clone is not None and not (arguments.clone.isalnum() and any(step.name in arguments.steps for step in rotating)):
+        parser.error("--clone needs a name of letters and digits, and the names of steps of the rotation")
     return arguments
 
 
 def main(words: Sequence[str], root: pathlib.Path = ROOT, gate: Sequence[Step] = tuple(GATE),
          rotating: Sequence[Step] = tuple(ROTATION)) -> int:
     arguments = parse_arguments(words, gate, rotating)
-    runner = Runner(Repository(root), arguments.dry_run)
+    runner = Runner(Repository(root), arguments.dry_run, arguments.clone)
     if arguments.status:
-        print(rotation.table(rotation.standings(rotating, runner.repository)))
+        standings = rotation.standings(rotating, runner.repository)
+        print(rotation.table(standings), rotation.describe_coverage(standings, runner.repository), sep="\n")
         return 0
     recorded = runner.record.read()
     code = 0

@@ -298,8 +298,32 @@ class RotationTest(CheckoutTest):
         self.ci("--status")
         self.assertRegex(self.output, r"long +241.0 .* at most 30 minutes\ntotal +241.0 .* at most 240 minutes")
 
+    def test_the_status_names_steps_that_passed_before_the_product_changed(self):
+        self.rotating = [self.step("early"), self.step("late")]
+        self.passed("early", 0)
+        self.write("deploy/quickstart", "")
+        self.commit()
+        self.passed("late", 0)
+        for name in "tests/one_test.cc", "docs/picture.svg", "README.md":
+            self.write(name, "")
+        self.commit()
+        self.ci("--status")
+        self.assertIn("\nNot passed since the last change to the product: early\n", self.output)
+        self.ci("early")
+        self.ci("--status")
+        self.assertIn("Every step has passed since", self.output)
+
+    def test_a_named_clone_does_not_wait_for_the_usual_one(self):
+        self.rotating = [self.step("fuzz", "touch visited")]
+        with runner.Runner(self.repository, dry_run=False).clone_of(self.repository.head()) as usual:
+            self.assertEqual(self.ci("--clone", "second", "fuzz"), ["fuzz"])
+        self.assertFalse((usual / "visited").exists())
+        self.assertEqual(self.recorded(), {"fuzz": self.repository.head()})
+
     def test_options_that_would_be_ignored_are_refused(self):
-        for words in ("--next 0", "--next nan", "--next 30 tests", "--status --base HEAD", "tests --base HEAD", "unknown"):
+        self.rotating = [self.step("fuzz")]
+        for words in ("--next 0", "--next nan", "--next 30 tests", "--status --base HEAD", "tests --base HEAD", "unknown",
+                      "--clone second tests", "--clone second --status", "--clone ../second fuzz"):
             with self.assertRaises(SystemExit, msg=words), contextlib.redirect_stderr(io.StringIO()):
                 self.ci(*words.split())
 
