@@ -67,14 +67,14 @@ class OutageTest(ClusterCase):
     def test_an_ordinary_round_of_gc_is_no_warning(self):
         page = self.view("transactions")
         # A real round is too short to be seen reliably.
-        page.eval("""() => {
+        page.eval("""(round) => {
             const real = fetch;
             window.fetch = async (url, options) => {
                 const response = await real(url, options);
                 if (!String(url).endsWith("api/gc")) return response;
-                return Response.json({ ...await response.json(), notes: [], unresolved_count: 1, unresolved: ["a", "b"] });
+                return Response.json({ ...await response.json(), ...round });
             };
-        }""")
+        }""", {"notes": [], "unresolved_count": 1, "unresolved": ["a", "b"]})
         page.wait_text("[aria-label='Garbage collection'] .note", "resolving old locks")
         self.assertEqual(page.texts("[aria-label='Garbage collection'] .note.warn"), [])
 

@@ -32,7 +32,7 @@ class UsageTest(ClusterCase):
         page = self.view("servers")
         page.wait_text("[data-key='store 1']", "MiB of")
         cluster.stores_by_id()[1].kill()
-        page.wait_text("[data-key='store 1'] .badge.bad", "not reachable")
+        page.wait_text("[data-key='store 1'] .badge.bad[title*='not reachable']", "no answer")
         screenshots(page, "servers-under-load")
 
 
