@@ -444,9 +444,10 @@ std::vector<std::string> FindNotes(const ClusterState& state) {
   for (const HotKey& key : state.hot_keys) notes.push_back(Describe(key));
   for (const StoreState& store : state.stores) {
     if (store.store.physically_destroyed()) continue;
-    // Both are of the moment of the store's last heartbeat.
+    // Both times must be of one heartbeat, and so from one answer of PD.
+    const metapb::Store& seen = store.detail.has_stats() ? store.detail.store() : store.store;
     const auto store_seconds = static_cast<int64_t>(store.stats.interval().end_timestamp());
-    const int64_t pd_seconds = store.store.last_heartbeat() / 1'000'000'000;
+    const int64_t pd_seconds = seen.last_heartbeat() / 1'000'000'000;
     if (store_seconds == 0 || pd_seconds == 0) continue;
     const int64_t ahead = store_seconds - pd_seconds;
     if (std::abs(ahead) <= kClockToleranceSeconds) continue;

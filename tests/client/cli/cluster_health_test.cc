@@ -175,6 +175,17 @@ TEST_F(ClusterHealthTest, ClocksAndReleasesThatDifferAreNoted) {
   EXPECT_THAT(toolkit::FindProblems(state_), IsEmpty());
 }
 
+TEST_F(ClusterHealthTest, AHeartbeatBetweenTwoCallsToPdIsNoWrongClock) {
+  toolkit::StoreState& store = state_.stores[0];
+  store.store.set_last_heartbeat(1'000'000'000'000);
+  store.stats.mutable_interval()->set_end_timestamp(1010);
+  *store.detail.mutable_stats() = store.stats;
+  store.detail.mutable_store()->set_last_heartbeat(1'010'000'000'000);
+  EXPECT_THAT(toolkit::FindNotes(state_), IsEmpty());
+  store.detail.mutable_store()->set_last_heartbeat(1'000'000'000'000);
+  EXPECT_THAT(toolkit::FindNotes(state_), ElementsAre(HasSubstr("10 s ahead of PD's")));
+}
+
 TEST_F(ClusterHealthTest, AnUpgradeEndsWithTheClustersVersion) {
   for (toolkit::StoreState& store : state_.stores) store.store.set_git_hash("0.2.1");
   for (toolkit::MemberState& member : state_.members) member.release = "0.2.1";
