@@ -86,6 +86,34 @@ class ClusterCase(unittest.TestCase):
             self.kubectl("create", "secret", "generic", f"{role}-tls", f"--from-file=ca.crt={there}/ca.pem",
                          f"--from-file=tls.crt={there}/{role}.pem", f"--from-file=tls.key={there}/{role}-key.pem")
 
+    def render(self, kind, values):
+        (files / "rendered.json").write_text(json.dumps(values))
+        text = self.helm("template", CHART, "--kube-version", "1.33.0", "--values", "/files/rendered.json")
+        return [one["spec"] for one in yaml.safe_load_all(text) if one and one["kind"] == kind]
+
+    def issue(self, certificates):
+        """Makes the secrets in the place of cert-manager, with only the names and usages that the chart asks for."""
+        folder = files / self.namespace
+        folder.mkdir()
+        for spec in sorted(certificates, key=lambda spec: "isCA" not in spec):
+            name = spec["secretName"]
+            extensions, signer = ["basicConstraints=critical,CA:TRUE"], []
+            if "isCA" not in spec:
+                usages = [usage.replace(" auth", "Auth") for usage in spec["usages"] if usage.endswith(" auth")]
+                hosts = [f"DNS:{one}" for one in spec.get("dnsNames", [])] + [f"IP:{one}" for one in spec.get("ipAddresses", [])]
+                extensions = ["keyUsage=critical,digitalSignature", f"extendedKeyUsage={','.join(usages)}",
+                              *([f"subjectAltName={','.join(hosts)}"] if hosts else [])]
+                signer = ["-CA", "flotilla-ca.crt", "-CAkey", "flotilla-ca.key"]
+            run("openssl", "ecparam", "-genkey", "-name", "prime256v1", "-noout", "-out", f"{name}.key", cwd=folder)
+            run("openssl", "req", "-x509", "-config", os.devnull, "-days", 90, "-key", f"{name}.key", "-out", f"{name}.crt",
+                "-subj", f"/CN={spec['commonName']}", *signer, *(f"-addext={one}" for one in extensions), cwd=folder)
+            there = f"/files/{self.namespace}"
+            self.kubectl("create", "secret", "generic", name, f"--from-file=ca.crt={there}/flotilla-ca.crt",
+                         f"--from-file=tls.crt={there}/{name}.crt", f"--from-file=tls.key={there}/{name}.key")
+
+    def pod(self, name):
+        return json.loads(self.kubectl("get", "pod", name, "--output", "json"))
+
     def start_load(self, tls):
         container = {"name": "load", "image": "flotilla-test:load",
                      "command": ["load", f"pd.{self.namespace}.svc:2379", *["/certs"] * tls],
@@ -191,6 +219,62 @@ class ChartTest(ClusterCase):
             self.upgrade("store.replicas=4,pd.replicas=5")
             self.await_health(5, 4)
         self.check_history()
+
+    def test_tidb_and_the_monitors_work_with_the_certificates_that_the_chart_asks_for(self):
+        self.use_namespace("sql")
+        values = {"tls": {"enabled": True}, "tidb": {"replicas": 2, "image": "flotilla-test:tidb", "resources": SMALL}}
+        self.issue(self.render("Certificate", values | {"tls": {"enabled": True, "certManager": {"enabled": True}}}))
+        self.install(values)
+        self.await_health(3, 3)
+
+        def sql(pod, statements):
+            return node.run("mariadb", "--host", self.pod(pod)["status"]["podIP"], "--port", 4000, "--user", "root", "--ssl",
+                            "--skip-column-names", "--show-warnings", "test", "--execute", statements)
+
+        # For such a table, TiDB's servers get the numbers from one of them over its status port.
+        sql("tidb-0", "create table t (n int primary key auto_increment, s char) auto_id_cache 1; insert t (s) values ('a')")
+        sql("tidb-1", "insert t (s) values ('b'); alter table t add unique index (s); admin check table t")
+        self.assertEqual(sql("tidb-0", "select max(n), max(s) from t"), "2\tb")
+        self.assertEqual(sql("tidb-1", "select count(distinct instance) from information_schema.cluster_config"), "8")
+
+        monitors = self.render("PodMonitor", values | {"monitoring": {"podMonitors": True}})
+        self.assertEqual(len(monitors), 3)
+        for monitor in monitors:
+            endpoint, = monitor["podMetricsEndpoints"]
+            pod = self.pod(monitor["selector"]["matchLabels"]["app"].removeprefix("flotilla-") + "-1")
+            port, = (one["containerPort"] for one in pod["spec"]["containers"][0]["ports"] if one["name"] == endpoint["port"])
+            address = f"{endpoint['tlsConfig']['serverName']}:{port}"
+            secret = f"/files/sql/{endpoint['tlsConfig']['keySecret']['name']}"
+            self.assertIn("# TYPE flotilla_", node.run(
+                "curl", "--silent", "--fail", "--cacert", "/files/sql/flotilla-ca.crt", "--cert", f"{secret}.crt",
+                "--key", f"{secret}.key", "--resolve", f"{address}:{pod['status']['podIP']}",
+                f"{endpoint['scheme']}://{address}{endpoint['path']}"))
+
+    def test_mistakes_are_refused_and_the_data_outlive_the_release(self):
+        self.use_namespace("kept")
+        four = {"store": {"replicas": 4, "storage": "50Gi", "resources": SMALL}}
+        self.install(four)
+        self.await_health(3, 4)
+        self.cli("kv", "put", "greeting", "hello")
+        pod = self.pod("store-3")["metadata"]["uid"]
+        self.assertRaisesRegex(AssertionError, "correct store.options", self.upgrade, "store.options.mistyped=1")
+        # A release stays pending if Helm is killed.
+        pending = "secret", "--selector", "owner=helm,status=pending-upgrade"
+        node.run("bash", "-c", f"helm --namespace kept upgrade flotilla {CHART} --reuse-values --set image.tag=missing,"
+                               "image.pullPolicy=Never >/dev/null 2>&1 & echo $! >/state/helm.pid")
+        await_that("the upgrade has begun", lambda: self.kubectl("get", *pending, "--output", "name"))
+        node.run("pkill", "-KILL", "--pidfile", "/state/helm.pid")
+        self.kubectl("delete", *pending)
+        # The manual's way to another size of volumes restarts no pod.
+        self.kubectl("delete", "statefulset", "store", "--cascade=orphan")
+        self.upgrade("store.storage=60Gi")
+        self.assertEqual(self.pod("store-3")["metadata"]["uid"], pod)
+
+        self.helm("uninstall", "flotilla", "--wait", "--cascade", "foreground")
+        self.assertRaisesRegex(AssertionError, "no pod would use the claim data-store-3", self.install, {})
+        self.install(four)
+        self.await_health(3, 4)
+        self.assertEqual(self.cli("kv", "get", "greeting")["value"], "hello")
 
     def test_an_upgrade_from_the_released_manifests_holds_the_version_until_it_is_told(self):
         self.use_namespace("flotilla", level="baseline")

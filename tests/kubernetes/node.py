@@ -33,8 +33,11 @@ def build_images(programs, released):
     build_image("flotilla-test:old", "FROM flotilla-test:new\nCOPY flotilla* /usr/bin/\n", {path.name: path for path in released})
     build_image("flotilla-test-pause:1", 'FROM scratch\nCOPY pause /\nUSER 65535\nENTRYPOINT ["/pause"]\n',
                 {"pause": programs / "pause"})
+    # The official image has the same entry point.
+    build_image("flotilla-test:tidb", 'FROM debian:bookworm-slim\nCOPY tidb-server /\nENTRYPOINT ["/tidb-server"]\n',
+                {"tidb-server": run(ROOT / "tests/interop/tidb/build", "tidb-server").splitlines()[-1]})
     run("docker", "build", "--quiet", "--tag", "flotilla-test-node", HERE / "node")
-    return ["flotilla-test:new", "flotilla-test:load", "flotilla-test:old", "flotilla-test-pause:1"]
+    return ["flotilla-test:new", "flotilla-test:load", "flotilla-test:old", "flotilla-test:tidb", "flotilla-test-pause:1"]
 
 
 class Node:

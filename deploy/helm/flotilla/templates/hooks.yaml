@@ -7,6 +7,17 @@
 {{- if and (hasPrefix "/" .Values.backup.location) (not (and .Values.backup.claim (regexMatch "^/backups(/|$)" .Values.backup.location))) }}
 {{- fail "backup.location must be s3://BUCKET/PREFIX, or a directory below /backups together with backup.claim" }}
 {{- end }}
+{{- /* Volumes outlive `helm uninstall`. Without the StatefulSets, the hook cannot move the data of surplus servers. */}}
+{{- if not (and (lookup "apps/v1" "StatefulSet" .Release.Namespace "pd") (lookup "apps/v1" "StatefulSet" .Release.Namespace "store")) }}
+{{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
+{{- if and (regexMatch "^data-(pd|store)-[0-9]+$" .metadata.name) (not .metadata.deletionTimestamp) }}
+{{- $parts := split "-" .metadata.name }}
+{{- if ge (atoi $parts._2) (int (get $.Values $parts._1).replicas) }}
+{{- fail (printf "no pod would use the claim %s: set %s.replicas as it was and shrink afterwards, or delete the claim if its server was removed" .metadata.name $parts._1) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- define "flotilla.hookRights" -}}
 metadata:
   name: flotilla-hooks
@@ -35,6 +46,12 @@ subjects:
   - {kind: ServiceAccount, name: flotilla-hooks, namespace: {{ .Release.Namespace | quote }}}
 {{- $settings := pick .Values "clusterVersion" "keyspaces" "users" "backup" }}
 {{- $_ := set $settings "replicas" (dict "pd" .Values.pd.replicas "store" .Values.store.replicas) }}
+{{- $pd := (include "flotilla.serverArguments" (list . "pd") | fromYaml).args }}
+{{- $store := (include "flotilla.serverArguments" (list . "store") | fromYaml).args }}
+{{- if not (hasKey .Values.store.options "memory.budget") }}
+{{- $store = append $store (print "--memory.budget=" (include "flotilla.memoryBudget" .)) }}
+{{- end }}
+{{- $_ := set $settings "arguments" (dict "pd" $pd "store" $store) }}
 {{- range $when := list "pre" "post" }}
 ---
 apiVersion: batch/v1
