@@ -1,5 +1,6 @@
 # The Debian in which deploy/in-container works. With ARCH=arm64, the libraries are those of that architecture.
-FROM debian:bookworm-slim
+# Podman has no default registry.
+FROM docker.io/library/debian:bookworm-slim
 ARG PACKAGE_GROUPS
 ARG ARCH
 COPY packages install-packages /deploy/

@@ -125,6 +125,15 @@ class OtherSystemTest(unittest.TestCase):
         self.assertTrue((clone / "build-container/bin/flotilla-store").exists())
         run("build/bin/flotilla", "kv", "put", "greeting", "hello", **options)
         self.assertEqual(harness.http(ports.base + 100, "/raw/greeting"), "hello")
+        run("bash", "-ec", 'seq 3 | while read -r key; do "$0" kv put "loop$key" value; done; "$0" cert --dir certs',
+            clone / "build/bin/flotilla", **options | {"cwd": folder})
+        self.assertEqual(harness.http(ports.base + 100, "/raw/loop3"), "value", "the command leaves the loop's input alone")
+        self.assertTrue((folder / "certs/ca.pem").exists())
+        # The command needs nothing of the system, not even its C library.
+        run("docker", "import", "-", "flotilla-test:empty", input="\0" * 1024)
+        self.addCleanup(run, "docker", "rmi", "flotilla-test:empty")
+        self.assertEqual(run("docker", "run", "--rm", "--network", "host", "--env", "FLOTILLA_PD", "--volume", f"{clone}:{clone}",
+                             "flotilla-test:empty", clone / "build/bin/flotilla", "kv", "get", "greeting", **options), "hello")
         run("deploy/quickstart", "--stop", **options)
         self.assertRaises(OSError, harness.http, ports.base + 100, "/health")
         self.assertIn(" 0 failed", run("tests/run", "--filter", "^common_base_test$", **options))
