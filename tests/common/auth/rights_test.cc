@@ -45,7 +45,7 @@ TEST(KeySetTest, ItAgreesWithAListOfItsKeys) {
 }
 
 TEST(KeySetTest, ARangeWithoutKeysNeedsBothBounds) {
-  const KeySet set({{"b", "d"}});
+  const KeySet set({KeyRange{"b", "d"}});
   EXPECT_TRUE(set.Covers("d", "b"));
   EXPECT_FALSE(set.Covers("e", "b"));
   EXPECT_FALSE(set.Covers("c", "a"));

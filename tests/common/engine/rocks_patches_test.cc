@@ -291,12 +291,11 @@ TEST_F(RocksPatchesTest, TheManifestHasOnlyKeyTypesOfRocksDb7) {
       EXPECT_LE(key.at(key.size() - 8), kHighestType) << table.name;
     }
   }
+  ReadOptions before;
+  before.snapshot = snapshot.get();
   for (int i = 0; i < 1000; ++i) {
     EXPECT_FALSE(engine_->Get(ColumnFamily::kDefault, KeyOf(i)).value().has_value()) << i;
-    EXPECT_TRUE(engine_->Get(ColumnFamily::kDefault, KeyOf(i), {.snapshot = snapshot.get()})
-                    .value()
-                    .has_value())
-        << i;
+    EXPECT_TRUE(engine_->Get(ColumnFamily::kDefault, KeyOf(i), before).value().has_value()) << i;
   }
 }
 
