@@ -131,7 +131,7 @@ class QueryTest(QueryCase):
                 self.assertEqual(self.cluster.cli("query", *GROUPS)["rows"], expected_groups())
                 self.assertEqual(len(self.cluster.cli("kv", "scan", "--prefix", "sale/", "--limit", 500)["rows"]), 500)
         for answer, (_, message) in zip(answers, cases):
-            self.assertIn(answer.result()[0], (400, 409))
+            self.assertIn(answer.result()[0], (400, 409), answer.result()[1])
             self.assertIn(message, answer.result()[1]["error"]["message"])
 
     def test_a_client_that_leaves_ends_its_query(self):
