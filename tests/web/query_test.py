@@ -57,8 +57,8 @@ class QueryCase(ClusterCase):
         self.assertEqual(done.stdout, "")
         return done.returncode, done.stderr
 
-    def post(self, target, body):
-        request = urllib.request.Request(self.cluster.web.url + target, json.dumps(body).encode())
+    def post(self, target, body, web=None):
+        request = urllib.request.Request((web or self.cluster.web).url + target, json.dumps(body).encode())
         try:
             with urllib.request.urlopen(request, timeout=300) as response:
                 return response.status, json.load(response)
@@ -125,8 +125,12 @@ class QueryTest(QueryCase):
                  ({"map": "SELECT 1", "reduce": ENDLESS + "SELECT count(*) FROM n", "timeout_seconds": 1}, "of 1"),
                  ({"map": "SELECT 1", "reduce": ENDLESS + "SELECT printf('%.1000000c', 'x') FROM n"}, "can have 64 MiB"),
                  ({"map": "SELECT 1", "reduce": "SELECT hex(zeroblob(1e8))"}, "can have 16 MiB")]
+        # A map statement has a low priority, so on a busy machine its 0.5 s of CPU can outlast the default timeout of a request.
+        web = self.cluster.serve("--timeout", "300s")
+        self.addCleanup(web.stop)
         with concurrent.futures.ThreadPoolExecutor(3) as pool:
-            answers = [pool.submit(self.post, "query", {"prefix": "sale/1", "timeout_seconds": 300, **body}) for body, _ in cases]
+            answers = [pool.submit(self.post, "query", {"prefix": "sale/1", "timeout_seconds": 300, **body}, web)
+                       for body, _ in cases]
             while not all(answer.done() for answer in answers):
                 self.assertEqual(self.cluster.cli("query", *GROUPS)["rows"], expected_groups())
                 self.assertEqual(len(self.cluster.cli("kv", "scan", "--prefix", "sale/", "--limit", 500)["rows"]), 500)
