@@ -1,11 +1,11 @@
 # The pages of `flotilla web` in headless Chromium (browser.py).
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-# flotilla_browser_test(NAME SCRIPT [DEPENDS target...] [LABELS label...]) registers a program of this folder. It
-# finds the programs that it depends on in $FLOTILLA_BIN. NAME begins with web_, so that tests/run installs Chromium.
+# flotilla_browser_test(NAME SCRIPT [CASES class...] [DEPENDS target...] [LABELS label...]) registers a program of this folder.
+# It finds the programs that it depends on in $FLOTILLA_BIN. NAME begins with web_, so that tests/run installs Chromium.
 function(flotilla_browser_test name script)
-  cmake_parse_arguments(ARG "" "" "DEPENDS;LABELS" ${ARGN})
-  add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${script})
+  cmake_parse_arguments(ARG "" "" "CASES;DEPENDS;LABELS" ${ARGN})
+  add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARG_CASES})
   set_tests_properties(${name} PROPERTIES TIMEOUT 600 LABELS "processes;${ARG_LABELS}"
     ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;FLOTILLA_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
   add_custom_target(${name} DEPENDS ${ARG_DEPENDS})
@@ -18,7 +18,9 @@ flotilla_browser_test(web_console_outage_test console_outage_test.py DEPENDS flo
 flotilla_browser_test(web_console_backups_test console_backups_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_console_usage_test console_usage_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_tutorial_test tutorial_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
-flotilla_browser_test(web_query_test query_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
+flotilla_browser_test(web_query_test query_test.py CASES QueryTest DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
+flotilla_browser_test(web_query_time_test query_test.py CASES QueryTimeTest DEPENDS flotilla flotilla-pd flotilla-store
+  LABELS slow alone)
 flotilla_browser_test(web_http_api_test http_api_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 flotilla_browser_test(web_watch_test watch_test.py DEPENDS flotilla flotilla-pd flotilla-store LABELS slow)
 # The label keeps it from sanitized builds, whose extension the system's programs cannot load.

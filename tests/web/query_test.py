@@ -69,6 +69,30 @@ class QueryCase(ClusterCase):
     def await_queries(self, count):
         await_that(f"{count} queries run", lambda: metrics(self.cluster.web.port)["flotilla_web_queries"] == count, 20)
 
+    def check_runaway_statements(self, *options):
+        cases = [({"map": ENDLESS + "SELECT count(*) FROM n"}, "its limit of 0.5 s"),
+                 ({"map": ENDLESS + "SELECT zeroblob(1000) FROM n"}, "the limit of 32 MiB"),
+                 ({"select": "hex(zeroblob(1e8))"}, "can have 16 MiB"),
+                 ({"map": "SELECT 1", "reduce": ENDLESS + "SELECT count(*) FROM n", "timeout_seconds": 1}, "of 1"),
+                 ({"map": "SELECT 1", "reduce": ENDLESS + "SELECT printf('%.1000000c', 'x') FROM n"}, "can have 64 MiB"),
+                 ({"map": "SELECT 1", "reduce": "SELECT hex(zeroblob(1e8))"}, "can have 16 MiB")]
+        web = self.cluster.serve(*options)
+        self.addCleanup(web.stop)
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            answers = [pool.submit(self.post, "query", {"prefix": "sale/1", "timeout_seconds": 300, **body}, web)
+                       for body, _ in cases]
+            while not all(answer.done() for answer in answers):
+                self.assertEqual(self.cluster.cli(*options, "query", *GROUPS)["rows"], expected_groups())
+                self.assertEqual(len(self.cluster.cli("kv", "scan", "--prefix", "sale/", "--limit", 500)["rows"]), 500)
+        for answer, (_, message) in zip(answers, cases):
+            self.assertIn(answer.result()[0], (400, 409), answer.result()[1])
+            self.assertIn(message, answer.result()[1]["error"]["message"])
+
+
+class QueryTimeTest(QueryCase):
+    def test_runaway_statements_delay_no_request_beyond_its_default_timeout(self):
+        self.check_runaway_statements()
+
 
 class QueryTest(QueryCase):
     def test_the_examples_of_the_manual(self):
@@ -119,24 +143,8 @@ class QueryTest(QueryCase):
             self.assertEqual(self.failure(*words)[0], 2, words)
 
     def test_runaway_statements_end_while_other_requests_succeed(self):
-        cases = [({"map": ENDLESS + "SELECT count(*) FROM n"}, "its limit of 0.5 s"),
-                 ({"map": ENDLESS + "SELECT zeroblob(1000) FROM n"}, "the limit of 32 MiB"),
-                 ({"select": "hex(zeroblob(1e8))"}, "can have 16 MiB"),
-                 ({"map": "SELECT 1", "reduce": ENDLESS + "SELECT count(*) FROM n", "timeout_seconds": 1}, "of 1"),
-                 ({"map": "SELECT 1", "reduce": ENDLESS + "SELECT printf('%.1000000c', 'x') FROM n"}, "can have 64 MiB"),
-                 ({"map": "SELECT 1", "reduce": "SELECT hex(zeroblob(1e8))"}, "can have 16 MiB")]
         # A map statement has a low priority, so on a busy machine its 0.5 s of CPU can outlast the default timeout of a request.
-        web = self.cluster.serve("--timeout", "300s")
-        self.addCleanup(web.stop)
-        with concurrent.futures.ThreadPoolExecutor(3) as pool:
-            answers = [pool.submit(self.post, "query", {"prefix": "sale/1", "timeout_seconds": 300, **body}, web)
-                       for body, _ in cases]
-            while not all(answer.done() for answer in answers):
-                self.assertEqual(self.cluster.cli("query", *GROUPS)["rows"], expected_groups())
-                self.assertEqual(len(self.cluster.cli("kv", "scan", "--prefix", "sale/", "--limit", 500)["rows"]), 500)
-        for answer, (_, message) in zip(answers, cases):
-            self.assertIn(answer.result()[0], (400, 409), answer.result()[1])
-            self.assertIn(message, answer.result()[1]["error"]["message"])
+        self.check_runaway_statements("--timeout", "300s")
 
     def test_a_client_that_leaves_ends_its_query(self):
         body = {"map": "SELECT 1", "reduce": ENDLESS + "SELECT count(*) FROM n", "timeout_seconds": 3600}
