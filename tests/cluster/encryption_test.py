@@ -337,7 +337,9 @@ class KeysTest(WithKeys):
         key.write_text(new)
         cluster.cli("backup", "verify", backups, "--key-file", key)
         self.assertIn("further line", cluster.run("backup", "verify", backups, first["id"], "--key-file", key, code=1).stderr)
-        self.assertNotIn("encrypted", cluster.run("status", code=None).stdout)
+        self.assertNotIn("but its last backup", cluster.run("status", code=None).stdout)
+        # A file that the store is creating counts as plain until it has its header.
+        harness.await_that("status has no note", lambda: "encrypted" not in cluster.run("status", code=None).stdout)
 
     def test_a_continuous_log_begins_anew_with_a_new_key(self) -> None:
         cluster, key, lines = self.enterContext(Scene()), self.directory / "backup.key", ""
