@@ -323,7 +323,7 @@ class KeysTest(WithKeys):
         cluster.pd = survivor.address
         harness.await_that("it is recovered", lambda: cluster.run("pd", "recover", "--apply", "--yes", code=None).returncode == 0)
         cluster.cli("--keyspace", "kept", "kv", "put", "k", "v")
-        self.assertEqual(cluster.report("plain_bytes"), [0, 0])
+        harness.await_that("no file is plain", lambda: cluster.report("plain_bytes") == [0, 0])
 
     def test_older_backups_stay_readable_after_their_key_has_changed(self) -> None:
         cluster, key = self.enterContext(Scene(self.option)), self.directory / "backup.key"
