@@ -323,7 +323,7 @@ class KeysTest(WithKeys):
         cluster.pd = survivor.address
         harness.await_that("it is recovered", lambda: cluster.run("pd", "recover", "--apply", "--yes", code=None).returncode == 0)
         cluster.cli("--keyspace", "kept", "kv", "put", "k", "v")
-        harness.await_that("no file is plain", lambda: cluster.report("plain_bytes") == [0, 0])
+        self.assertEqual(cluster.report("plain_bytes"), [0, 0])
 
     def test_older_backups_stay_readable_after_their_key_has_changed(self) -> None:
         cluster, key = self.enterContext(Scene(self.option)), self.directory / "backup.key"
@@ -337,9 +337,7 @@ class KeysTest(WithKeys):
         key.write_text(new)
         cluster.cli("backup", "verify", backups, "--key-file", key)
         self.assertIn("further line", cluster.run("backup", "verify", backups, first["id"], "--key-file", key, code=1).stderr)
-        self.assertNotIn("but its last backup", cluster.run("status", code=None).stdout)
-        # A file that the store is creating counts as plain until it has its header.
-        harness.await_that("status has no note", lambda: "encrypted" not in cluster.run("status", code=None).stdout)
+        self.assertNotIn("encrypted", cluster.run("status", code=None).stdout)
 
     def test_a_continuous_log_begins_anew_with_a_new_key(self) -> None:
         cluster, key, lines = self.enterContext(Scene()), self.directory / "backup.key", ""
