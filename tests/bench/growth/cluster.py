@@ -35,7 +35,9 @@ class Cluster(Flotilla):
     """One PD member and three stores on this machine, with default options."""
 
     def command(self, *words: object) -> list[str]:
-        return super().command(*([] if "--timeout" in words else ["--timeout", "60s"]), *words)
+        # `down` sends no requests, and refuses a timeout.
+        needs_timeout = "--timeout" not in words and words[0] != "down"
+        return super().command(*(["--timeout", "60s"] if needs_timeout else []), *words)
 
     def start_bench(self, workload: str, *words: object) -> subprocess.Popen[str]:
         return self.spawn("--json", "bench", "--workload", workload, *words, stdout=subprocess.PIPE, text=True)
