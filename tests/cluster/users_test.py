@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import hashlib
 import json
 import pathlib
 import re
@@ -77,27 +76,24 @@ def base64url(data: bytes) -> str:
 
 
 class Issuer:
-    """Signs as Kubernetes does: RS256, and a key id. Its key is made of two well-known primes, so it protects nothing."""
+    """Signs with the openssl program, as Kubernetes does: RS256, and a key id."""
 
-    P, Q, E = 2**1279 - 1, 2**2203 - 1, 65537
-    SIZE = ((P * Q).bit_length() + 7) // 8
-    # The DigestInfo of SHA-256 (RFC 8017, section 9.2).
-    DIGEST_INFO = bytes.fromhex("3031300d060960864801650304020105000420")
+    def __init__(self, directory: pathlib.Path) -> None:
+        self.key = directory / "issuer.pem"
+        self.openssl("genrsa", "-out", self.key, "2048")
+        modulus = bytes.fromhex(self.openssl("rsa", "-in", self.key, "-noout", "-modulus").decode().split("=")[1])
+        self.keys = json.dumps({"keys": [{"use": "sig", "kty": "RSA", "kid": "1", "alg": "RS256", "n": base64url(modulus),
+                                          "e": "AQAB"}]})
 
-    def __init__(self) -> None:
-        self.keys = json.dumps({"keys": [{"use": "sig", "kty": "RSA", "kid": "1", "alg": "RS256", "e": "AQAB",
-                                          "n": base64url((self.P * self.Q).to_bytes(self.SIZE))}]})
-
-    def signature_of(self, text: str) -> bytes:
-        padded = b"\0\1" + (b"\0" + self.DIGEST_INFO + hashlib.sha256(text.encode()).digest()).rjust(self.SIZE - 2, b"\xff")
-        private = pow(self.E, -1, (self.P - 1) * (self.Q - 1))
-        return pow(int.from_bytes(padded), private, self.P * self.Q).to_bytes(self.SIZE)
+    @staticmethod
+    def openssl(*words: object, stdin: bytes = b"") -> bytes:
+        return subprocess.run(["openssl", *map(str, words)], input=stdin, capture_output=True, check=True).stdout
 
     def sign(self, seconds: int, **more: object) -> str:
         claims = {"iss": "https://cluster.test", "aud": ["flotilla"], "sub": "system:serviceaccount:shop:api",
                   "exp": int(time.time()) + seconds} | more
         text = ".".join(base64url(json.dumps(part).encode()) for part in ({"alg": "RS256", "kid": "1"}, claims))
-        return f"{text}.{base64url(self.signature_of(text))}"
+        return f"{text}.{base64url(self.openssl('dgst', '-sha256', '-sign', self.key, stdin=text.encode()))}"
 
 
 def ask(web: harness.Web, token: str, method: str, path: str, body: bytes | None = None,
@@ -167,7 +163,7 @@ class TokensTest(unittest.TestCase):
                            lambda: re.search(r"keyspace_clients [12]\b", ask(web, admin, "GET", "/metrics")[1]))
 
     def test_a_client_outlives_its_jwts(self) -> None:
-        cluster, issuer, user = self.cluster, Issuer(), "k8s:system:serviceaccount:shop:api"
+        cluster, issuer, user = self.cluster, Issuer(self.cluster.directory), "k8s:system:serviceaccount:shop:api"
         cluster.cli("issuer", "set", "k8s", "--url", "https://cluster.test", "--keys", "-", stdin=issuer.keys)
         self.assertEqual(cluster.cli("issuer", "set", "k8s", "--groups-claim", "groups")["url"], "https://cluster.test")
         file = cluster.directory / "pod.token"
