@@ -25,6 +25,22 @@ std::string WithoutQuoted(std::string_view text) {
                       is_open ? "" : ToAbsl(text.substr(last + 1)));
 }
 
+// Status::ToString appends each payload as [name='bytes'], with the escapes of C. That of a region
+// error has keys, even if the message has none.
+std::string WithoutPayloads(std::string_view text) {
+  constexpr std::string_view kName = "[flotilla/";
+  std::string line(text);
+  for (size_t at = line.find(kName); at != line.npos; at = line.find(kName, at)) {
+    at = line.find("='", at);
+    if (at == line.npos) break;
+    at += 2;
+    size_t end = at;
+    while (end < line.size() && line[end] != '\'') end += line[end] == '\\' ? 2 : 1;
+    line.replace(at, end - at, "?");
+  }
+  return line;
+}
+
 }  // namespace
 
 std::string QuotedKey(std::string_view key, size_t max_bytes) {
@@ -38,7 +54,7 @@ std::string KeyInHex(std::string_view key, size_t max_bytes) {
 }
 
 std::string Redacted(std::string_view text) {
-  std::string line = WithoutQuoted(text);
+  std::string line = WithoutQuoted(WithoutPayloads(text));
   for (const std::string_view opening : {"0x", "'"}) {
     for (size_t at = line.find(opening); at != line.npos; at = line.find(opening, at)) {
       at += opening.size();

@@ -16,8 +16,8 @@ std::string QuotedKey(std::string_view key, size_t max_bytes = 96);
 // 0x and hexadecimal digits, likewise.
 std::string KeyInHex(std::string_view key, size_t max_bytes = std::string_view::npos);
 
-// `text` with a question mark in the place of those forms, of Protobuf's quoted fields, and of the
-// keys in RocksDB's errors. It errs on the side of hiding too much.
+// `text` with a question mark in the place of those forms, of Protobuf's quoted fields, of a
+// status's payloads, and of the keys in RocksDB's errors. It errs on the side of hiding too much.
 std::string Redacted(std::string_view text);
 
 }  // namespace flotilla

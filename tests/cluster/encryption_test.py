@@ -131,6 +131,8 @@ class MarkersTest(WithKeys):
                 for path, content in cluster.contents().items():
                     seen.add(kind_of(path))
                     found.update([kind_of(path)] if markers.are_in(content) else [])
+                    if options and path.parts[0] == "logs":
+                        self.assertEqual(list(filter(markers.are_in, content.splitlines())), [], path)
 
             borders = [markers.key(9 * i).hex() for i in range(8)]
             for kind in [], [TXN]:

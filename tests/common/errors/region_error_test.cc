@@ -8,6 +8,7 @@
 #include <set>
 #include <string_view>
 
+#include "common/base/key_text.h"
 #include "tikv/errorpb.pb.h"
 #include "tikv/metapb.pb.h"
 
@@ -21,6 +22,28 @@ errorpb::Error Read(const absl::Status& status) {
   EXPECT_FALSE(status.ok());
   EXPECT_TRUE(ToRegionError(status, &error)) << status;
   return error;
+}
+
+TEST(RegionErrorTest, ARedactedLogShowsNoKeyOfThePayload) {
+  for (const std::string border :
+       {"", "'", "']", "\"", "\\", "\xff", "[flotilla/", "[flotilla/='"}) {
+    metapb::Region region;
+    region.set_start_key("secret" + border);
+    region.set_end_key(border + "secret");
+    const std::string stale = EpochNotMatch("stale", {region}).ToString();
+    ASSERT_THAT(stale, HasSubstr("secret"));
+    EXPECT_THAT(Redacted(stale + ", retrying"),
+                ::testing::EndsWith(": stale [flotilla/errorpb.Error='?'], retrying"));
+
+    // Messages are also nested, and cut at any length.
+    std::string line = KeyNotInRegion("secret", region).ToString();
+    line += QuotedKey(region.end_key());
+    line += ", and PD's answer is ";
+    line += EpochNotMatch(stale, {region}).ToString();
+    for (; !line.empty(); line.pop_back()) {
+      ASSERT_THAT(Redacted(line), ::testing::Not(::testing::ContainsRegex("sec|736563"))) << line;
+    }
+  }
 }
 
 TEST(RegionErrorTest, NotLeaderCarriesTheHint) {
