@@ -27,8 +27,9 @@ bool SurveyedFile::IsOfDatabase() const {
 
 absl::StatusOr<SurveyedFile> Surveyor::Describe(const std::string& path) {
   ASSIGN_OR_RETURN(const uint64_t bytes, files_->FileSize(dir_ + "/" + path));
-  // An empty file counts, because its writer may be about to fill it.
-  SurveyedFile file{path, crypt::kNoKey, std::max<uint64_t>(bytes, 1)};
+  // An empty file is listed, because its writer may be about to fill it with plain bytes. The size
+  // is read first, so a file that still lacks its header has none of those.
+  SurveyedFile file{path, crypt::kNoKey, bytes};
   if (const auto known = key_ids_.find(path); known != key_ids_.end()) {
     file.key_id = known->second;
     return file;

@@ -200,6 +200,19 @@ TEST_F(KeeperTest, ARestartAfterAnyStepOfARetirementLosesNothing) {
   }
 }
 
+TEST_F(KeeperTest, AnEmptyFileHasNoPlainBytesButHoldsARetirementUp) {
+  RestartWithKey();
+  CHECK_OK(disk_.CreateDir(dir_ + "/snapshot/one"));
+  const auto file = disk_.NewWritableFile(dir_ + "/snapshot/one/default.sst").value();
+  CHECK_OK(Change(Request::RETIRE));
+  EXPECT_EQ(Status().plain_bytes(), 0U);
+  EXPECT_TRUE(Status().is_retiring());
+  CHECK_OK(file->Append("plain"));
+  CHECK_OK(file->Sync());
+  Step();
+  EXPECT_EQ(Status().plain_bytes(), 5U);
+}
+
 TEST_F(KeeperTest, ItWritesKeysAgainWhileItStillCan) {
   RestartWithKey();
   Write();
