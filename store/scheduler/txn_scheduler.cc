@@ -47,7 +47,11 @@ TxnScheduler::TxnScheduler(const KvDependencies& store, const KvLimits& limits, 
                          static_cast<double>(deferred_.size()));
       }) {}
 
-TxnScheduler::~TxnScheduler() { Stop(); }
+TxnScheduler::~TxnScheduler() {
+  // A round that was cut short leaves commands, which must release their latches while those exist.
+  taken_.clear();
+  Stop();
+}
 
 void TxnScheduler::Run(TxnCommand command) {
   const RegionId region_id = command.view->region.id();

@@ -49,9 +49,7 @@ class Process final : public env::FailStop {
     mute_();
     fabric_->Detach(host_);
     death = why;
-    // Unwinding the scheduler of transactions would leave commands that outlive their latches,
-    // which a real process never destroys. That stage passes the error on, so it can finish.
-    if (absl::IsDataLoss(why) && scheduler.running_stage() != "txn") throw testing::ProcessEnded();
+    if (absl::IsDataLoss(why)) throw testing::ProcessEnded();
   }
 
   // Why it stopped itself; OK: it did not.
