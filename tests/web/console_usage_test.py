@@ -33,7 +33,11 @@ class UsageTest(ClusterCase):
         page.wait_text("[data-key='store 1']", "MiB of")
         cluster.stores_by_id()[1].kill()
         page.wait_text("[data-key='store 1'] .badge.bad[title*='not reachable']", "no answer")
+        page.wait_text("[aria-label='Slowest requests']", "lacks the requests of store 1.")
         screenshots(page, "servers-under-load")
+        page = self.view("encryption")
+        page.wait_text("main", "No server encrypts")
+        self.assertNotIn("retire", page.text("main"))
 
 
 if __name__ == "__main__":

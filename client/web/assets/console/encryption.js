@@ -52,7 +52,8 @@ function cardsOf({ servers, warnings }) {
     card("Data keys", "sizes are up to a minute old", h("div.stack", {},
       table(["Server", "Data key", "Created", ">Size"], servers.flatMap(keyRows),
         "No server encrypts its disk. The option --encryption.key-file turns that on."),
-      command("flotilla encryption retire"))),
+      servers.some((server) => keyRows(server).length > 0) &&
+        command("flotilla encryption retire"))),
   ];
 }
 

@@ -79,15 +79,17 @@ export function serversView() {
       const note = report.error ? errorNote(report.error) : empty("Loading.");
       return patch(content, card("Servers", null, note));
     }
+    const silent = servers.filter(({ vitals }) => !vitals).map(({ name }) => name).join(", ");
     patch(content,
       card("Servers", "rates of the last two seconds", h("div.stack", {},
         table(["Server", "Address", "Up", "Cores", "Memory used", "Disk used", ">Mean sync"],
           servers.map((server) => serverRow(server, earlier.get(server.name)))),
         h("p.muted.small", {}, "To collect logs, metrics and profiles of all servers in a file:"),
         command("flotilla debug bundle"))),
-      card("Slowest requests", "of the last ten minutes",
+      card("Slowest requests", "of the last ten minutes", h("div.stack", {},
+        silent && h("p.note.warn", {}, `This list lacks the requests of ${silent}.`),
         table([">Took", "Ended", "Server", "Request or its stages"], slowRows(servers),
-          "No request took 10 ms or longer.")));
+          "No server reports a request of 10 ms or longer."))));
   }
 
   const root = h("div.stack", {}, h("h1.visually-hidden", {}, "Servers"), content);
