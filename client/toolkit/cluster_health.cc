@@ -374,7 +374,7 @@ absl::StatusOr<ClusterState> LoadServers(client::Admin& admin, int64_t now_wall_
     }
     state.stores.push_back(std::move(one));
   }
-  LoadReleases(admin, state);
+  RETURN_IF_ERROR(LoadReleases(admin, state));
   return state;
 }
 
@@ -441,7 +441,13 @@ std::string FindStoreShortage(const ClusterState& state) {
 
 std::vector<std::string> FindNotes(const ClusterState& state) {
   std::vector<std::string> notes;
-  for (const HotKey& key : state.hot_keys) notes.push_back(Describe(key));
+  for (const HotKey& key : state.hot_keys) {
+    notes.push_back(Describe(key));
+    for (const pdpb::Region& region : state.regions) {
+      if (region.region().id() != key.region_id || region.leader().store_id() == 0) continue;
+      notes.back() += fmt::format(". Store {} leads that region", region.leader().store_id());
+    }
+  }
   for (const StoreState& store : state.stores) {
     if (store.store.physically_destroyed()) continue;
     // Both times must be of one heartbeat, and so from one answer of PD.

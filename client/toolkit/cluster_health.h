@@ -189,7 +189,7 @@ std::string ReleaseText(std::string_view reported);
 
 // Fills in the releases of PD's members and the cluster's version; a PD of release 0.1.0 reports
 // neither. The stores are already filled in.
-void LoadReleases(client::Admin& admin, ClusterState& state);
+absl::Status LoadReleases(client::Admin& admin, ClusterState& state);
 
 // A sentence for each label, such as host or zone, whose value all replicas of some regions share.
 // A pure function.

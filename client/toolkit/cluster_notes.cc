@@ -153,9 +153,10 @@ std::string ReleaseText(std::string_view reported) {
   return reported.empty() ? kRelease0_1.ToString() : std::string(reported);
 }
 
-void LoadReleases(client::Admin& admin, ClusterState& state) {
+absl::Status LoadReleases(client::Admin& admin, ClusterState& state) {
   const auto details = admin.pd_members().Describe();
-  if (!details.ok()) return;
+  if (absl::IsUnimplemented(details.status())) return absl::OkStatus();
+  RETURN_IF_ERROR(details.status());
   state.version = ReleaseText(details->cluster_version());
   for (const membership::v1::MemberDetail& one : details->members()) {
     for (MemberState& member : state.members) {
@@ -165,6 +166,7 @@ void LoadReleases(client::Admin& admin, ClusterState& state) {
   }
   const bool may_rise = VersionOf(state) < NewestOf(ServersOf(state)).Line();
   state.is_version_held = may_rise && IsHeld(admin);
+  return absl::OkStatus();
 }
 
 std::vector<std::string> DescribeSharedLocations(const ClusterState& state) {

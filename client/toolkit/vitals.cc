@@ -46,6 +46,13 @@ VitalRates RatesOf(const absl::StatusOr<Vitals>& earlier, const Vitals& now) {
 
 std::string MillisText(double seconds) { return fmt::format("{:.1f} ms", seconds * 1000); }
 
+std::string HowToMoveLeaders(std::string_view server) {
+  constexpr std::string_view kStore = "store ";
+  if (!server.starts_with(kStore)) return "";
+  return fmt::format("; if that lasts, run `flotilla store weight {} --leaders 0`",
+                     server.substr(kStore.size()));
+}
+
 std::string SlowDisksText(std::vector<std::pair<double, std::string>> syncs) {
   if (syncs.size() < 2) return "";
   std::ranges::sort(syncs);
@@ -53,8 +60,8 @@ std::string SlowDisksText(std::vector<std::pair<double, std::string>> syncs) {
   std::string text;
   for (const auto& [seconds, name] : syncs) {
     if (seconds < std::max(kSlowSyncSeconds, kSlowSyncFactor * usual)) continue;
-    text += fmt::format("! the disk of {} is slow: a sync takes {}, and {} on other servers\n",
-                        name, MillisText(seconds), MillisText(usual));
+    text += fmt::format("! the disk of {} is slow: a sync takes {}, and {} on other servers{}\n",
+                        name, MillisText(seconds), MillisText(usual), HowToMoveLeaders(name));
   }
   return text;
 }

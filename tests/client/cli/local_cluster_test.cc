@@ -430,8 +430,10 @@ TEST_F(LocalClusterTest, UpWaitsForAnElectionThatOutlastsACall) {
 
 TEST_F(LocalClusterTest, StatusFailsIfTheLeaderDoesNotReportItsMembers) {
   ASSERT_EQ(cli_.Run({"status"}).code, ExitCode::kOk);
-  cli_.steering().membership.timeouts = 1000;
-  EXPECT_EQ(cli_.Run({"status"}).code, ExitCode::kUnavailable);
+  for (const int timeouts : {1, 1000}) {
+    cli_.steering().membership.timeouts = timeouts;
+    EXPECT_EQ(cli_.Run({"status"}).code, ExitCode::kUnavailable) << timeouts;
+  }
 }
 
 TEST_F(LocalClusterTest, InTheForegroundAnInterruptStopsAll) {
