@@ -4,10 +4,17 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "common/base/key_text.h"
 #include "common/base/log.h"
 #include "pd/meta/backup_jobs.h"
 
 namespace flotilla::pd {
+namespace {
+
+// The command's output can have keys in any form, so a redacted log must hide all of it.
+std::string QuotedOutput(std::string_view text) { return QuotedKey(text, text.size()); }
+
+}  // namespace
 
 bool BackupScheduler::RunOnce() {
   next_ = parts_.clock->Now() + kInterval;
@@ -66,7 +73,7 @@ void BackupScheduler::KeepLogs(const backup::v1::Jobs& jobs) {
     failure.set_ended_ms(parts_.clock->WallMillis());
     failure.set_member(parts_.member);
     failure.set_error(outcome->ok() ? "it was stopped" : std::string(outcome->message()));
-    LOG_WARN("backup schedule {}: the log has failed: {}", name, failure.error());
+    LOG_WARN("backup schedule {}: the log has failed: {}", name, QuotedOutput(failure.error()));
     // If this is lost and the log fails again, that is recorded.
     parts_.store->Propose(term_, std::move(command), [](const auto&) {});
   }
@@ -94,7 +101,8 @@ void BackupScheduler::Record(const absl::Status& outcome) {
   if (outcome.ok()) {
     LOG_INFO("backup schedule {}: the backup is complete", record_.schedule());
   } else {
-    LOG_WARN("backup schedule {}: the backup has failed: {}", record_.schedule(), record_.error());
+    LOG_WARN("backup schedule {}: the backup has failed: {}", record_.schedule(),
+             QuotedOutput(record_.error()));
   }
   ProposeRecord();
 }

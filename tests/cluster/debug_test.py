@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import pathlib
+import re
 import ssl
 import sys
 import tarfile
@@ -45,7 +46,8 @@ class BundleTest(unittest.TestCase):
 
         files = bundle(cluster, "--profile", "2s")
         self.assertRegex(files["summary.txt"].decode(),
-                         rf"(?s)the key \S*{MARKER}/.* is hot.*the disk of store {slow_id} is slow")
+                         rf"(?s)the key \S*{MARKER}/.* is hot.*Store \d+ leads that region.*"
+                         rf"the disk of store {slow_id} is slow[^\n]*`flotilla store weight {slow_id} --leaders 0`")
         for name in "status", "stores", "members", "options", "regions", "operators", "operator-history", "rules", "gc":
             json.loads(files[f"cluster/{name}.json"])
         for server in "pd-member-pd-1", f"store-{slow_id}":
@@ -64,6 +66,27 @@ class BundleTest(unittest.TestCase):
         for form in MARKER[:4].lower(), MARKER[:4].encode().hex():
             self.assertTrue(any(form.encode() in content.lower() for content in files.values()))
             self.assertEqual([name for name, content in redacted.items() if form.encode() in content.lower()], [])
+
+    def test_it_hides_the_details_of_audit_entries_and_the_errors_of_backups(self):
+        cluster = self.enterContext(harness.Cluster(stores=3))
+        pd, = cluster.pds
+        boundary = (b"r\0\0\0" + MARKER[:4].encode() + b"\xff" + bytes(8) + b"\xf7").hex()
+        harness.http(pd.port, "/pd/api/v1/regions/split", {"split_keys": [boundary]})
+        # The path stands for any text in the error.
+        link, file = cluster.directory / MARKER, cluster.directory / "file"
+        link.symlink_to(cluster.directory)
+        cluster.cli("backup", "schedule", "set", link / "nightly", "--every", "2s")
+        file.touch()
+        file.replace(link)
+        await_that("the backup has failed", lambda: re.search(f"has failed.*{MARKER}", cluster.run("status", code=None).stdout))
+        log = "servers/pd-member-pd-1/log.txt"
+        files, redacted = bundle(cluster, "--profile", 0), bundle(cluster, "--profile", 0, "--redact")
+        for name, event, secret in ((log, "split regions", boundary), (log, "has failed", MARKER),
+                                    ("summary.txt", "has failed", MARKER)):
+            with self.subTest(name=name, event=event):
+                self.assertRegex(files[name].decode(), f"{event}.*{secret}")
+                self.assertIn(event, redacted[name].decode())
+                self.assertNotIn(secret, redacted[name].decode())
 
     def test_it_has_the_servers_that_run_while_pd_has_no_majority(self):
         cluster = self.enterContext(harness.Cluster(stores=2, pds=3, options=["--timeout", "2s"],

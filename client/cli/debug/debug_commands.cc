@@ -75,10 +75,31 @@ void RedactStrings(Json& json) {
   for (Json& part : json) RedactStrings(part);
 }
 
+// A PD that does not redact logs "audit: WHO: ACTION: CHANGES", and changes have keys in any form.
+std::string_view WithoutAuditedChanges(std::string_view line) {
+  size_t end = line.find(" audit: ");
+  for (int colons = 0; colons < 3 && end != line.npos; ++colons) end = line.find(": ", end + 1);
+  return line.substr(0, end);
+}
+
+// These are not in a form that Redacted knows.
+void HideKeysAndJobErrors(toolkit::ClusterState& state) {
+  for (toolkit::HotKey& key : state.hot_keys) key.user_key = "?";
+  if (!state.backups.has_value()) return;
+  backup::v1::Jobs& jobs = *state.backups->mutable_jobs();
+  for (backup::v1::ScheduleState& one : *jobs.mutable_schedules()) {
+    if (!one.last_run().error().empty()) one.mutable_last_run()->set_error("?");
+    if (one.has_last_log_failure()) one.mutable_last_log_failure()->set_error("?");
+  }
+  for (backup::v1::Mirror& mirror : *jobs.mutable_mirrors()) {
+    for (std::string& text : *mirror.mutable_troubles()) text = text.substr(0, text.find(": "));
+  }
+}
+
 std::string RedactedLines(const std::string& text) {
   std::string result;
   for (const absl::string_view line : absl::StrSplit(text, '\n', absl::SkipEmpty()))
-    result += Redacted(FromAbsl(line)) + "\n";
+    result += Redacted(WithoutAuditedChanges(FromAbsl(line))) + "\n";
   return result;
 }
 
@@ -270,8 +291,7 @@ class BundleCommand final : public ResultCommand {
                       const std::string& vitals) const {
     std::string text;
     if (state.ok()) {
-      // These are not in a form that Redacted knows.
-      for (toolkit::HotKey& key : state->hot_keys) key.user_key = redacts_ ? "?" : key.user_key;
+      if (redacts_) HideKeysAndJobErrors(*state);
       for (const std::string& problem : toolkit::FindProblems(*state))
         text += "! " + problem + "\n";
       for (const std::string& note : toolkit::FindNotes(*state)) text += "note: " + note + "\n";

@@ -73,6 +73,17 @@ TEST(StatusCommandTest, ItShowsTheLastBackupAndFailedSchedules) {
   EXPECT_EQ(cli.RunJson({"status"}).at("last_backup").at("age_ms"), 3 * 3'600'000);
 }
 
+TEST(StatusCommandTest, ARedactedBundleLacksTheErrorsOfLogsAndMirrors) {
+  CliHarness cli;
+  backup::v1::GetJobsResponse& backups = *cli.steering().backups;
+  backups.mutable_jobs()->add_schedules()->mutable_last_log_failure()->set_error("secret");
+  backups.add_plans()->set_has_failing_log(true);
+  backups.mutable_jobs()->add_mirrors()->add_troubles("the raw keys are not mirrored: secret");
+  EXPECT_THAT(
+      cli.Run({"debug", "bundle", ::testing::TempDir() + "bundle.tar.gz", "--redact"}).out,
+      AllOf(HasSubstr("has failed"), HasSubstr("are not mirrored"), Not(HasSubstr("secret"))));
+}
+
 TEST(StatusCommandTest, ReplicasThatShareAHostOrZoneAreNoted) {
   CliHarness cli;
   EXPECT_THAT(cli.Run({"status"}).out, Not(HasSubstr("share one")));
