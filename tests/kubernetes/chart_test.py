@@ -17,6 +17,8 @@ CHART = "/deploy/helm/flotilla"
 RELEASED_COMMIT = "dd9dca5b"
 PROGRAMS = pathlib.Path(os.environ["FLOTILLA_KUBERNETES"])
 LONGEST_DELAY_SECONDS = 2
+# The delay depends on how the restarts of PD and the stores overlap, so a single round proves little.
+RESTARTS = 12
 PATIENCE = 600
 # All pods together must fit a node of two cores.
 SMALL = {"requests": {"cpu": "150m", "memory": "64Mi"}, "limits": {"memory": "1Gi"}}
@@ -199,10 +201,11 @@ class ChartTest(ClusterCase):
             self.await_health(3, 3)
         self.assertNotRegex(self.kubectl("get", "pvc"), r"data-\w+-[34]")
         self.assertEqual(self.cli("backup", "schedule", "list")["schedules"], [])
-        with self.change("restart everything"):
-            self.kubectl("rollout", "restart", "statefulset")
-            self.await_rollout("statefulset/pd", "statefulset/store")
-            self.await_health(3, 3)
+        for number in range(1, RESTARTS + 1):
+            with self.change(f"restart everything, round {number}"):
+                self.kubectl("rollout", "restart", "statefulset")
+                self.await_rollout("statefulset/pd", "statefulset/store")
+                self.await_health(3, 3)
         with self.change("lose a member's volume", is_planned=False):
             before = {member["id"] for member in self.cli("status")["members"]}
             self.delete_volume("pd-1")
