@@ -92,6 +92,11 @@ std::shared_ptr<grpc::Channel> Channel::grpc_channel() const {
   return line_.channel;
 }
 
+bool Channel::IsDisconnected() const {
+  MutexLock lock(mutex_);
+  return line_.channel != nullptr && line_.State() != GRPC_CHANNEL_READY;
+}
+
 grpc_connectivity_state Channel::Line::State() const {
   return channel == nullptr ? GRPC_CHANNEL_SHUTDOWN : channel->GetState(/*try_to_connect=*/false);
 }
@@ -108,7 +113,9 @@ void Channel::Renew(env::Instant now) const {
   const grpc_connectivity_state state = line_.State();
   if (state == GRPC_CHANNEL_READY) return;
   if (state == GRPC_CHANNEL_IDLE) {
-    // Not used yet, or its connection was lost: the next call makes one.
+    // Not used yet, or its connection was lost: the next call makes one. Calls wait for that, so a
+    // line that began as the patient attempt must not keep its timeout.
+    if (line_.attempt != options_.quick_attempt) line_ = NewLine(options_.quick_attempt, now);
     line_.made = now;
     return;
   }

@@ -59,6 +59,8 @@ class Channel {
   // again only after a while, which grows to minutes when it had no address. Calls under way stay
   // on the old connection.
   std::shared_ptr<grpc::Channel> grpc_channel() const;
+  // Whether it has been used but has no connection now, so that a call would wait for an attempt.
+  bool IsDisconnected() const;
 
  private:
   struct Line {

@@ -114,6 +114,11 @@ class ChannelTest : public ::testing::Test {
   // Once, as a client that has more to do than to wait.
   static bool IsHealthy(TestClient& client, const std::string& address,
                         env::Duration timeout = std::chrono::seconds(3)) {
+    return Health(client, address, timeout).ok();
+  }
+
+  static absl::Status Health(TestClient& client, const std::string& address,
+                             env::Duration timeout) {
     Box<std::vector<absl::Status>> results;
     CallOptions options;
     options.timeout = timeout;
@@ -123,7 +128,7 @@ class ChannelTest : public ::testing::Test {
                                 results.Update([&](auto& all) { all.push_back(answer.status()); });
                               });
     EXPECT_TRUE(results.WaitUntil([](const auto& all) { return !all.empty(); }));
-    return results.Get().front().ok();
+    return results.Get().front();
   }
 };
 
@@ -172,7 +177,8 @@ class SlowDoor {
     thread_.join();
     for (std::thread& pipe : pipes_) pipe.join();
   }
-  std::string address() const { return "127.0.0.1:" + std::to_string(PortOf(listener_)); }
+  int port() const { return PortOf(listener_); }
+  std::string address() const { return "127.0.0.1:" + std::to_string(port()); }
   int connections() const { return connections_; }
 
  private:
@@ -221,6 +227,23 @@ TEST_F(ChannelTest, AServerThatTakesItsTimeIsConnectedTo) {
   const SlowDoor door(server->port(), std::chrono::milliseconds(3000));
   TestClient client;
   EXPECT_TRUE(Await(kTestDeadline, [&] { return IsHealthy(client, door.address()); }));
+}
+
+TEST_F(ChannelTest, AfterAPatientAttemptCallsWaitOnlyForQuickOnesAgain) {
+  const auto server = StartServer("127.0.0.1:0");
+  auto door = std::make_unique<SlowDoor>(server->port(), std::chrono::milliseconds(1000));
+  const int port = door->port();
+  const std::string address = door->address();
+  TestClient client({.reconnect_max = std::chrono::milliseconds(100),
+                     .quick_attempt = std::chrono::milliseconds(200),
+                     .patient_attempt = std::chrono::hours(1)});
+  ASSERT_TRUE(Await(kTestDeadline, [&] { return IsHealthy(client, address); }));
+  door.reset();
+  const FileDescriptor stuck = Bind(SOCK_STREAM, "127.0.0.1", port);
+  ASSERT_EQ(listen(stuck.get(), 16), 0);
+  ASSERT_TRUE(Await(kTestDeadline, [&] { return client.pool().Get(address)->IsDisconnected(); }));
+  const absl::Status status = Health(client, address, kTestDeadline / 2);
+  EXPECT_TRUE(absl::IsUnavailable(status)) << status;
 }
 
 // Ends each connection as soon as it is made.
