@@ -15,6 +15,14 @@
 #include "common/rpc/event_loop.h"
 
 namespace flotilla::pdclient {
+namespace {
+
+// Once a member has answered that it knows no leader, a search waits this long for the others. An
+// election is over much sooner than a request to a member that is gone. A later answer still serves
+// the caller's next attempt.
+constexpr env::Duration kLeaderlessWait = std::chrono::milliseconds(250);
+
+}  // namespace
 
 std::string StripScheme(std::string_view url) {
   const absl::StatusOr<config::Address> address =
@@ -24,6 +32,8 @@ std::string StripScheme(std::string_view url) {
 
 // One GetMembers request to all members. Loop thread only, once it was sent.
 struct LeaderFinder::Round {
+  // Calls wait for it, and try again if it finds no leader.
+  bool is_search = false;
   size_t unanswered = 0;
   // Leaders that had been left when it was asked.
   uint64_t leaders_left = 0;
@@ -32,6 +42,11 @@ struct LeaderFinder::Round {
   absl::Status error;
   bool fell_back = false;
   MembersCallback done;
+
+  // Only the first result counts.
+  void Finish(absl::StatusOr<pdpb::GetMembersResponse> result) {
+    if (done) std::move(std::exchange(done, nullptr))(std::move(result));
+  }
 };
 
 LeaderFinder::LeaderFinder(rpc::EventLoop* loop, rpc::ChannelPool* pool, Options options)
@@ -43,6 +58,12 @@ void LeaderFinder::WithLeader(ChannelCallback done) {
   std::shared_ptr<rpc::Channel> leader;
   {
     MutexLock lock(mutex_);
+    // The address of a pod that has ended drops packets. A call would wait for it for seconds,
+    // although the other members know the successor.
+    if (leader_ != nullptr && leader_->IsDisconnected()) {
+      leader_ = nullptr;
+      ++leaders_left_;
+    }
     leader = leader_;
     if (leader == nullptr) {
       waiting_.push_back(std::move(done));
@@ -54,9 +75,10 @@ void LeaderFinder::WithLeader(ChannelCallback done) {
     std::move(done)(std::move(leader));
     return;
   }
-  AskMembers([self = shared_from_this()](absl::StatusOr<pdpb::GetMembersResponse> answer) {
-    self->OnSearched(answer);
-  });
+  auto round = std::make_shared<Round>();
+  round->is_search = true;
+  round->done = [self = shared_from_this()](const auto& answer) { self->OnSearched(answer); };
+  Begin(round);
 }
 
 void LeaderFinder::Invalidate(const std::shared_ptr<rpc::Channel>& channel) {
@@ -74,6 +96,10 @@ void LeaderFinder::GiveUp(const std::shared_ptr<rpc::Channel>& channel) {
 void LeaderFinder::AskMembers(MembersCallback done) {
   auto round = std::make_shared<Round>();
   round->done = std::move(done);
+  Begin(round);
+}
+
+void LeaderFinder::Begin(const std::shared_ptr<Round>& round) {
   // From the loop thread, so that the answers, which come there, find the round complete.
   loop_->Post(
       [self = shared_from_this(), addresses = Addresses(), round] { self->Ask(round, addresses); });
@@ -113,18 +139,20 @@ void LeaderFinder::OnAnswer(const std::shared_ptr<Round>& round, const std::stri
     Learn(*answer);
     if (answer->leader().client_urls_size() > 0) {
       OnLeader(answer->leader(), round->leaders_left);
-      if (round->done) std::move(std::exchange(round->done, nullptr))(std::move(answer));
-      return;
+      return round->Finish(std::move(answer));
     }
     round->leaderless = *std::move(answer);
+    if (round->is_search && round->unanswered > 0) {
+      loop_->RunAfter(kLeaderlessWait, [round] { round->Finish(*round->leaderless); });
+    }
   }
   if (round->unanswered > 0 || !round->done) return;
   if (round->leaderless.has_value()) {
-    std::move(std::exchange(round->done, nullptr))(*std::move(round->leaderless));
+    round->Finish(*round->leaderless);
   } else if (!options_.fallback.empty() && !std::exchange(round->fell_back, true)) {
     Ask(round, options_.fallback);
   } else {
-    std::move(std::exchange(round->done, nullptr))(round->error);
+    round->Finish(round->error);
   }
 }
 

@@ -56,6 +56,7 @@ class LeaderFinder final : public std::enable_shared_from_this<LeaderFinder> {
  private:
   struct Round;
 
+  void Begin(const std::shared_ptr<Round>& round);
   void Ask(const std::shared_ptr<Round>& round, const std::vector<std::string>& addresses);
   void OnAnswer(const std::shared_ptr<Round>& round, const std::string& address,
                 absl::StatusOr<pdpb::GetMembersResponse> answer);
