@@ -1,6 +1,5 @@
 #include "client/sdk/key_codec.h"
 
-#include <spdlog/fmt/bin_to_hex.h>
 #include <spdlog/fmt/fmt.h>
 
 #include <utility>
@@ -11,6 +10,7 @@
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/base/key_group.h"
+#include "common/base/key_text.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::client {
@@ -27,9 +27,8 @@ absl::StatusOr<std::string> DecodeBoundary(std::string_view boundary) {
   std::string_view rest = boundary;
   std::string key;
   if (!GetMemcomparable(rest, key) || !rest.empty()) {
-    return absl::DataLossError(
-        fmt::format("region boundary of {} bytes is not memcomparable: {:np}", boundary.size(),
-                    spdlog::to_hex(boundary.begin(), boundary.end())));
+    return absl::DataLossError(fmt::format("region boundary of {} bytes is not memcomparable: {}",
+                                           boundary.size(), KeyInHex(boundary)));
   }
   return key;
 }
@@ -85,8 +84,8 @@ std::string KeyCodec::ToRequestKey(std::string_view user_key) const {
 absl::StatusOr<std::string_view> KeyCodec::ToUserKey(std::string_view request_key) const {
   const size_t before = prefix_.size() + (is_hashed() ? kArcBytes : 0);
   if (!request_key.starts_with(prefix_) || request_key.size() < before) {
-    return absl::DataLossError(fmt::format("a store answered with a key of another keyspace: {:np}",
-                                           spdlog::to_hex(request_key)));
+    return absl::DataLossError(
+        fmt::format("a store answered with a key of another keyspace: {}", KeyInHex(request_key)));
   }
   return request_key.substr(before);
 }
@@ -116,8 +115,7 @@ std::vector<KeyRange> KeyCodec::ToRequestRanges(const KeyRange& user_range) cons
 
 absl::StatusOr<KeyCodec::Place> KeyCodec::PlaceOf(std::string_view boundary) const {
   if (!boundary.starts_with(prefix_)) {
-    return absl::DataLossError(
-        fmt::format("not a key of this keyspace: {:np}", spdlog::to_hex(boundary)));
+    return absl::DataLossError(fmt::format("not a key of this keyspace: {}", KeyInHex(boundary)));
   }
   Place place{0, boundary.substr(prefix_.size())};
   if (!is_hashed()) return place;

@@ -5,6 +5,7 @@
 #include "absl/numeric/int128.h"
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
+#include "common/base/key_text.h"
 
 namespace flotilla::client {
 namespace {
@@ -41,6 +42,15 @@ TEST(KeyCodecTest, AForeignKeyIsDataLoss) {
   const KeyCodec codec = KeyCodec::V2(KeyspaceId(1));
   EXPECT_TRUE(absl::IsDataLoss(codec.ToUserKey("r\0\0\x02k"s).status()));
   EXPECT_TRUE(absl::IsDataLoss(codec.ToUserKey("r").status()));
+}
+
+TEST(KeyCodecTest, KeysInErrorsCanBeRedacted) {
+  const KeyCodec codec = KeyCodec::V2(KeyspaceId(1));
+  for (const absl::Status& status : {codec.ToUserKey("abc").status(), codec.PlaceOf("abc").status(),
+                                     codec.ToRequestBounds({"abc", ""}).status()}) {
+    EXPECT_NE(status.ToString().find("616263"), std::string::npos) << status;
+    EXPECT_EQ(Redacted(status.ToString()).find("616263"), std::string::npos) << status;
+  }
 }
 
 TEST(KeyCodecTest, RegionBoundsAreMemcomparableInV2) {
