@@ -31,8 +31,11 @@ std::string WhyKept(const ScheduleView& view, const RegionInfo& region, bool is_
 std::optional<Operator> CheckMerge(const ScheduleView& view, const RegionInfo& region,
                                    std::string* why) {
   const MergeConfig& config = view.config().merge;
-  if (!config.enabled || region.approximate_bytes > config.max_bytes ||
-      region.approximate_keys > config.max_keys) {
+  if (!config.enabled) {
+    if (why != nullptr) *why = "merges are turned off";
+    return std::nullopt;
+  }
+  if (region.approximate_bytes > config.max_bytes || region.approximate_keys > config.max_keys) {
     return std::nullopt;
   }
   // An empty arc of a ring or a keyspace is small, and stays alone.

@@ -360,6 +360,16 @@ TEST(ScenarioTest, ACheckerTellsOfWhatIsNow) {
   EXPECT_EQ(world.WhyNot("replica-checker"), "no region needs it");
 }
 
+TEST(ScenarioTest, TheMergeCheckerReportsThatMergesAreOff) {
+  ScheduleConfig config;
+  config.merge.enabled = false;
+  ScheduleWorld world(config);
+  for (uint64_t id = 1; id <= 3; ++id) world.AddStore(id);
+  world.AddRegions(3, {1, 2, 3});
+  world.RunFor(std::chrono::seconds(10));
+  EXPECT_EQ(world.WhyNot("merge-checker"), "merges are turned off");
+}
+
 // A keyspace on a ring: its arcs are cut out and spread.
 class RingScenarioTest : public ::testing::Test {
  protected:
