@@ -3,7 +3,6 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <map>
 #include <set>
 
@@ -33,9 +32,6 @@ constexpr int64_t kLongestHeartbeatAgeMs = 12'000;
 // A message that was sent just before a store failed may reach PD after a check has failed.
 constexpr int64_t kLongestTransitMs = 500;
 constexpr size_t kMaxRegionsNamed = 5;
-// Keys with a TTL expire by the clocks of their regions' leaders. Synchronised ones differ by
-// milliseconds; heartbeats have a resolution of seconds, and may be delayed briefly.
-constexpr int64_t kClockToleranceSeconds = 5;
 
 std::string_view LifeText(const StoreState& store) {
   if (store.store.physically_destroyed()) return "lost";
@@ -437,41 +433,6 @@ std::string FindStoreShortage(const ClusterState& state) {
       stores == 1 ? "if its disk is lost, so are the data"
                   : "the loss of one more store may stop regions or lose data",
       Counted(wanted - stores, "store"));
-}
-
-std::vector<std::string> FindNotes(const ClusterState& state) {
-  std::vector<std::string> notes;
-  for (const HotKey& key : state.hot_keys) {
-    notes.push_back(Describe(key));
-    for (const pdpb::Region& region : state.regions) {
-      if (region.region().id() != key.region_id || region.leader().store_id() == 0) continue;
-      notes.back() += fmt::format(". Store {} leads that region", region.leader().store_id());
-    }
-  }
-  for (const StoreState& store : state.stores) {
-    if (store.store.physically_destroyed()) continue;
-    // Both times must be of one heartbeat, and so from one answer of PD.
-    const metapb::Store& seen = store.detail.has_stats() ? store.detail.store() : store.store;
-    const auto store_seconds = static_cast<int64_t>(store.stats.interval().end_timestamp());
-    const int64_t pd_seconds = seen.last_heartbeat() / 1'000'000'000;
-    if (store_seconds == 0 || pd_seconds == 0) continue;
-    const int64_t ahead = store_seconds - pd_seconds;
-    if (std::abs(ahead) <= kClockToleranceSeconds) continue;
-    notes.push_back(
-        fmt::format("the clock of store {} at {} is {} {} PD's: keys with a TTL may expire early "
-                    "or late by that much. Check the time synchronisation of both machines",
-                    store.store.id(), store.store.address(), HumanSeconds(std::abs(ahead)),
-                    ahead > 0 ? "ahead of" : "behind"));
-  }
-  for (const auto* more : {&state.gc_notes, &state.quota_notes, &state.encryption_notes}) {
-    notes.insert(notes.end(), more->begin(), more->end());
-  }
-  std::ranges::move(DescribeSharedLocations(state), std::back_inserter(notes));
-  if (state.backups) std::ranges::move(BackupNotes(*state.backups), std::back_inserter(notes));
-  if (std::string upgrade = DescribeUpgrade(state); !upgrade.empty()) {
-    notes.push_back(std::move(upgrade));
-  }
-  return notes;
 }
 
 std::vector<Problem> Diagnose(const ClusterState& state) {

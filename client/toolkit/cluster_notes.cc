@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstdlib>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -12,6 +13,7 @@
 #include "client/sdk/partitioning.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/cluster_health.h"
+#include "client/toolkit/feed_text.h"
 #include "client/toolkit/table.h"
 #include "client/toolkit/tidb_keys.h"
 #include "common/base/release.h"
@@ -224,6 +226,51 @@ std::string DescribeUpgrade(const ClusterState& state) {
       "the cluster's version is held at {}: a downgrade is possible, and what needs the log "
       "entries and formats of {} is off. `flotilla config set {}=true` completes the upgrade",
       version, newest.Line().ToString(), kOption);
+}
+
+std::vector<std::string> FindNotes(const ClusterState& state) {
+  std::vector<std::string> notes;
+  for (const HotKey& key : state.hot_keys) {
+    notes.push_back(Describe(key));
+    for (const pdpb::Region& region : state.regions) {
+      if (region.region().id() != key.region_id || region.leader().store_id() == 0) continue;
+      notes.back() += fmt::format(". Store {} leads that region", region.leader().store_id());
+      const auto figures = state.figures.find(key.region_id);
+      if (figures == state.figures.end()) continue;
+      const double reads = figures->second.read_keys_per_second();
+      const double writes = figures->second.written_keys_per_second();
+      // The region's last heartbeat may be older than its load.
+      if (reads + writes <= key.requests_per_second / 10) continue;
+      notes.back() += fmt::format(", whose load is {:.0f}% reads", 100 * reads / (reads + writes));
+    }
+  }
+  // Keys with a TTL expire by the clocks of their regions' leaders. Synchronised ones differ by
+  // milliseconds; heartbeats have a resolution of seconds, and may be delayed briefly.
+  constexpr int64_t kClockToleranceSeconds = 5;
+  for (const StoreState& store : state.stores) {
+    if (store.store.physically_destroyed()) continue;
+    // Both times must be of one heartbeat, and so from one answer of PD.
+    const metapb::Store& seen = store.detail.has_stats() ? store.detail.store() : store.store;
+    const auto store_seconds = static_cast<int64_t>(store.stats.interval().end_timestamp());
+    const int64_t pd_seconds = seen.last_heartbeat() / 1'000'000'000;
+    if (store_seconds == 0 || pd_seconds == 0) continue;
+    const int64_t ahead = store_seconds - pd_seconds;
+    if (std::abs(ahead) <= kClockToleranceSeconds) continue;
+    notes.push_back(
+        fmt::format("the clock of store {} at {} is {} {} PD's: keys with a TTL may expire early "
+                    "or late by that much. Check the time synchronisation of both machines",
+                    store.store.id(), store.store.address(), HumanSeconds(std::abs(ahead)),
+                    ahead > 0 ? "ahead of" : "behind"));
+  }
+  for (const auto* more : {&state.gc_notes, &state.quota_notes, &state.encryption_notes}) {
+    notes.insert(notes.end(), more->begin(), more->end());
+  }
+  std::ranges::move(DescribeSharedLocations(state), std::back_inserter(notes));
+  if (state.backups) std::ranges::move(BackupNotes(*state.backups), std::back_inserter(notes));
+  if (std::string upgrade = DescribeUpgrade(state); !upgrade.empty()) {
+    notes.push_back(std::move(upgrade));
+  }
+  return notes;
 }
 
 }  // namespace flotilla::toolkit

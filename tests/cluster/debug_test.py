@@ -43,6 +43,7 @@ class BundleTest(unittest.TestCase):
             cluster.spawn("bench", "--workload", workload, "--keys", keys, "--key-prefix", prefix, "--rate", rate, "--duration",
                           "1h")
         await_that("the key is hot", lambda: json.loads(cluster.run("--json", "status", code=None).stdout)["hot_keys"], 120)
+        await_that("it is only read", lambda: "whose load is 100% reads" in cluster.run("status", code=None).stdout, 120)
 
         files = bundle(cluster, "--profile", "2s")
         self.assertRegex(files["summary.txt"].decode(),
