@@ -28,6 +28,9 @@ class UsageTest(ClusterCase):
         page = self.view("heat")
         page.until(lambda: "busy" in "".join(page.texts("[aria-label='Busiest ranges'] tbody td")[:1]), "the busy range is first")
         page.wait("document.querySelector('canvas').getContext('2d').getImageData(0, 0, 999, 99).data.some(byte => byte > 0)")
+        # The map does not show the time before the first sample as idle.
+        page.wait("""import('./console/api.js').then((api) => api.request('GET', 'api/heat')).then(({columns, column_ms: step}) =>
+            document.querySelector('canvas').width <= 1 + (columns.at(-1).at_ms - columns[0].at_ms) / step)""")
         screenshots(page, "heat-under-load")
         page = self.view("servers")
         page.wait_text("[data-key='store 1']", "MiB of")
@@ -38,6 +41,15 @@ class UsageTest(ClusterCase):
         page = self.view("encryption")
         page.wait_text("main", "No server encrypts")
         self.assertNotIn("retire", page.text("main"))
+
+    def test_a_sample_without_neighbours_is_a_dot(self):
+        self.cluster = self.enterContext(ConsoleCluster())
+        dots = self.view("usage").eval("""import('./console/chart.js').then(({loadCharts}) => {
+            const samples = [1, 1, null, 1, null].map((p99, i) => [6000 * (i + 1), 0, 0, null, p99, null, null, 0, 0]);
+            return [...loadCharts(() => {})(samples).querySelectorAll('.dots')]
+                .filter((path) => path instanceof SVGPathElement).map((path) => path.getAttribute('d')).join('');
+        })""")
+        self.assertEqual(dots, "M900.0 0.0h0")
 
 
 if __name__ == "__main__":

@@ -92,6 +92,12 @@ function pathOf(samples, column, end, span, top) {
   return path;
 }
 
+/**
+ * The points of a path that no line reaches. In the line's own width, they would hardly be visible.
+ * @param {string} path
+ */
+const dotsOf = (path) => (path.match(/M[^h]*h0(?!L)/g) || []).join("");
+
 /** @param {Sample[]} samples */
 function timeAxis(samples) {
   const end = samples.length ? samples[samples.length - 1][0] : 0;
@@ -161,8 +167,11 @@ function lineChart(chart, update) {
     },
     h("svg", { viewBox: "0 0 1000 100", preserveAspectRatio: "none", "aria-hidden": "true" },
       h("path.grid", { d: GRID }), h("path.axes", { d: "M0 0V100H1000" }),
-      series.map(({ column, style }) =>
-        h(`path.series.${style}`, { d: pathOf(samples, column, end, span, top) })),
+      series.map(({ column, style }) => {
+        const path = pathOf(samples, column, end, span, top);
+        return [h(`path.series.${style}`, { d: path }),
+          h(`path.dots.${style}`, { d: dotsOf(path) })];
+      }),
       shown && h("line.cursor", { x1: 1000 * share, x2: 1000 * share, y1: 0, y2: 100 })),
     h("div", { "aria-live": "polite" }, shown &&
       h(`div.tip.${share > 0.5 ? "before" : "after"}`, { style: { left: `${100 * share}%` } },

@@ -13,7 +13,6 @@ import { card, empty, errorNote, field, regionLink, resource, table } from "./wi
  */
 
 const INTERVAL_MS = 5000;
-const MIN_COLUMNS = 20;
 const MAX_LABELS = 20;
 const BUSIEST_SHOWN = 5;
 
@@ -32,8 +31,7 @@ function cellsOf({ columns }, kind) {
  * @param {Heat} heat
  */
 function spanOf({ columns, column_ms: step }) {
-  const end = columns[columns.length - 1].at_ms + step;
-  return [Math.min(columns[0].at_ms, end - MIN_COLUMNS * step), end];
+  return [columns[0].at_ms, columns[columns.length - 1].at_ms + step];
 }
 
 /**

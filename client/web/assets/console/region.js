@@ -123,7 +123,7 @@ function messagesCard(replicas) {
     const sent = messages && messages[type];
     if (!sent) return NONE;
     return [h(sent.rate ? "strong" : "span", {},
-      sent.rate === undefined ? "" : `${compact(sent.rate)}/s`),
+      sent.rate === undefined ? NONE : `${compact(sent.rate)}/s`),
     h("span.muted.total", {}, whole(sent.total))];
   };
   const total = (/** @type {string} */ type) => replicas.reduce((sum, { messages }) =>
@@ -131,7 +131,7 @@ function messagesCard(replicas) {
   // By magnitude only, so that rows with similar counts do not keep changing places.
   const rank = (/** @type {string} */ type) => String(total(type)).length;
   types.sort().sort((a, b) => rank(b) - rank(a));
-  return card("Raft messages", "sent per second, and since the replica started", table(
+  return card("Raft messages", "the rate, and the total since the replica started", table(
     ["Type", ...replicas.map(({ store }) => `>From store ${store}`)],
     types.map((type) => [type, type, ...replicas.map((replica) => cell(replica, type))]),
     "No replica has reported messages."));

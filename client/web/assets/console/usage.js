@@ -52,7 +52,7 @@ function cardsOf({ keyspaces, silent_stores: silent }) {
     card("Users", null, table(["User", "Keyspace", ...RATE_TITLES],
       users.map(({ keyspace, user }) =>
         [`${keyspace}/${user.name}`, user.name, keyspace, ...rateCells(user)]),
-      "None has sent requests lately. Without TLS, callers have no names.")),
+      "No recent request came from a named user. Without TLS, callers have no names.")),
   ];
 }
 
