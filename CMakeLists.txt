@@ -12,7 +12,7 @@ if(NOT DEFINED CMAKE_CXX_COMPILER AND NOT DEFINED ENV{CXX} AND NOT DEFINED CMAKE
     set(CMAKE_CXX_COMPILER ${FLOTILLA_CLANG} CACHE FILEPATH "C++ compiler")
   endif()
 endif()
-project(Flotilla VERSION 0.4.0 LANGUAGES C CXX)
+project(Flotilla VERSION 0.5.0 LANGUAGES C CXX)
 
 # The folders are added from the lowest floor up (ARCHITECTURE.md, "Floors"). tests/tidy checks the floors against the
 # #include lines.

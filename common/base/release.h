@@ -46,6 +46,7 @@ inline constexpr Release kRelease0_1{0, 1, 0};
 inline constexpr Release kRelease0_2{0, 2, 0};
 inline constexpr Release kRelease0_3{0, 3, 0};
 inline constexpr Release kRelease0_4{0, 4, 0};
+inline constexpr Release kRelease0_5{0, 5, 0};
 
 struct Feature {
   // FailedPrecondition, with the cluster version that is needed and the remedy.

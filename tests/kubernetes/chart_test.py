@@ -293,11 +293,11 @@ class ChartTest(ClusterCase):
             self.install({}, "--take-ownership", "--force")
             self.await_health(3, 3)
         status = self.cli("status")
-        self.assertEqual({server["release"] for server in status["members"] + status["stores"]}, {"0.4.0"})
+        self.assertEqual({server["release"] for server in status["members"] + status["stores"]}, {"0.5.0"})
         self.assertEqual(self.cli("upgrade", "check")["way_back"], {"possible": True, "reasons": [], "release": "0.3.0"})
         with self.change("raise the version"):
-            self.upgrade("clusterVersion=0.4.0")
-        self.assertEqual(self.cli("status")["cluster_version"], "0.4.0")
+            self.upgrade("clusterVersion=0.5.0")
+        self.assertEqual(self.cli("status")["cluster_version"], "0.5.0")
         self.check_history()
 
 

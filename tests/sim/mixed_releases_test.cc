@@ -24,7 +24,7 @@ using testing::CrashMoment;
 using ::testing::HasSubstr;
 
 constexpr char kOld[] = "";  // As 0.1.0 reports itself.
-constexpr char kNew[] = "0.4.0";
+constexpr char kNew[] = "0.5.0";
 
 class MixedReleasesTest : public ::testing::Test {
  protected:
@@ -129,7 +129,7 @@ TEST_F(MixedReleasesTest, NewEntriesComeOnceTheLastStoreIsUpgraded) {
   const absl::Status refused = Restart(*stores[0], kOld);
   EXPECT_TRUE(absl::IsFailedPrecondition(refused)) << refused;
   EXPECT_THAT(std::string(refused.message()),
-              HasSubstr("runs release 0.1.0, but the cluster's version is 0.4.0"));
+              HasSubstr("runs release 0.1.0, but the cluster's version is 0.5.0"));
   EXPECT_TRUE(Restart(*stores[0], kNew).ok()) << "nothing is lost by the attempt";
   EXPECT_EQ(cluster_->violations().all(), std::vector<std::string>());
 }

@@ -17,7 +17,7 @@ namespace {
 using ::testing::HasSubstr;
 
 constexpr env::Duration kAWhile = 2 * VersionKeeper::kInterval;
-constexpr char kThis[] = "0.4.0";
+constexpr char kThis[] = "0.5.0";
 
 // As release 0.1.0 leaves a cluster.
 class ClusterVersionTest : public LeaderFixture {
@@ -151,10 +151,10 @@ TEST_F(ClusterVersionTest, OlderReleasesAreRefusedFromThenOn) {
   EXPECT_EQ(refused.type(), pdpb::INCOMPATIBLE_VERSION);
   EXPECT_THAT(refused.message(),
               HasSubstr("store 4 at 127.0.0.1:20004 runs release 0.1.0, but the cluster's version "
-                        "is 0.4.0"));
-  EXPECT_THAT(refused.message(), HasSubstr("start release 0.4.0 or later there"));
+                        "is 0.5.0"));
+  EXPECT_THAT(refused.message(), HasSubstr("start release 0.5.0 or later there"));
   EXPECT_EQ(store_.reader().Store(4)->value().git_hash(), kThis);
-  EXPECT_EQ(Start(4, "0.4.7").type(), pdpb::OK) << "as if it had not tried";
+  EXPECT_EQ(Start(4, "0.5.7").type(), pdpb::OK) << "as if it had not tried";
   const absl::Status member = store_.Apply(MakeAddition({"b", "b:1", PeerId(2)}));
   EXPECT_TRUE(absl::IsOutOfRange(member)) << member;
   EXPECT_THAT(std::string(member.message()), HasSubstr("PD member b at b:1 runs release 0.1.0"));
