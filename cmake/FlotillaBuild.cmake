@@ -31,6 +31,9 @@ endif()
 # Most tests take longer to optimize than to run.
 add_compile_options($<IF:$<BOOL:$<TARGET_PROPERTY:FLOTILLA_UNOPTIMIZED>>,-O0,${optimization}>)
 
+# Messages and debug information name files relative to the checkout, so that programs are the same wherever they are built.
+add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}=. -ffile-prefix-map=${PROJECT_BINARY_DIR}=./build)
+
 # Paths are told relative to the checkout, so that all checkouts of a machine share what one has compiled.
 # In the depend mode, ccache takes the included files from the compiler instead of preprocessing a second time.
 # Huge pages for malloc spare the compiler a tenth of its time.

@@ -41,7 +41,7 @@ function(flotilla_wasm_object name)
   set(object ${CMAKE_CURRENT_BINARY_DIR}/${name}.o)
   add_custom_command(OUTPUT ${object}
     COMMAND ${CMAKE_CXX_COMPILER_LAUNCHER} ${FLOTILLA_WASM_CXX} ${FLOTILLA_WASM_TARGET} -std=c++20 -Os -DNDEBUG
-      -DSPDLOG_FMT_EXTERNAL -Wall -Wextra -Werror -Wno-ignored-attributes
+      -DSPDLOG_FMT_EXTERNAL -Wall -Wextra -Werror -Wno-ignored-attributes -ffile-prefix-map=${PROJECT_SOURCE_DIR}=.
       -I${PROJECT_SOURCE_DIR} -I${PROJECT_SOURCE_DIR}/client/web/playground/wasi -isystem ${FLOTILLA_WASM_INCLUDE}
       -MD -MF ${name}.d -c ${unit} -o ${name}.o
     DEPENDS ${unit} DEPFILE ${CMAKE_CURRENT_BINARY_DIR}/${name}.d

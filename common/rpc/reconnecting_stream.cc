@@ -2,6 +2,7 @@
 
 #include "common/rpc/reconnecting_stream.h"
 
+#include <functional>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -61,7 +62,8 @@ void ReconnectingStream::Restart() { Run(&ReconnectingStream::RestartInLoop); }
 void ReconnectingStream::Stop() {
   // A loop that has stopped drops the task: then the stream ends here, where no other thread knows
   // it any more. Else it and its delegate would keep each other for ever.
-  absl::Cleanup end = [self = shared_from_this()] { self->StopInLoop(); };
+  // With a lambda's own type, abseil's assertions would put this file's full path into the program.
+  absl::Cleanup end = std::function<void()>([self = shared_from_this()] { self->StopInLoop(); });
   loop_->Post([end = std::move(end)]() mutable { std::move(end).Invoke(); });
 }
 
