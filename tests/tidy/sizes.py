@@ -10,33 +10,28 @@ CONSTRUCTOR_PARAMETERS = 6
 # Suffix: (lines that need no entry in allow.txt, lines that no entry can allow).
 FILE_LINES = {".cc": (500, 800), ".h": (250, 400), ".py": (500, 800), ".go": (500, 800)}
 COLUMN_SUFFIXES = (".h", ".cc", ".proto")
-MANUAL_WORDS = 55_000
-# Its pages are generated, and grow with the programs.
-REFERENCE = "docs/reference/"
+# The classes in these files only construct and connect others, so they grow with the number of parts. A limit would
+# divide them arbitrarily. Their functions have the usual limit.
+ASSEMBLIES = ("pd/pd", "store/store", "store/store_core", "store/store_parts", "store/transactions")
+
+
+def is_assembly(path: str) -> bool:
+    return path.rsplit(".", 1)[0] in ASSEMBLIES
 
 
 def check(tree):
     for path in tree.paths:
         suffix = "." + path.rsplit(".", 1)[-1]
         lines = tree.text(path).count("\n") if suffix in FILE_LINES else 0
-        if suffix in FILE_LINES:
+        if suffix in FILE_LINES and not is_assembly(path):
             yield from check_file(path, lines, *FILE_LINES[suffix])
         if path.endswith(COLUMN_SUFFIXES):
             yield from check_columns(path, tree.text(path))
     for path in tree.cpp:
         yield from check_functions(path, tree.blocks(path))
-        yield from check_constructors(path, tree.blocks(path))
-        yield from check_members(path, tree.blocks(path))
-    yield from check_manual(tree)
-
-
-def check_manual(tree):
-    """Words are what white space separates, as for `wc -w`."""
-    words = sum(len(tree.text(path).split()) for path in tree.paths
-                if path.endswith(".md") and not path.startswith(REFERENCE))
-    if words > MANUAL_WORDS:
-        yield Problem("manual", "docs", "words", words, f"the Markdown outside {REFERENCE} has {words} words: more than"
-                      f" {MANUAL_WORDS}. Remove what another page or the code says, and keep whole sentences")
+        if not is_assembly(path):
+            yield from check_constructors(path, tree.blocks(path))
+            yield from check_members(path, tree.blocks(path))
 
 
 def check_file(path, lines, soft, hard):

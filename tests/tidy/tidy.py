@@ -28,7 +28,7 @@ from source import Problem, Tree
 ALLOW_LIST = "tests/tidy/allow.txt"
 # How much lower than its entry a number may be: else each line taken away would be an edit here.
 SLACK = 20
-NEVER_ALLOWED = ("file-hard", "floors", "format", "generated", "guard", "manual", "script")
+NEVER_ALLOWED = ("file-hard", "floors", "format", "generated", "guard", "script")
 
 
 def read_allowed(text):

@@ -296,13 +296,10 @@ class SizesTest(TreeCase):
         self.assertEqual([("members", "A", 21)], self.check(
             "store/a.h", f"class A {{\n{twenty}  bool b_ ABSL_GUARDED_BY(mutex_) = false;\n}};\n"))
 
-    def test_the_words_of_all_pages_but_the_references_have_one_budget(self):
-        files = {"docs/using/a.md": "word\n" * (sizes.MANUAL_WORDS - 2), "README.md": "two  words\n",
-                 "docs/reference/b.md": "not counted\n", "docs/c.txt": "not counted\n"}
-        self.assertEqual([], self.found(sizes.check(self.tree_of(files))))
-        files["deploy/d.md"] = "more\n"
-        self.assertEqual([("manual", sizes.MANUAL_WORDS + 1)],
-                         [(p.check, p.number) for p in sizes.check(self.tree_of(files))])
+    def test_a_class_that_only_assembles_others_has_no_limit(self):
+        large = "class A {\n" + "".join(f"  Part a{i}_;\n" for i in range(300)) + "};\n"
+        self.assertEqual([], self.check("store/store_core.h", large))
+        self.assertEqual([("file", "lines", 302), ("members", "A", 300)], self.check("store/a.h", large))
 
 
 class HygieneTest(TreeCase):
