@@ -11,7 +11,7 @@ import time
 import unittest
 
 import yaml
-from node import BUILD, ROOT, Node, await_that, build_images, run
+from node import BUILD, ROOT, Node, await_that, build_image, build_images, run
 
 CHART = "/deploy/helm/flotilla"
 RELEASED_COMMIT = "dd9dca5b"
@@ -30,9 +30,7 @@ node = files = None
 def setUpModule():
     global node, files
     files = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
-    with tarfile.open(os.environ["FLOTILLA_RELEASE"]) as archive:
-        archive.extractall(files / "released")
-    node = Node(PROGRAMS, build_images(PROGRAMS, (files / "released" / "bin").iterdir()), files)
+    node = Node(PROGRAMS, build_images(PROGRAMS), files)
     unittest.addModuleCleanup(node.close)
     node.await_ready()
 
@@ -280,6 +278,11 @@ class ChartTest(ClusterCase):
         self.assertEqual(self.cli("kv", "get", "greeting")["value"], "hello")
 
     def test_an_upgrade_from_the_released_manifests_holds_the_version_until_it_is_told(self):
+        with tarfile.open(run(ROOT / "tests/upgrade/programs", "0.3.0").splitlines()[-1]) as archive:
+            archive.extractall(files / "released")
+        build_image("flotilla-test:old", "FROM flotilla-test:new\nCOPY flotilla* /usr/bin/\n",
+                    {path.name: path for path in (files / "released" / "bin").iterdir()})
+        node.load_images("flotilla-test:old")
         self.use_namespace("flotilla", level="baseline")
         for name in "pd", "store":
             objects = list(yaml.safe_load_all(run("git", "show", f"{RELEASED_COMMIT}:deploy/kubernetes/{name}.yaml", cwd=ROOT)))

@@ -23,22 +23,21 @@ def build_image(name, dockerfile, files):
         run("docker", "build", "--quiet", "--tag", name, folder)
 
 
-def build_images(programs, released):
-    """The image of this checkout, as its Dockerfile makes it; and that image with the load, and with the `released` programs."""
+def build_images(programs):
+    """The image of this checkout, as its Dockerfile makes it; and that image with the load."""
     make_package()
     run("docker", "build", "--quiet", "--tag", "flotilla-test:new", "--target", "from-package", "--file",
         "deploy/compose/Dockerfile", ".",
         cwd=ROOT)
     build_image("flotilla-test:load", "FROM flotilla-test:new\nCOPY load /usr/bin/\n",
                 {"load": BUILD / "bin" / "flotilla-history-load"})
-    build_image("flotilla-test:old", "FROM flotilla-test:new\nCOPY flotilla* /usr/bin/\n", {path.name: path for path in released})
     build_image("flotilla-test-pause:1", 'FROM scratch\nCOPY pause /\nUSER 65535\nENTRYPOINT ["/pause"]\n',
                 {"pause": programs / "pause"})
     # The official image has the same entry point.
     build_image("flotilla-test:tidb", 'FROM debian:bookworm-slim\nCOPY tidb-server /\nENTRYPOINT ["/tidb-server"]\n',
                 {"tidb-server": run(ROOT / "tests/interop/tidb/build", "tidb-server").splitlines()[-1]})
     run("docker", "build", "--quiet", "--tag", "flotilla-test-node", HERE / "node")
-    return ["flotilla-test:new", "flotilla-test:load", "flotilla-test:old", "flotilla-test:tidb", "flotilla-test-pause:1"]
+    return ["flotilla-test:new", "flotilla-test:load", "flotilla-test:tidb", "flotilla-test-pause:1"]
 
 
 class Node:
@@ -61,15 +60,18 @@ class Node:
             return self.attempt("kubectl", "wait", "node/node", "--for", "condition=Ready", "--timeout", "5s").returncode == 0
 
         await_that("the node is ready", is_ready, 300)
-        with subprocess.Popen(["docker", "save", *self.images], stdout=subprocess.PIPE) as save:
-            run("docker", "exec", "--interactive", self.id, "ctr", "--namespace", "k8s.io", "images", "import", "-",
-                stdin=save.stdout)
+        self.load_images(*self.images)
         self.run("mkdir", "-p", *(f"/state/volumes/{number}" for number in range(VOLUMES)))
         here = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}]}
         self.apply(*({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": f"volume-{number}"},
                       "spec": {"capacity": {"storage": "100Gi"}, "accessModes": ["ReadWriteOnce"],
                                "nodeAffinity": {"required": here},
                                "local": {"path": f"/state/volumes/{number}"}}} for number in range(VOLUMES)))
+
+    def load_images(self, *images):
+        with subprocess.Popen(["docker", "save", *images], stdout=subprocess.PIPE) as save:
+            run("docker", "exec", "--interactive", self.id, "ctr", "--namespace", "k8s.io", "images", "import", "-",
+                stdin=save.stdout)
 
     def close(self):
         run("docker", "rm", "--force", "--volumes", self.id)
