@@ -10,10 +10,11 @@ import signal
 import subprocess
 import sys
 import tempfile
+import textwrap
 import time
 from collections.abc import Iterator, Sequence
 
-# The exit code of a script that lacks an input from outside the repository.
+# The exit code of a script that lacks an input from outside the repository. Its last line says which.
 INPUT_MISSING = 77
 REPEATED_LINES = 40
 # A step that is stopped has this long to end its clusters and containers.
@@ -85,12 +86,12 @@ def run(name: str, command: list[str], root: pathlib.Path) -> Result:
     is_ours = "/" in program and not program.startswith("../")
     if not shutil.which(str(root / program) if "/" in program else program):
         return Result(name, Outcome.FAILED if is_ours else Outcome.NOT_RUN, remark=f"{program} is missing")
-    print(f"=== {name}: {shlex.join(command)}", flush=True)
+    print(f"=== {name}: {textwrap.shorten(shlex.join(command), 200)}", flush=True)
     started = time.monotonic()
     code, output = run_and_show(command, root)
     seconds = time.monotonic() - started
     if code == INPUT_MISSING:
-        return Result(name, Outcome.NOT_RUN, seconds, "an input from outside the repository is missing; see above")
+        return Result(name, Outcome.NOT_RUN, seconds, output.strip().rpartition("\n")[2])
     if code != 0:
         return Result(name, Outcome.FAILED, seconds, f"exit code {code}", output.splitlines()[-REPEATED_LINES:])
     return Result(name, Outcome.PASSED, seconds)

@@ -4,6 +4,7 @@ import io
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -16,8 +17,8 @@ sys.path.insert(0, str(ROOT / ".ci"))
 import execution  # noqa: E402
 import runner  # noqa: E402
 from execution import Outcome  # noqa: E402
-from record import RECORD, Entry, Record, Repository  # noqa: E402
-from steps import ANALYSIS, GATE, ROTATION, Step  # noqa: E402
+from record import Repository  # noqa: E402
+from steps import ANALYSIS, GATE, LONG, Step, select  # noqa: E402
 
 
 class CheckoutTest(unittest.TestCase):
@@ -28,7 +29,6 @@ class CheckoutTest(unittest.TestCase):
         self.root = self.scratch / "checkout"
         self.log = self.scratch / "log"
         self.repository = Repository(self.root)
-        self.record = Record(self.root)
         self.write(".ci/steps", "")
         self.write(".gitignore", "/build*/\n")
         self.script("tests/run", f"echo build >>{self.log}; test ! -e broken")
@@ -36,7 +36,7 @@ class CheckoutTest(unittest.TestCase):
         self.repository.git("init", "-q", "-b", "main")
         self.commit()
         self.gate = [self.step("tests")]
-        self.rotating = []
+        self.long = []
 
     def write(self, name, text):
         (self.root / name).parent.mkdir(parents=True, exist_ok=True)
@@ -49,92 +49,36 @@ class CheckoutTest(unittest.TestCase):
     def commit(self):
         self.repository.git("add", "-A")
         self.repository.git("-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "-qm", "change")
-        return self.repository.head()
-
-    def add_commits(self, count):
-        commits = [f"commit refs/heads/main\ncommitter test <test@localhost> 0 +0000\ndata 0\n"
-                   f"{f'from {self.repository.head()}{os.linesep}' if number == 0 else ''}"
-                   f"M 644 inline counter\ndata <<END\n{number} of {count}\nEND\n" for number in range(count)]
-        subprocess.run(["git", "fast-import", "--quiet"], cwd=self.root, input="".join(commits), text=True, check=True)
-        self.repository.git("checkout", "-q", "HEAD", "--", "counter")
 
     def step(self, name, script="true", **options):
-        return Step(name, "", ["sh", "-c", f"echo {name} >>{self.log}; {script}"], **options)
+        return Step(name, "", shlex.join(["sh", "-c", f"echo {name} >>{self.log}; {script}"]), **options)
 
-    def passed(self, name, ago, minutes=1.0):
-        self.record.update({name: Entry(self.repository.git("rev-parse", f"HEAD~{ago}").strip(), minutes)})
+    def move_to_shallow_clone(self):
+        self.commit()
+        self.repository.git("clone", "--depth", "1", self.root.as_uri(), "../shallow")
+        self.root = self.scratch / "shallow"
+        self.repository = Repository(self.root)
 
     def ci(self, *words, code=0):
         """Returns the steps that ran."""
         self.log.write_text("")
         output = io.TextIOWrapper(io.BytesIO(), write_through=True)
         with contextlib.redirect_stdout(output):
-            actual = runner.main(words, self.root, self.gate, self.rotating)
+            actual = runner.main(words, self.root, self.gate, self.long)
         self.output = output.buffer.getvalue().decode()
         self.assertEqual(actual, code, self.output)
         return self.log.read_text().splitlines()
 
-    def recorded(self):
-        return {name: entry.commit for name, entry in self.record.read().items() if entry.minutes is not None}
-
 
 class GateTest(CheckoutTest):
-    def setUp(self):
-        super().setUp()
-        self.add_commits(301)
-        self.rotating = [self.step("asan", interval=60), self.step("fuzz"), self.step("gcc")]
-        for step in self.rotating:
-            self.passed(step.name, 1)
-
-    def test_no_step_of_the_rotation_runs_until_one_is_overdue(self):
-        self.passed("asan", 60)
-        self.passed("fuzz", 150)
-        self.assertEqual(self.ci(), ["tests"])
-
-    def test_only_the_stalest_overdue_step_runs(self):
-        self.passed("asan", 61)
-        self.passed("fuzz", 151)
-        self.passed("gcc", 299)
-        self.assertEqual([self.ci() for _ in range(4)], [["tests", "gcc"], ["tests", "asan"], ["tests", "fuzz"], ["tests"]])
-
-    def test_an_overdue_step_that_fails_fails_the_gate(self):
-        self.rotating[1] = self.step("fuzz", "false")
-        self.passed("fuzz", 151)
-        self.ci(code=1)
-
-    def test_an_overdue_step_that_cannot_run_makes_way_for_the_next(self):
-        self.rotating[1] = self.step("fuzz", "exit 77")
-        self.passed("fuzz", 200)
-        self.passed("gcc", 151)
-        self.assertEqual(self.ci(), ["tests", "fuzz", "gcc"])
-
-    def test_a_stale_record_fails_at_once(self):
-        old = self.repository.git("rev-parse", "HEAD~300").strip()
-        for entry, reason in ((Entry(old, 1), "passed 300 commits ago"), (Entry(old, None), "has never passed"),
-                              (Entry("0" * 40, 1), "is recorded for 00000000"), (None, f"is not in {RECORD}")):
-            self.record.update({"fuzz": entry})
-            self.assertEqual(self.ci(code=1), [])
-            self.assertIn(f"fuzz {reason}", self.output)
-            self.assertIn(".ci/run --next 30", self.output)
-
-    def test_a_pass_on_another_branch_does_not_count(self):
-        self.passed("fuzz", 0)
-        self.repository.git("reset", "-q", "--soft", "HEAD~1")
-        self.ci(code=1)
-
-    def test_a_damaged_record_is_named(self):
-        for line in b"<<<<<<< HEAD", b"fuzz HEAD 1.0", b"fuzz 0123abcd nan", b"\xff":
-            self.record.path.write_bytes(line)
-            with self.assertRaisesRegex(SystemExit, f"line 1 of {RECORD}"):
-                self.ci()
-
-    def test_deleting_a_row_does_not_make_its_step_new(self):
-        self.commit()
-        self.record.update({"fuzz": None})
-        self.ci("gcc")
-        self.ci(code=1)
-        self.ci("fuzz")
-        self.ci()
+    def test_it_needs_no_history_and_only_names_what_is_skipped_or_stale(self):
+        self.gate += [Step("wire", "", "../shared/check"), self.step("upgrade", "echo no release; exit 77")]
+        self.long = [self.step("fuzz", "false")]
+        self.write(".ci/passed.tsv", "<<<<<<< HEAD\nfuzz passed\n")
+        self.move_to_shallow_clone()
+        self.assertEqual(self.ci(), ["tests", "upgrade"])
+        self.assertRegex(self.output, r"wire +not run .* missing\nupgrade +not run .* no release\n.*\n.* stale.*: fuzz\n")
+        self.assertEqual(self.repository.git("status", "--short"), "")
 
     def test_only_steps_that_need_the_build_are_left_out_after_it_failed(self):
         self.write("broken", "")
@@ -143,51 +87,43 @@ class GateTest(CheckoutTest):
 
 
 class AnalysisTest(CheckoutTest):
+    ALL = ["clang-tidy --if-compiled store/a.cc store/a.h store/kv/b.cc"]
+
     def setUp(self):
         super().setUp()
         self.gate = [ANALYSIS]
-        for name in "store/old.cc", "store/moved.cc", "store/deleted.cc", "store/edited.h":
+        for name in "store/a.cc", "store/a.h", "store/kv/b.cc":
             self.write(name, name)
         self.commit()
 
-    def test_without_a_record_all_files_are_analysed(self):
-        self.assertEqual(self.ci(), ["clang-tidy "])
-        self.assertEqual(self.ci(), [])
-
-    def test_it_covers_all_changes_since_the_last_pass_of_either_step(self):
-        self.passed("clang-tidy", 1)
-        self.passed("clang-tidy-all", 0)
-        self.write("tests/new_test.cc", "")
-        self.repository.git("mv", "store/moved.cc", "store/there.cc")
-        self.commit()
-        self.write("store/edited.h", "other")
-        self.write("store/new.cc", "")
-        self.write("README.md", "")
-        (self.root / "store/deleted.cc").unlink()
-        self.assertEqual(self.ci(), ["clang-tidy --if-compiled store/edited.h store/new.cc store/there.cc tests/new_test.cc"])
+    def test_it_covers_the_folders_that_changed_since_it_passed(self):
+        self.assertEqual([self.ci(), self.ci()], [self.ALL, []])
+        self.write("store/a.h", "other")
+        self.write("pd/new.cc", "")
+        self.assertEqual(self.ci(), ["clang-tidy --if-compiled pd/new.cc store/a.cc store/a.h"])
 
     def test_new_rules_apply_to_all_files(self):
-        self.passed("clang-tidy", 0)
+        self.ci()
         self.write(".clang-tidy", "")
-        self.assertEqual(self.ci(), ["clang-tidy "])
+        self.assertEqual(self.ci(), self.ALL)
 
-    def test_a_finding_fails_the_gate_until_it_is_fixed(self):
+    def test_a_committed_finding_fails_a_shallow_clone_until_it_is_fixed(self):
         self.ci()
-        self.write("store/old.cc", "finding")
-        self.commit()
+        self.write("store/a.cc", "finding")
+        self.move_to_shallow_clone()
         self.ci(code=1)
-        self.add_commits(3)
         self.ci(code=1)
-        self.write("store/old.cc", "fixed")
-        fixed = self.commit()
+        self.write("store/a.cc", "fixed")
         self.ci()
-        self.assertEqual(self.recorded(), {"clang-tidy": fixed})
 
-    def test_a_pass_is_recorded_only_for_the_files_of_a_commit(self):
-        self.ci("--base", "HEAD~1")
-        self.write("store/old.cc", "edited")
-        self.ci()
-        self.assertEqual(self.recorded(), {})
+    def test_only_what_was_analysed_is_recorded(self):
+        self.write("store/kv/b.cc", "edited")
+        self.assertEqual(self.ci("--base", "HEAD"), ["clang-tidy --if-compiled store/kv/b.cc"])
+        self.write("store/a.cc", "finding")
+        self.script("tests/run", "echo fixed >store/a.cc")
+        self.ci("build", "clang-tidy")
+        self.write("store/a.cc", "finding")
+        self.ci(code=1)
 
     def test_it_fills_its_cache_beside_the_tests_and_then_ends(self):
         pipe, pid = self.scratch / "pipe", self.scratch / "pid"
@@ -199,88 +135,78 @@ class AnalysisTest(CheckoutTest):
         self.ci()
 
 
-class RotationTest(CheckoutTest):
-    def test_new_steps_come_before_all_but_overdue_ones(self):
-        self.add_commits(200)
-        self.rotating = [self.step(name) for name in ("current", "recent", "old", "new", "overdue")]
-        for name, ago in ("current", 0), ("recent", 1), ("old", 150), ("overdue", 151), ("removed", 5):
-            self.passed(name, ago)
-        self.assertEqual(self.ci("--next", "30"), ["overdue", "new", "old", "recent"])
-        self.assertEqual(self.recorded(), {step.name: self.repository.head() for step in self.rotating})
+class LongStepsTest(CheckoutTest):
+    def setUp(self):
+        super().setUp()
+        self.long = [self.step("asan", inputs="store !store/*.js"), self.step("fuzz", inputs="tests/fuzz")]
 
-    def test_committing_the_record_makes_no_step_due(self):
-        self.rotating = [self.step("fuzz")]
-        self.assertEqual(self.ci("--full"), ["tests", "fuzz"])
+    def test_a_step_is_stale_only_if_its_own_inputs_changed(self):
+        self.assertEqual(self.ci("--affected"), ["asan", "fuzz"])
+        self.move_to_shallow_clone()
+        for name, expected in ("store/page.js", []), ("stores", []), ("store/kv/a.cc", ["asan"]), ("tests/fuzz/a", ["fuzz"]):
+            self.write(name, "")
+            self.assertEqual(self.ci("--affected", "--dry-run"), [])
+            self.assertEqual(self.ci("--affected"), expected)
         self.commit()
-        self.assertEqual(self.ci("--next", "30"), [])
-        self.assertEqual(self.ci("--full"), ["tests"])
-        self.assertEqual(self.ci("fuzz"), ["fuzz"])
+        self.assertEqual([self.ci("--affected"), self.ci("fuzz")], [[], ["fuzz"]])
 
-    def test_steps_that_would_take_too_long_are_passed_over(self):
-        self.add_commits(9)
-        self.rotating = [self.step(name) for name in "abcde"]
-        for name, ago, minutes in ("a", 9, 20), ("b", 8, 25), ("c", 7, 8), ("d", 6, 5), ("e", 5, 1):
-            self.passed(name, ago, minutes)
-        for minutes, expected in ("30", ["a", "c", "d"]), ("1", ["a"]):
-            self.assertEqual(self.ci("--next", minutes, "--dry-run"), [])
-            self.assertEqual([line.split()[0] for line in self.output.splitlines()[2:-1]], expected)
+    def test_with_a_base_only_later_changes_count(self):
+        self.write("store/a.cc", "")
+        self.assertEqual(self.ci("--affected", "--base", "HEAD"), ["asan"])
 
-    def test_only_a_pass_is_recorded_and_a_failure_stops_nothing(self):
-        self.rotating = [self.step("bad", "false"), self.step("lacking", "exit 77"), self.step("good")]
-        self.ci("--next", "30", code=1)
-        self.assertEqual(list(self.recorded()), ["good"])
-        self.ci("--status")
-        self.assertRegex(self.output, r"bad +has never passed")
-
-    def test_a_step_that_fails_after_a_pass_is_due_again(self):
-        self.rotating = [self.step("fuzz", f"test ! -e {self.scratch}/finding")]
-        self.ci("fuzz")
-        (self.scratch / "finding").touch()
-        self.ci("fuzz", code=1)
-        self.ci("--status")
-        self.assertIn("has failed since", self.output)
-        (self.scratch / "finding").unlink()
-        self.assertEqual([self.ci("--next", "30") for _ in range(2)], [["fuzz"], []])
-
-    def test_a_full_run_succeeds_only_if_every_step_has_tested_the_working_files(self):
-        self.rotating = [self.step("lacking", "exit 77")]
+    def test_a_release_needs_a_pass_of_each_step_with_the_same_product(self):
+        self.ci("--waive", "fuzz")
+        self.assertEqual([self.ci("--affected"), self.ci("--full"), self.ci("--full")], [["asan"], ["tests", "fuzz"], ["tests"]])
+        self.write("deploy/quickstart", "")
+        self.assertEqual(self.ci("--full"), ["tests", "asan", "fuzz"])
+        self.long.append(self.step("lacking", "exit 77"))
         self.ci("--full", code=1)
-        self.write("new", "")
-        with self.assertRaisesRegex(SystemExit, "new has uncommitted changes"):
-            self.ci("--full")
 
-    def test_a_run_that_waited_for_another_does_not_repeat_its_steps(self):
-        self.rotating = [self.step("fuzz"), self.step("gcc")]
+    def test_a_step_stays_due_until_it_passes_and_stops_no_other(self):
+        self.long = [self.step("bad", f"test ! -e {self.scratch}/finding"), self.step("lacking", "exit 77"), self.step("good")]
+        self.ci("bad")
+        (self.scratch / "finding").touch()
+        self.ci("bad", "lacking", "good", code=1)
+        self.ci("--status")
+        self.assertRegex(self.output, r"bad +failed .*\nlacking +never run .*\ngood +passed")
+        self.assertEqual(self.ci("--affected", code=1), ["bad", "lacking"])
+
+    def test_the_best_time_is_kept(self):
+        for seconds in 600, 120, 300:
+            with mock.patch.object(execution, "run", return_value=execution.Result("fuzz", Outcome.PASSED, seconds)):
+                self.ci("fuzz")
+        self.ci("--status")
+        self.assertRegex(self.output, r"total +2\.0 ")
+
+    def test_a_run_in_another_clone_neither_waits_nor_is_repeated(self):
         check_out = Repository.check_out
 
-        def after_another_run(*arguments):
-            self.passed("fuzz", 0)
-            return check_out(*arguments)
+        def after_another_run(repository, tree, folder):
+            if folder.name == "build-ci":
+                self.ci("--clone", "second", "fuzz")
+            return check_out(repository, tree, folder)
 
         with mock.patch.object(Repository, "check_out", after_another_run):
-            self.assertEqual(self.ci("--next", "30"), ["gcc"])
+            self.assertEqual(self.ci("--affected"), ["fuzz", "asan"])
 
-    def test_it_tests_the_commit_whatever_happens_to_the_working_files(self):
+    def test_it_tests_and_records_the_files_as_they_were_at_its_start(self):
         (self.scratch / "shared").mkdir()
-        self.write("file", "committed")
-        head = self.commit()
-        self.write("file", "edited")
-        self.rotating = [self.step("one", f"grep -q committed file && test -d ../shared/ && rm {self.root}/file")]
-        self.ci("one")
-        self.assertEqual(self.recorded(), {"one": head})
+        self.write("file", "first")
+        self.long = [self.step("one", f"echo later >{self.root}/file; grep first file && test -d ../shared/", inputs="file")]
+        self.ci("--affected")
+        self.ci("--affected", code=1)
 
     def test_a_step_that_asserts_times_needs_idle_processors(self):
-        self.rotating = [self.step("alone", is_alone=True)]
+        self.long = [self.step("alone", is_alone=True)]
         for is_idle, expected in (False, []), (True, ["alone"]):
             with mock.patch.object(execution, "is_idle", return_value=is_idle):
-                self.assertEqual(self.ci("--next", "30"), expected)
-            self.assertEqual(list(self.recorded()), expected)
+                self.assertEqual(self.ci("--affected"), expected)
 
     def test_stopping_keeps_what_has_passed_and_ends_the_running_step(self):
         running, ended = self.scratch / "running", self.scratch / "ended"
-        self.rotating = [self.step("first"),
-                         self.step("second", f"trap 'touch {ended}; exit' TERM; : >{running}; while :; do sleep 0.1; done"),
-                         self.step("third")]
+        self.long = [self.step("first"),
+                     self.step("second", f"trap 'touch {ended}; exit' TERM; : >{running}; while :; do sleep 0.1; done"),
+                     self.step("third")]
 
         def interrupt_once(_):
             if running.exists():
@@ -288,41 +214,12 @@ class RotationTest(CheckoutTest):
                 raise KeyboardInterrupt
 
         with mock.patch.object(execution.time, "sleep", interrupt_once):
-            self.assertEqual(self.ci("--next", "30", code=130), ["first", "second"])
-        self.assertEqual(list(self.recorded()), ["first"])
+            self.assertEqual(self.ci("--affected", code=130), ["first", "second"])
+        self.assertIn("runs: second third\n", self.output)
         self.assertTrue(ended.exists())
 
-    def test_the_status_names_steps_that_take_too_long(self):
-        self.rotating = [self.step("long")]
-        self.passed("long", 0, 241)
-        self.ci("--status")
-        self.assertRegex(self.output, r"long +241.0 .* at most 30 minutes\ntotal +241.0 .* at most 240 minutes")
-
-    def test_the_status_names_steps_that_passed_before_the_product_changed(self):
-        self.rotating = [self.step("early"), self.step("late")]
-        self.passed("early", 0)
-        self.write("deploy/quickstart", "")
-        self.commit()
-        self.passed("late", 0)
-        for name in "tests/one_test.cc", "docs/picture.svg", "README.md":
-            self.write(name, "")
-        self.commit()
-        self.ci("--status")
-        self.assertIn("\nNot passed since the last change to the product: early\n", self.output)
-        self.ci("early")
-        self.ci("--status")
-        self.assertIn("Every step has passed since", self.output)
-
-    def test_a_named_clone_does_not_wait_for_the_usual_one(self):
-        self.rotating = [self.step("fuzz", "touch visited")]
-        with runner.Runner(self.repository, dry_run=False).clone_of(self.repository.head()) as usual:
-            self.assertEqual(self.ci("--clone", "second", "fuzz"), ["fuzz"])
-        self.assertFalse((usual / "visited").exists())
-        self.assertEqual(self.recorded(), {"fuzz": self.repository.head()})
-
     def test_options_that_would_be_ignored_are_refused(self):
-        self.rotating = [self.step("fuzz")]
-        for words in ("--next 0", "--next nan", "--next 30 tests", "--status --base HEAD", "tests --base HEAD", "unknown",
+        for words in ("--waive", "--waive tests", "--affected tests", "--status --base HEAD", "tests --base HEAD", "unknown",
                       "--clone second tests", "--clone second --status", "--clone ../second fuzz"):
             with self.assertRaises(SystemExit, msg=words), contextlib.redirect_stderr(io.StringIO()):
                 self.ci(*words.split())
@@ -346,7 +243,7 @@ class ExecutionTest(unittest.TestCase):
 
 class StepsTest(unittest.TestCase):
     def test_the_gate_runs_the_command_of_the_readme(self):
-        self.assertIn(["tests/run"], [step.command for step in GATE])
+        self.assertIn("tests/run", [step.command for step in GATE])
         self.assertRegex((ROOT / "README.md").read_text(), r"\ntests/run  ")
 
     def test_building_only_the_programs_refuses_a_selection_of_tests(self):
@@ -373,9 +270,24 @@ class StepsTest(unittest.TestCase):
         self.assertTrue(readers)
         self.assertLessEqual(readers, labelled)
 
+    def test_a_change_affects_the_steps_that_it_concerns(self):
+        def affected(path):
+            return {step.name for step in LONG if select({path: ""}, step.inputs)}
+
+        self.assertEqual(affected("client/web/assets/console.js") | affected("tests/web/a.py") | affected("docs/a.md"), set())
+        self.assertEqual(affected("deploy/helm/flotilla/values.yaml"), {"kubernetes"})
+        self.assertEqual(affected("common/raft/raft.cc"), {"seeds", "upgrade-all", "releases", "cases", "interop", "alone",
+                                                           "asan", "asan-alone", "asan-faults", "tsan", "tsan-alone"})
+
+    def test_the_inputs_of_all_long_steps_exist(self):
+        for step in LONG:
+            self.assertTrue(step.inputs, step.name)
+            for word in step.inputs.split():
+                self.assertTrue(any(ROOT.glob(word.removeprefix("!"))), word)
+
     def test_the_commands_of_all_steps_exist(self):
-        for step in (*GATE, *ROTATION):
-            for word in step.command:
+        for step in (*GATE, *LONG):
+            for word in step.command.split():
                 if word.startswith("tests/"):
                     self.assertTrue((ROOT / word).exists(), word)
 

@@ -1,4 +1,4 @@
-"""Debian 13: the quickstart, the client library, the package in its image, and data that move between Debian 12 and 13."""
+"""Debian 13: the README's two commands, the package in its image, and data that move between Debian 12 and 13."""
 import pathlib
 import shutil
 import subprocess
@@ -43,8 +43,7 @@ class Debian13Test(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         packages = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        subprocess.run([engine.ROOT / "tests/compose/fresh-machine", "--debian", "trixie", "--packages", packages,
-                        "--filter", "client_package_test"], check=True)
+        subprocess.run([engine.ROOT / "tests/compose/fresh-machine", "--debian", "trixie", "--packages", packages], check=True)
         cls.images = {12: make_image("bookworm", engine.make_package()),
                       13: make_image("trixie", next(packages.glob("flotilla_*.deb")))}
         cls.addClassCleanup(run, "docker", "rmi", *cls.images.values())
