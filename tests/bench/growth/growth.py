@@ -23,7 +23,7 @@ import clients
 import full
 import regions
 import space
-from bench_docs import machine, write_docs
+from bench_docs import machine
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 
@@ -97,12 +97,9 @@ def parse_options() -> argparse.Namespace:
                         help="only these of: " + ", ".join(MEASUREMENTS))
     parser.add_argument("--sizes", type=numbers, help="instead of the usual ones, such as 1000,10000")
     parser.add_argument("--build-dir", type=pathlib.Path, default=ROOT / "build", help="where bin/flotilla is")
-    parser.add_argument("--write-docs", action="store_true", help="puts the summary into docs/operating/benchmarks.md")
     options = parser.parse_args()
     if unknown := sorted(set(options.names) - set(MEASUREMENTS)):
         parser.error(f"no measurement {', '.join(unknown)}: use {', '.join(MEASUREMENTS)}")
-    if options.write_docs and options.names != list(MEASUREMENTS):
-        parser.error("--write-docs needs all measurements")
     options.build_dir = options.build_dir.resolve()
     return options
 
@@ -120,9 +117,7 @@ def main() -> None:
                 rows.append(measurement.run(cluster, size) | cluster.totals())
             print(f"{name}: {rows[-1]}", file=sys.stderr, flush=True)
         print(f"{name}\n\n{table(rows)}", end="\n\n", flush=True)
-    print(summary(results))
-    if options.write_docs:
-        write_docs("growth", f"Machine: {machine()}.\n\n{summary(results)}")
+    print(f"Machine: {machine()}.\n\n{summary(results)}")
 
 
 if __name__ == "__main__":
