@@ -151,9 +151,12 @@ def run_selected(options: argparse.Namespace, runner: Runner, gate: Sequence[Ste
     if options.status:
         print(runner.table(long))
     elif options.waive:
-        for step in long:
-            if step.name in options.steps:
-                runner.record(step, "waived")
+        named = [step for step in long if step.name in options.steps]
+        for step in named:
+            if runner.state(step) in ("failed", "never run"):
+                raise SystemExit(f".ci/run: only a stale step can be waived, and {step.name} has {runner.state(step)}: run it")
+        for step in filter(runner.is_affected, named):
+            runner.record(step, "waived")
     elif options.steps:
         runner.run_gate([step for step in (BUILD, *gate) if step.name in options.steps])
         runner.run_long(long, lambda step: step.name in options.steps)
@@ -201,6 +204,8 @@ def parse_options(words: Sequence[str], gate: Sequence[Step], long: Sequence[Ste
 def main(words: Sequence[str], root: pathlib.Path = ROOT, gate: Sequence[Step] = tuple(GATE),
          long: Sequence[Step] = tuple(LONG)) -> int:
     options = parse_options(words, gate, long)
+    if not (root / ".git").exists():
+        raise SystemExit(".ci/run: this is no clone; run `git init && git add --all` first, or only the tests with tests/run")
     code = 0
     try:
         runner = Runner(root, options)

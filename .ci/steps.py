@@ -10,7 +10,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 
 # Inputs are lists of files, folders and wildcards. A leading ! leaves files out, and the last match decides.
 PRODUCT = "* !.ci !.github !tests !docs !*.md"
-# The pages run in a browser, where only the gate's tests look at them.
+# The pages run in a browser, so sanitizers, simulations and other clients do not see them.
 CODE = "CMakeLists.txt cmake proto common pd store client !client/web/assets"
 TESTED_CODE = f"{CODE} tests/run tests/CMakeLists.txt tests/*.supp " + " ".join(
     f"tests/{folder}"
@@ -69,13 +69,15 @@ LONG = [
     # Any change to the code affects these.
     Step("seeds", "the simulations with all their seeds", "tests/run --full --label seeds", TESTED_CODE),
     Step("upgrade-all", "a rolling upgrade from each release, under load", "tests/upgrade/run",
-         f"{CODE} tests/upgrade", needs_build=True),
+         f"{CODE} tests/upgrade tests/harness", needs_build=True),
     Step("releases", "the data and commands of each release", "../shared/releases/check build/bin",
          f"{CODE} tests/upgrade/releases.tsv", needs_build=True),
-    Step("cases", "the reported faults that have been fixed", "tests/cases/run", f"{CODE} tests/cases", needs_build=True),
+    Step("cases", "the reported faults that have been fixed", "tests/cases/run",
+         f"{CODE} tests/cases tests/harness", needs_build=True),
     Step("interop", "client-go, PD's Go client, go-ycsb and gorqlite", "tests/interop/run",
-         f"{CODE} tests/interop !tests/interop/tidb", needs_build=True),
-    Step("alone", "the tests that assert times, one after the other", "tests/run --alone", TESTED_CODE, is_alone=True),
+         f"{CODE} tests/harness tests/interop !tests/interop/tidb", needs_build=True),
+    Step("alone", "the tests that assert times, one after the other", "tests/run --alone",
+         f"{TESTED_CODE} tests/web client/web/assets", is_alone=True),
     Step("asan", "AddressSanitizer and UBSan on the fast tests that asan-faults does not run",
          "tests/run --sanitize address --quick --without asan", TESTED_CODE),
     Step("asan-alone", "AddressSanitizer and UBSan on the fast tests that assert times",
@@ -109,7 +111,7 @@ LONG = [
          "tests/compose/toolchains", f"{TOOLCHAIN} {DOCKER} tests/compose/debian13_test.py", needs_build=True),
     Step("other-systems", "the archive on a bare system and on Debian 13; the README's commands in a container",
          "tests/compose/run archive_test", f"{TOOLCHAIN} {DOCKER} tests/compose/archive_test.py deploy/make-archive "
-         "deploy/export-programs deploy/in-container deploy/build.Dockerfile", needs_build=True),
+         "deploy/quickstart deploy/export-programs deploy/in-container deploy/build.Dockerfile", needs_build=True),
     Step("arm64", "cross-compiled unit tests and a cluster under qemu; data and backups move between architectures",
          "tests/arm64/run", f"{TOOLCHAIN} tests/arm64 deploy/in-container deploy/build.Dockerfile", needs_build=True),
 ]

@@ -155,6 +155,8 @@ class LongStepsTest(CheckoutTest):
         self.assertEqual(self.ci("--affected", "--base", "HEAD"), ["asan"])
 
     def test_a_release_needs_a_pass_of_each_step_with_the_same_product(self):
+        self.ci("fuzz")
+        self.write("tests/fuzz/comment", "")
         self.ci("--waive", "fuzz")
         self.assertEqual([self.ci("--affected"), self.ci("--full"), self.ci("--full")], [["asan"], ["tests", "fuzz"], ["tests"]])
         self.write("deploy/quickstart", "")
@@ -167,6 +169,8 @@ class LongStepsTest(CheckoutTest):
         self.ci("bad")
         (self.scratch / "finding").touch()
         self.ci("bad", "lacking", "good", code=1)
+        with self.assertRaisesRegex(SystemExit, "bad has failed"):
+            self.ci("--waive", "bad")
         self.ci("--status")
         self.assertRegex(self.output, r"bad +failed .*\nlacking +never run .*\ngood +passed")
         self.assertEqual(self.ci("--affected", code=1), ["bad", "lacking"])
@@ -274,7 +278,8 @@ class StepsTest(unittest.TestCase):
         def affected(path):
             return {step.name for step in LONG if select({path: ""}, step.inputs)}
 
-        self.assertEqual(affected("client/web/assets/console.js") | affected("tests/web/a.py") | affected("docs/a.md"), set())
+        self.assertEqual(affected("client/web/assets/console.js") | affected("tests/web/a.py"), {"alone"})
+        self.assertEqual(affected("docs/a.md"), set())
         self.assertEqual(affected("deploy/helm/flotilla/values.yaml"), {"kubernetes"})
         self.assertEqual(affected("common/raft/raft.cc"), {"seeds", "upgrade-all", "releases", "cases", "interop", "alone",
                                                            "asan", "asan-alone", "asan-faults", "tsan", "tsan-alone"})
