@@ -95,7 +95,8 @@ std::vector<std::string> ControlGroupDirectories(const std::string& root,
 uint64_t GroupBytes(const std::string& root) {
   uint64_t limit = kNone;
   for (const std::string& group : ControlGroupDirectories(root, "memory")) {
-    for (const char* name : {"/memory.max", "/memory.limit_in_bytes"}) {
+    // Above memory.high, the kernel throttles the process until it barely runs.
+    for (const char* name : {"/memory.max", "/memory.high", "/memory.limit_in_bytes"}) {
       limit = std::min(limit, LimitIn(group + name));
     }
   }

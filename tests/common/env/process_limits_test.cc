@@ -47,6 +47,16 @@ TEST_F(MemoryLimitTest, AControlGroupAndThoseAroundItMayHaveLess) {
   EXPECT_EQ(MemoryLimitBytes(root_), 4000u);
 }
 
+TEST_F(MemoryLimitTest, TheThresholdOfThrottlingIsALimit) {
+  Write("proc/meminfo", "MemTotal: 1000 kB\n");
+  Write("proc/self/cgroup", "0::/a/b\n");
+  Write("sys/fs/cgroup/a/b/memory.max", "5000\n");
+  Write("sys/fs/cgroup/a/b/memory.high", "max\n");
+  EXPECT_EQ(MemoryLimitBytes(root_), 5000u);
+  Write("sys/fs/cgroup/a/memory.high", "3000\n");
+  EXPECT_EQ(MemoryLimitBytes(root_), 3000u);
+}
+
 TEST_F(MemoryLimitTest, TheFirstVersionOfControlGroupsToo) {
   Write("proc/meminfo", "MemTotal: 1000 kB\n");
   Write("proc/self/cgroup", "7:cpu,cpuacct:/x\n5:memory:/docker/1\n0::/docker/1\n");
