@@ -68,6 +68,12 @@ class WatchedFile final : public rocksdb::FSRandomAccessFile {
     if (pattern == kNormal) ::posix_fadvise(file_.get(), 0, 0, POSIX_FADV_NORMAL);
   }
 
+  IOStatus InvalidateCache(size_t offset, size_t size) override {
+    const int error = ::posix_fadvise(file_.get(), static_cast<off_t>(offset),
+                                      static_cast<off_t>(size), POSIX_FADV_DONTNEED);
+    return error == 0 ? IOStatus::OK() : ErrorAt(offset, error);
+  }
+
  private:
   // RocksDB's reference counts order each use before the destructor, but ThreadSanitizer does not
   // see inside that library.
@@ -100,6 +106,9 @@ class WatchedFileSystem final : public rocksdb::FileSystemWrapper {
   IOStatus NewRandomAccessFile(const std::string& path, const rocksdb::FileOptions& options,
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* result,
                                IODebugContext* debug) override {
+    // The scrub asks for direct I/O, which RocksDB's own files implement.
+    if (options.use_direct_reads)
+      return target()->NewRandomAccessFile(path, options, result, debug);
     FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
     // RocksDB then reports the error in the form that its callers look for.
     if (file.get() < 0) return FileSystemWrapper::NewRandomAccessFile(path, options, result, debug);

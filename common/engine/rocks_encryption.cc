@@ -8,6 +8,7 @@
 #include "common/base/log.h"
 #include "common/crypt/file_cipher.h"
 #include "common/engine/rocks_status.h"
+#include "common/engine/rocks_verify.h"
 #include "common/env/file_system.h"
 
 namespace flotilla::engine {
@@ -21,6 +22,10 @@ using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 using rocksdb::Slice;
 
+bool IsManifest(const std::string& path) {
+  return path.compare(path.rfind('/') + 1, 9, "MANIFEST-") == 0;
+}
+
 IOStatus ReadStartOf(const rocksdb::FSRandomAccessFile& file, std::string& start) {
   // The scrub opens files for direct I/O.
   alignas(kHeaderBytes) char buffer[kHeaderBytes];
@@ -32,14 +37,19 @@ IOStatus ReadStartOf(const rocksdb::FSRandomAccessFile& file, std::string& start
 
 class DecryptedFile final : public rocksdb::FSRandomAccessFile {
  public:
-  DecryptedFile(std::unique_ptr<FSRandomAccessFile> file, FileCipher cipher)
-      : file_(std::move(file)), cipher_(std::move(cipher)) {}
+  DecryptedFile(std::unique_ptr<FSRandomAccessFile> file, FileCipher cipher, bool is_manifest)
+      : file_(std::move(file)), cipher_(std::move(cipher)), is_manifest_(is_manifest) {}
 
   IOStatus Read(uint64_t offset, size_t size, const IOOptions& options, Slice* result,
                 char* scratch, IODebugContext* debug) const override {
     IOStatus status = file_->Read(kHeaderBytes + offset, size, options, result, scratch, debug);
     if (!status.ok()) return status;
+    // All readers that parse a manifest read it block by block.
+    const bool has_records =
+        is_manifest_ && offset % kRecordBlockBytes == 0 && size == kRecordBlockBytes;
+    const std::string stored = has_records ? result->ToString() : std::string();
     cipher_.Apply(offset, FromSlice(*result), scratch);
+    if (has_records) RestoreUnwrittenHeader(stored, scratch);
     *result = {scratch, result->size()};
     return status;
   }
@@ -48,10 +58,16 @@ class DecryptedFile final : public rocksdb::FSRandomAccessFile {
     return file_->Prefetch(kHeaderBytes + offset, size, options, debug);
   }
   void Hint(AccessPattern pattern) override { file_->Hint(pattern); }
+  IOStatus InvalidateCache(size_t offset, size_t size) override {
+    // The kernel may cache the header and the first content as one unit, and evicts only whole
+    // ones.
+    return file_->InvalidateCache(offset, size == 0 ? 0 : kHeaderBytes + size);
+  }
 
  private:
   const std::unique_ptr<FSRandomAccessFile> file_;
   const FileCipher cipher_;
+  const bool is_manifest_;
 };
 
 // It reads header and content through one descriptor, because a manifest may be replaced meanwhile.
@@ -69,6 +85,9 @@ class FileInSequence final : public rocksdb::FSSequentialFile {
   IOStatus Skip(uint64_t bytes) override {
     offset_ += bytes;
     return IOStatus::OK();
+  }
+  IOStatus InvalidateCache(size_t offset, size_t size) override {
+    return file_->InvalidateCache(offset, size);
   }
 
  private:
@@ -212,9 +231,8 @@ class EncryptingFileSystem final : public rocksdb::FileSystemWrapper {
                            std::unique_ptr<rocksdb::FSWritableFile>* result,
                            IODebugContext* debug) override {
     if (crypt::StaysPlain(path)) return target()->NewWritableFile(path, options, result, debug);
-    const bool is_manifest = path.compare(path.rfind('/') + 1, 9, "MANIFEST-") == 0;
-    auto file = is_manifest ? std::make_unique<ManifestFile>(this, keys_, path, options)
-                            : std::make_unique<AppendedFile>();
+    auto file = IsManifest(path) ? std::make_unique<ManifestFile>(this, keys_, path, options)
+                                 : std::make_unique<AppendedFile>();
     IOStatus status = file->Create(*target(), path, options, keys_->Current());
     if (status.ok()) *result = std::move(file);
     return status;
@@ -247,7 +265,8 @@ class EncryptingFileSystem final : public rocksdb::FileSystemWrapper {
     if (absl::IsDataLoss(cipher.status())) return IOStatus::Corruption(problem);
     if (!cipher.ok()) return IOStatus::IOError(problem);
     if (cipher->has_value()) {
-      *result = std::make_unique<DecryptedFile>(std::move(*result), **std::move(cipher));
+      *result = std::make_unique<DecryptedFile>(std::move(*result), **std::move(cipher),
+                                                IsManifest(path));
     }
     return status;
   }

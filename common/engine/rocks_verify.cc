@@ -68,6 +68,11 @@ bool IsOneRecord(std::string_view record) {
   return StoredCrc(record.substr(6)).Matches(record.substr(0, 4));
 }
 
+// RocksDB skips the rest of a block after a header without a length and a type.
+bool BeginsUnwritten(std::string_view rest) {
+  return rest.size() >= kRecordHeaderBytes && LittleEndian(rest.substr(4, 3)) == 0;
+}
+
 // Returns what follows the valid records at the beginning of `rest`.
 std::string_view SkipRecords(std::string_view rest) {
   while (rest.size() >= kRecordHeaderBytes && SizeOfRecord(rest) <= rest.size() &&
@@ -83,6 +88,8 @@ absl::Status VerifyRecordFile(rocksdb::Env& env, const std::string& path) {
   // An open database replaces these files, and a closed one reports a missing manifest itself.
   if (opened.IsPathNotFound()) return absl::OkStatus();
   RETURN_IF_ERROR(FromRocks("open " + path, opened));
+  // The page cache would hide damage on the disk, and direct I/O does not suit a growing file.
+  file->InvalidateCache(0, 0).PermitUncheckedError();
   std::string buffer(kRecordBlockBytes, '\0');
   for (uint64_t offset = 0;; offset += kRecordBlockBytes) {
     rocksdb::Slice block;
@@ -110,7 +117,10 @@ class PieceReader {
     if (opened.IsCorruption()) return absl::DataLossError(opened.ToString());
     if (!opened.ok()) return absl::UnavailableError(opened.ToString());
     options.use_direct_reads = true;
-    if (!files.NewRandomAccessFile(path_, options, &direct_, nullptr).ok()) direct_.reset();
+    const IOStatus direct = files.NewRandomAccessFile(path_, options, &direct_, nullptr);
+    // The header of an encrypted file may be intact only in the page cache.
+    if (direct.IsCorruption()) return absl::DataLossError(direct.ToString());
+    if (!direct.ok()) GiveUpDirectReads();
     return absl::OkStatus();
   }
 
@@ -141,12 +151,18 @@ class PieceReader {
     char bytes[kPieceBytes];
   };
 
+  // The cause may be a bad sector, which a cached copy must not hide.
+  void GiveUpDirectReads() {
+    direct_.reset();
+    buffered_->InvalidateCache(0, 0).PermitUncheckedError();
+  }
+
   absl::Status Load(uint64_t start) {
     const auto read = [&](const rocksdb::FSRandomAccessFile& file) {
       return file.Read(start, kPieceBytes, rocksdb::IOOptions(), &piece_, buffer_->bytes, nullptr);
     };
     // Some file systems refuse direct I/O only when the file is read.
-    if (direct_ != nullptr && !read(*direct_).ok()) direct_.reset();
+    if (direct_ != nullptr && !read(*direct_).ok()) GiveUpDirectReads();
     if (direct_ == nullptr) {
       if (const IOStatus status = read(*buffered_); !status.ok()) {
         return absl::InternalError(status.ToString());
@@ -286,7 +302,7 @@ bool AreRecordsIntact(std::string_view block) {
   const std::string_view rest = SkipRecords(block);
   // A block is padded where no header fits. Zeros are also what a power loss leaves of a write that
   // was not synced, even if later pages of that write have survived.
-  if (rest.size() < kRecordHeaderBytes || LittleEndian(rest.substr(4, 3)) == 0) return true;
+  if (rest.size() < kRecordHeaderBytes || BeginsUnwritten(rest)) return true;
   if (block.size() == kRecordBlockBytes || SizeOfRecord(rest) <= rest.size()) return false;
   // The record reaches beyond the end of the file. Its write was not interrupted if the record is
   // complete with another length, or if complete records follow it up to the end.
@@ -295,6 +311,12 @@ bool AreRecordsIntact(std::string_view block) {
     if (SkipRecords(rest.substr(next)).empty()) return false;
   }
   return true;
+}
+
+void RestoreUnwrittenHeader(std::string_view stored, char* decrypted) {
+  // Zeros within a valid record are ciphertext.
+  const size_t end = stored.size() - SkipRecords({decrypted, stored.size()}).size();
+  if (BeginsUnwritten(stored.substr(end))) std::fill_n(decrypted + end, kRecordHeaderBytes, '\0');
 }
 
 absl::Status VerifyRecordFiles(rocksdb::Env* env, const std::string& dir) {

@@ -27,6 +27,10 @@ inline constexpr size_t kRecordBlockBytes = 32 << 10;
 // may end with a write that a crash interrupted.
 bool AreRecordsIntact(std::string_view block);
 
+// The zeros that a power loss leaves of a write decrypt to noise. If they follow the valid records
+// of the block `stored`, this puts them back into `decrypted`, which then reads like a plain block.
+void RestoreUnwrittenHeader(std::string_view stored, char* decrypted);
+
 // Verifies the current manifest and the write-ahead files in `dir`, which may be in use. Call it
 // before opening a database: RocksDB takes a damaged record length in the last block for an
 // interrupted write, drops all later records, and deletes the tables that they name. `env` null:
