@@ -326,6 +326,29 @@ TEST_F(RocksPatchesTest, NoTableOfLevel0EnclosesTheSequenceNumbersOfALaterFlush)
   }
 }
 
+TEST_F(RocksPatchesTest, AManifestAboveItsLimitIsReplacedOnlyIfThatShrinksIt) {
+  rocksdb::Options options;
+  options.create_if_missing = true;
+  options.disable_auto_compactions = true;
+  options.max_manifest_file_size = 4000;
+  rocksdb::DB* opened = nullptr;
+  ASSERT_TRUE(rocksdb::DB::Open(options, root_ + "/small", &opened).ok());
+  const std::unique_ptr<rocksdb::DB> db(opened);
+  const auto manifest = [&] {
+    return env::ReadFile(files_, root_ + "/small/CURRENT", 100).value();
+  };
+  const auto add_table = [&] {
+    for (const char letter : {'a', 'z'}) CHECK(db->Put({}, std::string(1000, letter), "v").ok());
+    CHECK(db->Flush({}).ok());
+  };
+  const std::string first = manifest();
+  for (int i = 0; i < 10; ++i) add_table();
+  EXPECT_EQ(manifest(), first);
+  ASSERT_TRUE(db->CompactRange({}, nullptr, nullptr).ok());
+  add_table();
+  EXPECT_NE(manifest(), first);
+}
+
 TEST(EngineVersionTest, NamesTheReleaseAndWhereTheLibraryIsFrom) {
   EXPECT_THAT(EngineVersion(),
               testing::MatchesRegex(absl::StrFormat(
