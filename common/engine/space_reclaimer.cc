@@ -113,10 +113,15 @@ SpaceReclaimer::SpaceReclaimer(RocksKvEngine* engine, const env::Clock* clock, u
       clock_(clock),
       worth_bytes_(worth_bytes),
       room_(std::move(room)),
-      next_(clock->Now()) {}
+      next_(clock->Now()) {
+  for (const ColumnFamily cf : kDataColumnFamilies)
+    mergers_.emplace_back(&engine->db(), engine->handle(cf));
+}
 
 bool SpaceReclaimer::RunOnce() {
-  if (stopped_ || clock_->Now() < next_) return false;
+  if (stopped_) return false;
+  if (clock_->Now() < next_) return MergeSmallTables();
+  for (TableMerger& merger : mergers_) merger.MaybePlan(clock_->Now());
   FlushLastDeletions();
   bool more = false;
   for (const ColumnFamily cf : kDataColumnFamilies) {
@@ -128,6 +133,14 @@ bool SpaceReclaimer::RunOnce() {
         MeasureBlobExpansion(engine_->db(), engine_->handle(ColumnFamily::kDefault)));
   }
   if (!more) next_ = clock_->Now() + kInterval;
+  return MergeSmallTables() || more;
+}
+
+bool SpaceReclaimer::MergeSmallTables() {
+  bool more = false;
+  for (TableMerger& merger : mergers_) {
+    if (!stopped_ && merger.MergeNext(room_ ? room_() : UINT64_MAX)) more = true;
+  }
   return more;
 }
 

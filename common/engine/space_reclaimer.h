@@ -8,7 +8,8 @@
 //     for a flush at once.
 //   - Deletions that release 0.1.0 wrote, whose tables have no marks.
 //
-// It also measures now and then how well large values compress, for the engine's estimates.
+// It also merges small tables (table_merger.h), and measures now and then how well large values
+// compress, for the engine's estimates.
 //
 // Thread: its own, for each step waits for compactions. Stop is thread-safe.
 #ifndef FLOTILLA_COMMON_ENGINE_SPACE_RECLAIMER_H_
@@ -18,8 +19,10 @@
 #include <cstdint>
 #include <functional>
 #include <string_view>
+#include <vector>
 
 #include "common/engine/kv_engine.h"
+#include "common/engine/table_merger.h"
 #include "common/env/clock.h"
 #include "common/env/stage.h"
 
@@ -52,6 +55,7 @@ class SpaceReclaimer final : public env::Stage {
   bool ReclaimBlobs(ColumnFamily cf);
   void MergeUnmarkedDeletions(ColumnFamily cf);
   void FlushLastDeletions();
+  bool MergeSmallTables();
 
   RocksKvEngine* const engine_;
   const env::Clock* const clock_;
@@ -61,6 +65,7 @@ class SpaceReclaimer final : public env::Stage {
   uint64_t rounds_ = 0;
   uint64_t unflushed_garbage_ = 0;  // As of the last round.
   env::Instant next_;
+  std::vector<TableMerger> mergers_;
 };
 
 }  // namespace flotilla::engine
