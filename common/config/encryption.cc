@@ -96,6 +96,11 @@ void AddEncryption(OptionSet& options, Encryption& encryption) {
       &encryption.data_key_age,
       {"encryption.data-key-age", "New files get a new data key once the current one is so old."},
       {std::chrono::seconds(1), std::chrono::days(3650)});
+  options.Add(&encryption.check_interval,
+              {"encryption.check-interval",
+               "How often to check that the key command or Vault still provides the master key. 0: "
+               "never, and Vault's token is not renewed."},
+              {std::chrono::seconds(0), std::chrono::days(1)});
   options.AddSize(&encryption.retire_bytes_per_second,
                   {"encryption.retire-bytes-per-second",
                    "How fast `flotilla encryption retire` rewrites files."},
@@ -110,6 +115,7 @@ void AddEncryption(OptionSet& options, Encryption& encryption) {
     const Encryption usual;
     if (encryption.has_source() ||
         (encryption.data_key_age == usual.data_key_age &&
+         encryption.check_interval == usual.check_interval &&
          encryption.retire_bytes_per_second == usual.retire_bytes_per_second)) {
       return "";
     }

@@ -25,6 +25,7 @@ struct Encryption {
   std::string vault_ca;
   std::string use = "auto";
   std::chrono::milliseconds data_key_age = std::chrono::days(7);
+  std::chrono::milliseconds check_interval = std::chrono::minutes(1);
   uint64_t retire_bytes_per_second = 32 << 20;
   std::string redact = "auto";
 };

@@ -15,6 +15,8 @@ constexpr size_t kMaxWaitingCalls = 64;
 constexpr env::Duration kMeasurementInterval = std::chrono::minutes(1);
 // Measurements take at most one part in so many of the time.
 constexpr int kMeasurementShare = 10;
+constexpr env::Duration kFailedSourceInterval = std::chrono::seconds(10);
+constexpr char kReloadFileTask[] = "reload the master key";
 
 absl::Status KeeperStops() { return absl::UnavailableError("the server is stopping"); }
 
@@ -29,6 +31,7 @@ Keeper::Keeper(KeyStore* keys, const Retirer::Parts& parts, std::function<bool()
       retirer_(parts, keys->options().retire_bytes_per_second),
       next_tick_(clock_->Now()),
       metrics_(metrics, [this](metrics::Samples& samples) { AddMetrics(samples); }) {
+  NoteSources(absl::OkStatus());
   Publish();
 }
 
@@ -45,6 +48,7 @@ void Keeper::Bind(rpc::MethodBinder& binder) {
 
 void Keeper::Stop() {
   retirer_.Stop();
+  keys_->Stop();
   std::vector<Call> calls;
   {
     MutexLock lock(mutex_);
@@ -103,7 +107,7 @@ absl::Status Keeper::CarryOut(v1::ChangeRequest::Action action) {
     return absl::FailedPreconditionError(
         "it does not encrypt: start it with --encryption.key-file");
   }
-  if (action == Request::RELOAD) return keys_->Reload();
+  if (action == Request::RELOAD) return Reload();
   if (state == v1::Status::WAITING) return features::kEncryption.Refusal();
   return keys_->Rotate(clock_->WallMillis());
 }
@@ -117,12 +121,40 @@ void Keeper::Note(const std::string& task, const absl::Status& outcome) {
   if (std::exchange(problems_[task], text) != text) LOG_WARN("encryption: {}", text);
 }
 
-void Keeper::Tick() {
-  Note("write KEYS again", keys_->MaybeRepair());
-  if (!keys_->wants_encryption()) return;
+void Keeper::NoteSources(const absl::Status& outcome) {
+  Note("get the master key, which its next start needs", outcome);
+  const env::Duration interval = keys_->options().check_interval;
+  const env::Instant now = clock_->Now();
+  next_source_check_ = interval.count() == 0 ? env::Instant::max() : now + interval;
+  if (!outcome.ok()) next_source_check_ = std::min(next_source_check_, now + kFailedSourceInterval);
+}
+
+absl::Status Keeper::Reload() {
+  absl::Status outcome = keys_->Reload();
+  if (keys_->options().SourceInUse() == "file") {
+    Note(kReloadFileTask, outcome);
+  } else {
+    NoteSources(outcome);
+  }
+  return outcome;
+}
+
+void Keeper::WatchSources() {
   // Otherwise an operator could replace the file, destroy the old key, and lose the data at the
   // next start.
-  if (keys_->options().SourceInUse() == "file") Note("reload the master key", keys_->Reload());
+  if (keys_->options().SourceInUse() == "file") Note(kReloadFileTask, keys_->Reload());
+  const bool renews = keys_->needs_vault() && keys_->options().check_interval.count() > 0;
+  Note("renew Vault's token", renews ? keys_->vault().MaybeRenewToken(*clock_) : absl::OkStatus());
+  // A broken key file is not reported twice.
+  if (clock_->Now() >= next_source_check_ && !problems_.contains(kReloadFileTask)) {
+    NoteSources(keys_->CheckSources());
+  }
+}
+
+void Keeper::Tick() {
+  Note("write KEYS again", keys_->MaybeRepair());
+  WatchSources();
+  if (!keys_->wants_encryption()) return;
   const crypt::DataKeyPtr current = keys_->keyring()->Current();
   const int64_t now_ms = clock_->WallMillis();
   // A key from the future was made by a clock that was wrong.
@@ -223,6 +255,9 @@ void Keeper::AddMetrics(metrics::Samples& samples) const {
                    published_.state() == v1::Status::ON ? 1 : 0);
   samples.AddGauge("flotilla_encryption_problems", "Tasks of key management that are failing",
                    published_.problems_size());
+  samples.AddCounter("flotilla_encryption_vault_retries_total",
+                     "Requests to Vault that were repeated",
+                     static_cast<double>(keys_->vault().retries()));
   if (published_.state() == v1::Status::OFF) return;
   std::map<std::string, uint64_t> bytes = {
       {"none", published_.plain_bytes()}, {"current", 0}, {"old", 0}};

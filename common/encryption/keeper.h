@@ -1,6 +1,6 @@
 // Keeps a server's keys while it runs: turns encryption on once the cluster version allows it,
-// rotates keys, measures the bytes of each, drops those that no file has, and serves
-// proto/flotilla/encryption.proto.
+// rotates keys, measures the bytes of each, drops those that no file has, watches the source of the
+// master key, and serves proto/flotilla/encryption.proto.
 //
 // Thread: its own, because it waits for the disk and the key service. The handlers and Stop are
 // thread-safe.
@@ -57,6 +57,10 @@ class Keeper final : public env::Stage {
   void Enqueue(Call call);
   v1::Status::State State() const;
   void Tick();
+  void WatchSources();
+  absl::Status Reload();
+  // Notes whether the sources work, and schedules their next check.
+  void NoteSources(const absl::Status& outcome);
   absl::Status CarryOut(v1::ChangeRequest::Action action);
   absl::Status Measure();
   absl::Status MaybeDropKeys();
@@ -73,6 +77,7 @@ class Keeper final : public env::Stage {
   env::Waker* waker_ = nullptr;
 
   env::Instant next_tick_;
+  env::Instant next_source_check_;
   // A measurement is due at the first, and allowed from the second on.
   env::Instant measurement_due_{};
   env::Instant measurement_allowed_{};

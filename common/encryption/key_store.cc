@@ -17,7 +17,6 @@
 #include "common/base/log.h"
 #include "common/base/status_macros.h"
 #include "common/crypt/ciphers.h"
-#include "common/encryption/vault.h"
 
 namespace flotilla::encryption {
 namespace {
@@ -104,18 +103,24 @@ absl::StatusOr<std::unique_ptr<KeyStore>> KeyStore::Open(const config::Encryptio
   return store;
 }
 
-absl::Status KeyStore::Load() {
+absl::StatusOr<std::vector<MasterKey>> KeyStore::GivenKeys() const {
   std::vector<MasterKey> of_file;
   std::vector<MasterKey> given;
   if (!options_.key_file.empty()) {
     ASSIGN_OR_RETURN(of_file, ReadKeyFile(*files_, options_.key_file));
-    WarnIfExposed(options_.key_file, dir_);
   }
   if (!options_.key_command.empty()) {
-    ASSIGN_OR_RETURN(given, RunKeyCommand(options_.key_command));
+    ASSIGN_OR_RETURN(given, RunKeyCommand(options_.key_command, stopped_));
   }
+  given.insert(options_.SourceInUse() == "file" ? given.begin() : given.end(), of_file.begin(),
+               of_file.end());
+  return given;
+}
+
+absl::Status KeyStore::Load() {
+  ASSIGN_OR_RETURN(const std::vector<MasterKey> given, GivenKeys());
+  if (!options_.key_file.empty()) WarnIfExposed(options_.key_file, dir_);
   const std::string source = options_.SourceInUse();
-  given.insert(source == "file" ? given.begin() : given.end(), of_file.begin(), of_file.end());
   if (files_->Exists(path())) RETURN_IF_ERROR(Read(given));
   RETURN_IF_ERROR(CheckFiles());
   // The last process may have died before it synced the rename or the removal of KEYS.
@@ -125,9 +130,9 @@ absl::Status KeyStore::Load() {
 }
 
 absl::StatusOr<MasterKey> KeyStore::FindMaster(MasterKey stored,
-                                               const std::vector<MasterKey>& given) const {
+                                               const std::vector<MasterKey>& given) {
   if (!stored.wrapped.empty() && !options_.vault_key.empty()) {
-    ASSIGN_OR_RETURN(stored.secret, UnwrapInVault(options_, stored.wrapped));
+    ASSIGN_OR_RETURN(stored.secret, vault_.Unwrap(stored.wrapped));
     return stored;
   }
   const auto found = std::ranges::find(given, stored.name, &MasterKey::name);
@@ -207,13 +212,27 @@ absl::Status KeyStore::ChangeMaster(const MasterKey& next) {
 absl::Status KeyStore::Reload() {
   CHECK(wants_encryption());
   if (options_.SourceInUse() == "vault") {
-    ASSIGN_OR_RETURN(const MasterKey next, NewVaultKey(options_));
+    ASSIGN_OR_RETURN(const MasterKey next, NewVaultKey(vault_));
     return ChangeMaster(next);
   }
-  ASSIGN_OR_RETURN(const std::vector<MasterKey> given, options_.SourceInUse() == "file"
-                                                           ? ReadKeyFile(*files_, options_.key_file)
-                                                           : RunKeyCommand(options_.key_command));
+  ASSIGN_OR_RETURN(const std::vector<MasterKey> given,
+                   options_.SourceInUse() == "file"
+                       ? ReadKeyFile(*files_, options_.key_file)
+                       : RunKeyCommand(options_.key_command, stopped_));
   return ChangeMaster(given.front());
+}
+
+absl::Status KeyStore::CheckSources() {
+  ASSIGN_OR_RETURN(std::vector<MasterKey> given, GivenKeys());
+  if (needs_vault()) {
+    ASSIGN_OR_RETURN(given.emplace_back().secret, vault_.Unwrap(master_.wrapped));
+  }
+  if (!needs_master() || std::ranges::count(given, master_.secret, &MasterKey::secret) > 0) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(fmt::format(
+      "its source no longer has the key {}: put it back, or run `flotilla encryption {}`",
+      master_.name, wants_encryption() ? "reload" : "retire"));
 }
 
 absl::Status KeyStore::MaybeBeginInNewDirectory(int64_t now_ms) {

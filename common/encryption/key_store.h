@@ -10,6 +10,7 @@
 #ifndef FLOTILLA_COMMON_ENCRYPTION_KEY_STORE_H_
 #define FLOTILLA_COMMON_ENCRYPTION_KEY_STORE_H_
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <set>
@@ -22,6 +23,7 @@
 #include "common/crypt/keyring.h"
 #include "common/encryption/master_key.h"
 #include "common/encryption/survey.h"
+#include "common/encryption/vault.h"
 
 namespace flotilla::encryption {
 
@@ -46,10 +48,13 @@ class KeyStore {
   // For those that the next start deletes. Their key is never stored.
   env::FileSystem& temporary_files() { return wants_encryption() ? temporary_files_ : *files_; }
   Surveyor& surveyor() { return surveyor_; }
+  Vault& vault() { return vault_; }
 
   const config::Encryption& options() const { return options_; }
   bool wants_encryption() const { return options_.SourceInUse() != "none"; }
   bool encrypts() const { return keyring_.Current() != nullptr; }
+  bool needs_master() const { return wants_encryption() || !keyring_.All().empty(); }
+  bool needs_vault() const { return needs_master() && !master_.wrapped.empty(); }
   const std::string& master_name() const { return master_.name; }
 
   // A directory without a database is encrypted from its first byte, whatever the cluster's
@@ -59,6 +64,10 @@ class KeyStore {
   absl::Status Rotate(int64_t now_ms);
   // Asks the source again, and rewrites KEYS if the master key is another one.
   absl::Status Reload();
+  // Whether a start would get the master key now. It asks all sources, as a start does.
+  absl::Status CheckSources();
+  // Ends the running and all later waits for a key service. Thread-safe.
+  void Stop() { stopped_ = true; }
   // Writes KEYS again if it is gone or was changed, while the keys are still in memory.
   absl::Status MaybeRepair();
   // Without any key left, KEYS is removed. REQUIRES: no file has one of them, or will.
@@ -69,7 +78,9 @@ class KeyStore {
 
   std::string path() const { return dir_ + "/KEYS"; }
   absl::Status Load();
-  absl::StatusOr<MasterKey> FindMaster(MasterKey stored, const std::vector<MasterKey>& given) const;
+  // The keys of the file and of the command, beginning with those of the source in use.
+  absl::StatusOr<std::vector<MasterKey>> GivenKeys() const;
+  absl::StatusOr<MasterKey> FindMaster(MasterKey stored, const std::vector<MasterKey>& given);
   absl::Status Read(const std::vector<MasterKey>& given);
   absl::Status CheckFiles();
   absl::Status ChangeMaster(const MasterKey& next);
@@ -83,6 +94,8 @@ class KeyStore {
   crypt::EncryptedFileSystem encrypted_files_;
   crypt::EncryptedFileSystem temporary_files_;
   Surveyor surveyor_;
+  std::atomic<bool> stopped_{false};
+  Vault vault_{&options_, &stopped_};
   MasterKey master_;
   // The content of KEYS.
   std::string saved_;

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -18,7 +19,6 @@
 #include "common/base/file_descriptor.h"
 #include "common/base/status_macros.h"
 #include "common/crypt/ciphers.h"
-#include "common/encryption/vault.h"
 #include "common/env/clock.h"
 #include "common/tls/secret.h"
 
@@ -80,7 +80,8 @@ int SpawnShell(std::string command, int output, pid_t& pid) {
 }
 
 // It does not wait for the pipe to close, because the command may have started an agent.
-absl::StatusOr<std::string> ReadToEnd(int pipe) {
+absl::StatusOr<std::string> ReadToEnd(int pipe, const std::atomic<bool>& stopped) {
+  constexpr int kStopCheckMs = 100;
   const env::SystemClock clock;
   const env::Instant end = clock.Now() + kCommandTimeLimit;
   std::string output;
@@ -92,7 +93,8 @@ absl::StatusOr<std::string> ReadToEnd(int pipe) {
       return absl::UnavailableError(
           absl::StrCat("it has not ended within ", kCommandTimeLimit.count(), " s"));
     }
-    if (poll(&ready, 1, left_ms) <= 0) continue;
+    if (stopped) return absl::UnavailableError("the server is stopping");
+    if (poll(&ready, 1, std::min(left_ms, kStopCheckMs)) <= 0) continue;
     const ssize_t count = read(pipe, buffer.data(), buffer.size());
     if (count == 0) return absl::UnavailableError("it was killed");
     if (count > 0) output.append(buffer.data(), static_cast<size_t>(count));
@@ -102,7 +104,7 @@ absl::StatusOr<std::string> ReadToEnd(int pipe) {
       absl::StrCat("it prints more than ", crypt::kMaxKeyFileBytes, " bytes"));
 }
 
-absl::StatusOr<std::string> OutputOf(const std::string& command) {
+absl::StatusOr<std::string> OutputOf(const std::string& command, const std::atomic<bool>& stopped) {
   std::array<int, 2> ends{-1, -1};
   int error = pipe2(ends.data(), O_CLOEXEC) == 0 ? 0 : errno;
   const FileDescriptor ours(ends[0]);
@@ -110,7 +112,7 @@ absl::StatusOr<std::string> OutputOf(const std::string& command) {
   if (const FileDescriptor theirs(ends[1]); error == 0)
     error = SpawnShell(command, theirs.get(), pid);
   if (error != 0) return absl::UnavailableError(std::generic_category().message(error));
-  const absl::StatusOr<std::string> output = ReadToEnd(ours.get());
+  const absl::StatusOr<std::string> output = ReadToEnd(ours.get(), stopped);
   if (!output.ok()) kill(-pid, SIGKILL);
   waitpid(pid, nullptr, output.ok() ? 0 : WNOHANG);
   RETURN_IF_ERROR(output.status());
@@ -130,15 +132,16 @@ absl::StatusOr<std::vector<MasterKey>> ReadKeyFile(const env::FileSystem& files,
   return MasterKeysIn(env::ReadFile(files, path, crypt::kMaxKeyFileBytes), "encryption.key-file");
 }
 
-absl::StatusOr<std::vector<MasterKey>> RunKeyCommand(const std::string& command) {
-  return MasterKeysIn(OutputOf(command), "encryption.key-command");
+absl::StatusOr<std::vector<MasterKey>> RunKeyCommand(const std::string& command,
+                                                     const std::atomic<bool>& stopped) {
+  return MasterKeysIn(OutputOf(command, stopped), "encryption.key-command");
 }
 
-absl::StatusOr<MasterKey> NewVaultKey(const config::Encryption& options) {
+absl::StatusOr<MasterKey> NewVaultKey(Vault& vault) {
   const std::string secret = crypt::RandomBytes(crypt::kKeyBytes);
-  ASSIGN_OR_RETURN(const std::string wrapped, WrapInVault(options, secret));
+  ASSIGN_OR_RETURN(const std::string wrapped, vault.Wrap(secret));
   // With a token that may only encrypt, the next start would fail.
-  ASSIGN_OR_RETURN(const std::string unwrapped, UnwrapInVault(options, wrapped));
+  ASSIGN_OR_RETURN(const std::string unwrapped, vault.Unwrap(wrapped));
   if (unwrapped != secret) return absl::FailedPreconditionError("Vault has returned another key");
   return MasterKey{wrapped.substr(0, std::min<size_t>(wrapped.rfind(':'), 32)), secret, wrapped};
 }

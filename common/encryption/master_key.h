@@ -1,14 +1,15 @@
 // The master key, which encrypts the list of data keys, and its three sources.
 //
-// Thread-safe. The functions block while a command runs or Vault answers.
+// The functions block while a command runs or Vault answers. `stopped` kills the command.
 #ifndef FLOTILLA_COMMON_ENCRYPTION_MASTER_KEY_H_
 #define FLOTILLA_COMMON_ENCRYPTION_MASTER_KEY_H_
 
+#include <atomic>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "common/config/encryption.h"
+#include "common/encryption/vault.h"
 #include "common/env/file_system.h"
 
 namespace flotilla::encryption {
@@ -25,9 +26,10 @@ struct MasterKey {
 // The first one is current, and the others are earlier ones.
 absl::StatusOr<std::vector<MasterKey>> ReadKeyFile(const env::FileSystem& files,
                                                    const std::string& path);
-absl::StatusOr<std::vector<MasterKey>> RunKeyCommand(const std::string& command);
+absl::StatusOr<std::vector<MasterKey>> RunKeyCommand(const std::string& command,
+                                                     const std::atomic<bool>& stopped);
 // Under the latest version of Vault's key.
-absl::StatusOr<MasterKey> NewVaultKey(const config::Encryption& options);
+absl::StatusOr<MasterKey> NewVaultKey(Vault& vault);
 
 }  // namespace flotilla::encryption
 

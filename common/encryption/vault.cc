@@ -2,10 +2,12 @@
 
 #include <curl/curl.h>
 #include <fmt/format.h>
+#include <poll.h>
 
 #include <algorithm>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -13,6 +15,7 @@
 #include "common/base/bytes.h"
 #include "common/base/status_macros.h"
 #include "common/base/text_input.h"
+#include "common/config/security.h"
 #include "common/crypt/ciphers.h"
 #include "common/env/posix_file_system.h"
 #include "common/tls/identity.h"
@@ -20,17 +23,21 @@
 namespace flotilla::encryption {
 namespace {
 
-constexpr long kVaultTimeoutSeconds = 10;  // NOLINT(google-runtime-int): curl reads a long.
+// A reload makes two requests, and its caller waits for 30 s.
+constexpr std::chrono::seconds kVaultTimeLimit{12};
+constexpr int kMaxVaultRetries = 2;
 constexpr size_t kMaxVaultBytes = 64 << 10;
+constexpr env::Duration kMaxRenewalInterval = std::chrono::hours(1);
+constexpr env::Duration kFailedRenewalInterval = std::chrono::seconds(10);
 
-struct VaultAnswer {
-  long code = 0;  // NOLINT(google-runtime-int): curl writes a long.
-  std::string body;
-};
+using CurlLong = long;  // NOLINT(google-runtime-int): curl reads and writes this type.
 
-size_t TakeVaultBytes(char* data, size_t /*size*/, size_t count, void* answer) {
-  std::string& body = static_cast<VaultAnswer*>(answer)->body;
-  return body.append(data, count).size() <= kMaxVaultBytes ? count : 0;
+size_t TakeVaultBytes(char* data, size_t /*size*/, size_t count, void* body) {
+  return static_cast<std::string*>(body)->append(data, count).size() <= kMaxVaultBytes ? count : 0;
+}
+
+int AbortIfStopped(void* stopped, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+  return static_cast<const std::atomic<bool>*>(stopped)->load() ? 1 : 0;
 }
 
 absl::StatusOr<std::string> VaultToken(const std::string& path) {
@@ -43,9 +50,61 @@ absl::StatusOr<std::string> VaultToken(const std::string& path) {
       text.ok() ? path + " does not hold one token" : FromAbsl(text.status().message())));
 }
 
-// It follows no redirection, which would pass the token on.
-absl::StatusOr<VaultAnswer> PostToVault(const config::Encryption& options, const std::string& url,
-                                        const std::string& body) {
+// The token and the key must not cross the network in plaintext.
+bool MayRedirect(std::string_view from, std::string_view to) {
+  constexpr std::string_view kPlain = "http://";
+  if (to.starts_with("https://")) return true;
+  if (!from.starts_with(kPlain) || !to.starts_with(kPlain)) return false;
+  to.remove_prefix(kPlain.size());
+  return to.find('@') == to.npos && config::IsLoopback(to.substr(0, to.find('/')));
+}
+
+// From 1 to 1.5 s, so that servers that have failed together do not retry together.
+env::Duration VaultRetryPause() {
+  return std::chrono::milliseconds(1000 + 2 * static_cast<uint8_t>(crypt::RandomBytes(1)[0]));
+}
+
+}  // namespace
+
+struct Vault::Answer {
+  nlohmann::json At(const std::string& path) const {
+    const auto json = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
+    const nlohmann::json::json_pointer pointer(path);
+    return json.contains(pointer) ? json[pointer] : nlohmann::json();
+  }
+  std::string TextAt(const std::string& path) const {
+    const nlohmann::json value = At(path);
+    return value.is_string() ? value.get<std::string>() : "";
+  }
+  std::optional<std::chrono::seconds> SecondsAt(const std::string& path) const {
+    const nlohmann::json value = At(path);
+    if (code != 200 || !value.is_number_unsigned()) return std::nullopt;
+    return std::chrono::seconds(std::min<uint64_t>(value.get<uint64_t>(), INT32_MAX));
+  }
+  bool IsRedirection() const { return code == 301 || code == 302 || code == 307; }
+  // During an election, standbys may redirect to each other.
+  bool MayPass() const { return code >= 500 || code == 429 || code == 412 || IsRedirection(); }
+  // Vault's reason is left out if it repeats the `secret` of the request.
+  absl::Status Failure(const std::string& wanted, const std::string& secret) const {
+    std::string reason = TextAt("/errors/0");
+    if (reason.empty() || reason.find(secret) != reason.npos) reason = "no " + wanted;
+    std::ranges::replace_if(reason, absl::ascii_iscntrl, ' ');
+    return absl::Status(
+        MayPass() ? absl::StatusCode::kUnavailable : absl::StatusCode::kFailedPrecondition,
+        fmt::format("Vault at {} has answered with status {}: {}", url, code,
+                    reason.substr(0, 300)));
+  }
+
+  std::string url;
+  CurlLong code = 0;
+  std::string body = {};
+  std::string location = {};
+  std::chrono::seconds retry_after{0};
+};
+
+absl::StatusOr<Vault::Answer> Vault::Send(const std::string& url, const std::string& body,
+                                          env::Instant end) const {
+  const config::Encryption& options = *options_;
   const std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers(
       curl_slist_append(nullptr, "Content-Type: application/json"), &curl_slist_free_all);
   curl_slist_append(headers.get(), "X-Vault-Request: true");
@@ -56,13 +115,17 @@ absl::StatusOr<VaultAnswer> PostToVault(const config::Encryption& options, const
   const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> owner(curl_easy_init(),
                                                                   &curl_easy_cleanup);
   CURL* const curl = owner.get();
-  VaultAnswer answer;
+  Answer answer{url};
+  const CurlLong left_ms = std::max<CurlLong>(env::Millis(end - env::SystemClock().Now()), 1);
   curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
   curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers.get());
-  curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body.c_str());
+  if (!body.empty()) curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body.c_str());
   curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, &TakeVaultBytes);
-  curl_easy_setopt(curl, CURLOPT_WRITEDATA, &answer);
-  curl_easy_setopt(curl, CURLOPT_TIMEOUT, kVaultTimeoutSeconds);
+  curl_easy_setopt(curl, CURLOPT_WRITEDATA, &answer.body);
+  curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, left_ms);
+  curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, &AbortIfStopped);
+  curl_easy_setopt(curl, CURLOPT_XFERINFODATA, stopped_);
+  curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
   curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
   // A proxy would see the key.
   if (url.starts_with("http://")) curl_easy_setopt(curl, CURLOPT_NOPROXY, "*");
@@ -77,46 +140,101 @@ absl::StatusOr<VaultAnswer> PostToVault(const config::Encryption& options, const
         fmt::format("the request to Vault at {} has failed: {}", url, curl_easy_strerror(code)));
   }
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &answer.code);
+  const char* location = nullptr;
+  curl_easy_getinfo(curl, CURLINFO_REDIRECT_URL, &location);
+  if (location != nullptr) answer.location = location;
+  curl_off_t retry_after = 0;
+  curl_easy_getinfo(curl, CURLINFO_RETRY_AFTER, &retry_after);
+  answer.retry_after =
+      std::clamp(std::chrono::seconds(retry_after), std::chrono::seconds(0), kVaultTimeLimit);
   return answer;
 }
 
-std::string TextAt(const nlohmann::json& json, const std::string& path) {
-  const nlohmann::json::json_pointer pointer(path);
-  return json.contains(pointer) && json[pointer].is_string() ? json[pointer].get<std::string>()
-                                                             : "";
+absl::StatusOr<Vault::Answer> Vault::SendToActiveNode(const std::string& url,
+                                                      const std::string& body,
+                                                      env::Instant end) const {
+  ASSIGN_OR_RETURN(Answer answer, Send(url, body, end));
+  if (!answer.IsRedirection() || answer.location.empty()) return answer;
+  if (MayRedirect(url, answer.location)) return Send(answer.location, body, end);
+  return absl::FailedPreconditionError(
+      fmt::format("Vault at {} redirects to {}, which would get the token in plaintext: give Vault "
+                  "an api_addr with https://",
+                  url, answer.location));
 }
 
-// Sends one field, and returns one field of the response's data.
-absl::StatusOr<std::string> AskVault(const config::Encryption& options, const std::string& action,
-                                     const std::pair<std::string, std::string>& given,
-                                     const std::string& wanted) {
-  std::string url = options.vault_key;
+absl::StatusOr<Vault::Answer> Vault::Request(const std::string& url, const std::string& body) {
+  constexpr int kStopCheckMs = 50;
+  const env::SystemClock clock;
+  const env::Instant end = clock.Now() + kVaultTimeLimit;
+  for (int attempt = 1;; ++attempt) {
+    absl::StatusOr<Answer> answer = SendToActiveNode(url, body, end);
+    const bool may_pass = answer.ok() ? answer->MayPass() : absl::IsUnavailable(answer.status());
+    env::Duration pause = attempt * VaultRetryPause();
+    if (answer.ok()) pause = std::max<env::Duration>(pause, answer->retry_after);
+    const env::Instant next = clock.Now() + pause;
+    if (!may_pass || attempt > kMaxVaultRetries || next >= end) return answer;
+    while (clock.Now() < next && !*stopped_) poll(nullptr, 0, kStopCheckMs);
+    if (*stopped_) return answer;
+    ++retries_;
+  }
+}
+
+absl::StatusOr<std::chrono::seconds> Vault::RenewToken() {
+  const std::string& key = options_->vault_key;
+  const std::string url = key.substr(0, key.find("/v1/")) + "/v1/auth/token/";
+  ASSIGN_OR_RETURN(const Answer renewal, Request(url + "renew-self", "{}"));
+  const absl::Status failure = renewal.Failure("lease", lease_.token);
+  if (renewal.MayPass()) return failure;
+  std::optional<std::chrono::seconds> left = renewal.SecondsAt("/auth/lease_duration");
+  // Vault refuses to renew root and batch tokens, and warns if a token is near its maximum age.
+  if (!left.has_value() || !renewal.At("/warnings").empty()) {
+    ASSIGN_OR_RETURN(const Answer lookup, Request(url + "lookup-self", ""));
+    lease_.longest = lookup.SecondsAt("/data/creation_ttl").value_or(lease_.longest);
+    if (!left.has_value()) left = lookup.SecondsAt("/data/ttl");
+  }
+  if (!left.has_value()) return failure;
+  lease_.longest = std::max(lease_.longest, *left);
+  // Vault also reports 0 in the last second of a token.
+  return lease_.longest.count() == 0 ? *left : std::max(*left, std::chrono::seconds(1));
+}
+
+absl::Status Vault::MaybeRenewToken(const env::Clock& clock) {
+  // Without a file, an agent adds its own token and renews it.
+  if (options_->vault_token_file.empty()) return absl::OkStatus();
+  ASSIGN_OR_RETURN(const std::string token, VaultToken(options_->vault_token_file));
+  if (token != lease_.token) lease_ = Lease{token};
+  if (clock.Now() < lease_.next_renewal) return lease_.outcome;
+  const absl::StatusOr<std::chrono::seconds> left = RenewToken();
+  const env::Instant now = clock.Now();
+  lease_.outcome = left.status();
+  if (left.ok()) lease_.expiry = now + *left;
+  if (left.ok() && *left * 10 < lease_.longest) {
+    lease_.outcome = absl::FailedPreconditionError(fmt::format(
+        "it expires within {} min, and Vault does not extend it: put a new one into {}",
+        std::chrono::ceil<std::chrono::minutes>(*left).count(), options_->vault_token_file));
+  }
+  env::Duration wait = left.ok() ? kMaxRenewalInterval : kFailedRenewalInterval;
+  if (lease_.expiry > now) wait = std::min(wait, (lease_.expiry - now) / 3);
+  lease_.next_renewal = now + wait;
+  return lease_.outcome;
+}
+
+absl::StatusOr<std::string> Vault::Transit(const std::string& action, const std::string& field,
+                                           const std::string& value, const std::string& wanted) {
+  std::string url = options_->vault_key;
   url.replace(url.rfind("/keys/") + 1, std::string_view("keys").size(), action);
-  ASSIGN_OR_RETURN(const VaultAnswer answer,
-                   PostToVault(options, url, nlohmann::json{{given.first, given.second}}.dump()));
-  const auto json = nlohmann::json::parse(answer.body, nullptr, /*allow_exceptions=*/false);
-  if (std::string text = TextAt(json, "/data/" + wanted); answer.code == 200 && !text.empty())
-    return text;
-  std::string reason = TextAt(json, "/errors/0").substr(0, 300);
-  // It could repeat the request.
-  if (reason.empty() || reason.find(given.second) != reason.npos) reason = "no " + wanted;
-  std::ranges::replace_if(reason, absl::ascii_iscntrl, ' ');
-  const bool may_pass = answer.code >= 500 || answer.code == 429 || answer.code == 412;
-  return absl::Status(
-      may_pass ? absl::StatusCode::kUnavailable : absl::StatusCode::kFailedPrecondition,
-      fmt::format("Vault at {} has answered with status {}: {}", url, answer.code, reason));
+  ASSIGN_OR_RETURN(const Answer answer, Request(url, nlohmann::json{{field, value}}.dump()));
+  std::string text = answer.TextAt("/data/" + wanted);
+  if (answer.code == 200 && !text.empty()) return text;
+  return answer.Failure(wanted, value);
 }
 
-}  // namespace
-
-absl::StatusOr<std::string> WrapInVault(const config::Encryption& options, const std::string& key) {
-  return AskVault(options, "encrypt", {"plaintext", absl::Base64Escape(key)}, "ciphertext");
+absl::StatusOr<std::string> Vault::Wrap(const std::string& key) {
+  return Transit("encrypt", "plaintext", absl::Base64Escape(key), "ciphertext");
 }
 
-absl::StatusOr<std::string> UnwrapInVault(const config::Encryption& options,
-                                          const std::string& wrapped) {
-  ASSIGN_OR_RETURN(const std::string text,
-                   AskVault(options, "decrypt", {"ciphertext", wrapped}, "plaintext"));
+absl::StatusOr<std::string> Vault::Unwrap(const std::string& wrapped) {
+  ASSIGN_OR_RETURN(const std::string text, Transit("decrypt", "ciphertext", wrapped, "plaintext"));
   std::string key;
   if (absl::Base64Unescape(text, &key) && key.size() == crypt::kKeyBytes) return key;
   return absl::FailedPreconditionError("Vault has returned a plaintext that is no key");

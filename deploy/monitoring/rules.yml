@@ -110,6 +110,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has not verified its files for {{ $value | humanizeDuration }}"
+      - alert: FlotillaEncryptionFails
+        expr: flotilla_encryption_problems > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Key management fails on {{ $labels.instance }}, which may be unable to start again"
       - alert: FlotillaCompactionsBehind
         expr: rate(flotilla_engine_stall_seconds_total[5m]) > 0.1
         for: 5m

@@ -9,6 +9,7 @@ import pathlib
 import random
 import secrets
 import shutil
+import ssl
 import string
 import subprocess
 import sys
@@ -227,41 +228,157 @@ class RotationTest(WithKeys):
 
 
 class Vault(http.server.ThreadingHTTPServer):
-    """The calls encrypt and decrypt of the transit engine, as Vault's manual describes them."""
+    """The calls of the transit engine and those for a token, as Vault's manual describes them."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         server: Vault
 
         def do_POST(self) -> None:
-            request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            request = json.loads(self.rfile.read(int(self.headers["Content-Length"] or 0)) or "{}")
             status, answer = self.server.answer(self.path, self.headers["X-Vault-Token"], request)
-            body = json.dumps({"data": answer} if status == 200 else {"errors": [answer]}).encode()
+            if not status:
+                return
+            if status != 200:
+                answer = {"errors": [answer]}
+            elif not self.path.endswith("/renew-self"):
+                answer = {"data": answer}
+            body = json.dumps(answer).encode()
             self.send_response(status)
+            if status == 307:
+                self.send_header("Location", self.server.active + self.path)
+            if status == 429:
+                self.send_header("Retry-After", str(self.server.retry_after))
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
             self.wfile.write(body)
 
+        do_GET = do_POST
+
         def log_message(self, *_: object) -> None:
             pass
 
-    def __init__(self) -> None:
+    def __init__(self, tls: ssl.SSLContext | None = None) -> None:
         super().__init__(("127.0.0.1", 0), self.Handler)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_port}"
+        # A standby redirects to this URL.
+        self.active = ""
+        # The statuses of the next answers. 0 closes the connection.
+        self.troubles: list[int] = []
+        self.retry_after = 1
+        self.tokens = {"hvs.token": {"ttl": 0, "creation_ttl": 0, "renewable": False}}
+        self.calls: list[str] = []
         self.version, self.min_version, self.is_sealed, self.may_decrypt = 1, 1, False, True
         self.plaintexts: dict[str, str] = {}
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def answer(self, path: str, token: str, request: dict[str, str]) -> tuple[int, object]:
+        self.calls.append(f"{path.removeprefix('/v1/')} {token}")
         if self.is_sealed:
             return 503, "Vault is sealed"
-        if token == "hvs.token" and path == "/v1/transit/encrypt/flotilla":
+        if self.active or self.troubles:
+            return 307 if self.active else self.troubles.pop(0), "not now"
+        if not (lease := self.tokens.get(token)):
+            return 403, "permission denied"
+        if path == "/v1/auth/token/lookup-self":
+            return 200, lease
+        if path == "/v1/auth/token/renew-self":
+            if not lease["renewable"]:
+                return 400, "lease is not renewable"
+            return 200, {"auth": {"lease_duration": lease["ttl"], "renewable": True},
+                         "warnings": ["TTL value is capped"] if lease["ttl"] < lease["creation_ttl"] else None}
+        if path == "/v1/transit/encrypt/flotilla":
             ciphertext = f"vault:v{self.version}:{base64.b64encode(secrets.token_bytes(60)).decode()}"
             self.plaintexts[ciphertext] = request["plaintext"]
             return 200, {"ciphertext": ciphertext, "key_version": self.version}
-        if token != "hvs.token" or path != "/v1/transit/decrypt/flotilla" or not self.may_decrypt:
+        if path != "/v1/transit/decrypt/flotilla" or not self.may_decrypt:
             return 403, "permission denied"
         if int(request["ciphertext"].split(":")[1][1:]) < self.min_version:
             return 400, "ciphertext or signature version is disallowed by policy (too old)"
         return 200, {"plaintext": self.plaintexts[request["ciphertext"]]}
+
+
+class VaultTest(WithKeys):
+    def new_vault(self, tls: ssl.SSLContext | None = None) -> Vault:
+        vault = self.enterContext(Vault(tls))
+        self.addCleanup(vault.shutdown)
+        return vault
+
+    def options(self, vault: Vault, interval: str = "0s") -> list[str]:
+        return [f"--encryption.vault-key={vault.url}/v1/transit/keys/flotilla", f"--encryption.vault-token-file={self.token}",
+                f"--encryption.check-interval={interval}"]
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.vault, self.token = self.new_vault(), self.directory / "token"
+        self.token.write_text("hvs.token")
+
+    def test_the_token_is_renewed_and_status_warns_before_a_start_would_fail(self) -> None:
+        vault = self.vault
+        cluster = self.enterContext(Scene(*self.options(vault, "1s")))
+
+        def use_token(name: str, **lease: int) -> None:
+            vault.tokens[name] = lease
+            self.token.write_text(name)
+
+        def await_warning(text: str) -> None:
+            harness.await_that(f"both servers report: {text}", lambda: cluster.run("status", code=None).stdout.count(text) == 2)
+            self.assertGreater(cluster.stores[0].metric("flotilla_encryption_problems"), 0)
+
+        def await_no_warning() -> None:
+            harness.await_that("the warnings end", lambda: not cluster.cli("encryption", "status")["warnings"])
+
+        harness.await_that("the root token is looked up", lambda: vault.calls.count("auth/token/lookup-self hvs.token") == 2)
+        await_no_warning()
+        use_token("capped", ttl=120, creation_ttl=3600, renewable=True)
+        await_warning("expires within 2 min")
+        use_token("batch", ttl=180, creation_ttl=3600, renewable=False)
+        await_warning("expires within 3 min")
+        use_token("periodic", ttl=3, creation_ttl=3, renewable=True)
+        harness.await_that("it is renewed repeatedly", lambda: vault.calls.count("auth/token/renew-self periodic") >= 6)
+        await_no_warning()
+        vault.version = vault.min_version = 2
+        await_warning("too old")
+        cluster.cli("encryption", "reload")
+        await_no_warning()
+        del vault.tokens["periodic"]
+        await_warning("could not renew Vault's token")
+        await_warning("which its next start needs")
+
+    def test_trouble_that_may_pass_is_retried_twice(self) -> None:
+        vault, options = self.vault, self.options(self.vault)
+        cluster = self.enterContext(Scene(*options))
+        store, = cluster.stores
+        for vault.troubles in [0, 500], [412, 429]:
+            cluster.relaunch(store, *options)
+            self.assertEqual(store.metric("flotilla_encryption_vault_retries_total"), 2)
+        store.stop()
+        vault.retry_after = 3600
+        for status, attempts, code in (503, 3, 1), (429, 1, 1), (403, 1, REFUSED):
+            vault.troubles, vault.calls = [status] * 4, []
+            self.assertEqual((cluster.refusal(store, *options).returncode, len(vault.calls)), (code, attempts))
+
+    def test_a_standby_may_redirect_once_but_not_from_tls_to_plaintext(self) -> None:
+        standby = self.new_vault()
+        standby.active = self.vault.url
+        cluster = self.enterContext(Scene(*self.options(standby)))
+        store, = cluster.stores
+        store.stop()
+        standby.active, standby.calls = standby.url, []
+        self.assertEqual((cluster.refusal(store, *self.options(standby)).returncode, len(standby.calls)), (1, 6))
+
+        certs = self.directory / "certs"
+        cluster.run("cert", "--dir", certs, "--host", "127.0.0.1")
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(certs / "web.pem", certs / "web-key.pem")
+        standby, active = self.new_vault(tls), self.new_vault(tls)
+        options = *self.options(standby), f"--encryption.vault-ca={certs}/ca.pem"
+        standby.active, self.vault.calls = self.vault.url, []
+        self.assertIn("would get the token in plaintext", cluster.refusal(store, *options).stderr)
+        self.assertEqual(self.vault.calls, [])
+        standby.active, active.plaintexts = active.url, self.vault.plaintexts
+        cluster.relaunch(store, *options)
 
 
 class KeysTest(WithKeys):

@@ -22,6 +22,7 @@ tests:
       - {series: 'flotilla_raft_proposals_expired_total{instance="s1"}', values: 0x10 5x110}
       - {series: 'flotilla_rpc_connections_refused_total{instance="s1"}', values: 0x10 5x110}
       - {series: 'flotilla_raft_elections_total{instance="s1"}', values: 0x10 100x110}
+      - {series: 'flotilla_encryption_problems{instance="s1"}', values: 0x10 1x2 0x108}
       - {series: 'flotilla_raft_groups{instance="s1"}', values: 100x120}
       - {series: 'flotilla_disk_level{instance="s1"}', values: 0x120}
       - {series: 'flotilla_disk_available_bytes{instance="s1"}', values: 50x120}
@@ -61,6 +62,7 @@ tests:
       - {series: 'flotilla_consistency_differing_regions{instance="s1"}', values: 1x120}
       - {series: 'flotilla_raft_proposals_expired_total{instance="s1"}', values: 0+60x120}
       - {series: 'flotilla_raft_elections_total{instance="s1"}', values: 0+10x120}
+      - {series: 'flotilla_encryption_problems{instance="s1"}', values: 1x120}
       - {series: 'flotilla_raft_groups{instance="s1"}', values: 3x120}
       - {series: 'flotilla_disk_level{instance="s1"}', values: 1x120}
       - {series: 'flotilla_disk_level{instance="s2"}', values: 0x120}
@@ -176,6 +178,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: s1, severity: warning}
             exp_annotations: {summary: "s1 has not verified its files for 15d 0h 0m 0s"}
+      - alertname: FlotillaEncryptionFails
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {instance: s1, severity: critical}
+            exp_annotations: {summary: "Key management fails on s1, which may be unable to start again"}
       - alertname: FlotillaCompactionsBehind
         eval_time: 2h
         exp_alerts:

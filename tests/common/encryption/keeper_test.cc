@@ -239,5 +239,54 @@ TEST_F(KeeperTest, ItFollowsTheKeyFileAndReportsOneThatIsBroken) {
   ExpectAllWrites();
 }
 
+TEST_F(KeeperTest, AFailingCommandIsReportedUntilItWorksAgain) {
+  options_.key_command = "cat " + dir_ + "/key";
+  for (const char* use : {"command", "none"}) {
+    options_.use = use;
+    Restart();
+    Write();
+    CHECK_OK(disk_.Remove(dir_ + "/key"));
+    Step(options_.check_interval);
+    EXPECT_THAT(Status().problems(), ::testing::ElementsAre(::testing::HasSubstr("exit code 1")));
+    CHECK_OK(env::WriteFileAtomically(disk_, dir_ + "/key", std::string(64, 'a')));
+    Step(std::chrono::seconds(10));
+    EXPECT_THAT(Status().problems(), ::testing::IsEmpty());
+  }
+}
+
+TEST_F(KeeperTest, ACheckReportsThatTheKeyIsGoneButTakesNoNewOne) {
+  options_.key_command = "cat " + dir_ + "/key";
+  Restart();
+  const std::string first = Status().master_key();
+  const std::string next = std::string(64, 'b') + "\n";
+  CHECK_OK(env::WriteFileAtomically(disk_, dir_ + "/key", next + std::string(64, 'a')));
+  Step(options_.check_interval);
+  EXPECT_THAT(Status().problems(), ::testing::IsEmpty());
+  CHECK_OK(env::WriteFileAtomically(disk_, dir_ + "/key", next));
+  Step(options_.check_interval);
+  EXPECT_THAT(Status().problems(), ::testing::ElementsAre(::testing::HasSubstr(first)));
+  CHECK_OK(Change(Request::RELOAD));
+  EXPECT_THAT(Status().problems(), ::testing::IsEmpty());
+}
+
+TEST_F(KeeperTest, WithoutChecksOnlyAReloadRunsTheCommand) {
+  options_.key_command = "cat " + dir_ + "/key";
+  options_.check_interval = {};
+  Restart();
+  CHECK_OK(disk_.Remove(dir_ + "/key"));
+  Step(std::chrono::days(2));
+  EXPECT_THAT(Status().problems(), ::testing::IsEmpty());
+  EXPECT_FALSE(Change(Request::RELOAD).ok());
+  EXPECT_EQ(Status().problems_size(), 1);
+}
+
+TEST_F(KeeperTest, AStopDoesNotWaitForACommandThatHangs) {
+  options_.key_command = "cat " + dir_ + "/key || tail -f /dev/null";
+  Restart();
+  CHECK_OK(disk_.Remove(dir_ + "/key"));
+  keys_->Stop();
+  EXPECT_THAT(keys_->CheckSources().ToString(), ::testing::HasSubstr("is stopping"));
+}
+
 }  // namespace
 }  // namespace flotilla::encryption
