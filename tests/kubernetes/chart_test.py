@@ -4,6 +4,7 @@ import filecmp
 import json
 import os
 import pathlib
+import re
 import secrets
 import tarfile
 import tempfile
@@ -54,8 +55,8 @@ class ClusterCase(unittest.TestCase):
         (files / "values.json").write_text(json.dumps(VALUES | values))
         self.helm("install", "flotilla", CHART, "--values", "/files/values.json", "--wait", *options)
 
-    def upgrade(self, settings):
-        self.helm("upgrade", "flotilla", CHART, "--reuse-values", "--set", settings)
+    def upgrade(self, settings, *options):
+        self.helm("upgrade", "flotilla", CHART, "--reuse-values", "--set", settings, *options)
 
     def cli(self, *words, pod="deploy/admin"):
         """The answer, also if it says that the cluster is not healthy."""
@@ -194,10 +195,13 @@ class ChartTest(ClusterCase):
             self.await_health(5, 5)
             await_that("all stores have replicas", lambda: all(store["peers"] for store in self.cli("status")["stores"]),
                        PATIENCE)
+        self.assertRaisesRegex(AssertionError, "these values would remove store-4", self.upgrade, "store.replicas=3")
+        self.assertRaisesRegex(AssertionError, "this rollback would remove store-4", self.helm, "rollback", "flotilla", "1")
+        self.kubectl("delete", "secret", "--selector", "owner=helm,status=pending-rollback")
         with self.change("shrink"):
-            self.upgrade("store.replicas=3,pd.replicas=3,backup.location=")
+            self.upgrade("store.replicas=3,pd.replicas=3,backup.location=,deleteVolumes={store-3,store-4,pd-3,pd-4}")
             self.await_health(3, 3)
-        self.assertNotRegex(self.kubectl("get", "pvc"), r"data-\w+-[34]")
+        await_that("the claims are gone", lambda: not re.search(r"data-\w+-[34]", self.kubectl("get", "pvc")))
         self.assertEqual(self.cli("backup", "schedule", "list")["schedules"], [])
         for number in range(1, RESTARTS + 1):
             with self.change(f"restart everything, round {number}"):
@@ -217,7 +221,7 @@ class ChartTest(ClusterCase):
             await_that("it has been silent for long enough", lambda: node.attempt(*declare).returncode == 0)
             self.await_health(3, 3)
         with self.change("grow again"):
-            self.upgrade("store.replicas=4,pd.replicas=5")
+            self.upgrade("store.replicas=4,pd.replicas=5", "--set-json", "deleteVolumes=[]")
             self.await_health(5, 4)
         self.check_history()
 
@@ -350,5 +354,6 @@ class ManifestsTest(ClusterCase):
         for wrong, message in (("pd.replicas=4", "one of 3, 5"), ("stores.replicas=4", "stores"),
                                ("users[0].name=a", "need tls.enabled"),
                                ("store.resources.limits.memory=1.5Gi", "whole number"),
+                               ("deleteVolumes={store-2}", "store.replicas keeps"),
                                ("backup.location=/tmp/x", "backup.claim")):
             self.assertIn(message, node.attempt("helm", "template", CHART, "--kube-version", "1.33.0", "--set", wrong).stderr)

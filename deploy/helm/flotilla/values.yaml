@@ -37,6 +37,10 @@ store:
   nodeSelector: {}
   tolerations: []
 
+# A lower number of replicas is refused unless this names each pod that goes, such as [store-3, store-4]. Their data are
+# moved to the other servers, and their volume claims are deleted.
+deleteVolumes: []
+
 # Each PD member and store gets a Service of its own, such as store-0.NAMESPACE.svc. Without one it is
 # store-0.store.NAMESPACE.svc, and cached answers of DNS delay requests after each restart.
 stableAddresses: true

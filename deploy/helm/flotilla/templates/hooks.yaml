@@ -7,6 +7,13 @@
 {{- if and (hasPrefix "/" .Values.backup.location) (not (and .Values.backup.claim (regexMatch "^/backups(/|$)" .Values.backup.location))) }}
 {{- fail "backup.location must be s3://BUCKET/PREFIX, or a directory below /backups together with backup.claim" }}
 {{- end }}
+{{- /* Otherwise reused values would carry the consent over to a later server of the same name. */}}
+{{- range .Values.deleteVolumes }}
+{{- $parts := split "-" . }}
+{{- if lt (atoi $parts._1) (int (get $.Values $parts._0).replicas) }}
+{{- fail (printf "deleteVolumes names %s, which %s.replicas keeps: lower that number, or clear the list with --set-json 'deleteVolumes=[]'" . $parts._0) }}
+{{- end }}
+{{- end }}
 {{- /* Volumes outlive `helm uninstall`. Without the StatefulSets, the hook cannot move the data of surplus servers. */}}
 {{- if not (and (lookup "apps/v1" "StatefulSet" .Release.Namespace "pd") (lookup "apps/v1" "StatefulSet" .Release.Namespace "store")) }}
 {{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
@@ -35,8 +42,9 @@ kind: Role
 {{ include "flotilla.hookRights" . }}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [pd, store], verbs: [get]}
-  - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [pd, store], verbs: [patch]}
-  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [delete]}
+  {{- range .Values.deleteVolumes }}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: [data-{{ . }}], verbs: [get, delete]}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -44,7 +52,7 @@ kind: RoleBinding
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: flotilla-hooks}
 subjects:
   - {kind: ServiceAccount, name: flotilla-hooks, namespace: {{ .Release.Namespace | quote }}}
-{{- $settings := pick .Values "clusterVersion" "keyspaces" "users" "backup" }}
+{{- $settings := pick .Values "clusterVersion" "keyspaces" "users" "backup" "deleteVolumes" }}
 {{- $_ := set $settings "replicas" (dict "pd" .Values.pd.replicas "store" .Values.store.replicas) }}
 {{- $pd := (include "flotilla.serverArguments" (list . "pd") | fromYaml).args }}
 {{- $store := (include "flotilla.serverArguments" (list . "store") | fromYaml).args }}
@@ -52,14 +60,14 @@ subjects:
 {{- $store = append $store (print "--memory.budget=" (include "flotilla.memoryBudget" .)) }}
 {{- end }}
 {{- $_ := set $settings "arguments" (dict "pd" $pd "store" $store) }}
-{{- range $when := list "pre" "post" }}
+{{- range $when, $events := dict "pre" "pre-install,pre-upgrade" "rollback" "pre-rollback" "post" "post-install,post-upgrade,post-rollback" }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: flotilla-{{ $when }}-change
   annotations:
-    helm.sh/hook: {{ $when }}-install,{{ $when }}-upgrade,{{ $when }}-rollback
+    helm.sh/hook: {{ $events }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:
