@@ -344,6 +344,7 @@ absl::Status StoreCore::Recover() {
                    RecoverRegions(*deps_.engine, *deps_.log_engine, hub_));
   // After the recovery, which may install snapshots.
   RETURN_IF_ERROR(LoadSafePoints(*deps_.engine, {}, &txns_.safe_points()));
+  RETURN_IF_ERROR(txns_.erasure_check().replay().Begin(deps_.log_engine));
   manager_.SetSafePoints(&txns_.safe_points());
   manager_.Connect(&host_, &splits_.checker, &splits_.load);
   manager_.SetHashReportSink(

@@ -39,6 +39,10 @@ class SafePoints {
   // The timestamp of the last erasure of any of these engine keys. It may be 0 if gc() is above it.
   uint64_t ErasedAt(std::span<const std::string> keys, std::span<const KeyRange> ranges = {}) const;
 
+  // It counts the replicas that were removed or replaced by a snapshot, before their data go.
+  void CountDroppedReplica() { ++dropped_replicas_; }
+  uint64_t dropped_replicas() const { return dropped_replicas_.load(); }
+
  private:
   static void Raise(std::atomic<uint64_t>& point, uint64_t timestamp) {
     uint64_t before = point.load();
@@ -50,6 +54,7 @@ class SafePoints {
   std::atomic<uint64_t> gc_{0};
   std::atomic<uint64_t> lock_grace_ms_{45'000};
   std::atomic<uint64_t> last_erased_{0};
+  std::atomic<uint64_t> dropped_replicas_{0};
   mutable Mutex mutex_;
   // Each timestamp holds from its key up to the next one.
   std::map<std::string, uint64_t, std::less<>> erased_ ABSL_GUARDED_BY(mutex_) = {{"", 0}};

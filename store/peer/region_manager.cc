@@ -395,6 +395,7 @@ void RegionManager::ForgetState(RegionId region_id, PeerId self) {
     const auto taken_in = IsTakenIn(*deps_.engine, region_id, /*flushed=*/false);
     CHECK_OK(taken_in.status());
     if ((*state)->kind == RegionState::Kind::kNormal && !*taken_in) {
+      if (safe_points_ != nullptr) safe_points_->CountDroppedReplica();
       DeleteData(*batch, Region((*state)->region).range());
     }
     DeleteRegionRecords(*batch, region_id);

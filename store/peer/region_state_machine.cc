@@ -159,6 +159,7 @@ multiraft::CommandResult RegionStateMachine::ApplyConfChange(multiraft::ApplyCon
   result = ApplyMemberChange(context, self_.peer_id, change, *region_, removed_);
   if (removed_) {
     published_->Unpublish();
+    if (safe_points_ != nullptr) safe_points_->CountDroppedReplica();
   } else if (region_->served_version() != served) {
     published_->Publish(region_->served_version());
   }
@@ -174,6 +175,7 @@ void RegionStateMachine::PersistApplied(multiraft::ApplyContext& context, raft::
 multiraft::CommandResult RegionStateMachine::InstallSnapshot(const raft::Snapshot& snapshot) {
   multiraft::CommandResult result;
   published_->Unpublish();
+  if (safe_points_ != nullptr) safe_points_->CountDroppedReplica();
   auto meta = installer_->Install(snapshot, self_.peer_id);
   // The log was already reset to the snapshot: that cannot be undone.
   CHECK_OK(meta.status());

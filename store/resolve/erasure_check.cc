@@ -1,10 +1,11 @@
 #include "store/resolve/erasure_check.h"
 
 #include <algorithm>
+#include <deque>
+#include <optional>
 #include <set>
 #include <utility>
 
-#include "common/backup/fence.h"
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/base/status_macros.h"
@@ -18,8 +19,8 @@ namespace {
 constexpr int kMaxFoundLocks = 256;
 constexpr env::Duration kFindLocksTimeout = std::chrono::seconds(1);
 constexpr env::Duration kSilentStorePause = std::chrono::seconds(5);
-// After this time, a store that has restarted has replayed its log, or others lead its regions.
-constexpr env::Duration kReplayTime = std::chrono::seconds(30);
+// One search wakes at most so many regions. They have leases when the erasure is repeated.
+constexpr size_t kMaxConfirmedLeaders = 4096;
 
 // The checksums of ranges add up to that of a larger one if they cover it once.
 uint64_t ChecksumOf(const KeyRange& range) {
@@ -49,9 +50,30 @@ struct ErasureCheck::Job {
   rpc::Done done;
   std::vector<StoreId> stores;
   bool needs_leaders = false;
+  int rounds = 0;
+  // The stores' versions from before the round, and whether a response has had another one.
+  std::map<StoreId, uint64_t> versions;
+  std::atomic<bool> has_new_version = false;
   // The responses of the stores. Each call writes only its own.
   std::vector<absl::StatusOr<txnpb::FindLocksResponse>> found;
   std::atomic<size_t> unanswered = 0;
+};
+
+struct ErasureCheck::Search {
+  struct Confirmation {
+    kvrpcpb::Context context;
+    std::optional<ReadPermit> permit;
+  };
+
+  KeyRange erased;
+  KeyRange reach;
+  env::Instant deadline;
+  txnpb::FindLocksResponse* response = nullptr;
+  rpc::Done done;
+  std::vector<ReadPermit> permits;
+  // For the leaders without a lease. Each callback writes only its own.
+  std::deque<Confirmation> confirmations;
+  std::atomic<size_t> unchecked = 1;
 };
 
 void ErasureCheck::Check(std::vector<KeyRange> ranges, rpc::Done done) {
@@ -80,9 +102,21 @@ absl::Status ErasureCheck::CheckInside(const JobPtr& job) {
     }));
   }
   if (!locks.empty()) return Refuse(std::move(locks));
-  if (backup::IsOfTidbTables(job->span()) || !HoldsData(store_.engine, job->span())) {
+  if (HoldsData(store_.engine, job->span())) {
+    BeginRound(job);
+  } else {
     std::move(job->done)(absl::OkStatus());
-    return absl::OkStatus();
+  }
+  return absl::OkStatus();
+}
+
+void ErasureCheck::BeginRound(const JobPtr& job) {
+  ++job->rounds;
+  job->stores.clear();
+  job->has_new_version = false;
+  {
+    MutexLock lock(mutex_);
+    job->versions = versions_;
   }
   parts_.pd->GetAllStores(/*exclude_tombstones=*/true, [this, job](const auto& stores) {
     if (!stores.ok()) {
@@ -92,7 +126,6 @@ absl::Status ErasureCheck::CheckInside(const JobPtr& job) {
     for (const metapb::Store& store : *stores) job->stores.emplace_back(store.id());
     AskStores(job);
   });
-  return absl::OkStatus();
 }
 
 void ErasureCheck::AskStores(const JobPtr& job) {
@@ -120,6 +153,10 @@ void ErasureCheck::AskStores(const JobPtr& job) {
           if (absl::IsDeadlineExceeded(found.status())) {
             MutexLock lock(mutex_);
             silent_until_[store] = store_.clock->Now() + kSilentStorePause;
+          } else if (found.ok()) {
+            MutexLock lock(mutex_);
+            versions_[store] = found->replicas_version();
+            if (job->versions[store] != found->replicas_version()) job->has_new_version = true;
           }
           job->found[i] = std::move(found);
           count();
@@ -138,11 +175,13 @@ void ErasureCheck::OnAllAsked(const JobPtr& job) {
     has_old_store |= absl::IsUnimplemented(found.status());
     if (found.ok()) led += found->led_ranges();
   }
-  if (is_complete || has_old_store ||
+  if ((is_complete && !job->has_new_version) || has_old_store ||
       led == ChecksumOf(ReachOfTransactions(*store_.codec, job->span().start))) {
     return Post(job, &ErasureCheck::CheckOutside);
   }
-  if (!std::exchange(job->needs_leaders, true)) return AskStores(job);
+  // The version has probably changed long ago, and a second round is cheaper than asking leaders.
+  if (is_complete && job->rounds == 1) return BeginRound(job);
+  if (!std::exchange(job->needs_leaders, true)) return BeginRound(job);
   {
     // The missing leader may be on a store that was only slow.
     MutexLock lock(mutex_);
@@ -202,34 +241,83 @@ absl::Status ErasureCheck::Refuse(std::vector<kvrpcpb::LockInfo> locks) {
 
 void ErasureCheck::FindLocks(const txnpb::FindLocksRequest& request,
                              txnpb::FindLocksResponse* response, rpc::Done done) {
-  const KeyRange erased{request.range().start_key(), request.range().end_key()};
-  const KeyRange all = ReachOfTransactions(*store_.codec, erased.start);
-  response->set_is_new(store_.clock->Now() < started_ + kReplayTime);
-  auto find = [engine = store_.engine, index = parts_.index, erased, all, &request, response,
-               done = std::move(done)](absl::Status status) mutable {
-    // This comes before the search, which then sees all that these leaders have applied.
-    for (const RegionViewPtr& view :
-         request.wants_led_ranges() ? index->Overlapping(all) : std::vector<RegionViewPtr>()) {
-      if (view->peer->ready_term.load() == 0) continue;
-      response->set_led_ranges(response->led_ranges() + ChecksumOf(view->region.Clip(all)));
+  const auto search = std::make_shared<Search>();
+  search->erased = {request.range().start_key(), request.range().end_key()};
+  search->reach = ReachOfTransactions(*store_.codec, search->erased.start);
+  search->deadline = store_.clock->Now() + kFindLocksTimeout;
+  search->response = response;
+  search->done = std::move(done);
+  if (!request.wants_led_ranges()) return OnLeaderChecked(search);
+  store_.executor->Run(search->deadline, nullptr, [this, search](absl::Status status) {
+    if (!status.ok()) return std::move(search->done)(std::move(status));
+    ConfirmLeaders(search);
+    OnLeaderChecked(search);
+  });
+}
+
+void ErasureCheck::ConfirmLeaders(const std::shared_ptr<Search>& search) {
+  for (const RegionViewPtr& view : parts_.index->Overlapping(search->reach)) {
+    if (view->peer->ready_term.load() == 0) continue;
+    if (std::optional<ReadPermit> permit = store_.reader->PermitByLease(view)) {
+      search->permits.push_back(*std::move(permit));
+      continue;
     }
-    const auto is_outside = [&](const std::string& key) {
-      return !erased.Contains(EncodeMemcomparable(key));
-    };
-    std::set<txn::Timestamp> seen;
-    const auto visit = [&](kvrpcpb::LockInfo& lock) {
-      if (locks::IsPessimistic(lock) || !is_outside(lock.key())) return true;
-      auto& keys = *lock.mutable_secondaries();
-      keys.erase(std::remove_if(keys.begin(), keys.end(), is_outside), keys.end());
-      if (keys.empty() && is_outside(lock.primary_lock())) return true;
-      if (seen.insert(lock.lock_version()).second) *response->add_locks() = std::move(lock);
-      response->set_has_more(response->locks_size() == kMaxFoundLocks);
-      return !response->has_more();
-    };
-    if (status.ok()) status = txn::VisitLocks(*engine, all, visit);
-    std::move(done)(WithoutDataLoss(status));
+    if (search->confirmations.size() == kMaxConfirmedLeaders) continue;
+    Search::Confirmation& one = search->confirmations.emplace_back();
+    one.context.set_region_id(view->region.id().value());
+    *one.context.mutable_region_epoch() = view->region.meta().region_epoch();
+    *one.context.mutable_peer() = view->self;
+    // A deposed leader must not keep the store from responding for its other regions.
+    one.context.set_max_execution_duration_ms(
+        static_cast<uint64_t>(env::Millis(kFindLocksTimeout / 2)));
+    ++search->unchecked;
+    store_.reader->Read(one.context, Access::kAny,
+                        [this, search, &one](absl::StatusOr<ReadPermit> permit) {
+                          if (permit.ok()) one.permit = *std::move(permit);
+                          OnLeaderChecked(search);
+                        });
+  }
+}
+
+void ErasureCheck::OnLeaderChecked(const std::shared_ptr<Search>& search) {
+  if (--search->unchecked > 0) return;
+  store_.executor->Run(search->deadline, nullptr, [this, search](absl::Status status) {
+    for (Search::Confirmation& one : search->confirmations) {
+      if (one.permit.has_value()) search->permits.push_back(*std::move(one.permit));
+    }
+    if (status.ok()) status = SearchEngine(*search);
+    std::move(search->done)(WithoutDataLoss(status));
+  });
+}
+
+absl::Status ErasureCheck::SearchEngine(const Search& search) {
+  txnpb::FindLocksResponse* const response = search.response;
+  ASSIGN_OR_RETURN(const bool has_replayed, replay_.IsDone(*store_.engine));
+  response->set_is_new(!has_replayed);
+  const auto is_outside = [&](const std::string& key) {
+    return !search.erased.Contains(EncodeMemcomparable(key));
   };
-  store_.executor->Run(store_.clock->Now() + kFindLocksTimeout, nullptr, std::move(find));
+  std::set<txn::Timestamp> seen;
+  const auto visit = [&](kvrpcpb::LockInfo& lock) {
+    if (locks::IsPessimistic(lock) || !is_outside(lock.key())) return true;
+    auto& keys = *lock.mutable_secondaries();
+    keys.erase(std::remove_if(keys.begin(), keys.end(), is_outside), keys.end());
+    if (keys.empty() && is_outside(lock.primary_lock())) return true;
+    if (seen.insert(lock.lock_version()).second) *response->add_locks() = std::move(lock);
+    response->set_has_more(response->locks_size() == kMaxFoundLocks);
+    return !response->has_more();
+  };
+  RETURN_IF_ERROR(txn::VisitLocks(*store_.engine, search.reach, visit));
+  // Both follow the search, so that they reveal data that went away before or during it.
+  constexpr int kCountBits = 20;
+  response->set_replicas_version((static_cast<uint64_t>(started_ms_) << kCountBits) +
+                                 parts_.safe_points->dropped_replicas());
+  for (const ReadPermit& permit : search.permits) {
+    if (!permit.CheckAfterRead().ok()) continue;
+    response->set_led_ranges(response->led_ranges() +
+                             ChecksumOf(permit.view->region.Clip(search.reach)));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace flotilla::store

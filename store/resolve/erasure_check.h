@@ -5,8 +5,10 @@
 //    resolver learns the outcome, so without it the rest of the commit would be rolled back.
 //
 // All stores are asked for the second kind. A leader applies a lock before it acknowledges it, but
-// its followers do so later. So if a store does not respond, or may have lost its memory, each
-// region of the keyspace must have a leader among the others. That costs a pass over the regions.
+// its followers do so later. So the responses suffice only if every store responds, has replayed
+// its log, and has dropped no replica during the round: the lock could have moved to a store that
+// had responded already. Otherwise each region of the keyspace must be searched by a leader that
+// may serve a linearizable read. That costs a pass over the regions, and wakes them.
 //
 // Thread-safe, and never blocks.
 #ifndef FLOTILLA_STORE_RESOLVE_ERASURE_CHECK_H_
@@ -17,8 +19,10 @@
 #include <vector>
 
 #include "flotilla/txn.pb.h"
+#include "store/format/safe_points.h"
 #include "store/request/request_runner.h"
 #include "store/resolve/lock_resolver.h"
+#include "store/resolve/replay_watch.h"
 
 namespace flotilla::store {
 
@@ -30,9 +34,12 @@ class ErasureCheck {
     StoreCaller* caller = nullptr;
     LockResolver* resolver = nullptr;
     const RegionIndex* index = nullptr;
+    const SafePoints* safe_points = nullptr;
   };
   ErasureCheck(const KvDependencies& store, const Parts& parts)
-      : store_(store), parts_(parts), started_(store.clock->Now()) {}
+      : store_(store), parts_(parts), started_ms_(store.clock->WallMillis()) {}
+
+  ReplayWatch& replay() { return replay_; }
 
   // Unavailable: a lock is in the way. It is resolved meanwhile unless its transaction is running,
   // so the caller should try again. REQUIRES: the engine ranges ascend and are led here, and they
@@ -43,22 +50,31 @@ class ErasureCheck {
 
  private:
   struct Job;
+  struct Search;
   using JobPtr = std::shared_ptr<Job>;
 
   // Runs `step` on the scheduler's stage, where the engine may be read.
   void Post(const JobPtr& job, absl::Status (ErasureCheck::*step)(const JobPtr&));
   absl::Status CheckInside(const JobPtr& job);
+  void BeginRound(const JobPtr& job);
   void AskStores(const JobPtr& job);
   void OnAllAsked(const JobPtr& job);
   absl::Status CheckOutside(const JobPtr& job);
   absl::Status Refuse(std::vector<kvrpcpb::LockInfo> locks);
+  // These three serve FindLocks.
+  void ConfirmLeaders(const std::shared_ptr<Search>& search);
+  void OnLeaderChecked(const std::shared_ptr<Search>& search);
+  absl::Status SearchEngine(const Search& search);
 
   const KvDependencies store_;
   const Parts parts_;
-  const env::Instant started_;
+  const int64_t started_ms_;
+  ReplayWatch replay_;
   Mutex mutex_;
   // Until then a store is not asked again, because each wait for it holds a region up.
   std::map<StoreId, env::Instant> silent_until_ ABSL_GUARDED_BY(mutex_);
+  // The `replicas_version` that each store has reported last.
+  std::map<StoreId, uint64_t> versions_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::store

@@ -1,5 +1,6 @@
 // The rule for erasing a range: it takes nothing that a transaction needs, and no older snapshot
 // gets a short answer.
+#include "tests/sim/fault/fault.h"
 #include "tests/sim/scenarios/txn_cluster.h"
 
 namespace flotilla::sim {
@@ -51,6 +52,106 @@ TEST_F(ErasureTest, ItWaitsForALockThatOnlyADeadLeaderHasApplied) {
     ASSERT_TRUE(IsOk(Do(Deletion())));
     EXPECT_EQ(Read(right_), value);
     if (!restarts) Restart(node(2));
+  }
+}
+
+TEST_F(ErasureTest, KeysThatLookLikeThoseOfTidbGetTheSameCheck) {
+  const std::string primary = Key("t\x80k");
+  const Txn txn = Begin(primary);
+  for (const std::string& key : {primary, left_}) ASSERT_TRUE(IsOk(Do(txn.Prewrite({key}))));
+  ASSERT_TRUE(IsOk(Do(txn.Commit({primary}, Now()))));
+  ASSERT_TRUE(IsOk(Do(DeleteRange(primary, Key("t\x80z")))));
+  EXPECT_EQ(Read(left_), "new");
+}
+
+// A commit has its record in the erased range, and a lock that only one store has applied.
+class HiddenLockTest : public ErasureTest {
+ protected:
+  void SetUp() override {
+    ErasureTest::SetUp();
+    // The stores have run for a while, and have responded to an earlier erasure.
+    RunFor(std::chrono::minutes(1));
+    Put(left_, "old");
+    Put(right_, "old");
+    ASSERT_TRUE(IsOk(Do(Deletion())));
+    for (const auto& store : cluster_->stores()) ASSERT_TRUE(store->disk().engine.Flush().ok());
+  }
+  // The lock is written last only because a store's regions share the apply worker that is held.
+  void CommitWithLockOn(StoreNode& leader) {
+    const Txn txn = Begin(left_);
+    ASSERT_TRUE(IsOk(Do(txn.Prewrite({left_}))));
+    ASSERT_TRUE(IsOk(Do(txn.Commit({left_}, Now()))));
+    for (const auto& store : cluster_->stores()) HoldApply(*store, store.get() != &leader);
+    ASSERT_TRUE(IsOk(Ask(leader, txn.Prewrite({right_}))));
+  }
+  static void HoldStages(StoreNode& store, std::string_view prefix, bool hold) {
+    for (const std::string_view name : store.scheduler().StageNames()) {
+      if (name.starts_with(prefix)) store.scheduler().HoldStage(name, hold);
+    }
+  }
+  void ExpectWholeCommitAfter(const Call<kvrpcpb::DeleteRangeRequest>& first) {
+    for (const auto& store : cluster_->stores()) HoldStages(*store, "", false);
+    cluster_->HealLinks();
+    Await(first);
+    ASSERT_TRUE(IsOk(Do(Deletion())));
+    EXPECT_EQ(Read(right_), "new");
+  }
+};
+
+TEST_F(HiddenLockTest, ADeposedLeaderDoesNotStandInForItsSilentSuccessor) {
+  HoldStages(node(2), "raft-", true);
+  Leader(right_, &node(2));
+  MoveLeader(right_, node(0));
+  CommitWithLockOn(node(0));
+  ASSERT_NE(ViewOn(node(2), right_)->peer->ready_term.load(), 0u);
+  cluster_->fabric().Cut(node(1).host(), node(0).host());
+  const auto deletion = Send(Deletion());
+  RunFor(std::chrono::seconds(3));
+  ExpectWholeCommitAfter(deletion);
+}
+
+TEST_F(HiddenLockTest, AStoreMayReplayItsLogForAnyTime) {
+  CommitWithLockOn(node(2));
+  CutOff(node(2));
+  Restart(node(2));
+  HoldApply(node(2), true);
+  cluster_->HealLinks();
+  RunFor(std::chrono::minutes(1));
+  ASSERT_EQ(LocksOn(node(2)), 0u);
+  const auto deletion = Send(Deletion());
+  RunFor(std::chrono::seconds(3));
+  ExpectWholeCommitAfter(deletion);
+}
+
+TEST_F(HiddenLockTest, ALockMayMoveToAStoreThatHasRespondedAlready) {
+  CommitWithLockOn(node(2));
+  HoldStages(node(2), "read-", true);
+  const auto deletion = Send(Deletion());
+  RunFor(std::chrono::milliseconds(20));
+  for (const auto& store : cluster_->stores()) HoldApply(*store, false);
+  MoveLeader(right_, node(0));
+  pdpb::RegionHeartbeatResponse removal;
+  removal.mutable_change_peer()->set_change_type(eraftpb::RemoveNode);
+  *removal.mutable_change_peer()->mutable_peer() = ViewOn(node(2), right_)->self;
+  RunFor(std::chrono::milliseconds(20));
+  Instruct(*cluster_, *ViewOn(node(0), right_), removal);
+  ASSERT_TRUE(RunUntil([&] { return ViewOn(node(2), right_) == nullptr; }));
+  ASSERT_EQ(deletion->answers, 0);
+  ExpectWholeCommitAfter(deletion);
+}
+
+TEST_F(ErasureTest, ItWakesOtherRegionsOnlyIfAStoreDoesNotRespond) {
+  const auto has_lease = [this] {
+    return ViewOn(node(2), right_)->peer->lease.ValidAt(node(2).scheduler().Now());
+  };
+  Restart(node(0));
+  for (const bool is_silent : {false, true}) {
+    RunFor(std::chrono::minutes(1));
+    Put(left_, "old");
+    ASSERT_FALSE(has_lease());
+    if (is_silent) cluster_->fabric().Cut(node(1).host(), node(0).host());
+    EXPECT_TRUE(IsOk(Ask(node(1), Deletion())));
+    EXPECT_EQ(has_lease(), is_silent);
   }
 }
 
