@@ -8,6 +8,7 @@
 #include "common/base/status_macros.h"
 #include "store/import/import_api.h"
 #include "store/operation/erase.h"
+#include "store/operation/purge.h"
 #include "store/recovery.h"
 #include "store/region/region_storage.h"
 #include "store/service/kv_service.h"
@@ -344,6 +345,7 @@ absl::Status StoreCore::Recover() {
                    RecoverRegions(*deps_.engine, *deps_.log_engine, hub_));
   // After the recovery, which may install snapshots.
   RETURN_IF_ERROR(LoadSafePoints(*deps_.engine, {}, &txns_.safe_points()));
+  RETURN_IF_ERROR(AdoptDeletedKeyspaces(*deps_.engine, deps_.codec));
   RETURN_IF_ERROR(txns_.erasure_check().replay().Begin(deps_.log_engine));
   manager_.SetSafePoints(&txns_.safe_points());
   manager_.Connect(&host_, &splits_.checker, &splits_.load);

@@ -99,6 +99,7 @@ inline constexpr Feature kMoreStoreOptions{
     kRelease0_4, "changes of region sizes, scrubs and admission at run time"};
 inline constexpr Feature kTableFormat6{kRelease0_4, "RocksDB's table format 6"};
 
+inline constexpr Feature kPurges{kRelease0_5, "deletions of keyspaces in the Raft log"};
 inline constexpr Feature kStandbyRights{kRelease0_5, "standbys that follow users and quotas"};
 inline constexpr Feature kDeletedUsers{kRelease0_5, "the names of deleted users"};
 inline constexpr Feature kIssuerUrls{kRelease0_5, "fetched keys and nested claims of JWTs"};

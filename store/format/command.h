@@ -35,6 +35,8 @@ enum class CommandKind : uint8_t {
   kErase = 10,
   // Only where it is 0.4.0 or later.
   kIngest = 11,
+  // Only where it is 0.5.0 or later.
+  kPurge = 12,
 };
 
 struct CommandHeader {

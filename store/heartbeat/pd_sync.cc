@@ -9,6 +9,7 @@
 #include "store/format/key_codec.h"
 #include "store/operation/erase.h"
 #include "store/operation/fence.h"
+#include "store/operation/purge.h"
 #include "store/region/region_storage.h"
 
 namespace flotilla::store {
@@ -31,7 +32,8 @@ bool PdSync::RunOnce() {
   if (now >= next_question_) {
     const keyspace::v1::DeletedKeyspaces deleted = parts_.codec->deleted_keyspaces().Get();
     // Each time: a write that was let in before the deletion may still come.
-    const bool is_clean = Purge(deleted);
+    // The list may come from the disk or the log, but the kind of entry depends on PD's version.
+    const bool is_clean = (has_answer_ || deleted.ranges().empty()) && Purge(deleted);
     if (is_clean) purged_version_ = deleted.version();
     next_question_ = now + (is_clean && catch_up_.is_done() ? kInterval : kBusyInterval);
     asked_at_ = now;
@@ -59,7 +61,10 @@ bool PdSync::PurgeRange(const KeyRange& keys) {
     const KeyRange range = view->region.Clip(keys);
     multiraft::Proposal proposal;
     proposal.command = LiftingOf(view->region, keys);
-    if (proposal.command.empty() && !range.IsEmpty() && HoldsData(parts_.engine, range)) {
+    // A purge goes first, so that no replica shows the half-written rows behind a fence.
+    const bool may_delete =
+        proposal.command.empty() || parts_.cluster_version->Has(features::kPurges);
+    if (may_delete && !range.IsEmpty() && HoldsData(parts_.engine, range)) {
       proposal.command = DeletionOf(view->region, range);
     }
     if (proposal.command.empty()) continue;
@@ -74,6 +79,9 @@ bool PdSync::PurgeRange(const KeyRange& keys) {
 }
 
 std::string PdSync::DeletionOf(const Region& region, const KeyRange& range) const {
+  if (parts_.cluster_version->Has(features::kPurges)) {
+    return EncodePurge(region.version(), {parts_.codec->deleted_keyspaces().Get(), range});
+  }
   const bool has_txn_keys = parts_.codec->MayHoldTxnKeys(range);
   // A replica whose store has yet to learn of the deletion must refuse older snapshots.
   if (has_txn_keys && parts_.cluster_version->Has(features::kFeeds)) {
@@ -144,6 +152,7 @@ bool PdSync::TakeAnswer() {
   if (!answer.has_value()) return true;
   const auto& lagging = answer->lagging_regions();
   catch_up_.OnReport(asked_at_, {lagging.data(), static_cast<size_t>(lagging.size())});
+  has_answer_ = true;
   FollowVersion(answer->cluster_version());
   pd_time_ = std::max(pd_time_, answer->gc().now());
   if (answer->has_deleted()) {

@@ -100,6 +100,7 @@ class PdSync final : public env::Stage {
   env::Instant asked_at_{};
   env::Instant next_question_{};
   uint64_t purged_version_ = 0;
+  bool has_answer_ = false;
   // The timestamp of the last response.
   uint64_t pd_time_ = 0;
   const std::shared_ptr<Mailbox> mailbox_ = std::make_shared<Mailbox>();

@@ -97,6 +97,7 @@ std::unique_ptr<multiraft::StateMachine> RegionManager::MakeStateMachine(
   auto machine = std::make_unique<RegionStateMachine>(
       self, std::move(region), deps_.engine, deps_.snapshots, deps_.hashes, std::move(published));
   machine->SetSafePoints(safe_points_);
+  machine->SetCodec(deps_.codec);
   return machine;
 }
 

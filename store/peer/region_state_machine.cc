@@ -12,6 +12,7 @@
 #include "store/operation/group_swap.h"
 #include "store/operation/ingest.h"
 #include "store/operation/merge.h"
+#include "store/operation/purge.h"
 #include "store/operation/remove_expired.h"
 #include "store/operation/split.h"
 #include "store/operation/write.h"
@@ -117,14 +118,9 @@ multiraft::CommandResult RegionStateMachine::Execute(multiraft::ApplyContext& co
       CHECK_OK(fence.status());
       return ApplyFence(context, self_.peer_id, *fence, *region_, *published_, safe_points_);
     }
-    case CommandKind::kErase: {
-      const auto erasures = DecodeErasures(command);
-      CHECK_OK(erasures.status());
-      Erase(context.batch(), *engine_, *erasures, safe_points_);
-      published_->traffic.range_deleted = true;
-      published_->recent.OnErase(context.at().index.value());
-      return result;
-    }
+    case CommandKind::kErase:
+    case CommandKind::kPurge:
+      return ExecuteOnRanges(context, header.kind, command);
     case CommandKind::kComputeHash: {
       const auto compute = DecodeComputeHash(command);
       CHECK_OK(compute.status());
@@ -144,6 +140,24 @@ multiraft::CommandResult RegionStateMachine::Execute(multiraft::ApplyContext& co
   }
   CHECK(false) << "unreachable: headers have known kinds only";
   return result;
+}
+
+multiraft::CommandResult RegionStateMachine::ExecuteOnRanges(multiraft::ApplyContext& context,
+                                                             CommandKind kind,
+                                                             std::string_view command) {
+  CHECK(region_.has_value());
+  if (kind == CommandKind::kPurge) {
+    const auto purge = DecodePurge(command);
+    CHECK_OK(purge.status());
+    if (codec_ != nullptr) codec_->deleted_keyspaces().Set(purge->deleted);
+    return ApplyPurge(context, *engine_, self_.peer_id, *purge, *region_, *published_);
+  }
+  const auto erasures = DecodeErasures(command);
+  CHECK_OK(erasures.status());
+  Erase(context.batch(), *engine_, *erasures, safe_points_);
+  published_->traffic.range_deleted = true;
+  published_->recent.OnErase(context.at().index.value());
+  return {};
 }
 
 multiraft::CommandResult RegionStateMachine::ApplyConfChange(multiraft::ApplyContext& context,
@@ -180,6 +194,7 @@ multiraft::CommandResult RegionStateMachine::InstallSnapshot(const raft::Snapsho
   // The log was already reset to the snapshot: that cannot be undone.
   CHECK_OK(meta.status());
   CHECK_OK(LoadSafePoints(*engine_, {meta->start_key(), meta->end_key()}, safe_points_));
+  CHECK_OK(AdoptDeletedKeyspaces(*engine_, codec_));
   auto state = LoadRegionState(*engine_, self_.region_id);
   CHECK_OK(state.status());
   CHECK(state->has_value()) << "region " << self_.region_id << " was installed without a state";

@@ -15,6 +15,7 @@
 #include "common/engine/kv_engine.h"
 #include "common/multiraft/state_machine.h"
 #include "store/format/command.h"
+#include "store/format/key_codec.h"
 #include "store/format/safe_points.h"
 #include "store/operation/hash.h"
 #include "store/region/region.h"
@@ -47,6 +48,8 @@ class RegionStateMachine final : public multiraft::StateMachine {
 
   // Before the first entry, or never: its GC point is raised before collected records disappear.
   void SetSafePoints(SafePoints* safe_points) { safe_points_ = safe_points; }
+  // The same: it refuses the keys of deleted keyspaces before they disappear.
+  void SetCodec(const KeyCodec* codec) { codec_ = codec; }
 
   multiraft::CommandResult Apply(multiraft::ApplyContext& context,
                                  std::string_view command) override;
@@ -64,6 +67,9 @@ class RegionStateMachine final : public multiraft::StateMachine {
   // `command` is without its header, whose version is the region's.
   multiraft::CommandResult Execute(multiraft::ApplyContext& context, CommandHeader header,
                                    std::string_view command);
+  // The same for the kinds that take ranges of keys away.
+  multiraft::CommandResult ExecuteOnRanges(multiraft::ApplyContext& context, CommandKind kind,
+                                           std::string_view command);
 
   const PeerIdentity self_;
   engine::KvEngine* const engine_;
@@ -71,6 +77,7 @@ class RegionStateMachine final : public multiraft::StateMachine {
   HashSink* const hashes_;
   const std::shared_ptr<PublishedPeer> published_;
   SafePoints* safe_points_ = nullptr;
+  const KeyCodec* codec_ = nullptr;
   std::optional<Region> region_;
   // This peer was removed: its data are deleted and must not come back by what follows in the log.
   bool removed_ = false;

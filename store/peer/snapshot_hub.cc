@@ -54,6 +54,7 @@ absl::StatusOr<RegionInView> ReadRegionInView(const engine::KvEngine& engine,
   region.range = {state.region.start_key(), state.region.end_key()};
   ASSIGN_OR_RETURN(state.gc_point, LoadGcPoint(engine, &view));
   ASSIGN_OR_RETURN(state.erasures, ErasuresForSnapshot(engine, region.range, view));
+  ASSIGN_OR_RETURN(state.deleted_keyspaces, LoadDeletedKeyspaces(engine, &view));
   region.state = EncodeRegionState(state);
   return region;
 }
@@ -140,11 +141,13 @@ absl::StatusOr<metapb::Region> SnapshotHub::Install(const raft::Snapshot& snapsh
       ASSIGN_OR_RETURN(taken_in, FindTakenIn(*engine_, region, held));
     }
   }
-  if (received.gc_point != 0 || !received.erasures.empty()) {
+  if (received.gc_point != 0 || !received.erasures.empty() ||
+      received.deleted_keyspaces.version() != 0) {
     // Before the state, so that no crash leaves the region without them.
     const auto batch = engine_->NewBatch();
     if (received.gc_point != 0) RETURN_IF_ERROR(RaiseGcPoint(*batch, *engine_, received.gc_point));
     for (const Erasure& erasure : received.erasures) PutErasure(*batch, erasure);
+    RETURN_IF_ERROR(RaiseDeletedKeyspaces(*batch, *engine_, received.deleted_keyspaces));
     if (!batch->empty()) RETURN_IF_ERROR(engine_->Write(*batch));
   }
   RETURN_IF_ERROR(service_->installer()

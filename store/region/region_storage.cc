@@ -16,6 +16,7 @@ constexpr char kStatePrefix = 's';
 constexpr char kAppliedPrefix = 'a';
 constexpr char kTakenInPrefix = 't';
 constexpr char kGcPointPrefix = 'g';
+constexpr char kDeletedKeyspacesPrefix = 'k';
 constexpr char kStateFormat = 1;
 constexpr char kTombstoneFormat = 2;
 constexpr char kMergeFormat = 3;
@@ -23,6 +24,8 @@ constexpr char kMergeFormat = 3;
 constexpr char kGcPointFormat = 4;
 // The same for erasures, which only clusters of version 0.3.0 have.
 constexpr char kErasuresFormat = 5;
+// The same for deleted keyspaces, from cluster version 0.5.0 on.
+constexpr char kDeletedKeyspacesFormat = 6;
 
 std::string MetaKey(char prefix, RegionId region_id) {
   std::string key(1, prefix);
@@ -34,6 +37,24 @@ engine::ReadOptions AllWith(char prefix) {
   engine::ReadOptions options;
   options.bounds = KeyRange{std::string(1, prefix), std::string(1, static_cast<char>(prefix + 1))};
   return options;
+}
+
+// The number is in the key because apply workers write their batches in any order: a lower one must
+// not overwrite a higher one. False: that number or a higher one is recorded already.
+absl::StatusOr<bool> RaiseRecord(engine::WriteBatch& batch, const engine::KvEngine& engine,
+                                 char prefix, uint64_t number, std::string_view value) {
+  std::string key(1, prefix);
+  PutBigEndian64(key, number);
+  const auto iterator = engine.NewIterator(ColumnFamily::kMeta, AllWith(prefix));
+  iterator->Seek(key);
+  RETURN_IF_ERROR(iterator->status());
+  if (iterator->Valid()) return false;
+  for (iterator->SeekToFirst(); iterator->Valid(); iterator->Next()) {
+    batch.Delete(ColumnFamily::kMeta, iterator->key());
+  }
+  batch.Put(ColumnFamily::kMeta, key, value);
+  RETURN_IF_ERROR(iterator->status());
+  return true;
 }
 
 bool TakeMerge(std::string_view& data, MergeState& merge) {
@@ -77,6 +98,10 @@ std::string AppliedKey(RegionId region_id) { return MetaKey(kAppliedPrefix, regi
 
 std::string EncodeRegionState(const RegionState& state) {
   std::string out;
+  if (state.deleted_keyspaces.version() != 0) {
+    out.push_back(kDeletedKeyspacesFormat);
+    PutLengthPrefixed(out, state.deleted_keyspaces.SerializeAsString());
+  }
   if (!state.erasures.empty()) {
     out.push_back(kErasuresFormat);
     PutLengthPrefixed(out, EncodeErasures(state.erasures));
@@ -104,6 +129,14 @@ std::string EncodeRegionState(const RegionState& state) {
 
 absl::StatusOr<RegionState> DecodeRegionState(std::string_view data) {
   RegionState state;
+  if (data.starts_with(kDeletedKeyspacesFormat)) {
+    data.remove_prefix(1);
+    std::string_view list;
+    if (!GetLengthPrefixed(data, list) ||
+        !state.deleted_keyspaces.ParseFromArray(list.data(), static_cast<int>(list.size()))) {
+      return absl::DataLossError("a malformed region state");
+    }
+  }
   if (data.starts_with(kErasuresFormat)) {
     data.remove_prefix(1);
     std::string_view erasures;
@@ -167,21 +200,10 @@ void PutTakenIn(engine::WriteBatch& batch, RegionId region_id) {
   batch.Put(ColumnFamily::kMeta, MetaKey(kTakenInPrefix, region_id), "");
 }
 
-// The timestamp is in the key because apply workers write their batches in any order: a lower one
-// must not overwrite a higher one.
 absl::Status RaiseGcPoint(engine::WriteBatch& batch, const engine::KvEngine& engine,
                           uint64_t timestamp) {
-  std::string key(1, kGcPointPrefix);
-  PutBigEndian64(key, timestamp);
-  const auto iterator = engine.NewIterator(ColumnFamily::kMeta, AllWith(kGcPointPrefix));
-  iterator->Seek(key);
-  if (iterator->Valid() || !iterator->status().ok()) return iterator->status();
-  for (iterator->SeekToFirst(); iterator->Valid(); iterator->Next()) {
-    batch.Delete(ColumnFamily::kMeta, iterator->key());
-  }
-  batch.Put(ColumnFamily::kMeta, key, "");
-  RETURN_IF_ERROR(iterator->status());
-  return ForgetErasures(batch, engine, timestamp);
+  ASSIGN_OR_RETURN(const bool is_new, RaiseRecord(batch, engine, kGcPointPrefix, timestamp, ""));
+  return is_new ? ForgetErasures(batch, engine, timestamp) : absl::OkStatus();
 }
 
 absl::StatusOr<uint64_t> LoadGcPoint(const engine::KvEngine& engine, const engine::Snapshot* view) {
@@ -197,6 +219,26 @@ absl::StatusOr<uint64_t> LoadGcPoint(const engine::KvEngine& engine, const engin
     return absl::DataLossError("a malformed record of garbage collection");
   }
   return timestamp;
+}
+
+absl::Status RaiseDeletedKeyspaces(engine::WriteBatch& batch, const engine::KvEngine& engine,
+                                   const keyspace::v1::DeletedKeyspaces& deleted) {
+  if (deleted.version() == 0) return absl::OkStatus();
+  const std::string list = deleted.SerializeAsString();
+  return RaiseRecord(batch, engine, kDeletedKeyspacesPrefix, deleted.version(), list).status();
+}
+
+absl::StatusOr<keyspace::v1::DeletedKeyspaces> LoadDeletedKeyspaces(const engine::KvEngine& engine,
+                                                                    const engine::Snapshot* view) {
+  engine::ReadOptions options = AllWith(kDeletedKeyspacesPrefix);
+  options.snapshot = view;
+  const auto iterator = engine.NewIterator(ColumnFamily::kMeta, options);
+  iterator->SeekToLast();
+  const std::string list(iterator->Valid() ? iterator->value() : std::string_view());
+  RETURN_IF_ERROR(iterator->status());
+  keyspace::v1::DeletedKeyspaces deleted;
+  if (deleted.ParseFromString(list)) return deleted;
+  return absl::DataLossError("a malformed record of deleted keyspaces");
 }
 
 void DeleteRegionRecords(engine::WriteBatch& batch, RegionId region_id) {

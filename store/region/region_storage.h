@@ -12,6 +12,8 @@
 //   'g' timestamp (big-endian)   of the store as a whole: garbage may have been collected up to the
 //                                highest of these
 //   'd' ...                      of the store as a whole: deletions of ranges (erasures.h)
+//   'k' version (big-endian)     of the store as a whole: the list of deleted keyspaces; that with
+//                                the highest version counts
 //
 // All are part of the consistent prefix that a crash leaves (docs/internals/durability.md), so a
 // replayed split or merge finds either none of its records or all of them. The first two are
@@ -26,6 +28,7 @@
 #include "absl/status/statusor.h"
 #include "common/engine/kv_engine.h"
 #include "common/raft/types.h"
+#include "flotilla/keyspace.pb.h"
 #include "store/region/erasures.h"
 #include "store/region/region.h"
 #include "tikv/metapb.pb.h"
@@ -52,6 +55,8 @@ struct RegionState {
   // Only in a snapshot: the GC point of the store that made it, and its erasures of the range.
   uint64_t gc_point = 0;
   Erasures erasures = {};
+  // Also only in a snapshot: that store's record of deleted keyspaces.
+  keyspace::v1::DeletedKeyspaces deleted_keyspaces = {};
 };
 
 struct PersistedRegion {
@@ -80,6 +85,12 @@ absl::Status RaiseGcPoint(engine::WriteBatch& batch, const engine::KvEngine& eng
 // 0: nothing was collected. Null `view`: the latest state.
 absl::StatusOr<uint64_t> LoadGcPoint(const engine::KvEngine& engine,
                                      const engine::Snapshot* view = nullptr);
+// Records the list, unless its version or a higher one is recorded.
+absl::Status RaiseDeletedKeyspaces(engine::WriteBatch& batch, const engine::KvEngine& engine,
+                                   const keyspace::v1::DeletedKeyspaces& deleted);
+// Its version is 0 if there is no record. Null `view`: the latest state.
+absl::StatusOr<keyspace::v1::DeletedKeyspaces> LoadDeletedKeyspaces(
+    const engine::KvEngine& engine, const engine::Snapshot* view = nullptr);
 // Forgets the region's three records.
 void DeleteRegionRecords(engine::WriteBatch& batch, RegionId region_id);
 // Deletes the data of `range` in all data column families. REQUIRES: the range is not empty.

@@ -10,6 +10,7 @@
 #include "store/operation/group_swap.h"
 #include "store/operation/ingest.h"
 #include "store/operation/merge.h"
+#include "store/operation/purge.h"
 #include "store/operation/remove_expired.h"
 #include "store/operation/split.h"
 #include "store/region/message_context.h"
@@ -93,6 +94,7 @@ bool Decodes(std::string_view command) {
   if (header->kind == store::CommandKind::kFence) return store::DecodeFence(command).ok();
   if (header->kind == store::CommandKind::kIngest) return store::DecodeIngest(command).ok();
   if (header->kind == store::CommandKind::kErase) return store::DecodeErasures(command).ok();
+  if (header->kind == store::CommandKind::kPurge) return store::DecodePurge(command).ok();
   if (header->kind == store::CommandKind::kGroupSwap) return store::DecodeGroupSwap(command).ok();
   if (header->kind == store::CommandKind::kSplit) {
     return store::DecodeSplit(header->version, command).ok();

@@ -95,6 +95,7 @@ StoreNode::~StoreNode() {
 
 absl::Status StoreNode::Start(env::Random random) {
   CHECK(!IsUp());
+  codec_ = std::make_unique<store::KeyCodec>(codec_->version());
   running_ = std::make_unique<Running>(*this, random);
   disk_->engine.SetFailStop(&running_->process);
   disk_->engine.SetCache(
@@ -145,7 +146,7 @@ absl::Status StoreNode::Open(Running& running, env::Random random) {
       store::SnapshotOrigin{identity.store_id, identity.cluster_id}, &process.loop, &process.pool,
       running.Resolver());
   store::StoreDependencies dependencies;
-  dependencies.codec = &codec_;
+  dependencies.codec = codec_.get();
   dependencies.clock = &process.scheduler;
   dependencies.random = random.Fork("core");
   dependencies.scheduler = &process.scheduler;
@@ -178,7 +179,7 @@ absl::Status StoreNode::FollowRights(Running& running, pdclient::PdClient& start
   Process& process = running.process;
   auth::Directory* const users = &process.users.emplace(&process.scheduler, &process.metrics);
   process.server.Guard(tls::Role::kStore, users);
-  running.rights = std::make_shared<store::RightsFollower>(id_, codec_.version(), users);
+  running.rights = std::make_shared<store::RightsFollower>(id_, codec_->version(), users);
   RETURN_IF_ERROR(store::FetchRights(*running.rights, starting_pd));
   running.rights->Follow(running.pd.get(), &process.loop);
   return absl::OkStatus();

@@ -74,7 +74,7 @@ class StoreNode {
   // ends at a command that it does not know.
   void SetRelease(std::string release) { release_ = std::move(release); }
   void SetWallSkew(int64_t ms);
-  const store::KeyCodec& codec() const { return codec_; }
+  const store::KeyCodec& codec() const { return *codec_; }
   Disk& disk() { return *disk_; }
   const Disk& disk() const { return *disk_; }
   // How often it was started with success.
@@ -104,7 +104,9 @@ class StoreNode {
   const std::string name_;
   int generation_ = 1;
   std::string host_;
-  const store::KeyCodec codec_{store::ApiVersion::kV2};
+  // Each start has a new one, because it holds the list of deleted keyspaces.
+  std::unique_ptr<store::KeyCodec> codec_ =
+      std::make_unique<store::KeyCodec>(store::ApiVersion::kV2);
   ClockError clock_;
   std::string release_{config::ProductVersion()};
   StoreId id_;
