@@ -230,7 +230,9 @@ SurvivorsApi::Parts StoreCore::PartsOfSurvivors() {
           .manager = &manager_,
           .pd = deps_.pd,
           .executor = reads_.scans(),
-          .fail_stop = deps_.fail_stop};
+          .fail_stop = deps_.fail_stop,
+          .cluster_version = &reports_.cluster_version,
+          .safe_points = &txns_.safe_points()};
 }
 
 ExpirySweeper::Parts StoreCore::PartsOfExpiry(env::Duration interval) {

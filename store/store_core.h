@@ -159,6 +159,7 @@ class StoreCore {
   UsageReport& usage() { return reports_.usage; }
   Transactions& txns() { return txns_; }
   BackupApi& backups() { return apis_.backups; }
+  SurvivorsApi& survivors() { return apis_.survivors; }
   multiraft::Host& host() { return host_; }
   SnapshotRegistry& snapshots() { return snapshots_->registry(); }
   RegionManager& manager() { return manager_; }

@@ -100,6 +100,7 @@ inline constexpr Feature kMoreStoreOptions{
 inline constexpr Feature kTableFormat6{kRelease0_4, "RocksDB's table format 6"};
 
 inline constexpr Feature kPurges{kRelease0_5, "deletions of keyspaces in the Raft log"};
+inline constexpr Feature kLossRecords{kRelease0_5, "feeds that notice recoveries and failovers"};
 inline constexpr Feature kStandbyRights{kRelease0_5, "standbys that follow users and quotas"};
 inline constexpr Feature kDeletedUsers{kRelease0_5, "the names of deleted users"};
 inline constexpr Feature kIssuerUrls{kRelease0_5, "fetched keys and nested claims of JWTs"};

@@ -161,8 +161,8 @@ absl::Status ChangeJob::AddErasure(const Erasure& erasure) {
   if (erasure.kind == Erasure::Kind::kUnknown) {
     return errors::kHistoryLost.Status(
         "the changes up to timestamp ", erasure.timestamp,
-        " are not known, because a mirror has copied the keys, or their region has moved without "
-        "its many deletions of ranges");
+        " are not known, because `flotilla recover` may have lost writes, a mirror has copied the "
+        "keys, or their region has moved without its many deletions of ranges");
   }
   KeyRange keys;
   if (!erasure.range.start.empty()) {

@@ -37,6 +37,7 @@ enum class CommandKind : uint8_t {
   kIngest = 11,
   // Only where it is 0.5.0 or later.
   kPurge = 12,
+  kRecordLoss = 13,
 };
 
 struct CommandHeader {

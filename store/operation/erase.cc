@@ -13,6 +13,12 @@ std::string EncodeErase(uint64_t version, const Erasures& erasures) {
   return out.append(EncodeErasures(erasures));
 }
 
+std::string EncodeRecordLoss(const KeyRange& range, uint64_t timestamp) {
+  std::string out;
+  PutCommandHeader(out, {CommandKind::kRecordLoss, 0});
+  return out.append(EncodeErasures({{Erasure::Kind::kUnknown, timestamp, range}}));
+}
+
 void Erase(engine::WriteBatch& batch, const engine::KvEngine& engine, const Erasures& erasures,
            SafePoints* safe_points) {
   // A store that never has other garbage would keep all its erasures.
@@ -24,7 +30,7 @@ void Erase(engine::WriteBatch& batch, const engine::KvEngine& engine, const Eras
       batch.DeleteRange(engine::ColumnFamily::kDefault, erasure.range);
     } else {
       if (safe_points != nullptr) safe_points->RaiseErased(erasure.range, erasure.timestamp);
-      DeleteData(batch, erasure.range);
+      if (erasure.kind != Erasure::Kind::kUnknown) DeleteData(batch, erasure.range);
     }
     PutErasure(batch, erasure);
   }

@@ -22,6 +22,10 @@ namespace flotilla::store {
 // Its body is that of EncodeErasures.
 std::string EncodeErase(uint64_t version, const Erasures& erasures);
 
+// The command that records that a recovery at `timestamp` may have lost writes to the engine range.
+// It deletes nothing, and applies at any version of the region.
+std::string EncodeRecordLoss(const KeyRange& range, uint64_t timestamp);
+
 // `safe_points` may be null in both.
 void Erase(engine::WriteBatch& batch, const engine::KvEngine& engine, const Erasures& erasures,
            SafePoints* safe_points);

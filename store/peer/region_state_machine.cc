@@ -47,6 +47,7 @@ absl::StatusOr<CommandHeader> RegionStateMachine::Admit(std::string_view& comman
                              << " has a committed entry and no state";
   auto header = TakeCommandHeader(command);
   CHECK_OK(header.status());
+  if (header->kind == CommandKind::kRecordLoss) return header;
   // The proposer's checks hold for the version that it saw: keys that were in the region then may
   // be a child's now.
   RETURN_IF_ERROR(region_->CheckVersion(header->version));
@@ -120,6 +121,7 @@ multiraft::CommandResult RegionStateMachine::Execute(multiraft::ApplyContext& co
     }
     case CommandKind::kErase:
     case CommandKind::kPurge:
+    case CommandKind::kRecordLoss:
       return ExecuteOnRanges(context, header.kind, command);
     case CommandKind::kComputeHash: {
       const auto compute = DecodeComputeHash(command);

@@ -5,7 +5,9 @@
 
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
+#include "common/multiraft/command_frame.h"
 #include "store/operation/conf_change.h"
+#include "store/operation/erase.h"
 
 namespace flotilla::store {
 namespace {
@@ -73,6 +75,16 @@ class Forcing {
   std::vector<raft::ConfChange> changes_;
 };
 
+// Either step may be the last, because the log may itself remove the lost stores. So both end with
+// this entry, which every leader applies before it serves a read.
+void AppendLoss(const RevivalOrder& order, Term term, Index last, raftlog::LogChange& change) {
+  if (order.lost_at == 0) return;
+  multiraft::CommandFrameBuilder frame;
+  frame.Add(EncodeRecordLoss(order.range, order.lost_at));
+  change.entries.push_back({term, last + 1, raft::EntryType::kNormal, Bytes(frame.Take())});
+  change.hard_state = {term, order.peer_id, last + 1};
+}
+
 }  // namespace
 
 bool HasMajorityWithout(const Region& region, const std::set<StoreId>& lost) {
@@ -131,6 +143,7 @@ absl::StatusOr<raftlog::LogChange> NextLogChange(const RevivalOrder& order,
       change.hard_state = state.hard_state;
       change.hard_state->commit = state.last.index;
     }
+    AppendLoss(order, later, removal.value_or(state.last.index), change);
     return change;
   }
   Index index = state.last.index;
@@ -141,6 +154,7 @@ absl::StatusOr<raftlog::LogChange> NextLogChange(const RevivalOrder& order,
         {later, index, raft::EntryType::kConfChange, raft::EncodeConfChange(forced)});
   }
   change.hard_state = {later, order.peer_id, index};
+  AppendLoss(order, later, index, change);
   return change;
 }
 

@@ -38,6 +38,9 @@ struct RevivalOrder {
   Term known_term;
   // The part of the region's range that it keeps. Newer regions have the rest.
   KeyRange range;
+  // Feeds and snapshots from before this timestamp fail. 0: the cluster version is too old for
+  // that.
+  uint64_t lost_at = 0;
 };
 
 // Are the voters on other stores a majority, in a joint state of both halves?

@@ -9,6 +9,7 @@
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/base/mutex.h"
+#include "store/operation/erase.h"
 
 namespace flotilla::store {
 namespace {
@@ -35,13 +36,15 @@ class Gathering {
   rpc::Done done_;
 };
 
-RevivalOrder OrderOf(const proto::Revival& revival, const std::set<StoreId>& lost) {
+RevivalOrder OrderOf(const proto::Revival& revival, const std::set<StoreId>& lost,
+                     uint64_t lost_at) {
   return {.region_id = RegionId(revival.region_id()),
           .peer_id = PeerId(revival.peer_id()),
           .lost = lost,
           .known_epoch = {revival.known_epoch().conf_ver(), revival.known_epoch().version()},
           .known_term = Term(revival.known_term()),
-          .range = RangeOf(revival.range())};
+          .range = RangeOf(revival.range()),
+          .lost_at = lost_at};
 }
 
 // `stores`: those that PD has, but for tombstones.
@@ -142,19 +145,38 @@ void SurvivorsApi::Revive(const proto::ReviveRequest& request, proto::ReviveResp
         absl::Status status = stores.status();
         if (status.ok()) status = CheckGivenUp(*stores, lost);
         if (!status.ok()) return std::move(done)(std::move(status));
-        const auto gathering = std::make_shared<Gathering>(std::move(done));
-        for (const proto::Revival& revival : request.revivals()) {
-          const uint64_t id = revival.region_id();
-          ReviveOne(OrderOf(revival, lost), [gathering, response, id](const absl::Status& refusal) {
-            if (refusal.ok()) return;
-            gathering->Update([&] {
-              proto::ReviveResponse::Refusal* const one = response->add_refusals();
-              one->set_region_id(id);
-              one->set_reason(std::string(refusal.message()));
-            });
-          });
-        }
+        ReviveAll(request, lost, response, std::move(done));
       });
+}
+
+void SurvivorsApi::DateLoss(pdclient::Callback<uint64_t> done) const {
+  const ClusterVersion& version = *parts_.cluster_version;
+  if (version.Has(features::kLossRecords)) return parts_.pd->GetTimestamps(1, std::move(done));
+  if (version.Get() != ClusterVersion().Get() || version.IsConfirmed())
+    return std::move(done)(uint64_t{0});
+  std::move(done)(absl::UnavailableError(
+      "the store has yet to get the cluster version from PD; repeat the command in 10 s"));
+}
+
+void SurvivorsApi::ReviveAll(const proto::ReviveRequest& request, const std::set<StoreId>& lost,
+                             proto::ReviveResponse* response, rpc::Done done) {
+  DateLoss([this, &request, lost, response,
+            done = std::move(done)](const absl::StatusOr<uint64_t>& lost_at) mutable {
+    if (!lost_at.ok()) return std::move(done)(lost_at.status());
+    const auto gathering = std::make_shared<Gathering>(std::move(done));
+    for (const proto::Revival& revival : request.revivals()) {
+      const uint64_t id = revival.region_id();
+      ReviveOne(OrderOf(revival, lost, *lost_at),
+                [gathering, response, id](const absl::Status& refusal) {
+                  if (refusal.ok()) return;
+                  gathering->Update([&] {
+                    proto::ReviveResponse::Refusal* const one = response->add_refusals();
+                    one->set_region_id(id);
+                    one->set_reason(std::string(refusal.message()));
+                  });
+                });
+    }
+  });
 }
 
 absl::Status SurvivorsApi::CheckOrder(const RevivalOrder& order, const RegionView& view) const {
@@ -235,13 +257,17 @@ void SurvivorsApi::CreateEmpty(const proto::CreateEmptyRequest& request,
         "the region must have a range and exactly one peer, on this store");
   }
   if (!status.ok()) return std::move(done)(std::move(status));
-  parts_.executor->Run(env::Instant::max(), nullptr,
-                       [this, &region, done = std::move(done)](absl::Status turn) mutable {
-                         std::move(done)(turn.ok() ? StartEmpty(region) : std::move(turn));
-                       });
+  DateLoss([this, &region,
+            done = std::move(done)](const absl::StatusOr<uint64_t>& lost_at) mutable {
+    if (!lost_at.ok()) return std::move(done)(lost_at.status());
+    auto start = [this, &region, at = *lost_at, done = std::move(done)](absl::Status turn) mutable {
+      std::move(done)(turn.ok() ? StartEmpty(region, at) : std::move(turn));
+    };
+    parts_.executor->Run(env::Instant::max(), nullptr, std::move(start));
+  });
 }
 
-absl::Status SurvivorsApi::StartEmpty(const metapb::Region& meta) {
+absl::Status SurvivorsApi::StartEmpty(const metapb::Region& meta, uint64_t lost_at) {
   const Region region(meta);
   RegionIndex& index = parts_.manager->index();
   if (index.Find(region.id()) != nullptr) return absl::OkStatus();
@@ -253,6 +279,10 @@ absl::Status SurvivorsApi::StartEmpty(const metapb::Region& meta) {
   const metapb::Peer& self = meta.peers(0);
   const auto batch = parts_.engine->NewBatch();
   DeleteData(*batch, region.range());
+  if (lost_at != 0) {
+    Erase(*batch, *parts_.engine, {{Erasure::Kind::kUnknown, lost_at, region.range()}},
+          parts_.safe_points);
+  }
   PutRegionState(*batch, StateOf(region, PeerId(self.id())));
   PutApplied(*batch, region.id(), kInitialPosition);
   absl::Status status = parts_.engine->Write(*batch);

@@ -18,6 +18,8 @@
 #include "common/raftlog/log_engine.h"
 #include "common/rpc/method_binder.h"
 #include "flotilla/recovery.pb.h"
+#include "store/format/cluster_version.h"
+#include "store/format/safe_points.h"
 #include "store/peer/region_manager.h"
 #include "store/quorum_loss/revival.h"
 #include "store/request/read_executor.h"
@@ -41,6 +43,8 @@ class SurvivorsApi {
     // For what may take long.
     ReadExecutor* executor = nullptr;
     env::FailStop* fail_stop = nullptr;
+    const ClusterVersion* cluster_version = nullptr;
+    SafePoints* safe_points = nullptr;
   };
   explicit SurvivorsApi(const Parts& parts) : parts_(parts) {}
 
@@ -58,13 +62,17 @@ class SurvivorsApi {
 
   absl::Status CheckCluster(uint64_t cluster_id) const;
   recovery::v1::Replica Describe(const RegionView& view, const raft::RawNode& node) const;
+  // Fetches a value for RevivalOrder::lost_at.
+  void DateLoss(pdclient::Callback<uint64_t> done) const;
+  void ReviveAll(const recovery::v1::ReviveRequest& request, const std::set<StoreId>& lost,
+                 recovery::v1::ReviveResponse* response, rpc::Done done);
   // May the replica be revived, as far as can be seen without looking at its log?
   absl::Status CheckOrder(const RevivalOrder& order, const RegionView& view) const;
   // `done` gets the reason if nothing is done. It is called with OK, or not at all, when the next
   // step was made or another one is under way.
   void ReviveOne(RevivalOrder order, StatusDone done);
   void ChangeLog(const RevivalOrder& order);
-  absl::Status StartEmpty(const metapb::Region& region);
+  absl::Status StartEmpty(const metapb::Region& region, uint64_t lost_at);
 
   const Parts parts_;
 };

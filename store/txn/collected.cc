@@ -91,8 +91,9 @@ absl::Status CheckNotCollected(Timestamp start_ts, Timestamp collected) {
 absl::Status CheckNotErased(Timestamp version, Timestamp erased) {
   if (version >= erased) return absl::OkStatus();
   return errors::kReplaced.Status(
-      "a restore, a mirror's copy or the deletion of a range has replaced these keys at ", erased,
-      ", after timestamp ", version, "; begin anew");
+      "a restore, a recovery, a mirror's copy or the deletion of a range has replaced these keys "
+      "at ",
+      erased, ", after timestamp ", version, "; begin anew");
 }
 
 absl::Status CheckErased(const engine::KvEngine& engine, const kvrpcpb::PrewriteRequest& request,

@@ -18,6 +18,7 @@ class FakePd : public pdclient::PdClient {
  public:
   ClusterId cluster_id() const override { return cluster; }
   void GetTimestamps(uint32_t, pdclient::Callback<pdclient::Timestamp> done) override {
+    if (timestamp != 0) return std::move(done)(timestamp);
     std::move(done)(absl::UnimplementedError("no timestamps here"));
   }
   void SendRegionHeartbeat(pdpb::RegionHeartbeatRequest heartbeat) override {
@@ -43,6 +44,8 @@ class FakePd : public pdclient::PdClient {
   // The configs of the keyspaces that exist, by id.
   std::map<uint32_t, std::map<std::string, std::string>> keyspaces;
   // Empty: 0.1.0.
+  // 0: it has no timestamps.
+  pdclient::Timestamp timestamp = 0;
   std::string cluster_version = "0.2.0";
   registry::v1::SyncRequest keyspace_sync;      // The last one.
   pdpb::SplitReason split_reason = pdpb::SIZE;  // The last one.

@@ -16,6 +16,7 @@ namespace {
 
 using feed::v1::Event;
 using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::StartsWith;
 
@@ -339,6 +340,76 @@ TEST_F(FeedTest, OldValuesCountAgainstTheSizeOfAWriteWithHistory) {
   }
   raw.BatchDeleteAsync(keys, {}, note);
   EXPECT_THAT(outcome(), ::testing::HasSubstr("write fewer keys at once"));
+}
+
+// A reader has seen commits that this cluster may lack.
+class LostCommitsTest : public FeedTest {
+ protected:
+  template <typename Response, typename Request>
+  void AskPd(std::string_view method, Request request) {
+    absl::Status status = absl::UnknownError("no answer");
+    bool is_done = false;
+    cluster_->clients().front()->pd().CallMethod<Request, Response>(
+        method, std::move(request), [&](const absl::StatusOr<Response>& response) {
+          status = response.status();
+          is_done = true;
+        });
+    CHECK(RunUntil([&] { return is_done; }));
+    EXPECT_TRUE(status.ok()) << status;
+  }
+  // Why the feed has lost changes, or "OK" if it reaches the present.
+  std::string Outcome() {
+    const Timestamp present = Now();
+    for (int look = 0; look < 600; ++look) {
+      RunFor(std::chrono::milliseconds(100));
+      const auto batch = feed_->Take();
+      if (batch.ok() && batch->value_or(feed::Batch()).resolved >= present) return "OK";
+      if (batch.ok()) continue;
+      EXPECT_TRUE(client::IsSnapshotTooOld(batch.status()));
+      return batch.status().ToString();
+    }
+    return "no progress";
+  }
+  std::string OutcomeOf(const feed::Options& options) {
+    process_.reset();
+    Open(options);
+    return Outcome();
+  }
+};
+
+TEST_F(LostCommitsTest, ARecoveryEndsTheFeedsOfItsRegions) {
+  const std::vector<KeyRange> ranges = {{"", "m"}};
+  CutOff(node(0));
+  ASSERT_EQ(OutcomeOf({.ranges = ranges}), "OK");
+  const Timestamp lost = Put(left_, "lost");
+  ASSERT_EQ(Outcome(), "OK");
+  recovery::v1::GiveUpStoresRequest give_up;
+  for (const size_t number : {1, 2}) {
+    Kill(node(number));
+    give_up.add_store_ids(node(number).id().value());
+  }
+  RunFor(std::chrono::seconds(30));
+  AskPd<recovery::v1::GiveUpStoresResponse>("flotilla.recovery.v1.StoreLoss/GiveUpStores", give_up);
+  const store::RegionViewPtr view = ViewOn(node(0), left_);
+  recovery::v1::ReviveRequest revive;
+  revive.set_cluster_id(cluster_->clients()[0]->pd().cluster_id().value());
+  *revive.mutable_lost_store_ids() = give_up.store_ids();
+  recovery::v1::Revival& revival = *revive.add_revivals();
+  revival.set_region_id(view->region.id().value());
+  revival.set_peer_id(view->self.id());
+  revival.mutable_range()->set_start_key(view->region.range().start);
+  revival.mutable_range()->set_end_key(view->region.range().end);
+  for (int step = 0; step < 3; ++step) {
+    recovery::v1::ReviveResponse response;
+    node(0).core().survivors().Revive(
+        revive, &response, [](const absl::Status& status) { EXPECT_TRUE(status.ok()) << status; });
+    RunFor(std::chrono::seconds(1));
+  }
+  ASSERT_EQ(Read(left_), kAbsent);
+  EXPECT_THAT(Outcome(), HasSubstr("flotilla recover"));
+  EXPECT_THAT(OutcomeOf({.ranges = ranges, .after = lost}), HasSubstr("flotilla recover"));
+  EXPECT_THAT(ValueIn(Do(Get(left_, lost))), HasSubstr("Replaced"));
+  EXPECT_EQ(OutcomeOf({.ranges = ranges, .with_contents = true}), "OK");
 }
 
 TEST_F(FeedTest, RawKeysWithoutHistoryHaveNoFeed) {

@@ -65,7 +65,9 @@ class QuorumLossTest : public ::testing::Test {
                       .host = &cluster().store(store).host(),
                       .manager = &cluster().store(store).manager(),
                       .pd = &cluster().pd(),
-                      .executor = &executor_});
+                      .executor = &executor_,
+                      .cluster_version = version_.get()});
+    cluster().pd().timestamp = kRecoveredAt;
     std::optional<absl::Status> status;
     (api.*method)(request, response, [&](absl::Status result) { status = std::move(result); });
     EXPECT_TRUE(cluster().RunUntil([&] { return status.has_value(); }));
@@ -133,7 +135,14 @@ class QuorumLossTest : public ::testing::Test {
     }
     ASSERT_TRUE(leads());
   }
+  bool HasRecordOfLoss(int store) {
+    return LoadErasures(cluster().engine(store), {}, 0).value() ==
+           Erasures{{Erasure::Kind::kUnknown, kRecoveredAt, {}}};
+  }
 
+  static constexpr uint64_t kRecoveredAt = 1000;
+  std::unique_ptr<ClusterVersion> version_ =
+      std::make_unique<ClusterVersion>(features::kLossRecords.release);
   std::set<uint64_t> lost_;
   uint64_t asked_cluster_ = 7;
 
@@ -177,6 +186,18 @@ TEST_F(QuorumLossTest, ACrashBetweenAnyTwoStepsIsTakenUp) {
   }
   ReviveAll(1);
   EXPECT_EQ(cluster().Get("k"), "v");
+}
+
+TEST_F(QuorumLossTest, TheRecordOfTheLossWaitsForTheClusterVersion) {
+  ASSERT_TRUE(cluster().Put("k", "v"));
+  Lose(2);
+  Lose(3);
+  version_ = std::make_unique<ClusterVersion>();
+  EXPECT_THAT(Revive(1, Survey(1).at(0)), HasSubstr("yet to get the cluster version"));
+  version_->Raise(kRelease0_4);
+  ReviveAll(1);
+  EXPECT_TRUE(cluster().Put("k", "after"));
+  EXPECT_FALSE(HasRecordOfLoss(1));
 }
 
 TEST_F(QuorumLossTest, NothingIsForcedWhereNothingHasTo) {
@@ -410,6 +431,7 @@ TEST_F(FiveReplicasTest, TheTwoThatAreLeftGoOnTogether) {
     return cluster().ViewOn(1, "k")->region.epoch() == cluster().ViewOn(2, "k")->region.epoch();
   }));
   EXPECT_EQ(cluster().ViewOn(1, "k")->region.meta().peers_size(), 2);
+  EXPECT_TRUE(cluster().RunUntil([&] { return HasRecordOfLoss(1) && HasRecordOfLoss(2); }));
   LeadOn(1);
   EXPECT_EQ(cluster().Get("k"), "after");
 }
@@ -448,6 +470,7 @@ TEST_F(EmptyRegionTest, ItServesAndIsThereAfterACrash) {
   cluster().Crash(2);
   cluster().Restart(2);
   EXPECT_EQ(cluster().Get("k"), "new");
+  EXPECT_TRUE(HasRecordOfLoss(2));
 }
 
 TEST_F(EmptyRegionTest, OnlyWhatIsOneIsMade) {
