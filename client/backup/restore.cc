@@ -63,6 +63,7 @@ class Restorer {
       if (!continues_) CO_RETURN_IF_ERROR(co_await FenceAndClear());
       CO_RETURN_IF_ERROR(co_await WriteAll());
     }
+    CO_RETURN_IF_ERROR(co_await RecordTakeover());
     CO_RETURN_IF_ERROR(co_await fences_.Finish());
     co_return restored_;
   }
@@ -131,6 +132,23 @@ class Restorer {
       CO_ASSIGN_OR_RETURN(target.keys, co_await cluster_.OpenByName(target.set));
     }
     co_return co_await fences_.Read();
+  }
+
+  // Watchers of the backup's cluster may have seen later keys, also where the backup has none.
+  StatusTask RecordTakeover() {
+    if (original_.manifest.summary.cluster_id() == cluster_.id()) co_return absl::OkStatus();
+    const absl::Status allowed = co_await cluster_.Check(features::kLossRecords);
+    if (absl::IsFailedPrecondition(allowed)) {
+      runtime_.Notify("watchers of the backup's cluster must begin again with --contents");
+      co_return absl::OkStatus();
+    }
+    CO_RETURN_IF_ERROR(allowed);
+    v1::JobsChange change;
+    v1::Takeover& takeover = *change.mutable_record_takeover();
+    if (options_.keyspace.has_value() || original_.manifest.contents.has_only()) {
+      takeover.set_keyspace(sets_.front().keyspace());
+    }
+    co_return co_await cluster_.ChangeJobs(change);
   }
 
   StatusTask ChooseRanges(Target& target) {

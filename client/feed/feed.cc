@@ -64,9 +64,9 @@ Feed::Feed(const client::RangeSource& source, const Options& options,
            const std::vector<KeyRange>& ranges)
     : source_(source),
       first_after_(options.after),
+      may_be_foreign_(!options.is_own_revision && !options.with_contents),
       progress_(options, ranges),
-      must_check_name_(options.follows_name && options.after != 0 &&
-                       source.core->codec().keyspace().value() != 0) {}
+      must_check_name_(options.follows_name && options.after != 0) {}
 
 bool Feed::HasNews() const {
   return !end_.ok() || is_delay_new_ ||
@@ -143,7 +143,7 @@ void Feed::Advance(absl::FunctionRef<void()> change) {
   for (auto& wait : waits) {
     AwaitChange(source_.core, std::move(wait.request),
                 [self, ticket = wait.ticket](const v1::WaitResponse& response) {
-                  self->Advance([&] { self->progress_.OnWaited(ticket, response); });
+                  self->Advance([&] { self->OnWaited(ticket, response); });
                 });
   }
   if (timer.has_value()) ScheduleRounds(*timer);
@@ -171,31 +171,37 @@ void Feed::ScheduleRounds(env::Instant at) {
 
 void Feed::AskPd(bool about_name) {
   client::Core* const core = source_.core;
-  const auto then = [self = shared_from_this(), core](auto handler) {
-    return [self, core, handler](const auto& response) {
-      self->Advance([&] { (*self.*handler)(response); });
-      core->EndOperation();
-    };
-  };
-  if (!about_name) return core->locator().pd().GetTimestamps(1, then(&Feed::OnPresent));
-  keyspace::v1::GetSuccessionRequest request;
-  request.set_id(core->codec().keyspace().value());
-  core->locator().pd().CallMethod<decltype(request), keyspace::v1::GetSuccessionResponse>(
-      "flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", request, then(&Feed::OnSuccession));
+  core->locator().pd().GetTimestamps(
+      1, [self = shared_from_this(), core, about_name](const absl::StatusOr<Timestamp>& present) {
+        if (!about_name || !present.ok()) {
+          self->Advance([&] { self->OnPresent(present); });
+          return core->EndOperation();
+        }
+        // This follows the timestamp, so that it reveals a promotion within the round.
+        keyspace::v1::GetSuccessionRequest request;
+        request.set_id(core->codec().keyspace().value());
+        if (!core->codec().is_v2()) request.set_keys(request.PLAIN);
+        AskSuccession(core->locator().pd(), std::move(request),
+                      [self, core, now = *present](const absl::StatusOr<Succession>& succession) {
+                        self->Advance([&] { self->OnSuccession(succession, now); });
+                        core->EndOperation();
+                      });
+      });
 }
 
-void Feed::OnSuccession(const absl::StatusOr<keyspace::v1::GetSuccessionResponse>& succession) {
-  asks_pd_ = false;
-  // An older PD does not know the call.
-  must_check_name_ = IsTemporary(succession.status());
-  if (must_check_name_) {
-    pause_until_ = source_.core->clock().Now() + kRetryPause;
-    return NoteFailure(succession.status());
-  }
-  if (!succession.ok() || client::UnixTimeOf(first_after_).count() >= succession->since_ms())
-    return;
-  NoteFailure(errors::kHistoryLost.Status(
-      "the keyspace was deleted and created again after timestamp ", first_after_));
+void Feed::OnSuccession(const absl::StatusOr<Succession>& succession, Timestamp present) {
+  if (!succession.ok()) return OnPresent(succession.status());
+  absl::Status status = CheckSameKeyspace(*succession, first_after_);
+  if (may_be_foreign_) status.Update(CheckSameCluster(*succession, first_after_));
+  if (!status.ok()) return OnPresent(status);
+  must_check_name_ = may_be_foreign_ && succession->is_standby();
+  OnPresent(present);
+}
+
+void Feed::OnWaited(const Progress::Ticket& ticket, v1::WaitResponse response) {
+  // Without it only a round advances the feed.
+  if (must_check_name_) response.clear_safe_ts();
+  progress_.OnWaited(ticket, response);
 }
 
 void Feed::OnPresent(const absl::StatusOr<Timestamp>& present) {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "client/feed/progress.h"
+#include "client/feed/succession.h"
 #include "common/base/mutex.h"
-#include "flotilla/keyspace.pb.h"
 
 namespace flotilla::feed {
 
@@ -49,15 +49,18 @@ class Feed : public std::enable_shared_from_this<Feed> {
   void Advance(absl::FunctionRef<void()> change);
   void ScheduleRounds(env::Instant at);
   void AskPd(bool about_name);
-  // These five run under the mutex.
+  // These six run under the mutex.
   void OnPiece(const Progress::Ticket& ticket, absl::StatusOr<Piece> piece);
   void OnPresent(const absl::StatusOr<Timestamp>& present);
-  void OnSuccession(const absl::StatusOr<keyspace::v1::GetSuccessionResponse>& succession);
+  void OnSuccession(const absl::StatusOr<Succession>& succession, Timestamp present);
+  void OnWaited(const Progress::Ticket& ticket, v1::WaitResponse response);
   void NoteFailure(const absl::Status& status);
   bool HasNews() const;
 
   const client::RangeSource source_;
   const Timestamp first_after_;
+  // The reader may have got its keys as of `first_after_` from another cluster.
+  const bool may_be_foreign_;
   // It guards all that follows.
   Mutex mutex_;
   CondVar has_news_;
@@ -72,7 +75,8 @@ class Feed : public std::enable_shared_from_this<Feed> {
   // The time of the earliest timer, and whether PD is being asked.
   env::Instant timer_ = env::Instant::max();
   bool asks_pd_ = false;
-  // No round begins before PD has said since when the keyspace has its name.
+  // No round begins before PD has said since when the keyspace has its name. In a standby, each
+  // round asks again, so that a reader from its source does not pass the promotion.
   bool must_check_name_;
   // Rounds begin no sooner, so that each has many changes of a busy range.
   env::Instant pause_until_;

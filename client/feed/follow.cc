@@ -38,6 +38,7 @@ absl::Status Follow(const client::RangeSource& source, Options options, const st
       return absl::InvalidArgumentError("a named feed begins at its position, not at a timestamp");
     }
     ASSIGN_OR_RETURN(options.after, LoadPosition(gc, name));
+    options.is_own_revision = true;
   }
   Timestamp saved = options.after;
   ASSIGN_OR_RETURN(const std::shared_ptr<Feed> feed, Feed::Open(source, options));

@@ -34,8 +34,10 @@ struct Options {
   Timestamp after = 0;
   bool with_contents = false;
   bool with_old_values = false;
-  // It fails if the keyspace's name belonged to another keyspace at `after`.
+  // It fails if the keyspace's name belonged to another keyspace or cluster at `after`.
   bool follows_name = true;
+  // `after` is known to be a revision of this cluster.
+  bool is_own_revision = false;
   // Otherwise they are in order only for each key.
   bool by_commit = true;
   // How often the resolved timestamp advances while nothing is written.

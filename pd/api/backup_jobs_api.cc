@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "pd/api/audit.h"
 #include "pd/meta/backup_jobs.h"
+#include "pd/meta/takeovers.h"
 #include "pd/tso/timestamp.h"
 
 namespace flotilla::pd {
@@ -51,8 +52,17 @@ void BackupJobsApi::ChangeJobs(const backup::v1::ChangeJobsRequest& request,
     *command.mutable_audit() =
         AuditNote(request.header(), "promote", "mirror " + name).Add("standby of", name, "").Take();
   }
-  ProposeThen(store_, std::move(state), std::move(command), response->mutable_header(),
-              std::move(done), [](const meta::v1::Result&) {});
+  auto propose = [this, state, command = std::move(command), response,
+                  done = std::move(done)](const absl::StatusOr<Timestamp>& now) mutable {
+    if (!now.ok()) return std::move(done)(now.status());
+    command.mutable_change_backup_jobs()->set_timestamp(now->Packed());
+    ProposeThen(store_, std::move(state), std::move(command), response->mutable_header(),
+                std::move(done), [](const meta::v1::Result&) {});
+  };
+  if (!MayTakeOver(change) || !state->version.load().Has(features::kLossRecords)) {
+    return propose(Timestamp());
+  }
+  state->tso->Allocate(1, std::move(propose));
 }
 
 void BackupJobsApi::RecordBackup(const backup::v1::ChangeJobsRequest& request,

@@ -17,6 +17,7 @@
 #include "pd/keyspace/hash_ring.h"
 #include "pd/keyspace/keyspace_rules.h"
 #include "pd/meta/member.h"
+#include "pd/meta/takeovers.h"
 
 namespace flotilla::pd {
 namespace {
@@ -226,10 +227,21 @@ void KeyspaceApi::GetDeletion(const keyspace::v1::GetDeletionRequest& request,
 void KeyspaceApi::GetSuccession(const keyspace::v1::GetSuccessionRequest& request,
                                 keyspace::v1::GetSuccessionResponse* response, rpc::Done done) {
   if (guard_->Enter(request.header(), response->mutable_header(), done) == nullptr) return;
-  if (const auto keyspace = MustRead(store_->reader().Keyspace(request.id()))) {
+  const meta::v1::ClusterMeta cluster = MustRead(store_->reader().Cluster());
+  response->set_founded_ms(cluster.created_at_ms());
+  std::optional<std::string> name;
+  if (request.keys() == request.PLAIN) name = "";
+  const auto keyspace = MustRead(store_->reader().Keyspace(request.id()));
+  if (request.keys() == request.OF_KEYSPACE && keyspace.has_value()) {
+    name = keyspace->name();
     const auto succession = MustRead(store_->reader().Succession(keyspace->name()));
     if (succession.has_value()) response->set_since_ms(succession->since_ms());
+    // A recovery of PD may have lost an earlier keyspace of this name.
+    if (keyspace->created_at() >= cluster.recovered_at_ms() / 1000) {
+      response->set_since_ms(std::max(response->since_ms(), cluster.recovered_at_ms()));
+    }
   }
+  DescribeTakeovers(MustRead(store_->reader().BackupJobs()), name, *response);
   std::move(done)(absl::OkStatus());
 }
 

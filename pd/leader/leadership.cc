@@ -234,8 +234,10 @@ void Leadership::AddCallbacks(const std::shared_ptr<LeaderState>& state,
   // The parts live in the state, so their callbacks must not keep it alive; what they start does,
   // until it ends.
   const std::weak_ptr<LeaderState> weak = state;
+  // Feeds take a timestamp from before the founding for one of another cluster.
+  const int64_t floor_ms = std::max(cluster.tso_limit_ms(), cluster.created_at_ms() - 1);
   state->tso = std::make_unique<TsoOracle>(
-      clock_, cluster.tso_limit_ms(),
+      clock_, floor_ms,
       [store = store_, weak](int64_t limit_ms, absl::AnyInvocable<void(absl::Status) &&> done) {
         std::shared_ptr<LeaderState> held = weak.lock();
         CHECK(held != nullptr) << "a timestamp was requested after the leadership ended";

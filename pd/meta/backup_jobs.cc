@@ -8,8 +8,10 @@
 #include "common/base/feed_name.h"
 #include "common/base/status_macros.h"
 #include "pd/gc/gc_rules.h"
+#include "pd/keyspace/keyspace_rules.h"
 #include "pd/meta/meta_commands.h"
 #include "pd/meta/meta_keys.h"
+#include "pd/meta/takeovers.h"
 #include "pd/tso/timestamp.h"
 
 namespace flotilla::pd {
@@ -74,6 +76,8 @@ absl::Status SetMirror(backup::v1::Jobs& jobs, const backup::v1::Mirror& mirror)
 
 absl::Status ApplyJobsChange(backup::v1::Jobs& jobs, const JobsChange& change, int64_t now_ms) {
   auto& schedules = *jobs.mutable_schedules();
+  RecordTakeover(jobs, change);
+  if (change.has_record_takeover()) return absl::OkStatus();
   if (change.has_set_schedule()) {
     ASSIGN_OR_RETURN(
         ScheduleState* const state,
@@ -119,12 +123,16 @@ absl::Status ApplyJobsChange(backup::v1::Jobs& jobs, const JobsChange& change, i
 absl::Status CheckJobsChange(const JobsChange& change) {
   constexpr size_t kMaxChangeBytes = 64 << 10;
   constexpr size_t kMaxNameBytes = 64;
-  if (change.change_case() == JobsChange::CHANGE_NOT_SET || change.has_record_run()) {
+  if (change.change_case() == JobsChange::CHANGE_NOT_SET || change.has_record_run() ||
+      change.timestamp() != 0 || change.record_takeover().timestamp() != 0) {
     return absl::InvalidArgumentError("the request has no change that a client may make");
   }
   if (change.ByteSizeLong() > kMaxChangeBytes) {
     return absl::InvalidArgumentError(absl::StrCat("the change has ", change.ByteSizeLong(),
                                                    " bytes, the limit is ", kMaxChangeBytes));
+  }
+  if (!change.record_takeover().keyspace().empty()) {
+    return CheckKeyspaceName(change.record_takeover().keyspace());
   }
   if (!change.has_set_schedule()) return absl::OkStatus();
   const backup::v1::Schedule& schedule = change.set_schedule();
@@ -155,6 +163,7 @@ absl::Status CheckJobsChange(const JobsChange& change) {
 
 const Feature& FeatureOf(const JobsChange& change) {
   if (change.has_promote_mirror() || change.set_mirror().writer() != 0) return features::kStandbys;
+  if (change.has_record_takeover()) return features::kLossRecords;
   const backup::v1::Schedule& schedule = change.set_schedule();
   const bool has_options =
       schedule.keep_for_ms() != 0 || schedule.has_log() || schedule.time_limit_ms() != 0;

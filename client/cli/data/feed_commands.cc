@@ -29,6 +29,19 @@ absl::StatusOr<uint64_t> PresentOf(client::Admin& admin) {
   return waiter.Wait();
 }
 
+// The readers of a named feed trust that its position is a revision of this cluster.
+absl::Status CheckFirstPosition(client::Admin& admin, uint64_t position) {
+  keyspace::v1::GetSuccessionRequest request;
+  request.set_keys(request.ANY);
+  pdclient::Waiter<feed::Succession> waiter;
+  feed::AskSuccession(admin.pd(), request, waiter.callback());
+  ASSIGN_OR_RETURN(const feed::Succession succession, waiter.Wait());
+  const absl::Status status = feed::CheckSameCluster(succession, position);
+  if (status.ok()) return absl::OkStatus();
+  return absl::OutOfRangeError(std::string(status.message()) +
+                               "; create the feed without --after, and watch it with --contents");
+}
+
 // 0 for an empty text.
 absl::StatusOr<uint64_t> TimeArgument(const CommandContext& context, const std::string& text) {
   if (text.empty()) return uint64_t{0};
@@ -92,7 +105,10 @@ class WatchCommand final : public ResultCommand {
       ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
       ASSIGN_OR_RETURN(const uint64_t now, PresentOf(*admin));
       end_ = until_ == "now" ? now : *until;
-      if (options_.after == 0 && name_.empty()) options_.after = now;
+      if (options_.after == 0 && name_.empty()) {
+        options_.after = now;
+        options_.is_own_revision = true;
+      }
       if (end_ < options_.after) return Misuse("--until lies before --after, whose default is now");
       options_.progress_interval = std::chrono::milliseconds(500);
     }
@@ -166,6 +182,8 @@ class CreateFeedCommand final : public ResultCommand {
     if (!absl::IsNotFound(found)) return found;
     if (*position == 0) {
       ASSIGN_OR_RETURN(position, PresentOf(*admin));
+    } else {
+      RETURN_IF_ERROR(CheckFirstPosition(*admin, *position));
     }
     RETURN_IF_ERROR(feed::SavePosition(admin->gc(), name_, *position));
     return Result{{{"name", name_}, {"revision", std::to_string(*position)}},

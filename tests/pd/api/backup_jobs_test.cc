@@ -12,6 +12,7 @@
 #include "pd/api/audit.h"
 #include "pd/api/backup_jobs_api.h"
 #include "pd/leader/backup_scheduler.h"
+#include "pd/meta/takeovers.h"
 #include "pd/tso/timestamp.h"
 #include "tests/pd/leader_fixture.h"
 
@@ -397,6 +398,35 @@ TEST_F(BackupJobsTest, FeedsAreTheBarriersWithTheirPrefixUntilTheyExpire) {
   EXPECT_THAT(metrics_.ToText(), HasSubstr("flotilla_pd_feed_lag_seconds{feed=\"indexer\"} 60"));
   RunsAt(kHour + 1);
   EXPECT_EQ(Jobs().feeds_size(), 0);
+}
+
+TEST_F(BackupJobsTest, OnlyPdDatesATakeoverAndOnlyInANewCluster) {
+  JobsChange change;
+  change.mutable_record_takeover();
+  EXPECT_THAT(Change(change), HasSubstr("0.5.0"));
+  change.set_timestamp(1);
+  EXPECT_THAT(Change(change), HasSubstr("no change that a client may make"));
+}
+
+TEST(TakeoversTest, BeyondTheLimitTheOldestCountForAllKeys) {
+  backup::v1::Jobs jobs;
+  const auto time_of = [&jobs](const std::optional<std::string>& name) {
+    keyspace::v1::GetSuccessionResponse response;
+    DescribeTakeovers(jobs, name, response);
+    return response.taken_over_at();
+  };
+  constexpr uint64_t kLimit = kMaxTakeovers;
+  for (uint64_t i = 1; i <= kLimit + 9; ++i) {
+    JobsChange change;
+    change.mutable_record_takeover()->set_keyspace(std::to_string(i));
+    change.set_timestamp(i);
+    RecordTakeover(jobs, change);
+    EXPECT_EQ(time_of("") != 0, i > kLimit);
+  }
+  EXPECT_EQ(jobs.takeovers_size(), kMaxTakeovers);
+  EXPECT_EQ(time_of("1"), 10u);
+  EXPECT_EQ(time_of("11"), 11u);
+  EXPECT_EQ(time_of(std::nullopt), kLimit + 9);
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/coding.h"
 #include "common/base/history_keyspace.h"
+#include "flotilla/backup_jobs.pb.h"
 #include "tests/sim/node/txn_process.h"
 #include "tests/sim/scenarios/txn_cluster.h"
 
@@ -410,6 +411,38 @@ TEST_F(LostCommitsTest, ARecoveryEndsTheFeedsOfItsRegions) {
   EXPECT_THAT(OutcomeOf({.ranges = ranges, .after = lost}), HasSubstr("flotilla recover"));
   EXPECT_THAT(ValueIn(Do(Get(left_, lost))), HasSubstr("Replaced"));
   EXPECT_EQ(OutcomeOf({.ranges = ranges, .with_contents = true}), "OK");
+}
+
+TEST_F(LostCommitsTest, ATimeMayBeOlderThanTheClusterButNotARevision) {
+  const Timestamp earlier =
+      client::TimestampAt(client::UnixTimeOf(Now()) - std::chrono::minutes(5));
+  EXPECT_THAT(OutcomeOf({.after = earlier + 1}), HasSubstr("older than this cluster"));
+  EXPECT_EQ(OutcomeOf({.after = earlier - 1}), "OK");
+  EXPECT_EQ(OutcomeOf({.after = earlier + 1, .with_contents = true}), "OK");
+}
+
+TEST_F(LostCommitsTest, NoReaderFromTheSourcePassesTheEndOfAMirror) {
+  backup::v1::ChangeJobsRequest request;
+  backup::v1::JobsChange& change = *request.mutable_change();
+  const auto send = [&] {
+    AskPd<backup::v1::ChangeJobsResponse>("flotilla.backup.v1.BackupJobs/ChangeJobs", request);
+  };
+  for (const bool promotes : {false, true}) {
+    change.mutable_set_mirror()->set_name("7");
+    send();
+    const Timestamp before = Now();
+    ASSERT_EQ(OutcomeOf({.after = before}), "OK");
+    RunFor(std::chrono::seconds(3));
+    promotes ? change.set_promote_mirror("7") : change.set_delete_mirror("7");
+    send();
+    EXPECT_THAT(Outcome(), HasSubstr("from another cluster"));
+    EXPECT_THAT(OutcomeOf({.after = before}), HasSubstr("from another cluster"));
+    EXPECT_EQ(OutcomeOf({.after = before, .follows_name = false}), "OK") << "a log goes on";
+  }
+  const Timestamp promoted = Now();
+  change.set_delete_mirror("7");
+  send();
+  EXPECT_EQ(OutcomeOf({.after = promoted}), "OK");
 }
 
 TEST_F(FeedTest, RawKeysWithoutHistoryHaveNoFeed) {

@@ -9,7 +9,8 @@
 //
 // Watch blocks, and calls back on the caller's thread. It must not be called from a callback of the
 // client, and the client must outlive it. It waits out any outage. OK: the callback has returned
-// false. IsSnapshotTooOld: garbage collection has removed changes that the feed had not read.
+// false. IsSnapshotTooOld: garbage collection has removed changes that the feed had not read, or
+// a recovery or a failover may have lost some that it had. Begin again with the contents.
 #ifndef FLOTILLA_CLIENT_WATCH_H_
 #define FLOTILLA_CLIENT_WATCH_H_
 

@@ -1,0 +1,27 @@
+// Whether a reader's revision belongs to the history of the keys that it is about to watch. A
+// revision is only a timestamp, so it does not show which keyspace or cluster it came from.
+#ifndef FLOTILLA_CLIENT_FEED_SUCCESSION_H_
+#define FLOTILLA_CLIENT_FEED_SUCCESSION_H_
+
+#include <cstdint>
+
+#include "absl/status/status.h"
+#include "common/pdclient/pd_client.h"
+#include "flotilla/keyspace.pb.h"
+
+namespace flotilla::feed {
+
+using Succession = keyspace::v1::GetSuccessionResponse;
+
+// The response is empty if PD is older than release 0.4.0.
+void AskSuccession(pdclient::PdClient& pd, keyspace::v1::GetSuccessionRequest request,
+                   pdclient::Callback<Succession> done);
+
+// HistoryLost: at `after`, the keyspace's name belonged to another keyspace.
+absl::Status CheckSameKeyspace(const Succession& succession, uint64_t after);
+// HistoryLost: `after` may be a revision of a cluster that this one has replaced.
+absl::Status CheckSameCluster(const Succession& succession, uint64_t after);
+
+}  // namespace flotilla::feed
+
+#endif  // FLOTILLA_CLIENT_FEED_SUCCESSION_H_

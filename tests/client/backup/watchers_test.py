@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Watchers that move to a cluster which lacks commits that they have seen."""
+import contextlib
+import http.client
+import pathlib
+import shutil
+import sys
+import unittest
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2]))
+from harness import PATIENCE, await_that, main  # noqa: E402
+from sites import EVENTS, PLAIN, TXN, Job, Site  # noqa: E402
+
+
+def revision(site):
+    return site.cli(*TXN, "watch", "--until", "now")["revision"]
+
+
+def resume(site, keys, after, code=0):
+    return site.cli(*keys, "watch", "--after", after, "--until", "now", code=code)
+
+
+class WatchersTest(unittest.TestCase):
+    def setUp(self):
+        self.site = self.enterContext(Site())
+        self.site.cli("keyspace", "create", "events", "--history")
+
+    def assert_refused(self, site, after, reason):
+        for keys in TXN, EVENTS, PLAIN:
+            self.assertIn(reason, resume(site, keys, after, code=1))
+            resume(site, keys, revision(site))
+        self.assertIn(reason, site.cli("feed", "create", "moved", "--after", after, code=1))
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", site.serve().port, timeout=PATIENCE)) as web:
+            web.request("GET", "/watch/txn?contents", headers={"Last-Event-ID": after})
+            self.assertEqual(web.getresponse().status, 410)
+
+    def test_a_new_cluster_at_the_same_addresses(self):
+        site = self.site
+        last = revision(site)
+        running = Job(site, self.addCleanup, *TXN, "watch")
+        running.reach(1)
+        site.stop()
+        shutil.rmtree(site.data)
+        site.start()
+        site.cli("keyspace", "create", "events", "--history")
+        self.assert_refused(site, last, "older than this cluster")
+        resume(site, TXN, "2m ago")
+        code, errors = running.end()
+        self.assertNotEqual(code, 0)
+        self.assertIn("cluster", errors)
+
+    def test_a_restore_into_a_cluster_that_was_waiting(self):
+        site, target, folder = self.site, self.enterContext(Site()), self.site.directory / "b"
+        site.cli("backup", "create", folder)
+        target.cli("feed", "create", "own")
+        last = revision(site)
+        site.cli("restore", folder)
+        resume(site, EVENTS, last)
+        target.cli("restore", folder, *EVENTS)
+        self.assertIn("from another cluster", resume(target, EVENTS, last, code=1))
+        resume(target, TXN, last)
+        target.cli("restore", folder)
+        self.assert_refused(target, last, "from another cluster")
+        target.cli(*TXN, "watch", "--feed", "own", "--until", "now")
+
+    def test_a_promoted_standby(self):
+        site, target = self.site, self.enterContext(Site())
+        site.cli("mirror", "--to", target.pd, "--once")
+        site.cli(*TXN, "kv", "put", "lost", "1")
+        last = revision(site)
+        target.cli("mirror", "promote")
+        self.assert_refused(target, last, "from another cluster")
+
+    def test_a_keyspace_that_a_recovery_of_pd_may_have_lost(self):
+        site = self.enterContext(Site(pds=3))
+        last = revision(site)
+        for member in site.pds[1:]:
+            member.kill()
+        await_that("PD is recovered", lambda: site.run("pd", "recover", "--apply", "--yes", code=None).returncode == 0)
+        site.cli("keyspace", "create", "events", "--history")
+        self.assertIn("created again", resume(site, EVENTS, last, code=1))
+        resume(site, TXN, last)
+
+
+if __name__ == "__main__":
+    main()
