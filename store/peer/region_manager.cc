@@ -85,7 +85,6 @@ void RegionManager::AddGroup(const RegionViewPtr& view, raft::EntryId applied, b
   spec.init_log_if_absent = applied == kInitialPosition;
   spec.campaign_at_start = campaign;
   spec.lease = std::shared_ptr<multiraft::LeaderLease>(view->peer, &view->peer->lease);
-  if (deps_.codec != nullptr) view->peer->expiry.raw_keys = deps_.codec->RawPartOf({});
   spec.delegate = std::make_unique<RegionPeer>(self, view, view->peer, peer_environment_);
   spec.state_machine = MakeStateMachine(self, view->region, view->peer);
   host_->AddGroup(std::move(spec));
@@ -94,6 +93,7 @@ void RegionManager::AddGroup(const RegionViewPtr& view, raft::EntryId applied, b
 std::unique_ptr<multiraft::StateMachine> RegionManager::MakeStateMachine(
     const PeerIdentity& self, std::optional<Region> region,
     std::shared_ptr<PublishedPeer> published) const {
+  if (deps_.codec != nullptr) published->expiry.raw_keys = deps_.codec->RawPartOf({});
   auto machine = std::make_unique<RegionStateMachine>(
       self, std::move(region), deps_.engine, deps_.snapshots, deps_.hashes, std::move(published));
   machine->SetSafePoints(safe_points_);
@@ -108,7 +108,6 @@ void RegionManager::AddUninitialized(RegionId region_id, PeerId peer) {
   spec.region_id = region_id;
   spec.peer_id = peer;
   spec.lease = std::shared_ptr<multiraft::LeaderLease>(published, &published->lease);
-  if (deps_.codec != nullptr) published->expiry.raw_keys = deps_.codec->RawPartOf({});
   spec.delegate = std::make_unique<RegionPeer>(self, nullptr, published, peer_environment_);
   spec.state_machine = MakeStateMachine(self, std::nullopt, published);
   host_->AddGroup(std::move(spec));
@@ -117,10 +116,8 @@ void RegionManager::AddUninitialized(RegionId region_id, PeerId peer) {
 // --- Messages -----------------------------------------------------------------------------------
 
 void RegionManager::OnEnvelope(net::Envelope envelope) {
-  if (envelope.context.empty()) [[likely]] {
-    host_->Step(std::move(envelope));
-    return;
-  }
+  if (envelope.context.empty()) [[likely]]
+    return host_->Step(std::move(envelope));
   auto context = DecodeContext(envelope.context.view());
   if (!context.ok()) return;
   const RegionId region_id = envelope.region_id;
