@@ -71,6 +71,26 @@ class WatchersTest(unittest.TestCase):
         target.cli("mirror", "promote")
         self.assert_refused(target, last, "from another cluster")
 
+    def test_regions_that_have_lost_their_majority(self):
+        site, standby = self.enterContext(Site(stores=3)), self.site
+        site.cli("keyspace", "create", "events", "--history")
+        site.cli(*TXN, "kv", "put", "k", "1")
+        mirror = ["mirror", "--to", standby.pd, "--once"]
+        site.cli(*mirror)
+        log = Job(site, self.addCleanup, "backup", "log", site.directory / "b")
+        first = log.reach(site.now())["log"]
+        last = revision(site)
+        lost = dict(list(site.stores_by_id().items())[1:])
+        for store in lost.values():
+            store.kill()
+        recover = ["recover", "--lost-stores", ",".join(map(str, lost)), "--apply", "--yes"]
+        await_that("the regions are recovered", lambda: site.run(*recover, code=None).returncode == 0)
+        for keys in TXN, EVENTS, PLAIN:
+            self.assertIn("flotilla recover", resume(site, keys, last, code=1))
+        self.assertNotEqual(log.reach(site.now())["log"], first)
+        self.assertIn("lost changes", site.cli(*mirror, code=1))
+        standby.cli(*TXN, "kv", "get", "k")
+
     def test_a_keyspace_that_a_recovery_of_pd_may_have_lost(self):
         site = self.enterContext(Site(pds=3))
         last = revision(site)
