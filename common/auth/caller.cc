@@ -79,6 +79,9 @@ absl::Status Caller::CheckCall(const Method& method) const {
         absl::StrCat("the certificate of \"", absl::CHexEscape(name), "\" with the serial number ",
                      credentials.serial, " was revoked")));
   }
+  if (is_deleted) {
+    return Refuse("was deleted: its certificates are refused until it is created again");
+  }
   if (rights.has_value() && method.admits_users) return absl::OkStatus();
   if (!is_limited()) {
     absl::Status status =

@@ -57,6 +57,8 @@ struct Caller {
   // The user's, or else the first name of the certificate.
   std::string name;
   bool is_revoked = false;
+  // Its certificate names a user that was deleted.
+  bool is_deleted = false;
   // Nothing: its roles decide.
   std::optional<Rights> rights = std::nullopt;
   // Its roles still decide, and what `rights` would not allow is logged.

@@ -86,6 +86,7 @@ struct Directory::Table {
   v1::State state;
   absl::flat_hash_map<std::string, const v1::Principal*> principals;
   absl::flat_hash_set<std::string> revoked;
+  absl::flat_hash_set<std::string> deleted_users;
   // By their digests.
   absl::flat_hash_map<std::string, Claims> tokens;
 };
@@ -117,6 +118,8 @@ void Directory::Set(v1::State state) {
   for (const v1::Certificate& revoked : table->state.revoked()) {
     table->revoked.insert(revoked.serial());
   }
+  const auto& deleted = table->state.head().deleted_users();
+  table->deleted_users.insert(deleted.begin(), deleted.end());
   MutexLock lock(mutex_);
   table_ = table;
   version_.store(table->state.head().version(), std::memory_order_release);
@@ -141,7 +144,13 @@ void Directory::Describe(Caller& caller) const {
   if (credentials.roles.Meets(tls::Role::kAdmin | tls::Role::kStore | tls::Role::kPd)) return;
   const v1::Principal* user = nullptr;
   for (const std::string& name : credentials.names) {
-    if (user == nullptr) user = current->Find(name, /*is_group=*/false);
+    user = current->Find(name, /*is_group=*/false);
+    if (user != nullptr) break;
+    if (!current->deleted_users.contains(name)) continue;
+    caller.name = name;
+    caller.is_deleted = true;
+    caller.rights = current->RightsOf(nullptr);
+    return;
   }
   const bool is_client = credentials.roles.Meets(tls::Role::kClient);
   const v1::Settings::Mode mode = current->state.head().settings().mode();

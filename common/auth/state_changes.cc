@@ -25,7 +25,10 @@ class ChangeList {
     const std::string subject = absl::StrCat(wanted.is_group() ? "group " : "user ", name);
     // If one of the other kind has the name, PD says so.
     if (present == nullptr || present->is_group() != wanted.is_group()) {
-      Add(subject, name).mutable_create()->set_is_group(wanted.is_group());
+      const bool returns = !wanted.is_group() && deleted.contains(name);
+      Add(returns ? subject + ", which had been deleted" : subject, name)
+          .mutable_create()
+          ->set_is_group(wanted.is_group());
       present = &v1::Principal::default_instance();
     }
     for (const std::string& group : wanted.groups()) {
@@ -57,6 +60,7 @@ class ChangeList {
   }
 
   std::set<std::string> revoked;
+  std::set<std::string> deleted;
   std::vector<NamedChange> changes;
 };
 
@@ -71,6 +75,12 @@ std::vector<NamedChange> ChangesToAdd(const v1::State& wanted, const v1::State& 
   }
   std::map<std::string, const v1::Principal*> known;
   for (const v1::Principal& one : present.principals()) known[one.name()] = &one;
+  list.deleted.insert(present.head().deleted_users().begin(), present.head().deleted_users().end());
+  for (const std::string& name : wanted.head().deleted_users()) {
+    if (list.deleted.contains(name) || (known[name] != nullptr && !known[name]->is_group()))
+      continue;
+    list.Add("the deletion of user " + name, name).set_add_deleted_user(true);
+  }
   for (const bool of_groups : {true, false}) {
     for (const v1::Principal& one : wanted.principals()) {
       if (one.is_group() == of_groups) list.AddPrincipal(one, known[one.name()]);

@@ -176,7 +176,10 @@ audit::v1::Entry DescribeRightsChange(const MetaReader& reader, const pdpb::Requ
         .Add("groups", "", absl::StrJoin(change.create().groups(), ", "))
         .Take();
   }
-  if (change.has_remove()) return AuditNote(caller, "delete", subject).Add(kind, name, "").Take();
+  if (change.has_remove() || change.has_add_deleted_user()) {
+    const char* const action = change.remove().forgets_name() ? "delete and forget" : "delete";
+    return AuditNote(caller, action, subject).Add(kind, name, "").Take();
+  }
   AuditNote note(caller, "change", subject);
   if (change.has_grant()) {
     const auth::v1::Scope& scope = change.grant().scope();
@@ -303,6 +306,11 @@ absl::Status AuthApi::Prepare(const auth::Caller* caller, RightsChange& change) 
   }
   RETURN_IF_ERROR(CheckPrincipalName(change.name()));
   if (change.has_grant()) return PrepareGrant(caller, change);
+  if (change.has_add_deleted_user()) return parts_.store->CheckMayPropose(features::kDeletedUsers);
+  if (change.has_remove()) {
+    change.mutable_remove()->set_keeps_name(!change.remove().forgets_name() &&
+                                            parts_.store->MayPropose(features::kDeletedUsers));
+  }
   if (change.has_add_certificate()) RETURN_IF_ERROR(CheckSerial(change.add_certificate().serial()));
   if (change.has_add_token()) RETURN_IF_ERROR(CheckSerial(change.add_token().serial()));
   // No grant would limit the holder of such a certificate.

@@ -39,7 +39,11 @@ absl::StatusOr<uint64_t> RightsEditor::Apply(const auth::v1::RightsChange& chang
 
 absl::Status RightsEditor::Edit(const auth::v1::RightsChange& change) {
   if (change.has_create()) return Create(change.name(), change.create());
-  if (change.has_remove()) return Remove(change.name(), change.remove().is_group());
+  if (change.has_remove()) return Remove(change.name(), change.remove());
+  if (change.has_add_deleted_user()) {
+    return Find(change.name(), /*is_group=*/false).ok() ? absl::OkStatus()
+                                                        : KeepName(change.name());
+  }
   if (change.has_revoke_certificate()) return Revoke({change.revoke_certificate()});
   if (change.has_issuer()) return SetIssuer(change.issuer());
   if (change.has_settings()) {
@@ -90,18 +94,37 @@ absl::Status RightsEditor::Create(const std::string& name,
   principal.set_name(name);
   principal.set_is_group(create.is_group());
   for (const std::string& group : create.groups()) RETURN_IF_ERROR(Join(group, principal));
+  if (!create.is_group()) ForgetName(name);
   head_.set_principals(head_.principals() + 1);
   Save(principal);
   return absl::OkStatus();
 }
 
-absl::Status RightsEditor::Remove(const std::string& name, bool is_group) {
+absl::Status RightsEditor::KeepName(const std::string& name) {
+  ForgetName(name);
+  if (head_.deleted_users_size() >= kMaxDeletedUsers) {
+    return TooManyRights("a cluster", kMaxDeletedUsers,
+                         "names of deleted users: drop one with `flotilla user delete --forget`");
+  }
+  head_.add_deleted_users(name);
+  return absl::OkStatus();
+}
+
+bool RightsEditor::ForgetName(const std::string& name) {
+  return EraseFrom(head_.mutable_deleted_users(), [&](const auto& one) { return one == name; }) > 0;
+}
+
+absl::Status RightsEditor::Remove(const std::string& name,
+                                  const auth::v1::RightsChange::Remove& remove) {
+  const bool is_group = remove.is_group();
+  if (!is_group && remove.forgets_name() && ForgetName(name)) return absl::OkStatus();
   ASSIGN_OR_RETURN(const auth::v1::Principal gone, Find(name, is_group));
   if (is_group) {
     for (auth::v1::Principal& user : MustRead(reader_->Principals())) {
       if (LeaveGroup(name, user) > 0) Save(user);
     }
   } else {
+    if (remove.keeps_name()) RETURN_IF_ERROR(KeepName(name));
     // Otherwise they would come back to life with the next user of this name.
     std::vector<auth::v1::Certificate> own(gone.certificates().begin(), gone.certificates().end());
     own.insert(own.end(), gone.tokens().begin(), gone.tokens().end());

@@ -21,6 +21,7 @@ inline constexpr int kMaxPrincipals = 10'000;
 inline constexpr int kMaxGrants = 20'000;
 inline constexpr int kMaxRevokedCertificates = 10'000;
 inline constexpr int kMaxIssuers = 16;
+inline constexpr int kMaxDeletedUsers = 10'000;
 // Of one principal.
 inline constexpr int kMaxOwnGrants = 1000;
 inline constexpr int kMaxOwnGroups = 32;
@@ -46,7 +47,10 @@ class RightsEditor {
   absl::StatusOr<auth::v1::Principal> Find(const std::string& name,
                                            std::optional<bool> is_group) const;
   absl::Status Create(const std::string& name, const auth::v1::RightsChange::Create& create);
-  absl::Status Remove(const std::string& name, bool is_group);
+  absl::Status Remove(const std::string& name, const auth::v1::RightsChange::Remove& remove);
+  absl::Status KeepName(const std::string& name);
+  // Returns whether it was the name of a deleted user.
+  bool ForgetName(const std::string& name);
   absl::Status Join(const std::string& group, auth::v1::Principal& user) const;
   absl::Status SetGrant(const auth::v1::Grant& grant, auth::v1::Principal& principal);
   // `own` are a user's certificates, or its tokens.

@@ -207,6 +207,11 @@ class AccessShowCommand final : public ResultCommand {
       json["revoked"].push_back(revoked.serial());
       text += fmt::format("the certificate {} is revoked\n", revoked.serial());
     }
+    json["deleted_users"] = Json::array();
+    for (const std::string& name : state.head().deleted_users()) {
+      json["deleted_users"].push_back(name);
+      text += fmt::format("the certificates of the deleted user {} are refused\n", name);
+    }
     if (!json["grants"].empty()) text += "\n" + table.Take();
     return Result{std::move(json), std::move(text)};
   }

@@ -164,6 +164,10 @@ class PrincipalDeleteCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("name", name_, "Its name")->required();
     app.add_flag("--yes", yes_, "Do not ask");
+    if (is_group_) return;
+    app.add_flag("--forget", forgets_,
+                 "Do not keep its name, so that certificates with that name count as if the user "
+                 "had never existed; also for a user that was deleted earlier");
   }
 
   absl::StatusOr<Result> Execute(CommandContext& context) override {
@@ -174,13 +178,29 @@ class PrincipalDeleteCommand final : public ResultCommand {
                             is_group_ ? "" : ", and its certificates and tokens revoked")));
     auth::v1::RightsChange change = ChangeOf(name_);
     change.mutable_remove()->set_is_group(is_group_);
+    change.mutable_remove()->set_forgets_name(forgets_);
     RETURN_IF_ERROR(ChangeRights(context, std::move(change)));
+    if (!is_group_) RETURN_IF_ERROR(WarnIfForgotten(context));
     return Result{{{"name", name_}}, fmt::format("deleted {}\n", what)};
+  }
+
+  absl::Status WarnIfForgotten(CommandContext& context) const {
+    ASSIGN_OR_RETURN(const auth::v1::State state, LoadRights(context));
+    if (std::ranges::count(state.head().deleted_users(), name_) > 0) return absl::OkStatus();
+    const bool is_enforced = state.head().settings().mode() == auth::v1::Settings::ENFORCE;
+    context.console.err << fmt::format(
+        "flotilla: PD does not keep the name {}{}. A certificate with this name that is not "
+        "revoked now has the grants of another user that it names{}. To keep it out, revoke it, or "
+        "create the user again without grants\n",
+        name_, forgets_ ? "" : " before cluster version 0.5.0",
+        is_enforced ? "" : ", or all keys if it has the role client");
+    return absl::OkStatus();
   }
 
   const bool is_group_;
   std::string name_;
   bool yes_ = false;
+  bool forgets_ = false;
 };
 
 class UserGroupCreateCommand final : public ResultCommand {

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/auth/state_changes.h"
 #include "common/env/random.h"
 #include "pd/api/auth_api.h"
 #include "pd/api/gc_api.h"
@@ -19,11 +20,15 @@ using ::testing::HasSubstr;
 
 class PdUsersTest : public EtcdFixture {
  protected:
-  PdUsersTest() {
+  static ScheduleConfig HeldVersion() {
+    ScheduleConfig config;
+    config.raise_cluster_version = false;
+    return config;
+  }
+
+  PdUsersTest() : EtcdFixture(HeldVersion()) {
     Bootstrap();
-    meta::v1::Command raise;
-    raise.mutable_raise_cluster_version()->set_version("0.4.0");
-    CHECK_OK(store_.Apply(raise).status());
+    RaiseVersion("0.4.0");
     CHECK_OK(store_.Apply(FromText<meta::v1::Command>("create_keyspace { name: 'own' }")).status());
     Call(api_, &AuthApi::Follow,
          FromText<auth::v1::FollowRequest>("store_id: 1 key_format: FORMAT_V2"));
@@ -33,6 +38,11 @@ class PdUsersTest : public EtcdFixture {
         "");
   }
 
+  void RaiseVersion(const char* version) {
+    meta::v1::Command raise;
+    raise.mutable_raise_cluster_version()->set_version(version);
+    CHECK_OK(store_.Apply(raise).status());
+  }
   void Become(const std::string& name) { caller_ = users_.Named({name}); }
   // These return the refusal, or an empty text.
   template <typename Api, typename Request, typename Response, typename Reply>
@@ -47,6 +57,13 @@ class PdUsersTest : public EtcdFixture {
     std::string refusal = Try(api_, &AuthApi::Change, "change {" + text + "}");
     api_.RunOnce();
     return refusal;
+  }
+  void Restore(const std::string& text) {
+    const auto saved = FromText<auth::v1::State>(text);
+    for (const auth::NamedChange& one : auth::ChangesToAdd(saved, *users_.directory.state())) {
+      ASSERT_EQ(Change(one.change.DebugString()), "") << one.text;
+    }
+    EXPECT_TRUE(auth::ChangesToAdd(saved, *users_.directory.state()).empty());
   }
   std::string SetBarrier(const std::string& id, int64_t seconds, int64_t age_seconds = 0) {
     const Timestamp at{clock_.WallMillis() - age_seconds * 1000, 0};
@@ -120,6 +137,38 @@ TEST_F(PdUsersTest, NothingComesBackWithAName) {
   api_.RunOnce();
   EXPECT_EQ(users_.directory.state()->principals(0).ShortDebugString(), "name: \"ada\"");
   EXPECT_EQ(users_.directory.state()->head().grants(), 0);
+}
+
+TEST_F(PdUsersTest, ADeletedUsersCertificateGainsNeitherARoleNorAnotherName) {
+  ASSERT_EQ(Change("name: 'early' create {}"), "");
+  ASSERT_EQ(Change("name: 'early' remove { keeps_name: true }"), "");
+  EXPECT_EQ(users_.directory.state()->head().deleted_users_size(), 0) << "older members differ";
+  RaiseVersion("0.5.0");
+  const auto is_refused = [this](const std::string& other) {
+    return !users_.Named({"bob", other})
+                ->CheckCall(auth::DescribeMethod(users_.policy, "pdpb.PD/Tso"))
+                .ok();
+  };
+  for (const auto& [change, stays_out] : std::vector<std::pair<std::string, bool>>{
+           {"name: 'bob' create {}", false},
+           {"name: 'bob' remove {}", true},
+           {"settings { mode: LOG }", true},
+           {"name: 'bob' create { is_group: true }", true},
+           {"name: 'bob' remove { is_group: true }", true},
+           {"name: 'bob' create {}", false},
+           {"name: 'bob' remove {}", true},
+           {"name: 'bob' remove { forgets_name: true }", false}}) {
+    ASSERT_EQ(Change(change), "");
+    EXPECT_EQ(is_refused("flotilla-client"), stays_out) << change;
+    EXPECT_EQ(is_refused("ada"), stays_out) << change;
+  }
+}
+
+TEST_F(PdUsersTest, ARestoreBringsTheNamesOfDeletedUsers) {
+  RaiseVersion("0.5.0");
+  Restore("head { deleted_users: ['ada', 'bob'] }");
+  EXPECT_TRUE(users_.Named({"bob"})->is_deleted);
+  EXPECT_FALSE(users_.Named({"ada"})->is_deleted) << "a restore removes no user";
 }
 
 TEST_F(PdUsersTest, TheGrantsOfOneUserAreBounded) {
