@@ -9,6 +9,7 @@ extern "C" {
 #include <memory>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "common/base/bytes.h"
@@ -55,9 +56,33 @@ std::string TextIn(const json_t* object, const std::string& name) {
   return TextOf(json_object_get(object, name.c_str()));
 }
 
-// The member is one text, or a list of them.
-std::vector<std::string> TextsIn(const json_t* object, const std::string& name) {
-  const json_t* const value = json_object_get(object, name.c_str());
+// Dots in `path` lead into objects. Names may have dots too, as "kubernetes.io" and URLs do.
+const json_t* ClaimAt(const json_t* object, const std::string& path) {
+  if (!json_is_object(object)) return nullptr;
+  const json_t* found = json_object_get(object, path.c_str());
+  for (size_t dot = path.find('.'); found == nullptr && dot != path.npos;
+       dot = path.find('.', dot + 1)) {
+    found = ClaimAt(json_object_get(object, path.substr(0, dot).c_str()), path.substr(dot + 1));
+  }
+  return found;
+}
+
+// Many providers omit the mark, and some send it as a text.
+bool IsMarkedUnverified(const json_t* claims, const std::string& path) {
+  const json_t* const mark = ClaimAt(claims, path + "_verified");
+  return mark != nullptr && !json_is_true(mark) && TextOf(mark) != "true";
+}
+
+// Another claim may repeat the address. Only `sub` is always the provider's own choice.
+bool IsUnverified(const json_t* claims, const std::string& path) {
+  const bool is_address = path != "sub" && absl::EqualsIgnoreCase(TextOf(ClaimAt(claims, path)),
+                                                                  TextIn(claims, "email"));
+  return IsMarkedUnverified(claims, path) || (is_address && IsMarkedUnverified(claims, "email"));
+}
+
+// The claim is one text, or a list of them.
+std::vector<std::string> TextsIn(const json_t* claims, const std::string& path) {
+  const json_t* const value = ClaimAt(claims, path);
   if (json_is_string(value)) return {TextOf(value)};
   std::vector<std::string> texts(json_array_size(value));
   for (size_t i = 0; i < texts.size(); ++i) texts[i] = TextOf(json_array_get(value, i));
@@ -156,11 +181,15 @@ absl::StatusOr<auth::Claims> Read(std::string_view token, const auth::v1::Head& 
   if (std::ranges::count(TextsIn(payload.get(), "aud"), issuer->audience()) == 0) {
     return Invalid("is not for the audience ", issuer->audience());
   }
-  const std::string user = TextIn(payload.get(), issuer->user_claim());
+  const std::string user = TextOf(ClaimAt(payload.get(), issuer->user_claim()));
   auth::Claims claims{.user = absl::StrCat(issuer->name(), ":", user),
                       .not_before = TimeIn(payload.get(), "nbf"),
                       .expires_at = TimeIn(payload.get(), "exp")};
   if (user.empty()) return Invalid("lacks the claim ", issuer->user_claim());
+  if (IsUnverified(payload.get(), issuer->user_claim())) {
+    return Invalid("names no user, because its issuer has not verified the claim ",
+                   issuer->user_claim());
+  }
   if (claims.expires_at == 0) return Invalid("lacks the claim exp");
   if (issuer->groups_claim().empty()) return claims;
   for (const std::string& group : TextsIn(payload.get(), issuer->groups_claim())) {

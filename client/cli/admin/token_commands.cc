@@ -156,7 +156,7 @@ class IssuerSetCommand final : public ResultCommand {
     add("--audience", &audience_, "What the claim aud must include; default: flotilla");
     add("--user-claim", &user_claim_, "The claim that names the user; default: sub");
     app.add_option("--groups-claim", groups_claim_,
-                   "The claim that lists its groups; default: none");
+                   "The claim that lists its groups, such as realm_access.roles; default: none");
     AddExamples(
         app, {"issuer set k8s --url https://kubernetes.default.svc.cluster.local --keys jwks.json",
               "issuer set sso --url https://sso.example.com --keys - --user-claim email "

@@ -168,5 +168,34 @@ TEST_F(JwtTest, ASetMustHoldPublicKeysForSignatures) {
   }
 }
 
+TEST_F(JwtTest, AnUnverifiedAddressNamesNoUser) {
+  const auto accepts = [this](const char* claim, const std::string& more) {
+    state_.mutable_head()->mutable_issuers(0)->set_user_claim(claim);
+    const std::string names = R"({"email":"a@b","upn":"A@b",)";
+    return Read(signer_.Sign(absl::StrReplaceAll(kClaims, {{"{", names + more}})), state_.head())
+        .ok();
+  };
+  EXPECT_TRUE(accepts("email", ""));
+  for (const std::string mark : {"true", "\"true\"", "false", "\"false\"", "0", "null"}) {
+    const std::string more = "\"email_verified\":" + mark + ",";
+    const bool is_verified = mark == "true" || mark == "\"true\"";
+    EXPECT_EQ(accepts("email", more), is_verified) << mark;
+    EXPECT_EQ(accepts("upn", more), is_verified) << mark;
+    EXPECT_EQ(accepts("in.email", "\"in\":{" + more + R"("email":"c@d"},)"), is_verified) << mark;
+    EXPECT_TRUE(accepts("sub", more));
+  }
+}
+
+TEST_F(JwtTest, DotsLeadIntoClaimsOrArePartOfTheirNames) {
+  state_.mutable_head()->mutable_issuers(0)->set_groups_claim("a.b.c");
+  for (const char* start : {R"({"a":{"b":{"c":["x"]}},)", R"({"a":1,"a.b":{"c":"x"},)",
+                            R"({"a.b.c":["x"],"a":{"b.c":["y"]},)"}) {
+    const auto claims =
+        Read(signer_.Sign(absl::StrReplaceAll(kClaims, {{"{", start}})), state_.head());
+    ASSERT_TRUE(claims.ok()) << claims.status();
+    EXPECT_THAT(claims->groups, ::testing::ElementsAre("sso:x")) << start;
+  }
+}
+
 }  // namespace
 }  // namespace flotilla::jwt
