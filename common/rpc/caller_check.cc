@@ -25,6 +25,7 @@ namespace {
 constexpr env::Duration kLookInterval = std::chrono::seconds(1);
 // Certificates that are remembered, and tokens; beyond it all are read again.
 constexpr size_t kMaxKnown = 10'000;
+constexpr size_t kMaxKnownTokenBytes = 32 << 20;
 
 // The first value of a property; empty: none.
 std::string_view ValueOf(const grpc::AuthContext& caller, const char* property) {
@@ -90,7 +91,12 @@ absl::StatusOr<auth::CallerPtr> CallerCheck::IdentifyByToken(std::string_view au
   }
   ASSIGN_OR_RETURN(auth::CallerPtr caller,
                    users_->Authenticate(authorization.substr(kBearer.size())));
-  if (by_token_.size() >= kMaxKnown) by_token_.clear();
+  if (known != by_token_.end()) return known->second = std::move(caller);
+  if (by_token_.size() >= kMaxKnown || token_bytes_ >= kMaxKnownTokenBytes) {
+    by_token_.clear();
+    token_bytes_ = 0;
+  }
+  token_bytes_ += authorization.size();
   return by_token_[std::string(authorization)] = std::move(caller);
 }
 

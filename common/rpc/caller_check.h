@@ -92,6 +92,7 @@ class CallerCheck {
   // By their PEM texts.
   std::unordered_map<std::string, Known, Hash, std::equal_to<>> known_;
   std::unordered_map<std::string, auth::CallerPtr, Hash, std::equal_to<>> by_token_;
+  size_t token_bytes_ = 0;
 };
 
 // Empty without TLS. For the shares of what callers have in common (common/base/fair_shares.h).

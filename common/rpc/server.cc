@@ -215,6 +215,12 @@ void Server::Impl::SetLimits(grpc::ServerBuilder* builder) const {
                               env::Millis(options.handshake_timeout));
   builder->AddChannelArgument(GRPC_ARG_ENABLE_CHANNELZ, 0);
   builder->AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, options.probes_bandwidth ? 1 : 0);
+  if (options.users != nullptr) {
+    // By default gRPC takes this much for all headers of a call.
+    constexpr size_t kOtherHeaderBytes = 8 << 10;
+    builder->AddChannelArgument(GRPC_ARG_MAX_METADATA_SIZE,
+                                static_cast<int>(tls::kMaxTokenBytes + kOtherHeaderBytes));
+  }
   grpc::ResourceQuota quota(options.name);
   quota.Resize(options.transport_memory_bytes);
   builder->SetResourceQuota(quota);

@@ -21,9 +21,6 @@ namespace {
 // Bundles of all public authorities have a quarter of it.
 constexpr uint64_t kMaxPemFileBytes = 1 << 20;
 
-// gRPC takes 8 KiB for all headers of a call.
-constexpr size_t kMaxTokenBytes = 7000;
-
 constexpr char kNoCertificate[] = "has no certificate in PEM format, or a truncated one";
 
 // Anyone with the key can impersonate this process.

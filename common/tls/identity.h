@@ -25,6 +25,9 @@
 
 namespace flotilla::tls {
 
+// Enough for a JWT with 200 groups whose names are long paths of a directory.
+inline constexpr size_t kMaxTokenBytes = 40'000;
+
 // Paths of PEM files.
 struct Files {
   std::string ca;
