@@ -19,6 +19,7 @@
 #include "common/base/check.h"
 #include "common/base/status_macros.h"
 #include "common/config/address.h"
+#include "common/pdclient/waiter.h"
 #include "common/rpc/protocol_probe.h"
 
 namespace flotilla::client {
@@ -230,7 +231,14 @@ absl::Status ClusterConnection::AskPd() {
     const env::Instant begin = clock_.Now();
     const absl::Status status = admin_.Members().status();
     const env::Instant end = clock_.Now();
-    if (status.ok() || end - begin < kSlowFailure || end >= deadline) return status;
+    if (status.ok() || end >= deadline) return status;
+    if (end - begin >= kSlowFailure) continue;
+    // With this answer, a member that runs asks for another attempt, as while credentials change.
+    if (!absl::IsUnavailable(status) || !rpc::WasNotExecuted(status)) return status;
+    pdclient::StatusWaiter pause;
+    loop_.RunAfter(std::chrono::milliseconds(100),
+                   [done = pause.callback()] { done(absl::OkStatus()); });
+    RETURN_IF_ERROR(pause.Wait());
   }
 }
 

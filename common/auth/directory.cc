@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
+#include "common/base/status_macros.h"
 #include "common/base/usage.h"
 #include "common/errors/errors.h"
 
@@ -167,6 +168,12 @@ absl::StatusOr<CallerPtr> Directory::Authenticate(std::string_view token) const 
   if (status.ok()) return caller;
   NoteRefusal(caller->name, status);
   return status;
+}
+
+absl::StatusOr<CallerPtr> Directory::HolderOf(std::string_view token) const {
+  auto caller = std::make_shared<Caller>();
+  RETURN_IF_ERROR(DescribeHolder(token, *caller));
+  return caller;
 }
 
 absl::Status Directory::DescribeHolder(std::string_view token, Caller& caller) const {

@@ -44,6 +44,8 @@ class Directory {
   void Describe(Caller& caller) const;
   // The user of a token. It has no role. PermissionDenied, which is noted, says why there is none.
   absl::StatusOr<CallerPtr> Authenticate(std::string_view token) const;
+  // Likewise, but nothing is noted: for a token that was valid when its holder last showed it.
+  absl::StatusOr<CallerPtr> HolderOf(std::string_view token) const;
   // False: ask again for the holder of these credentials.
   bool IsCurrent(const Caller& caller) const {
     const int64_t expiry = caller.credentials.expires_at;

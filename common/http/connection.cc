@@ -18,13 +18,6 @@ using tls::Progress;
 // A record of TLS is no larger, so that none is left inside OpenSSL where poll does not see it.
 constexpr size_t kReadBytes = 16 << 10;
 
-std::string PeerOf(int socket) {
-  sockaddr_storage address = {};
-  socklen_t length = sizeof(address);
-  if (getpeername(socket, reinterpret_cast<sockaddr*>(&address), &length) != 0) return "?";
-  return tcp::AddressText(address);
-}
-
 Progress ToProgress(ssize_t result, Progress wants, size_t& count) {
   count = static_cast<size_t>(std::max<ssize_t>(result, 0));
   if (result > 0) return Progress::kDone;
@@ -38,7 +31,7 @@ Connection::Connection(FileDescriptor socket, std::unique_ptr<tls::HttpSession> 
                        Limits limits, size_t max_discarded, Hooks hooks)
     : socket_(std::move(socket)),
       session_(std::move(session)),
-      peer_(PeerOf(socket_.get())),
+      peer_(tcp::PeerOf(socket_.get())),
       hooks_(std::move(hooks)),
       reader_(limits),
       phase_(session_ == nullptr ? Phase::kIdle : Phase::kHandshake),

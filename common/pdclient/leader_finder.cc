@@ -11,6 +11,7 @@
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/config/address.h"
+#include "common/errors/errors.h"
 #include "common/rpc/channel.h"
 #include "common/rpc/event_loop.h"
 
@@ -132,8 +133,8 @@ void LeaderFinder::OnAnswer(const std::shared_ptr<Round>& round, const std::stri
   if (!status.ok()) {
     // A refusal says more than a member that is down.
     if (round->error.ok() || absl::IsPermissionDenied(status)) {
-      round->error = absl::Status(status.code(), ToAbsl(fmt::format("PD member {}: {}", address,
-                                                                    FromAbsl(status.message()))));
+      round->error = errors::Reworded(
+          status, fmt::format("PD member {}: {}", address, FromAbsl(status.message())));
     }
   } else {
     Learn(*answer);

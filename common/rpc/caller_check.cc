@@ -61,9 +61,10 @@ auth::Method CallerCheck::Describe(const std::string& name) const {
 }
 
 absl::StatusOr<auth::CallerPtr> CallerCheck::Check(const auth::Method& method,
-                                                   const grpc::ServerContext& context) {
+                                                   const grpc::ServerContext& context,
+                                                   bool is_open) {
   if (guard_.access == nullptr) return nullptr;
-  absl::StatusOr<auth::CallerPtr> caller = Identify(context);
+  absl::StatusOr<auth::CallerPtr> caller = Identify(context, is_open);
   absl::Status status = caller.ok() ? (*caller)->CheckCall(method) : caller.status();
   if (status.ok()) return caller;
   denied_.Increment();
@@ -82,15 +83,20 @@ std::string CallerCheck::AddressOf(const grpc::ServerContext& context) {
   return AddressIn(context.peer());
 }
 
-absl::StatusOr<auth::CallerPtr> CallerCheck::IdentifyByToken(std::string_view authorization) {
+absl::StatusOr<auth::CallerPtr> CallerCheck::IdentifyByToken(std::string_view authorization,
+                                                             bool is_open) {
   const auto known = by_token_.find(authorization);
   if (known != by_token_.end() && IsCurrent(*known->second)) return known->second;
   constexpr std::string_view kBearer = "bearer ";
   if (!absl::StartsWithIgnoreCase(ToAbsl(authorization), ToAbsl(kBearer))) {
     return absl::PermissionDeniedError("the header authorization must be \"Bearer TOKEN\"");
   }
-  ASSIGN_OR_RETURN(auth::CallerPtr caller,
-                   users_->Authenticate(authorization.substr(kBearer.size())));
+  const std::string_view token = authorization.substr(kBearer.size());
+  absl::StatusOr<auth::CallerPtr> holder =
+      is_open ? users_->HolderOf(token) : users_->Authenticate(token);
+  // The client may have a newer token, which it shows only when it opens another stream.
+  if (is_open && !holder.ok()) return absl::UnavailableError(holder.status().message());
+  ASSIGN_OR_RETURN(auth::CallerPtr caller, std::move(holder));
   if (known != by_token_.end()) return known->second = std::move(caller);
   if (by_token_.size() >= kMaxKnown || token_bytes_ >= kMaxKnownTokenBytes) {
     by_token_.clear();
@@ -100,11 +106,12 @@ absl::StatusOr<auth::CallerPtr> CallerCheck::IdentifyByToken(std::string_view au
   return by_token_[std::string(authorization)] = std::move(caller);
 }
 
-absl::StatusOr<auth::CallerPtr> CallerCheck::Identify(const grpc::ServerContext& context) {
+absl::StatusOr<auth::CallerPtr> CallerCheck::Identify(const grpc::ServerContext& context,
+                                                      bool is_open) {
   if (users_ != nullptr) {
     const auto header = context.client_metadata().find("authorization");
     if (header != context.client_metadata().end()) {
-      return IdentifyByToken({header->second.data(), header->second.size()});
+      return IdentifyByToken({header->second.data(), header->second.size()}, is_open);
     }
   }
   const std::shared_ptr<const grpc::AuthContext> shown = context.auth_context();
@@ -122,6 +129,16 @@ absl::StatusOr<auth::CallerPtr> CallerCheck::Identify(const grpc::ServerContext&
   if (known->caller == nullptr || known->caller->credentials.roles != roles ||
       !IsCurrent(*known->caller)) {
     known->caller = auth::Identify(users_, {names, known->certificate->serial(), roles});
+  }
+  if (known->caller->is_revoked && end_ != nullptr) {
+    const std::string peer = AddressOf(context);
+    end_(peer);
+    if (!new_connections_->Contains(peer, known->caller->version)) {
+      return absl::UnavailableError(
+          fmt::format("the certificate of \"{}\" that this connection was made with was revoked: "
+                      "connect again with a valid one",
+                      absl::CHexEscape(known->caller->name)));
+    }
   }
   return known->caller;
 }

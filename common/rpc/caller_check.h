@@ -25,6 +25,7 @@
 #include "common/env/clock.h"
 #include "common/env/log_window.h"
 #include "common/metrics/registry.h"
+#include "common/rpc/new_connections.h"
 #include "common/rpc/stream.h"
 #include "common/tls/guard.h"
 #include "tikv/pdpb.pb.h"
@@ -45,15 +46,20 @@ class CallerCheck {
 
   // `end` is to close the connection of a peer, "127.0.0.1:1234", whose certificate is not accepted
   // any more: its holder may have a new one, and shows it only when it connects. Before any Check.
-  void OnStale(std::function<void(const std::string& peer)> end) { end_ = std::move(end); }
+  void OnStale(std::function<void(const std::string& peer)> end,
+               const NewConnections* connections) {
+    end_ = std::move(end);
+    new_connections_ = connections;
+  }
 
   bool is_needed() const { return guard_.access != nullptr; }
   auth::Method Describe(const std::string& name) const;
   // Returns the caller, null without TLS; what Caller::CheckCall says; or Unavailable: a new
-  // connection would be refused because the certificate has expired or its authority was removed.
-  // The caller may have a better one by now.
+  // connection would be refused because the certificate has expired or was revoked, or its
+  // authority was removed. The caller may have a better one by now. Likewise for the token of a
+  // stream that `is_open` already.
   absl::StatusOr<auth::CallerPtr> Check(const auth::Method& method,
-                                        const grpc::ServerContext& context);
+                                        const grpc::ServerContext& context, bool is_open = false);
   // False: users or grants have changed since Check returned it, or its token has expired.
   bool IsCurrent(const auth::Caller& caller) const;
 
@@ -79,14 +85,15 @@ class CallerCheck {
   // Null: it has shown no certificate.
   Known* Find(const grpc::AuthContext& caller);
   void Look(Known& known) const;
-  absl::StatusOr<auth::CallerPtr> Identify(const grpc::ServerContext& context);
+  absl::StatusOr<auth::CallerPtr> Identify(const grpc::ServerContext& context, bool is_open);
   // `authorization` is the value of that header.
-  absl::StatusOr<auth::CallerPtr> IdentifyByToken(std::string_view authorization);
+  absl::StatusOr<auth::CallerPtr> IdentifyByToken(std::string_view authorization, bool is_open);
 
   const tls::Guard guard_;
   const auth::Directory* const users_;
   const env::Clock* const clock_;
   std::function<void(const std::string& peer)> end_;
+  const NewConnections* new_connections_ = nullptr;
   metrics::Counter& denied_;
   env::LogWindow window_;
   // By their PEM texts.

@@ -75,8 +75,7 @@ Channel::Channel(std::string address, const ChannelOptions& options)
 Channel::~Channel() = default;
 
 std::shared_ptr<grpc::Channel> Channel::grpc_channel() const {
-  std::shared_ptr<const tls::Material> material;
-  if (options_.identity != nullptr) material = options_.identity->Current();
+  std::shared_ptr<const tls::Material> material = credentials();
   MutexLock lock(mutex_);
   if (line_.channel == nullptr || material != made_with_) {
     made_with_ = std::move(material);
@@ -90,6 +89,18 @@ std::shared_ptr<grpc::Channel> Channel::grpc_channel() const {
     Renew(clock_.Now());
   }
   return line_.channel;
+}
+
+std::shared_ptr<const tls::Material> Channel::credentials() const {
+  return options_.identity == nullptr ? nullptr : options_.identity->Current();
+}
+
+absl::Status Channel::RetryableIfRenewed(absl::Status status, const tls::Material* shown) const {
+  if (shown == nullptr || !absl::IsPermissionDenied(status) || !WasNotExecuted(status) ||
+      options_.identity->Reread().get() == shown) {
+    return status;
+  }
+  return MarkNotExecuted(absl::UnavailableError(status.message()));
 }
 
 bool Channel::IsDisconnected() const {

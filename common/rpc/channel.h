@@ -61,6 +61,11 @@ class Channel {
   std::shared_ptr<grpc::Channel> grpc_channel() const;
   // Whether it has been used but has no connection now, so that a call would wait for an attempt.
   bool IsDisconnected() const;
+  // What a call that begins now shows the server. Null: there is no TLS.
+  std::shared_ptr<const tls::Material> credentials() const;
+  // Turns a server's refusal into Unavailable if the credentials that the call has `shown` were
+  // replaced since, so that its caller tries again.
+  absl::Status RetryableIfRenewed(absl::Status status, const tls::Material* shown) const;
 
  private:
   struct Line {

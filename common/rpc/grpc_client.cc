@@ -53,12 +53,14 @@ class ClientCall final : public Completion, public GrpcEventLoop::Operation {
   void OnCompletion(bool /*ok*/) override {
     loop_->Unregister(this);
     const std::unique_ptr<ClientCall> self(this);
-    std::move(done_)(FromGrpc(status_, context_), std::move(response_));
+    std::move(done_)(channel_->RetryableIfRenewed(FromGrpc(status_, context_), shown_.get()),
+                     std::move(response_));
   }
 
  private:
   GrpcEventLoop* const loop_;
   const std::shared_ptr<Channel> channel_;
+  const std::shared_ptr<const tls::Material> shown_ = channel_->credentials();
   std::unique_ptr<google::protobuf::Message> response_;
   EventLoop::UnaryDone done_;
   grpc::ClientContext context_;
@@ -150,7 +152,8 @@ class ClientStream final : public StreamControl,
   }
 
   void OnFinished(bool /*ok*/) {
-    absl::Status status = FromGrpc(grpc_status_, *context_);
+    absl::Status status =
+        channel_->RetryableIfRenewed(FromGrpc(grpc_status_, *context_), shown_.get());
     {
       MutexLock lock(mutex_);
       if (close_with_.has_value()) status = *close_with_;
@@ -189,6 +192,7 @@ class ClientStream final : public StreamControl,
 
   GrpcEventLoop* const loop_;
   const std::shared_ptr<Channel> channel_;
+  const std::shared_ptr<const tls::Material> shown_ = channel_->credentials();
   grpc::Status grpc_status_;
   std::unique_ptr<grpc::ClientAsyncReaderWriter<MessageLite, MessageLite>> stream_;
   MemberCompletion<ClientStream> started_{this, &ClientStream::OnStarted};

@@ -21,11 +21,13 @@
 #include "common/base/status_macros.h"
 #include "common/http/server.h"
 #include "common/rpc/health.h"
+#include "common/rpc/new_connections.h"
 #include "common/rpc/plaintext_refusal.h"
 #include "common/rpc/server_stream.h"
 #include "common/rpc/tls_credentials.h"
 #include "common/rpc/unary_call.h"
 #include "common/tcp/connection_acceptor.h"
+#include "common/tcp/listen_socket.h"
 #include "grpc/health.pb.h"
 
 namespace flotilla::rpc {
@@ -88,7 +90,8 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
     loops_.emplace_back(&core_, loop);
     for (GrpcEventLoop* further : core_.options.further_loops) loops_.emplace_back(&core_, further);
     for (Loop& on : loops_) {
-      on.caller_check.OnStale([this](const std::string& peer) { acceptor_.EndSoon(peer); });
+      on.caller_check.OnStale([this](const std::string& peer) { acceptor_.EndSoon(peer); },
+                              &new_connections_);
     }
   }
 
@@ -143,6 +146,7 @@ class Server::Impl final : public std::enable_shared_from_this<Server::Impl> {
   // The first of `loops_`. It drains the server.
   GrpcEventLoop* const loop_;
   HealthService health_;
+  NewConnections new_connections_;
   std::deque<Loop> loops_;
   Entrance usual_;
   // For a cluster with tokens: it demands no certificate.
@@ -258,6 +262,9 @@ void Server::Impl::TakeConnections() {
   const auto serve = [this](int fd) {
     grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters connection;
     connection.fd = fd;
+    if (const auth::Directory* const users = core_.options.users) {
+      new_connections_.Add(tcp::PeerOf(fd), users->version());
+    }
     const bool admits_tokens =
         for_tokens_.connections != nullptr && core_.options.users->state()->head().admits_tokens();
     (admits_tokens ? for_tokens_ : usual_).connections->HandleNewConnection(&connection);

@@ -9,7 +9,6 @@
 
 #include "common/base/bytes.h"
 #include "common/base/check.h"
-#include "common/errors/errors.h"
 #include "common/rpc/grpc_status.h"
 
 namespace flotilla::rpc {
@@ -76,12 +75,9 @@ void ServerStream::OnRead(bool ok) {
 }
 
 bool ServerStream::CheckCaller() {
-  absl::StatusOr<auth::CallerPtr> caller = method_->CheckCaller(*context_);
+  absl::StatusOr<auth::CallerPtr> caller =
+      method_->CheckCaller(*context_, /*is_open=*/client_.caller != nullptr);
   client_.status = caller.status();
-  // The client may have a newer token, which it shows only when it opens another stream.
-  if (client_.caller != nullptr && errors::Is(client_.status, errors::kTokenExpired)) {
-    client_.status = absl::UnavailableError(caller.status().message());
-  }
   if (caller.ok()) client_.caller = *std::move(caller);
   return client_.status.ok();
 }

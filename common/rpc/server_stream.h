@@ -126,8 +126,9 @@ class StreamMethod {
 
   // Loop thread.
   void AcceptOne();
-  absl::StatusOr<auth::CallerPtr> CheckCaller(const grpc::ServerContext& context) const {
-    return on_->caller_check.Check(callers_, context);
+  absl::StatusOr<auth::CallerPtr> CheckCaller(const grpc::ServerContext& context,
+                                              bool is_open) const {
+    return on_->caller_check.Check(callers_, context, is_open);
   }
   bool IsCurrent(const auth::Caller& caller) const { return on_->caller_check.IsCurrent(caller); }
   // Returns `caller_status` unless it is OK; ResourceExhausted when the caller has too many

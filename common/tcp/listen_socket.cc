@@ -160,6 +160,13 @@ std::string CountedAddress(const sockaddr_storage& peer) {
   return std::string(reinterpret_cast<const char*>(&from), sizeof(from));
 }
 
+std::string PeerOf(int socket) {
+  sockaddr_storage address = {};
+  socklen_t length = sizeof(address);
+  if (getpeername(socket, reinterpret_cast<sockaddr*>(&address), &length) != 0) return "?";
+  return AddressText(address);
+}
+
 std::string AddressText(const sockaddr_storage& peer) {
   char text[INET6_ADDRSTRLEN] = "?";
   if (peer.ss_family == AF_INET6) {

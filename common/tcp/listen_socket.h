@@ -36,6 +36,8 @@ std::string CountedAddress(const sockaddr_storage& peer);
 
 // "127.0.0.1:1234", also of an IPv4 address that came as one of IPv6; "[::1]:1234".
 std::string AddressText(const sockaddr_storage& peer);
+// The AddressText of the other end, or "?" if it has disconnected.
+std::string PeerOf(int socket);
 
 }  // namespace flotilla::tcp
 

@@ -70,7 +70,7 @@ Identity::Identity(Files files, metrics::Registry* metrics, Rule rule, const Pau
     }
     Look();
   }
-  scheduler_.Add(this);
+  waker_ = scheduler_.Add(this);
   scheduler_.Start();
 }
 
@@ -86,8 +86,30 @@ std::shared_ptr<const Material> Identity::Current() const {
   return current_;
 }
 
+std::shared_ptr<const Material> Identity::Reread() const {
+  const env::Instant deadline = clock_.Now() + kInterval / 2;
+  MutexLock lock(mutex_);
+  if (rereads_.served < rereads_.overdue) return current_;
+  const uint64_t own = ++rereads_.asked;
+  waker_->Wake();
+  while (rereads_.served < own && clock_.Now() < deadline) {
+    has_reread_.WaitFor(mutex_, deadline - clock_.Now());
+  }
+  if (rereads_.served < own) rereads_.overdue = own;
+  return current_;
+}
+
 bool Identity::RunOnce() {
-  if (clock_.Now() >= next_look_) Look();
+  uint64_t asked = 0;
+  {
+    MutexLock lock(mutex_);
+    asked = rereads_.asked;
+    if (asked == rereads_.served && clock_.Now() < next_look_) return false;
+  }
+  Look();
+  MutexLock lock(mutex_);
+  rereads_.served = asked;
+  has_reread_.NotifyAll();
   return false;
 }
 

@@ -73,6 +73,9 @@ class Identity final : private env::Stage {
   absl::Status status() const;
   // What to connect with: another object after each change. Null while status() is not OK.
   std::shared_ptr<const Material> Current() const;
+  // Likewise, after the files were read once more: for a process that was just refused. It waits
+  // for half a second at most, and not at all while an earlier read hangs.
+  std::shared_ptr<const Material> Reread() const;
 
  private:
   std::string_view name() const override { return "tls-files"; }
@@ -97,6 +100,13 @@ class Identity final : private env::Stage {
   mutable Mutex mutex_;
   absl::Status status_ ABSL_GUARDED_BY(mutex_);
   std::shared_ptr<const Material> current_ ABSL_GUARDED_BY(mutex_);
+  // How many calls of Reread have asked for a read, were served, and came before one that gave up.
+  mutable struct {
+    uint64_t asked = 0;
+    uint64_t served = 0;
+    uint64_t overdue = 0;
+  } rereads_ ABSL_GUARDED_BY(mutex_);
+  mutable CondVar has_reread_;
 
   // The constructor's thread, then the stage's.
   env::Instant next_look_;
@@ -105,6 +115,7 @@ class Identity final : private env::Stage {
   int problem_looks_ = 0;
 
   env::ThreadScheduler scheduler_;
+  env::Waker* waker_ = nullptr;
 };
 
 }  // namespace flotilla::tls

@@ -2,9 +2,45 @@
 """Credentials are renewed, revoked and taken away while their holders work, and the audit log records what happened."""
 from __future__ import annotations
 
+import http.client
+import shutil
+import ssl
+import subprocess
+import threading
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
-from users_test import ORDERS, Issuer, Teams, ask, harness
+from users_test import ORDERS, TXN, Issuer, Teams, ask, harness
+
+
+class Writer:
+    """One client that writes all the time, and must see no error."""
+
+    def __init__(self, cluster: Teams, name: str, *options: str) -> None:
+        self.shell = cluster.spawn(*ORDERS, *options, "kv", "shell", env=cluster.environment | cluster.files_of(name),
+                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.name, self.writes, self.stops = name, 0, threading.Event()
+        self.outcome = ThreadPoolExecutor(1).submit(self.write)
+        self.await_progress()
+
+    def write(self) -> None:
+        assert self.shell.stdin and self.shell.stdout
+        while not self.stops.is_set():
+            print(f"put {self.name} v{self.writes}\nget {self.name}", file=self.shell.stdin, flush=True)
+            while (line := self.shell.stdout.readline()).strip() != f"v{self.writes}":
+                assert line.startswith("OK"), f"{self.name}: {line}"
+            self.writes += 1
+
+    def await_progress(self) -> None:
+        goal = self.writes + 3
+        harness.await_that(f"{self.name} writes", lambda: self.writes >= goal or self.outcome.done())
+
+    def finish(self) -> None:
+        self.await_progress()
+        self.stops.set()
+        self.outcome.result()
+        self.shell.communicate(timeout=harness.PATIENCE)
+        assert self.shell.returncode == 0
 
 
 class CredentialsTest(unittest.TestCase):
@@ -30,6 +66,37 @@ class CredentialsTest(unittest.TestCase):
         web = cluster.serve("--tokens", tokens)
         harness.await_that("it is ready", lambda: ask(web, token, "GET", "/ready")[0] == 200)
         self.assertEqual(ask(web, token, "GET", "/raw/k?keyspace=orders"), (200, "1"))
+
+    def test_every_credential_is_renewed_and_revoked_under_load(self) -> None:
+        cluster = self.enterContext(Teams(stores=3, tls=True))
+        assert cluster.certs
+        cluster.add_user("shop", "write", *ORDERS)
+        token, old = cluster.add_token("shop"), cluster.directory / "old"
+        shutil.copytree(cluster.certs, old)
+        shutil.copy(cluster.files_of("shop")["FLOTILLA_CERT"], old)
+        writers = [Writer(cluster, name, *kind) for name in ("shop", "shop.token", "client") for kind in ([], [TXN])]
+        cluster.add_token("shop")
+        cluster.cli("token", "revoke", "--file", "-", stdin=token)
+        cluster.cli("cert", "--dir", cluster.certs, "--user", "shop", "--out", cluster.directory / "shop")
+        cluster.cli("revoke", "--cert", old / "shop.pem")
+        cluster.cli("cert", "--dir", cluster.certs, "--renew")
+        for role in "store", "pd", "client", "admin":
+            cluster.cli("revoke", "--cert", old / f"{role}.pem")
+        for writer in writers:
+            writer.finish()
+
+    def test_an_http_client_with_a_revoked_certificate_has_to_connect_again(self) -> None:
+        cluster = self.enterContext(Teams(tls=True))
+        files = cluster.files_of("client")
+        context = ssl.create_default_context(cafile=files["FLOTILLA_CA"])
+        context.load_cert_chain(files["FLOTILLA_CERT"], files["FLOTILLA_KEY"])
+        scraper = http.client.HTTPSConnection("127.0.0.1", cluster.stores[0].status_port, context=context)
+        self.addCleanup(scraper.close)
+        scraper.connect()
+        cluster.cli("revoke", "--cert", files["FLOTILLA_CERT"])
+        scraper.request("GET", "/metrics")
+        with scraper.getresponse() as response:
+            self.assertEqual((response.status, response.will_close), (403, True))
 
 
 if __name__ == "__main__":

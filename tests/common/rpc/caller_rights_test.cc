@@ -10,6 +10,7 @@
 
 #include "common/http/server.h"
 #include "common/rpc/channel.h"
+#include "tests/common/auth/users.h"
 #include "tests/common/rpc/tls_client.h"
 #include "tests/common/rpc/tls_fixture.h"
 #include "tests/common/tls/sign_again.h"
@@ -41,6 +42,13 @@ class CallerRightsTest : public TlsTest {
     return *stream.ended_.Get();
   }
 
+  void TearDown() override { server_.reset(); }
+  void Revoke(const tls::KeyPair& pair) {
+    users_.Set("head { version: 1 } revoked { serial: '" +
+               tls::PeerCertificate::Read(pair.cert)->serial() + "' }");
+  }
+
+  auth::TestUsers users_;
   std::vector<std::shared_ptr<StreamControl>> controls_;
 };
 
@@ -149,6 +157,30 @@ TEST_F(CallerRightsTest, AnAuthorityBetweenTheTrustedOneAndTheCallerIsSentAlong)
   TlsClient browser(http.port());
   browser.Show(pair);
   EXPECT_THAT(browser.Ask("GET /page HTTP/1.0\r\n\r\n"), HasSubstr("page"));
+}
+
+TEST_F(CallerRightsTest, ARevocationClosesOlderConnectionsAndRefusesNewOnes) {
+  StartServer(pki_.Issue("flotilla-store"), {.users = &users_.directory});
+  const tls::KeyPair pair = pki_.Make("flotilla-client");
+  Caller client(pki_.Save("client", pair), &registry_);
+  ASSERT_TRUE(Get(client).ok());
+  Revoke(pair);
+  const absl::Status first = Get(client);
+  EXPECT_TRUE(absl::IsUnavailable(first) && WasNotExecuted(first)) << first;
+  EXPECT_TRUE(users_.directory.TakeRefusals().empty()) << "it may have renewed in time";
+  EXPECT_TRUE(tls::AwaitRenewal([&] { return absl::IsPermissionDenied(Get(client)); }));
+  EXPECT_EQ(users_.directory.TakeRefusals().size(), 1U);
+}
+
+TEST_F(CallerRightsTest, ARefusedClientReadsItsFilesAtOnce) {
+  StartServer(pki_.Issue("flotilla-store"), {.users = &users_.directory});
+  const tls::KeyPair pair = pki_.Make("flotilla-client");
+  Caller client(pki_.Save("client", pair), &registry_);
+  pki_.Save("client", pki_.Make("flotilla-client"));
+  Revoke(pair);
+  const absl::Status first = Get(client);
+  EXPECT_FALSE(absl::IsPermissionDenied(first)) << first;
+  EXPECT_TRUE(Get(client).ok());
 }
 
 }  // namespace

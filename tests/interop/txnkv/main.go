@@ -88,6 +88,7 @@ var commands = map[string][]check{
 		{"metadata of a file system", checkFileSystem},
 		{"keys of others", checkForeignKeys},
 		{"a user that may only read meets locks", checkReader},
+		{"the certificate is renewed, and the old one revoked", checkRotation},
 	},
 	"endure": {{"S70 bank transfers and a file system", endure}},
 	"kill": {

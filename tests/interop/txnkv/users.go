@@ -4,8 +4,12 @@
 package main
 
 import (
+	"fmt"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/tikv/client-go/v2/config"
@@ -96,4 +100,25 @@ func checkReader(s *session) {
 	async.SetUseAsyncCommit()
 	ok(async.PrewriteAllMutations(s.ctx))
 	ada.expect("w", "new", "d", "new")
+}
+
+// The environment has the administrator's certificate, next to the authority's key.
+func checkRotation(s *session) {
+	old := filepath.Join(s.certs, "old.pem")
+	ok(os.WriteFile(old, must(os.ReadFile(filepath.Join(s.certs, "shop.pem"))), 0o600))
+	var isRevoked atomic.Bool
+	wait := background(func() {
+		defer isRevoked.Store(true)
+		authority := filepath.Dir(os.Getenv("FLOTILLA_CA"))
+		ok(exec.Command(s.flotilla, "--pd", s.pd[0], "cert", "--dir", authority, "--user", "shop", "--out", s.certs).Run())
+		ok(exec.Command(s.flotilla, "--pd", s.pd[0], "revoke", "--cert", old).Run())
+	})
+	for round, left := 0, 20; left > 0; round++ {
+		s.put("k", fmt.Sprint(round))
+		s.expect("k", fmt.Sprint(round))
+		if isRevoked.Load() {
+			left--
+		}
+	}
+	wait()
 }
