@@ -38,6 +38,7 @@
 #include "pd/member/replica.h"
 #include "pd/recovery/recovery_api.h"
 #include "pd/recovery_order.h"
+#include "pd/service/member_report.h"
 #include "pd/service/pd_service.h"
 #include "pd/storage.h"
 
@@ -139,6 +140,7 @@ class Pd::Impl {
   struct {
     std::unique_ptr<PdService> service;
     std::unique_ptr<BackupScheduler> backups;
+    std::unique_ptr<MemberReport> report;
   } leading_;
   struct {
     std::unique_ptr<HttpApi> api;
@@ -353,6 +355,10 @@ absl::Status Pd::Impl::StartServer() {
       &clock_, parts.store, config_.name, std::bind_front(&Leadership::Current, parts.leadership),
       BackupStarter(BackupProgram(), config_)});
   scheduler_.Add(leading_.backups.get());
+  leading_.report = std::make_unique<MemberReport>(parts);
+  scheduler_.Add(leading_.report.get());
+  storage_.keeper->AuditTo("PD member " + config_.name,
+                           std::bind_front(&MemberReport::Add, leading_.report.get()));
 
   rpc::ServerOptions options = ServerOptionsOf(config_, guard_, further_loops_);
   options.users = users_.get();

@@ -275,6 +275,9 @@ absl::Status Store::Impl::AddKeeper() {
   storage_.keeper = std::make_unique<encryption::Keeper>(
       storage_.keys.get(), parts,
       [this] { return core_->cluster_version().Has(features::kEncryption); }, &base_.metrics);
+  storage_.keeper->AuditTo(
+      "store " + std::to_string(storage_.identity.store_id.value()),
+      [this](audit::v1::Entry entry) { core_->tenants().audit().Add(std::move(entry)); });
   storage_.keeper->AddStages(exchange_->scheduler);
   return absl::OkStatus();
 }

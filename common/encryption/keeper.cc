@@ -68,10 +68,13 @@ void Keeper::GetStatus(const v1::GetStatusRequest& request, v1::Status* response
   std::move(done)(absl::OkStatus());
 }
 
-void Keeper::Change(const v1::ChangeRequest& request, v1::Status* response, rpc::Done done) {
-  if (waker_ != nullptr) return Enqueue({request.action(), response, std::move(done)});
+void Keeper::Change(const v1::ChangeRequest& request, v1::Status* response, rpc::Admitted call) {
+  if (waker_ != nullptr) {
+    audit::v1::Entry entry = KeyAudit::Begin(request.action(), call);
+    return Enqueue({request.action(), response, std::move(call.done), {}, std::move(entry)});
+  }
   // Without a master key, this touches nothing that a stage would use.
-  std::move(done)(CarryOut(request.action()));
+  std::move(call.done)(CarryOut(request.action()));
 }
 
 void Keeper::Enqueue(Call call) {
@@ -206,8 +209,11 @@ bool Keeper::RunOnce() {
     Tick();
     next_tick_ = clock_->Now() + kTick;
   }
+  if (audit_.has_value()) audit_->MaybeRecord();
   for (Call& call : calls) {
-    if (call.action.has_value()) call.outcome = CarryOut(*call.action);
+    if (!call.action.has_value()) continue;
+    call.outcome = CarryOut(*call.action);
+    if (call.outcome.ok() && audit_.has_value()) audit_->Record(std::move(call.entry));
   }
   const env::Instant begin = clock_->Now();
   if (begin >= measurement_allowed_ &&

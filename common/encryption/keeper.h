@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "common/base/mutex.h"
+#include "common/encryption/key_audit.h"
 #include "common/encryption/key_store.h"
 #include "common/encryption/retirer.h"
 #include "common/env/stage.h"
@@ -35,11 +36,15 @@ class Keeper final : public env::Stage {
   // A server without a master key gets no stages.
   void AddStages(env::Scheduler& scheduler);
   void Bind(rpc::MethodBinder& binder);
+  // Call it before the stages run. `server` is like "store 4".
+  void AuditTo(std::string server, KeyAudit::Sink sink) {
+    audit_.emplace(std::move(server), keys_, clock_, std::move(sink));
+  }
   // Answers the calls that wait. Call it before the scheduler's Stop.
   void Stop();
 
   void GetStatus(const v1::GetStatusRequest& request, v1::Status* response, rpc::Done done);
-  void Change(const v1::ChangeRequest& request, v1::Status* response, rpc::Done done);
+  void Change(const v1::ChangeRequest& request, v1::Status* response, rpc::Admitted call);
 
   std::string_view name() const override { return "encryption"; }
   bool RunOnce() override;
@@ -52,6 +57,7 @@ class Keeper final : public env::Stage {
     v1::Status* response;
     rpc::Done done;
     absl::Status outcome = {};
+    audit::v1::Entry entry = {};
   };
 
   void Enqueue(Call call);
@@ -74,6 +80,7 @@ class Keeper final : public env::Stage {
   const env::Clock* const clock_;
   const std::function<bool()> is_allowed_;
   Retirer retirer_;
+  std::optional<KeyAudit> audit_;
   env::Waker* waker_ = nullptr;
 
   env::Instant next_tick_;

@@ -113,6 +113,7 @@ constexpr Rule kRules[] = {
     {"flotilla.pdrecovery.v1.PdRecovery/RefreshCopy", Role::kStore},
 
     // Among members of PD.
+    {"flotilla.audit.v1.AuditLog/Append", Role::kPd},
     {"flotilla.founding.v1.Founding/", Role::kPd},
     {"flotilla.membership.v1.Membership/Join", Role::kPd},
     {"flotilla.meta.v1.EtcdLeader/", Role::kPd},

@@ -111,6 +111,15 @@ void RecordActivity(MetaStore* store, const LeaderState& state, meta::v1::Record
                  });
 }
 
+void AuditApi::Append(const audit::v1::AppendRequest& request, audit::v1::AppendResponse* response,
+                      rpc::Done done) {
+  const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
+  if (state == nullptr) return;
+  meta::v1::RecordActivity activity;
+  *activity.mutable_entries() = request.entries();
+  RecordActivity(store_, *state, std::move(activity), std::move(done));
+}
+
 void AuditApi::GetEntries(const audit::v1::GetEntriesRequest& request,
                           audit::v1::GetEntriesResponse* response, rpc::Done done) {
   if (guard_->Enter(request.header(), response->mutable_header(), done) == nullptr) return;

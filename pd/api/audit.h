@@ -60,14 +60,16 @@ void RecordActivity(MetaStore* store, const LeaderState& state, meta::v1::Record
 class AuditApi {
  public:
   // Both must outlive the API.
-  AuditApi(const RequestGuard* guard, const MetaStore* store) : guard_(guard), store_(store) {}
+  AuditApi(const RequestGuard* guard, MetaStore* store) : guard_(guard), store_(store) {}
 
   void GetEntries(const audit::v1::GetEntriesRequest& request,
                   audit::v1::GetEntriesResponse* response, rpc::Done done);
+  void Append(const audit::v1::AppendRequest& request, audit::v1::AppendResponse* response,
+              rpc::Done done);
 
  private:
   const RequestGuard* const guard_;
-  const MetaStore* const store_;
+  MetaStore* const store_;
 };
 
 // A handler's command: proposed in the leader's term, its refusal returned in the response.

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import http.client
+import pathlib
+import secrets
 import shutil
 import ssl
 import subprocess
+import tempfile
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -97,6 +100,20 @@ class CredentialsTest(unittest.TestCase):
         scraper.request("GET", "/metrics")
         with scraper.getresponse() as response:
             self.assertEqual((response.status, response.will_close), (403, True))
+
+    def test_the_audit_log_has_the_changes_of_every_servers_keys(self) -> None:
+        key = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "master.key"
+        key.touch(0o600)
+        key.write_text(secrets.token_hex(32))
+        flags = [f"--{server}-flag=--encryption.key-file={key}" for server in ("pd", "store")]
+        cluster = self.enterContext(Teams(pds=3, tls=True, flags=flags))
+        servers = [r"store \d+", *(f"PD member {member.name}" for member in cluster.pds)]
+        harness.await_that("all servers encrypt", lambda: cluster.run("encryption", "rotate", code=None).returncode == 0)
+        key.write_text(secrets.token_hex(32))
+        for server in servers:
+            cluster.audited(rf"flotilla-admin +127\S+ +rotate encryption keys of {server} .*data key: \w+ instead of")
+            cluster.audited(rf"change encryption keys of {server} +master key: [^;]+ instead of")
+        self.assertNotIn(key.read_text(), cluster.run("audit", "--limit", 0).stdout)
 
 
 if __name__ == "__main__":

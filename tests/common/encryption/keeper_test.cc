@@ -96,7 +96,7 @@ class KeeperTest : public ::testing::Test, private env::Scheduler, private env::
     request.set_action(action);
     absl::Status outcome = absl::UnknownError("no answer");
     keeper_->Change(request, &status_,
-                    [&outcome](absl::Status status) { outcome = std::move(status); });
+                    {[&outcome](absl::Status status) { outcome = std::move(status); }});
     Step();
     return outcome;
   }
