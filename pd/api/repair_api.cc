@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "common/base/log.h"
 #include "pd/api/audit.h"
 #include "pd/schedule/replica_rebuild.h"
@@ -78,6 +79,10 @@ void RepairApi::GiveUpStores(const recovery::v1::GiveUpStoresRequest& request,
     for (const uint64_t id : request.store_ids()) {
       RecordAudit(store_, *state, DescribeLoss(request.header(), *state, StoreId(id)));
     }
+    RecordAudit(store_, *state,
+                AuditNote(request.header(), "begin to recover", "regions without a majority")
+                    .Add("lost stores", "", absl::StrJoin(request.store_ids(), ", "))
+                    .Take());
     GiveUp(std::move(state), {request.store_ids().begin(), request.store_ids().end()},
            response->mutable_header(), std::move(done));
   }

@@ -127,6 +127,24 @@ void RebuildEtcdIndex(Pairs& pairs) {
   }
 }
 
+// The entry is part of the state, so that no recovered PD serves without it.
+void AuditRecovery(const pdrecovery::v1::Order& order, const std::string& member, Pairs& pairs) {
+  std::string& stored = pairs[std::string(kAuditHeadKey)];
+  auto head = Parse<meta::v1::AuditHead>(stored);
+  head.set_last_id(head.last_id() + 1);
+  stored = head.SerializeAsString();
+  audit::v1::Entry entry = order.audit();
+  entry.set_id(head.last_id());
+  entry.set_at_ms(order.recovered_at_ms());
+  entry.set_action("recover");
+  entry.set_subject("PD on member " + member);
+  audit::v1::Change& source = *entry.add_changes();
+  source.set_name("source");
+  source.set_after(order.uses_disk() ? "the member's disk" : "the reports of the stores");
+  if (order.has_copy()) source.set_after("the stores' copy");
+  pairs[AuditKey(entry.id())] = entry.SerializeAsString();
+}
+
 void SetCluster(const pdrecovery::v1::Order& order, Pairs& pairs) {
   const std::string key(kClusterKey);
   meta::v1::ClusterMeta cluster;
@@ -159,6 +177,7 @@ meta::v1::Snapshot MakeRecoveredState(const pdrecovery::v1::Order& order,
   ReplaceMembers(former, self, pairs);
   RebuildEtcdIndex(pairs);
   SetCluster(order, pairs);
+  if (order.has_audit()) AuditRecovery(order, self.name(), pairs);
   meta::v1::Snapshot state;
   for (auto& [key, value] : pairs) {
     auto* pair = state.add_pairs();

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "common/auth/caller.h"
 #include "common/base/status_macros.h"
 #include "pd/member/raft_meta_store.h"
 #include "pd/meta/member_commands.h"
@@ -128,10 +130,14 @@ void RecoveryApi::Plan(const PlanRequest& request, pdrecovery::v1::PlanResponse*
 }
 
 void RecoveryApi::Apply(const pdrecovery::v1::ApplyRequest& request, pdrecovery::v1::ApplyResponse*,
-                        rpc::Done done) {
+                        rpc::Admitted call) {
+  rpc::Done done = std::move(call.done);
   const absl::StatusOr<Recovery> recovery = MakePlan(request.plan());
   if (!recovery.ok()) return std::move(done)(recovery.status());
   pdrecovery::v1::Order order = recovery->order;
+  audit::v1::Entry& entry = *order.mutable_audit();
+  if (call.caller != nullptr) entry.set_who(absl::CHexEscape(call.caller->name));
+  if (call.origin != nullptr) entry.set_address(call.origin->address());
   if (request.rejoin()) {
     const auto cluster = parts_.store->reader().Cluster();
     if (!cluster.ok()) return std::move(done)(cluster.status());

@@ -49,7 +49,7 @@ class RecoveryApi {
   void Plan(const pdrecovery::v1::PlanRequest& request, pdrecovery::v1::PlanResponse* response,
             rpc::Done done);
   void Apply(const pdrecovery::v1::ApplyRequest& request, pdrecovery::v1::ApplyResponse* response,
-             rpc::Done done);
+             rpc::Admitted call);
 
  private:
   struct Report {

@@ -115,6 +115,20 @@ class CredentialsTest(unittest.TestCase):
             cluster.audited(rf"change encryption keys of {server} +master key: [^;]+ instead of")
         self.assertNotIn(key.read_text(), cluster.run("audit", "--limit", 0).stdout)
 
+    def test_the_audit_log_has_recoveries(self) -> None:
+        cluster = self.enterContext(Teams(stores=3, pds=3, tls=True))
+        lost = dict(list(cluster.stores_by_id().items())[1:])
+        for member in cluster.pds[1:]:
+            member.kill()
+        harness.await_that("PD is recovered", lambda: cluster.run("pd", "recover", "--apply", "--yes"),
+                           despite=(harness.CommandError,))
+        cluster.audited(r"flotilla-admin +127\S+ +recover PD on member pd-1")
+        for store in lost.values():
+            store.kill()
+        harness.await_that("the regions are recovered", lambda: cluster.run(
+            "recover", "--lost-stores", ",".join(map(str, lost)), "--apply", "--yes"), despite=(harness.CommandError,))
+        cluster.audited(r"flotilla-admin +127\S+ +begin to recover regions")
+
 
 if __name__ == "__main__":
     harness.main()
