@@ -32,6 +32,7 @@
 #include "pd/backup_process.h"
 #include "pd/core_options.h"
 #include "pd/data_dir.h"
+#include "pd/fetch_page.h"
 #include "pd/founding/enrolment.h"
 #include "pd/founding/founding.h"
 #include "pd/http/http_api.h"
@@ -115,6 +116,7 @@ class Pd::Impl {
     OnRefused tell;
     std::atomic<bool> told{false};
   } refusal_;
+  std::atomic<bool> stops_{false};
   env::SystemClock clock_;
   env::PosixFileSystem files_;
   env::ExitOnDiskFailure fail_stop_;
@@ -349,6 +351,7 @@ absl::Status Pd::Impl::StartServer() {
   parts.has_tls = config_.security.has_tls();
   parts.users = users_.get();
   parts.roles = guard_.access.get();
+  parts.fetch = std::bind_front(FetchPage, &stops_);
   leading_.service = std::make_unique<PdService>(parts);
   leading_.service->AddStages(scheduler_);
   leading_.backups = std::make_unique<BackupScheduler>(BackupScheduler::Parts{
@@ -440,6 +443,7 @@ void Pd::Impl::Drain(env::Duration limit) {
 }
 
 Pd::Impl::~Impl() {
+  stops_ = true;
   if (http_.debug != nullptr) http_.debug->Stop();
   if (server_ != nullptr) server_->Shutdown(env::Duration(0));
   if (http_.server != nullptr) http_.server->Stop();

@@ -382,6 +382,7 @@ absl::StatusOr<ClusterState> LoadClusterState(client::Admin& admin, int64_t now_
   ASSIGN_OR_RETURN(state.hot_keys, LoadHotKeys(admin));
   state.gc_notes = LoadGcNotes(admin);
   state.quota_notes = LoadQuotaNotes(admin);
+  state.credential_notes = LoadCredentialNotes(admin);
   if (auto jobs = client::GetBackupJobs(admin.pd()); jobs.ok()) state.backups = *std::move(jobs);
   std::map<uint64_t, uint64_t> peers;
   std::map<uint64_t, uint64_t> leaders;

@@ -40,6 +40,8 @@ Json HotKeysToJson(const std::vector<HotKey>& keys);
 
 // A sentence for each keyspace that has reached its size, or nearly. None if PD reports no usage.
 std::vector<std::string> LoadQuotaNotes(client::Admin& admin);
+// A sentence for each credential that needs attention. None from a PD before release 0.5.0.
+std::vector<std::string> LoadCredentialNotes(client::Admin& admin);
 
 struct MemberState {
   pdpb::Member member;
@@ -84,6 +86,7 @@ struct ClusterState {
   bool is_version_held = false;
   // What holds garbage collection back for longer than usual.
   std::vector<std::string> gc_notes;
+  std::vector<std::string> credential_notes;
   std::vector<std::string> quota_notes;
   std::vector<std::string> encryption_notes;
   // None: PD is older than release 0.3.0.

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "client/sdk/partitioning.h"
+#include "client/sdk/pd_call.h"
 #include "client/toolkit/byte_text.h"
 #include "client/toolkit/cluster_health.h"
 #include "client/toolkit/feed_text.h"
@@ -18,6 +19,7 @@
 #include "client/toolkit/tidb_keys.h"
 #include "common/base/release.h"
 #include "common/base/status_macros.h"
+#include "flotilla/auth.pb.h"
 
 namespace flotilla::toolkit {
 namespace {
@@ -151,6 +153,20 @@ std::vector<std::string> LoadQuotaNotes(client::Admin& admin) {
   return notes;
 }
 
+std::vector<std::string> LoadCredentialNotes(client::Admin& admin) {
+  std::vector<std::string> notes;
+  const auto status = client::CallPd<auth::v1::GetStatusResponse>(
+      &admin.pd(), "flotilla.auth.v1.Auth/GetStatus", auth::v1::GetStatusRequest());
+  if (!status.ok()) return notes;
+  for (const auto& fetch : status->fetches()) {
+    if (fetch.error().empty()) continue;
+    notes.push_back(fmt::format(
+        "PD cannot fetch the keys of the issuer {}, so JWTs with a new key are refused: {}",
+        fetch.issuer(), fetch.error()));
+  }
+  return notes;
+}
+
 std::string ReleaseText(std::string_view reported) {
   return reported.empty() ? kRelease0_1.ToString() : std::string(reported);
 }
@@ -262,7 +278,8 @@ std::vector<std::string> FindNotes(const ClusterState& state) {
                     store.store.id(), store.store.address(), HumanSeconds(std::abs(ahead)),
                     ahead > 0 ? "ahead of" : "behind"));
   }
-  for (const auto* more : {&state.gc_notes, &state.quota_notes, &state.encryption_notes}) {
+  for (const auto* more :
+       {&state.gc_notes, &state.quota_notes, &state.credential_notes, &state.encryption_notes}) {
     notes.insert(notes.end(), more->begin(), more->end());
   }
   std::ranges::move(DescribeSharedLocations(state), std::back_inserter(notes));

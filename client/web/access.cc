@@ -159,6 +159,7 @@ absl::StatusOr<Caller> Access::Authenticate(std::string_view token, const std::s
       users_ == nullptr ? absl::UnauthenticatedError("there is no cluster")
                         : users_->Authenticate(token);
   if (user.ok()) return Caller{(*user)->name, Role::kWrite, "", std::string(token)};
+  if (absl::IsUnavailable(user.status())) return user.status();
   const bool has_reason = auth::IsJwt(token) || errors::Is(user.status(), errors::kTokenExpired);
   return Refuse(bad_tokens_, peer,
                 absl::UnauthenticatedError(has_reason ? user.status().message()

@@ -178,6 +178,7 @@ void Backend::PollPd() {
 absl::Status Backend::FollowUsers(client::Admin& admin) {
   auth::v1::GetRequest request;
   request.set_known_version(users_.version());
+  request.set_wants_keys(users_.TakeWantsKeys());
   auto response =
       client::CallPd<auth::v1::GetResponse>(&admin.pd(), "flotilla.auth.v1.Auth/Get", request);
   if (response.ok() && response->has_state()) users_.Set(std::move(*response->mutable_state()));

@@ -166,7 +166,7 @@ absl::StatusOr<CallerPtr> Directory::Authenticate(std::string_view token) const 
   caller->name = "(unknown token)";
   absl::Status status = DescribeHolder(token, *caller);
   if (status.ok()) return caller;
-  NoteRefusal(caller->name, status);
+  if (!absl::IsUnavailable(status)) NoteRefusal(caller->name, status);
   return status;
 }
 
@@ -188,6 +188,7 @@ absl::Status Directory::DescribeHolder(std::string_view token, Caller& caller) c
   }
   if (claims.ok()) caller.name = claims->user;
   if (current->revoked.contains(digest)) return absl::PermissionDeniedError(what + " was revoked");
+  if (absl::IsUnavailable(claims.status())) return OnUnknownKey(claims.status());
   if (!claims.ok()) return claims.status();
   const int64_t now = clock_->WallMillis() / 1000;
   if (claims->expires_at != 0 && now >= claims->expires_at) {
@@ -208,6 +209,23 @@ absl::Status Directory::DescribeHolder(std::string_view token, Caller& caller) c
   caller.directory = this;
   caller.version = current->state.head().version();
   return absl::OkStatus();
+}
+
+absl::Status Directory::OnUnknownKey(const absl::Status& unknown) const {
+  constexpr size_t kMaxKeys = 100;
+  constexpr env::Duration kFetchTime = std::chrono::seconds(5);
+  constexpr env::Duration kMemory = std::chrono::minutes(1);
+  const env::Instant now = clock_->Now();
+  const std::string key(unknown.message());
+  MutexLock lock(mutex_);
+  std::erase_if(unknown_keys_, [&](const auto& one) { return now >= one.second + kMemory; });
+  if (unknown_keys_.size() < kMaxKeys) unknown_keys_.try_emplace(key, now);
+  const auto met = unknown_keys_.find(key);
+  if (met == unknown_keys_.end() || now >= met->second + kFetchTime) {
+    return absl::PermissionDeniedError(key + "; `flotilla status` shows if PD cannot fetch them");
+  }
+  wants_keys_ = true;
+  return unknown;
 }
 
 Directory::Refusals& Directory::RefusalsOf(const std::string& name) const {

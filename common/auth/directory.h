@@ -43,6 +43,7 @@ class Directory {
   // Fills in what follows from the caller's credentials.
   void Describe(Caller& caller) const;
   // The user of a token. It has no role. PermissionDenied, which is noted, says why there is none.
+  // Unavailable: its key is unknown, and PD gets a few seconds to fetch it.
   absl::StatusOr<CallerPtr> Authenticate(std::string_view token) const;
   // Likewise, but nothing is noted: for a token that was valid when its holder last showed it.
   absl::StatusOr<CallerPtr> HolderOf(std::string_view token) const;
@@ -51,6 +52,10 @@ class Directory {
     const int64_t expiry = caller.credentials.expires_at;
     return version() == caller.version && (expiry == 0 || clock_->WallMillis() / 1000 < expiry);
   }
+
+  // Whether a JWT has lacked its key since the last call. The request goes to PD's leader.
+  bool TakeWantsKeys() { return wants_keys_.exchange(false); }
+  void WantKeys() { wants_keys_ = true; }
 
   // Counts, logs and notes it.
   void OnRefused(const Caller& caller, const absl::Status& refusal) const;
@@ -78,6 +83,8 @@ class Directory {
   std::shared_ptr<const Table> table() const;
   // `caller` gets a name as soon as it is known.
   absl::Status DescribeHolder(std::string_view token, Caller& caller) const;
+  // Returns `unknown` while PD may still bring the key, and then a refusal.
+  absl::Status OnUnknownKey(const absl::Status& unknown) const;
   Refusals& RefusalsOf(const std::string& name) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const env::Clock* const clock_;
@@ -85,10 +92,13 @@ class Directory {
   metrics::Counter& refused_;
   metrics::Counter& logged_;
   std::atomic<uint64_t> version_{0};
+  mutable std::atomic<bool> wants_keys_{false};
   mutable Mutex mutex_;
   std::shared_ptr<const Table> table_ ABSL_GUARDED_BY(mutex_);
   // By caller, so that a busy one does not hide the others.
   mutable std::map<std::string, Refusals> refusals_ ABSL_GUARDED_BY(mutex_);
+  // When each unknown key was first met.
+  mutable std::map<std::string, env::Instant> unknown_keys_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::auth

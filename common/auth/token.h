@@ -21,6 +21,8 @@ namespace flotilla::auth {
 inline constexpr size_t kDigestDigits = 64;
 // So many digits of the digest name a token for people.
 inline constexpr size_t kTokenIdDigits = 12;
+// The keys of an issuer until PD has fetched them.
+inline constexpr char kNoKeysYet[] = R"({"keys":[]})";
 
 inline bool IsJwt(std::string_view token) { return std::ranges::count(token, '.') == 2; }
 
@@ -40,7 +42,8 @@ struct Claims {
 };
 
 // Verifies a JWT, except for its times (common/jwt). It is passed in, so that the client library
-// does not link the library for it.
+// does not link the library for it. Unavailable: the key may be one that PD has yet to fetch. The
+// message is the same for all tokens of that key.
 using JwtReader = absl::StatusOr<Claims> (*)(std::string_view token, const v1::Head& head);
 
 }  // namespace flotilla::auth

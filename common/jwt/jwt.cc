@@ -7,10 +7,13 @@ extern "C" {
 
 #include <algorithm>
 #include <memory>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "common/base/bytes.h"
 
@@ -131,7 +134,8 @@ absl::StatusOr<std::string> SigningKeysIn(std::string_view text) {
     return absl::InvalidArgumentError(R"(the keys are no JWK set, which is {"keys":[...]})");
   }
   const json_t* const list = json_object_get(given.get(), "keys");
-  const JsonPtr usable(json_array());
+  // They are sorted, because some providers list them in another order each time.
+  std::set<std::string> usable;
   for (size_t i = 0; i < (list == nullptr ? 1 : json_array_size(list)); ++i) {
     json_t* const key = list == nullptr ? given.get() : json_array_get(list, i);
     if (json_object_get(key, "d") != nullptr || json_object_get(key, "k") != nullptr) {
@@ -139,16 +143,29 @@ absl::StatusOr<std::string> SigningKeysIn(std::string_view text) {
     }
     // Certificate chains are most of a provider's set, and are not used.
     json_object_del(key, "x5c");
-    if (CanVerify(key)) json_array_append(usable.get(), key);
+    if (!CanVerify(key)) continue;
+    constexpr size_t kForm = JSON_COMPACT | JSON_SORT_KEYS;
+    std::string compact(json_dumpb(key, nullptr, 0, kForm), ' ');
+    json_dumpb(key, compact.data(), compact.size(), kForm);
+    usable.insert(std::move(compact));
   }
-  if (json_array_size(usable.get()) == 0) {
+  if (usable.empty()) {
     return absl::InvalidArgumentError(
         absl::StrCat("the set has no key for signatures with ECDSA, or with RSA of at least ",
                      kMinRsaBits, " bits"));
   }
-  std::string keys(json_dumpb(usable.get(), nullptr, 0, JSON_COMPACT), ' ');
-  json_dumpb(usable.get(), keys.data(), keys.size(), JSON_COMPACT);
-  return absl::StrCat(R"({"keys":)", keys, "}");
+  return absl::StrCat(R"({"keys":[)", absl::StrJoin(usable, ","), "]}");
+}
+
+absl::StatusOr<std::string> JwksUriIn(std::string_view configuration, const std::string& issuer) {
+  const JsonPtr json = Parse(configuration);
+  std::string uri = TextIn(json.get(), "jwks_uri");
+  if (uri.empty()) return absl::InvalidArgumentError("its OpenID configuration has no jwks_uri");
+  const std::string named = TextIn(json.get(), "issuer");
+  if (named == issuer) return uri;
+  return absl::InvalidArgumentError(
+      absl::StrCat("its OpenID configuration is that of the issuer \"", Shown(named),
+                   "\", which --url must equal"));
 }
 
 absl::StatusOr<auth::Claims> Read(std::string_view token, const auth::v1::Head& head) {
@@ -173,6 +190,11 @@ absl::StatusOr<auth::Claims> Read(std::string_view token, const auth::v1::Head& 
     return Invalid("is from \"", Shown(url), "\", which is not in `flotilla issuer list`");
   }
   if (!IsSignedBy(parts, header.get(), *issuer)) {
+    if (issuer->has_source()) {
+      return absl::UnavailableError(
+          absl::StrCat("the JWT with the key id \"", Shown(TextIn(header.get(), "kid")),
+                       "\" is not signed with a known key of the issuer ", issuer->name()));
+    }
     return Invalid(
         "is not signed with a known key of its issuer; after a change of keys, "
         "repeat `flotilla issuer set ",

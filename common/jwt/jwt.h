@@ -16,6 +16,9 @@ namespace flotilla::jwt {
 // InvalidArgument: there is none, or the text holds a secret.
 absl::StatusOr<std::string> SigningKeysIn(std::string_view text);
 
+// The place of the keys in the OpenID configuration of the issuer with this URL.
+absl::StatusOr<std::string> JwksUriIn(std::string_view configuration, const std::string& issuer);
+
 // An auth::JwtReader. PermissionDenied says why no issuer of `head` vouches for the token.
 absl::StatusOr<auth::Claims> Read(std::string_view token, const auth::v1::Head& head);
 

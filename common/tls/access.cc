@@ -80,6 +80,7 @@ constexpr Rule kRules[] = {
     {"flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession", kEverybody},
     {"flotilla.backup.v1.BackupJobs/GetJobs", kEverybody},
     {"flotilla.usage.v1.Usage/GetUsage", kEverybody},
+    {"flotilla.auth.v1.Auth/GetStatus", kEverybody},
     // For the backups that PD runs.
     {"flotilla.auth.v1.Auth/Get", Role::kAdmin | Role::kPd},
     // Keys of users: for roles that may read them.

@@ -35,6 +35,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The web server {{ $labels.instance }} cannot reach PD"
+      - alert: FlotillaIssuerKeysStale
+        expr: max(flotilla_pd_issuers_failing) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Issuers of JWTs whose keys PD cannot fetch: {{ $value }}"
       - alert: FlotillaCertificateExpires
         expr: min by (instance) (flotilla_tls_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 1h

@@ -10,7 +10,6 @@
 #include "absl/strings/str_join.h"
 #include "common/base/database_name.h"
 #include "common/base/status_macros.h"
-#include "common/jwt/jwt.h"
 #include "pd/api/audit.h"
 #include "pd/keyspace/hash_ring.h"
 
@@ -57,48 +56,6 @@ absl::Status CheckSerial(const std::string& serial) {
   return absl::InvalidArgumentError(
       absl::StrCat("a serial number has 1 to ", kMaxSerialDigits,
                    " upper-case hexadecimal digits, without leading zeros"));
-}
-
-// Also leaves only the keys that can be used.
-absl::Status PrepareIssuer(auth::v1::Issuer& issuer) {
-  constexpr size_t kMaxName = 32;
-  constexpr size_t kMaxText = 1000;
-  constexpr size_t kMaxKeys = 32 << 10;
-  const auto is_plain = [](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-';
-  };
-  if (issuer.name().empty() || issuer.name().size() > kMaxName || issuer.name().front() == '-' ||
-      !std::ranges::all_of(issuer.name(), is_plain)) {
-    return absl::InvalidArgumentError(absl::StrCat("the name of an issuer has 1 to ", kMaxName,
-                                                   " letters, digits and inner hyphens"));
-  }
-  if (issuer.keys().empty()) return absl::OkStatus();
-  for (const std::string* text : {&issuer.url(), &issuer.audience(), &issuer.user_claim()}) {
-    if (!text->empty() && std::max(text->size(), issuer.groups_claim().size()) <= kMaxText)
-      continue;
-    return absl::InvalidArgumentError(absl::StrCat(
-        "an issuer's URL, audience and claims have 1 to ", kMaxText, " characters each"));
-  }
-  ASSIGN_OR_RETURN(*issuer.mutable_keys(), jwt::SigningKeysIn(issuer.keys()));
-  if (issuer.keys().size() <= kMaxKeys) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("the keys of an issuer can have at most ", kMaxKeys, " bytes"));
-}
-
-audit::v1::Entry DescribeIssuerChange(const auth::v1::Head& head, const pdpb::RequestHeader& caller,
-                                      const auth::v1::Issuer& after) {
-  const auto known = std::ranges::find(head.issuers(), after.name(), &auth::v1::Issuer::name);
-  const auth::v1::Issuer before = known == head.issuers().end() ? auth::v1::Issuer() : *known;
-  const auto keys = [](const auth::v1::Issuer& one) {
-    return one.keys().empty() ? "" : auth::DigestOf(one.keys()).substr(0, auth::kTokenIdDigits);
-  };
-  return AuditNote(caller, after.keys().empty() ? "delete" : "change", "issuer " + after.name())
-      .Add("URL", before.url(), after.url())
-      .Add("audience", before.audience(), after.audience())
-      .Add("user claim", before.user_claim(), after.user_claim())
-      .Add("groups claim", before.groups_claim(), after.groups_claim())
-      .Add("hash of the keys", keys(before), keys(after))
-      .Take();
 }
 
 absl::Status CheckRightsSettings(const auth::v1::Settings& settings) {
@@ -214,8 +171,18 @@ auth::v1::State PartOfUser(const auth::v1::State& all, const std::string& name) 
 
 }  // namespace
 
-AuthApi::AuthApi(const Parts& parts) : parts_(parts) {
+AuthApi::AuthApi(const Parts& parts)
+    : parts_(parts),
+      issuer_keys_(&parts.guard->leadership(), parts.store, parts.clock, parts.directory,
+                   parts.fetch),
+      metrics_(parts.metrics, [this](metrics::Samples& samples) { AddMetrics(samples); }) {
   if (parts_.directory != nullptr) Refresh();
+}
+
+void AuthApi::AddStages(env::Scheduler& stages) {
+  if (parts_.directory == nullptr) return;
+  stages.Add(this);
+  if (parts_.fetch != nullptr) stages.Add(&issuer_keys_);
 }
 
 bool AuthApi::RunOnce() {
@@ -258,6 +225,7 @@ void AuthApi::Get(const auth::v1::GetRequest& request, auth::v1::GetResponse* re
   const std::shared_ptr<const auth::v1::State> state = parts_.directory->state();
   const bool sees_all = call.caller == nullptr ||
                         call.caller->credentials.roles.Meets(tls::Role::kAdmin | tls::Role::kPd);
+  if (sees_all && request.wants_keys()) parts_.directory->WantKeys();
   if (!request.has_known_version()) {
     *response->mutable_state() = sees_all ? *state : PartOfUser(*state, call.caller->name);
   } else if (sees_all && request.known_version() != state->head().version()) {
@@ -276,6 +244,7 @@ void AuthApi::Change(const auth::v1::ChangeRequest& request, auth::v1::ChangeRes
   if (const absl::Status status = Prepare(call.caller.get(), change); !status.ok()) {
     return FinishWithError(status, response->mutable_header(), std::move(call.done));
   }
+  if (change.has_issuer()) issuer_keys_.Forget(change.issuer().name());
   *command.mutable_audit() = DescribeRightsChange(parts_.store->reader(), request.header(), change);
   ProposeThen(parts_.store, std::move(state), std::move(command), response->mutable_header(),
               std::move(call.done), [response](const meta::v1::Result& result) {
@@ -292,6 +261,9 @@ absl::Status AuthApi::Prepare(const auth::Caller* caller, RightsChange& change) 
                                     tls::Role::kAdmin, "changing users, groups and certificates"));
   }
   if (change.has_settings()) return CheckRightsSettings(change.settings());
+  if (change.issuer().has_source()) {
+    RETURN_IF_ERROR(parts_.store->CheckMayPropose(features::kIssuerUrls));
+  }
   if (change.has_issuer()) return PrepareIssuer(*change.mutable_issuer());
   if (change.has_revoke_certificate()) {
     if (caller != nullptr && caller->credentials.serial == change.revoke_certificate().serial()) {
@@ -301,7 +273,7 @@ absl::Status AuthApi::Prepare(const auth::Caller* caller, RightsChange& change) 
     }
     return CheckSerial(change.revoke_certificate().serial());
   }
-  if (change.body_case() == RightsChange::BODY_NOT_SET) {
+  if (change.body_case() == RightsChange::BODY_NOT_SET || change.has_fetched_keys()) {
     return absl::InvalidArgumentError("the request has no change that this PD knows");
   }
   RETURN_IF_ERROR(CheckPrincipalName(change.name()));
@@ -367,6 +339,31 @@ absl::Status AuthApi::PrepareGrant(const auth::Caller* caller, RightsChange& cha
       "user ", absl::CHexEscape(caller->name), " lacks the right owner on ", auth::TextOf(scope)));
 }
 
+void AuthApi::Describe(auth::v1::GetStatusResponse& status) const {
+  if (parts_.directory == nullptr) return;
+  const std::shared_ptr<const auth::v1::State> state = parts_.directory->state();
+  status.set_version(state->head().version());
+  for (auto& one : issuer_keys_.Outcomes(state->head())) *status.add_fetches() = std::move(one);
+}
+
+void AuthApi::GetStatus(const auth::v1::GetStatusRequest& request,
+                        auth::v1::GetStatusResponse* response, rpc::Done done) {
+  if (parts_.guard->Enter(request.header(), response->mutable_header(), done) == nullptr) return;
+  if (parts_.directory != nullptr) Refresh();
+  Describe(*response);
+  std::move(done)(absl::OkStatus());
+}
+
+void AuthApi::AddMetrics(metrics::Samples& samples) const {
+  if (parts_.guard->leadership().Current() == nullptr) return;
+  auth::v1::GetStatusResponse status;
+  Describe(status);
+  const auto has_failed = [](const auto& fetch) { return !fetch.error().empty(); };
+  samples.AddGauge("flotilla_pd_issuers_failing",
+                   "Issuers of JWTs whose keys PD could not fetch at its last attempt",
+                   static_cast<double>(std::ranges::count_if(status.fetches(), has_failed)));
+}
+
 void AuthApi::GetSpread(const auth::v1::GetSpreadRequest& request,
                         auth::v1::GetSpreadResponse* response, rpc::Done done) {
   const auto state =
@@ -395,6 +392,7 @@ void AuthApi::Follow(const auth::v1::FollowRequest& request, auth::v1::FollowRes
     store_versions_[request.store_id()] = request.version();
     key_format_ = request.key_format();
   }
+  if (request.wants_keys()) parts_.directory->WantKeys();
   // The directory of a new leader may be older than what the store has got from the last one.
   Refresh();
   const std::shared_ptr<const auth::v1::State> rights = parts_.directory->state();

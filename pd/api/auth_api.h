@@ -14,6 +14,7 @@
 #include "common/auth/directory.h"
 #include "common/base/mutex.h"
 #include "common/env/stage.h"
+#include "pd/api/issuers.h"
 #include "pd/api/request_guard.h"
 #include "pd/meta/meta_store.h"
 
@@ -23,13 +24,17 @@ class AuthApi final : public env::Stage {
  public:
   static constexpr env::Duration kInterval = std::chrono::milliseconds(200);
 
-  // All must outlive the API. The last two are null without TLS, and then there are no users.
+  // All must outlive the API. `directory` and `roles` are null without TLS, and then there are no
+  // users.
   struct Parts {
     const RequestGuard* guard = nullptr;
     MetaStore* store = nullptr;
     const env::Clock* clock = nullptr;
     auth::Directory* directory = nullptr;
     const tls::AccessPolicy* roles = nullptr;
+    metrics::Registry* metrics = nullptr;
+    // Null: no keys are fetched.
+    PageFetcher fetch = nullptr;
   };
   explicit AuthApi(const Parts& parts);
 
@@ -42,19 +47,26 @@ class AuthApi final : public env::Stage {
   void Follow(const auth::v1::FollowRequest& request, auth::v1::FollowResponse* response,
               rpc::Done done);
 
-  // Only then may the stage run.
-  bool has_users() const { return parts_.directory != nullptr; }
+  void GetStatus(const auth::v1::GetStatusRequest& request, auth::v1::GetStatusResponse* response,
+                 rpc::Done done);
+
+  // Without TLS there are none.
+  void AddStages(env::Scheduler& stages);
+  IssuerKeys& issuer_keys() { return issuer_keys_; }
   std::string_view name() const override { return "rights"; }
   bool RunOnce() override;
   std::optional<env::Instant> next_deadline() const override { return next_refresh_; }
 
  private:
   void Refresh();
+  void Describe(auth::v1::GetStatusResponse& status) const;
+  void AddMetrics(metrics::Samples& samples) const;
   // Checks the change and the caller's right to make it, and fills in what PD decides.
   absl::Status Prepare(const auth::Caller* caller, auth::v1::RightsChange& change) const;
   absl::Status PrepareGrant(const auth::Caller* caller, auth::v1::RightsChange& change) const;
 
   const Parts parts_;
+  IssuerKeys issuer_keys_;
   env::Instant next_refresh_{};
   // Held while the directory is loaded, so that an older state cannot overwrite a newer one.
   Mutex refresh_mutex_;
@@ -62,6 +74,7 @@ class AuthApi final : public env::Stage {
   // These two are as the stores have reported them to this member.
   std::map<uint64_t, uint64_t> store_versions_ ABSL_GUARDED_BY(mutex_);
   auth::v1::KeyFormat key_format_ ABSL_GUARDED_BY(mutex_) = auth::v1::FORMAT_UNKNOWN;
+  const metrics::Source metrics_;
 };
 
 }  // namespace flotilla::pd

@@ -31,6 +31,11 @@ absl::Status TooManyRights(const std::string& holder, int limit, const char* wha
 
 }  // namespace
 
+bool HasSameSource(const auth::v1::Issuer& a, const auth::v1::Issuer& b) {
+  return a.has_source() && b.has_source() && a.name() == b.name() && a.url() == b.url() &&
+         a.source().jwks_uri() == b.source().jwks_uri() && a.source().ca() == b.source().ca();
+}
+
 absl::StatusOr<uint64_t> RightsEditor::Apply(const auth::v1::RightsChange& change) {
   RETURN_IF_ERROR(Edit(change));
   SaveHead();
@@ -46,6 +51,7 @@ absl::Status RightsEditor::Edit(const auth::v1::RightsChange& change) {
   }
   if (change.has_revoke_certificate()) return Revoke({change.revoke_certificate()});
   if (change.has_issuer()) return SetIssuer(change.issuer());
+  if (change.has_fetched_keys()) return SetFetchedKeys(change.fetched_keys());
   if (change.has_settings()) {
     head_.mutable_settings()->MergeFrom(change.settings());
     return absl::OkStatus();
@@ -209,6 +215,15 @@ absl::Status RightsEditor::SetIssuer(const auth::v1::Issuer& issuer) {
   *head_.add_issuers() = issuer;
   head_.set_admits_tokens(true);
   return absl::OkStatus();
+}
+
+absl::Status RightsEditor::SetFetchedKeys(const auth::v1::Issuer& fetched) {
+  for (auth::v1::Issuer& issuer : *head_.mutable_issuers()) {
+    if (!HasSameSource(issuer, fetched)) continue;
+    issuer.set_keys(fetched.keys());
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError("the issuer was changed while its keys were fetched");
 }
 
 absl::Status RightsEditor::Revoke(const std::vector<auth::v1::Certificate>& certificates) {

@@ -28,6 +28,9 @@ inline constexpr int kMaxOwnGroups = 32;
 // Likewise of its tokens.
 inline constexpr int kMaxOwnCertificates = 32;
 
+// Whether both are the same issuer, whose keys PD fetches from the same place.
+bool HasSameSource(const auth::v1::Issuer& a, const auth::v1::Issuer& b);
+
 class RightsEditor {
  public:
   // It makes one change.
@@ -57,6 +60,7 @@ class RightsEditor {
   absl::Status AddCertificate(const auth::v1::Certificate& certificate,
                               google::protobuf::RepeatedPtrField<auth::v1::Certificate>& own) const;
   absl::Status SetIssuer(const auth::v1::Issuer& issuer);
+  absl::Status SetFetchedKeys(const auth::v1::Issuer& fetched);
   absl::Status Revoke(const std::vector<auth::v1::Certificate>& certificates);
   bool HasExpired(const auth::v1::Certificate& certificate) const;
   void Save(const auth::v1::Principal& principal);

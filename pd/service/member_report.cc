@@ -38,6 +38,15 @@ void MemberReport::CallLeader(const char* method, Request request, rpc::Done don
 bool MemberReport::RunOnce() {
   next_report_ = parts_.clock->Now() + kInterval;
   SendEntries();
+  if (parts_.users != nullptr && parts_.leadership->Current() == nullptr &&
+      parts_.users->TakeWantsKeys()) {
+    auth::v1::GetRequest request;
+    request.set_known_version(parts_.users->version());
+    request.set_wants_keys(true);
+    // If this fails, the client's next attempt asks again.
+    CallLeader<auth::v1::GetResponse>("flotilla.auth.v1.Auth/Get", std::move(request),
+                                      [](const absl::Status&) {});
+  }
   return false;
 }
 

@@ -1,4 +1,5 @@
-// Takes what happens on one member of PD to the leader, which alone can write the audit log.
+// Takes what happens on one member of PD to the leader, which alone can write the audit log and
+// fetch the keys of issuers.
 //
 // Thread: its own. Add is thread-safe.
 #ifndef FLOTILLA_PD_SERVICE_MEMBER_REPORT_H_

@@ -121,14 +121,15 @@ PdService::PdService(const Parts& parts)
       shared_keys_(parts),
       external_timestamp_(&guard_, parts.store),
       backups_(&guard_, parts.store, parts.clock, parts.metrics),
-      teams_{AuthApi({&guard_, parts.store, parts.clock, parts.users, parts.roles}),
+      teams_{AuthApi({&guard_, parts.store, parts.clock, parts.users, parts.roles, parts.metrics,
+                      parts.fetch}),
              UsageApi(&guard_, parts.store, parts.clock, parts.metrics),
              AuditApi(&guard_, parts.store)} {}
 
 void PdService::AddStages(env::Scheduler& stages) {
   KeyReads& reads = shared_keys_.reads();
   reads.SetWaker(stages.Add(&reads));
-  if (teams_.auth.has_users()) stages.Add(&teams_.auth);
+  teams_.auth.AddStages(stages);
 }
 
 void PdService::Bind(rpc::MethodBinder& binder) {
@@ -259,6 +260,7 @@ void PdService::BindOthers(rpc::MethodBinder& binder) {
   binder.Bind("flotilla.audit.v1.AuditLog/GetEntries", &AuditApi::GetEntries, &teams_.audit);
   binder.Bind("flotilla.audit.v1.AuditLog/Append", &AuditApi::Append, &teams_.audit);
   binder.Bind("flotilla.auth.v1.Auth/Get", &AuthApi::Get, &teams_.auth);
+  binder.Bind("flotilla.auth.v1.Auth/GetStatus", &AuthApi::GetStatus, &teams_.auth);
   binder.Bind("flotilla.auth.v1.Auth/Change", &AuthApi::Change, &teams_.auth);
   binder.Bind("flotilla.auth.v1.Auth/GetSpread", &AuthApi::GetSpread, &teams_.auth);
   binder.Bind("flotilla.auth.v1.Auth/Follow", &AuthApi::Follow, &teams_.auth);

@@ -44,6 +44,7 @@ struct ServiceParts {
   // Both or neither; see AuthApi.
   auth::Directory* users = nullptr;
   const tls::AccessPolicy* roles = nullptr;
+  PageFetcher fetch = nullptr;
 };
 
 // The RPCs that read, change and watch shared keys, bound to their handlers.

@@ -8,6 +8,7 @@ void RightsFollower::Ask(pdclient::PdClient& pd, pdclient::StatusCallback done) 
   auth::v1::FollowRequest request;
   request.set_store_id(store_id_.value());
   request.set_version(directory_->version());
+  request.set_wants_keys(directory_->TakeWantsKeys());
   request.set_key_format(static_cast<auth::v1::KeyFormat>(api_version_));
   pd.CallMethod<auth::v1::FollowRequest, auth::v1::FollowResponse>(
       "flotilla.auth.v1.Auth/Follow", std::move(request),

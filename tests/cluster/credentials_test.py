@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import http.client
+import http.server
+import json
 import pathlib
 import secrets
 import shutil
@@ -44,6 +46,29 @@ class Writer:
         self.outcome.result()
         self.shell.communicate(timeout=harness.PATIENCE)
         assert self.shell.returncode == 0
+
+
+class Provider(http.server.ThreadingHTTPServer):
+    """An OpenID provider on loopback, with a certificate of the cluster's authority."""
+
+    def __init__(self, certs: pathlib.Path) -> None:
+        pages: dict[str, str] = {}
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                body = pages.get(self.path, "").encode()
+                self.send_response_only(200 if body else 404)
+                self.send_header("Content-Length", str(len(body)))
+                self.end_headers()
+                self.wfile.write(body)
+
+        super().__init__(("127.0.0.1", 0), Handler)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certs / "web.pem", certs / "web-key.pem")
+        self.socket = context.wrap_socket(self.socket, server_side=True)
+        self.pages, self.url = pages, f"https://127.0.0.1:{self.server_port}"
+        pages["/.well-known/openid-configuration"] = json.dumps({"issuer": self.url, "jwks_uri": self.url + "/keys"})
+        threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
 class CredentialsTest(unittest.TestCase):
@@ -128,6 +153,37 @@ class CredentialsTest(unittest.TestCase):
         harness.await_that("the regions are recovered", lambda: cluster.run(
             "recover", "--lost-stores", ",".join(map(str, lost)), "--apply", "--yes"), despite=(harness.CommandError,))
         cluster.audited(r"flotilla-admin +127\S+ +begin to recover regions")
+
+    def test_a_provider_changes_its_keys_without_notice(self) -> None:
+        cluster = self.enterContext(Teams(pds=3, tls=True))
+        assert cluster.certs
+        provider = self.enterContext(Provider(cluster.certs))
+        self.addCleanup(provider.shutdown)
+
+        def rotate(kid: str) -> None:
+            issuer = Issuer(cluster.directory, kid)
+            token = issuer.sign(600, iss=provider.url, sub="ada")
+            provider.pages["/keys"] = issuer.keys
+            (cluster.directory / "ada.token").write_text(token)
+
+        self.assertIn("see --jwks-ca", cluster.refusal("admin", "issuer", "set", "sso", "--url", provider.url))
+        self.assertIn("status 404", cluster.refusal("admin", "issuer", "set", "sso", "--jwks-ca", cluster.certs / "ca.pem"))
+        self.assertIn("cannot fetch the keys of the issuer sso", cluster.run("status", code=None).stdout)
+        rotate("first")
+        self.assertEqual(cluster.cli("issuer", "set", "sso")["jwks_uri"], "auto")
+        cluster.cli("user", "create", "sso:ada")
+        cluster.cli("grant", "sso:ada", "write", *ORDERS)
+        shutil.copy(cluster.directory / "ada.token", cluster.directory / "first.token")
+        writer, members = Writer(cluster, "ada.token", TXN), cluster.pd
+        for member in cluster.pds:
+            rotate(member.name)
+            cluster.pd = member.address
+            cluster.as_user("ada.token", *ORDERS, "kv", "put", "k", "1")
+            writer.await_progress()
+        cluster.pd = members
+        writer.finish()
+        self.assertIn("not signed with a known key", cluster.refusal("first.token", *ORDERS, "kv", "get", "k"))
+        self.assertIsNone(cluster.cli("issuer", "set", "sso", "--keys", "-", stdin=provider.pages["/keys"])["jwks_uri"])
 
 
 if __name__ == "__main__":

@@ -78,11 +78,11 @@ def base64url(data: bytes) -> str:
 class Issuer:
     """Signs with the openssl program, as Kubernetes does: RS256, and a key id."""
 
-    def __init__(self, directory: pathlib.Path) -> None:
-        self.key = directory / "issuer.pem"
+    def __init__(self, directory: pathlib.Path, kid: str = "1") -> None:
+        self.key, self.kid = directory / f"issuer-{kid}.pem", kid
         self.openssl("genrsa", "-out", self.key, "2048")
         modulus = bytes.fromhex(self.openssl("rsa", "-in", self.key, "-noout", "-modulus").decode().split("=")[1])
-        self.keys = json.dumps({"keys": [{"use": "sig", "kty": "RSA", "kid": "1", "alg": "RS256", "n": base64url(modulus),
+        self.keys = json.dumps({"keys": [{"use": "sig", "kty": "RSA", "kid": kid, "alg": "RS256", "n": base64url(modulus),
                                           "e": "AQAB"}]})
 
     @staticmethod
@@ -92,7 +92,7 @@ class Issuer:
     def sign(self, seconds: int, **more: object) -> str:
         claims = {"iss": "https://cluster.test", "aud": ["flotilla"], "sub": "system:serviceaccount:shop:api",
                   "exp": int(time.time()) + seconds} | more
-        text = ".".join(base64url(json.dumps(part).encode()) for part in ({"alg": "RS256", "kid": "1"}, claims))
+        text = ".".join(base64url(json.dumps(part).encode()) for part in ({"alg": "RS256", "kid": self.kid}, claims))
         return f"{text}.{base64url(self.openssl('dgst', '-sha256', '-sign', self.key, stdin=text.encode()))}"
 
 

@@ -52,6 +52,7 @@ tests:
       - {series: 'up{job="flotilla-web",instance="w2"}', values: 0x120}
       - {series: 'flotilla_web_pd_reachable{instance="w1"}', values: 0x120}
       - {series: 'flotilla_pd_is_leader{instance="p1"}', values: 0x120}
+      - {series: 'flotilla_pd_issuers_failing{instance="p1"}', values: 2x120}
       - {series: 'flotilla_pd_members_silent{instance="p1"}', values: 1x120}
       - {series: 'flotilla_pd_stores{state="up"}', values: 2x120}
       - {series: 'flotilla_tls_certificate_expiry_timestamp_seconds{instance="s1"}', values: 93600x120}
@@ -116,6 +117,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations: {summary: "Stores that do not report to PD: 1"}
+      - alertname: FlotillaIssuerKeysStale
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "Issuers of JWTs whose keys PD cannot fetch: 2"}
       - alertname: FlotillaCertificateExpires
         eval_time: 2h
         exp_alerts:

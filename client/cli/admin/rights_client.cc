@@ -2,11 +2,13 @@
 
 #include <spdlog/fmt/fmt.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "client/sdk/pd_call.h"
 #include "client/toolkit/byte_text.h"
 #include "common/auth/rights.h"
+#include "common/base/release.h"
 #include "common/base/status_macros.h"
 #include "common/tls/guard.h"
 
@@ -24,21 +26,9 @@ absl::StatusOr<Response> CallAuth(CommandContext& context, const std::string& me
                                   std::move(request), "users and grants");
 }
 
-}  // namespace
-
-absl::StatusOr<auth::v1::State> LoadRights(CommandContext& context) {
-  ASSIGN_OR_RETURN(auto response,
-                   CallAuth<auth::v1::GetResponse>(context, "Get", auth::v1::GetRequest()));
-  return std::move(*response.mutable_state());
-}
-
-absl::Status ChangeRights(CommandContext& context, auth::v1::RightsChange change) {
-  auth::v1::ChangeRequest request;
-  *request.mutable_change() = std::move(change);
-  ASSIGN_OR_RETURN(const auto changed,
-                   CallAuth<auth::v1::ChangeResponse>(context, "Change", std::move(request)));
+absl::Status AwaitSpread(CommandContext& context, uint64_t version) {
   auth::v1::GetSpreadRequest question;
-  question.set_version(changed.version());
+  question.set_version(version);
   auth::v1::GetSpreadResponse spread;
   RETURN_IF_ERROR(Patience(kSpreadSeconds)
                       .Await(context, "the change is made, but not all stores enforce it yet",
@@ -52,6 +42,47 @@ absl::Status ChangeRights(CommandContext& context, auth::v1::RightsChange change
                         << " does not report to PD, and keeps the old rights until it does\n";
   }
   return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<auth::v1::State> LoadRights(CommandContext& context) {
+  ASSIGN_OR_RETURN(auto response,
+                   CallAuth<auth::v1::GetResponse>(context, "Get", auth::v1::GetRequest()));
+  return std::move(*response.mutable_state());
+}
+
+absl::Status ChangeRights(CommandContext& context, auth::v1::RightsChange change) {
+  auth::v1::ChangeRequest request;
+  *request.mutable_change() = std::move(change);
+  ASSIGN_OR_RETURN(const auto changed,
+                   CallAuth<auth::v1::ChangeResponse>(context, "Change", std::move(request)));
+  return AwaitSpread(context, changed.version());
+}
+
+absl::Status SetFetchedIssuer(CommandContext& context, const auth::v1::RightsChange& change) {
+  using Status = auth::v1::GetStatusResponse;
+  const auto ask = [&context] {
+    return CallAuth<Status>(context, "GetStatus", auth::v1::GetStatusRequest());
+  };
+  // An older PD would ignore the source.
+  const absl::Status known = ask().status();
+  if (!known.ok()) return absl::IsUnimplemented(known) ? features::kIssuerUrls.Refusal() : known;
+  RETURN_IF_ERROR(ChangeRights(context, change));
+  Status status;
+  const auto own = [&] {
+    return std::ranges::find(status.fetches(), change.issuer().name(), &Status::Fetch::issuer);
+  };
+  const auto has_tried = [&]() -> absl::StatusOr<bool> {
+    ASSIGN_OR_RETURN(status, ask());
+    return own() != status.fetches().end();
+  };
+  RETURN_IF_ERROR(
+      Patience(kSpreadSeconds)
+          .Await(context, "the issuer is set, but PD has not fetched its keys yet", has_tried));
+  if (own()->error().empty()) return AwaitSpread(context, status.version());
+  return absl::FailedPreconditionError(
+      "the issuer is set, but PD cannot fetch its keys, and keeps trying: " + own()->error());
 }
 
 absl::StatusOr<auth::v1::Certificate> CertificateIn(const std::string& pem) {

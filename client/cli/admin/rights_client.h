@@ -16,6 +16,10 @@ absl::StatusOr<auth::v1::State> LoadRights(CommandContext& context);
 // Makes the change, and returns when all stores that are up enforce it.
 absl::Status ChangeRights(CommandContext& context, auth::v1::RightsChange change);
 
+// Sets an issuer that has a source, and returns when PD has fetched its keys and the stores have
+// them.
+absl::Status SetFetchedIssuer(CommandContext& context, const auth::v1::RightsChange& change);
+
 // The certificate in a PEM text. InvalidArgument: it has none.
 absl::StatusOr<auth::v1::Certificate> CertificateIn(const std::string& pem);
 // Has PD record the certificate, so that it can be revoked with its user, and writes its files.

@@ -135,9 +135,15 @@ class UserTokenRevokeCommand final : public ResultCommand {
   std::string file_;
 };
 
+std::string JwksUriOf(const auth::v1::Issuer& issuer) {
+  return issuer.has_source() && issuer.source().jwks_uri().empty() ? "auto"
+                                                                   : issuer.source().jwks_uri();
+}
+
 Json IssuerToJson(const auth::v1::Issuer& issuer) {
   return {{"name", issuer.name()},
           {"url", issuer.url()},
+          {"jwks_uri", issuer.has_source() ? Json(JwksUriOf(issuer)) : Json()},
           {"audience", issuer.audience()},
           {"user_claim", issuer.user_claim()},
           {"groups_claim", issuer.groups_claim().empty() ? Json() : Json(issuer.groups_claim())}};
@@ -146,9 +152,23 @@ Json IssuerToJson(const auth::v1::Issuer& issuer) {
 class IssuerSetCommand final : public ResultCommand {
   void Declare(CLI::App& app) override {
     app.add_option("name", name_, "Its users and groups are called NAME:CLAIM")->required();
-    app.add_option("--keys", keys_, "File with its public keys, a JWK set; - is standard input")
+    CLI::Option* const keys =
+        app.add_option(
+               "--keys", keys_,
+               "File with its public keys, a JWK set; - is standard input. PD then fetches none")
+            ->type_name(kFileType)
+            ->check(NotEmpty());
+    app.add_option("--jwks-uri", jwks_uri_,
+                   "Where PD fetches its keys; auto, the default for a new issuer: where the "
+                   "OpenID configuration at --url says")
+        ->check(NotEmpty())
+        ->excludes(keys);
+    app.add_option("--jwks-ca", ca_,
+                   "PEM file with the authorities that PD trusts when it fetches; system, the "
+                   "default: those of its machine")
         ->type_name(kFileType)
-        ->check(NotEmpty());
+        ->check(NotEmpty())
+        ->excludes(keys);
     const auto add = [&app](const char* option, std::string* text, const char* help) {
       app.add_option(option, *text, help)->check(NotEmpty());
     };
@@ -159,7 +179,7 @@ class IssuerSetCommand final : public ResultCommand {
                    "The claim that lists its groups, such as realm_access.roles; default: none");
     AddExamples(
         app, {"issuer set k8s --url https://kubernetes.default.svc.cluster.local --keys jwks.json",
-              "issuer set sso --url https://sso.example.com --keys - --user-claim email "
+              "issuer set sso --url https://sso.example.com --user-claim email "
               "--groups-claim groups"});
   }
 
@@ -182,16 +202,35 @@ class IssuerSetCommand final : public ResultCommand {
     if (!audience_.empty()) issuer.set_audience(audience_);
     if (!user_claim_.empty()) issuer.set_user_claim(user_claim_);
     if (groups_claim_.has_value()) issuer.set_groups_claim(*groups_claim_);
-    if (issuer.url().empty() || issuer.keys().empty())
-      return Misuse("a new issuer needs --url and --keys");
-    RETURN_IF_ERROR(ChangeRights(context, change));
+    if (issuer.url().empty()) return Misuse("a new issuer needs --url");
+    RETURN_IF_ERROR(SetSource(issuer));
+    RETURN_IF_ERROR(issuer.has_source() ? SetFetchedIssuer(context, change)
+                                        : ChangeRights(context, change));
     return Result{IssuerToJson(issuer),
                   fmt::format("JWTs of {} for the audience {} identify the users {}:<{}>\n",
                               issuer.url(), issuer.audience(), name_, issuer.user_claim())};
   }
 
+  absl::Status SetSource(auth::v1::Issuer& issuer) const {
+    if (!keys_.empty()) issuer.clear_source();
+    if (issuer.keys().empty()) {
+      issuer.set_keys(auth::kNoKeysYet);
+      issuer.mutable_source();
+    }
+    if (!jwks_uri_.empty())
+      issuer.mutable_source()->set_jwks_uri(jwks_uri_ == "auto" ? "" : jwks_uri_);
+    if (ca_ == "system") {
+      issuer.mutable_source()->clear_ca();
+    } else if (!ca_.empty()) {
+      ASSIGN_OR_RETURN(*issuer.mutable_source()->mutable_ca(), ReadPem(ca_));
+    }
+    return absl::OkStatus();
+  }
+
   std::string name_;
   std::string keys_;
+  std::string jwks_uri_;
+  std::string ca_;
   std::string url_;
   std::string audience_;
   std::string user_claim_;
@@ -202,10 +241,11 @@ class IssuerListCommand final : public ResultCommand {
   absl::StatusOr<Result> Execute(CommandContext& context) override {
     ASSIGN_OR_RETURN(const auth::v1::State state, LoadRights(context));
     Json list = Json::array();
-    toolkit::Table table({"NAME", "URL", "AUDIENCE", "USER CLAIM", "GROUPS CLAIM"});
+    toolkit::Table table({"NAME", "URL", "AUDIENCE", "USER CLAIM", "GROUPS CLAIM", "JWKS URI"});
     for (const auth::v1::Issuer& one : state.head().issuers()) {
       list.push_back(IssuerToJson(one));
-      table.AddRow({one.name(), one.url(), one.audience(), one.user_claim(), one.groups_claim()});
+      table.AddRow({one.name(), one.url(), one.audience(), one.user_claim(), one.groups_claim(),
+                    JwksUriOf(one)});
     }
     return Result{{{"issuers", std::move(list)}}, table.Take()};
   }

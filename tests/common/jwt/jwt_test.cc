@@ -197,5 +197,17 @@ TEST_F(JwtTest, DotsLeadIntoClaimsOrArePartOfTheirNames) {
   }
 }
 
+TEST_F(JwtTest, AnUnknownKeyIsAskedForBeforeItIsRefused) {
+  state_.mutable_head()->mutable_issuers(0)->mutable_source();
+  users_.Set(state_);
+  const std::string token = Signer("ES256").Sign(kClaims);
+  EXPECT_TRUE(absl::IsUnavailable(users_.Authenticate(token).status()));
+  EXPECT_TRUE(users_.TakeWantsKeys());
+  EXPECT_THAT(users_.TakeRefusals(), ::testing::IsEmpty());
+  clock_.Advance(std::chrono::seconds(5));
+  EXPECT_TRUE(absl::IsPermissionDenied(users_.Authenticate(token).status()));
+  EXPECT_FALSE(users_.TakeWantsKeys());
+}
+
 }  // namespace
 }  // namespace flotilla::jwt

@@ -16,7 +16,9 @@
 namespace flotilla::pd {
 namespace {
 
+using ::testing::AllOf;
 using ::testing::HasSubstr;
+using ::testing::Not;
 
 class PdUsersTest : public EtcdFixture {
  protected:
@@ -80,7 +82,9 @@ class PdUsersTest : public EtcdFixture {
   }
 
   auth::TestUsers users_;
-  AuthApi api_{{&guard_, &store_, &clock_, &users_.directory, &users_.policy}};
+  PageFetcher provider_;
+  AuthApi api_{{&guard_, &store_, &clock_, &users_.directory, &users_.policy, &metrics_,
+                std::ref(provider_)}};
   GcApi gc_{&guard_, &store_, &clock_};
 };
 
@@ -242,6 +246,91 @@ TEST_F(PdUsersTest, AUserReadsNoEtcdKeyButTheSafePoint) {
   EXPECT_TRUE(absl::IsPermissionDenied(status_));
   Etcd(&EtcdApi::Range, "key: '/tidb/store/gcworker/saved_safe_point'");
   EXPECT_TRUE(status_.ok()) << status_;
+}
+
+class PdIssuerTest : public PdUsersTest {
+ protected:
+  PdIssuerTest() {
+    provider_ = [this](const std::string& url, const std::string&) -> absl::StatusOr<std::string> {
+      if (url == "https://sso.test/.well-known/openid-configuration") return configuration_;
+      ++fetches_;
+      if (!meanwhile_.empty()) Change(meanwhile_);
+      return keys_;
+    };
+    EXPECT_THAT(SetIssuer(""), HasSubstr("0.5.0"));
+    RaiseVersion("0.5.0");
+    EXPECT_EQ(SetIssuer(""), "");
+  }
+
+  static std::string Key(const std::string& id) {
+    return R"({"kty":"EC","crv":"P-256","x":"6tsIMlKyP6c3WiZvJmNTiAyeiqgbLiA38k8hdeU3Zig",)"
+           R"("y":"AQGB0OHkkB4CF-_ay_CPasZbppTchQskUGw-FPMd0jk","kid":")" +
+           id + "\"}";
+  }
+  std::string SetIssuer(const std::string& source) {
+    return Change(absl::StrCat(
+        "issuer { name: 'sso' url: 'https://sso.test/' audience: 'a' user_claim: 'sub' keys: '",
+        auth::kNoKeysYet, "' source {", source, "} }"));
+  }
+  // Returns the replicated issuers, and the outcome of the last fetch.
+  std::string After(env::Duration time) {
+    clock_.Advance(time);
+    api_.issuer_keys().RunOnce();
+    const auto status = Call(api_, &AuthApi::GetStatus, auth::v1::GetStatusRequest());
+    return users_.directory.state()->head().DebugString() + status.DebugString();
+  }
+
+  std::string configuration_ = R"({"issuer":"https://sso.test/","jwks_uri":"https://sso.test/k"})";
+  absl::StatusOr<std::string> keys_ = Key("first");
+  std::string meanwhile_;
+  int fetches_ = 0;
+};
+
+TEST_F(PdIssuerTest, KeysFollowTheProviderAndOutlastItsFailures) {
+  EXPECT_THAT(After({}), HasSubstr("first"));
+  EXPECT_EQ(LastAudit(), "PD change issuer sso");
+  const uint64_t version = users_.directory.version();
+  After(IssuerKeys::kInterval);
+  keys_ = absl::UnavailableError("it is down");
+  EXPECT_THAT(After(IssuerKeys::kInterval), HasSubstr("it is down"));
+  keys_ = "<html>";
+  EXPECT_THAT(After(IssuerKeys::kAfterFailure), HasSubstr("no JWK set"));
+  EXPECT_THAT(metrics_.ToText(), HasSubstr("flotilla_pd_issuers_failing 1"));
+  EXPECT_EQ(users_.directory.version(), version);
+  keys_ = Key("second");
+  EXPECT_THAT(After(IssuerKeys::kAfterFailure),
+              AllOf(HasSubstr("second"), Not(HasSubstr("first")), Not(HasSubstr("error"))));
+}
+
+TEST_F(PdIssuerTest, UnknownKeysCauseFewFetchesAndOnlyOnTheLeader) {
+  for (int i = 0; i < 30; ++i) {
+    Call(api_, &AuthApi::Follow, FromText<auth::v1::FollowRequest>("wants_keys: true"));
+    After(IssuerKeys::kMinInterval / 10);
+  }
+  EXPECT_EQ(fetches_, 3);
+  StepDown();
+  After(IssuerKeys::kInterval);
+  EXPECT_EQ(fetches_, 3);
+}
+
+TEST_F(PdIssuerTest, AFetchDoesNotBringADeletedIssuerBack) {
+  meanwhile_ = "issuer { name: 'sso' }";
+  EXPECT_THAT(After({}), Not(HasSubstr("sso")));
+}
+
+TEST_F(PdIssuerTest, KeysComeOnlyOverTlsAndFromTheRightIssuer) {
+  for (const std::string uri :
+       {"http://sso.test/k", "ftp://sso.test/k", "http://localhost:1@sso.test/",
+        "http://127.0.0.1.sso.test/", "https://"}) {
+    EXPECT_THAT(SetIssuer("jwks_uri: '" + uri + "'"), HasSubstr("needs https://")) << uri;
+  }
+  EXPECT_THAT(SetIssuer("ca: 'text'"), HasSubstr("PEM"));
+  EXPECT_THAT(Change("name: 'ada' fetched_keys { name: 'sso' }"), HasSubstr("no change"));
+  configuration_ = R"({"issuer":"https://sso.test/","jwks_uri":"http://localhost/k"})";
+  EXPECT_THAT(After({}), HasSubstr("needs https://"));
+  configuration_ = R"({"issuer":"https://other.test","jwks_uri":"https://sso.test/k"})";
+  EXPECT_THAT(After(IssuerKeys::kAfterFailure), HasSubstr("which --url must equal"));
+  EXPECT_EQ(fetches_, 0);
 }
 
 // Letters stand for keys. Those outside the grants must not appear as boundaries.
