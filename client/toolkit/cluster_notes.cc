@@ -158,6 +158,17 @@ std::vector<std::string> LoadCredentialNotes(client::Admin& admin) {
   const auto status = client::CallPd<auth::v1::GetStatusResponse>(
       &admin.pd(), "flotilla.auth.v1.Auth/GetStatus", auth::v1::GetStatusRequest());
   if (!status.ok()) return notes;
+  for (const auth::v1::Principal& user : status->expiring()) {
+    for (const auth::v1::Certificate& last : user.certificates()) {
+      notes.push_back(
+          fmt::format("the certificate {} of user {} expires at {} UTC: renew it with `flotilla "
+                      "cert --user` or your own authority, or revoke it if it is not needed",
+                      last.serial(), user.name(), UtcText(last.expires_at() * 1000)));
+    }
+  }
+  if (const uint64_t more = status->expiring_users() - notes.size(); more > 0) {
+    notes.push_back(fmt::format("the certificates of {} expire next", Counted(more, "more user")));
+  }
   for (const auto& fetch : status->fetches()) {
     if (fetch.error().empty()) continue;
     notes.push_back(fmt::format(

@@ -123,6 +123,10 @@ void Directory::Set(v1::State state) {
   table->deleted_users.insert(deleted.begin(), deleted.end());
   MutexLock lock(mutex_);
   table_ = table;
+  std::erase_if(noted_, [&table](const auto& one) {
+    return table->Find(one.first, /*is_group=*/false) == nullptr ||
+           table->revoked.contains(one.second.serial());
+  });
   version_.store(table->state.head().version(), std::memory_order_release);
 }
 
@@ -226,6 +230,36 @@ absl::Status Directory::OnUnknownKey(const absl::Status& unknown) const {
   }
   wants_keys_ = true;
   return unknown;
+}
+
+void Directory::NoteCertificate(const Caller& caller, int64_t expires_at) const {
+  MutexLock lock(mutex_);
+  if (caller.is_revoked || table_->Find(caller.name, /*is_group=*/false) == nullptr) return;
+  v1::Certificate& last = noted_[caller.name];
+  if (expires_at <= last.expires_at()) return;
+  last.set_serial(caller.credentials.serial);
+  last.set_expires_at(expires_at);
+}
+
+std::vector<v1::Principal> Directory::LastCertificates() const {
+  const std::shared_ptr<const Table> current = table();
+  std::map<std::string, v1::Certificate> noted;
+  {
+    MutexLock lock(mutex_);
+    noted = noted_;
+  }
+  std::vector<v1::Principal> users;
+  for (const v1::Principal& user : current->state.principals()) {
+    v1::Certificate& last = noted[user.name()];
+    for (const v1::Certificate& one : user.certificates()) {
+      if (one.expires_at() > last.expires_at() && !current->revoked.contains(one.serial()))
+        last = one;
+    }
+    if (last.expires_at() == 0) continue;
+    users.emplace_back().set_name(user.name());
+    *users.back().add_certificates() = last;
+  }
+  return users;
 }
 
 Directory::Refusals& Directory::RefusalsOf(const std::string& name) const {

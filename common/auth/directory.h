@@ -57,6 +57,12 @@ class Directory {
   bool TakeWantsKeys() { return wants_keys_.exchange(false); }
   void WantKeys() { wants_keys_ = true; }
 
+  // PD knows the certificates of other authorities only from their use.
+  void NoteCertificate(const Caller& caller, int64_t expires_at) const;
+  // Each user's name, with the certificate that lasts longest among those that were issued or
+  // noted, and not revoked. Users without one are left out.
+  std::vector<v1::Principal> LastCertificates() const;
+
   // Counts, logs and notes it.
   void OnRefused(const Caller& caller, const absl::Status& refusal) const;
   // For the audit log.
@@ -99,6 +105,8 @@ class Directory {
   mutable std::map<std::string, Refusals> refusals_ ABSL_GUARDED_BY(mutex_);
   // When each unknown key was first met.
   mutable std::map<std::string, env::Instant> unknown_keys_ ABSL_GUARDED_BY(mutex_);
+  // For each user, the noted certificate that lasts longest.
+  mutable std::map<std::string, v1::Certificate> noted_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace flotilla::auth

@@ -129,6 +129,7 @@ absl::StatusOr<auth::CallerPtr> CallerCheck::Identify(const grpc::ServerContext&
   if (known->caller == nullptr || known->caller->credentials.roles != roles ||
       !IsCurrent(*known->caller)) {
     known->caller = auth::Identify(users_, {names, known->certificate->serial(), roles});
+    if (users_ != nullptr) users_->NoteCertificate(*known->caller, known->certificate->expiry());
   }
   if (known->caller->is_revoked && end_ != nullptr) {
     const std::string peer = AddressOf(context);

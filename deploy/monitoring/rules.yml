@@ -41,6 +41,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Issuers of JWTs whose keys PD cannot fetch: {{ $value }}"
+      - alert: FlotillaUserCertificateExpires
+        expr: max(flotilla_pd_user_certificates_expiring) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Users whose last certificate expires within two weeks: {{ $value }}"
       - alert: FlotillaCertificateExpires
         expr: min by (instance) (flotilla_tls_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 1h

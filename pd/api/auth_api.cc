@@ -344,6 +344,19 @@ void AuthApi::Describe(auth::v1::GetStatusResponse& status) const {
   const std::shared_ptr<const auth::v1::State> state = parts_.directory->state();
   status.set_version(state->head().version());
   for (auto& one : issuer_keys_.Outcomes(state->head())) *status.add_fetches() = std::move(one);
+  constexpr int64_t kWeekSeconds = int64_t{7} * 86'400;
+  constexpr size_t kMaxNamed = 10;
+  const int64_t now = parts_.clock->WallMillis() / 1000;
+  const auto left = [now](const auto& user) { return user.certificates(0).expires_at() - now; };
+  std::vector<auth::v1::Principal> users = parts_.directory->LastCertificates();
+  // A user that has done without a certificate for a week does not need one.
+  std::erase_if(users, [&](const auto& user) {
+    return left(user) >= 2 * kWeekSeconds || left(user) < -kWeekSeconds;
+  });
+  std::ranges::sort(users, {}, left);
+  status.set_expiring_users(users.size());
+  users.resize(std::min(users.size(), kMaxNamed));
+  status.mutable_expiring()->Assign(users.begin(), users.end());
 }
 
 void AuthApi::GetStatus(const auth::v1::GetStatusRequest& request,
@@ -358,6 +371,9 @@ void AuthApi::AddMetrics(metrics::Samples& samples) const {
   if (parts_.guard->leadership().Current() == nullptr) return;
   auth::v1::GetStatusResponse status;
   Describe(status);
+  samples.AddGauge("flotilla_pd_user_certificates_expiring",
+                   "Users whose last certificate expires within two weeks, or has in the last week",
+                   static_cast<double>(status.expiring_users()));
   const auto has_failed = [](const auto& fetch) { return !fetch.error().empty(); };
   samples.AddGauge("flotilla_pd_issuers_failing",
                    "Issuers of JWTs whose keys PD could not fetch at its last attempt",

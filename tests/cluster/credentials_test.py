@@ -185,6 +185,13 @@ class CredentialsTest(unittest.TestCase):
         self.assertIn("not signed with a known key", cluster.refusal("first.token", *ORDERS, "kv", "get", "k"))
         self.assertIsNone(cluster.cli("issuer", "set", "sso", "--keys", "-", stdin=provider.pages["/keys"])["jwks_uri"])
 
+    def test_status_warns_until_a_certificate_is_renewed(self) -> None:
+        cluster = self.enterContext(Teams(tls=True))
+        cluster.cli("user", "create", "shop", "--cert-out", cluster.directory / "shop", "--days", 3)
+        self.assertIn("of user shop expires", cluster.run("status", code=None).stdout)
+        cluster.cli("cert", "--dir", cluster.certs, "--user", "shop", "--out", cluster.directory / "shop")
+        self.assertNotIn("user shop", cluster.run("status", code=None).stdout)
+
 
 if __name__ == "__main__":
     harness.main()

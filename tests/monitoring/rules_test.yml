@@ -53,6 +53,7 @@ tests:
       - {series: 'flotilla_web_pd_reachable{instance="w1"}', values: 0x120}
       - {series: 'flotilla_pd_is_leader{instance="p1"}', values: 0x120}
       - {series: 'flotilla_pd_issuers_failing{instance="p1"}', values: 2x120}
+      - {series: 'flotilla_pd_user_certificates_expiring{instance="p1"}', values: 2x120}
       - {series: 'flotilla_pd_members_silent{instance="p1"}', values: 1x120}
       - {series: 'flotilla_pd_stores{state="up"}', values: 2x120}
       - {series: 'flotilla_tls_certificate_expiry_timestamp_seconds{instance="s1"}', values: 93600x120}
@@ -122,6 +123,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations: {summary: "Issuers of JWTs whose keys PD cannot fetch: 2"}
+      - alertname: FlotillaUserCertificateExpires
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "Users whose last certificate expires within two weeks: 2"}
       - alertname: FlotillaCertificateExpires
         eval_time: 2h
         exp_alerts:

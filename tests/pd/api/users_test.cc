@@ -248,6 +248,25 @@ TEST_F(PdUsersTest, AUserReadsNoEtcdKeyButTheSafePoint) {
   EXPECT_TRUE(status_.ok()) << status_;
 }
 
+TEST_F(PdUsersTest, AUsersLastCertificateIsReportedBeforeItExpires) {
+  const auto in_days = [this](int64_t days) { return clock_.WallMillis() / 1000 + days * 86'400; };
+  const auto expiring = [this] {
+    return Call(api_, &AuthApi::GetStatus, auth::v1::GetStatusRequest()).expiring_users();
+  };
+  users_.directory.NoteCertificate(*users_.Named({"ada"}, "A"), in_days(15));
+  EXPECT_EQ(expiring(), 0U);
+  clock_.Advance(std::chrono::days(2));
+  EXPECT_THAT(metrics_.ToText(), HasSubstr("flotilla_pd_user_certificates_expiring 1"));
+  ASSERT_EQ(Change(absl::StrCat(
+                "name: 'ada' add_certificate { serial: 'B' expires_at: ", in_days(90), "}")),
+            "");
+  EXPECT_EQ(expiring(), 0U);
+  ASSERT_EQ(Change("revoke_certificate { serial: 'B' }"), "");
+  EXPECT_EQ(expiring(), 1U);
+  ASSERT_EQ(Change("revoke_certificate { serial: 'A' }"), "");
+  EXPECT_EQ(expiring(), 0U);
+}
+
 class PdIssuerTest : public PdUsersTest {
  protected:
   PdIssuerTest() {
