@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include "client/sdk/optional_call.h"
 #include "client/sdk/partitioning.h"
 #include "common/backup/fence.h"
 #include "common/base/history_keyspace.h"
@@ -146,9 +147,20 @@ TaskOr<std::vector<KeyspaceMeta>> Cluster::ListKeyspaces() {
   }
 }
 
+StatusTask Cluster::CheckMayCall(const char* method) {
+  co_return co_await runtime_->Await<absl::Status>(
+      [&](auto done) { client::CheckMayCall(pd(), method, done); });
+}
+
 // PD lists keyspaces also if the stores serve API V1, so a store has to be asked.
 TaskOr<bool> Cluster::HasKeyspaces() {
   if (has_keyspaces_.has_value()) co_return *has_keyspaces_;
+  if (api_version_ == client::ApiVersion::kV2) {
+    // Every role may call this. A user without one may lack the default keyspace.
+    const absl::Status as_role = co_await CheckMayCall("flotilla.steering.v1.Steering/GetOptions");
+    if (absl::IsPermissionDenied(as_role)) co_return has_keyspaces_.emplace(true);
+    CO_RETURN_IF_ERROR(as_role);
+  }
   v1::KeySet set;
   set.set_keyspace("DEFAULT");
   CO_ASSIGN_OR_RETURN(const ClusterKeys keys, co_await OpenByName(set));
@@ -286,6 +298,9 @@ StatusTask Cluster::ChangeJobs(const v1::JobsChange& change) {
   const char* const method = change.has_record_backup()
                                  ? "flotilla.backup.v1.BackupJobs/RecordBackup"
                                  : "flotilla.backup.v1.BackupJobs/ChangeJobs";
+  if (change.has_record_backup()) {
+    CO_RETURN_IF_ERROR(co_await CheckMayCall(method));
+  }
   v1::ChangeJobsRequest request;
   *request.mutable_change() = change;
   const auto response = co_await CallPd<v1::ChangeJobsResponse>(method, request);

@@ -83,6 +83,13 @@ class Cluster {
     co_return absl::UnimplementedError(
         std::string("this PD is older than the command: it does not support ") + method);
   }
+  // For a call that the command can do without: PermissionDenied leaves nothing in the audit log.
+  template <typename Response, typename Request>
+  TaskOr<Response> CallPdIfAllowed(const char* method, const Request& request) {
+    CO_RETURN_IF_ERROR(co_await CheckMayCall(method));
+    co_return co_await CallPd<Response>(method, request);
+  }
+  StatusTask CheckMayCall(const char* method);
 
  private:
   pdclient::PdClient& pd() const { return key_sets_->pd(); }

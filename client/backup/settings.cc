@@ -65,8 +65,8 @@ StatusTask ReadTeams(Cluster& cluster, bool with_users, v1::Settings& settings) 
   if (!with_users) co_return absl::OkStatus();
   auth::v1::GetRequest for_rights;
   for_rights.set_known_version(0);
-  const auto rights =
-      co_await cluster.CallPd<auth::v1::GetResponse>("flotilla.auth.v1.Auth/Get", for_rights);
+  const auto rights = co_await cluster.CallPdIfAllowed<auth::v1::GetResponse>(
+      "flotilla.auth.v1.Auth/Get", for_rights);
   if (!rights.ok()) co_return IsWithheld(rights.status()) ? absl::OkStatus() : rights.status();
   if (rights->has_state()) *settings.mutable_rights() = rights->state();
   co_return absl::OkStatus();
@@ -113,11 +113,13 @@ StatusTask ApplyTeams(Cluster& cluster, const v1::Settings& wanted, const v1::Se
 TaskOr<v1::Settings> ReadSettings(Cluster& cluster, bool with_users) {
   const pb::GetOptionsRequest for_options;
   const pb::GetPlacementRulesRequest for_rules;
-  const auto options = co_await cluster.CallPd<pb::GetOptionsResponse>(
+  const auto options = co_await cluster.CallPdIfAllowed<pb::GetOptionsResponse>(
       "flotilla.steering.v1.Steering/GetOptions", for_options);
-  const auto rules = co_await cluster.CallPd<pb::GetPlacementRulesResponse>(
+  const auto rules = co_await cluster.CallPdIfAllowed<pb::GetPlacementRulesResponse>(
       "flotilla.steering.v1.Steering/GetPlacementRules", for_rules);
-  const absl::StatusOr<v1::Jobs> jobs = co_await cluster.GetJobs();
+  // The same callers may read options and jobs.
+  absl::StatusOr<v1::Jobs> jobs = absl::PermissionDeniedError("this client may not read the jobs");
+  if (!absl::IsPermissionDenied(options.status())) jobs = co_await cluster.GetJobs();
   for (const absl::Status* status : {&options.status(), &rules.status(), &jobs.status()}) {
     if (!IsWithheld(*status)) CO_RETURN_IF_ERROR(*status);
   }

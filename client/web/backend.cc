@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "client/sdk/optional_call.h"
 #include "client/sdk/pd_call.h"
 #include "common/base/bytes.h"
 #include "common/base/log.h"
@@ -176,6 +177,8 @@ void Backend::PollPd() {
 }
 
 absl::Status Backend::FollowUsers(client::Admin& admin) {
+  const absl::Status allowed = client::CheckMayCall(admin.pd(), "flotilla.auth.v1.Auth/Get");
+  if (!allowed.ok()) return IsOutage(allowed) ? allowed : absl::OkStatus();
   auth::v1::GetRequest request;
   request.set_known_version(users_.version());
   request.set_wants_keys(users_.TakeWantsKeys());

@@ -25,6 +25,7 @@ constexpr std::string_view kUserMethods[] = {
 
     // PD's answers to these hold no keys.
     "etcdserverpb.Cluster/MemberList",
+    "flotilla.auth.v1.Auth/CheckCall",
     "flotilla.auth.v1.Auth/GetSpread",
     "flotilla.keyspace.v1.KeyspaceAdmin/GetSuccession",
     "flotilla.membership.v1.Membership/GetMembers",
@@ -90,6 +91,12 @@ absl::Status Caller::CheckCall(const Method& method) const {
     if (!rights.has_value()) return status;
   }
   return Refuse(absl::StrCat("may not call ", method.name, ", which no grant allows"));
+}
+
+bool Caller::MayCall(const Method& method) const {
+  if (is_revoked || is_deleted) return false;
+  if (rights.has_value() && method.admits_users) return true;
+  return !is_limited() && credentials.roles.Meets(method.callers);
 }
 
 absl::Status Caller::CheckKey(Right right, std::string_view key) const {

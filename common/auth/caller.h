@@ -45,6 +45,8 @@ struct Caller {
   // It gets nothing but what `rights` allow.
   bool is_limited() const { return rights.has_value() && !only_logs; }
 
+  // Whether CheckCall would allow it. Nothing is counted or logged.
+  bool MayCall(const Method& method) const;
   // All of these return PermissionDenied, unless the refusal is only logged. The last three
   // require `rights`.
   absl::Status CheckCall(const Method& method) const;

@@ -81,6 +81,7 @@ constexpr Rule kRules[] = {
     {"flotilla.backup.v1.BackupJobs/GetJobs", kEverybody},
     {"flotilla.usage.v1.Usage/GetUsage", kEverybody},
     {"flotilla.auth.v1.Auth/GetStatus", kEverybody},
+    {"flotilla.auth.v1.Auth/CheckCall", kEverybody},
     // For the backups that PD runs.
     {"flotilla.auth.v1.Auth/Get", Role::kAdmin | Role::kPd},
     // Keys of users: for roles that may read them.

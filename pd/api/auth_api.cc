@@ -380,6 +380,15 @@ void AuthApi::AddMetrics(metrics::Samples& samples) const {
                    static_cast<double>(std::ranges::count_if(status.fetches(), has_failed)));
 }
 
+void AuthApi::CheckCall(const auth::v1::CheckCallRequest& request,
+                        auth::v1::CheckCallResponse* response, rpc::Admitted call) {
+  if (parts_.guard->Enter(request.header(), response->mutable_header(), call.done) == nullptr)
+    return;
+  response->set_is_refused(call.caller != nullptr && !call.caller->MayCall(auth::DescribeMethod(
+                                                         *parts_.roles, request.method())));
+  std::move(call.done)(absl::OkStatus());
+}
+
 void AuthApi::GetSpread(const auth::v1::GetSpreadRequest& request,
                         auth::v1::GetSpreadResponse* response, rpc::Done done) {
   const auto state =

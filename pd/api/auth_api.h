@@ -47,6 +47,8 @@ class AuthApi final : public env::Stage {
   void Follow(const auth::v1::FollowRequest& request, auth::v1::FollowResponse* response,
               rpc::Done done);
 
+  void CheckCall(const auth::v1::CheckCallRequest& request, auth::v1::CheckCallResponse* response,
+                 rpc::Admitted call);
   void GetStatus(const auth::v1::GetStatusRequest& request, auth::v1::GetStatusResponse* response,
                  rpc::Done done);
 

@@ -260,6 +260,7 @@ void PdService::BindOthers(rpc::MethodBinder& binder) {
   binder.Bind("flotilla.audit.v1.AuditLog/GetEntries", &AuditApi::GetEntries, &teams_.audit);
   binder.Bind("flotilla.audit.v1.AuditLog/Append", &AuditApi::Append, &teams_.audit);
   binder.Bind("flotilla.auth.v1.Auth/Get", &AuthApi::Get, &teams_.auth);
+  binder.Bind("flotilla.auth.v1.Auth/CheckCall", &AuthApi::CheckCall, &teams_.auth);
   binder.Bind("flotilla.auth.v1.Auth/GetStatus", &AuthApi::GetStatus, &teams_.auth);
   binder.Bind("flotilla.auth.v1.Auth/Change", &AuthApi::Change, &teams_.auth);
   binder.Bind("flotilla.auth.v1.Auth/GetSpread", &AuthApi::GetSpread, &teams_.auth);

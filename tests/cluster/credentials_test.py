@@ -192,6 +192,24 @@ class CredentialsTest(unittest.TestCase):
         cluster.cli("cert", "--dir", cluster.certs, "--user", "shop", "--out", cluster.directory / "shop")
         self.assertNotIn("user shop", cluster.run("status", code=None).stdout)
 
+    def test_allowed_work_leaves_no_refusal(self) -> None:
+        cluster = self.enterContext(Teams(tls=True))
+        cluster.add_user("shop", "write", *ORDERS)
+        cluster.add_user("stranger")
+        for words in ["kv", "put", "k", "1"], ["region", "list"], ["backup", "create", cluster.directory / "own"]:
+            cluster.as_user("shop", *ORDERS, *words)
+        cluster.as_user("client", "backup", "create", cluster.directory / "all")
+        (tokens := cluster.directory / "tokens.txt").touch()
+        files = cluster.files_of("client")
+        web = cluster.serve("--tokens", tokens, "--tls-cert", files["FLOTILLA_CERT"], "--tls-key", files["FLOTILLA_KEY"])
+        harness.await_that("it is ready", lambda: ask(web, "", "GET", "/ready")[0] == 200)
+        # Earlier refusals would arrive no later than these.
+        cluster.refusal("stranger", *ORDERS, "kv", "get", "k")
+        cluster.refusal("stranger", "audit")
+        cluster.audited("stranger +refuse .* at store")
+        cluster.audited("stranger +refuse .*may not call")
+        self.assertNotRegex(cluster.run("audit", "--limit", 0).stdout, "(shop|client) +refuse")
+
 
 if __name__ == "__main__":
     harness.main()

@@ -11,6 +11,7 @@
 #include "client/cli/admin/region_text.h"
 #include "client/cli/command.h"
 #include "client/cli/option_values.h"
+#include "client/sdk/optional_call.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::cli {
@@ -25,6 +26,11 @@ template <typename Facts>
 absl::StatusOr<Facts> UnlessRefused(absl::StatusOr<Facts> facts) {
   if (absl::IsPermissionDenied(facts.status())) return Facts();
   return facts;
+}
+
+absl::StatusOr<toolkit::RegionChecks> LoadChecksIfAllowed(client::Admin& admin) {
+  RETURN_IF_ERROR(client::CheckMayCall(admin.pd(), "flotilla.repair.v1.Repair/GetChecks"));
+  return toolkit::LoadChecks(admin);
 }
 
 class ListCommand final : public Command {
@@ -63,7 +69,7 @@ class ListCommand final : public Command {
     const client::KeyCodec& codec = regions->codec();
     KeyRange rest = all_ ? KeyRange() : codec.ToRegionRange(codec.WholeRange());
     RegionFacts facts;
-    ASSIGN_OR_RETURN(facts.checks, UnlessRefused(toolkit::LoadChecks(*admin)));
+    ASSIGN_OR_RETURN(facts.checks, UnlessRefused(LoadChecksIfAllowed(*admin)));
     toolkit::Table table = MakeRegionTable();
     size_t count = 0;
     bool has_more = true;
@@ -107,7 +113,7 @@ absl::StatusOr<Result> Describe(CommandContext& context, const pdpb::Region& reg
   ASSIGN_OR_RETURN(client::Admin* const admin, context.session.admin());
   const KeyRange range{region.region().start_key(), region.region().end_key()};
   RegionFacts facts;
-  ASSIGN_OR_RETURN(facts.checks, UnlessRefused(toolkit::LoadChecks(*admin)));
+  ASSIGN_OR_RETURN(facts.checks, UnlessRefused(LoadChecksIfAllowed(*admin)));
   ASSIGN_OR_RETURN(facts.figures, UnlessRefused(toolkit::LoadFigures(*admin, range)));
   toolkit::Table table = MakeRegionTable();
   AddRegionRow(table, regions->codec(), region, context.console, facts);

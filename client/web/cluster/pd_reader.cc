@@ -2,6 +2,7 @@
 
 #include <chrono>
 
+#include "client/sdk/optional_call.h"
 #include "common/base/status_macros.h"
 
 namespace flotilla::web {
@@ -70,6 +71,10 @@ absl::StatusOr<PdReport> PdReader::Read(bool is_watched) {
   plan_after_region_ = report.operators.plan().next_after_region();
   ASSIGN_OR_RETURN(report.schedulers, IfOffered(admin->steering().Schedulers()));
   ASSIGN_OR_RETURN(report.options, IfOffered(admin->steering().Options()));
+  const absl::Status allowed =
+      client::CheckMayCall(admin->pd(), "flotilla.audit.v1.AuditLog/GetEntries");
+  if (absl::IsPermissionDenied(allowed)) return report;
+  RETURN_IF_ERROR(allowed);
   ASSIGN_OR_RETURN(const auto audit, IfOffered(admin->AuditLog(1)));
   if (!audit.empty()) report.audit_id = audit.front().id();
   return report;
