@@ -152,18 +152,6 @@ absl::Status EditTokenFile(const std::string& given_path, bool creates, const To
 
 }  // namespace
 
-std::string_view NameOf(Role role) {
-  constexpr std::string_view kNames[] = {"none", "read", "write", "admin"};
-  return kNames[static_cast<size_t>(role)];
-}
-
-std::optional<Role> ParseRole(std::string_view text) {
-  for (const Role role : {Role::kRead, Role::kWrite, Role::kAdmin}) {
-    if (absl::EqualsIgnoreCase(ToAbsl(text), ToAbsl(NameOf(role)))) return role;
-  }
-  return std::nullopt;
-}
-
 absl::StatusOr<Tokens> ParseTokens(std::string_view text) {
   Tokens tokens;
   std::set<std::string> names;

@@ -14,16 +14,13 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "common/auth/role.h"
 
 namespace flotilla::web {
 
-// Each role includes those before it. kNone is not logged in.
-enum class Role { kNone, kRead, kWrite, kAdmin };
-
-// "none", "read", "write", "admin".
-std::string_view NameOf(Role role);
-// In any case. Nothing: it is not read, write or admin.
-std::optional<Role> ParseRole(std::string_view text);
+using auth::NameOf;
+using auth::ParseRole;
+using auth::Role;
 
 // The sender of a request.
 struct Caller {

@@ -62,6 +62,14 @@ constexpr std::string_view kUserMethods[] = {
     "pdpb.PD/UpdateServiceGCSafePoint",
 };
 
+bool AdmitsAsUser(const Method& method, const Caller& caller) {
+  const bool is_for_every_role = method.callers.Meets(tls::Role::kClient) &&
+                                 method.callers.Meets(tls::Role::kStore) &&
+                                 method.callers.Meets(tls::Role::kPd);
+  return caller.rights.has_value() &&
+         (method.admits_users || (is_for_every_role && caller.role != Role::kNone));
+}
+
 }  // namespace
 
 Method DescribeMethod(const tls::AccessPolicy& policy, const std::string& name) {
@@ -83,10 +91,9 @@ absl::Status Caller::CheckCall(const Method& method) const {
   if (is_deleted) {
     return Refuse("was deleted: its certificates are refused until it is created again");
   }
-  if (rights.has_value() && method.admits_users) return absl::OkStatus();
+  if (AdmitsAsUser(method, *this)) return absl::OkStatus();
   if (!is_limited()) {
-    absl::Status status =
-        tls::CheckRoles(credentials.names, credentials.roles, method.callers, method.name);
+    absl::Status status = tls::CheckRoles(credentials.names, roles(), method.callers, method.name);
     if (!status.ok()) return noted(std::move(status));
     if (!rights.has_value()) return status;
   }
@@ -95,8 +102,8 @@ absl::Status Caller::CheckCall(const Method& method) const {
 
 bool Caller::MayCall(const Method& method) const {
   if (is_revoked || is_deleted) return false;
-  if (rights.has_value() && method.admits_users) return true;
-  return !is_limited() && credentials.roles.Meets(method.callers);
+  if (AdmitsAsUser(method, *this)) return true;
+  return !is_limited() && roles().Meets(method.callers);
 }
 
 absl::Status Caller::CheckKey(Right right, std::string_view key) const {

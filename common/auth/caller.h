@@ -41,7 +41,13 @@ struct Method {
 Method DescribeMethod(const tls::AccessPolicy& policy, const std::string& name);
 
 struct Caller {
-  bool is_admin() const { return credentials.roles.Meets(tls::Role::kAdmin); }
+  // Those of its certificate, and the administrator's if its user has that.
+  tls::Roles roles() const {
+    return role == Role::kAdmin ? credentials.roles | tls::Role::kAdmin : credentials.roles;
+  }
+  bool is_admin() const { return roles().Meets(tls::Role::kAdmin); }
+  // PD hides the barriers and the usage of others from it.
+  bool sees_only_its_own() const { return is_limited() && role == Role::kNone; }
   // It gets nothing but what `rights` allow.
   bool is_limited() const { return rights.has_value() && !only_logs; }
 
@@ -59,6 +65,10 @@ struct Caller {
   // The user's, or else the first name of the certificate.
   std::string name;
   bool is_revoked = false;
+  // The highest one of the user and its groups.
+  Role role = Role::kNone;
+  // Those that exist, also of the ones that its JWT names.
+  std::vector<std::string> groups = {};
   // Its certificate names a user that was deleted.
   bool is_deleted = false;
   // Nothing: its roles decide.

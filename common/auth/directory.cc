@@ -69,19 +69,26 @@ struct Directory::Table {
     return found != principals.end() && found->second->is_group() == is_group ? found->second
                                                                               : nullptr;
   }
-  // With those of its groups, and of further `groups`. `user` may be null.
-  Rights RightsOf(const v1::Principal* user, std::vector<std::string> groups = {}) const {
+  // Gives `caller` what the user and its groups have, and further `groups`. `user` may be null.
+  void Entitle(Caller& caller, const v1::Principal* user,
+               std::vector<std::string> groups = {}) const {
     std::vector<const v1::Grant*> grants;
+    const auto add = [&](const v1::Principal& holder) {
+      for (const v1::Grant& grant : holder.grants()) grants.push_back(&grant);
+      caller.role = std::max(caller.role, RoleOf(holder));
+    };
     if (user != nullptr) {
-      for (const v1::Grant& grant : user->grants()) grants.push_back(&grant);
+      add(*user);
       groups.insert(groups.end(), user->groups().begin(), user->groups().end());
     }
-    for (const std::string& name : groups) {
+    for (std::string& name : groups) {
       const v1::Principal* const group = Find(name, /*is_group=*/true);
       if (group == nullptr) continue;
-      for (const v1::Grant& grant : group->grants()) grants.push_back(&grant);
+      add(*group);
+      caller.groups.push_back(std::move(name));
     }
-    return {grants, state.head().key_format()};
+    if (caller.role != Role::kAdmin)
+      caller.rights.emplace(grants, state.head().key_format(), caller.role);
   }
 
   v1::State state;
@@ -154,14 +161,14 @@ void Directory::Describe(Caller& caller) const {
     if (!current->deleted_users.contains(name)) continue;
     caller.name = name;
     caller.is_deleted = true;
-    caller.rights = current->RightsOf(nullptr);
+    current->Entitle(caller, nullptr);
     return;
   }
   const bool is_client = credentials.roles.Meets(tls::Role::kClient);
   const v1::Settings::Mode mode = current->state.head().settings().mode();
   if (user == nullptr && (!is_client || mode == v1::Settings::OPEN)) return;
   if (user != nullptr) caller.name = user->name();
-  caller.rights = current->RightsOf(user);
+  current->Entitle(caller, user);
   caller.only_logs = is_client && mode == v1::Settings::LOG;
 }
 
@@ -209,7 +216,7 @@ absl::Status Directory::DescribeHolder(std::string_view token, Caller& caller) c
                                                     Printable(claims->user), " nor a group of it"));
   }
   caller.credentials = {{claims->user}, digest, tls::Role::kAnybody, claims->expires_at};
-  caller.rights = current->RightsOf(user, claims->groups);
+  current->Entitle(caller, user, claims->groups);
   caller.directory = this;
   caller.version = current->state.head().version();
   return absl::OkStatus();

@@ -42,7 +42,7 @@ class Directory {
 
   // Fills in what follows from the caller's credentials.
   void Describe(Caller& caller) const;
-  // The user of a token. It has no role. PermissionDenied, which is noted, says why there is none.
+  // The user of a token. PermissionDenied, which is noted, says why there is none.
   // Unavailable: its key is unknown, and PD gets a few seconds to fetch it.
   absl::StatusOr<CallerPtr> Authenticate(std::string_view token) const;
   // Likewise, but nothing is noted: for a token that was valid when its holder last showed it.

@@ -74,9 +74,12 @@ std::optional<KeyRange> KeySet::Hull(const KeyRange& range) const {
   return Intersection({first->start, std::prev(behind)->end}, range);
 }
 
-Rights::Rights(std::span<const v1::Grant* const> grants, v1::KeyFormat format) {
+Rights::Rights(std::span<const v1::Grant* const> grants, v1::KeyFormat format, Role role) {
   for (const Right right : {kRead, kWrite, kOwner}) {
     std::vector<KeyRange> ranges;
+    if ((right == kRead && role >= Role::kRead) || (right == kWrite && role >= Role::kWrite)) {
+      ranges.emplace_back();
+    }
     for (const v1::Grant* const grant : grants) {
       if (grant->right() < right) continue;
       for (KeyRange& range : KeysOf(grant->scope(), format)) ranges.push_back(std::move(range));

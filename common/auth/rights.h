@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/auth/role.h"
 #include "common/base/key_range.h"
 #include "flotilla/auth.pb.h"
 
@@ -46,7 +47,7 @@ class KeySet {
 
 class Rights {
  public:
-  Rights(std::span<const v1::Grant* const> grants, v1::KeyFormat format);
+  Rights(std::span<const v1::Grant* const> grants, v1::KeyFormat format, Role role = Role::kNone);
 
   // As requests have them.
   const KeySet& keys(Right right) const { return keys_[static_cast<size_t>(right - kRead)]; }
@@ -63,6 +64,8 @@ class Rights {
 // In the form of requests.
 std::vector<KeyRange> KeysOf(const v1::Scope& scope, v1::KeyFormat format);
 bool IsSameScope(const v1::Scope& a, const v1::Scope& b);
+
+inline Role RoleOf(const v1::Principal& principal) { return RoleOfNumber(principal.role()); }
 
 // "read".
 std::string_view NameOf(Right right);

@@ -31,6 +31,10 @@ class ChangeList {
           ->set_is_group(wanted.is_group());
       present = &v1::Principal::default_instance();
     }
+    if (RoleOf(wanted) > RoleOf(*present)) {
+      Add(absl::StrCat("role ", ToAbsl(NameOf(RoleOf(wanted))), " of ", subject), name)
+          .set_role(wanted.role());
+    }
     for (const std::string& group : wanted.groups()) {
       if (std::ranges::count(present->groups(), group) > 0) continue;
       Add(absl::StrCat(subject, " in group ", group), name).set_join_group(group);

@@ -138,6 +138,10 @@ audit::v1::Entry DescribeRightsChange(const MetaReader& reader, const pdpb::Requ
     return AuditNote(caller, action, subject).Add(kind, name, "").Take();
   }
   AuditNote note(caller, "change", subject);
+  if (change.has_role() && before.has_value()) {
+    note.Add("role", auth::NameOf(auth::RoleOf(*before)),
+             auth::NameOf(auth::RoleOfNumber(change.role())));
+  }
   if (change.has_grant()) {
     const auth::v1::Scope& scope = change.grant().scope();
     note.Add("right on " + auth::TextOf(scope), RightOn(scope, before),
@@ -223,8 +227,8 @@ void AuthApi::Get(const auth::v1::GetRequest& request, auth::v1::GetResponse* re
   }
   Refresh();
   const std::shared_ptr<const auth::v1::State> state = parts_.directory->state();
-  const bool sees_all = call.caller == nullptr ||
-                        call.caller->credentials.roles.Meets(tls::Role::kAdmin | tls::Role::kPd);
+  const bool sees_all =
+      call.caller == nullptr || call.caller->roles().Meets(tls::Role::kAdmin | tls::Role::kPd);
   if (sees_all && request.wants_keys()) parts_.directory->WantKeys();
   if (!request.has_known_version()) {
     *response->mutable_state() = sees_all ? *state : PartOfUser(*state, call.caller->name);
@@ -257,8 +261,8 @@ absl::Status AuthApi::Prepare(const auth::Caller* caller, RightsChange& change) 
   RETURN_IF_ERROR(parts_.store->CheckMayPropose(features::kUsers));
   change.DiscardUnknownFields();
   if (caller != nullptr && !change.has_grant()) {
-    RETURN_IF_ERROR(tls::CheckRoles(caller->credentials.names, caller->credentials.roles,
-                                    tls::Role::kAdmin, "changing users, groups and certificates"));
+    RETURN_IF_ERROR(tls::CheckRoles(caller->credentials.names, caller->roles(), tls::Role::kAdmin,
+                                    "changing users, groups and certificates"));
   }
   if (change.has_settings()) return CheckRightsSettings(change.settings());
   if (change.issuer().has_source()) {
@@ -278,6 +282,10 @@ absl::Status AuthApi::Prepare(const auth::Caller* caller, RightsChange& change) 
   }
   RETURN_IF_ERROR(CheckPrincipalName(change.name()));
   if (change.has_grant()) return PrepareGrant(caller, change);
+  if (!auth::v1::Role_IsValid(change.role())) {
+    return absl::InvalidArgumentError("the role is not none, read, write or admin");
+  }
+  if (change.has_role()) return parts_.store->CheckMayPropose(features::kUserRoles);
   if (change.has_add_deleted_user()) return parts_.store->CheckMayPropose(features::kDeletedUsers);
   if (change.has_remove()) {
     change.mutable_remove()->set_keeps_name(!change.remove().forgets_name() &&

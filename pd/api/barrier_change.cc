@@ -126,7 +126,7 @@ void BarrierChange::Audit(const char* action, const meta::v1::GcBarrier* after,
 }
 
 bool MaySee(const auth::Caller* caller, const meta::v1::GcBarrier& barrier) {
-  return caller == nullptr || !caller->is_limited() || barrier.owner() == caller->name;
+  return caller == nullptr || !caller->sees_only_its_own() || barrier.owner() == caller->name;
 }
 
 }  // namespace flotilla::pd

@@ -340,7 +340,7 @@ void GcApi::GetStatus(const gc::v1::GetStatusRequest& request, gc::v1::GetStatus
   const auto state = guard_->Enter(request.header(), response->mutable_header(), done);
   if (state == nullptr) return;
   DescribeGc(*state, store_->reader(), *clock_, *response);
-  if (call.caller != nullptr && call.caller->is_limited())
+  if (call.caller != nullptr && call.caller->sees_only_its_own())
     HideOthers(*store_, *call.caller, *response);
   std::move(done)(absl::OkStatus());
 }

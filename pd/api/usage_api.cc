@@ -139,7 +139,7 @@ void UsageApi::GetUsage(const usage::v1::GetUsageRequest& request,
   if (state == nullptr) return;
   const auth::Caller* const caller = call.caller.get();
   for (KeyspaceUsage& row : Describe()) {
-    if (caller != nullptr && caller->is_limited()) {
+    if (caller != nullptr && caller->sees_only_its_own()) {
       if (!HasGrantOn(*caller, row)) continue;
       auto& users = *row.mutable_users();
       users.erase(std::remove_if(users.begin(), users.end(),

@@ -103,7 +103,8 @@ void EtcdApi::Range(const etcdserverpb::RangeRequest& request,
   // The clients of a keyspace put a prefix before that key.
   const bool reads_safe_point = request.key().ends_with(kEtcdSafePointKey) &&
                                 request.range_end().empty() && request.revision() == 0;
-  if (call.caller != nullptr && call.caller->rights.has_value() && !reads_safe_point) {
+  if (call.caller != nullptr && call.caller->rights.has_value() &&
+      call.caller->role == auth::Role::kNone && !reads_safe_point) {
     absl::Status status = call.caller->Refuse("may read no etcd key but the GC safe point");
     if (!status.ok()) return std::move(call.done)(std::move(status));
   }

@@ -56,11 +56,15 @@ absl::Status RightsEditor::Edit(const auth::v1::RightsChange& change) {
     head_.mutable_settings()->MergeFrom(change.settings());
     return absl::OkStatus();
   }
-  ASSIGN_OR_RETURN(auth::v1::Principal principal,
-                   Find(change.name(), change.has_grant() ? std::nullopt : std::optional(false)));
+  ASSIGN_OR_RETURN(
+      auth::v1::Principal principal,
+      Find(change.name(),
+           change.has_grant() || change.has_role() ? std::nullopt : std::optional(false)));
   if (change.has_grant()) {
     RETURN_IF_ERROR(SetGrant(change.grant(), principal));
     if (change.key_format() != auth::v1::FORMAT_UNKNOWN) head_.set_key_format(change.key_format());
+  } else if (change.has_role()) {
+    principal.set_role(change.role());
   } else if (change.has_join_group()) {
     RETURN_IF_ERROR(Join(change.join_group(), principal));
   } else if (change.has_add_certificate()) {

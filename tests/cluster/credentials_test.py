@@ -210,6 +210,20 @@ class CredentialsTest(unittest.TestCase):
         cluster.audited("stranger +refuse .*may not call")
         self.assertNotRegex(cluster.run("audit", "--limit", 0).stdout, "(shop|client) +refuse")
 
+    def test_a_token_has_the_role_of_its_user(self) -> None:
+        cluster = self.enterContext(Teams(tls=True))
+        cluster.add_user("ada")
+        cluster.add_token("ada")
+        cluster.cli("access", "role", "ada", "read")
+        self.assertIn("pd-1", cluster.run("status", code=None, variables=cluster.files_of("ada.token")).stdout)
+        cluster.as_user("ada.token", *ORDERS, "kv", "scan")
+        self.assertIn("lacks the right write", cluster.refusal("ada.token", *ORDERS, "kv", "put", "k", "1"))
+        self.assertIn("may not call", cluster.refusal("ada.token", "keyspace", "create", "more"))
+        cluster.cli("access", "role", "ada", "admin")
+        cluster.as_user("ada.token", "keyspace", "create", "more")
+        cluster.audited("ada .*create keyspace")
+        self.assertEqual(cluster.cli("access", "show")["roles"], [{"name": "ada", "role": "admin"}])
+
 
 if __name__ == "__main__":
     harness.main()

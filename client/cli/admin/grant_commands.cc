@@ -186,9 +186,15 @@ class AccessShowCommand final : public ResultCommand {
     Json json{{"mode", auth::NameOf(settings.mode())},
               {"barrier_life_seconds", settings.barrier_life_seconds()},
               {"grants", Json::array()},
+              {"roles", Json::array()},
               {"revoked", Json::array()}};
     toolkit::Table table({"USER OR GROUP", "RIGHT", "ON"});
     for (const auth::v1::Principal& holder : state.principals()) {
+      if (const auth::Role role = auth::RoleOf(holder); role != auth::Role::kNone) {
+        json["roles"].push_back({{"name", holder.name()}, {"role", auth::NameOf(role)}});
+        table.AddRow(
+            {holder.name(), fmt::format("role {}", auth::NameOf(role)), "the whole cluster"});
+      }
       for (const auth::v1::Grant& grant : holder.grants()) {
         json["grants"].push_back({{"name", holder.name()}});
         json["grants"].back().update(GrantToJson(grant));
@@ -212,9 +218,34 @@ class AccessShowCommand final : public ResultCommand {
       json["deleted_users"].push_back(name);
       text += fmt::format("the certificates of the deleted user {} are refused\n", name);
     }
-    if (!json["grants"].empty()) text += "\n" + table.Take();
+    if (!json["grants"].empty() || !json["roles"].empty()) text += "\n" + table.Take();
     return Result{std::move(json), std::move(text)};
   }
+};
+
+class AccessRoleCommand final : public ResultCommand {
+  void Declare(CLI::App& app) override {
+    app.add_option("name", name_, "A user or a group")->required();
+    app.add_option("role", role_,
+                   "read: view the cluster and all keys; write: also change all keys; admin: all "
+                   "that an administrator's certificate may; none: only its grants")
+        ->check(CLI::IsMember({"none", "read", "write", "admin"}))
+        ->required();
+    AddExamples(app, {"access role sso:platform admin", "access role ada none"});
+  }
+
+  absl::StatusOr<Result> Execute(CommandContext& context) override {
+    auth::v1::RightsChange change;
+    change.set_name(name_);
+    change.set_role(
+        static_cast<auth::v1::Role>(auth::ParseRole(role_).value_or(auth::Role::kNone)));
+    RETURN_IF_ERROR(ChangeRights(context, std::move(change)));
+    return Result{{{"name", name_}, {"role", role_}},
+                  fmt::format("{} has the role {}\n", name_, role_)};
+  }
+
+  std::string name_;
+  std::string role_;
 };
 
 class AccessSetCommand final : public ResultCommand {
@@ -263,6 +294,7 @@ void DeclareGrantCommands(CommandTree& tree) {
       tree.AddGroup(tree.root(), "access", "All grants, and how strictly they apply");
   tree.Add<AccessShowCommand>(access, "show",
                               "Show the mode, the grants and the revoked certificates");
+  tree.Add<AccessRoleCommand>(access, "role", "Give a user or group a role in the whole cluster");
   tree.Add<AccessSetCommand>(access, "set",
                              "Restrict the role client, or the life of users' barriers");
 }

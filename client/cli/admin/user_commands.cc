@@ -31,6 +31,7 @@ Json PrincipalToJson(const Principal& principal) {
   Json json{{"name", principal.name()}, {"grants", Json::array()}};
   for (const auth::v1::Grant& grant : principal.grants())
     json["grants"].push_back(GrantToJson(grant));
+  json["role"] = auth::NameOf(auth::RoleOf(principal));
   if (!principal.is_group()) {
     json["groups"] = std::vector<std::string>(principal.groups().begin(), principal.groups().end());
   }
@@ -126,9 +127,16 @@ class UserShowCommand final : public ResultCommand {
     Json json = PrincipalToJson(*user);
     json["grants"] = Json::array();
     toolkit::Table grants({"RIGHT", "ON", "THROUGH GROUP"});
+    std::string roles;
+    auth::Role highest = auth::Role::kNone;
     for (const Principal& holder : state.principals()) {
       if (holder.name() != name_ && std::ranges::count(user->groups(), holder.name()) == 0)
         continue;
+      if (const auth::Role role = auth::RoleOf(holder); role != auth::Role::kNone) {
+        roles += fmt::format("role {}{}\n", auth::NameOf(role),
+                             holder.is_group() ? " through group " + holder.name() : "");
+        highest = std::max(highest, role);
+      }
       for (const auth::v1::Grant& grant : holder.grants()) {
         json["grants"].push_back(GrantToJson(grant));
         if (holder.is_group()) json["grants"].back()["group"] = holder.name();
@@ -136,7 +144,8 @@ class UserShowCommand final : public ResultCommand {
                        holder.is_group() ? holder.name() : ""});
       }
     }
-    std::string text = json["grants"].empty() ? "no grants\n" : grants.Take();
+    json["role"] = auth::NameOf(highest);
+    std::string text = roles + (json["grants"].empty() ? "no grants\n" : grants.Take());
     json["certificates"] = Json::array();
     toolkit::Table certificates({"CERTIFICATE", "EXPIRES", "STATE"});
     for (const auth::v1::Certificate& one : user->certificates()) {

@@ -267,6 +267,33 @@ TEST_F(PdUsersTest, AUsersLastCertificateIsReportedBeforeItExpires) {
   EXPECT_EQ(expiring(), 0U);
 }
 
+TEST_F(PdUsersTest, ARoleAddsToTheGrantsAndIsRestored) {
+  EXPECT_THAT(Change("name: 'ada' role: ROLE_READ"), HasSubstr("0.5.0"));
+  RaiseVersion("0.5.0");
+  const auto may_call = [this](const char* method) {
+    return users_.Named({"ada"})->CheckCall(auth::DescribeMethod(users_.policy, method)).ok();
+  };
+  for (const auto role : {auth::v1::ROLE_NONE, auth::v1::ROLE_READ, auth::v1::ROLE_WRITE}) {
+    caller_ = nullptr;
+    Restore(absl::StrCat(
+        "principals { name: 'ada' groups: 'ops' } principals { name: 'ops' is_group: true role: ",
+        role, "}"));
+    Become("ada");
+    EXPECT_EQ(caller_->CheckRange(auth::kRead, "", "").ok(), role >= auth::v1::ROLE_READ);
+    EXPECT_EQ(caller_->CheckKey(auth::kWrite, "k").ok(), role >= auth::v1::ROLE_WRITE);
+    EXPECT_FALSE(caller_->CheckKey(auth::kOwner, "k").ok());
+    EXPECT_EQ(may_call("flotilla.steering.v1.Steering/GetStores"), role >= auth::v1::ROLE_READ);
+    EXPECT_FALSE(may_call("flotilla.steering.v1.Steering/SetOptions"));
+    EXPECT_THAT(Change("name: 'ada' role: ROLE_ADMIN"), HasSubstr("requires the role admin"));
+  }
+  Become("flotilla-admin");
+  ASSERT_EQ(Change("name: 'ops' role: ROLE_ADMIN"), "");
+  EXPECT_FALSE(may_call("pdpb.PD/PutStore")) << "it is no server";
+  Become("ada");
+  EXPECT_EQ(Change("name: 'ada' leave_group: 'ops'"), "");
+  EXPECT_FALSE(may_call("flotilla.steering.v1.Steering/GetStores"));
+}
+
 class PdIssuerTest : public PdUsersTest {
  protected:
   PdIssuerTest() {
