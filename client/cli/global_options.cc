@@ -66,6 +66,7 @@ constexpr char kNamedKeyspace[] = "its argument names the keyspace";
 
 constexpr CommandScope kCommandScopes[] = {
     {"access", kCluster},
+    {"access show", kCluster | kKeyspace},
     {"audit", kCluster},
     {"backup", kLocal},
     {"backup create", kCluster | kKeyspace | kProgress},

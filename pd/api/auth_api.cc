@@ -8,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "common/auth/visible.h"
 #include "common/base/database_name.h"
 #include "common/base/status_macros.h"
 #include "pd/api/audit.h"
@@ -153,26 +154,6 @@ audit::v1::Entry DescribeRightsChange(const MetaReader& reader, const pdpb::Requ
       .Take();
 }
 
-auth::v1::State PartOfUser(const auth::v1::State& all, const std::string& name) {
-  auth::v1::State own;
-  *own.mutable_head()->mutable_settings() = all.head().settings();
-  const auto user = std::ranges::find(all.principals(), name, &auth::v1::Principal::name);
-  if (user == all.principals().end() || user->is_group()) return own;
-  for (const auth::v1::Principal& one : all.principals()) {
-    if (one.name() == name || std::ranges::count(user->groups(), one.name()) > 0) {
-      *own.add_principals() = one;
-    }
-  }
-  for (const auth::v1::Certificate& revoked : all.revoked()) {
-    const auto is_it = [&](const auto& one) { return one.serial() == revoked.serial(); };
-    if (std::ranges::any_of(user->certificates(), is_it) ||
-        std::ranges::any_of(user->tokens(), is_it)) {
-      *own.add_revoked() = revoked;
-    }
-  }
-  return own;
-}
-
 }  // namespace
 
 AuthApi::AuthApi(const Parts& parts)
@@ -231,7 +212,7 @@ void AuthApi::Get(const auth::v1::GetRequest& request, auth::v1::GetResponse* re
       call.caller == nullptr || call.caller->roles().Meets(tls::Role::kAdmin | tls::Role::kPd);
   if (sees_all && request.wants_keys()) parts_.directory->WantKeys();
   if (!request.has_known_version()) {
-    *response->mutable_state() = sees_all ? *state : PartOfUser(*state, call.caller->name);
+    *response->mutable_state() = sees_all ? *state : auth::VisiblePart(*state, *call.caller);
   } else if (sees_all && request.known_version() != state->head().version()) {
     *response->mutable_state() = *state;
   }

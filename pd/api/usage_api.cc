@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "common/auth/caller.h"
+#include "common/auth/visible.h"
 #include "common/base/usage.h"
 #include "common/config/value.h"
 #include "pd/api/audit.h"
@@ -36,16 +37,6 @@ void NameKeyspace(const MetaReader& reader, audit::v1::Entry& entry) {
   if (const auto keyspace = MustRead(reader.Keyspace(id))) {
     entry.set_subject("keyspace " + keyspace->name());
   }
-}
-
-bool HasGrantOn(const auth::Caller& user, const KeyspaceUsage& keyspace) {
-  if (keyspace.size().keyspace_id() >= kOtherKeyspaces) return false;
-  auth::v1::Scope scope;
-  scope.set_keyspace(keyspace.name());
-  scope.set_keyspace_id(keyspace.size().keyspace_id());
-  return std::ranges::any_of(auth::KeysOf(scope, auth::v1::FORMAT_V2), [&](const KeyRange& keys) {
-    return user.rights->keys(auth::kRead).Hull(keys).has_value();
-  });
 }
 
 audit::v1::Entry DescribeQuotaChange(const pdpb::RequestHeader& caller,
@@ -137,17 +128,8 @@ void UsageApi::GetUsage(const usage::v1::GetUsageRequest& request,
   const auto state =
       guard_->EnterBootstrapped(request.header(), response->mutable_header(), call.done);
   if (state == nullptr) return;
-  const auth::Caller* const caller = call.caller.get();
-  for (KeyspaceUsage& row : Describe()) {
-    if (caller != nullptr && caller->sees_only_its_own()) {
-      if (!HasGrantOn(*caller, row)) continue;
-      auto& users = *row.mutable_users();
-      users.erase(std::remove_if(users.begin(), users.end(),
-                                 [caller](auto& user) { return user.name() != caller->name; }),
-                  users.end());
-    }
-    *response->add_keyspaces() = std::move(row);
-  }
+  for (KeyspaceUsage& row : Describe()) *response->add_keyspaces() = std::move(row);
+  if (call.caller != nullptr) auth::KeepVisible(*response, *call.caller);
   for (const StoreInfo& store : state->cluster.Stores()) {
     if (store.IsTombstone() || store.meta.physically_destroyed()) continue;
     MutexLock lock(mutex_);

@@ -189,13 +189,17 @@ class AccessShowCommand final : public ResultCommand {
               {"roles", Json::array()},
               {"revoked", Json::array()}};
     toolkit::Table table({"USER OR GROUP", "RIGHT", "ON"});
-    for (const auth::v1::Principal& holder : state.principals()) {
+    auto holders = state.principals();
+    holders.MergeFrom(state.guests());
+    for (const auth::v1::Principal& holder : holders) {
       if (const auth::Role role = auth::RoleOf(holder); role != auth::Role::kNone) {
         json["roles"].push_back({{"name", holder.name()}, {"role", auth::NameOf(role)}});
         table.AddRow(
             {holder.name(), fmt::format("role {}", auth::NameOf(role)), "the whole cluster"});
       }
       for (const auth::v1::Grant& grant : holder.grants()) {
+        if (context.names_keyspace && grant.scope().keyspace() != context.client_options.keyspace)
+          continue;
         json["grants"].push_back({{"name", holder.name()}});
         json["grants"].back().update(GrantToJson(grant));
         table.AddRow(

@@ -35,8 +35,9 @@ constexpr std::pair<char, const char*> kOptionLetters[] = {
     {'b', "--literal"},          {'p', "--progress"},      {'j', "--json"}};
 
 constexpr CommandRow kCommandRows[] = {
+    {"access role", "none read", "cj"},
     {"access set", "--mode open", "cj"},
-    {"access show", "", "cj"},
+    {"access show", "", "cjk"},
     {"audit", "", "cj"},
     {"backup create", "ftp://x", "cjkp"},
     {"backup delete", "ftp://x none", "cj"},

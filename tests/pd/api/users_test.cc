@@ -294,6 +294,23 @@ TEST_F(PdUsersTest, ARoleAddsToTheGrantsAndIsRestored) {
   EXPECT_FALSE(may_call("flotilla.steering.v1.Steering/GetStores"));
 }
 
+TEST_F(PdUsersTest, AnOwnerSeesTheGrantsOnItsKeysAndNothingElseOfOthers) {
+  Restore(R"(principals { name: 'bob' certificates { serial: 'B' }
+                 grants { scope { keyspace: 'own' prefix: 'ab' } right: RIGHT_WRITE }
+                 grants { scope { keyspace: 'own' prefix: 'b' } right: RIGHT_WRITE } }
+             principals { name: 'cy' grants { scope { keyspace: 'own' } right: RIGHT_READ } }
+             principals { name: 'dan' grants { right: RIGHT_READ } })");
+  Become("ada");
+  const auth::v1::State seen = Call(api_, &AuthApi::Get, auth::v1::GetRequest()).state();
+  ASSERT_EQ(seen.guests_size(), 2);
+  ASSERT_EQ(seen.guests(0).grants_size(), 1);
+  EXPECT_EQ(seen.guests(0).grants(0).scope().prefix(), "ab");
+  EXPECT_EQ(seen.guests(0).certificates_size(), 0);
+  EXPECT_EQ(seen.guests(1).name(), "cy");
+  Become("bob");
+  EXPECT_EQ(Call(api_, &AuthApi::Get, auth::v1::GetRequest()).state().guests_size(), 0);
+}
+
 class PdIssuerTest : public PdUsersTest {
  protected:
   PdIssuerTest() {
